@@ -8,6 +8,7 @@ import certificates
 import grpc
 import pytest
 from conftest import shared_data, wait_until
+from rqlited import database_pb2 as pb
 
 CHINOOK_OUTPUT = "Iron Maiden: 21 albums\nnew playlist: 213 tracks\n"
 
@@ -53,10 +54,22 @@ def kill_leaders(cluster, running):
 
 
 class LossyRelay(grpc.GenericRpcHandler):
-    """Loses the first response to each Execute, and breaks the nth change stream after n + 1 messages."""
+    """Loses the first response to each request with statements, and breaks the nth change stream after n + 1 messages."""
 
     def __init__(self, channel):
         self.channel, self.seen, self.limits = channel, set(), itertools.count(2)
+
+    def is_new(self, method, request):
+        if method.endswith("Run"):
+            run = pb.RunRequest.FromString(request)
+            if not run.statements:
+                return False
+            request = run.connection_id, run.serial
+        elif not method.endswith("Execute"):
+            return False
+        new = request not in self.seen
+        self.seen.add(request)
+        return new
 
     def service(self, details):
         def relay(request, context):
@@ -64,8 +77,7 @@ class LossyRelay(grpc.GenericRpcHandler):
             context.add_callback(call.cancel)
             if details.method.endswith("Changes"):
                 yield from itertools.islice(call, next(self.limits))
-            elif details.method.endswith("Execute") and request not in self.seen:
-                self.seen.add(request)
+            elif self.is_new(details.method, request):
                 list(call)
             else:
                 yield from call

@@ -1,7 +1,9 @@
-"""State that SQLite keeps in a connection, through the Python client."""
-from contextlib import closing
+"""State that SQLite keeps in a connection, through the Python clients."""
+import sqlite3
+from contextlib import closing, suppress
 
 import pytest
+import rqlite_tx
 import rqlited
 from driver_fixtures import hosts
 
@@ -14,7 +16,7 @@ def db(node):
         yield db
 
 
-def test_a_temp_table_lasts_until_commit(db, node):
+def test_a_temp_table_can_be_created_in_each_transaction(db, node):
     for begin in "", "BEGIN":
         for sql in ("CREATE TEMP TABLE k(a)", "CREATE INDEX i ON k(a)", "SELECT * FROM k", begin, "INSERT INTO k VALUES(NULL)",
                     "INSERT INTO t SELECT a FROM k"):
@@ -23,17 +25,6 @@ def test_a_temp_table_lasts_until_commit(db, node):
     db.execute("CREATE TEMP TABLE k AS SELECT * FROM t")
     db.execute("CREATE TABLE autocommitted AS SELECT * FROM k")
     assert node.query("SELECT * FROM autocommitted") == [[1], [2], [3]]
-
-
-def test_a_temp_table_that_shadows_a_real_one_raises_when_it_ends(db, node):
-    db.execute("CREATE TEMP TABLE t(a)")
-    db.execute("DELETE FROM t")
-    with pytest.raises(rqlited.OperationalError, match="shadows"):
-        db.commit()
-    db.isolation_level = None
-    with pytest.raises(rqlited.OperationalError, match="shadows"):
-        db.execute("CREATE TEMP TABLE t(a)")
-    assert node.query("SELECT * FROM t") == [[1]]
 
 
 @pytest.mark.parametrize("level", ["", None])
@@ -68,3 +59,97 @@ def test_busy_timeout_reads_back(db):
     for value in 2007, 0:
         db.execute(f"PRAGMA busy_timeout={value}")
         assert db.execute("PRAGMA busy_timeout").fetchall() == [(value,)]
+
+
+@pytest.fixture(params=["rqlited", "rqlite_tx"])
+def connect(node, request):
+    node.start()
+    if request.param == "rqlited":
+        return lambda **options: rqlited.connect(hosts(node), **options)
+    return lambda **options: rqlite_tx.connect(host=node.host, port=node.http, **options)
+
+
+SCHEMA = """DROP TABLE IF EXISTS p; DROP TABLE IF EXISTS k; DROP TABLE IF EXISTS w;
+    CREATE TABLE p(id INTEGER PRIMARY KEY, n UNIQUE); CREATE TABLE k(p, v); CREATE TABLE w(p, t, PRIMARY KEY(p, t)) WITHOUT ROWID"""
+# Each follows this connection's insert of row 7 and another's of row 500. A list is a script.
+PROGRAMS = [
+    ("CREATE TEMP TABLE p AS SELECT * FROM main.p", "BEGIN", "DELETE FROM p", "ROLLBACK", "SELECT * FROM p", "DELETE FROM p"),
+    ("CREATE TEMP TRIGGER g AFTER INSERT ON p BEGIN INSERT INTO k VALUES(new.id, 0); END", "BEGIN", "INSERT INTO p VALUES(1, 1)", "COMMIT",
+     "INSERT INTO p VALUES(2, 2)"),
+    ("CREATE TEMP VIEW v AS SELECT * FROM p", "SELECT count(*) FROM v"),
+    ("CREATE TEMP TABLE keep AS SELECT id FROM p", "DROP TABLE p", "CREATE TABLE p(id)", "INSERT INTO p SELECT * FROM keep", "DROP TABLE keep"),
+    ("INSERT INTO w VALUES(last_insert_rowid(), 'a')", "BEGIN", "INSERT INTO w VALUES(last_insert_rowid(), 'b')",
+     "INSERT INTO w VALUES(last_insert_rowid(), 'c')", "COMMIT"),
+    ("INSERT INTO p VALUES(7, 0) ON CONFLICT DO UPDATE SET n = 1", "INSERT OR IGNORE INTO p VALUES(7, 0)",
+     "INSERT INTO k SELECT last_insert_rowid(), value FROM json_each('[1, 2]')"),
+    ("INSERT INTO p VALUES(8, 8) RETURNING n", "INSERT INTO k VALUES(last_insert_rowid(), changes())"),
+    ("UPDATE p SET n = 5 WHERE id = 7", "INSERT INTO k SELECT 1, 1 WHERE changes() = 1"),
+    ("INSERT INTO k VALUES('{}', 1), ('x', 2)", ["INSERT INTO p VALUES(1, 1); SELECT json(p) FROM k; DELETE FROM k"]),
+    (["BEGIN; INSERT INTO p VALUES(1, 1); INSERT INTO p VALUES(2, 1); COMMIT"], "ROLLBACK"),
+    ("SAVEPOINT a", "DELETE FROM p", "SAVEPOINT b", "RELEASE b", "RELEASE c", "RELEASE a"),
+    ("PRAGMA journal_mode=WAL", "PRAGMA busy_timeout=7", "PRAGMA busy_timeout"),
+]
+
+
+def outcomes(connect, program):
+    with closing(connect(isolation_level=None)) as db, closing(connect(isolation_level=None)) as other:
+        other.executescript(SCHEMA)
+        db.execute("INSERT INTO p VALUES(7, 7)")
+        other.execute("INSERT INTO p VALUES(500, 500)")
+        for step in (*program, "SELECT last_insert_rowid(), changes(), total_changes()", *(f"SELECT * FROM main.{t}" for t in "pkw")):
+            try:
+                cursor = db.execute(step) if isinstance(step, str) else db.executescript(*step)
+                yield step, list(map(tuple, cursor)), step[:6] == "INSERT" and cursor.lastrowid, db.in_transaction
+            except sqlite3.Error as error:
+                yield step, type(error), db.in_transaction
+
+
+def test_counters_scripts_and_temp_objects_match_sqlite3(connect, tmp_path):
+    for program in PROGRAMS:
+        assert list(outcomes(connect, program)) == list(outcomes(lambda **options: sqlite3.connect(tmp_path / "db", **options), program))
+
+
+def test_a_temp_table_shadows_a_real_one_after_a_rollback(db, node):
+    db.execute("CREATE TEMP TABLE t AS SELECT * FROM main.t")
+    assert not db.in_transaction
+    for end in db.rollback, db.commit:
+        assert db.execute("DELETE FROM t").rowcount == 1
+        end()
+    assert node.query("SELECT * FROM t") == [[1]]
+
+
+@pytest.mark.parametrize("transaction_temp, counts", [(False, [1, 2]), (True, [1, 1])])
+def test_transaction_temp_ends_temp_tables_at_commit(connect, transaction_temp, counts):
+    db = connect(transaction_temp=transaction_temp)
+    for count in counts:
+        with db:
+            db.execute("CREATE TEMP TABLE IF NOT EXISTS x(a)").execute("INSERT INTO x VALUES(1)")
+            assert db.execute("SELECT count(*) FROM x").fetchone()[0] == count
+
+
+@pytest.mark.parametrize("concurrent", [False, True])
+def test_a_first_write_takes_the_lease_unless_concurrent(connect, node, concurrent):
+    node.execute("CREATE TABLE t(a)")
+    db, other = connect(concurrent=concurrent), connect()
+    other.execute("PRAGMA busy_timeout=0")
+    db.execute("INSERT INTO t VALUES(1)")
+    with suppress(rqlited.DatabaseLocked, rqlite_tx.DatabaseLocked):
+        other.execute("BEGIN IMMEDIATE")
+    assert other.in_transaction == concurrent
+
+
+@pytest.mark.parametrize("first, committing", [
+    ("DROP TABLE child", "PRAGMA foreign_keys=ON"), ("DROP TABLE child", "VACUUM"), ("DROP TABLE child", "BEGIN"),
+    ("WITH x AS (SELECT 1) DELETE FROM child", "PRAGMA foreign_keys=OFF"), ("", "DELETE FROM child; PRAGMA foreign_keys=ON")])
+def test_rqlite_tx_warns_of_an_implicit_commit_or_refuses_it(db, node, first, committing):
+    strict, default = (rqlite_tx.connect(host=node.host, port=node.http, implicit_commit=allowed) for allowed in (False, True))
+    strict.isolation_level = None
+    strict.execute(first)
+    with pytest.raises(rqlite_tx.OperationalError, match="implicit_commit"):
+        strict.execute(committing)
+    strict.rollback()
+    assert node.query("SELECT * FROM child") == [[1]]
+    with pytest.warns(rqlite_tx.ImplicitCommitWarning):
+        default.execute(first).execute(committing)
+    default.rollback()
+    assert "values" not in node.post("/db/query", ["SELECT * FROM child"]).results[0]

@@ -44,7 +44,7 @@ def db(node):
 def observe(db, method, *arguments):
     try:
         cursor = getattr(db, method)(*arguments)
-        return cursor and (cursor.fetchall(), cursor.description, cursor.rowcount), db.in_transaction
+        return cursor and (cursor.fetchall(), cursor.description, cursor.rowcount), db.in_transaction, db.total_changes
     except (sqlite3.Error, OverflowError) as error:
         return type(error), getattr(error, "sqlite_errorname", None), db.in_transaction
 
@@ -83,7 +83,7 @@ def test_bulk_insert_matches_sqlite3(db, values):
     reference = sqlite3.connect(":memory:")
     reference.executescript(SCHEMA)
     rows = [{"b": -i, "a": i} if ":" in values else (i, -i) for i in range(1234)]
-    for step in ("executemany", "INSERT INTO t VALUES " + values, rows), ("execute", "SELECT * FROM t ORDER BY id"):
+    for step in ("executemany", "INSERT INTO t VALUES " + values, rows), ("execute", "SELECT *, changes() FROM t ORDER BY id"):
         assert observe(db, *step) == observe(reference, *step)
 
 
@@ -104,6 +104,17 @@ def test_rows_stream_and_survive_other_statements(db):
     db.close()
     with pytest.raises(rqlited.ProgrammingError, match="closed"):
         cursor.execute("SELECT 1")
+
+
+def test_rows_stream_inside_a_transaction_on_request(db, node):
+    cursor = db.cursor()
+    cursor.stream = True
+    db.execute("INSERT INTO log VALUES (1)")
+    for _ in range(2):  # the first result is abandoned
+        assert cursor.execute(f"SELECT i, zeroblob(10000) FROM ({ENDLESS} LIMIT 1000)").fetchone()[0] == 1
+    db.commit()
+    assert (len(cursor.fetchall()), node.query("SELECT * FROM log")) == (999, [[1]])
+    assert cursor.execute("BEGIN").execute(ENDLESS).fetchone() == (1,)
 
 
 def test_conflict_and_lock_have_their_own_errors(db, node):

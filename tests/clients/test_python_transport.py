@@ -25,7 +25,7 @@ def block(headers):
 
 def message(value, last=True):
     result = {"columns": [{"name": "v"}], "packed_rows": {"kinds": b"\1", "integers": [value]} if isinstance(value, int) else value}
-    body = pb.Response(results=[result], session={} if last else None).SerializeToString()
+    body = pb.Response(results=[result], connection={"autocommit": True} if last else None).SerializeToString()
     return struct.pack(">BI", 0, len(body)) + body
 
 
@@ -43,7 +43,9 @@ def encode(frames, stream):
 
 
 class Server:
-    """Passes health checks. Other calls get the next response: frames, or bytes that end the connection. The last one repeats."""
+    """Accepts each connection's first call. Later ones get the next response: frames, or bytes that end the connection. The last one repeats."""
+
+    greeting = [HEAD, LAST, OK]
 
     def __init__(self, *responses):
         self.responses, self.calls, self.connections = list(responses), 0, 0
@@ -66,7 +68,7 @@ class Server:
                 file.read(word >> 8)
                 if (word & 255, flags) != (DATA, END_STREAM):
                     continue
-                response = [(SETTINGS, 0, b""), HEAD, OK]
+                response = [(SETTINGS, 0, b""), *self.greeting]
                 if stream > 1:
                     response = self.responses[min(self.calls, len(self.responses) - 1)]
                     self.calls += 1
@@ -123,6 +125,7 @@ def test_response_truncated_at_any_byte_is_an_error(serve, fetch):
 MALFORMED = {
     "no message": [HEAD, OK],
     "no last message": [HEAD, FIRST, OK],
+    "two last messages": [HEAD, LAST, LAST, OK],
     "short message": [HEAD, FIRST, (DATA, 0, LAST[2][:-1]), OK],
     "no headers": [LAST, OK],
     "two headers": [HEAD, HEAD, LAST, OK],
@@ -177,6 +180,22 @@ def test_status_413_is_not_retried(serve, fetch):
     assert server.calls == 1
 
 
+def test_node_without_the_run_method_is_skipped(serve, fetch):
+    old = serve()
+    old.greeting = [HEAD, trailers(grpc_status="12")]
+    with pytest.raises(rqlited.Unavailable, match="upgrade the servers"):
+        fetch(old.address)
+    assert fetch([old.address, serve([HEAD, LAST, OK]).address]) == [(2,)]
+
+
+def test_begin_and_the_end_of_a_read_only_transaction_need_no_response(serve):
+    body = pb.Response(results=[{}, {"statement": 1}], connection={"read_only": True}).SerializeToString()
+    server = serve([HEAD, (DATA, 0, struct.pack(">BI", 0, len(body)) + body), OK], [], [HEAD, LAST, OK])
+    db = rqlited.connect(server.address, retry_timeout=0)
+    assert db.execute("BEGIN").execute("SELECT v").execute("COMMIT").execute("SELECT v").fetchall() == [(2,)]
+    assert (server.connections, server.calls) == (1, 3)
+
+
 def test_silent_node_is_abandoned_and_new_connections_skip_it(serve, fetch):
     silent, healthy = serve([]), serve([HEAD, LAST, OK])
     for _ in range(2):
@@ -217,20 +236,23 @@ def test_socket_closed_while_idle_is_replaced_without_a_retry(node):
     assert node.query("SELECT * FROM t") == []
 
 
-def test_connection_works_in_both_processes_after_fork(node):
+def test_child_process_shares_neither_socket_nor_transaction(node):
     def insert():
         for i in range(50):
             assert db.execute("INSERT INTO t VALUES (?) RETURNING v", [i]).fetchall() == [(i,)]
 
     db = rqlited.connect(hosts(node.start()), autocommit=True, retry_timeout=0)
-    db.execute("CREATE TABLE t(v)")
+    db.execute("CREATE TABLE t(v)").execute("BEGIN CONCURRENT").execute("INSERT INTO t(rowid) VALUES (-1)")
     if not (child := os.fork()):
         try:
+            with pytest.raises(rqlited.TransactionConflict):
+                db.commit()
             insert()
             db.close()
             os._exit(0)
         finally:
             os._exit(1)
-    insert()
     assert os.waitpid(child, 0)[1] == 0
-    assert db.execute("SELECT count(*) FROM t").fetchall() == [(100,)]
+    db.commit()
+    insert()
+    assert node.one("SELECT count(*) FROM t") == 101

@@ -1,43 +1,42 @@
 # SPDX-License-Identifier: MIT
 """pyrqlite with transactions: a DB-API module whose commit() and rollback() do what they say.
 
-The first statement opens a transaction, and each request carries the name that the last answer gave
-[transactions].  The number in that name makes it harmless to send a request again.  One without a
-name is sent once.
+The first statement opens a transaction. Each request carries the connection state of the last response.
+A request within a transaction is safe to repeat; any other is sent once.
 """
+import contextlib
 import contextvars
 import http.client
 import itertools
 import json
 import random
 import re
+import secrets
 import selectors
 import time
+import warnings
 
 from pyrqlite import connections, cursors
 from pyrqlite.dbapi2 import *  # the rest of a DB-API module is pyrqlite's
 from pyrqlite.exceptions import IntegrityError, OperationalError
 from pyrqlite.row import Row
 
-from . import _rowid, values
+from . import values
 from .values import register_converter  # instead of pyrqlite's
 
 _REPEATS = 9
+_SQLITE_CONSTRAINT = 19
 _JSON = {"Content-Type": "application/json"}
 _TOKEN = re.compile(r"%s|(%s|\w+|[(),])" % (values.COMMENT.pattern, values.QUOTED), re.S)
 _NAME = r"(?:\w+|(?:%s)+)" % values.QUOTED
-_SAVEPOINT = re.compile(r"[\s;]*(?:SAVEPOINT|RELEASE|ROLLBACK\b.*?\bTO)\b\s*(?:SAVEPOINT\b\s*)?(%s)[\s;]*" % _NAME, re.I | re.S)
-_CONTROL = re.compile(r"[\s;]*(?:(BEGIN)(?:\s+(DEFERRED|IMMEDIATE|EXCLUSIVE))?|(COMMIT|END|ROLLBACK))"
+_CONTROL = re.compile(r"[\s;]*(?:(BEGIN)(?:\s+(DEFERRED|IMMEDIATE|EXCLUSIVE|CONCURRENT))?|(COMMIT|END|ROLLBACK))"
                       r"(?:\s+TRANSACTION\b\s*(?!TO\b)%s?)?[\s;]*" % _NAME, re.I)
-_ENDS = re.compile(r"[\s;]*(?:COMMIT|END|ROLLBACK(?!\s+(?:TRANSACTION\s+(?:\w+\s+)??)?TO\b))\b", re.I)
-_BUSY_TIMEOUT = re.compile(r"\s*PRAGMA\s+(?:\w+\.)?busy_timeout\s*[=(][\s'\"]*(-?\d+)", re.I)
-_REPORTED_PRAGMA = re.compile(r"\s*PRAGMA\s+(?:main\s*\.\s*)?(journal_mode|busy_timeout)\b", re.I)
 _DML = ("INSERT", "REPLACE", "UPDATE", "DELETE")
 _READS = ("SELECT", "VALUES", "EXPLAIN", "PRAGMA")
 _BEGINS = re.compile(r"[\s;]*(?:%s|SAVEPOINT)\b" % "|".join(_DML), re.I)
-_SETS_KEYS = re.compile(r"\s*PRAGMA\b[^=(]*\bforeign_keys\b[^=(]*[=(]", re.I)
+_SETS_KEYS = re.compile(r"\s*PRAGMA\b[^=(]*\bforeign_keys\b[^=(]*[=(]\W*(\w*)", re.I)
 _MODES = ("", "DEFERRED", "IMMEDIATE", "EXCLUSIVE")
-_READ_ONLY = "attempt to change database via query operation"
+_TOO_OLD = "the server knows no connections: it is too old for this client; upgrade the servers first"
 # Inside retry(): the set of Connection._login values whose transactions have had a conflict.
 _conflicted = contextvars.ContextVar("conflicted", default=None)
 
@@ -64,6 +63,14 @@ class CommitUnknown(OperationalError):
     def __init__(self, text, name=None):
         super().__init__(text)
         self.name = name
+
+
+class ImplicitCommitWarning(UserWarning):
+    """Writes are about to be committed without commit(), so rollback() will not undo them."""
+
+
+class _Raised(IntegrityError, OperationalError):
+    """A constraint with its own message, such as RAISE in a trigger."""
 
 
 class _NoAnswer(OperationalError):
@@ -94,10 +101,31 @@ def _refusal(status, text):
     return (_NoAnswer if status in (502, 503, 504) else OperationalError)("HTTP %d: %s" % (status, text))
 
 
+def _failure_of(status: int, answer: dict) -> Exception:
+    """The exception for a request that failed as a whole."""
+    text, failure = answer["error"], answer["connection"].get("failure")
+    error = _refusal(status, text)
+    if isinstance(error, (TryAgain, _Ended)):
+        return error
+    if failure == "CONFLICT":
+        return TransactionLost(text)
+    if failure == "ROLLED_BACK":
+        return _sql_error(text, answer)
+    if status == 200:
+        return (OperationalError if failure == "REJECTED" else _NoAnswer)(text)
+    return error
+
+
+def _sql_error(text: str, answer: dict) -> Exception:
+    if _is_of_integrity(text):
+        return IntegrityError(text)
+    return (_Raised if answer["connection"].get("sqlite_code", 0) & 0xFF == _SQLITE_CONSTRAINT else OperationalError)(text)
+
+
 def _raise_first_error(answer):
     for result in answer.get("results", ()):
         if "error" in result:
-            raise (IntegrityError if _is_of_integrity(result["error"]) else OperationalError)(result["error"])
+            raise _sql_error(result["error"], answer)
 
 
 def _verb(sql):
@@ -126,16 +154,16 @@ def _is_migration_script(sql: str) -> bool:
     return any(map(_SETS_KEYS.match, statements)) and any(_verb(statement) not in _READS for statement in statements)
 
 
-def _for_writes(whole, queue, wait):
-    """whole: not for one statement, or INSERT OR FAIL would keep nothing, and VACUUM could not run."""
-    return "/db/execute?" + "transaction&" * whole + "queue&" * bool(queue) + "wait&" * bool(wait)
-
-
 def _has_ended(sock):
     """Of a connection on which nothing is expected."""
     with selectors.DefaultSelector() as selector:
         selector.register(sock, selectors.EVENT_READ)
         return bool(selector.select(0))
+
+
+def _encode(statements: list) -> bytes:
+    """A lone surrogate raises here, as in sqlite3: the server would make U+FFFD of it, which may match another row."""
+    return json.dumps(statements, ensure_ascii=False).encode("utf-8")
 
 
 def _bare(sql):
@@ -147,23 +175,27 @@ class Cursor(cursors.Cursor):
         db, control, verb = self.connection, _CONTROL.fullmatch(_bare(operation)), _verb(operation)
         self.description, self.rowcount, self.rownumber, self._rows = None, -1, 0, []
         if control and control[1]:
-            db._end_provisional()
+            db._end_provisional("BEGIN")
             db.begin(control[2] or "DEFERRED")
         elif control:
             (db.rollback if control[3].upper() == "ROLLBACK" else db.commit)()
-        elif (db._savepoints or (db.autocommit and not db.in_transaction)) and (named := _SAVEPOINT.fullmatch(_bare(operation))):
-            self._run_savepoint(verb, named[1].strip("'\"`[]").lower(), operation)
         elif not queue and (db._provisional or not db.in_transaction) and _is_migration_script(operation):
-            self._run_script(values.statement(operation, parameters))
-        elif verb in _READS:
-            self._send(verb, "/db/query?" + ("level=%s&" % consistency if consistency else ""), operation, [parameters])
+            statement = values.statement(operation, parameters)
+            if not db.autocommit:
+                db._before_implicit_commit("a script that sets foreign_keys", writes=True)
+            self._run_script(statement)
         elif verb:
-            self._send(verb, _for_writes(values.has_several(operation), queue, wait), operation, [parameters])
+            several = ";" in operation and values.has_several(operation)
+            if several:
+                verb = next((v for v in map(_verb, values.split(operation)) if v not in _READS), verb)
+            # One statement is not atomic, or INSERT OR FAIL would keep nothing, and VACUUM could not run.
+            writes = verb not in _READS
+            self._send(verb, operation, [parameters], several and writes, queue and writes, wait, None if writes else consistency)
         return self
 
     def executemany(self, operation, seq_of_parameters=(), queue=False, wait=False):
         self.description, self.rowcount, self.rownumber, self._rows = None, 0, 0, []
-        self._send(_verb(operation), _for_writes(True, queue, wait), operation, seq_of_parameters)
+        self._send(_verb(operation), operation, seq_of_parameters, True, queue, wait, None)
         return self
 
     def executescript(self, script: str) -> "Cursor":
@@ -172,34 +204,13 @@ class Cursor(cursors.Cursor):
         self._run_script([script])
         return self
 
-    def _run_savepoint(self, verb: str, name: str, sql: str) -> None:
-        """With autocommit the outermost savepoint is the transaction, and releasing it commits."""
-        db = self.connection
-        depth = max((i for i, saved in enumerate(db._savepoints) if saved == name), default=None)
-        if verb == "SAVEPOINT" and not db.in_transaction:
-            db.begin("DEFERRED")
-        try:
-            self._send(verb, "/db/execute?", sql, [None])
-        except BaseException:
-            if not db._savepoints:
-                db.rollback()
-            raise
-        if verb == "SAVEPOINT":
-            db._savepoints += (name,)
-        elif depth is not None:
-            db._savepoints = db._savepoints[:depth + (verb == "ROLLBACK")]
-            if not db._savepoints:
-                db.commit()
-
     def _run_script(self, statement: list) -> None:
-        """The script is one request, so its TEMP objects last until its end."""
-        db, body = self.connection, json.dumps([statement], ensure_ascii=False).encode("utf-8")
+        db = self.connection
         if db._failure:
             raise db._failure
-        db._end_provisional()
-        db.commit()
-        db._last_rowid = None
-        _raise_first_error(db._ask("POST", "/db/execute?settings=" + db._settings, body, _JSON))
+        db._commit_keeping_defer()
+        db._keys = None
+        _raise_first_error(db._run([statement]))
 
     def fetchmany(self, size=None):
         """pyrqlite goes by rowcount, which after an UPDATE counts rows that are not there."""
@@ -212,52 +223,35 @@ class Cursor(cursors.Cursor):
         while (row := self.fetchone()) is not None:
             yield row
 
-    def _send(self, verb, uri, sql, all_parameters):
+    def _send(self, verb, sql, all_parameters, atomic, queue, wait, consistency):
         db = self.connection
-        if _ENDS.match(_bare(sql)):  # the server might take it for the end, and we would not know
+        if atomic and verb in ("COMMIT", "END", "ROLLBACK") and not re.search(r"\bTO\b", values.split(sql)[0], re.I):
             raise OperationalError("give COMMIT or ROLLBACK to execute(), with nothing behind it: " + sql[:100])
-        if db.autocommit and not db.in_transaction and verb in ("SAVEPOINT", "BEGIN"):
+        if atomic and db.autocommit and not db.in_transaction and verb in ("SAVEPOINT", "BEGIN"):
             raise OperationalError("this opens no transaction here: call begin() first, or execute a plain BEGIN: " + sql[:100])
-        all_parameters, several = list(all_parameters), ";" in sql and values.has_several(sql)
-        transactional = db.in_transaction or not db.autocommit
-        if not several and (transactional or len(all_parameters) == 1):
-            sql = _rowid.rewrite(sql, verb, db._last_rowid, transactional)
-        if several or "queue&" in uri:
-            db._last_rowid = None
         statements = [values.statement(sql, parameters) for parameters in all_parameters]
         if not statements:
             return
-        # A lone surrogate raises here, as in sqlite3: the server would make U+FFFD of it, which may match another row.
-        body = json.dumps(statements, ensure_ascii=False).encode("utf-8")
-        answer = db._execute(verb, sql, uri + "exact&blob_array", body)
-        if verb == "PRAGMA" and answer["results"][0].get("error") == _READ_ONLY and not values.has_several(sql):
-            answer = db._execute(verb, sql, "/db/execute?exact&blob_array", body)  # it writes, as user_version=N does
-        _raise_first_error(answer)
-        reported = self._pragma_results(sql) if verb == "PRAGMA" and not several else None
-        self._take(verb, sql, reported or answer.get("results", ()))
+        query = "transaction&" * atomic + ("level=%s&" % consistency if consistency else "")
+        if not queue:
+            answer = db._execute(verb, sql, statements, query, consistency)
+        elif db.autocommit and not db.in_transaction:  # the queue merges the writes of many connections
+            answer = db._ask("POST", "/db/execute?" + query + "queue" + "&wait" * bool(wait), _encode(statements), _JSON)
+        else:
+            raise OperationalError("a queued write cannot be part of a transaction; use autocommit=True")
+        self._take(verb, answer)
 
-    def _pragma_results(self, sql: str) -> "list | None":
-        """The row that SQLite returns for a PRAGMA whose assignment the server ignores."""
-        match, timeout = _REPORTED_PRAGMA.match(_bare(sql)), self.connection.busy_timeout
-        if match and match[1].lower() == "journal_mode":
-            return [{"columns": ["journal_mode"], "types": [""], "values": [["wal"]]}]
-        if match and timeout is not None:
-            return [{"columns": ["timeout"], "types": [""], "values": [[max(0, round(timeout * 1000))]]}]
-        return None
-
-    def _take(self, verb, sql, results):
-        db = self.connection
+    def _take(self, verb, answer):
+        db, results = self.connection, answer.get("results", ())
         for result in results:
-            columns = [values.column(_rowid.column_name(name), declared, db.parse_colnames, db.parse_decltypes)
+            columns = [values.column(name, declared, db.parse_colnames, db.parse_decltypes)
                        for name, declared in zip(result.get("columns", ()), result.get("types", ()))]
             if columns:
                 self.description = tuple((name, None, None, None, None, None, None) for name, _ in columns)
             self._rows += [Row([(name, value_of(value)) for (name, value_of), value in zip(columns, row)])
                            for row in result.get("values", ())]
-            if verb in ("INSERT", "REPLACE"):  # with rows the server tells none
-                self.lastrowid = None if columns else _rowid.after_insert(sql, result.get("last_insert_id", 0), db._last_rowid)
-                if columns or result.get("rows_affected"):
-                    db._last_rowid = self.lastrowid
+        if results and verb in ("INSERT", "REPLACE"):
+            self.lastrowid = answer["connection"]["last_insert_rowid"]
         if self.description:
             self.rowcount = len(self._rows)
         elif verb in _DML:
@@ -271,27 +265,38 @@ class Connection(connections.Connection):
     commit_timeout: for so many seconds a COMMIT that got no answer is sent again.
     isolation_level: as in sqlite3. "IMMEDIATE" makes transactions wait for the write lease; None means autocommit.
     busy_timeout: seconds to wait for that lease. By default the server's -tx-busy-timeout.
+    concurrent: a transaction that starts with a write does not wait for that lease.
+    transaction_temp: TEMP objects end with their transaction instead of the connection.
+    implicit_commit: if false, what would commit without commit() raises instead, and setting isolation_level never does.
     """
 
-    _name = None  # what the next request carries; "new" until the first answer; None outside of a transaction
+    _remote = {"state": "", "autocommit": True}  # the connection, as the server last reported it
+    _begin = None  # a BEGIN to be sent with the next statement
+    _begun = False  # begin() opened the transaction, rather than SAVEPOINT or a script
+    _detach = False  # the state still names a transaction that has ended
     _failure = None  # why the transaction cannot go on
-    _wrote = False
-    _last_rowid = None  # of the connection's last insert, if known
-    _savepoints = ()  # their names, outermost first; tracked only if a SAVEPOINT opened the transaction
+    _repeat_uri = None  # for repeating the current request, if that is safe
     _isolation_level = ""
-    _settings = ""  # the connection's PRAGMAs, as the server last reported them
+    _implicit_commit = True
     _provisional = False  # a transaction is open where sqlite3 would have none: no BEGIN, SAVEPOINT or DML so far
-    _pending_defer = None  # request body of a PRAGMA defer_foreign_keys that only PRAGMAs have followed
+    _keys = None  # the argument of the last effective PRAGMA foreign_keys
+    _pending_defer = None  # a PRAGMA defer_foreign_keys that only PRAGMAs have followed
 
-    def __init__(self, *args, autocommit=False, commit_timeout=30.0, isolation_level="", busy_timeout=None, **more):
+    def __init__(self, *args, autocommit=False, commit_timeout=30.0, isolation_level="", busy_timeout=None,
+                 concurrent=False, transaction_temp=False, implicit_commit=True, **more):
         super().__init__(*args, **more)
+        self._flags = ["concurrent"] * bool(concurrent) + ["transaction_temp"] * bool(transaction_temp)
         self.autocommit, self.commit_timeout = autocommit, commit_timeout
         self.isolation_level, self.busy_timeout = isolation_level, busy_timeout
+        self._implicit_commit = implicit_commit
         self._login = (self.host, self.port, self._headers.get("Authorization"))
 
     @property
     def in_transaction(self):
-        return self._name is not None
+        return bool(self._begin or self._failure) or self._open_on_server()
+
+    def _open_on_server(self) -> bool:
+        return not (self._remote["autocommit"] or self._detach)
 
     @property
     def isolation_level(self) -> "str | None":
@@ -301,9 +306,10 @@ class Connection(connections.Connection):
     def isolation_level(self, level: "str | None") -> None:
         if (level or "").upper() not in _MODES:
             raise ValueError("isolation_level must be None or one of %r" % (_MODES,))
-        if level is None:
+        if level is None and self._implicit_commit:
+            self._before_implicit_commit("isolation_level = None")
             self.commit()
-        if None in (level, self._isolation_level):
+        if None in (level, self._isolation_level) and self._implicit_commit:
             self.autocommit = level is None
         self._isolation_level = level
 
@@ -326,17 +332,17 @@ class Connection(connections.Connection):
         """mode overrides isolation_level. "IMMEDIATE" and "EXCLUSIVE" wait for the write lease."""
         if self.in_transaction:
             raise OperationalError("cannot start a transaction within a transaction")
-        self._name = "new"
-        mode = (mode or self.isolation_level or "").upper()
-        if mode in ("IMMEDIATE", "EXCLUSIVE") or self._login in (_conflicted.get() or ()):
+        self._begun = True
+        mode, conflicted = (mode or self.isolation_level or "").upper(), _conflicted.get()
+        if mode in ("IMMEDIATE", "EXCLUSIVE") or self._login in (conflicted or ()):
             self._take_lease(consistency)
+        else:
+            self._begin = "BEGIN CONCURRENT" if mode == "CONCURRENT" or conflicted is not None else "BEGIN"
 
     def _take_lease(self, consistency: "str | None") -> None:
-        uri = "/db/execute?level=" + (consistency or "weak")
-        if self.busy_timeout is not None:
-            uri += "&busy_timeout=%dms" % max(0, self.busy_timeout * 1000)
+        self._begin = "BEGIN IMMEDIATE"
         try:
-            self._run("POST", uri + "&settings=" + self._settings, '["BEGIN IMMEDIATE"]', _JSON)
+            _raise_first_error(self._run([], "level=%s&" % (consistency or "weak")))
         except BaseException:
             self.rollback()
             raise
@@ -346,15 +352,11 @@ class Connection(connections.Connection):
         try:
             if self._failure:
                 raise self._failure
-            if self._name not in (None, "new"):
-                answer = self._commit_until_answered()
-                self._name = answer.get("tx")  # a deferred foreign key leaves it open
-                _raise_first_error(answer)
-        except (TryAgain, CommitUnknown) as e:
-            if isinstance(e, TransactionConflict) and _conflicted.get() is not None:
+            if self._open_on_server():
+                self._commit_until_answered(self._remote["state"])
+        except TransactionConflict:
+            if _conflicted.get() is not None:
                 _conflicted.get().add(self._login)
-            if not self._failure:
-                self._name = None  # it is gone, or may yet be committed
             raise
         finally:
             self.rollback()
@@ -363,22 +365,32 @@ class Connection(connections.Connection):
         """After a CommitUnknown: returns if that transaction is committed, and raises as commit() does."""
         if self.in_transaction:
             raise OperationalError("cannot start a transaction within a transaction")
-        self._name, self._wrote = name, True
-        self.commit()
+        own = self._remote, self._detach
+        try:
+            self._commit_until_answered(name, ["retry"])
+            if self.in_transaction:
+                raise TransactionLost("transaction lost: it was interrupted at an inner savepoint")
+        finally:
+            self.rollback()
+            if name != own[0]["state"]:
+                self._remote, self._detach = own
 
     def rollback(self):
         """Never fails: what the cluster does not hear of, it drops after -tx-idle-timeout."""
         try:
-            if self._name not in (None, "new"):
-                self._end("ROLLBACK", self._name.rpartition(".")[0])  # the number may be behind
+            if self._open_on_server():
+                self._post(_encode(["ROLLBACK"]), ["abort"] * bool(self._failure))
         except OperationalError:
             pass
         finally:
-            self._name, self._failure, self._wrote = None, None, False
-            self._provisional, self._pending_defer, self._savepoints = False, None, ()
+            self._begin, self._failure, self._detach = None, None, not self._remote["autocommit"]
+            self._begun, self._provisional, self._pending_defer = False, False, None
 
     def close(self):
         self.rollback()
+        if self._remote.get("has_temp"):
+            with contextlib.suppress(OperationalError):
+                self._post(b"[]", ["close"])
         super().close()
 
     def ping(self, reconnect=True):
@@ -388,7 +400,7 @@ class Connection(connections.Connection):
     def _retry_request(self, method, uri, body=None, headers=()):
         """In place of pyrqlite's, which sends anything ten times, and so may have it done ten times."""
         headers = {**self._headers, **dict(headers)}
-        repeats = _REPEATS if headers.get("Rqlite-Tx", "new") != "new" else 0
+        repeats = _REPEATS if self._repeat_uri else 0
         while True:
             if self._connection.sock and _has_ended(self._connection.sock):
                 self._connection.close()
@@ -398,7 +410,7 @@ class Connection(connections.Connection):
             except (OSError, http.client.HTTPException):
                 if repeats == 0:
                     raise
-            repeats -= 1
+            repeats, uri = repeats - 1, self._repeat_uri
             self._connection.close()
 
     def _ask(self, method, uri, body, headers):
@@ -408,100 +420,148 @@ class Connection(connections.Connection):
         except (OSError, http.client.HTTPException) as e:
             self._connection.close()
             raise _NoAnswer("no answer from %s:%s: %s" % (self.host, self.port, e)) from e
-        if response.status != 200:
+        if response.status != 200 and not (text.startswith("{") and '"connection"' in text):
             raise _refusal(response.status, text.strip())
         answer = json.loads(text)
-        self._settings = answer.get("settings", self._settings)
+        if "connection" in answer:
+            self._remote, self._detach = answer["connection"], False
+            if "error" in answer:
+                raise _failure_of(response.status, answer)
         if "error" in answer:
             raise (OperationalError if answer["error"] == "disallowed pragma" else _NoAnswer)(answer["error"])
         return answer
 
-    def _end_provisional(self) -> None:
+    def _post(self, body: bytes, flags: list, query: str = "", state: "str | None" = None) -> dict:
+        """One request of this connection. An older rqlited, which would ignore the state, rejects tx=-."""
+        flags = [*self._flags, *flags] + ["detach"] * (self._detach and not state)
+        if self.busy_timeout is not None:
+            query += "busy_timeout=%dms&" % max(0, self.busy_timeout * 1000)
+        uri = "/db/request?%sexact&blob_array&tx=-&connection=%s&connection_options=" % (query, state or self._remote["state"])
+        self._repeat_uri = uri + ",".join([*flags, "retry"]) if self._open_on_server() else None
+        # The flag retry requires a key. In a transaction, it is the state that identifies a repeated request.
+        key = {"Idempotency-Key": secrets.token_hex(16), "Idempotency-Serial": "1"} if self._repeat_uri or state else {}
+        try:
+            answer = self._ask("POST", uri + ",".join(flags), body, {**_JSON, **key})
+        finally:
+            self._repeat_uri = None
+        if "connection" not in answer:
+            raise _Ended(_TOO_OLD)
+        return answer
+
+    def _check_server(self) -> None:
+        """rqlite would ignore the state and run the statements, so the first request has none."""
+        try:
+            self._post(b"[]", [])
+        except OperationalError as e:
+            if isinstance(e, TransactionLost) or str(e).startswith("HTTP 400"):
+                raise OperationalError(_TOO_OLD) from e
+            raise
+
+    def _before_implicit_commit(self, cause: str, writes: bool = False) -> None:
+        if not self._implicit_commit:
+            raise OperationalError("%s needs to be outside a transaction, and implicit_commit is off; nothing was applied" % cause)
+        if writes or (self._open_on_server() and not self._remote.get("read_only")):
+            warnings.warn("%s commits the transaction's writes, so rollback() will not undo them" % cause, ImplicitCommitWarning, stacklevel=3)
+
+    def _end_provisional(self, cause: str) -> None:
         """Commit what sqlite3 would have autocommitted, before a statement that needs to be outside a transaction."""
         if not self._provisional:
             return
         if self._failure:
             raise self._failure
-        defer = self._pending_defer
-        # Reads have nothing to commit, and their snapshot may have expired while the connection was idle.
-        (self.commit if self._wrote else self.rollback)()
+        self._before_implicit_commit(cause)
+        self._commit_keeping_defer()
+
+    def _commit_keeping_defer(self) -> None:
+        defer = self._provisional and self._pending_defer
+        self.commit()
         if defer:
-            self._ask("POST", "/db/query?settings=" + self._settings, defer, _JSON)
+            self._run(defer)
 
-    def _changes_settings(self, body: bytes) -> bool:
-        """Whether these statements would, outside a transaction."""
-        before = self._settings
-        answer = self._ask("POST", "/db/query?settings=" + before, body, _JSON)
-        self._settings = before
-        return "settings" in answer
-
-    def _execute(self, verb: str, sql: str, uri: str, body: bytes) -> dict:
-        """Send statements, in a transaction if they belong in one."""
+    def _execute(self, verb: str, sql: str, statements: list, query: str, consistency: "str | None") -> dict:
+        """Send statements, in a transaction if they belong in one, and raise their error."""
         pragma = _bare(sql).lower() if verb == "PRAGMA" else ""
         defers = "defer_foreign_keys" in pragma  # the only PRAGMA that opens a transaction
-        if timeout := _BUSY_TIMEOUT.match(pragma):
-            self.busy_timeout = int(timeout[1]) / 1000
+        keys = [value in ("1", "on", "true", "yes") or (value not in ("0", "off", "false", "no") and value)
+                for value in _SETS_KEYS.findall(pragma)]
         # A transaction would ignore foreign_keys=OFF, and a table rebuild would then cascade.
-        if self._provisional and re.search(r"\bforeign_keys\b", pragma) and self._changes_settings(body):
-            self._end_provisional()
+        if keys and keys != self._keys:
+            self._end_provisional("PRAGMA foreign_keys")
         if verb == "VACUUM":
-            self._end_provisional()
+            self._end_provisional(verb)
         elif not self.in_transaction and not self.autocommit and (defers or not pragma):
-            level = re.search(r"level=(\w+)", uri)
-            self.begin(consistency=level and level[1])
+            self.begin(consistency=consistency)
             self._provisional = True
         if self._provisional and not pragma and _begins_in_sqlite3(sql):
             self._provisional = False
         if not pragma or (defers and re.search("[=(]", pragma)):
-            self._pending_defer = body if defers else None
-        if "queue&" not in uri:  # the queue merges the writes of many connections
-            uri += "&settings=" + self._settings
-        return self._run("POST", uri, body, _JSON)
+            self._pending_defer = statements if defers else None
+        if verb == "RELEASE" and self._open_on_server() and not (self._begun or self._failure):  # it may commit
+            return self._commit_until_answered("%s %s" % (self._remote["state"], sql))
+        was_open = self.in_transaction
+        answer = self._run(statements, query)
+        try:
+            _raise_first_error(answer)
+        except (IntegrityError, OperationalError) as e:
+            if not was_open or self.in_transaction:
+                raise
+            kind = _EndedByConstraint if isinstance(e, IntegrityError) else _Ended
+            self._failure = kind("transaction lost: a statement has rolled it back: %s" % e)
+            raise self._failure from None
+        if keys and not was_open:
+            self._keys = keys
+        return answer
 
-    def _run(self, method, uri, body, headers):
+    def _run(self, statements: list, query: str = "") -> dict:
         """Once the transaction has failed nothing is sent until it is ended: its second half must not run alone."""
         if self._failure:
             raise self._failure
-        if not self.in_transaction:
-            return self._ask(method, uri, body, headers)
+        begin, was_open = self._begin, self.in_transaction
+        body = _encode([begin, *statements] if begin else statements)
         try:
-            answer = self._ask(method, uri, body, {**headers, "Rqlite-Tx": self._name})
+            if not self._remote["state"]:
+                self._check_server()
+            answer = self._post(body, [], query)
         except _NoAnswer as e:
+            if not was_open:
+                raise
             self._failure = TransactionLost("transaction lost: %s" % e)
             raise self._failure from e
         except (TryAgain, _Ended) as e:
-            self._failure = e
+            self._failure = e if self.in_transaction else None
             raise
-        except OperationalError:  # refused, and so the transaction is as it was
+        except (IntegrityError, OperationalError):  # refused, and so the transaction is as it was
             raise
         except BaseException:  # as KeyboardInterrupt: nobody knows whether the statement has run
             self._connection.close()
-            self._failure = _Ended("transaction lost: a statement was interrupted")
+            self._failure = _Ended("transaction lost: a statement was interrupted") if was_open else None
             raise
-        if "tx" not in answer:
-            self._failure = _Ended("the server knows no transactions, and has run the statement by itself")
-            raise self._failure
-        self._name = answer["tx"]
-        self._wrote |= uri.startswith("/db/execute")
+        finally:
+            if self._open_on_server():
+                self._begin = None
+        if begin and "error" not in answer["results"][0]:
+            self._begin = None
+            del answer["results"][0]
         return answer
 
-    def _end(self, word, name):
-        """One that has only read ends by a query, which is all that its user may be permitted."""
-        if self._wrote:
-            return self._ask("POST", "/db/execute", json.dumps([word]), {**_JSON, "Rqlite-Tx": name})
-        return self._ask("GET", "/db/query?q=" + word, None, {"Rqlite-Tx": name})
-
-    def _commit_until_answered(self):
+    def _commit_until_answered(self, name, flags=()):
+        """name: the state, and after a space the statement if that is not COMMIT."""
         deadline = time.monotonic() + self.commit_timeout
+        state, _, sql = name.partition(" ")
         while True:
             try:
-                return self._end("COMMIT", self._name)
-            except (TryAgain, _Ended):
+                answer = self._post(_encode([sql or "COMMIT"]), flags, state=state)
+                break
+            except (TryAgain, _Ended, IntegrityError):
                 raise
             except OperationalError as e:  # no other refusal tells what became of a COMMIT that was sent before
-                if not isinstance(e, _NoAnswer) or time.monotonic() >= deadline:
-                    raise CommitUnknown("transaction %s may have been committed: %s" % (self._name, e), self._name) from e
+                if not isinstance(e, _NoAnswer) or self._remote.get("final") or time.monotonic() >= deadline:
+                    self._detach = True
+                    raise CommitUnknown("transaction %s may have been committed: %s" % (name, e), name) from e
+            flags = ["retry"]
             time.sleep(0.1)
+        _raise_first_error(answer)
+        return answer
 
 
 connect = Connection

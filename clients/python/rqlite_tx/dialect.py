@@ -24,6 +24,8 @@ class Dialect(SQLiteDialect_rqlite):
         args, options = super().create_connect_args(url)
         util.coerce_kw_type(options, "commit_timeout", float)
         util.coerce_kw_type(options, "busy_timeout", float)
+        for name in "concurrent", "transaction_temp", "implicit_commit":
+            util.coerce_kw_type(options, name, bool)
         return args, dict(options, port=url.port or 4001)
 
     def _get_server_version_info(self, connection):

@@ -5,14 +5,24 @@ from __future__ import annotations
 import sqlite3
 import weakref
 from collections import deque
+from functools import lru_cache
+from operator import attrgetter
 from typing import Any, Awaitable, Callable, Iterable
 
-from . import _options, _rowid, _sql, _values, errors
-from ._reply import Reply, check
+from . import _options, _sql, _values, errors
+from ._remote import Remote
+from ._reply import Reader, Reply, check
 from ._session import Session
 from ._transport import T, Transport, backoff
 
 RowFactory = Callable[[Any, Any], Any]
+
+_NAME = attrgetter("name")
+
+
+@lru_cache(maxsize=512)
+def _description(names: tuple[str, ...]) -> tuple[tuple[Any, ...], ...]:
+    return tuple((name, None, None, None, None, None, None) for name in names)
 
 
 class BaseConnection:
@@ -24,10 +34,10 @@ class BaseConnection:
     def __init__(self, transport: Transport) -> None:
         self.row_factory: RowFactory | None = None
         self.text_factory: _values.Converter = str
-        self.total_changes = 0
+        self._changes_offset = 0
         self._transport, self._options = transport, transport.options
-        self._session = Session(transport)
-        self._last_insert_id = 0
+        self._remote = Remote(transport)
+        self._session = Session(self._remote)
         self._subscriptions: weakref.WeakSet[Transport] = weakref.WeakSet()
 
     @property
@@ -36,7 +46,15 @@ class BaseConnection:
 
     @property
     def in_transaction(self) -> bool:
-        return bool(self._session.token)
+        return self._remote.in_transaction
+
+    @property
+    def total_changes(self) -> int:
+        return self._remote.connection.total_changes + self._changes_offset
+
+    @total_changes.setter
+    def total_changes(self, value: int) -> None:
+        self._changes_offset = value - self._remote.connection.total_changes
 
     @property
     def level(self) -> str:
@@ -46,6 +64,7 @@ class BaseConnection:
     @level.setter
     def level(self, name: str) -> None:
         self._options.level = _options.read_level(name)
+        self._remote.configure()
 
     def _subscription_transport(self) -> Transport:
         self._transport.check_open()
@@ -55,11 +74,11 @@ class BaseConnection:
 
     async def _commit(self) -> None:
         async with self._transport:
-            await self._session.commit()
+            await self._session.end(commit=True)
 
     async def _rollback(self) -> None:
         async with self._transport:
-            await self._session.rollback()
+            await self._session.end(commit=False)
 
     async def _finish(self, commit: bool) -> None:
         try:
@@ -72,7 +91,7 @@ class BaseConnection:
         if self.closed:
             return
         try:
-            await self._session.rollback()
+            await self._remote.close()
         finally:
             for transport in (self._transport, *self._subscriptions):
                 await transport.close()
@@ -88,7 +107,7 @@ class BaseConnection:
             await self._rollback()
 
     async def _transact(self, work: Callable[[], Awaitable[T]], attempts: int) -> T:
-        begin = f"BEGIN {self._options.isolation_level or ''}"
+        begin = "BEGIN IMMEDIATE" if self._options.isolation_level in ("IMMEDIATE", "EXCLUSIVE") else "BEGIN CONCURRENT"
         for attempt in range(attempts - 1):
             try:
                 return await self._transact_once(work, begin)
@@ -107,12 +126,13 @@ class BaseCursor:
         self.lastrowid: int | None = None
         self.rowcount = -1
         self.description: tuple[tuple[Any, ...], ...] | None = None
-        #: With autocommit=False: stream a read instead of opening a transaction for it.
+        #: Stream a read also inside a transaction. With autocommit=False, open none for it.
         self.stream = False
         self._closed = False
         self._reply: Reply | None = None
+        self._reader: Reader | None = None
         self._rows: deque[Any] = deque()
-        self._converters: list[_values.Converter | None] = []
+        self._converters: tuple[_values.Converter | None, ...] = ()
 
     def setinputsizes(self, sizes: object) -> None:
         """Required by PEP 249; has no effect."""
@@ -126,63 +146,72 @@ class BaseCursor:
         self.connection._transport.check_open()
 
     def _close(self) -> None:
-        self._closed, self._reply = True, None
+        self._closed, self._reply, self._reader = True, None, None
         self._rows.clear()
 
     def _reset(self) -> None:
         self._check_open()
-        self._reply, self.description, self.rowcount = None, None, -1
+        self._reply = self._reader = self.description = None
+        self.rowcount = -1
         self._rows.clear()
 
-    async def _submit(self, statement: _sql.Statement, rows: Iterable[_values.Parameters]) -> Reply:
-        self._reset()
-        async with self.connection._transport:
-            reply = await self.connection._session.execute(statement, rows, stream=self.stream)
-        if statement.verb in _sql.DML:
-            width = len(reply.results[0].columns) if reply.results else 0
-            self.rowcount = sum(len(r.packed_rows.kinds) // width if width else r.rows_affected for r in reply.results)
-            self.connection.total_changes += self.rowcount
-            if self.rowcount and statement.verb in ("INSERT", "REPLACE"):
-                self.connection._last_insert_id = reply.results[-1].last_insert_id
-        return reply
-
     async def _execute(self, sql: str, parameters: _values.Parameters) -> None:
-        statement = _sql.scan(sql)
-        reply = await self._submit(statement, [parameters])
-        self.lastrowid = self.connection._last_insert_id
-        if reply.results and reply.results[0].columns:
-            columns = [_values.describe(c, self.connection._options.detect_types) for c in reply.results[0].columns]
-            self.description = tuple((_rowid.column_name(name), None, None, None, None, None, None) for name, _ in columns)
-            self._converters = [converter for _, converter in columns]
+        statement, connection = _sql.scan(sql), self.connection
+        self._reset()
+        request = _values.bind(statement, parameters)
+        async with connection._transport:
+            reply = await connection._session.execute(statement, request, self.stream)
+            counters = connection._remote.connection
+        self.lastrowid = counters.last_insert_rowid
+        if statement.verb in _sql.DML:
+            self.rowcount = counters.changes
+        if reply.call:
+            self._reader = Reader(reply)
+        if reply.results and (columns := reply.results[0].columns[:]):
             self._reply = reply
-            if statement.verb in _sql.DML:
-                self.lastrowid = None  # the protocol has none with RETURNING
+            if detect_types := connection._options.detect_types:
+                names, self._converters = zip(*[_values.describe(column, detect_types) for column in columns])
+            else:
+                names = tuple(map(_NAME, columns))
+            self.description = _description(names)
 
     async def _executemany(self, sql: str, rows: Iterable[_values.Parameters]) -> None:
         statement = _sql.scan(sql)
         if statement.verb not in _sql.DML:
             raise sqlite3.ProgrammingError("executemany() takes only INSERT, UPDATE, DELETE or REPLACE")
-        await self._submit(statement, rows)
+        self._reset()
+        request = _values.bind_many(statement, rows)
+        async with self.connection._transport:
+            results = list((await self.connection._session.execute(statement, request)).results) if request.statements else []
+        width = len(results[0].columns) if results else 0
+        self.rowcount = sum(len(r.packed_rows.kinds) // width if width else r.rows_affected for r in results)
 
     async def _executescript(self, script: str) -> None:
         self._reset()
         async with self.connection._transport:
             await self.connection._session.execute_script(script)
 
-    async def _fill(self, wanted: int) -> None:
-        """Decode batches until `wanted` rows are ready, or all rows if it is negative."""
+    def _decode(self, wanted: int) -> Reply | None:
+        """Decode batches until `wanted` rows are ready, or all rows if it is negative. Return the reply if it must receive more."""
         self._check_open()
-        while self._reply and not 0 <= wanted <= len(self._rows):
-            async with self.connection._transport:
-                result = await self._reply.next_result()
+        while (reply := self._reply) and not 0 <= wanted <= len(self._rows):
+            if reply.call and not reply.results:
+                return reply
+            result = reply.next_result()
             if result is None:
                 self._reply = None
-                return
+                break
             check(result)
-            rows = _values.unpack(result.packed_rows, len(self._converters), self.connection.text_factory)
+            rows = _values.unpack(result.packed_rows, len(self.description or ()), self.connection.text_factory)
             if any(self._converters):
                 rows = [tuple(map(_values.convert, self._converters, row)) for row in rows]
             self._rows.extend(rows)
+        return None
+
+    async def _fill(self, wanted: int) -> None:
+        while reply := self._decode(wanted):
+            async with self.connection._transport:
+                await reply.read_ahead(1)
 
     def _pop(self) -> Any:
         row, factory = self._rows.popleft(), self.row_factory

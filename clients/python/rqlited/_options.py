@@ -40,6 +40,17 @@ class Options:
     check_same_thread: bool = True
     cached_statements: int = 0
 
+    concurrent: bool = False
+    transaction_temp: bool = False
+
+    def settings(self) -> str:
+        """The initial connection settings, in the server's format."""
+        return "" if self.foreign_keys is None else f"foreign_keys={self.foreign_keys:d}"
+
+    def begins_like_sqlite3(self) -> bool:
+        """Whether DML, and nothing else, opens a transaction."""
+        return self.autocommit == LEGACY_TRANSACTION_CONTROL and self.isolation_level is not None
+
 
 def read_level(name: str) -> str:
     if name.upper() not in pb.Level.keys():

@@ -5,62 +5,85 @@ from __future__ import annotations
 import math
 import sqlite3
 from collections import deque
-from typing import Any
 
 from . import database_pb2 as pb
 from . import errors
+from ._http2 import Call
 from ._transport import Transport
 
 
 class Reply:
-    """Dropping the last reference cancels an unfinished call."""
+    __slots__ = ("call", "results", "connection", "stateless", "_transport", "_repeatable", "_failure")
 
-    def __init__(self, transport: Transport, call: Any = None) -> None:
+    def __init__(self, transport: Transport, call: Call | None = None) -> None:
+        #: None once the call has ended.
+        self.call = call
         self.results: deque[pb.Result] = deque()
-        self.session: pb.Session | None = None
-        self._transport, self._call = transport, call
-        self._started = False
+        self.connection: pb.Connection | None = None
+        #: The call does not change the connection, so it may be cancelled or overlap others.
+        self.stateless = False
+        self._transport, self._repeatable = transport, True
         self._failure: sqlite3.Error | None = None
 
-    def __del__(self) -> None:
-        if self._call is not None:
-            self._call.cancel()
+    def cancel(self, reason: object = "it was cancelled") -> None:
+        if self.call:
+            self.call.cancel()
+            self.call, self._failure = None, errors.Unavailable(f"the result is incomplete; run the query again: {reason}")
 
     async def receive(self, messages: float = math.inf) -> None:
-        """Buffer messages. The status is always read with the last one, so a complete call is not cancelled."""
-        while self._call is not None and (messages > 0 or self.session is not None):
-            try:
-                message = await self._transport.read(self._call, pb.Response, repeatable=not self._started)
-                if message is None and self.session is None:
+        """Buffer messages. The status is always read with the last one."""
+        try:
+            while self.call and messages > 0:
+                message = await self._transport.read(self.call, pb.Response, self._repeatable)
+                if message is None:
                     raise errors.OutcomeUnknown("malformed response: the last message is missing")
-            except BaseException as error:
-                self._call = None
-                self._failure = errors.Unavailable(f"the result is incomplete; run the query again: {error}")
-                raise
-            if message is None:
-                self._call = None
-                return
-            messages -= 1
-            self._started = True
-            self.results.extend(message.results)
-            if message.HasField("session"):
-                self.session = message.session
+                self.results.extend(message.results[:])
+                if message.HasField("connection"):
+                    self.connection = message.connection
+                    if await self._transport.read(self.call, pb.Response, self._repeatable) is not None:
+                        raise errors.OutcomeUnknown("malformed response: a message follows the last one")
+                    self.call = None
+                else:
+                    self.stateless, self._repeatable = message.stateless, False
+                    messages -= 1
+        except BaseException as error:
+            self.cancel(error)
+            raise
 
-    async def read_ahead(self, messages: int) -> None:
+    async def read_ahead(self, messages: float) -> None:
         """Like receive(), but a failure is raised by next_result(), after the rows before it."""
         try:
             await self.receive(messages)
         except sqlite3.Error:
             pass
 
-    async def next_result(self) -> pb.Result | None:
-        while not self.results and self._call is not None:
-            await self.read_ahead(1)
+    async def discard(self) -> None:
+        """Read to the end, and raise any error."""
+        while self.call:
+            self.results.clear()
+            await self.receive(1)
+            for result in self.results:
+                check(result)
+
+    def next_result(self) -> pb.Result | None:
+        """Return the next buffered result, or None at the end."""
         if self.results:
             return self.results.popleft()
         if self._failure:
             raise self._failure
         return None
+
+
+class Reader:
+    """A cursor's claim on an unfinished reply. Dropping it cancels a stateless call."""
+
+    def __init__(self, reply: Reply) -> None:
+        self._reply = reply
+
+    def __del__(self) -> None:
+        self._reply.results = deque(maxlen=0)
+        if self._reply.stateless:
+            self._reply.cancel()
 
 
 def check(result: pb.Result) -> None:

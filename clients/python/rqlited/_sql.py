@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Just enough SQL scanning to route statements, track transactions and check parameters."""
+"""Just enough SQL scanning for implicit transactions and parameter checks."""
 from __future__ import annotations
 
 import re
 import sqlite3
 from functools import lru_cache
-from itertools import islice
 from typing import Iterator, NamedTuple
 
 READS = ("SELECT", "VALUES", "EXPLAIN")
@@ -15,19 +14,27 @@ _COMMENT = r"--[^\n]*|/\*.*?(?:\*/|\Z)"
 _QUOTED = r"""(?:'[^']*')+|(?:"[^"]*")+|(?:`[^`]*`)+|\[[^\]]*\]"""
 _TOKEN = re.compile(rf"{_COMMENT}|\ufeff|({_QUOTED}|\?\d*|[:@]?[\w$\x80-\U0010ffff]+|\S)", re.S | re.A)
 _SEMICOLON = re.compile(f"{_COMMENT}|{_QUOTED}|(;)", re.S)
+_PLAIN_CONTROL = re.compile("(BEGIN( DEFERRED| CONCURRENT)?|COMMIT|END|ROLLBACK)( TRANSACTION)?", re.I | re.A)
+_SETS_FOREIGN_KEYS = re.compile(r"PRAGMA (\w+ \. )?FOREIGN_KEYS [=(]")
 
 
 class Statement(NamedTuple):
     sql: str
-    verb: str  # the main keyword, after any WITH clause; or "ROLLBACK TO"
+    verb: str  # the main keyword, after any WITH clause
     words: list[str]  # the first tokens, unquoted and in upper case
     parameter_count: int
     parameter_names: dict[str, int]  # name with its prefix -> index, from 1
     plain_insert: bool  # INSERT ... VALUES (?, ...), so more rows can be appended
+    plain_control: bool  # COMMIT, ROLLBACK or a BEGIN that takes no lock, without further clauses
+    sets_foreign_keys: bool
 
 
 def _tokens(sql: str) -> Iterator[str]:
     return (match[1] for match in _TOKEN.finditer(sql) if match[1] and match[1] != ";")
+
+
+def is_empty(sql: str) -> bool:
+    return not any(_tokens(sql))
 
 
 def split(script: str) -> list[str]:
@@ -37,13 +44,11 @@ def split(script: str) -> list[str]:
         if match[1] and sqlite3.complete_statement(script[start:match.end()]):
             parts.append(script[start:match.start()])
             start = match.end()
-    return [part for part in (*parts, script[start:]) if any(_tokens(part))]
+    return [part for part in (*parts, script[start:]) if not is_empty(part)]
 
 
 def _verb(tokens: Iterator[str]) -> str:
     first = next(tokens, "").upper()
-    if first == "ROLLBACK" and "TO" in map(str.upper, tokens):
-        return "ROLLBACK TO"
     if first == "WITH":
         depth, previous = 0, ""
         for token in map(str.upper, tokens):
@@ -54,26 +59,6 @@ def _verb(tokens: Iterator[str]) -> str:
     return "COMMIT" if first == "END" else first
 
 
-def may_leave_transaction_open(statements: list[str]) -> bool:
-    verbs = (_verb(_tokens(sql)) for sql in reversed(statements))
-    return next((v for v in verbs if v in ("BEGIN", "SAVEPOINT", "COMMIT", "ROLLBACK")), "") in ("BEGIN", "SAVEPOINT")
-
-
-def temp_target(statement: Statement, known: set[str]) -> str | None:
-    """The TEMP object that a DDL statement creates, indexes, alters or drops, given the known ones."""
-    if statement.verb not in ("CREATE", "ALTER", "DROP"):
-        return None
-    words = [token.strip("'\"`[]").upper() for token in islice(_tokens(statement.sql), 12)]
-    words = [word for word in words if word not in ("IF", "NOT", "EXISTS", "UNIQUE", "VIRTUAL")] + [""] * 5
-    if words[1] in ("TEMP", "TEMPORARY"):
-        return words[5] if words[4] == "." else words[3]
-    if words[3] == ".":
-        return words[4] if words[2] == "TEMP" else None
-    if statement.verb == "CREATE":
-        return words[2] if words[1] == "INDEX" and words[4] in known else None
-    return words[2] if words[2] in known else None
-
-
 def _is_plain_insert(sql: str, tokens: list[str], count: int) -> bool:
     words = [token.upper() for token in tokens]
     if not count or words[0] not in ("INSERT", "REPLACE") or "VALUES" not in words or "SELECT" in words or "/*" in sql:
@@ -82,10 +67,14 @@ def _is_plain_insert(sql: str, tokens: list[str], count: int) -> bool:
     return row[::2] == ["(", *[","] * (count - 1), ")"] and all(re.match(r"\?$|[:@$]", word) for word in row[1::2])
 
 
-@lru_cache(maxsize=128)
-def scan(sql: str) -> Statement:
+def check_text(sql: str) -> None:
     if "\0" in sql:
         raise sqlite3.ProgrammingError("the query contains a null character")
+
+
+@lru_cache(maxsize=512)
+def scan(sql: str) -> Statement:
+    check_text(sql)
     sql, *others = split(sql) or [""]
     if others:
         raise sqlite3.ProgrammingError("execute() takes one statement at a time; use executescript()")
@@ -100,4 +89,5 @@ def scan(sql: str) -> Statement:
         elif token[0] in ":@$" and len(token) > 1 and token not in names:
             names[token] = count = count + 1
     words = [token.strip("'\"`[]").upper() for token in tokens[:8]]
-    return Statement(sql, _verb(iter(tokens)), words, count, names, _is_plain_insert(sql, tokens, count))
+    return Statement(sql, _verb(iter(tokens)), words, count, names, _is_plain_insert(sql, tokens, count),
+                     bool(_PLAIN_CONTROL.fullmatch(" ".join(tokens[:4]))), bool(_SETS_FOREIGN_KEYS.match(" ".join(words))))

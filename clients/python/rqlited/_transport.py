@@ -24,17 +24,19 @@ from urllib.parse import unquote
 from google.protobuf.message import DecodeError
 
 from . import _hosts, errors
+from . import database_pb2 as pb
 from ._http2 import Call, Channel, Refused
 from ._options import Options
 from ._sockets import AsyncSocket, BlockingSocket
 
 T = TypeVar("T")
 
+RUN = "/rqlite.v1.Database/Run"
+
 # Seconds of silence, despite a ping, after which a node counts as frozen. The short limit applies only where
 # giving up is harmless: on the first attempt of a request that can be repeated.
 _SHORT_PATIENCE, _LONG_PATIENCE = 3, 15
 _LEADER_CONNECT_SECONDS, _LEADER_RETRY_SECONDS = 1, 5
-_LIVENESS_REQUEST = b"\n\x08liveness"  # grpc.health.v1.HealthCheckRequest(service="liveness")
 _PERMISSION_DENIED, _OUT_OF_RANGE, _UNIMPLEMENTED, _UNAUTHENTICATED = "7", "11", "12", "16"
 _BY_STATUS = {
     _UNAUTHENTICATED: errors.AccessDenied,
@@ -70,6 +72,8 @@ def _translate(trailers: dict[str, str]) -> sqlite3.Error:
     if http == "413":
         return sqlite3.OperationalError("a proxy rejected the request as too large (HTTP 413); nothing was applied; "
                                         "raise the proxy's limit or send less")
+    if status == _UNIMPLEMENTED or http == "404":
+        return errors.Unavailable("the node is too old for this client; upgrade the servers first")
     if http in ("401", "403"):
         return errors.AccessDenied(message)
     if failure == "LOCKED":
@@ -112,6 +116,10 @@ class Transport:
         self.options = options
         self.closed = False
         self.pid = os.getpid()
+        #: A new connection's state, from the last node reached.
+        self.greeting: pb.Connection | None = None
+        #: Within retry(): an earlier attempt may have been executed.
+        self.in_doubt = False
         self._hosts = _hosts.Hosts(options.hosts, options.level in ("NONE", "AUTO"))
         self._channel: Channel | None = None
         self._channels: weakref.WeakSet[Channel] = weakref.WeakSet()  # includes those that cursors still read
@@ -120,6 +128,7 @@ class Transport:
         self._patience = _LONG_PATIENCE
         self._leader = ""  # as a follower reported it
         self._next_move = 0.0
+        self._level = options.level  # for which the host was chosen
         self._parked: tuple[_hosts.Hosts, Channel | None] | None = None  # for the other kind of read level
 
     async def sleep(self, seconds: float) -> None:
@@ -149,7 +158,7 @@ class Transport:
             channel.close()
 
     async def _open(self, host: str, timeout: float) -> Channel:
-        """The health check keeps a dead node behind a proxy from making a write's outcome unknown."""
+        """Connect and send an empty request, which detects a node that is frozen, too old, or down behind a proxy."""
         options, (name, port) = self.options, _hosts.split(host)
         headers = [(":scheme", "https" if self._tls else "http"), (":authority", options.tls_server_name or host)]
         if options.user:
@@ -161,7 +170,7 @@ class Transport:
             self._channels.add(channel)
             self.check_open()
             channel.deadline = time.monotonic() + timeout
-            call = await channel.start("/grpc.health.v1.Health/Check", _LIVENESS_REQUEST)
+            call = await channel.start(RUN, pb.RunRequest(settings=options.settings()).SerializeToString())
             while call.trailers is None:
                 await channel.receive(call)
         except socket.timeout:
@@ -169,8 +178,13 @@ class Transport:
             raise
         except UnicodeError as error:
             raise OSError(f"invalid host name: {error}") from None
-        if call.trailers.get("grpc-status") != "0":
-            raise ConnectionError(str(_translate(call.trailers)))
+        try:
+            while (message := await self.read(call, pb.Response)) is not None:
+                self.greeting = message.connection
+        except errors.AccessDenied:
+            pass  # the first statement reports it
+        except sqlite3.Error as error:
+            raise ConnectionError(str(error)) from None
         if not channel.ready:
             raise ConnectionError("the peer is closing the connection")
         channel.deadline = math.inf
@@ -200,7 +214,8 @@ class Transport:
     async def connect(self) -> Channel:
         """Return a channel that accepts a call."""
         self.check_open()
-        local = self.options.level in ("NONE", "AUTO")
+        self._level = self.options.level
+        local = self._level in ("NONE", "AUTO")
         if local != self._hosts.local and len(self._hosts.listed) > 1:
             await self._settle()
             resumed = self._parked or (_hosts.Hosts(self.options.hosts, local), None)
@@ -237,35 +252,37 @@ class Transport:
         return (_Refusal if isinstance(error, Refused) else errors.OutcomeUnknown)(str(error))
 
     async def start(self, path: str, request: bytes) -> Call:
-        channel = await self.connect()
+        channel = self._channel
+        if not (channel and channel.ready) or self._leader or self.options.level is not self._level:
+            channel = await self.connect()
         channel.patience = self._patience
         try:
             return await channel.start(path, request)
         except OSError as error:
             raise self._network_error(channel, error) from None
 
-    async def notify(self, path: str, request: bytes, wait: bool) -> None:
-        """Make a call whose outcome does not matter. Without `wait`, it ends in the background."""
+    async def notify(self, path: str, request: bytes) -> None:
+        """Make a call without waiting for its response."""
         await self._settle()
         for _ in range(2):
             try:
                 call = await self.start(path, request)
-            except _Refusal:
-                continue
-            except sqlite3.OperationalError:
+                if call.trailers is None:
+                    call.channel.detach()
                 return
-            if call.trailers is None:
-                call.channel.detach()
-            if wait:
-                await self._settle()
-            return
+            except sqlite3.OperationalError as error:
+                if not isinstance(error, _Refusal):
+                    return
 
     async def read(self, call: Call, response_type: Any, repeatable: bool = True) -> Any:
         """Return the next message, or None after the status OK."""
         try:
             while not call.messages:
                 if call.trailers is not None:
-                    return self.check_status(call.trailers)
+                    if call.trailers.get("grpc-status") != "0":
+                        raise _translate(call.trailers)
+                    self._leader = call.trailers.get("rqlite-leader", "")
+                    return None
                 if not repeatable:
                     call.channel.patience = _LONG_PATIENCE
                 await call.channel.receive(call)
@@ -276,14 +293,9 @@ class Transport:
             call.cancel()
             raise errors.OutcomeUnknown(f"malformed response: {error}") from None
 
-    def check_status(self, trailers: dict[str, str]) -> None:
-        if trailers.get("grpc-status") != "0":
-            raise _translate(trailers)
-        self._leader = trailers.get("rqlite-leader", "")
-
-    async def retry(self, attempt: Callable[[], Awaitable[T]], commits: bool = False) -> T:
+    async def retry(self, attempt: Callable[[], Awaitable[T]], commits: bool = False, once: bool = False) -> T:
         """Run attempt(), which must be safe to repeat, on one node after another until its outcome is known."""
-        deadline, failures, in_doubt, reconnected = 0.0, 0, False, False
+        deadline, failures, reconnected, self.in_doubt = 0.0, 0, False, False
         self._patience = _SHORT_PATIENCE if self.options.retry_timeout else _LONG_PATIENCE
         while True:
             try:
@@ -292,18 +304,18 @@ class Transport:
                 if isinstance(error, _Refusal) and not reconnected:
                     reconnected = True
                     continue
-                in_doubt |= commits and isinstance(error, errors.OutcomeUnknown)
+                self.in_doubt |= isinstance(error, errors.OutcomeUnknown)
                 deadline = deadline or time.monotonic() + self.options.retry_timeout
                 await self.next_host()
-                if time.monotonic() >= deadline:
-                    if in_doubt:
+                if once or getattr(error, "final", False) or time.monotonic() >= deadline:
+                    if commits and self.in_doubt:
                         raise errors.OutcomeUnknown(f"the write may have been applied: {error}") from None
                     raise errors.Unavailable(f"nothing was applied: {error}") from None
             except (errors.TransactionConflict, errors.ResultsLost):
                 raise
             except sqlite3.Error as error:
                 # A rejected retry says nothing about the earlier attempt.
-                if in_doubt and not hasattr(error, "sqlite_errorcode"):
+                if commits and self.in_doubt and not hasattr(error, "sqlite_errorcode"):
                     raise errors.OutcomeUnknown(f"the write may have been applied: {error}") from error
                 raise
             self._patience = _LONG_PATIENCE

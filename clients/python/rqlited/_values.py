@@ -15,6 +15,7 @@ Parameters = Union[Sequence[Any], Mapping[str, Any]]
 Converter = Callable[[bytes], Any]
 
 _NULL, _INTEGER, _REAL, _TEXT, _BLOB, _RAW_TEXT = range(6)
+_PLAIN_TYPES = {int, float, str, bytes, type(None)}
 _BULK_ROWS = 1000
 _GROUP_PARAMETERS = 200
 
@@ -34,32 +35,48 @@ def _ordered(statement: Statement, parameters: Parameters) -> Sequence[Any]:
     return parameters
 
 
-def bind(request: pb.Request, statement: Statement, rows: Iterable[Parameters]) -> None:
-    """Append a statement for each row. Bulk inserts share statements, which count against a transaction's size."""
-    width = statement.parameter_count
+def bind(statement: Statement, parameters: Parameters) -> pb.RunRequest:
+    request = pb.RunRequest()
+    target = request.statements.add()
+    target.sql = statement.sql
+    if type(parameters) is not tuple or len(parameters) != statement.parameter_count:
+        parameters = _ordered(statement, parameters)
+    _encode(target.parameters.add, parameters)
+    return request
+
+
+def bind_many(statement: Statement, rows: Iterable[Parameters]) -> pb.RunRequest:
+    """Bulk inserts share statements, which count against a transaction's size."""
+    request, width = pb.RunRequest(), statement.parameter_count
     group = max(_GROUP_PARAMETERS // width, 1) if statement.plain_insert else 1
     for i, parameters in enumerate(rows):
         if i < _BULK_ROWS or (i - _BULK_ROWS) % group == 0:
-            target = request.statements.add(sql=statement.sql)
+            target = request.statements.add(sql="" if i and width else statement.sql)  # empty SQL repeats the previous text
         _encode(target.parameters.add, _ordered(statement, parameters))
-    if group > 1:
+    if group > 1 and len(request.statements) > _BULK_ROWS:
+        if len(target.parameters) > width:  # changes() must count the last row alone
+            request.statements.add(parameters=target.parameters[-width:])
+            del target.parameters[-width:]
         for target in request.statements[_BULK_ROWS:]:
-            target.sql += f"\n,({','.join('?' * width)})" * (len(target.parameters) // width - 1)
+            target.sql = statement.sql + f"\n,({','.join('?' * width)})" * (len(target.parameters) // width - 1)
+    request.atomic = len(request.statements) > 1
+    return request
 
 
 def _encode(add: Callable[..., Any], values: Sequence[Any]) -> None:
     for number, given in enumerate(values, 1):
-        value = sqlite3.adapt(given, sqlite3.PrepareProtocol, given)
+        plain = type(given) in _PLAIN_TYPES and (type(given), sqlite3.PrepareProtocol) not in sqlite3.adapters
+        value = given if plain else sqlite3.adapt(given, sqlite3.PrepareProtocol, given)
         if value is None:
             add()
         elif isinstance(value, int):
             if not -2**63 <= value < 2**63:
                 raise OverflowError(f"parameter {number} does not fit a 64-bit INTEGER")
-            add(integer=int(value))
+            add().integer = int(value)
         elif isinstance(value, float):
-            add(real=value)
+            add().real = value
         elif isinstance(value, str):
-            add(text=value)
+            add().text = value
         else:
             try:
                 add(blob=bytes(memoryview(value)))

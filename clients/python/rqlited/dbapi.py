@@ -38,6 +38,7 @@ class Connection(BaseConnection):
         if name is None:
             self.commit()
         self._options.isolation_level = _options.isolation_level(name)
+        self._remote.configure()
 
     @property
     def autocommit(self) -> bool | int:
@@ -49,6 +50,7 @@ class Connection(BaseConnection):
         if value is True:
             self.commit()
         self._options.autocommit = value
+        self._remote.configure()
 
     def cursor(self, factory: Callable[[Connection], Cursor] | None = None) -> Cursor:
         return (factory or Cursor)(self)
@@ -111,13 +113,13 @@ class Cursor(BaseCursor):
         return self
 
     def fetchone(self) -> Any:
-        self._check_open()
-        return next(self, None)
+        if self._decode(1):
+            self.connection._run(self._fill(1))
+        return self._pop() if self._rows else None
 
     def fetchmany(self, size: int | None = None) -> list[Any]:
         size = self.arraysize if size is None else size
-        self._check_open()
-        if self._reply:
+        if self._decode(size):
             self.connection._run(self._fill(size))
         return self._take(size)
 

@@ -18,6 +18,9 @@ class Unavailable(sqlite3.OperationalError):
 class OutcomeUnknown(sqlite3.OperationalError):
     """The write may have been applied. Check before repeating it."""
 
+    #: The server reported that no retry can establish the outcome.
+    final = False
+
 
 class ResultsLost(sqlite3.OperationalError):
     """The request ran, but its results are incomplete. Do not repeat a write."""

@@ -103,7 +103,7 @@ def sqlite3_idioms_work():
 def begin_works_after_an_expired_read():
     db = family()
     db.execute("SELECT * FROM c")
-    db._end("ROLLBACK", db._name.rpartition(".")[0])  # as the idle timeout does
+    connect()._post(b'["ROLLBACK"]', [], state=db._remote["state"])  # as the idle timeout does
     for sql in "BEGIN IMMEDIATE", "DELETE FROM c", "COMMIT":
         db.execute(sql)
     assert committed("SELECT * FROM c") == []

@@ -304,6 +304,7 @@ def one_statement_fails_as_in_sqlite_and_several_as_a_whole():
 def what_has_no_name_is_sent_once():
     for autocommit in True, False:
         db, sent = connect(autocommit=autocommit), []
+        db.execute("PRAGMA foreign_keys")  # the first statement also checks the server's version
         hear = db._connection.getresponse
 
         def lose_the_answer():
@@ -314,7 +315,7 @@ def what_has_no_name_is_sent_once():
         db._init_connection = lambda: db._connection
         raises(rqlite_tx.OperationalError, db.execute, "UPDATE account SET balance = balance + 1")
         assert len(sent) == 1 and committed() == {"ann": 101}
-    connect()._end("ROLLBACK", json.loads(sent[0])["tx"])
+    connect()._post(b'["ROLLBACK"]', [], state=json.loads(sent[0])["connection"]["state"])
 
 
 def keys_can_be_deferred_by_the_first_statement():

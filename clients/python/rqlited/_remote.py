@@ -1,0 +1,211 @@
+# SPDX-License-Identifier: MIT
+"""The client's end of Database.Run: carries a connection's state from request to request. Callers hold the transport's lock."""
+from __future__ import annotations
+
+import math
+import secrets
+import sqlite3
+from contextlib import suppress
+from functools import lru_cache, partial
+
+from . import database_pb2 as pb
+from . import errors
+from ._reply import Reply, check
+from ._transport import RUN, Transport
+
+# A node cancels a stream that stalls, so an unfinished result is buffered, up to
+# about 32 MiB, when the connection moves on to another statement.
+_READ_AHEAD_MESSAGES = 512
+
+# When run() may return before a read has ended.
+NEVER, IF_STATELESS, ALWAYS = range(3)
+
+
+def _milliseconds(seconds: float) -> int:
+    return math.ceil(min(round(seconds * 1000, 6), 2**31 - 1))
+
+
+def request_of(sql: str) -> pb.RunRequest:
+    request = pb.RunRequest()
+    request.statements.add().sql = sql
+    return request
+
+
+@lru_cache(maxsize=16)
+def _encoded_begin(sql: str) -> bytes:
+    return request_of(sql).SerializeToString()
+
+
+class Remote:
+    def __init__(self, transport: Transport) -> None:
+        self.transport, self.options = transport, transport.options
+        #: As the server last reported it.
+        self.connection = transport.greeting or pb.Connection(autocommit=True)
+        #: Includes a transaction whose BEGIN has not been sent.
+        self.in_transaction = False
+        self._begin = ""  # to be sent with the next statement
+        #: The transaction is known to hold no lease, so no other connection waits for its end.
+        self.without_lease = False
+        self._lost = False  # a statement's outcome is unknown, so its transaction must not commit
+        self._detach = False  # the state still names a transaction that has ended
+        self._unfinished: Reply | None = None
+        self._pid, self._id, self._serial = transport.pid, secrets.token_urlsafe(16), 0
+        self.configure()
+
+    def configure(self) -> None:
+        """Encode the fields that only change with the options."""
+        options = self.options
+        self._fixed = pb.RunRequest(
+            connection_id=self._id, packed=True, level=options.level, concurrent=options.concurrent,
+            settings="" if self.connection.state else options.settings(),
+            transaction_temp=options.transaction_temp and not options.begins_like_sqlite3(),
+            freshness_ms=_milliseconds(options.freshness), freshness_strict=options.freshness_strict,
+            db_timeout_ms=_milliseconds(options.statement_timeout),
+            busy_timeout_ms=0 if options.timeout is None else _milliseconds(options.timeout) or -1).SerializeToString()
+
+    def _encode(self, request: pb.RunRequest) -> bytes:
+        request.serial = self._serial = self._serial + 1
+        request.state = self.connection.state
+        if self._detach:
+            request.detach = True
+        return request.SerializeToString() + self._fixed  # concatenated messages merge
+
+    def _adopt(self, connection: pb.Connection) -> None:
+        self.connection, self._detach = connection, False
+        if not connection.autocommit:
+            self._begin = ""
+        self.in_transaction = bool(self._begin) or not connection.autocommit
+
+    def _forget_transaction(self) -> None:
+        self.in_transaction, self._begin, self._lost, self._detach = False, "", False, not self.connection.autocommit
+
+    def _leave_parent(self) -> None:
+        """After fork(), the transaction and the TEMP objects remain the parent's."""
+        if self.connection.has_temp:
+            raise sqlite3.ProgrammingError("a connection with TEMP objects cannot be used after fork(); open a new one")
+        self._pid, self._id, self._unfinished = self.transport.pid, secrets.token_urlsafe(16), None
+        self.configure()
+        if self.in_transaction:
+            self._forget_transaction()
+            self.begin("BEGIN")
+            self._lost = True
+
+    async def catch_up(self) -> None:
+        """Bring the state up to date. Every operation starts with this."""
+        if self._pid != self.transport.pid:
+            self._leave_parent()
+        if reply := self._unfinished:
+            await reply.read_ahead(_READ_AHEAD_MESSAGES if reply.stateless else math.inf)
+            self._unfinished = None
+            if reply.stateless:
+                return
+            if reply.connection is None:
+                self._lost = self.in_transaction
+            else:
+                self._adopt(reply.connection)
+
+    def begin(self, sql: str) -> None:
+        """Open a transaction without a round trip."""
+        self.in_transaction, self._begin, self.without_lease = True, sql, not sql.endswith(("IMMEDIATE", "EXCLUSIVE"))
+
+    async def _attempt(self, request: bytes, streams: int, replies: list[Reply]) -> Reply:
+        if self.transport.in_doubt:
+            request += pb.RunRequest(retry=True).SerializeToString()
+        reply = Reply(self.transport, await self.transport.start(RUN, request))
+        replies.append(reply)
+        try:
+            await reply.receive(1)
+            if reply.call and streams != ALWAYS and not (streams and reply.stateless):
+                await reply.receive()
+            elif reply.call and self._begin:
+                await reply.receive(1)  # the first message may hold only the result of BEGIN
+        except errors.OutcomeUnknown as error:
+            error.final = reply.connection is not None and reply.connection.final
+            raise
+        return reply
+
+    async def run(self, request: pb.RunRequest, commits: bool, streams: int = NEVER) -> Reply:
+        """Send statements, and raise their first error. `commits`: they may have a lasting effect."""
+        if self._lost:
+            raise errors.TransactionConflict("the transaction was aborted; call rollback() and retry it")
+        begin, encoded = self._begin, self._encode(request)
+        if begin:
+            encoded = _encoded_begin(begin) + encoded
+        replies: list[Reply] = []
+        try:
+            reply = await self.transport.retry(partial(self._attempt, encoded, streams, replies), commits)
+        except BaseException as error:
+            self._after_failure(error, [r.connection for r in replies if r.connection is not None])
+            raise
+        results = reply.results
+        if begin and results and not results[0].statement and not results[0].HasField("error"):
+            results.popleft()
+            self._begin = ""
+        if reply.connection is None:
+            self._unfinished = reply
+        else:
+            self._adopt(reply.connection)
+        if not results:
+            self._lost = self.in_transaction
+            raise errors.ResultsLost("malformed response: a result is missing")
+        check(results[-1])
+        return reply
+
+    def _after_failure(self, error: BaseException, connections: list[pb.Connection]) -> None:
+        if connections:
+            self._adopt(connections[-1])
+        known = isinstance(error, sqlite3.Error) and not isinstance(error, (errors.Unavailable, errors.OutcomeUnknown, errors.ResultsLost))
+        if not known or isinstance(error, errors.TransactionConflict):
+            self._lost = self.in_transaction
+
+    def retract_begin(self) -> None:
+        """Drop a BEGIN that has not taken effect."""
+        if self._begin:
+            self._forget_transaction()
+
+    async def commit(self) -> None:
+        if not self._lost and (self._begin or not self.in_transaction or self.connection.read_only):
+            return await self.rollback()  # equivalent, and needs no response
+        try:
+            await self.run(request_of("COMMIT"), commits=True)
+        except (errors.TransactionConflict, errors.Unavailable):
+            await self.rollback()
+            raise
+        finally:
+            if self._lost:  # it may yet commit
+                self._forget_transaction()
+
+    async def rollback(self) -> None:
+        """Never fails: a transaction that the request does not reach expires on the server."""
+        try:
+            if not (self.connection.autocommit or self._detach):
+                request = request_of("ROLLBACK")
+                if self.connection.read_only and self.without_lease and not self._lost:
+                    await self.transport.notify(RUN, self._encode(request))
+                else:
+                    await self._try_once(request)
+        finally:
+            self._forget_transaction()
+
+    async def release(self) -> None:
+        """Free any transaction and TEMP objects on the server, if it can be reached."""
+        if self._unfinished and not self._unfinished.stateless:
+            await self.catch_up()
+        try:
+            if self.connection.has_temp or not (self.connection.autocommit or self._detach):
+                await self._try_once(pb.RunRequest(close=True))
+        finally:
+            self._forget_transaction()
+
+    async def close(self) -> None:
+        self.transport.check_fork()
+        if self._pid == self.transport.pid:
+            if self._unfinished:
+                self._unfinished.cancel()
+            await self.release()
+
+    async def _try_once(self, request: pb.RunRequest) -> None:
+        request.abort, self._begin = self._lost, ""
+        with suppress(sqlite3.OperationalError):
+            reply = await self.transport.retry(partial(self._attempt, self._encode(request), NEVER, []), once=True)
+            self._adopt(reply.connection or self.connection)

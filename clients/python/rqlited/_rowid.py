@@ -1,1 +1,0 @@
-../rqlite_tx/_rowid.py
