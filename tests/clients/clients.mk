@@ -3,7 +3,7 @@
 CLIENTS_ENV := $(CURDIR)/build/clients
 
 test-clients: ## install dependencies, build, test the drivers and third-party clients (T=name)
-	@bash deploy/build/install-packages $(PACKAGES) python3-venv git openssl ca-certificates \
+	@bash deploy/build/install-packages $(PACKAGES) python3-venv git openssl ca-certificates nginx haproxy \
 	    $$(command -v go >/dev/null || echo golang-go) $$(command -v npm >/dev/null || echo npm)
 	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl
 	@PATH="$(CLIENTS_ENV)/bin:$$PATH" PYTHON="$(CLIENTS_ENV)/bin/python" SUITE=clients REQUIRE_TOOLS=1 \
