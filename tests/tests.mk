@@ -69,7 +69,7 @@ $(BUILD)/tests/sim/sim-mutants: $(MUTANT_SRC:%.c=$(BUILD)/mutants/%.o) $(patsubs
 # --- fuzzing (clang's libFuzzer): tests/fuzz/fuzz_*.c -------------------------------------------
 FUZZ_SRC := $(wildcard tests/fuzz/fuzz_*.c)
 FUZZ_BIN := $(FUZZ_SRC:%.c=build/fuzz/%)
-fuzz-build: deps-fuzz
+fuzz-build:
 	@$(MAKE) --no-print-directory VARIANT=release build/fuzz/objects.txt
 	@$(MAKE) --no-print-directory CC=clang VARIANT=fuzz fuzz-bin
 fuzz-bin: $(FUZZ_BIN)
