@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""Benchmarks. The default mode compares this build with PostgreSQL, sqlite3 and release 7fe330a1.
+"""Benchmarks. The default mode compares this build with PostgreSQL and sqlite3.
 
-    make bench                       the whole comparison; about six minutes
+    make bench                       the whole comparison; about 17 minutes
+    make bench ARGS="--only 'app-*'" applications in Go and Python; about eight minutes
     make bench ARGS="--only insert-1,select-64 --rounds 9"
 
 The other modes measure this build beside the machine's limits.
@@ -282,7 +283,7 @@ def interrupted(number, _frame):
 
 def main():
     ap = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    ap.add_argument("--seconds", type=float, help="length of one run (default 4; in the comparison 1, and rounded up)")
+    ap.add_argument("--seconds", type=float, help="length of one run (default 4; in the comparison 5, and rounded up)")
     ap.add_argument("--only", default="", help="workloads of the comparison, separated by commas, with * as a wildcard: "
                     + ", ".join(compare.WORKLOADS) + ". Any other word selects workloads of --mode all")
     ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "all", "compare"],

@@ -21,6 +21,11 @@ def free_port():
         return s.getsockname()[1]
 
 
+def process_cpu(pid):
+    # The clock that clock_getcpuclockid(3) returns. /proc counts only in steps of 10 ms.
+    return time.clock_gettime(~pid << 3 | 2)
+
+
 def kill_nodes():
     """Kill every node that this process started."""
     for proc in STARTED:
@@ -83,8 +88,7 @@ class Node:
         return self.post("/db/query?level=" + level, [sql])["results"][0]["values"][0][0]
 
     def cpu(self):
-        # The clock that clock_getcpuclockid(3) returns. /proc counts only in steps of 10 ms.
-        return time.clock_gettime(~self.proc.pid << 3 | 2)
+        return process_cpu(self.proc.pid)
 
     def settle(self):
         """Wait until background work, such as a snapshot, no longer uses the CPU."""

@@ -11,7 +11,7 @@ from matplotlib.figure import Figure
 
 from .results import RATE, SYSTEMS, Row, number
 
-COLORS = dict(zip(SYSTEMS, ("#0072b2", "#b0b0b0", "#e69f00", "#009e73", "#cc79a7")))
+COLORS = dict(zip(SYSTEMS, ("#0072b2", "#56b4e9", "#b0b0b0", "#e69f00", "#009e73", "#cc79a7")))
 
 
 def panel(axes: Axes, row: Row) -> None:
@@ -22,8 +22,9 @@ def panel(axes: Axes, row: Row) -> None:
         bars = axes.barh(system, middle, xerr=[[middle - min(values)], [max(values) - middle]], color=COLORS[system],
                          error_kw={"linewidth": 0.8})
         axes.bar_label(bars, [number(middle)], padding=4)
-    axes.set_title(row.title.replace("`", ""), loc="left", fontsize=9, fontweight="bold")
-    axes.set_xlabel(f"{row.unit}, {'higher' if row.unit == RATE else 'lower'} is better", loc="left", color="#555555", labelpad=1)
+    title = ": ".join(filter(None, [row.group.partition(", beside")[0], row.title])).replace("`", "")
+    axes.set_title(title, loc="left", fontsize=9, fontweight="bold")
+    axes.set_xlabel(row.unit, loc="left", color="#555555", labelpad=1)
     axes.invert_yaxis()
     axes.margins(x=0.2)
     axes.set_xticks([])
@@ -32,8 +33,9 @@ def panel(axes: Axes, row: Row) -> None:
 
 
 def draw(rows: list[Row], path: str) -> None:
-    """One panel for each rate, and for each time that has a target."""
-    shown = [row for row in rows if row.unit == RATE or (row.target and row.unit in ("CPU s", "s", "ms"))] or rows
+    """One panel for each rate of the first table."""
+    rates = [row for row in rows if row.unit == RATE]
+    shown = [row for row in rates if row.group == rates[0].group] or rows
     lines = math.ceil(len(shown) / 2)
     # The same results give the same file.
     rcParams.update({"font.size": 9, "svg.hashsalt": "rqlited"})

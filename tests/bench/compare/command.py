@@ -13,21 +13,29 @@ import tempfile
 import time
 from dataclasses import asdict
 from fnmatch import fnmatch
+from functools import partial
 from pathlib import Path
 
 from nodes import ROOT, RQLITED, rewrite_sync_rate
 
-from . import lifecycle, postgres, rates, statements
-from .results import OURS, POSTGRES, RELEASE, RQLITE, SQLITE, Row, markdown, number
+from . import application, drivers, lifecycle, postgres, rates, statements
+from .bank import OPERATIONS
+from .results import BASELINE, OURS, POSTGRES, RQLITE, SQLITE, Row, markdown, number
 from .run import Run, output
 
 HERE = Path(__file__).parent
+APPLICATIONS = {
+    **{f"app-{language.lower()}-{size}": partial(drivers.beside_postgres, language=language, size=size)
+       for size in (1, 3) for language in application.MANY_CLIENTS},
+    "app-crowd": drivers.crowd, "app-follower": drivers.follower_first, "app-stream": drivers.large_result,
+    "app-freeze": drivers.frozen_leader,
+}
 STANDALONE = {
     "linearizable-1": rates.linearizable, "delete": statements.delete, "build": statements.build, "reads": statements.reads,
     "boot-join": lifecycle.boot_join, "restart": lifecycle.restart, "failover": lifecycle.failover,
     "elections": lifecycle.elections, "footprint": lifecycle.footprint,
 }
-WORKLOADS = [*rates.SINGLE_NODE, *STANDALONE]
+WORKLOADS = [*APPLICATIONS, *rates.SINGLE_NODE, *STANDALONE]
 
 
 def executable(path: str) -> str:
@@ -38,11 +46,13 @@ def executable(path: str) -> str:
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     add = parser.add_argument_group("options of the comparison").add_argument
-    add("--rounds", type=int, default=5, help="runs per system (default 5); large operations and 8 connections get half as many")
+    add("--rounds", type=int, default=5, help="runs per system (default 5); large operations and load generators get half as many")
     add("--scale", type=float, default=1, help="factor for the size of large operations and the length of observations")
-    add("--full", "--gigabyte", action="store_true",
-        help=f"add the slowest runs: boot and join with 1 GB, to check linearity, and the large DELETE on {RELEASE}")
-    add("--baseline", type=executable, metavar="BINARY", help=f"an optimised rqlited of {RELEASE} (default: build and cache it)")
+    add("--slice", type=float, default=0.5, help="seconds of one run of the app-* workloads (default 0.5)")
+    add("--operations", nargs="+", choices=OPERATIONS, default=list(OPERATIONS), help="rows of app-go-* and app-python-* (default all)")
+    add("--pgx", choices=["native", "stdlib"], default="native", help="use pgx through pgxpool (default) or database/sql")
+    add("--full", "--gigabyte", action="store_true", help="also boot and add a node with 1 GB, to check linearity")
+    add("--baseline", type=executable, metavar="BINARY", help="also measure this earlier build of rqlited, except in app-*")
     add("--rqlite", type=executable, metavar="BINARY", help="also measure this server binary of rqlite")
     add("--dir", type=Path, default=Path("/var/tmp"),
         help="parent of the temporary data directories (default /var/tmp); as root, the user nobody needs access to it")
@@ -68,19 +78,12 @@ def is_requested(parser: argparse.ArgumentParser, opts: argparse.Namespace) -> b
     for pattern in opts.only.split(","):
         if not selected(pattern):
             parser.error(f"--only {pattern} matches none of: {', '.join(WORKLOADS)}")
-    for name in "rounds", "scale", "seconds":
+    for name in "rounds", "scale", "seconds", "slice":
         if getattr(opts, name) is not None and not 0 < getattr(opts, name) < math.inf:
             parser.error(f"--{name} must be positive")
     if not opts.dir.is_dir():
         parser.error(f"--dir {opts.dir} is not a directory")
     return True
-
-
-def build_release() -> str:
-    done = subprocess.run(["bash", f"{ROOT}/tests/lib/old-build", "--optimised", RELEASE], stdout=subprocess.PIPE, text=True)
-    if done.returncode:
-        sys.exit(f"cannot build {RELEASE}; pass an optimised binary with --baseline")
-    return done.stdout.strip()
 
 
 def version(binary: str) -> str:
@@ -91,31 +94,38 @@ def describe(run: Run, only: str) -> dict[str, str]:
     model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
     memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
     filesystem = output("df", "--output=fstype", run.directory).split()[-1]
+    applications = any(name in APPLICATIONS for name in selected(only))
     arguments = (f"--rounds {run.rounds} --seconds {run.seconds}" + f" --scale {run.scale:g}" * (run.scale != 1)
                  + " --full" * run.full + f" --only {shlex.quote(only)}" * bool(only)
-                 + " --rqlite BINARY" * (RQLITE in run.binaries))
+                 + f" --slice {run.slice:g}" * applications + " --pgx stdlib" * (run.pgx == "stdlib")
+                 + f" --operations {' '.join(run.operations)}" * (run.operations != list(OPERATIONS))
+                 + " --baseline BINARY" * (BASELINE in run.binaries) + " --rqlite BINARY" * (RQLITE in run.binaries))
     return {
         "Command": f'`make bench ARGS="{arguments}"`, on {time.strftime("%Y-%m-%d")}',
         "Machine": f"{model[1] if model else platform.machine()}, {memory / 2**30:.0f} GiB, "
-                   f"{len(os.sched_getaffinity(0))} cores shared by the servers and the load generator",
+                   f"{len(os.sched_getaffinity(0))} cores shared by the servers and the clients",
         "System": f"{platform.freedesktop_os_release()['PRETTY_NAME']}, Linux {platform.release().split('-')[0]}",
         "Disk": f"{filesystem}, {number(rewrite_sync_rate(run.directory, 0.5))} synced 4 KiB writes per second",
         **{system: version(binary) for system, binary in run.binaries.items()},
-        POSTGRES: output(postgres.program("postgres"), "--version").split()[2] + ", with `pgbench -M prepared`",
+        POSTGRES: output(postgres.program("postgres"), "--version").split()[2],
         SQLITE: output("sqlite3", "--version").split()[0] + ", on a file, with `secure_delete` off",
-        "Settings": "defaults, over loopback TCP. Before acknowledging a write, rqlited syncs its Raft log and PostgreSQL its WAL",
+        "Settings": "defaults, over loopback TCP, so rqlited's database is in memory. "
+                    "Before acknowledging a write, rqlited syncs its Raft log and PostgreSQL its WAL",
+        **(application.describe(run.pgx) if applications else {}),
     }
 
 
 def measure(opts: argparse.Namespace, results: Path) -> None:
-    binaries = {OURS: RQLITED, RELEASE: opts.baseline or build_release()} | ({RQLITE: opts.rqlite} if opts.rqlite else {})
+    binaries = {system: path for system, path in ((OURS, RQLITED), (BASELINE, opts.baseline), (RQLITE, opts.rqlite)) if path}
     names, started = selected(opts.only), time.monotonic()
     with tempfile.TemporaryDirectory(prefix="rqlited-bench-", dir=opts.dir.resolve()) as directory:
         os.chmod(directory, 0o711)  # PostgreSQL may run as another user
-        run = Run(binaries, Path(directory), opts.rounds, math.ceil(opts.seconds or 1), opts.scale, opts.full)
+        run = Run(binaries, Path(directory), opts.rounds, math.ceil(opts.seconds or 5), opts.scale, opts.full,
+                  opts.slice, opts.operations, opts.pgx)
         setup = describe(run, opts.only)
         single = [name for name in names if name in rates.SINGLE_NODE]
-        steps = {", ".join(single): lambda run: rates.single_node(run, single)} if single else {}
+        steps = {name: APPLICATIONS[name] for name in names if name in APPLICATIONS}
+        steps |= {", ".join(single): lambda run: rates.single_node(run, single)} if single else {}
         steps |= {name: STANDALONE[name] for name in names if name in STANDALONE}
         for name, step in steps.items():
             print(f"[{time.monotonic() - started:3.0f} s] {name}", file=sys.stderr)

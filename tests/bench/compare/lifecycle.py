@@ -9,7 +9,7 @@ from contextlib import ExitStack
 import big
 from nodes import BIN, Cluster, Node, gap
 
-from .results import RELEASE, Row, growth
+from .results import Row, growth
 from .run import Run, interleave, series, verify
 from .statements import make_file
 
@@ -26,11 +26,11 @@ def wait_for_row(node: Node, rowid: int) -> None:
         time.sleep(0.002)
 
 
-def transfer(run: Run, megabytes: int, target: float | None) -> list[Row]:
+def transfer(run: Run, megabytes: int) -> list[Row]:
     source, count = run.directory / "boot.sqlite", megabytes * ROWS_PER_MB
     make_file(source, count)
     size = f"{source.stat().st_size / 1e6:,.0f} MB"
-    boot, join = (run.add(Row(f"{name}, {size}", "s", RELEASE, target)) for name in ("`/boot`", "Join"))
+    boot, join = (run.add(Row(f"{name}, {size}", "s")) for name in ("`/boot`", "Adding a node"))
     for system in interleave(run.binaries, run.long_rounds):
         with run.scratch() as scratch:
             first = run.node(system, scratch)
@@ -49,9 +49,9 @@ def transfer(run: Run, megabytes: int, target: float | None) -> list[Row]:
 
 def boot_join(run: Run) -> None:
     megabytes = run.scaled(100)
-    small = transfer(run, megabytes, 0.6)
-    large = transfer(run, 10 * megabytes, None) if run.full else [Row("", "s")] * 2
-    for name, before, after in zip(("`/boot`", "Join"), small, large):
+    small = transfer(run, megabytes)
+    large = transfer(run, 10 * megabytes) if run.full else []
+    for name, before, after in zip(("`/boot`", "Adding a node"), small, large):
         run.add(growth(f"{name}, cost of 10 × the size", before, after))
 
 
@@ -68,8 +68,8 @@ def filled_cluster(run: Run, system: str, scratch: str) -> Cluster:
 
 
 def failover(run: Run) -> None:
-    write_gap = run.add(Row("Write gap after `kill -9` of the leader", "ms", RELEASE, 0.4))
-    old_leader = run.add(Row("Killed leader ready again, 3 nodes", "ms", RELEASE, 0.15))
+    write_gap = run.add(Row("Write gap after `kill -9` of the leader", "ms"))
+    old_leader = run.add(Row("Killed leader ready again, 3 nodes", "ms"))
     for system in interleave(run.binaries, run.rounds):
         with run.scratch() as scratch:
             cluster = filled_cluster(run, system, scratch)
@@ -80,7 +80,7 @@ def failover(run: Run) -> None:
 
 
 def restart(run: Run) -> None:
-    member = run.add(Row("Killed follower ready again, 3 nodes", "ms", RELEASE, 0.15))
+    member = run.add(Row("Killed follower ready again, 3 nodes", "ms"))
     single = run.add(Row("Killed single node ready again", "ms"))
     for system in interleave(run.binaries, run.rounds):
         with run.scratch() as scratch:
@@ -100,7 +100,7 @@ def term(cluster: Cluster) -> int:
 def elections(run: Run) -> None:
     """All clusters run at the same time, each with 8 writers, beside 8 busy processes per core."""
     seconds = run.scaled(10)
-    row = run.add(Row(f"False elections in {seconds} s on a busy machine", "count", RELEASE, 1))
+    row = run.add(Row(f"False elections in {seconds} s on a busy machine", "count"))
     with run.scratch() as scratch, ExitStack() as stack:
         clusters = {system: filled_cluster(run, system, scratch) for system in run.binaries}
         before = {system: term(cluster) for system, cluster in clusters.items()}
@@ -118,8 +118,8 @@ def elections(run: Run) -> None:
 def footprint(run: Run) -> None:
     """All systems are idle at the same time."""
     sizes = "1 node", "3 nodes"
-    cpu = {size: run.add(Row(f"Idle CPU, {size}", "ms/s", RELEASE, 1)) for size in sizes}
-    memory = {size: run.add(Row(f"Idle memory, {size}", "MiB", RELEASE, 1)) for size in sizes}
+    cpu = {size: run.add(Row(f"Idle CPU, {size}", "ms/s")) for size in sizes}
+    memory = {size: run.add(Row(f"Idle memory, {size}", "MiB")) for size in sizes}
     seconds = run.scaled(3)
     for _ in range(run.long_rounds):
         with run.scratch() as scratch:

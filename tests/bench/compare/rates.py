@@ -1,26 +1,25 @@
 """Request rates and latencies.
 
-Both load generators have one thread, keep one request in flight per connection, bind a uniformly random key and fail at the
-first error.
+Both load generators keep one request in flight per connection, bind a uniformly random key and fail at the first error.
 """
+import os
 import random
 import re
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 from nodes import BIN, Node
 
 from . import postgres
-from .results import POSTGRES, RATE, RELEASE, Row, Sample
+from .results import POSTGRES, RATE, Row, Sample
 from .run import Run, children_cpu, interleave, output, series, verify
 
 KEYS = 100_000
 INSERT = "INSERT INTO events(k, name) VALUES(?, 'fiona')"
 SELECT = "SELECT name FROM points WHERE id = ?"
-# Statement, connections, and target relative to PostgreSQL.
-SINGLE_NODE = {
-    "insert-1": (INSERT, 1, 1.05), "select-1": (SELECT, 1, 1.2),
-    "insert-8": (INSERT, 8, None), "select-8": (SELECT, 8, None),
-    "insert-64": (INSERT, 64, 4), "select-64": (SELECT, 64, 2),
-}
+SINGLE_NODE = {f"{name}-{connections}": (sql, connections)
+               for connections in (1, 8, 64) for name, sql in (("insert", INSERT), ("select", SELECT))}
 MICROSECONDS = {"ns": 1e-3, "µs": 1, "ms": 1e3, "s": 1e6}
 
 
@@ -30,17 +29,26 @@ def schema(generated_id: str = "INTEGER") -> list[str]:
             series(KEYS) + "INSERT INTO points SELECT i, 'name ' || i FROM n"]
 
 
-def load(node: Node, path: str, sql: str, connections: int, seconds: float) -> Sample:
+def load(node: Node, path: str, sql: str, connections: int, seconds: float, threads: int = 1) -> Sample:
+    """rqbench has one thread, so several processes share the connections."""
+    def generate(_: int) -> str:
+        return output(f"{BIN}/rqbench", "-a", f"127.0.0.1:{node.http}", "-p", path, "-c", connections // threads, "-d", f"{seconds}s",
+                      "-l", "-keys", KEYS, f'["{sql}",{{key}}]')
+
     client, server = children_cpu(), node.cpu()
-    text = output(f"{BIN}/rqbench", "-a", f"127.0.0.1:{node.http}", "-p", path, "-c", connections, "-d", f"{seconds}s", "-l",
-                  "-keys", KEYS, f'["{sql}",{{key}}]')
+    with ThreadPoolExecutor(threads) as pool:
+        text = "\n".join(pool.map(generate, range(threads)))
     node.settle()
-    fields = dict(line.split(": ", 1) for line in text.splitlines())
-    requests = int(fields["Requests"])
-    latencies = {f"{name}_us": float(value) * MICROSECONDS[unit]
-                 for name, value, unit in re.findall(r"(p50|p99): ([\d.]+)(\w+)", text)}
-    return {"value": float(fields["Requests/sec"]), **latencies, "requests": requests,
+    requests, rate = (sum(map(float, re.findall(rf"^{name}: (.*)", text, re.M))) for name in ("Requests", "Requests/sec"))
+    latencies = {f"{name}_us": max(float(value) * MICROSECONDS[unit] for value, unit in re.findall(name + r": ([\d.]+)(\w+)", text))
+                 for name in ("p50", "p99")}
+    return {"value": rate, **latencies, "requests": requests,
             "client_cpu_us": (children_cpu() - client) * 1e6 / requests, "server_cpu_us": (node.cpu() - server) * 1e6 / requests}
+
+
+def best_threads(connections: int, cores: int, trial: Callable[[int], Sample]) -> int:
+    counts = [count for count in (1, 2, 4, 8) if count <= min(connections, cores)]
+    return max(counts, key=lambda count: trial(count)["value"]) if len(counts) > 1 else 1
 
 
 def single_node(run: Run, names: list[str]) -> None:
@@ -53,16 +61,20 @@ def single_node(run: Run, names: list[str]) -> None:
             node.settle()
         servers = {**nodes, POSTGRES: server}
         inserted = dict.fromkeys(servers, 0)
-        for name in names:
-            sql, connections, target = SINGLE_NODE[name]
-            title, path = ("INSERT", "/db/execute") if sql == INSERT else ("Point SELECT", "/db/query")
-            row = run.add(Row(f"{title}, {connections} connection{'s' * (connections > 1)}", RATE, POSTGRES, target))
-            for system in interleave(servers, run.rounds if target else run.long_rounds):
-                sample = (server.load(sql, KEYS, connections, run.seconds) if system == POSTGRES
-                          else load(nodes[system], path, sql, connections, run.seconds))
-                row.record(system, **sample)
-                if sql == INSERT:
-                    inserted[system] += int(sample["requests"])
+
+        def measure(system: str, sql: str, connections: int, seconds: int, threads: int) -> Sample:
+            sample = (server.load(sql, KEYS, connections, seconds, threads) if system == POSTGRES
+                      else load(nodes[system], "/db/execute" if sql == INSERT else "/db/query", sql, connections, seconds, threads))
+            inserted[system] += int(sample["requests"]) * (sql == INSERT)
+            return sample | {"threads": threads}
+
+        for sql, connections in (SINGLE_NODE[name] for name in names):
+            title = "INSERT" if sql == INSERT else "Point SELECT"
+            row = run.add(Row(f"{title}, {connections} connection{'s' * (connections > 1)}", RATE, POSTGRES))
+            threads = {system: best_threads(connections, len(os.sched_getaffinity(0)),
+                                            partial(measure, system, sql, connections, min(run.seconds, 2))) for system in servers}
+            for system in interleave(servers, run.long_rounds):
+                row.record(system, **measure(system, sql, connections, run.seconds, threads[system]))
         for system, each in servers.items():
             verify(f"rows inserted into {system}", each.value("SELECT count(*) FROM events"), inserted[system])
             for key in 1, random.randint(1, KEYS), KEYS:
@@ -70,12 +82,12 @@ def single_node(run: Run, names: list[str]) -> None:
 
 
 def linearizable(run: Run) -> None:
-    row = run.add(Row("Linearizable read, 3 nodes, 1 connection", RATE, RELEASE, 1.5))
+    row = run.add(Row("Linearizable read, 3 nodes, 1 connection", RATE))
     with run.scratch() as scratch:
         leaders = {system: run.cluster(system, scratch).leader()[0] for system in run.binaries}
         for system, leader in leaders.items():
             leader.post("/db/execute", schema())
             verify(f"linearizable read on {system}", leader.value([SELECT, KEYS], "linearizable"), f"name {KEYS}")
             leader.settle()
-        for system in interleave(leaders, run.rounds):
+        for system in interleave(leaders, run.long_rounds):
             row.record(system, **load(leaders[system], "/db/query?level=linearizable", SELECT, 1, run.seconds))

@@ -22,6 +22,9 @@ class Run:
     seconds: int
     scale: float
     full: bool
+    slice: float  # seconds of one measurement through a driver
+    operations: list[str]
+    pgx: str
     rows: list[Row] = field(default_factory=list)
 
     @property

@@ -5,7 +5,7 @@ from pathlib import Path
 import big
 from nodes import Node
 
-from .results import RELEASE, SQLITE, Row, growth
+from .results import SQLITE, Row, growth
 from .run import Run, children_cpu, interleave, output, series, verify
 
 TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, k INTEGER, body TEXT, doc TEXT)"
@@ -14,7 +14,7 @@ FTS_TABLE = "CREATE VIRTUAL TABLE f USING fts5(body)"
 FTS_FILL = "INSERT INTO f(rowid, body) SELECT id, body FROM t"
 READS = {
     "Scan": "SELECT sum(k % 7) FROM t WHERE body LIKE '%b1%'",
-    "Join": "SELECT sum(length(b.body)) FROM t a JOIN t b ON b.id = a.k % (SELECT max(id) FROM t) + 1",
+    "Query with a join": "SELECT sum(length(b.body)) FROM t a JOIN t b ON b.id = a.k % (SELECT max(id) FROM t) + 1",
     "FTS5 query": "SELECT sum(rowid) FROM (SELECT rowid FROM f WHERE f MATCH 'a1* OR b2*' ORDER BY rank, rowid LIMIT 10)",
     "JSON extraction": "SELECT sum(doc ->> 'n') FROM t WHERE doc ->> '$.tags[1]' < 5",
 }
@@ -61,13 +61,11 @@ def write(db: Node | Shell, *statements: str) -> float:
     return db.cpu() - before
 
 
-def delete_all(run: Run, rows: int, release_rounds: int, target: float | None) -> Row:
-    row = run.add(Row(f"`DELETE FROM t`, {rows:,} rows, one index", "CPU s", SQLITE, target))
+def delete_all(run: Run, rows: int) -> Row:
+    row = run.add(Row(f"`DELETE FROM t`, {rows:,} rows, one index", "CPU s", SQLITE))
     source = run.directory / "delete.sqlite"
     make_file(source, rows)
     for system in interleave([*run.binaries, SQLITE], run.long_rounds):
-        if system == RELEASE and len(row.values(system)) == release_rounds:
-            continue
         with run.scratch() as scratch:
             db = database(run, system, scratch)
             if isinstance(db, Shell):
@@ -84,16 +82,14 @@ def delete_all(run: Run, rows: int, release_rounds: int, target: float | None) -
 
 def delete(run: Run) -> None:
     rows = run.scaled(500_000)
-    small = delete_all(run, rows, run.long_rounds, None)
-    # The release needs about a minute per round, and is not this target's reference.
-    large = delete_all(run, 10 * rows, int(run.full), 6)
+    small, large = delete_all(run, rows), delete_all(run, 10 * rows)
     run.add(growth("`DELETE FROM t`, cost of 10 × the rows", small, large))
 
 
 def build(run: Run) -> None:
     count = run.scaled(200_000)
     steps = {"Bulk fill": fill(count), "Index build": INDEX, "FTS5 build": FTS_FILL}
-    rows = {sql: run.add(Row(f"{title}, {count:,} rows", "CPU s", RELEASE, 0.7)) for title, sql in steps.items()}
+    rows = {sql: run.add(Row(f"{title}, {count:,} rows", "CPU s", SQLITE)) for title, sql in steps.items()}
     for system in interleave([*run.binaries, SQLITE], run.long_rounds):
         with run.scratch() as scratch:
             db = database(run, system, scratch)
@@ -115,7 +111,7 @@ def reads(run: Run) -> None:
             node.settle()
         databases = {**nodes, SQLITE: shell}
         for title, sql in READS.items():
-            row = run.add(Row(f"{title}, {count:,} rows", "CPU ms"))
+            row = run.add(Row(f"{title}, {count:,} rows", "CPU ms", SQLITE))
             expected = shell.value(sql)
             for system in interleave(databases, run.rounds):
                 db = databases[system]

@@ -7,16 +7,16 @@ from pathlib import Path
 import pytest
 
 sys.path.append(str(Path(__file__).parents[2] / "bench"))
-from compare import command, postgres  # noqa: E402
-from compare.results import OURS, POSTGRES, RATE, RELEASE, Row, growth, percentile, table  # noqa: E402
+from compare import command, postgres, rates  # noqa: E402
+from compare.results import BASELINE, CONCURRENT, OURS, POSTGRES, RATE, Row, application_table, growth, percentile, table  # noqa: E402
 from compare.run import interleave  # noqa: E402
 
 
-def measured(unit, target, ours, theirs, reference=RELEASE):
-    row = Row("work", unit, reference, target)
+def measured(unit, ours, theirs, reference=BASELINE):
+    row = Row("work", unit, reference)
     for system, values in (OURS, ours), (reference, theirs):
         for value in values:
-            row.record(system, value, p50_us=value / 100, p99_us=value / 10)
+            row.record(system, value, p50_us=value / 100, p99_us=value / 10, server_cpu_us=value / 1000, failed=0, requests=1)
     return row
 
 
@@ -35,32 +35,34 @@ def test_each_system_starts_a_round():
     assert "".join(interleave("abc", 3)) == "abcbcacab"
 
 
-@pytest.mark.parametrize("unit, target, ours, theirs, verdict", [
-    (RATE, 2, [20], [10], "met"),
-    (RATE, 2, [19], [10], "missed"),
-    ("s", 0.5, [4], [10], "met"),
-    ("s", 0.5, [4, 6, 7], [10, 10, 10], "missed (2 of 3 rounds)"),
-    ("s", 0.5, [1, 9, 10], [2, 3, 20], "met (2 of 3 rounds)"),
-    ("count", 1, [0], [0], "met"),
-    ("count", 1, [1], [0], "missed"),
-    ("s", 1, [], [], "not run"),
-    ("s", None, [1], [2], ""),
-])
-def test_the_verdict_follows_the_median_of_the_paired_ratios(unit, target, ours, theirs, verdict):
-    assert measured(unit, target, ours, theirs).verdict() == verdict
+def test_ratios_pair_the_values_of_one_round():
+    assert measured("s", [1, 9, 0, 1], [2, 3, 0, 0]).ratios() == [0.5, 3, 1, float("inf")]
+    assert growth("", measured("s", [2], [2]), measured("s", [38], [20])).values(OURS) == [19]
 
 
-def test_superlinear_growth_is_a_miss():
-    small = measured("s", None, [2], [2])
-    assert [growth("", small, measured("s", None, [cost], [20])).verdict() for cost in (21, 38)] == ["met", "missed"]
+def test_each_load_generator_gets_its_fastest_thread_count():
+    def trial(threads):
+        return {"value": {1: 10, 2: 30, 4: 20}[threads]}
+    assert [rates.best_threads(connections, 4, trial) for connections in (1, 64)] == [1, 2]
 
 
-def test_the_table_has_percentiles_ratios_and_targets():
-    text = table([measured(RATE, 1.2, [3000, 4004, 5000], [2000] * 3, POSTGRES), measured("s", 0.1, [1, 2, 4], [8] * 3)])
-    header, _, rate, cost = ([cell.strip() for cell in line.split("|")[1:-1]] for line in text.splitlines())
-    assert header[1:4] == [OURS, RELEASE, POSTGRES]
-    assert rate == ["work", "4,000 (40 / 400)", "", "2,000 (20 / 200)", "2.00 × PostgreSQL (1.50–2.50)", "≥ 1.2 ×", "met"]
-    assert cost == ["work (s)", "2 / 4", "8 / 8", "", "0.25 × 7fe330a1 (0.12–0.50)", "≤ 0.1 ×", "missed"]
+def cells(text):
+    return [[cell.strip() for cell in line.split("|")[1:-1]] for line in text.splitlines()]
+
+
+def test_the_table_has_percentiles_ratios_and_server_cpu():
+    header, _, rate, cost = cells(table([measured(RATE, [3000, 4004, 5000], [2000] * 3, POSTGRES), measured("s", [1, 2, 4], [8] * 3)]))
+    assert header[1:4] == [OURS, BASELINE, POSTGRES]
+    assert rate == ["work", "4,000 (40 / 400)", "", "2,000 (20 / 200)", "2.00 × PostgreSQL (1.50–2.50)", "4 / 2"]
+    assert cost == ["work (s)", "2 / 4", "8 / 8", "", "0.25 × baseline (0.12–0.50)", ""]
+
+
+def test_the_means_of_both_modes_cover_every_application_row():
+    statement, transaction = measured(RATE, [400], [100], POSTGRES), measured(RATE, [25], [100], POSTGRES)
+    transaction.record(CONCURRENT, 100, failed=1, requests=3, server_cpu_us=1)
+    *_, line, means = cells(application_table([statement, transaction]))
+    assert line[1:6] == ["25", "100 (25 % retried)", "100", "0.25 ×", "1.00 ×"]
+    assert means[4:6] == ["**1.00 ×**", "**2.00 ×**"]
 
 
 @pytest.mark.parametrize("mode, only, compares", [
