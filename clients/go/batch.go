@@ -23,9 +23,9 @@ const (
 
 // A batch is a Result message. Its values are validated at once, and decoded on demand.
 type batch struct {
-	columns                    []column
-	lastInsertID, rowsAffected int64
-	err                        *Error
+	columns   []column
+	statement uint64
+	err       *Error
 
 	kinds []byte
 	lists [kindCount][]byte // packed numbers, or the message from the next string of that kind
@@ -35,16 +35,14 @@ func (b *batch) parse(message []byte) (ok bool) {
 	f := fields{rest: message}
 	for f.next() {
 		switch f.tag {
+		case 1<<3 | varint:
+			b.statement = f.number
 		case 2<<3 | delimited:
 			f.bad = !b.parseColumn(f.bytes)
 		case 3<<3 | delimited: // rows, although packed ones were requested
 			return false
 		case 4<<3 | delimited:
 			f.bad = b.kinds != nil || !b.parseRows(f.bytes)
-		case 5<<3 | varint:
-			b.lastInsertID = int64(f.number)
-		case 6<<3 | varint:
-			b.rowsAffected = int64(f.number)
 		case 7<<3 | delimited:
 			b.err = parseError(f.bytes)
 			f.bad = b.err == nil
@@ -85,6 +83,9 @@ func parseError(message []byte) *Error {
 	}
 	if f.bad {
 		return nil
+	}
+	if code == sqliteRange {
+		text = bindingMessage(text)
 	}
 	return sqliteError(code, text)
 }

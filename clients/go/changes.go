@@ -123,7 +123,7 @@ func (s *ChangeStream) receive() error {
 	defer s.mutex.Unlock()
 	s.position = s.request.GetSince()
 	for tried := 1; ; tried++ {
-		err := s.transport.retry(s.ctx, false, s.read)
+		err := s.transport.retry(s.ctx, func() bool { return false }, s.read)
 		if !errors.Is(err, ErrPositionUnavailable) || tried >= len(s.transport.Hosts) {
 			return err
 		}

@@ -50,11 +50,15 @@ type Config struct {
 	StatementTimeout time.Duration // limit on SQL execution; 0 for the server's
 	ConnectTimeout   time.Duration // per host; 5 s by default
 	RetryTimeout     time.Duration // from the first failure; 30 s by default, negative for no retries
+	Concurrent       bool          // transactions that start with a write do not wait their turn, and may conflict
+	TransactionTemp  bool          // TEMP objects end with their transaction instead of the connection
+	ConvertIntegers  bool          // return integers in BOOLEAN columns as bool, and in date columns as time.Time
 }
 
 type (
-	levelKey     struct{}
-	immediateKey struct{}
+	levelKey      struct{}
+	immediateKey  struct{}
+	concurrentKey struct{}
 )
 
 // WithLevel overrides the read consistency level of a query or transaction.
@@ -127,6 +131,12 @@ func (c *Config) set(name string, options url.Values) (err error) {
 		}
 	case "immediate":
 		c.Immediate, err = strconv.ParseBool(value)
+	case "concurrent":
+		c.Concurrent, err = strconv.ParseBool(value)
+	case "transaction_temp":
+		c.TransactionTemp, err = strconv.ParseBool(value)
+	case "convert_integers":
+		c.ConvertIntegers, err = strconv.ParseBool(value)
 	case "busy_timeout":
 		c.BusyTimeout, err = parseWait(value)
 	case "retry_timeout":

@@ -4,233 +4,209 @@ package rqlited
 
 import (
 	"context"
-	"crypto/rand"
 	"database/sql"
 	"database/sql/driver"
-	"encoding/hex"
 	"errors"
-	"fmt"
-	"math"
-	"strings"
-	"time"
+	"io"
 
-	"google.golang.org/protobuf/proto"
+	"google.golang.org/grpc/codes"
 	pb "rqlited/rqlitev1"
 )
 
-// A conn never returns driver.ErrBadConn: database/sql would repeat a write without its idempotency key.
+// A conn never returns driver.ErrBadConn for a statement: database/sql would repeat a write under another connection ID.
 type conn struct {
 	*transport
-	settings    string
-	busyTimeout time.Duration
-	lastRowid   int64 // of the last insert; 0 if unknown
-	tx          txState
+	id        string
+	serial    uint64
+	state     connState
+	abort     bool // these two correct the state, as in RunRequest
+	detach    bool
+	lost      bool  // the open transaction can only be rolled back
+	streaming *rows // a result whose end brings the next state
+	unawaited unawaitedRollback
+	tx        txState
+	checkout  checkout
 }
 
-type txState struct {
-	token    string
-	managed  bool // begun by BeginTx
-	readOnly bool
-	wrote    bool
-	lost     bool // statements fail until rollback, so that no partial transaction commits
+func (c *conn) inTransaction() bool { return !c.state.autocommit && !c.detach }
+
+// adopt takes over the state that a call returned.
+func (c *conn) adopt(r *rows) {
+	if r.state == nil || r.stateless {
+		return
+	}
+	wasOpen := c.inTransaction() || r.began
+	c.state, c.abort, c.detach = *r.state, false, false
+	if r.began || c.inTransaction() {
+		c.tx.begin = ""
+	}
+	if c.state.autocommit {
+		c.lost = false
+		c.tx.done = c.tx.managed && wasOpen && r.failed
+	}
 }
 
-var (
-	commitStatement   = &statement{sql: "COMMIT", verb: "COMMIT"}
-	rollbackStatement = &statement{sql: "ROLLBACK", verb: "ROLLBACK"}
-)
-
-func milliseconds(d time.Duration) uint32 {
-	return uint32(math.Max(0, math.Min(math.Ceil(float64(d)/float64(time.Millisecond)), math.MaxInt32)))
+// fail makes sure that a transaction cannot commit after a call whose effect is uncertain.
+func (c *conn) fail(err error) {
+	if e, ok := err.(*Error); ok && c.inTransaction() && e.Code == 0 && e.kind != ErrAccessDenied {
+		c.abort, c.lost = true, true
+	}
 }
 
-func (c *conn) request(ctx context.Context, s *statement, args []driver.NamedValue) (*pb.Request, error) {
-	bound, err := s.bind(args)
-	if err != nil {
+// attempt sends a request once. It returns rows if a call was made, even with an error.
+func (c *conn) attempt(ctx context.Context, message []byte, lazyBegin bool) (*rows, error) {
+	if err := c.connect(ctx); err != nil {
 		return nil, err
 	}
-	bound.Sql = c.withRowid(s)
-	request := &pb.Request{
-		Statements:      []*pb.Statement{bound},
-		Session:         &pb.Session{Transaction: c.tx.token, Settings: c.settings},
-		Begin:           s.verb == "BEGIN",
-		Level:           c.Level,
-		FreshnessMs:     milliseconds(c.Freshness),
-		FreshnessStrict: c.FreshnessStrict,
-		DbTimeoutMs:     milliseconds(c.StatementTimeout),
-		BusyTimeoutMs:   int32(milliseconds(c.busyTimeout)),
-		Packed:          true,
+	call := c.start(ctx, pb.Database_Run_FullMethodName, message)
+	r := &rows{ctx: ctx, conn: c, call: call, lazyBegin: lazyBegin}
+	if err := r.prefetch(lazyBegin || c.inTransaction()); err != nil {
+		return r, err
 	}
-	if c.busyTimeout < 0 {
-		request.BusyTimeoutMs = -1
-	}
-	if level, ok := ctx.Value(levelKey{}).(Level); ok {
-		request.Level = level
-	}
-	if c.tx.token == "" && !request.Begin && !s.reads() {
-		var key [16]byte
-		_, err = rand.Read(key[:])
-		request.IdempotencyKey = hex.EncodeToString(key[:])
-	}
-	return request, err
-}
-
-func (c *conn) call(ctx context.Context, query bool, request *pb.Request) (*rows, error) {
-	message, err := proto.Marshal(request)
-	if err == nil {
-		err = c.connect(ctx)
-	}
-	if err != nil {
-		return nil, err
-	}
-	method := pb.Database_Execute_FullMethodName
-	if query {
-		method = pb.Database_Query_FullMethodName
-	}
-	call := c.start(ctx, method, message)
-	r := &rows{ctx: ctx, call: call}
-	if err := r.receive(!query || request.Begin || c.tx.token != ""); err != nil {
-		return nil, err
-	}
-	c.noteLeader(call, request.Level)
+	c.noteLeader(call, c.level(ctx))
 	call.MaxSilence = longSilence
 	return r, nil
 }
 
-func (c *conn) route(ctx context.Context, s *statement, request *pb.Request) (*rows, error) {
-	r, err := c.call(ctx, s.reads() || c.tx.readOnly, request)
-	if errors.Is(err, ErrAccessDenied) {
-		switch s.verb { // a user who may only query can run these too
-		case "BEGIN", "COMMIT", "ROLLBACK", "ROLLBACK TO", "SAVEPOINT", "RELEASE", "PRAGMA":
-			return c.call(ctx, true, request)
+// send repeats a request until its outcome is known. query is the SQL in it.
+func (c *conn) send(ctx context.Context, message []byte, query string, lazyBegin bool) (*rows, error) {
+	var r *rows
+	open := lazyBegin || c.inTransaction()
+	err := c.retry(ctx, func() bool { return mayCommit(query, open) }, func() error {
+		latest, err := c.attempt(ctx, message, lazyBegin)
+		if err == nil || latest != nil && latest.state != nil {
+			r = latest
+		}
+		if err != nil && errors.Is(err, ErrOutcomeUnknown) {
+			message = appendFlag(message, fieldRetry, true)
+		}
+		return err
+	})
+	if r != nil {
+		c.adopt(r)
+	}
+	if err != nil {
+		c.fail(err)
+		return nil, err
+	}
+	if r.call != nil && !r.stateless {
+		c.streaming = r
+	}
+	return r, nil
+}
+
+// settle reads the rest of a result that is still open, since the next request needs its state.
+func (c *conn) settle() {
+	for c.streaming != nil {
+		c.streaming.fetch()
+	}
+}
+
+func (c *conn) run(ctx context.Context, query string, args []driver.NamedValue) (*rows, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	if c.settle(); c.tx.done {
+		return nil, sql.ErrTxDone
+	}
+	if c.state.opaque == nil { // the server needs a state of its own to recognise a retry
+		if _, err := c.send(ctx, c.request(ctx, 0), "", false); err != nil {
+			return nil, err
+		}
+	}
+	message, err := c.statementRequest(ctx, query, args)
+	if err != nil {
+		return nil, err
+	}
+	wasLost := c.lost
+	r, err := c.send(ctx, message, query, c.tx.begin != "")
+	if err != nil {
+		if wasLost && errors.Is(err, ErrConflict) {
+			err = &Error{Message: "the transaction was aborted; roll back and retry it", kind: ErrConflict}
+		}
+		return nil, err
+	}
+	c.finishRollback()
+	if err := r.firstError(); err != nil {
+		r.Close()
+		return nil, err
+	}
+	return r, nil
+}
+
+// execute runs the application's SQL.
+func (c *conn) execute(ctx context.Context, query string, args []driver.NamedValue) (*rows, error) {
+	wasOpen, wasLost := c.inTransaction(), c.lost
+	c.checkout.statements++
+	r, err := c.run(ctx, query, args)
+	if err != nil {
+		ends := c.inTransaction() && endsTransaction.MatchString(query)
+		c.checkout.failed = true
+		c.checkout.abandoned = ends || !wasOpen || wasLost
+		if ends && c.lost && !c.tx.managed {
+			c.rollback()
 		}
 	}
 	return r, err
 }
 
-func (c *conn) send(ctx context.Context, s *statement, args []driver.NamedValue) (r *rows, err error) {
-	if c.tx.lost {
-		return nil, &Error{Message: "the transaction was aborted; roll back and retry it", kind: ErrConflict}
-	}
-	if c.tx.managed && c.tx.token == "" {
-		return nil, sql.ErrTxDone
-	}
-	request, err := c.request(ctx, s, args)
+func (c *conn) QueryContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
+	r, err := c.execute(ctx, query, args)
 	if err != nil {
 		return nil, err
 	}
-	err = c.retry(ctx, s.verb == "COMMIT" || request.IdempotencyKey != "", func() (err error) {
-		r, err = c.route(ctx, s, request)
-		return err
-	})
-	if errors.Is(err, ErrConstraint) { // ROLLED_BACK ends the transaction, and Commit must fail
-		c.tx.token, c.tx.wrote = "", true
-	}
-	if err != nil {
-		c.tx.lost = c.tx.token != "" && !errors.Is(err, ErrAccessDenied)
-		return nil, err
-	}
-	if r.session != nil {
-		c.tx.token, c.settings = r.session.Transaction, r.session.Settings
-	}
-	c.tx.wrote = !request.Begin && (c.tx.wrote || !s.reads())
-	if err := r.start(); err != nil {
-		r.Close()
-		return nil, err
-	}
-	c.trackRowid(s, r)
 	return r, nil
 }
 
-func (c *conn) run(ctx context.Context, s *statement, args []driver.NamedValue) (*rows, error) {
-	open := c.tx.token != ""
-	switch {
-	case s.verb == "BEGIN" && open:
-		return nil, sqliteError(1, "cannot start a transaction within a transaction")
-	case s.verb == "SAVEPOINT" && !open:
-		return nil, errors.New("rqlited: SAVEPOINT needs an open transaction; use BeginTx")
-	case s.verb == "COMMIT" && open && !c.tx.managed:
-		return &rows{}, tx{c, ctx}.Commit()
-	case s.verb == "ROLLBACK" && open && !c.tx.managed:
-		return &rows{}, tx{c, ctx}.Rollback()
-	case s.verb == "PRAGMA" && len(s.tokens) > 3 && strings.EqualFold(s.tokens[1], "busy_timeout"):
-		if wait, err := parseWait(s.tokens[3] + "ms"); err == nil {
-			c.busyTimeout = wait
-		}
-	case s.verb == "PRAGMA" && len(s.tokens) == 2 && strings.EqualFold(s.tokens[1], "busy_timeout") && c.busyTimeout != 0:
-		// The server does not keep the value, but echoes an assignment.
-		s = &statement{sql: fmt.Sprintf("PRAGMA busy_timeout=%d", milliseconds(c.busyTimeout)), verb: s.verb}
+func (c *conn) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
+	c.settle()
+	before := c.state.totalChanges
+	r, err := c.execute(ctx, query, args)
+	if err != nil {
+		return nil, err
 	}
-	return c.send(ctx, s, args)
+	defer r.Close()
+	if err := r.discard(); err != io.EOF {
+		return nil, err
+	}
+	if c.state.totalChanges == before { // changes() may be that of an earlier statement
+		return result{c.state.lastInsertRowid, 0}, nil
+	}
+	return result{c.state.lastInsertRowid, c.state.changes}, nil
 }
 
-// Prepare needs no request: each execution sends the SQL.
-func (c *conn) Prepare(query string) (driver.Stmt, error) {
-	s, err := scan(query)
-	return stmt{c, s}, err
-}
+// Prepare needs no request: each execution sends the SQL, and the server caches statements by their text.
+func (c *conn) Prepare(query string) (driver.Stmt, error) { return stmt{c, query}, nil }
 
 // Ping checks that the cluster serves this user at the configured read level.
 func (c *conn) Ping(ctx context.Context) error {
-	r, err := c.send(ctx, &statement{sql: "PRAGMA user_version", verb: "PRAGMA"}, nil)
-	if err != nil {
-		return err
+	_, err := c.ExecContext(ctx, pingQuery, nil)
+	if e, ok := err.(*Error); ok && e.status == codes.PermissionDenied && c.state.opaque != nil {
+		return nil // a user who may only write
 	}
-	return r.Close()
+	return err
 }
 
 func (c *conn) Close() error {
 	defer c.disconnect()
-	return tx{conn: c}.Rollback()
-}
-
-func (c *conn) Begin() (driver.Tx, error) {
-	return c.BeginTx(context.Background(), driver.TxOptions{})
-}
-
-// BeginTx accepts every isolation level, since transactions are serializable.
-func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx, error) {
-	begin := &statement{sql: "BEGIN", verb: "BEGIN"}
-	if !options.ReadOnly && (c.Immediate || ctx.Value(immediateKey{}) != nil) {
-		begin.sql = "BEGIN IMMEDIATE"
+	c.settle()
+	c.finishRollback()
+	if c.inTransaction() || c.state.hasTemp {
+		c.cleanUp(appendFlag(c.request(context.Background(), 0), fieldClose, true))
 	}
-	if sql.IsolationLevel(options.Isolation) == sql.LevelLinearizable {
-		ctx = WithLevel(ctx, Linearizable)
-	}
-	if _, err := c.run(ctx, begin, nil); err != nil {
-		return nil, err
-	}
-	c.tx.managed, c.tx.readOnly = true, options.ReadOnly
-	return tx{c, ctx}, nil
+	return nil
 }
 
-type tx struct {
-	conn *conn
-	ctx  context.Context
-}
-
-// Commit always ends the transaction, as database/sql assumes.
-func (t tx) Commit() error {
-	defer t.Rollback()
-	if state := t.conn.tx; !state.wrote && !state.lost {
-		return nil
-	}
-	_, err := t.conn.send(t.ctx, commitStatement, nil)
-	return err
-}
-
-// Rollback never fails: a transaction that the request does not reach expires on the server.
-func (t tx) Rollback() error {
-	c := t.conn
+// cleanUp sends a request that frees something which would otherwise expire on the server. It returns nil after a failure.
+func (c *conn) cleanUp(message []byte) *rows {
 	ctx, cancel := context.WithTimeout(context.Background(), c.ConnectTimeout)
 	defer cancel()
-	// Without its request number, the token is valid even if a response was missed.
-	if token, _, _ := strings.Cut(c.tx.token, "."); token != "" && c.connect(ctx) == nil {
-		_, _ = c.route(ctx, rollbackStatement, &pb.Request{
-			Statements: []*pb.Statement{{Sql: rollbackStatement.sql}},
-			Session:    &pb.Session{Transaction: token},
-		})
+	for i := 0; i < 2 && ctx.Err() == nil; i++ {
+		r, err := c.attempt(ctx, message, false)
+		if r == nil || err == nil {
+			return r
+		}
+		c.leave(err.(*Error))
 	}
-	c.tx = txState{}
 	return nil
 }

@@ -9,8 +9,10 @@ package rqlited
 
 import (
 	"context"
+	"crypto/rand"
 	"database/sql"
 	"database/sql/driver"
+	"encoding/base64"
 	"errors"
 )
 
@@ -47,12 +49,13 @@ func NewConnector(config Config) driver.Connector {
 	if config.RetryTimeout == 0 {
 		config.RetryTimeout = defaultRetryTimeout
 	}
-	return &connector{Config: config, hosts: newHostList(config.Hosts)}
+	return &connector{Config: config, hosts: newHostList(config.Hosts), options: encodeOptions(config)}
 }
 
 type connector struct {
 	Config
-	hosts *hostList
+	hosts   *hostList
+	options []byte
 }
 
 func (c *connector) Driver() driver.Driver { return Driver{c} }
@@ -61,18 +64,23 @@ func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
 	if len(c.Hosts) == 0 {
 		return nil, errors.New("rqlited: Config.Hosts is empty")
 	}
+	var id [15]byte
+	if _, err := rand.Read(id[:]); err != nil {
+		return nil, err
+	}
 	t := newTransport(c)
 	if err := t.connect(ctx); err != nil {
 		return nil, err
 	}
-	return &conn{transport: t, settings: c.Settings, busyTimeout: c.BusyTimeout}, nil
+	return &conn{transport: t, id: base64.URLEncoding.EncodeToString(id[:]), state: connState{autocommit: true}}, nil
 }
 
 const transactAttempts = 10
 
-// Transact runs work in a transaction and commits it. After a conflict it runs
-// work again under the write lease, up to ten times in all.
+// Transact runs work in an optimistic transaction and commits it. After a conflict
+// it runs work again under the write lease, up to ten times in all.
 func Transact(ctx context.Context, db *sql.DB, work func(*sql.Tx) error) error {
+	ctx = context.WithValue(ctx, concurrentKey{}, true)
 	for attempt := 1; ; attempt++ {
 		err := transactOnce(ctx, db, work)
 		if attempt == transactAttempts || !(errors.Is(err, ErrConflict) || errors.Is(err, ErrLocked)) {

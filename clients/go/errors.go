@@ -4,7 +4,9 @@ package rqlited
 
 import (
 	"errors"
+	"regexp"
 	"strconv"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	"rqlited/internal/rpc"
@@ -33,6 +35,7 @@ var (
 const (
 	sqliteBusy       = 5
 	sqliteConstraint = 19
+	sqliteRange      = 25
 )
 
 // Error is the failure of a statement or request.
@@ -42,6 +45,8 @@ type Error struct {
 	Message      string
 	kind, cause  error
 	network      error // why the call ended without a status
+	status       codes.Code
+	final        bool // no retry can resolve the outcome
 }
 
 func (e *Error) Error() string { return "rqlited: " + e.Message }
@@ -61,6 +66,14 @@ func sqliteError(code int, message string) *Error {
 		e.kind = ErrConstraint
 	}
 	return e
+}
+
+var argumentCount = regexp.MustCompile(`^.* args to execute query: want (\d+) got (\d+)$`)
+
+// bindingMessage puts the server's binding errors in this driver's words, which programs may match.
+func bindingMessage(text string) string {
+	text = argumentCount.ReplaceAllString(text, "expected $1 positional arguments, got $2")
+	return strings.Replace(text, "no value for the parameter", "missing argument for", 1)
 }
 
 var rejections = map[codes.Code]error{
@@ -84,12 +97,16 @@ func callError(err error, call *rpc.Call) *Error {
 	if !ok {
 		return networkError(err)
 	}
-	e := &Error{Message: status.Message, kind: ErrOutcomeUnknown}
+	e := &Error{Message: status.Message, kind: ErrOutcomeUnknown, status: codes.Code(status.Code)}
+	if e.status == codes.Unimplemented {
+		e.Message, e.kind = "the node is too old for this driver; upgrade the servers first: "+e.Message, ErrUnavailable
+		return e
+	}
 	switch call.Trailer("rqlite-error") {
 	case "NOT_EXECUTED":
 		e.kind = ErrUnavailable
 	case "REJECTED":
-		e.kind = rejections[codes.Code(status.Code)]
+		e.kind = rejections[e.status]
 	case "CONFLICT":
 		e.kind = ErrConflict
 	case "EXECUTED":

@@ -22,7 +22,7 @@ const (
 type hostList struct {
 	addresses []string
 	last      atomic.Int32                // new connections start at the host that responded last
-	silentAt  []atomic.Pointer[time.Time] // when each host timed out, unless it has responded since
+	failedAt  []atomic.Pointer[time.Time] // when each host timed out or proved too old, unless it has responded since
 
 	mutex    sync.Mutex // for the latest result of find
 	sought   string
@@ -31,25 +31,25 @@ type hostList struct {
 }
 
 func newHostList(addresses []string) *hostList {
-	return &hostList{addresses: addresses, silentAt: make([]atomic.Pointer[time.Time], len(addresses))}
+	return &hostList{addresses: addresses, failedAt: make([]atomic.Pointer[time.Time], len(addresses))}
 }
 
-func (h *hostList) markSilent(host int) {
+func (h *hostList) avoid(host int) {
 	now := time.Now()
-	h.silentAt[host].Store(&now)
+	h.failedAt[host].Store(&now)
 }
 
 func (h *hostList) markResponsive(host int) {
-	h.silentAt[host].Store(nil)
+	h.failedAt[host].Store(nil)
 	h.last.Store(int32(host))
 }
 
 func (h *hostList) avoided(host int) bool {
-	at := h.silentAt[host].Load()
+	at := h.failedAt[host].Load()
 	return at != nil && time.Since(*at) < avoidFor
 }
 
-// from lists all hosts in turn, except that those which timed out recently come last.
+// from lists all hosts in turn, except that avoided ones come last.
 func (h *hostList) from(first int) []int {
 	var preferred, others []int
 	for i := range h.addresses {

@@ -5,41 +5,77 @@ package rqlited
 import (
 	"context"
 	"database/sql/driver"
-	"errors"
 	"io"
 
-	"google.golang.org/protobuf/proto"
 	"rqlited/internal/rpc"
-	pb "rqlited/rqlitev1"
 )
+
+// In a transaction, a result of up to this size is read at once, so that a broken call can be retried.
+const prefetchBytes = 4 << 20
 
 // rows is the response stream of one call.
 type rows struct {
-	ctx     context.Context
-	call    *rpc.Call // nil after the status OK
-	session *pb.Session
-	batches []batch
 	columns
+	ctx       context.Context
+	conn      *conn
+	call      *rpc.Call // nil after its end
+	batches   []batch
+	received  int        // bytes
+	state     *connState // from the last message
+	stateless bool
+	lazyBegin bool // the request's first statement is the driver's BEGIN
+	began     bool // which succeeded
+	failed    bool
 }
 
-// receive buffers one message, or all. The status is always read with the last
-// message, so a complete call is not cancelled.
-func (r *rows) receive(all bool) *Error {
-	for {
-		message, err := r.call.Receive(r.ctx)
-		if err == io.EOF && r.session != nil {
+// receive buffers one message. The status is read with the last message, so a complete call is not cancelled.
+func (r *rows) receive() *Error {
+	for call := r.call; ; {
+		message, err := call.Receive(r.ctx)
+		if err == io.EOF && r.state != nil {
 			r.call = nil
 			return nil
 		}
-		if err == io.EOF || err == nil && !r.parse(message) {
+		if err == io.EOF || err == nil && (r.state != nil || !r.parse(message)) {
 			err = errMalformed
 		}
 		if err != nil {
-			r.call.Cancel()
-			return callError(err, r.call)
+			call.Cancel()
+			e := callError(err, call)
+			r.call, r.failed, e.final = nil, true, r.state != nil && r.state.final
+			return e
 		}
-		if !all && r.session == nil {
+		if r.received += len(message); r.state == nil {
 			return nil
+		}
+	}
+}
+
+// prefetch reads until rows may be returned. A write in autocommit is acknowledged only by the call's status.
+func (r *rows) prefetch(inTransaction bool) *Error {
+	for {
+		err := r.receive()
+		if r.call == nil || r.columns != nil && (r.stateless || inTransaction && r.received > prefetchBytes) {
+			return err
+		}
+	}
+}
+
+// fetch buffers one more message of a result that is being returned, or its failure.
+func (r *rows) fetch() {
+	e := r.receive()
+	if e != nil {
+		if e.Code == 0 && e.kind != ErrConflict {
+			message := "the result is incomplete; run the query again: " + e.Message
+			e = &Error{Message: message, kind: ErrUnavailable, cause: rpc.ContextError(r.ctx)}
+		}
+		r.batches = append(r.batches, batch{err: e})
+	}
+	if c := r.conn; r.call == nil && c.streaming == r {
+		c.streaming = nil
+		if c.adopt(r); e != nil {
+			c.fail(e)
+			c.tx.done = c.tx.done || c.tx.begin != "" // the rows came from a snapshot that cannot be continued
 		}
 	}
 }
@@ -50,21 +86,36 @@ func (r *rows) parse(message []byte) (ok bool) {
 		switch f.tag {
 		case 1<<3 | delimited:
 			var b batch
-			if f.bad = !b.parse(f.bytes); r.columns == nil {
-				r.columns = b.columns
-			}
-			f.bad = f.bad || len(b.kinds) > 0 && (len(r.columns) == 0 || len(b.kinds)%len(r.columns) != 0)
-			r.batches = append(r.batches, b)
-		case 2<<3 | delimited:
-			r.session = &pb.Session{}
-			f.bad = proto.Unmarshal(f.bytes, r.session) != nil
+			f.bad = !b.parse(f.bytes) || !r.add(b)
+		case 3<<3 | delimited:
+			r.state = parseState(f.bytes)
+			f.bad = r.state == nil
+		case 5<<3 | varint:
+			r.stateless = r.stateless || f.number != 0
 		}
 	}
 	return !f.bad
 }
 
-// start returns any statement error that has arrived.
-func (r *rows) start() error {
+func (r *rows) add(b batch) (ok bool) {
+	if r.lazyBegin && b.statement == 0 && b.err == nil {
+		r.began = true
+		return len(b.kinds) == 0
+	}
+	if r.columns == nil {
+		r.columns = b.columns
+	}
+	if len(b.kinds) > 0 && (len(r.columns) == 0 || len(b.kinds)%len(r.columns) != 0) {
+		return false
+	}
+	if len(b.kinds) > 0 || b.err != nil {
+		r.batches, r.failed = append(r.batches, b), r.failed || b.err != nil
+	}
+	return true
+}
+
+// firstError returns any statement error that has arrived.
+func (r *rows) firstError() error {
 	for i := range r.batches {
 		if e := r.batches[i].err; e != nil {
 			return e
@@ -86,11 +137,18 @@ func (r *rows) advance() error {
 		case r.call == nil:
 			return io.EOF
 		default:
-			if e := r.receive(false); e != nil {
-				message := "the result is incomplete; run the query again: " + e.Message
-				return &Error{Message: message, kind: ErrUnavailable, cause: rpc.ContextError(r.ctx)}
-			}
+			r.fetch()
 		}
+	}
+}
+
+// discard skips rows until io.EOF or another error.
+func (r *rows) discard() error {
+	for {
+		if err := r.advance(); err != nil {
+			return err
+		}
+		r.batches[0].kinds = nil
 	}
 }
 
@@ -102,27 +160,28 @@ func (r *rows) Next(dest []driver.Value) error {
 		if dest[i] = r.batches[0].shift(); r.columns[i].isTime {
 			dest[i] = parseTime(dest[i])
 		}
+		if r.conn.ConvertIntegers {
+			dest[i] = convertInteger(dest[i], r.columns[i])
+		}
 	}
 	return nil
 }
 
-func (r *rows) Close() error {
+// Close reads a result in a transaction to its end, because cancelling it would abort the transaction.
+func (r *rows) Close() (err error) {
+	for r.conn.streaming == r {
+		if e := r.discard(); e != io.EOF {
+			err = e
+		}
+	}
 	if r.call != nil {
 		r.call.Cancel()
 	}
-	return nil
+	return err
 }
 
-type result struct {
-	lastInsertID, rowsAffected int64
-	returning                  bool
-}
+type result struct{ lastInsertID, rowsAffected int64 }
+
+func (r result) LastInsertId() (int64, error) { return r.lastInsertID, nil }
 
 func (r result) RowsAffected() (int64, error) { return r.rowsAffected, nil }
-
-func (r result) LastInsertId() (int64, error) {
-	if r.returning {
-		return 0, errors.New("rqlited: there is no LastInsertId with RETURNING; use QueryRow")
-	}
-	return r.lastInsertID, nil
-}

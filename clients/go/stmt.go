@@ -5,52 +5,24 @@ package rqlited
 import (
 	"context"
 	"database/sql/driver"
-	"errors"
-	"io"
 )
 
 type stmt struct {
-	conn *conn
-	*statement
+	conn  *conn
+	query string
 }
 
 func (stmt) Close() error { return nil }
 
-// NumInput leaves the check to bind, which also knows the names.
+// NumInput leaves the check to the server.
 func (stmt) NumInput() int { return -1 }
 
 func (s stmt) QueryContext(ctx context.Context, args []driver.NamedValue) (driver.Rows, error) {
-	if s.losesRows {
-		return nil, errors.New("rqlited: a query after a write in one string returns no rows; nothing was applied; send them separately or use RETURNING")
-	}
-	r, err := s.conn.run(ctx, s.statement, args)
-	if err != nil {
-		return nil, err
-	}
-	return r, nil
+	return s.conn.QueryContext(ctx, s.query, args)
 }
 
 func (s stmt) ExecContext(ctx context.Context, args []driver.NamedValue) (driver.Result, error) {
-	r, err := s.conn.run(ctx, s.statement, args)
-	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	out := result{returning: s.changesRows() && len(r.columns) > 0}
-	if len(r.batches) > 0 && (s.changesRows() || s.verb == "") {
-		out.lastInsertID, out.rowsAffected = r.batches[0].lastInsertID, r.batches[0].rowsAffected
-	}
-	row := make([]driver.Value, len(r.columns))
-	for {
-		if err := r.Next(row); err == io.EOF {
-			return out, nil
-		} else if err != nil {
-			return nil, err
-		}
-		if out.returning {
-			out.rowsAffected++
-		}
-	}
+	return s.conn.ExecContext(ctx, s.query, args)
 }
 
 func (s stmt) Query(args []driver.Value) (driver.Rows, error) {

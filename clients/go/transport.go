@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc/codes"
 	"rqlited/internal/rpc"
 )
 
@@ -79,7 +80,7 @@ func (t *transport) moveTo(parent context.Context, host int) error {
 	if err != nil {
 		// A caller's short deadline is too little evidence to move established connections.
 		if waited := time.Since(started); waited > moveTime/2 || waited >= t.ConnectTimeout {
-			t.hosts.markSilent(host)
+			t.hosts.avoid(host)
 		}
 		if host == t.host {
 			t.host = (host + 1) % len(t.Hosts)
@@ -130,13 +131,24 @@ func (t *transport) nextHost() {
 	t.host = (t.host + 1) % len(t.Hosts)
 }
 
+// leave moves on from a node where a call failed.
+func (t *transport) leave(e *Error) {
+	if errors.Is(e.network, rpc.ErrSilent) {
+		t.hosts.avoid(t.host)
+		t.maxSilence *= 2 // on a slow link, a ping waits behind the request
+	} else if e.status == codes.Unimplemented {
+		t.hosts.avoid(t.host)
+	}
+	t.nextHost()
+}
+
 func (t *transport) start(ctx context.Context, method string, request []byte) *rpc.Call {
 	return t.channel.Start(ctx, method, request, t.maxSilence)
 }
 
 // retry runs attempt, which must connect and be safe to repeat, on one node after another
 // until its outcome is known. commits says whether it can apply a write.
-func (t *transport) retry(ctx context.Context, commits bool, attempt func() error) error {
+func (t *transport) retry(ctx context.Context, commits func() bool, attempt func() error) error {
 	if cause := rpc.ContextError(ctx); cause != nil {
 		return &Error{Message: ErrUnavailable.Error() + ": " + cause.Error(), kind: ErrUnavailable, cause: cause}
 	}
@@ -145,6 +157,7 @@ func (t *transport) retry(ctx context.Context, commits bool, attempt func() erro
 	}
 	var deadline time.Time
 	outcome := ErrUnavailable
+	var tooOld map[int]bool
 	for failures := 0; ; failures++ {
 		err := attempt()
 		e, ok := err.(*Error)
@@ -152,7 +165,7 @@ func (t *transport) retry(ctx context.Context, commits bool, attempt func() erro
 			return err
 		}
 		transient := e.kind == ErrUnavailable || e.kind == ErrOutcomeUnknown
-		if commits && e.kind == ErrOutcomeUnknown {
+		if e.kind == ErrOutcomeUnknown && (e.final || commits()) {
 			outcome = ErrOutcomeUnknown
 		}
 		// A rejected retry says nothing about an earlier attempt that is in doubt.
@@ -160,19 +173,19 @@ func (t *transport) retry(ctx context.Context, commits bool, attempt func() erro
 			return err
 		}
 		if failures == 0 {
-			deadline = time.Now().Add(t.RetryTimeout)
+			deadline, tooOld = time.Now().Add(t.RetryTimeout), map[int]bool{}
 			if e.network == rpc.ErrRefused { // routine, for example after the server's idle timeout
 				t.disconnect()
 				continue
 			}
 		}
-		if errors.Is(e.network, rpc.ErrSilent) {
-			t.hosts.markSilent(t.host)
-			t.maxSilence *= 2 // on a slow link, a ping waits behind the request
+		if e.status == codes.Unimplemented {
+			tooOld[t.host] = true
 		}
-		t.nextHost()
+		t.leave(e)
 		backoff(ctx, failures)
-		if cause := rpc.ContextError(ctx); cause != nil || !transient || time.Now().After(deadline) {
+		futile := !transient || e.final || len(tooOld) == len(t.Hosts)
+		if cause := rpc.ContextError(ctx); cause != nil || futile || time.Now().After(deadline) {
 			return &Error{Message: outcome.Error() + ": " + e.Message, kind: outcome, cause: cause}
 		}
 	}

@@ -3,6 +3,7 @@
 package rqlited
 
 import (
+	"encoding/binary"
 	"errors"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -29,6 +30,33 @@ func appendString[T string | []byte](b []byte, field protowire.Number, value T) 
 
 func appendLength(b []byte, field protowire.Number, length int) []byte {
 	return protowire.AppendVarint(protowire.AppendTag(b, field, protowire.BytesType), uint64(length))
+}
+
+func appendNonZero(b []byte, field protowire.Number, value uint64) []byte {
+	if value == 0 {
+		return b
+	}
+	return appendVarint(b, field, value)
+}
+
+func appendFlag(b []byte, field protowire.Number, value bool) []byte {
+	return appendNonZero(b, field, protowire.EncodeBool(value))
+}
+
+// beginMessage starts a nested message, with one byte for its length.
+func beginMessage(b []byte, field protowire.Number) (_ []byte, start int) {
+	b = appendLength(b, field, 0)
+	return b, len(b)
+}
+
+func endMessage(b []byte, start int) []byte {
+	length := uint64(len(b) - start)
+	if extra := protowire.SizeVarint(length) - 1; extra > 0 {
+		b = append(b, make([]byte, extra)...)
+		copy(b[start+extra:], b[start:])
+	}
+	binary.PutUvarint(b[start-1:], length)
+	return b
 }
 
 // fields iterates over a protobuf message.

@@ -39,7 +39,7 @@ def run(module, name, address, meanwhile=lambda process: None):
     assert process.returncode == 0 and f"--- PASS: {name}" in output
 
 
-@pytest.mark.parametrize("name", names_in("driver_test.go"))
+@pytest.mark.parametrize("name", names_in("driver_test.go", "connection_test.go"))
 def test_one_node(module, node, name):
     run(module, name, hosts(node.start()))
 
@@ -47,6 +47,27 @@ def test_one_node(module, node, name):
 @pytest.mark.parametrize("name", names_in("transport_test.go"))
 def test_mock_server(module, name):
     run(module, name, "")
+
+
+@pytest.mark.parametrize("name", names_in("libraries_test.go"))
+def test_three_nodes(module, cluster, name):
+    run(module, name, hosts(*reversed(cluster.start().nodes)))
+
+
+def test_lost_temp_table_fails_one_write_and_frees_the_pool(module, brisk, cluster):
+    def kill_leader(process):
+        assert "ready\n" in process.stdout
+        cluster.leader().kill()
+    run(module, "TestLostTempTable", hosts(*cluster.start().nodes), kill_leader)
+
+
+def test_query_only_user_causes_no_authentication_failure(module, node, directory):
+    def auth_metrics():
+        return re.findall(r"^\w*auth\w*fail.*", node.get("/metrics").text, re.M)
+    address = start_secure(node, directory)
+    before = auth_metrics()
+    run(module, "TestQueryOnlyUser", address)
+    assert before and auth_metrics() == before
 
 
 def test_lost_responses(module, lossy):

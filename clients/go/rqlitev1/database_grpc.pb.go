@@ -21,6 +21,7 @@ import (
 const _ = grpc.SupportPackageIsVersion7
 
 const (
+	Database_Run_FullMethodName     = "/rqlite.v1.Database/Run"
 	Database_Execute_FullMethodName = "/rqlite.v1.Database/Execute"
 	Database_Query_FullMethodName   = "/rqlite.v1.Database/Query"
 	Database_Changes_FullMethodName = "/rqlite.v1.Database/Changes"
@@ -32,6 +33,10 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 type DatabaseClient interface {
+	// Runs SQL as one SQLite connection would, with transaction control, scripts,
+	// counters and TEMP objects. Stops at the first error. Reads need the
+	// permission "query", and writes need "execute".
+	Run(ctx context.Context, in *RunRequest, opts ...grpc.CallOption) (Database_RunClient, error)
 	// Runs any statements, in order. Needs the permission "execute". Statements
 	// that only read return their rows if the user also has "query".
 	// Read the stream to its end: only status OK acknowledges a write.
@@ -57,8 +62,40 @@ func NewDatabaseClient(cc grpc.ClientConnInterface) DatabaseClient {
 	return &databaseClient{cc}
 }
 
+func (c *databaseClient) Run(ctx context.Context, in *RunRequest, opts ...grpc.CallOption) (Database_RunClient, error) {
+	stream, err := c.cc.NewStream(ctx, &Database_ServiceDesc.Streams[0], Database_Run_FullMethodName, opts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &databaseRunClient{stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+type Database_RunClient interface {
+	Recv() (*Response, error)
+	grpc.ClientStream
+}
+
+type databaseRunClient struct {
+	grpc.ClientStream
+}
+
+func (x *databaseRunClient) Recv() (*Response, error) {
+	m := new(Response)
+	if err := x.ClientStream.RecvMsg(m); err != nil {
+		return nil, err
+	}
+	return m, nil
+}
+
 func (c *databaseClient) Execute(ctx context.Context, in *Request, opts ...grpc.CallOption) (Database_ExecuteClient, error) {
-	stream, err := c.cc.NewStream(ctx, &Database_ServiceDesc.Streams[0], Database_Execute_FullMethodName, opts...)
+	stream, err := c.cc.NewStream(ctx, &Database_ServiceDesc.Streams[1], Database_Execute_FullMethodName, opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +127,7 @@ func (x *databaseExecuteClient) Recv() (*Response, error) {
 }
 
 func (c *databaseClient) Query(ctx context.Context, in *Request, opts ...grpc.CallOption) (Database_QueryClient, error) {
-	stream, err := c.cc.NewStream(ctx, &Database_ServiceDesc.Streams[1], Database_Query_FullMethodName, opts...)
+	stream, err := c.cc.NewStream(ctx, &Database_ServiceDesc.Streams[2], Database_Query_FullMethodName, opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +159,7 @@ func (x *databaseQueryClient) Recv() (*Response, error) {
 }
 
 func (c *databaseClient) Changes(ctx context.Context, in *ChangesRequest, opts ...grpc.CallOption) (Database_ChangesClient, error) {
-	stream, err := c.cc.NewStream(ctx, &Database_ServiceDesc.Streams[2], Database_Changes_FullMethodName, opts...)
+	stream, err := c.cc.NewStream(ctx, &Database_ServiceDesc.Streams[3], Database_Changes_FullMethodName, opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +191,7 @@ func (x *databaseChangesClient) Recv() (*ChangesResponse, error) {
 }
 
 func (c *databaseClient) Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (Database_BackupClient, error) {
-	stream, err := c.cc.NewStream(ctx, &Database_ServiceDesc.Streams[3], Database_Backup_FullMethodName, opts...)
+	stream, err := c.cc.NewStream(ctx, &Database_ServiceDesc.Streams[4], Database_Backup_FullMethodName, opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -186,7 +223,7 @@ func (x *databaseBackupClient) Recv() (*Chunk, error) {
 }
 
 func (c *databaseClient) Load(ctx context.Context, opts ...grpc.CallOption) (Database_LoadClient, error) {
-	stream, err := c.cc.NewStream(ctx, &Database_ServiceDesc.Streams[4], Database_Load_FullMethodName, opts...)
+	stream, err := c.cc.NewStream(ctx, &Database_ServiceDesc.Streams[5], Database_Load_FullMethodName, opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -223,6 +260,10 @@ func (x *databaseLoadClient) CloseAndRecv() (*LoadResponse, error) {
 // All implementations must embed UnimplementedDatabaseServer
 // for forward compatibility
 type DatabaseServer interface {
+	// Runs SQL as one SQLite connection would, with transaction control, scripts,
+	// counters and TEMP objects. Stops at the first error. Reads need the
+	// permission "query", and writes need "execute".
+	Run(*RunRequest, Database_RunServer) error
 	// Runs any statements, in order. Needs the permission "execute". Statements
 	// that only read return their rows if the user also has "query".
 	// Read the stream to its end: only status OK acknowledges a write.
@@ -245,6 +286,9 @@ type DatabaseServer interface {
 type UnimplementedDatabaseServer struct {
 }
 
+func (UnimplementedDatabaseServer) Run(*RunRequest, Database_RunServer) error {
+	return status.Errorf(codes.Unimplemented, "method Run not implemented")
+}
 func (UnimplementedDatabaseServer) Execute(*Request, Database_ExecuteServer) error {
 	return status.Errorf(codes.Unimplemented, "method Execute not implemented")
 }
@@ -271,6 +315,27 @@ type UnsafeDatabaseServer interface {
 
 func RegisterDatabaseServer(s grpc.ServiceRegistrar, srv DatabaseServer) {
 	s.RegisterService(&Database_ServiceDesc, srv)
+}
+
+func _Database_Run_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(RunRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(DatabaseServer).Run(m, &databaseRunServer{stream})
+}
+
+type Database_RunServer interface {
+	Send(*Response) error
+	grpc.ServerStream
+}
+
+type databaseRunServer struct {
+	grpc.ServerStream
+}
+
+func (x *databaseRunServer) Send(m *Response) error {
+	return x.ServerStream.SendMsg(m)
 }
 
 func _Database_Execute_Handler(srv interface{}, stream grpc.ServerStream) error {
@@ -391,6 +456,11 @@ var Database_ServiceDesc = grpc.ServiceDesc{
 	HandlerType: (*DatabaseServer)(nil),
 	Methods:     []grpc.MethodDesc{},
 	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "Run",
+			Handler:       _Database_Run_Handler,
+			ServerStreams: true,
+		},
 		{
 			StreamName:    "Execute",
 			Handler:       _Database_Execute_Handler,

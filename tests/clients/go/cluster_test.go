@@ -75,3 +75,21 @@ func TestUsers(t *testing.T) {
 	is(t, errorOf(login("other")), rqlited.ErrAccessDenied)
 	fails(t, errorOf(sqlx.Connect("rqlited", *address+"&tls_server_name=other")), "certificate")
 }
+
+// TestLostTempTable prints a line, and expects a new leader when its standard input is closed.
+func TestLostTempTable(t *testing.T) {
+	db := openSingle("")
+	each(db, "INSERT INTO t(v) VALUES ('kept')", "CREATE TEMP TABLE keep AS SELECT v FROM t")
+	os.Stdout.WriteString("ready\n")
+	must(io.ReadAll(os.Stdin))
+	equal(t, one(db, contents), "kept")
+	fails(t, errorOf(db.Exec("DROP TABLE t")), "TEMP")
+	db.MustExec(insert, "new")
+	equal(t, one(db, contents), "kept,new")
+}
+
+func TestQueryOnlyUser(t *testing.T) {
+	tx := sqlx.MustConnect("rqlited", "rqlited://query:p%40ss@"+*address).MustBegin()
+	each(tx, "SAVEPOINT a", "SELECT 1", "RELEASE a")
+	is(t, tx.Commit(), nil)
+}

@@ -79,7 +79,6 @@ func TestParametersAndScripts(t *testing.T) {
 	equal(t, one(db, "SELECT ?2 || ?1; -- end", 1, 2), "21")
 	fails(t, errorOf(db.Exec("INSERT INTO t VALUES (?, ?)", 1)), "expected 2")
 	fails(t, errorOf(db.Exec("SELECT :a", sql.Named("b", 1))), "missing argument")
-	fails(t, errorOf(db.Exec("BEGIN; DELETE FROM t")), "without COMMIT")
 	db.MustExec(`BEGIN; CREATE TRIGGER twice AFTER INSERT ON t BEGIN UPDATE t SET v = 2 * v WHERE id = new.id; END;
 		INSERT INTO t(v) VALUES (?); INSERT INTO t(v) VALUES (?); COMMIT`, 1, 2)
 	db.MustExec("-- nothing")
@@ -115,7 +114,7 @@ func TestSqlxAndColumnTypes(t *testing.T) {
 }
 
 func TestTransactionsAndTypedErrors(t *testing.T) {
-	db := open("?foreign_keys=true&busy_timeout=0")
+	db := open("?foreign_keys=true&busy_timeout=0&concurrent=true")
 	tx := db.MustBegin()
 	tx.MustExec("INSERT INTO t VALUES (1, 'mine')")
 	db.MustExec("INSERT INTO t VALUES (1, 'theirs')")
@@ -194,9 +193,9 @@ func TestConnectionState(t *testing.T) {
 	tx := db.MustBegin()
 	tx.MustExec("INSERT INTO t(v) VALUES (last_insert_rowid()), (last_insert_rowid())")
 	is(t, tx.Commit(), nil)
-	fails(t, db.QueryRow("INSERT INTO t(v) VALUES (0); SELECT 2").Scan(new(int)), "nothing was applied")
+	equal(t, one(db, "INSERT INTO t(v) VALUES (0); SELECT 2"), int64(2))
 	db.MustExec("INSERT INTO t(v) VALUES (1); SELECT 2")
-	equal(t, one(db, "SELECT group_concat(v) FROM t"), "5,10,11,1")
+	equal(t, one(db, "SELECT group_concat(v) FROM t"), "5,10,11,0,1")
 
 	db.MustExec("PRAGMA busy_timeout=2007")
 	equal(t, one(db, "PRAGMA busy_timeout"), int64(2007))

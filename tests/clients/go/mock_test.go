@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
-	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -18,15 +17,16 @@ import (
 
 type mock struct {
 	address string
-	calls   atomic.Int32 // other than health checks
+	calls   atomic.Int32 // those with statements
 }
 
-// An exchange is a call whose headers have arrived.
+// An exchange is a call whose first DATA frame has arrived.
 type exchange struct {
 	*http2.Framer
-	socket *net.TCPConn
-	id     uint32
-	number int32 // from 1
+	socket  *net.TCPConn
+	id      uint32
+	number  int32 // from 1
+	request *pb.RunRequest
 }
 
 func startMock(t *testing.T, respond func(exchange)) *mock {
@@ -53,9 +53,15 @@ func (m *mock) serve(socket *net.TCPConn, respond func(exchange)) {
 			if !f.IsAck() {
 				x.WritePing(true, f.Data)
 			}
-		case *http2.MetaHeadersFrame:
-			if x.id = f.StreamID; strings.HasSuffix(f.PseudoValue("path"), "/Check") {
+		case *http2.DataFrame:
+			if f.StreamID == x.id {
+				continue
+			}
+			x.id, x.request = f.StreamID, &pb.RunRequest{}
+			if x.id == 1 { // the health check
 				x.reply(prefixed(nil))
+			} else if proto.Unmarshal(f.Data()[5:], x.request) == nil && len(x.request.Statements) == 0 {
+				x.reply(prefixed(response(nil)))
 			} else {
 				x.number = m.calls.Add(1)
 				respond(x)
@@ -103,5 +109,5 @@ func prefixed(message []byte) []byte {
 // response encodes a complete result with two columns.
 func response(rows *pb.PackedRows) []byte {
 	result := &pb.Result{Columns: []*pb.Column{{Name: "a"}, {Name: "b"}}, PackedRows: rows}
-	return must(proto.Marshal(&pb.Response{Results: []*pb.Result{result}, Session: &pb.Session{}}))
+	return must(proto.Marshal(&pb.Response{Results: []*pb.Result{result}, Connection: &pb.Connection{State: []byte{1}, Autocommit: true}}))
 }

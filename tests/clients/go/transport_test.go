@@ -13,6 +13,7 @@ import (
 
 	"github.com/jmoiron/sqlx"
 	"golang.org/x/net/http2"
+	"google.golang.org/protobuf/proto"
 	"rqlited"
 	pb "rqlited/rqlitev1"
 )
@@ -186,4 +187,63 @@ func TestListedLeaderIsPreferred(t *testing.T) {
 		}
 		equal(t, follower.calls.Load(), c.atFollower)
 	}
+}
+
+func TestOlderNodesAreSkipped(t *testing.T) {
+	old := startMock(t, func(x exchange) { x.headers(true, ":status", "200", "grpc-status", "12") })
+	is(t, read(t, mockDB(t, old.address+","+startMock(t, succeed).address)), nil)
+	err := errorOf(mockDB(t, old.address).Exec(insert, 1))
+	is(t, err, rqlited.ErrUnavailable)
+	fails(t, err, "upgrade the servers first")
+	equal(t, old.calls.Load(), int32(2))
+}
+
+func TestRetriesAreMarkedAndStopWhenFutile(t *testing.T) {
+	node := startMock(t, func(x exchange) {
+		equal(t, []any{x.request.Serial, x.request.Retry}, []any{uint64(2), x.number == 3})
+		x.begin(prefixed(must(proto.Marshal(&pb.Response{Connection: &pb.Connection{State: []byte{2}, Autocommit: true, Final: x.number == 3}}))))
+		x.headers(true, "grpc-status", "2", "rqlite-error", map[int32]string{1: "NOT_EXECUTED"}[x.number])
+	})
+	is(t, errorOf(mockDB(t, node.address).Exec(insert, 1)), rqlited.ErrOutcomeUnknown)
+	equal(t, node.calls.Load(), int32(3))
+}
+
+func TestOutcomeIsUnknownIfTheSQLMayCommit(t *testing.T) {
+	db := mockDB(t, startMock(t, func(x exchange) { x.socket.Close() }).address+noRetries)
+	none, unknown := rqlited.ErrUnavailable, rqlited.ErrOutcomeUnknown
+	for query, want := range map[string][2]error{ // in autocommit, and in a transaction
+		"-- a\n/* b */ select 1;":                  {none, none},
+		"WITH a AS (SELECT 1) SELECT * FROM a":     {none, none},
+		"WITH a AS (SELECT 1) DELETE FROM t":       {unknown, none},
+		"/* SELECT */ INSERT INTO t /**/ SELECT 1": {unknown, none},
+		"SELECT 1; DELETE FROM t":                  {unknown, none},
+		"DELETE FROM t; -- a\nend":                 {unknown, unknown},
+	} {
+		is(t, errorOf(db.Exec(query)), want[0])
+		is(t, errorOf(db.MustBegin().Exec(query)), want[1])
+	}
+}
+
+func TestReadTransactionAwaitsOnlyItsReads(t *testing.T) {
+	requests, committed := make(chan string, 3), make(chan struct{})
+	db := mockDB(t, startMock(t, func(x exchange) {
+		text := ""
+		for _, statement := range x.request.Statements {
+			text += statement.Sql + ";"
+		}
+		if requests <- text; x.number == 2 {
+			<-committed
+			x.WriteGoAway(x.id-2, http2.ErrCodeNo, nil)
+			return
+		}
+		x.reply(prefixed(must(proto.Marshal(&pb.Response{Connection: &pb.Connection{State: []byte{2}, ReadOnly: true}}))))
+	}).address)
+	tx := db.MustBegin()
+	tx.MustExec("SELECT 1")
+	is(t, tx.Commit(), nil)
+	equal(t, <-requests+<-requests, "BEGIN;SELECT 1;ROLLBACK;")
+	equal(t, len(requests), 0)
+	close(committed)
+	db.Close()
+	equal(t, <-requests, "ROLLBACK;") // the refused one is repeated
 }

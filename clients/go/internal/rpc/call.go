@@ -179,6 +179,9 @@ func (call *Call) Finish(ctx context.Context) error {
 	}
 }
 
+// Ended reports whether Receive can no longer block.
+func (call *Call) Ended() bool { return call.err != nil }
+
 // Trailer returns a trailer of a call that has ended, or "".
 func (call *Call) Trailer(name string) string { return lookUp(call.trailers, name) }
 

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: MIT
+
+package rqlited
+
+import (
+	"regexp"
+	"strings"
+)
+
+// When a request gets no response, only its text can show that it applied
+// nothing. These patterns err towards an unknown outcome.
+
+const (
+	pingQuery = "PRAGMA user_version"
+	blank     = `(?:\s|--[^\n]*\n|/\*(?:[^*]|\*+[^*/])*\*+/)*`
+)
+
+var (
+	harmless        = regexp.MustCompile(`(?i)^` + blank + `(SELECT|VALUES|EXPLAIN|BEGIN)\b`)
+	commonTable     = regexp.MustCompile(`(?i)^` + blank + `WITH\b`)
+	changesRows     = regexp.MustCompile(`(?i)\b(INTO|UPDATE|DELETE)\b`)
+	mayLeave        = regexp.MustCompile(`(?i)(^|;|\x{feff})` + blank + `(COMMIT|END|RELEASE|ROLLBACK)\b`)
+	endsTransaction = regexp.MustCompile(`(?i)^` + blank + `(COMMIT|END|ROLLBACK)(\s+TRANSACTION)?[\s;]*$`)
+)
+
+func mayBeScript(query string) bool {
+	return strings.Contains(strings.TrimRight(query, "; \t\r\n"), ";")
+}
+
+func mayCommit(query string, inTransaction bool) bool {
+	switch {
+	case inTransaction:
+		return mayLeave.MatchString(query)
+	case mayBeScript(query):
+		return true
+	case commonTable.MatchString(query):
+		return changesRows.MatchString(query)
+	}
+	return query != "" && query != pingQuery && !harmless.MatchString(query)
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: MIT
+
+package rqlited
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+
+	"rqlited/internal/rpc"
+	pb "rqlited/rqlitev1"
+)
+
+// txState describes a sql.Tx.
+type txState struct {
+	managed   bool   // there is one
+	begin     string // to send with the first statement
+	level     Level
+	readOnly  bool
+	immediate bool
+	done      bool // an error rolled it back, so further statements must not run in autocommit
+}
+
+type unawaitedRollback struct {
+	call    *rpc.Call
+	message []byte
+}
+
+func (c *conn) Begin() (driver.Tx, error) {
+	return c.BeginTx(context.Background(), driver.TxOptions{})
+}
+
+// BeginTx accepts every isolation level, since transactions are serializable.
+func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	if c.settle(); c.inTransaction() || c.tx.managed {
+		c.checkout.abandoned = c.lost
+		return nil, sqliteError(1, "cannot start a transaction within a transaction")
+	}
+	if sql.IsolationLevel(options.Isolation) == sql.LevelLinearizable {
+		ctx = WithLevel(ctx, Linearizable)
+	}
+	state := txState{managed: true, level: c.level(ctx), readOnly: options.ReadOnly}
+	switch {
+	case !options.ReadOnly && (c.Immediate || ctx.Value(immediateKey{}) != nil):
+		if _, err := c.run(ctx, "BEGIN IMMEDIATE", nil); err != nil {
+			c.rollback()
+			return nil, err
+		}
+		state.immediate = true
+	case ctx.Value(concurrentKey{}) != nil:
+		state.begin = "BEGIN CONCURRENT"
+	default:
+		state.begin = "BEGIN"
+	}
+	c.tx = state
+	return tx{c, ctx}, nil
+}
+
+type tx struct {
+	conn *conn
+	ctx  context.Context
+}
+
+// Commit always ends the transaction, as database/sql assumes.
+func (t tx) Commit() error {
+	c := t.conn
+	defer t.Rollback()
+	switch c.settle(); {
+	case c.tx.begin != "" && !c.tx.done:
+		return nil
+	case !c.inTransaction():
+		return sql.ErrTxDone
+	case c.state.readOnly && !c.lost:
+		return nil
+	}
+	_, err := c.run(t.ctx, "COMMIT", nil)
+	c.checkout.failed = c.checkout.failed || err != nil
+	return err
+}
+
+// Rollback never fails: a transaction that the request does not reach expires on the server.
+func (t tx) Rollback() error {
+	t.conn.rollback()
+	t.conn.tx = txState{}
+	return nil
+}
+
+func (c *conn) rollback() {
+	if c.settle(); !c.inTransaction() {
+		return
+	}
+	c.finishRollback()
+	ctx := context.Background()
+	message, _ := appendStatement(c.request(ctx, 0), "ROLLBACK", nil)
+	// The end of a transaction that only read has no effect that a later request could miss.
+	if c.state.readOnly && c.tx.managed && !c.tx.immediate && !c.lost && c.channel != nil && c.channel.Usable(ctx) {
+		c.unawaited = unawaitedRollback{c.start(ctx, pb.Database_Run_FullMethodName, message), message}
+	} else if r := c.cleanUp(message); r != nil {
+		c.adopt(r)
+	}
+	c.detach, c.abort, c.lost = !c.state.autocommit, false, false
+}
+
+// finishRollback repeats an unawaited ROLLBACK that failed. Its response has normally arrived by now.
+func (c *conn) finishRollback() {
+	pending := c.unawaited
+	if c.unawaited = (unawaitedRollback{}); pending.call == nil {
+		return
+	}
+	ctx := context.Background()
+	if !pending.call.Ended() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, moveTime)
+		defer cancel()
+	}
+	if pending.call.Finish(ctx) != nil {
+		c.cleanUp(pending.message)
+	}
+}

@@ -1,0 +1,3 @@
+// Package sqlite3 replaces the cgo driver that the SQLite dialects of GORM and golang-migrate
+// import. The tests do not use it, and compiling it takes minutes.
+package sqlite3
