@@ -21,24 +21,32 @@ const (
 	kindCount
 )
 
+// Neighbouring texts share an allocation. This bounds the extra memory that one of them keeps alive.
+const sharedTextBytes = 256
+
 // A batch is a Result message. Its values are validated at once, and decoded on demand.
 type batch struct {
-	columns   []column
+	columns   columns
 	statement uint64
 	err       *Error
 
 	kinds []byte
 	lists [kindCount][]byte // packed numbers, or the message from the next string of that kind
+	texts string            // a copy of the start of lists[kindText]
 }
 
-func (b *batch) parse(message []byte) (ok bool) {
+func (b *batch) parse(message []byte, known columnCache) (ok bool) {
 	f := fields{rest: message}
 	for f.next() {
 		switch f.tag {
 		case 1<<3 | varint:
 			b.statement = f.number
 		case 2<<3 | delimited:
-			f.bad = !b.parseColumn(f.bytes)
+			if b.columns == nil {
+				b.columns = make(columns, 0, 8)
+			}
+			c := known.parse(f.bytes)
+			b.columns, f.bad = append(b.columns, c), c == nil
 		case 3<<3 | delimited: // rows, although packed ones were requested
 			return false
 		case 4<<3 | delimited:
@@ -48,24 +56,6 @@ func (b *batch) parse(message []byte) (ok bool) {
 			f.bad = b.err == nil
 		}
 	}
-	return !f.bad
-}
-
-func (b *batch) parseColumn(message []byte) (ok bool) {
-	var name, declared []byte
-	f := fields{rest: message}
-	for f.next() {
-		switch f.tag {
-		case 1<<3 | delimited:
-			name = f.bytes
-		case 2<<3 | delimited:
-			declared = f.bytes
-		}
-	}
-	if b.columns == nil {
-		b.columns = make([]column, 0, 4)
-	}
-	b.columns = append(b.columns, newColumn(string(name), string(declared)))
 	return !f.bad
 }
 
@@ -150,5 +140,18 @@ func (b *batch) shift() driver.Value {
 	if b.lists[kind] = f.rest; kind == kindBlob {
 		return f.bytes[:len(f.bytes):len(f.bytes)]
 	}
-	return string(f.bytes)
+	end := len(list) - len(f.rest)
+	if kind == kindRawText {
+		return string(f.bytes)
+	}
+	if len(b.texts) < end {
+		size := end + sharedTextBytes
+		if size > len(list) {
+			size = len(list)
+		}
+		b.texts = string(list[:size])
+	}
+	text := b.texts[end-len(f.bytes) : end]
+	b.texts = b.texts[end:]
+	return text
 }

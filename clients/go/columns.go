@@ -14,13 +14,43 @@ type column struct {
 	isTime   bool
 }
 
-func newColumn(name, declared string) column {
+func newColumn(name, declared string) *column {
 	declared, _, _ = strings.Cut(declared, "(")
 	declared = strings.ToUpper(strings.TrimSpace(declared))
-	return column{name, declared, declared == "DATE" || declared == "DATETIME" || declared == "TIMESTAMP"}
+	return &column{name, declared, declared == "DATE" || declared == "DATETIME" || declared == "TIMESTAMP"}
 }
 
-type columns []column
+// A columnCache holds Column messages that a connection has parsed.
+type columnCache map[string]*column
+
+const maxCachedColumns, maxCachedColumnBytes = 512, 128
+
+// parse returns nil for a malformed message.
+func (known columnCache) parse(message []byte) *column {
+	if c := known[string(message)]; c != nil {
+		return c
+	}
+	var name, declared []byte
+	f := fields{rest: message}
+	for f.next() {
+		switch f.tag {
+		case 1<<3 | delimited:
+			name = f.bytes
+		case 2<<3 | delimited:
+			declared = f.bytes
+		}
+	}
+	if f.bad {
+		return nil
+	}
+	c := newColumn(string(name), string(declared))
+	if len(known) < maxCachedColumns && len(message) <= maxCachedColumnBytes {
+		known[string(message)] = c
+	}
+	return c
+}
+
+type columns []*column
 
 func (c columns) Columns() []string {
 	names := make([]string, len(c))

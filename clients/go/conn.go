@@ -26,6 +26,7 @@ type conn struct {
 	unawaited unawaitedRollback
 	tx        txState
 	checkout  checkout
+	columns   columnCache
 }
 
 func (c *conn) inTransaction() bool { return !c.state.autocommit && !c.detach }

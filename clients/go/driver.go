@@ -72,7 +72,7 @@ func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
 	if err := t.connect(ctx); err != nil {
 		return nil, err
 	}
-	return &conn{transport: t, id: base64.URLEncoding.EncodeToString(id[:]), state: connState{autocommit: true}}, nil
+	return &conn{transport: t, id: base64.URLEncoding.EncodeToString(id[:]), state: connState{autocommit: true}, columns: columnCache{}}, nil
 }
 
 const transactAttempts = 10

@@ -86,7 +86,7 @@ func (r *rows) parse(message []byte) (ok bool) {
 		switch f.tag {
 		case 1<<3 | delimited:
 			var b batch
-			f.bad = !b.parse(f.bytes) || !r.add(b)
+			f.bad = !b.parse(f.bytes, r.conn.columns) || !r.add(b)
 		case 3<<3 | delimited:
 			r.state = parseState(f.bytes)
 			f.bad = r.state == nil

@@ -52,7 +52,7 @@ func parseTime(value driver.Value) driver.Value {
 }
 
 // convertInteger implements Config.ConvertIntegers.
-func convertInteger(value driver.Value, c column) driver.Value {
+func convertInteger(value driver.Value, c *column) driver.Value {
 	const maxSeconds = 1e12
 	switch n, ok := value.(int64); {
 	case ok && c.typeName == "BOOLEAN":

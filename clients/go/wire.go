@@ -73,6 +73,11 @@ func (f *fields) next() bool {
 	if len(b) == 0 || f.bad {
 		return false
 	}
+	// Most fields are short strings, with one byte each for the tag and the length.
+	if len(b) >= 2 && b[0]|b[1] < 0x80 && b[0] > 7 && uint64(b[0]&7) == delimited && int(b[1]) <= len(b)-2 {
+		f.tag, f.bytes, f.rest = uint64(b[0]), b[2:2+b[1]], b[2+b[1]:]
+		return true
+	}
 	field, kind, n := protowire.ConsumeTag(b)
 	if n > 0 {
 		b, f.tag = b[n:], protowire.EncodeTag(field, kind)

@@ -8,6 +8,7 @@ import (
 	"flag"
 	"math"
 	"reflect"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -215,4 +216,15 @@ func TestStatementsRunWhileRowsAreOpen(t *testing.T) {
 	}
 	is(t, rows.Err(), nil)
 	equal(t, count, int64(400))
+}
+
+func TestMixedValuesOfEveryLength(t *testing.T) {
+	rows := must(open("").Queryx("SELECT substr(?1, i), i, CAST(substr(?2, i) AS TEXT), substr(?2, i), NULL, '' || i FROM ("+endless+" LIMIT 600)",
+		strings.Repeat("abc", 200), []byte(strings.Repeat("\xff", 600))))
+	i := 0
+	for ; rows.Next(); i++ {
+		raw := strings.Repeat("\xff", 600-i)
+		equal(t, must(rows.SliceScan()), []any{strings.Repeat("abc", 200)[i:], int64(i + 1), raw, []byte(raw), nil, strconv.Itoa(i + 1)})
+	}
+	equal(t, i, 600)
 }

@@ -69,7 +69,7 @@ func (c *Conn) Start(ctx context.Context, method string, message []byte, maxSile
 	c.calls, c.nextID, c.lastStart = append(c.calls, call), c.nextID+2, time.Now()
 	c.socket.ctx, c.socket.maxSilence = ctx, maxSilence
 	call.sendHeaders(ctx, method)
-	body := binary.BigEndian.AppendUint32(make([]byte, 1, prefixBytes+len(message)), uint32(len(message)))
+	body := binary.BigEndian.AppendUint32(c.smallBody[:1], uint32(len(message)))
 	call.sendBody(append(body, message...))
 	c.flush()
 	return call

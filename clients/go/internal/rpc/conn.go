@@ -43,6 +43,7 @@ type Conn struct {
 	out         bytes.Buffer
 	framer      *http2.Framer
 	encoder     *hpack.Encoder
+	smallBody   [1024]byte
 	headerBlock bytes.Buffer
 	headers     []hpack.HeaderField // of every call
 
