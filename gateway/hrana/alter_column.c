@@ -21,7 +21,9 @@ static const char query[] =
     " ';' || format(move_counter, name, '" COPY "')"
     " || format('INSERT OR ABORT INTO main.\"%w\"(%s) SELECT * FROM " COPY
     ";', name, cols)"
-    " || format('%s DROP TABLE " COPY "', dependents) "
+    " || format('%s DROP TABLE " COPY "', dependents),"
+    " EXISTS (SELECT 1 FROM a, sqlite_schema o, pragma_foreign_key_list(o.name) k"
+    "  WHERE o.type = 'table' AND k.\"table\" = a.target COLLATE NOCASE) "
     "FROM (SELECT t.name, t.sql,"
     " iif(l.wr, '', '_rowid_,') || (SELECT group_concat(format('\"%w\"', c.name))"
     "  FROM pragma_table_xinfo(t.name, 'main') c"
@@ -65,6 +67,14 @@ static bool alter_is_generated(const char *at, const char *end)
     return false;
 }
 
+static const char *alter_last_token_end(const char *at, const char *end)
+{
+    const char *last = at;
+
+    for (struct db_token t; sql_token(&at, end, &t);) last = at;
+    return last;
+}
+
 struct alter_column *alter_column_parse(const char *sql, const char *end,
                                         struct arena *arena)
 {
@@ -76,6 +86,7 @@ struct alter_column *alter_column_parse(const char *sql, const char *end,
     for (size_t i = 0; i < TOKENS; i++)
         if (!sql_token(&sql, end, &t[i]) || (words[i] && !sql_token_is(&t[i], words[i])))
             return NULL;
+    end = alter_last_token_end(sql, end);
 
     const struct alter_column a = {
         alter_unquote(&t[TABLE], arena), alter_unquote(&t[COLUMN], arena),
@@ -133,18 +144,51 @@ static bool alter_find_column(const char **from, const char **to, const char *co
     return false;
 }
 
-void alter_column_script(struct buf *out, const struct alter_column *a,
+/* Narrow a column definition to its clause that starts with this keyword. */
+static bool alter_find_key(const char **from, const char **to, const char *keyword)
+{
+    const char *at = *from;
+    struct db_token t;
+
+    do {
+        if (!sql_token(&at, *to, &t)) return false;
+    } while (!sql_token_is(&t, keyword));
+    *from = t.at;
+    if (sql_take(&at, *to, "key") && !sql_take(&at, *to, "asc"))
+        (void)sql_take(&at, *to, "desc");
+    if (sql_take(&at, *to, "on") && sql_take(&at, *to, "conflict"))
+        (void)sql_token(&at, *to, &t);
+    (void)sql_take(&at, *to, "autoincrement");
+    *to = at;
+    return true;
+}
+
+/* Tools omit these clauses from the new definition, because libSQL cannot change them. */
+static void alter_keep_key(struct buf *out, const char *definition, const char *from,
+                           const char *to, const char *keyword)
+{
+    const char *end = definition + strlen(definition);
+
+    if (!alter_find_key(&definition, &end, keyword) &&
+        alter_find_key(&from, &to, keyword))
+        buf_printf(out, " %.*s", (int)(to - from), from);
+}
+
+bool alter_column_script(struct buf *out, const struct alter_column *a,
                          const struct db_value *row, size_t n)
 {
-    if (n != 3 || row[0].type != DB_TEXT || row[1].type != DB_TEXT ||
+    if (n != 4 || row[0].type != DB_TEXT || row[1].type != DB_TEXT ||
         row[2].type != DB_TEXT)
-        return;
+        return false;
     const char *create = row[1].u.s.p, *end = create + row[1].u.s.n, *from = create,
                *to = end;
 
-    if (!alter_find_column(&from, &to, a->column)) return;
+    if (!alter_find_column(&from, &to, a->column)) return false;
     buf_append(out, row[0].u.s.p, row[0].u.s.n);
-    buf_printf(out, "%.*s%s%.*s\n", (int)(from - create), create, a->definition,
-               (int)(end - to), to);
+    buf_printf(out, "%.*s%s", (int)(from - create), create, a->definition);
+    alter_keep_key(out, a->definition, from, to, "primary");
+    alter_keep_key(out, a->definition, from, to, "unique");
+    buf_printf(out, "%.*s\n", (int)(end - to), to);
     buf_append(out, row[2].u.s.p, row[2].u.s.n);
+    return row[3].u.i != 0;
 }

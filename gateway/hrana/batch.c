@@ -33,7 +33,7 @@ static bool batch_rolls_back(const struct hrana_step *step, size_t commit)
 {
     const struct hrana_condition *c = step->condition;
 
-    if (step->statement.verb != HRANA_ROLLBACK || step->statement.error.code || !c)
+    if (step->statement.class.verb != SQL_ROLLBACK || step->statement.error.code || !c)
         return false;
     return c->test == HRANA_IF_NOT ? batch_requires(c->operands, commit)
                                    : c->test == HRANA_IF_ERROR && c->step == commit;
@@ -48,8 +48,8 @@ size_t hrana_whole_transaction(const struct hrana_request *r, size_t begin, bool
             r->steps[i].statement.alter_column ||
             !batch_requires(r->steps[i].condition, i - 1))
             return 0;
-    } while (r->steps[i].statement.verb < HRANA_BEGIN);
-    if (r->steps[i].statement.verb != HRANA_COMMIT) return 0;
+    } while (r->steps[i].statement.class.verb < SQL_BEGIN);
+    if (r->steps[i].statement.class.verb != SQL_COMMIT) return 0;
 
     bool nothing_follows = r->type == HRANA_SEQUENCE || i + 1 == r->n_steps;
     return (nothing_follows ? closes : batch_rolls_back(&r->steps[i + 1], i))

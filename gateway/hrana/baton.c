@@ -1,19 +1,36 @@
 /* SPDX-License-Identifier: MIT */
-/* A baton is the Base64 of NUL-terminated fields, followed by an 8-byte checksum. */
+/*
+ * A baton is the Base64 of NUL-terminated fields, followed by an 8-byte checksum:
+ *
+ *     summary   settings, token, rowid, three flags, hashes of savepoint names
+ *     texts     an id and the SQL for each
+ *
+ * Nodes below state machine version 18 use the summary alone. The full state is the first
+ * text, which they pass on unchanged, so it counts only if it still matches the summary.
+ */
 #include "gateway/hrana/baton.h"
 
+#include <ctype.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "core/base/base64.h"
 #include "core/base/conn_settings.h"
+#include "core/base/rand.h"
 #include "core/base/sip.h"
+#include "core/fsm/request/request.h"
 
-enum { FORMAT = 1, CHECKSUM_BYTES = 8 };
+enum { FORMAT = 1, CHECKSUM_BYTES = 8, SAVEPOINTS_MAX = 32, STATE_ID = INT32_MIN };
+enum {
+    HAS_ROLLED_BACK = 1,
+    HAS_CHOSEN_KEYS = 2
+};                  /* one digit, before the encoded state */
+#define HASHED '\1' /* starts a savepoint name that is only a hash */
 
 void hrana_stream_init(struct hrana_stream *s)
 {
-    *s = (struct hrana_stream){
-        .settings = conn_settings_with(CONN_SETTINGS_NEW, CONN_FOREIGN_KEYS, 1)};
+    *s = (struct hrana_stream){.state = RQLITE__CONNECTION_STATE__INIT};
+    s->state.settings = conn_settings_with(CONN_SETTINGS_NEW, CONN_FOREIGN_KEYS, 1);
 }
 
 enum err hrana_stream_store(struct hrana_stream *s, int32_t id, const char *sql,
@@ -60,23 +77,73 @@ static void baton_put_number(struct buf *b, int64_t number)
     buf_append_u8(b, 0);
 }
 
+static int64_t baton_hash_name(const char *name)
+{
+    uint64_t hash = 0;
+
+    if (*name == HASHED) return strtoll(name + 1, NULL, 10);
+    for (; *name; name++) hash = rand_mix(hash + (uint64_t)tolower((unsigned char)*name));
+    return (int64_t)hash;
+}
+
+void baton_restore_savepoint(struct hrana_stream *s, const struct sql_class *class,
+                             struct arena *arena)
+{
+    if (!s->state.legacy || !sql_verb_is_control(class->verb) || class->name.len == 0)
+        return;
+    char *text = sql_token_text(&class->name),
+         *name = text ? arena_strdup(arena, text) : NULL;
+
+    free(text);
+    for (size_t i = 0; name && i < s->state.n_savepoints; i++)
+        if (baton_hash_name(s->state.savepoints[i]) == baton_hash_name(name))
+            s->state.savepoints[i] = name;
+}
+
+static void baton_put_summary(struct buf *b, const struct hrana_stream *s)
+{
+    const Rqlite__ConnectionState *state = &s->state;
+    bool fits = state->n_savepoints <= SAVEPOINTS_MAX;
+    char settings[CONN_SETTINGS_TEXT_MAX];
+
+    conn_settings_format(settings, state->settings);
+    baton_put_text(b, settings);
+    baton_put_text(b, state->token);
+    baton_put_number(b, state->rowid);
+    /* Aborted: also any transaction that an older node could not continue. */
+    baton_put_number(b, s->rolled_back || !fits || state->phase == PHASE_ABORTED ||
+                            state->phase == PHASE_PENDING);
+    baton_put_number(b, 0); /* the rowid above is current */
+    baton_put_number(b, s->keys_off_ignored);
+    baton_put_number(b, fits ? (int64_t)state->n_savepoints : 0);
+    for (size_t i = 0; fits && i < state->n_savepoints; i++)
+        baton_put_number(b, baton_hash_name(state->savepoints[i]));
+}
+
+static void baton_put_state(struct buf *b, const struct hrana_stream *s)
+{
+    struct arena arena;
+
+    arena_init(&arena, 0);
+    ProtobufCBinaryData state = state_encode(&s->state, NULL, &arena);
+
+    if (!state.data) b->error = ERR_NOMEM;
+    baton_put_number(b, STATE_ID);
+    buf_append_i64(b,
+                   s->rolled_back * HAS_ROLLED_BACK + s->keys_chosen * HAS_CHOSEN_KEYS);
+    base64_encode(b, state.data, state.len, BASE64_NO_PADDING);
+    buf_append_u8(b, 0);
+    arena_fini(&arena);
+}
+
 void baton_encode(struct buf *out, const struct hrana_stream *s, const char *user)
 {
-    char settings[CONN_SETTINGS_TEXT_MAX];
     uint8_t checksum[CHECKSUM_BYTES];
     struct buf b;
 
     buf_init(&b, 0);
-    conn_settings_format(settings, s->settings);
-    baton_put_text(&b, settings);
-    baton_put_text(&b, s->token);
-    baton_put_number(&b, s->last_rowid);
-    baton_put_number(&b, s->aborted && *s->token);
-    baton_put_number(&b, s->inserted);
-    baton_put_number(&b, s->keys_off_ignored);
-    baton_put_number(&b, (int64_t)s->n_savepoints);
-    for (size_t i = 0; i < s->n_savepoints; i++)
-        baton_put_number(&b, (int64_t)s->savepoints[i]);
+    baton_put_summary(&b, s);
+    baton_put_state(&b, s);
     for (const struct hrana_text *t = s->texts; t; t = t->next) {
         baton_put_number(&b, t->id);
         baton_put_text(&b, t->sql);
@@ -105,6 +172,58 @@ static int64_t baton_take_number(const char **at, const char *end)
     return strtoll(baton_take_text(at, end), NULL, 10);
 }
 
+static bool baton_take_summary(struct hrana_stream *s, const char **at, const char *end,
+                               struct arena *arena)
+{
+    Rqlite__ConnectionState *state = &s->state;
+
+    if (conn_settings_parse(&state->settings, baton_take_text(at, end), NULL))
+        return false;
+    state->token = (char *)baton_take_text(at, end);
+    state->rowid = baton_take_number(at, end);
+    state->legacy = state->wrote = *state->token != '\0';
+    state->phase = baton_take_number(at, end) ? PHASE_ABORTED
+                   : *state->token            ? PHASE_OPEN
+                                              : PHASE_AUTOCOMMIT;
+    (void)baton_take_number(at, end);
+    s->keys_off_ignored = baton_take_number(at, end) != 0;
+    state->n_savepoints = (size_t)baton_take_number(at, end);
+    if (state->n_savepoints > SAVEPOINTS_MAX || strlen(state->token) >= REQUEST_TX_MAX)
+        return false;
+    state->by_savepoint = state->n_savepoints > 0;
+    state->savepoints =
+        arena_calloc(arena, state->n_savepoints, sizeof *state->savepoints);
+    for (size_t i = 0; state->savepoints && i < state->n_savepoints; i++)
+        state->savepoints[i] =
+            arena_printf(arena, "%c%" PRId64, HASHED, baton_take_number(at, end));
+    return !arena_failed(arena);
+}
+
+/* False: the text is not a state. */
+static bool baton_adopt_state(struct hrana_stream *s, const char *text,
+                              const void *summary, size_t summary_len,
+                              struct arena *arena)
+{
+    struct hrana_stream full = {.rolled_back = *text & HAS_ROLLED_BACK,
+                                .keys_chosen = *text & HAS_CHOSEN_KEYS,
+                                .keys_off_ignored = s->keys_off_ignored};
+    size_t cap = strlen(text);
+    uint8_t *data = arena_alloc(arena, cap);
+    ptrdiff_t len = data && cap > 0 ? base64_decode(data, cap, text + 1, cap - 1, 0) : 0;
+    struct buf expected = {0};
+
+    if (len <= 0 || state_decode(&full.state, (ProtobufCBinaryData){(size_t)len, data}, 0,
+                                 NULL, arena, NULL))
+        return false;
+    baton_put_summary(&expected, &full);
+    arena->failed |= buf_error(&expected) != ERR_OK;
+    if (expected.data && expected.len == summary_len &&
+        memcmp(expected.data, summary, summary_len) == 0)
+        *s = full;
+    buf_fini(&expected);
+    return true;
+}
+
 bool baton_decode(struct hrana_stream *s, const char *baton, const char *user,
                   struct arena *arena)
 {
@@ -118,18 +237,12 @@ bool baton_decode(struct hrana_stream *s, const char *baton, const char *user,
         return false;
 
     const char *at = (const char *)data, *end = at + len;
-    if (conn_settings_parse(&s->settings, baton_take_text(&at, end), NULL)) return false;
-    const char *token = baton_take_text(&at, end);
-    if (strlen(token) >= sizeof s->token) return false;
-    memcpy(s->token, token, strlen(token) + 1);
-    s->last_rowid = baton_take_number(&at, end);
-    s->aborted = baton_take_number(&at, end) != 0;
-    s->inserted = baton_take_number(&at, end) != 0;
-    s->keys_off_ignored = baton_take_number(&at, end) != 0;
-    s->n_savepoints = (size_t)baton_take_number(&at, end);
-    if (s->n_savepoints > HRANA_SAVEPOINTS_MAX) return false;
-    for (size_t i = 0; i < s->n_savepoints; i++)
-        s->savepoints[i] = (uint64_t)baton_take_number(&at, end);
+    if (!baton_take_summary(s, &at, end, arena)) return false;
+    const char *next = at;
+    if (baton_take_number(&next, end) == STATE_ID &&
+        baton_adopt_state(s, baton_take_text(&next, end), data,
+                          (size_t)(at - (const char *)data), arena))
+        at = next;
     while (at < end) {
         int32_t id = (int32_t)baton_take_number(&at, end);
 

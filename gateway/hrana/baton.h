@@ -12,9 +12,10 @@
 
 #include "core/base/arena.h"
 #include "core/base/buf.h"
-#include "core/fsm/request/request.h"
+#include "core/cluster/connection/state.h"
+#include "core/db/sql/classify.h"
 
-enum { HRANA_TEXTS_MAX = 256, HRANA_TEXT_BYTES_MAX = 1 << 20, HRANA_SAVEPOINTS_MAX = 32 };
+enum { HRANA_TEXTS_MAX = 256, HRANA_TEXT_BYTES_MAX = 1 << 20 };
 
 struct hrana_text { /* of store_sql */
     struct hrana_text *next;
@@ -24,16 +25,11 @@ struct hrana_text { /* of store_sql */
 };
 
 struct hrana_stream {
-    uint64_t settings; /* core/base/conn_settings.h */
-    int64_t last_rowid;
+    Rqlite__ConnectionState state;
     struct hrana_text *texts;
-    char token[REQUEST_TX_MAX]; /* of the open transaction, or "" */
-    bool aborted;               /* statements fail until COMMIT or ROLLBACK */
-    bool inserted;              /* the transaction has its own last_insert_rowid() */
-    bool keys_off_ignored;      /* PRAGMA foreign_keys=OFF came inside a transaction */
-    /* Hashes of savepoint names, only if SAVEPOINT opened the transaction. */
-    uint64_t savepoints[HRANA_SAVEPOINTS_MAX];
-    size_t n_savepoints;
+    bool rolled_back;      /* by a statement, which the client has not acknowledged yet */
+    bool keys_chosen;      /* the stream has set foreign_keys */
+    bool keys_off_ignored; /* PRAGMA foreign_keys=OFF came inside a transaction */
 };
 
 void hrana_stream_init(struct hrana_stream *s);
@@ -48,5 +44,10 @@ void baton_encode(struct buf *out, const struct hrana_stream *s, const char *use
 /* s must be newly initialized. False: invalid, or the arena has failed. */
 bool baton_decode(struct hrana_stream *s, const char *baton, const char *user,
                   struct arena *arena);
+
+/* A baton from an older node has only hashes of savepoint names. Before a statement runs,
+ * restore the name that it uses. */
+void baton_restore_savepoint(struct hrana_stream *s, const struct sql_class *class,
+                             struct arena *arena);
 
 #endif

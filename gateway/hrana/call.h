@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * One HTTP request of the Hrana protocol. run.c turns its steps into database requests,
- * one at a time; results.c receives their results; response.c sends them.
+ * One HTTP request of the Hrana protocol. run.c turns its steps into calls of the connection
+ * layer, migration.c handles those that change tables, results.c receives the results, and
+ * response.c sends them.
  *
  * Threads: the exchange's, except that the sink owns the encoder and the stream while a
  * database request is in flight.
@@ -9,33 +10,24 @@
 #ifndef GATEWAY_HRANA_CALL_H
 #define GATEWAY_HRANA_CALL_H
 
-#include "gateway/common/backend.h"
+#include "gateway/common/sql_call.h"
 #include "gateway/hrana/encode.h"
 #include "gateway/http/aside.h"
 
-/* What a database request is for. */
-enum hrana_action {
-    HRANA_DO_READ,         /* one step, outside a transaction */
-    HRANA_DO_WRITE,        /* likewise, but it may write */
-    HRANA_DO_ATOMIC,       /* all steps of a whole transaction */
-    HRANA_DO_FIND_CASCADE, /* see run_find_cascade() */
-    HRANA_DO_OPEN,         /* the first step of an interactive transaction */
-    HRANA_DO_CONTINUE,     /* a later one */
-    HRANA_DO_PLAN,         /* the query of alter_column.h */
-    HRANA_DO_PLAN_DROP,    /* the first query of cascade_query() */
-    HRANA_DO_CHECK_DROP,   /* the second */
-    HRANA_DO_COMMIT,
-    HRANA_DO_DISCARD /* a rollback whose result is not reported */
-};
+struct hrana_call;
+
+/* Continues after a call of the connection layer. It may prepare another. */
+typedef void hrana_then(struct hrana_call *c, bool ok);
 
 struct hrana_results {
     struct row_sink sink; /* first */
     struct hrana_position start;
-    size_t end_step;   /* results from this step on are only counted */
-    size_t statements; /* that have ended */
+    size_t end_step; /* results from this step on are not reported */
     uint64_t rows;
-    bool awaits_rowid; /* see hrana_needs_rowid_query() */
-    int64_t rowid;
+    struct db_counted counters;
+    int64_t total_before; /* the current step */
+    /* Receives the rows that are not reported; may be NULL. */
+    void (*on_row)(struct hrana_call *c, const struct db_value *values, size_t n);
     bool failed;        /* a step did */
     int sqlite_code;    /* of failure */
     struct why failure; /* of the request as a whole, such as its commit */
@@ -54,16 +46,24 @@ struct hrana_call {
     bool cursor;
     struct aside aside;
     struct hrana_pipeline pipeline;
-    size_t n_done; /* requests */
-    bool opened;   /* it opened a transaction, whose token the client does not have */
-    bool halted;   /* a PRAGMA was not delivered, and later steps may depend on it */
+    size_t n_done;     /* requests */
+    bool opened;       /* it opened a transaction, whose token the client does not have */
+    bool halted;       /* a PRAGMA was not delivered, and later steps may depend on it */
+    bool failed_begin; /* or whole transaction: statements fail until its end */
+    bool ending;       /* only the last call of the layer remains */
 
-    enum hrana_action action;
-    struct request_query query;
+    struct sql_call sql;
     Rqlite__QueryRequest message;
+    Rqlite__ConnectionOptions options;
+    hrana_then *then; /* NULL: no call is prepared */
+    bool running, looping;
     struct hrana_results results;
-    struct buf script; /* the result of HRANA_DO_PLAN or HRANA_DO_PLAN_DROP */
-    Rqlite__Statement drop_check;
+
+    struct buf script;  /* SQL that migration.c has generated */
+    bool referenced;    /* see alter_column_script() */
+    bool wraps_rebuild; /* in a transaction of its own, to be followed by: */
+    Rqlite__ConnectionState before_rebuild;
+
     struct hrana_sender sender;
     struct buf *idle_senders; /* of this thread */
 
@@ -79,14 +79,26 @@ void hrana_run(struct hrana_call *c);
 /* Prepare to receive the results of the next n steps. */
 void hrana_results_init(struct hrana_call *c, size_t n);
 
-/* The engine reports either rows or counters, so INSERT ... RETURNING is followed by a
- * query for its rowid. */
-static inline bool hrana_needs_rowid_query(const struct hrana_call *c,
-                                           const struct hrana_statement *s)
+/* Each prepares the next call of the connection layer: for n steps from the current one, or for
+ * SQL of our own, whose failure is reported as the current step's. */
+void hrana_call_steps(struct hrana_call *c, size_t n);
+void hrana_call_statement(struct hrana_call *c, Rqlite__Statement *s, hrana_then *then);
+void hrana_call_sql(struct hrana_call *c, const char *sql, hrana_then *then);
+/* End the current step. */
+void hrana_succeed(struct hrana_call *c);
+void hrana_fail(struct hrana_call *c, const char *code, const char *message);
+
+static inline struct hrana_statement *hrana_current(const struct hrana_call *c)
 {
-    return s->verb == HRANA_INSERT && s->returning_at &&
-           c->encoder.request->type != HRANA_DESCRIBE;
+    return &c->encoder.request->steps[c->encoder.at.step].statement;
 }
+
+/* True: the current step needs special handling, which has begun. */
+bool migration_step(struct hrana_call *c);
+/* Whether migration_step() must see this statement. */
+bool migration_concerns(const struct hrana_call *c, const struct hrana_statement *s);
+/* For a whole transaction of n steps. False: it must run step by step. */
+bool migration_allows_atomic(struct hrana_call *c, size_t n, bool *keys_off);
 
 void hrana_response_begin(struct hrana_call *c);
 /* From the sink: send a cursor's rows so far, if possible. False: stop producing rows. */

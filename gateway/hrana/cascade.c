@@ -18,11 +18,7 @@ Rqlite__Statement *cascade_query(const struct hrana_statement *drop, struct aren
         Rqlite__Parameter parameter, *list;
         Rqlite__Value value;
     } *q = arena_alloc(arena, sizeof *q);
-    const char *at = drop->message.sql;
-    struct db_token last = {.at = at};
-
-    for (struct db_token t; sql_token(&at, drop->end, &t);) last = t;
-    char *text = sql_token_text(&last);
+    char *text = sql_token_text(&drop->class.name);
     char *table = text ? arena_strdup(arena, text) : NULL;
 
     free(text);

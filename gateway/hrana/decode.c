@@ -256,11 +256,11 @@ static void decode_sequence(struct decoder *d, const char *sql, struct hrana_req
     const char *end = sql + strlen(sql), *at = sql;
     size_t n = 0;
 
-    for (size_t len; (len = statement_next(&at, end)) > 0; at += len) n++;
+    for (size_t len; (len = sql_next_statement(&at, end)) > 0; at += len) n++;
     if (!decode_allocate_steps(d, r, n)) return;
     for (size_t i = 0; i < n && decode_ok(d); i++) {
         const struct hrana_condition previous = {.test = HRANA_IF_OK, .step = i - 1};
-        size_t len = statement_next(&sql, end);
+        size_t len = sql_next_statement(&sql, end);
 
         statement_parse(&r->steps[i].statement, sql, len, d->arena);
         statement_bind(&r->steps[i].statement, NULL, 0, false, d->arena);
@@ -285,7 +285,6 @@ static void decode_describe(struct decoder *d, const char *sql, struct hrana_req
 {
     if (!decode_allocate_steps(d, r, 1)) return;
     statement_parse(&r->steps->statement, sql, strlen(sql), d->arena);
-    statement_describe(&r->steps->statement, d->arena);
 }
 
 static void decode_request(struct decoder *d, const struct doc *in,

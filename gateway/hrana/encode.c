@@ -23,7 +23,8 @@ static void encode_value(struct buf *out, const struct db_value *v)
         break;
     case DB_REAL:
         buf_append_str(out, "{\"type\":\"float\",\"value\":");
-        if (!json_put_real(out, v->u.r)) buf_append_str(out, "null");
+        if (!json_put_real(out, v->u.r))
+            buf_append_str(out, v->u.r > 0 ? "9e999" : "-9e999");
         break;
     case DB_TEXT:
         buf_append_str(out, "{\"type\":\"text\",\"value\":");
@@ -45,28 +46,6 @@ void encode_error_members(struct buf *out, struct hrana_error error)
     buf_printf(out, ",\"code\":\"%s\"", error.code);
     if (error.extended_code)
         buf_printf(out, ",\"extended_code\":\"%s\"", error.extended_code);
-}
-
-/* SQLite names a column after its expression, so undo statement_set_rowid(). */
-static void encode_column_name(struct buf *out, const char *name)
-{
-    struct buf original = {0};
-
-    for (;;) {
-        const char *open = strstr(name, HRANA_ROWID_OPEN);
-        const char *close = open ? strstr(open, HRANA_ROWID_CLOSE) : NULL;
-
-        if (!close) break;
-        buf_printf(&original, "%.*slast_insert_rowid()", (int)(open - name), name);
-        name = close + strlen(HRANA_ROWID_CLOSE);
-    }
-    if (original.len == 0) {
-        json_put_cstring(out, name);
-    } else {
-        buf_append_str(&original, name);
-        json_put_string(out, original.data, original.len);
-    }
-    buf_fini(&original);
 }
 
 /* --- steps ---------------------------------------------------------------------------- */
@@ -100,8 +79,6 @@ void encode_columns(struct hrana_encoder *e, const struct row_column *cols, size
 
     e->has_columns = true;
     if (type == HRANA_SEQUENCE) return;
-    if (type == HRANA_DESCRIBE && !statement_has_columns(&e->request->steps->statement))
-        n = 0;
     if (type == HRANA_CURSOR)
         buf_printf(out, "{\"type\":\"step_begin\",\"step\":%zu,\"cols\":[", e->at.step);
     else
@@ -109,7 +86,7 @@ void encode_columns(struct hrana_encoder *e, const struct row_column *cols, size
     for (size_t i = 0; i < n; i++) {
         if (i > 0) buf_append_u8(out, ',');
         buf_append_str(out, "{\"name\":");
-        encode_column_name(out, cols[i].name);
+        json_put_cstring(out, cols[i].name);
         buf_append_str(out, ",\"decltype\":");
         encode_nullable(out, cols[i].declared);
         buf_append_u8(out, '}');
@@ -137,49 +114,62 @@ void encode_row(struct hrana_encoder *e, const struct db_value *values, size_t n
     if (cursor) buf_append_str(&e->out, "}\n");
 }
 
-static void encode_description(struct buf *out, const struct hrana_statement *s)
+static void encode_description(struct buf *out, const struct hrana_statement *s,
+                               bool read_only)
 {
     buf_append_str(out, "],\"params\":[");
-    for (size_t i = 0; i < s->n_names; i++) {
+    for (size_t i = 0; i < s->parameters.n; i++) {
         buf_append_str(out, i > 0 ? ",{\"name\":" : "{\"name\":");
-        encode_nullable(out, s->names[i]);
+        encode_nullable(out, s->parameters.names[i]);
         buf_append_u8(out, '}');
     }
     buf_append_str(out, "],\"is_explain\":");
-    json_put_bool(out, s->verb == HRANA_EXPLAIN);
+    json_put_bool(out, s->class.verb == SQL_EXPLAIN);
     buf_append_str(out, ",\"is_readonly\":");
-    json_put_bool(out, s->verb == HRANA_SELECT || s->verb >= HRANA_EXPLAIN);
+    json_put_bool(out, read_only);
     buf_append_u8(out, '}');
 }
 
-static void encode_counters(struct buf *out, int64_t affected, const int64_t *rowid)
+static void encode_outcome(struct hrana_encoder *e, const struct hrana_outcome *o)
 {
+    enum { NS_PER_MS = 1000000 };
+    struct buf *out = &e->out;
+
     buf_append_str(out, ",\"affected_row_count\":");
-    json_put_int(out, affected);
-    if (rowid) {
+    json_put_int(out, o->affected);
+    if (o->has_rowid) {
         buf_append_str(out, ",\"last_insert_rowid\":\"");
-        json_put_int(out, *rowid);
-        buf_append_str(out, "\"}");
+        json_put_int(out, o->rowid);
+        buf_append_u8(out, '"');
     } else {
-        buf_append_str(out, ",\"last_insert_rowid\":null}");
+        buf_append_str(out, ",\"last_insert_rowid\":null");
     }
+    if (e->request->type != HRANA_CURSOR) {
+        buf_append_str(out, ",\"rows_read\":");
+        json_put_uint(out, e->rows);
+        buf_append_str(out, ",\"rows_written\":");
+        json_put_uint(out, o->written);
+        buf_append_str(out, ",\"query_duration_ms\":");
+        (void)json_put_real(out, (double)o->elapsed_ns / NS_PER_MS);
+    }
+    buf_append_u8(out, '}');
 }
 
-void encode_success(struct hrana_encoder *e, int64_t affected, const int64_t *rowid)
+void encode_success(struct hrana_encoder *e, struct hrana_outcome outcome)
 {
     struct hrana_step *step = &e->request->steps[e->at.step];
     enum hrana_type type = e->request->type;
 
     if (!e->has_columns) encode_columns(e, NULL, 0);
     if (type == HRANA_DESCRIBE) {
-        encode_description(&e->out, &step->statement);
+        encode_description(&e->out, &step->statement, outcome.read_only);
     } else if (type == HRANA_CURSOR) {
         buf_append_str(&e->out, "{\"type\":\"step_end\"");
-        encode_counters(&e->out, affected, rowid);
+        encode_outcome(e, &outcome);
         buf_append_u8(&e->out, '\n');
     } else if (type != HRANA_SEQUENCE) {
         buf_append_u8(&e->out, ']');
-        encode_counters(&e->out, affected, rowid);
+        encode_outcome(e, &outcome);
     }
     if (type == HRANA_BATCH) buf_append_str(&e->errors, "null");
     step->ok = true;

@@ -13,6 +13,14 @@ struct hrana_position {
     size_t step, out, errors;
 };
 
+struct hrana_outcome {
+    int64_t affected, rowid;
+    uint64_t written; /* including rows that triggers changed */
+    uint64_t elapsed_ns;
+    bool has_rowid;
+    bool read_only; /* of a description */
+};
+
 struct hrana_encoder {
     struct buf out;
     struct buf errors; /* a batch's step_errors, or the only error of another request */
@@ -28,8 +36,8 @@ void encode_request_end(struct hrana_encoder *e, bool autocommit);
 
 void encode_columns(struct hrana_encoder *e, const struct row_column *cols, size_t n);
 void encode_row(struct hrana_encoder *e, const struct db_value *values, size_t n);
-/* These three advance to the next step. rowid may be NULL. */
-void encode_success(struct hrana_encoder *e, int64_t affected, const int64_t *rowid);
+/* These three advance to the next step. */
+void encode_success(struct hrana_encoder *e, struct hrana_outcome outcome);
 void encode_failure(struct hrana_encoder *e, struct hrana_error error);
 void encode_skipped(struct hrana_encoder *e);
 

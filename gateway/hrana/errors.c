@@ -3,8 +3,6 @@
 
 #include <string.h>
 
-#include "core/fsm/request/outcome.h"
-
 /* https://sqlite.org/rescode.html */
 struct hrana_error hrana_error_of_sqlite(int code, const char *message)
 {
@@ -44,12 +42,12 @@ static const char *errors_code_of(enum err code)
     }
 }
 
-struct hrana_error hrana_error_of_request(struct why *why, bool may_commit)
+struct hrana_error hrana_error_of_request(struct why *why, bool unknown)
 {
     struct hrana_error e = {errors_code_of(why->code), why->text, NULL};
 
     if (!*why->text) why_set(why, why->code, "%s", err_name(why->code));
-    if (may_commit && outcome_is_unknown(why->code)) {
+    if (unknown) {
         if (!e.code) e.code = "SQLITE_IOERR";
         if (why->code != ERR_TOO_BIG) /* its text says what happened */
             err_wrap(why, why->code,

@@ -11,8 +11,8 @@
 /* From an extended result code; 0 if unknown. */
 struct hrana_error hrana_error_of_sqlite(int code, const char *message);
 
-/* From a failed request. may_commit: it could have changed the database. The code is
+/* From a failed request. unknown: it may have changed the database. The code is
  * SQLITE_BUSY only if it certainly did not. May extend the text of why. */
-struct hrana_error hrana_error_of_request(struct why *why, bool may_commit);
+struct hrana_error hrana_error_of_request(struct why *why, bool unknown);
 
 #endif

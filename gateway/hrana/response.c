@@ -52,7 +52,7 @@ void hrana_response_begin(struct hrana_call *c)
         const struct hrana_request *r = c->pipeline.requests;
 
         for (size_t i = 0; i < r->n_steps; i++)
-            if (r->steps[i].statement.verb != HRANA_SELECT) c->streams_from = i + 1;
+            if (r->steps[i].statement.class.verb != SQL_SELECT) c->streams_from = i + 1;
     } else {
         c->streams_from = SIZE_MAX;
         buf_append_str(&c->encoder.out, "{\"results\":[");
@@ -129,7 +129,7 @@ bool hrana_response_flush(struct hrana_call *c)
 
     if (buf_error(&c->encoder.out)) return false;
     if (c->encoder.out.len < STREAM_PIECE || c->encoder.at.step < c->streams_from ||
-        c->action != HRANA_DO_READ || sink->pace == SINK_KEEPS)
+        !c->sql.call.stateless || c->message.transaction || sink->pace == SINK_KEEPS)
         return true;
     if (!(c->body ? response_send_piece(c) : response_start_stream(c))) return false;
     return sink->pace != SINK_WAITS || http_stream_wait(c->body, sink);
@@ -147,7 +147,7 @@ static void response_free(struct hrana_call *c)
 /* Posted, so that it follows any wake-up that the stream has posted. */
 static void response_end_stream(struct mail *m, void *thread)
 {
-    struct hrana_call *c = LIST_ITEM(m, struct hrana_call, query.base.mail);
+    struct hrana_call *c = LIST_ITEM(m, struct hrana_call, sql.call.request.base.mail);
 
     (void)thread;
     http_stream_end(c->body, !buf_error(&c->encoder.out));
@@ -162,8 +162,8 @@ void hrana_response_end(struct hrana_call *c)
     if (c->body) {
         if (!buf_error(out)) (void)response_send_piece(c);
         http_hold(c->x);
-        c->query.base.mail.deliver = response_end_stream;
-        gateway_post(c->x->thread, &c->query.base.mail);
+        c->sql.call.request.base.mail.deliver = response_end_stream;
+        gateway_post(c->x->thread, &c->sql.call.request.base.mail);
         return;
     }
     if (c->cursor) {

@@ -111,13 +111,13 @@ static void hrana_parse(struct aside *a)
     struct hrana_call *c = LIST_ITEM(a, struct hrana_call, aside);
 
     hrana_decode(&c->pipeline, &a->x->request.body, c->cursor, c->user, &a->x->arena,
-                 &c->query.base.why);
+                 &c->sql.call.why);
 }
 
 static void hrana_on_parsed(struct aside *a)
 {
     struct hrana_call *c = LIST_ITEM(a, struct hrana_call, aside);
-    const struct why *why = &c->query.base.why;
+    const struct why *why = &c->sql.call.why;
 
     if (a->x->gone) return;
     if (why->code == ERR_NOMEM)

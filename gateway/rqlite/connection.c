@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* The parameter connection [connections#over-json]: an adapter to the connection layer. */
 #include "core/base/base64.h"
+#include "core/base/conn_settings.h"
 #include "core/base/metrics.h"
 #include "gateway/common/slow.h"
 #include "gateway/common/sql_call.h"
@@ -77,7 +78,9 @@ static void connection_put(struct json *j, void *arg)
     const Rqlite__ConnectionState *s = &call->state;
     ProtobufCBinaryData state = state_encode(s, call->user, call->arena);
     const char *failure = connection_failure(arg).name;
+    char settings[CONN_SETTINGS_TEXT_MAX];
 
+    conn_settings_format(settings, s->settings);
     if (!state.data) j->out->error = ERR_NOMEM;
     if (call->in->describe) connection_put_description(j, call);
     json_key(j, "connection");
@@ -90,6 +93,10 @@ static void connection_put(struct json *j, void *arg)
     connection_put_number(j, "last_insert_rowid", s->rowid);
     connection_put_number(j, "changes", s->changes);
     connection_put_number(j, "total_changes", s->total_changes);
+    if (*settings) {
+        json_key(j, "settings");
+        json_put_cstring(j->out, settings);
+    }
     if (state_is_read_only(s)) connection_put_bool(j, "read_only", true);
     if (s->temp) connection_put_bool(j, "has_temp", true);
     if (s->n_lost > 0) connection_put_bool(j, "temp_lost", true);

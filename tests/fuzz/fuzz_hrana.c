@@ -25,11 +25,11 @@ static void respond(struct hrana_request *r, struct arena *arena)
         } else if (s->error.code) {
             encode_failure(&e, s->error);
         } else {
-            CHECK(s->message.n_parameters == s->n_names);
+            CHECK(r->type == HRANA_DESCRIBE ||
+                  s->message.n_parameters == s->parameters.n);
             if (s->alter_column) CHECK(alter_column_query(s->alter_column, arena));
-            statement_set_rowid(s, -1, arena);
             encode_columns(&e, &(struct row_column){.name = s->message.sql}, 1);
-            encode_success(&e, 0, NULL);
+            encode_success(&e, (struct hrana_outcome){0});
         }
     }
     encode_request_end(&e, true);

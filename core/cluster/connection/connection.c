@@ -273,21 +273,23 @@ static bool connection_replan(struct connection *c, enum err code)
 static void connection_request_failed(struct connection *c, struct why *why)
 {
     const struct batch *b = &c->batch;
+    /* The transaction has moved on since the client got this state. */
+    bool stale = why->code == ERR_CONFLICT && b->action != DO_AUTOCOMMIT;
 
     connection_fail(
         c, why, b->may_commit && !(b->action == DO_COMMIT && why->code == ERR_TOO_BIG));
-    if (why->code == ERR_CONFLICT && b->action != DO_AUTOCOMMIT)
-        control_fail_aborted(c); /* the state is not the latest */
+    if (stale)
+        control_fail_aborted(c);
     else if (why->code == ERR_CONFLICT && c->options->retry)
         connection_fail_retry(c);
 
     if (b->action <= DO_OPEN) *c->state = b->before;
-    if (b->action == DO_OPEN && outcome_is_unknown(why->code))
+    if (b->action == DO_OPEN) c->state->next_id = (char *)protobuf_c_empty_string;
+    if (b->action == DO_OPEN && (stale || outcome_is_unknown(why->code)))
         c->abandoned = arena_printf(c->arena, "%s-0-0", b->message.tx);
-    if (b->action == DO_CONTINUE) c->state->phase = PHASE_ABORTED;
+    if (b->action == DO_CONTINUE || stale) c->state->phase = PHASE_ABORTED;
     /* Otherwise the client may repeat the request, with the token that it has. */
-    if (c->opened || (b->action == DO_COMMIT && why->code == ERR_CONFLICT))
-        c->abandoned = c->state->token;
+    if (c->opened || (b->action == DO_COMMIT && stale)) c->abandoned = c->state->token;
     if (b->action == DO_COMMIT) control_end(c, false);
 }
 
@@ -321,6 +323,7 @@ static void connection_finish_statements(struct connection *c, const char *token
     if (!s->by_savepoint) s->n_savepoints = 0;
     c->opened |= b->action == DO_OPEN;
     if (c->at > b->first) control_track_savepoint(c, c->steps[b->first].class);
+    c->call->rolled_back = b->rolled_back && !c->group;
     if (b->rolled_back) control_end(c, false);
     if (c->group && (b->rolled_back || (b->failed && c->call->in->transaction)))
         connection_fail_implicit(c);
@@ -347,6 +350,8 @@ static void connection_finish(struct connection *c)
     const struct batch *b = &c->batch;
 
     if (q->kind == REQUEST_EXECUTE) blob_unref(call->request.execute.request);
+    /* A function has written in a transaction that seemed to only read. */
+    if (b->action == DO_CLEAN_UP && q->why.code == ERR_INVALID) control_fail_aborted(c);
     if (b->action == DO_CLEAN_UP || connection_replan(c, q->why.code)) return;
     if (!q->why.code && b->n_results < b->message.n_statements && !c->stopped &&
         !c->blocked && !b->message.tx_checks_keys)
@@ -386,6 +391,7 @@ bool connection_next(struct connection_call *call)
         if (c->group) connection_undo_group(c);
         if (!state_is_autocommit(c->state)) c->state->phase = PHASE_ABORTED;
     }
+    if (c->options->close) c->state->n_lost = 0;
     c->state->index =
         call->raft_index > call->commit_index ? call->raft_index : call->commit_index;
     return false;
@@ -432,7 +438,7 @@ static enum err connection_survey(struct connection *c)
 enum err connection_start(struct connection_call *call)
 {
     const Rqlite__ConnectionOptions *options = call->in->connection;
-    struct connection *c = call->run = arena_calloc(call->arena, 1, sizeof *c);
+    struct connection *c = call->run ? call->run : arena_alloc(call->arena, sizeof *c);
 
     if (!c) return why_set(&call->why, ERR_NOMEM, "out of memory");
     if (*options->id ? options->serial == 0 || options->serial >= SERIAL_LIMIT
@@ -440,10 +446,9 @@ enum err connection_start(struct connection_call *call)
         return why_set(
             &call->why, ERR_INVALID,
             "safe retries need a connection ID and a serial from 1 to 2^39 - 1");
-    c->call = call;
-    c->state = &call->state;
-    c->options = options;
-    c->arena = call->arena;
+    call->run = c;
+    *c = (struct connection){
+        .call = call, .state = &call->state, .options = options, .arena = call->arena};
     if (options->detach && !state_is_autocommit(c->state)) control_end(c, false);
     if (options->abort && !state_is_autocommit(c->state)) c->state->phase = PHASE_ABORTED;
     c->legacy = c->state->legacy;

@@ -20,6 +20,9 @@
 #include "core/cluster/connection/state.h"
 #include "core/fsm/request/request.h"
 
+#define CONNECTION_ABORTED                                                               \
+    "the transaction was aborted and nothing was applied; retry it from BEGIN"
+
 struct connection_call {
     /* First. connection_next() fills it in, but keeps done, the credentials and the
      * forwarding options, which are the front end's. */
@@ -48,15 +51,16 @@ struct connection_call {
     bool stateless;     /* the call cannot change the state */
 
     /* Results. */
-    struct why why;  /* a failure other than a statement's: discard unsent results */
-    bool unknown;    /* despite it, a write may have been committed, */
-    bool final;      /* and a retry cannot resolve that */
-    int sqlite_code; /* of the statement that failed; 0 if none did */
+    struct why why;   /* a failure other than a statement's: discard unsent results */
+    bool unknown;     /* despite it, a write may have been committed, */
+    bool final;       /* and a retry cannot resolve that */
+    int sqlite_code;  /* of the statement that failed; 0 if none did */
+    bool rolled_back; /* that failure has ended the client's transaction */
     uint64_t raft_index;
     struct parameters parameters; /* with in->describe, as the next */
     bool read_only;
 
-    struct connection *run; /* the layer's own */
+    struct connection *run; /* the layer's own; a later call may reuse this memory */
 };
 
 /* Everything but the inputs must be zero. After ERR_INVALID, ERR_TOO_BIG or ERR_NOMEM, which

@@ -6,11 +6,21 @@
  *
  * An aborted transaction rejects every statement, so that none runs outside it by mistake.
  */
+#include <inttypes.h>
 #include <stdlib.h>
 
+#include "core/base/rand.h"
 #include "core/cluster/connection/internal.h"
 
 enum { SAVEPOINTS_MAX = 1000 }; /* in a state */
+
+char *control_new_id(struct connection *c)
+{
+    char *id = arena_printf(c->arena, "%016" PRIx64 "%016" PRIx64, rand_entropy(),
+                            rand_entropy());
+
+    return id ? id : (char *)"";
+}
 
 void control_end(struct connection *c, bool committed)
 {
@@ -18,7 +28,7 @@ void control_end(struct connection *c, bool committed)
 
     temp_end_transaction(c, committed);
     s->phase = PHASE_AUTOCOMMIT;
-    s->token = (char *)protobuf_c_empty_string;
+    s->token = s->next_id = (char *)protobuf_c_empty_string;
     s->concurrent = s->wrote = s->by_savepoint = s->legacy = false;
     s->n_savepoints = 0;
     s->settings = conn_settings_with(s->settings, CONN_DEFER_FOREIGN_KEYS, CONN_UNSET);
@@ -33,9 +43,7 @@ void control_abandon(struct connection *c)
 
 void control_fail_aborted(struct connection *c)
 {
-    (void)why_set(
-        &c->call->why, ERR_ABORTED,
-        "the transaction was aborted and nothing was applied; retry it from BEGIN");
+    (void)why_set(&c->call->why, ERR_ABORTED, CONNECTION_ABORTED);
     c->stopped = true;
 }
 
@@ -82,6 +90,7 @@ void control_track_savepoint(struct connection *c, const struct sql_class *class
 static void control_begin(struct connection *c, const struct sql_class *class)
 {
     c->state->phase = PHASE_PENDING;
+    c->state->next_id = control_new_id(c);
     c->state->concurrent = c->options->concurrent || class->mode == SQL_CONCURRENT;
     c->state->by_savepoint = class->verb == SQL_SAVEPOINT;
 }

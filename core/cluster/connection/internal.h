@@ -110,6 +110,7 @@ MUST_USE enum err script_split(struct connection *c, struct why *why);
 bool control_step(struct connection *c);
 /* A savepoint statement has succeeded. */
 void control_track_savepoint(struct connection *c, const struct sql_class *class);
+char *control_new_id(struct connection *c); /* for a transaction */
 void control_end(struct connection *c, bool committed);
 /* End the transaction in the state now, and on the leader with the next request. */
 void control_abandon(struct connection *c);

@@ -171,7 +171,7 @@ static void output_on_settings(struct row_sink *sink, uint64_t settings)
     struct connection *c = output_of(sink);
 
     if (c->batch.action == DO_CLEAN_UP || c->call->in->describe) return;
-    if (c->batch.message.no_keys) /* for this request only */
+    if (c->call->in->no_keys) /* for this request only */
         settings =
             conn_settings_with(settings, CONN_FOREIGN_KEYS,
                                conn_settings_get(c->state->settings, CONN_FOREIGN_KEYS));

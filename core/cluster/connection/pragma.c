@@ -24,6 +24,15 @@ static bool pragma_is(const struct sql_class *c, const char *name)
            (c->schema.len == 0 || sql_token_names(&c->schema, "main"));
 }
 
+bool pragma_may_write(const struct sql_class *c)
+{
+    if (c->verb != SQL_PRAGMA) return false;
+    return c->name.len == 0 || sql_token_names(&c->name, "optimize") ||
+           sql_token_names(&c->name, "incremental_vacuum") ||
+           (c->value.len > 0 && (sql_token_names(&c->name, "user_version") ||
+                                 sql_token_names(&c->name, "application_id")));
+}
+
 int pragma_foreign_keys(const struct sql_class *c)
 {
     static const char *const values[] = {"off",   "on",   "0",  "1",

@@ -9,6 +9,9 @@
 /* The value that the statement gives foreign_keys; -1 if it is not plainly 0 or 1. */
 int pragma_foreign_keys(const struct sql_class *c);
 
+/* Whether it is a PRAGMA that can change a database file. */
+bool pragma_may_write(const struct sql_class *c);
+
 /*
  * The engine skips assignments to storage settings, for which SQLite returns the value in
  * use. Returns a query for that row, or NULL for any other statement or a failed arena.

@@ -1,7 +1,4 @@
 /* SPDX-License-Identifier: MIT */
-#include <inttypes.h>
-
-#include "core/base/rand.h"
 #include "core/base/sip.h"
 #include "core/cluster/connection/internal.h"
 #include "core/fsm/apply/command.h"
@@ -245,17 +242,19 @@ void send_in_transaction(struct connection *c, size_t end)
             enum sql_verb verb = connection_verb(c, i);
 
             send_add_step(c, &c->steps[i]);
-            s->wrote |= !m->describe && (sql_verb_writes(verb) || verb == SQL_PRAGMA);
+            s->wrote |= !m->describe &&
+                        (sql_verb_writes(verb) || pragma_may_write(c->steps[i].class));
         }
     }
+    if (c->group && c->call->in->no_keys)
+        m->conn_settings = conn_settings_with(m->conn_settings, CONN_FOREIGN_KEYS, 0);
     m->tx_opens = opens;
     m->tx_keeps_temp = temp_is_kept(c);
     m->tx_checks_keys = c->group && !c->call->in->transaction;
-    send_transact(c,
-                  opens ? arena_printf(c->arena, "%016" PRIx64 "%016" PRIx64,
-                                       rand_entropy(), rand_entropy())
-                        : s->token,
-                  true);
+    /* A disconnect may have rolled back what the first attempt opened. */
+    if (opens && (!*s->next_id || c->options->retry)) s->next_id = control_new_id(c);
+    send_transact(c, opens ? s->next_id : s->token, true);
+    s->next_id = (char *)protobuf_c_empty_string;
 }
 
 /* The token with another request number; "" matches any. */
@@ -300,5 +299,5 @@ void send_free_temp(struct connection *c)
     send_begin(c, DO_CLEAN_UP, 0);
     c->batch.message.tx_frees_temp = true;
     send_transact(c, "", false);
-    temp_lose(c);
+    c->state->temp = NULL;
 }

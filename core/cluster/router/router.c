@@ -174,6 +174,11 @@ bool router_is_leader(struct router *router)
     return atomic_load(&router->open) && node_is_leader(router->node);
 }
 
+bool router_has_older_nodes(struct router *router, uint32_t rules)
+{
+    return atomic_load(&router->open) && node_known_rules(router->node) < rules;
+}
+
 uint64_t router_commit_index(struct router *router)
 {
     return atomic_load(&router->open) ? node_commit_index(router->node) : 0;

@@ -155,9 +155,6 @@ uint64_t bind_work(const struct db_binding *b, const struct db_prep *p)
     return b->named_bytes + b->in->n_params * (NAME + COMPARED * among);
 }
 
-/* A failed binding reports SQLite's own code, which stored responses contain. */
-enum { DB_RULES_BIND_CODES = 18 };
-
 int bind_params(struct db_conn *c, struct db_prep *p, const struct db_binding *b,
                 size_t *used, char text[DB_BIND_ERR_MAX])
 {

@@ -306,6 +306,8 @@ enum {
     DB_RULES_CONNECTIONS = 18,
     /* A retry is refused if its sender's key may have been evicted. */
     DB_RULES_UNKNOWN_RETRIES = 18,
+    /* A failed binding reports SQLite's own code, which stored responses contain. */
+    DB_RULES_BIND_CODES = 18,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

@@ -284,3 +284,8 @@ uint64_t node_commit_index(const struct node *n)
 {
     return atomic_load(&n->commit);
 }
+
+uint32_t node_known_rules(const struct node *n)
+{
+    return atomic_load(&n->rules.known);
+}

@@ -237,6 +237,8 @@ bool node_had_leader(const struct node *n);
 bool node_is_leader(const struct node *n);
 uint64_t node_term(const struct node *n);
 
+/* The state machine version that all members supported when last heard. Any thread. */
+uint32_t node_known_rules(const struct node *n);
 uint64_t node_commit_index(const struct node *n); /* as far as this node knows */
 
 #endif

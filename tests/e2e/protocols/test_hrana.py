@@ -1,6 +1,7 @@
 """libSQL's HTTP protocol: requests, values and rejected input."""
 import base64
 import json
+from unittest.mock import ANY
 
 import pytest
 from hrana import AUTOCOMMIT, CLOSE, INSERT, TABLE, Stream, batch, describe, execute, negate, ok, sequence, store, transaction
@@ -34,7 +35,8 @@ def test_probes_and_browsers(s, node):
 
 
 def test_response_shape(s):
-    result = {"cols": [{"name": "n", "decltype": None}], "rows": [[integer(42)]], "affected_row_count": 0, "last_insert_rowid": None}
+    result = {"cols": [{"name": "n", "decltype": None}], "rows": [[integer(42)]], "affected_row_count": 0, "last_insert_rowid": None,
+              "rows_read": 1, "rows_written": 0, "query_duration_ms": ANY}
     assert s.post("SELECT 42 AS n", CLOSE).json == {"baton": None, "base_url": None, "results": [
         {"type": "ok", "response": {"type": "execute", "result": result}}, {"type": "ok", "response": CLOSE}]}
     assert s.values("SELECT 1", want_rows=False) == [] and isinstance(s.baton, str)
@@ -47,6 +49,7 @@ def test_values_round_trip(s):
               {"type": "text", "value": "a\0\"\U0001f600"}, {"type": "text", "value": ""}, {"type": "blob", "base64": ""}]
     assert s.result(execute("SELECT ?, ?, ?, ?, ?, ?, ?", args=values))["rows"] == [values]
     assert s.values("SELECT typeof(?)", args=[{"type": "float", "value": 7}]) == ["real"]
+    assert s.values("SELECT 9e999, -9e999") == [float("inf"), -float("inf")]
     for text in "//8=", "//8":
         assert '{"type":"blob","base64":"//8"}' in s.post(execute("SELECT ?", args=[{"type": "blob", "base64": text}])).text
 
@@ -66,9 +69,9 @@ def test_arguments(s):
 def test_counters(s, first):
     s(first)
     for sql, *expected in [("INSERT INTO t(b) VALUES('x'),('y')", [], 2, "2"), ("SELECT 1", [[integer(1)]], 0, None),
-                           ("UPDATE t SET b=b", [], 2, None), ("CREATE TABLE u(a)", [], 0, None),
+                           ("UPDATE t SET b=b", [], 2, "2"), ("CREATE TABLE u(a)", [], 0, None),
                            ("INSERT INTO t(b) VALUES('z') RETURNING a", [[integer(3)]], 1, "3"),
-                           ("WITH c(n) AS (SELECT 2) DELETE FROM t WHERE a IN c RETURNING a", [[integer(2)]], 1, None)]:
+                           ("WITH c(n) AS (SELECT 2) DELETE FROM t WHERE a IN c RETURNING a", [[integer(2)]], 1, "3")]:
         result = s.result(sql)
         assert [result["rows"], result["affected_row_count"], result["last_insert_rowid"]] == expected, sql
 

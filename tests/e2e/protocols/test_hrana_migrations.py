@@ -46,3 +46,32 @@ def test_alter_column_keeps_generated_values(s):
     assert s(transaction("ALTER TABLE a ALTER COLUMN y TO y INT CHECK (CAST(y AS INT))",
                          "ALTER TABLE a ALTER COLUMN z TO z AS (x + 3)")) == [["ok"] * 4 + [None]]
     assert s.values("SELECT * FROM a") == ["1", "2", "4"]
+
+
+def test_alter_column_keeps_keys_in_any_kind_of_request(s):
+    s("CREATE TABLE o(id integer PRIMARY KEY AUTOINCREMENT, u text UNIQUE ON CONFLICT IGNORE)", "INSERT INTO o VALUES(1, 'a')")
+    alter = "ALTER TABLE o ALTER COLUMN id TO id integer NOT NULL REFERENCES t -- note"
+    assert s(alter, sequence(alter), transaction("ALTER TABLE o ALTER COLUMN u TO u text NOT NULL")) == ["ok", "ok", ["ok"] * 3 + [None]]
+    assert s.values("SELECT sql FROM sqlite_schema WHERE name = 'o'") == [
+        "CREATE TABLE o(id integer NOT NULL REFERENCES t PRIMARY KEY AUTOINCREMENT, u text NOT NULL UNIQUE ON CONFLICT IGNORE)"]
+    assert s("ALTER TABLE t ALTER COLUMN b TO b CHECK (0)", "ALTER TABLE t ALTER COLUMN b TO b NOT NULL") == ["SQLITE_CONSTRAINT", "ok"]
+    assert s.values("SELECT * FROM c") + s.values("PRAGMA foreign_keys") == ["1", "1"]
+
+
+def test_a_pool_that_discards_the_pragma_loses_no_child_rows(s):
+    def pooled(*requests):
+        stream = Stream(s.node)
+        stream.headers["x-libsql-client-version"] = "libsql-remote-go-1"
+        return stream(*requests)
+
+    assert pooled(OFF) + pooled("DROP TABLE t") + pooled(TABLE, INSERT) == ["ok"] * 4
+    assert pooled("BEGIN", "DROP TABLE t", "COMMIT", transaction("DROP TABLE t")) == ["ok", MISUSE, "ok", ["ok", MISUSE, None, "ok"]]
+    assert s.values("SELECT * FROM c") == ["1"]
+    pooled("PRAGMA foreign_keys=ON", "DROP TABLE t")
+    assert s.values("SELECT * FROM c") == []
+
+
+def test_a_script_keeps_its_temp_table_and_counters(s):
+    assert s(sequence("""CREATE TEMP TABLE keep AS SELECT a FROM c; DROP TABLE c; CREATE TABLE c(a); INSERT INTO c SELECT a FROM keep;
+        INSERT INTO c VALUES(changes()); INSERT INTO c VALUES(last_insert_rowid()), (last_insert_rowid())""")) == ["ok"]
+    assert s.values("SELECT * FROM c") + s.values("SELECT * FROM keep") == ["1", "1", "2", "3", "1"]

@@ -1,4 +1,5 @@
 """libSQL's HTTP protocol: transactions, migrations and failover."""
+import re
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -77,7 +78,7 @@ def test_alter_column_keeps_everything_else(cluster):
     names = "SELECT name FROM sqlite_schema ORDER BY 1"
     before = node.query(names)
     alter = "ALTER TABLE `%s` ALTER COLUMN \"B\" TO b TEXT DEFAULT 'new'"
-    assert s(alter % "c", "BEGIN", REBUILD[0], alter % "c", "ROLLBACK") == [ERROR, "ok", "ok", ERROR, "ok"]
+    assert s("BEGIN", REBUILD[0], alter % "it's", "ROLLBACK") == ["ok", "ok", ERROR, "ok"]
     assert s(REBUILD[0], "BEGIN", alter % "it's" + " NOT NULL", alter % "v", "COMMIT")[2:] == ["SQLITE_CONSTRAINT", ERROR, "ok"]
     assert s(transaction(*(alter % table for table in ("IT'S", "c", "w")))) == [["ok"] * 5 + [None]]
     s("INSERT INTO `it's` DEFAULT VALUES")
@@ -129,8 +130,8 @@ def test_nothing_runs_after_a_failed_begin(s, node):
 
 def test_a_repeated_request_runs_once(s, node):
     s("BEGIN")
-    first, again = s.post(INSERT), s.post(INSERT)
-    assert first.text == again.text and "error" not in first.text
+    first, again = (re.sub(r'"query_duration_ms":[^}]*', "", s.post(INSERT).text) for _ in range(2))
+    assert first == again and "error" not in first
     assert s(SECOND, "COMMIT") == [BUSY, BUSY]
     assert keys(node) == [] and status(node)["transactions"]["open"] == 0
     s("BEGIN", INSERT)
@@ -147,7 +148,7 @@ def test_any_node_accepts_any_baton(brisk, cluster):
     assert s.values("SELECT count(*) FROM t") == ["4"]
     assert s("COMMIT", CLOSE) == ["ok", "ok"] and s.baton is None
     for s.node in cluster.nodes:
-        assert s("BEGIN", "INSERT OR ROLLBACK INTO t(a) VALUES(1)", "DELETE FROM t", "ROLLBACK") == ["ok", "SQLITE_CONSTRAINT", BUSY, "ok"]
+        assert s("BEGIN", "INSERT OR ROLLBACK INTO t(a) VALUES(1)", "DELETE FROM t", "ROLLBACK") == ["ok", "SQLITE_CONSTRAINT", "SQLITE_ABORT", "ok"]
     for node in cluster.nodes:
         node.kill()
     for node in cluster.nodes:

@@ -1,0 +1,213 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Schema changes as libSQL's tools send them [libsql#foreign-keys]: guards against a DROP TABLE
+ * that cascades because a PRAGMA did not reach it, and ALTER COLUMN.
+ */
+#include <stdio.h>
+
+#include "core/base/conn_settings.h"
+#include "core/cluster/connection/pragma.h"
+#include "gateway/hrana/call.h"
+#include "gateway/hrana/cascade.h"
+
+static bool migration_has_keys(const struct hrana_call *c)
+{
+    return conn_settings_get(c->pipeline.stream.state.settings, CONN_FOREIGN_KEYS) != 0;
+}
+
+static bool migration_drops_table(const struct hrana_statement *s)
+{
+    return s->class.verb == SQL_DROP && sql_token_names(&s->class.type, "table");
+}
+
+/* This driver starts a new stream whenever its pool reuses a connection, which discards an
+ * earlier PRAGMA foreign_keys=OFF. */
+static bool migration_may_have_lost_pragma(const struct hrana_call *c)
+{
+    static const char go[] = "libsql-remote-go";
+    const char *client = http_header(&c->x->request, "x-libsql-client-version");
+
+    return !c->pipeline.stream.keys_chosen && client &&
+           strncmp(client, go, strlen(go)) == 0;
+}
+
+static void migration_note_pragma(struct hrana_call *c, const struct hrana_statement *s,
+                                  bool in_transaction)
+{
+    int keys = pragma_foreign_keys(&s->class);
+
+    if (keys < 0) return;
+    c->pipeline.stream.keys_chosen = true;
+    c->pipeline.stream.keys_off_ignored =
+        in_transaction && keys == 0 && migration_has_keys(c);
+}
+
+/* NULL: the step has failed. */
+static const char *migration_script(struct hrana_call *c)
+{
+    buf_append_u8(&c->script, 0);
+    if (!buf_error(&c->script)) return (const char *)c->script.data;
+    hrana_fail(c, "SQLITE_NOMEM", "out of memory");
+    return NULL;
+}
+
+/* --- DROP TABLE ----------------------------------------------------------------------- */
+
+static void migration_report_lone_pragma(struct hrana_call *c, bool ok)
+{
+    if (ok && c->results.rows == 0)
+        hrana_succeed(c);
+    else if (ok)
+        hrana_fail(c, "SQLITE_MISUSE",
+                   "PRAGMA foreign_keys=OFF has no effect on a connection that closes "
+                   "right after it, and ON DELETE actions would still run; use "
+                   "migrate(), executeMultiple() or drizzle-kit's turso dialect");
+}
+
+static void migration_drop(struct hrana_call *c, bool ok)
+{
+    bool at_risk = c->results.rows > 0;
+
+    if (!ok) return;
+    if (!at_risk || state_is_autocommit(&c->pipeline.stream.state)) {
+        hrana_call_steps(c, 1);
+        c->message.no_keys = at_risk || c->pipeline.stream.keys_off_ignored;
+    } else if (c->pipeline.stream.keys_off_ignored) {
+        hrana_fail(c, "SQLITE_MISUSE",
+                   "DROP TABLE was not executed: it would delete or change child rows, "
+                   "because PRAGMA foreign_keys=OFF has no effect inside a transaction; "
+                   "roll back, then send the PRAGMA before BEGIN or use migrate()");
+    } else {
+        hrana_fail(
+            c, "SQLITE_MISUSE",
+            "DROP TABLE was not executed: it would delete or change child rows, and "
+            "this driver's pool discards PRAGMA foreign_keys; set it to OFF or ON on "
+            "the same sql.Conn first");
+    }
+}
+
+static void migration_take_check(struct hrana_call *c, const struct db_value *row,
+                                 size_t n)
+{
+    if (n == 1 && row->type == DB_TEXT) buf_append(&c->script, row->u.s.p, row->u.s.n);
+}
+
+static void migration_check_drop(struct hrana_call *c, bool ok)
+{
+    const char *check = ok ? migration_script(c) : NULL;
+
+    if (check) hrana_call_sql(c, check, migration_drop);
+}
+
+/* --- ALTER COLUMN --------------------------------------------------------------------- */
+
+static void migration_rebuilt(struct hrana_call *c, bool ok)
+{
+    Rqlite__ConnectionState *state = &c->pipeline.stream.state;
+
+    /* Without memory no call can run, and the transaction stays aborted. */
+    if (c->wraps_rebuild && !state_is_autocommit(state) && !arena_failed(&c->x->arena)) {
+        hrana_call_sql(c, ok ? "COMMIT" : "ROLLBACK", migration_rebuilt);
+        c->results.failed = !ok;
+        return;
+    }
+    if (c->wraps_rebuild) {
+        state->settings = c->before_rebuild.settings;
+        state->rowid = c->before_rebuild.rowid;
+        state->changes = c->before_rebuild.changes;
+        state->total_changes = c->before_rebuild.total_changes;
+    }
+    c->wraps_rebuild = false;
+    if (ok) hrana_succeed(c);
+}
+
+static void migration_rebuild(struct hrana_call *c, bool ok)
+{
+    const char *script = ok ? migration_script(c) : NULL;
+    char message[256];
+
+    if (script && !*script) {
+        const struct alter_column *a = hrana_current(c)->alter_column;
+
+        snprintf(message, sizeof message, "no such column: %s.%s", a->table, a->column);
+        hrana_fail(c, "SQLITE_ERROR", message);
+    } else if (script && c->referenced && migration_has_keys(c)) {
+        hrana_fail(c, "SQLITE_ERROR",
+                   "ALTER COLUMN rebuilds the table; run it with migrate(), or after "
+                   "PRAGMA foreign_keys=OFF and BEGIN");
+    } else if (script) {
+        hrana_call_sql(c, script, migration_rebuilt);
+        c->message.transaction = true;
+        return;
+    }
+    migration_rebuilt(c, false);
+}
+
+static void migration_take_plan(struct hrana_call *c, const struct db_value *row,
+                                size_t n)
+{
+    c->referenced =
+        alter_column_script(&c->script, hrana_current(c)->alter_column, row, n);
+}
+
+static void migration_plan_rebuild(struct hrana_call *c)
+{
+    Rqlite__ConnectionState *state = &c->pipeline.stream.state;
+    const char *query = alter_column_query(hrana_current(c)->alter_column, &c->x->arena);
+
+    c->wraps_rebuild = state_is_autocommit(state);
+    c->before_rebuild = *state;
+    if (query && c->wraps_rebuild)
+        query = arena_printf(&c->x->arena, "PRAGMA foreign_keys=OFF; BEGIN IMMEDIATE; %s",
+                             query);
+    hrana_call_sql(c, query, migration_rebuild);
+    c->results.on_row = migration_take_plan;
+}
+
+/* --- steps ---------------------------------------------------------------------------- */
+
+bool migration_concerns(const struct hrana_call *c, const struct hrana_statement *s)
+{
+    if (migration_drops_table(s))
+        return c->pipeline.stream.keys_off_ignored ||
+               (migration_has_keys(c) && migration_may_have_lost_pragma(c));
+    return s->alter_column || pragma_foreign_keys(&s->class) >= 0;
+}
+
+bool migration_step(struct hrana_call *c)
+{
+    const struct hrana_statement *s = hrana_current(c);
+    const struct hrana_pipeline *p = &c->pipeline;
+    bool autocommit = state_is_autocommit(&p->stream.state);
+
+    if (!migration_concerns(c, s)) return false;
+    buf_clear(&c->script);
+    if (s->alter_column) {
+        migration_plan_rebuild(c);
+    } else if (migration_drops_table(s)) {
+        hrana_call_statement(c, cascade_query(s, &c->x->arena), migration_check_drop);
+        c->results.on_row = migration_take_check;
+    } else if (pragma_foreign_keys(&s->class) == 0 && autocommit && p->closes &&
+               p->n_steps == 1) {
+        hrana_call_sql(c, CASCADE_ANY_QUERY, migration_report_lone_pragma);
+    } else {
+        migration_note_pragma(c, s, !autocommit);
+        hrana_call_steps(c, 1);
+    }
+    return true;
+}
+
+bool migration_allows_atomic(struct hrana_call *c, size_t n, bool *keys_off)
+{
+    const struct hrana_step *steps = &c->encoder.request->steps[c->encoder.at.step];
+
+    for (size_t i = 0; i < n; i++) {
+        const struct hrana_statement *s = &steps[i].statement;
+
+        migration_note_pragma(c, s, true);
+        if (!migration_drops_table(s) || !migration_concerns(c, s)) continue;
+        if (!c->pipeline.stream.keys_off_ignored) return false;
+        *keys_off = true;
+    }
+    return true;
+}
