@@ -72,6 +72,12 @@ def test_factories_adapters_and_converters(db, node):
     assert typed.execute('SELECT d, ? AS "x [date]" FROM days', (day,)).fetchall() == [(day, day)]
 
 
+def test_parameters_survive_at_each_encoding_boundary(db):
+    values = [sign * 2**bits + offset for bits in range(63) for sign in (1, -1) for offset in (-1, 0)] + [2**63 - 1, -2**63]
+    values += [unit * size for unit in ("x", "é", b"\0") for size in (0, *range(124, 130), *range(16380, 16386))] + [0.1, float("inf"), None]
+    assert db.execute("SELECT " + ",".join("?" * len(values)), values).fetchall() == [tuple(values)]
+
+
 def test_executemany_is_atomic(db):
     with pytest.raises(rqlited.IntegrityError):
         db.executemany("INSERT INTO t(v) VALUES (?)", [(1,), (2,), (1,)])

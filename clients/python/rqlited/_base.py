@@ -182,7 +182,7 @@ class BaseCursor:
         self._reset()
         request = _values.bind_many(statement, rows)
         async with self.connection._transport:
-            results = list((await self.connection._session.execute(statement, request)).results) if request.statements else []
+            results = list((await self.connection._session.execute(statement, request)).results) if request else []
         width = len(results[0].columns) if results else 0
         self.rowcount = sum(len(r.packed_rows.kinds) // width if width else r.rows_affected for r in results)
 

@@ -6,10 +6,10 @@ import math
 import secrets
 import sqlite3
 from contextlib import suppress
-from functools import lru_cache, partial
+from functools import partial
 
+from . import _encode, errors
 from . import database_pb2 as pb
-from . import errors
 from ._reply import Reply, check
 from ._transport import RUN, Transport
 
@@ -20,20 +20,11 @@ _READ_AHEAD_MESSAGES = 512
 # When run() may return before a read has ended.
 NEVER, IF_STATELESS, ALWAYS = range(3)
 
+_COMMIT, _ROLLBACK = _encode.statement("COMMIT"), _encode.statement("ROLLBACK")
+
 
 def _milliseconds(seconds: float) -> int:
     return math.ceil(min(round(seconds * 1000, 6), 2**31 - 1))
-
-
-def request_of(sql: str) -> pb.RunRequest:
-    request = pb.RunRequest()
-    request.statements.add().sql = sql
-    return request
-
-
-@lru_cache(maxsize=16)
-def _encoded_begin(sql: str) -> bytes:
-    return request_of(sql).SerializeToString()
 
 
 class Remote:
@@ -63,18 +54,16 @@ class Remote:
             db_timeout_ms=_milliseconds(options.statement_timeout),
             busy_timeout_ms=0 if options.timeout is None else _milliseconds(options.timeout) or -1).SerializeToString()
 
-    def _encode(self, request: pb.RunRequest) -> bytes:
-        request.serial = self._serial = self._serial + 1
-        request.state = self.connection.state
-        if self._detach:
-            request.detach = True
-        return request.SerializeToString() + self._fixed  # concatenated messages merge
+    def _complete(self, request: bytes) -> bytes:
+        self._serial += 1
+        return request + (self._fixed + _encode.position(self.connection.state, self._serial) + _encode.DETACH * self._detach)
 
     def _adopt(self, connection: pb.Connection) -> None:
         self.connection, self._detach = connection, False
-        if not connection.autocommit:
-            self._begin = ""
-        self.in_transaction = bool(self._begin) or not connection.autocommit
+        if connection.autocommit:
+            self.in_transaction = bool(self._begin)
+        else:
+            self.in_transaction, self._begin = True, ""
 
     def _forget_transaction(self) -> None:
         self.in_transaction, self._begin, self._lost, self._detach = False, "", False, not self.connection.autocommit
@@ -110,7 +99,7 @@ class Remote:
 
     async def _attempt(self, request: bytes, streams: int, replies: list[Reply]) -> Reply:
         if self.transport.in_doubt:
-            request += pb.RunRequest(retry=True).SerializeToString()
+            request += _encode.RETRY
         reply = Reply(self.transport, await self.transport.start(RUN, request))
         replies.append(reply)
         try:
@@ -124,13 +113,13 @@ class Remote:
             raise
         return reply
 
-    async def run(self, request: pb.RunRequest, commits: bool, streams: int = NEVER) -> Reply:
+    async def run(self, request: bytes, commits: bool, streams: int = NEVER) -> Reply:
         """Send statements, and raise their first error. `commits`: they may have a lasting effect."""
         if self._lost:
             raise errors.TransactionConflict("the transaction was aborted; call rollback() and retry it")
-        begin, encoded = self._begin, self._encode(request)
+        begin, encoded = self._begin, self._complete(request)
         if begin:
-            encoded = _encoded_begin(begin) + encoded
+            encoded = _encode.statement(begin) + encoded
         replies: list[Reply] = []
         try:
             reply = await self.transport.retry(partial(self._attempt, encoded, streams, replies), commits)
@@ -167,7 +156,7 @@ class Remote:
         if not self._lost and (self._begin or not self.in_transaction or self.connection.read_only):
             return await self.rollback()  # equivalent, and needs no response
         try:
-            await self.run(request_of("COMMIT"), commits=True)
+            await self.run(_COMMIT, commits=True)
         except (errors.TransactionConflict, errors.Unavailable):
             await self.rollback()
             raise
@@ -179,11 +168,10 @@ class Remote:
         """Never fails: a transaction that the request does not reach expires on the server."""
         try:
             if not (self.connection.autocommit or self._detach):
-                request = request_of("ROLLBACK")
                 if self.connection.read_only and self.without_lease and not self._lost:
-                    await self.transport.notify(RUN, self._encode(request))
+                    await self.transport.notify(RUN, self._complete(_ROLLBACK))
                 else:
-                    await self._try_once(request)
+                    await self._try_once(_ROLLBACK)
         finally:
             self._forget_transaction()
 
@@ -193,7 +181,7 @@ class Remote:
             await self.catch_up()
         try:
             if self.connection.has_temp or not (self.connection.autocommit or self._detach):
-                await self._try_once(pb.RunRequest(close=True))
+                await self._try_once(_encode.CLOSE)
         finally:
             self._forget_transaction()
 
@@ -204,8 +192,8 @@ class Remote:
                 self._unfinished.cancel()
             await self.release()
 
-    async def _try_once(self, request: pb.RunRequest) -> None:
-        request.abort, self._begin = self._lost, ""
+    async def _try_once(self, request: bytes) -> None:
+        request, self._begin = self._complete(request + _encode.ABORT * self._lost), ""
         with suppress(sqlite3.OperationalError):
-            reply = await self.transport.retry(partial(self._attempt, self._encode(request), NEVER, []), once=True)
+            reply = await self.transport.retry(partial(self._attempt, request, NEVER, []), once=True)
             self._adopt(reply.connection or self.connection)

@@ -2,8 +2,7 @@
 """The implicit transactions of DB-API. Callers hold the transport's lock."""
 from __future__ import annotations
 
-from . import _remote, _sql, _values
-from . import database_pb2 as pb
+from . import _encode, _remote, _sql, _values
 from ._options import LEGACY_TRANSACTION_CONTROL
 from ._reply import Reply
 
@@ -36,7 +35,7 @@ class Session:
             return False
         return True
 
-    async def execute(self, statement: _sql.Statement, request: pb.RunRequest | None = None, stream: bool = False) -> Reply:
+    async def execute(self, statement: _sql.Statement, request: bytes | None = None, stream: bool = False) -> Reply:
         """`request` holds the statement with its parameters, if it has any."""
         remote, verb = self.remote, statement.verb
         if request is None:
@@ -73,7 +72,7 @@ class Session:
             await self._execute_each(script)
         elif not _sql.is_empty(script):
             self._provisional = self.remote.without_lease = False
-            await self.remote.run(_remote.request_of(script), commits=True)
+            await self.remote.run(_encode.statement(script), commits=True)
 
     async def _execute_each(self, script: str) -> None:
         """With autocommit=False, any statement of a script may need an implicit BEGIN."""

@@ -7,15 +7,15 @@ import sqlite3
 from itertools import repeat
 from typing import Any, Callable, Iterable, Iterator, Mapping, Sequence, Union
 
+from . import _encode, errors
 from . import database_pb2 as pb
-from . import errors
 from ._sql import Statement
 
 Parameters = Union[Sequence[Any], Mapping[str, Any]]
 Converter = Callable[[bytes], Any]
 
-_NULL, _INTEGER, _REAL, _TEXT, _BLOB, _RAW_TEXT = range(6)
-_PLAIN_TYPES = {int, float, str, bytes, type(None)}
+# The lists of PackedRows, by kind. 0 is NULL.
+_LISTS = {1: "integers", 2: "reals", 3: "texts", 4: "blobs", 5: "raw_texts"}
 _BULK_ROWS = 1000
 _GROUP_PARAMETERS = 200
 
@@ -35,54 +35,25 @@ def _ordered(statement: Statement, parameters: Parameters) -> Sequence[Any]:
     return parameters
 
 
-def bind(statement: Statement, parameters: Parameters) -> pb.RunRequest:
-    request = pb.RunRequest()
-    target = request.statements.add()
-    target.sql = statement.sql
+def bind(statement: Statement, parameters: Parameters) -> bytes:
     if type(parameters) is not tuple or len(parameters) != statement.parameter_count:
         parameters = _ordered(statement, parameters)
-    _encode(target.parameters.add, parameters)
-    return request
+    return _encode.statement(statement.sql, _encode.parameters(parameters))
 
 
-def bind_many(statement: Statement, rows: Iterable[Parameters]) -> pb.RunRequest:
-    """Bulk inserts share statements, which count against a transaction's size."""
-    request, width = pb.RunRequest(), statement.parameter_count
+def bind_many(statement: Statement, rows: Iterable[Parameters]) -> bytes:
+    """Bulk inserts share statements, which count against a transaction's size. The last row stays alone, for changes()."""
+    encoded = [_encode.parameters(_ordered(statement, parameters)) for parameters in rows]
+    width = statement.parameter_count
     group = max(_GROUP_PARAMETERS // width, 1) if statement.plain_insert else 1
-    for i, parameters in enumerate(rows):
-        if i < _BULK_ROWS or (i - _BULK_ROWS) % group == 0:
-            target = request.statements.add(sql="" if i and width else statement.sql)  # empty SQL repeats the previous text
-        _encode(target.parameters.add, _ordered(statement, parameters))
-    if group > 1 and len(request.statements) > _BULK_ROWS:
-        if len(target.parameters) > width:  # changes() must count the last row alone
-            request.statements.add(parameters=target.parameters[-width:])
-            del target.parameters[-width:]
-        for target in request.statements[_BULK_ROWS:]:
-            target.sql = statement.sql + f"\n,({','.join('?' * width)})" * (len(target.parameters) // width - 1)
-    request.atomic = len(request.statements) > 1
-    return request
-
-
-def _encode(add: Callable[..., Any], values: Sequence[Any]) -> None:
-    for number, given in enumerate(values, 1):
-        plain = type(given) in _PLAIN_TYPES and (type(given), sqlite3.PrepareProtocol) not in sqlite3.adapters
-        value = given if plain else sqlite3.adapt(given, sqlite3.PrepareProtocol, given)
-        if value is None:
-            add()
-        elif isinstance(value, int):
-            if not -2**63 <= value < 2**63:
-                raise OverflowError(f"parameter {number} does not fit a 64-bit INTEGER")
-            add().integer = int(value)
-        elif isinstance(value, float):
-            add().real = value
-        elif isinstance(value, str):
-            add().text = value
-        else:
-            try:
-                add(blob=bytes(memoryview(value)))
-            except TypeError:
-                raise sqlite3.ProgrammingError(
-                    f"Error binding parameter {number}: type {type(value).__name__!r} is not supported") from None
+    parts, at, previous = [_encode.ATOMIC] * (len(encoded) > 1), 0, 0
+    while at < len(encoded):
+        count = group if _BULK_ROWS <= at < len(encoded) - group else 1
+        # Empty SQL with parameters repeats the previous text.
+        sql = "" if width and count == previous else statement.sql + f"\n,({','.join('?' * width)})" * (count - 1)
+        parts.append(_encode.statement(sql, b"".join(encoded[at:at + count])))
+        at, previous = at + count, count
+    return b"".join(parts)
 
 
 def decode(value: pb.Value) -> Any:
@@ -90,18 +61,10 @@ def decode(value: pb.Value) -> Any:
     return getattr(value, kind) if kind else None
 
 
-def _values_of_kind(rows: pb.PackedRows, kind: int, text_factory: Converter) -> Iterator[Any]:
-    if kind == _INTEGER:
-        return iter(rows.integers[:])
-    if kind == _TEXT:
-        return iter(rows.texts[:]) if text_factory is str else map(text_factory, map(str.encode, rows.texts))
-    if kind == _NULL:
-        return repeat(None, len(rows.kinds))
-    if kind == _RAW_TEXT:
-        if text_factory is str:
-            raise sqlite3.OperationalError("Could not decode to UTF-8: set text_factory, or cast the column to BLOB")
-        return map(text_factory, rows.raw_texts)
-    return iter(rows.reals[:] if kind == _REAL else rows.blobs[:] if kind == _BLOB else ())
+def _texts(rows: pb.PackedRows, name: str, text_factory: Converter) -> Iterator[Any]:
+    if text_factory is str:
+        raise sqlite3.OperationalError("Could not decode to UTF-8: set text_factory, or cast the column to BLOB")
+    return map(text_factory, map(str.encode, rows.texts) if name == "texts" else rows.raw_texts)
 
 
 def unpack(rows: pb.PackedRows, width: int, text_factory: Converter) -> list[Any]:
@@ -109,13 +72,17 @@ def unpack(rows: pb.PackedRows, width: int, text_factory: Converter) -> list[Any
     kinds = rows.kinds
     first = kinds[:width]
     uniform = kinds == first * (len(kinds) // width)
-    by_kind = {}
+    by_kind: dict[int, Iterator[Any]] = {}
     for kind in set(first if uniform else kinds):
-        by_kind[kind] = _values_of_kind(rows, kind, text_factory)
-    if uniform:
-        tuples = list(zip(*map(by_kind.__getitem__, first)))
-    else:
-        tuples = list(zip(*[map(next, map(by_kind.__getitem__, kinds))] * width))
+        name = _LISTS.get(kind)
+        if not name:
+            by_kind[kind] = repeat(None, 0 if kind else len(kinds))
+        elif name == "raw_texts" or (text_factory is not str and name == "texts"):
+            by_kind[kind] = _texts(rows, name, text_factory)
+        else:
+            by_kind[kind] = iter(getattr(rows, name)[:])
+    sources = map(by_kind.__getitem__, first if uniform else kinds)
+    tuples = list(zip(*sources) if uniform else zip(*[map(next, sources)] * width))
     if len(tuples) * width != len(kinds):
         raise errors.ResultsLost("malformed response: the values do not fill the rows")
     return tuples

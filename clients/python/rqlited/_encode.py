@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: MIT
+"""The fields of RunRequest that vary between requests, in protobuf's wire format.
+
+Building message objects for them is slower. Encoded fields merge by concatenation.
+"""
+from __future__ import annotations
+
+import sqlite3
+import struct
+from typing import Any, Sequence
+
+from . import database_pb2 as pb
+
+ATOMIC = pb.RunRequest(atomic=True).SerializeToString()
+RETRY = pb.RunRequest(retry=True).SerializeToString()
+ABORT = pb.RunRequest(abort=True).SerializeToString()
+DETACH = pb.RunRequest(detach=True).SerializeToString()
+CLOSE = pb.RunRequest(close=True).SerializeToString()
+
+_BYTES = [bytes([n]) for n in range(256)]
+_DOUBLE = struct.Struct("<d")
+_ADAPTER_KEYS: dict[type, Any] = {kind: (kind, sqlite3.PrepareProtocol) for kind in (int, float, str, bytes, type(None))}
+
+
+def _varint(number: int) -> bytes:
+    encoded = b""
+    while number > 0x7F:
+        encoded += _BYTES[number & 0x7F | 0x80]
+        number >>= 7
+    return encoded + _BYTES[number]
+
+
+# A tag is the field number and a wire type: 0 for a varint, 1 for 8 bytes, 2 for a length and content.
+_STATEMENTS = _varint(pb.RunRequest.STATEMENTS_FIELD_NUMBER << 3 | 2)
+_STATE = _varint(pb.RunRequest.STATE_FIELD_NUMBER << 3 | 2)
+_SERIAL = _varint(pb.RunRequest.SERIAL_FIELD_NUMBER << 3)
+_SQL = _varint(pb.Statement.SQL_FIELD_NUMBER << 3 | 2)
+_PARAMETERS = _varint(pb.Statement.PARAMETERS_FIELD_NUMBER << 3 | 2)
+_INTEGER = _varint(pb.Value.INTEGER_FIELD_NUMBER << 3)
+_REAL = _varint(pb.Value.REAL_FIELD_NUMBER << 3 | 1)
+_TEXT = _varint(pb.Value.TEXT_FIELD_NUMBER << 3 | 2)
+_BLOB = _varint(pb.Value.BLOB_FIELD_NUMBER << 3 | 2)
+
+
+def _field(tag: bytes, content: bytes) -> bytes:
+    size = len(content)
+    return tag + (_BYTES[size] if size < 0x80 else _varint(size)) + content
+
+
+def position(state: bytes, serial: int) -> bytes:
+    return _field(_STATE, state) + _SERIAL + _varint(serial)
+
+
+def statement(sql: str, encoded_parameters: bytes = b"") -> bytes:
+    return _field(_STATEMENTS, _field(_SQL, sql.encode()) + encoded_parameters)
+
+
+def parameters(values: Sequence[Any]) -> bytes:
+    fields: list[bytes] = []
+    for value in values:
+        key = _ADAPTER_KEYS.get(type(value))
+        if not key or key in sqlite3.adapters:
+            value = sqlite3.adapt(value, sqlite3.PrepareProtocol, value)
+        if isinstance(value, int):
+            value = int(value)
+            if not -2**63 <= value < 2**63:
+                raise OverflowError(f"parameter {len(fields) + 1} does not fit a 64-bit INTEGER")
+            encoded = _INTEGER + _varint(value << 1 ^ value >> 63)  # ZigZag
+        elif isinstance(value, str):
+            encoded = _field(_TEXT, str.encode(value))
+        elif value is None:
+            encoded = b""
+        elif isinstance(value, float):
+            encoded = _REAL + _DOUBLE.pack(value)
+        else:
+            try:
+                encoded = _field(_BLOB, bytes(memoryview(value)))
+            except TypeError:
+                raise sqlite3.ProgrammingError(
+                    f"Error binding parameter {len(fields) + 1}: type {type(value).__name__!r} is not supported") from None
+        fields.append(_field(_PARAMETERS, encoded))
+    return b"".join(fields)
