@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from conftest import PATIENCE, ROOT
 from driver_fixtures import CHINOOK_OUTPUT, hosts, kill_leaders, load_chinook, lossy, start_secure  # noqa: F401
+from test_restarts_and_proxies import proxy
 
 DRIVER, SOURCE = Path(ROOT, "clients/go"), Path(__file__).with_name("go")
 
@@ -72,6 +73,19 @@ def test_query_only_user_causes_no_authentication_failure(module, node, director
 
 def test_lost_responses(module, lossy):
     run(module, "TestLostResponses", lossy)
+
+
+def test_request_over_the_default_limit_of_nginx_is_rejected(module, node, directory):
+    with proxy("nginx", [node.start()], directory, without="client_max_body_size 0;") as address:
+        run(module, "TestLargeWriteExceedsTheProxysLimit", address)
+
+
+@pytest.mark.parametrize("name", ["nginx", "haproxy"])
+def test_large_write_without_permission_is_denied_behind_a_proxy(module, node, directory, name):
+    users = Path(directory, "users.json")
+    users.write_text('[{"username": "*", "perms": ["ready", "query"]}]')
+    with proxy(name, [node.start("-auth", str(users))], directory) as address:
+        run(module, "TestLargeWriteIsDenied", address)
 
 
 def test_users_over_mutual_tls(module, node, directory):

@@ -93,3 +93,15 @@ func TestQueryOnlyUser(t *testing.T) {
 	each(tx, "SAVEPOINT a", "SELECT 1", "RELEASE a")
 	is(t, tx.Commit(), nil)
 }
+
+func TestLargeWriteIsDenied(t *testing.T) {
+	for _, size := range []int{200_000, 2_000_000} {
+		is(t, errorOf(sqlx.MustOpen("rqlited", *address).Exec(insert, make([]byte, size))), rqlited.ErrAccessDenied)
+	}
+}
+
+func TestLargeWriteExceedsTheProxysLimit(t *testing.T) {
+	db := open("")
+	fails(t, errorOf(db.Exec(insert, make([]byte, 2_000_000))), "rqlited: the request is too large")
+	equal(t, one(db, "SELECT count(*) FROM t"), int64(0))
+}
