@@ -5,6 +5,7 @@ from contextlib import closing, suppress
 import pytest
 import rqlite_tx
 import rqlited
+from conftest import wait_until
 from driver_fixtures import hosts
 
 
@@ -132,10 +133,16 @@ def test_a_first_write_takes_the_lease_unless_concurrent(connect, node, concurre
     node.execute("CREATE TABLE t(a)")
     db, other = connect(concurrent=concurrent), connect()
     other.execute("PRAGMA busy_timeout=0")
-    db.execute("INSERT INTO t VALUES(1)")
-    with suppress(rqlited.DatabaseLocked, rqlite_tx.DatabaseLocked):
-        other.execute("BEGIN IMMEDIATE")
-    assert other.in_transaction == concurrent
+
+    def locks():
+        with db, other:
+            db.executemany("INSERT INTO t VALUES(?)", [["x" * 200_000]] * 3)
+            with suppress(rqlited.DatabaseLocked, rqlite_tx.DatabaseLocked):
+                other.execute("BEGIN IMMEDIATE")
+            return not other.in_transaction
+
+    # A holder loses the lease if this process is descheduled for half a second.
+    assert not locks() if concurrent else wait_until(locks, "a held lease")
 
 
 @pytest.mark.parametrize("first, committing", [
@@ -153,3 +160,10 @@ def test_rqlite_tx_warns_of_an_implicit_commit_or_refuses_it(db, node, first, co
         default.execute(first).execute(committing)
     default.rollback()
     assert "values" not in node.post("/db/query", ["SELECT * FROM child"]).results[0]
+
+
+@pytest.mark.filterwarnings("error::rqlite_tx.ImplicitCommitWarning")
+def test_rqlite_tx_does_not_warn_of_committing_reads(db, node):
+    with rqlite_tx.connect(host=node.host, port=node.http) as reader:
+        reader.execute("SELECT * FROM t").execute("PRAGMA table_info(t)").execute("PRAGMA foreign_keys=ON")
+        assert not reader.in_transaction

@@ -93,6 +93,16 @@ def test_bulk_insert_matches_sqlite3(db, values):
         assert observe(db, *step) == observe(reference, *step)
 
 
+@pytest.mark.parametrize("returning", ["", "RETURNING id"])
+def test_executemany_of_several_requests_is_atomic(db, node, returning):
+    sql, rows = "INSERT INTO t(v) VALUES (?) " + returning, [(f"{i:20000}",) for i in range(100)]
+    assert db.executemany(sql, rows[:50]).rowcount == 50
+    with pytest.raises(rqlited.IntegrityError):
+        db.executemany(sql, reversed(rows))
+    db.commit()
+    assert node.one("SELECT count(*) FROM t") == 50
+
+
 def test_bulk_insert_fits_a_transaction(db, node):
     with db:
         db.executemany("INSERT INTO log VALUES (?)", zip(range(300_000)))

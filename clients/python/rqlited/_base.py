@@ -180,11 +180,9 @@ class BaseCursor:
         if statement.verb not in _sql.DML:
             raise sqlite3.ProgrammingError("executemany() takes only INSERT, UPDATE, DELETE or REPLACE")
         self._reset()
-        request = _values.bind_many(statement, rows)
+        parts, count = _values.bind_many(statement, rows)
         async with self.connection._transport:
-            results = list((await self.connection._session.execute(statement, request)).results) if request else []
-        width = len(results[0].columns) if results else 0
-        self.rowcount = sum(len(r.packed_rows.kinds) // width if width else r.rows_affected for r in results)
+            self.rowcount = await self.connection._session.execute_many(statement, parts, count) if count else 0
 
     async def _executescript(self, script: str) -> None:
         self._reset()

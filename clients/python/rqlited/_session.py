@@ -2,9 +2,19 @@
 """The implicit transactions of DB-API. Callers hold the transport's lock."""
 from __future__ import annotations
 
+import sqlite3
+from contextlib import suppress
+
 from . import _encode, _remote, _sql, _values
 from ._options import LEGACY_TRANSACTION_CONTROL
 from ._reply import Reply
+
+_SAVEPOINT, _UNDO, _RELEASE = (_encode.statement(verb + " rqlited_executemany") for verb in ("SAVEPOINT", "ROLLBACK TO", "RELEASE"))
+
+
+def _rows_changed(reply: Reply) -> int:
+    width = max(len(result.columns) for result in reply.results)
+    return sum(len(result.packed_rows.kinds) // width if width else result.rows_affected for result in reply.results)
 
 
 class Session:
@@ -61,6 +71,25 @@ class Session:
         except BaseException:
             if implicit:
                 remote.retract_begin()
+            raise
+
+    async def execute_many(self, statement: _sql.Statement, parts: list[bytearray], count: int) -> int:
+        """Apply all rows or none. In a transaction, each part is its own request, which bounds the server's memory."""
+        remote = self.remote
+        if len(parts) == 1 or not (remote.in_transaction or self._begins_implicitly(statement, False)):
+            return _rows_changed(await self.execute(statement, b"".join(parts) + _encode.ATOMIC * (count > 1)))
+        try:
+            reply = await self.execute(statement, _SAVEPOINT + parts[0])
+            reply.results.popleft()
+            changed = _rows_changed(reply)
+            for part in parts[1:]:
+                changed += _rows_changed(await remote.run(bytes(part), commits=False))
+            await remote.run(_RELEASE, commits=False)
+            return changed
+        except BaseException:
+            if remote.in_transaction:
+                with suppress(sqlite3.OperationalError):  # nothing ran, or the transaction is lost
+                    await remote.run(_UNDO + _RELEASE, commits=False)
             raise
 
     async def execute_script(self, script: str) -> None:

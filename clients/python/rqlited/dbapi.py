@@ -104,7 +104,7 @@ class Cursor(BaseCursor):
         return self
 
     def executemany(self, sql: str, rows: Iterable[Parameters]) -> Cursor:
-        """Send all rows in one request. If one fails, none is applied."""
+        """Run the statement for each row. If one fails, none is applied."""
         self.connection._run(self._executemany(sql, rows))
         return self
 
