@@ -35,7 +35,6 @@ enum {
     REPEAT_MS = 10000, /* a caller that lost the connection comes back by then */
     LOGGED_BYTES_MAX = 128 << 20, /* of results of what writes */
     LARGE_PIECE_BYTES = 4 << 20,  /* for so many of one piece there is time once more */
-    READ_HERE_BYTES = 16 << 10,   /* of a message: it takes a millisecond at most */
     NS_PER_MS = 1000000,
     NS_PER_S = 1000 * NS_PER_MS
 };
@@ -133,6 +132,7 @@ static void serve_stop_reading(struct work *w)
     pthread_cond_signal(&w->room);
     pthread_mutex_unlock(&w->lock);
     atomic_store(&w->u.base.cancelled, true);
+    if (w->run_started) serve_run_cancel(w->run);
 }
 
 /* Nobody waits for the answer; but it may be asked for again, for a while. */
@@ -254,6 +254,7 @@ static bool serve_add_piece(struct work *w, struct blob *b)
 /* It writes: then the apply thread is here. */
 static bool serve_writes(const struct work *w)
 {
+    if (w->is_run) return w->writer.sink.pace != SINK_WAITS;
     return !request_kinds[w->u.base.kind].reads || w->u.query.writes;
 }
 
@@ -298,7 +299,8 @@ static bool serve_hand_over(struct work *w, bool last)
         w->streams = true;
         serve_wait_for_room(w);
     } else {
-        fits = w->bytes + b->len <= LOGGED_BYTES_MAX && serve_may_hold(out, b->len);
+        if (!last) w->streams = false; /* in Run, a write may follow a streamed read */
+        fits = w->unsent + b->len <= LOGGED_BYTES_MAX && serve_may_hold(out, b->len);
     }
     wanted = (!w->unwanted || !w->streams) && w->writer.error == ERR_OK;
     if (wanted && fits && serve_add_piece(w, b))
@@ -353,8 +355,16 @@ static void serve_work_free(struct work *w)
     free(w);
 }
 
+void serve_discard_results(struct work *w)
+{
+    while (w->n > 0) blob_unref(w->pieces[--w->n]);
+    w->bytes = w->unsent = 0;
+    results_writer_fini(&w->writer);
+    results_writer_init(&w->writer, serve_on_full);
+}
+
 /* Why results that there were have not all been sent. */
-static const char *serve_words_of(enum err e)
+const char *serve_words_of(enum err e)
 {
     switch (e) {
     case ERR_TOO_BIG:
@@ -522,7 +532,9 @@ static bool serve_is_new(struct router *router, struct net_call *c, struct answe
     struct answers_entry *entry;
     enum answers_found found;
 
-    *has_id = answers_id_get(id, net_call_meta(c)->call_id);
+    /* Run recognizes a retry by its connection ID instead. */
+    *has_id = !net_call_is(c, &net_service_database, NET_DATABASE_RUN) &&
+              answers_id_get(id, net_call_meta(c)->call_id);
     if (!*has_id) return true;
     id->owner = serve_owner_of(router, c);
     if (answers_find(&router->answers, id, &found, &entry) != ERR_OK) {
@@ -600,6 +612,7 @@ static enum err serve_read_query(struct work *w, struct why *why)
                            w->packed->data, w->packed->len, why);
 
     w->u.query.request = m;
+    if (!e && w->is_run) return serve_run_prepare(w, why);
     if (!e && !permit_suffices(serve_kind_like(w, m), w->granted))
         e = serve_unauthorized(why);
     return e ? e : serve_refuse_key(w, &m->once_key, why);
@@ -638,6 +651,10 @@ static void serve_start(struct spool_job *j)
         (void)why_set(&j->why, ERR_CLOSED, "the node is shutting down");
     if (j->why.code) {
         serve_refuse(w, &j->why);
+        return;
+    }
+    if (w->is_run) {
+        serve_run_start(w);
         return;
     }
     if (w->u.base.kind == REQUEST_EXECUTE) {
@@ -695,6 +712,7 @@ static void serve(struct net_call *c, enum request_kind kind, uint32_t granted)
         return;
     }
     w->granted = granted;
+    w->is_run = net_call_is(c, &net_service_database, NET_DATABASE_RUN);
     if (!serve_take_message(w, c, &why)) {
         serve_work_abandon(w);
         net_call_refuse(c, why.code, why.text);
@@ -850,6 +868,7 @@ const struct net_method serve_methods[NET_DATABASE_METHODS] = {
     [NET_DATABASE_BACKUP] = {.on_call = transfer_on_backup, .late = true},
     [NET_DATABASE_TRANSACT] = {.on_call = serve_on_transact, .raw = true},
     [NET_DATABASE_CHANGES] = {.on_call = changes_on_call, .late = true},
+    [NET_DATABASE_RUN] = {.on_call = serve_on_query, .raw = true},
 };
 
 /* --- while it lasts, and the end -------------------------------------------------- */

@@ -10,6 +10,8 @@
 #include "core/cluster/router/spool.h"
 #include "core/fsm/apply/results.h"
 
+enum { READ_HERE_BYTES = 16 << 10 }; /* of a message: it takes a millisecond at most */
+
 struct work {         /* from the start of a request until it is done */
     struct list link; /* of a load: router->loads */
     struct router *router;
@@ -30,6 +32,9 @@ struct work {         /* from the start of a request until it is done */
     const char *own_keys;     /* the user whose idempotency keys it may name; "" */
     bool any_key;             /* everybody's */
     bool refused;             /* it had no effect */
+    bool is_run;              /* of Database.Run */
+    bool run_started;         /* until then, run may belong to the spool thread */
+    struct serve_run *run;    /* in the arena */
     uint64_t life_ms; /* of a load: when the caller was last told that it goes on */
     struct results_writer writer; /* whoever runs the statements, as the next */
     struct share memory;          /* of router->results */
@@ -71,5 +76,18 @@ struct answer {       /* until it has been sent, and is kept no more */
 void serve_load(struct router *router, struct net_call *c, int fd, uint64_t size,
                 const struct script_options *script, const struct share *disk,
                 struct hold hold);
+
+/* Node thread, with no statement running: drop unsent results and reset the writer. */
+void serve_discard_results(struct work *w);
+/* Why the writer has failed. */
+const char *serve_words_of(enum err e);
+
+/* serve_run.c: Database.Run. */
+
+/* Validate and authorize u.query.request. Any thread. */
+MUST_USE enum err serve_run_prepare(struct work *w, struct why *why);
+/* Node thread, like the next. Calls u.base.done() at the end. */
+void serve_run_start(struct work *w);
+void serve_run_cancel(struct serve_run *run);
 
 #endif

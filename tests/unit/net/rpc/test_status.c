@@ -102,6 +102,7 @@ static void methods_stand_where_the_proto_has_them(void **state)
         {&net_service_database, NET_DATABASE_LOAD, NET_DATABASE_METHODS, "Load"},
         {&net_service_database, NET_DATABASE_BACKUP, NET_DATABASE_METHODS, "Backup"},
         {&net_service_database, NET_DATABASE_CHANGES, NET_DATABASE_METHODS, "Changes"},
+        {&net_service_database, NET_DATABASE_RUN, NET_DATABASE_METHODS, "Run"},
         {&net_service_cluster, NET_CLUSTER_JOIN, NET_CLUSTER_METHODS, "Join"},
         {&net_service_cluster, NET_CLUSTER_NOTIFY, NET_CLUSTER_METHODS, "Notify"},
         {&net_service_cluster, NET_CLUSTER_REMOVE, NET_CLUSTER_METHODS, "Remove"},
