@@ -56,6 +56,7 @@ void call_end(struct rqlite_call *c, enum rqlite_code code, bool unknown,
     c->error = error;
     if (c->tx) transaction_on_end(c->tx, c);
     c->tx = NULL;
+    if (c->conn) conn_on_end(c);
     call_detach(c);
     call_wake(c);
 }
@@ -63,7 +64,7 @@ void call_end(struct rqlite_call *c, enum rqlite_code code, bool unknown,
 /* --- when an attempt fails -------------------------------------------------------- */
 
 /* May another attempt, here or elsewhere, have more success? */
-static bool call_transient(enum err e)
+bool call_transient(enum err e)
 {
     switch (e) {
     case ERR_BUSY:
@@ -224,6 +225,7 @@ static void call_on_done(struct net_request *r, const struct net_result *result)
 
     c->request = NULL;
     c->answer.message = NULL;
+    if (c->conn && conn_handle_failure(c, result)) return;
     if (result->why.code != ERR_OK && c->kind == CALL_TRANSACT)
         call_tx_attempt_failed(c, result);
     else if (result->why.code != ERR_OK)
@@ -239,6 +241,7 @@ static void call_on_message(struct net_request *r, const ProtobufCMessage *messa
     struct rqlite_call *c = net_request_user(r);
     const Rqlite__Results *m = (const Rqlite__Results *)(const void *)message;
 
+    if (c->conn && !conn_on_message(c, m)) return;
     if (m->status && m->status->code != 0) {
         enum err e =
             net_err_of(m->status->code, m->status->reason, strlen(m->status->reason));
@@ -260,6 +263,12 @@ static void call_on_message(struct net_request *r, const ProtobufCMessage *messa
 
 /* --- an attempt ------------------------------------------------------------------- */
 
+/* Any leader recognizes a retry of the other kinds. */
+static bool call_needs_id(const struct rqlite_call *c)
+{
+    return c->kind == CALL_EXECUTE || c->kind == CALL_SCRIPT;
+}
+
 static void call_put_id(struct rqlite_call *c, struct node *n, uint64_t out[2])
 {
     const struct rqlite_call *oldest;
@@ -280,11 +289,10 @@ static void call_put_id(struct rqlite_call *c, struct node *n, uint64_t out[2])
 static enum err call_start(struct rqlite_call *c, struct node *n, uint64_t left_ns,
                            struct why *why)
 {
-    static const unsigned methods[] = {[CALL_EXECUTE] = NET_DATABASE_EXECUTE,
-                                       [CALL_QUERY] = NET_DATABASE_QUERY,
-                                       [CALL_SCRIPT] = NET_DATABASE_SCRIPT,
-                                       [CALL_TRANSACT] = NET_DATABASE_TRANSACT,
-                                       [CALL_CHANGES] = NET_DATABASE_CHANGES};
+    static const unsigned methods[] = {
+        [CALL_EXECUTE] = NET_DATABASE_EXECUTE, [CALL_QUERY] = NET_DATABASE_QUERY,
+        [CALL_SCRIPT] = NET_DATABASE_SCRIPT,   [CALL_TRANSACT] = NET_DATABASE_TRANSACT,
+        [CALL_CHANGES] = NET_DATABASE_CHANGES, [CALL_RUN] = NET_DATABASE_RUN};
     static const struct net_request_events events = {.on_message = call_on_message,
                                                      .on_done = call_on_done};
     struct net_request_options o = {
@@ -298,11 +306,12 @@ static enum err call_start(struct rqlite_call *c, struct node *n, uint64_t left_
     if (e) return e;
     o.packed = evbuffer_new();
     if (o.packed == NULL || !net_add_blob(o.packed, c->packed, 0) ||
+        (c->conn && !conn_attempt(c, o.packed)) ||
         (c->follow && !follow_attempt(c->follow, &o))) {
         e = why_set(why, ERR_NOMEM, "out of memory");
     } else {
         c->node = n;
-        if (c->writes_data && c->kind != CALL_TRANSACT) call_put_id(c, n, o.meta.call_id);
+        if (call_needs_id(c)) call_put_id(c, n, o.meta.call_id);
         e = net_request_start(&c->request, n->channel, &o, why);
     }
     if (o.packed) evbuffer_free(o.packed);
@@ -311,7 +320,7 @@ static enum err call_start(struct rqlite_call *c, struct node *n, uint64_t left_
 
 static struct node *call_next_node(struct rqlite_call *c)
 {
-    if (c->doubt && c->kind != CALL_TRANSACT) return c->node;
+    if (c->doubt && call_needs_id(c)) return c->node;
     if (c->follow && c->node) return nodes_after(c->node);
     return nodes_pick(c->db, c->any_node);
 }
@@ -337,7 +346,7 @@ void call_place(struct rqlite_call *c)
         if (left) call_arm(c, left);
         return;
     }
-    if (!nodes_takes(n, c->packed->len)) {
+    if (!nodes_takes(n, c->packed->len + conn_state_size(c->conn))) {
         if (c->follow) c->node = n; /* it may be gone */
         call_place_later(c);
         return;
@@ -423,7 +432,7 @@ struct rqlite_call *call_new(struct rqlite *db, enum call_kind kind, struct blob
 
 void call_free(struct rqlite_call *c)
 {
-    if (c->tx)
+    if (c->tx || c->conn)
         call_end(c, RQLITE_CANCELLED, c->doubt || c->request,
                  "a call of it was freed before RQLITE_DONE");
     call_detach(c);

@@ -107,6 +107,7 @@ static enum rqlite_code client_keep_options(struct rqlite *db,
                                             struct rqlite_error *error)
 {
     struct net_meta meta = {.user = o->user, .password = o->password};
+    const char *cluster_pragmas = secure_getenv("RQLITE_CLUSTER_PRAGMAS");
     struct why why;
 
     if (frame_meta_check(&meta, &why))
@@ -116,6 +117,7 @@ static enum rqlite_code client_keep_options(struct rqlite *db,
     if (arena_failed(&db->texts))
         return client_set_error(error, RQLITE_NOMEM, "out of memory");
     db->timeout_ms = o->timeout_ms ? o->timeout_ms : TIMEOUT_MS;
+    db->cluster_pragmas = cluster_pragmas && strcmp(cluster_pragmas, "1") == 0;
     return RQLITE_OK;
 }
 
@@ -179,6 +181,7 @@ enum rqlite_code rqlite_open(struct rqlite **out, const struct rqlite_options *o
     list_init(&db->waiting);
     list_init(&db->ready);
     list_init(&db->transactions);
+    list_init(&db->connections);
     code = loop_open(db, error);
     if (!code) code = client_keep_options(db, options, error);
     if (!code) code = client_open_tls(db, options, error);
@@ -197,6 +200,7 @@ void rqlite_close(struct rqlite *db)
     if (db == NULL) return;
     while (!list_empty(&db->calls))
         call_free(LIST_ITEM(db->calls.next, struct rqlite_call, all));
+    conn_close_all(db);
     transaction_end_all(db);
     nodes_fini(db);
     /* What was cancelled is told to the servers, as far as that needs no waiting. */
@@ -378,6 +382,25 @@ enum rqlite_code client_finish(struct rqlite_call *call, struct rqlite_written *
         *error = call->error;
     rqlite_free(call);
     return code;
+}
+
+void client_discard(struct rqlite_call *call, void *arg)
+{
+    struct rqlite_event e;
+    enum rqlite_code code;
+
+    (void)arg;
+    while ((code = rqlite_try_next(call, &e)) == RQLITE_OK) {
+    }
+    if (code != RQLITE_AGAIN) rqlite_free(call);
+}
+
+void client_await_discarded(struct rqlite_call *call)
+{
+    if (call == NULL || call->db->telling) return;
+    call->on_ready = NULL;
+    list_remove(&call->ready);
+    (void)client_finish(call, NULL, NULL);
 }
 
 enum rqlite_code rqlite_write(struct rqlite *db, struct rqlite_written *out,

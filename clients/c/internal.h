@@ -4,6 +4,7 @@
  *
  *   client.c    opening, closing, what the public functions do to calls
  *   call.c      one call: attempts, repeats, its end
+ *   connection.c   calls that run as one SQLite connection
  *   transaction.c  several calls that are one transaction
  *   follow.c    a call that follows changes
  *   nodes.c     the nodes, and which of them calls go to
@@ -82,7 +83,14 @@ void answer_read_value(struct rqlite_value *out, const Rqlite__Value *v, struct 
 
 /* --- messages out of statements (request.c) --------------------------------------- */
 
-enum call_kind { CALL_EXECUTE, CALL_QUERY, CALL_SCRIPT, CALL_TRANSACT, CALL_CHANGES };
+enum call_kind {
+    CALL_EXECUTE,
+    CALL_QUERY,
+    CALL_SCRIPT,
+    CALL_TRANSACT,
+    CALL_CHANGES,
+    CALL_RUN
+};
 
 struct request_tx { /* what makes a request one of a transaction */
     const char *name;
@@ -163,7 +171,8 @@ struct rqlite_call {
     uint32_t pause_ms;
     struct rqlite_error last; /* how the last attempt failed */
 
-    struct rqlite_tx *tx; /* to be told of its end; NULL: none, or it has been */
+    struct rqlite_conn *conn; /* of CALL_RUN, until the call ends */
+    struct rqlite_tx *tx;     /* to be told of its end; NULL: none, or it has been */
     bool commits;
     bool may_resume;  /* a repeat gives the same answer, whoever leads */
     unsigned unheard; /* how often a leader has said that it does not know the outcome */
@@ -188,6 +197,20 @@ void call_wake(struct rqlite_call *c); /* there is something to take */
 void call_end(struct rqlite_call *c, enum rqlite_code code, bool unknown,
               const char *text);
 enum rqlite_code call_take(struct rqlite_call *c, void *event);
+bool call_transient(enum err e);
+
+/* --- connections (connection.c) ---------------------------------------------------- */
+
+/* Append the connection's options to the packed request. False: out of memory. */
+bool conn_attempt(struct rqlite_call *c, struct evbuffer *packed);
+size_t conn_state_size(const struct rqlite_conn *conn); /* NULL is allowed */
+/* False: the message has no results to deliver. */
+bool conn_on_message(struct rqlite_call *c, const Rqlite__Results *m);
+/* An attempt has ended. True: it failed, and the call was ended or will be retried. */
+bool conn_handle_failure(struct rqlite_call *c, const struct net_result *result);
+void conn_on_end(struct rqlite_call *c);
+/* Free the remaining connections, and start the calls that close them on the leader. */
+void conn_close_all(struct rqlite *db);
 
 /* --- changes (follow.c) ------------------------------------------------------------ */
 
@@ -214,6 +237,7 @@ struct rqlite {
     const char *user, *password;
     int64_t timeout_ms;
     uint64_t conn_settings; /* as the last response reported them */
+    bool cluster_pragmas;   /* RQLITE_CLUSTER_PRAGMAS: requests carry no settings */
     int interrupt_fd;       /* an eventfd */
     struct event interrupt;
     bool interrupt_set_up;
@@ -232,7 +256,7 @@ struct rqlite {
         char text[256]; /* how the last probe failed */
     } find;
 
-    struct list calls, waiting, ready, transactions;
+    struct list calls, waiting, ready, transactions, connections;
     uint64_t interrupts; /* seen so far */
     bool telling;        /* within on_ready() */
     struct loop_fd *fd;  /* loop.c; NULL until rqlite_fd() */
@@ -258,6 +282,10 @@ enum rqlite_code client_new_call(struct rqlite_call **out, struct rqlite *db,
 /* Wait for its end and free it.  A statement that fails is RQLITE_SQL.  out may be NULL. */
 enum rqlite_code client_finish(struct rqlite_call *call, struct rqlite_written *out,
                                struct rqlite_error *error);
+/* An on_ready() that discards the results and frees the call. */
+void client_discard(struct rqlite_call *call, void *arg);
+/* Wait for such a call, except within on_ready(). NULL is allowed. */
+void client_await_discarded(struct rqlite_call *call);
 /* The next that take() gives of a call: with waiting, and without. */
 typedef enum rqlite_code client_take(struct rqlite_call *c, void *out);
 enum rqlite_code client_next(struct rqlite_call *call, void *out, client_take *take);

@@ -114,6 +114,11 @@ static enum rqlite_code request_pack_message(struct blob **out, const ProtobufCM
     return RQLITE_OK;
 }
 
+static uint64_t request_settings(const struct rqlite *db)
+{
+    return db->cluster_pragmas ? 0 : db->conn_settings | CONN_SETTINGS_NEW;
+}
+
 static enum rqlite_code request_pack_execute(struct blob **out, const struct rqlite *db,
                                              const struct rqlite_request *r,
                                              Rqlite__Statement **statements,
@@ -124,7 +129,7 @@ static enum rqlite_code request_pack_execute(struct blob **out, const struct rql
     m.statements = statements;
     m.n_statements = r->n_statements;
     m.transaction = r->transaction;
-    m.conn_settings = db->conn_settings | CONN_SETTINGS_NEW;
+    m.conn_settings = request_settings(db);
     m.rows = true; /* reads between the writes give theirs */
     m.db_timeout_ns = request_ns_of(r->db_timeout_ms);
     return request_pack_message(out, &m.base, error);
@@ -142,30 +147,29 @@ static Rqlite__Level request_level_of(enum rqlite_level level)
     return RQLITE__LEVEL__WEAK;
 }
 
-static enum rqlite_code request_pack_query(struct blob **out, const struct rqlite *db,
-                                           const struct request_tx *tx,
-                                           const struct rqlite_request *r,
-                                           Rqlite__Statement **statements, size_t n,
-                                           struct rqlite_error *error)
+static enum rqlite_code
+request_pack_query(struct blob **out, const struct rqlite *db, enum call_kind kind,
+                   const struct request_tx *tx, const struct rqlite_request *r,
+                   Rqlite__Statement **statements, size_t n, struct rqlite_error *error)
 {
     Rqlite__QueryRequest m = RQLITE__QUERY_REQUEST__INIT;
 
     m.statements = statements;
     m.n_statements = n;
     m.transaction = r->transaction;
-    m.conn_settings = db->conn_settings | CONN_SETTINGS_NEW;
+    m.conn_settings = kind == CALL_RUN ? 0 : request_settings(db);
     m.level = request_level_of(r->level);
     m.freshness_ns = request_ns_of(r->freshness_ms);
     m.freshness_strict = r->freshness_strict;
     m.linearizable_timeout_ns = request_ns_of(r->linearizable_timeout_ms);
     m.db_timeout_ns = request_ns_of(r->db_timeout_ms);
+    /* The busy error has to arrive before the call times out. */
+    if (kind == CALL_RUN || (tx && tx->opens))
+        m.busy_timeout_ns =
+            request_ns_of(r->timeout_ms ? r->timeout_ms : db->timeout_ms) / 2;
     if (tx) {
         m.tx = (char *)(uintptr_t)tx->name;
         m.tx_opens = tx->opens;
-        /* The busy error has to arrive before the call times out. */
-        if (tx->opens)
-            m.busy_timeout_ns =
-                request_ns_of(r->timeout_ms ? r->timeout_ms : db->timeout_ms) / 2;
         m.tx_writes = m.rows = tx->writes;
         if (!tx->opens || r->level != RQLITE_LINEARIZABLE) m.level = RQLITE__LEVEL__WEAK;
     }
@@ -195,7 +199,7 @@ static enum rqlite_code request_pack_checked(struct blob **out, const struct rql
     else if (kind == CALL_EXECUTE)
         code = request_pack_execute(out, db, r, pointers, error);
     else
-        code = request_pack_query(out, db, tx, r, pointers, n, error);
+        code = request_pack_query(out, db, kind, tx, r, pointers, n, error);
     arena_fini(&a);
     return code;
 }

@@ -226,23 +226,11 @@ enum rqlite_code rqlite_commit(struct rqlite_tx *tx, struct rqlite_error *error)
     return RQLITE_OK;
 }
 
-/* Nobody wants the answer to a ROLLBACK. */
-static void transaction_on_rollback_ready(struct rqlite_call *call, void *arg)
-{
-    struct rqlite_event e;
-    enum rqlite_code code;
-
-    (void)arg;
-    while ((code = rqlite_try_next(call, &e)) == RQLITE_OK) {
-    }
-    if (code != RQLITE_AGAIN) rqlite_free(call);
-}
-
 /* The call that tells the leader, which frees itself unless it is waited for; NULL: none. */
 static struct rqlite_call *transaction_give_up(struct rqlite_tx *tx)
 {
     const struct rqlite_request r = {.timeout_ms = ROLLBACK_MS,
-                                     .on_ready = transaction_on_rollback_ready};
+                                     .on_ready = client_discard};
     char name[TX_NAME_MAX + 4];
     const struct request_tx how = {.name = name, .end = "ROLLBACK"};
     struct rqlite_call *c;
@@ -270,10 +258,7 @@ void rqlite_rollback(struct rqlite_tx *tx)
     struct rqlite_call *c = tx ? transaction_give_up(tx) : NULL;
 
     if (tx && !tx->lent) transaction_free(tx);
-    if (c == NULL || c->db->telling) return;
-    c->on_ready = NULL;
-    list_remove(&c->ready);
-    (void)client_finish(c, NULL, NULL);
+    client_await_discarded(c);
 }
 
 void transaction_end_all(struct rqlite *db)

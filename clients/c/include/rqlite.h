@@ -30,8 +30,9 @@
  * runs it again when it has met another: see "transactions" below.  rqlite_follow() tells of
  * each row that changes: see "changes".
  *
- * A client is one SQLite connection: PRAGMA foreign_keys and similar settings apply to the
- * calls that it starts afterwards, and to no other client.
+ * Code written for SQLite should use rqlite_conn_open(): see "connections". A client's own
+ * calls may overlap. Their PRAGMA foreign_keys and similar settings apply to the calls that it
+ * starts afterwards, and to no other client, unless RQLITE_CLUSTER_PRAGMAS=1 is in the environment.
  *
  * A call's answer is taken event by event, so that a large one costs little memory: what
  * is not taken stays with the server.  rqlite_next() waits for the next event; programs
@@ -69,6 +70,7 @@ extern "C" {
 
 struct rqlite;      /* a client of one cluster; opaque */
 struct rqlite_call; /* a request and its answer; opaque */
+struct rqlite_conn; /* a SQLite connection; opaque */
 struct rqlite_tx;   /* a transaction of several calls; opaque */
 
 /* --- errors ----------------------------------------------------------------------- */
@@ -352,6 +354,53 @@ RQLITE_API enum rqlite_code rqlite_write(struct rqlite *db, struct rqlite_writte
                                          const char *sql,
                                          const struct rqlite_param *params,
                                          size_t n_params, struct rqlite_error *error);
+
+/* --- connections ------------------------------------------------------------------ */
+
+/*
+ * A connection behaves as SQLite's does. BEGIN, COMMIT, ROLLBACK and savepoints are plain SQL, and
+ * it has its own settings, counters and TEMP objects. A client may have many, which share only its
+ * sockets and its thread. Each runs one call at a time.
+ *
+ * A call whose response is lost is retried, also on a new leader, and never applied twice. If a
+ * call in a transaction fails as a whole or is abandoned, the transaction may be aborted: statements
+ * then fail with RQLITE_ABORTED until ROLLBACK.
+ */
+
+enum rqlite_conn_flag {
+    /* A transaction that starts with a write does not wait for the write lease. */
+    RQLITE_CONN_CONCURRENT = 1,
+    RQLITE_CONN_TRANSACTION_TEMP = 2 /* TEMP objects end with their transaction */
+};
+
+/* Sends nothing. On RQLITE_OK the caller owns *out until rqlite_conn_close() or rqlite_close().
+ * RQLITE_INVALID: an unknown flag; RQLITE_NOMEM. */
+RQLITE_API enum rqlite_code rqlite_conn_open(struct rqlite_conn **out, struct rqlite *db,
+                                             unsigned flags, struct rqlite_error *error);
+
+/* Roll back, drop TEMP objects and free conn. A call in progress is cancelled, and the caller must
+ * still free it. Waits for up to a second, except within on_ready(). NULL is allowed. */
+RQLITE_API void rqlite_conn_close(struct rqlite_conn *conn);
+
+/* Start a call, as rqlite_execute() does, with any SQL. Execution stops at the first error. A string
+ * of several statements has one result: that of its last statement, or the error. */
+RQLITE_API enum rqlite_code rqlite_conn_run(struct rqlite_call **out,
+                                            struct rqlite_conn *conn,
+                                            const struct rqlite_request *request,
+                                            struct rqlite_error *error);
+
+/* Run sql, wait for it, and discard its rows. A statement that fails is RQLITE_SQL. */
+RQLITE_API enum rqlite_code rqlite_conn_exec(struct rqlite_conn *conn, const char *sql,
+                                             const struct rqlite_param *params,
+                                             size_t n_params, struct rqlite_error *error);
+
+/* As their sqlite3_ namesakes, after the last call. They send nothing. */
+RQLITE_API int64_t rqlite_conn_last_insert_rowid(const struct rqlite_conn *conn);
+RQLITE_API int64_t rqlite_conn_changes(const struct rqlite_conn *conn);
+RQLITE_API int64_t rqlite_conn_total_changes(const struct rqlite_conn *conn);
+RQLITE_API bool rqlite_conn_get_autocommit(const struct rqlite_conn *conn);
+/* 0 unless a statement of the last call failed. */
+RQLITE_API int rqlite_conn_extended_errcode(const struct rqlite_conn *conn);
 
 /* --- transactions ----------------------------------------------------------------- */
 

@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Runs each input line on one librqlite connection; sql_lines.py describes the output.
+ * Arguments: NODES [FLAGS [USER]]. The password equals the user.
+ *
+ *     .counters      print the three counters as a row
+ *     .abandon SQL   free the call after its first event
+ *     .exec SQL      use rqlite_conn_exec(), with the parameter 7
+ *     .write SQL     use rqlite_write(), outside the connection
+ */
+#include <inttypes.h>
+#include <rqlite.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+static void print_row(const struct rqlite_event *e)
+{
+    for (size_t i = 0; i < e->n_columns; i++) {
+        const struct rqlite_value *v = &e->values[i];
+
+        if (v->type == RQLITE_INTEGER)
+            printf("%" PRId64, v->integer);
+        else if (v->type == RQLITE_TEXT)
+            printf("'%s'", v->data);
+        else
+            fputs(v->type == RQLITE_NULL ? "NULL" : "?", stdout);
+        putchar(i + 1 < e->n_columns ? ',' : '\n');
+    }
+}
+
+static void run(struct rqlite_conn *conn, const char *sql, bool abandon,
+                struct rqlite_error *error)
+{
+    struct rqlite_statement s = {.sql = sql};
+    struct rqlite_request r = {.statements = &s, .n_statements = 1};
+    struct rqlite_call *call, *second;
+    struct rqlite_event e;
+
+    if (rqlite_conn_run(&call, conn, &r, error)) return;
+    if (rqlite_conn_run(&second, conn, &r, NULL) != RQLITE_INVALID) abort();
+    while (rqlite_next(call, &e) == RQLITE_OK && !abandon) {
+        if (e.kind == RQLITE_ROW) print_row(&e);
+        if (e.kind == RQLITE_ERROR)
+            snprintf(error->text, sizeof error->text, "%s", e.text);
+    }
+    if (rqlite_call_error(call)->code) *error = *rqlite_call_error(call);
+    rqlite_free(call);
+}
+
+int main(int argc, char **argv)
+{
+    const char *user = argc > 3 ? argv[3] : NULL;
+    struct rqlite_options o = {
+        .nodes = argv[1], .user = user, .password = user, .timeout_ms = 60000};
+    struct rqlite_param seven = {.value = rqlite_integer(7)};
+    unsigned flags = argc > 2 ? (unsigned)strtoul(argv[2], NULL, 10) : 0;
+    struct rqlite_conn *conn;
+    struct rqlite *db;
+    char *line = NULL;
+
+    if (rqlite_open(&db, &o, NULL) || rqlite_conn_open(&conn, db, flags, NULL)) return 1;
+    for (size_t size = 0; getline(&line, &size, stdin) > 0; fflush(stdout)) {
+        const char *sql = line + (*line == '.' ? strcspn(line, " ") : 0);
+        struct rqlite_error error = {0};
+
+        if (strcmp(line, ".counters\n") == 0)
+            printf("%" PRId64 ",%" PRId64 ",%" PRId64 "\n",
+                   rqlite_conn_last_insert_rowid(conn), rqlite_conn_changes(conn),
+                   rqlite_conn_total_changes(conn));
+        else if (strncmp(line, ".exec", 5) == 0)
+            rqlite_conn_exec(conn, sql, &seven, 1, &error);
+        else if (strncmp(line, ".write", 6) == 0)
+            rqlite_write(db, NULL, sql, NULL, 0, &error);
+        else
+            run(conn, sql, *line == '.', &error);
+        printf("end %d %d %s%s\n", rqlite_conn_extended_errcode(conn),
+               rqlite_conn_get_autocommit(conn), error.unknown ? "unknown: " : "",
+               error.text);
+    }
+    free(line);
+    if (flags) rqlite_conn_close(conn); /* otherwise the next must do it */
+    rqlite_close(db);
+    return 0;
+}

@@ -1,0 +1,151 @@
+"""The C client's connections and Database.Run. tests/clients/test_same_as_sqlite.py covers their SQL."""
+import json
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import peer
+import pytest
+from conftest import wait_until
+from peer import Peer, field, hello, statements
+from protobuf_wire import select
+from sql_lines import Program, build_c_client
+
+TABLE = "CREATE TABLE t(k INTEGER PRIMARY KEY, v UNIQUE)"
+NUMBERS = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d) "
+CONCURRENT, TRANSACTION_TEMP = 1, 2
+OPTIONS, STATUS, RESULT = 27, 4, 15  # field numbers
+
+
+@pytest.fixture(scope="module")
+def program(tmp_path_factory):
+    return build_c_client(tmp_path_factory.mktemp("c"))
+
+
+@pytest.fixture
+def connect(program):
+    started = []
+
+    def start(*nodes, flags=0, user=None):
+        started.append(Program(program, ",".join(f"127.0.0.1:{node.raft}" for node in nodes), str(flags), *filter(None, [user])))
+        return started[-1]
+
+    yield start
+    for connection in started:
+        if connection.process.returncode is None:
+            connection.close()
+
+
+def call(node, message):
+    with Peer(node, hello()) as client:
+        client.greeted()
+        return client.ask(peer.SERVICE_DATABASE, peer.RUN, message)
+
+
+def test_accessors_report_the_connections_own_state(node, connect):
+    node.start().write(TABLE)
+    db = connect(node)
+    assert db.run("INSERT INTO t(v) VALUES (1), (2) RETURNING k").rows == ["1", "2"]
+    assert db.run(".exec INSERT INTO t VALUES (?, 3)") == ([], "", 0, True)
+    node.write("INSERT INTO t VALUES (50, 50)")
+    assert db.run(".counters").rows == ["7,1,3"]
+    assert db.run(".exec BEGIN; INSERT INTO t VALUES (? + 1, 3)") == ([], "UNIQUE constraint failed: t.v", 2067, False)
+
+
+@pytest.mark.parametrize("flags", [0, CONCURRENT])
+def test_a_writer_holds_the_lease_unless_concurrent_and_closing_rolls_back(node, connect, flags):
+    node.start().write(TABLE)
+    db = connect(node, flags=flags)
+    assert not db.run("BEGIN; INSERT INTO t VALUES (1, 1)").error
+    assert ("database is locked" in connect(node).run("PRAGMA busy_timeout = 0; BEGIN IMMEDIATE; ROLLBACK").error) == (flags == 0)
+    db.close()
+    wait_until(lambda: node.get("/status").json["store"]["transactions"]["open"] == 0, "the rollback")
+    assert node.one("SELECT count(*) FROM t") == 0
+
+
+def test_a_flag_ends_temp_objects_with_their_transaction(node, connect):
+    node.start()
+    for flags, error in (0, ""), (TRANSACTION_TEMP, "no such table: x"):
+        db = connect(node, flags=flags)
+        assert [db.run(sql).error for sql in ("BEGIN", "CREATE TEMP TABLE x(a)", "COMMIT", "SELECT * FROM x")] == ["", "", "", error]
+
+
+def test_an_environment_variable_applies_a_clients_pragmas_to_the_cluster(node, connect, monkeypatch):
+    node.start()
+    for value in (0, 1):
+        monkeypatch.setenv("RQLITE_CLUSTER_PRAGMAS", str(value))
+        assert not connect(node).run(".write PRAGMA foreign_keys = ON").error
+        assert node.one("PRAGMA foreign_keys") == value
+
+
+def test_large_requests_and_results_arrive_whole(node, connect):
+    node.start().write(TABLE)
+    db = connect(node)
+    assert db.run(f"SELECT length('{'x' * 300000}')").rows == ["300000"]
+    assert len(db.run(NUMBERS % 30000 + "INSERT INTO t SELECT i, i FROM n RETURNING *").rows) == 30000
+    assert db.run("BEGIN; SELECT k FROM t ORDER BY k").rows == [str(i + 1) for i in range(30000)]
+
+
+def test_a_streamed_read_may_exceed_the_limit_on_buffered_results(node, connect):
+    assert connect(node.start()).run(NUMBERS % 140 + "SELECT zeroblob(1000000) FROM n").rows == ["?"] * 140
+
+
+def test_an_abandoned_call_aborts_its_transaction_only(node, connect):
+    node.start().write(TABLE)
+    db, abandon = connect(node), ".abandon " + NUMBERS % 2000 + "SELECT zeroblob(10000) FROM n"
+    assert [db.run(sql).error for sql in (abandon, "BEGIN", "INSERT INTO t VALUES (1, 1)", abandon)] == [""] * 4
+    assert "aborted" in db.run("INSERT INTO t VALUES (2, 2)").error
+    assert db.run("ROLLBACK; SELECT count(*) FROM t") == (["0"], "", 0, True)
+
+
+def test_statements_need_their_permissions(node, connect, tmp_path):
+    users = tmp_path / "users.json"
+    users.write_text(json.dumps([{"username": p, "password": p, "perms": [p]} for p in ("all", "query", "execute", "status")]))
+    node.login = "all:all"
+    node.start("-auth", str(users)).write(TABLE)
+    for user, allowed in ("query", [True, False]), ("execute", [False, True]), ("status", [False, False]):
+        db = connect(node, user=user)
+        errors = [db.run(sql).error for sql in ("SELECT * FROM t", "INSERT INTO t DEFAULT VALUES")]
+        assert errors == ["" if ok else "unauthorized" for ok in allowed]
+    assert connect(node, user="execute").run("UPDATE t SET v = 1; SELECT k FROM t").rows == []
+    assert node.one("SELECT count(*) FROM t") == 1
+
+
+def test_invalid_options_run_nothing(node):
+    node.start()
+    for options, error in (None, "needs the field"), (field(1, "corrupt state"), "corrupt"), (field(2, "a\n"), "ASCII"), (field(2, "a" * 256), "ASCII"):
+        assert error in call(node, statements(TABLE) + (field(OPTIONS, options + field(3, 1)) if options else b""))[1]
+    assert node.one("SELECT count(*) FROM sqlite_master") == 0
+
+
+def test_a_follower_returns_the_state_and_does_not_forward(cluster):
+    (message,), error = call(cluster.start(2).follower(), statements(TABLE) + field(OPTIONS, b""))
+    assert (error, select(message, STATUS, 2)) == ("", [b"NOT_LEADER"])
+    assert select(message, RESULT, 1)
+    assert cluster.leader().one("SELECT count(*) FROM sqlite_master") == 0
+
+
+def test_writes_are_applied_once_while_leaders_exit(brisk, cluster, connect):
+    cluster.start(3).leader().write(TABLE)
+    db, stop, written = connect(*cluster.alive()), threading.Event(), []
+
+    def write():
+        while not stop.is_set():
+            written.append(db.run("INSERT INTO t(v) VALUES (last_insert_rowid()) RETURNING k, v"))
+
+    def progress():
+        target = len(written) + 20
+        wait_until(lambda: len(written) > target, "more writes")
+
+    with ThreadPoolExecutor() as pool:
+        writer = pool.submit(write)
+        try:
+            for how in ("kill", "stop"):
+                progress()
+                getattr(leader := cluster.leader(), how)()
+                progress()
+                leader.start()
+        finally:
+            stop.set()
+        writer.result()
+    assert written == [([f"{i + 1},{i}"], "", 0, True) for i in range(len(written))]
+    assert cluster.leader().one("SELECT count(*) FROM t") == len(written)
