@@ -374,6 +374,7 @@ static void on_chaos(struct sim *w, struct event *e)
     disks_chaos(w);
     settings_chaos(w);
     transactions_chaos(w);
+    connections_chaos(w);
     sim_post(w, 500 + sim_below(w, 8 * MS), *e);
 }
 
@@ -449,6 +450,7 @@ static void check_dumps(struct sim *w)
         if (client_dump(h) != dump)
             sim_violated(w, "%s has another database than %s", h->id, leader->id);
         transactions_check_end(h);
+        connections_check_end(h);
     }
     w->digest = sim_mix(w->digest, dump);
     client_check_end(w, leader);

@@ -293,6 +293,12 @@ void transactions_release(struct host *h); /* its node is about to end */
 /* On a host that has everything, after client_dump(): is it what everybody was told? */
 void transactions_check_end(struct host *h);
 void transactions_forget(struct sim *w);
+struct host *transactions_host(struct sim *w); /* mostly the leader; it may be down */
+
+/* --- connections.c -------------------------------------------------------------- */
+
+void connections_chaos(struct sim *w);
+void connections_check_end(struct host *h);
 
 /* --- check.c ------------------------------------------------------------------- */
 
@@ -354,7 +360,7 @@ struct sim_stats {
         resumed, installs, changes, transfers, crashes, kills, disk_deaths, disk_errors,
         restarts, torn, messages, hurts, losses, set_back, rotten, full, wrong, recovered,
         repeated, otherwise, tx_commits, tx_aborts, tx_repeats, tx_leased, tx_silent,
-        tx_locked, content_checks;
+        connection_writes, tx_locked, content_checks;
 };
 
 struct sim {
@@ -362,7 +368,8 @@ struct sim {
     struct rand rand;
     /* Of their own, so that what a seed does else stays as it is. */
     struct rand clocks, fates, disks, room, settings, recoveries, repeats, transacts;
-    bool rots; /* disks.c has its way */
+    struct sim_connections *connections; /* owned; may be NULL */
+    bool rots;                           /* disks.c has its way */
     struct host hosts[HOSTS];
     struct host *stopping; /* is not up any more, but may still write to its log */
     struct event *heap;

@@ -257,7 +257,7 @@ static void call_fill(struct call *c)
     if (c->step == STEP_COMMIT) call_add(c, arena_strdup(a, "COMMIT"));
 }
 
-static struct host *some_host(struct sim *w)
+struct host *transactions_host(struct sim *w)
 {
     struct host *h = sim_leader(w);
 
@@ -268,7 +268,7 @@ static struct host *some_host(struct sim *w)
 
 static void arrive(struct sim *w, struct event *e)
 {
-    struct host *h = some_host(w);
+    struct host *h = transactions_host(w);
     struct call *c;
 
     if (!h->up || faulty_dead(h->disk) || h->paused_until > w->now) return;
@@ -415,7 +415,8 @@ void __wrap_lease_submit(struct lease *lease, struct request_execute *c, uint64_
     if (q && q->transaction && lease_enter(lease, q->request->tx)) {
         struct sim *w = host_running(((struct node *)c->base.owner)->raft, NULL, NULL)->w;
 
-        w->txs[strtoull(q->request->tx, NULL, 16) - 1]->leased = true;
+        if (w->c.transactions)
+            w->txs[strtoull(q->request->tx, NULL, 16) - 1]->leased = true;
         w->stats.tx_leased++;
     }
     __real_lease_submit(lease, c, now_ms);

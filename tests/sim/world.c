@@ -231,6 +231,7 @@ void sim_free(struct sim *w)
     for (int i = 0; i < HOSTS; i++) host_free(&w->hosts[i]);
     client_free(w);
     transactions_forget(w);
+    free(w->connections);
     check_free(w);
     raft_config_fini(&w->founders);
     free(w->heap);

@@ -35,6 +35,10 @@ static struct piece *script_pieces(char *sql, struct arena *arena)
         struct piece *p = *link = arena_calloc(arena, 1, sizeof *p);
 
         if (!p) return NULL;
+        if (p == first && len > 0 && strncmp(sql, "/*+", 3) == 0) { /* a mark for the engine */
+            len += (size_t)(at - sql);
+            at = sql;
+        }
         /* The engine gives no result for an empty string. */
         p->sql = len == 0          ? (char *)" "
                  : at + len == end ? (char *)at

@@ -521,7 +521,8 @@ static enum err forward_check_settings(const struct forward *f, uint64_t setting
 {
     if ((settings & CONN_STATEFUL) && forward_leader_is_old(f, DB_RULES_CONNECTIONS))
         return why_set(why, ERR_UNSUPPORTED, CONN_STATE_UNSUPPORTED);
-    if (conn_settings_any(settings) && forward_leader_is_old(f, DB_RULES_CONN_SETTINGS))
+    if (forward_leader_is_old(f, DB_RULES_CONN_SETTINGS) &&
+        node_differs_from_settings(f->router->node, settings))
         return why_set(why, ERR_UNSUPPORTED, CONN_SETTINGS_UNSUPPORTED);
     return ERR_OK;
 }
@@ -552,6 +553,9 @@ enum err forward_query(struct forward *f, struct net_request_options *o, struct 
         LIST_ITEM(f->request, struct request_query, base)->request;
 
     if (forward_check_settings(f, q->conn_settings, why)) return why->code;
+    if (f->request->kind == REQUEST_MIXED &&
+        forward_leader_is_old(f, DB_RULES_CONN_SETTINGS) && node_sets_conn_settings(q))
+        return why_set(why, ERR_UNSUPPORTED, CONN_SETTINGS_UNSUPPORTED);
     o->events = &call_events;
     o->raw = true;
     o->message = &q->base;

@@ -540,16 +540,20 @@ bool private_all_shed(struct db_privates *all, uint64_t bytes)
     return views_shed(all->db->views, bytes);
 }
 
-void private_all_sweep(struct db_privates *all, bool hurry)
+void private_all_sweep(struct db_privates *all, uint64_t warm_calls)
 {
+    enum { WARM = 4 };
+    unsigned n = 0;
     struct list unused;
 
     list_init(&unused);
     pthread_mutex_lock(&all->lock);
-    while (!list_empty(&all->idle)) {
-        struct db_private *p = LIST_ITEM(all->idle.prev, struct db_private, link);
+    for (struct list *l = all->idle.next, *next; l != &all->idle; l = next) {
+        struct db_private *p = LIST_ITEM(l, struct db_private, link);
 
-        if (!hurry && p->sweeps == all->sweeps) break;
+        next = l->next;
+        if (all->sweeps - p->sweeps < (n++ < WARM ? warm_calls : warm_calls > 0))
+            continue;
         list_remove(&p->link);
         list_push_back(&unused, &p->link);
     }
@@ -564,7 +568,7 @@ void private_all_sweep(struct db_privates *all, bool hurry)
 void private_all_free(struct db_privates *all)
 {
     if (!all) return;
-    private_all_sweep(all, true);
+    private_all_sweep(all, 0);
     allowance_reads_fini(&all->limits);
     pthread_mutex_destroy(&all->lock);
     free(all);

@@ -154,7 +154,9 @@ struct request_query { /* REQUEST_MIXED, too: then rows is set; and REQUEST_TRAN
     uint64_t from;     /* where there are no users: auth_from() of the client; else 0 */
     void *transaction; /* callee's, of REQUEST_TRANSACT as the next */
     char tx[REQUEST_TX_MAX]; /* result: its name from now on; "" = it has ended */
-    bool awaited_lease;      /* callee's: since_ms and wait_until_ms are of that wait */
+    uint64_t
+        admit_by_ms;    /* callee's: the end of its wait for admission; 0 = none began */
+    bool awaited_lease; /* callee's: since_ms and wait_until_ms are of that wait */
 };
 
 struct request_analyze { /* /db/sql */

@@ -73,6 +73,7 @@ struct transactions {
     struct ids_all ids;
     struct temp_store temps;
     uint64_t secret;
+    _Atomic uint64_t opening_bytes; /* that the latest transaction began with */
     _Atomic uint64_t drawn, counts[TX_COUNTS];
 
     pthread_mutex_t lock;
@@ -81,6 +82,11 @@ struct transactions {
     struct list over; /* likewise: for a while, so that a client can be told why */
     struct list owners;
     size_t n_open, n_over;
+    struct backlog {
+        struct request *first, *last;
+        _Atomic size_t n;
+        bool closed;
+    } backlog;
 };
 
 struct visit { /* of a request, on a reader's thread */
@@ -111,6 +117,15 @@ void table_look_at(struct transaction *t, const struct transactions_now *now);
 
 /* A number that nobody can guess. */
 uint64_t table_draw(struct transactions *ts);
+
+/* backlog.c, under the lock. True: c waits, and is not the caller's any more. */
+bool backlog_defer(struct transactions *ts, struct request_query *c, uint64_t owner,
+                   uint64_t now_ms);
+bool backlog_lacks_memory(struct transactions *ts);
+/* Each returns a list of requests to serve again: the next, if it fits; those that are due. */
+struct request *backlog_next(struct transactions *ts);
+struct request *backlog_expired(struct transactions *ts,
+                                const struct transactions_now *now);
 
 /* serve.c: run and record a statement whose result the client does not receive. */
 enum err serve_own_step(struct visit *v, const char *sql, unsigned how);

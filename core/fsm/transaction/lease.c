@@ -181,17 +181,23 @@ static uint64_t lease_review_waiters(struct lease *lease, bool may_grant, uint64
 
 /* --- transactions ------------------------------------------------------------------- */
 
+uint64_t lease_busy_ms(const struct lease *lease, const struct request_query *c)
+{
+    int64_t timeout_ns = c->request->busy_timeout_ns;
+
+    return lease_min(request_wait_ms(timeout_ns, timeout_ns ? 0 : lease->o.busy_ms),
+                     MAX_BUSY_MS);
+}
+
 void lease_acquire(struct lease *lease, struct request_query *waiter, uint64_t now_ms)
 {
     struct request *r = &waiter->base;
-    int64_t timeout_ns = waiter->request->busy_timeout_ns;
-    uint64_t timeout_ms = request_wait_ms(timeout_ns, timeout_ns ? 0 : lease->o.busy_ms);
     enum err e = ERR_OK;
 
     if (!waiter->awaited_lease) { /* a grant can expire before it is used */
         waiter->awaited_lease = true;
         r->since_ms = now_ms;
-        r->wait_until_ms = now_ms + lease_min(timeout_ms, MAX_BUSY_MS);
+        r->wait_until_ms = now_ms + lease_busy_ms(lease, waiter);
     }
     pthread_mutex_lock(&lease->lock);
     if (lease->closed) {

@@ -48,6 +48,9 @@ void lease_free(struct lease *lease);                   /* NULL is allowed */
  * with ERR_LOCKED (timeout, full queue), ERR_CANCELLED or ERR_NOT_OPEN. */
 void lease_acquire(struct lease *lease, struct request_query *waiter, uint64_t now_ms);
 
+/* The request's busy timeout, or the default. */
+uint64_t lease_busy_ms(const struct lease *lease, const struct request_query *c);
+
 /* The next four do nothing unless id holds the lease. */
 
 /* Bracket each request, during which the holder is not idle. False: id is not the holder. */

@@ -7,6 +7,9 @@
 #include "core/fsm/request/key.h"
 
 enum { USER_MAX = 255, DECODED_STEP = 200, DECODED_PARAMETER = 40 }; /* bytes */
+/* Only one entry is decoded at a time. With the default limit, this lets it take as much as the
+ * largest plain write. */
+enum { DECODED_PARTS = 5 };
 
 size_t record_append(struct buf *record, const ProtobufCMessage *m)
 {
@@ -52,9 +55,10 @@ uint64_t record_add(struct buf *record, Rqlite__Statement *s, const struct db_st
     m.steps = &steps;
     m.n_statements = m.n_steps = 1;
 
-    return record_append(record, &m.base) + DECODED_STEP +
-           statements_count_parameters(s) * DECODED_PARAMETER +
-           step->n_ids * sizeof *step->ids;
+    size_t decoded = DECODED_STEP + statements_count_parameters(s) * DECODED_PARAMETER +
+                     step->n_ids * sizeof *step->ids;
+
+    return record_append(record, &m.base) + decoded / DECODED_PARTS;
 }
 
 static size_t record_key(uint8_t *key, const char *user, const char *id)

@@ -9,7 +9,7 @@
 #include "core/base/buf.h"
 #include "core/fsm/transaction/order.h"
 
-/* Returns how many bytes that will take of every node when it applies the entry. */
+/* Returns how many bytes count towards the limit of the transaction. */
 uint64_t record_add(struct buf *record, Rqlite__Statement *s, const struct db_step *step);
 
 /* The payload for o, a COMMIT of that user (NULL: none), with REQUEST_SPARE behind it.  record

@@ -316,6 +316,7 @@ static enum err serve_begin(struct visit *v)
                           &start, v->why);
     if (e) return e;
     t->base = private_base(t->db);
+    atomic_store(&t->all->opening_bytes, private_bytes(t->db));
     record_begin(&t->record, v->c->request);
     serve_count(t->all, TX_BEGUN);
     return ERR_OK;

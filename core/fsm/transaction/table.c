@@ -15,8 +15,13 @@ enum {
     OVER_MAX = 1024,
     OVER_ANSWER_MAX = 4096, /* bytes */
     WAITING_MAX = 64,       /* requests, for one transaction */
+    SWEEP_MS = 1000,
+    EVICTABLE_MS =
+        5000, /* idle for this long, a transaction yields its memory to new ones */
     NS_PER_MS = 1000000
 };
+
+#define EVICTED "it is too old: newer ones needed its part of -tx-max-memory"
 
 static struct transaction *table_at(struct list *l)
 {
@@ -142,6 +147,14 @@ static void table_move_over(struct transaction *t)
     }
 }
 
+static void table_resume(struct transactions *ts, struct request *waiting)
+{
+    for (struct request *next; waiting; waiting = next) {
+        next = waiting->next;
+        ts->o.again(ts->o.host, LIST_ITEM(waiting, struct request_query, base));
+    }
+}
+
 void table_give(struct transaction *t)
 {
     struct transactions *ts = t->all;
@@ -161,11 +174,10 @@ void table_give(struct transaction *t)
     } else if (!t->db) {
         table_forget(t);
     }
+    struct request *admitted = backlog_next(ts);
     pthread_mutex_unlock(&ts->lock);
-    for (struct request *next; waiting; waiting = next) {
-        next = waiting->next;
-        ts->o.again(ts->o.host, LIST_ITEM(waiting, struct request_query, base));
-    }
+    table_resume(ts, waiting);
+    table_resume(ts, admitted);
 }
 
 /* --- room for others ---------------------------------------------------------------- */
@@ -246,8 +258,7 @@ static bool table_take_from_greatest(struct transactions *ts)
     const struct owner *most = table_greatest(ts, table_bytes_of);
     struct transaction *t =
         most ? table_oldest_of(ts, most, table_bytes_of(most) / most->n_open) : NULL;
-    if (t)
-        table_push_out(t, "it is too old: newer ones needed its part of -tx-max-memory");
+    if (t) table_push_out(t, EVICTED);
     pthread_mutex_unlock(&ts->lock);
     return t != NULL;
 }
@@ -256,7 +267,7 @@ static bool table_take_from_greatest(struct transactions *ts)
 static void table_make_room(struct transactions *ts)
 {
     while (table_lacks_memory(ts)) {
-        private_all_sweep(ts->privates, true);
+        private_all_sweep(ts->privates, 0);
         pthread_mutex_lock(&ts->lock);
         const struct owner *most = table_greatest(ts, table_bytes_of);
         uint64_t bytes = most ? table_bytes_of(most) : 0;
@@ -277,13 +288,22 @@ void transactions_sweep(struct transactions *ts, const struct transactions_now *
         struct transaction *t = table_at(l);
 
         /* One of a later term has begun while this sweep waited. */
-        if (t->busy || t->used_ms > now->ms || !table_is_due(t, now, &why)) continue;
-        table_push_out(t, why.text);
+        if (t->busy || t->used_ms > now->ms) continue;
+        if (table_is_due(t, now, &why))
+            table_push_out(t, why.text);
+        else if (ts->backlog.first && now->ms - t->used_ms >= EVICTABLE_MS &&
+                 backlog_lacks_memory(ts) &&
+                 t->owner == table_greatest(ts, table_bytes_of))
+            table_push_out(t, EVICTED);
+        else
+            continue;
         l = &ts->open;
     }
+    struct request *due = backlog_expired(ts, now);
     pthread_mutex_unlock(&ts->lock);
+    table_resume(ts, due);
     if (now->term == 0) temp_store_clear(&ts->temps);
-    private_all_sweep(ts->privates, false);
+    private_all_sweep(ts->privates, ts->o.idle_ms / SWEEP_MS + 1);
 }
 
 /* --- taking one --------------------------------------------------------------------- */
@@ -344,8 +364,16 @@ enum err table_take(struct transaction **out, struct transactions *ts,
     *out = NULL;
     if (o->end == ORDER_GOES_ON) table_make_room(ts);
     pthread_mutex_lock(&ts->lock);
-    bool place = o->opens &&
-                 (map_get(&ts->by_id, o->id, REQUEST_TX_ID) || table_make_place(ts, key));
+    bool is_new = o->opens && !map_get(&ts->by_id, o->id, REQUEST_TX_ID);
+
+    if (is_new && backlog_defer(ts, c, key, now->ms)) {
+        pthread_mutex_unlock(&ts->lock);
+        return ERR_OK;
+    }
+    /* One that bypasses the queue may exceed the limit a little. */
+    bool owed = (c->awaited_lease || now->ms < c->admit_by_ms) &&
+                ts->n_open < ts->o.max_open + ts->o.max_open / 4;
+    bool place = !is_new || owed || table_make_place(ts, key);
     /* Again: to make a place, the lock may have been let go. */
     t = map_get(&ts->by_id, o->id, REQUEST_TX_ID);
     if (!t && o->opens && !place) {
@@ -406,7 +434,7 @@ void transactions_free(struct transactions *ts)
 
 bool transactions_keep_memory(const struct transactions *ts)
 {
-    return private_all_bytes(ts->privates) > 0;
+    return private_all_bytes(ts->privates) > 0 || ts->backlog.n > 0;
 }
 
 void transactions_status(struct transactions *ts, struct doc *store)

@@ -48,6 +48,9 @@ MUST_USE enum err transactions_new(struct transactions **out,
 void transactions_free(
     struct transactions *ts); /* no request is under way; NULL is allowed */
 
+/* Fail the requests that wait to open one, and let no more wait. NULL is allowed. */
+void transactions_close(struct transactions *ts);
+
 /* Carry out a REQUEST_TRANSACT, which req shows, and settle it, now or later.  ERR_ABORTED and
  * ERR_TOO_BIG end its transaction; ERR_BUSY, ERR_INVALID and ERR_CONFLICT leave it as it was.
  * After ERR_LOCKED none was opened. */

@@ -2,6 +2,7 @@
 /* Serves reads at each consistency level, and requests that may read or write. */
 #include "core/node/runtime/calls.h"
 
+#include "core/base/conn_settings.h"
 #include "core/fsm/transaction/transactions.h"
 
 static struct request_query *calls_query_of(struct request *c)
@@ -267,6 +268,7 @@ void node_transact(struct node *n, struct request *q)
     calls_begin(n, q);
     c->writes = true;
     c->awaited_lease = false;
+    c->admit_by_ms = 0;
     if (c->request->tx_opens || !atomic_load(&n->is_leader))
         calls_serve_read(
             n, c, asks_quorum ? RQLITE__LEVEL__LINEARIZABLE : RQLITE__LEVEL__WEAK, NULL);
@@ -291,6 +293,11 @@ static void calls_request_writes(struct node *n, struct request_query *c)
     if (c->request->temp_id && atomic_load(&n->is_leader) &&
         transactions_refuse_lost_temp(n->tx.all, c))
         return;
+    if (atomic_load(&n->is_leader) && node_known_rules(n) < DB_RULES_CONN_SETTINGS &&
+        node_sets_conn_settings(c->request)) {
+        request_fail(&c->base, ERR_UNSUPPORTED, CONN_SETTINGS_UNSUPPORTED);
+        return;
+    }
     c->request->rows = true;
     c->write.request = command_pack_write(c->request);
     if (c->write.request == NULL) {

@@ -3,7 +3,44 @@
 #include "core/node/runtime/calls.h"
 
 #include "core/base/conn_settings.h"
+#include "core/db/sql/classify.h"
 #include "core/node/runtime/elder.h"
+
+bool node_differs_from_settings(struct node *n, uint64_t conn_settings)
+{
+    for (enum conn_setting i = 0; i < CONN_SETTINGS_COUNT; i++) {
+        int value = conn_settings_get(conn_settings, i);
+        bool initial =
+            i == CONN_FOREIGN_KEYS ? n->o.foreign_keys : i == CONN_AUTOMATIC_INDEX;
+
+        if (value != CONN_UNSET &&
+            value != db_setting_is_on(n->db, conn_settings_name(i), initial))
+            return true;
+    }
+    return false;
+}
+
+static bool calls_sets_setting(const char *sql)
+{
+    const char *end = sql + strlen(sql);
+
+    for (size_t len; (len = sql_next_statement(&sql, end)); sql += len) {
+        struct sql_class c = sql_classify(sql, sql + len);
+
+        for (enum conn_setting i = 0; c.value.len > 0 && i < CONN_SETTINGS_COUNT; i++)
+            if (i != CONN_DEFER_FOREIGN_KEYS &&
+                sql_token_names(&c.name, conn_settings_name(i)))
+                return true;
+    }
+    return false;
+}
+
+bool node_sets_conn_settings(const Rqlite__QueryRequest *q)
+{
+    for (size_t i = 0; q->conn_settings && i < q->n_statements; i++)
+        if (calls_sets_setting(q->statements[i]->sql)) return true;
+    return false;
+}
 
 /* An older entry would be applied without them. */
 static bool calls_refuse_settings(struct node *n, struct request_execute *c)
@@ -13,7 +50,8 @@ static bool calls_refuse_settings(struct node *n, struct request_execute *c)
 
     if (settings & CONN_STATEFUL)
         request_fail(&c->base, ERR_UNSUPPORTED, CONN_STATE_UNSUPPORTED);
-    else if (elder_rules(n) < DB_RULES_CONN_SETTINGS && conn_settings_any(settings))
+    else if (elder_rules(n) < DB_RULES_CONN_SETTINGS &&
+             node_differs_from_settings(n, settings))
         request_fail(&c->base, ERR_UNSUPPORTED, CONN_SETTINGS_UNSUPPORTED);
     else
         return false;

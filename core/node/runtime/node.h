@@ -237,6 +237,10 @@ bool node_had_leader(const struct node *n);
 bool node_is_leader(const struct node *n);
 uint64_t node_term(const struct node *n);
 
+/* For versions below DB_RULES_CONN_SETTINGS, which ignore a connection's settings and apply its
+ * PRAGMAs to the cluster: would that matter? Any thread. */
+bool node_differs_from_settings(struct node *n, uint64_t conn_settings);
+bool node_sets_conn_settings(const Rqlite__QueryRequest *q);
 /* The state machine version that all members supported when last heard. Any thread. */
 uint32_t node_known_rules(const struct node *n);
 uint64_t node_commit_index(const struct node *n); /* as far as this node knows */

@@ -563,6 +563,7 @@ static void node_deliver_stop(struct mail *m, void *node)
 
     (void)m;
     lease_close(n->tx.lease);
+    transactions_close(n->tx.all);
     member_stop(n->member, ERR_CLOSED, "store not open");
     calls_handed_over(n, ERR_CLOSED, "store not open");
     room_handed_over(&n->room, true);

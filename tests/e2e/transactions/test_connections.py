@@ -1,9 +1,10 @@
 """The connection layer, through its JSON adapter."""
 import sqlite3
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from conftest import wait_until
+from conftest import basic, wait_until
 from json_connection import Connection
 
 SCHEMA = """CREATE TABLE p(id INTEGER PRIMARY KEY, n UNIQUE); CREATE TABLE k(p, v); CREATE TABLE w(p, t, PRIMARY KEY(p, t)) WITHOUT ROWID;
@@ -211,3 +212,44 @@ def test_a_large_result_in_a_transaction_is_streamed(db):
     assert transactions(db.node)["open"] == 1
     socket.close()
     wait_until(lambda: transactions(db.node)["open"] == 0, "the end of the transaction")
+
+
+@pytest.mark.parametrize("flags", [["-tx-max-open", "3"], ["-tx-max-memory", str(16 << 20)]])
+def test_transactions_beyond_the_limits_wait_instead_of_failing(node, flags):
+    def work(n):
+        own = Connection(node)
+        ready.wait()
+        own.run("BEGIN CONCURRENT", f"INSERT INTO t0(a) VALUES({n})")
+        for _ in range(3):
+            own.run("SELECT * FROM t1")
+        own.run("COMMIT")
+
+    node.start(*flags, "-tx-busy-timeout", "1m").execute(*(f"CREATE TABLE t{i}(a, b UNIQUE, c)" for i in range(500)), params="?transaction")
+    ready = threading.Barrier(60)
+    with ThreadPoolExecutor(60) as pool:
+        list(pool.map(work, range(60)))
+    assert node.one("SELECT count(*) FROM t0") == 60
+
+
+def test_a_transaction_holds_many_parameters(node):
+    db = Connection(node.start("-tx-max-memory", str(16 << 20)))
+    db.run("CREATE TABLE t(a, b, c, d, e)", "BEGIN", *[["INSERT INTO t VALUES" + ",".join(["(?,?,?,?,?)"] * 100), *[7] * 500]] * 200)
+    assert db.run("COMMIT; SELECT count(*) FROM t") == [[20000]]
+
+
+def test_a_retry_after_eviction_reports_an_unknown_outcome(db):
+    def flood(key):
+        head = f"POST /db/execute?connection HTTP/1.1\r\nHost: x\r\nAuthorization: {basic(node.login)}\r\nContent-Length: 17\r\n"
+        for first in range(1, 32000, 500):
+            node.raw("".join(f'{head}Idempotency-Key: {key(i):0250}\r\nIdempotency-Serial: {i}\r\n\r\n["DELETE FROM w"]'
+                             for i in range(first, first + 500)).encode() + b"GET /readyz HTTP/1.0\r\n\r\n")
+
+    node = db.node
+    node.login = "u" * 250 + ":"  # long keys fill the table sooner
+    db = Connection(node)
+    first = db.send("INSERT INTO k VALUES(1, 1)")["results"]
+    flood(lambda _: 0)
+    assert db.retry()["results"] == first, "a busy connection takes only one key"
+    flood(lambda i: i)
+    assert "outcome is unknown" in db.retry()["error"] and db.info["final"]
+    assert db.run("SELECT count(*) FROM k") == [[1]]

@@ -10,6 +10,7 @@ import pytest
 
 from conftest import basic, wait_until
 
+IMPATIENT = ["-tx-busy-timeout", "1ms"]
 TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, v)"
 COUNT = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d) "
 FOR_EVER = COUNT % -1 + "SELECT count(*) FROM n"
@@ -315,7 +316,7 @@ def test_an_idle_one_is_lost(node):
 
 
 def test_memory_is_bounded(node):
-    node.start("-tx-max-memory", str(16 << 20)).execute(TABLE, COUNT % 3000 + "INSERT INTO t SELECT i, zeroblob(4000) FROM n")
+    node.start(*IMPATIENT, "-tx-max-memory", str(16 << 20)).execute(TABLE, COUNT % 3000 + "INSERT INTO t SELECT i, zeroblob(4000) FROM n")
     begin(node).refused(413, "transaction too large", *[["SELECT length(?)", "x" * 500000]] * 10)
     old = begin(node)
     node.execute("UPDATE t SET v = randomblob(4000)")
@@ -343,7 +344,7 @@ def test_an_id_that_was_never_committed_moves_nobody_elses(db):
 
 
 def test_who_takes_much_loses_his_own(node):
-    node.start("-tx-max-memory", str(16 << 20), "-tx-max-open", "12").execute(TABLE)
+    node.start(*IMPATIENT, "-tx-max-memory", str(16 << 20), "-tx-max-open", "12").execute(TABLE)
     node.execute(COUNT % 600 + "INSERT INTO t SELECT i, zeroblob(4000) FROM n")
     modest = begin(node, ["SELECT length(?)", "x" * 1500000])
     node.execute("UPDATE t SET v = randomblob(4000)")
@@ -398,7 +399,7 @@ def test_users_keep_to_their_rights_and_their_own(cluster, directory):
         json.dump([{"username": name, "password": "p", "perms": [perm]}
                    for name, perm in [("a", "all"), ("q", "query"), ("e", "execute")]] +
                   [{"username": "*", "perms": ["status", "ready"]}], f)
-    cluster.start(2, "-auth", users, "-join-as", "a", "-tx-max-open", "3")
+    cluster.start(2, "-auth", users, "-join-as", "a", "-tx-max-open", "3", *IMPATIENT)
     a, q, e = ({"headers": {"Authorization": basic(name + ":p")}} for name in "aqe")
     node = cluster.follower()
     node.execute(TABLE, **a)

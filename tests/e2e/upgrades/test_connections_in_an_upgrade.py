@@ -1,0 +1,48 @@
+"""Connections while some nodes are older than the connection layer."""
+import pytest
+from conftest import RQLITED, wait_until
+from hrana import AUTOCOMMIT, INSERT, TABLE, Stream, describe
+from json_connection import Connection
+from releases import SECOND, released_binary
+from test_old_build import CALM, add, lead
+
+
+def start(cluster, release, leader, *flags):
+    old = add(cluster, release, *CALM, *flags)
+    new = add(cluster, RQLITED, *CALM, *flags, via=old)
+    lead(cluster, old if leader == "old" else new)
+    return old, new
+
+
+@pytest.mark.parametrize("leader", ["old", "new"])
+def test_connections_and_batons_work_throughout(previous_release, cluster, leader):
+    old, new = start(cluster, previous_release, leader)
+    db, s = Connection(new), Stream(new)
+    db.run(TABLE, "CREATE TABLE k(a, b)", "INSERT INTO t VALUES(7, 'a') RETURNING b")
+    old.execute("INSERT INTO t VALUES(500, 'b')")
+    result, = db.send("SELECT last_insert_rowid()")["results"]
+    assert (result["columns"], result["values"]) == (["last_insert_rowid()"], [[7]])
+    assert db.error("INSERT INTO k VALUES(last_insert_rowid(), changes()); SELECT nix; DELETE FROM k") == "no such column: nix"
+    assert db.run("SELECT * FROM k") == [[7, 1]]
+    assert "newer version" in db.error("CREATE TEMP TABLE k(a)")
+    new.wait_rows("SELECT * FROM k", [[7, 1]])
+    assert s(describe("DELETE FROM k")) == ["ok"]
+    for first, second in (old, new), (new, old):
+        for s.node, sql in zip([first, second] * 2, ["SAVEPOINT a", INSERT, "DELETE FROM t WHERE a = last_insert_rowid()", "RELEASE A"], strict=True):
+            assert s(sql, AUTOCOMMIT) == ["ok", sql == "RELEASE A"]
+    assert cluster.wait_same("SELECT t.a FROM t, k ORDER BY 1") == [[7], [500]]
+    old.program = RQLITED
+    old.restart(*CALM)
+    wait_until(lambda: "error" not in str(db.send("CREATE TEMP TABLE c AS SELECT last_insert_rowid()")), "version 18")
+    assert db.run("SELECT * FROM c") == [[1]]
+
+
+@pytest.mark.parametrize("leader", ["old", "new"])
+def test_settings_stay_private_beside_nodes_without_them(cluster, leader):
+    old, new = start(cluster, released_binary(SECOND), leader, "-fk")
+    db = Connection(new)
+    db.run(TABLE, "CREATE TABLE c(a REFERENCES t)", "PRAGMA foreign_keys=ON", "BEGIN", INSERT)
+    db.run("COMMIT", "INSERT INTO c VALUES(1)", "PRAGMA foreign_keys=OFF")
+    assert "newer version" in db.error("INSERT INTO c VALUES(2)")
+    assert "newer version" in new.post("/db/request?settings", ["PRAGMA foreign_keys=OFF", "DELETE FROM c"]).text
+    assert old.execute("INSERT INTO c VALUES(2)", errors=True) == [{"error": "FOREIGN KEY constraint failed"}]

@@ -1,0 +1,271 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Clients of the connection layer, in seeds that end in 7.
+ *
+ * Each operation inserts one row, with the connection's last_insert_rowid() and possibly a
+ * value from its TEMP table. Responses get lost, and clients retry at any node. In the end,
+ * an acknowledged row exists once with those values, a refused one does not, and none twice.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/cluster/connection/connection.h"
+#include "core/cluster/router/router.h"
+#include "tests/sim/sim.h"
+
+enum {
+    CONNECTIONS = 4,
+    OPERATIONS = 4000,
+    TRIES = 20,
+    PAUSE_US = 60 * MS,
+    STATE_MAX = 512
+};
+enum outcome { UNKNOWN, APPLIED, REFUSED };
+
+struct operation {
+    enum outcome outcome;
+    int64_t previous, rowid, owner; /* what its row must hold */
+    int rows;
+};
+
+struct sim_connection {
+    struct sim *w;
+    uint8_t state[STATE_MAX];
+    size_t state_len;
+    uint64_t serial;
+    int tries;
+    bool doubts;                 /* an attempt may have been executed */
+    struct operation *operation; /* NULL while it sets up */
+    char id[8], sql[200];
+};
+
+struct sim_connections {
+    struct sim_connection clients[CONNECTIONS];
+    struct operation operations[OPERATIONS];
+    size_t n;
+    struct row_sink check;
+};
+
+struct attempt {
+    struct connection_call call;
+    struct sim_connection *client;
+    struct host *host;
+    struct arena arena;
+    struct row_sink sink;
+    bool results_lost;
+    Rqlite__QueryRequest message;
+    Rqlite__ConnectionOptions options;
+    Rqlite__Statement statement, *list;
+};
+
+static void attempt_begin(struct sim *w, struct event *e);
+
+static void schedule(struct sim_connection *c)
+{
+    sim_post(c->w, 1 + rand_below(&c->w->transacts, PAUSE_US * (1 + (uint64_t)c->tries)),
+             (struct event){.run = attempt_begin, .arg = c});
+}
+
+static void start_request(struct sim_connection *c)
+{
+    c->serial++;
+    c->tries = 0;
+    c->doubts = false;
+    schedule(c);
+}
+
+/* The table in main would take the place of a lost TEMP table. */
+static void reconnect(struct sim_connection *c)
+{
+    c->state_len = 0;
+    c->operation = NULL;
+    snprintf(c->sql, sizeof c->sql,
+             "CREATE TABLE IF NOT EXISTS chain(op, previous, owner);"
+             "CREATE TABLE IF NOT EXISTS me AS SELECT -1 id;"
+             "CREATE TEMP TABLE me AS SELECT %s id",
+             c->id);
+    start_request(c);
+}
+
+static void start_operation(struct sim_connection *c, int64_t previous)
+{
+    static const char *const around[][2] = {
+        {"", ""}, {"BEGIN;", ";COMMIT"}, {"BEGIN;", ""}, {"SAVEPOINT a;", ""}};
+    struct sim_connections *all = c->w->connections;
+    const char *const *form = around[rand_below(&c->w->transacts, 4)];
+
+    if (all->n == OPERATIONS) return;
+    c->operation = &all->operations[all->n];
+    *c->operation = (struct operation){.previous = previous, .owner = c - all->clients};
+    snprintf(c->sql, sizeof c->sql,
+             "%sINSERT INTO chain SELECT %zu, last_insert_rowid(), %s%s", form[0],
+             all->n++, rand_below(&c->w->transacts, 4) ? c->id : "id FROM me", form[1]);
+    start_request(c);
+}
+
+static void attempt_succeeded(struct sim_connection *c, struct attempt *a)
+{
+    const Rqlite__ConnectionState *s = &a->call.state;
+    ProtobufCBinaryData state = state_encode(s, NULL, &a->arena);
+
+    CHECK(state.data && state.len <= STATE_MAX);
+    memcpy(c->state, state.data, c->state_len = state.len);
+    if (!state_is_autocommit(s)) {
+        snprintf(c->sql, sizeof c->sql, "COMMIT");
+        start_request(c);
+        return;
+    }
+    if (c->operation) {
+        c->operation->outcome = APPLIED;
+        c->operation->rowid = s->rowid;
+        c->w->stats.connection_writes++;
+    }
+    start_operation(c, s->rowid);
+}
+
+static void attempt_end(struct attempt *a, bool received)
+{
+    struct sim_connection *c = a->client;
+    const struct connection_call *call = &a->call;
+    bool refused =
+        call->why.code ? call->why.code == ERR_ABORTED : call->sqlite_code != 0;
+
+    c->doubts |= !received || call->unknown;
+    if (received && (refused || call->final || a->results_lost)) {
+        if (refused && c->operation) c->operation->outcome = REFUSED;
+        reconnect(c);
+    } else if (received && !call->why.code) {
+        attempt_succeeded(c, a);
+    } else if (++c->tries < TRIES) {
+        schedule(c);
+    } else {
+        reconnect(c);
+    }
+    arena_fini(&a->arena);
+    free(a);
+}
+
+static bool is_running(const struct host *h)
+{
+    return h->up && !faulty_dead(h->disk);
+}
+
+static void attempt_continue(struct request *q)
+{
+    struct attempt *a = LIST_ITEM(q, struct attempt, call.request.base);
+
+    while (connection_next(&a->call)) {
+        if (is_running(a->host)) {
+            router_submit(a->host->router, q);
+            return;
+        }
+        (void)why_set(&q->why, ERR_NOT_OPEN, "store not open");
+    }
+    attempt_end(a, is_running(a->host) && rand_below(&a->host->w->transacts, 8));
+}
+
+static void ignore_failure(struct row_sink *s, bool flag, const char *text, size_t len)
+{
+    (void)s, (void)flag, (void)text, (void)len;
+}
+
+static void lose_results(struct row_sink *s, bool undone, const char *text, size_t len)
+{
+    (void)undone, (void)text, (void)len;
+    LIST_ITEM(s, struct attempt, sink)->results_lost = true;
+}
+
+static void attempt_begin(struct sim *w, struct event *e)
+{
+    static const struct row_sink_ops ops = {.columns = null_columns,
+                                            .row = null_row,
+                                            .rows_end = null_rows_end,
+                                            .written = null_written,
+                                            .failed = ignore_failure,
+                                            .request_failed = lose_results};
+    struct sim_connection *c = e->arg;
+    struct host *h = transactions_host(w);
+
+    if (w->calm) return;
+    if (!is_running(h) || h->paused_until > w->now) {
+        schedule(c);
+        return;
+    }
+    struct attempt *a = malloc(sizeof *a);
+
+    CHECK(a != NULL);
+    *a = (struct attempt){
+        .client = c,
+        .host = h,
+        .sink.ops = &ops,
+        .message = {.n_statements = 1, .statements = &a->list, .connection = &a->options},
+        .options = {.id = c->id, .serial = c->serial, .retry = c->doubts},
+        .statement = RQLITE__STATEMENT__INIT,
+        .list = &a->statement,
+        .call = {.request.base.done = attempt_continue,
+                 .in = &a->message,
+                 .may_read = true,
+                 .may_write = true,
+                 .commit_index = router_commit_index(h->router),
+                 .arena = &a->arena,
+                 .sink = &a->sink}};
+    arena_init(&a->arena, 0);
+    a->statement.sql = c->sql;
+    CHECK(!state_decode(&a->call.state, (ProtobufCBinaryData){c->state_len, c->state}, 0,
+                        NULL, &a->arena, NULL));
+    CHECK(!connection_start(&a->call));
+    attempt_continue(&a->call.request.base);
+}
+
+void connections_chaos(struct sim *w)
+{
+    if (w->plain || w->seed % 10 != 7 || !w->set_up || w->connections) return;
+    w->connections = calloc(1, sizeof *w->connections);
+    CHECK(w->connections != NULL);
+    for (int i = 0; i < CONNECTIONS; i++) {
+        struct sim_connection *c = &w->connections->clients[i];
+
+        c->w = w;
+        snprintf(c->id, sizeof c->id, "%d", i);
+        reconnect(c);
+    }
+}
+
+static bool check_row(struct row_sink *s, const struct db_value *v, size_t n)
+{
+    struct sim_connections *all = LIST_ITEM(s, struct sim_connections, check);
+
+    CHECK(n == 4 && (uint64_t)v[0].u.i < all->n);
+    struct operation *o = &all->operations[v[0].u.i];
+
+    o->rows++;
+    if (v[1].u.i != o->previous || v[2].u.i != o->owner ||
+        (o->outcome == APPLIED && v[3].u.i != o->rowid))
+        sim_violated(all->clients->w, "the row of operation %" PRId64 " has wrong values",
+                     v[0].u.i);
+    return true;
+}
+
+void connections_check_end(struct host *h)
+{
+    static const struct row_sink_ops ops = {.columns = null_columns,
+                                            .row = check_row,
+                                            .rows_end = null_rows_end,
+                                            .failed = ignore_failure};
+    static const char sql[] = "SELECT *, rowid FROM chain";
+    const struct db_stmt stmt = {.sql = sql, .sql_len = sizeof sql - 1};
+    struct sim_connections *all = h->w->connections;
+
+    if (!all || h->w->violation[0]) return;
+    all->check.ops = &ops;
+    CHECK(!db_reader_query(h->reader, &(struct db_request){.stmts = &stmt, .n = 1}, NULL,
+                           &all->check, NULL));
+    for (size_t i = 0; i < all->n; i++) {
+        struct operation *o = &all->operations[i];
+
+        if (o->rows > (o->outcome != REFUSED) || o->rows < (o->outcome == APPLIED))
+            sim_violated(h->w, "operation %zu, with outcome %d, has %d rows on %s", i,
+                         o->outcome, o->rows, h->id);
+        o->rows = 0;
+    }
+}
