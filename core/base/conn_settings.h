@@ -37,7 +37,10 @@ enum {
     /* The request comes from the connection layer. It carries the connection's counters,
      * reports them with each result, and stops at the first error. Not a PRAGMA either. */
     CONN_STATEFUL = 1 << 20,
-    CONN_REQUEST_FLAGS = CONN_DISCARD_TEMP | CONN_STATEFUL,
+    /* Only the counters. Unlike the former, it is ignored where it is not supported. */
+    CONN_COUNTERS = 1 << 21,
+    CONN_HAS_COUNTERS = CONN_STATEFUL | CONN_COUNTERS,
+    CONN_REQUEST_FLAGS = CONN_DISCARD_TEMP | CONN_HAS_COUNTERS,
     CONN_SETTINGS_TEXT_MAX = 256
 };
 

@@ -111,10 +111,7 @@ static enum err run_start(struct run *r, struct http_exchange *x,
     call->may_write &= !in->query_only;
     if (in->query_only && !call->may_read) return ERR_UNAUTHORIZED;
     if (sql_call_start(&r->sql)) return call->why.code;
-    if (in->query_only) return ERR_OK;
-    return (call->writes ? call->may_write : call->may_read || !call->reads)
-               ? ERR_OK
-               : ERR_UNAUTHORIZED;
+    return in->query_only || connection_is_permitted(call) ? ERR_OK : ERR_UNAUTHORIZED;
 }
 
 void grpc_run(struct grpc_call *c)

@@ -186,7 +186,8 @@ static enum err connection_read(struct json_call *c, const struct params *p)
 }
 
 /* False: x has its response. */
-static bool connection_prepare(struct json_call *c, const struct params *p)
+static bool connection_prepare(struct json_call *c, const struct params *p,
+                               uint32_t permissions)
 {
     struct http_exchange *x = c->sql.x;
     const char *key;
@@ -202,7 +203,11 @@ static bool connection_prepare(struct json_call *c, const struct params *p)
     }
     enum err e = connection_read(c, p);
 
-    if (e == ERR_NOMEM)
+    if (!e && (permissions & ~x->granted) && !connection_is_permitted(&c->sql.call))
+        e = ERR_UNAUTHORIZED;
+    if (e == ERR_UNAUTHORIZED)
+        http_respond_empty(x, 401, API_JSON);
+    else if (e == ERR_NOMEM)
         http_respond_no_memory(x);
     else if (e)
         http_respond_text(x, e == ERR_TOO_BIG ? 413 : 400, c->sql.call.why.text);
@@ -229,11 +234,12 @@ void api_connection(struct http_exchange *x, const struct params *p,
 
     c->message = api_message(p, &statements, false);
     sql_call_init(&c->sql, x, &c->message);
-    call->may_read = permissions & AUTH_QUERY;
-    call->may_write = permissions & AUTH_EXECUTE;
+    call->may_read = x->granted & permissions & AUTH_QUERY;
+    call->may_write = x->granted & permissions & AUTH_EXECUTE;
     call->request.base.timeout_ns = p->timeout_ns;
     call->request.base.no_deadline = p->timeout_ns == 0;
-    if (!connection_prepare(c, p) || !(c->api = api_call_new(x, p, endpoint, NULL)))
+    if (!connection_prepare(c, p, permissions) ||
+        !(c->api = api_call_new(x, p, endpoint, NULL)))
         return;
     metrics_add(api_metrics(x),
                 !call->may_write ? METRIC_http_query_stmts_rx

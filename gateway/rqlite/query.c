@@ -155,6 +155,10 @@ void api_request(struct http_exchange *x, const struct params *p)
         api_connection(x, p, &request_endpoint, AUTH_QUERY | AUTH_EXECUTE);
         return;
     }
+    if (~x->granted & (AUTH_QUERY | AUTH_EXECUTE)) { /* see route_has_connection() */
+        http_respond_empty(x, 401, API_JSON);
+        return;
+    }
     if (!api_read_statements(x, p, &request_endpoint, false, &statements)) return;
     if (statements.received == 0) {
         api_refuse(x, p, &request_endpoint, 400, "no statements");

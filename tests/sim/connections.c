@@ -17,7 +17,7 @@ enum {
     CONNECTIONS = 4,
     OPERATIONS = 4000,
     TRIES = 20,
-    PAUSE_US = 60 * MS,
+    PAUSE_US = 8 * MS,
     STATE_MAX = 512
 };
 enum outcome { UNKNOWN, APPLIED, REFUSED };
@@ -74,6 +74,11 @@ static void start_request(struct sim_connection *c)
     schedule(c);
 }
 
+static bool has_temp(const struct sim_connection *c)
+{
+    return *c->id % 2;
+}
+
 /* The table in main would take the place of a lost TEMP table. */
 static void reconnect(struct sim_connection *c)
 {
@@ -82,8 +87,8 @@ static void reconnect(struct sim_connection *c)
     snprintf(c->sql, sizeof c->sql,
              "CREATE TABLE IF NOT EXISTS chain(op, previous, owner);"
              "CREATE TABLE IF NOT EXISTS me AS SELECT -1 id;"
-             "CREATE TEMP TABLE me AS SELECT %s id",
-             c->id);
+             "%s%s%s",
+             has_temp(c) ? "CREATE TEMP TABLE me AS SELECT " : "--", c->id, " id");
     start_request(c);
 }
 
@@ -97,9 +102,10 @@ static void start_operation(struct sim_connection *c, int64_t previous)
     if (all->n == OPERATIONS) return;
     c->operation = &all->operations[all->n];
     *c->operation = (struct operation){.previous = previous, .owner = c - all->clients};
-    snprintf(c->sql, sizeof c->sql,
-             "%sINSERT INTO chain SELECT %zu, last_insert_rowid(), %s%s", form[0],
-             all->n++, rand_below(&c->w->transacts, 4) ? c->id : "id FROM me", form[1]);
+    snprintf(
+        c->sql, sizeof c->sql,
+        "%sINSERT INTO chain SELECT %zu, last_insert_rowid(), %s%s", form[0], all->n++,
+        !has_temp(c) || rand_below(&c->w->transacts, 2) ? c->id : "id FROM me", form[1]);
     start_request(c);
 }
 

@@ -109,7 +109,8 @@ static size_t connection_batch_end(const struct connection *c, bool autocommit)
     if (c->call->in->transaction) return c->n_steps;
     /* An older engine would not stop at an error. */
     if (c->legacy || c->state->n_lost > 0 || (autocommit && c->at < c->ungrouped_until) ||
-        (sql_verb_is_control(first) && first != SQL_BEGIN))
+        (sql_verb_is_control(first) && first != SQL_BEGIN) ||
+        temp_replaced_by(c, &c->steps[c->at]))
         return end;
     bool implicit = autocommit && temp_is_needed(c, &c->steps[c->at]);
 
@@ -117,7 +118,9 @@ static size_t connection_batch_end(const struct connection *c, bool autocommit)
         const struct step *s = &c->steps[end];
         enum sql_verb verb = s->class->verb;
 
-        if (sql_verb_is_control(verb) || pragma_foreign_keys(s->class) >= 0) break;
+        if (sql_verb_is_control(verb) || pragma_foreign_keys(s->class) >= 0 ||
+            temp_replaced_by(c, s))
+            break;
         if (implicit ? verb == SQL_PRAGMA || verb == SQL_VACUUM ||
                            end - c->at == IMPLICIT_STEPS_MAX
                      : autocommit && temp_is_needed(c, s))
@@ -319,6 +322,7 @@ static void connection_finish_statements(struct connection *c, const char *token
 
     s->phase = copy && !b->incomplete && !lacks_savepoints ? PHASE_OPEN : PHASE_ABORTED;
     if (copy) s->token = copy;
+    if (b->failed && b->message.transaction) s->temp = b->before.temp;
     s->legacy = c->legacy;
     if (!s->by_savepoint) s->n_savepoints = 0;
     c->opened |= b->action == DO_OPEN;

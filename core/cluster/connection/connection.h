@@ -67,6 +67,13 @@ struct connection_call {
  * are also in why, the call is over. It owns nothing until connection_next(). */
 MUST_USE enum err connection_start(struct connection_call *call);
 
+/* For front ends that refuse a call as a whole. Otherwise a write without may_write fails as a
+ * statement, and a read without may_read returns no rows. */
+static inline bool connection_is_permitted(const struct connection_call *call)
+{
+    return call->writes ? call->may_write : call->may_read || !call->reads;
+}
+
 /* True: submit the request, and call this again when it is done. False: the call is over,
  * and has freed whatever is not in the arena. */
 bool connection_next(struct connection_call *call);

@@ -120,7 +120,10 @@ void control_fail_aborted(struct connection *c);
 bool temp_is_kept(const struct connection *c);
 bool temp_is_needed(const struct connection *c, const struct step *s);
 bool temp_spares_main(const struct connection *c, const struct step *s);
-/* Claims the object that a CREATE TEMP replaces. Returns the DROP to run first, or NULL. */
+/* The object that a CREATE TEMP replaces, or NULL. Such a step needs a request of its own. */
+const Rqlite__TempObject *temp_replaced_by(const struct connection *c,
+                                           const struct step *s);
+/* Claims that object. Returns the DROP to run first, or NULL. */
 const char *temp_replace(struct connection *c, const struct step *s);
 void temp_lose(struct connection *c);
 /* True: a step before end has failed, or the current one has succeeded, due to lost objects. */

@@ -35,7 +35,8 @@ static struct piece *script_pieces(char *sql, struct arena *arena)
         struct piece *p = *link = arena_calloc(arena, 1, sizeof *p);
 
         if (!p) return NULL;
-        if (p == first && len > 0 && strncmp(sql, "/*+", 3) == 0) { /* a mark for the engine */
+        if (p == first && len > 0 &&
+            strncmp(sql, "/*+", 3) == 0) { /* such as +commit [sql] */
             len += (size_t)(at - sql);
             at = sql;
         }

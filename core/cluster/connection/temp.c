@@ -147,14 +147,24 @@ static struct objects temp_claim(struct connection *c, struct objects all,
 }
 
 /* Programs written when TEMP objects ended with their transaction create them repeatedly. */
+const Rqlite__TempObject *temp_replaced_by(const struct connection *c,
+                                           const struct step *s)
+{
+    if (s->class->verb != SQL_CREATE || s->class->conditional) return NULL;
+    const Rqlite__TempObject *old =
+        temp_target(temp_objects_of(c->state->temp), s->class);
+
+    return old && sql_token_names(&s->class->type, old->type) ? old : NULL;
+}
+
 const char *temp_replace(struct connection *c, const struct step *s)
 {
     struct objects all = temp_objects_of(c->state->temp);
     const struct sql_class *class = s->class;
-    const Rqlite__TempObject *old =
-        class->verb == SQL_CREATE && !class->conditional ? temp_target(all, class) : NULL;
+    const Rqlite__TempObject *old = temp_replaced_by(c, s);
 
-    if (!old || !sql_token_names(&class->type, old->type)) return NULL;
+    if (!old) return NULL;
+    c->batch.message.transaction = true; /* it stays if the CREATE fails */
     temp_set_objects(c, temp_claim(c, all, old));
     return arena_printf(c->arena, "DROP %s IF EXISTS temp.%.*s", old->type,
                         (int)class->name.len, class->name.at);

@@ -51,7 +51,7 @@ struct db_request {
     /* It is the COMMIT of a transaction of several requests, and has transaction set; or NULL. */
     const struct db_told *told;
     uint64_t conn_settings;     /* core/base/conn_settings.h */
-    struct db_counted counters; /* initial values, with CONN_STATEFUL */
+    struct db_counted counters; /* initial values, with CONN_HAS_COUNTERS */
     bool describes;             /* read path: as QueryRequest.describe */
     uint64_t max_steps;         /* write path: the client's limit of VM steps; 0 = none */
     uint64_t timeout_ns;        /* read path: real time; 0 = none */

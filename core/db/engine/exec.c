@@ -29,7 +29,7 @@ static void exec_run_strings(struct run *r)
         if (r->req->stmts[i].first && r->defers && sqlite3_get_autocommit(r->c->sqlite))
             exec_end_deferring(r);
         exec_run_string(r, exec_turn_to(r, i));
-        r->stopped |= r->failed && (r->in_request_tx || r->stateful);
+        r->stopped |= r->failed && (r->in_request_tx || (r->c->overlay & CONN_STATEFUL));
         if (r->stopped) return;
     }
 }
@@ -250,8 +250,8 @@ static void exec_apply_settings(struct run *r, uint32_t rules)
     uint64_t settings = req->conn_settings | (req->told ? CONN_SETTINGS_NEW : 0U);
 
     if (rules < DB_RULES_CONN_SETTINGS) settings = 0;
-    if (rules < DB_RULES_CONNECTIONS) settings &= ~(uint64_t)CONN_STATEFUL;
-    r->stateful = settings & CONN_STATEFUL;
+    if (rules < DB_RULES_CONNECTIONS) settings &= ~(uint64_t)CONN_HAS_COUNTERS;
+    r->stateful = settings & CONN_HAS_COUNTERS;
     if (settings && req->no_keys)
         settings = conn_settings_with(settings, CONN_FOREIGN_KEYS, 0);
     if (overlay_differs(r->c, settings)) exec_batch_end(r);
@@ -321,7 +321,8 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
         ctx->rules >= DB_RULES_KEPT_BOUND && (connect || d->weight.kept > DB_KEPT_USUAL ||
                                               weight_left(&d->weight) > DB_KEPT_USUAL);
     if (r->req->told && r->req->told->temp_len > 0) exec_restore_temp(r);
-    if (r->again || r->defers || r->c->dirty || connect || anew || r->req->no_keys ||
+    if (r->alone || r->again || r->defers || r->c->dirty || connect || anew ||
+        r->req->no_keys ||
         ((r->req->n > 1 || r->req->transaction) && !exec_looks_shareable(r)))
         exec_stand_alone(r);
     if (anew) schema_disconnect(r->c); /* what other entries have left */

@@ -88,8 +88,9 @@ struct run {
     char said[DB_WORDS_MAX];    /* by SQLite of a failure, before it was asked for more */
     char *failure; /* FAILURE_MAX bytes: of a script, to be told when it has ended */
     uint64_t client_settings; /* the connection settings as the client knows them */
-    bool stateful;            /* the client's counters are installed (CONN_STATEFUL) */
+    bool stateful; /* the client's counters are installed (CONN_HAS_COUNTERS) */
     struct db_counted shared; /* then, those that other entries continue from */
+    bool temp_misfits;        /* see temp_image_misfits() */
     enum err fatal;           /* this node cannot go on */
     struct why *why;
 };

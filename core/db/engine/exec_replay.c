@@ -66,22 +66,18 @@ const struct db_stmt *exec_turn_to(struct run *r, size_t i)
     return &r->req->stmts[i];
 }
 
-/* A TEMP schema may refer to main, and may be unreadable once main's schema has changed. */
-static bool exec_temp_is_stale(const struct db_told *told)
-{
-    return told->temp_len > 0 && (told->changed & DB_TABLES_OTHER);
-}
-
 /* Before the transaction begins. */
 void exec_restore_temp(struct run *r)
 {
     const struct db_told *told = r->req->told;
 
     exec_stand_alone(r);
-    if (r->fatal || exec_temp_is_stale(told)) return;
+    if (r->fatal) return;
     r->session = true;
     int rc = temp_image_load(r->d, told->temp, told->temp_len);
-    if (rc != SQLITE_OK) exec_set_fatal(r, rc, "restore TEMP objects");
+    r->temp_misfits = temp_image_misfits(rc) && !db_whose_fault(r->d, rc);
+    if (rc != SQLITE_OK && !r->temp_misfits)
+        exec_set_fatal(r, rc, "restore TEMP objects");
 }
 
 /* False: not all that the client was told holds. */
@@ -95,7 +91,7 @@ bool exec_run_told(struct run *r, const struct db_told *told)
     }
     /* With other foreign keys, say, DROP TABLE would tell the same and delete other rows. */
     bool same = !told->settings || told->settings == db_settings_print(d);
-    d->verdict = same && !exec_temp_is_stale(told) ? VERDICT_UNDONE : VERDICT_CONFLICT;
+    d->verdict = same && !r->temp_misfits ? VERDICT_UNDONE : VERDICT_CONFLICT;
     for (size_t i = 0; i < told->n && d->verdict == VERDICT_UNDONE && !exec_over(r); i++)
         if (!told->steps[i].tables || (told->steps[i].tables & told->changed))
             d->verdict = exec_run_again_as_told(r, exec_turn_to(r, i), &told->steps[i]);
@@ -124,7 +120,7 @@ enum err db_run_step(struct db *d, const struct db_stmt *in, struct db_stepper *
                     .touched = *touched,
                     .in_request_tx = true,
                     .alone = true,
-                    .stateful = d->w->overlay & CONN_STATEFUL,
+                    .stateful = d->w->overlay & CONN_HAS_COUNTERS,
                     .connected = true,
                     .open_before = true,
                     .why = why};

@@ -151,8 +151,12 @@ static enum err private_begin_in(struct db *d, const struct private_start *start
     int rc =
         start->temp ? temp_image_load(d, start->temp->data, start->temp->len) : SQLITE_OK;
 
-    if (rc == SQLITE_ERROR || (rc & 0xff) == SQLITE_CORRUPT)
+    if (temp_image_misfits(rc))
         return why_set(why, ERR_TEMP_LOST, "%s", sqlite3_errmsg(d->w->sqlite));
+    /* Inside the transaction, this read would fix the snapshot (private_advance()). */
+    if (rc == SQLITE_OK && (start->conn_settings & CONN_STATEFUL) &&
+        (d->schema.stale || d->schema.reload) && schema_refresh(d->w, why))
+        return why->code;
     if (rc == SQLITE_OK) rc = sqlite3_step(d->begin);
     sqlite3_reset(d->begin);
     if (rc != SQLITE_DONE) return dbconn_why(d->w, rc, why, "begin");
@@ -270,6 +274,23 @@ enum err private_begin(struct db_private **out, struct db_privates *all,
     else
         *out = p;
     return e;
+}
+
+void private_advance(struct db_private *p)
+{
+    struct views *views = p->all->db->views;
+    struct view newest = {0};
+
+    if (sqlite3_txn_state(p->db->w->sqlite, "main") != SQLITE_TXN_NONE ||
+        private_look(p, NULL) || !views_open(views, &newest))
+        return;
+    if (private_same_schema(&newest.label, &p->made_for)) {
+        views_close(views, &p->view);
+        views_move(views, &p->view, &newest);
+        p->pages.n = p->view.pages;
+    } else {
+        views_close(views, &newest);
+    }
 }
 
 /* True: the allowance has begun.  Else the statement has failed. */

@@ -44,6 +44,8 @@ struct private_start {
 MUST_USE enum err private_begin(struct db_private **out, struct db_privates *all,
                                 struct db_reader *r, _Atomic uint64_t *owner,
                                 const struct private_start *start, struct why *why);
+/* As in SQLite, the snapshot moves on until a statement has used main, or the schema changes. */
+void private_advance(struct db_private *p);
 void private_end(struct db_private *p); /* NULL is allowed */
 
 struct private_run {

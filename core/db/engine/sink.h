@@ -69,7 +69,7 @@ struct row_sink_ops {
     /* At most once, last: the request has changed its connection settings
      * (core/base/conn_settings.h). May be NULL. */
     void (*settings)(struct row_sink *s, uint64_t settings);
-    /* With CONN_STATEFUL, before rows_end(), written() or failed(): the counters after that
+    /* With CONN_HAS_COUNTERS, before rows_end(), written() or failed(): the counters after that
      * statement. The read path, which cannot change them, omits it. May be NULL. */
     void (*counters)(struct row_sink *s, struct db_counted counters);
     /* At most once, after the results: a packed TempSchema (command.proto). May be NULL. */

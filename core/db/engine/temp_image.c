@@ -31,6 +31,11 @@ int temp_image_load(struct db *d, const void *image, size_t len)
     return rc == SQLITE_OK ? dbconn_exec(d->w, "SELECT 1 FROM temp.sqlite_schema") : rc;
 }
 
+bool temp_image_misfits(int rc)
+{
+    return rc == SQLITE_ERROR || (rc & 0xff) == SQLITE_CORRUPT;
+}
+
 struct blob *temp_image_save(struct db *d, uint64_t max_bytes)
 {
     sqlite3_int64 len = -1;

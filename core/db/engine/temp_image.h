@@ -22,6 +22,9 @@ typedef void temp_visitor(void *arg, const struct temp_object *object);
 
 /* Replace the TEMP database, outside a transaction. */
 int temp_image_load(struct db *d, const void *image, size_t len);
+/* Whether that result means that main has changed in a way that invalidates the image, for
+ * example its encoding. The connection is then unusable. */
+bool temp_image_misfits(int rc);
 /* Includes uncommitted changes. NULL if it exceeds max_bytes, or memory ran out. */
 struct blob *temp_image_save(struct db *d, uint64_t max_bytes);
 int temp_image_list(struct db *d, temp_visitor *visit, void *arg);

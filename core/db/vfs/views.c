@@ -315,6 +315,16 @@ bool views_open(struct views *vs, struct view *v)
     return has_now;
 }
 
+void views_move(struct views *vs, struct view *to, struct view *from)
+{
+    pthread_mutex_lock(&vs->lock);
+    *to = *from;
+    list_init(&to->link);
+    if (list_linked(&from->link)) list_push_front(&from->link, &to->link);
+    list_remove(&from->link);
+    pthread_mutex_unlock(&vs->lock);
+}
+
 void views_close(struct views *vs, struct view *v)
 {
     pthread_mutex_lock(&vs->lock);

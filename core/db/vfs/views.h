@@ -57,6 +57,8 @@ void views_lose(struct views *vs, enum view_loss why);
 /* False: there is no state to be seen now. */
 bool views_open(struct views *vs, struct view *v);
 void views_close(struct views *vs, struct view *v);
+/* Give an open view another address. */
+void views_move(struct views *vs, struct view *to, struct view *from);
 /* A page, by files of a connection that is the caller's (wal_index_files()).  The first one
  * tells SQLite that the file has changed if it has read another state before. */
 MUST_USE enum err views_read(struct views *vs, const struct view *v,

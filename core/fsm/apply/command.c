@@ -272,7 +272,7 @@ const struct db_stmt *command_statements(struct arena *a,
 
 struct db_counted command_counters(const Rqlite__Counters *m, uint64_t conn_settings)
 {
-    if (!m || !(conn_settings & CONN_STATEFUL)) return (struct db_counted){0};
+    if (!m || !(conn_settings & CONN_HAS_COUNTERS)) return (struct db_counted){0};
     return (struct db_counted){m->rowid, m->changes, m->total};
 }
 

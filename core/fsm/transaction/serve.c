@@ -343,6 +343,7 @@ static enum err serve_visit(struct visit *v, bool *entry)
             v->why, ERR_CONFLICT,
             "the transaction has gone on since it had this name: give the \"tx\" of "
             "the last answer, repeat the request whose answer was lost, or ROLLBACK");
+    if (t->db && (v->req->conn_settings & CONN_STATEFUL)) private_advance(t->db);
     if (!t->db && (e = serve_begin(v))) return e;
     if (v->o.end == ORDER_COMMIT && (e = temp_prepare_commit(v)))
         return serve_abort(v, e);

@@ -36,6 +36,8 @@ void transact_on_reader(struct reader_job *j, struct db_reader *r)
     const struct db_stop stop = calls_stop_of(&c->base);
     struct db_request req;
 
+    if (!atomic_load(&n->tx.stateful))
+        c->request->conn_settings &= ~(uint64_t)CONN_COUNTERS;
     if (now.term == 0)
         calls_not_leader(n, &c->base);
     else if (!atomic_load(&n->tx.known) && c->request->tx_opens)

@@ -155,6 +155,8 @@ def test_create_temp_replaces_only_an_object_of_an_earlier_transaction(db):
         assert db.run(f"BEGIN; CREATE TEMP TABLE t AS SELECT {value}; SELECT * FROM t") == [[value]]
         assert db.error("CREATE TEMP TABLE t(a)") == "table t already exists"
         db.run("COMMIT")
+    assert db.error("CREATE TEMP TABLE t AS SELECT nix") == "no such column: nix"
+    assert db.run("SELECT * FROM t") == [[2]]
     brief = Connection(db.node, "transaction_temp")
     brief.run("BEGIN", "CREATE TEMP TABLE t(a)")
     assert brief.error("COMMIT; SELECT * FROM t") == "no such table: t"
@@ -253,3 +255,22 @@ def test_a_retry_after_eviction_reports_an_unknown_outcome(db):
     flood(lambda i: i)
     assert "outcome is unknown" in db.retry()["error"] and db.info["final"]
     assert db.run("SELECT count(*) FROM k") == [[1]]
+
+
+def test_the_snapshot_is_taken_at_the_first_use_of_main(db):
+    db.run("CREATE TEMP TABLE t(a)")
+    db.run("BEGIN CONCURRENT", "INSERT INTO t VALUES(changes())")
+    for n in 1, 2:
+        db.node.execute(f"INSERT INTO p VALUES({n}, zeroblob(9000 * {n}))")
+        assert db.run("SELECT count(*) FROM p") == [[1]]
+
+
+def test_temp_conflicts_only_with_a_schema_that_invalidates_it(db):
+    db.run("CREATE TEMP TRIGGER g AFTER INSERT ON noise BEGIN SELECT 1; END")
+    db.run("BEGIN CONCURRENT", "INSERT INTO k VALUES(1, 1)")
+    db.node.execute("CREATE TABLE other(a)")
+    db.run("COMMIT", "BEGIN CONCURRENT", "INSERT INTO k VALUES(2, 2)")
+    db.node.execute("DROP TABLE noise", "CREATE VIEW noise AS SELECT 1")
+    db.send("COMMIT")
+    assert db.info["autocommit"] and db.info.get("failure") in (None, "CONFLICT")
+    assert Connection(db.node).run("INSERT INTO k VALUES(3, 3); SELECT count(*) FROM k") == [[2 if db.info.get("failure") else 3]]

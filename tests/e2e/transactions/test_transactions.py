@@ -232,7 +232,7 @@ def test_it_sees_one_state_whatever_others_do(running):
         tx.commit()
         running.execute("UPDATE t SET v = v || 'd'")
         running.post("/snapshot")
-    wait_until(lambda: figures(running)["memory"] == 0, "its memory to be freed")
+    wait_until(lambda: figures(running)["memory"] < 3 << 20, "the old pages to be freed")
 
 
 def test_a_request_that_is_sent_again_is_not_run_again(db):
