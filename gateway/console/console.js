@@ -68,6 +68,7 @@ class Refused extends Error {
   constructor(text, status) {
     super(text + ' (' + status + ')');
     this.status = status;
+    this.body = text;
   }
 }
 
@@ -152,16 +153,6 @@ function download(name, blob) {
 
 /* --- queries ------------------------------------------------------------------------------ */
 
-// Browsers send a request again when an old connection breaks under it: by this the node knows it.
-const Once = {
-  key: Array.from(crypto.getRandomValues(new Uint32Array(4)), n => n.toString(16)).join('-'),
-  serial: 0,
-  next() { return {'Idempotency-Key': this.key, 'Idempotency-Serial': String(++this.serial)}; },
-};
-
-const postOnce = (endpoint, params, statements, signal) =>
-  postStatements(endpoint, params, statements, signal, endpoint === 'query' ? {} : Once.next());
-
 /* Where a statement writes no rows, the node repeats the count of the last one that did. */
 const definesOnly = sql => /^(?:CREATE|DROP|ALTER|ANALYZE|REINDEX|VACUUM|ATTACH|DETACH|PRAGMA)$/i.test(firstWord(sql));
 
@@ -187,7 +178,7 @@ function copyJson(result, button) {
 /* place: of the statement among several, from 1; 0 if it is the only one. */
 function resultCard(result, sql, place) {
   const card = plainCard(result, sql, place);
-  if (Live.suits(sql)) Live.offer(card, sql, place);
+  if (Live.suits(sql) && !Connection.hasTemp) Live.offer(card, sql, place);
   return card;
 }
 
@@ -247,8 +238,8 @@ const MISTYPED = /syntax error$|^unrecognized token|^incomplete input|^no such /
 
 /* db/request is for those who may read and write.  Who may only write can still run what has no rows to show, and who may
  * only read whatever reads: that shows when it is run, as does what nobody could run. */
-async function send(endpoint, params, statements, signal, post = postOnce) {
-  const to = e => post(e, params, statements, signal);
+async function send(endpoint, params, statements, signal) {
+  const to = e => Connection.post(e, params, statements, signal);
   try {
     return await to(endpoint);
   } catch (e) {
@@ -261,6 +252,17 @@ async function send(endpoint, params, statements, signal, post = postOnce) {
     if (a.error || !errors.every(r => MISTYPED.test(r.error)) || !mayRead && errors.length === 0) throw e;
     return a;
   }
+}
+
+/* A connection stops at the first error, but reads do not depend on each other. */
+async function sendReads(endpoint, params, statements, signal) {
+  let results = [], time = 0, a;
+  do {
+    a = await send(endpoint, params, statements.slice(results.length), signal);
+    results = results.concat(a.results || []);
+    time += a.time || 0;
+  } while (!a.error && a.results?.length > 0 && results.length < statements.length);
+  return {...a, results, time};
 }
 
 /* The RELEASE that ends what the SAVEPOINT at a place begins; -1 if a COMMIT or ROLLBACK does, or nothing. */
@@ -304,34 +306,26 @@ function intentOf(statements) {
  * So all are one transaction, but for those that cannot be in one, and for what its author takes back or leaves open: that
  * part is `undone`.  No statement is left out unless controlOf() knows all of it, or it comes before `from`. */
 function parts(statements, from) {
-  const out = [], controls = statements.map(controlOf), attached = new Set(), deferring = [];
+  const out = [], controls = statements.map(controlOf), attached = new Set();
   let part = null, released = -1;
   statements.forEach((sql, number) => {
     if (number < from) return;
     const {kind, name} = controls[number], begun = part?.undone, outside = !begun && number > released;
-    if (outside && kind === 'detach' && attached.delete('database ' + name)) { // the end of its request does that
+    if (outside && kind === 'detach' && attached.delete(name)) { // the end of its request does that
       (out.at(-1).detaches ||= []).push({sql, number});
       part = null;
       return;
     }
-    if (outside && defersKeys(sql)) { // it ends with its request, and is meant for the transaction that comes next
-      const next = controls.find((_, i) => i > number && !/^PRAGMA$/i.test(firstWord(statements[i])));
-      if (next?.kind === 'begin' || next?.kind === 'savepoint') {
-        deferring.push({sql, number});
-        part = null;
-        return;
-      }
-    }
-    if (/^ATTACH$/i.test(firstWord(sql))) attached.add(temporaryOf(sql).makes);
+    if (/^ATTACH$/i.test(firstWord(sql))) attached.add(databaseOf(sql));
     if (outside && kind === 'savepoint') released = releaseOf(controls, number);
-    const begins = outside && (kind === 'begin' || kind === 'savepoint' && released < 0);
+    const begins = outside && (meansBegin(sql) || kind === 'savepoint' && released < 0);
     const alone = outside && /^(?:VACUUM|PRAGMA)$/i.test(firstWord(sql)) && !isQuery(sql);
     if (!part || begins || alone) out.push(part = {first: number, transaction: !begins && !alone, undone: begins, list: []});
     if (begun && kind === 'commit') {
       Object.assign(part, {transaction: true, undone: false});
       if (controls[part.first].kind === 'begin') part.list.shift();
     } else {
-      part.list.push({sql, number}, ...kind ? deferring.splice(0) : []);
+      part.list.push({sql, number});
     }
     if (alone || begun && (kind === 'commit' || kind === 'rollback')) part = null;
   });
@@ -354,7 +348,8 @@ function plan(statements, reads) {
 async function sendPart(endpoint, params, part, only, signal) {
   if (part.within) return Transaction.sendPart(endpoint, params, part, signal);
   const texts = part.list.map(s => s.sql);
-  if (!part.undone) return send(endpoint, part.transaction && !only ? [...params, 'transaction'] : params, texts, signal);
+  if (!part.undone && !part.transaction) return sendReads(endpoint, params, texts, signal);
+  if (!part.undone) return send(endpoint, only ? params : [...params, 'transaction'], texts, signal);
   const replaces = controlOf(texts[0]).kind === 'begin';
   const a = await send(endpoint, params, ['BEGIN', ...texts.slice(replaces ? 1 : 0)], signal);
   if (!replaces) a.results?.shift();
@@ -390,7 +385,7 @@ function settingOf(sql) {
   return /^PRAGMA$/i.test(pragma) && /^[=(]$/.test(sign) && SWITCHES.find(s => s === bareName(name)) || '';
 }
 
-/* What one of them is for everybody, 'ON' or 'OFF'; empty if that cannot be found out. */
+/* What one of them is on this connection, 'ON' or 'OFF'; empty if that cannot be found out. */
 async function switchState(name) {
   const sql = name === 'case_sensitive_like' ? "SELECT 'a' NOT LIKE 'A'" : 'PRAGMA ' + name; // which tells nothing
   const a = await send('query', ['level=weak'], [sql]).catch(() => ({}));
@@ -401,18 +396,7 @@ async function switchState(name) {
 const switchesOf = some => new Map(some.filter(p => !p.within)
   .flatMap(p => p.list.map(s => [settingOf(s.sql), s.sql])).filter(([name]) => name));
 
-/* What to say of those that are otherwise than they were before the parts were run. */
-async function staysSet(were, done) {
-  let text = '';
-  for (const [name, sql] of switchesOf(done)) {
-    const state = await switchState(name);
-    if (!state) text += '. ' + sql + ' may hold for everybody from now on';
-    else if (state !== were.get(name)) text += '. PRAGMA ' + name + '=' + state + ' holds for everybody from now on';
-  }
-  return text;
-}
-
-/* They hold for everybody, so a run that fails sets them back, as foreign keys around the altering of a table.  Where it is
+/* A run that fails sets them back, as foreign keys around the altering of a table.  Where it is
  * not known how they were, the rest of the text may say so.  unsure: what was sent may still be run.  Gives what to say. */
 async function setBack(were, done, left, unsure, run) {
   const later = switchesOf(left.filter(p => !p.transaction && !p.undone));
@@ -422,7 +406,7 @@ async function setBack(were, done, left, unsure, run) {
     if (was && !unsure && was === await switchState(name)) continue;
     const error = back && await run(back).then(a => a.results?.[0]?.error || a.error, failed => failed.message);
     if (back) text += ' ' + back + (error ? ' failed, too: ' + error : was ? ' has set it back.' : ' was run all the same.');
-    if (!back || error) text += ' ' + sql + ' may hold for everybody from now on.';
+    if (!back || error) text += ' ' + sql + ' may still apply on this page.';
   }
   return text;
 }
@@ -508,7 +492,8 @@ async function run(button = '') {
     for (const name of switchesOf(reads ? [] : todo).keys()) were.set(name, await switchState(name));
     for (const [i, part] of todo.entries()) {
       begunParts = i + 1;
-      const a = await sendPart(endpoint, params, part, statements.length === 1, controller.signal);
+      const a = await sendPart(endpoint, params, part, statements.length === 1, controller.signal)
+        .finally(() => part.within || Connection.rollback()); // an error may have skipped the part's own end
       const results = a.results || [], failed = failure(part, todo[i + 1], results);
       if (all.length === 0) $('results').replaceChildren(); // they are of what ran before
       const kept = results.map((r, n) => [r, part.list[n].sql, statements.length > 1 ? part.list[n].number + 1 : 0])
@@ -520,7 +505,7 @@ async function run(button = '') {
       if (failed || a.error) throw new Error(failed || refused(part, a.error));
     }
     const took = (performance.now() - begun) / 1000;
-    const stays = reads ? '' : await (all.some(r => r.error) ? undo(false).then(text => text && '.' + text) : staysSet(were, todo));
+    const stays = !reads && all.some(r => r.error) ? await undo(false).then(text => text && '.' + text) : '';
     if (all.length === 0) $('results').replaceChildren();
     if (all.some(r => r.error)) $('outcome').className = 'outcome error';
     $('outcome').textContent = summary(all) + ' in ' + duration(time || took) +
@@ -702,6 +687,10 @@ async function loadStatus() {
   const s = parseExact(text), store = s.store || {}, raft = store.raft || {}, db = store.sqlite3 || {};
   const pool = (db.conn_pool_stats || {}).ro || {}, leader = (store.leader || {}).node_id;
   const why = leader ? '' : await whyNoLeader();
+  // The status has only the start-up flag, which a PRAGMA may have overridden.
+  const keys = await rowsOf('PRAGMA foreign_keys').then(([[on]]) => on ? 'enabled' : 'disabled',
+    () => db.fk_constraints && db.fk_constraints + ' at start-up');
+  const own = /\bforeign_keys=(\d)/.exec(Connection.settings);
   $('figures').replaceChildren(
     figureCard('Node', [['ID', store.node_id], ['Up since', s.node && new Date(s.node.start_time).toLocaleString()], ['Up for', s.node && s.node.uptime.replace(/\.\d+s$/, 's')],
       ['Version', s.build.version], ['Host', s.os.hostname], ['Threads', s.runtime.num_goroutine]]),
@@ -709,7 +698,8 @@ async function loadStatus() {
       ['Committed', number(raft.commit_index)], ['Applied', number(raft.applied_index)],
       ['Last contact', raft.state === 'Leader' ? 'leader itself' : raft.last_contact], ['Other voters', raft.num_peers]]),
     figureCard('Database', [['Where', db.path === ':memory:' ? 'in memory' : db.path], ['Size', db.db_size === undefined ? '' : size(db.db_size)],
-      ['SQLite WAL', db.wal_size === undefined ? '' : size(db.wal_size)], ['SQLite', db.version], ['Foreign keys', db.fk_constraints],
+      ['SQLite WAL', db.wal_size === undefined ? '' : size(db.wal_size)], ['SQLite', db.version], ['Foreign keys', keys],
+      ['Foreign keys on this page', own && ['disabled', 'enabled'][own[1]]],
       ['Readers', pool.open_connections === undefined ? '' : pool.in_use + ' of ' + pool.open_connections + ' at work']]),
     figureCard('On disk', [['Data directory', store.dir], ['Size', store.dir_size === undefined ? '' : size(store.dir_size)],
       ['Raft log', raft.log_size === undefined ? '' : size(raft.log_size)],
@@ -771,8 +761,14 @@ async function backup() {
 const SQLITE_MAGIC = 'SQLite format';
 
 async function fileKind(file) {
-  const head = await file.slice(0, 16).text();
-  return head.startsWith(SQLITE_MAGIC) ? 'sqlite' : /^\x1f/.test(head) ? 'gzip' : 'sql';
+  let head = await file.slice(0, 16).text();
+  if (head.startsWith('\x1f')) {
+    const reader = file.stream().pipeThrough(new DecompressionStream('gzip')).getReader();
+    const {value} = await reader.read().catch(() => { throw new Error(file.name + ' is not a valid gzip file.'); });
+    head = new TextDecoder().decode(value);
+    reader.cancel().catch(() => { /* the node checks the rest */ });
+  }
+  return head.startsWith(SQLITE_MAGIC) ? 'sqlite' : 'sql';
 }
 
 async function chosen() {
@@ -782,9 +778,9 @@ async function chosen() {
   $('restore-what').textContent = '';
   if (!file) return;
   const kind = await fileKind(file);
-  const what = {sqlite: 'a SQLite database', sql: 'SQL text', gzip: 'compressed: unpack it first'}[kind];
+  const what = {sqlite: 'a SQLite database', sql: 'SQL text'}[kind];
   $('restore-what').textContent = file.name + ', ' + size(file.size) + ', ' + what;
-  $('restore').disabled = kind === 'gzip' || file.size === 0;
+  $('restore').disabled = file.size === 0;
 }
 
 function upload(file, kind) {
@@ -906,7 +902,7 @@ function begin() {
   $('tx-commit').addEventListener('click', () => { select('query'); run('COMMIT'); });
   $('tx-rollback').addEventListener('click', () => { select('query'); run('ROLLBACK'); });
   window.addEventListener('beforeunload', e => { if (['open', 'unsure'].includes(Transaction.state)) e.preventDefault(); });
-  window.addEventListener('pagehide', () => Transaction.leave());
+  window.addEventListener('pagehide', e => Transaction.leave(e.persisted));
 
   $('schema-filter').addEventListener('input', listSchema);
   $('schema-refresh').addEventListener('click', () => guarded(loadSchema));

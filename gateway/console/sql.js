@@ -69,9 +69,6 @@ const READING_PRAGMA = new RegExp('^PRAGMA (?:\\S+ \\. )?(?:(?!(?:optimize|incre
 /* Does a statement only read, whatever else it says?  Then a user who may not write can run it. */
 const isQuery = sql => /^(?:SELECT|VALUES|EXPLAIN)$/.test(verb(sql)) || READING_PRAGMA.test([...tokens(sql)].join(' '));
 
-const defersKeys = sql => /^PRAGMA$/i.test(firstWord(sql)) &&
-  /^PRAGMA (?:\S+ \. )?\W?defer_foreign_keys\W? [=(]/i.test([...tokens(sql)].join(' '));
-
 /* A name as SQLite compares it: without its quotes, in small letters. */
 function bareName(name) {
   const bare = /^["'`]/.test(name) ? name.slice(1, -1).replaceAll(name[0] + name[0], name[0]) : name.replace(/^\[|\]$/g, '');
@@ -81,7 +78,7 @@ function bareName(name) {
 /* The statements that the console does something about itself, each with all that it may consist of. */
 const SQL_NAME = /([a-z_\x80-\uffff][\w$\x80-\uffff]*|(?:'[^']*')+|(?:"[^"]*")+|(?:`[^`]*`)+|\[[^\]]*\])/.source;
 const CONTROLS = Object.entries({
-  begin: 'BEGIN(?: DEFERRED| IMMEDIATE| EXCLUSIVE)?(?: TRANSACTION)?',
+  begin: 'BEGIN(?: DEFERRED| IMMEDIATE| EXCLUSIVE| CONCURRENT)?(?: TRANSACTION)?',
   commit: '(?:COMMIT|END)(?: TRANSACTION)?',
   rollback: 'ROLLBACK(?: TRANSACTION)?',
   rollbackTo: 'ROLLBACK(?: TRANSACTION)? TO(?: SAVEPOINT)? ' + SQL_NAME,
@@ -124,81 +121,23 @@ function whyUnclear(statements) {
   return '';
 }
 
-const OF_THING = new RegExp('^(CREATE|DROP|ALTER) (TEMP |TEMPORARY )?(?:VIRTUAL )?(TABLE|VIEW|TRIGGER) (?:IF (?:NOT )?EXISTS )?' +
-  '(?:' + SQL_NAME + ' \\. )?' + SQL_NAME + '(?: RENAME TO ' + SQL_NAME + ')?', 'i');
-
-/* What a statement does to things that end with their request: {makes, ends}, each as "table name" or not there.  What is in an
- * attached database goes with that, and an index with its table. */
-function temporaryOf(sql) {
-  if (!/^(?:CREATE|DROP|ALTER|ATTACH|DETACH)$/i.test(firstWord(sql))) return {};
-  const words = [...tokens(sql)], database = 'database ' + bareName(words.at(-1));
-  if (/^ATTACH$/i.test(words[0])) return {makes: database};
-  if (/^DETACH$/i.test(words[0])) return {ends: database};
-  const [, word, temp, kind, schema, name, to] = OF_THING.exec(words.slice(0, 12).join(' ')) || [];
-  if (!word || schema && bareName(schema) !== 'temp') return {};
-  const thing = called => kind.toLowerCase() + ' ' + bareName(called);
-  if (/^CREATE$/i.test(word)) return temp || schema ? {makes: thing(name)} : {};
-  return /^DROP$/i.test(word) ? {ends: thing(name)} : to ? {ends: thing(name), makes: thing(to)} : {};
-}
-
-/* The first temporary thing that a part makes and does not end; undefined if none. */
-function leftBy(part) {
-  const left = new Set(), ever = new Set();
-  for (const {sql} of [...part.list, ...part.detaches || []]) {
-    const {makes, ends} = temporaryOf(sql);
-    if (controlOf(sql).kind === 'rollbackTo') ever.forEach(thing => left.add(thing)); // it may take a DROP back
-    if (ends && !left.delete(ends) || !makes) continue;
-    left.add(makes);
-    ever.add(makes);
-  }
-  return [...left][0];
-}
-
-const WRITING = /^(?:INSERT|REPLACE|UPDATE|DELETE)$/;
+/* The database that an ATTACH or DETACH names. */
+const databaseOf = sql => bareName([...tokens(sql)].at(-1));
 
 /* Is the last insert ID that of the statement?  An upsert that only updates leaves that of another. */
 const inserts = sql => /^(?:INSERT|REPLACE)$/.test(verb(sql)) &&
   ![...tokens(sql)].some((t, i, all) => /^DO$/i.test(t) && /^UPDATE$/i.test(all[i + 1]));
 
-const ASKING = /\b(?:changes|total_changes|last_insert_rowid)\b/i;
-
-/* The function by which a statement asks what another has done; empty if none. */
-function askingOf(sql) {
-  if (!ASKING.test(sql)) return '';
-  const all = [...tokens(sql)];
-  return bareName(all.find((t, i) => !t.startsWith("'") && ASKING.test(t) && all[i + 1] === '(' && all[i + 2] === ')') || '');
-}
-
-const NEW_NAME = '(?:IF NOT EXISTS )?(?:' + SQL_NAME + ' \\. )?' + SQL_NAME;
-const MAKING_ROWS = new RegExp('^CREATE (?:TEMP |TEMPORARY )?TABLE ' + NEW_NAME + ' AS ', 'i');
-const MAKING_VIEW = new RegExp('^CREATE (?:TEMP |TEMPORARY )?VIEW ' + NEW_NAME + ' ', 'i');
-const makesRows = sql => MAKING_ROWS.test([...tokens(sql)].slice(0, 12).join(' '));
-
-/* The view that a statement makes, in small letters; empty if none. */
-function viewOf(sql) {
-  const m = MAKING_VIEW.exec([...tokens(sql)].slice(0, 12).join(' '));
-  return m ? bareName(m[2]) : '';
-}
-
-/* Parts are requests.  Why must none of them be sent?  Empty, unless a statement needs what ends with a request before its
- * own, or something temporary is left, which a later request or run might count on. */
+/* Parts are requests, and an attached database ends with its request.  Returns an error if a part leaves one attached. */
 function whyApart(parts) {
-  const asking = new Map(); // views: what they ask whenever they are used
   for (const part of parts) {
-    const left = leftBy(part);
-    if (left) return 'the ' + left + ' is temporary, and ends with its request. Run all that needs it together, and ' +
-      (left.startsWith('database ') ? 'DETACH' : 'DROP') + ' it at the end, without PRAGMA, VACUUM, DETACH, BEGIN or COMMIT in between.';
-    let wrote = false, inserted = false;
-    for (const {sql, number} of part.list) {
-      const word = verb(sql), writes = WRITING.test(word), view = viewOf(sql);
-      const question = askingOf(sql) || asking.size > 0 && Array.from(tokens(sql), t => asking.get(bareName(t))).find(q => q) || '';
-      const asks = (writes || makesRows(sql)) && !(question === 'last_insert_rowid' ? inserted : wrote) && question;
-      if (view && question) asking.set(view, question);
-      if (asks) return 'statement ' + (number + 1) + ' asks for ' + asks + '(), which knows of no other request: run it together ' +
-        'with the write before it, and without PRAGMA, VACUUM, DETACH or COMMIT between them.';
-      wrote ||= writes;
-      inserted ||= /^(?:INSERT|REPLACE)$/.test(word);
+    const attached = new Set();
+    for (const {sql} of [...part.list, ...part.detaches || []]) {
+      if (/^ATTACH$/i.test(firstWord(sql))) attached.add(databaseOf(sql));
+      if (/^DETACH$/i.test(firstWord(sql))) attached.delete(databaseOf(sql));
     }
+    if (attached.size > 0) return 'the database ' + [...attached][0] + ' is temporary, and ends with its request. Run all that needs it ' +
+      'together, and DETACH it at the end, without PRAGMA, VACUUM, DETACH, BEGIN or COMMIT in between.';
   }
   return '';
 }

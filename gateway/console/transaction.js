@@ -8,9 +8,59 @@
  * Only its author's COMMIT or ROLLBACK leads back to none: what was meant for the transaction never runs outside it. */
 'use strict';
 
+/* The page's SQL connection [connections#over-json]. */
+const Connection = {
+  // Browsers repeat a request when a socket breaks. The node recognises it by its ID and serial.
+  id: Array.from(crypto.getRandomValues(new Uint32Array(4)), n => n.toString(16)).join('-'),
+  serial: 0,
+  state: '',
+  settings: '',
+  autocommit: true,
+  hasTemp: false,
+  detach: false, // the state names a transaction that has ended
+
+  /* tx=- makes an older node refuse the request instead of ignoring the state. */
+  query(option = '') {
+    return 'tx=-&connection=' + this.state + '&connection_options=' + (this.detach ? 'detach,' : '') + option;
+  },
+
+  update(report) {
+    // Only the old state can repeat a COMMIT.
+    if (!report || !this.autocommit && ['NOT_EXECUTED', 'OUTCOME_UNKNOWN'].includes(report.failure)) return;
+    Object.assign(this, {state: report.state, settings: report.settings || '', autocommit: report.autocommit,
+      hasTemp: !!report.has_temp, detach: false});
+  },
+
+  async post(endpoint, params, statements, signal) {
+    const key = {'Idempotency-Key': this.id, 'Idempotency-Serial': String(++this.serial)};
+    try {
+      const a = await postStatements(endpoint, [this.query(), ...params], statements, signal, endpoint === 'query' ? {} : key);
+      this.update(a.connection);
+      return a;
+    } catch (e) {
+      if (!e.body?.startsWith('{')) throw e;
+      const {error, connection} = JSON.parse(e.body);
+      this.update(connection);
+      throw Object.assign(new Refused(error, e.status), {failure: connection?.failure});
+    }
+  },
+
+  /* Ends the open transaction, if any, even without a response. */
+  async rollback(signal) {
+    if (!this.autocommit) await send('request', [], ['ROLLBACK'], signal).catch(() => null);
+    this.detach ||= !this.autocommit;
+    this.autocommit = true;
+  },
+
+  /* A request that outlives the page. */
+  postLast(statements, option) {
+    fetch(NODE + 'db/request?' + this.query(option), {method: 'POST', keepalive: true, body: JSON.stringify(statements),
+      headers: {...BY_PAGE, 'Content-Type': 'application/json'}}).catch(() => { /* the leader cleans up later */ });
+  },
+};
+
 const Transaction = {
   state: 'none',
-  name: '', // as the last answer has it
 
   become(state, why = '') {
     const [kind, title, text] = {
@@ -20,7 +70,6 @@ const Transaction = {
       unsure: ['bad', 'Outcome unknown.', 'Commit again to hear what has become of the transaction: it is never done twice.'],
     }[state];
     this.state = state;
-    if (state === 'none') this.name = '';
     $('tx').hidden = state === 'none';
     $('tx').className = 'bar banner ' + kind;
     $('tx-title').textContent = title;
@@ -36,27 +85,17 @@ const Transaction = {
     return '';
   },
 
-  /* One request.  An error of all of it is thrown, as it leaves open what was done. */
-  async post(endpoint, params, statements, signal) {
-    const a = await postStatements(endpoint, [...params, 'tx=' + encodeURIComponent(this.name || 'new')], statements, signal);
-    if (a.error) throw new Error(a.error);
-    this.name = a.tx || '';
-    return a;
-  },
-
-  send(endpoint, params, statements, signal) {
-    return send(endpoint, params, statements, signal, this.post.bind(this));
-  },
-
   /* The answer for one of the parts that partsWithin() makes. */
   async sendPart(endpoint, params, part, signal) {
     if (this.state === 'none') return this.begin(part.list[0].sql, params, signal);
     const texts = part.list.map(s => s.sql), {kind} = controlOf(texts[0]);
     if (kind === 'commit') return this.commit(signal);
     if (kind === 'rollback') return this.rollback(signal);
-    if (kind === 'begin') return {results: [{error: 'cannot start a transaction within a transaction'}]};
     try {
-      return await this.send(endpoint, part.transaction ? [...params, 'transaction'] : params, texts, signal);
+      const a = await (part.transaction ? send(endpoint, kind ? params : [...params, 'transaction'], texts, signal)
+        : sendReads(endpoint, params, texts, signal));
+      if (Connection.autocommit || a.error) throw new Error('transaction lost: ' + errorOf(a));
+      return a;
     } catch (e) {
       throw changesNothing(e) ? e : this.lose(e);
     }
@@ -75,9 +114,8 @@ const Transaction = {
   },
 
   async begin(sql, params, signal) {
-    const locks = /^BEGIN (?:IMMEDIATE|EXCLUSIVE)$/i.test([...tokens(sql)].slice(0, 2).join(' '));
-    const a = await this.send('request', params, [locks ? 'BEGIN IMMEDIATE' : 'BEGIN'], signal).catch(e => { throw this.lose(e); });
-    if (!this.name) throw this.lose(new Error('The node has opened no transaction.'));
+    const a = await send('request', params, [[...tokens(sql)].join(' ')], signal).catch(e => { throw this.lose(e); });
+    if (Connection.autocommit) throw this.lose(new Error(errorOf(a) || 'The node has opened no transaction.'));
     this.become('open');
     return a;
   },
@@ -85,11 +123,11 @@ const Transaction = {
   /* It is the same request each time, whatever has been chosen on the page since. */
   async commit(signal) {
     try {
-      const a = await this.send('request', ['timings'], ['COMMIT'], signal);
-      this.become(a.tx ? 'open' : 'none'); // a deferred foreign key keeps it open
+      const a = await send('request', ['timings'], ['COMMIT'], signal);
+      this.become(Connection.autocommit ? 'none' : 'open'); // a deferred foreign key keeps it open
       return a;
     } catch (e) {
-      if (e.status === 409 || e.status === 413) this.become('none');
+      if (Connection.autocommit) this.become('none');
       else if (!changesNothing(e)) this.become('unsure');
       throw e;
     }
@@ -98,25 +136,26 @@ const Transaction = {
   /* It needs no answer: what nobody commits is never done.  Unless a COMMIT is under way. */
   async rollback(signal) {
     const unsure = this.state === 'unsure';
-    const a = this.name && await this.send('request', ['timings'], ['ROLLBACK'], signal).catch(() => null);
+    await Connection.rollback(signal);
     this.become('none');
-    if (unsure && !a) throw new Error('The transaction is over, but its COMMIT may have been carried out: look at the data.');
-    return a || {results: [{}]};
+    if (unsure) throw new Error('The transaction is over, but its COMMIT may have been carried out: look at the data.');
+    return {results: [{}]};
   },
 
   /* The page goes, and the node need not wait for it.  The browser may bring the page back as it is. */
-  leave() {
-    if (this.state !== 'open') return;
-    fetch(NODE + 'db/request?tx=' + encodeURIComponent(this.name), {method: 'POST', keepalive: true, body: '["ROLLBACK"]',
-      headers: {...BY_PAGE, 'Content-Type': 'application/json'}}).catch(() => { /* then it ends by idling */ });
-    this.become('lost', 'the page was left');
+  leave(mayReturn) {
+    if (this.state === 'unsure') return;
+    if (!mayReturn && Connection.hasTemp) Connection.postLast([], 'close');
+    else if (this.state === 'open') Connection.postLast(['ROLLBACK']);
+    if (this.state === 'open') this.become('lost', 'the page was left');
   },
 };
 
+const errorOf = a => a.error || a.results?.find(r => r.error)?.error;
 const endsTransaction = kind => kind === 'commit' || kind === 'rollback';
 
 /* Does this refusal leave the transaction as it was? */
-const changesNothing = e => e instanceof NotAllowed || e.status === 400 || e.status === 503;
+const changesNothing = e => e instanceof NotAllowed || (e.failure ? ['NOT_EXECUTED', 'LOCKED'].includes(e.failure) : e.status === 400);
 
 /* The requests for statements, {sql, number}, in the open transaction.  Each is undone if it fails.  The node does that by a
  * savepoint, which must not cross those of the author: so these go alone, as do BEGIN and the end. */

@@ -71,34 +71,10 @@ def test_a_trigger_stays_whole():
     assert by_console("it.map(splitStatements)", ["\ufeff%s; SELECT 1" % t for t in triggers]) == [[t, "SELECT 1"] for t in triggers]
 
 
-def test_who_asks_what_was_changed_is_in_one_request_with_that():
-    apart = "it.map(all => !!whyApart(all.map(part => ({list: splitStatements(part).map((sql, number) => ({sql, number}))}))))"
-    write = "INSERT INTO t VALUES(1); "
-    view = "CREATE VIEW v AS SELECT last_insert_rowid(); "
-    asks = ["CREATE TABLE IF NOT EXISTS main.u AS SELECT changes()", "INSERT INTO u SELECT \"changes\"()", "INSERT INTO u SELECT last_insert_rowid()",
-            "CREATE TEMP TABLE k AS SELECT [last_insert_rowid](); INSERT INTO u SELECT * FROM k; DROP TABLE k", "INSERT INTO u SELECT * FROM V"]
-    assert by_console(apart, [[view, write, ask] for ask in asks]) == [True] * 5
-    assert by_console(apart, [[view, write + ask] for ask in asks] + [[write, view]]) == [False] * 6
-    assert by_console(apart, [["UPDATE t SET a=1; " + ask] for ask in asks]) == [False, False, True, True, False]
-    for name in '"a b"', '"a""b"':
-        assert by_console(apart, [[write, "CREATE TABLE %s AS SELECT changes()" % name],
-                                  ["CREATE VIEW %s AS SELECT changes()" % name, "INSERT INTO u SELECT * FROM " + name]]) == [True] * 2
-
-
-def test_what_is_temporary_has_to_be_dropped():
+def test_an_attached_database_must_be_detached():
     refused = "it.map(text => !!whyApart([{list: splitStatements(text).map((sql, number) => ({sql, number}))}]))"
-    table, attach = "CREATE TEMP TABLE b AS SELECT * FROM t; DELETE FROM t; ", "ATTACH ':memory:' AS m; CREATE TABLE m.b(a); "
-    trigger = "CREATE TEMPORARY TRIGGER b BEFORE DELETE ON t BEGIN SELECT 1; END; DELETE FROM t; "
-    left = [table + rest for rest in ("SELECT * FROM b", "UPDATE t SET b=1", "DROP TABLE main.b", "DROP VIEW IF EXISTS b", "EXPLAIN DROP TABLE b",
-                                      "ALTER TABLE b RENAME TO c; DROP TABLE IF EXISTS b", "SAVEPOINT s; DROP TABLE b; ROLLBACK TO s; RELEASE s")]
-    left += [attach + "DROP TABLE m.b", trigger + "DROP TABLE b", "CREATE VIRTUAL TABLE IF NOT EXISTS 'temp'.b USING fts5(a); SELECT * FROM b"]
-    ended = [table + 'CREATE INDEX temp.i ON b(a); drop table if exists TEMP."B"', table + "ALTER TABLE b RENAME TO [c d]; DROP TABLE `c d`",
-             attach + "DETACH DATABASE m", trigger + "DROP TRIGGER b", "CREATE TABLE temp(a); ALTER TABLE temp RENAME TO b"]
-    odd = 'CREATE TEMP TABLE "a""b"(x); '
-    left += [odd + "DROP TABLE IF EXISTS a", odd + 'DROP TABLE IF EXISTS "a""c"', odd + 'DROP TABLE IF EXISTS [a""b]',
-             "ATTACH '' AS 'a''b'; DETACH b", 'CREATE TEMP TABLE a(x); DROP TABLE IF EXISTS "a""b"']
-    ended += [odd + 'DROP TABLE [a"b]', odd + """ALTER TABLE 'A"b' RENAME TO `c``d`; DROP TABLE "c`d\"""", "ATTACH '' AS 'a''b'; DETACH [a'b]"]
-    assert by_console(refused, left + ended) == [True] * len(left) + [False] * len(ended)
+    texts = ["ATTACH '' AS 'a''b'; " + rest for rest in ("SELECT 1", "DETACH b", "DETACH DATABASE [a'b]")]
+    assert by_console(refused, texts) == [True, True, False]
 
 
 def test_long_texts_are_read():
@@ -311,8 +287,7 @@ def test_an_error_of_a_whole_request_says_what_was_done(node, browser):
     node.start()
     node.execute("CREATE TABLE p(a PRIMARY KEY)", "CREATE TABLE c(a REFERENCES p DEFERRABLE INITIALLY DEFERRED)")
     browser.open(node)
-    for rest in "PRAGMA journal_mode=DELETE", "INSERT INTO c VALUES(1); SELECT 1":
-        assert browser.paste("PRAGMA foreign_keys=ON; " + rest).startswith("Nothing from statement 2 on was done")
+    assert browser.paste("PRAGMA foreign_keys=ON; INSERT INTO c VALUES(1); SELECT 1").startswith("Nothing from statement 2 on was done")
     cards = browser.run("INSERT INTO p VALUES(1); UPDATE p SET a=2; DELETE FROM p")
     assert ["last insert ID" in c.text for c in cards] == [True, False, False]
     cards = browser.run("INSERT INTO p VALUES('DO UPDATE'); INSERT INTO p VALUES('DO UPDATE') ON CONFLICT DO UPDATE SET a=3")
@@ -462,35 +437,48 @@ def test_transactions_do_what_they_say(node, browser):
     assert node.query("SELECT a FROM t") == [[1], [8]]
 
 
-def test_what_ends_with_a_request_is_not_needed_by_the_next(node, browser):
+def test_counters_and_temp_objects_last_between_runs(node, browser):
     node.start()
-    node.execute("CREATE TABLE t (a)", "INSERT INTO t VALUES (1)")
+    node.execute("CREATE TABLE t (a)")
     browser.open(node)
-    keep, back = "CREATE TEMP TABLE keep AS SELECT * FROM t; DELETE FROM t; ", "INSERT INTO t SELECT * FROM keep"
-    for text in (keep + "VACUUM; " + back, keep + "PRAGMA user_version=2; " + back, keep + "BEGIN; " + back + "; COMMIT", keep,
-                 "BEGIN; " + keep + "COMMIT; " + back, "CREATE TEMP TRIGGER r AFTER DELETE ON t BEGIN SELECT 1; END; VACUUM; DELETE FROM t",
-                 "UPDATE t SET a=1; PRAGMA user_version=2; INSERT INTO t SELECT 2 WHERE changes()=0", "INSERT INTO t SELECT 2 WHERE changes()=0",
-                 "UPDATE t SET a=1; VACUUM; CREATE TABLE u AS SELECT \"changes\"()", "UPDATE t SET a=1; INSERT INTO t SELECT last_insert_rowid()",
-                 "CREATE VIEW v AS SELECT changes(); UPDATE t SET a=1; VACUUM; INSERT INTO t SELECT * FROM v"):
-        browser.driver.execute_script("document.getElementById('outcome').textContent = ''")
-        browser.id("sql").clear()
-        browser.id("sql").send_keys(text, Keys.CONTROL, Keys.ENTER)
-        wait_until(lambda: browser.id("outcome").text.startswith("Nothing was run: "), text)
-        assert node.query("SELECT a FROM t") == [[1]]
-    for text in (keep + back + "; DROP TABLE keep", "ATTACH ':memory:' AS m; CREATE TABLE m.keep AS SELECT * FROM t; DELETE FROM t; " + back + "; DETACH m",
-                 "UPDATE t SET a=1; INSERT INTO t SELECT 2 WHERE changes()=0"):
-        browser.run(text)
-        assert (browser.id("outcome").get_attribute("class"), node.query("SELECT a FROM t")) == ("outcome", [[1]]), text
+    browser.paste("INSERT INTO t VALUES (1), (2) RETURNING a")
+    node.execute("INSERT INTO t VALUES (3)")
+    assert browser.value("SELECT changes() || last_insert_rowid() || total_changes()") == "222"
+    back = "INSERT INTO t SELECT * FROM keep"
+    for text in ("ATTACH ':memory:' AS m; CREATE TABLE m.keep AS SELECT * FROM t; DELETE FROM t; " + back + "; DETACH m",
+                 "CREATE TEMP TABLE keep AS SELECT * FROM t; DELETE FROM t; VACUUM", back):
+        outcome = browser.paste(text)
+        assert browser.id("outcome").get_attribute("class") == "outcome", outcome
+    assert node.query("SELECT a FROM t") == [[1], [2], [3]]
+    assert browser.value("PRAGMA journal_mode=WAL") == "wal"
 
 
-def test_a_setting_that_stays_is_told(node, browser):
+def test_settings_belong_to_the_page_and_status_shows_effective_values(node, browser):
     node.start("-fk")
     browser.open(node)
-    assert "everybody" not in browser.paste("PRAGMA foreign_keys=OFF; PRAGMA foreign_keys=ON")
-    assert "everybody" not in browser.paste("BEGIN; PRAGMA foreign_keys=OFF; COMMIT") and node.one("PRAGMA foreign_keys") == 1
-    for name in browser.driver.execute_script("return SWITCHES"):
-        to = "OFF" if name in ("foreign_keys", "automatic_index") else "ON"
-        assert "PRAGMA %s=%s holds for everybody from now on" % (name, to) in browser.paste("PRAGMA main.%s=%s;" % (name, to) * 2)
+    browser.paste("PRAGMA foreign_keys=OFF")
+    assert (browser.value("PRAGMA foreign_keys"), node.one("PRAGMA foreign_keys")) == ("0", 1)
+    browser.id("tab-status").click()
+    wait_until(lambda: "keys\nenabled\nForeign keys on this page\ndisabled" in browser.id("figures").text, "both values")
+    node.execute("PRAGMA foreign_keys=OFF")
+    browser.id("status-refresh").click()
+    wait_until(lambda: "Foreign keys\ndisabled" in browser.id("figures").text, "the cluster's new value")
+
+
+@pytest.mark.parametrize("query, kind", [("compress", "a SQLite database"), ("compress&fmt=sql", "SQL text")])
+def test_a_compressed_backup_is_restored(node, browser, tmp_path, query, kind):
+    node.start()
+    node.execute("CREATE TABLE t AS SELECT 7 AS a")
+    (tmp_path / "backup.gz").write_bytes(node.get("/db/backup?" + query).body)
+    node.execute("DROP TABLE t")
+    browser.open(node, "restore")
+    browser.id("restore-file").send_keys(str(tmp_path / "backup.gz"))
+    wait_until(lambda: kind in browser.id("restore-what").text, "the file's kind")
+    browser.id("restore").click()
+    wait_until(lambda: browser.id("confirm-text").is_displayed(), "the question")
+    browser.all("#confirm button[value=yes]")[0].click()
+    wait_until(lambda: "Loaded" in browser.id("restore-outcome").text, "the outcome")
+    assert node.one("SELECT a FROM t") == 7
 
 
 def test_a_dump_that_fails_leaves_foreign_keys_as_they_were(node, browser):
@@ -503,6 +491,7 @@ def test_a_dump_that_fails_leaves_foreign_keys_as_they_were(node, browser):
 
 
 def test_savepoints_end_as_in_sqlite(node, browser):
+    browser.expect("400")  # the nested BEGIN
     node.start()
     node.execute("CREATE TABLE t (a)")
     browser.open(node)
@@ -996,7 +985,7 @@ def begun(node, browser):
     node.execute("CREATE TABLE t (a UNIQUE)", "INSERT INTO t VALUES (1)")
     browser.open(node)
     assert browser.transaction() == ""
-    browser.run("BEGIN")  # typed: only a page that somebody has touched may ask before it is left
+    browser.run("BEGIN CONCURRENT")  # typed: only a page that somebody has touched may ask before it is left
     browser.paste("DELETE FROM t")
     assert browser.transaction() == OPEN
     return browser
@@ -1041,7 +1030,7 @@ def test_a_lost_transaction_refuses_everything_until_rollback(node, begun):
 def test_a_transaction_that_was_to_begin_and_has_not_is_lost(node, begun):
     node.execute("INSERT INTO t VALUES (2)")
     for text in ("COMMIT; BEGIN", "BEGIN TRANSACTON", "START TRANSACTION", "begn", "selct 1; BEGIN", "select 1\nBEGIN;", "\u200bBEGIN", "SAVEPOINT a", "SAVEPOINT",
-                 "SAVEPOINT a; SAVEPOINT b; RELEASE b", "BEGIN; nope; COMMIT; BEGIN", "COMMIT; BEGIN", "CREATE TEMP TABLE x (a); BEGIN"):
+                 "SAVEPOINT a; SAVEPOINT b; RELEASE b", "BEGIN; nope; COMMIT; BEGIN", "COMMIT; BEGIN", "ATTACH '' AS x; BEGIN"):
         begun.paste(text)
         assert (begun.paste("DELETE FROM t"), begun.transaction()) == ("Nothing was run: the transaction is lost. ROLLBACK ends it.", LOST), text
         begun.paste("ROLLBACK")
