@@ -630,8 +630,9 @@ static enum err client_send_to_any(struct client *c, const struct client_request
         char *url = NULL;
         enum err e;
 
-        if (asprintf(&url, "%s://%s%s%s", c->scheme, c->hosts[host], c->prefix,
-                     request->path) < 0)
+        if (asprintf(&url, "%s://%s%s%s%s", c->scheme, c->hosts[host], c->prefix,
+                     request->path,
+                     *worst && request->retry_suffix ? request->retry_suffix : "") < 0)
             return why_set(why, ERR_NOMEM, "out of memory");
         e = client_send_to(c, url, request, reply, &fate, &cause);
         free(url);

@@ -54,8 +54,9 @@ enum client_effect {                     /* of what is not a GET */
 struct client_request {
     const char *method;
     enum client_effect effect;
-    const char *path; /* below the prefix, with query string: "db/query?q=..." */
-    const char *url;  /* instead of path: asked there and nowhere else */
+    const char *path;         /* below the prefix, with query string: "db/query?q=..." */
+    const char *url;          /* instead of path: asked there and nowhere else */
+    const char *retry_suffix; /* appended to path once an attempt may have arrived */
     struct client_body body;
     FILE *
         download; /* takes the body of a 200 answer, as it may be shown if it is a terminal;

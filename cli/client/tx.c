@@ -17,33 +17,31 @@ static void tx_post(const struct tx *tx, struct client *c, const char *endpoint,
                     const struct tx_request *request, uint64_t timeout_ms,
                     struct client_reply *reply, struct why *why)
 {
-    struct buf path, body;
+    struct buf path;
     enum err e;
 
     buf_init(&path, 0);
-    buf_printf(&path, "%s?tx%s", endpoint, *tx->name ? "=" : "");
+    buf_printf(&path, "%s?%s%s", endpoint, request->connection ? "" : "tx",
+               *tx->name ? "=" : "");
     client_append_escaped(&path, tx->name);
     buf_append(&path, request->flags, strlen(request->flags) + 1);
-    buf_init(&body, 0);
-    buf_append_u8(&body, '[');
-    json_append_string(&body, request->sql, strlen(request->sql));
-    buf_append_u8(&body, ']');
 
     const struct client_request post = {
         .method = "POST",
         .effect = CLIENT_NAMED,
         .path = (const char *)path.data,
-        .body = {"application/json", body.data, body.len, NULL},
+        .body = {"application/json", request->body, strlen(request->body), NULL},
         .tells = true,
         .no_timeout = request->no_timeout,
         .timeout_ms = timeout_ms};
 
     *reply = (struct client_reply){0};
-    e = buf_error(&path) || buf_error(&body) ? why_set(why, ERR_NOMEM, "out of memory")
-                                             : client_send(c, &post, reply, why);
+    e = buf_error(&path) ? why_set(why, ERR_NOMEM, "out of memory")
+        : request->connection
+            ? connection_send(request->connection, c, &post, "", reply, why)
+            : client_send(c, &post, reply, why);
     if (e) reply->status = 0;
     buf_fini(&path);
-    buf_fini(&body);
 }
 
 /* An answer with status 200. */
@@ -81,6 +79,20 @@ static enum tx_outcome tx_judge(struct tx *tx, const struct client_reply *reply,
     return status < 500 || status == 501 || status == 503 ? TX_REFUSED : TX_UNKNOWN;
 }
 
+static enum tx_outcome tx_connection_outcome(const struct connection *c,
+                                             const struct client_reply *reply)
+{
+    switch (c->failure) {
+    case CONNECTION_OK: return c->in_transaction ? TX_OPEN : TX_OVER;
+    case CONNECTION_ABORTED: return TX_LOST;
+    case CONNECTION_UNKNOWN: return TX_UNKNOWN;
+    default: break;
+    }
+    bool refused = reply->status == 0 || reply->status / 100 == 4 || reply->status == 503;
+
+    return refused && !reply->doubtful ? TX_REFUSED : TX_UNKNOWN;
+}
+
 static enum tx_outcome tx_try(struct tx *tx, struct client *c,
                               const struct tx_request *request,
                               struct client_reply *reply, struct why *why)
@@ -92,7 +104,8 @@ static enum tx_outcome tx_try(struct tx *tx, struct client *c,
         if (reply->status == 200) tx->endpoint = endpoint;
         if (tx->endpoint || (reply->status != 401 && reply->status != 403) ||
             i + 1 == sizeof ENDPOINTS / sizeof *ENDPOINTS)
-            return tx_judge(tx, reply, request->commits);
+            return request->connection ? tx_connection_outcome(request->connection, reply)
+                                       : tx_judge(tx, reply, request->commits);
         client_reply_fini(reply);
     }
 }
@@ -123,7 +136,7 @@ enum tx_outcome tx_send(struct tx *tx, struct client *c, const struct tx_request
 
 void tx_drop(struct tx *tx, struct client *c)
 {
-    static const struct tx_request ROLLBACK = {.sql = "ROLLBACK", .flags = ""};
+    static const struct tx_request ROLLBACK = {.body = "[\"ROLLBACK\"]", .flags = ""};
     bool open = *tx->name != '\0';
 
     /* The first may only fetch an answer that was missed, and with it the right name. */

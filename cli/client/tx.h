@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * tx: the requests of a transaction that a server holds open (?tx), and what each of them
+ * tx: the requests of a transaction that a server holds open (?connection or ?tx), and what each of them
  * has made of it.
  *
  * Every answer gives the name for the next request.  A name that is used again gets the last
@@ -12,7 +12,7 @@
 
 #include <stdbool.h>
 
-#include "cli/client/client.h"
+#include "cli/client/connection.h"
 
 struct tx { /* all zero before the first request, which opens it */
     char name[256];
@@ -28,7 +28,8 @@ enum tx_outcome {
 };
 
 struct tx_request {
-    const char *sql;
+    struct connection *connection; /* NULL: the server has only ?tx */
+    const char *body;
     const char *flags; /* of the query string, each with its '&' in front */
     bool commits;      /* its answer is worth waiting through an election */
     bool no_timeout;

@@ -20,6 +20,7 @@
 #include "cli/shell/session.h"
 #include "cli/shell/script.h"
 #include "cli/text/leftover.h"
+#include "cli/text/newlines.h"
 #include "cli/words.h"
 #include "cli/terminal/home.h"
 #include "core/base/gunzip.h"
@@ -541,13 +542,13 @@ static bool files_may_replace_all(struct session *s, const char *path)
 {
     char question[600];
 
-    if (!s->typed) return true;
+    if (!s->typed || session_probe(s, "SELECT count(*) FROM sqlite_master") == 0)
+        return true;
     snprintf(question, sizeof(question),
              "%.300s becomes the whole database, and all that is in it now is lost. "
              "Go on? [y/N] ",
              path);
     if (line_confirm(question)) return true;
-    if (session_is_watched(s)) return false;
     session_fail(s, "the database stays as it is, as the answer was no");
     session_stop(s);
     return false;
@@ -669,6 +670,39 @@ static const char *files_keys_behind(const struct session *s)
                             : "\n--*/\n;PRAGMA foreign_keys=OFF;";
 }
 
+/* A load neither sees TEMP objects nor leaves any. */
+static void files_restore_on_connection(struct session *s, const char *path)
+{
+    bool bail = s->bail;
+
+    s->bail = true;
+    command_read(s, path);
+    s->bail = bail;
+}
+
+/* Replaces a script that has only CR line endings with a copy that has LF. */
+static FILE *files_convert_cr(FILE *f)
+{
+    char *text = NULL;
+    size_t capacity = 0;
+    bool plain = !gunzip_is_needed(fileno(f)) && files_look_at(f) != UPLOAD_SQLITE;
+    ssize_t len = plain ? getline(&text, &capacity, f) : 0;
+    FILE *copy = len > 0 && strcspn(text, "\n") == (size_t)len && strchr(text, '\r')
+                     ? files_open_in_memory()
+                     : NULL;
+
+    if (copy) {
+        newlines_convert_cr(text);
+        bool written = fputs(text, copy) >= 0 && fflush(copy) == 0;
+
+        fclose(written ? f : copy);
+        if (written) f = copy;
+    }
+    free(text);
+    rewind(f);
+    return f;
+}
+
 void command_restore(struct session *s, const char *arg)
 {
     char path[SETTINGS_PATH_MAX];
@@ -682,6 +716,7 @@ void command_restore(struct session *s, const char *arg)
         session_fail(s, "please specify an input file to restore from");
     else
         f = files_open_upload(s, arg);
+    if (f) f = files_convert_cr(f);
     if (f) what = files_look_at(f);
     if (f && !s->knows_nofk && gunzip_is_needed(fileno(f)))
         files_fail_compressed(s, arg);
@@ -689,6 +724,11 @@ void command_restore(struct session *s, const char *arg)
         session_fail(s, "%s has commands of the shell in it: take .read", arg);
     else if (f && what == UPLOAD_NOTHING)
         session_fail(s, "%s holds neither a statement nor a database", arg);
+    else if (f && what == UPLOAD_GZIP && s->connection.has_temp)
+        files_fail_compressed(s, arg);
+    else if (f && what == UPLOAD_TEXT && session_has_connection(s) &&
+             (s->connection.has_temp || leftover_in(f)))
+        files_restore_on_connection(s, arg);
     else if (f && what == UPLOAD_TEXT && !s->knows_nofk && s->hides_keys)
         session_fail(
             s, "a dump may turn foreign keys off for everybody, and the server does "
@@ -709,7 +749,6 @@ void command_restore(struct session *s, const char *arg)
         if (session_send_ok(s, &request, &reply)) files_show_restored(s, &reply, sqlite);
         client_reply_fini(&reply);
         keys_doubt(s);
-        s->past.knows_tables = false;
     }
     if (f) fclose(f);
 }

@@ -197,6 +197,9 @@ static void import_append_value(struct import *im, size_t index, bool quoted)
     }
     if (column && column->numeric && !csvmap_is_number(text, len))
         csvmap_count(&column->text, im->line);
+    if (column && column->numeric && im->separator == ';' &&
+        csvmap_may_be_grouped(text, len))
+        csvmap_count(&column->grouped, im->line);
     if (memchr(text, '\0', im->field.len))
         import_append_with_nul(&im->sql, text, im->field.len);
     else
@@ -621,6 +624,13 @@ static bool import_meets_names(struct import *im)
          !columns_are_noted(&im->session->headers, im->first) &&
          !import_has_words_for_numbers(im) && !import_has_names_of_others(im)))
         return false;
+    if (match.unknown && match.known > 0 && match.names > im->map.n) {
+        session_fail(im->session,
+                     "nothing was imported: the header has an unknown or repeated column "
+                     "\"%.100s\"; correct it, or import into a new table",
+                     match.unknown);
+        return true;
+    }
     session_fail(im->session,
                  "nothing was imported: line %zu seems to have the names of columns: say "
                  ".import --skip %zu, or --skip 0 if it is a row",
@@ -792,7 +802,7 @@ static json_t *import_read_answer(struct session *s, const struct client_reply *
     if (reply->status == 413)
         session_fail(s, "nothing was imported: the file is too large for one request: "
                         "import it in parts, or load a SQLite file with .restore");
-    else if (reply->status != 200)
+    else if (reply->status != 200 && !s->connection.failure)
         session_fail_status(s, reply);
     else if (json_read(&json, (const char *)reply->body.data, reply->body.len, &why))
         session_fail(s, "%s", why.text);
@@ -820,7 +830,7 @@ static json_t *import_send_body(struct import *im)
         session_fail(s, "out of memory");
         return NULL;
     }
-    if (session_send(s, &request, &reply)) json = import_read_answer(s, &reply);
+    if (session_send_sql(s, &request, &reply)) json = import_read_answer(s, &reply);
     client_reply_fini(&reply);
     return json;
 }
@@ -882,6 +892,12 @@ static void import_warn_of_text(const struct import *im)
     for (size_t i = 0; i < im->map.n; i++) {
         const struct csvmap_column *c = &im->map.columns[i];
 
+        if (c->grouped.count > 0)
+            session_warn("numeric column \"%s\" received %zu value%s like 1.500, first "
+                         "on line %zu; the point was read as a decimal point, so remove "
+                         "any thousands separators",
+                         c->name, c->grouped.count, c->grouped.count == 1 ? "" : "s",
+                         c->grouped.first_line);
         if (c->text.count > 0)
             session_warn(
                 "numeric column \"%s\" received %zu text value%s, first on line %zu; "

@@ -12,6 +12,9 @@
 #include "cli/replace.h"
 #include "cli/shell/session.h"
 #include "cli/terminal/home.h"
+#include "cli/shell/parameters.h"
+#include "cli/text/shown.h"
+#include "version.h"
 
 /* --- settings --------------------------------------------------------------------- */
 
@@ -73,7 +76,53 @@ static void commands_command_forcewrites(struct session *s, const char *arg)
 
 static void commands_command_gather(struct session *s, const char *arg)
 {
-    commands_toggle(s, arg, &s->gathers);
+    if (!*arg && s->unbuffered) {
+        puts("never");
+    } else if (strcasecmp(arg, "never") != 0) {
+        commands_toggle(s, arg, &s->gathers);
+        s->unbuffered = s->unbuffered && s->failed;
+    } else if (session_has_connection(s)) {
+        s->unbuffered = true;
+        s->gathers = false;
+    } else {
+        session_fail(s, ".gather never needs a newer server; upgrade it first");
+        session_stop(s);
+    }
+}
+
+static void commands_command_eqp(struct session *s, const char *arg)
+{
+    commands_toggle(s, arg, &s->explains);
+}
+
+void commands_show_plan(struct session *s, const char *sql)
+{
+    enum sqltext_kind kind = sqltext_kind(sql);
+    const char *at = sql;
+    char *query;
+
+    if ((kind != SQLTEXT_READS && kind != SQLTEXT_WRITES) ||
+        sqltext_skip(&at, "EXPLAIN") || s->live.state > LIVE_OPEN)
+        return;
+    if (asprintf(&query, "EXPLAIN QUERY PLAN %s", sql) < 0) return;
+    s->shows_plan = true;
+    session_query(s, query);
+    s->shows_plan = false;
+    free(query);
+}
+
+static void commands_command_version(struct session *s, const char *arg)
+{
+    (void)arg;
+    printf("Shell %s, commit %s\n", RQ_VERSION, RQ_COMMIT);
+    json_t *rows =
+        s->live.state == LIVE_DOUBTFUL
+            ? NULL
+            : session_ask(s, "SELECT 'SQLite ' || sqlite_version() || char(10)");
+    const char *line = json_string_value(json_array_get(json_array_get(rows, 0), 0));
+
+    if (line) shown_put(stdout, line, strlen(line));
+    json_decref(rows);
 }
 
 static void commands_command_timer(struct session *s, const char *arg)
@@ -251,6 +300,19 @@ static void commands_command_schema(struct session *s, const char *arg)
     free(copy);
 }
 
+static void commands_command_fullschema(struct session *s, const char *arg)
+{
+    (void)arg;
+    s->shows_sql = true;
+    session_query(s, "SELECT sql FROM sqlite_master WHERE sql IS NOT NULL AND name NOT "
+                     "GLOB 'sqlite_*' ORDER BY rowid");
+    if (session_probe(s, "SELECT count(*) FROM sqlite_stat1") > 0)
+        session_query(s, "SELECT 'ANALYZE sqlite_schema' UNION ALL SELECT printf('INSERT "
+                         "INTO sqlite_stat1 VALUES(%Q,%Q,%Q)', tbl, idx, stat) FROM "
+                         "sqlite_stat1 UNION ALL SELECT 'ANALYZE sqlite_schema'");
+    s->shows_sql = false;
+}
+
 static void commands_command_tables(struct session *s, const char *arg)
 {
     commands_query_schema(s, "SELECT name FROM sqlite_master WHERE type=\"table\"",
@@ -301,15 +363,20 @@ static const struct command {
      command_dump, BEFORE_ALL},
     {".echo", "[on|off]", "Show setting, or set printing of input before it runs",
      commands_command_echo, ANYWHERE},
+    {".eqp", "[on|off]",
+     "Show or set display of query plans, outside buffered transactions",
+     commands_command_eqp, ANYWHERE},
     {".exit", "[STATUS]", "Exit this program with STATUS (default 0)", NULL, ANYWHERE},
     {".expvar", "", "Show counters of the node", command_expvar, ANYWHERE},
     {".extensions", "", "Show loaded SQLite extensions", command_extensions, ANYWHERE},
     {".forcewrites", "[on|off]",
      "Show setting, or set sending of all statements as writes",
      commands_command_forcewrites, BEFORE_ROWS},
-    {".gather", "[on|off]",
-     "Show or set whether a typed transaction is buffered and sent as one request "
-     "at COMMIT",
+    {".fullschema", "", "Show the schema and planner statistics as SQL",
+     commands_command_fullschema, BEFORE_ALL},
+    {".gather", "[on|off|never]",
+     "Show or set when transactions are buffered until COMMIT: always, in scripts only "
+     "(off), or never",
      commands_command_gather, ANYWHERE},
     {".headers", "[on|off]", "Show setting, or set display of column names",
      commands_command_headers, BEFORE_ROWS},
@@ -332,6 +399,9 @@ static const struct command {
      BEFORE_ROWS},
     {".output", "FILE", "Write results to FILE; without FILE, to the screen again",
      command_output, BEFORE_ROWS},
+    {".parameter", "COMMAND [NAME [VALUE]]",
+     "Manage named SQL parameters: set, unset, list or clear", parameters_command,
+     BEFORE_ALL},
     {".print", "[TEXT...]", "Print TEXT", command_print, ANYWHERE},
     {".quit", "", "Exit this program", NULL, ANYWHERE},
     {".read", "FILE", "Run the statements and commands in FILE", command_read, ANYWHERE},
@@ -340,8 +410,9 @@ static const struct command {
     {".remove", "NODEID", "Remove node NODEID from the cluster", command_remove,
      ANYWHERE},
     {".restore", "[main] FILE",
-     "Replace the database with a SQLite file, or execute a SQL dump", command_restore,
-     OUTSIDE},
+     "Replace the database with a SQLite file, or execute a SQL dump; at a terminal, "
+     "asks before replacing data",
+     command_restore, OUTSIDE},
     {".schema", "[--nosys] [TABLE]",
      "Show CREATE statements; --nosys omits SQLite's internal objects",
      commands_command_schema, BEFORE_ALL},
@@ -365,6 +436,8 @@ static const struct command {
      "Show or set display of statement times; on by default for writes at a "
      "terminal",
      commands_command_timer, BEFORE_ROWS},
+    {".version", "", "Show the versions of the shell and of the server's SQLite",
+     commands_command_version, ANYWHERE},
     {".width", "[NUMBER...]", "Set minimum column widths; negative values align right",
      commands_command_width, BEFORE_ROWS},
 };
@@ -393,7 +466,8 @@ static const struct command *commands_find_meant(const char *name, size_t len)
 {
     static const char *const ALIASES[][2] = {
         {" .h .he ", ".help"}, {" .indices ", ".indexes"},
-        {" .s ", ".schema"},   {" .t ", ".tables"},
+        {" .s ", ".schema"},   {" .f ", ".forcewrites"},
+        {" .p ", ".print"},    {" .t ", ".tables"},
         {" .time ", ".timer"}, {" .rest .resto .restor ", ".restore"}};
     /* A typo must not replace the database or change the cluster. */
     static const char NO_PREFIX[] =
@@ -413,13 +487,13 @@ static const struct command *commands_find_meant(const char *name, size_t len)
 }
 
 /* Commands of the sqlite3 shell that only show something, or change how it looks ... */
-static const char FOR_SHOW[] = " .dbinfo .eqp .explain .progress "
-                               ".prompt .scanstats .stats .trace .version ";
+static const char FOR_SHOW[] = " .dbinfo .explain .progress "
+                               ".prompt .scanstats .stats .trace ";
 /* ... and that do something. */
 static const char NOT_HERE[] =
-    " .archive .auth .cd .check .clone .connection .crlf .dbconfig .excel .fullschema "
+    " .archive .auth .cd .check .clone .connection .crlf .dbconfig .excel "
     ".limit "
-    ".load .log .open .parameter .recover .save .session .shell .system "
+    ".load .log .open .recover .save .session .shell .system "
     ".testcase .www ";
 
 static size_t commands_name_length(const char *line)
@@ -569,13 +643,30 @@ bool commands_need_commit(struct session *s, const char *line)
     return !c || c->where != BEFORE_ROWS || session_owes_rows(s);
 }
 
-static bool commands_may_stand_here(struct session *s, const struct command *c)
+static bool commands_fits(const struct session *s, const struct command *c)
 {
     const struct transaction *t = &s->transaction;
     /* That rows can't be written would be known only when COMMIT has deleted them.  Of an
      * implied transaction they are written first (exports.h). */
     bool too_late =
         (c->run == command_once || c->run == command_output) && (!t->implied || t->inner);
+
+    return !t->open || c->where == ANYWHERE ||
+           (c->where == BEFORE_ROWS && !session_owes_rows(s) && !too_late) ||
+           (c->where == BEFORE_ALL &&
+            (t->n == 0 || (session_is_typed(s) && c->run != parameters_command)));
+}
+
+bool commands_fit_transaction(const struct session *s, const char *line)
+{
+    const struct command *c = commands_find_meant(line, commands_name_length(line));
+
+    return !c || commands_fits(s, c);
+}
+
+static bool commands_may_stand_here(struct session *s, const struct command *c)
+{
+    const struct transaction *t = &s->transaction;
 
     if (s->live.state != LIVE_NONE && c->where == OUTSIDE) {
         session_fail(s,
@@ -584,10 +675,7 @@ static bool commands_may_stand_here(struct session *s, const struct command *c)
                      c->name);
         return false;
     }
-    if (!t->open || c->where == ANYWHERE ||
-        (c->where == BEFORE_ROWS && !session_owes_rows(s) && !too_late) ||
-        (c->where == BEFORE_ALL && (t->n == 0 || session_is_typed(s))))
-        return true;
+    if (commands_fits(s, c)) return true;
     if (t->implied && !t->inner && transaction_left_set(t)) {
         session_fail(s,
                      "%s was not run, as the script is one transaction while a PRAGMA "
@@ -675,7 +763,6 @@ void commands_run(struct session *s, const char *line)
     /* Nobody waits for what a node has to say of itself: "while sleep 1; do echo .ready; done |
      * rqlite | grep -m1 ready" has to end. */
     if (c && c->where == ANYWHERE && c->run != command_read) (void)session_flush(s);
-    if (c && c->where == OUTSIDE) s->past.wrote = s->past.inserted = true;
     if (s->failed && commands_counts(s, c, line, len)) session_stop(s);
     s->failed = s->failed || failed;
     free(arg);

@@ -70,4 +70,10 @@ void command_snapshot(struct session *s, const char *arg);
 void command_status(struct session *s, const char *arg);
 void command_stepdown(struct session *s, const char *arg);
 
+/* Can the command run before the buffered statements are sent? */
+bool commands_fit_transaction(const struct session *s, const char *line);
+
+/* For .eqp: print the plan of a statement that is about to run. */
+void commands_show_plan(struct session *s, const char *sql);
+
 #endif

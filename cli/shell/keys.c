@@ -3,8 +3,20 @@
 
 #include "cli/shell/session.h"
 #include "cli/terminal/cancel.h"
+#include "cli/text/exports.h"
 #include "cli/text/pragma.h"
 #include "cli/text/sqltext.h"
+
+bool keys_flush(struct session *s)
+{
+    enum keys_wish wish = s->keys.wish;
+
+    if (!session_has_connection(s) || wish == KEYS_AS_THEY_ARE) return true;
+    s->keys.wish = KEYS_AS_THEY_ARE;
+    if (session_set_keys(s, wish == KEYS_ON)) return true;
+    session_stop(s);
+    return false;
+}
 
 bool keys_take(struct session *s, bool on)
 {
@@ -15,6 +27,7 @@ bool keys_take(struct session *s, bool on)
     k->said_off = k->said_off || !on;
     k->went_on = false;
     if (!s->knows_nofk) return true;
+    if (!s->transaction.keyed) (void)keys_flush(s);
     if (s->settings || k->said_off || s->transaction.open) return false;
     k->switched = k->switched || session_ask_for_keys(s) == KEYS_OFF;
     k->granted = KEYS_ON;
@@ -73,13 +86,15 @@ bool keys_grant(struct session *s, const char *sql)
     struct keys *k = &s->keys;
 
     k->went_on = k->did_more = true;
-    k->did_work = k->did_work || pragma_read(sql).role != PRAGMA_OF_MEANING;
+    k->did_work = k->did_work || !pragma_read(sql).name;
+    k->wrote = k->wrote || exports_is_write(sql);
+    if (!s->transaction.keyed && !keys_flush(s)) return false;
     if (!s->knows_nofk || !keys_matter_to(sql)) return true;
     if (k->wish != k->granted && !keys_change(s)) {
         session_stop(s);
         return false;
     }
-    k->granted = k->wish;
+    if (!session_has_connection(s)) k->granted = k->wish;
     s->transaction.keyed = s->transaction.open;
     return true;
 }
@@ -96,8 +111,18 @@ static bool keys_are_for_all(const struct keys *k)
     return !k->went_on && (k->said == 1 || !k->did_more);
 }
 
+/* With rqlite, such a script enables foreign keys for all clients. */
+static void keys_warn_of_end(struct session *s)
+{
+    if (session_probe(s, "SELECT NOT foreign_keys AND EXISTS(SELECT 1 FROM sqlite_schema "
+                         "WHERE sql LIKE '%REFERENCES%') FROM pragma_foreign_keys") == 1)
+        session_warn("PRAGMA foreign_keys=ON ended with this connection; to enforce "
+                     "foreign keys for all clients, run rqlite 'PRAGMA foreign_keys=ON'");
+}
+
 void keys_end(struct session *s)
 {
+    if (s->typed || s->goes_on) (void)keys_flush(s);
     const struct keys k = s->keys;
     bool heard = k.wish == KEYS_ON && k.granted == KEYS_ON;
     bool gave_up = session_gives_up(s);
@@ -106,11 +131,13 @@ void keys_end(struct session *s)
     s->keys = (struct keys){.did_work = k.did_work};
     if (s->settings) {
         if (gave_up) return;
-        if (k.said > 0 && keys_are_for_all(&k))
+        if (k.wish != KEYS_AS_THEY_ARE && keys_are_for_all(&k))
             s->settings =
                 conn_settings_with(s->settings, CONN_FOREIGN_KEYS, k.wish == KEYS_ON);
         if ((k.said > 0 || k.did_more) && !k.did_work && !s->typed && !s->goes_on)
             settings_publish(s);
+        else if (k.said > 0 && !k.said_off && k.wrote && !s->typed && !s->goes_on)
+            keys_warn_of_end(s);
         return;
     }
     if (k.said == 0) return;

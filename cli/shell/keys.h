@@ -2,6 +2,7 @@
 /*
  * keys: what a script says of foreign keys.
  *
+ * On a connection the PRAGMA is sent, and waits in wish only while earlier writes are buffered.
  * With connection settings (settings.h) each request carries the script's wish. Only a run of the
  * shell that consists of nothing but settings changes the cluster's.  Without them:
  *
@@ -28,7 +29,7 @@ struct keys {
     enum keys_wish wish;
     enum keys_wish granted; /* so go the requests, and what is gathered for one */
     unsigned said;          /* how often */
-    bool said_off;
+    bool said_off, wrote;
     bool switched; /* they were off for everybody, and are on for the script's sake */
     bool went_on;  /* anything came behind the last PRAGMA */
     bool did_work; /* there was a command, or a statement other than a setting */
@@ -37,6 +38,9 @@ struct keys {
 
 /* The script says so, outside its own transactions.  True: the server is to hear it now. */
 bool keys_take(struct session *s, bool on);
+
+/* Send a PRAGMA that was waiting. Returns false after reporting a failure. */
+bool keys_flush(struct session *s);
 
 /* Any other statement of a script is about to be run or gathered.  False: it can't have the keys
  * as the script wants them, which was reported and has stopped that. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/shell/commands.h"
+#include "cli/shell/parameters.h"
 #include "cli/shell/session.h"
 #include "cli/terminal/cancel.h"
 #include "cli/text/pragma.h"
@@ -32,24 +33,30 @@ static enum tx_outcome live_send(struct session *s, const char *sql, bool commit
                                  struct client_reply *reply, struct why *why)
 {
     enum tx_outcome outcome = TX_REFUSED;
-    struct buf flags;
+    struct buf flags, body;
 
+    buf_init(&body, 0);
+    buf_append_u8(&body, '[');
+    parameters_append_statement(s, &body, sql);
+    buf_append(&body, "]", sizeof "]");
     buf_init(&flags, 0);
     buf_append_u8(&flags, '?');
     session_append_settings(s, &flags, true);
     buf_append_u8(&flags, '\0');
     *reply = (struct client_reply){0};
-    if (buf_error(&flags)) {
+    if (buf_error(&flags) || buf_error(&body)) {
         why_set(why, ERR_NOMEM, "out of memory");
     } else {
-        const struct tx_request request = {sql, (const char *)flags.data + 1, commits,
-                                           s->untimed_transactions &&
-                                               s->live.state != LIVE_NONE};
+        const struct tx_request request = {
+            session_has_connection(s) ? &s->connection : NULL, (const char *)body.data,
+            (const char *)flags.data + 1, commits,
+            s->untimed_transactions && s->live.state != LIVE_NONE};
 
         outcome = tx_send(&s->live.tx, s->client, &request, reply, why);
     }
     if (cancel_wished()) s->cancelled = true;
     buf_fini(&flags);
+    buf_fini(&body);
     return outcome;
 }
 
@@ -63,7 +70,7 @@ static void live_report(struct session *s, const struct client_reply *reply,
         session_fail(s, "%s", why->text);
     else if (reply->status == 401)
         session_fail_unauthorized(s);
-    else if (reply->status == 409)
+    else if (reply->status == 409 && *text != '{')
         session_fail(s, "%.*s", (int)strcspn(text, "\r\n"), text);
     else
         (void)session_show_reply(s, reply, SQLTEXT_TRANSACTS, false);
@@ -95,10 +102,13 @@ static enum session_sql live_show_end(struct session *s, const struct client_rep
 {
     bool doubted = s->live.state == LIVE_DOUBTFUL;
 
+    if (s->unbuffered && !commits) { /* OR ROLLBACK returns to autocommit */
+        live_close(&s->live);
+        return session_show_reply(s, reply, kind, false);
+    }
     if (session_show_reply(s, reply, kind, false) != SESSION_SQL_DONE || !commits)
         return live_fail(s);
     if (doubted) puts("The transaction was committed.");
-    s->past.wrote = s->past.inserted = true;
     live_close(&s->live);
     return SESSION_SQL_DONE;
 }
@@ -119,7 +129,7 @@ static enum session_sql live_run(struct session *s, const char *sql, bool commit
         shown = session_show_reply(s, &reply, sqltext_kind(sql), may_go_on);
         break;
     case TX_OVER: shown = live_show_end(s, &reply, sqltext_kind(sql), commits); break;
-    case TX_REFUSED: break;
+    case TX_REFUSED: session_stop(s); break;
     case TX_LOST: shown = live_fail(s); break;
     case TX_UNKNOWN: shown = commits ? live_doubt(s) : live_fail(s); break;
     }
@@ -135,6 +145,8 @@ static void live_roll_back(struct session *s)
             "the transaction may have been committed: look before you repeat it");
     else
         tx_drop(&s->live.tx, s->client);
+    s->connection.detach |= s->live.state == LIVE_DOUBTFUL;
+    connection_rollback(&s->connection, s->client);
     live_close(&s->live);
 }
 
@@ -164,16 +176,13 @@ static enum session_sql live_take(struct session *s, const char *sql,
     enum session_sql outcome = SESSION_SQL_FAILED;
 
     if (turn == TRANSACTION_COMMIT) return live_run(s, "COMMIT", true, false);
-    if (turn == TRANSACTION_NESTED)
+    if (turn == TRANSACTION_NESTED && !s->unbuffered)
         session_fail(s, "a transaction is open already: end it with COMMIT or ROLLBACK");
     else if (live_needs_gathering(s, sql))
         session_fail(s, "not run, as it takes a transaction that is one request: say "
                         "ROLLBACK and .gather on, and begin again");
     else if (session_may_send(s, sql))
         outcome = live_run(s, sql, false, may_go_on);
-    /* A TEMP table ends at COMMIT, and its name must not then mean a real table. */
-    if (outcome == SESSION_SQL_DONE)
-        past_add(&s->past, &(char *){(char *)(uintptr_t)sql}, 1);
     if (outcome == SESSION_SQL_DONE && sqltext_kind(sql) == SQLTEXT_TRANSACTS &&
         !live_note(s, sql))
         outcome = SESSION_SQL_FAILED;
@@ -194,6 +203,7 @@ enum session_sql live_sql(struct session *s, const char *sql, bool may_go_on)
     if (l->state == LIVE_DOUBTFUL && turn != TRANSACTION_COMMIT) return live_doubt(s);
     outcome = live_take(s, sql, turn, may_go_on);
     if (outcome != SESSION_SQL_FAILED) return outcome;
+    if (s->unbuffered && l->state != LIVE_FAILED) return outcome;
     session_stop(s);
     if (l->state == LIVE_OPEN && turn == TRANSACTION_COMMIT)
         session_fail(s, "the transaction is not committed, and still open: say COMMIT "
@@ -226,8 +236,15 @@ bool live_begin(struct session *s, const char *sql)
     bool locks = sqltext_skip(&at, "BEGIN") &&
                  (sqltext_skip(&at, "IMMEDIATE") || sqltext_skip(&at, "EXCLUSIVE"));
     at = sql;
-    outcome = live_send(s, locks ? "BEGIN IMMEDIATE" : "BEGIN", false, &reply, &why);
-    bool old = outcome == TX_OVER || reply.status == 501 || reply.status == 404;
+    bool connected = session_has_connection(s);
+
+    outcome = live_send(s,
+                        connected ? sql
+                        : locks   ? "BEGIN IMMEDIATE"
+                                  : "BEGIN",
+                        false, &reply, &why);
+    bool old =
+        !connected && (outcome == TX_OVER || reply.status == 501 || reply.status == 404);
 
     if (!old && outcome != TX_OPEN) live_report(s, &reply, &why);
     client_reply_fini(&reply);
@@ -237,7 +254,7 @@ bool live_begin(struct session *s, const char *sql)
     }
     s->live.state = LIVE_OPEN;
     if (!live_note(s, sql)) return false;
-    if (outcome == TX_OPEN && (sqltext_skip(&at, "BEGIN") ||
+    if (outcome == TX_OPEN && (connected || sqltext_skip(&at, "BEGIN") ||
                                live_run(s, sql, false, false) == SESSION_SQL_DONE))
         return true;
     live_fail_to_begin(s);
@@ -287,10 +304,7 @@ bool live_run_gathered(struct session *s)
 
     for (size_t i = 0; ok && i < t->n; i++) ok = live_step_gathered(s, i);
     ok = ok && live_step(s, "COMMIT", TX_OVER);
-    if (ok || s->live.state == LIVE_DOUBTFUL)
-        past_add(&s->past, t->statements, t->n);
-    else
-        session_abandon(s);
+    if (!ok && s->live.state != LIVE_DOUBTFUL) session_abandon(s);
     if (ok)
         live_close(&s->live);
     else

@@ -49,34 +49,26 @@ static void rqlite_print_man(void)
              "The exit status is 1 if an option is invalid, no node is reachable, or a "
              "script had an error. Otherwise it is 0, or the argument of .exit.");
     man_section(out, "TRANSACTIONS");
-    man_text(
-        out,
-        "At a terminal, BEGIN or SAVEPOINT opens an interactive transaction, and the "
-        "prompt ends in *>. Statements run immediately. They see the transaction's "
-        "changes, as do .tables, .schema and .read; other clients, .backup and .dump "
-        "see them only after COMMIT. A failed statement leaves the transaction open. "
-        ".import, .restore and .boot are rejected inside it, and exiting the shell "
-        "rolls it back.");
-    man_text(
-        out,
-        "The prompt ends in !> when the transaction is aborted: it was lost, COMMIT "
-        "conflicted, or a statement failed within a line, a paste or a file. Nothing "
-        "was applied, and no statement runs until ROLLBACK. A failed or mistyped "
-        "BEGIN has the same effect, which a valid BEGIN also clears. The prompt ends "
-        "in ?> when COMMIT got no response. Repeat COMMIT to learn the outcome; it is"
-        " never applied twice.");
-    man_text(
-        out,
-        "In scripts, after .gather on, and with servers that lack interactive "
-        "transactions, the shell buffers the statements from BEGIN to COMMIT (or "
-        "SAVEPOINT to RELEASE) and sends them as one atomic request. A SELECT then "
-        "prints its rows at COMMIT, and commands that would run out of order are "
-        "rejected. ROLLBACK discards the buffer, in a script after printing the "
-        "results it would have had. End of input also discards it. At a terminal, "
-        "syntax errors are reported immediately. If COMMIT fails on the last "
-        "statement, that statement is removed and the transaction stays open: repeat "
-        "COMMIT, or discard it with BEGIN. If an earlier statement failed, or more "
-        "lines were pasted after the error, the whole transaction is discarded.");
+    man_text(out, "BEGIN or SAVEPOINT opens a transaction, and exiting the shell rolls "
+                  "it back. Other clients, .backup and .dump see its changes only after "
+                  "COMMIT. .import, .restore and .boot are rejected inside it. The end "
+                  "of the prompt shows its state:");
+    man_item(out, ">", NULL, "No transaction. Each statement commits by itself.");
+    man_item(out, "*>", NULL,
+             "Open. Statements run immediately, and a failed one leaves it open.");
+    man_item(out, "!>", NULL,
+             "Aborted: it was lost or rolled back, COMMIT conflicted, BEGIN failed, or a "
+             "statement failed within a line, paste or file. Nothing was applied. "
+             "Nothing runs until ROLLBACK, or a valid BEGIN after a failed one.");
+    man_item(out, "?>", NULL,
+             "COMMIT got no response. Repeat it to learn the outcome; it is never "
+             "applied twice.");
+    man_item(
+        out, "(transaction)>", NULL,
+        "Buffered: after .gather on, or with a server that lacks interactive "
+        "transactions. COMMIT sends one atomic request and prints its rows; ROLLBACK "
+        "discards it. If only the last statement fails, it is removed and you can repeat "
+        "COMMIT. Any other failed statement discards the transaction.");
     man_section(out, "OPTIONS");
     options_man(out);
     man_section(out, "COMMANDS");

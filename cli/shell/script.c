@@ -14,6 +14,7 @@
 #include "cli/shell/session.h"
 #include "cli/terminal/streams.h"
 #include "cli/text/dumped.h"
+#include "cli/text/leftover.h"
 #include "cli/text/newlines.h"
 #include "cli/text/pragma.h"
 #include "cli/text/unterminated.h"
@@ -27,7 +28,6 @@ void script_init(struct script *sc, struct session *s)
     *sc = (struct script){.session = s, .ends = !s->transaction.open && s->reading <= 1};
     buf_init(&sc->pending, 0);
     buf_init(&sc->held, 0);
-    past_init(&sc->behind);
     sqltext_init(&sc->state);
 }
 
@@ -45,12 +45,8 @@ static bool script_is_last(const struct script *sc)
 
 void script_fini(struct script *sc)
 {
-    if (!sc->looks && script_is_outermost(sc)) {
-        keys_end(sc->session);
-        past_unlearn(&sc->session->past);
-    }
+    if (!sc->looks && script_is_outermost(sc)) keys_end(sc->session);
     transaction_clear(&sc->looked_at);
-    past_fini(&sc->behind);
     free(sc->last_query);
     buf_fini(&sc->pending);
     buf_fini(&sc->held);
@@ -109,20 +105,7 @@ static bool script_is_readable(struct session *s, const char *sql)
     return false;
 }
 
-/* Whether a statement asks for what those before it did, and whether they answer, depends on the
- * tables, views and triggers that were there before, too. */
-static void script_know_tables(struct script *sc, const char *sql)
-{
-    struct session *s = sc->session;
-    bool gathered = s->transaction.n > 0;
-
-    if (s->past.knows_tables) return;
-    if (sc->typed ? gathered && transaction_ties(sql) == TRANSACTION_NUMBERS
-                  : gathered || s->past.wrote)
-        session_learn(s, &s->past);
-}
-
-/* Nothing is run yet.  What asks for those before it needs them in its request. */
+/* Nothing is run yet. */
 static void script_look_at(struct script *sc, const char *sql)
 {
     struct transaction *t = &sc->looked_at;
@@ -131,15 +114,8 @@ static void script_look_at(struct script *sc, const char *sql)
     /* A dump without its transaction: only a load leaves other tables their counters. */
     sc->together |= sc->emptied && dumped_tells_counter(sql);
     sc->emptied |= !t->open && dumped_empties_counters(sql);
-    if (!t->open && past_drops(&sc->behind, sql)) return;
-    sc->together |= past_asks(&sc->behind, t, sql) != TRANSACTION_FREE ||
-                    past_ties(&sc->behind, t, sql) != TRANSACTION_FREE;
-    past_learn(&sc->behind, sql);
-    if (!t->open && transaction_ties(sql) == TRANSACTION_TEMPORARY) transaction_imply(t);
     if (transaction_take(t, sql, &turn, NULL)) return; /* there is too little memory */
     if (turn != TRANSACTION_COMMIT && turn != TRANSACTION_ROLLBACK) return;
-    if (turn == TRANSACTION_ROLLBACK && transaction_undo_at_end(t, NULL)) return;
-    past_add(&sc->behind, t->statements, t->n);
     transaction_clear(t);
 }
 
@@ -154,62 +130,107 @@ static void script_fail_apart(struct session *s, enum transaction_ties ties)
                      ? "last_insert_rowid() may tell of a row "
                        "that came in between"
                      : "what is temporary ends with its request",
-                 ties == TRANSACTION_TEMPORARY && past_has_temporary(&s->past)
-                     ? ", or say DROP of what is over"
-                     : "");
+                 session_has_connection(s) ? "" : ", or upgrade the server");
 }
 
-/* Outside a transaction: what must stay with others begins one, or is refused where it is
- * too late or a person waits for each answer.  What follows may count on it, and could
- * drop what was not copied. */
+/* Outside a transaction: begin an implied one if the statement needs it. Returns false after
+ * refusing the statement. */
 static bool script_keep_together(struct script *sc, const char *sql)
 {
     struct session *s = sc->session;
-    enum transaction_ties ties = transaction_ties(sql);
+    bool connected = session_has_connection(s),
+         temporary = transaction_makes_temporary(sql);
     const char *at = sql;
 
     if (script_only_tidies(sql) || sqltext_skip(&at, "DETACH")) return true;
-    if (!sc->typed && (sc->together || ties == TRANSACTION_TEMPORARY ||
-                       script_opens_schema(sql) || transaction_sets(sql))) {
-        transaction_imply(&s->transaction);
+    if (connected && (sc->by_hand || s->unbuffered) && !sqltext_skip(&at, "ATTACH"))
         return true;
+    if (sc->typed && temporary) {
+        script_fail_apart(s, TRANSACTION_TEMPORARY);
+        session_stop(s);
     }
-    if (!sc->typed && transaction_defers(sql)) {
+    if (sc->typed) return !temporary;
+    if (sc->together || temporary || script_opens_schema(sql) ||
+        (!connected && transaction_sets(sql))) {
+        transaction_imply(&s->transaction);
+    } else if (!connected && transaction_defers(sql)) {
         transaction_imply(&s->transaction);
         s->transaction.brief = true;
-        return true;
     }
-    if (ties == TRANSACTION_FREE) return true;
-    if (ties == TRANSACTION_NUMBERS && sc->typed && sqltext_kind(sql) == SQLTEXT_READS)
-        return true; /* who types it knows who else writes */
-    script_fail_apart(s, ties);
-    if (sqltext_kind(sql) != SQLTEXT_READS) session_stop(s);
-    return false;
+    return true;
 }
 
-/* What ended with an earlier request is not there for the statement, which might then take a
- * table of the same name for it, or do without what a trigger was to keep. */
+/* Without a connection, counters end with each request. A view or trigger may read them on
+ * behalf of any write, and an INSERT into some tables sets no rowid. */
+static enum transaction_ties script_missing_counter(struct script *sc, const char *sql)
+{
+    static const char READERS[] =
+        "SELECT count(*) FROM sqlite_schema WHERE sql LIKE '%changes()%' OR (sql LIKE "
+        "'%last_insert_rowid()%' AND sql NOT LIKE '%AFTER INSERT%')";
+    static const char NO_ROWID[] =
+        "SELECT count(*) FROM sqlite_schema WHERE sql LIKE '%WITHOUT%ROWID%' OR sql LIKE "
+        "'%INSTEAD OF%' OR sql LIKE '%IGNORE%'";
+    struct session *s = sc->session;
+    const struct transaction *t = &s->transaction;
+    enum transaction_ties ties = transaction_missing_counter(t, sql);
+    enum sqltext_kind kind = sqltext_kind(sql);
+    bool first = true; /* write of its request */
+
+    if (kind == SQLTEXT_DEFINES) s->schema = SCHEMA_UNKNOWN;
+    if (ties || kind != SQLTEXT_WRITES) return ties;
+    for (size_t i = t->n; i > 0 && first; i--)
+        first = sqltext_kind(t->statements[i - 1]) != SQLTEXT_WRITES;
+    s->write_requests += first;
+    if (s->write_requests < 2) return TRANSACTION_FREE;
+    if (transaction_ties(sql) == TRANSACTION_NUMBERS && session_probe(s, NO_ROWID) > 0)
+        return TRANSACTION_NUMBERS;
+    if (!first || sc->typed) return TRANSACTION_FREE;
+    if (!s->schema)
+        s->schema = session_probe(s, READERS) > 0 ? SCHEMA_READS_COUNTERS : SCHEMA_PLAIN;
+    return s->schema == SCHEMA_PLAIN ? TRANSACTION_FREE : TRANSACTION_COUNTS;
+}
+
+/* Refuses a statement that needs a detached database, or counters that the server lacks. */
 static bool script_is_present(struct script *sc, const char *sql)
 {
     struct session *s = sc->session;
+    const struct transaction *t = &s->transaction;
+    bool harmless = !t->open && sqltext_kind(sql) == SQLTEXT_READS;
+    enum transaction_ties ties = TRANSACTION_FREE;
 
-    script_know_tables(sc, sql);
-    enum transaction_ties ties = past_ties(&s->past, &s->transaction, sql);
-
-    if (ties == TRANSACTION_FREE) return true;
-    if (!s->transaction.open && ties == transaction_ties(sql)) return true; /* judged */
+    if (transaction_uses_detached(t, sql))
+        ties = TRANSACTION_TEMPORARY;
+    else if (!session_has_connection(s))
+        ties = script_missing_counter(sc, sql);
+    if (ties == TRANSACTION_FREE ||
+        (ties == TRANSACTION_NUMBERS && sc->typed && harmless))
+        return true;
     script_fail_apart(s, ties);
-    session_stop(s);
+    if (!harmless) session_stop(s);
     return false;
 }
 
-/* At COMMIT: may what comes later need what is temporary there?  Of a file that is known. */
+/* Would sending the buffered statements now end an object that they created? */
+static bool script_would_lose(const struct session *s)
+{
+    return leftover_attached(&s->transaction) ||
+           (!session_has_connection(s) && leftover_temp(&s->transaction));
+}
+
+/* Can an implied transaction end here without changing what later statements mean? */
+static bool script_may_split(const struct session *s)
+{
+    return session_has_connection(s) && s->transaction.implied && !s->transaction.inner &&
+           !script_would_lose(s);
+}
+
+/* At COMMIT: may what comes later need what is temporary there? */
 static bool script_may_be_needed(const struct script *sc)
 {
     const struct transaction *t = &sc->session->transaction;
 
     return sc->session->knows_nofk && !t->doomed && !t->told &&
-           !(sc->looked && script_is_last(sc)) && past_outlives(t->statements, t->n);
+           script_would_lose(sc->session);
 }
 
 /* What a script has set holds for the rest of it, too, even behind ROLLBACK. */
@@ -218,6 +239,7 @@ static bool script_stays_set(const struct script *sc)
     const struct transaction *t = &sc->session->transaction;
     bool set = false;
 
+    if (session_has_connection(sc->session)) return false;
     for (size_t i = 0; i < t->n && !sc->typed && sc->session->knows_nofk; i++)
         set = set || transaction_sets(t->statements[i]);
     return set;
@@ -278,6 +300,9 @@ static bool script_takes_pragma(struct session *s, const struct pragma *p,
         t->encoding = strdup(sql);
         return true;
     }
+    if (p->role == PRAGMA_OF_FILE && session_has_connection(s))
+        return strcmp(p->name, "synchronous") == 0 || /* it has no row */
+               (t->open && strcmp(p->name, "wal_checkpoint") == 0);
     if (p->role != PRAGMA_OF_KEYS) return p->role == PRAGMA_OF_FILE;
     if (t->open && (!t->implied || t->inner)) return true; /* no effect, as in a file */
     return !keys_take(s, p->on);
@@ -286,20 +311,22 @@ static bool script_takes_pragma(struct session *s, const struct pragma *p,
 /* Is there nothing to do for it?  Not within a transaction of the user's, which may be undone. */
 static bool script_is_needless(struct session *s, const char *sql)
 {
-    const struct transaction *t = &s->transaction;
+    struct transaction *t = &s->transaction;
 
-    if (!s->knows_nofk || (t->open && (!t->implied || t->inner))) return false;
-    if (t->implied && (script_only_tidies(sql) || past_detaches(&s->past, t, sql)))
-        return true;
-    return past_drops(&s->past, sql);
+    return t->implied && !t->inner &&
+           (script_only_tidies(sql) || transaction_detach(t, sql));
 }
 
-/* VACUUM is not left out for defer_foreign_keys alone, which ends there anyway. */
+/* VACUUM is not left out for defer_foreign_keys alone, which ends there anyway.
+ * A new value of foreign_keys needs a new transaction. */
 static bool script_make_way(struct session *s, const char *sql)
 {
     const struct transaction *t = &s->transaction;
+    bool vacuums = t->brief && !t->temporary && !t->inner && script_only_tidies(sql);
+    bool switches = s->keys.wish != KEYS_AS_THEY_ARE && script_may_split(s) &&
+                    session_ask_for_keys(s) != s->keys.wish;
 
-    if (!t->brief || t->temporary || t->inner || !script_only_tidies(sql)) return true;
+    if (!vacuums && !switches) return true;
     if (session_commit(s) == SESSION_SQL_DONE) return true;
     session_stop(s);
     return false;
@@ -314,7 +341,6 @@ static bool script_admit(struct script *sc, const char *sql)
         if (!s->transaction.open && !script_keep_together(sc, sql)) return false;
         if (script_opens_schema(sql)) s->transaction.brief = false;
         if (!script_is_present(sc, sql)) return false;
-        if (!sc->typed) past_learn(&s->past, sql);
     }
     return sc->typed || keys_grant(s, sql);
 }
@@ -394,8 +420,8 @@ static bool script_begins_live(const struct script *sc, const char *sql)
 {
     const struct session *s = sc->session;
 
-    return sc->by_hand && !sc->behind_error && !s->transaction.open &&
-           s->keys.said == 0 && transaction_begins(sql);
+    return (sc->by_hand || s->unbuffered) && !sc->behind_error && !s->transaction.open &&
+           s->keys.wish == KEYS_AS_THEY_ARE && transaction_begins(sql);
 }
 
 /* Run a statement, or keep it for the transaction that it belongs to. */
@@ -413,12 +439,14 @@ static enum session_sql script_run_statement(struct script *sc, const char *sql,
         return SESSION_SQL_DONE;
     }
     if (!script_is_readable(s, sql)) return SESSION_SQL_FAILED;
-    if (pragma.role == PRAGMA_DOUBTFUL)
+    if (pragma.role == PRAGMA_DOUBTFUL && !s->unbuffered)
         return script_fail_in_doubt(
             s, sql, "write PRAGMA name=value; and ON or OFF for a switch");
     if (!transaction_is_known(sql)) return script_fail_as_unknown(sc, sql);
     if (sc->typed && transaction_begins(sql)) live_forget_unbegun(s);
+    if (s->explains && !s->transaction.open) commands_show_plan(s, sql);
     if (s->live.state != LIVE_NONE) {
+        s->keys.did_work = true;
         script_prompt_once(sc, prompted);
         return live_sql(s, sql, may_go_on);
     }
@@ -942,7 +970,7 @@ static void script_commit_implied(struct script *sc)
     const struct transaction *t = &s->transaction;
 
     if (!sc->ends || !t->implied || session_gives_up(s)) return;
-    if (!script_is_last(sc) && past_outlives(t->statements, t->n) && !session_may_lose(s))
+    if (!script_is_last(sc) && script_would_lose(s) && !session_may_lose(s))
         session_abandon(s);
     else if (session_commit(s) == SESSION_SQL_FAILED)
         s->stopped = true;
@@ -966,6 +994,11 @@ static void script_run_command(struct script *sc, const char *text)
     if (!t->inner && commands_need_commit(s, text) &&
         !(t->temporary && (transaction_has_temporary(t) || transaction_left_set(t))))
         script_commit_implied(sc);
+    else if (script_may_split(s) && !session_gives_up(s) &&
+             !commands_fit_transaction(s, text) &&
+             session_commit(s) == SESSION_SQL_FAILED)
+        s->stopped = true;
+    if (!t->keyed && !session_gives_up(s)) (void)keys_flush(s);
     s->line = s->reading > 0 ? sc->lines : 0;
     if (!session_gives_up(s)) {
         session_echo(s, text);
@@ -1022,14 +1055,6 @@ static int script_status_of(const char *farewell)
     return (int)(strtol(farewell + strcspn(farewell, " \t\r\n;"), NULL, 10) & 0xff);
 }
 
-/* Nothing is run yet. */
-static void script_look_at_command(struct script *sc, const char *command)
-{
-    script_end(sc);
-    if (strncasecmp(command, ".read", 5) == 0 || strncasecmp(command, ".rest", 5) == 0)
-        sc->together |= past_has_temporary(&sc->behind); /* a file may need anything */
-}
-
 /* The script is stopped.  What a person goes on to type must not fall out of his transaction. */
 static void script_doom(struct script *sc)
 {
@@ -1063,7 +1088,7 @@ static void script_take_line(struct script *sc, const char *line, size_t len)
         sc->over = true;
         if (!sc->looks) sc->session->exit_status = script_status_of(command);
     } else if (sc->looks) {
-        script_look_at_command(sc, command);
+        script_end(sc);
     } else {
         script_run_command(sc, command);
     }
@@ -1272,17 +1297,15 @@ void script_finish(struct script *sc)
     script_end(sc);
     bool unended = sc->ends && s->transaction.inner;
     if (unended) transaction_drop_inner(&s->transaction); /* as the end of a file does */
+    /* The rest is not run, and may have been meant to copy rows back from a TEMP table. */
+    if (unended && !script_is_last(sc) && leftover_temp(&s->transaction))
+        session_abandon(s);
+    s->closing = script_is_last(sc);
     if (unended || script_is_outermost(sc) || !s->transaction.temporary)
         script_commit_implied(sc);
     if (!unended) return;
     session_fail(s, "nothing of the transaction was done, as there was no COMMIT");
     s->stopped = true;
-}
-
-static bool script_may_write(const char *line)
-{
-    return strcasestr(line, "INTO") || strcasestr(line, "UPDATE") ||
-           strcasestr(line, "DELETE");
 }
 
 void script_look(struct script *sc, FILE *f)
@@ -1292,22 +1315,16 @@ void script_look(struct script *sc, FILE *f)
     char *line = NULL;
     size_t cap = 0;
     ssize_t len;
-    struct past *past = &sc->session->past;
-    bool may_ask = false, writes = false;
+    bool may_ask = false;
 
     if (at < 0) return; /* a pipe */
     if (newlines_cr_is_data(f)) sc->breaks = SCRIPT_UNIX;
     (void)fseeko(f, at, SEEK_SET); /* a failure is reported below */
     script_init(&ahead, sc->session);
-    while (!may_ask && getline(&line, &cap, f) >= 0) {
-        may_ask = transaction_may_ask(line) || strcasestr(line, "sqlite_sequence");
-        writes = writes || script_may_write(line);
-    }
-    if (!past->knows_tables && sc->session->knows_nofk && (may_ask || writes))
-        session_learn(sc->session, past);
-    may_ask = (may_ask || past->askers.len > 0) && fseeko(f, at, SEEK_SET) == 0;
+    while (!may_ask && getline(&line, &cap, f) >= 0)
+        may_ask = strcasestr(line, "sqlite_sequence");
+    may_ask = may_ask && fseeko(f, at, SEEK_SET) == 0;
     ahead.looks = true;
-    past_share(&ahead.behind, past);
     while (may_ask && !ahead.together && !ahead.over &&
            (len = script_read_line(&ahead, &line, &cap, f)) >= 0)
         script_take_input(&ahead, line, (size_t)len);

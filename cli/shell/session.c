@@ -18,6 +18,8 @@
 #include "cli/text/dumped.h"
 #include "cli/text/exports.h"
 #include "cli/text/json.h"
+#include "cli/text/leftover.h"
+#include "cli/shell/parameters.h"
 #include "cli/terminal/line.h"
 #include "cli/client/names.h"
 #include "cli/text/pragma.h"
@@ -53,7 +55,6 @@ void session_init(struct session *s, struct client *client)
                           .consistency = CONSISTENCY_WEAK,
                           .output = stdout,
                           .errors = stdout};
-    past_init(&s->past);
     buf_init(&s->headers, 0);
     s->colour = isatty(STDOUT_FILENO) && (!no_colour || *no_colour == '\0');
 }
@@ -66,7 +67,8 @@ void session_fini(struct session *s)
     free(s->null_text);
     free(s->table_name);
     transaction_clear(&s->transaction);
-    past_fini(&s->past);
+    json_decref(s->parameters);
+    connection_close(&s->connection, s->client);
 }
 
 /* --- answers ---------------------------------------------------------------------- */
@@ -128,19 +130,45 @@ static void session_end_at_lost_output(struct session *s)
     session_stop(s);
 }
 
-static bool session_send_any(struct session *s, const struct client_request *request,
-                             struct client_reply *reply)
+static bool session_check_sent(struct session *s, const struct client_request *request,
+                               enum err e, const struct why *why)
 {
-    struct why why;
-    enum err e = client_send(s->client, request, reply, &why);
-
     if (!e) return true;
     if (e == ERR_CANCELLED) s->cancelled = true;
     if (request->download == stdout && ferror(stdout))
         session_end_at_lost_output(s);
     else
-        session_fail(s, "%s", why.text);
+        session_fail(s, "%s", why->text);
     return false;
+}
+
+static bool session_send_any(struct session *s, const struct client_request *request,
+                             struct client_reply *reply)
+{
+    struct why why;
+
+    return session_check_sent(s, request, client_send(s->client, request, reply, &why),
+                              &why);
+}
+
+static bool session_send_connected(struct session *s,
+                                   const struct client_request *request,
+                                   const char *option, struct client_reply *reply)
+{
+    struct why why;
+
+    if (s->live.state == LIVE_FAILED) connection_rollback(&s->connection, s->client);
+    enum err e = connection_send(&s->connection, s->client, request, option, reply, &why);
+
+    return session_check_sent(s, request, e, &why);
+}
+
+bool session_send_sql(struct session *s, const struct client_request *request,
+                      struct client_reply *reply)
+{
+    if (!session_send_connected(s, request, "", reply)) return false;
+    if (reply->status == 401) session_fail_unauthorized(s);
+    return reply->status != 401;
 }
 
 void session_fail_unauthorized(struct session *s)
@@ -337,6 +365,23 @@ static void session_show_table(struct session *s, const json_t *result)
     buf_fini(&text);
 }
 
+/* Rows are [id, parent, unused, detail]. A plan never goes to an export file. */
+static void session_show_plan(const json_t *rows, json_int_t parent, int depth)
+{
+    if (depth == 0 && json_array_size(rows) > 0) puts("QUERY PLAN");
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i), *detail = json_array_get(row, 3);
+        json_int_t id = json_integer_value(json_array_get(row, 0));
+
+        if (json_integer_value(json_array_get(row, 1)) != parent || id <= parent)
+            continue;
+        printf("%*s", 2 * depth + 2, "");
+        shown_put(stdout, json_string_value(detail), json_string_length(detail));
+        putchar('\n');
+        session_show_plan(rows, id, depth + 1);
+    }
+}
+
 void session_show_error(struct session *s, const json_t *error)
 {
     const char *text = json_is_string(error) ? json_string_value(error) : "";
@@ -447,6 +492,20 @@ static bool session_is_raised(struct session *s, const json_t *error)
     return raised;
 }
 
+/* A script continues only after errors that sqlite3 would report too. */
+static bool session_error_stops(struct session *s, const json_t *error)
+{
+    enum {
+        CODE_ABORT = 4,
+        CODE_CONSTRAINT = 19
+    }; /* the former: TEMP objects were lost */
+
+    if (!refused_by_node(json_string_value(error))) return false;
+    if (!session_has_connection(s)) return !session_is_raised(s, error);
+    if (s->unbuffered) return s->connection.sqlite_code == CODE_ABORT;
+    return s->connection.sqlite_code != CODE_CONSTRAINT;
+}
+
 /* The answer's results, which the caller ends with *json; NULL: there are none but an
  * error of the whole, which was reported. */
 static const json_t *session_results_of(struct session *s,
@@ -454,7 +513,8 @@ static const json_t *session_results_of(struct session *s,
 {
     const json_t *error;
     /* 503 with an answer: the node could not carry it out, and says why. */
-    bool told = reply->status == 503 && reply->body.len > 0 && reply->body.data[0] == '{';
+    bool told = (reply->status == 503 || session_has_connection(s)) &&
+                reply->body.len > 0 && reply->body.data[0] == '{';
 
     *json = NULL;
     if (reply->status != 200 && !told) {
@@ -483,6 +543,11 @@ enum session_sql session_show_reply(struct session *s, const struct client_reply
         results && !session_last_error(results) ? SESSION_SQL_DONE : SESSION_SQL_FAILED;
     size_t i;
 
+    if (s->shows_plan && results) { /* the statement itself reports any error */
+        session_show_plan(json_object_get(json_array_get(results, 0), "values"), 0, 0);
+        json_decref(json);
+        return SESSION_SQL_DONE;
+    }
     if (may_go_on && session_is_incomplete(s, results))
         outcome = SESSION_SQL_INCOMPLETE;
     else
@@ -492,8 +557,7 @@ enum session_sql session_show_reply(struct session *s, const struct client_reply
         }
     /* To the sqlite3 shell, too, a paste is one input, which ends at its first error. */
     if (!results || (outcome == SESSION_SQL_FAILED && session_is_typed(s)) ||
-        (refused_by_node(json_string_value(session_last_error(results))) &&
-         !session_is_raised(s, session_last_error(results))))
+        session_error_stops(s, session_last_error(results)))
         session_stop(s);
     json_decref(json);
     return outcome;
@@ -566,6 +630,16 @@ static bool session_sets_for_reads(char *const *statements, size_t n)
 /* Some ten thousand rows that refer to later ones take SQLite a minute. */
 enum { LARGE_BODY = 64 << 10 };
 
+/* If no TEMP object has to outlive the transaction, it runs as one log entry, which cannot
+ * conflict, survives a failover and has no limit on TEMP data. */
+static const char *session_transaction_option(const struct session *s)
+{
+    const struct transaction *t = &s->transaction;
+
+    if (s->connection.has_temp || !transaction_has_temporary(t)) return "";
+    return s->closing ? "close" : leftover_temp(t) ? "" : "transaction_temp";
+}
+
 static bool session_send_body(struct session *s, const char *path, const struct buf *body,
                               bool transaction, enum client_effect effect,
                               struct client_reply *reply)
@@ -591,7 +665,8 @@ static bool session_send_body(struct session *s, const char *path, const struct 
         request.path = (const char *)whole.data;
         request.body =
             (struct client_body){"application/json", body->data, body->len, NULL};
-        ok = session_send_any(s, &request, reply);
+        ok = session_send_connected(
+            s, &request, transaction ? session_transaction_option(s) : "", reply);
     }
     buf_fini(&whole);
     return ok;
@@ -623,10 +698,11 @@ static void session_append_gathered_json(const struct session *s, struct buf *ou
 
     buf_init(&text, 0);
     session_append_gathered(s, &text, i);
+    buf_append_u8(&text, 0);
     if (buf_error(&text))
         out->error = text.error;
     else
-        json_append_string(out, (const char *)text.data, text.len);
+        parameters_append_statement(s, out, (const char *)text.data);
     buf_fini(&text);
 }
 
@@ -649,7 +725,7 @@ static bool session_send_statements(struct session *s, char *const *statements, 
         if (transaction)
             session_append_gathered_json(s, &body, i);
         else
-            json_append_string(&body, statements[i], strlen(statements[i]));
+            parameters_append_statement(s, &body, statements[i]);
     }
     buf_append_u8(&body, ']');
     ok = session_send_body(s,
@@ -663,6 +739,15 @@ static bool session_send_statements(struct session *s, char *const *statements, 
         client_reply_fini(reply);
         ok = session_send_body(s, reads ? "db/query" : "db/execute", &body, transaction,
                                effect, reply);
+    }
+    /* Any user may change the settings of a connection. */
+    bool setting = session_has_connection(s) && n == 1 && pragma_read(*statements).name;
+
+    for (int i = 0;
+         i < 2 && ok && setting && (reply->status == 401 || reply->status == 403); i++) {
+        client_reply_fini(reply);
+        ok = session_send_body(s, i == 0 ? "db/execute" : "db/query", &body, transaction,
+                               CLIENT_READS, reply);
     }
     buf_fini(&body);
     if (ok && reply->status == 401) session_fail_unauthorized(s);
@@ -716,7 +801,6 @@ enum session_sql session_sql(struct session *s, const char *sql, bool may_go_on)
     else
         session_stop(s);
     if (outcome == SESSION_SQL_FAILED) session_advise_restore(s, &reply);
-    if (outcome == SESSION_SQL_DONE) past_add(&s->past, &statement, 1);
     client_reply_fini(&reply);
     return outcome;
 }
@@ -804,7 +888,7 @@ static enum committed session_refused_or_not(const struct client_reply *reply)
     return refused ? COMMITTED_NOTHING : COMMITTED_PERHAPS;
 }
 
-/* The entry is in a log, and may still be applied. */
+/* The entry is in a log, and may still be applied.  For responses without a failure class. */
 static bool session_is_doubtful(const struct client_reply *reply)
 {
     static const char *const words[] = {"leadership lost", "outcome is unknown",
@@ -841,7 +925,10 @@ static enum committed session_show_committed(struct session *s,
                 commands_end_once(s, s->once);
         }
         outcome = COMMITTED;
-    } else if (json && !session_is_doubtful(reply)) {
+    } else if (s->connection.failure == CONNECTION_UNKNOWN) {
+        outcome = COMMITTED_PERHAPS;
+    } else if (json && reply->status != 413 &&
+               !(s->connection.failure ? reply->doubtful : session_is_doubtful(reply))) {
         session_fail(s, "nothing of the transaction was done");
         outcome = COMMITTED_NOTHING;
     } else if (reply->status == 413) {
@@ -926,11 +1013,23 @@ static void session_advise_to_look(struct session *s)
             t->statements[i - 1]);
 }
 
+/* A load runs outside the connection, without its TEMP objects or parameters. */
+static bool session_needs_load(const struct session *s)
+{
+    const struct transaction *t = &s->transaction;
+    bool connected = session_has_connection(s);
+
+    if (!dumped_needs_load(t, connected)) return false;
+    return t->encoding ||
+           !(s->connection.has_temp || json_object_size(s->parameters) > 0 ||
+             (connected && !s->closing && leftover_temp(t)));
+}
+
 static enum committed session_send_transaction(struct session *s,
                                                struct client_reply *reply)
 {
     struct transaction *t = &s->transaction;
-    bool dump = dumped_needs_load(t), rows = dump && session_owes_rows(s);
+    bool dump = session_needs_load(s), rows = dump && session_owes_rows(s);
     const char *set;
 
     for (size_t i = 0; i < t->n; i++)
@@ -966,7 +1065,7 @@ bool session_is_watched(const struct session *s)
     return s->input && s->reading == 0 && !s->more_follows && !line_has_more(s->input);
 }
 
-static enum session_sql session_commit_part(struct session *s)
+static enum session_sql session_commit_at_once(struct session *s)
 {
     struct transaction *t = &s->transaction;
     enum committed outcome = COMMITTED;
@@ -982,8 +1081,6 @@ static enum session_sql session_commit_part(struct session *s)
     if (n > 0) outcome = session_send_transaction(s, &reply);
     client_reply_fini(&reply);
     if (outcome == COMMITTED_PERHAPS) session_advise_to_look(s);
-    if (outcome == COMMITTED || outcome == COMMITTED_PERHAPS)
-        past_add(&s->past, t->statements, t->n);
     if (outcome == COMMITTED_NEVER && session_is_watched(s))
         puts("The transaction is dropped, as what followed may need that: say all of it "
              "again, from BEGIN on.");
@@ -1000,35 +1097,19 @@ static enum session_sql session_commit_part(struct session *s)
 enum session_sql session_commit(struct session *s)
 {
     struct transaction *t = &s->transaction;
-    enum session_sql outcome = SESSION_SQL_DONE;
-    struct exports parts;
-    struct why why;
-    enum err e = exports_plan(&parts, t, &s->past, session_exports_to(s->output),
-                              session_exports_to(s->once_owed == 1 ? stdout : s->output),
-                              !s->settings, &why);
+    const char *write =
+        exports_later_write(t, session_exports_to(s->output),
+                            session_exports_to(s->once_owed == 1 ? stdout : s->output));
 
-    /* It cannot be split after its exports, so the server holds it open meanwhile. */
-    if (e == ERR_INVALID && s->settings && !s->gathers && !t->encoding &&
-        !dumped_needs_load(t)) {
-        exports_fini(&parts);
+    if (!write) return session_commit_at_once(s);
+    if (s->settings && !s->gathers && !session_needs_load(s))
         return live_run_gathered(s) ? SESSION_SQL_DONE : SESSION_SQL_FAILED;
-    }
-    while (!e && !(e = exports_take(&parts, t, &s->past, &why))) {
-        outcome = session_commit_part(s);
-        if (!exports_next(&parts)) break;
-        if (outcome == SESSION_SQL_DONE && !session_gives_up(s)) continue;
-        session_fail_with(s, "not run, nor what follows it, as it may need what failed",
-                          exports_next(&parts));
-        s->told = true;
-        outcome = SESSION_SQL_FAILED;
-        break;
-    }
-    if (e) {
-        session_fail(s, "not run, as %s", why.text);
-        session_abandon(s);
-    }
-    exports_fini(&parts);
-    return e ? SESSION_SQL_FAILED : outcome;
+    session_fail_with(s,
+                      "not run, as what is temporary ties a write to the rows before it, "
+                      "which may get lost",
+                      write);
+    session_abandon(s);
+    return SESSION_SQL_FAILED;
 }
 
 bool session_owes_rows(const struct session *s)
@@ -1083,23 +1164,35 @@ void session_abandon(struct session *s)
 static bool session_send_query(struct session *s, const char *sql,
                                struct client_reply *reply)
 {
-    struct client_request request = {.method = "GET"};
-    struct buf path;
+    struct client_request request = {.method = "GET", .effect = CLIENT_READS};
+    struct buf path, body;
     bool ok = false;
 
     *reply = (struct client_reply){0};
     buf_init(&path, 0);
-    buf_printf(&path, "db/query?level=%s&q=", session_consistency_name(s->consistency));
-    client_append_escaped(&path, sql);
+    buf_init(&body, 0);
+    buf_printf(&path, "db/query?level=%s", session_consistency_name(s->consistency));
+    if (session_has_connection(s)) {
+        buf_append_u8(&body, '[');
+        parameters_append_statement(s, &body, sql);
+        buf_append_u8(&body, ']');
+        request.method = "POST";
+        request.body =
+            (struct client_body){"application/json", body.data, body.len, NULL};
+    } else {
+        buf_append_str(&path, "&q=");
+        client_append_escaped(&path, sql);
+    }
     if (s->timer) session_append_flag(&path, "timings");
     if (s->blob_array) session_append_flag(&path, "blob_array");
     buf_append(&path, "", 1);
     request.path = (const char *)path.data;
-    if (buf_error(&path))
+    if (buf_error(&path) || buf_error(&body))
         session_fail(s, "out of memory");
     else
-        ok = session_send(s, &request, reply);
+        ok = session_send_sql(s, &request, reply);
     buf_fini(&path);
+    buf_fini(&body);
     return ok;
 }
 
@@ -1135,39 +1228,30 @@ json_t *session_ask(struct session *s, const char *sql)
     return rows;
 }
 
-void session_learn(struct session *s, struct past *p)
+int64_t session_probe(struct session *s, const char *sql)
 {
-    /* All of it only where something may ask. */
-    static const char SQL[] =
-        "SELECT sql FROM sqlite_schema WHERE type='view' OR sql LIKE '%WITHOUT%ROWID%' "
-        "OR "
-        "sql LIKE '%IGNORE%' OR EXISTS(SELECT 1 FROM sqlite_schema WHERE sql LIKE "
-        "'%changes%' OR sql LIKE '%last_insert_rowid%')";
-    struct client_request request = {.method = "GET"};
-    struct buf path;
     struct client_reply reply = {0};
-    const json_t *rows, *row;
     json_t *json = NULL;
-    size_t i;
+    struct buf path;
 
-    p->knows_tables = true;
     buf_init(&path, 0);
     buf_append_str(&path, "db/query?q=");
-    client_append_escaped(&path, SQL);
+    client_append_escaped(&path, sql);
     buf_append_u8(&path, 0);
-    request.path = (const char *)path.data;
-    if (!buf_error(&path) && !client_send(s->client, &request, &reply, NULL) &&
-        reply.status == 200)
+    const struct client_request request = {.method = "GET",
+                                           .path = (const char *)path.data};
+
+    if (!buf_error(&path) && !client_send(s->client, &request, &reply, NULL))
         (void)!json_read(&json, (const char *)reply.body.data, reply.body.len, NULL);
-    rows = json_object_get(json_array_get(json_object_get(json, "results"), 0), "values");
-    json_array_foreach(rows, i, row)
-    {
-        const char *sql = json_string_value(json_array_get(row, 0));
-        if (sql) past_learn(p, sql);
-    }
+    const json_t *result = json_array_get(json_object_get(json, "results"), 0);
+    const json_t *value =
+        json_array_get(json_array_get(json_object_get(result, "values"), 0), 0);
+    int64_t number = json_is_integer(value) ? json_integer_value(value) : -1;
+
     buf_fini(&path);
     json_decref(json);
     client_reply_fini(&reply);
+    return number;
 }
 
 /* --- foreign keys ----------------------------------------------------------------- */
@@ -1300,6 +1384,7 @@ enum err session_connect(struct session *s, struct why *why)
     enum err e = client_send(s->client, &request, &reply, why);
 
     if (!e) session_learn_about_server(s, &reply);
+    if (!e && s->settings) connection_open(&s->connection, s->client);
     if (!e && !s->quiet) {
         const char *version = *reply.version ? reply.version : "unknown";
         /* Who may not see the status is asked for a password. */

@@ -14,7 +14,6 @@
 #include "cli/shell/keys.h"
 #include "cli/shell/live.h"
 #include "cli/shell/settings.h"
-#include "cli/text/past.h"
 #include "cli/text/render.h"
 #include "cli/text/sqltext.h"
 #include "cli/text/transaction.h"
@@ -45,6 +44,8 @@ struct session {
     struct buf headers; /* the lines of names that went to files: see columns_note() */
     bool output_has_bom, stdout_has_bom;
     struct stat base64_file; /* the last CSV or list file that received a BLOB */
+    bool explains;           /* .eqp */
+    json_t *parameters;      /* owned; parameters.h */
     bool echo, mode_chosen;
     bool colour;
     bool quiet;
@@ -57,13 +58,21 @@ struct session {
     struct live live;
     bool untimed_transactions; /* a migration or its COMMIT may take minutes */
     bool gathers;              /* typed transactions, too */
+    bool unbuffered;           /* .gather never */
     struct transaction transaction;
-    struct past past;   /* what was run before that */
+    struct connection connection;
+    bool closing;       /* the transaction being sent is the last of the session */
     bool enforces_keys; /* the server, foreign keys, when the session began */
     bool hides_keys;    /* it does not say so */
     uint64_t settings;  /* settings.h */
     bool knows_nofk;    /* the server: it can let them be for one request */
     struct keys keys;
+    enum {
+        SCHEMA_UNKNOWN,
+        SCHEMA_PLAIN,
+        SCHEMA_READS_COUNTERS
+    } schema;              /* without a connection */
+    size_t write_requests; /* likewise */
 
     bool cancelled;  /* the last command was ended by Ctrl-C */
     bool failed;     /* something did, in the running script or one that it read */
@@ -76,11 +85,18 @@ struct session {
     bool told_of_base64;
     bool awaits_from;  /* the running query may get its FROM on the next line */
     bool shows_sql;    /* the rows of the running query are statements */
+    bool shows_plan;   /* or a query plan */
     bool more_follows; /* the running statement, in what was pasted or typed with it */
     bool misread;      /* SQLite could not read a statement; for who asks to reset */
     unsigned sql_line; /* of a script, while a statement of it runs by itself; else 0 */
     unsigned line;     /* of the script, while a command in it runs; else 0 */
 };
+
+/* False with rqlite and older servers, where each request stands alone. */
+static inline bool session_has_connection(const struct session *s)
+{
+    return s->connection.state != NULL;
+}
 
 const char *session_consistency_name(enum consistency c);
 bool session_consistency_find(enum consistency *out, const char *name);
@@ -130,6 +146,10 @@ void session_append_settings(const struct session *s, struct buf *path, bool may
  * *reply in any case. */
 bool session_send(struct session *s, const struct client_request *request,
                   struct client_reply *reply);
+
+/* The same for SQL, on the connection. */
+bool session_send_sql(struct session *s, const struct client_request *request,
+                      struct client_reply *reply);
 
 /* As session_send(), and any status but 200 is reported, too, with the body. */
 bool session_send_ok(struct session *s, const struct client_request *request,
@@ -199,7 +219,7 @@ bool session_is_watched(const struct session *s);
 
 /* End the transaction that was gathered: carry out all of it or nothing.  When
  * nothing was done and a person sees it, it stays open, unless something stands behind a
- * statement that failed.  One that is implied may go in parts (exports.h) ... */
+ * statement that failed... */
 enum session_sql session_commit(struct session *s);
 
 /* ... or nothing.  A script is told first what it would have done: that may be all it is
@@ -219,14 +239,13 @@ void session_abandon(struct session *s);
 /* The rows of a query, which the caller ends; NULL when it failed, which was reported. */
 json_t *session_ask(struct session *s, const char *sql);
 
-/* Have p learn of the tables, views and triggers that are there, as far as they make a difference to it.  Who
- * may not read them goes on without. */
-void session_learn(struct session *s, struct past *p);
-
 /* What was written to the output is to be there.  If not, it is false and a script ends, as it
  * may be about to delete what was shown.  That is said, but of standard output only if
  * something is left out, or in the end: who leaves a pipe wants no more of it. */
 bool session_flush(struct session *s);
+
+/* Query one integer outside the connection. Returns -1 after a failure, without reporting it. */
+int64_t session_probe(struct session *s, const char *sql);
 
 /* Ask db/query, as the commands do that show tables. */
 void session_query(struct session *s, const char *sql);

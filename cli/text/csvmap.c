@@ -137,6 +137,17 @@ bool csvmap_is_number(const char *text, size_t len)
     return digits > 0 && text == end;
 }
 
+bool csvmap_may_be_grouped(const char *text, size_t len)
+{
+    const char *end = text + len;
+
+    csvmap_skip(&text, end, " +-", len);
+    if (!csvmap_skip(&text, end, "123456789", 1)) return false;
+    csvmap_skip(&text, end, "0123456789", 2);
+    return csvmap_skip(&text, end, ".", 1) &&
+           csvmap_skip(&text, end, "0123456789", 3) == 3 && text == end;
+}
+
 bool csvmap_is_total(const char *text, size_t len)
 {
     return csvmap_is_similar("total", text, len) ||

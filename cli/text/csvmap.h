@@ -16,7 +16,8 @@ struct csvmap_tally {
 struct csvmap_column {
     const char *name; /* borrowed */
     bool numeric, rowid;
-    struct csvmap_tally text; /* values of a numeric column that are not numbers */
+    struct csvmap_tally text;    /* values of a numeric column that are not numbers */
+    struct csvmap_tally grouped; /* see csvmap_may_be_grouped() */
 };
 
 struct csvmap {
@@ -48,6 +49,9 @@ void csvmap_select(struct csvmap *map, const json_t *header);
 
 /* Would SQLite's numeric affinity convert this text? */
 bool csvmap_is_number(const char *text, size_t len);
+
+/* Could the point in this number be a thousands separator, as in 1.500? */
+bool csvmap_may_be_grouped(const char *text, size_t len);
 
 /* Is this the label that a spreadsheet gives a row of sums? */
 bool csvmap_is_total(const char *text, size_t len);

@@ -103,7 +103,7 @@ bool dumped_empties_counters(const char *sql)
     return len == 0;
 }
 
-bool dumped_needs_load(const struct transaction *t)
+bool dumped_needs_load(const struct transaction *t, bool connected)
 {
     bool creates = false, counts = false;
 
@@ -116,10 +116,10 @@ bool dumped_needs_load(const struct transaction *t)
         if (dumped_inserts_infinite(t->statements[i])) return true;
         counts |= dumped_empties_counters(token);
         creates |= sqltext_is(token, len, "CREATE");
-        if (transaction_sets(token)) return true;
+        if (!connected && transaction_sets(token)) return true;
         if (sqltext_skip(&token, "PRAGMA") &&
             (sqltext_skip(&token, "writable_schema") ||
-             sqltext_skip(&token, "ignore_check_constraints")))
+             (!connected && sqltext_skip(&token, "ignore_check_constraints"))))
             return true;
     }
     return creates && counts;

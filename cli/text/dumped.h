@@ -10,8 +10,9 @@
 #include "cli/text/transaction.h"
 
 /* Is the transaction a dump, in which some tables are described and not created, counters
- * are set that may not be there, or rows are taken unseen? */
-bool dumped_needs_load(const struct transaction *t);
+ * are set that may not be there, or rows are taken unseen?  Without a connection, only a load
+ * keeps settings private. */
+bool dumped_needs_load(const struct transaction *t, bool connected);
 
 /* DELETE FROM sqlite_sequence, where a file has a table with AUTOINCREMENT.  Some say WHERE 1. */
 bool dumped_empties_counters(const char *sql);

@@ -4,9 +4,78 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/text/past.h"
 #include "cli/text/sqltext.h"
 #include "core/base/buf.h"
+
+struct object {
+    struct sqltext_word type, name;
+};
+
+/* TABLE IF EXISTS temp.t. The name is empty in any other schema. */
+static struct object leftover_read_object(const char **at)
+{
+    struct object o = {.type = sqltext_next(at)};
+
+    if (sqltext_skip(at, "IF")) {
+        (void)sqltext_skip(at, "NOT");
+        (void)sqltext_skip(at, "EXISTS");
+    }
+    o.name = sqltext_next(at);
+    if (!sqltext_skip(at, ".")) return o;
+    bool temp = sqltext_is_called(o.name, "temp");
+
+    o.name = sqltext_next(at);
+    if (!temp) o.name.len = 0;
+    return o;
+}
+
+static bool leftover_is_dropped(const struct transaction *t, size_t from, struct object o)
+{
+    bool dropped = false;
+
+    for (size_t i = from; i < t->n; i++) {
+        const char *at = t->statements[i];
+        bool drops = sqltext_skip(&at, "DROP");
+
+        if (sqltext_skip(&at, "ROLLBACK")) return false;
+        if (!drops && !sqltext_skip(&at, "ALTER")) continue;
+        struct object other = leftover_read_object(&at);
+
+        if (!sqltext_same(other.type, o.type) || !sqltext_same(other.name, o.name))
+            continue;
+        dropped |= drops;
+        if (sqltext_skip(&at, "RENAME") && sqltext_skip(&at, "TO"))
+            o.name = sqltext_next(&at);
+    }
+    return dropped;
+}
+
+bool leftover_temp(const struct transaction *t)
+{
+    for (size_t i = 0; i < t->n; i++) {
+        const char *at = t->statements[i];
+
+        if (!transaction_makes_temporary(at) || !sqltext_skip(&at, "CREATE")) continue;
+        if (sqltext_skip(&at, "UNIQUE") || sqltext_skip(&at, "INDEX")) continue;
+        (void)(sqltext_skip(&at, "TEMP") || sqltext_skip(&at, "TEMPORARY") ||
+               sqltext_skip(&at, "VIRTUAL"));
+        if (!leftover_is_dropped(t, i + 1, leftover_read_object(&at))) return true;
+    }
+    return false;
+}
+
+bool leftover_attached(const struct transaction *t)
+{
+    size_t attached = 0, detached = t->n_detached;
+
+    for (size_t i = 0; i < t->n; i++) {
+        const char *at = t->statements[i];
+
+        attached += sqltext_skip(&at, "ATTACH");
+        detached += sqltext_skip(&at, "DETACH");
+    }
+    return attached > detached;
+}
 
 /* Whole statements.  Those that write rows are left out; each other ends with a NUL in *kept. */
 static void leftover_keep(struct buf *kept, const char *at, const char *end)
@@ -26,7 +95,6 @@ static void leftover_keep(struct buf *kept, const char *at, const char *end)
 static bool leftover_after(const struct buf *kept)
 {
     char *text = (char *)kept->data, **statements;
-    struct past p;
     size_t n = 0;
     bool left;
 
@@ -34,10 +102,9 @@ static bool leftover_after(const struct buf *kept)
     statements = calloc(n + 1, sizeof *statements);
     if (!statements) return true;
     for (size_t i = 0; i < n; text += strlen(text) + 1) statements[i++] = text;
-    past_init(&p);
-    past_add(&p, statements, n);
-    left = past_has_temporary(&p);
-    past_fini(&p);
+    const struct transaction all = {.statements = statements, .n = n};
+
+    left = leftover_temp(&all) || leftover_attached(&all);
     free(statements);
     return left;
 }
@@ -50,7 +117,7 @@ static bool leftover_is_possible(FILE *f)
     bool possible = false;
 
     while (!possible && getline(&line, &cap, f) >= 0)
-        possible = transaction_may_ask(line);
+        possible = strcasestr(line, "temp") || strcasestr(line, "attach");
     free(line);
     rewind(f);
     return possible;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * leftover: does a file of SQL that is sent whole leave something TEMP or attached?
+ * Finds TEMP objects and attached databases that statements create and do not remove.
+ * In doubt, an object counts as left over.
  */
 #ifndef CLI_TEXT_LEFTOVER_H
 #define CLI_TEXT_LEFTOVER_H
@@ -8,7 +9,12 @@
 #include <stdbool.h>
 #include <stdio.h>
 
-/* True, too, if there is too little memory to tell.  f is at its beginning, before and after. */
+#include "cli/text/transaction.h"
+
+bool leftover_temp(const struct transaction *t);
+bool leftover_attached(const struct transaction *t);
+
+/* Either kind, in a SQL file, which is rewound. */
 bool leftover_in(FILE *f);
 
 #endif

@@ -24,6 +24,8 @@ void transaction_clear(struct transaction *t)
 {
     transaction_cut(t->statements, &t->n, 0);
     transaction_cut(t->savepoints, &t->n_savepoints, 0);
+    transaction_cut(t->detached, &t->n_detached, 0);
+    free(t->detached);
     free(t->statements);
     free(t->savepoints);
     free(t->encoding);
@@ -69,15 +71,6 @@ const char *transaction_mark(const struct transaction *t, size_t i)
     return *transaction_commits_at(t, i) ? "/*+commit*/" : "";
 }
 
-enum err transaction_copy(struct transaction *t, const struct transaction *from, size_t i,
-                          struct why *why)
-{
-    enum err e = transaction_keep(t, from->statements[i], why);
-
-    if (!e && *transaction_commits_at(from, i)) transaction_note_commit(t);
-    return e;
-}
-
 const char *transaction_as_said(const struct transaction *t, size_t i)
 {
     return strcmp(t->statements[i], INNER_END) == 0 ? "COMMIT" : t->statements[i];
@@ -118,7 +111,7 @@ static struct says transaction_read_statement(const char *sql)
 
     if (says.verb == VERB_OTHER) return says;
     if (says.verb == VERB_BEGIN && !sqltext_skip(&at, "DEFERRED") &&
-        !sqltext_skip(&at, "IMMEDIATE"))
+        !sqltext_skip(&at, "IMMEDIATE") && !sqltext_skip(&at, "CONCURRENT"))
         (void)sqltext_skip(&at, "EXCLUSIVE");
     if (says.verb < VERB_SAVEPOINT && sqltext_skip(&at, "TRANSACTION")) {
         const char *behind = at; /* a name, which means nothing */
@@ -207,7 +200,7 @@ static bool transaction_is_name(const char *token, size_t len, const char *name)
 }
 
 /* CREATE TEMP ..., CREATE TABLE temp.t, or ATTACH, which only memory can follow. */
-static bool transaction_makes_temporary(const char *sql)
+bool transaction_makes_temporary(const char *sql)
 {
     static const char *const WHAT[] = {"UNIQUE",  "VIRTUAL", "TABLE", "INDEX", "VIEW",
                                        "TRIGGER", "IF",      "NOT",   "EXISTS"};
@@ -293,12 +286,6 @@ bool transaction_has_temporary(const struct transaction *t)
     return false;
 }
 
-bool transaction_may_ask(const char *text)
-{
-    return strcasestr(text, "changes") || strcasestr(text, "last_insert_rowid") ||
-           strcasestr(text, "temp") || strcasestr(text, "attach");
-}
-
 /* CREATE VIEW v AS SELECT changes(): not it asks, but who uses what it makes. */
 static bool transaction_asks_later(const char *sql)
 {
@@ -317,65 +304,69 @@ static bool transaction_asks_later(const char *sql)
     return !sqltext_skip(&at, "AS");
 }
 
-/* By a function, which has no arguments: a table of that name has its columns there. */
-static unsigned transaction_question_named(const char *name, size_t len)
+/* A table of the same name would have columns between the parentheses. */
+static bool transaction_calls(const char *sql, const char *function)
 {
-    const char *at = name + len;
-
-    if (!sqltext_skip(&at, "(") || !sqltext_skip(&at, ")")) return 0;
-    return transaction_is_name(name, len, "total_changes") ? TRANSACTION_ASKS_TOTAL
-           : transaction_is_name(name, len, "changes")     ? TRANSACTION_ASKS_CHANGES
-           : transaction_is_name(name, len, "last_insert_rowid") ? TRANSACTION_ASKS_NUMBER
-                                                                 : 0;
+    if (!strcasestr(sql, function)) return false;
+    for (struct sqltext_word w; (w = sqltext_next(&sql)).len > 0;)
+        if (sqltext_is_called(w, function) && sqltext_skip(&sql, "(") &&
+            sqltext_skip(&sql, ")"))
+            return true;
+    return false;
 }
 
-/* The body of a trigger may ask for what it has done itself; and before it begins, the row that
- * sets it off was inserted. */
-static unsigned transaction_questions_of_trigger(const char *sql)
+enum transaction_ties transaction_missing_counter(const struct transaction *t,
+                                                  const char *sql)
 {
-    unsigned asks = 0, answered = 0, next = 0;
-    const char *at = sql;
-    size_t len;
+    if (transaction_asks_later(sql)) return TRANSACTION_FREE;
+    if (transaction_calls(sql, "total_changes")) return TRANSACTION_COUNTS;
+    bool changes = transaction_calls(sql, "changes");
+    bool rowid = transaction_calls(sql, "last_insert_rowid");
 
-    for (bool first = false; at = sqltext_token(at, &len), len > 0; at += len) {
-        const char *behind = at + len;
-        bool inserts = sqltext_is(at, len, "INSERT") || sqltext_is(at, len, "REPLACE");
+    for (size_t i = t->n; i > 0 && (changes || rowid); i--) {
+        const char *write = t->statements[i - 1];
 
-        asks |= transaction_question_named(at, len) & ~answered;
-        if (sqltext_is(at, len, "AFTER") && sqltext_skip(&behind, "INSERT"))
-            answered |= TRANSACTION_ASKS_NUMBER;
-        if (first &&
-            (inserts || sqltext_is(at, len, "UPDATE") || sqltext_is(at, len, "DELETE")))
-            next = TRANSACTION_ASKS_CHANGES | (inserts ? TRANSACTION_ASKS_NUMBER : 0);
-        first = *at == ';' || sqltext_is(at, len, "BEGIN");
-        if (first) answered |= next, next = 0;
+        if (sqltext_kind(write) != SQLTEXT_WRITES) continue;
+        changes = false;
+        if (sqltext_has(write, "INTO") && sqltext_has(write, "VALUES") &&
+            !sqltext_has(write, "IGNORE") && !sqltext_has(write, "CONFLICT"))
+            rowid = false;
     }
-    return asks;
-}
-
-unsigned transaction_questions(const char *sql, bool *later)
-{
-    unsigned asks = 0;
-    const char *at = sql;
-    size_t len;
-
-    *later = transaction_asks_later(sql);
-    if (!transaction_may_ask(sql)) return 0;
-    if (*later && sqltext_has(sql, "TRIGGER"))
-        return transaction_questions_of_trigger(sql);
-    for (; at = sqltext_token(at, &len), len > 0; at += len)
-        asks |= transaction_question_named(at, len);
-    return asks;
+    return changes ? TRANSACTION_COUNTS : rowid ? TRANSACTION_NUMBERS : TRANSACTION_FREE;
 }
 
 enum transaction_ties transaction_ties(const char *sql)
 {
-    bool later;
-    unsigned asks = transaction_questions(sql, &later);
-
     if (transaction_makes_temporary(sql)) return TRANSACTION_TEMPORARY;
-    if (later || !asks) return TRANSACTION_FREE;
-    return asks == TRANSACTION_ASKS_NUMBER ? TRANSACTION_NUMBERS : TRANSACTION_COUNTS;
+    return transaction_missing_counter(&(struct transaction){0}, sql);
+}
+
+bool transaction_uses_detached(const struct transaction *t, const char *sql)
+{
+    for (struct sqltext_word w; t->n_detached > 0 && (w = sqltext_next(&sql)).len > 0;)
+        for (size_t i = 0; i < t->n_detached; i++)
+            if (sqltext_same(
+                    w, (struct sqltext_word){t->detached[i], strlen(t->detached[i])}))
+                return true;
+    return false;
+}
+
+bool transaction_detach(struct transaction *t, const char *sql)
+{
+    if (!sqltext_skip(&sql, "DETACH") || transaction_uses_detached(t, sql)) return false;
+    (void)sqltext_skip(&sql, "DATABASE");
+    const struct sqltext_word name = sqltext_next(&sql);
+
+    for (size_t i = 0; i < t->n && sqltext_is_over(sql); i++) {
+        const char *at = t->statements[i];
+
+        if (!sqltext_skip(&at, "ATTACH")) continue;
+        while (!sqltext_skip(&at, "AS") && sqltext_next(&at).len > 0) continue;
+        if (sqltext_same(sqltext_next(&at), name))
+            return !transaction_add(&t->detached, &t->n_detached, name.at, name.len,
+                                    NULL);
+    }
+    return false;
 }
 
 /* --- savepoints ------------------------------------------------------------------- */
@@ -390,30 +381,6 @@ static size_t transaction_find_savepoint(const struct transaction *t,
         if (sqltext_same(sqltext_next(&name), says->name)) return i - 1;
     }
     return t->n_savepoints;
-}
-
-bool transaction_find_undone(bool *undone, char *const *statements, size_t n)
-{
-    size_t *set = calloc(n + 1, sizeof *set), depth = 0; /* where the open ones are */
-
-    if (!set) return false;
-    for (size_t i = 0; i < n; i++) {
-        const struct says says = transaction_read_statement(statements[i]);
-        size_t d = depth;
-
-        if (says.verb == VERB_SAVEPOINT) set[depth++] = i;
-        if (says.verb <= VERB_SAVEPOINT) continue;
-        while (d > 0 &&
-               !sqltext_same(transaction_read_statement(statements[set[d - 1]]).name,
-                             says.name))
-            d--;
-        if (d == 0) continue;
-        depth = says.verb == VERB_RELEASE ? d - 1 : d;
-        if (says.verb == VERB_ROLLBACK_TO)
-            for (size_t j = set[d - 1]; j < i; j++) undone[j] = true;
-    }
-    free(set);
-    return true;
 }
 
 /* --- taking ----------------------------------------------------------------------- */

@@ -6,7 +6,7 @@
  * sends them together at the end, as one request that is carried out whole or not at all.
  * SAVEPOINT begins one, too, which then ends with its RELEASE.
  *
- * TEMP objects and changes() last no longer than a request either.  A script that stands on
+ * TEMP objects end at a failover, and attached databases with their request.  A script that uses
  * them is gathered as if BEGIN stood before and COMMIT behind it: the transaction is
  * implied, and its own transactions are savepoints in it.  Where a file would commit, the node
  * is asked to check deferred foreign keys and to end defer_foreign_keys, as COMMIT does.
@@ -29,6 +29,8 @@ struct transaction {
     size_t n;
     char **savepoints; /* owned; the names of those that are open, the outermost first */
     size_t n_savepoints;
+    char **detached; /* owned; see transaction_detach() */
+    size_t n_detached;
     bool by_savepoint; /* begun by SAVEPOINT, or the inner one is */
     char *encoding;    /* owned: the PRAGMA that came before BEGIN; NULL = none */
     bool implied;      /* begun by nobody */
@@ -68,10 +70,6 @@ MUST_USE enum err transaction_take(struct transaction *t, const char *sql,
 enum transaction_turn transaction_turn_within(const struct transaction *t,
                                               const char *sql);
 
-/* Mark those that a ROLLBACK TO among them takes back; undone comes with n times false.  False: there
- * is too little memory. */
-MUST_USE bool transaction_find_undone(bool *undone, char *const *statements, size_t n);
-
 /* Would the statement begin one? */
 bool transaction_begins(const char *sql);
 
@@ -84,15 +82,16 @@ enum transaction_ties {
 };
 enum transaction_ties transaction_ties(const char *sql);
 
-/* What a statement asks for that others before it have done. */
-enum transaction_question {
-    TRANSACTION_ASKS_TOTAL = 1, /* total_changes() */
-    TRANSACTION_ASKS_CHANGES = 2,
-    TRANSACTION_ASKS_NUMBER = 4 /* last_insert_rowid() */
-};
+bool transaction_makes_temporary(const char *sql);
 
-/* All of these; later: not itself, but whoever uses the view, trigger or table that it makes. */
-unsigned transaction_questions(const char *sql, bool *later);
+/* The counter that the statement reads and nothing in t has set: COUNTS, NUMBERS or FREE. */
+enum transaction_ties transaction_missing_counter(const struct transaction *t,
+                                                  const char *sql);
+
+/* DETACH cannot run in a transaction, so the end of the request performs it. Returns true if
+ * the statement detaches a database that t attached. */
+bool transaction_detach(struct transaction *t, const char *sql);
+bool transaction_uses_detached(const struct transaction *t, const char *sql);
 
 /* Does it set what statements mean, which a file would have for itself, and a cluster for all? */
 bool transaction_sets(const char *sql);
@@ -106,9 +105,6 @@ bool transaction_only_sets(const struct transaction *t);
 /* Does one of its statements make what is temporary? */
 bool transaction_has_temporary(const struct transaction *t);
 
-/* Quickly: may a statement in the text need what those before it did or made? */
-bool transaction_may_ask(const char *text);
-
 /* What to send in front of the statement at i: a mark where a file would commit, else "". */
 const char *transaction_mark(const struct transaction *t, size_t i);
 
@@ -119,10 +115,6 @@ const char *transaction_as_said(const struct transaction *t, size_t i);
 bool transaction_defers(const char *sql);
 /* Was it implied for that alone, and has had that transaction? */
 bool transaction_is_due(const struct transaction *t);
-
-/* Keep the statement at i of another, with its mark. */
-MUST_USE enum err transaction_copy(struct transaction *t, const struct transaction *from,
-                                   size_t i, struct why *why);
 
 /* Gather from here on. */
 void transaction_imply(struct transaction *t);

@@ -21,6 +21,7 @@ CREATE TABLE f(p REFERENCES p); CREATE VIRTUAL TABLE r USING rtree(id, a, b); IN
 COUNTING = """CREATE VIEW told AS SELECT n FROM counted; CREATE VIEW counted AS SELECT changes() AS n;
 CREATE TRIGGER g AFTER DELETE ON c BEGIN INSERT INTO arch VALUES('gone'); END;
 CREATE TRIGGER h BEFORE INSERT ON arch WHEN new.a='asks' BEGIN INSERT INTO log VALUES(changes()); END;"""
+RESET_COUNTERS = "INSERT INTO log(rowid) VALUES(0); DELETE FROM log; DELETE FROM log;"
 SETTINGS = ["recursive_triggers", "legacy_alter_table", "case_sensitive_like", "ignore_check_constraints"]
 SCHEMA = "SELECT type || ' ' || name || ' ' || coalesce(sql LIKE '%REFERENCES \"p2\"%', 0) FROM main.sqlite_schema ORDER BY 1"
 STATE = [SCHEMA, "SELECT 'version ' || user_version FROM pragma_user_version"] + [
@@ -33,7 +34,7 @@ def prefixes_in_sqlite3(start, keys, lines):
     """The state behind no line, the first, the first two, ... all."""
     text = ""
     for n in range(len(lines) + 1):
-        text += "\n".join([".open :memory:", start, "DELETE FROM log; -- so that changes() is 0", f"PRAGMA foreign_keys={keys};",
+        text += "\n".join([".open :memory:", start, RESET_COUNTERS, f"PRAGMA foreign_keys={keys};",
                            ".output /dev/null", *lines[:n], "ROLLBACK;", ".output", ".headers off", *(sql + ";" for sql in STATE), ".print ===", ""])
     out = subprocess.run(["sqlite3"], input=text, capture_output=True, text=True).stdout
     return [state.splitlines() for state in out.split("===\n")[:-1]]
@@ -155,8 +156,8 @@ def test_random_scripts_end_as_in_sqlite3_or_are_refused(server, tmp_path):
     ("nor does that of another SQL", 0, 1, "BEGIN;|ROLLBACK TRAN;|DELETE FROM t;|ROLLBACK;"),
     ("a transaction may have a name", 0, 0, "BEGIN TRANSACTION mig;|DELETE FROM t;|COMMIT TRANSACTION mig;"),
     ("keys come on within one request", 0, 0, "PRAGMA recursive_triggers=ON;|PRAGMA foreign_keys=ON;|DELETE FROM p;"),
-    ("but not for half of it", 0, 1, "CREATE TEMP TABLE k(a);|DELETE FROM p WHERE id=1;|PRAGMA foreign_keys=ON;|DELETE FROM p;"),
-    ("keys matter to ALTER", 1, 1, "PRAGMA legacy_alter_table=ON;|ALTER TABLE p RENAME TO p2;|PRAGMA foreign_keys=OFF;|INSERT INTO p2 VALUES(7);"),
+    ("and for half of a script", 0, 0, "CREATE TEMP TABLE k(a);|DELETE FROM p WHERE id=1;|PRAGMA foreign_keys=ON;|DELETE FROM p;"),
+    ("keys matter to ALTER", 1, 0, "PRAGMA legacy_alter_table=ON;|ALTER TABLE p RENAME TO p2;|PRAGMA foreign_keys=OFF;|INSERT INTO p2 VALUES(7);"),
     ("a value may have any quotes", 1, 0, "CREATE TEMP TABLE k(a);|PRAGMA foreign_keys=[off];|DELETE FROM p;"),
     ("an unknown value is not guessed", 1, 1, "PRAGMA foreign_keys=disable;|DELETE FROM p;"),
     ("a PRAGMA is skipped only if that is all", 0, 1, "PRAGMA journal_mode=WAL INSERT INTO arch SELECT * FROM t;"),
@@ -173,8 +174,8 @@ def test_what_was_guessed_wrong_once(server, tmp_path, name, keys, status, text)
 
 @pytest.mark.parametrize("asks", ["INSERT INTO arch VALUES('asks');", "INSERT INTO log SELECT n FROM told;"])
 def test_triggers_and_views_that_were_there_may_ask_for_changes(server, tmp_path, asks):
-    for way, status in ("pipe", 1), ("file", 0):
-        assert compare(server, tmp_path, ["DELETE FROM t;", asks], 0, way, START + COUNTING) == status
+    for way in "pipe", "file":
+        assert compare(server, tmp_path, ["DELETE FROM t;", asks], 0, way, START + COUNTING) == 0
 
 
 def test_a_script_that_switches_keys_both_ways_leaves_them_as_they_were(server, tmp_path):

@@ -136,3 +136,38 @@ def test_ctrl_c_resets_the_connection_so_that_the_node_stops_at_once():
             with pytest.raises(ConnectionResetError):
                 while connection.recv(4096):
                     pass
+
+
+def test_restore_asks_only_if_data_would_be_lost(server, terminal, tmp_path):
+    shell(*server.address, "CREATE TABLE foo(a)", f".backup {tmp_path}/b.db", "DROP TABLE foo")
+    t = terminal(server)
+    t.command(f".restore {tmp_path}/b.db\r")
+    t.expect("restored successfully")
+    t.command(f".restore {tmp_path}/b.db\r")
+    t.expect(r"\[y/N\] ")
+    t.send("select * from foo\r")
+    t.expect("the database stays as it is")
+
+
+def test_restore_takes_carriage_returns_as_line_endings(server, tmp_path):
+    (tmp_path / "s.sql").write_bytes(b"-- one\rCREATE TABLE t(a); -- two\rINSERT INTO t VALUES('a\rb');\r")
+    assert shell(*server.address, f".restore {tmp_path}/s.sql").stderr == ""
+    assert server.query("SELECT a FROM t") == [["a\rb"]]
+
+
+def test_import_names_the_column_at_fault(server, tmp_path):
+    server.execute("CREATE TABLE t(stock INTEGER, price REAL)")
+    for text, status, message in (("stock,price,note\n1,2,x\n", 1, 'unknown or repeated column "note"'),
+                                  ("stock;price\n1.500;2,5\n", 0, '"stock" received 1 value like 1.500')):
+        (tmp_path / "f.csv").write_text(text)
+        done = shell(*server.address, f".import {tmp_path}/f.csv t")
+        assert done.returncode == status and message in done.stderr
+
+
+def test_version_fullschema_and_eqp(server):
+    server.execute("CREATE TABLE t(a)", "INSERT INTO t VALUES(7)", "ANALYZE")
+    done = shell(*server.address, ".version", ".fullschema", ".mode list", ".eqp on", "SELECT a FROM t", "SELECT nope")
+    assert done.stdout.splitlines()[1:] == [
+        "SQLite " + server.one("SELECT sqlite_version()"), "CREATE TABLE t(a);", "ANALYZE sqlite_schema;",
+        "INSERT INTO sqlite_stat1 VALUES('t',NULL,'1');", "ANALYZE sqlite_schema;", "QUERY PLAN", "  SCAN t", "7"]
+    assert done.stderr == "Error: no such column: nope\n"

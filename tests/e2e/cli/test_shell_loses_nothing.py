@@ -896,7 +896,7 @@ def test_a_statement_does_not_end_at_a_nul(table, tmp_path, text):
 
 # What the sqlite3 shell does in front of DELETE FROM t;, and we can't.
 ONLY_SQLITE = [
-    ".open scratch.db", ".dbconfig enable_trigger off", "SELECT 1\n.open scratch.db", ".save copy.db", ".clone copy.db", ".parameter set :x 5\nINSERT INTO archive SELECT a, :x FROM t;",
+    ".open scratch.db", ".dbconfig enable_trigger off", "SELECT 1\n.open scratch.db", ".save copy.db", ".clone copy.db", ".parameter set ?1 5\nINSERT INTO archive SELECT a, ?1 FROM t;",
     ".mode tcl\n.output copy.sql\nSELECT * FROM t;\n.output",
     ".import short.csv archive", ".import nosuch.csv archive", ".read nosuch.sql", ".backup nosuch/copy.db", ".headers perhaps", ".bail perhaps",
     ".system cp a b", "INSERT INTO archive SELECT a, sqlite_version() FROM t;", "INSERT INTO archive SELECT a, sqlite_version() FROM t",
@@ -941,11 +941,9 @@ def test_what_a_script_sets_ends_with_it(table, setting):
     assert (status, table.count(), table.query(f"PRAGMA {setting}")) == (0, 2, [[0]]), out
 
 
-def test_what_was_undone_with_an_error_is_told(table):
+def test_a_setting_does_not_make_a_script_one_transaction(table):
     script_ = "PRAGMA recursive_triggers=ON;\nINSERT INTO t VALUES(8, 'b');\nALTER TABLE t ADD COLUMN a;\nINSERT INTO t VALUES(9, 'c');\n"
-    status, out = script(table, script_)
-    assert (status, table.count()) == (1, 3)
-    assert "nothing was done from here on: PRAGMA recursive_triggers=ON;" in out
+    assert (script(table, script_)[0], table.count()) == (1, 5)
 
 
 def test_the_first_text_of_a_windows_script_has_its_line_breaks(table, tmp_path):
@@ -990,7 +988,7 @@ def test_a_script_with_temporary_tables_is_one_request(table, tmp_path):
         status, out = run()
         assert (status, table.count()) == (1, 3), (way, out)
         assert "nothing of the transaction was done" in out and "from here on: CREATE TEMPORARY TABLE k" in out, way
-    out = script(table, "CREATE TEMP TABLE k(a);\nSELECT 1;\n.output %s/out\nDROP TABLE t;\n" % tmp_path)[1]
+    out = script(table, "ATTACH ':memory:' AS m;\nSELECT 1;\n.output %s/out\nDROP TABLE t;\n" % tmp_path)[1]
     assert table.count() == 3 and "put BEGIN before that, and COMMIT behind" in out
     out = script(table, "ATTACH ':memory:' AS m;\nCREATE TABLE m.k AS SELECT a FROM t;\nDELETE FROM t;\n"
                         "INSERT INTO t(a) SELECT a FROM m.k;\nVACUUM;\nDETACH m;\n")
@@ -1001,22 +999,19 @@ def test_a_script_with_temporary_tables_is_one_request(table, tmp_path):
     assert table.count() == 2
 
 
-def test_a_script_that_asks_what_it_changed_is_one_request(server, tmp_path):
+def test_a_script_knows_what_it_changed(server, tmp_path):
     text = ("DROP TABLE IF EXISTS s;\nCREATE TABLE s(n INTEGER);\nINSERT INTO s VALUES(5);\nUPDATE s SET n=6;\n"
             "INSERT INTO s SELECT 1 WHERE changes()=0;\nDROP TABLE IF EXISTS gone;\n")
     for way, run in ways(server, tmp_path, text).items():
         server.execute("CREATE TABLE gone(a)")
         status, out = run()
-        assert (status, server.query("SELECT n FROM s")) == (way == "pipe", [[6]]), (way, out)
-        gone = server.query("SELECT name FROM sqlite_schema WHERE name='gone'") == []
-        assert gone == (way != "pipe")  # where it is too late, nothing runs that may count on it
-        assert ("put BEGIN before and COMMIT behind" in out) == (way == "pipe")
-        server.execute("DROP TABLE IF EXISTS gone")
+        assert (status, server.query("SELECT n FROM s")) == (0, [[6]]), (way, out)
+        assert server.query("SELECT name FROM sqlite_schema WHERE name='gone'") == []
     (tmp_path / "rows.csv").write_text("1\n2\n")
     text = (f"DELETE FROM s;\n.mode csv\nINSERT INTO s VALUES(1),(2);\nSELECT changes() AS n;\n.import {tmp_path}/rows.csv s\n"
-            "VACUUM;\nINSERT INTO nosuch VALUES(1);\n.mode line\nDROP TABLE s;\n")
+            "VACUUM;\nINSERT INTO nosuch VALUES(1);\n.mode line\n")
     status, out = ways(server, tmp_path, text)["read"]()
-    assert status == 1 and "n\n2\n" in out, out  # a command ends a request, and an error the script
+    assert status == 1 and "n\n2\n" in out, out
     assert server.query("SELECT n FROM s") == [[1], [2], [1], [2]], out
     text = "CREATE TABLE c(n);\nBEGIN;\nINSERT INTO c VALUES(1);\nINSERT INTO c SELECT changes();\nCOMMIT;\nSELECT nosuch;\n"
     status, out = script(server, text)  # it is one already
@@ -1031,7 +1026,7 @@ def test_a_script_that_was_cut_off_does_nothing(table, terminal, tmp_path, befor
         status, out = run()
         assert (status, table.count()) == (1, 3), (way, out)
         assert "nothing of the transaction was done, as there was no COMMIT" in out, way
-    if (before, begin) == ("SELECT changes();", "BEGIN;"):
+    if (before, begin) == ("CREATE TEMP TABLE x(a);", "BEGIN;"):
         t = terminal(table)
         t.command(f".read {tmp_path}/s.sql\r")
         t.expect("as there was no COMMIT")
@@ -1055,10 +1050,10 @@ def test_a_missing_commit_undoes_no_other_transaction(table, tmp_path, before):
 
 
 def test_an_error_quotes_what_was_written(table, tmp_path):
-    text = "BEGIN;\nDELETE FROM t;\nCOMMIT;\nINSERT INTO t VALUES(changes(), 'n');\nINSERT INTO nope VALUES(1);\n"
+    text = "CREATE TEMP TABLE x(a);\nBEGIN;\nDELETE FROM t;\nCOMMIT;\nINSERT INTO t VALUES(changes(), 'n');\nINSERT INTO nope VALUES(1);\n"
     status, out = ways(table, tmp_path, text)["file"]()
     assert (status, table.count()) == (1, 3)
-    assert "one transaction from here on: DELETE FROM t;" in out and "SAVEPOINT" not in out
+    assert "one transaction from here on: CREATE TEMP TABLE x(a);" in out and "SAVEPOINT" not in out
 
 
 def test_a_script_that_is_cancelled_leaves_no_transaction_open(fake, terminal, tmp_path):
@@ -1086,19 +1081,12 @@ def test_savepoints_end_as_in_a_file(table, text, count):
         table.execute("INSERT INTO t VALUES(1,'x'),(2,'y'),(3,'z')")
 
 
-def test_what_is_temporary_is_refused_where_each_line_is_answered(server, terminal):
-    t = terminal(server)
-    t.command("CREATE TEMP TABLE k(a);\r")
-    t.expect("what is temporary ends with its request: put BEGIN before and COMMIT behind")
-
-
 @pytest.mark.parametrize("script", [
     "UPDATE t SET b='n' WHERE a=1;\nBEGIN;\nINSERT INTO t(b) SELECT 'new' WHERE changes()=0;\nCOMMIT;\n",
     "UPDATE t SET b='n' WHERE a=9;\nSAVEPOINT s;\nINSERT INTO t VALUES(10+changes(), 'new');\nRELEASE s;\n",
     "BEGIN; UPDATE t SET b=b||a; COMMIT;\nBEGIN; DELETE FROM t WHERE changes()=0; COMMIT;\n",
     "BEGIN; UPDATE t SET b='n' WHERE a=9; INSERT INTO t(b) SELECT 'new' WHERE changes()=0; COMMIT;\n"])
 def test_changes_behind_a_begin_knows_what_was_before_it(table, tmp_path, script):
-    """From a file the script is one request; from a pipe it is too late for that, and nothing is guessed."""
     with sqlite3.connect(":memory:") as c:
         c.executescript("CREATE TABLE t(a INTEGER PRIMARY KEY, b UNIQUE); INSERT INTO t VALUES(1,'x'),(2,'y'),(3,'z');" + script)
         want = [list(row) for row in c.execute("SELECT * FROM t")]
@@ -1107,9 +1095,7 @@ def test_changes_behind_a_begin_knows_what_was_before_it(table, tmp_path, script
     done = subprocess.run([RQLITE, "-q", *map(str, table.address)], stdin=pipe.stdout, capture_output=True, text=True, check=False)
     pipe.wait()
     pipe.stdout.close()
-    if "changes() knows of no other request" not in done.stderr:
-        assert table.query("SELECT * FROM t") == want
-    assert len(table.query("SELECT * FROM t")) == 3 or table.query("SELECT * FROM t") == want
+    assert (done.stderr, table.query("SELECT * FROM t")) == ("", want)
     table.execute("DELETE FROM t", "INSERT INTO t VALUES(1,'x'),(2,'y'),(3,'z')")
     assert shell("-q", *table.address, "-f", tmp_path / "s.sql").returncode == 0
     assert table.query("SELECT * FROM t") == want
@@ -1155,28 +1141,23 @@ def test_a_transaction_that_drops_what_is_temporary_ends_at_its_commit(table):
 KEEP = "CREATE TEMP TABLE keep AS SELECT * FROM t;\nDELETE FROM t;\n"
 
 
-def test_who_types_is_asked_before_a_file_leaves_what_is_temporary(table, terminal, tmp_path):
-    files = {"plain": KEEP, "whole": f"BEGIN;\n{KEEP}COMMIT;\n", "outer": f".read {tmp_path}/plain\n", "half": KEEP + "COMMIT;\n",
-             "tidy": f"BEGIN;\n{KEEP}COMMIT;\nINSERT INTO t SELECT * FROM keep WHERE a>1;\nDROP TABLE keep;\n"}
-    for name, text in files.items():
-        (tmp_path / name).write_text(text)
+def test_the_user_is_asked_before_an_attached_database_ends(table, terminal, tmp_path):
+    keep = "ATTACH ':memory:' AS m;\nCREATE TABLE m.keep AS SELECT * FROM t;\nDELETE FROM t;\n"
+    (tmp_path / "s.sql").write_text(keep)
     t = gathering(terminal(table))
-    for command, name in (".read", "plain"), (".read", "whole"), (".read", "outer"), (".restore", "plain"), ("BEGIN;\r.read", "half"):
-        t.command(f"{command} {tmp_path}/{name}\r")
+    for command in ".read", ".restore":
+        t.command(f"{command} {tmp_path}/s.sql\r")
         t.expect(r"ends with it. Go on\? \[y/N\] ")
         t.send("n\r")
         t.expect("not run, as what is temporary ends with the file")
-        assert table.count() == 3
-    t.command(f".read {tmp_path}/tidy\r")
-    t.expect("2 rows affected")
-    t.command(f".read {tmp_path}/plain\r")
-    t.expect(r"\[y/N\] ")
-    t.send("y\r")
-    t.expect("2 rows affected")
-    assert table.count() == 0
+    t.command("BEGIN; " + keep.replace("\n", " ") + "COMMIT;\r")
+    t.expect(r"(?s)not done yet, as what is temporary ends with it.*\(transaction\)> ")
+    assert table.count() == 3
+    t.send("COMMIT;\r")
+    t.expect("3 rows affected")
 
 
-def test_no_file_leaves_what_is_temporary_to_what_follows(table, tmp_path):
+def test_a_file_leaves_what_is_temporary_to_what_follows(table, tmp_path):
     back = "INSERT INTO t SELECT * FROM keep;\n"
     for name, text in {"plain": KEEP, "whole": f"BEGIN;\n{KEEP}COMMIT;\n", "cut": KEEP + "BEGIN;\n", "back": back,
                        "recovered": ".dbconfig defensive off\n" + KEEP,
@@ -1187,7 +1168,7 @@ def test_no_file_leaves_what_is_temporary_to_what_follows(table, tmp_path):
                  [".restore undone", back], [".restore recovered", back],
                  [f"BEGIN;\n{KEEP}COMMIT;", ".restore back"]):
         done = shell(*table.address, *args, cwd=tmp_path)
-        assert (done.returncode, table.count()) == (1, 3), (args, done.stderr)
+        assert (done.returncode, table.count()) == (".read cut" in args, 3), (args, done.stderr)
     for args in ["-f", "tidy", KEEP + back], [".restore tidy"]:
         done = shell(*table.address, *args, cwd=tmp_path)
         assert (done.returncode, table.count()) == (0, 3), (args, done.stderr)
@@ -1228,41 +1209,21 @@ def test_rows_of_a_write_that_are_no_true_copy_are_told_as_too_late(table, tmp_p
     assert (status, table.count(), "does not undo the write" in out, ".dump" in out) == (1, 0, True, False), out
 
 
-def test_who_types_is_told_before_what_is_temporary_ends(table, terminal):
-    t = gathering(terminal(table))
-    t.command("BEGIN;\r")
-    t.expect(r"\(transaction\)> ")
-    typed(t, "CREATE TEMP TABLE keep AS SELECT * FROM t;", "DELETE FROM t;")
-    t.send("COMMIT;\r")
-    t.expect("not done yet, as what is temporary ends with it")
-    t.expect(r"\(transaction\)> ")
-    assert table.count() == 3
-    t.send("COMMIT;\r")
-    t.expect("3 rows affected")
-    t.command("INSERT INTO t SELECT * FROM keep;\r")
-    t.expect("not run, as what is temporary ends with its request")
-    t.command("DROP TABLE keep;\r")  # that is all over
-    t.command("INSERT INTO t VALUES(1, 'keep');\r")
-    t.expect("1 row affected")
-
-
 @pytest.mark.parametrize("command", ["", ".headers on", ".mode csv", ".timer on", ".tables", ".nodes", ".read empty.sql", "SELECT 1;\n.mode csv"])
-@pytest.mark.parametrize("first, second, sums", [
-    ("UPDATE t SET b='n' WHERE a=1;", "INSERT INTO t(b) SELECT 'new' WHERE changes()=0;", [[6]]),
-    ("INSERT INTO t VALUES(41,'p');", "INSERT INTO t VALUES(last_insert_rowid()+1, 'c');", [[6 + 41], [6 + 41 + 42]]),
-    ("INSERT INTO t VALUES(7,'p');", "BEGIN;\nUPDATE t SET b='n' WHERE a=1;\nINSERT INTO t VALUES(10*total_changes(), 'c');\nCOMMIT;", [[13], [13 + 20]]),
-    ("INSERT INTO t VALUES(41,'p');", "BEGIN;\nUPDATE t SET b='n' WHERE a=1;\nINSERT INTO t VALUES(last_insert_rowid()+1, 'c');\nCOMMIT;", [[6 + 41], [6 + 41 + 42]]),
+@pytest.mark.parametrize("first, second, total", [
+    ("UPDATE t SET b='n' WHERE a=1;", "INSERT INTO t(b) SELECT 'new' WHERE changes()=0;", [6]),
+    ("INSERT INTO t VALUES(41,'p');", "INSERT INTO t VALUES(last_insert_rowid()+1, 'c');", [6 + 41 + 42]),
+    ("INSERT INTO t VALUES(7,'p');", "BEGIN;\nUPDATE t SET b='n' WHERE a=1;\nINSERT INTO t VALUES(10*total_changes(), 'c');\nCOMMIT;", [13 + 20]),
+    ("INSERT INTO t VALUES(41,'p');", "BEGIN;\nUPDATE t SET b='n' WHERE a=1;\nINSERT INTO t VALUES(last_insert_rowid()+1, 'c');\nCOMMIT;", [6 + 41 + 42]),
 ])
-def test_what_was_changed_is_known_behind_a_command_or_refused(table, tmp_path, command, first, second, sums):
+def test_what_was_changed_is_known_behind_a_command(table, tmp_path, command, first, second, total):
     """Never is it taken for 0, or for what another client did."""
     (tmp_path / "empty.sql").write_text("")
     text = f"{first}\n{command.replace('empty.sql', str(tmp_path / 'empty.sql'))}\n{second}\n"
     for way, run in ways(table, tmp_path, text).items():
         table.execute("INSERT INTO t VALUES(999, 'other')", "DELETE FROM t WHERE a=999")
         status, out = run()
-        assert table.query("SELECT sum(a) FROM t") == [sums[0 if status else -1]], (way, out)
-        assert status == 0 or "put BEGIN before" in out, (way, out)
-        assert status == 0 or way == "pipe" or command in (".tables", ".nodes", "SELECT 1;\n.mode csv") or command.startswith(".read"), (way, out)
+        assert (status, table.query("SELECT sum(a) FROM t")) == (0, [total]), (way, out)
         table.execute("DELETE FROM t", "INSERT INTO t VALUES(1,'x'),(2,'y'),(3,'z')")
 
 
@@ -1275,9 +1236,7 @@ def test_what_was_changed_is_known_behind_a_command_or_refused(table, tmp_path, 
 def test_a_table_that_is_made_of_what_was_changed_knows_it(table, tmp_path, text):
     for way, run in ways(table, tmp_path, text).items():
         status, out = run()
-        assert (status, "put BEGIN before" in out) == ((1, True) if way == "pipe" else (0, False)), (way, out)
-        if way != "pipe":
-            assert table.query("SELECT n FROM r") == [[2]], way
+        assert (status, table.query("SELECT n FROM r")) == (0, [[2]]), (way, out)
         table.execute("DROP TABLE IF EXISTS r", "DROP TABLE IF EXISTS w", "DROP VIEW IF EXISTS v", "DELETE FROM t",
                       "INSERT INTO t VALUES(1,'x'),(2,'y'),(3,'z')")
 
@@ -1295,8 +1254,7 @@ def test_the_number_of_a_row_is_never_that_of_another_client(table, text):
     wait_until(lambda: table.count() == 4, "the row is there")
     table.execute("INSERT INTO t VALUES(99, 'of another')")
     out = shell_run.communicate(text)[1]
-    assert (shell_run.returncode, table.query("SELECT * FROM bill")) == (1, []), out
-    assert "last_insert_rowid() may tell of a row that came in between" in out
+    assert (shell_run.returncode, table.query("SELECT * FROM bill")) == (0, [[4]]), out
 
 
 # A table is made anew, and those of its children must stay.
@@ -1317,15 +1275,15 @@ def test_foreign_keys_stay_off_for_the_scripts_behind(node, tmp_path):
         assert (status, node.query("SELECT count(*) FROM c"), node.query("PRAGMA foreign_keys")) == (0, [[3]], [[1]]), (text, out)
 
 
-@pytest.mark.parametrize("last, status", [("", 0), ("SELECT changes();\n", 1)])
-def test_foreign_keys_that_a_script_wants_again_are_enforced(node, tmp_path, last, status):
+@pytest.mark.parametrize("last", ["", "SELECT changes();\n"])
+def test_foreign_keys_that_a_script_wants_again_are_enforced(node, tmp_path, last):
     node.start("-fk")
     node.address = ("-p", node.http)
     node.execute("CREATE TABLE p(a INTEGER PRIMARY KEY)", "CREATE TABLE c(p REFERENCES p ON DELETE CASCADE)",
                  "INSERT INTO p VALUES(1),(2)", "INSERT INTO c VALUES(1),(2),(2)")
     text = "PRAGMA foreign_keys=OFF;\nBEGIN;\n" + ANEW + "COMMIT;\nPRAGMA foreign_keys=ON;\nDELETE FROM p WHERE a=2;\n" + last
     done = ways(node, tmp_path, text)["file"]()
-    assert (done[0], node.query("SELECT count(*) FROM c")) == (status, [[3 if status else 1]]), done
+    assert (done[0], node.query("SELECT count(*) FROM c")) == (0, [[1]]), done
     assert node.query("SELECT count(*) FROM pragma_foreign_key_check") == [[0]]
 
 
@@ -1651,12 +1609,9 @@ def test_rollback_waits_for_its_savepoint(table, terminal):
     assert table.count() == 3
 
 
-def test_what_is_said_of_a_command_amid_one_request_is_true(table):
-    text = "PRAGMA recursive_triggers=ON;\nINSERT INTO t VALUES(4,4);\n%s.tables\n"
-    assert "put PRAGMA recursive_triggers=OFF; before" in script(table, text % "")[1]
-    assert (script(table, text % "PRAGMA recursive_triggers=OFF;\n")[0], table.count()) == (0, 4)
-    status, out = script(table, "INSERT INTO t VALUES(5,5);\n.tables\nINSERT INTO t VALUES(6,last_insert_rowid());\n")
-    assert (status, table.count()) == (1, 5) and "nothing of" not in out
+def test_a_command_keeps_settings_and_counters(table):
+    text = "PRAGMA case_sensitive_like=ON;\nINSERT INTO t VALUES(4,0);\n.tables\nINSERT INTO t SELECT 5, last_insert_rowid() + ('a' NOT LIKE 'A');\n"
+    assert (script(table, text)[0], table.one("SELECT b FROM t WHERE a=5")) == (0, 5)
 
 
 @pytest.mark.parametrize("mode, value, written, whole", [
@@ -1787,12 +1742,9 @@ def test_no_write_is_sent_before_the_export_in_front_of_it_is_written(table, tmp
         assert (done.returncode, table.count(), sorted((tmp_path / "f").read_text().split())) == (0, 0, list("xyz")), (text, done.stderr)
         table.execute("INSERT INTO t VALUES(1,'x'),(2,'y'),(3,'z')")
     table.execute("DELETE FROM log")
-    for tie, text in (("what is temporary", "CREATE TEMP TABLE x AS SELECT a FROM t;\n@SELECT b FROM t;\nDELETE FROM t WHERE a IN x;\n"),
-                      ("changes()", "@SELECT b FROM t;\nDELETE FROM t WHERE changes();\n"),
-                      ("last_insert_rowid()", "@SELECT b FROM t;\nDELETE FROM t;\nSELECT last_insert_rowid();\n")):
-        done = run(".gather on\n" + text.replace("@", "INSERT INTO log VALUES(1);\n@"), "f")
-        assert f"not run, as {tie} ties a write to the rows before it" in done.stderr
-        assert (done.returncode, table.count(), table.query("SELECT count(*) FROM log")) == (1, 3, [[0]])
+    done = run(".gather on\nCREATE TEMP TABLE x AS SELECT a FROM t;\nINSERT INTO log VALUES(1);\n@SELECT b FROM t;\nDELETE FROM t WHERE a IN x;\n", "f")
+    assert "not run, as what is temporary ties a write to the rows before it" in done.stderr
+    assert (done.returncode, table.count(), table.query("SELECT count(*) FROM log")) == (1, 3, [[0]])
     # What only changes temporary tables deletes nothing.
     done = run("CREATE TEMP TABLE x(a);\n@SELECT b FROM t;\nINSERT INTO x VALUES(1);\nDELETE FROM x;\nDROP TABLE x;\n", "f")
     assert done.returncode == 0, done.stderr

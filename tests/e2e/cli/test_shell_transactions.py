@@ -62,7 +62,7 @@ def test_settings_and_temp_tables_belong_to_the_session(table, terminal, tmp_pat
     t = ready(terminal(table))
     say(t, "PRAGMA foreign_keys=OFF;", NONE)
     say(t, "BEGIN; PRAGMA legacy_alter_table=ON; DELETE FROM t; CREATE TEMP TABLE c(p); COMMIT;", NONE)
-    say(t, "DELETE FROM c;", NONE, "what is temporary")
+    say(t, "DELETE FROM c;", NONE, "0 row affected")
     say(t, "DROP TABLE c;", NONE)
     say(t, f".restore {tmp_path}/orphan.sql", NONE)
     say(t, f".import {tmp_path}/orphan.csv c", NONE)
