@@ -1,4 +1,5 @@
 """State that SQLite keeps in a connection, through the Python clients."""
+import json
 import sqlite3
 from contextlib import closing, suppress
 
@@ -160,6 +161,20 @@ def test_rqlite_tx_warns_of_an_implicit_commit_or_refuses_it(db, node, first, co
         default.execute(first).execute(committing)
     default.rollback()
     assert "values" not in node.post("/db/query", ["SELECT * FROM child"]).results[0]
+
+
+def test_rqlite_tx_needs_only_the_permission_of_its_statements(node, tmp_path):
+    (tmp_path / "users").write_text(json.dumps([{"username": p, "password": "p", "perms": [p]} for p in ("all", "query", "execute")]))
+    node.login = "all:p"
+    node.start("-auth", str(tmp_path / "users"))
+    reader, writer = (rqlite_tx.connect(host=node.host, port=node.http, user=user, password="p") for user in ("query", "execute"))
+    with writer:
+        assert writer.execute("CREATE TABLE t(a)").execute("INSERT INTO t VALUES(1) RETURNING a").fetchone()[0] == 1
+    with reader:
+        assert reader.execute("SELECT a FROM t").fetchone()[0] == 1
+    for db, sql in (reader, "DELETE FROM t"), (writer, "SELECT a FROM t"):
+        with pytest.raises(rqlite_tx.OperationalError, match="HTTP 401"):
+            db.execute(sql)
 
 
 @pytest.mark.filterwarnings("error::rqlite_tx.ImplicitCommitWarning")

@@ -109,6 +109,13 @@ def test_bulk_insert_fits_a_transaction(db, node):
     assert node.one("SELECT sum(v) FROM log") == sum(range(300_000))
 
 
+def test_bulk_insert_of_wide_rows_fits_a_transaction(db, node):
+    with db:
+        db.execute("CREATE TABLE wide(a, b, c, d, e, f, g, h, i, j)")
+        db.executemany("INSERT INTO wide VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", [(7,) * 10] * 150_000)
+    assert node.one("SELECT sum(j) FROM wide") == 7 * 150_000
+
+
 def test_rows_stream_and_survive_other_statements(db):
     assert db.execute(ENDLESS).fetchmany(50_000)[-1] == (50_000,)
     cursor = db.execute(ENDLESS + " LIMIT 100000")
