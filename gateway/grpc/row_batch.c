@@ -14,7 +14,7 @@ enum {
 };
 
 /* Field numbers in database.proto. */
-enum { RESPONSE_RESULTS = 1, RESPONSE_STATELESS = 5 };
+enum { RESPONSE_RESULTS = 1, RESPONSE_STATELESS = 5, RESPONSE_MISSES };
 enum {
     RESULT_STATEMENT = 1,
     RESULT_COLUMNS,
@@ -197,6 +197,11 @@ static void batch_on_settings(struct row_sink *sink, uint64_t settings)
     ((struct row_batch *)sink)->settings = settings;
 }
 
+static void batch_on_missed(struct row_sink *sink, const void *invocation, size_t len)
+{
+    grpc_put_bytes(&((struct row_batch *)sink)->misses, RESPONSE_MISSES, invocation, len);
+}
+
 static bool batch_has_room(struct row_sink *sink, void (*on_room)(void *arg), void *arg)
 {
     struct http_stream *stream = ((struct row_batch *)sink)->call->stream;
@@ -227,6 +232,7 @@ void row_batch_init(struct row_batch *b, struct grpc_call *call, bool packed)
                                             .failed = batch_on_failed,
                                             .request_failed = batch_on_request_failed,
                                             .settings = batch_on_settings,
+                                            .missed = batch_on_missed,
                                             .room = batch_has_room};
 
     *b = (struct row_batch){.sink.ops = &ops,
@@ -240,6 +246,9 @@ void row_batch_init(struct row_batch *b, struct grpc_call *call, bool packed)
 static void batch_close_last(struct row_batch *b, void (*put_last)(struct row_batch *b))
 {
     batch_close_result(b);
+    buf_append(&b->out, b->misses.data, b->misses.len);
+    if (buf_error(&b->misses)) b->out.error = buf_error(&b->misses);
+    buf_fini(&b->misses);
     put_last(b);
     grpc_frame_close(&b->out, b->frame);
 }

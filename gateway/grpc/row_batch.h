@@ -27,6 +27,7 @@ struct row_batch {
     size_t frame, result,
         rows_field; /* offsets of what is open in out; the last two may be 0 */
     struct buf kinds, integers, reals; /* of the open PackedRows */
+    struct buf misses; /* fields of the last message; the engine bounds them */
     uint32_t statement;
     uint64_t first_row_ms; /* of the open message; 0 = none yet */
     bool packed;

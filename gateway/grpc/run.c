@@ -106,6 +106,7 @@ static enum err run_start(struct run *r, struct http_exchange *x,
         .detach = in->detach,
         .close = in->close};
     r->message.connection = &r->options;
+    if (!grpc_statements_convert_calls(&r->options, in, &x->arena)) return ERR_NOMEM;
     /* With the right password, its keys and transactions would be another user's. */
     if (auth_is_doubtful(x)) return ERR_UNAUTHORIZED;
     call->may_write &= !in->query_only;

@@ -6,6 +6,7 @@
 
 #include "core/base/conn_settings.h"
 #include "core/cluster/connection/pragma.h"
+#include "core/db/sql/call_names.h"
 
 #define NS_PER_MS INT64_C(1000000)
 
@@ -164,8 +165,52 @@ enum err grpc_statements_convert_run(Rqlite__QueryRequest *out,
     enum err e = grpc_convert(out, &common, arena, why);
 
     out->describe = in->describe;
+    out->heartbeat = in->heartbeat;
+    out->replay = in->replay;
+    out->schema_version = in->schema_version;
+    out->time_ns = in->time_ns;
+    out->seed = in->seed;
     for (size_t i = 1; !e && i < out->n_statements; i++)
         if (!*out->statements[i]->sql && out->statements[i]->n_parameters > 0)
             out->statements[i]->sql = out->statements[i - 1]->sql;
     return e;
+}
+
+static Rqlite__V1__Value grpc_text_value(char *text)
+{
+    return (Rqlite__V1__Value){.kind_case = RQLITE__V1__VALUE__KIND_TEXT,
+                               .text = {strlen(text), (uint8_t *)text}};
+}
+
+static void grpc_add_call(Rqlite__ConnectionOptions *out, struct parameter *all,
+                          const char *name, Rqlite__V1__Value value)
+{
+    out->calls[out->n_calls] = grpc_parameter(&all[out->n_calls], &value);
+    out->calls[out->n_calls++]->name = (char *)name;
+}
+
+bool grpc_statements_convert_calls(Rqlite__ConnectionOptions *out,
+                                   const Rqlite__V1__RunRequest *in, struct arena *arena)
+{
+    size_t n = in->n_functions + 2 * in->n_calls;
+
+    if (in->n_functions == 0) return true;
+    struct parameter *all = arena_calloc(arena, n, sizeof *all);
+    out->calls = arena_calloc(arena, n, sizeof *out->calls);
+    if (!all || !out->calls) return false;
+    for (size_t i = 0; i < in->n_functions; i++)
+        grpc_add_call(out, all, CALL_FUNCTION, grpc_text_value(in->functions[i]));
+    for (size_t i = 0; i < in->n_calls; i++) {
+        const Rqlite__V1__Call *call = in->calls[i];
+
+        grpc_add_call(out, all, CALL_INVOCATION,
+                      (Rqlite__V1__Value){.kind_case = RQLITE__V1__VALUE__KIND_BLOB,
+                                          .blob = call->invocation});
+        if (*call->error)
+            grpc_add_call(out, all, CALL_ERROR, grpc_text_value(call->error));
+        else
+            grpc_add_call(out, all, CALL_RESULT,
+                          call->result ? *call->result : (Rqlite__V1__Value){0});
+    }
+    return true;
 }

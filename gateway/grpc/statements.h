@@ -16,5 +16,8 @@ MUST_USE enum err grpc_statements_convert(Rqlite__QueryRequest *out,
 MUST_USE enum err grpc_statements_convert_run(Rqlite__QueryRequest *out,
                                               const Rqlite__V1__RunRequest *in,
                                               struct arena *arena, struct why *why);
+/* Set out->calls. False when out of memory. */
+bool grpc_statements_convert_calls(Rqlite__ConnectionOptions *out,
+                                   const Rqlite__V1__RunRequest *in, struct arena *arena);
 
 #endif

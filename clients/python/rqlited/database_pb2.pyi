@@ -102,7 +102,7 @@ class Request(_message.Message):
     def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: bool = ..., session: _Optional[_Union[Session, _Mapping]] = ..., begin: bool = ..., idempotency_key: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: bool = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: bool = ...) -> None: ...
 
 class RunRequest(_message.Message):
-    __slots__ = ("statements", "atomic", "state", "settings", "connection_id", "level", "freshness_ms", "freshness_strict", "db_timeout_ms", "busy_timeout_ms", "packed", "serial", "retry", "concurrent", "binding", "dollar_numbers", "transaction_temp", "abort", "detach", "close", "describe", "query_only")
+    __slots__ = ("statements", "atomic", "state", "settings", "connection_id", "level", "freshness_ms", "freshness_strict", "db_timeout_ms", "busy_timeout_ms", "packed", "serial", "retry", "concurrent", "binding", "dollar_numbers", "transaction_temp", "abort", "detach", "close", "describe", "query_only", "heartbeat", "replay", "schema_version", "time_ns", "seed", "functions", "calls")
     class Binding(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         LENIENT: _ClassVar[RunRequest.Binding]
@@ -133,6 +133,13 @@ class RunRequest(_message.Message):
     CLOSE_FIELD_NUMBER: _ClassVar[int]
     DESCRIBE_FIELD_NUMBER: _ClassVar[int]
     QUERY_ONLY_FIELD_NUMBER: _ClassVar[int]
+    HEARTBEAT_FIELD_NUMBER: _ClassVar[int]
+    REPLAY_FIELD_NUMBER: _ClassVar[int]
+    SCHEMA_VERSION_FIELD_NUMBER: _ClassVar[int]
+    TIME_NS_FIELD_NUMBER: _ClassVar[int]
+    SEED_FIELD_NUMBER: _ClassVar[int]
+    FUNCTIONS_FIELD_NUMBER: _ClassVar[int]
+    CALLS_FIELD_NUMBER: _ClassVar[int]
     statements: _containers.RepeatedCompositeFieldContainer[Statement]
     atomic: bool
     state: bytes
@@ -155,7 +162,32 @@ class RunRequest(_message.Message):
     close: bool
     describe: bool
     query_only: bool
-    def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: bool = ..., state: _Optional[bytes] = ..., settings: _Optional[str] = ..., connection_id: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: bool = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: bool = ..., serial: _Optional[int] = ..., retry: bool = ..., concurrent: bool = ..., binding: _Optional[_Union[RunRequest.Binding, str]] = ..., dollar_numbers: bool = ..., transaction_temp: bool = ..., abort: bool = ..., detach: bool = ..., close: bool = ..., describe: bool = ..., query_only: bool = ...) -> None: ...
+    heartbeat: bool
+    replay: bool
+    schema_version: int
+    time_ns: int
+    seed: int
+    functions: _containers.RepeatedScalarFieldContainer[str]
+    calls: _containers.RepeatedCompositeFieldContainer[Call]
+    def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: bool = ..., state: _Optional[bytes] = ..., settings: _Optional[str] = ..., connection_id: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: bool = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: bool = ..., serial: _Optional[int] = ..., retry: bool = ..., concurrent: bool = ..., binding: _Optional[_Union[RunRequest.Binding, str]] = ..., dollar_numbers: bool = ..., transaction_temp: bool = ..., abort: bool = ..., detach: bool = ..., close: bool = ..., describe: bool = ..., query_only: bool = ..., heartbeat: bool = ..., replay: bool = ..., schema_version: _Optional[int] = ..., time_ns: _Optional[int] = ..., seed: _Optional[int] = ..., functions: _Optional[_Iterable[str]] = ..., calls: _Optional[_Iterable[_Union[Call, _Mapping]]] = ...) -> None: ...
+
+class Invocation(_message.Message):
+    __slots__ = ("function", "arguments")
+    FUNCTION_FIELD_NUMBER: _ClassVar[int]
+    ARGUMENTS_FIELD_NUMBER: _ClassVar[int]
+    function: str
+    arguments: _containers.RepeatedCompositeFieldContainer[Value]
+    def __init__(self, function: _Optional[str] = ..., arguments: _Optional[_Iterable[_Union[Value, _Mapping]]] = ...) -> None: ...
+
+class Call(_message.Message):
+    __slots__ = ("invocation", "result", "error")
+    INVOCATION_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    invocation: bytes
+    result: Value
+    error: str
+    def __init__(self, invocation: _Optional[bytes] = ..., result: _Optional[_Union[Value, _Mapping]] = ..., error: _Optional[str] = ...) -> None: ...
 
 class Connection(_message.Message):
     __slots__ = ("state", "autocommit", "last_insert_rowid", "changes", "total_changes", "read_only", "has_temp", "temp_lost", "final")
@@ -188,18 +220,20 @@ class Description(_message.Message):
     def __init__(self, parameters: _Optional[_Iterable[str]] = ..., read_only: bool = ...) -> None: ...
 
 class Response(_message.Message):
-    __slots__ = ("results", "session", "connection", "description", "stateless")
+    __slots__ = ("results", "session", "connection", "description", "stateless", "misses")
     RESULTS_FIELD_NUMBER: _ClassVar[int]
     SESSION_FIELD_NUMBER: _ClassVar[int]
     CONNECTION_FIELD_NUMBER: _ClassVar[int]
     DESCRIPTION_FIELD_NUMBER: _ClassVar[int]
     STATELESS_FIELD_NUMBER: _ClassVar[int]
+    MISSES_FIELD_NUMBER: _ClassVar[int]
     results: _containers.RepeatedCompositeFieldContainer[Result]
     session: Session
     connection: Connection
     description: Description
     stateless: bool
-    def __init__(self, results: _Optional[_Iterable[_Union[Result, _Mapping]]] = ..., session: _Optional[_Union[Session, _Mapping]] = ..., connection: _Optional[_Union[Connection, _Mapping]] = ..., description: _Optional[_Union[Description, _Mapping]] = ..., stateless: bool = ...) -> None: ...
+    misses: _containers.RepeatedScalarFieldContainer[bytes]
+    def __init__(self, results: _Optional[_Iterable[_Union[Result, _Mapping]]] = ..., session: _Optional[_Union[Session, _Mapping]] = ..., connection: _Optional[_Union[Connection, _Mapping]] = ..., description: _Optional[_Union[Description, _Mapping]] = ..., stateless: bool = ..., misses: _Optional[_Iterable[bytes]] = ...) -> None: ...
 
 class Result(_message.Message):
     __slots__ = ("statement", "columns", "rows", "packed_rows", "last_insert_id", "rows_affected", "error")

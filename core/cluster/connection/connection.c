@@ -82,8 +82,10 @@ static bool connection_has_writes(const struct connection *c, size_t end)
     return false;
 }
 
-static bool connection_needs_temp(const struct connection *c, size_t end)
+/* Whether the steps can run only on the private database of a transaction. */
+static bool connection_needs_private(const struct connection *c, size_t end)
 {
+    if (c->options->n_calls > 0 && !c->call->in->describe) return true;
     /* TEMP objects that are created now can simply end with the log entry. */
     if (c->options->close && !c->state->temp && end == c->n_steps) return false;
     for (size_t i = c->at; i < end; i++)
@@ -139,7 +141,7 @@ static bool connection_try_whole(struct connection *c)
         return false;
     while (commit < c->n_steps && connection_verb(c, commit) < SQL_BEGIN) commit++;
     if (commit == c->n_steps || connection_verb(c, commit) != SQL_COMMIT ||
-        !connection_has_writes(c, commit) || connection_needs_temp(c, commit + 1))
+        !connection_has_writes(c, commit) || connection_needs_private(c, commit + 1))
         return false;
     connection_begin_group(c, GROUP_WHOLE, commit + 1);
     output_hold(c);
@@ -153,7 +155,7 @@ static void connection_plan_autocommit(struct connection *c, size_t end)
     const struct sql_class *class = c->steps[c->at].class;
     bool atomic = c->call->in->transaction, writes = connection_has_writes(c, end);
 
-    if (connection_needs_temp(c, end)) {
+    if (connection_needs_private(c, end)) {
         if (connection_refuse_retry(c, c->at)) return;
         connection_begin_group(c, GROUP_IMPLICIT, end);
         if (writes) output_hold(c);
@@ -183,7 +185,7 @@ static void connection_plan_describe(struct connection *c)
         send_autocommit(c, c->n_steps, false); /* preparing a PRAGMA applies it */
     } else if (state_is_autocommit(c->state)) {
         connection_plan_autocommit(c, c->n_steps);
-    } else if (open || connection_needs_temp(c, c->n_steps)) {
+    } else if (open || connection_needs_private(c, c->n_steps)) {
         send_in_transaction(c, c->n_steps);
     } else {
         send_autocommit(c, c->n_steps, false);
@@ -215,6 +217,10 @@ static void connection_plan_step(struct connection *c)
 
     if (c->state->phase == PHASE_ABORTED && !sql_verb_is_control(verb)) {
         control_fail_aborted(c);
+    } else if (c->legacy && c->options->n_calls > 0) {
+        output_error(c, CODE_ERROR,
+                     "application functions need a newer version on every node; "
+                     "the statement was not executed; finish the upgrade");
     } else if (c->call->in->describe) {
         if (!temp_handle_lost(c, c->n_steps)) connection_plan_describe(c);
     } else if (!connection_plan_locally(c)) {
@@ -244,6 +250,9 @@ static bool connection_plan(struct connection *c)
         connection_plan_step(c);
     else if (open && (c->group || c->options->close || (c->cancelled && c->opened)))
         control_abandon(c);
+    else if (c->call->in->heartbeat && c->n_steps == 0 && c->state->phase == PHASE_OPEN &&
+             !c->legacy && !c->stopped)
+        send_heartbeat(c);
     else if (c->options->close && c->state->temp)
         send_free_temp(c);
     else
@@ -253,21 +262,23 @@ static bool connection_plan(struct connection *c)
 
 /* --- outcomes ------------------------------------------------------------------------- */
 
-/* The request ran nothing. True: its steps are planned again, in another form. */
+/* The request ran nothing. True: its steps are planned again in another form, or have failed. */
 static bool connection_replan(struct connection *c, enum err code)
 {
     const struct batch *b = &c->batch;
+    bool stale_schema = code == ERR_STALE && b->message.schema_version;
 
     if (b->action > DO_OPEN || b->n_results > 0) return false;
-    if (code == ERR_LOCKED && b->queues)
+    if (code == ERR_LOCKED && b->queues && !c->call->in->heartbeat)
         c->impatient = true;
     else if (code == ERR_UNSUPPORTED && !c->legacy)
         c->legacy = true;
-    else if (code != ERR_TEMP_LOST || !c->state->temp)
+    else if (!stale_schema && (code != ERR_TEMP_LOST || !c->state->temp))
         return false;
     *c->state = b->before;
     if (c->group) connection_undo_group(c);
-    if (code == ERR_LOCKED || !c->state->temp) return true;
+    if (stale_schema) output_error(c, CODE_SCHEMA, c->call->request.base.why.text);
+    if (stale_schema || code == ERR_LOCKED || !c->state->temp) return true;
     temp_lose(c);
     if (c->options->retry && b->may_commit) connection_fail_retry(c);
     return true;
@@ -370,7 +381,7 @@ static void connection_finish(struct connection *c)
         connection_finish_autocommit(c);
     else if (b->action == DO_COMMIT)
         connection_finish_commit(c, call->request.query.tx);
-    else
+    else if (b->action != DO_HEARTBEAT)
         connection_finish_statements(c, call->request.query.tx);
 }
 

@@ -24,7 +24,13 @@
 #include "core/fsm/apply/results.h"
 
 /* https://sqlite.org/rescode.html */
-enum { CODE_ERROR = 1, CODE_ABORT = 4, CODE_TOOBIG = 18, CODE_RANGE = 25 };
+enum {
+    CODE_ERROR = 1,
+    CODE_ABORT = 4,
+    CODE_SCHEMA = 17,
+    CODE_TOOBIG = 18,
+    CODE_RANGE = 25
+};
 
 struct step { /* one SQL statement */
     Rqlite__Statement *message;
@@ -38,6 +44,7 @@ enum action {
     DO_OPEN,       /* the first request of a transaction */
     DO_CONTINUE,
     DO_COMMIT,
+    DO_HEARTBEAT,
     DO_CLEAN_UP /* its outcome does not matter */
 };
 
@@ -46,7 +53,7 @@ enum action {
 enum group {
     GROUP_NONE,
     GROUP_WHOLE,   /* BEGIN through COMMIT, as one log entry */
-    GROUP_IMPLICIT /* autocommit steps that need TEMP, in a transaction of their own */
+    GROUP_IMPLICIT /* autocommit steps that need TEMP or a call table, in a transaction */
 };
 
 enum role { /* of a statement in a request */
@@ -135,6 +142,7 @@ void send_autocommit(struct connection *c, size_t end, bool atomic);
 void send_in_transaction(struct connection *c, size_t end);
 void send_commit(struct connection *c);
 void send_rollback(struct connection *c);
+void send_heartbeat(struct connection *c);
 void send_free_temp(struct connection *c);
 
 /* output.c */

@@ -196,6 +196,11 @@ static void output_on_temp(struct row_sink *sink, const void *schema, size_t len
         c->arena->failed = c->batch.incomplete = true;
 }
 
+static void output_on_missed(struct row_sink *sink, const void *invocation, size_t len)
+{
+    sink_missed(output_sink(output_of(sink)), invocation, len);
+}
+
 static bool output_has_room(struct row_sink *sink, void (*on_room)(void *arg), void *arg)
 {
     struct row_sink *out = output_of(sink)->out;
@@ -215,7 +220,8 @@ void output_init(struct connection *c)
                                             .warned = output_on_warned,
                                             .settings = output_on_settings,
                                             .counters = output_on_counters,
-                                            .temp = output_on_temp};
+                                            .temp = output_on_temp,
+                                            .missed = output_on_missed};
 
     c->sink = (struct row_sink){.ops = &ops};
     if (!c->out) c->out = c->call->sink;

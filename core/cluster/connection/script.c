@@ -199,6 +199,28 @@ static void script_add_steps(struct connection *c, struct piece *pieces,
     if (binds) script_bind(c, first, pieces, in);
 }
 
+static enum err script_attach_calls(struct connection *c, struct why *why)
+{
+    size_t at = c->n_steps == 2 && connection_verb(c, 0) == SQL_BEGIN;
+    enum sql_verb verb = c->n_steps == at + 1 ? connection_verb(c, at) : SQL_EMPTY;
+
+    if (verb != SQL_SELECT && verb != SQL_EXPLAIN && verb != SQL_INSERT &&
+        verb != SQL_UPDATE)
+        return why_set(why, ERR_INVALID,
+                       "application functions need a request with one SELECT, INSERT, "
+                       "UPDATE or DELETE; nothing was executed");
+    Rqlite__Statement *m = c->steps[at].message;
+    size_t own = m->n_parameters, n = own + c->options->n_calls;
+    Rqlite__Parameter **all = arena_calloc(c->arena, n, sizeof *all);
+
+    if (!all) return why_set(why, ERR_NOMEM, "out of memory");
+    for (size_t i = 0; i < n; i++)
+        all[i] = i < own ? m->parameters[i] : c->options->calls[i - own];
+    m->parameters = all;
+    m->n_parameters = n;
+    return ERR_OK;
+}
+
 enum err script_split(struct connection *c, struct why *why)
 {
     Rqlite__Statement **in = c->call->in->statements;
@@ -223,5 +245,7 @@ enum err script_split(struct connection *c, struct why *why)
     c->steps = arena_calloc(c->arena, n_steps, sizeof *c->steps);
     for (size_t i = 0; i < n && !arena_failed(c->arena); i++)
         script_add_steps(c, pieces[i], in[i]);
+    if (c->options->n_calls > 0 && !arena_failed(c->arena) && script_attach_calls(c, why))
+        return why->code;
     return arena_failed(c->arena) ? why_set(why, ERR_NOMEM, "out of memory") : ERR_OK;
 }

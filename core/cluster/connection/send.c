@@ -37,6 +37,13 @@ static void send_begin(struct connection *c, enum action action, size_t max_stat
     if (c->legacy) return;
     m->conn_settings |= CONN_STATEFUL | (temp_is_kept(c) ? CONN_DISCARD_TEMP : 0);
     m->temp_id = s->temp ? s->temp->id : 0;
+    m->heartbeat = in->heartbeat;
+    m->replay = in->replay;
+    m->time_ns = in->time_ns;
+    m->seed = in->seed;
+    /* An earlier request or attempt may have changed the schema itself. */
+    if (action <= DO_OPEN && !c->committed && !c->options->retry && !in->freshness_ns)
+        m->schema_version = in->schema_version;
     m->counters = &b->counters;
     b->counters.rowid = s->rowid;
     b->counters.changes = s->changes;
@@ -159,8 +166,10 @@ static enum request_kind send_kind(const struct connection *c, size_t end)
     if (!c->call->may_write || c->call->in->describe) return REQUEST_QUERY;
     if (!c->call->may_read) return REQUEST_EXECUTE;
     for (size_t i = c->at; i < end; i++) {
-        if (sql_verb_writes(connection_verb(c, i))) /* only the former checks temp_id */
-            return c->state->temp ? REQUEST_MIXED : REQUEST_EXECUTE;
+        if (sql_verb_writes(connection_verb(c, i))) /* only the former has these checks */
+            return c->state->temp || c->call->in->heartbeat || c->call->in->schema_version
+                       ? REQUEST_MIXED
+                       : REQUEST_EXECUTE;
         if (connection_verb(c, i) == SQL_PRAGMA) kind = REQUEST_MIXED;
     }
     return kind;
@@ -292,6 +301,13 @@ void send_rollback(struct connection *c)
     c->batch.message.conn_settings = 0;
     send_transact(c, send_renumber(c, c->abandoned, ""), false);
     c->abandoned = NULL;
+}
+
+void send_heartbeat(struct connection *c)
+{
+    send_begin(c, DO_HEARTBEAT, 0);
+    send_transact(c, c->state->token, false);
+    c->stopped = true;
 }
 
 void send_free_temp(struct connection *c)

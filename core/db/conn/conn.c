@@ -81,6 +81,38 @@ bool dbconn_enforces_keys(const struct db_conn *c)
     return on;
 }
 
+static inline void conn_read_value(struct db_value *v, sqlite3_value *from)
+{
+    switch (sqlite3_value_type(from)) {
+    case SQLITE_INTEGER:
+        v->type = DB_INTEGER;
+        v->u.i = sqlite3_value_int64(from);
+        break;
+    case SQLITE_FLOAT:
+        v->type = DB_REAL;
+        v->u.r = sqlite3_value_double(from);
+        break;
+    case SQLITE_TEXT: /* read as a blob: no copy to put a NUL behind it */
+    case SQLITE_BLOB:
+        v->type = sqlite3_value_type(from) == SQLITE_TEXT ? DB_TEXT : DB_BLOB;
+        if (v->type == DB_TEXT && sqlite3_value_encoding(from) != SQLITE_UTF8)
+            (void)sqlite3_value_text(from); /* translates it in its place */
+        v->u.s.p = sqlite3_value_blob(from);
+        v->u.s.n = (size_t)sqlite3_value_bytes(from);
+        if (!v->u.s.p) v->u.s.p = "";
+        break;
+    default: v->type = DB_NULL; break;
+    }
+}
+
+struct db_value dbconn_value(sqlite3_value *from)
+{
+    struct db_value v = {0};
+
+    conn_read_value(&v, from);
+    return v;
+}
+
 const struct db_value *dbconn_row(struct db_conn *c, sqlite3_stmt *s, size_t n)
 {
     if (n > c->values_cap) {
@@ -89,29 +121,7 @@ const struct db_value *dbconn_row(struct db_conn *c, sqlite3_stmt *s, size_t n)
         c->values = grown;
         c->values_cap = n;
     }
-    for (size_t i = 0; i < n; i++) {
-        struct db_value *v = &c->values[i];
-        sqlite3_value *from = sqlite3_column_value(s, (int)i);
-        switch (sqlite3_value_type(from)) {
-        case SQLITE_INTEGER:
-            v->type = DB_INTEGER;
-            v->u.i = sqlite3_value_int64(from);
-            break;
-        case SQLITE_FLOAT:
-            v->type = DB_REAL;
-            v->u.r = sqlite3_value_double(from);
-            break;
-        case SQLITE_TEXT: /* read as a blob: no copy to put a NUL behind it */
-        case SQLITE_BLOB:
-            v->type = sqlite3_value_type(from) == SQLITE_TEXT ? DB_TEXT : DB_BLOB;
-            if (v->type == DB_TEXT && sqlite3_value_encoding(from) != SQLITE_UTF8)
-                (void)sqlite3_value_text(from); /* translates it in its place */
-            v->u.s.p = sqlite3_value_blob(from);
-            v->u.s.n = (size_t)sqlite3_value_bytes(from);
-            if (!v->u.s.p) v->u.s.p = "";
-            break;
-        default: v->type = DB_NULL; break;
-        }
-    }
+    for (size_t i = 0; i < n; i++)
+        conn_read_value(&c->values[i], sqlite3_column_value(s, (int)i));
     return c->values;
 }

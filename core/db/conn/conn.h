@@ -50,6 +50,9 @@ struct db_conn {
     char *new_table;      /* owned; the latest that a statement was to make in main */
     struct db_stmt_cache cache;
     unsigned n_functions; /* registered when it was opened */
+    struct call_table
+        *call_table; /* of the running step, or NULL (engine/call_table.h) */
+    struct call_function *call_functions;
 
     /* What db has for all of its connections; borrowed. */
     const struct db_context *ctx; /* of the entry being applied */
@@ -74,6 +77,7 @@ int dbconn_exec(struct db_conn *c, const char *sql);
 int64_t dbconn_int(struct db_conn *c, const char *sql);
 /* The first n values of the present row, into c->values; NULL when out of memory. */
 const struct db_value *dbconn_row(struct db_conn *c, sqlite3_stmt *s, size_t n);
+struct db_value dbconn_value(sqlite3_value *from); /* borrows its bytes */
 /* Are foreign keys enforced now? */
 bool dbconn_enforces_keys(const struct db_conn *c);
 /* Has the open transaction broken some that are deferred? */

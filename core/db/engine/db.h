@@ -227,6 +227,9 @@ MUST_USE enum err db_reader_is_read_only(struct db_reader *r,
                                          const struct db_stop *stop, bool *yes,
                                          struct why *why);
 
+/* PRAGMA schema_version of the newest state; negative after an error. */
+int64_t db_reader_schema_version(struct db_reader *r, uint64_t conn_settings);
+
 /* /db/sql: for each of n texts SQLite's message if it is no SQL, into errors (empty if it
  * is; unknown names are no error).  timeout_ns: as in a db_request. */
 enum { DB_SYNTAX_ERR_MAX = 256 };

@@ -320,7 +320,7 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     bool anew =
         ctx->rules >= DB_RULES_KEPT_BOUND && (connect || d->weight.kept > DB_KEPT_USUAL ||
                                               weight_left(&d->weight) > DB_KEPT_USUAL);
-    if (r->req->told && r->req->told->temp_len > 0) exec_restore_temp(r);
+    if (r->req->told) exec_prepare_replay(r);
     if (r->alone || r->again || r->defers || r->c->dirty || connect || anew ||
         r->req->no_keys ||
         ((r->req->n > 1 || r->req->transaction) && !exec_looks_shareable(r)))

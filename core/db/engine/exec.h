@@ -157,7 +157,7 @@ bool exec_run_many_rows(struct run *r, struct adopt *a, struct db_binding *b,
 
 /* exec_replay.c */
 const struct db_stmt *exec_turn_to(struct run *r, size_t i);
-void exec_restore_temp(struct run *r);
+void exec_prepare_replay(struct run *r);
 bool exec_run_told(struct run *r, const struct db_told *told);
 void exec_tell_committed(struct run *r);
 

@@ -2,7 +2,31 @@
 /* Runs the steps of an interactive transaction, and validates them at COMMIT. */
 #include "core/db/engine/exec.h"
 
+#include "core/db/engine/call_table.h"
 #include "core/db/engine/temp_image.h"
+
+static bool exec_has_call_table(const struct run *r, const struct db_stmt *in)
+{
+    return r->stateful && r->d->ctx.rules >= DB_RULES_CALL_TABLES && call_table_is_in(in);
+}
+
+static void exec_run_with_calls(struct run *r, struct db_stmt in)
+{
+    struct call_table table;
+    int rc = call_table_begin(&table, r->step, &in);
+
+    if (rc == SQLITE_OK)
+        exec_run_string(r, &in);
+    else if (rc == SQLITE_MISUSE)
+        exec_tell_coded(r, rc, false,
+                        "an application function cannot replace one of the server's; "
+                        "the statement was not executed; give it another name");
+    else
+        exec_tell_sqlite_failed(r, NULL, rc, false);
+    rc = call_table_end(&table);
+    if (rc != SQLITE_OK)
+        exec_set_fatal(r, rc, "undo a run with missing function results");
+}
 
 /* Its error ends nothing, as its client has heard of it and gone on. */
 static void exec_run_step(struct run *r, const struct db_stmt *in, struct db_stepper *s)
@@ -15,7 +39,10 @@ static void exec_run_step(struct run *r, const struct db_stmt *in, struct db_ste
     r->sink = &s->sink;
     r->step = s;
     r->heard = 0;
-    exec_run_string(r, in);
+    if (exec_has_call_table(r, in))
+        exec_run_with_calls(r, *in);
+    else
+        exec_run_string(r, in);
     step_end(s);
     r->req = req;
     r->sink = sink;
@@ -67,10 +94,13 @@ const struct db_stmt *exec_turn_to(struct run *r, size_t i)
 }
 
 /* Before the transaction begins. */
-void exec_restore_temp(struct run *r)
+void exec_prepare_replay(struct run *r)
 {
     const struct db_told *told = r->req->told;
 
+    for (size_t i = 0; i < told->n; i++)
+        if (exec_has_call_table(r, &r->req->stmts[i])) exec_stand_alone(r);
+    if (told->temp_len == 0) return;
     exec_stand_alone(r);
     if (r->fatal) return;
     r->session = true;

@@ -384,7 +384,7 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
     p->files.main = NULL;
     p->spoilt |= e != ERR_OK;
     run->failed = s.failed;
-    run->counts &= !run->describes;
+    run->counts &= !run->describes && !s.voided;
     step->digest = s.digest;
     step->used = d->steps.used;
     /* What it has written may depend on any table. */

@@ -411,6 +411,16 @@ void db_reader_renew(struct db_reader *r)
     allowance_leave(before);
 }
 
+int64_t db_reader_schema_version(struct db_reader *r, uint64_t conn_settings)
+{
+    if (query_use_settings(r, conn_settings, NULL) != ERR_OK) return -1;
+    struct db_allowance *before = allowance_enter(&r->allowance);
+    int64_t version = dbconn_int(r->conn, "PRAGMA schema_version");
+
+    allowance_leave(before);
+    return version;
+}
+
 uint64_t db_reads_freed(struct db *d)
 {
     return atomic_exchange(&d->reads.freed, 0);

@@ -74,6 +74,8 @@ struct row_sink_ops {
     void (*counters)(struct row_sink *s, struct db_counted counters);
     /* At most once, after the results: a packed TempSchema (command.proto). May be NULL. */
     void (*temp)(struct row_sink *s, const void *schema, size_t len);
+    /* Before failed(): an invocation that the call table lacks (call_table.h). May be NULL. */
+    void (*missed)(struct row_sink *s, const void *invocation, size_t len);
 };
 
 enum sink_pace {
@@ -143,6 +145,11 @@ static inline void sink_counters(struct row_sink *s, struct db_counted counters)
 static inline void sink_temp(struct row_sink *s, const void *schema, size_t len)
 {
     if (s && s->ops->temp) s->ops->temp(s, schema, len);
+}
+
+static inline void sink_missed(struct row_sink *s, const void *invocation, size_t len)
+{
+    if (s && s->ops->missed) s->ops->missed(s, invocation, len);
 }
 
 static inline bool sink_blocks_too_long(const struct row_sink *s)

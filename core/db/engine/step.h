@@ -27,6 +27,7 @@ struct db_stepper {
     uint64_t guarded; /* as in db_step */
     bool reads;       /* it was one statement, and a read */
     bool unheard;     /* to has refused a row */
+    bool voided;      /* it was undone, and counts as not run (call_table.h) */
     bool failed;
     int rc;         /* then SQLite's code, if it has one, */
     char said[200]; /* and how the words begin */

@@ -308,6 +308,8 @@ enum {
     DB_RULES_UNKNOWN_RETRIES = 18,
     /* A failed binding reports SQLite's own code, which stored responses contain. */
     DB_RULES_BIND_CODES = 18,
+    /* A step of a transaction may carry the results of application functions. */
+    DB_RULES_CALL_TABLES = 18,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

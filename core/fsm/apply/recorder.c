@@ -106,6 +106,14 @@ static void recorder_temp(struct row_sink *s, const void *schema, size_t len)
     sink_temp(r->to, schema, len);
 }
 
+static void recorder_missed(struct row_sink *s, const void *invocation, size_t len)
+{
+    struct recorder *r = recorder_of(s);
+
+    sink_missed(&r->kept.sink, invocation, len);
+    sink_missed(r->to, invocation, len);
+}
+
 static const struct row_sink_ops recorder_ops = {.columns = recorder_columns,
                                                  .row = recorder_row,
                                                  .rows_end = recorder_rows_end,
@@ -116,7 +124,8 @@ static const struct row_sink_ops recorder_ops = {.columns = recorder_columns,
                                                  .tally = recorder_tally,
                                                  .settings = recorder_settings,
                                                  .counters = recorder_counters,
-                                                 .temp = recorder_temp};
+                                                 .temp = recorder_temp,
+                                                 .missed = recorder_missed};
 
 void recorder_init(struct recorder *r, struct row_sink *to)
 {

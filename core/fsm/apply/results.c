@@ -5,6 +5,7 @@
  *     Results  1: Event ...   2: done   3: raft_index   5: final, before the events
  *              6: undone, before a request_failed   7: warning   8: tx   9: conn_settings
  *              12: sqlite_code, before a Failed or a request_failed   13: Counters   14: temp
+ *              11: misses
  *     Event    1: Columns   2: Row   3: rows_end_ns   4: Written   5: Failed
  *              6: request_failed   7: Tally                   (one of them)
  *     Columns  1: Column ...            Column   1: name  2: declared  3: has_declared
@@ -245,6 +246,11 @@ static void results_write_counters(struct row_sink *s, struct db_counted counter
     results_write_field(s, 13, packed, (size_t)(p - packed));
 }
 
+static void results_write_missed(struct row_sink *s, const void *invocation, size_t len)
+{
+    results_write_field(s, 11, invocation, len);
+}
+
 static void results_write_temp(struct row_sink *s, const void *schema, size_t len)
 {
     results_write_field(s, 14, schema, len);
@@ -271,7 +277,8 @@ static const struct row_sink_ops writer_ops = {.columns = results_write_columns,
                                                .warned = results_write_warned,
                                                .settings = results_write_settings,
                                                .counters = results_write_counters,
-                                               .temp = results_write_temp};
+                                               .temp = results_write_temp,
+                                               .missed = results_write_missed};
 
 void results_writer_init(struct results_writer *w,
                          bool (*on_full)(struct results_writer *w))
@@ -675,6 +682,8 @@ enum err results_read(struct results_reader *r, const void *message, size_t len,
             if (!results_read_counters(r, f.bytes)) return results_malformed(why);
         } else if (results_is(&f, 14, WIRE_BYTES) && !r->muted) {
             sink_temp(r->sink, f.bytes.p, results_length(f.bytes));
+        } else if (results_is(&f, 11, WIRE_BYTES) && !r->muted) {
+            sink_missed(r->sink, f.bytes.p, results_length(f.bytes));
         } else if (results_is(&f, 8, WIRE_BYTES)) {
             if (!results_read_name(r, f.bytes)) return results_malformed(why);
         } else if (results_is(&f, 7, WIRE_BYTES) && !r->muted && r->sink->ops->warned) {

@@ -97,6 +97,7 @@ struct visit { /* of a request, on a reader's thread */
     const struct transactions_now *now;
     struct private_run run;
     uint64_t conn_settings; /* after its statements */
+    size_t n_steps;         /* that have used the client's seed */
     struct why *why;        /* c's */
 };
 

@@ -12,6 +12,7 @@ enum {
     DEFAULT_BUSY_MS = 10000,
     MAX_BUSY_MS = 600000,
     DEFAULT_DEFER_MS = 5000,
+    DEFAULT_HEARTBEAT_MS = 60000,
     POLL_MS = 100 /* for cancelled waiters, and for a holder that becomes idle */
 };
 
@@ -32,7 +33,8 @@ struct lease {
     struct queue waiters, deferred;
     uint64_t defer_until_ms;
 
-    bool held; /* the next three are valid */
+    bool held;                    /* the next four are valid */
+    uint64_t heartbeats_until_ms; /* 0: the holder sends none */
     char holder[REQUEST_TX_ID];
     uint64_t idle_until_ms;               /* UINT64_MAX while a request runs */
     const struct request_execute *commit; /* only compared */
@@ -87,6 +89,7 @@ struct lease *lease_new(const struct lease_options *o)
     lease->o = *o;
     if (o->busy_ms == 0) lease->o.busy_ms = DEFAULT_BUSY_MS;
     if (o->defer_ms == 0) lease->o.defer_ms = DEFAULT_DEFER_MS;
+    if (o->heartbeat_ms == 0) lease->o.heartbeat_ms = DEFAULT_HEARTBEAT_MS;
     pthread_mutex_init(&lease->lock, NULL);
     return lease;
 }
@@ -117,22 +120,42 @@ static void lease_end(struct lease *lease)
     lease->defer_until_ms = 0;
 }
 
+static bool lease_has_heartbeats(const struct lease *lease)
+{
+    return lease->held && lease->heartbeats_until_ms != 0;
+}
+
+static uint64_t lease_idle_deadline(const struct lease *lease, uint64_t now_ms)
+{
+    return now_ms +
+           (lease_has_heartbeats(lease) ? LEASE_HEARTBEAT_SILENCE_MS : LEASE_SILENCE_MS);
+}
+
+static void lease_start_deferring(struct lease *lease, uint64_t now_ms)
+{
+    lease->defer_until_ms = lease_has_heartbeats(lease) ? lease->heartbeats_until_ms
+                                                        : now_ms + lease->o.defer_ms;
+}
+
 static void lease_expire(struct lease *lease, uint64_t now_ms)
 {
-    bool starves = lease->deferred.first && now_ms >= lease->defer_until_ms;
+    bool starves = (lease->deferred.first || lease_has_heartbeats(lease)) &&
+                   now_ms >= lease->defer_until_ms;
 
     if (!lease->held || (!starves && now_ms < lease->idle_until_ms)) return;
     lease->expiries++;
     lease_end(lease);
 }
 
-static void lease_grant(struct lease *lease, const char *id, uint64_t now_ms)
+static void lease_grant(struct lease *lease, const Rqlite__QueryRequest *q,
+                        uint64_t now_ms)
 {
     lease->held = true;
-    memcpy(lease->holder, id, REQUEST_TX_ID);
+    memcpy(lease->holder, q->tx, REQUEST_TX_ID);
+    lease->heartbeats_until_ms = q->heartbeat ? now_ms + lease->o.heartbeat_ms : 0;
     lease->commit = NULL;
-    lease->idle_until_ms = now_ms + LEASE_SILENCE_MS;
-    lease->defer_until_ms = now_ms + lease->o.defer_ms;
+    lease->idle_until_ms = lease_idle_deadline(lease, now_ms);
+    lease_start_deferring(lease, now_ms);
     lease->grants++;
 }
 
@@ -161,7 +184,7 @@ static uint64_t lease_review_waiters(struct lease *lease, bool may_grant, uint64
         if (atomic_load(&r->cancelled)) {
             (void)why_set(&r->why, ERR_CANCELLED, "the client disconnected");
         } else if (is_next && may_grant) {
-            lease_grant(lease, id, now_ms);
+            lease_grant(lease, lease_waiter_of(r)->request, now_ms);
         } else if (!lease_held_by(lease, id)) {
             if (now_ms < deadline_ms) {
                 lease_push(&lease->waiters, r);
@@ -217,11 +240,15 @@ void lease_acquire(struct lease *lease, struct request_query *waiter, uint64_t n
         lease->o.wake(lease->o.host);
 }
 
-static bool lease_extend(struct lease *lease, const char *id, uint64_t until_ms)
+/* idle_from_ms is UINT64_MAX while a request runs. */
+static bool lease_extend(struct lease *lease, const char *id, uint64_t idle_from_ms)
 {
     pthread_mutex_lock(&lease->lock);
     bool holds = lease_held_by(lease, id);
-    if (holds) lease->idle_until_ms = until_ms;
+    if (holds)
+        lease->idle_until_ms = idle_from_ms == UINT64_MAX
+                                   ? UINT64_MAX
+                                   : lease_idle_deadline(lease, idle_from_ms);
     pthread_mutex_unlock(&lease->lock);
     return holds;
 }
@@ -233,7 +260,7 @@ bool lease_enter(struct lease *lease, const char *id)
 
 void lease_leave(struct lease *lease, const char *id, uint64_t now_ms)
 {
-    (void)lease_extend(lease, id, now_ms + LEASE_SILENCE_MS);
+    (void)lease_extend(lease, id, now_ms);
 }
 
 void lease_expect_commit(struct lease *lease, const char *id,
@@ -299,7 +326,7 @@ void lease_submit(struct lease *lease, struct request_execute *write, uint64_t n
         lease_end(lease);
         behind = lease_take(&lease->deferred); /* they share the COMMIT's fsync */
     } else if (lease->held || lease_contended(lease)) {
-        if (!lease->deferred.first) lease->defer_until_ms = now_ms + lease->o.defer_ms;
+        if (!lease->deferred.first) lease_start_deferring(lease, now_ms);
         lease_push(&lease->deferred, &write->base);
         lease->deferred_writes++;
         passes = false;

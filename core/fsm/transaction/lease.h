@@ -18,6 +18,7 @@
 
 enum {
     LEASE_SILENCE_MS = 500, /* an idle holder then yields to anything that waits */
+    LEASE_HEARTBEAT_SILENCE_MS = 1500, /* the same if it sends heartbeats */
     LEASE_MAX_WAITERS = 4096
 };
 
@@ -26,8 +27,9 @@ struct lease; /* opaque */
 
 /* Callbacks run without the lease's lock. */
 struct lease_options {
-    uint64_t busy_ms;  /* default wait for the lease; 0 = 10 s */
-    uint64_t defer_ms; /* longest time that a holder defers other writes; 0 = 5 s */
+    uint64_t busy_ms;      /* default wait for the lease; 0 = 10 s */
+    uint64_t defer_ms;     /* longest time that a holder defers other writes; 0 = 5 s */
+    uint64_t heartbeat_ms; /* the same for a holder that sends heartbeats; 0 = 1 min */
     /* Node thread. Append the write to the log. */
     void (*propose)(void *host, struct request_execute *write);
     /* Node thread. True if every proposed write has been applied. */

@@ -115,6 +115,16 @@ static void serve_propose(struct transactions *ts, struct transaction *t,
 
 /* --- statements --------------------------------------------------------------------- */
 
+/* A client that repeats a statement chooses them, so that it gets the same result. */
+static void serve_use_inputs(struct visit *v, struct db_step *step)
+{
+    const Rqlite__QueryRequest *q = v->c->request;
+
+    if (!(q->conn_settings & CONN_STATEFUL)) return;
+    if (q->time_ns) step->time_ns = q->time_ns;
+    if (q->seed) step->seed = q->seed + v->n_steps++;
+}
+
 /* After an error the transaction has to be lost. */
 static enum err serve_step(struct visit *v, Rqlite__Statement *m,
                            const struct db_stmt *in, unsigned how)
@@ -125,6 +135,7 @@ static enum err serve_step(struct visit *v, Rqlite__Statement *m,
     struct program_ids *chooser = ids_begin(&t->ids, t->db, v->now->ms);
     enum err e;
 
+    if (v->run.sink) serve_use_inputs(v, &step);
     v->run.chooser = v->now->tells_ids ? chooser : NULL;
     e = private_run(t->db, in, &step, &v->run, v->why);
     if (e || !v->run.counts) return e;
@@ -332,6 +343,8 @@ static enum err serve_visit(struct visit *v, bool *entry)
         t->state == TX_SENT && v->o.end == ORDER_COMMIT && !(v->o.how & HOW_READS_ONLY);
     table_look_at(t, v->now);
     if (*entry) return ERR_OK;
+    if (v->c->request->heartbeat && v->req->n == 0 && !v->o.opens)
+        return t->state == TX_OPEN ? ERR_OK : serve_too_late(v);
     if (serve_is_repeat(v))
         return recorder_tell_again(t->answer ? t->answer->data : NULL,
                                    t->answer ? t->answer->len : 0, v->c->base.sink,

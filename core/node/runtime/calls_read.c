@@ -29,14 +29,37 @@ void calls_submit(struct node *n, struct request *c, enum reader_kind kind,
     readers_submit(n->readers, &c->job);
 }
 
+static enum err calls_check_schema(const Rqlite__QueryRequest *q, struct db_reader *r,
+                                   struct why *why)
+{
+    int64_t version = q->schema_version
+                          ? db_reader_schema_version(r, *q->tx ? 0 : q->conn_settings)
+                          : -1;
+
+    if (version < 0 || (uint64_t)version + 1 == q->schema_version) return ERR_OK;
+    return why_set(why, ERR_STALE, "database schema has changed");
+}
+
+/* Another write would take the rowids that the replay has to reproduce. */
+bool calls_yield_to_replays(struct node *n, struct request_query *c)
+{
+    if (!c->request->heartbeat || c->request->replay || !atomic_load(&n->is_leader) ||
+        node_now_ms(n) >= atomic_load(&n->tx.replays_until_ms))
+        return false;
+    request_fail(&c->base, ERR_NOT_READY,
+                 "the leader has just changed; nothing was applied; retry");
+    return true;
+}
+
 bool calls_view_query(struct db_request *out, struct request_query *c,
-                      const struct db_reader *r)
+                      struct db_reader *r)
 {
     struct why why = {0};
 
     if (r == NULL)
         (void)why_set(&why, ERR_IO, "no read connection");
-    else if (command_query(out, c->arena, c->request, &why) == ERR_OK)
+    else if (!calls_check_schema(c->request, r, &why) &&
+             command_query(out, c->arena, c->request, &why) == ERR_OK)
         return true;
     request_fail(&c->base, why.code, why.text);
     return false;
@@ -290,6 +313,7 @@ static void calls_write_done(struct request *w)
 
 static void calls_request_writes(struct node *n, struct request_query *c)
 {
+    if (calls_yield_to_replays(n, c)) return;
     if (c->request->temp_id && atomic_load(&n->is_leader) &&
         transactions_refuse_lost_temp(n->tx.all, c))
         return;
@@ -321,6 +345,7 @@ static enum err calls_classify(struct request_query *c, struct db_reader *r, boo
     struct db_request req;
 
     if (!r) return why_set(why, ERR_IO, "no read connection");
+    if (calls_check_schema(&options, r, why)) return why->code;
     options.n_statements = 0;
     if (command_query(&req, c->arena, &options, why)) return why->code;
 

@@ -152,6 +152,7 @@ struct node {
         atomic_bool stateful;         /* elder_supports_connections() */
         _Atomic uint64_t
             clock_ns; /* the cluster's time less the clock that never jumps */
+        _Atomic uint64_t replays_until_ms; /* see calls_yield_to_replays() */
         struct reader_job sweep;
         atomic_bool sweeps;  /* that job is under way */
         struct lease *lease; /* owned */
@@ -248,7 +249,9 @@ void calls_submit(struct node *n, struct request *c, enum reader_kind kind,
  * been refused. */
 struct db_stop calls_stop_of(const struct request *c);
 bool calls_view_query(struct db_request *out, struct request_query *c,
-                      const struct db_reader *r);
+                      struct db_reader *r);
+/* True: c has failed, because a new leader gives replayed transactions a head start. */
+bool calls_yield_to_replays(struct node *n, struct request_query *c);
 /* Fail the request of a job that has waited too long; why: for what. */
 void calls_refuse_late(struct reader_job *j, const char *why);
 /* Fail a request, because another node leads, or nobody. */

@@ -9,7 +9,7 @@
 #include "core/node/runtime/internal.h"
 #include "core/fsm/transaction/transactions.h"
 
-enum { LOOK_MS = 1000 };
+enum { LOOK_MS = 1000, REPLAYS_MS = 1000 };
 
 #define NOT_YET                                                                          \
     "transactions need all members to know them: upgrade those that store.rules in "     \
@@ -38,6 +38,7 @@ void transact_on_reader(struct reader_job *j, struct db_reader *r)
 
     if (!atomic_load(&n->tx.stateful))
         c->request->conn_settings &= ~(uint64_t)CONN_COUNTERS;
+    if (c->request->tx_opens && calls_yield_to_replays(n, c)) return;
     if (now.term == 0)
         calls_not_leader(n, &c->base);
     else if (!atomic_load(&n->tx.known) && c->request->tx_opens)
@@ -98,6 +99,8 @@ void transact_tick(struct node *n, uint64_t now_ms)
         atomic_store(&n->tx.known, elder_rules(n) >= DB_RULES_TRANSACTIONS);
         atomic_store(&n->tx.tells_ids, !elder_has_plain_sqlite(n));
     }
+    if (!leads && raft_config(n->raft)->n > 1)
+        atomic_store(&n->tx.replays_until_ms, now_ms + REPLAYS_MS);
     if (!due) return;
     n->tx.look_ms = now_ms + LOOK_MS;
     if (!transactions_keep_memory(n->tx.all) || atomic_exchange(&n->tx.sweeps, true))
@@ -148,6 +151,7 @@ enum err transact_open(struct node *n, struct why *why)
 {
     const struct lease_options lease = {.busy_ms = n->o.tx_busy_ms,
                                         .defer_ms = n->o.tx_lease_ms,
+                                        .heartbeat_ms = n->o.tx_heartbeat_ms,
                                         .propose = transact_pass_write,
                                         .drained = transact_drained,
                                         .resume = transact_again,
