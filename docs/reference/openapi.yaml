@@ -16,6 +16,8 @@ paths:
     - {$ref: '#/components/parameters/tx'}
     - {$ref: '#/components/parameters/Rqlite-Tx'}
     - {$ref: '#/components/parameters/settings'}
+    - {$ref: '#/components/parameters/connection'}
+    - {$ref: '#/components/parameters/connection_options'}
     - {$ref: '#/components/parameters/db_timeout'}
     - {$ref: '#/components/parameters/associative'}
     - {$ref: '#/components/parameters/exact'}
@@ -65,6 +67,8 @@ paths:
     - {$ref: '#/components/parameters/tx'}
     - {$ref: '#/components/parameters/Rqlite-Tx'}
     - {$ref: '#/components/parameters/settings'}
+    - {$ref: '#/components/parameters/connection'}
+    - {$ref: '#/components/parameters/connection_options'}
     - {$ref: '#/components/parameters/db_timeout'}
     - {$ref: '#/components/parameters/associative'}
     - {$ref: '#/components/parameters/exact'}
@@ -115,6 +119,8 @@ paths:
     - {$ref: '#/components/parameters/tx'}
     - {$ref: '#/components/parameters/Rqlite-Tx'}
     - {$ref: '#/components/parameters/settings'}
+    - {$ref: '#/components/parameters/connection'}
+    - {$ref: '#/components/parameters/connection_options'}
     - {$ref: '#/components/parameters/db_timeout'}
     - {$ref: '#/components/parameters/associative'}
     - {$ref: '#/components/parameters/exact'}
@@ -704,6 +710,16 @@ components:
       in: query
       description: Extra attempts to reach another node.
       schema: {type: integer, format: int64}
+    connection:
+      name: connection
+      in: query
+      description: The state of a connection from an earlier response; empty for a new one. POST only.
+      schema: {type: string}
+    connection_options:
+      name: connection_options
+      in: query
+      description: A comma-separated list of abort, close, complete, concurrent, describe, detach, exact, retry and transaction_temp.
+      schema: {type: string}
     settings:
       name: settings
       in: query
@@ -932,6 +948,27 @@ components:
         raft_index: {type: integer, format: int64}
         tx: {type: string}
         settings: {type: string}
+        description:
+          type: object
+          properties:
+            parameters: {type: array, items: {type: string}}
+            read_only: {type: boolean}
+        connection:
+          type: object
+          required: [state, autocommit, last_insert_rowid, changes, total_changes]
+          properties:
+            state: {type: string}
+            autocommit: {type: boolean}
+            last_insert_rowid: {type: integer, format: int64}
+            changes: {type: integer, format: int64}
+            total_changes: {type: integer, format: int64}
+            settings: {type: string}
+            read_only: {type: boolean}
+            has_temp: {type: boolean}
+            temp_lost: {type: boolean}
+            final: {type: boolean}
+            sqlite_code: {type: integer}
+            failure: {type: string}
     Node:
       type: object
       required: [addr]

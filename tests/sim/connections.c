@@ -3,7 +3,7 @@
  * Clients of the connection layer, in seeds that end in 7.
  *
  * Each operation inserts one row, with the connection's last_insert_rowid() and possibly a
- * value from its TEMP table. Responses get lost, and clients retry at any node. In the end,
+ * value from its TEMP table or a call table. Responses get lost, and clients retry at any node. In the end,
  * an acknowledged row exists once with those values, a refused one does not, and none twice.
  */
 #include <stdlib.h>
@@ -11,6 +11,7 @@
 
 #include "core/cluster/connection/connection.h"
 #include "core/cluster/router/router.h"
+#include "core/db/sql/call_names.h"
 #include "tests/sim/sim.h"
 
 enum {
@@ -56,6 +57,8 @@ struct attempt {
     Rqlite__QueryRequest message;
     Rqlite__ConnectionOptions options;
     Rqlite__Statement statement, *list;
+    Rqlite__Parameter calls[3], *call_list[3];
+    Rqlite__Value values[3];
 };
 
 static void attempt_begin(struct sim *w, struct event *e);
@@ -98,6 +101,8 @@ static void start_operation(struct sim_connection *c, int64_t previous)
         {"", ""}, {"BEGIN;", ";COMMIT"}, {"BEGIN;", ""}, {"SAVEPOINT a;", ""}};
     struct sim_connections *all = c->w->connections;
     const char *const *form = around[rand_below(&c->w->transacts, 4)];
+    const char *own =
+        form == around[0] || form == around[2] ? (all->n % 3 ? c->id : "f()") : c->id;
 
     if (all->n == OPERATIONS) return;
     c->operation = &all->operations[all->n];
@@ -105,7 +110,7 @@ static void start_operation(struct sim_connection *c, int64_t previous)
     snprintf(
         c->sql, sizeof c->sql,
         "%sINSERT INTO chain SELECT %zu, last_insert_rowid(), %s%s", form[0], all->n++,
-        !has_temp(c) || rand_below(&c->w->transacts, 2) ? c->id : "id FROM me", form[1]);
+        !has_temp(c) || rand_below(&c->w->transacts, 2) ? own : "id FROM me", form[1]);
     start_request(c);
 }
 
@@ -136,6 +141,8 @@ static void attempt_end(struct attempt *a, bool received)
     bool refused =
         call->why.code ? call->why.code == ERR_ABORTED : call->sqlite_code != 0;
 
+    if (call->sqlite_code == SQLITE_NOTFOUND)
+        sim_violated(c->w, "a call table has a miss");
     c->doubts |= !received || call->unknown;
     if (received && (refused || call->final || a->results_lost)) {
         if (refused && c->operation) c->operation->outcome = REFUSED;
@@ -181,6 +188,27 @@ static void lose_results(struct row_sink *s, bool undone, const char *text, size
     LIST_ITEM(s, struct attempt, sink)->results_lost = true;
 }
 
+/* f() gives the client's number. */
+static void attempt_add_calls(struct attempt *a)
+{
+    static const char *const names[] = {CALL_FUNCTION, CALL_INVOCATION, CALL_RESULT};
+    static uint8_t invocation[] = {0x0a, 1, 'f'};
+
+    for (size_t i = 0; i < 3; i++) {
+        rqlite__parameter__init(a->call_list[i] = &a->calls[i]);
+        rqlite__value__init(a->calls[i].value = &a->values[i]);
+        a->calls[i].name = (char *)names[i];
+    }
+    a->values[0].kind_case = RQLITE__VALUE__KIND_TEXT;
+    a->values[0].text = (ProtobufCBinaryData){1, invocation + 2};
+    a->values[1].kind_case = RQLITE__VALUE__KIND_BLOB;
+    a->values[1].blob = (ProtobufCBinaryData){sizeof invocation, invocation};
+    a->values[2].kind_case = RQLITE__VALUE__KIND_INTEGER;
+    a->values[2].integer = *a->client->id - '0';
+    a->options.calls = a->call_list;
+    a->options.n_calls = 3;
+}
+
 static void attempt_begin(struct sim *w, struct event *e)
 {
     static const struct row_sink_ops ops = {.columns = null_columns,
@@ -217,6 +245,7 @@ static void attempt_begin(struct sim *w, struct event *e)
                  .sink = &a->sink}};
     arena_init(&a->arena, 0);
     a->statement.sql = c->sql;
+    if (strstr(c->sql, "f()")) attempt_add_calls(a);
     CHECK(!state_decode(&a->call.state, (ProtobufCBinaryData){c->state_len, c->state}, 0,
                         NULL, &a->arena, NULL));
     CHECK(!connection_start(&a->call));
