@@ -21,6 +21,7 @@ enum {
     PAUSE_US = 8 * MS,
     STATE_MAX = 512
 };
+enum { NOTFOUND = 12 }; /* SQLite's result code */
 enum outcome { UNKNOWN, APPLIED, REFUSED };
 
 struct operation {
@@ -141,8 +142,7 @@ static void attempt_end(struct attempt *a, bool received)
     bool refused =
         call->why.code ? call->why.code == ERR_ABORTED : call->sqlite_code != 0;
 
-    if (call->sqlite_code == SQLITE_NOTFOUND)
-        sim_violated(c->w, "a call table has a miss");
+    if (call->sqlite_code == NOTFOUND) sim_violated(c->w, "a call table has a miss");
     c->doubts |= !received || call->unknown;
     if (received && (refused || call->final || a->results_lost)) {
         if (refused && c->operation) c->operation->outcome = REFUSED;
