@@ -20,7 +20,8 @@ class Program:
         self.process.stdin.write(sql + "\n")
         rows = []
         while not (line := self.process.stdout.readline()).startswith("end "):
-            assert line, f"the program exited at {sql!r}: {rows}"
+            if not line:
+                raise EOFError(*rows)
             rows.append(line[:-1])
         _, code, autocommit, error = (line[:-1] + " ").split(" ", 3)
         return Outcome([] if error.strip() else rows, error.strip(), None if code == "?" else int(code), {"0": False, "1": True}.get(autocommit))

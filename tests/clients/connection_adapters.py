@@ -1,0 +1,97 @@
+"""One interface to a connection of each client: send(statements) returns an Outcome."""
+import re
+import sqlite3
+import subprocess
+
+import hrana
+import rqlite_tx
+import rqlited
+from conftest import BIN, PATIENCE
+from driver_fixtures import hosts
+from sql_lines import Outcome, Program
+
+
+def literals(rows):
+    return [",".join("NULL" if value is None else repr(value) for value in row) for row in rows]
+
+
+class Lines(Program):
+    def send(self, statements):
+        return self.run("; ".join(statements))
+
+
+class Shell(Program):
+    def __init__(self, nodes):
+        super().__init__(f"{BIN}/rqlite", "-q", "-H", "127.0.0.1", "-p", str(nodes[-1].http), stderr=subprocess.STDOUT)
+        assert self.run(".gather never\n.mode quote\n.headers off\n.print end ? ?").rows == []
+
+    def send(self, statements):
+        try:
+            lines = self.run("; ".join(statements) + ";\n.print end ? ?").rows
+        except EOFError as output:  # it exits when a transaction is lost
+            lines = output.args
+        error = " ".join(line for line in lines if line.startswith(("ERR!", "Error:")))
+        rows = [line for line in lines if not re.fullmatch(r"\d+ rows? affected", line)]
+        # It prints the rows of every statement of a script.
+        return Outcome(None if error or len(statements) > 1 else rows, error, None, None)
+
+    def close(self):
+        self.process.communicate(timeout=PATIENCE)
+        assert self.process.returncode in (0, 1)  # 1 after any failed statement
+
+
+class Python:
+    def __init__(self, nodes):
+        self.db = rqlited.connect(hosts(*nodes), isolation_level=None)
+
+    def rows(self, statements):
+        if len(statements) > 1 and not self.db.in_transaction:  # otherwise executescript() would commit first
+            self.db.executescript("; ".join(statements))
+            return None
+        return [literals(self.db.execute(sql).fetchall()) for sql in statements][-1]
+
+    def send(self, statements):
+        try:
+            return Outcome(self.rows(statements), "", 0, not self.db.in_transaction)
+        except sqlite3.Error as error:
+            return Outcome([], str(error), getattr(error, "sqlite_errorcode", 0), not self.db.in_transaction)
+
+    def close(self):
+        self.db.close()
+
+
+class RqliteTx(Python):
+    """Its code is an exception class."""
+
+    def __init__(self, nodes):
+        self.db = rqlite_tx.connect(host="127.0.0.1", port=nodes[-1].http, autocommit=True)
+
+    def send(self, statements):
+        try:
+            return Outcome(self.rows(statements), "", 0, not self.db.in_transaction)
+        except (rqlite_tx.IntegrityError, rqlite_tx.OperationalError) as error:
+            if "a statement has rolled it back" in str(error):
+                self.db.rollback()  # it rejects statements until then
+            kind = sqlite3.IntegrityError if isinstance(error, rqlite_tx.IntegrityError) else sqlite3.OperationalError
+            return Outcome([], str(error), kind, not self.db.in_transaction)
+
+
+class Hrana:
+    def __init__(self, nodes):
+        self.stream = hrana.Stream(nodes[-1])
+        assert self.stream("PRAGMA foreign_keys = OFF") == ["ok"]  # libSQL's default is ON
+
+    def send(self, statements):
+        request = hrana.sequence if len(statements) > 1 else hrana.execute
+        # get_autocommit also acknowledges a rollback by the statement. Until then, later ones would fail.
+        result, state = self.stream.send(request("; ".join(statements)), hrana.AUTOCOMMIT)
+        autocommit = state["response"]["is_autocommit"]
+        if error := result.get("error"):
+            return Outcome([], error["message"], getattr(sqlite3, error.get("extended_code", error["code"]), 0), autocommit)
+        if len(statements) > 1:
+            return Outcome(None, "", 0, autocommit)
+        rows = [[int(v["value"]) if v["type"] == "integer" else v.get("value") for v in row] for row in result["response"]["result"]["rows"]]
+        return Outcome(literals(rows), "", 0, autocommit)
+
+    def close(self):
+        self.stream.send(hrana.CLOSE)

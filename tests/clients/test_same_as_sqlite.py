@@ -1,0 +1,185 @@
+"""Random scripts on two interleaved connections give plain SQLite's results through every client.
+
+SEED is the first seed, and ROUNDS the number of scripts for each client. A failure prints a minimized script.
+"""
+import os
+import random
+import re
+import sqlite3
+import subprocess
+import tempfile
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from conftest import ROOT
+from connection_adapters import Hrana, Lines, Python, RqliteTx, Shell
+from connection_scripts import FIXED, RESET, SCHEMA, generate
+from driver_fixtures import hosts
+from sql_lines import build_c_client
+
+SEED, ROUNDS = int(os.environ.get("SEED", "1")), int(os.environ.get("ROUNDS", "8"))
+CLIENTS = ["c", "rqlited", "rqlite_tx", "go", "hrana", "shell"]
+SCRATCH = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
+HERE = Path(__file__).parent
+CHANGES_SCHEMA = re.compile("CREATE|DROP|ALTER|PRAGMA.*=")
+RECONNECT = []  # in place of a step's statements
+
+
+def exclusion(client, statements, expected, earlier, before_main):
+    """The reason to omit a step that has this outcome in SQLite, if any.
+
+    earlier: what the step's transaction has run.
+    before_main: what the other connection's transaction has run, if it has not used main yet.
+    """
+    if expected.code & 0xFF == sqlite3.SQLITE_BUSY:
+        return "the server may let a second writer run, and validates at COMMIT"
+    if any(map(CHANGES_SCHEMA.match, before_main)) and not all(sql.startswith("SELECT") for sql in statements):
+        return "DDL on TEMP or a PRAGMA fixes the server's snapshot; SQLite waits for the first use of main"
+    if any(map(CHANGES_SCHEMA.match, earlier + statements)) and not all(sql.startswith(("BEGIN", "SAVEPOINT")) for sql in before_main):
+        return "the server cannot advance a snapshot past a commit with DDL or a PRAGMA"
+    if expected.autocommit and any(sql.startswith("PRAGMA defer_foreign_keys =") for sql in statements):
+        return "outside a transaction, the server may reset it after a statement that fails to prepare"
+    if "already exists" in expected.error and any(re.match("CREATE (TEMP|TABLE temp)", sql) for sql in statements):
+        return "CREATE TEMP replaces an object of an earlier transaction, on which released programs rely"
+    if client == "shell" and expected.error and any(sql.startswith(("BEGIN", "SAVEPOINT")) for sql in statements[1:]):
+        return "if an error skips BEGIN, the shell skips that transaction instead of running it in autocommit"
+    if client == "rqlite_tx" and ("no transaction is active" in expected.error or
+                                  ("FOREIGN KEY" in expected.error and {"COMMIT", "END"} & set(statements))):
+        return "its COMMIT and ROLLBACK are DB-API's methods, which need no transaction and always end one"
+    return None
+
+
+def matches(expected, actual):
+    kind = sqlite3.IntegrityError if expected.code & 0xFF in (sqlite3.SQLITE_CONSTRAINT, sqlite3.SQLITE_MISMATCH) else sqlite3.OperationalError
+    return (bool(actual.error) == bool(expected.error) and expected.error in actual.error and actual.rows in (None, expected.rows)
+            and actual.code in (None, expected.code, kind) and actual.autocommit in (None, expected.autocommit))
+
+
+class Pair:
+    """Two connections, each opened on first use."""
+
+    def __init__(self, connect):
+        self.connect, self.open = connect, {}
+
+    def send(self, index, statements):
+        if index not in self.open:
+            self.open[index] = self.connect()
+            # One thread drives both, so a wait for the other could only time out.
+            assert not self.open[index].send(["PRAGMA busy_timeout = 0"]).error
+        if statements is RECONNECT:
+            return self.open.pop(index).close()
+        return self.open[index].send(statements)
+
+    def close(self):
+        for connection in self.open.values():
+            connection.close()
+
+
+class Comparison:
+    def __init__(self, client, connect, sqlite_program):
+        self.client, self.connect, self.sqlite_program = client, connect, sqlite_program
+
+    def seeds(self, count):
+        """Each client gets scripts of its own."""
+        return [(seed, random.Random(f"{self.client} {seed}")) for seed in range(SEED, SEED + count)]
+
+    def run_sqlite(self, steps):
+        """The outcomes before the first excluded step."""
+        with tempfile.TemporaryDirectory(dir=SCRATCH) as directory, closing(Pair(lambda: Lines(self.sqlite_program, f"{directory}/db"))) as pair:
+            assert not pair.send(0, SCHEMA).error
+            pair.send(0, RECONNECT)
+            earlier, before_main = [[], []], [[], []]
+            for index, statements in steps:
+                outcome = pair.send(index, statements)
+                if outcome and exclusion(self.client, statements, outcome, earlier[index], before_main[1 - index]):
+                    return
+                earlier[index] = earlier[index] + statements if outcome and not outcome.autocommit else []
+                pending = earlier[index] and pair.send(index, ["-- has snapshot"]).rows == ["0"]
+                before_main[index] = earlier[index] if pending else []
+                yield outcome
+
+    def expect(self, steps):
+        """The steps that are not excluded, and their outcomes. An excluded step may have had effects, so SQLite starts over."""
+        steps = list(steps)
+        while len(outcomes := list(self.run_sqlite(steps))) < len(steps):
+            del steps[len(outcomes)]
+        return steps, outcomes
+
+    def start(self, nodes):
+        nodes[0].write(*RESET, "PRAGMA user_version = 0", *SCHEMA)
+        return closing(Pair(lambda: self.connect(nodes)))
+
+    def difference(self, nodes, steps):
+        """The steps up to the first difference and both of its outcomes, or None."""
+        steps, outcomes = self.expect(steps)
+        with self.start(nodes) as pair:
+            for at, (step, expected) in enumerate(zip(steps, outcomes, strict=True)):
+                if not matches(expected, actual := pair.send(*step)):
+                    return steps[:at + 1], expected, actual
+        return None
+
+    def minimize(self, nodes, found):
+        for size in (32, 8, 3, 1):
+            for end in range(len(found[0]) - 1, 0, -size):
+                found = self.difference(nodes, found[0][:max(0, end - size)] + found[0][end:]) or found
+        return self.difference(nodes, [(index, [sql]) for index, statements in found[0] for sql in statements]) or found
+
+
+def report(seed, steps, expected, actual):
+    lines = [f"  {'AB'[index]}: {'; '.join(statements) or '(reconnect)'}" for index, statements in steps]
+    return "\n".join([f"SEED={seed} ROUNDS=1", *lines, f"SQLite:  {expected}", f"rqlited: {actual}"])
+
+
+@pytest.fixture(scope="module")
+def sqlite_program(tmp_path_factory):
+    program, ours = tmp_path_factory.mktemp("sqlite") / "lines", Path(ROOT, "build/sqlite/libsqlite3.a")
+    library = [f"-I{ours.parent}", ours] if ours.exists() else ["-lsqlite3"]
+    subprocess.check_call(["cc", "-pthread", "-o", program, HERE / "sqlite_lines.c", *library, "-lm", "-ldl"])
+    return program
+
+
+@pytest.fixture(scope="module", params=CLIENTS)
+def comparison(request, tmp_path_factory, sqlite_program):
+    program = tmp_path_factory.mktemp(request.param) / "lines"
+    if request.param == "c":
+        program = build_c_client(program.parent)
+    if request.param == "go":
+        subprocess.check_call(["go", "build", "-buildvcs=false", "-o", program, "./lines"], cwd=HERE / "go")
+    connect = {"rqlited": Python, "rqlite_tx": RqliteTx, "hrana": Hrana, "shell": Shell,
+               "c": lambda nodes: Lines(program, ",".join(f"127.0.0.1:{node.raft}" for node in nodes)),
+               "go": lambda nodes: Lines(program, hosts(*nodes))}
+    return Comparison(request.param, connect[request.param], sqlite_program)
+
+
+def test_results_errors_and_contents_equal_sqlites(comparison, cluster):
+    follower = cluster.start(1).add("-raft-non-voter")
+    for script in FIXED:
+        assert not comparison.difference([follower], [(int(step[0]), [step[2:]]) for step in script])
+    for seed, rng in comparison.seeds(ROUNDS):
+        nodes = [follower if seed % 2 else cluster.leader()]
+        if found := comparison.difference(nodes, generate(rng, 100)):
+            pytest.fail(report(seed, *comparison.minimize(nodes, found)), pytrace=False)
+
+
+def test_after_a_leader_kill_a_statement_gives_sqlites_result_or_an_error(comparison, brisk, cluster):
+    nodes = list(cluster.start(3).alive())
+    for seed, rng in comparison.seeds(max(1, ROUNDS // 8)):
+        # No scripts: the error of a script does not say which of its statements were applied.
+        steps, outcomes = comparison.expect(generate(rng, 120, scripts=False))
+        kills, may_fail, at = rng.sample(range(15, 80), 2), set(), 0
+        with comparison.start(nodes) as pair:
+            while at < len(steps):
+                if at in kills:
+                    killed, may_fail = cluster.leader().kill(), {0, 1}
+                    cluster.leader()
+                    killed.start()
+                    cluster.leader()
+                index, actual = steps[at][0], pair.send(*steps[at])
+                if not matches(outcomes[at], actual):
+                    assert index in may_fail and re.search("lost|aborted", actual.error), report(seed, steps[:at + 1], outcomes[at], actual)
+                    # The statement must have had no effect. As an application would, continue on a new connection.
+                    may_fail.remove(index)
+                    pair.send(index, RECONNECT)
+                    steps, outcomes = comparison.expect([*steps[:at], (index, RECONNECT), *steps[at + 1:]])
+                at += 1
