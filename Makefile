@@ -145,6 +145,7 @@ $(call LIB,$(1)): $(filter-out $(MAINS:%.c=$(BUILD)/%.o),$(call OBJ,$(1)))
 endef
 $(foreach m,$(MODULES),$(eval $(call MODULE,$(m))))
 include clients/c/build.mk
+include clients/run/build.mk
 
 ARCHIVES      = $(foreach m,$(1),$(call LIB,$(m)))
 NODE_ARCHIVES = $(call ARCHIVES,$(filter-out cli%,$(MODULES)) proto llhttp) $(SQLITE_LIB)

@@ -13,6 +13,8 @@ WORKDIR /src
 RUN apt-get update && apt-get install -y --no-install-recommends make zip
 COPY Makefile ./
 COPY clients/c/build.mk clients/c/
+COPY clients/run/build.mk clients/run/
+COPY gateway/grpc/build.mk gateway/grpc/
 COPY deploy/build deploy/build
 RUN make deps
 

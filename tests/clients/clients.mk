@@ -2,10 +2,14 @@
 
 CLIENTS_ENV := $(CURDIR)/build/clients
 
+RUN_TEST_PACKAGES := sqlite3 php-cli php-sqlite3 php-intl php-mbstring php-xml ruby-activerecord ruby-sqlite3 libdbd-sqlite3-perl \
+    libxerial-sqlite-jdbc-java $$(command -v javac >/dev/null || echo default-jdk-headless)
+RUN_TEST_SOURCES  := build/clients/django/unpacked build/clients/mediawiki/unpacked
+
 test-clients: ## install dependencies, build, test the drivers and third-party clients (T=name)
-	@bash deploy/build/install-packages $(PACKAGES) python3-venv git openssl ca-certificates nginx haproxy \
+	@bash deploy/build/install-packages $(PACKAGES) python3-venv git openssl ca-certificates nginx haproxy $(RUN_TEST_PACKAGES) \
 	    $$(command -v go >/dev/null || echo golang-go) $$(command -v npm >/dev/null || echo npm)
-	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl
+	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl $(RUN_TEST_SOURCES)
 	@PATH="$(CLIENTS_ENV)/bin:$$PATH" PYTHON="$(CLIENTS_ENV)/bin/python" SUITE=clients REQUIRE_TOOLS=1 \
 	    VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-e2e
 
@@ -22,4 +26,27 @@ build/clients/bin/grpcurl: | build/clients/installed
 	    ln -sf ../conda/bin/grpcurl $@; \
 	else GOBIN="$(CLIENTS_ENV)/bin" go install github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.1; fi
 
-.PHONY: test-clients
+# Only Django's source package has its tests.
+build/clients/django/unpacked: build/clients/installed
+	rm -rf $(@D)
+	build/clients/bin/pip download -q --disable-pip-version-check --no-deps --no-binary Django -d $(@D) \
+	    $$(grep ^Django= tests/clients/requirements.txt)
+	tar -xf $(@D)/*.tar.gz -C $(@D) --no-same-owner --strip-components=1 --wildcards '*/tests/*'
+	touch $@
+
+# Installing MediaWiki would add a web server and a job runner.
+build/clients/mediawiki/unpacked:
+	rm -rf $(@D) && mkdir -p $(@D)
+	cd $(@D) && apt-get download -qq mediawiki mediawiki-classes && for deb in *.deb; do dpkg -x $$deb . && rm $$deb || exit; done
+	find $(@D) -lname '/*' -delete
+	touch $@
+
+test-rqlite-run: ## test rqlite-run with twelve modules of Django's tests, then under ASan and TSan
+	@DJANGO_FULL=1 $(MAKE) --no-print-directory test-clients T=test_run_
+	@for variant in asan tsan; do \
+	    $(MAKE) --no-print-directory -j$$(nproc) VARIANT=$$variant rqlite-run && \
+	    RQLITED=$${RQLITED:-$(CURDIR)/build/bin/rqlited} PYTHON="$(CLIENTS_ENV)/bin/python" SUITE=clients VARIANT=$$variant \
+	        bash tests/lib/run-e2e $(CURDIR)/tests/clients/test_run_{library,transactions}.py || exit; \
+	done
+
+.PHONY: test-clients test-rqlite-run

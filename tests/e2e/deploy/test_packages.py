@@ -14,7 +14,7 @@ import new_debian
 from conftest import BIN, PATIENCE, ROOT, SANITIZED, die_with_us, wait_until
 from new_debian import check
 
-PACKAGES = ["librqlite-dev", "librqlite0", "rqlite", "rqlited", "rqlited-dbgsym"]
+PACKAGES = ["librqlite-dev", "librqlite0", "rqlite", "rqlite-run", "rqlited", "rqlited-dbgsym"]
 pytestmark = [pytest.mark.skipif(SANITIZED, reason="the ordinary binaries are packed"),
               pytest.mark.skipif(shutil.which("dpkg-shlibdeps") is None, reason="there is no dpkg-dev")]
 
@@ -65,6 +65,8 @@ def test_each_package_holds_its_files(debs):
                         "/usr/share/man/man8/rqlited.8.gz", "/usr/share/doc/rqlited/docs/operations.md"],
             "rqlite": ["/usr/bin/rqlite", "/usr/bin/rqbench", completions + "rqlite", completions + "rqbench",
                        "/usr/share/man/man1/rqlite.1.gz", "/usr/share/man/man1/rqbench.1.gz"],
+            "rqlite-run": ["/usr/bin/rqlite-run", "/usr/lib/rqlite-run/preload.so.0", "/usr/lib/rqlite-run/libsqlite3-system.so",
+                           "/usr/share/man/man1/rqlite-run.1.gz"],
             "librqlite0": [lib + "librqlite.so.0"],
             "librqlite-dev": ["/usr/include/rqlite.h", lib + "librqlite.so", lib + "librqlite.a", lib + "pkgconfig/librqlite.pc",
                               "/usr/share/man/man3/librqlite.3.gz"]}.items():

@@ -29,6 +29,7 @@ def make_workspace(path, node):
     programs = path / "build/bin"
     programs.mkdir(parents=True)
     (programs / "rqlite").symlink_to(Path(BIN, "rqlite"))
+    (programs / "rqlite-run").symlink_to(Path(BIN, "rqlite-run"))
     defaults = f"-http-addr localhost:{node.http} -raft-addr localhost:{node.raft} {' '.join(CALM)}"
     (programs / "rqlited").write_text(
         f'#!/bin/sh\n[ "$1" = restore ] || set -- {defaults} "$@"\nexec "{node.program}" "$@"\n')

@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/api/api.h"
+
+#include <pthread.h>
+
+#include "core/base/map.h"
+
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+static struct map handles;
+static _Atomic uint64_t handles_version;
+
+static _Thread_local struct {
+    struct session *entered;
+    volatile bool locking;
+    /* The latest lookup, so that reading columns takes no lock. */
+    const void *handle;
+    void *object;
+    uint64_t version;
+} thread;
+
+static void api_lock(void)
+{
+    thread.locking = true;
+    pthread_mutex_lock(&mutex);
+}
+
+static void api_unlock(void)
+{
+    pthread_mutex_unlock(&mutex);
+    thread.locking = false;
+}
+
+__attribute__((constructor)) static void api_init(void)
+{
+    pthread_atfork(api_lock, api_unlock, api_unlock);
+}
+
+bool api_register(const void *key, void *object)
+{
+    api_lock();
+    enum err e = map_put(&handles, key, sizeof(void *), object, NULL);
+
+    handles_version++;
+    api_unlock();
+    return e == ERR_OK;
+}
+
+void api_unregister(const void *handle)
+{
+    api_lock();
+    map_remove(&handles, &handle, sizeof handle);
+    handles_version++;
+    api_unlock();
+}
+
+void *api_find(const void *handle)
+{
+    if (thread.handle != handle || thread.version != handles_version) {
+        api_lock();
+        thread.handle = handle;
+        thread.object = map_get(&handles, &handle, sizeof handle);
+        thread.version = handles_version;
+        api_unlock();
+    }
+    return thread.object;
+}
+
+bool api_interrupt(sqlite3 *db)
+{
+    if (thread.locking) return true; /* dropping it is better than a deadlock */
+    api_lock();
+    struct session *s = map_get(&handles, &db, sizeof(void *));
+
+    if (s) s->interrupted = true;
+    api_unlock();
+    return s;
+}
+
+struct session *api_session(sqlite3 *db, const void *caller)
+{
+    struct session *s = api_find(db);
+
+    return s && s == thread.entered && real_is_library_code(caller) ? NULL : s;
+}
+
+struct statement *api_statement(sqlite3_stmt *handle, const void *caller)
+{
+    struct statement *t = api_find(handle);
+
+    return t && t->session == thread.entered && real_is_library_code(caller) ? NULL : t;
+}
+
+struct api_scope api_enter(struct session *s)
+{
+    struct api_scope scope = {s, thread.entered};
+
+    sqlite3_mutex_enter(sqlite3_db_mutex(s->db));
+    s->depth++;
+    thread.entered = s;
+    return scope;
+}
+
+void api_leave(struct api_scope *scope)
+{
+    struct session *s = scope->session;
+    bool unused = --s->depth == 0 && s->closed && !s->users;
+
+    thread.entered = scope->outer;
+    sqlite3_mutex_leave(sqlite3_db_mutex(s->db));
+    if (!unused) return;
+    api_unregister(s->db);
+    session_free(s);
+}

@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: MIT */
+/* Functions, collations and modules: registered with the mirror, and noted for planning. */
+#include <stdlib.h>
+
+#include "clients/run/api/api.h"
+
+typedef void (*step_callback)(sqlite3_context *, int, sqlite3_value **);
+typedef void (*final_callback)(sqlite3_context *);
+typedef int (*compare_callback)(void *, int, const void *, int, const void *);
+
+static enum extension_kind extensions_function_kind(int flags, step_callback scalar)
+{
+    return scalar && flags & SQLITE_DETERMINISTIC && !(flags & SQLITE_SUBTYPE)
+               ? EXTENSION_SCALAR
+               : EXTENSION_FUNCTION;
+}
+
+/* code is the result of the registration. s may be NULL. */
+static int extensions_note(struct session *s, int code, enum extension_kind kind,
+                           const char *name, int arguments)
+{
+    struct extension *e;
+
+    if (!s) return code;
+    API_ENTER(s);
+    if (session_check(s, code)) return code;
+    for (e = s->extensions; e; e = e->next) {
+        bool same_kind = e->kind == kind ||
+                         (e->kind <= EXTENSION_FUNCTION && kind <= EXTENSION_FUNCTION);
+
+        if (same_kind && e->arguments == arguments && !sqlite3_stricmp(e->name, name))
+            break;
+    }
+    if (!e) {
+        if (!(e = malloc(sizeof *e + strlen(name) + 1)))
+            return session_status(s, SQLITE_NOMEM);
+        memcpy(e->name, name, strlen(name) + 1);
+        e->arguments = arguments;
+        e->next = s->extensions;
+        s->extensions = e;
+    }
+    e->kind = kind;
+    s->generation++;
+    return SQLITE_OK;
+}
+
+static int extensions_note16(struct session *s, int code, enum extension_kind kind,
+                             const void *name, int arguments)
+{
+    if (!s) return code;
+    API_ENTER(s);
+    sqlite3_value *text = session_make_text16(s, name, -1, SQLITE_UTF16);
+
+    if (!text) return session_status(s, SQLITE_NOMEM);
+    code = extensions_note(s, code, kind, value_from_sqlite(text).data, arguments);
+    sqlite3_value_free(text);
+    return code;
+}
+
+int sqlite3_create_function(sqlite3 *db, const char *name, int n, int flags,
+                            void *context, step_callback scalar, step_callback step,
+                            final_callback final)
+{
+    int code = REAL(create_function)(db, name, n, flags, context, scalar, step, final);
+
+    return extensions_note(API_SESSION(db), code, extensions_function_kind(flags, scalar),
+                           name, n);
+}
+
+int sqlite3_create_function16(sqlite3 *db, const void *name, int n, int flags,
+                              void *context, step_callback scalar, step_callback step,
+                              final_callback final)
+{
+    int code = REAL(create_function16)(db, name, n, flags, context, scalar, step, final);
+
+    return extensions_note16(API_SESSION(db), code,
+                             extensions_function_kind(flags, scalar), name, n);
+}
+
+int sqlite3_create_function_v2(sqlite3 *db, const char *name, int n, int flags,
+                               void *context, step_callback scalar, step_callback step,
+                               final_callback final, sqlite3_destructor_type destroy)
+{
+    int code = REAL(create_function_v2)(db, name, n, flags, context, scalar, step, final,
+                                        destroy);
+
+    return extensions_note(API_SESSION(db), code, extensions_function_kind(flags, scalar),
+                           name, n);
+}
+
+int sqlite3_create_window_function(sqlite3 *db, const char *name, int n, int flags,
+                                   void *context, step_callback step,
+                                   final_callback final, final_callback value,
+                                   step_callback inverse, sqlite3_destructor_type destroy)
+{
+    int code = REAL(create_window_function)(db, name, n, flags, context, step, final,
+                                            value, inverse, destroy);
+
+    return extensions_note(API_SESSION(db), code, EXTENSION_FUNCTION, name, n);
+}
+
+int sqlite3_create_collation(sqlite3 *db, const char *name, int encoding, void *context,
+                             compare_callback compare)
+{
+    return sqlite3_create_collation_v2(db, name, encoding, context, compare, NULL);
+}
+
+int sqlite3_create_collation16(sqlite3 *db, const void *name, int encoding, void *context,
+                               compare_callback compare)
+{
+    int code = REAL(create_collation16)(db, name, encoding, context, compare);
+
+    return extensions_note16(api_find(db), code, EXTENSION_COLLATION, name, 0);
+}
+
+int sqlite3_create_collation_v2(sqlite3 *db, const char *name, int encoding,
+                                void *context, compare_callback compare,
+                                sqlite3_destructor_type destroy)
+{
+    int code = REAL(create_collation_v2)(db, name, encoding, context, compare, destroy);
+
+    return extensions_note(api_find(db), code, EXTENSION_COLLATION, name, 0);
+}
+
+int sqlite3_create_module(sqlite3 *db, const char *name, const sqlite3_module *module,
+                          void *context)
+{
+    return extensions_note(API_SESSION(db),
+                           REAL(create_module)(db, name, module, context),
+                           EXTENSION_MODULE, name, 0);
+}
+
+int sqlite3_create_module_v2(sqlite3 *db, const char *name, const sqlite3_module *module,
+                             void *context, sqlite3_destructor_type destroy)
+{
+    return extensions_note(API_SESSION(db),
+                           REAL(create_module_v2)(db, name, module, context, destroy),
+                           EXTENSION_MODULE, name, 0);
+}

@@ -1,0 +1,153 @@
+/* SPDX-License-Identifier: MIT */
+/* Opening and closing: decides which connections go to the cluster. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "clients/run/api/api.h"
+#include "clients/run/common/config.h"
+#include "clients/run/common/placeholder.h"
+#include "core/base/percent.h"
+
+static struct why config_error;
+
+__attribute__((constructor)) static void open_init(void)
+{
+    if (!config_load(&config_error)) config_error.code = ERR_OK;
+}
+
+static bool open_has_option(const char *query, const char *option)
+{
+    while (*query == '?' || *query == '&') {
+        size_t len = strcspn(++query, "&#");
+
+        if (len == strlen(option) && !memcmp(query, option, len)) return true;
+        query += len;
+    }
+    return false;
+}
+
+/* See https://sqlite.org/uri.html. Returns false if it names no file. */
+static bool open_parse_uri(const char *uri, char path[PATH_MAX], int *flags)
+{
+    if (!strncmp(uri, "//", 2)) uri = strchrnul(uri + 2, '/');
+    size_t len = strcspn(uri, "?#"), n = 0;
+    const char *query = uri + len;
+
+    for (size_t at = 0; at < len && n < PATH_MAX - 1;) {
+        int byte = percent_next(uri, len, &at);
+
+        path[n++] = (char)(byte < 0 ? uri[at++] : byte);
+    }
+    path[n] = 0;
+    if (open_has_option(query, "mode=rw")) *flags &= ~SQLITE_OPEN_CREATE;
+    if (open_has_option(query, "mode=ro") || open_has_option(query, "immutable=1"))
+        *flags &= ~(SQLITE_OPEN_CREATE | SQLITE_OPEN_READWRITE);
+    return !open_has_option(query, "mode=memory") && !open_has_option(query, "vfs=memdb");
+}
+
+static bool open_is_replicated(const char *name, int *flags)
+{
+    char decoded[PATH_MAX], path[PATH_MAX];
+
+    if (!config.text[CONFIG_DB] || !name || *flags & SQLITE_OPEN_MEMORY) return false;
+    if (!strncmp(name, "file:", 5)) {
+        if (!open_parse_uri(name + 5, decoded, flags)) return false;
+        name = decoded;
+    }
+    return strcmp(name, ":memory:") != 0 && placeholder_resolve(name, path) &&
+           !strcmp(path, config.text[CONFIG_DB]);
+}
+
+static int open_check_file(struct session *s, int flags)
+{
+    enum placeholder_state state = placeholder_inspect(s->filename);
+
+    if (config_error.code)
+        return session_fail(s, SQLITE_CANTOPEN, "rqlite-run: %s", config_error.text);
+    if (state == PLACEHOLDER_PRESENT) return SQLITE_OK;
+    if (state > PLACEHOLDER_PRESENT)
+        return session_fail(
+            s, SQLITE_CANTOPEN,
+            "rqlite-run: the placeholder %s is unreadable or was replaced", s->filename);
+    if ((state == PLACEHOLDER_ABSENT && !(flags & SQLITE_OPEN_CREATE)) ||
+        placeholder_create(s->filename, NULL))
+        return session_status(s, SQLITE_CANTOPEN);
+    return SQLITE_OK;
+}
+
+static int open_session(sqlite3 **out, int flags)
+{
+    struct session *s = session_new(config.text[CONFIG_DB], flags);
+
+    *out = NULL;
+    if (!s) return SQLITE_NOMEM;
+    if (!api_register(&s->db, s)) {
+        session_free(s);
+        return SQLITE_NOMEM;
+    }
+    *out = s->db;
+    s->open_failed = open_check_file(s, flags);
+    return s->code;
+}
+
+int sqlite3_open_v2(const char *name, sqlite3 **out, int flags, const char *vfs)
+{
+    int effective = flags;
+
+    return open_is_replicated(name, &effective) ? open_session(out, effective)
+                                                : REAL(open_v2)(name, out, flags, vfs);
+}
+
+int sqlite3_open(const char *name, sqlite3 **out)
+{
+    int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE;
+
+    return open_is_replicated(name, &flags) ? open_session(out, flags)
+                                            : REAL(open)(name, out);
+}
+
+int sqlite3_open16(const void *name, sqlite3 **out)
+{
+    int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE;
+    struct session *converter = session_new("", flags);
+    sqlite3_value *text =
+        converter ? session_make_text16(converter, name, -1, SQLITE_UTF16) : NULL;
+    int code = SQLITE_NOMEM;
+
+    *out = NULL;
+    if (text)
+        code = open_is_replicated(value_from_sqlite(text).data, &flags)
+                   ? open_session(out, flags)
+                   : REAL(open16)(name, out);
+    sqlite3_value_free(text);
+    if (converter) session_free(converter);
+    return code;
+}
+
+static int open_close_session(struct session *s, bool deferred)
+{
+    API_ENTER(s);
+    if (s->callbacks.trace_mask & SQLITE_TRACE_CLOSE)
+        s->callbacks.trace(SQLITE_TRACE_CLOSE, s->callbacks.trace_arg, s->db, NULL);
+    if (s->users && !deferred)
+        return session_fail(
+            s, SQLITE_BUSY,
+            "unable to close due to unfinalized statements or unfinished backups");
+    s->closed = true;
+    s->callbacks = (struct callbacks){0};
+    return SQLITE_OK;
+}
+
+int sqlite3_close(sqlite3 *db)
+{
+    struct session *s = api_find(db);
+
+    return s ? open_close_session(s, false) : REAL(close)(db);
+}
+
+int sqlite3_close_v2(sqlite3 *db)
+{
+    struct session *s = api_find(db);
+
+    return s ? open_close_session(s, true) : REAL(close_v2)(db);
+}

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: MIT */
+/* Blocking gRPC over one HTTP/2 connection, one call at a time. One owner. */
+#ifndef CLIENTS_RUN_COMMON_CHANNEL_H
+#define CLIENTS_RUN_COMMON_CHANNEL_H
+
+#include "core/base/buf.h"
+#include "proto/run/database.pb-c.h"
+
+#define CHANNEL_METHOD(name) "/rqlite.v1.Database/" name
+
+enum grpc_status {
+    GRPC_NO_STATUS = -1,
+    GRPC_OK = 0,
+    GRPC_CANCELLED = 1,
+    GRPC_PERMISSION_DENIED = 7,
+    GRPC_RESOURCE_EXHAUSTED = 8,
+    GRPC_UNIMPLEMENTED = 12,
+    GRPC_UNAUTHENTICATED = 16
+};
+
+struct call_outcome {
+    int status;
+    Pb__Failure failure;
+    int sqlite_code;
+    char leader[256];
+    struct why why;
+};
+
+struct call {
+    const char *method;
+    const ProtobufCMessage *request;
+    const ProtobufCMessageDescriptor *response_type;
+    void *context;
+    /* The callbacks are optional. A message is valid until its callback returns. */
+    const ProtobufCMessage *(*next_request)(void *context);  /* NULL ends the stream */
+    bool (*on_response)(void *context, const void *message); /* false cancels */
+    bool (*is_cancelled)(void *context);
+    struct call_outcome outcome;
+};
+
+struct channel;
+
+/* The address must outlive the channel. Returns NULL on failure. */
+struct channel *channel_open(const char *address, struct why *why);
+void channel_close(struct channel *channel);
+/* Is an idle channel still open at both ends? */
+bool channel_is_usable(struct channel *channel);
+/* Fills call->outcome. Returns false if the channel must be closed. */
+bool channel_call(struct channel *channel, struct call *call);
+
+#endif

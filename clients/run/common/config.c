@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/common/config.h"
+
+#include <stdlib.h>
+
+#include "core/base/base64.h"
+#include "core/base/hostport.h"
+#include "core/base/text.h"
+
+struct config config;
+
+const struct config_option config_options[CONFIG_KEYS] = {
+    [CONFIG_NODES] = {"nodes", "RQLITE_RUN_NODES", "HOST:PORT,...",
+                      "HTTP addresses of the cluster's nodes. Required."},
+    [CONFIG_DB] = {"db", "RQLITE_RUN_DB", "FILE",
+                   "The database file that the cluster replaces. Required."},
+    [CONFIG_USER] = {"user", "RQLITE_RUN_USER", "NAME:PASSWORD",
+                     "Credentials. Other local users can see a flag."},
+    [CONFIG_USER_FILE] = {"user-file", "RQLITE_RUN_USER_FILE", "FILE",
+                          "Read NAME:PASSWORD from this file instead."},
+    [CONFIG_TLS] = {"tls", "RQLITE_RUN_TLS", NULL,
+                    "Use TLS. Implied by any certificate option."},
+    [CONFIG_CA_CERT] = {"ca-cert", "RQLITE_RUN_CA_CERT", "FILE",
+                        "Trust these authorities instead of the system's."},
+    [CONFIG_CLIENT_CERT] = {"client-cert", "RQLITE_RUN_CLIENT_CERT", "FILE",
+                            "Certificate for mutual TLS."},
+    [CONFIG_CLIENT_KEY] = {"client-key", "RQLITE_RUN_CLIENT_KEY", "FILE",
+                           "Private key of that certificate."},
+    [CONFIG_TIMEOUT] = {"timeout", "RQLITE_RUN_TIMEOUT", "DURATION",
+                        "How long to retry an unavailable cluster. Default 30s."},
+    [CONFIG_LOCAL_LIMIT] =
+        {"local-limit", "RQLITE_RUN_LOCAL_LIMIT", "MIB",
+         "Most data fetched to run one statement locally. Default 64."},
+};
+
+static enum err config_parse_nodes(struct why *why)
+{
+    char *rest = config.text[CONFIG_NODES];
+
+    for (char *node; (node = strsep(&rest, ","));) {
+        struct hostport parts;
+
+        if (!hostport_split(&parts, node) || !parts.host_len || !*parts.port ||
+            strchr(node, '/'))
+            return why_set(why, ERR_INVALID, "--nodes: \"%s\" is not HOST:PORT", node);
+        if (config.n_nodes == CONFIG_NODES_MAX)
+            return why_set(why, ERR_INVALID, "--nodes: more than %d", CONFIG_NODES_MAX);
+        config.nodes[config.n_nodes++] = node;
+    }
+    return ERR_OK;
+}
+
+static enum err config_parse_limits(struct why *why)
+{
+    const char *timeout = config.text[CONFIG_TIMEOUT];
+    const char *limit = config.text[CONFIG_LOCAL_LIMIT];
+    int64_t timeout_ns = 30000000000;
+    char *end;
+    uint64_t mib = strtoull(limit ? limit : "64", &end, 10);
+
+    if (*end || mib > 1 << 20)
+        return why_set(why, ERR_INVALID, "--local-limit must be a number of MiB");
+    if (timeout &&
+        (!text_parse_duration(timeout, strlen(timeout), &timeout_ns) || timeout_ns < 0))
+        return why_set(why, ERR_INVALID, "--timeout must be a duration, such as 30s");
+    config.local_limit_bytes = mib << 20;
+    config.timeout_ms = (uint64_t)timeout_ns / 1000000;
+    return ERR_OK;
+}
+
+static enum err config_parse_security(struct why *why)
+{
+    const char *user = config.text[CONFIG_USER], *tls = config.text[CONFIG_TLS];
+    struct buf header = {0};
+
+    if (!config.text[CONFIG_CLIENT_CERT] != !config.text[CONFIG_CLIENT_KEY])
+        return why_set(why, ERR_INVALID,
+                       "--client-cert and --client-key need each other");
+    config.tls = (tls && strcmp(tls, "0") != 0) || config.text[CONFIG_CA_CERT] ||
+                 config.text[CONFIG_CLIENT_CERT];
+    if (!user) return ERR_OK;
+    if (!strchr(user, ':'))
+        return why_set(why, ERR_INVALID, "credentials must be NAME:PASSWORD");
+    buf_append_str(&header, "Basic ");
+    base64_encode(&header, user, strlen(user), 0);
+    buf_append_u8(&header, 0);
+    config.authorization = (char *)header.data;
+    return header.error ? why_set(why, ERR_NOMEM, "out of memory") : ERR_OK;
+}
+
+enum err config_load(struct why *why)
+{
+    for (int key = 0; key < CONFIG_KEYS; key++) {
+        const char *value = getenv(config_options[key].variable);
+
+        /* Copied, because servers clear or overwrite their environment. */
+        if (value && *value && !(config.text[key] = strdup(value)))
+            return why_set(why, ERR_NOMEM, "out of memory");
+    }
+    if (!config.text[CONFIG_NODES] || !config.text[CONFIG_DB])
+        return why_set(why, ERR_INVALID, "--nodes and --db are required");
+    if (config_parse_nodes(why) || config_parse_limits(why)) return why->code;
+    return config_parse_security(why);
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Settings of a run. The launcher turns its flags into environment variables, and every
+ * process reads those once, before it starts threads.
+ */
+#ifndef CLIENTS_RUN_COMMON_CONFIG_H
+#define CLIENTS_RUN_COMMON_CONFIG_H
+
+#include <stdint.h>
+
+#include "core/base/err.h"
+
+enum config_key {
+    CONFIG_NODES,
+    CONFIG_DB,
+    CONFIG_USER,
+    CONFIG_USER_FILE,
+    CONFIG_TLS,
+    CONFIG_CA_CERT,
+    CONFIG_CLIENT_CERT,
+    CONFIG_CLIENT_KEY,
+    CONFIG_TIMEOUT,
+    CONFIG_LOCAL_LIMIT,
+    CONFIG_KEYS
+};
+enum { CONFIG_NODES_MAX = 64 };
+
+struct config_option {
+    const char *flag, *variable;
+    const char *argument; /* NULL for a switch */
+    const char *help;
+};
+extern const struct config_option config_options[CONFIG_KEYS];
+
+struct config {
+    char *text[CONFIG_KEYS]; /* NULL if unset */
+    char *nodes[CONFIG_NODES_MAX];
+    int n_nodes;
+    char *authorization; /* header value, or NULL */
+    bool tls;
+    uint64_t timeout_ms, local_limit_bytes;
+};
+extern struct config config;
+
+MUST_USE enum err config_load(struct why *why);
+
+#endif

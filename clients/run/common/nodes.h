@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The process's view of the cluster: a preferred node and idle channels, which all
+ * connections share. Any thread. A child process starts without channels.
+ */
+#ifndef CLIENTS_RUN_COMMON_NODES_H
+#define CLIENTS_RUN_COMMON_NODES_H
+
+#include "clients/run/common/channel.h"
+
+struct nodes_retry { /* zero before the first attempt */
+    unsigned failures, misconfigured;
+    uint64_t deadline_ms;
+};
+
+/* Make one attempt at the preferred node. Returns true if its status is OK. */
+bool nodes_call(struct call *call);
+/* Could another attempt succeed, and is there time for it? Pauses before returning true. */
+bool nodes_should_retry(struct nodes_retry *retry, const struct call *call);
+
+#endif

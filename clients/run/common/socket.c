@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/common/socket.h"
+
+#include <errno.h>
+#include <netdb.h>
+#include <netinet/tcp.h>
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <poll.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "clients/run/common/config.h"
+#include "core/base/clock.h"
+#include "core/base/hostport.h"
+
+static bool socket_wait(int fd, short events, int wait_ms)
+{
+    struct pollfd p = {.fd = fd, .events = events};
+    uint64_t deadline = clock_real_ms() + (uint64_t)wait_ms;
+    int ready;
+
+    while ((ready = poll(&p, 1, wait_ms)) < 0 && errno == EINTR)
+        if ((wait_ms = (int)(deadline - clock_real_ms())) < 0) break;
+    return ready > 0;
+}
+
+static bool socket_send(int fd, const char *data, size_t len)
+{
+    while (len > 0) {
+        ssize_t n = send(fd, data, len, MSG_NOSIGNAL);
+
+        if (n >= 0) {
+            data += n;
+            len -= (size_t)n;
+        } else if (errno != EAGAIN || !socket_wait(fd, POLLOUT, SOCKET_TIMEOUT_MS)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* OpenSSL writes to memory, because its socket BIO would raise SIGPIPE. */
+static bool socket_flush_tls(struct socket *s)
+{
+    char *data;
+    long len = BIO_get_mem_data(SSL_get_wbio(s->tls), &data);
+    bool sent = socket_send(s->fd, data, (size_t)len);
+
+    (void)BIO_reset(SSL_get_wbio(s->tls));
+    return sent;
+}
+
+static SSL *socket_new_tls(const char *host)
+{
+    const char *ca = config.text[CONFIG_CA_CERT], *cert = config.text[CONFIG_CLIENT_CERT];
+    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    bool ok = context && SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) &&
+              (ca ? SSL_CTX_load_verify_file(context, ca)
+                  : SSL_CTX_set_default_verify_paths(context));
+
+    if (ok && cert)
+        ok = SSL_CTX_use_certificate_chain_file(context, cert) &&
+             SSL_CTX_use_PrivateKey_file(context, config.text[CONFIG_CLIENT_KEY],
+                                         SSL_FILETYPE_PEM);
+    SSL *tls = ok ? SSL_new(context) : NULL;
+
+    SSL_CTX_free(context);
+    if (!tls) return NULL;
+    SSL_set_verify(tls, SSL_VERIFY_PEER, NULL);
+    SSL_set0_wbio(tls, BIO_new(BIO_s_mem()));
+    ok = X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(tls), host) ||
+         (SSL_set1_host(tls, host) && SSL_set_tlsext_host_name(tls, host));
+    if (ok && SSL_get_wbio(tls) && !SSL_set_alpn_protos(tls, (const uint8_t *)"\2h2", 3))
+        return tls;
+    SSL_free(tls);
+    return NULL;
+}
+
+static enum err socket_handshake(struct socket *s, const char *host, struct why *why)
+{
+    s->tls = socket_new_tls(host);
+    ERR_clear_error();
+    if (!s->tls || !SSL_set_rfd(s->tls, s->fd))
+        return why_set(why, ERR_INVALID, "cannot load the TLS certificates or key");
+    for (;;) {
+        int status = SSL_get_error(s->tls, SSL_connect(s->tls));
+
+        if (!socket_flush_tls(s)) break;
+        if (status == SSL_ERROR_NONE) return ERR_OK;
+        if (status != SSL_ERROR_WANT_READ ||
+            !socket_wait(s->fd, POLLIN, SOCKET_TIMEOUT_MS))
+            break;
+    }
+    long verdict = SSL_get_verify_result(s->tls);
+
+    ERR_clear_error();
+    if (verdict == X509_V_OK)
+        return why_set(why, ERR_UNREACHABLE, "TLS handshake failed");
+    return why_set(why, ERR_INVALID, "certificate rejected: %s",
+                   X509_verify_cert_error_string(verdict));
+}
+
+/* Returns an errno value. */
+static int socket_connect(struct socket *s, const struct addrinfo *to)
+{
+    int fd = socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int error = ETIMEDOUT;
+    struct stat info;
+
+    if (fd < 0) return errno;
+    if (fstat(fd, &info) ||
+        (connect(fd, to->ai_addr, to->ai_addrlen) && errno != EINPROGRESS))
+        error = errno;
+    else if (socket_wait(fd, POLLOUT, SOCKET_TIMEOUT_MS / 2))
+        getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof error});
+    if (error) {
+        close(fd);
+        return error;
+    }
+    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    *s = (struct socket){.fd = fd, .inode = info.st_ino};
+    return 0;
+}
+
+enum err socket_open(struct socket *s, const char *address, struct why *why)
+{
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found;
+    struct hostport parts;
+    char host[NI_MAXHOST];
+
+    *s = (struct socket){.fd = -1};
+    if (!hostport_split(&parts, address) ||
+        !hostport_copy_host(&parts, host, sizeof host))
+        return why_set(why, ERR_INVALID, "invalid address");
+    int error = getaddrinfo(host, parts.port, &hints, &found);
+
+    if (error) return why_set(why, ERR_UNREACHABLE, "%s", gai_strerror(error));
+    for (struct addrinfo *to = found; to && s->fd < 0; to = to->ai_next)
+        error = socket_connect(s, to);
+    freeaddrinfo(found);
+    if (error) return why_set(why, ERR_UNREACHABLE, "%s", strerror(error));
+    return config.tls ? socket_handshake(s, host, why) : ERR_OK;
+}
+
+bool socket_is_owned(const struct socket *s)
+{
+    struct stat info;
+
+    return s->fd >= 0 && !fstat(s->fd, &info) && S_ISSOCK(info.st_mode) &&
+           info.st_ino == s->inode;
+}
+
+void socket_close(struct socket *s)
+{
+    SSL_free(s->tls);
+    if (socket_is_owned(s)) close(s->fd);
+}
+
+bool socket_write(struct socket *s, const void *data, size_t len)
+{
+    size_t written;
+
+    if (!s->tls || len == 0) return socket_send(s->fd, data, len);
+    return SSL_write_ex(s->tls, data, len, &written) && socket_flush_tls(s);
+}
+
+ssize_t socket_read(struct socket *s, void *out, size_t cap, int wait_ms)
+{
+    if (!(s->tls && SSL_pending(s->tls)) && !socket_wait(s->fd, POLLIN, wait_ms))
+        return 0;
+    if (!s->tls) {
+        ssize_t n = recv(s->fd, out, cap, 0);
+
+        return n > 0 ? n : n < 0 && errno == EAGAIN ? 0 : -1;
+    }
+    size_t len;
+
+    ERR_clear_error();
+    if (SSL_read_ex(s->tls, out, cap, &len)) return (ssize_t)len;
+    bool again = SSL_get_error(s->tls, 0) == SSL_ERROR_WANT_READ;
+
+    ERR_clear_error();
+    return again ? 0 : -1;
+}

@@ -1,0 +1,156 @@
+/* SPDX-License-Identifier: MIT */
+/* Checks before the command starts, and --import. */
+#include <fcntl.h>
+#include <sqlite3.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "clients/run/common/nodes.h"
+#include "clients/run/launcher/launcher.h"
+
+enum { CHUNK_BYTES = 256 << 10 };
+
+struct database_upload {
+    Pb__Chunk chunk;
+    size_t left;
+};
+
+static bool database_on_schema(void *context, const void *message)
+{
+    const Pb__Response *response = message;
+    bool *has_schema = context;
+
+    for (size_t i = 0; i < response->n_results; i++)
+        *has_schema |= response->results[i]->n_rows || response->results[i]->error;
+    return true;
+}
+
+static enum err database_probe(bool *has_schema, struct why *why)
+{
+    Pb__Statement statement = PB__STATEMENT__INIT, *list = &statement;
+    Pb__RunRequest request = PB__RUN_REQUEST__INIT;
+    struct call call = {.method = CHANNEL_METHOD("Run"),
+                        .request = &request.base,
+                        .response_type = &pb__response__descriptor,
+                        .context = has_schema,
+                        .on_response = database_on_schema};
+    struct nodes_retry retry = {0};
+
+    statement.sql =
+        (char *)"SELECT 1 FROM sqlite_master WHERE name NOT GLOB 'sqlite_*' LIMIT 1";
+    request.statements = &list;
+    request.n_statements = 1;
+    request.level = PB__LEVEL__LINEARIZABLE;
+    while (!nodes_call(&call))
+        if (!nodes_should_retry(&retry, &call))
+            return why_set(
+                why, ERR_UNREACHABLE,
+                "cannot use the cluster: %s; check --nodes, --user and the TLS options",
+                call.outcome.why.text);
+    return ERR_OK;
+}
+
+static const ProtobufCMessage *database_next_chunk(void *context)
+{
+    struct database_upload *upload = context;
+    ProtobufCBinaryData *data = &upload->chunk.data;
+
+    data->data += data->len;
+    data->len = upload->left < CHUNK_BYTES ? upload->left : CHUNK_BYTES;
+    upload->left -= data->len;
+    return data->len ? &upload->chunk.base : NULL;
+}
+
+static bool database_on_loaded(void *context, const void *message)
+{
+    const Pb__LoadResponse *response = message;
+
+    (void)context;
+    if (*response->warning) fprintf(stderr, "rqlite-run: %s\n", response->warning);
+    return true;
+}
+
+static enum err database_upload(int fd, struct why *why)
+{
+    size_t size = (size_t)lseek(fd, 0, SEEK_END);
+    void *data = mmap(NULL, size, PROT_READ, MAP_SHARED, fd, 0);
+    struct database_upload upload = {PB__CHUNK__INIT, size};
+    struct call call = {.method = CHANNEL_METHOD("Load"),
+                        .response_type = &pb__load_response__descriptor,
+                        .context = &upload,
+                        .next_request = database_next_chunk,
+                        .on_response = database_on_loaded};
+
+    if (data == MAP_FAILED) return why_errno(why, "cannot read the database");
+    upload.chunk.data.data = data;
+    call.request = database_next_chunk(&upload);
+    bool loaded = nodes_call(&call);
+
+    munmap(data, size);
+    return loaded
+               ? ERR_OK
+               : why_set(why, ERR_IO, "import failed, and the file is still in place: %s",
+                         call.outcome.why.text);
+}
+
+static enum err database_import(const char *path, struct why *why)
+{
+    /* Excludes other programs, and leaves all committed data in the main file. */
+    static const char LOCK[] = "PRAGMA locking_mode=EXCLUSIVE; BEGIN EXCLUSIVE; COMMIT; "
+                               "PRAGMA wal_checkpoint(TRUNCATE)";
+    char kept[PATH_MAX + 16];
+    sqlite3 *db;
+    enum err e;
+
+    snprintf(kept, sizeof kept, "%s.imported", path);
+    if (!access(kept, F_OK))
+        return why_set(why, ERR_EXISTS, "%s exists; nothing was imported; move it away",
+                       kept);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+    if (fd < 0) return why_errno(why, "cannot open %s", path);
+    if (sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL) ||
+        sqlite3_exec(db, LOCK, NULL, NULL, NULL))
+        e = why_set(
+            why, ERR_BUSY,
+            "cannot lock %s: %s; nothing was imported; stop the programs that use it",
+            path, sqlite3_errmsg(db));
+    else
+        e = database_upload(fd, why);
+    sqlite3_close(db);
+    close(fd);
+    if (e) return e;
+    if (rename(path, kept))
+        return why_errno(why, "imported %s, but cannot move it away", path);
+    fprintf(stderr, "rqlite-run: imported %s; the original is now %s\n", path, kept);
+    return placeholder_create(path, why);
+}
+
+enum err database_prepare(const char *path, bool import, struct why *why)
+{
+    enum placeholder_state state = placeholder_inspect(path);
+    bool has_schema = false;
+
+    if (state == PLACEHOLDER_OTHER)
+        return why_set(
+            why, ERR_EXISTS,
+            "%s is unreadable or not a database; it was not changed; check --db", path);
+    if (state == PLACEHOLDER_DATABASE && !import)
+        return why_set(why, ERR_EXISTS,
+                       "%s is a local database; it was not changed; add --import to load "
+                       "it into the cluster, or move it away",
+                       path);
+    if (database_probe(&has_schema, why)) return why->code;
+    if (state == PLACEHOLDER_DATABASE && has_schema)
+        return why_set(why, ERR_EXISTS,
+                       "the cluster is not empty; nothing was imported; to use the "
+                       "cluster's data, move %s away",
+                       path);
+    if (state == PLACEHOLDER_DATABASE) return database_import(path, why);
+    if (import && !(has_schema && state == PLACEHOLDER_PRESENT))
+        return why_set(why, ERR_NOT_FOUND, "there is no database to import at %s", path);
+    /* Installers take a missing file to mean that they must create the schema. */
+    return has_schema && state != PLACEHOLDER_PRESENT ? placeholder_create(path, why)
+                                                      : ERR_OK;
+}

@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: MIT */
+/* Runs a statement in the right place, and makes the mirror follow its effects. */
+#ifndef CLIENTS_RUN_SESSION_EXECUTE_H
+#define CLIENTS_RUN_SESSION_EXECUTE_H
+
+#include "clients/run/session/statement.h"
+
+/* The rows go to the statement's spool. */
+int execute_statement(struct statement *t);
+
+#endif

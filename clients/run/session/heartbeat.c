@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/session/heartbeat.h"
+
+#include <poll.h>
+#include <signal.h>
+
+#include "clients/run/common/nodes.h"
+#include "core/base/clock.h"
+
+enum { INTERVAL_MS = 300, TICK_MS = 100, LINGER_MS = 2000 };
+
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+static TAILQ_HEAD(, heartbeat) queue = TAILQ_HEAD_INITIALIZER(queue); /* by due time */
+static bool running;
+static uint64_t last_due_ms;
+
+static void heartbeat_lock(void)
+{
+    pthread_mutex_lock(&mutex);
+}
+
+static void heartbeat_unlock(void)
+{
+    pthread_mutex_unlock(&mutex);
+}
+
+static void heartbeat_after_fork(void)
+{
+    for (struct heartbeat *beat = TAILQ_FIRST(&queue); beat;
+         beat = TAILQ_NEXT(beat, link))
+        beat->state = NULL;
+    TAILQ_INIT(&queue);
+    running = false;
+    heartbeat_unlock();
+}
+
+__attribute__((constructor)) static void heartbeat_init(void)
+{
+    pthread_atfork(heartbeat_lock, heartbeat_unlock, heartbeat_after_fork);
+}
+
+static void heartbeat_schedule(struct heartbeat *beat)
+{
+    beat->due_ms = last_due_ms = clock_real_ms() + INTERVAL_MS;
+    TAILQ_INSERT_TAIL(&queue, beat, link);
+}
+
+/* If the transaction is lost, its next statement finds that out. */
+static void heartbeat_send(const struct buf *state)
+{
+    Pb__RunRequest request = PB__RUN_REQUEST__INIT;
+
+    request.heartbeat = true;
+    request.state = (ProtobufCBinaryData){state->len, state->data};
+    nodes_call(&(struct call){.method = CHANNEL_METHOD("Run"),
+                              .request = &request.base,
+                              .response_type = &pb__response__descriptor});
+}
+
+static void *heartbeat_run(void *unused)
+{
+    heartbeat_lock();
+    while (!TAILQ_EMPTY(&queue) || clock_real_ms() < last_due_ms + LINGER_MS) {
+        struct heartbeat *beat = TAILQ_FIRST(&queue);
+        struct buf state = {0};
+
+        if (beat && beat->due_ms <= clock_real_ms()) {
+            buf_append(&state, beat->state->data, beat->state->len);
+            TAILQ_REMOVE(&queue, beat, link);
+            heartbeat_schedule(beat);
+        }
+        heartbeat_unlock();
+        if (state.len)
+            heartbeat_send(&state);
+        else
+            poll(NULL, 0, TICK_MS);
+        buf_fini(&state);
+        heartbeat_lock();
+    }
+    running = false;
+    heartbeat_unlock();
+    return unused;
+}
+
+/* The thread must not receive the application's signals. */
+static bool heartbeat_spawn(void)
+{
+    sigset_t all, original;
+    pthread_t thread;
+
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &original);
+    bool started = !pthread_create(&thread, NULL, heartbeat_run, NULL);
+
+    pthread_sigmask(SIG_SETMASK, &original, NULL);
+    if (started) pthread_detach(thread);
+    return started;
+}
+
+void heartbeat_start(struct heartbeat *beat, const struct buf *state)
+{
+    heartbeat_lock();
+    beat->state = state;
+    heartbeat_schedule(beat);
+    if (!running) running = heartbeat_spawn();
+    heartbeat_unlock();
+}
+
+void heartbeat_stop(struct heartbeat *beat)
+{
+    if (!beat->state) return;
+    heartbeat_lock();
+    TAILQ_REMOVE(&queue, beat, link);
+    beat->state = NULL;
+    heartbeat_unlock();
+}

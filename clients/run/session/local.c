@@ -1,0 +1,200 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/session/local.h"
+
+#include "clients/run/common/config.h"
+#include "clients/run/session/mirror.h"
+#include "clients/run/session/table_copy.h"
+
+struct local {
+    struct session *s;
+    struct statement *t;
+    const char *cause;
+    struct footprint footprint;
+    bool writes;        /* to a table of the cluster */
+    bool keeps_changes; /* it failed under OR FAIL */
+};
+
+static int local_refuse(struct local *l, const char *what)
+{
+    return session_fail(
+        l->s, SQLITE_ERROR,
+        "rqlite-run cannot combine %s with %s in one statement; nothing was applied",
+        l->cause, what);
+}
+
+static int local_check_virtual_tables(struct local *l)
+{
+    struct spool queries = {0};
+    int code = mirror_query(
+        l->s, &queries,
+        "SELECT printf('SELECT 1 FROM %%s.\"%%w\"', db, name) FROM " MIRROR_CATALOG
+        " WHERE type = 'table' AND rootpage = 0");
+
+    while (!code && spool_next_row(&queries)) {
+        struct footprint one;
+
+        code = plan_find_footprint(l->s, spool_take(&queries).data, &one);
+        if (!code && strstr((char *)l->footprint.virtual_tables.data,
+                            (char *)one.virtual_tables.data))
+            code = local_refuse(l, "a virtual table of the cluster");
+        plan_fini_footprint(&one);
+    }
+    spool_clear(&queries);
+    return code;
+}
+
+static int local_check(struct local *l)
+{
+    bool has_triggers;
+
+    if (l->s->holds_rows)
+        return local_refuse(l, "a callback that needs local execution too");
+    if (l->t->plan.reads_storage)
+        return local_refuse(l, "information about the database file");
+    /* TEMP triggers cannot be disabled while the tables are copied. */
+    if (mirror_exists(
+            l->s, &has_triggers,
+            "SELECT 1 FROM " MIRROR_CATALOG
+            " WHERE type = 'trigger' AND (db = 'temp' OR tbl_name = %Q COLLATE NOCASE)",
+            l->t->plan.target.data))
+        return l->s->code;
+    if (has_triggers) return local_refuse(l, "triggers");
+    return l->footprint.uses_virtual ? local_check_virtual_tables(l) : SQLITE_OK;
+}
+
+/* sqlite_sequence comes last, because filling the other tables changes it. */
+static int local_list_tables(struct local *l, struct spool *out)
+{
+    return mirror_query(l->s, out,
+                        "SELECT DISTINCT db, tbl_name FROM " MIRROR_CATALOG
+                        " WHERE iif(db = 'main', rootpage IN (-1%s), rootpage IN (-1%s)) "
+                        "ORDER BY tbl_name = 'sqlite_sequence'",
+                        l->footprint.roots[0].data, l->footprint.roots[1].data);
+}
+
+/* Empty the statement's tables, and fetch their rows if requested. */
+static int local_reset_tables(struct local *l, bool fetch)
+{
+    struct session *s = l->s;
+    struct spool tables = {0};
+    uint64_t budget_bytes = config.local_limit_bytes;
+    int keys = mirror_configure(s, SQLITE_DBCONFIG_ENABLE_FKEY, 0);
+    int triggers = mirror_configure(s, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0);
+    int code = local_list_tables(l, &tables);
+
+    while (!code && spool_next_row(&tables)) {
+        const char *schema = spool_take(&tables).data, *name = spool_take(&tables).data;
+
+        code = mirror_query(s, NULL, "DELETE FROM %s.\"%w\"", schema, name);
+        if (!code && fetch) code = table_copy_fetch(s, schema, name, &budget_bytes);
+        if (code == SQLITE_TOOBIG)
+            session_fail(s, code,
+                         "the statement uses %s, so rqlite-run must fetch the table %s, "
+                         "which exceeds --local-limit; nothing was applied",
+                         l->cause, name);
+    }
+    mirror_configure(s, SQLITE_DBCONFIG_ENABLE_TRIGGER, triggers);
+    mirror_configure(s, SQLITE_DBCONFIG_ENABLE_FKEY, keys);
+    spool_clear(&tables);
+    s->holds_rows = fetch;
+    return code;
+}
+
+static int local_step(struct statement *t)
+{
+    struct session *s = t->session;
+    int64_t before = REAL(total_changes64)(s->db);
+    bool calls_application = t->plan.kind == PLAN_QUERY || t->plan.kind == PLAN_DML;
+
+    REAL(set_last_insert_rowid)(s->db, s->counters.last_insert_rowid);
+    REAL(progress_handler)(s->db, 1000, session_is_cancelled, s);
+    s->evaluating += calls_application;
+    int code = statement_run_on_mirror(t);
+
+    s->evaluating -= calls_application;
+    REAL(progress_handler)(s->db, 0, NULL, NULL);
+    if (t->plan.kind == PLAN_DML) {
+        s->counters.last_insert_rowid = REAL(last_insert_rowid)(s->db);
+        s->counters.changes = REAL(changes64)(s->db);
+        s->counters.total_changes += REAL(total_changes64)(s->db) - before;
+    }
+    return code;
+}
+
+static int local_write(struct local *l)
+{
+    struct session *s = l->s;
+    struct table_copy copy;
+    int code = table_copy_watch(&copy, s, l->t->plan.target_is_temp ? "temp" : "main",
+                                (char *)l->t->plan.target.data);
+
+    if (!code) code = local_step(l->t);
+    if (!code || (copy.changes.bytes && s->counters.changes)) {
+        struct saved_error error = session_save_error(s);
+
+        code = table_copy_send(&copy);
+        l->keeps_changes = !code;
+        if (code) s->counters.changes = 0;
+        code = session_restore_error(s, error);
+    }
+    table_copy_fini(&copy);
+    return code;
+}
+
+static int local_run_on_copy(struct local *l)
+{
+    struct session *s = l->s;
+    bool own = !s->transaction.open, nested = !own && l->writes;
+
+    if (own && transaction_begin(s, l->writes)) return s->code;
+    /* The first read checks the schema, even if no table is fetched. */
+    int code =
+        transaction_run(s, &(struct query){.sql = MIRROR_PROBE, .checks_schema = true});
+
+    if (!code && nested) code = transaction_command(s, "SAVEPOINT rqlite_run");
+    nested &= !code;
+    if (!code) code = local_reset_tables(l, true);
+    if (!code) code = l->writes ? local_write(l) : local_step(l->t);
+    struct saved_error error = session_save_error(s);
+    bool undo = code && !l->keeps_changes;
+
+    local_reset_tables(l, false);
+    /* A partial write that cannot be undone must not be committed later. */
+    if (nested && ((undo && transaction_command(s, "ROLLBACK TO rqlite_run")) ||
+                   transaction_command(s, "RELEASE rqlite_run")))
+        s->transaction.failed = s->transaction.open;
+    if (own) transaction_finish(s, !undo);
+    return session_restore_error(s, error);
+}
+
+/* The mirror has no file name. */
+static int local_list_databases(struct statement *t)
+{
+    return mirror_query(t->session, &t->rows,
+                        "SELECT seq, name, iif(seq, file, %Q) FROM pragma_database_list",
+                        t->session->filename);
+}
+
+int local_run(struct statement *t, const char *cause)
+{
+    struct session *s = t->session;
+    struct local l = {.s = s,
+                      .t = t,
+                      .cause = cause,
+                      .writes = t->plan.kind == PLAN_DML && t->plan.target.len};
+
+    if (t->plan.kind == PLAN_PRAGMA && t->plan.is_database_list)
+        return local_list_databases(t);
+    if (t->plan.kind > PLAN_DDL) return local_step(t);
+    /* The cluster enforces its foreign keys when the rows arrive. */
+    int keys = mirror_configure(s, SQLITE_DBCONFIG_ENABLE_FKEY, l.writes ? 0 : -1);
+    int code = plan_find_footprint(s, sqlite3_sql(t->handle), &l.footprint);
+    bool copies =
+        l.footprint.uses_main || l.footprint.uses_temp || l.footprint.uses_virtual;
+
+    if (!code && copies) code = local_check(&l);
+    if (!code) code = copies ? local_run_on_copy(&l) : local_step(t);
+    mirror_configure(s, SQLITE_DBCONFIG_ENABLE_FKEY, keys);
+    plan_fini_footprint(&l.footprint);
+    return code;
+}

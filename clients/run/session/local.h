@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Local execution, for statements that need application code or attached files.
+ *
+ * Within one cluster transaction, copy the statement's tables into the mirror, run it
+ * there, and send the changed rows back. Cases where that could differ from SQLite fail.
+ */
+#ifndef CLIENTS_RUN_SESSION_LOCAL_H
+#define CLIENTS_RUN_SESSION_LOCAL_H
+
+#include "clients/run/session/statement.h"
+
+/* The cause appears in error messages. */
+int local_run(struct statement *t, const char *cause);
+
+#endif

@@ -1,0 +1,307 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/session/plan.h"
+
+#include "clients/run/session/mirror.h"
+
+static const char ATTACHED[] = "an attached database";
+
+/* The list holds words that each end in a space. */
+static bool plan_is_listed(const char *word, size_t len, const char *list)
+{
+    for (const char *end; (end = strchr(list, ' ')); list = end + 1)
+        if ((size_t)(end - list) == len && !sqlite3_strnicmp(list, word, (int)len))
+            return true;
+    return false;
+}
+
+static bool plan_is_one_of(const char *word, const char *list)
+{
+    return word && plan_is_listed(word, strlen(word), list);
+}
+
+static const char *plan_skip_blanks(const char *sql)
+{
+    for (const char *end;;) {
+        sql += strspn(sql, " \t\r\n\f;");
+        if (!strncmp(sql, "--", 2))
+            sql = strchrnul(sql, '\n');
+        else if (!strncmp(sql, "/*", 2) && (end = strstr(sql + 2, "*/")))
+            sql = end + 2;
+        else if (!strncmp(sql, "\xef\xbb\xbf", 3))
+            sql += 3;
+        else
+            return sql;
+    }
+}
+
+static void plan_note_function(struct session *s, const char *name)
+{
+    struct plan *plan = s->plan;
+    const char *found = NULL;
+
+    plan->reads_rowid |= !sqlite3_stricmp(name, "last_insert_rowid");
+    plan->reads_changes |= !sqlite3_stricmp(name, "changes");
+    plan->reads_total |= !sqlite3_stricmp(name, "total_changes");
+    plan->reads_version |=
+        plan_is_one_of(name, "sqlite_version sqlite_source_id load_extension ");
+    for (const struct extension *e = s->extensions; e; e = e->next) {
+        if (e->kind > EXTENSION_FUNCTION || sqlite3_stricmp(e->name, name)) continue;
+        if (e->kind == EXTENSION_FUNCTION) plan->local_cause = e->name;
+        found = e->name;
+    }
+    if (found && (!plan->scalars.len ||
+                  !memmem(plan->scalars.data, plan->scalars.len, &found, sizeof found)))
+        buf_append(&plan->scalars, &found, sizeof found);
+}
+
+static void plan_note_read(struct session *s, const char *table, const char *column)
+{
+    if (plan_is_one_of(table, "pragma_database_list ")) {
+        if (sqlite3_db_name(s->db, 2)) s->plan->local_cause = ATTACHED;
+    } else if (!sqlite3_strnicmp(table, "pragma_", 7)) {
+        s->plan->reads_storage |=
+            !plan_is_one_of(table + 7, "table_info table_xinfo table_list index_list "
+                                       "index_info index_xinfo foreign_key_list ");
+    } else if (plan_is_one_of(table,
+                              "dbstat sqlite_dbpage sqlite_dbdata sqlite_dbptr ") ||
+               (!sqlite3_strnicmp(table, "sqlite_", 7) &&
+                plan_is_one_of(column, "rootpage "))) {
+        s->plan->reads_storage = true;
+    }
+    for (const struct extension *e = s->extensions; e; e = e->next)
+        if (e->kind == EXTENSION_MODULE && !sqlite3_stricmp(e->name, table))
+            s->plan->local_cause = e->name;
+}
+
+static int plan_note_pragma(struct session *s, const char *name, const char *argument,
+                            const char *schema)
+{
+    struct plan *plan = s->plan;
+
+    if (plan->kind == PLAN_PRAGMA) return SQLITE_OK; /* issued by a virtual table */
+    plan->kind = PLAN_PRAGMA;
+    plan->is_database_list = plan_is_one_of(name, "database_list ");
+    plan->sets_busy_timeout = argument && plan_is_one_of(name, "busy_timeout ");
+    plan->is_setting =
+        argument &&
+        plan_is_one_of(
+            name,
+            "foreign_keys recursive_triggers case_sensitive_like legacy_alter_table "
+            "ignore_check_constraints reverse_unordered_selects ");
+    /* These act while they are prepared, and would break the mirror. */
+    if (argument &&
+        plan_is_one_of(name,
+                       "query_only writable_schema encoding temp_store count_changes "))
+        return SQLITE_IGNORE;
+    if (plan->is_setting) return SQLITE_OK;
+    if (session_is_attached(s, schema) ||
+        plan_is_one_of(
+            name,
+            "database_list collation_list function_list module_list compile_options "))
+        plan->local_cause = ATTACHED;
+    else if (argument && !schema &&
+             plan_is_one_of(name,
+                            "table_info table_xinfo table_list index_list index_info "
+                            "index_xinfo foreign_key_list foreign_key_check "))
+        buf_append(&plan->pragma_subject, argument, strlen(argument) + 1);
+    return SQLITE_OK;
+}
+
+int plan_authorize(void *session, int action, const char *first, const char *second,
+                   const char *schema, const char *trigger)
+{
+    struct session *s = session;
+    struct plan *plan = s->plan;
+
+    if (!plan && !s->evaluating) return SQLITE_OK;
+    int verdict = s->callbacks.authorize
+                      ? s->callbacks.authorize(s->callbacks.authorize_arg, action, first,
+                                               second, schema, trigger)
+                      : SQLITE_OK;
+
+    if (!plan) return verdict;
+    plan->ignores |= verdict == SQLITE_IGNORE;
+    if (verdict != SQLITE_OK && verdict != SQLITE_IGNORE) return verdict;
+    switch (action) {
+    case SQLITE_TRANSACTION:
+        plan->kind = *first == 'B'   ? PLAN_BEGIN
+                     : *first == 'C' ? PLAN_COMMIT
+                                     : PLAN_ROLLBACK;
+        break;
+    case SQLITE_SAVEPOINT:
+        plan->kind = *first == 'B'               ? PLAN_SAVEPOINT
+                     : !strcmp(first, "RELEASE") ? PLAN_RELEASE
+                                                 : PLAN_ROLLBACK_TO;
+        break;
+    case SQLITE_PRAGMA:
+        return verdict ? verdict : plan_note_pragma(s, first, second, schema);
+    case SQLITE_FUNCTION: plan_note_function(s, second); break;
+    case SQLITE_READ: plan_note_read(s, first, second); break;
+    case SQLITE_INSERT:
+    case SQLITE_UPDATE:
+    case SQLITE_DELETE:
+        if (trigger || plan->target.len || !strcmp(first, "sqlite_master")) break;
+        plan->inserts |= action == SQLITE_INSERT;
+        plan->target_is_temp = !strcmp(schema, "temp");
+        if (!session_is_attached(s, schema))
+            buf_append(&plan->target, first, strlen(first) + 1);
+        break;
+    default: break;
+    }
+    return verdict;
+}
+
+/* Virtual tables prepare statements of their own, so the authorizer cannot decide this. */
+static enum plan_kind plan_find_kind(const struct plan *plan, const char *sql)
+{
+    const char *word = plan_skip_blanks(sql);
+    size_t len = 0;
+
+    while ((word[len] | 0x20) >= 'a' && (word[len] | 0x20) <= 'z') len++;
+    if (plan_is_listed(word, len, "select insert update delete with values replace "))
+        return plan->writes ? PLAN_DML : PLAN_QUERY;
+    if (plan_is_listed(word, len, "create drop alter ")) return PLAN_DDL;
+    if (plan_is_listed(word, len, "attach detach ")) return PLAN_ATTACH;
+    if (plan_is_listed(word, len, "explain ")) return PLAN_EXPLAIN;
+    return plan_is_listed(word, len, "analyze vacuum reindex ") ? PLAN_OTHER : plan->kind;
+}
+
+/* The authorizer does not report collations. A false match only costs time. */
+static void plan_find_collations(struct session *s, struct plan *plan, const char *sql)
+{
+    for (const struct extension *e = s->extensions; e; e = e->next) {
+        if (e->kind != EXTENSION_COLLATION) continue;
+        /* Any column may use a built-in collation that the application has replaced. */
+        if (plan_is_one_of(e->name, "binary nocase rtrim ")) plan->local_cause = e->name;
+        for (const char *at = sql; (at = strcasestr(at, "collate"));) {
+            at = plan_skip_blanks(at + strlen("collate"));
+            at += strspn(at, "\"'`[");
+            if (!sqlite3_strnicmp(at, e->name, (int)strlen(e->name)))
+                plan->local_cause = e->name;
+        }
+    }
+}
+
+static void plan_note_opcode(struct footprint *f, sqlite3_stmt *row)
+{
+    const char *opcode = (const char *)REAL(column_text)(row, 1);
+    int p1 = REAL(column_int)(row, 2), p2 = REAL(column_int)(row, 3),
+        p3 = REAL(column_int)(row, 4);
+
+    if (plan_is_one_of(opcode, "Transaction Vacuum ")) {
+        f->uses_main |= p1 == 0;
+        f->uses_temp |= p1 == 1;
+        f->uses_attached |= p1 > 1;
+        f->writes_main |= p1 == 0 && p2;
+        f->writes_attached |= p1 > 1 && p2;
+    } else if (plan_is_one_of(opcode, "OpenRead OpenWrite ReopenIdx ") && p3 < 2) {
+        buf_printf(&f->roots[p3], ",%d", p2);
+    } else if (plan_is_one_of(opcode, "Clear ") && p2 < 2) {
+        buf_printf(&f->roots[p2], ",%d", p1);
+    } else if (plan_is_one_of(opcode, "VOpen VUpdate ")) {
+        f->uses_virtual = true;
+        buf_printf(&f->virtual_tables, "%s,", REAL(column_text)(row, 5));
+    }
+}
+
+/* The authorizer omits a table that is only joined with USING. */
+int plan_find_footprint(struct session *s, const char *sql, struct footprint *out)
+{
+    struct buf *lists[] = {&out->roots[0], &out->roots[1], &out->virtual_tables};
+    sqlite3_stmt *explain;
+
+    *out = (struct footprint){0};
+    if (mirror_prepare(s, &explain, "EXPLAIN %s", plan_skip_blanks(sql))) return s->code;
+    while (REAL(step)(explain) == SQLITE_ROW) plan_note_opcode(out, explain);
+    int code = REAL(finalize)(explain);
+
+    for (size_t i = 0; i < sizeof lists / sizeof(void *); i++) {
+        buf_append_u8(lists[i], 0);
+        if (lists[i]->error) code = SQLITE_NOMEM;
+    }
+    return session_check(s, code);
+}
+
+void plan_fini_footprint(struct footprint *footprint)
+{
+    buf_fini(&footprint->roots[0]);
+    buf_fini(&footprint->roots[1]);
+    buf_fini(&footprint->virtual_tables);
+}
+
+static int plan_place_statement(struct session *s, struct plan *plan, const char *sql)
+{
+    bool on_rows = plan->kind == PLAN_QUERY || plan->kind == PLAN_DML;
+    struct footprint f;
+
+    if (on_rows) plan_find_collations(s, plan, sql);
+    if (!on_rows) plan->local_cause = NULL;
+    if (plan->kind == PLAN_OTHER) buf_clear(&plan->scalars);
+    if (!sqlite3_db_name(s->db, 2) && !plan->reads_version &&
+        !(plan->scalars.len && !plan->writes))
+        return SQLITE_OK;
+    int code = plan_find_footprint(s, sql, &f);
+
+    if (f.uses_attached &&
+        (on_rows || (f.writes_attached ? !f.writes_main : !f.uses_main && !f.uses_temp)))
+        plan->local_cause = ATTACHED;
+    /* Applications choose their syntax by sqlite_version(), and the mirror must parse it. */
+    else if (on_rows && !f.uses_main && !f.uses_temp && !f.uses_virtual &&
+             (plan->reads_version || plan->scalars.len))
+        plan->local_cause = "a local function";
+    plan_fini_footprint(&f);
+    return code;
+}
+
+static int plan_place(struct session *s, struct plan *plan, const char *sql)
+{
+    bool replicated = true;
+
+    if (plan->scalars.error || plan->target.error || plan->pragma_subject.error)
+        return session_status(s, SQLITE_NOMEM);
+    if (plan->ignores && plan->kind != PLAN_QUERY)
+        return session_refuse(s, "SQLITE_IGNORE from an authorizer, except in queries");
+    if (plan->ignores) plan->local_cause = "an authorizer";
+    if (plan->kind <= PLAN_DDL && plan_place_statement(s, plan, sql)) return s->code;
+    if (plan->kind == PLAN_DDL && plan->scalars.len && !plan->local_cause)
+        return session_fail(s, SQLITE_ERROR,
+                            "rqlite-run does not support application functions in the "
+                            "schema: %s(); nothing was applied",
+                            *(char **)(void *)plan->scalars.data);
+    if (plan->pragma_subject.len && sqlite3_db_name(s->db, 2) &&
+        mirror_exists(s, &replicated,
+                      "SELECT 1 FROM " MIRROR_CATALOG " WHERE name = %Q COLLATE NOCASE",
+                      plan->pragma_subject.data))
+        return s->code;
+    if (plan->kind == PLAN_ATTACH || !replicated) plan->local_cause = ATTACHED;
+    return SQLITE_OK;
+}
+
+int plan_prepare(struct session *s, struct plan *plan, const char *sql, int len,
+                 unsigned flags, sqlite3_stmt **out, const char **tail)
+{
+    struct plan *outer = s->plan;
+
+    plan_fini(plan);
+    s->plan = plan;
+    int code = session_check(s, REAL(prepare_v3)(s->db, sql, len, flags, out, tail));
+
+    s->plan = outer;
+    if (!*out) return code;
+    sql = sqlite3_sql(*out);
+    plan->writes = !sqlite3_stmt_readonly(*out) && !sqlite3_stmt_isexplain(*out);
+    plan->kind = plan_find_kind(plan, sql);
+    if ((code = plan_place(s, plan, sql))) {
+        REAL(finalize)(*out);
+        *out = NULL;
+    }
+    return code;
+}
+
+void plan_fini(struct plan *plan)
+{
+    buf_fini(&plan->scalars);
+    buf_fini(&plan->target);
+    buf_fini(&plan->pragma_subject);
+    *plan = (struct plan){0};
+}

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: MIT */
+/* What a statement does and where it must run, found while SQLite prepares it. */
+#ifndef CLIENTS_RUN_SESSION_PLAN_H
+#define CLIENTS_RUN_SESSION_PLAN_H
+
+#include "clients/run/session/session.h"
+
+enum plan_kind {
+    PLAN_OTHER,
+    PLAN_QUERY,
+    PLAN_DML,
+    PLAN_DDL,
+    PLAN_PRAGMA,
+    PLAN_ATTACH,
+    PLAN_EXPLAIN,
+    /* Transaction control from here on. */
+    PLAN_BEGIN,
+    PLAN_COMMIT,
+    PLAN_ROLLBACK,
+    PLAN_SAVEPOINT,
+    PLAN_RELEASE,
+    PLAN_ROLLBACK_TO
+};
+
+struct plan {
+    enum plan_kind kind;
+    bool writes, inserts, target_is_temp;
+    bool ignores; /* the application's authorizer returned SQLITE_IGNORE */
+    bool reads_rowid, reads_changes, reads_total, reads_version, reads_storage;
+    bool is_setting; /* a PRAGMA that also affects the mirror */
+    bool is_database_list, sets_busy_timeout;
+    const char *local_cause; /* why it must run here, or NULL */
+    struct buf scalars;      /* pointers to the names of its EXTENSION_SCALAR functions */
+    struct buf target;       /* name of the table that it writes; empty if attached */
+    struct buf pragma_subject;
+};
+
+/* The databases and tables that a statement's bytecode opens. */
+struct footprint {
+    bool uses_main, uses_temp, writes_main, uses_attached, writes_attached, uses_virtual;
+    struct buf roots[2];       /* root pages in main and temp, as ",2,5" */
+    struct buf virtual_tables; /* their addresses, as EXPLAIN prints them */
+};
+
+int plan_prepare(struct session *s, struct plan *plan, const char *sql, int len,
+                 unsigned flags, sqlite3_stmt **out, const char **tail);
+void plan_fini(struct plan *plan);
+/* The mirror's authorizer, which also calls the application's. */
+int plan_authorize(void *session, int action, const char *first, const char *second,
+                   const char *schema, const char *trigger);
+
+/* Finalize the footprint even after an error. */
+int plan_find_footprint(struct session *s, const char *sql, struct footprint *out);
+void plan_fini_footprint(struct footprint *footprint);
+
+#endif

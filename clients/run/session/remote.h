@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: MIT */
+/* A connection of Database.Run: one statement per request, repeated safely on failure. */
+#ifndef CLIENTS_RUN_SESSION_REMOTE_H
+#define CLIENTS_RUN_SESSION_REMOTE_H
+
+#include <sys/types.h>
+
+#include "clients/run/session/heartbeat.h"
+#include "clients/run/session/spool.h"
+#include "core/base/arena.h"
+#include "core/base/rand.h"
+
+struct session;
+
+struct counters {
+    _Atomic int64_t last_insert_rowid, changes, total_changes;
+};
+
+struct query {
+    const char *sql; /* NULL reports a failed allocation */
+    const struct value *parameters;
+    int n_parameters;
+    bool writes; /* or takes the write lease */
+    bool may_commit, is_control, is_begin, checks_schema;
+    uint64_t time_ns, seed;   /* chosen at the first run */
+    struct call_table *calls; /* optional */
+    struct spool *rows;       /* optional */
+
+    /* The outcome. */
+    bool executed;   /* the statement ran, with or without an error */
+    bool conflict;   /* the server lost the transaction; nothing was applied */
+    bool locked;     /* the write lease was not granted */
+    uint64_t digest; /* of everything that the application can observe */
+    uint64_t names_digest;
+    struct {
+        int64_t changes, total_changes;
+        bool sets_rowid;
+    } effect;
+};
+
+struct remote {
+    pid_t pid;
+    char id[33];
+    uint64_t serial;
+    struct rand random;
+    struct buf state;
+    struct counters counters;
+    bool in_transaction, has_temp;
+    bool missed_response; /* so the server's transaction cannot continue */
+    int busy_timeout_ms;
+    struct heartbeat heartbeat;
+};
+
+void remote_init(struct remote *r);
+/* Take a new identity if the process has forked. Returns true if so. */
+bool remote_detect_fork(struct remote *r);
+/* Fill in the parts that a replay repeats. They point into the query and the arena. */
+int remote_build(struct session *s, struct query *query, struct arena *arena,
+                 Pb__RunRequest *out);
+int remote_send(struct session *s, struct query *query, Pb__RunRequest request);
+int remote_command(struct session *s, struct query *query, bool replay);
+void remote_close(struct session *s);
+
+#endif

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Rows that are written once and then read once. Beyond 1 MiB they go to an unnamed file,
+ * so the application can write while it iterates a result of any size. Starts zeroed.
+ */
+#ifndef CLIENTS_RUN_SESSION_SPOOL_H
+#define CLIENTS_RUN_SESSION_SPOOL_H
+
+#include "clients/run/session/value.h"
+
+struct spool {
+    int width, column;
+    int error;                   /* SQLite code; sticky */
+    uint64_t bytes, limit_bytes; /* beyond a non-zero limit: SQLITE_TOOBIG */
+    struct buf block;            /* whole rows */
+    size_t at;
+    bool has_file, reading;
+    int fd;
+    int64_t written, read;
+};
+
+void spool_append(struct spool *spool, struct value v);
+/* Step a real statement to its end and reset it. Returns its error code. */
+int spool_fill(struct spool *spool, sqlite3_stmt *statement);
+/* Is there another row? If so, take all its values, which last until the next call. */
+bool spool_next_row(struct spool *spool);
+struct value spool_take(struct spool *spool);
+/* The first value, or 0 if there is none. Clears the spool. */
+int64_t spool_take_integer(struct spool *spool);
+/* Frees everything, and keeps the limit. */
+void spool_clear(struct spool *spool);
+
+/* Create a private file in TMPDIR, which the caller unlinks. Returns -1 on failure. */
+int spool_create_file(char *path, size_t cap);
+
+#endif

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: MIT */
+/* A prepared statement. Its first step runs it completely; later steps read the spool. */
+#ifndef CLIENTS_RUN_SESSION_STATEMENT_H
+#define CLIENTS_RUN_SESSION_STATEMENT_H
+
+#include "clients/run/session/plan.h"
+
+struct statement {
+    struct session *session;
+    sqlite3_stmt *handle;  /* the application's; holds the bindings for local execution */
+    sqlite3_stmt *current; /* for metadata: the handle, or a copy for a later schema */
+    struct plan plan;
+    unsigned generation;
+    struct value *parameters; /* own their bytes */
+    int n_parameters;
+    bool has_pointer; /* sqlite3_bind_pointer() was used */
+    struct spool rows;
+    struct cell {
+        struct value value;
+        sqlite3_value *converted; /* made on demand */
+    } * row;
+    int n_cells;            /* 0 without a current row */
+    uint64_t checked_names; /* digest of the server's column names */
+    bool active, failed, executing;
+    struct saved_error error; /* returned after the rows, and again by reset */
+};
+
+/* *out is NULL for empty SQL. */
+int statement_prepare(struct session *s, const char *sql, int len, unsigned flags,
+                      struct statement **out, const char **tail);
+/* Prepare it again if the schema or the application's extensions have changed. */
+int statement_refresh(struct statement *t);
+int statement_bind(struct statement *t, int index, struct value v);
+void statement_clear_bindings(struct statement *t);
+int statement_step(struct statement *t);
+/* Run the handle itself, into the spool. */
+int statement_run_on_mirror(struct statement *t);
+int statement_reset(struct statement *t);
+int statement_finalize(struct statement *t);
+/* A column of the current row; NULL if there is none. */
+sqlite3_value *statement_value(struct statement *t, int column);
+
+#endif

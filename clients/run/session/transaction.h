@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Hides lost transactions from applications that do not retry.
+ *
+ * A journal holds the open transaction's requests and digests of their results. If the
+ * server loses the transaction, or it needs the write lease after reading, the journal is
+ * replayed. Equal results mean that the application would have acted the same. Otherwise
+ * every statement fails with SQLITE_BUSY_SNAPSHOT until ROLLBACK.
+ */
+#ifndef CLIENTS_RUN_SESSION_TRANSACTION_H
+#define CLIENTS_RUN_SESSION_TRANSACTION_H
+
+#include "clients/run/session/remote.h"
+
+struct transaction {
+    bool open;  /* as the application sees it */
+    bool began; /* with BEGIN, not SAVEPOINT */
+    bool has_read, has_lease, wrote;
+    bool needs_replay, failed;
+    struct arena journal; /* when it is full, replay is no longer possible */
+    struct journal_entry *first, *last;
+    struct buf state_before;
+    struct counters counters_before;
+};
+
+/* Run any statement on the cluster, in or outside a transaction. */
+int transaction_run(struct session *s, struct query *query);
+int transaction_command(struct session *s, const char *sql);
+int transaction_begin(struct session *s, bool writes);
+/* End a transaction of transaction_begin(), also if its commit fails. */
+int transaction_finish(struct session *s, bool commit);
+/* Keeps the session's error. */
+void transaction_rollback(struct session *s);
+/* Free the journal without a request. */
+void transaction_forget(struct session *s);
+
+#endif

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: MIT */
+/* A SQLite value that borrows its bytes, and its conversions. */
+#ifndef CLIENTS_RUN_SESSION_VALUE_H
+#define CLIENTS_RUN_SESSION_VALUE_H
+
+#include "clients/run/session/real.h"
+#include "core/base/buf.h"
+#include "proto/run/database.pb-c.h"
+
+struct value {
+    int type; /* SQLITE_INTEGER and so on */
+    union {
+        int64_t integer;
+        double real;
+        uint64_t len; /* of TEXT in UTF-8, or a BLOB */
+    };
+    const char *data;
+};
+
+#define VALUE_NULL       ((struct value){.type = SQLITE_NULL})
+#define VALUE_INTEGER(i) ((struct value){.type = SQLITE_INTEGER, .integer = (i)})
+#define VALUE_REAL(r)    ((struct value){.type = SQLITE_FLOAT, .real = (r)})
+#define VALUE_BYTES(t, p, n)                                                             \
+    ((struct value){.type = (t), .len = (n), .data = (const char *)(p)})
+
+static inline bool value_has_bytes(struct value v)
+{
+    return v.type == SQLITE_TEXT || v.type == SQLITE_BLOB;
+}
+
+struct value value_from_sqlite(sqlite3_value *v);
+struct value value_from_proto(const Pb__Value *v);
+void value_to_proto(Pb__Value *out, struct value v);
+int value_bind(sqlite3_stmt *statement, int index, struct value v);
+
+/* A private format. Decoded bytes are followed by NUL. Decoding advances *at. */
+void value_encode(struct buf *out, struct value v);
+struct value value_decode(const struct buf *in, size_t *at);
+
+#endif

@@ -1,0 +1,11 @@
+"""Evaluates each line of its input, and prints the result."""
+import sqlite3
+import sys
+
+db = sqlite3.connect("app.db", isolation_level=None, timeout=60)
+for line in sys.stdin:
+    try:
+        result = eval(line)
+    except sqlite3.Error as error:
+        result = f"{error.sqlite_errorname}: {error}"
+    print(repr(result), flush=True)

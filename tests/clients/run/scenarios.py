@@ -1,0 +1,161 @@
+"""Each scenario prints what it observes, which must be the same on a file and on a cluster."""
+import os
+import sqlite3
+import sys
+import threading
+
+
+def connect(name="app.db"):
+    return sqlite3.connect(name, isolation_level=None, uri=True, timeout=60, check_same_thread=False)
+
+
+def show(db, *statements, values=()):
+    for sql in statements:
+        try:
+            cursor = db.execute(sql, values)
+            print(sql, cursor.fetchall(), [column[0] for column in cursor.description or ()], cursor.rowcount, cursor.lastrowid, end=" ")
+        except sqlite3.Error as error:
+            print(sql, error.sqlite_errorname, error, end=" ")
+        print(db.in_transaction)
+
+
+def values(db):
+    for value in None, 0, -2**63, 1.5, float("inf"), float("nan"), "", "a\0b", "é😀", b"", b"\xff\0":
+        show(db, "INSERT INTO t(v) VALUES(?) RETURNING v, typeof(v)", values=[value])
+    show(db, "SELECT ?3, ?1, count(*) FROM t", "SELECT ?2, ?, ?2 FROM t LIMIT 1", values=[1, 2, 3])
+    show(db, "SELECT :a, @b, :a, $a FROM t LIMIT 1", values={"a": 1, "b": 2})
+    show(db, "SELEC", "SELECT x FROM t", "INSERT INTO t VALUES(1, 1)", "SELECT abs(v) FROM t", "/* c */ SELECT 1; -- c", "",
+         "SELECT changes(), total_changes(), last_insert_rowid(), 1 FROM t LIMIT 1", "SELECT sqlite_version()")
+
+
+def transactions(db):
+    show(db, "COMMIT", "ROLLBACK", "BEGIN", "BEGIN", "SELECT * FROM t", "INSERT INTO t(v) VALUES(7)", "SAVEPOINT a", "CREATE TABLE u(a)",
+         "SELECT * FROM u", "ROLLBACK TO a", "SELECT * FROM u", "RELEASE b", "COMMIT",
+         "SAVEPOINT a", "SELECT count(*) FROM t", "DELETE FROM t WHERE id = 2", "RELEASE a",
+         "BEGIN EXCLUSIVE", "ALTER TABLE t ADD w", "INSERT OR ROLLBACK INTO t(id) VALUES(1)", "SELECT * FROM t",
+         "PRAGMA foreign_keys", "PRAGMA foreign_keys=ON", "CREATE TABLE c(p REFERENCES t DEFERRABLE INITIALLY DEFERRED)",
+         "INSERT INTO c VALUES(9)", "BEGIN", "INSERT INTO c VALUES(9)", "COMMIT", "INSERT INTO t VALUES(9, 9)", "COMMIT", "SELECT * FROM c")
+
+
+def pragmas(db):
+    show(db, "PRAGMA journal_mode=WAL", "PRAGMA synchronous=NORMAL", "PRAGMA busy_timeout", "PRAGMA busy_timeout=70", "PRAGMA user_version",
+         "PRAGMA user_version=7", "PRAGMA user_version", "SELECT * FROM pragma_user_version", "PRAGMA table_info(t)", "PRAGMA encoding",
+         "PRAGMA cache_size=-4000", "PRAGMA temp_store=MEMORY", "PRAGMA mmap_size=0", "PRAGMA integrity_check", "PRAGMA unknown",
+         "PRAGMA query_only=1", "DELETE FROM t", "PRAGMA query_only=0", "VACUUM", "ANALYZE", "SELECT * FROM sqlite_stat1", "REINDEX",
+         "PRAGMA case_sensitive_like=1", "SELECT * FROM t WHERE v LIKE 'A'", "PRAGMA optimize", "SELECT name FROM pragma_database_list LIMIT 1")
+    show(connect("file:./app.db?mode=ro"), "SELECT * FROM t", "DELETE FROM t", "CREATE TABLE u(a)", "PRAGMA user_version=1",
+         "PRAGMA foreign_keys=1", "BEGIN", "SELECT * FROM t", "COMMIT")
+
+
+def schema_changes(db):
+    other = connect()
+    for change in "ADD w DEFAULT 5", "RENAME w TO x", "DROP x", "RENAME TO u":
+        show(db, "SELECT * FROM t")
+        show(other, "ALTER TABLE t " + change)
+    show(db, "SELECT * FROM t", "SELECT * FROM u")
+    for n, begin in enumerate(("BEGIN", "BEGIN IMMEDIATE", "SAVEPOINT a")):
+        show(other, f"ALTER TABLE u ADD c{n}")
+        show(db, begin, "UPDATE u SET v = 1 RETURNING *", "ROLLBACK", "SELECT * FROM u")
+    other.executescript("CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f VALUES('x y'); CREATE VIRTUAL TABLE r USING rtree(id, a, b)")
+    show(connect(), "SELECT highlight(f, 0, '[', ']') FROM f('y')", "INSERT INTO r VALUES(1, 2, 3)", "SELECT * FROM r", "DROP TABLE f")
+
+
+def temp_tables(db):
+    show(db, "CREATE TEMP TABLE x AS SELECT * FROM t", "BEGIN", "SELECT * FROM x", "DROP TABLE t", "CREATE TABLE t(id, v, w)",
+         "INSERT INTO t SELECT *, 1 FROM x", "DROP TABLE x", "COMMIT", "SELECT * FROM t", "SELECT * FROM x")
+
+
+def use_functions(db, deterministic):
+    db.create_function("twice", 1, lambda v: v * 2, deterministic=deterministic)
+    db.create_function("upper", 1, lambda v: f"<{v}>", deterministic=deterministic)
+    db.create_function("rows", 0, lambda: db.execute("SELECT count(*) FROM k").fetchone()[0], deterministic=deterministic)
+    show(db, "CREATE TABLE k(id INTEGER PRIMARY KEY AUTOINCREMENT, v UNIQUE NOT NULL, s AS (v || 1) STORED)",
+         "SELECT twice(2)", "SELECT twice(twice(v)), upper(v) FROM t", "SELECT twice(twice(v)) FROM t", "SELECT twice(NULL) FROM t",
+         "UPDATE t SET v = twice(v) WHERE id > 1", "SELECT changes()", "INSERT INTO k(v) SELECT twice(v) FROM t RETURNING id",
+         "DELETE FROM k WHERE twice(id) = 6", "INSERT INTO k(v) VALUES(twice(4))", "REPLACE INTO k(v) VALUES(twice(4))",
+         "UPDATE OR FAIL k SET v = twice(1)", "BEGIN", "UPDATE k SET v = twice(3)", "UPDATE t SET id = twice(id + 10)", "COMMIT",
+         "CREATE VIEW w AS SELECT twice(v) FROM t", "SELECT * FROM w", "SELECT rows() FROM t", "SELECT * FROM k", "SELECT * FROM t",
+         "SELECT twice(value) FROM json_each('[1,2]')", "BEGIN", "UPDATE OR ROLLBACK k SET v = twice(3)", "SELECT * FROM sqlite_sequence",
+         "CREATE TEMP TABLE x AS SELECT * FROM t", "UPDATE x SET v = twice(v)", "SELECT twice(v) FROM x")
+
+
+def call_tables(db):
+    use_functions(db, deterministic=True)
+
+
+def local_functions(db):
+    use_functions(db, deterministic=False)
+
+
+def aggregates_and_collations(db):
+    class Join(list):
+        step = list.append
+
+        def finalize(self):
+            return "+".join(self)
+
+    db.create_aggregate("joined", 1, Join)
+    db.create_collation("reverse", lambda a, b: (a < b) - (a > b))
+    show(db, "CREATE TABLE u(id PRIMARY KEY) WITHOUT ROWID", "INSERT INTO u VALUES(1), (3)", "SELECT joined(v) FROM t JOIN u USING(id)",
+         'SELECT v FROM t ORDER BY v COLLATE "reverse"', "INSERT INTO t(v) SELECT joined(v) FROM t", "SELECT * FROM t")
+
+
+def attached_files(db):
+    show(db, "ATTACH 'other.db' AS o", "CREATE TABLE o.a AS SELECT * FROM t", "SELECT count(*) FROM a", "PRAGMA table_info(a)",
+         "BEGIN", "DELETE FROM a", "DELETE FROM t", "ROLLBACK", "INSERT INTO t(v) SELECT v FROM a", "INSERT INTO a VALUES(5, 5)",
+         "INSERT INTO t(v) VALUES(last_insert_rowid())", "ALTER TABLE a ADD w", "SELECT * FROM t LEFT JOIN a USING(id)",
+         "CREATE TABLE m(a)", "DROP TABLE IF EXISTS n", "DETACH o", "SELECT * FROM a")
+    show(connect("other.db"), "SELECT * FROM a")
+    show(connect(), "SELECT * FROM t", "SELECT * FROM m")
+
+
+def copies(db):
+    copy = connect("copy.db")
+    db.backup(copy)
+    show(copy, "SELECT * FROM t")
+    copy.deserialize(db.serialize())
+    show(copy, "SELECT * FROM t")
+    with db.blobopen("t", "v", 2) as blob:
+        print(blob.read(), list(db.iterdump()))
+
+
+def callbacks(db):
+    db.set_trace_callback(print)
+    show(db, "SELECT v FROM t WHERE id = ?", values=[1])
+    db.set_trace_callback(None)
+    for verdict in sqlite3.SQLITE_DENY, sqlite3.SQLITE_IGNORE, sqlite3.SQLITE_OK:
+        db.set_authorizer(lambda action, table, column, *_, verdict=verdict: verdict if column == "v" else sqlite3.SQLITE_OK)
+        show(db, "SELECT * FROM t")
+    show(db, "BEGIN", "DELETE FROM t WHERE id = 1")
+    db.set_progress_handler(lambda: 1, 1000)
+    show(db, "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n")
+    db.set_progress_handler(None, 0)
+    show(db, "COMMIT", "SELECT * FROM t")
+
+
+def threads_and_forks(db):
+    def write():
+        own = connect()
+        for _ in range(10):
+            own.executescript("BEGIN; INSERT INTO t(v) VALUES(1); UPDATE t SET v = v + 1 WHERE id = 1; COMMIT")
+
+    threads = [threading.Thread(target=write) for _ in range(3)]
+    if (child := os.fork()) == 0:
+        db.execute("INSERT INTO t(v) VALUES(2)")
+        write()
+        os._exit(0)
+    db.execute("INSERT INTO t(v) VALUES(2)")
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    print(os.waitpid(child, 0)[1], db.execute("SELECT count(*), total(v) FROM t").fetchall())
+
+
+SCENARIOS = [values, transactions, pragmas, schema_changes, temp_tables, call_tables, local_functions, aggregates_and_collations,
+             attached_files, copies, callbacks, threads_and_forks]
+
+if __name__ == "__main__":
+    first = connect()
+    first.executescript("CREATE TABLE t(id INTEGER PRIMARY KEY, v); INSERT INTO t(v) VALUES('a'), ('b'), ('c')")
+    globals()[sys.argv[1]](first)

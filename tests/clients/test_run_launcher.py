@@ -1,0 +1,74 @@
+"""The command rqlite-run: options, signals, imports, and drivers that bypass it."""
+import json
+import signal
+import subprocess
+
+import certificates
+import pytest
+from run_fixtures import PROGRAMS, PYTHON, app, launcher  # noqa: F401 (fixtures)
+
+
+def test_exit_status_and_signals_pass_through(app):
+    app.run("sh", "-c", "exit 7", status=7)
+    app.run("sh", "-c", "kill -USR1 $$", status=-signal.SIGUSR1)
+    app.run("./missing", status=127)
+    process = app.start("sh", "-c", "trap 'exit 9' HUP; echo; while sleep 0.05; do :; done")
+    process.stdout.readline()
+    process.send_signal(signal.SIGHUP)
+    assert process.wait() == 9
+
+
+def test_bad_options_are_named(app):
+    for flags in ["--nodes", "x"], ["--timeout", "x"], ["--local-limit", "-1"], ["--user-file", "x"], ["--client-key", "x"], ["--x"]:
+        assert flags[0] in app.run("true", flags=flags, status=125).stderr
+
+
+def test_an_existing_database_is_refused_until_it_is_imported(app, node):
+    path = app.directory / "app.db"
+    crash = ("import os, sqlite3; db = sqlite3.connect('app.db');"
+             "db.executescript('PRAGMA journal_mode=WAL; CREATE TABLE t AS SELECT zeroblob(3000000) v'); os._exit(0)")
+    subprocess.check_call([PYTHON, "-c", crash], cwd=app.directory)
+    before = path.read_bytes()
+    assert "--import" in app.run("true", status=125).stderr
+    node.execute("CREATE TABLE other(a)")
+    assert "not empty" in app.run(flags=["--import"], status=125).stderr
+    assert path.read_bytes() == before
+    node.execute("DROP TABLE other")
+    for name in "app.db", "app.db.imported":
+        assert app.run("/usr/bin/sqlite3", name, "SELECT length(v) FROM t", flags=["--import"]).stdout == "3000000\n"
+    assert node.one("SELECT length(v) FROM t") == 3000000
+
+
+def test_the_file_exists_once_the_cluster_has_a_schema(app, node):
+    app.run("test", "-e", "app.db", status=1)
+    node.execute("CREATE TABLE t AS SELECT 5")
+    app.run("test", "-s", "app.db")
+    (app.directory / "link").symlink_to("app.db")
+    assert app.run("/usr/bin/sqlite3", "link", "SELECT * FROM t").stdout == "5\n"
+
+
+@pytest.mark.parametrize("linking, has_schema, status", [("-pie", False, 125), ("-pie", True, 125), ("-static", False, 125), ("-static", True, 1)])
+def test_a_static_driver_ends_the_run_with_the_remedy(app, node, linking, has_schema, status):
+    subprocess.check_call(["cc", linking, PROGRAMS / "calls.c", "-l:libsqlite3.a", "-lm", "-o", app.directory / "static"])
+    if has_schema:
+        node.execute("CREATE TABLE other(a)")
+    command = "./static; exec sleep 600" if status == 125 else "./static"
+    assert "rebuild the SQLite driver" in app.run("sh", "-c", command, status=status).stderr
+
+
+def test_credentials_and_mutual_tls(node, launcher, tmp_path):
+    (tmp_path / "users").write_text(json.dumps([{"username": name, "password": "p", "perms": [name]} for name in ("all", "query")]))
+    (tmp_path / "login").write_text("all:p\n")
+    ca = certificates.Authority(str(tmp_path))
+    server, client = ca.issue("node"), ca.issue("client")
+    node.context, node.login = ca.context(), "all:p"
+    node.context.load_cert_chain(client.cert, client.key)
+    launcher.nodes = [node.start("-auth", str(tmp_path / "users"), "-http-cert", server.cert, "-http-key", server.key,
+                                 "-http-ca-cert", ca.cert, "-http-verify-client")]
+    assert "certificate rejected" in launcher.run("true", flags=["--tls"], status=125).stderr
+    launcher.env |= {"RQLITE_RUN_CA_CERT": ca.cert, "RQLITE_RUN_CLIENT_CERT": client.cert, "RQLITE_RUN_CLIENT_KEY": client.key}
+    launcher.run("true", flags=["--user", "all:wrong"], status=125)
+    assert launcher.connect("--user-file", "login")("CREATE TABLE t AS SELECT 5") == []
+    reader = launcher.connect("--user", "query:p")
+    assert reader("DELETE FROM t").startswith("SQLITE_AUTH")
+    assert reader("BEGIN", "SELECT * FROM t") == [(5,)]

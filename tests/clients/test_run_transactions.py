@@ -1,0 +1,55 @@
+"""Under rqlite-run, applications need not retry: leases, replay and failover."""
+import pytest
+from run_fixtures import app, launcher  # noqa: F401 (fixtures)
+
+TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, v)", "INSERT INTO t(v) VALUES(1), (2)"
+STALE = "SQLITE_BUSY_SNAPSHOT: database is locked"
+
+
+def test_a_live_client_keeps_its_lease_and_a_dead_one_loses_it(app, node):
+    holder, waiter = app.connect(), app.connect()
+    assert holder(*TABLE, "BEGIN", "DELETE FROM t") == []
+    assert waiter("PRAGMA busy_timeout=2500", "BEGIN IMMEDIATE") == "SQLITE_BUSY: database is locked"
+    assert waiter("PRAGMA busy_timeout=0", "BEGIN", "DELETE FROM t") == "SQLITE_BUSY: database is locked"
+    holder.process.kill()
+    assert waiter("PRAGMA busy_timeout=20000", "INSERT INTO t(v) VALUES(3)", "COMMIT") == []
+    assert node.query("SELECT v FROM t") == [[1], [2], [3]]
+
+
+def test_a_write_after_a_read_fails_only_if_that_read_is_stale(app, node):
+    db = app.connect()
+    assert db(*TABLE, "BEGIN", "SELECT v FROM t WHERE id = 1") == [(1,)]
+    node.execute("INSERT INTO t(v) VALUES(3)")
+    assert db("INSERT INTO t(v) VALUES(4)", "COMMIT", "BEGIN", "SELECT max(id) FROM t") == [(4,)]
+    node.execute("INSERT INTO t(v) VALUES(5)")
+    assert db("DELETE FROM t") == db("COMMIT") == STALE
+    assert db("ROLLBACK", "SELECT count(*) FROM t") == [(5,)]
+
+
+@pytest.mark.parametrize("begin, end", [("BEGIN", "COMMIT"), ("SAVEPOINT a", "RELEASE a")])
+def test_replay_hides_a_leader_change(brisk, cluster, launcher, begin, end):
+    cluster.start()
+    launcher.nodes = cluster.alive()
+    db = launcher.connect()
+    db.evaluate("db.create_function('f', 1, str, deterministic=True)")
+    rows = db(*TABLE, begin, "INSERT INTO t(v) VALUES(f(random())), (strftime('%f'))", "INSERT INTO t(v) VALUES(random())", "SELECT * FROM t")
+    cluster.leader().kill()
+    assert db(end) == []
+    assert cluster.leader().query("SELECT * FROM t") == [list(row) for row in rows]
+
+
+def test_a_replay_with_other_results_applies_nothing(app, node):
+    db = app.connect()
+    assert db(*TABLE, "BEGIN", "DELETE FROM t WHERE id = 1", "SELECT v FROM t") == [(2,)]
+    node.kill().start().execute("UPDATE t SET v = 9")
+    assert db("COMMIT") == db("COMMIT") == STALE
+    assert db("ROLLBACK", "SELECT v FROM t") == [(9,), (9,)]
+
+
+def test_an_unavailable_cluster_is_an_error_and_the_connection_recovers(app, node):
+    db = app.connect("--timeout", "1s")
+    assert db(*TABLE) == []
+    node.kill()
+    assert db("DELETE FROM t").startswith("SQLITE_IOERR: the cluster is unavailable")
+    node.start()
+    assert db("SELECT count(*) FROM t") == [(2,)]
