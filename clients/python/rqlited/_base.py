@@ -5,8 +5,6 @@ from __future__ import annotations
 import sqlite3
 import weakref
 from collections import deque
-from functools import lru_cache
-from operator import attrgetter
 from typing import Any, Awaitable, Callable, Iterable
 
 from . import _options, _sql, _values, errors
@@ -16,13 +14,6 @@ from ._session import Session
 from ._transport import T, Transport, backoff
 
 RowFactory = Callable[[Any, Any], Any]
-
-_NAME = attrgetter("name")
-
-
-@lru_cache(maxsize=512)
-def _description(names: tuple[str, ...]) -> tuple[tuple[Any, ...], ...]:
-    return tuple((name, None, None, None, None, None, None) for name in names)
 
 
 class BaseConnection:
@@ -150,7 +141,8 @@ class BaseCursor:
         self._rows.clear()
 
     def _reset(self) -> None:
-        self._check_open()
+        if self._closed or self.connection._transport.closed:
+            self._check_open()
         self._reply = self._reader = self.description = None
         self.rowcount = -1
         self._rows.clear()
@@ -159,9 +151,14 @@ class BaseCursor:
         statement, connection = _sql.scan(sql), self.connection
         self._reset()
         request = _values.bind(statement, parameters)
-        async with connection._transport:
+        transport = connection._transport
+        if not transport.try_lock():
+            await transport.lock.acquire()
+        try:
             reply = await connection._session.execute(statement, request, self.stream)
             counters = connection._remote.connection
+        finally:
+            transport.lock.release()
         self.lastrowid = counters.last_insert_rowid
         if statement.verb in _sql.DML:
             self.rowcount = counters.changes
@@ -169,11 +166,10 @@ class BaseCursor:
             self._reader = Reader(reply)
         if reply.results and (columns := reply.results[0].columns[:]):
             self._reply = reply
+            parsed, self.description = _values.columns(*columns)
             if detect_types := connection._options.detect_types:
-                names, self._converters = zip(*[_values.describe(column, detect_types) for column in columns])
-            else:
-                names = tuple(map(_NAME, columns))
-            self.description = _description(names)
+                names, self._converters = zip(*[_values.describe(column, detect_types) for column in parsed])
+                self.description = _values.description(names)
 
     async def _executemany(self, sql: str, rows: Iterable[_values.Parameters]) -> None:
         statement = _sql.scan(sql)
@@ -191,17 +187,20 @@ class BaseCursor:
 
     def _decode(self, wanted: int) -> Reply | None:
         """Decode batches until `wanted` rows are ready, or all rows if it is negative. Return the reply if it must receive more."""
-        self._check_open()
+        if self._closed or self.connection._transport.closed:
+            self._check_open()
         while (reply := self._reply) and not 0 <= wanted <= len(self._rows):
-            if reply.call and not reply.results:
-                return reply
-            result = reply.next_result()
-            if result is None:
+            if not reply.results:
+                if reply.call:
+                    return reply
+                if reply.failure:
+                    raise reply.failure
                 self._reply = None
                 break
+            result = reply.results.popleft()
             check(result)
             rows = _values.unpack(result.packed_rows, len(self.description or ()), self.connection.text_factory)
-            if any(self._converters):
+            if self._converters and any(self._converters):
                 rows = [tuple(map(_values.convert, self._converters, row)) for row in rows]
             self._rows.extend(rows)
         return None
@@ -218,9 +217,8 @@ class BaseCursor:
         return _values.Row(self, row) if factory is sqlite3.Row else factory(self, row)
 
     def _take(self, size: int) -> list[Any]:
-        count = len(self._rows) if size < 0 else min(size, len(self._rows))
-        if self.row_factory or count < len(self._rows):
-            return [self._pop() for _ in range(count)]
+        if self.row_factory or 0 <= size < len(self._rows):
+            return [self._pop() for _ in range(len(self._rows) if size < 0 else min(size, len(self._rows)))]
         rows = list(self._rows)
         self._rows.clear()
         return rows

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import sqlite3
 import struct
+from functools import lru_cache
 from typing import Any, Sequence
 
 from . import database_pb2 as pb
@@ -18,11 +19,18 @@ DETACH = pb.RunRequest(detach=True).SerializeToString()
 CLOSE = pb.RunRequest(close=True).SerializeToString()
 
 _BYTES = [bytes([n]) for n in range(256)]
+_TWO_BYTES, _THREE_BYTES = struct.Struct("2B").pack, struct.Struct("3B").pack
 _DOUBLE = struct.Struct("<d")
 _ADAPTER_KEYS: dict[type, Any] = {kind: (kind, sqlite3.PrepareProtocol) for kind in (int, float, str, bytes, type(None))}
 
 
 def _varint(number: int) -> bytes:
+    if number < 0x80:
+        return _BYTES[number]
+    if number < 0x4000:
+        return _TWO_BYTES(number & 0x7F | 0x80, number >> 7)
+    if number < 0x200000:
+        return _THREE_BYTES(number & 0x7F | 0x80, number >> 7 & 0x7F | 0x80, number >> 14)
     encoded = b""
     while number > 0x7F:
         encoded += _BYTES[number & 0x7F | 0x80]
@@ -47,12 +55,27 @@ def _field(tag: bytes, content: bytes) -> bytes:
     return tag + (_BYTES[size] if size < 0x80 else _varint(size)) + content
 
 
-def position(state: bytes, serial: int) -> bytes:
-    return _field(_STATE, state) + _SERIAL + _varint(serial)
+# What precedes an integer parameter, by the length of its varint.
+_INTEGER_HEADS = [_PARAMETERS + _BYTES[size + 1] + _INTEGER for size in range(11)]
+
+
+def request(statements: bytes, options: bytes, state: bytes, serial: int) -> bytes:
+    return b"".join((statements, options, _STATE, _varint(len(state)), state, _SERIAL, _varint(serial)))
+
+
+def text(sql: str) -> bytes:
+    return _field(_SQL, sql.encode())
+
+
+def bound(encoded_text: bytes, encoded_parameters: bytes) -> bytes:
+    return b"".join((_STATEMENTS, _varint(len(encoded_text) + len(encoded_parameters)), encoded_text, encoded_parameters))
 
 
 def statement(sql: str, encoded_parameters: bytes = b"") -> bytes:
-    return _field(_STATEMENTS, _field(_SQL, sql.encode()) + encoded_parameters)
+    return bound(text(sql), encoded_parameters)
+
+
+cached_statement = lru_cache(maxsize=16)(statement)
 
 
 def parameters(values: Sequence[Any]) -> bytes:
@@ -65,8 +88,10 @@ def parameters(values: Sequence[Any]) -> bytes:
             value = int(value)
             if not -2**63 <= value < 2**63:
                 raise OverflowError(f"parameter {len(fields) + 1} does not fit a 64-bit INTEGER")
-            encoded = _INTEGER + _varint(value << 1 ^ value >> 63)  # ZigZag
-        elif isinstance(value, str):
+            encoded = _varint(value << 1 ^ value >> 63)  # ZigZag
+            fields.append(_INTEGER_HEADS[len(encoded)] + encoded)
+            continue
+        if isinstance(value, str):
             encoded = _field(_TEXT, str.encode(value))
         elif value is None:
             encoded = b""

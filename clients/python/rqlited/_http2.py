@@ -8,7 +8,6 @@ from __future__ import annotations
 import math
 import socket
 import struct
-from collections import deque
 from functools import lru_cache
 from time import monotonic
 
@@ -30,6 +29,7 @@ _IDLE = 0.002
 
 _FRAME = struct.Struct(">IBI")  # length and type, flags, stream
 _PREFIX = struct.Struct(">BI")  # of a gRPC message: compressed, length
+_FRAME_AND_PREFIX = struct.Struct(">IBIxI")
 _SETTING = struct.Struct(">HI")
 _WORD = struct.Struct(">I")
 
@@ -68,7 +68,7 @@ class Call:
 
     def __init__(self, channel: Channel) -> None:
         self.channel = channel
-        self.messages: deque[bytes] = deque()
+        self.messages: list[bytes] = []
         self.headers: dict[str, str] | None = None
         #: Set when the response has ended. For an HTTP error, these are its headers.
         self.trailers: dict[str, str] | None = None
@@ -76,6 +76,30 @@ class Call:
     def cancel(self) -> None:
         if self.trailers is None:
             self.channel.close()
+
+
+class _Envelope:
+    """The header frames around a response of one DATA frame. They repeat, so a comparison can replace parsing them."""
+
+    def __init__(self, headers: bytes, trailers: bytes) -> None:
+        self.blocks = headers, trailers
+        self.headers, self.trailers = _decode_headers(headers), _decode_headers(trailers)
+        self._opening = _frame(_HEADERS, _END_HEADERS, 0, headers)[:5]
+        self._closing = _frame(_HEADERS, _END_HEADERS | _END_STREAM, 0, trailers)[:5]
+        self._start, self._tail = 2 * _FRAME.size + len(headers) + _PREFIX.size, _FRAME.size + len(trailers)
+        self._pack = struct.Struct(f">5sI{len(headers)}s IxI xI 5sI{len(trailers)}s").pack
+
+    def open(self, stream: int, data: bytes) -> tuple[bytes, bytes] | None:
+        """If the data starts with such a response, return its message and the remaining data."""
+        start, (headers, trailers) = self._start, self.blocks
+        if len(data) < start:
+            return None
+        size = data[start - 2] << 8 | data[start - 1]
+        end = start + size
+        if size + 5 > _FRAME_BYTES or data[:start] + data[end:end + self._tail] != self._pack(
+                self._opening, stream, headers, size + 5 << 8, stream, size, self._closing, stream, trailers):
+            return None
+        return data[start:end], data[end + self._tail:]
 
 
 class Channel:
@@ -94,6 +118,8 @@ class Channel:
         self._window = self._stream_window = self._initial_window = _DEFAULT_WINDOW  # for sending
         self._consumed = self._stream_consumed = 0  # received since the last WINDOW_UPDATE
         self._used = monotonic()
+        self._envelope: _Envelope | None = None
+        self._header_block = b""  # of the latest response
 
     def close(self) -> None:
         self.ready, self._closed = False, True
@@ -101,24 +127,32 @@ class Channel:
 
     __del__ = close
 
+    def try_start(self, path: str, message: bytes) -> Call | None:
+        """Send a request in one write, unless that needs a wait."""
+        block, size, stream = self._blocks.get(path), len(message) + 5, self._stream + 2
+        if (not block or size + len(block) > _FRAME_BYTES or size > self._window or size > self._initial_window
+                or self._max_streams < 2 or monotonic() - self._used > _IDLE or stream == _MAX_31_BITS):
+            return None
+        try:
+            self.ready, self._stream, self._stream_consumed = False, stream, 0
+            self._window -= size
+            self._flush(b"".join((_FRAME.pack(len(block) << 8 | _HEADERS, _END_HEADERS, stream), block,
+                                  _FRAME_AND_PREFIX.pack(size << 8 | _DATA, _END_STREAM, stream, size - 5), message)))
+            return Call(self)
+        except BaseException:
+            self.close()
+            raise
+
     async def start(self, path: str, message: bytes) -> Call:
-        """Send a request, in one write if it is small."""
+        """Send any request."""
         call, self.ready = Call(self), False
         try:
             if monotonic() - self._used > _IDLE or self._max_streams < 2:
                 await self._catch_up()
-            block = self._blocks.get(path) or self._encode_headers(path)
-            body = _PREFIX.pack(0, len(message)) + message
-            size = len(body)
-            stream = self._stream = self._stream + 2
-            self._draining = stream == _MAX_31_BITS
+            self._stream += 2
+            self._draining = self._stream == _MAX_31_BITS
             self._stream_window, self._stream_consumed = self._initial_window, 0
-            if size + len(block) <= _FRAME_BYTES and size <= self._window and size <= self._stream_window:
-                self._window -= size
-                self._flush(b"".join((_FRAME.pack(len(block) << 8 | _HEADERS, _END_HEADERS, stream), block,
-                                      _FRAME.pack(size << 8 | _DATA, _END_STREAM, stream), body)))
-            else:
-                await self._upload(call, block, body)
+            await self._upload(call, self._blocks.get(path) or self._encode_headers(path), _PREFIX.pack(0, len(message)) + message)
             return call
         except BaseException:
             self.close()
@@ -134,7 +168,7 @@ class Channel:
                 timeout = TICK if self.deadline == math.inf else min(TICK, self.deadline - monotonic())
                 if timeout <= 0 or silence >= self.patience:
                     raise socket.timeout("the node does not respond")
-                data = await self._socket.receive(timeout)
+                data = self._socket.receive(timeout) if isinstance(self._socket, BlockingSocket) else await self._socket.wait(timeout)
                 if data is not None:
                     return self._parse(call, data)
                 silence += TICK
@@ -157,7 +191,7 @@ class Channel:
 
     async def _catch_up(self) -> None:
         try:
-            while (data := await self._socket.receive(0)) is not None:
+            while (data := self._socket.pending()) is not None:
                 self._parse(None, data)
             if self._draining or self._max_streams < 2:
                 await self.settle()
@@ -181,6 +215,8 @@ class Channel:
             except OSError:
                 self.ready, self._draining = False, True
                 return  # the next read reports the failure, after any response or GOAWAY that explains it
+            if sent == len(data):
+                return
             data, silence = data[sent:], 0 if sent else silence + TICK
             if silence >= self.patience:
                 raise socket.timeout("the node does not respond")
@@ -208,7 +244,24 @@ class Channel:
     def _parse(self, call: Call | None, data: bytes) -> None:
         if not data:
             raise ConnectionError("the connection was closed")
-        data = self._input + data
+        if (envelope := self._envelope) and not (self._input or self._fragment):
+            if self.detached and (opened := envelope.open(self.detached, data)):
+                self._consumed += len(opened[0]) + 5
+                self.detached, data = 0, opened[1]
+            if call and not call.headers and (opened := envelope.open(self._stream, data)):
+                self._consumed += len(opened[0]) + 5
+                call.headers, call.messages, call.trailers = envelope.headers, [opened[0]], envelope.trailers
+                self.ready, call, data = not self._draining, None, opened[1]
+        if data:
+            self._parse_frames(call, self._input + data)
+        self._used = monotonic()
+        if self._consumed > _STREAM_WINDOW:
+            self._output += _window_update(0, self._consumed)
+            self._consumed = 0
+        if self._output:
+            self._flush()
+
+    def _parse_frames(self, call: Call | None, data: bytes) -> None:
         at, available = 0, len(data)
         try:
             while at + 9 <= available:
@@ -240,19 +293,14 @@ class Channel:
                 elif kind == _DATA:
                     self._stream_consumed += size
                     self._on_data(call, flags, payload)
-                elif self._on_headers(call, flags, _decode_headers(payload)):
+                elif self._on_headers(call, flags, payload):
                     call = None
         except (struct.error, hpack.HPACKError) as error:
             raise _malformed(error) from None
-        self._input, self._used = data[at:], monotonic()
+        self._input = data[at:]
         if call and self._stream_consumed > _DEFAULT_WINDOW:
             self._output += _window_update(self._stream, self._stream_consumed)
             self._stream_consumed = 0
-        if self._consumed > _STREAM_WINDOW:
-            self._output += _window_update(0, self._consumed)
-            self._consumed = 0
-        if self._output:
-            self._flush()
 
     def _continue(self, kind: int, flags: int, stream: int, payload: bytes) -> tuple[int, int, bytes]:
         """Merge a CONTINUATION frame into its HEADERS frame."""
@@ -261,18 +309,21 @@ class Channel:
             raise _malformed("invalid header block")
         return _HEADERS, fragment[0] | flags & _END_HEADERS, fragment[2] + payload
 
-    def _on_headers(self, call: Call, flags: int, headers: dict[str, str]) -> bool:
+    def _on_headers(self, call: Call, flags: int, block: bytes) -> bool:
         """Return whether the response has ended."""
+        headers = _decode_headers(block)
         if flags & _END_STREAM:
             if self._partial and headers.get("grpc-status") == "0":
                 raise _malformed("truncated message")
             call.trailers, self.ready = headers, not (self._draining or self._partial)
+            if call.headers and not (self._envelope and self._envelope.blocks == (self._header_block, block)):
+                self._envelope = _Envelope(self._header_block, block)
             return True
         status = headers.get(":status")
         if call.headers or not status:
             raise _malformed("unexpected headers")
         if status == "200" and headers.get("content-type", "").startswith("application/grpc"):
-            call.headers = headers
+            call.headers, self._header_block = headers, block
         elif not status.startswith("1"):
             call.trailers = {":status": status}
             self.close()

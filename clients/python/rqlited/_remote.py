@@ -56,7 +56,7 @@ class Remote:
 
     def _complete(self, request: bytes) -> bytes:
         self._serial += 1
-        return request + (self._fixed + _encode.position(self.connection.state, self._serial) + _encode.DETACH * self._detach)
+        return _encode.request(request, self._fixed + _encode.DETACH if self._detach else self._fixed, self.connection.state, self._serial)
 
     def _adopt(self, connection: pb.Connection) -> None:
         self.connection, self._detach = connection, False
@@ -79,6 +79,10 @@ class Remote:
             self.begin("BEGIN")
             self._lost = True
 
+    def is_behind(self) -> bool:
+        """Whether catch_up() has work to do."""
+        return self._unfinished is not None or self._pid != self.transport.pid
+
     async def catch_up(self) -> None:
         """Bring the state up to date. Every operation starts with this."""
         if self._pid != self.transport.pid:
@@ -100,7 +104,7 @@ class Remote:
     async def _attempt(self, request: bytes, streams: int, replies: list[Reply]) -> Reply:
         if self.transport.in_doubt:
             request += _encode.RETRY
-        reply = Reply(self.transport, await self.transport.start(RUN, request))
+        reply = Reply(self.transport, self.transport.try_start(RUN, request) or await self.transport.start(RUN, request))
         replies.append(reply)
         try:
             await reply.receive(1)
@@ -119,10 +123,14 @@ class Remote:
             raise errors.TransactionConflict("the transaction was aborted; call rollback() and retry it")
         begin, encoded = self._begin, self._complete(request)
         if begin:
-            encoded = _encode.statement(begin) + encoded
+            encoded = _encode.cached_statement(begin) + encoded
         replies: list[Reply] = []
         try:
-            reply = await self.transport.retry(partial(self._attempt, encoded, streams, replies), commits)
+            self.transport.first_attempt()
+            try:
+                reply = await self._attempt(encoded, streams, replies)
+            except (errors.Unavailable, errors.OutcomeUnknown) as error:
+                reply = await self.transport.retry(partial(self._attempt, encoded, streams, replies), commits, failed=error)
         except BaseException as error:
             self._after_failure(error, [r.connection for r in replies if r.connection is not None])
             raise

@@ -5,6 +5,9 @@ from __future__ import annotations
 import math
 import sqlite3
 from collections import deque
+from typing import Any
+
+from google.protobuf import descriptor_pb2, message_factory
 
 from . import database_pb2 as pb
 from . import errors
@@ -12,35 +15,47 @@ from ._http2 import Call
 from ._transport import Transport
 
 
+def _response_type() -> Any:
+    """Response, except that each column stays encoded, so that it can be a cache key."""
+    file = descriptor_pb2.FileDescriptorProto.FromString(pb.DESCRIPTOR.serialized_pb)
+    columns, = (field for message in file.message_type for field in message.field if field.type_name == ".rqlite.v1.Column")
+    columns.type = columns.TYPE_BYTES
+    columns.ClearField("type_name")
+    return message_factory.GetMessages([file])["rqlite.v1.Response"]
+
+
+_Response = _response_type()
+
+
 class Reply:
-    __slots__ = ("call", "results", "connection", "stateless", "_transport", "_repeatable", "_failure")
+    __slots__ = ("call", "results", "connection", "stateless", "_transport", "_repeatable", "failure")
 
     def __init__(self, transport: Transport, call: Call | None = None) -> None:
         #: None once the call has ended.
         self.call = call
-        self.results: deque[pb.Result] = deque()
+        self.results: deque[Any] = deque()
         self.connection: pb.Connection | None = None
         #: The call does not change the connection, so it may be cancelled or overlap others.
         self.stateless = False
         self._transport, self._repeatable = transport, True
-        self._failure: sqlite3.Error | None = None
+        self.failure: sqlite3.Error | None = None
 
     def cancel(self, reason: object = "it was cancelled") -> None:
         if self.call:
             self.call.cancel()
-            self.call, self._failure = None, errors.Unavailable(f"the result is incomplete; run the query again: {reason}")
+            self.call, self.failure = None, errors.Unavailable(f"the result is incomplete; run the query again: {reason}")
 
     async def receive(self, messages: float = math.inf) -> None:
         """Buffer messages. The status is always read with the last one."""
         try:
             while self.call and messages > 0:
-                message = await self._transport.read(self.call, pb.Response, self._repeatable)
+                message = await self._transport.read(self.call, _Response, self._repeatable)
                 if message is None:
                     raise errors.OutcomeUnknown("malformed response: the last message is missing")
                 self.results.extend(message.results[:])
                 if message.HasField("connection"):
                     self.connection = message.connection
-                    if await self._transport.read(self.call, pb.Response, self._repeatable) is not None:
+                    if not (self._transport.succeeded(self.call) or await self._transport.read(self.call, _Response, self._repeatable) is None):
                         raise errors.OutcomeUnknown("malformed response: a message follows the last one")
                     self.call = None
                 else:
@@ -51,7 +66,7 @@ class Reply:
             raise
 
     async def read_ahead(self, messages: float) -> None:
-        """Like receive(), but a failure is raised by next_result(), after the rows before it."""
+        """Like receive(), but a failure is stored, to be raised after the rows before it."""
         try:
             await self.receive(messages)
         except sqlite3.Error:
@@ -64,14 +79,6 @@ class Reply:
             await self.receive(1)
             for result in self.results:
                 check(result)
-
-    def next_result(self) -> pb.Result | None:
-        """Return the next buffered result, or None at the end."""
-        if self.results:
-            return self.results.popleft()
-        if self._failure:
-            raise self._failure
-        return None
 
 
 class Reader:

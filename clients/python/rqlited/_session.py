@@ -50,7 +50,8 @@ class Session:
         remote, verb = self.remote, statement.verb
         if request is None:
             request = _values.bind(statement, ())
-        await remote.catch_up()
+        if remote.is_behind():
+            await remote.catch_up()
         if not verb or (statement.plain_control and await self._control(verb, statement.sql)):
             return Reply(remote.transport)
         # A transaction would ignore foreign_keys=OFF, and a table rebuild would then cascade.
@@ -114,7 +115,8 @@ class Session:
 
     async def end(self, commit: bool) -> None:
         remote = self.remote
-        await remote.catch_up()
+        if remote.is_behind():
+            await remote.catch_up()
         await (remote.commit() if commit else remote.rollback())
         # In sqlite3's default mode DDL runs outside a transaction, so there TEMP objects last until now.
         if self.options.transaction_temp and remote.connection.has_temp:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""A blocking socket and an asyncio socket with one interface. Failures raise OSError."""
+"""A blocking socket and an asyncio socket. Failures raise OSError."""
 from __future__ import annotations
 
 import asyncio
@@ -15,14 +15,15 @@ TICK = 1.0
 _READ_BYTES = 65536
 
 
-
 class BlockingSocket:
     """Its coroutines never suspend."""
 
     def __init__(self, connected: socket.socket) -> None:
         self._socket, self._pid = connected, os.getpid()
+        self._descriptor = -1  # for direct I/O, which skips the socket module's poll()
 
     def __del__(self) -> None:
+        self._descriptor = -1
         self._socket.close()
 
     @classmethod
@@ -31,6 +32,8 @@ class BlockingSocket:
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if tls:
             self._socket = tls.wrap_socket(self._socket, server_hostname=name)
+        elif os.name == "posix":
+            self._descriptor = self._socket.fileno()
         self._socket.settimeout(TICK)
         return self
 
@@ -40,12 +43,26 @@ class BlockingSocket:
 
     def send(self, data: bytes) -> int:
         """Return how many bytes were accepted."""
+        if self._descriptor >= 0:
+            try:
+                return os.write(self._descriptor, data)
+            except BlockingIOError:
+                pass
         try:
             return self._socket.send(data)
         except socket.timeout:
             return 0
 
-    async def receive(self, timeout: float) -> bytes | None:
+    def pending(self) -> bytes | None:
+        """Like receive(), without waiting."""
+        if self._descriptor < 0:
+            return self.receive(0)
+        try:
+            return os.read(self._descriptor, _READ_BYTES)
+        except BlockingIOError:
+            return None
+
+    def receive(self, timeout: float) -> bytes | None:
         """Return None after the timeout, and no bytes at the end of the stream."""
         try:
             if timeout != TICK:
@@ -108,14 +125,17 @@ class AsyncSocket(asyncio.Protocol):
         self._transport.write(data)
         return len(data)
 
-    async def receive(self, timeout: float) -> bytes | None:
-        if timeout and not self._chunks and not self._ended:
+    async def wait(self, timeout: float) -> bytes | None:
+        if not self._chunks and not self._ended:
             self._waiter = self._loop.create_future()
             timer = self._loop.call_later(timeout, self._wake)
             try:
                 await self._waiter
             finally:
                 timer.cancel()
+        return self.pending()
+
+    def pending(self) -> bytes | None:
         if self._chunks:
             return self._chunks.popleft()
         if self._error:

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import re
 import sqlite3
+from dataclasses import dataclass
 from functools import lru_cache
-from typing import Iterator, NamedTuple
+from typing import Iterator
+
+from . import _encode
 
 READS = ("SELECT", "VALUES", "EXPLAIN")
 DML = ("INSERT", "UPDATE", "DELETE", "REPLACE")
@@ -18,7 +21,8 @@ _PLAIN_CONTROL = re.compile("(BEGIN( DEFERRED| CONCURRENT)?|COMMIT|END|ROLLBACK)
 _SETS_FOREIGN_KEYS = re.compile(r"PRAGMA (\w+ \. )?FOREIGN_KEYS [=(]")
 
 
-class Statement(NamedTuple):
+@dataclass
+class Statement:
     sql: str
     verb: str  # the main keyword, after any WITH clause
     words: list[str]  # the first tokens, unquoted and in upper case
@@ -27,6 +31,7 @@ class Statement(NamedTuple):
     plain_insert: bool  # INSERT ... VALUES (?, ...), so more rows can be appended
     plain_control: bool  # COMMIT, ROLLBACK or a BEGIN that takes no lock, without further clauses
     sets_foreign_keys: bool
+    encoded: bytes
 
 
 def _tokens(sql: str) -> Iterator[str]:
@@ -90,4 +95,5 @@ def scan(sql: str) -> Statement:
             names[token] = count = count + 1
     words = [token.strip("'\"`[]").upper() for token in tokens[:8]]
     return Statement(sql, _verb(iter(tokens)), words, count, names, _is_plain_insert(sql, tokens, count),
-                     bool(_PLAIN_CONTROL.fullmatch(" ".join(tokens[:4]))), bool(_SETS_FOREIGN_KEYS.match(" ".join(words))))
+                     bool(_PLAIN_CONTROL.fullmatch(" ".join(tokens[:4]))), bool(_SETS_FOREIGN_KEYS.match(" ".join(words))),
+                     _encode.text(sql))

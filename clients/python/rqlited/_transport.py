@@ -123,7 +123,7 @@ class Transport:
         self._hosts = _hosts.Hosts(options.hosts, options.level in ("NONE", "AUTO"))
         self._channel: Channel | None = None
         self._channels: weakref.WeakSet[Channel] = weakref.WeakSet()  # includes those that cursors still read
-        self._lock = self._lock_type()
+        self.lock = self._lock_type()
         self._tls = _tls_context(options)
         self._patience = _LONG_PATIENCE
         self._leader = ""  # as a follower reported it
@@ -134,13 +134,18 @@ class Transport:
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
 
-    async def __aenter__(self) -> None:
+    def try_lock(self) -> bool:
+        """Take the lock if that needs no coroutine. Otherwise the caller awaits lock.acquire()."""
         self.check_open()
         self.check_fork()
-        await self._lock.acquire()
+        return False
+
+    async def __aenter__(self) -> None:
+        if not self.try_lock():
+            await self.lock.acquire()
 
     async def __aexit__(self, *_: object) -> None:
-        self._lock.release()
+        self.lock.release()
 
     def check_open(self) -> None:
         if self.closed:
@@ -149,7 +154,7 @@ class Transport:
     def check_fork(self) -> None:
         """In a child process, give up the parent's sockets and lock."""
         if self.pid != os.getpid():
-            self.pid, self._lock = os.getpid(), self._lock_type()
+            self.pid, self.lock = os.getpid(), self._lock_type()
             self._close_channels()
 
     def _close_channels(self) -> None:
@@ -251,10 +256,19 @@ class Transport:
             _hosts.avoid(self._hosts.current)
         return (_Refusal if isinstance(error, Refused) else errors.OutcomeUnknown)(str(error))
 
-    async def start(self, path: str, request: bytes) -> Call:
+    def try_start(self, path: str, request: bytes) -> Call | None:
+        """Like start(), unless that needs a wait."""
         channel = self._channel
         if not (channel and channel.ready) or self._leader or self.options.level is not self._level:
-            channel = await self.connect()
+            return None
+        channel.patience = self._patience
+        try:
+            return channel.try_start(path, request)
+        except OSError as error:
+            raise self._network_error(channel, error) from None
+
+    async def start(self, path: str, request: bytes) -> Call:
+        channel = await self.connect()
         channel.patience = self._patience
         try:
             return await channel.start(path, request)
@@ -266,7 +280,7 @@ class Transport:
         await self._settle()
         for _ in range(2):
             try:
-                call = await self.start(path, request)
+                call = self.try_start(path, request) or await self.start(path, request)
                 if call.trailers is None:
                     call.channel.detach()
                 return
@@ -274,33 +288,51 @@ class Transport:
                 if not isinstance(error, _Refusal):
                     return
 
+    def succeeded(self, call: Call) -> bool:
+        """Whether the call has been read to its end, and its status is OK."""
+        trailers = call.trailers
+        if call.messages or not trailers or trailers.get("grpc-status") != "0":
+            return False
+        self._leader = trailers.get("rqlite-leader", "")
+        return True
+
     async def read(self, call: Call, response_type: Any, repeatable: bool = True) -> Any:
         """Return the next message, or None after the status OK."""
         try:
             while not call.messages:
                 if call.trailers is not None:
-                    if call.trailers.get("grpc-status") != "0":
-                        raise _translate(call.trailers)
-                    self._leader = call.trailers.get("rqlite-leader", "")
-                    return None
+                    if self.succeeded(call):
+                        return None
+                    raise _translate(call.trailers)
                 if not repeatable:
                     call.channel.patience = _LONG_PATIENCE
                 await call.channel.receive(call)
-            return response_type.FromString(call.messages.popleft())
+            return response_type.FromString(call.messages.pop(0))
         except OSError as error:
             raise self._network_error(call.channel, error) from None
         except (DecodeError, UnicodeError) as error:
             call.cancel()
             raise errors.OutcomeUnknown(f"malformed response: {error}") from None
 
-    async def retry(self, attempt: Callable[[], Awaitable[T]], commits: bool = False, once: bool = False) -> T:
-        """Run attempt(), which must be safe to repeat, on one node after another until its outcome is known."""
-        deadline, failures, reconnected, self.in_doubt = 0.0, 0, False, False
+    def first_attempt(self) -> None:
+        self.in_doubt = False
         self._patience = _SHORT_PATIENCE if self.options.retry_timeout else _LONG_PATIENCE
+
+    async def retry(self, attempt: Callable[[], Awaitable[T]], commits: bool = False, once: bool = False,
+                    failed: sqlite3.Error | None = None) -> T:
+        """Run attempt(), which must be safe to repeat, on one node after another until its outcome is known.
+
+        `failed`: the error of an attempt that the caller made itself, after first_attempt().
+        """
+        deadline, failures, reconnected = 0.0, 0, False
+        self.first_attempt()
         while True:
             try:
+                if failed:
+                    raise failed
                 return await attempt()
             except (errors.Unavailable, errors.OutcomeUnknown) as error:
+                failed = None
                 if isinstance(error, _Refusal) and not reconnected:
                     reconnected = True
                     continue
@@ -327,11 +359,11 @@ class BlockingTransport(Transport):
     _socket_type = BlockingSocket
     _lock_type = staticmethod(threading.RLock)
 
-    async def __aenter__(self) -> None:
+    def try_lock(self) -> bool:
         if self.closed or self.pid != os.getpid():
             self.check_open()
             self.check_fork()
-        self._lock.acquire()
+        return self.lock.acquire()
 
     async def sleep(self, seconds: float) -> None:
         time.sleep(seconds)

@@ -4,8 +4,12 @@ from __future__ import annotations
 
 import re
 import sqlite3
+from functools import lru_cache
 from itertools import repeat
+from operator import itemgetter
 from typing import Any, Callable, Iterable, Iterator, Mapping, Sequence, Union
+
+from google.protobuf.message import DecodeError
 
 from . import _encode, errors
 from . import database_pb2 as pb
@@ -37,9 +41,9 @@ def _ordered(statement: Statement, parameters: Parameters) -> Sequence[Any]:
 
 
 def bind(statement: Statement, parameters: Parameters) -> bytes:
-    if type(parameters) is not tuple or len(parameters) != statement.parameter_count:
+    if type(parameters) not in (tuple, list) or len(parameters) != statement.parameter_count:
         parameters = _ordered(statement, parameters)
-    return _encode.statement(statement.sql, _encode.parameters(parameters))
+    return _encode.bound(statement.encoded, _encode.parameters(parameters))  # type: ignore[arg-type]
 
 
 def bind_many(statement: Statement, rows: Iterable[Parameters]) -> tuple[list[bytearray], int]:
@@ -73,9 +77,28 @@ def _texts(rows: pb.PackedRows, name: str, text_factory: Converter) -> Iterator[
     return map(text_factory, map(str.encode, rows.texts) if name == "texts" else rows.raw_texts)
 
 
+@lru_cache(maxsize=512)
+def _layout(kinds: bytes) -> tuple[list[tuple[str, int]], Callable[[list[Any]], Any]] | None:
+    """For one row: the lists that it uses, with their end in [None, *lists], and a function that picks the row from that."""
+    if max(kinds) > pb.PackedRows.BLOBS_FIELD_NUMBER:
+        return None
+    ordered = bytes([0, *sorted(filter(None, kinds))])
+    places = [kind and ordered.index(kind) + kinds.count(kind, 0, column) for column, kind in enumerate(kinds)]
+    return ([(name, ordered.rindex(kind) + 1) for kind, name in _LISTS.items() if kind in kinds],
+            itemgetter(*places) if len(places) > 1 else lambda values: (values[-1],))
+
+
 def unpack(rows: pb.PackedRows, width: int, text_factory: Converter) -> list[Any]:
     """Return tuples. Built-in iterators do all the work, so no bytecode runs per value."""
     kinds = rows.kinds
+    if len(kinds) == width and text_factory is str and (layout := _layout(kinds)):
+        values = [None]
+        for source, end in layout[0]:
+            values += getattr(rows, source)[:]
+            if len(values) != end:
+                break
+        else:
+            return [layout[1](values)]
     first = kinds[:width]
     uniform = kinds == first * (len(kinds) // width)
     by_kind: dict[int, Iterator[Any]] = {}
@@ -92,6 +115,19 @@ def unpack(rows: pb.PackedRows, width: int, text_factory: Converter) -> list[Any
     if len(tuples) * width != len(kinds):
         raise errors.ResultsLost("malformed response: the values do not fill the rows")
     return tuples
+
+
+def description(names: Iterable[str]) -> tuple[tuple[Any, ...], ...]:
+    return tuple([(name, None, None, None, None, None, None) for name in names])
+
+
+@lru_cache(maxsize=512)
+def columns(*encoded: bytes) -> tuple[list[pb.Column], tuple[tuple[Any, ...], ...]]:
+    try:
+        parsed = [pb.Column.FromString(column) for column in encoded]
+    except (DecodeError, UnicodeError) as error:
+        raise errors.ResultsLost(f"malformed response: {error}") from None
+    return parsed, description(column.name for column in parsed)
 
 
 def describe(column: pb.Column, detect_types: int) -> tuple[str, Converter | None]:
