@@ -1,16 +1,20 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Incremental blob reads. The value is fetched when the handle is opened, into a private
- * database on which SQLite's own blob functions then work.
+ * Incremental blob I/O. The value is fetched when the handle is opened, into a private
+ * database on which SQLite's own blob functions then work. Each write is also an UPDATE.
  */
 #include <stdlib.h>
 
 #include "clients/run/api/api.h"
+#include "clients/run/session/execute.h"
+#include "clients/run/session/mirror.h"
 
 struct blob {
     sqlite3_blob *handle;
     sqlite3 *copy;
     struct statement *select;
+    char *update; /* NULL if it is read-only */
+    bool has_triggers;
 };
 
 static int blob_store(struct blob *b, struct value v)
@@ -23,9 +27,9 @@ static int blob_store(struct blob *b, struct value v)
     if (!code && REAL(step)(insert)) code = REAL(reset)(insert);
     REAL(finalize)(insert);
     if (!code)
-        code = b->handle
-                   ? REAL(blob_reopen)(b->handle, 1)
-                   : REAL(blob_open)(b->copy, "main", "copy", "value", 1, 0, &b->handle);
+        code = b->handle ? REAL(blob_reopen)(b->handle, 1)
+                         : REAL(blob_open)(b->copy, "main", "copy", "value", 1,
+                                           b->update != NULL, &b->handle);
     return code ? session_fail(b->select->session, code, "%s", REAL(errmsg)(b->copy))
                 : SQLITE_OK;
 }
@@ -48,7 +52,49 @@ static void blob_free(struct blob *b)
     REAL(blob_close)(b->handle);
     REAL(close)(b->copy);
     if (b->select) statement_finalize(b->select);
+    sqlite3_free(b->update);
     free(b);
+}
+
+/* Parameters: rowid, offset, data, size. It matches no row if the size has changed, or in
+ * a UTF-16 database, where concatenation would drop bytes. */
+static int blob_prepare_update(struct blob *b, const char *schema, const char *table,
+                               const char *column)
+{
+    b->update = sqlite3_mprintf(
+        "UPDATE OR ABORT \"%w\".\"%w\" SET \"%w\" = (SELECT iif(type = 'text', v, CAST(v "
+        "AS BLOB)) FROM "
+        "(SELECT type, substr(v, 1, ?2) || ?3 || substr(v, ?2 + length(?3) + 1) v FROM "
+        "(SELECT typeof(\"%w\") type, CAST(\"%w\" AS BLOB) v))) "
+        "WHERE _rowid_ = ?1 AND length(CAST(\"%w\" AS BLOB)) = ?4 AND hex('a') = '61'",
+        schema, table, column, column, column, column);
+    if (!b->update) return session_status(b->select->session, SQLITE_NOMEM);
+    return mirror_exists(b->select->session, &b->has_triggers,
+                         "SELECT 1 FROM " MIRROR_CATALOG
+                         " WHERE type = 'trigger' AND tbl_name = %Q COLLATE NOCASE",
+                         table);
+}
+
+static int blob_update(struct blob *b, const void *data, int len, int offset)
+{
+    struct session *s = b->select->session;
+    const struct value values[] = {b->select->parameters[0], VALUE_INTEGER(offset),
+                                   VALUE_BYTES(SQLITE_BLOB, data, len),
+                                   VALUE_INTEGER(sqlite3_blob_bytes(b->handle))};
+    struct query query = {
+        .sql = b->update, .parameters = values, .n_parameters = 4, .writes = true};
+
+    if (len < 0 || offset < 0 || (int64_t)offset + len > sqlite3_blob_bytes(b->handle))
+        return session_status(s, SQLITE_ERROR);
+    if (!b->update) return session_status(s, SQLITE_READONLY);
+    if (len == 0) return session_status(s, SQLITE_OK);
+    /* Unlike an UPDATE, a blob write fires no trigger. */
+    if (b->has_triggers)
+        return session_refuse(s, "incremental blob writes to a table with triggers");
+    if (execute_check_write(s) || transaction_run(s, &query)) return s->code;
+    return session_status(s, query.effect.changes
+                                 ? REAL(blob_write)(b->handle, data, len, offset)
+                                 : SQLITE_ABORT);
 }
 
 int sqlite3_blob_open(sqlite3 *db, const char *schema, const char *table,
@@ -59,15 +105,20 @@ int sqlite3_blob_open(sqlite3 *db, const char *schema, const char *table,
 
     if (!s) return REAL(blob_open)(db, schema, table, column, rowid, writable, out);
     API_ENTER(s);
+    if (session_is_attached(s, schema))
+        return api_code(s, session_check(s, REAL(blob_open)(db, schema, table, column,
+                                                            rowid, writable, out)));
+    if (!schema) schema = "main";
     *out = NULL;
     struct blob *b = calloc(1, sizeof *b);
 
     if (!b) return session_status(s, SQLITE_NOMEM);
     char *sql = sqlite3_mprintf("SELECT t.\"%w\" FROM \"%w\".\"%w\" t WHERE _rowid_ = ?",
-                                column, schema ? schema : "main", table);
+                                column, schema, table);
     int code = statement_prepare(s, sql, -1, 0, &b->select, NULL);
 
     sqlite3_free(sql);
+    if (!code && writable) code = blob_prepare_update(b, schema, table, column);
     if (!code)
         code = session_status(
             s, REAL(open_v2)(":memory:", &b->copy, SQLITE_OPEN_READWRITE, NULL));
@@ -98,7 +149,7 @@ int sqlite3_blob_write(sqlite3_blob *handle, const void *data, int len, int offs
 
     if (!b) return REAL(blob_write)(handle, data, len, offset);
     API_ENTER(b->select->session);
-    return session_refuse(scope.session, "incremental blob writes (use UPDATE)");
+    return api_code(scope.session, blob_update(b, data, len, offset));
 }
 
 int sqlite3_blob_close(sqlite3_blob *handle)

@@ -153,10 +153,20 @@ static const char *execute_local_cause(const struct statement *t)
     return NULL;
 }
 
+int execute_check_write(struct session *s)
+{
+    const struct callbacks *c = &s->callbacks;
+
+    if (c->update || c->preupdate || c->wal || c->commit || c->rollback)
+        return session_refuse(
+            s, "writes while an update, commit, rollback or WAL hook is set");
+    if (s->evaluating) return session_refuse(s, "writes inside a function");
+    return SQLITE_OK;
+}
+
 static int execute_once(struct statement *t)
 {
     struct session *s = t->session;
-    const struct callbacks *c = &s->callbacks;
 
     spool_clear(&t->rows);
     if (statement_refresh(t)) return s->code;
@@ -166,10 +176,7 @@ static int execute_once(struct statement *t)
     if (t->plan.kind == PLAN_DML || t->plan.kind == PLAN_DDL) {
         if (s->read_only && t->plan.writes && !t->plan.target_is_temp)
             return session_status(s, SQLITE_READONLY);
-        if (c->update || c->preupdate || c->wal || c->commit || c->rollback)
-            return session_refuse(
-                s, "writes while an update, commit, rollback or WAL hook is set");
-        if (s->evaluating) return session_refuse(s, "writes inside a function");
+        if (execute_check_write(s)) return s->code;
     }
     const char *cause = execute_local_cause(t);
 

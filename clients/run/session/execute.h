@@ -7,5 +7,7 @@
 
 /* The rows go to the statement's spool. */
 int execute_statement(struct statement *t);
+/* Fails if a write would skip the application's hooks, or disturb a running statement. */
+int execute_check_write(struct session *s);
 
 #endif

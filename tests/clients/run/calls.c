@@ -92,6 +92,7 @@ static void refused(void)
     sqlite3_open(":memory:", &other);
     show(!sqlite3_backup_init(db, "main", other, "main"));
     sqlite3_close(other);
+    run("CREATE TRIGGER r AFTER UPDATE ON t BEGIN SELECT 1; END");
     sqlite3_blob_open(db, "main", "t", "v", 1, 1, &blob);
     show(sqlite3_blob_write(blob, "x", 1, 0));
     sqlite3_blob_close(blob);

@@ -115,8 +115,17 @@ def copies(db):
     show(copy, "SELECT * FROM t")
     copy.deserialize(db.serialize())
     show(copy, "SELECT * FROM t")
-    with db.blobopen("t", "v", 2) as blob:
-        print(blob.read(), list(db.iterdump()))
+    print(list(db.iterdump()))
+
+
+def blobs(db):
+    show(db, "INSERT INTO t(v) VALUES(zeroblob(9)), ('some text')")
+    for rowid in 4, 5:
+        with db.blobopen("t", "v", rowid) as blob:
+            blob.write(b"a\0")
+            blob[6:] = b"\xff\0z"
+            print(blob.read())
+    show(db, "SELECT typeof(v), hex(v) FROM t", "SELECT changes()")
 
 
 def callbacks(db):
@@ -153,7 +162,7 @@ def threads_and_forks(db):
 
 
 SCENARIOS = [values, transactions, pragmas, schema_changes, temp_tables, call_tables, local_functions, aggregates_and_collations,
-             attached_files, copies, callbacks, threads_and_forks]
+             attached_files, copies, blobs, callbacks, threads_and_forks]
 
 if __name__ == "__main__":
     first = connect()
