@@ -26,6 +26,15 @@ def test_a_write_after_a_read_fails_only_if_that_read_is_stale(app, node):
     assert db("ROLLBACK", "SELECT count(*) FROM t") == [(5,)]
 
 
+def test_a_write_after_a_read_can_be_repeated_when_the_lease_is_free(app, node):
+    holder, db = app.connect(), app.connect()
+    assert holder(*TABLE, "BEGIN IMMEDIATE") == []
+    assert db("PRAGMA busy_timeout=0", "BEGIN", "SELECT v FROM t", "DELETE FROM t") == "SQLITE_BUSY: database is locked"
+    assert holder("COMMIT") == db("DELETE FROM t", "ROLLBACK") == []
+    assert db("BEGIN", "SELECT random() FROM t", "DELETE FROM t WHERE id = 1", "COMMIT") == []
+    assert node.query("SELECT v FROM t") == [[2]]
+
+
 @pytest.mark.parametrize("begin, end", [("BEGIN", "COMMIT"), ("SAVEPOINT a", "RELEASE a")])
 def test_replay_hides_a_leader_change(brisk, cluster, launcher, begin, end):
     cluster.start()

@@ -25,6 +25,8 @@ struct query {
     uint64_t time_ns, seed;   /* chosen at the first run */
     struct call_table *calls; /* optional */
     struct spool *rows;       /* optional */
+    uint64_t *digests;        /* optional: receives one for each statement of a batch */
+    size_t n_digests;
 
     /* The outcome. */
     bool executed;   /* the statement ran, with or without an error */

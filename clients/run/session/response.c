@@ -9,6 +9,7 @@ void response_restart(struct response *response)
     struct query *q = response->query;
 
     if (q->rows) spool_clear(q->rows);
+    for (size_t i = 0; i < q->n_digests; i++) q->digests[i] = 0;
     q->conflict = q->locked = false;
     q->digest = q->names_digest = 0;
     session_status(response->session, SQLITE_OK);
@@ -17,11 +18,14 @@ void response_restart(struct response *response)
 static void response_digest(struct response *response, struct value v)
 {
     struct query *q = response->query;
+    uint64_t *digest = response->statement < q->n_digests
+                           ? &q->digests[response->statement]
+                           : &q->digest;
 
     if (!response->session->transaction.open) return;
-    q->digest += (uint64_t)v.type;
-    q->digest = value_has_bytes(v) ? sip_hash(q->digest, v.data, v.len)
-                                   : sip_hash(q->digest, &v.integer, sizeof v.integer);
+    *digest += (uint64_t)v.type;
+    *digest = value_has_bytes(v) ? sip_hash(*digest, v.data, v.len)
+                                 : sip_hash(*digest, &v.integer, sizeof v.integer);
 }
 
 static bool response_add_rows(struct response *response, const Pb__PackedRows *p)
@@ -58,6 +62,7 @@ static bool response_add_result(struct response *response, const Pb__Result *res
     struct query *q = response->query;
     const Pb__Error *error = result->error;
 
+    response->statement = result->statement;
     if (q->rows && !q->rows->width) q->rows->width = (int)result->n_columns;
     for (size_t i = 0; i < result->n_columns; i++)
         q->names_digest = sip_hash(q->names_digest, result->columns[i]->name,
@@ -82,7 +87,8 @@ bool response_receive(void *context, const void *message)
     response->connection = *m->connection;
     buf_clear(&response->state);
     buf_append(&response->state, m->connection->state.data, m->connection->state.len);
-    response_digest(response, VALUE_INTEGER(response->session->code));
+    if (response->session->code)
+        response_digest(response, VALUE_INTEGER(response->session->code));
     if (response->query->writes) {
         response_digest(response, VALUE_INTEGER(m->connection->last_insert_rowid));
         response_digest(response, VALUE_INTEGER(m->connection->changes));

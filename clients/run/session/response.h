@@ -8,6 +8,7 @@
 struct response {
     struct session *session;
     struct query *query;
+    size_t statement;          /* of the latest result */
     Pb__Connection connection; /* the latest, of any attempt */
     struct buf state;          /* its state; the caller frees it */
 };

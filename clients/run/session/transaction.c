@@ -4,7 +4,7 @@
 #include "clients/run/session/session.h"
 #include "core/base/pb.h"
 
-enum { JOURNAL_BYTES = 64 << 20, REPLAYS_MAX = 8 };
+enum { JOURNAL_BYTES = 64 << 20, REPLAYS_MAX = 8, BATCH_MAX = 64 };
 
 struct journal_entry {
     struct journal_entry *next;
@@ -107,6 +107,55 @@ static void transaction_resend(struct session *s, const struct journal_entry *en
     arena_fini(&arena);
 }
 
+/* Returns false if the entries after BEGIN do not fit into one request. */
+static bool transaction_add_reads(const struct transaction *tx, struct arena *arena,
+                                  Pb__RunRequest *batch, uint64_t *digests)
+{
+    for (const struct journal_entry *entry = tx->first->next; entry;
+         entry = entry->next) {
+        Pb__RunRequest *one;
+
+        if (batch->n_statements == BATCH_MAX ||
+            pb_unpack(&one, &pb__run_request__descriptor, arena, entry->request,
+                      entry->len, NULL) ||
+            one->n_functions)
+            return false;
+        digests[batch->n_statements] = entry->digest;
+        batch->statements[batch->n_statements++] = one->statements[0];
+    }
+    return true;
+}
+
+/* The common replay, of a few reads to take the lease, in one round trip. It cannot repeat
+ * their time and seed, so a difference leaves the decision to transaction_replay(). */
+static void transaction_upgrade(struct session *s, struct query *next)
+{
+    struct transaction *tx = &s->transaction;
+    Pb__Statement rollback = PB__STATEMENT__INIT, begin = PB__STATEMENT__INIT;
+    Pb__Statement *statements[BATCH_MAX] = {&rollback, &begin};
+    uint64_t expected[BATCH_MAX] = {0}, digests[BATCH_MAX] = {0};
+    Pb__RunRequest batch = PB__RUN_REQUEST__INIT;
+    struct query q = {.digests = digests, .n_digests = BATCH_MAX};
+    struct arena arena = {0};
+
+    rollback.sql = (char *)"ROLLBACK";
+    begin.sql = (char *)"BEGIN IMMEDIATE";
+    batch.statements = statements;
+    batch.n_statements = 2;
+    tx->has_lease = transaction_add_reads(tx, &arena, &batch, expected) &&
+                    !remote_send(s, &q, batch) && s->remote.in_transaction &&
+                    !memcmp(digests, expected, sizeof digests);
+    tx->needs_replay = !tx->has_lease;
+    next->locked = q.locked;
+    arena_fini(&arena);
+}
+
+static bool transaction_is_upgradable(const struct transaction *tx)
+{
+    return tx->began && tx->has_read && !tx->has_lease && !tx->needs_replay &&
+           !tx->failed && !arena_failed(&tx->journal);
+}
+
 /* Reports a conflict or a lock timeout through the query that is to follow. */
 static int transaction_replay(struct session *s, struct query *next)
 {
@@ -142,7 +191,9 @@ static int transaction_attempt(struct session *s, struct query *q,
     struct transaction *tx = &s->transaction;
 
     q->executed = q->conflict = q->locked = false;
-    if (tx->needs_replay && transaction_replay(s, q)) return s->code;
+    if (q->writes && !q->is_control && transaction_is_upgradable(tx))
+        transaction_upgrade(s, q);
+    if (q->locked || (tx->needs_replay && transaction_replay(s, q))) return s->code;
     if (tx->failed) return session_status(s, SQLITE_BUSY_SNAPSHOT);
     int code = remote_send(s, q, *request);
 
@@ -178,9 +229,6 @@ int transaction_run(struct session *s, struct query *q)
 
     transaction_check_fork(s);
     if (!tx->open && q->is_control) transaction_save_state(s);
-    if (q->writes && !q->is_control && tx->began && tx->has_read && !tx->has_lease &&
-        !arena_failed(&tx->journal))
-        tx->needs_replay = true;
     int code = remote_build(s, q, &arena, &request);
 
     if (q->checks_schema && s->has_schema)
