@@ -5,6 +5,7 @@
 #include "clients/run/session/local.h"
 #include "clients/run/session/mirror.h"
 #include "clients/run/session/schema.h"
+#include "clients/run/session/time_zone.h"
 #include "core/base/sip.h"
 
 enum { SCHEMA_RETRIES = 25 };
@@ -145,6 +146,8 @@ static const char *execute_local_cause(const struct statement *t)
 
     if (plan->local_cause) return plan->local_cause;
     if (plan->kind == PLAN_EXPLAIN && plan->scalars.len) return "an application function";
+    if (plan->kind <= PLAN_DML && time_zone_is_needed(t))
+        return "local time (TZ=UTC avoids this)";
     if (t->has_pointer) return "a pointer parameter";
     if ((plan->reads_rowid && ours->last_insert_rowid != theirs->last_insert_rowid) ||
         (plan->reads_changes && ours->changes != theirs->changes) ||

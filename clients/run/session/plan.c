@@ -2,6 +2,7 @@
 #include "clients/run/session/plan.h"
 
 #include "clients/run/session/mirror.h"
+#include "clients/run/session/time_zone.h"
 
 static const char ATTACHED[] = "an attached database";
 
@@ -122,6 +123,7 @@ int plan_authorize(void *session, int action, const char *first, const char *sec
     if (!plan) return verdict;
     plan->ignores |= verdict == SQLITE_IGNORE;
     if (verdict != SQLITE_OK && verdict != SQLITE_IGNORE) return verdict;
+    time_zone_note(plan, action, action == SQLITE_FUNCTION ? second : first, trigger);
     switch (action) {
     case SQLITE_TRANSACTION:
         plan->kind = *first == 'B'   ? PLAN_BEGIN
@@ -234,6 +236,7 @@ static int plan_place_statement(struct session *s, struct plan *plan, const char
     bool on_rows = plan->kind == PLAN_QUERY || plan->kind == PLAN_DML;
     struct footprint f;
 
+    if (on_rows && time_zone_check_schema(s, plan)) return s->code;
     if (on_rows) plan_find_collations(s, plan, sql);
     if (!on_rows) plan->local_cause = NULL;
     if (plan->kind == PLAN_OTHER) buf_clear(&plan->scalars);
@@ -302,6 +305,7 @@ void plan_fini(struct plan *plan)
 {
     buf_fini(&plan->scalars);
     buf_fini(&plan->target);
+    buf_fini(&plan->date_sources);
     buf_fini(&plan->pragma_subject);
     *plan = (struct plan){0};
 }

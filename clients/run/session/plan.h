@@ -33,6 +33,10 @@ struct plan {
     struct buf scalars;      /* pointers to the names of its EXTENSION_SCALAR functions */
     struct buf target;       /* name of the table that it writes; empty if attached */
     struct buf pragma_subject;
+    bool uses_dates;
+    struct buf
+        date_sources; /* ",name," of tables, views and triggers that may add more */
+    bool schema_uses_zone;
 };
 
 /* The databases and tables that a statement's bytecode opens. */

@@ -3,6 +3,7 @@ import os
 import sqlite3
 import sys
 import threading
+import time
 
 
 def connect(name="app.db"):
@@ -100,6 +101,14 @@ def aggregates_and_collations(db):
          'SELECT v FROM t ORDER BY v COLLATE "reverse"', "INSERT INTO t(v) SELECT joined(v) FROM t", "SELECT * FROM t")
 
 
+def local_time(db):
+    os.environ["TZ"] = "JST-9"
+    time.tzset()
+    show(db, "CREATE TABLE d(a DEFAULT (time('01:00', 'localtime')))", "INSERT INTO d DEFAULT VALUES", "SELECT a, time(a, 'UTC') FROM d",
+         "CREATE VIEW w AS SELECT time(a, 'localtime') FROM d", "SELECT * FROM w")
+    show(db, "SELECT time(a, ?) FROM d", values=["localtime"])
+
+
 def attached_files(db):
     show(db, "ATTACH 'other.db' AS o", "CREATE TABLE o.a AS SELECT * FROM t", "SELECT count(*) FROM a", "PRAGMA table_info(a)",
          "BEGIN", "DELETE FROM a", "DELETE FROM t", "ROLLBACK", "INSERT INTO t(v) SELECT v FROM a", "INSERT INTO a VALUES(5, 5)",
@@ -162,7 +171,7 @@ def threads_and_forks(db):
 
 
 SCENARIOS = [values, transactions, pragmas, schema_changes, temp_tables, call_tables, local_functions, aggregates_and_collations,
-             attached_files, copies, blobs, callbacks, threads_and_forks]
+             local_time, attached_files, copies, blobs, callbacks, threads_and_forks]
 
 if __name__ == "__main__":
     first = connect()

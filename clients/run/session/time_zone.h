@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The cluster's time zone is UTC. In any other, a statement with the date modifier
+ * 'localtime' or 'utc' needs local execution.
+ */
+#ifndef CLIENTS_RUN_SESSION_TIME_ZONE_H
+#define CLIENTS_RUN_SESSION_TIME_ZONE_H
+
+#include "clients/run/session/statement.h"
+
+/* For the authorizer. The name is that of the function or table. */
+void time_zone_note(struct plan *plan, int action, const char *name, const char *trigger);
+/* Look for the modifiers in the defaults, views and triggers that were noted. */
+int time_zone_check_schema(struct session *s, struct plan *plan);
+bool time_zone_is_needed(const struct statement *t);
+
+#endif
