@@ -8,6 +8,7 @@ from collections import deque
 from typing import Any, Awaitable, Callable, Iterable
 
 from . import _options, _sql, _values, errors
+from ._functions import Functions
 from ._remote import Remote
 from ._reply import Reader, Reply, check
 from ._session import Session
@@ -62,6 +63,11 @@ class BaseConnection:
         transport = type(self._transport)(self._options)
         self._subscriptions.add(transport)
         return transport
+
+    async def _create_function(self, name: str, narg: int, func: Callable[..., Any] | None, deterministic: bool) -> None:
+        async with self._transport:
+            functions = self._session.functions = self._session.functions or Functions(self._remote)
+            await functions.register(name, narg, func, deterministic)
 
     async def _commit(self) -> None:
         async with self._transport:
@@ -176,6 +182,11 @@ class BaseCursor:
         if statement.verb not in _sql.DML:
             raise sqlite3.ProgrammingError("executemany() takes only INSERT, UPDATE, DELETE or REPLACE")
         self._reset()
+        if self.connection._session.uses_functions(statement):
+            requests = [_values.bind(statement, row) for row in rows]
+            async with self.connection._transport:
+                self.rowcount = await self.connection._session.execute_rows(statement, requests)
+            return
         parts, count = _values.bind_many(statement, rows)
         async with self.connection._transport:
             self.rowcount = await self.connection._session.execute_many(statement, parts, count) if count else 0

@@ -10,7 +10,7 @@ from functools import partial
 
 from . import _encode, errors
 from . import database_pb2 as pb
-from ._reply import Reply, check
+from ._reply import MissingCalls, Reply, check
 from ._transport import RUN, Transport
 
 # A node cancels a stream that stalls, so an unfinished result is buffered, up to
@@ -145,7 +145,10 @@ class Remote:
         if not results:
             self._lost = self.in_transaction
             raise errors.ResultsLost("malformed response: a result is missing")
-        check(results[-1])
+        if results[-1].HasField("error"):
+            if reply.last is not None and reply.last.misses:
+                raise MissingCalls(reply.last.misses)
+            check(results[-1])
         return reply
 
     def _after_failure(self, error: BaseException, connections: list[pb.Connection]) -> None:

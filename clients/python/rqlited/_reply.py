@@ -27,14 +27,19 @@ def _response_type() -> Any:
 _Response = _response_type()
 
 
+class MissingCalls(sqlite3.OperationalError):
+    """The statement had no effect. The argument lists the invocations whose results it needs."""
+
+
 class Reply:
-    __slots__ = ("call", "results", "connection", "stateless", "_transport", "_repeatable", "failure")
+    __slots__ = ("call", "results", "connection", "stateless", "last", "_transport", "_repeatable", "failure")
 
     def __init__(self, transport: Transport, call: Call | None = None) -> None:
         #: None once the call has ended.
         self.call = call
         self.results: deque[Any] = deque()
         self.connection: pb.Connection | None = None
+        self.last: Any = None  # message
         #: The call does not change the connection, so it may be cancelled or overlap others.
         self.stateless = False
         self._transport, self._repeatable = transport, True
@@ -54,7 +59,7 @@ class Reply:
                     raise errors.OutcomeUnknown("malformed response: the last message is missing")
                 self.results.extend(message.results[:])
                 if message.HasField("connection"):
-                    self.connection = message.connection
+                    self.connection, self.last = message.connection, message
                     if not (self._transport.succeeded(self.call) or await self._transport.read(self.call, _Response, self._repeatable) is None):
                         raise errors.OutcomeUnknown("malformed response: a message follows the last one")
                     self.call = None

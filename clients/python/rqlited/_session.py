@@ -5,7 +5,8 @@ from __future__ import annotations
 import sqlite3
 from contextlib import suppress
 
-from . import _encode, _remote, _sql, _values
+from . import _encode, _remote, _sql, _trace, _values
+from ._functions import Functions
 from ._options import LEGACY_TRANSACTION_CONTROL
 from ._reply import Reply
 
@@ -20,7 +21,20 @@ def _rows_changed(reply: Reply) -> int:
 class Session:
     def __init__(self, remote: _remote.Remote) -> None:
         self.remote, self.options = remote, remote.options
+        self.functions: Functions | None = None
+        self.trace: _trace.Callback | None = None
         self._provisional = False  # the transaction is open where sqlite3's default mode would have none
+
+    def _report(self, sql: str) -> None:
+        if self.trace:
+            _trace.report(self.trace, _encode.statement(sql))
+
+    def _begin(self, sql: str) -> None:
+        self._report(sql)
+        self.remote.begin(sql)
+
+    def uses_functions(self, statement: _sql.Statement) -> bool:
+        return self.functions is not None and self.functions.used_by(statement)
 
     def _begins_implicitly(self, statement: _sql.Statement, stream: bool) -> bool:
         options = self.options
@@ -37,15 +51,15 @@ class Session:
         if verb == "BEGIN":
             if self.remote.in_transaction:
                 return False
-            self.remote.begin(sql)
+            self._begin(sql)
             self._provisional = False
         elif self.remote.in_transaction or not self.options.autocommit:
-            await self.end(verb == "COMMIT")
+            await self.end(verb == "COMMIT", sql)
         else:
             return False
         return True
 
-    async def execute(self, statement: _sql.Statement, request: bytes | None = None, stream: bool = False) -> Reply:
+    async def execute(self, statement: _sql.Statement, request: bytes | None = None, stream: bool = False, may_begin: bool = True) -> Reply:
         """`request` holds the statement with its parameters, if it has any."""
         remote, verb = self.remote, statement.verb
         if request is None:
@@ -59,16 +73,22 @@ class Session:
             await remote.commit()
         implicit = False
         if not remote.in_transaction:
-            implicit = self._provisional = self._begins_implicitly(statement, stream)
+            implicit = self._provisional = may_begin and self._begins_implicitly(statement, stream)
             if implicit:
-                remote.begin(f"BEGIN {self.options.isolation_level or ''}")
+                self._begin(f"BEGIN {self.options.isolation_level or ''}")
         try:
+            if self.trace:
+                _trace.report(self.trace, request)
             if verb in _sql.READS:
-                return await remote.run(request, False, _remote.ALWAYS if stream else _remote.IF_STATELESS)
-            remote.without_lease = False
-            if statement.words[0] in _sql.DML or verb == "SAVEPOINT":
-                self._provisional = False
-            return await remote.run(request, verb in ("COMMIT", "RELEASE") if remote.in_transaction else verb not in ("BEGIN", "SAVEPOINT"))
+                commits, streams = False, _remote.ALWAYS if stream else _remote.IF_STATELESS
+            else:
+                commits = verb in ("COMMIT", "RELEASE") if remote.in_transaction else verb not in ("BEGIN", "SAVEPOINT")
+                streams, remote.without_lease = _remote.NEVER, False
+                if statement.words[0] in _sql.DML or verb == "SAVEPOINT":
+                    self._provisional = False
+            if self.functions and self.functions.used_by(statement):
+                return await self.functions.run(statement, request, commits)
+            return await remote.run(request, commits, streams)
         except BaseException:
             if implicit:
                 remote.retract_begin()
@@ -84,13 +104,37 @@ class Session:
             reply.results.popleft()
             changed = _rows_changed(reply)
             for part in parts[1:]:
-                changed += _rows_changed(await remote.run(bytes(part), commits=False))
+                changed += _rows_changed(await self.execute(statement, bytes(part)))
             await remote.run(_RELEASE, commits=False)
             return changed
         except BaseException:
-            if remote.in_transaction:
-                with suppress(sqlite3.OperationalError):  # nothing ran, or the transaction is lost
-                    await remote.run(_UNDO + _RELEASE, commits=False)
+            await self._undo_rows()
+            raise
+
+    async def _undo_rows(self) -> None:
+        if self.remote.in_transaction:
+            with suppress(sqlite3.OperationalError):  # nothing ran, or the transaction is lost
+                await self.remote.run(_UNDO + _RELEASE, commits=False)
+
+    async def execute_rows(self, statement: _sql.Statement, requests: list[bytes]) -> int:
+        """Like execute_many(), with a request for each row, as application functions require."""
+        remote = self.remote
+        await remote.catch_up()
+        nested = remote.in_transaction
+        commits = not (nested or self._begins_implicitly(statement, False))
+        try:
+            if nested:
+                await remote.run(_SAVEPOINT, commits=False)
+            elif commits:
+                remote.begin("BEGIN IMMEDIATE")
+            changed = sum([_rows_changed(await self.execute(statement, request)) for request in requests])
+            if nested:
+                await remote.run(_RELEASE, commits=False)
+            elif commits:
+                await remote.commit()
+            return changed
+        except BaseException:
+            await (self._undo_rows() if nested else remote.rollback())
             raise
 
     async def execute_script(self, script: str) -> None:
@@ -100,6 +144,10 @@ class Session:
             await self.end(commit=True)
         if not self.options.autocommit:
             await self._execute_each(script)
+        elif self.trace or (self.functions and self.functions.named_in(script)):
+            for statement in map(_sql.scan, _sql.split(script)):
+                request = _values.bind(statement, [None] * statement.parameter_count)
+                await (await self.execute(statement, request, may_begin=False)).discard()
         elif not _sql.is_empty(script):
             self._provisional = self.remote.without_lease = False
             await self.remote.run(_encode.statement(script), commits=True)
@@ -113,10 +161,12 @@ class Session:
                 await self.remote.commit()  # the script's own DML must not disable the PRAGMA
             await (await self.execute(statement)).discard()
 
-    async def end(self, commit: bool) -> None:
+    async def end(self, commit: bool, sql: str = "") -> None:
         remote = self.remote
         if remote.is_behind():
             await remote.catch_up()
+        if self.trace and remote.in_transaction:
+            self._report(sql or ("COMMIT" if commit else "ROLLBACK"))
         await (remote.commit() if commit else remote.rollback())
         # In sqlite3's default mode DDL runs outside a transaction, so there TEMP objects last until now.
         if self.options.transaction_temp and remote.connection.has_temp:

@@ -5,14 +5,17 @@ from __future__ import annotations
 import re
 import sqlite3
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from typing import Iterator
 
 from . import _encode
 
 READS = ("SELECT", "VALUES", "EXPLAIN")
 DML = ("INSERT", "UPDATE", "DELETE", "REPLACE")
+UNKNOWN_COUNT = -1
 
+# Words that can name a function, and can also precede a parenthesis as keywords.
+_MAYBE_KEYWORDS = ("regexp", "filter", "over", "offset", "by", "conflict")
 _COMMENT = r"--[^\n]*|/\*.*?(?:\*/|\Z)"
 _QUOTED = r"""(?:'[^']*')+|(?:"[^"]*")+|(?:`[^`]*`)+|\[[^\]]*\]"""
 _TOKEN = re.compile(rf"{_COMMENT}|\ufeff|({_QUOTED}|\?\d*|[:@]?[\w$\x80-\U0010ffff]+|\S)", re.S | re.A)
@@ -32,6 +35,50 @@ class Statement:
     plain_control: bool  # COMMIT, ROLLBACK or a BEGIN that takes no lock, without further clauses
     sets_foreign_keys: bool
     encoded: bytes
+
+    @cached_property
+    def calls(self) -> dict[str, list[int]]:
+        """For each function name, the number of arguments at each place that calls it."""
+        tokens = ["", "", *map(fold, _tokens(self.sql)), "", ""]
+        calls: dict[str, list[int]] = {}
+        opened: list[list[int]] = []  # position of a parenthesis, and commas directly inside it
+        for at, token in enumerate(tokens):
+            if token == "(":
+                opened.append([at, 0])
+            elif token == "," and opened:
+                opened[-1][1] += 1
+            elif token == "regexp" and tokens[at + 1] != "(":
+                calls.setdefault(token, []).append(UNKNOWN_COUNT)
+            elif token == ")" and opened:
+                start, commas = opened.pop()
+                before, name = tokens[start - 2:start]
+                if before in ("into", "as", ".") or (tokens[at + 1] == "as" and tokens[at + 2] in ("(", "not", "materialized")):
+                    continue  # a table, a type or a common table expression
+                count = 0 if tokens[start + 1] in (")", "*") else commas + 1
+                calls.setdefault(name.strip('"`[]'), []).append(UNKNOWN_COUNT if name in _MAYBE_KEYWORDS else count)
+        return calls
+
+    @cached_property
+    def evaluates_once(self) -> bool:
+        """No clause can evaluate an expression twice."""
+        return {"from", "update", "returning", "where", "group", "having", "order", "with"}.isdisjoint(map(fold, _tokens(self.sql)))
+
+
+def fold(name: str) -> str:
+    """SQLite ignores the case of ASCII letters only."""
+    return name.encode().lower().decode()
+
+
+def expand(sql: str, literals: list[str]) -> str:
+    """Replace the parameters of a statement."""
+    names, count = scan(sql).parameter_names, 0
+
+    def replace(match: re.Match[str]) -> str:
+        nonlocal count
+        index = count + 1 if match[0] == "?" else names.get(match[0], 0)
+        count = max(count, index)
+        return literals[index - 1] if index else match[0]
+    return _TOKEN.sub(replace, sql)
 
 
 def _tokens(sql: str) -> Iterator[str]:

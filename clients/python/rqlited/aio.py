@@ -2,14 +2,17 @@
 """The asyncio interface: the methods of rqlited.dbapi as coroutines, in the style of aiosqlite."""
 from __future__ import annotations
 
+import asyncio
+import sqlite3
 from abc import ABC, abstractmethod
-from typing import Any, Awaitable, Callable, Coroutine, Generator, Iterable, Sequence, TypeVar
+from typing import Any, AsyncIterator, Awaitable, Callable, Coroutine, Generator, Iterable, Sequence, TypeVar
 
-from . import _options
+from . import _export, _options
 from ._base import BaseConnection, BaseCursor
 from ._changes import BaseChangeStream, Change
 from ._transport import T, Transport
 from ._values import Parameters
+from .dbapi import _PlainView
 
 R = TypeVar("R", bound="_Resource")
 
@@ -83,6 +86,28 @@ class Connection(BaseConnection, _Resource):
 
     async def close(self) -> None:
         await self._close()
+
+    async def create_function(self, name: str, narg: int, func: Callable[..., Any] | None, deterministic: bool = False) -> None:
+        """Register a scalar SQL function, which runs in this process. It should have no side effects."""
+        await self._create_function(name, narg, func, deterministic)
+
+    async def set_trace_callback(self, trace_callback: Callable[[str], object] | None) -> None:
+        """Report each statement before it is sent. None turns this off."""
+        self._transport.check_open()
+        self._session.trace = trace_callback
+
+    async def backup(self, target: sqlite3.Connection, *, pages: int = -1, progress: Callable[[int, int, int], object] | None = None,
+                     name: str = "main", sleep: float = 0.25) -> None:
+        """Replace a local database with a consistent copy of the cluster's."""
+        await _export.backup(self._remote, target, name, pages=pages, progress=progress, sleep=sleep)
+
+    async def iterdump(self, **options: Any) -> AsyncIterator[str]:
+        """Yield the database as SQL statements. The options are those of sqlite3."""
+        loop = asyncio.get_running_loop()
+        lines = _PlainView.dump(self, lambda step: asyncio.run_coroutine_threadsafe(step, loop).result(), options)
+        yield await loop.run_in_executor(None, lines.__next__)  # runs all the queries
+        for line in lines:
+            yield line
 
     async def transact(self, work: Callable[[Connection], Awaitable[T]], attempts: int = 10) -> T:
         """Await work(connection) in a transaction and commit, retrying after a conflict."""

@@ -2,9 +2,10 @@
 """The blocking interface (PEP 249)."""
 from __future__ import annotations
 
-from typing import Any, Callable, Coroutine, Iterable, Sequence
+import sqlite3
+from typing import Any, Callable, Coroutine, Iterable, Iterator, Sequence
 
-from . import _options
+from . import _export, _options
 from ._base import BaseConnection, BaseCursor
 from ._changes import BaseChangeStream, Change
 from ._transport import BlockingTransport, T, run_blocking
@@ -74,6 +75,25 @@ class Connection(BaseConnection):
         """Roll back any open transaction and disconnect."""
         self._run(self._close())
 
+    def create_function(self, name: str, narg: int, func: Callable[..., Any] | None, *, deterministic: bool = False) -> None:
+        """Register a scalar SQL function, which runs in this process. It should have no side effects."""
+        self._run(self._create_function(name, narg, func, deterministic))
+
+    def set_trace_callback(self, trace_callback: Callable[[str], object] | None) -> None:
+        """Report each statement before it is sent. None turns this off."""
+        self._transport.check_open()
+        self._session.trace = trace_callback
+
+    def backup(self, target: sqlite3.Connection, *, pages: int = -1, progress: Callable[[int, int, int], object] | None = None,
+               name: str = "main", sleep: float = 0.25) -> None:
+        """Replace a local database with a consistent copy of the cluster's."""
+        self._run(_export.backup(self._remote, target, name, pages=pages, progress=progress, sleep=sleep))
+
+    def iterdump(self, **options: Any) -> Iterator[str]:
+        """Yield the database as SQL statements. The options are those of sqlite3."""
+        self._transport.check_open()
+        return _PlainView.dump(self, self._run, options)
+
     def transact(self, work: Callable[[Connection], T], attempts: int = 10) -> T:
         """Run work(connection) in a transaction and commit. After a conflict, run it again under the write lease."""
         async def attempt() -> T:
@@ -92,6 +112,19 @@ class Connection(BaseConnection):
 
     def __exit__(self, error_type: object, *_: object) -> None:
         self._run(self._finish(error_type is None))
+
+
+class _PlainView(Connection):
+    """A blocking interface on another connection's transport, without its row and text factories."""
+
+    @classmethod
+    def dump(cls, connection: BaseConnection, run: Callable[[Any], Any], options: dict[str, Any]) -> Iterator[str]:
+        """Outside a transaction the dump has its own session, so its rollback cannot undo another thread's write."""
+        view = cls(connection._transport)
+        vars(view)["_run"] = run
+        if connection.in_transaction:
+            view._remote, view._session = connection._remote, connection._session
+        yield from _export.dump(view, **options)
 
 
 class Cursor(BaseCursor):

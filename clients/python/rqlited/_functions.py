@@ -1,0 +1,127 @@
+# SPDX-License-Identifier: MIT
+"""Application functions. The server reports the calls that a statement needs, and runs it again with their results."""
+from __future__ import annotations
+
+import secrets
+import sqlite3
+import time
+from typing import Any, Callable, NamedTuple
+
+from . import _encode, _sql, _values, errors
+from . import database_pb2 as pb
+from ._remote import Remote
+from ._reply import MissingCalls, Reply
+
+_MAX_RUNS, _MAX_ARGUMENTS, _MAX_NAME_BYTES = 1000, 1000, 255
+# The first call is repeated more often, because a random function with few values can return equal results by chance.
+_FIRST_REPEATS = 24
+_FAILED, _TOO_BIG = "user-defined function raised exception", "string or blob too big"
+_SQLITE_TOOBIG = 18
+_LIST_FUNCTIONS = _encode.statement("SELECT DISTINCT lower(name) FROM pragma_function_list")
+
+_built_in: dict[tuple[str, ...], set[str]] = {}  # by the hosts of a cluster
+
+
+class _Function(NamedTuple):
+    call: Callable[..., Any] | None
+    deterministic: bool
+
+
+def _value(result: Any) -> pb.Value:
+    if result is None or (isinstance(result, float) and result != result):
+        return pb.Value()
+    if isinstance(result, int):
+        if not -2**63 <= result < 2**63:
+            raise OverflowError
+        return pb.Value(integer=int(result))
+    if isinstance(result, float):
+        return pb.Value(real=result)
+    return pb.Value(text=result) if isinstance(result, str) else pb.Value(blob=bytes(memoryview(result)))
+
+
+def _evaluate(function: _Function, invocation: pb.Invocation) -> pb.Call:
+    """An exception is only recorded, because the final run may not make this call."""
+    if function.call is None or any(value.HasField("raw_text") for value in invocation.arguments):
+        return pb.Call(error=_FAILED)
+    try:
+        return pb.Call(result=_value(function.call(*map(_values.decode, invocation.arguments))))
+    except Exception as error:
+        return pb.Call(error=_TOO_BIG if isinstance(error, OverflowError) else _FAILED)
+
+
+class Functions:
+    def __init__(self, remote: Remote) -> None:
+        self._remote = remote
+        self._registered: dict[str, dict[int, _Function]] = {}  # by name and number of arguments
+
+    async def register(self, name: str, count: int, call: Callable[..., Any] | None, deterministic: bool) -> None:
+        if not isinstance(name, str) or not isinstance(count, int):
+            raise TypeError("create_function() takes a name and a number of arguments")
+        if "\0" in name:
+            raise ValueError("embedded null character")
+        if not (-1 <= count <= _MAX_ARGUMENTS and 0 < len(name.encode()) <= _MAX_NAME_BYTES):
+            raise sqlite3.OperationalError("Error creating function")
+        # Views, triggers and indexes would go on using the server's function, unnoticed.
+        if _sql.fold(name) in await self._server_functions():
+            raise sqlite3.NotSupportedError(f"cannot override the server's function {name}(); use it, or choose another name")
+        self._registered.setdefault(_sql.fold(name), {})[count] = _Function(call, deterministic)
+
+    async def _server_functions(self) -> set[str]:
+        hosts = tuple(self._remote.options.hosts)
+        if hosts not in _built_in:
+            await self._remote.catch_up()
+            reply = await Remote(self._remote.transport).run(_LIST_FUNCTIONS, commits=False)  # outside any transaction
+            _built_in[hosts] = {name for result in reply.results for name in result.packed_rows.texts}
+        return _built_in[hosts]
+
+    def used_by(self, statement: _sql.Statement) -> bool:
+        return not self._registered.keys().isdisjoint(statement.calls)
+
+    def named_in(self, script: str) -> bool:
+        folded = _sql.fold(script)
+        return any(name in folded for name in self._registered) and any(self.used_by(_sql.scan(sql)) for sql in _sql.split(script))
+
+    def _find(self, name: str, count: int) -> _Function:
+        function = self._registered[name].get(count) or self._registered[name].get(-1)
+        if not function:
+            raise errors.sqlite_error(1, f"wrong number of arguments to function {name}()")
+        return function
+
+    def _resolve(self, statement: _sql.Statement, miss: bytes, checked: set[tuple[str, int]]) -> pb.Call:
+        """The server uses one result for all equal calls, so refuse a function for which that is wrong."""
+        invocation = pb.Invocation.FromString(miss)
+        name, count = key = invocation.function, len(invocation.arguments)
+        function = self._find(name, count)
+        call = _evaluate(function, invocation)
+        if not (function.deterministic or call.error or (statement.evaluates_once and len(statement.calls[name]) == 1)):
+            if not count or any(_evaluate(function, invocation) != call for _ in range(1 if key in checked else _FIRST_REPEATS)):
+                raise sqlite3.NotSupportedError(
+                    f"{name}() is not deterministic, and the statement may call it repeatedly; nothing was applied; pass its "
+                    "values as parameters, or register it with deterministic=True if equal calls may share a result")
+            checked.add(key)
+        call.invocation = miss
+        return call
+
+    async def run(self, statement: _sql.Statement, request: bytes, commits: bool) -> Reply:
+        """Like Remote.run(). Rows are buffered, because only the end of a run shows whether they are valid."""
+        names = [name for name in statement.calls if name in self._registered]
+        if statement.verb not in ("SELECT", "VALUES", *_sql.DML):
+            return await self._remote.run(request, commits)  # the name may be a table or a type; the server rejects a call
+        for name in names:
+            for count in set(statement.calls[name]) - {_sql.UNKNOWN_COUNT}:
+                self._find(name, count)
+        # Arguments that depend on 'now' or random() must be equal in every run.
+        table = pb.RunRequest(functions=names, time_ns=time.time_ns(), seed=secrets.randbits(63) + 1)
+        checked: set[tuple[str, int]] = set()
+        for _ in range(_MAX_RUNS):
+            try:
+                return await self._remote.run(request + table.SerializeToString(), commits)
+            except MissingCalls as missing:
+                misses = missing.args[0]
+            except sqlite3.OperationalError as error:
+                if str(error) == _TOO_BIG:
+                    raise errors.sqlite_error(_SQLITE_TOOBIG, _TOO_BIG) from None
+                raise
+            table.calls.extend([self._resolve(statement, miss, checked) for miss in misses])
+        raise sqlite3.OperationalError(
+            f"the statement still needs new function results after {_MAX_RUNS} runs; nothing was applied; split it into smaller ones")
