@@ -250,7 +250,9 @@ static void call_on_message(struct net_request *r, const ProtobufCMessage *messa
         call_end(c, code_of(e), open && e != ERR_ABORTED, m->status->text);
         return;
     }
-    if (m->conn_settings) c->db->conn_settings = m->conn_settings;
+    if (m->conn_settings)
+        c->db->conn_settings = m->conn_settings & ~(uint64_t)CONN_COUNTERS;
+    if (c->sets_counters) counters_on_message(c, m);
     answer_feed(&c->answer, m);
     if (m->n_events == 0) { /* the end, or a sign of life */
         c->answer.message = NULL;
@@ -417,6 +419,7 @@ struct rqlite_call *call_new(struct rqlite *db, enum call_kind kind, struct blob
     answer_init(&c->answer);
     c->kind = kind;
     c->packed = packed;
+    c->sets_counters = kind == CALL_EXECUTE || kind == CALL_SCRIPT;
     c->writes_data = kind != CALL_QUERY && kind != CALL_CHANGES;
     c->deadline_ns = call_deadline(db, r ? r->timeout_ms : 0);
     c->hungry = true;

@@ -175,6 +175,7 @@ enum rqlite_code rqlite_open(struct rqlite **out, const struct rqlite_options *o
     (void)client_set_error(error, RQLITE_OK, "%s", "");
     if (db == NULL) return client_set_error(error, RQLITE_NOMEM, "out of memory");
     db->interrupt_fd = -1;
+    rqlite__counters__init(&db->counters);
     arena_init(&db->texts, 0);
     list_init(&db->nodes);
     list_init(&db->calls);

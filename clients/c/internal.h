@@ -6,6 +6,7 @@
  *   call.c      one call: attempts, repeats, its end
  *   connection.c   calls that run as one SQLite connection
  *   transaction.c  several calls that are one transaction
+ *   counters.c  last_insert_rowid() and the like, outside connections
  *   follow.c    a call that follows changes
  *   nodes.c     the nodes, and which of them calls go to
  *   loop.c      the private event loop, and the descriptor that stands for it
@@ -160,6 +161,7 @@ struct rqlite_call {
 
     enum call_kind kind;
     bool writes_data, any_node;
+    bool sets_counters, got_counters;
     struct blob *packed;  /* one reference */
     uint64_t deadline_ns; /* UINT64_MAX: none */
     struct event timer;   /* while it waits or pauses */
@@ -199,6 +201,12 @@ void call_end(struct rqlite_call *c, enum rqlite_code code, bool unknown,
 enum rqlite_code call_take(struct rqlite_call *c, void *event);
 bool call_transient(enum err e);
 
+/* --- counters (counters.c) --------------------------------------------------------- */
+
+/* Whether db->counters reflect every write that the client has started. */
+bool counters_are_current(const struct rqlite *db);
+void counters_on_message(struct rqlite_call *c, const Rqlite__Results *m);
+
 /* --- connections (connection.c) ---------------------------------------------------- */
 
 /* Append the connection's options to the packed request. False: out of memory. */
@@ -236,6 +244,8 @@ struct rqlite {
     struct arena texts;
     const char *user, *password;
     int64_t timeout_ms;
+    Rqlite__Counters counters;
+    bool counters_unknown;
     uint64_t conn_settings; /* as the last response reported them */
     bool cluster_pragmas;   /* RQLITE_CLUSTER_PRAGMAS: requests carry no settings */
     int interrupt_fd;       /* an eventfd */

@@ -114,9 +114,12 @@ static enum rqlite_code request_pack_message(struct blob **out, const ProtobufCM
     return RQLITE_OK;
 }
 
-static uint64_t request_settings(const struct rqlite *db)
+static uint64_t request_settings(const struct rqlite *db, bool counts,
+                                 Rqlite__Counters **counters)
 {
-    return db->cluster_pragmas ? 0 : db->conn_settings | CONN_SETTINGS_NEW;
+    if (db->cluster_pragmas) return 0;
+    if (counts) *counters = (Rqlite__Counters *)&db->counters;
+    return db->conn_settings | CONN_SETTINGS_NEW | (counts ? CONN_COUNTERS : 0U);
 }
 
 static enum rqlite_code request_pack_execute(struct blob **out, const struct rqlite *db,
@@ -129,7 +132,7 @@ static enum rqlite_code request_pack_execute(struct blob **out, const struct rql
     m.statements = statements;
     m.n_statements = r->n_statements;
     m.transaction = r->transaction;
-    m.conn_settings = request_settings(db);
+    m.conn_settings = request_settings(db, counters_are_current(db), &m.counters);
     m.rows = true; /* reads between the writes give theirs */
     m.db_timeout_ns = request_ns_of(r->db_timeout_ms);
     return request_pack_message(out, &m.base, error);
@@ -157,7 +160,7 @@ request_pack_query(struct blob **out, const struct rqlite *db, enum call_kind ki
     m.statements = statements;
     m.n_statements = n;
     m.transaction = r->transaction;
-    m.conn_settings = kind == CALL_RUN ? 0 : request_settings(db);
+    if (kind != CALL_RUN) m.conn_settings = request_settings(db, true, &m.counters);
     m.level = request_level_of(r->level);
     m.freshness_ns = request_ns_of(r->freshness_ms);
     m.freshness_strict = r->freshness_strict;

@@ -134,6 +134,7 @@ static enum rqlite_code transaction_start(struct rqlite_call **out, struct rqlit
     c->tx = tx;
     c->may_resume = commits && tx->named;
     c->commits = commits;
+    c->sets_counters = writes;
     c->doubt = tx->state == TX_IN_DOUBT;
     if (c->doubt) c->last = tx->fate;
     if (commits && !c->doubt) tx->commit = blob_ref(packed);

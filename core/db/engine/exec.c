@@ -351,6 +351,13 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     if (!exec_over(r) && keys) exec_enforce_keys_again(r);
     if (!exec_over(r) && checks) exec_make_checks_again(r);
     if (!exec_over(r) && back) exec_set_back(r, were, n_were);
+    /* The client's next request may be pipelined, and then continues from these. */
+    if (r->stateful && !(r->req->conn_settings & CONN_STATEFUL)) {
+        int64_t rowid = sqlite3_last_insert_rowid(r->c->sqlite);
+
+        if (rowid != r->req->counters.rowid) r->shared.rowid = rowid;
+        r->shared.changes = d->rows_affected;
+    }
     if (r->stateful) (void)exec_swap_counters(r, r->shared);
 }
 

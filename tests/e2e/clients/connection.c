@@ -7,6 +7,7 @@
  *     .abandon SQL   free the call after its first event
  *     .exec SQL      use rqlite_conn_exec(), with the parameter 7
  *     .write SQL     use rqlite_write(), outside the connection
+ *     .twice SQL     the same, pipelined behind a rqlite_execute() of it
  */
 #include <inttypes.h>
 #include <rqlite.h>
@@ -47,6 +48,17 @@ static void run(struct rqlite_conn *conn, const char *sql, bool abandon,
     rqlite_free(call);
 }
 
+static void write_twice(struct rqlite *db, const char *sql, struct rqlite_error *error)
+{
+    struct rqlite_statement s = {.sql = sql};
+    struct rqlite_request r = {.statements = &s, .n_statements = 1};
+    struct rqlite_call *call;
+
+    if (!rqlite_execute(&call, db, &r, error))
+        rqlite_write(db, NULL, sql, NULL, 0, error);
+    rqlite_free(call);
+}
+
 int main(int argc, char **argv)
 {
     const char *user = argc > 3 ? argv[3] : NULL;
@@ -71,6 +83,8 @@ int main(int argc, char **argv)
             rqlite_conn_exec(conn, sql, &seven, 1, &error);
         else if (strncmp(line, ".write", 6) == 0)
             rqlite_write(db, NULL, sql, NULL, 0, &error);
+        else if (strncmp(line, ".twice", 6) == 0)
+            write_twice(db, sql, &error);
         else
             run(conn, sql, *line == '.', &error);
         printf("end %d %d %s%s\n", rqlite_conn_extended_errcode(conn),

@@ -77,6 +77,15 @@ def test_an_environment_variable_applies_a_clients_pragmas_to_the_cluster(node, 
         assert node.one("PRAGMA foreign_keys") == value
 
 
+def test_a_clients_own_calls_see_its_last_rowid(node, connect):
+    node.start().write(TABLE, "CREATE TABLE other(k INTEGER PRIMARY KEY)")
+    db = connect(node)
+    for i, how in enumerate([".write", ".write", ".twice", ".write"]):
+        node.write(f"INSERT INTO other VALUES ({100 + i})")
+        assert not db.run(how + " INSERT INTO t(v) VALUES (last_insert_rowid())").error
+    assert node.query("SELECT k, v FROM t ORDER BY k") == [[i + 1, i] for i in range(5)]
+
+
 def test_large_requests_and_results_arrive_whole(node, connect):
     node.start().write(TABLE)
     db = connect(node)
