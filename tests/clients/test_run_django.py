@@ -27,7 +27,7 @@ def test_djangos_tests_give_sqlites_results(app, node, modules):
     report = app.run(*command, timeout=10 * PATIENCE).stdout
     print(report)
     assert outcome(report) == outcome(app.plain(*command)) != []
-    assert node.one("SELECT count(*) FROM django_content_type") > 0
+    assert node.one("SELECT count(*) FROM sqlite_master WHERE name = 'django_content_type'") == 1
 
 
 def test_gunicorn_loses_no_request_when_the_leader_is_killed(brisk, cluster, launcher):
