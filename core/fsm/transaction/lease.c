@@ -223,6 +223,8 @@ void lease_acquire(struct lease *lease, struct request_query *waiter, uint64_t n
         r->wait_until_ms = now_ms + lease_busy_ms(lease, waiter);
     }
     pthread_mutex_lock(&lease->lock);
+    /* Earlier waiters have scheduled a tick. */
+    bool ticks_in_time = lease->waiters.first && r->wait_until_ms > now_ms + POLL_MS;
     if (lease->closed) {
         e = why_set(&r->why, ERR_NOT_OPEN, "store not open");
     } else if (lease->waiters.n == LEASE_MAX_WAITERS) {
@@ -236,7 +238,7 @@ void lease_acquire(struct lease *lease, struct request_query *waiter, uint64_t n
     pthread_mutex_unlock(&lease->lock);
     if (e)
         r->settled(r);
-    else
+    else if (!ticks_in_time)
         lease->o.wake(lease->o.host);
 }
 

@@ -248,7 +248,9 @@ static int node_apply_turn(void *node, struct mail *jobs)
     }
     if (atomic_load(&n->applied.wanted) && !atomic_exchange(&n->applied.posted, true)) {
         n->applied.mail.deliver = node_deliver_applied;
-        if (!loop_post(n->loop, &n->applied.mail))
+        /* The next holder of the write lease waits for this. */
+        if (!(lease_is_contended(n->tx.lease) ? loop_post_in_turn(n->loop, &n->applied.mail)
+                                              : loop_post(n->loop, &n->applied.mail)))
             atomic_store(&n->applied.posted, false); /* closing: nobody asks */
     }
     return LANE_NO_MATTER;

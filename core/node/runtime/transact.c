@@ -133,8 +133,9 @@ static void transact_wake(void *host)
 {
     struct node *n = host;
 
-    if (!atomic_exchange(&n->tx.wakes, true))
-        (void)!node_post(n, &n->tx.wake, transact_deliver_wake); /* or it is closed */
+    if (atomic_exchange(&n->tx.wakes, true)) return;
+    n->tx.wake.deliver = transact_deliver_wake;
+    (void)!loop_post_in_turn(n->loop, &n->tx.wake); /* or it is closed */
 }
 
 void transact_tick_lease(struct node *n)
