@@ -63,6 +63,7 @@ INT("tx-max-open", tx_max_open, "256", WORKS, "Maximum number of transactions (?
 TIME("tx-idle-timeout", tx_idle_timeout_ns, "5m", WORKS, "Idle time after which an open transaction is aborted"),
 TIME("tx-busy-timeout", tx_busy_timeout_ns, "10s", WORKS, "How long a transaction waits for the write lease, or for others to end at a limit, unless the request sets busy_timeout"),
 TIME("tx-lease-timeout", tx_lease_timeout_ns, "5s", WORKS, "Longest time a BEGIN IMMEDIATE transaction may delay other writes; it then continues without the write lease"),
+TIME("tx-lease-idle-timeout", tx_lease_idle_timeout_ns, "500ms", WORKS, "Time for which a transaction may be idle and keep the write lease while other writes wait"),
 TIME("tx-heartbeat-timeout", tx_heartbeat_timeout_ns, "1m", WORKS, "As -tx-lease-timeout, for a client that keeps its write lease with heartbeats, such as rqlite-run"),
 UINT("tx-max-memory", tx_max_memory, "268435456", WORKS, "Bytes of memory for all open transactions and the old pages that they see; one may use a quarter of that, and spills changed pages to disk. At the limit, the oldest transaction of the heaviest user is aborted"),
 UINT("tx-max-disk", tx_max_disk, "68719476736", WORKS, "Bytes of temporary files for all open transactions; one also never takes more than half of the free disk space"),
@@ -561,6 +562,8 @@ static enum err options_check_limits(const struct options *o, struct options_end
         return options_refuse(end, "-tx-busy-timeout must be from 1ms to 10m");
     if (o->tx_lease_timeout_ns < MS)
         return options_refuse(end, "-tx-lease-timeout must be at least 1ms");
+    if (o->tx_lease_idle_timeout_ns < MS)
+        return options_refuse(end, "-tx-lease-idle-timeout must be at least 1ms");
     if (o->tx_heartbeat_timeout_ns < MS)
         return options_refuse(end, "-tx-heartbeat-timeout must be at least 1ms");
     if (o->tx_max_disk < TX_MEMORY_MIN)

@@ -89,6 +89,7 @@ struct lease *lease_new(const struct lease_options *o)
     lease->o = *o;
     if (o->busy_ms == 0) lease->o.busy_ms = DEFAULT_BUSY_MS;
     if (o->defer_ms == 0) lease->o.defer_ms = DEFAULT_DEFER_MS;
+    if (o->idle_ms == 0) lease->o.idle_ms = LEASE_SILENCE_MS;
     if (o->heartbeat_ms == 0) lease->o.heartbeat_ms = DEFAULT_HEARTBEAT_MS;
     pthread_mutex_init(&lease->lock, NULL);
     return lease;
@@ -128,7 +129,7 @@ static bool lease_has_heartbeats(const struct lease *lease)
 static uint64_t lease_idle_deadline(const struct lease *lease, uint64_t now_ms)
 {
     return now_ms +
-           (lease_has_heartbeats(lease) ? LEASE_HEARTBEAT_SILENCE_MS : LEASE_SILENCE_MS);
+           (lease_has_heartbeats(lease) ? LEASE_HEARTBEAT_SILENCE_MS : lease->o.idle_ms);
 }
 
 static void lease_start_deferring(struct lease *lease, uint64_t now_ms)

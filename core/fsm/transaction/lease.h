@@ -30,6 +30,7 @@ struct lease_options {
     uint64_t busy_ms;      /* default wait for the lease; 0 = 10 s */
     uint64_t defer_ms;     /* longest time that a holder defers other writes; 0 = 5 s */
     uint64_t heartbeat_ms; /* the same for a holder that sends heartbeats; 0 = 1 min */
+    uint64_t idle_ms;      /* 0 = LEASE_SILENCE_MS */
     /* Node thread. Append the write to the log. */
     void (*propose)(void *host, struct request_execute *write);
     /* Node thread. True if every proposed write has been applied. */

@@ -152,6 +152,7 @@ enum err transact_open(struct node *n, struct why *why)
 {
     const struct lease_options lease = {.busy_ms = n->o.tx_busy_ms,
                                         .defer_ms = n->o.tx_lease_ms,
+                                        .idle_ms = n->o.tx_lease_idle_ms,
                                         .heartbeat_ms = n->o.tx_heartbeat_ms,
                                         .propose = transact_pass_write,
                                         .drained = transact_drained,

@@ -56,8 +56,8 @@ struct node_options {
     uint64_t read_memory;  /* and use; 0 = what suits the machine */
     uint64_t load_bytes;   /* of a decompressed upload; 0 = no limit */
     unsigned tx_max_open;  /* as in transactions_options, as the next */
-    uint64_t tx_idle_ms, tx_busy_ms, tx_lease_ms, tx_heartbeat_ms, tx_max_memory,
-        tx_max_disk;
+    uint64_t tx_idle_ms, tx_busy_ms, tx_lease_ms, tx_lease_idle_ms, tx_heartbeat_ms,
+        tx_max_memory, tx_max_disk;
     uint64_t changes_bytes, owed_bytes; /* as in feed_options, but for small disks */
 
     uint32_t heartbeat_ms, election_ms, lease_ms, commit_ms, apply_timeout_ms;
