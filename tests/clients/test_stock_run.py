@@ -115,3 +115,9 @@ def test_a_replay_on_the_next_leader_gives_the_same_results(cluster):
     assert db(*work, detach=True).rows == first
     db("COMMIT")
     assert cluster.wait_same("SELECT * FROM t WHERE id > 50") == first
+
+
+def test_a_script_may_mix_dollar_numbers_and_question_marks(node):
+    sql = "CREATE TABLE k(a, b); INSERT INTO k VALUES($1, 0); INSERT INTO k VALUES($2, ?); SELECT * FROM k"
+    request = pb.RunRequest(statements=[{"sql": sql, "parameters": [{"integer": i} for i in (1, 2, 3)]}], dollar_numbers=True)
+    assert Reply(Client(node.start()).db.Run(request, timeout=PATIENCE)).rows == [[1, 0], [2, 3]]

@@ -2,7 +2,6 @@
 #include "core/cluster/connection/internal.h"
 #include "core/fsm/request/outcome.h"
 
-enum { IMPLICIT_STEPS_MAX = 10000 }; /* keeps a script within the size of a transaction */
 #define SERIAL_LIMIT (UINT64_C(1) << 39)
 
 /* --- failures ------------------------------------------------------------------------- */
@@ -102,46 +101,16 @@ static bool connection_refuse_retry(struct connection *c, size_t end)
     return true;
 }
 
-/* The end of the steps that can share a request with the current one. */
-static size_t connection_batch_end(const struct connection *c, bool autocommit)
-{
-    enum sql_verb first = connection_verb(c, c->at);
-    size_t end = c->at + 1;
-
-    if (c->call->in->transaction) return c->n_steps;
-    /* An older engine would not stop at an error. */
-    if (c->legacy || c->state->n_lost > 0 || (autocommit && c->at < c->ungrouped_until) ||
-        (sql_verb_is_control(first) && first != SQL_BEGIN) ||
-        temp_replaced_by(c, &c->steps[c->at]))
-        return end;
-    bool implicit = autocommit && temp_is_needed(c, &c->steps[c->at]);
-
-    for (; end < c->n_steps; end++) {
-        const struct step *s = &c->steps[end];
-        enum sql_verb verb = s->class->verb;
-
-        if (sql_verb_is_control(verb) || pragma_foreign_keys(s->class) >= 0 ||
-            temp_replaced_by(c, s))
-            break;
-        if (implicit ? verb == SQL_PRAGMA || verb == SQL_VACUUM ||
-                           end - c->at == IMPLICIT_STEPS_MAX
-                     : autocommit && temp_is_needed(c, s))
-            break;
-    }
-    return end;
-}
-
 /* At BEGIN. A transaction that is all in this call runs as one log entry, which cannot
  * conflict and can be retried. */
 static bool connection_try_whole(struct connection *c)
 {
-    size_t commit = c->at + 1;
-
     if (c->at < c->ungrouped_until || c->state->n_lost > 0 || !c->call->may_write)
         return false;
-    while (commit < c->n_steps && connection_verb(c, commit) < SQL_BEGIN) commit++;
-    if (commit == c->n_steps || connection_verb(c, commit) != SQL_COMMIT ||
-        !connection_has_writes(c, commit) || connection_needs_private(c, commit + 1))
+    size_t commit = span_commit(c, c->at);
+
+    if (!commit || !connection_has_writes(c, commit) ||
+        connection_needs_private(c, commit + 1))
         return false;
     connection_begin_group(c, GROUP_WHOLE, commit + 1);
     output_hold(c);
@@ -158,11 +127,11 @@ static void connection_plan_autocommit(struct connection *c, size_t end)
     if (connection_needs_private(c, end)) {
         if (connection_refuse_retry(c, c->at)) return;
         connection_begin_group(c, GROUP_IMPLICIT, end);
-        if (writes) output_hold(c);
+        c->speculative = !atomic && span_is_speculative(c, end);
+        if (writes || c->speculative) output_hold(c);
         c->state->phase = PHASE_PENDING;
         send_in_transaction(c, end);
-    } else if (c->legacy && writes && !atomic && class->verb == SQL_CREATE &&
-               class->temp) {
+    } else if (c->legacy && writes && !atomic && sql_creates_temp(class)) {
         output_error(
             c, CODE_ERROR,
             "TEMP objects outside a transaction need a newer version on every node; "
@@ -177,15 +146,15 @@ static void connection_plan_describe(struct connection *c)
 {
     enum sql_verb verb = connection_verb(c, c->at);
     bool open = c->state->phase == PHASE_OPEN;
+    /* Preparing a PRAGMA applies it. */
+    bool apart = verb == SQL_PRAGMA || verb == SQL_EXPLAIN || c->legacy;
 
     if (sql_verb_is_control(verb)) {
         c->call->read_only = c->steps[c->at].class->mode != SQL_IMMEDIATE;
         output_success(c);
-    } else if (verb == SQL_PRAGMA || verb == SQL_EXPLAIN || c->legacy) {
-        send_autocommit(c, c->n_steps, false); /* preparing a PRAGMA applies it */
-    } else if (state_is_autocommit(c->state)) {
+    } else if (!apart && state_is_autocommit(c->state)) {
         connection_plan_autocommit(c, c->n_steps);
-    } else if (open || connection_needs_private(c, c->n_steps)) {
+    } else if (!apart && (open || connection_needs_private(c, c->n_steps))) {
         send_in_transaction(c, c->n_steps);
     } else {
         send_autocommit(c, c->n_steps, false);
@@ -203,11 +172,34 @@ static bool connection_plan_locally(struct connection *c)
     if (sql_verb_is_control(class->verb))
         return (autocommit && class->verb == SQL_BEGIN && connection_try_whole(c)) ||
                (alone && control_step(c));
+    if (class->temp && class->assigns && pragma_may_write(class) && autocommit &&
+        !c->state->temp) {
+        output_error(c, CODE_ERROR,
+                     "the TEMP database keeps this value only while it has an object");
+        return true;
+    }
     if (!alone || (keys < 0 && class->verb != SQL_EMPTY)) return false;
     if (keys >= 0 && autocommit) /* SQLite ignores it in a transaction */
         c->state->settings =
             conn_settings_with(c->state->settings, CONN_FOREIGN_KEYS, keys);
     output_success(c);
+    return true;
+}
+
+/* A script whose objects cannot outlast a log entry runs as one. False: it is no such script. */
+static bool connection_plan_entry(struct connection *c)
+{
+    size_t end = span_entry_end(c);
+
+    if (!end) return false;
+    if (temp_handle_lost(c, end)) return true;
+    if (!c->legacy && !temp_fits_entry(c, end))
+        output_error(
+            c, CODE_ERROR,
+            "a script with ATTACH cannot use earlier TEMP objects or leave a TEMP "
+            "trigger behind; it was not executed");
+    else
+        send_entry(c, end);
     return true;
 }
 
@@ -223,13 +215,15 @@ static void connection_plan_step(struct connection *c)
                      "the statement was not executed; finish the upgrade");
     } else if (c->call->in->describe) {
         if (!temp_handle_lost(c, c->n_steps)) connection_plan_describe(c);
-    } else if (!connection_plan_locally(c)) {
+    } else if (!connection_plan_entry(c) && !connection_plan_locally(c)) {
         bool autocommit = state_is_autocommit(c->state) && verb != SQL_BEGIN;
-        size_t end = connection_batch_end(c, autocommit);
+        size_t end = span_batch_end(c, autocommit);
 
         if (temp_handle_lost(c, end)) return;
         if (autocommit)
             connection_plan_autocommit(c, end);
+        else if (span_stays_pending(c))
+            send_autocommit(c, c->at + 1, false);
         else if (!connection_refuse_retry(c, end))
             send_in_transaction(c, end);
     }
@@ -240,6 +234,7 @@ static bool connection_plan(struct connection *c)
 {
     bool open = !state_is_autocommit(c->state), failed = c->call->why.code;
 
+    if (c->stopped && c->creates_temp) temp_restore_lost(c);
     if (c->abandoned)
         send_rollback(c);
     else if (c->group && c->state->phase == PHASE_OPEN && !failed)
@@ -340,7 +335,8 @@ static void connection_finish_statements(struct connection *c, const char *token
     if (c->at > b->first) control_track_savepoint(c, c->steps[b->first].class);
     c->call->rolled_back = b->rolled_back && !c->group;
     if (b->rolled_back) control_end(c, false);
-    if (c->group && (b->rolled_back || (b->failed && c->call->in->transaction)))
+    if (c->group &&
+        (b->rolled_back || (b->failed && (c->call->in->transaction || c->speculative))))
         connection_fail_implicit(c);
     else if (c->group && s->phase == PHASE_ABORTED)
         control_fail_aborted(c);
@@ -398,7 +394,9 @@ bool connection_next(struct connection_call *call)
     if (c->batch.action) connection_finish(c);
     c->batch.action = DO_NOTHING;
     if (c->cancelled && !call->why.code) connection_fail(c, &cancelled, false);
-    if (c->unbound.code && !c->stopped) output_error(c, CODE_RANGE, c->unbound.text);
+    if (c->invalid.code && !c->stopped)
+        output_error(c, c->invalid.code == ERR_STALE ? CODE_ABORT : CODE_RANGE,
+                     c->invalid.text);
     while (!arena_failed(c->arena) && connection_plan(c))
         if (c->batch.action && !arena_failed(c->arena)) return true;
     if (arena_failed(c->arena)) {
@@ -407,6 +405,7 @@ bool connection_next(struct connection_call *call)
         if (!state_is_autocommit(c->state)) c->state->phase = PHASE_ABORTED;
     }
     if (c->options->close) c->state->n_lost = 0;
+    if (call->unknown && call->writes) stale_mark(c);
     c->state->index =
         call->raft_index > call->commit_index ? call->raft_index : call->commit_index;
     return false;
@@ -438,10 +437,15 @@ static enum err connection_survey(struct connection *c)
         call->writes |= sql_verb_writes(verb);
         call->reads |= verb == SQL_SELECT || verb == SQL_EXPLAIN;
         call->stateless &= verb < SQL_PRAGMA;
+        c->creates_temp |= sql_creates_temp(c->steps[i].class);
+        if (verb == SQL_ATTACH) c->attaches_until = i + 1;
         if (sql_verb_writes(verb) || verb == SQL_COMMIT || verb == SQL_RELEASE)
             c->commits_until = i + 1;
     }
-    if (!call->in->describe) return ERR_OK;
+    if (!call->in->describe) {
+        stale_check(c);
+        return ERR_OK;
+    }
     if (!call->may_read || c->n_steps != 1)
         return why_set(&call->why, ERR_INVALID,
                        "describe takes one statement, and the permission to query");
@@ -464,6 +468,7 @@ enum err connection_start(struct connection_call *call)
     call->run = c;
     *c = (struct connection){
         .call = call, .state = &call->state, .options = options, .arena = call->arena};
+    if (options->abort && state_is_autocommit(c->state)) stale_mark(c);
     if (options->detach && !state_is_autocommit(c->state)) control_end(c, false);
     if (options->abort && !state_is_autocommit(c->state)) c->state->phase = PHASE_ABORTED;
     c->legacy = c->state->legacy;

@@ -72,6 +72,7 @@ void control_track_savepoint(struct connection *c, const struct sql_class *class
 {
     Rqlite__ConnectionState *s = c->state;
 
+    if (class->verb == SQL_ROLLBACK_TO) temp_restore_lost(c);
     if (s->phase != PHASE_PENDING && !s->by_savepoint) return;
     if (class->verb == SQL_SAVEPOINT) {
         char **names = arena_calloc(c->arena, s->n_savepoints + 1, sizeof *names);

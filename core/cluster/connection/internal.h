@@ -4,10 +4,12 @@
  *
  *     script.c      splits the input into steps, and binds their parameters
  *     connection.c  decides what to send next, and handles each outcome
+ *     span.c        which steps share a request
  *     control.c     BEGIN, COMMIT, ROLLBACK and savepoints
  *     temp.c        which steps need the TEMP database, and what follows its loss
  *     send.c        builds database requests
  *     output.c      turns their results into those of the call
+ *     stale.c       counters after an unknown outcome
  *     legacy.c      counters during a rolling upgrade
  *
  * Allocation failures are left in the arena, which is checked before each request.
@@ -86,8 +88,10 @@ struct connection {
 
     struct step *steps;
     size_t n_steps, at;
-    size_t commits_until; /* no step from here on can commit */
-    struct why unbound;   /* a parameter error */
+    size_t commits_until;  /* no step from here on can commit */
+    size_t attaches_until; /* likewise, for ATTACH */
+    bool creates_temp;
+    struct why invalid; /* a parameter error or a stale counter: no step runs */
 
     bool stopped, cancelled;
     bool opened;    /* the transaction, so the client does not have its token */
@@ -103,6 +107,7 @@ struct connection {
     struct row_sink *out; /* the front end's, or held.sink */
 
     enum group group;
+    bool speculative; /* see span_is_speculative() */
     size_t group_first, group_end, ungrouped_until;
     Rqlite__ConnectionState before_group;
     struct results_writer held;
@@ -111,6 +116,22 @@ struct connection {
 
 /* script.c */
 MUST_USE enum err script_split(struct connection *c, struct why *why);
+
+/* span.c: an end is the index after the last step. */
+size_t span_batch_end(const struct connection *c, bool autocommit);
+/* The COMMIT of that BEGIN if the transaction can be one log entry; else 0. */
+size_t span_commit(const struct connection *c, size_t begin);
+/* Whether these steps, in an implicit transaction, must run again singly after any error. */
+bool span_is_speculative(const struct connection *c, size_t end);
+/* The end of the steps that must be one log entry, transaction control included; else 0. */
+size_t span_entry_end(const struct connection *c);
+/* Whether the current step reads no table, so the next may still wait for the write lease. */
+bool span_stays_pending(const struct connection *c);
+
+/* stale.c */
+void stale_mark(struct connection *c);
+void stale_note_success(struct connection *c); /* of the current step */
+void stale_check(struct connection *c);        /* sets c->invalid */
 
 /* control.c */
 /* Handle the current step, which is transaction control. False: it must be sent. */
@@ -132,6 +153,12 @@ const Rqlite__TempObject *temp_replaced_by(const struct connection *c,
                                            const struct step *s);
 /* Claims that object. Returns the DROP to run first, or NULL. */
 const char *temp_replace(struct connection *c, const struct step *s);
+/* Before a step is sent: a table that it writes to is no longer replaced. */
+void temp_note_write(struct connection *c, const struct step *s);
+/* Whether the steps are right in a log entry, whose TEMP objects end with it. */
+bool temp_fits_entry(const struct connection *c, size_t end);
+/* Statements were undone: lost objects that do not exist now count as lost again. */
+void temp_restore_lost(struct connection *c);
 void temp_lose(struct connection *c);
 /* True: a step before end has failed, or the current one has succeeded, due to lost objects. */
 bool temp_handle_lost(struct connection *c, size_t end);
@@ -139,6 +166,7 @@ void temp_end_transaction(struct connection *c, bool committed);
 
 /* send.c: each sets batch.action. Steps are those from the current one up to end. */
 void send_autocommit(struct connection *c, size_t end, bool atomic);
+void send_entry(struct connection *c, size_t end);
 void send_in_transaction(struct connection *c, size_t end);
 void send_commit(struct connection *c);
 void send_rollback(struct connection *c);
@@ -157,6 +185,8 @@ void output_release(struct connection *c, bool deliver);
 /* The step's SQL with literal counters; NULL if it uses none. */
 const char *legacy_substitute(struct connection *c, const struct step *s);
 bool legacy_needs_rowid(const struct step *s);
+/* Steps without parameters as one string, in which an older engine stops at an error. */
+const char *legacy_join(struct connection *c, size_t end);
 const struct row_column *legacy_columns(const struct row_column *cols, size_t n,
                                         struct arena *arena);
 void legacy_count(struct connection *c, int64_t rowid, int64_t changes);

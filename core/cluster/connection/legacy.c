@@ -62,11 +62,24 @@ const char *legacy_substitute(struct connection *c, const struct step *s)
 /* Such an engine reports either rows or a rowid, so a query for the rowid must follow. */
 bool legacy_needs_rowid(const struct step *s)
 {
-    const char *at = s->message->sql, *end = at + strlen(at);
+    return s->class->verb == SQL_INSERT && sql_has_word(s->message->sql, "returning");
+}
 
-    for (struct db_token t; s->class->verb == SQL_INSERT && sql_token(&at, end, &t);)
-        if (sql_token_is(&t, "returning")) return true;
-    return false;
+const char *legacy_join(struct connection *c, size_t end)
+{
+    struct buf b = {0};
+
+    for (const struct step *s = &c->steps[c->at]; s < &c->steps[end]; s++) {
+        const char *sql = legacy_substitute(c, s);
+
+        buf_printf(&b, "%s\n;", sql ? sql : s->message->sql);
+    }
+    c->arena->failed |= buf_error(&b) != ERR_OK;
+    const char *joined =
+        arena_strndup(c->arena, b.data ? (const char *)b.data : "", b.len);
+
+    buf_fini(&b);
+    return joined;
 }
 
 static const char *legacy_restore_name(const char *name, struct arena *arena)

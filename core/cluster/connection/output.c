@@ -113,6 +113,7 @@ static void output_on_rows_end(struct row_sink *sink, uint64_t elapsed_ns)
     if (role == ROLE_STEP && c->legacy && !c->call->in->describe)
         legacy_count(c, c->state->rowid, c->batch.n_rows);
     if (role == ROLE_HIDDEN || output_role(c, 0) == ROLE_ROWID) return;
+    stale_note_success(c);
     if (c->steps[c->at++].last && !c->blocked)
         c->out->ops->rows_end(output_ending(c), elapsed_ns);
 }
@@ -125,6 +126,7 @@ static void output_on_written(struct row_sink *sink, int64_t rowid, int64_t chan
     if (c->batch.message.describe) c->call->read_only = changes == 0;
     if (output_next(c) != ROLE_STEP) return;
     if (c->legacy) legacy_count(c, rowid, changes);
+    stale_note_success(c);
     output_written(c, !sql_verb_is_control(connection_verb(c, c->at)), elapsed_ns);
 }
 

@@ -2,6 +2,8 @@
 #include "core/cluster/connection/pragma.h"
 
 #include <stdlib.h>
+#include <string.h>
+#include <strings.h>
 
 /* Two are constants, because asking would describe an internal connection. */
 static const struct {
@@ -22,6 +24,12 @@ static bool pragma_is(const struct sql_class *c, const char *name)
 {
     return c->verb == SQL_PRAGMA && sql_token_names(&c->name, name) &&
            (c->schema.len == 0 || sql_token_names(&c->schema, "main"));
+}
+
+bool pragma_names_table(const struct db_token *t)
+{
+    return t->len > strlen("pragma_") &&
+           strncasecmp(t->at + t->quoted, "pragma_", strlen("pragma_")) == 0;
 }
 
 bool pragma_may_write(const struct sql_class *c)

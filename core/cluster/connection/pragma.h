@@ -20,4 +20,7 @@ bool pragma_may_write(const struct sql_class *c);
 const char *pragma_result_query(const struct sql_class *c, int32_t *busy_timeout_ms,
                                 struct arena *arena);
 
+/* Whether the token may be a table such as pragma_table_info. */
+bool pragma_names_table(const struct db_token *t);
+
 #endif

@@ -136,8 +136,8 @@ static void script_bind_piece(struct connection *c, Rqlite__Statement *out,
         size_t number = dollar ? base + dollar : ++a->used;
 
         if (number <= a->n) out->parameters[i] = a->positional[number - 1];
-        if (name && *name != '?' && !dollar && a->named.count > 0 && !c->unbound.code)
-            (void)why_set(&c->unbound, ERR_SQL, "no value for the parameter %.256s",
+        if (name && *name != '?' && !dollar && a->named.count > 0 && !c->invalid.code)
+            (void)why_set(&c->invalid, ERR_SQL, "no value for the parameter %.256s",
                           name);
     }
 }
@@ -148,6 +148,7 @@ static void script_bind(struct connection *c, struct step *step, struct piece *p
 {
     struct arguments a;
     bool valid = true;
+    size_t separately = 0; /* arguments needed if each statement counts from $1 */
 
     script_read_arguments(&a, in, c->arena);
     for (struct piece *p = pieces; p; p = p->next) {
@@ -157,16 +158,24 @@ static void script_bind(struct connection *c, struct step *step, struct piece *p
         p->numbered = true;
         valid &= p->valid &&
                  p->class.verb != SQL_INVALID; /* else SQLite has the better error */
-        for (size_t i = 0; i < p->parameters.n; i++)
-            a.shares_numbers |=
-                script_dollar_number(c, &a, p->parameters.names[i]) >= a.n;
+        size_t highest = 0;
+
+        for (size_t i = 0; i < p->parameters.n; i++) {
+            const char *name = p->parameters.names[i];
+            size_t number = script_dollar_number(c, &a, name);
+
+            if (number > highest) highest = number;
+            separately += !name || *name == '?';
+        }
+        separately += highest;
     }
+    a.shares_numbers = separately > a.n;
     for (struct piece *p = pieces; p; p = p->next, step++)
         if (p->valid && p->class.verb != SQL_INVALID)
             script_bind_piece(c, step->message, &p->parameters, &a);
-    if (!c->unbound.code &&
+    if (!c->invalid.code &&
         (a.used > a.n || (valid && a.used < a.n && c->options->binding == BIND_EXACT)))
-        (void)why_set(&c->unbound, ERR_SQL, "%s args to execute query: want %zu got %zu",
+        (void)why_set(&c->invalid, ERR_SQL, "%s args to execute query: want %zu got %zu",
                       a.used > a.n ? "not enough" : "too many", a.used, a.n);
     map_fini(&a.named);
 }

@@ -89,7 +89,9 @@ static void send_add_step(struct connection *c, const struct step *s)
     if (c->state->temp && !in->describe) {
         c->batch.message.tx_uses_temp |= temp_is_needed(c, s);
         send_add(c, ROLE_HIDDEN, NULL, temp_replace(c, s));
+        temp_note_write(c, s);
     }
+    if (c->group && s->class->verb >= SQL_BEGIN) sql = " "; /* see span_implicit_end() */
     send_add(c, ROLE_STEP, s->message, legacy && !sql ? legacy_substitute(c, s) : sql);
     if (legacy && c->call->may_read && !in->noparse && legacy_needs_rowid(s))
         send_add(c, ROLE_ROWID, NULL, "SELECT last_insert_rowid()");
@@ -193,6 +195,26 @@ void send_autocommit(struct connection *c, size_t end, bool atomic)
     if (m->describe && c->legacy)
         m->level = RQLITE__LEVEL__NONE; /* the leader would run it */
     if (c->batch.may_commit && *c->options->id) send_add_key(c, end);
+    send_request(c, kind);
+}
+
+void send_entry(struct connection *c, size_t end)
+{
+    send_begin(c, DO_AUTOCOMMIT, 2 * (end - c->at));
+    if (!c->options->close) /* so that the engine reports shadowed names */
+        c->batch.message.conn_settings =
+            c->state->settings | (c->legacy ? 0 : CONN_STATEFUL);
+    c->batch.may_commit = true;
+    c->batch.message.rows = c->call->may_read;
+    if (*c->options->id) send_add_key(c, end);
+    enum request_kind kind = send_kind(c, end);
+
+    if (c->legacy) {
+        send_add(c, ROLE_STEP, NULL, legacy_join(c, end));
+        c->at = end - 1;
+    } else {
+        for (size_t i = c->at; i < end; i++) send_add_step(c, &c->steps[i]);
+    }
     send_request(c, kind);
 }
 

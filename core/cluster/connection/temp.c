@@ -19,6 +19,11 @@ static struct objects temp_objects_of(const Rqlite__TempSchema *schema)
                   : (struct objects){0};
 }
 
+static struct objects temp_live_objects(const struct connection *c)
+{
+    return temp_objects_of(c->state->next_temp ? c->state->next_temp : c->state->temp);
+}
+
 static struct objects temp_lost_objects(const struct connection *c)
 {
     return (struct objects){c->state->lost, c->state->n_lost};
@@ -68,9 +73,7 @@ static bool temp_is_mentioned(struct objects all, const struct step *s)
             sql_token(&at, end, &t))
             continue;
         /* Such a table takes names as values. */
-        if (t.len > strlen("pragma_") &&
-            strncasecmp(t.at + t.quoted, "pragma_", strlen("pragma_")) == 0)
-            return true;
+        if (pragma_names_table(&t)) return true;
         if (!s->class->temp && temp_names_catalog(&t)) return true;
         for (size_t i = 0; i < all.n; i++)
             if (!all.list[i]->claimed && sql_token_names(&t, all.list[i]->name))
@@ -89,7 +92,7 @@ bool temp_is_needed(const struct connection *c, const struct step *s)
     struct objects all = temp_objects_of(c->state->temp);
     enum sql_verb verb = s->class->verb;
 
-    if (verb == SQL_CREATE && s->class->temp) return all.n > 0 || temp_is_kept(c);
+    if (sql_creates_temp(s->class)) return all.n > 0 || temp_is_kept(c);
     if (all.n == 0 || verb >= SQL_VACUUM) return false;
     if (s->class->temp || verb == SQL_ALTER)
         return true; /* ALTER rewrites TEMP views too */
@@ -101,13 +104,29 @@ bool temp_is_needed(const struct connection *c, const struct step *s)
 
 bool temp_spares_main(const struct connection *c, const struct step *s)
 {
-    struct objects all =
-        temp_objects_of(c->state->next_temp ? c->state->next_temp : c->state->temp);
+    struct objects all = temp_live_objects(c);
     enum sql_verb verb = s->class->verb;
 
     if (!sql_verb_writes(verb)) return true;
     if (verb < SQL_CREATE && temp_has_trigger(all)) return false;
     return s->class->temp || temp_target(all, s->class);
+}
+
+bool temp_fits_entry(const struct connection *c, size_t end)
+{
+    for (size_t i = c->at; i < end; i++) {
+        const struct sql_class *class = c->steps[i].class;
+        size_t drop = i;
+
+        if (c->state->temp && temp_is_needed(c, &c->steps[i])) return false;
+        /* The engine reports a table that hides a real one, but nothing would miss a trigger. */
+        if (!sql_creates_temp(class) || !sql_token_names(&class->type, "trigger") ||
+            c->options->close)
+            continue;
+        while (drop < end && !sql_drops(c->steps[drop].class, class)) drop++;
+        if (drop == end) return false;
+    }
+    return true;
 }
 
 /* A copy that may be modified; empty if the arena fails. */
@@ -150,7 +169,8 @@ static struct objects temp_claim(struct connection *c, struct objects all,
 const Rqlite__TempObject *temp_replaced_by(const struct connection *c,
                                            const struct step *s)
 {
-    if (s->class->verb != SQL_CREATE || s->class->conditional) return NULL;
+    if (s->class->verb != SQL_CREATE || s->class->conditional || c->state->temp_lasts)
+        return NULL;
     const Rqlite__TempObject *old =
         temp_target(temp_objects_of(c->state->temp), s->class);
 
@@ -168,6 +188,18 @@ const char *temp_replace(struct connection *c, const struct step *s)
     temp_set_objects(c, temp_claim(c, all, old));
     return arena_printf(c->arena, "DROP %s IF EXISTS temp.%.*s", old->type,
                         (int)class->name.len, class->name.at);
+}
+
+void temp_note_write(struct connection *c, const struct step *s)
+{
+    struct objects all = temp_objects_of(c->state->temp);
+    enum sql_verb verb = s->class->verb;
+    const Rqlite__TempObject *o =
+        verb == SQL_INSERT || verb == SQL_UPDATE ? temp_target(all, s->class) : NULL;
+
+    if (!o || state_is_autocommit(c->state)) return;
+    if (c->group && !c->creates_temp) c->state->temp_lasts = true;
+    temp_set_objects(c, temp_claim(c, all, o));
 }
 
 void temp_lose(struct connection *c)
@@ -202,6 +234,35 @@ static bool temp_claim_lost(struct connection *c, const struct sql_class *class)
     return true;
 }
 
+void temp_restore_lost(struct connection *c)
+{
+    struct objects lost = temp_copy(c, temp_lost_objects(c)), live = temp_live_objects(c);
+
+    for (size_t i = 0; i < lost.n; i++) {
+        Rqlite__TempObject *o = lost.list[i];
+        bool exists = false;
+
+        for (size_t k = 0; o->claimed && k < live.n; k++)
+            exists |=
+                temp_is_trigger(live.list[k])
+                    ? temp_is_trigger(o) && strcasecmp(live.list[k]->name, o->name) == 0
+                    : strcasecmp(live.list[k]->name, o->owner) == 0;
+        o->claimed = exists;
+    }
+    if (lost.n > 0) c->state->lost = lost.list;
+}
+
+/* A program that expects TEMP objects to end with their transaction will never drop them.
+ * After one error it may write again, unless the statement looks like a table rebuild. */
+static bool temp_tolerates_loss(const struct connection *c, const struct step *s)
+{
+    const char *sql = s->message->sql;
+
+    return c->state->temp_outlived && !c->state->temp_lasts && c->state->loss_reported &&
+           s->class->verb < SQL_DROP && !temp_has_trigger(temp_lost_objects(c)) &&
+           (!sql_has_word(sql, "delete") || sql_has_word(sql, "where"));
+}
+
 static bool temp_refuse(struct connection *c, const struct step *s)
 {
     struct objects lost = temp_lost_objects(c);
@@ -209,7 +270,8 @@ static bool temp_refuse(struct connection *c, const struct step *s)
 
     while (i < lost.n && lost.list[i]->claimed) i++;
     if (i == lost.n || sql_verb_is_control(s->class->verb) ||
-        (temp_spares_main(c, s) && !temp_is_mentioned(lost, s)))
+        ((temp_spares_main(c, s) || temp_tolerates_loss(c, s)) &&
+         !temp_is_mentioned(lost, s)))
         return false;
     c->state->loss_reported = true;
     output_error(c, CODE_ABORT,
@@ -262,6 +324,7 @@ void temp_end_transaction(struct connection *c, bool committed)
         temp_set_objects(c, all);
     }
     s->next_temp = NULL;
+    s->temp_outlived |= committed && s->temp && !c->group;
     if (s->n_lost == 0) return;
 
     struct objects lost = temp_copy(c, temp_lost_objects(c));

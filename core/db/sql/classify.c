@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/db/sql/classify.h"
 
+#include <ctype.h>
 #include <sqlite3.h>
+#include <stdlib.h>
 #include <string.h>
 
 size_t sql_next_statement(const char **sql, const char *end)
@@ -31,6 +33,27 @@ bool sql_token_names(const struct db_token *t, const char *name)
     return !*name;
 }
 
+bool sql_has_word(const char *sql, const char *word)
+{
+    const char *end = sql + strlen(sql);
+
+    for (struct db_token t; sql_token(&sql, end, &t);)
+        if (sql_token_is(&t, word)) return true;
+    return false;
+}
+
+bool sql_drops(const struct sql_class *drop, const struct sql_class *create)
+{
+    if (drop->verb != SQL_DROP || drop->type.len != create->type.len ||
+        (drop->schema.len > 0 && !drop->temp) || create->name.len == 0)
+        return false;
+    char *name = sql_token_text(&create->name);
+    bool same = name && sql_token_names(&drop->name, name);
+
+    free(name);
+    return same;
+}
+
 static enum sql_verb classify_word(const struct db_token *t)
 {
     static const struct {
@@ -46,7 +69,7 @@ static enum sql_verb classify_word(const struct db_token *t)
                  {"create", SQL_CREATE},     {"drop", SQL_DROP},
                  {"alter", SQL_ALTER},       {"analyze", SQL_ANALYZE},
                  {"reindex", SQL_ANALYZE},   {"vacuum", SQL_VACUUM},
-                 {"attach", SQL_VACUUM},     {"detach", SQL_VACUUM}};
+                 {"attach", SQL_ATTACH},     {"detach", SQL_VACUUM}};
 
     for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
         if (sql_token_is(t, verbs[i].word)) return verbs[i].verb;
@@ -114,13 +137,29 @@ static void classify_pragma(struct sql_class *c, const char *at, const char *end
         c->name.len = 0;
 }
 
-/* SQLite accepts many keywords as names, and rejects the others when the statement runs. */
+/* SQLite accepts all other keywords as names. */
+static bool classify_is_reserved(const struct db_token *keyword)
+{
+    static const char reserved[] =
+        "add all alter and as autoincrement between case check collate commit constraint "
+        "create default deferrable delete distinct drop else escape except exists "
+        "foreign from group having in index insert intersect into is isnull join limit "
+        "not nothing notnull null on or order primary references returning select set "
+        "table then to transaction union unique update using values when where";
+    char word[sizeof "current_timestamp"] = "";
+
+    for (size_t i = 0; i < keyword->len && i + 1 < sizeof word; i++)
+        word[i] = (char)tolower((unsigned char)keyword->at[i]);
+    return sql_has_word(reserved, word);
+}
+
 static bool classify_savepoint_name(struct sql_class *c, const char **at, const char *end)
 {
     if (c->verb != SQL_SAVEPOINT) (void)sql_take(at, end, "savepoint");
     return sql_token(at, end, &c->name) &&
            (sql_token_is_name(&c->name) ||
-            sqlite3_keyword_check(c->name.at, (int)c->name.len));
+            (sqlite3_keyword_check(c->name.at, (int)c->name.len) &&
+             !classify_is_reserved(&c->name)));
 }
 
 static enum sql_begin_mode classify_mode(const char **at, const char *end)

@@ -25,7 +25,8 @@ enum sql_verb {
     SQL_DROP,
     SQL_ALTER,
     SQL_ANALYZE, /* or REINDEX */
-    SQL_VACUUM,  /* or ATTACH or DETACH: none runs in an interactive transaction */
+    SQL_VACUUM,  /* or DETACH; it and the next do not run in an interactive transaction */
+    SQL_ATTACH,
 
     SQL_SAVEPOINT,
     SQL_RELEASE,
@@ -63,9 +64,20 @@ struct sql_class sql_classify(const char *sql, const char *end);
 /* Whether the token, quoted or not, is this identifier. */
 bool sql_token_names(const struct db_token *t, const char *name);
 
+/* Whether the keyword or unquoted identifier occurs in the SQL. */
+bool sql_has_word(const char *sql, const char *word);
+
+/* Whether the first statement drops the object that the second creates. */
+bool sql_drops(const struct sql_class *drop, const struct sql_class *create);
+
+static inline bool sql_creates_temp(const struct sql_class *c)
+{
+    return c->verb == SQL_CREATE && c->temp;
+}
+
 static inline bool sql_verb_writes(enum sql_verb verb)
 {
-    return verb >= SQL_INSERT && verb <= SQL_VACUUM;
+    return verb >= SQL_INSERT && verb <= SQL_ATTACH;
 }
 
 static inline bool sql_verb_is_control(enum sql_verb verb)

@@ -56,8 +56,7 @@ static void temp_list_object(void *arg, const struct temp_object *o)
     schema.n_objects = 1;
     (void)record_append(&l->schema, &schema.base);
     if (o->query) buf_append(&l->temp->queries, o->query, strlen(o->query) + 1);
-    /* SQLite's own tables cannot be dropped. */
-    if (strncmp(o->name, "sqlite_", strlen("sqlite_")) != 0) l->temp->empty = false;
+    l->temp->empty = false;
 }
 
 static enum err temp_report(struct visit *v, struct row_sink *sink)

@@ -1,6 +1,7 @@
 """The connection layer, through its JSON adapter."""
 import sqlite3
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -29,13 +30,21 @@ SCRIPTS = {
         | INSERT INTO p(n) VALUES(7); INSERT OR ROLLBACK INTO log(x) VALUES(6); DELETE FROM k | INSERT INTO d VALUES(99) | SELECT * FROM log
         | INSERT INTO k VALUES(3, 3); INSERT INTO d VALUES(99); INSERT INTO p VALUES(99, 99) | ALTER TABLE k RENAME p TO q | INSERT INTO p(n) VALUES(8)
         | SELECT name FROM sqlite_temp_master | DROP TRIGGER g; DROP VIEW v; DROP TABLE log | SELECT * FROM log""",
+    "attach": """INSERT INTO p VALUES(1, 1) | CREATE TEMP TABLE t(a); ATTACH ':memory:' AS m; CREATE TABLE m.x AS SELECT * FROM p; DELETE FROM p; \
+        PRAGMA foreign_keys=ON; BEGIN; INSERT INTO p SELECT * FROM m.x; COMMIT; DETACH m; DROP TABLE t""",
+    "nested": """CREATE TEMP TABLE t(a); INSERT INTO k VALUES(1, 1); BEGIN; INSERT INTO t VALUES(1); INSERT INTO k SELECT nix; COMMIT | ROLLBACK
+        | SELECT * FROM t; BEGIN; INSERT INTO d VALUES(1); INSERT INTO p VALUES(1, 1); COMMIT; PRAGMA user_version=3; PRAGMA user_version""",
+    "local": """INSERT INTO k VALUES(1, 1); SELECT json(sqlite_version()); DELETE FROM k
+        | BEGIN; INSERT INTO k VALUES(2, 2); SELECT json(name) FROM pragma_table_list; DELETE FROM k; COMMIT | COMMIT | SAVEPOINT select | SAVEPOINT key | END""",
+    "exists": """CREATE TEMP TABLE t(a INTEGER PRIMARY KEY AUTOINCREMENT) | BEGIN | INSERT INTO t VALUES(1) | CREATE TEMP TABLE t(a) | COMMIT
+        | INSERT INTO t VALUES(2) | CREATE TEMP TABLE t(a) | SELECT * FROM t | DROP TABLE t | SELECT * FROM sqlite_sequence""",
     "rebuild": "INSERT INTO k VALUES(1, 2) | CREATE TEMP TABLE keep AS SELECT * FROM k | DROP TABLE k | CREATE TABLE k(a, b) | INSERT INTO k SELECT * FROM keep",
 }
 
 
 @pytest.fixture
 def db(node):
-    connection = Connection(node.start())
+    connection = Connection(node.start("-tx-lease-idle-timeout", "1m"))
     connection.run(SCHEMA)
     return connection
 
@@ -116,8 +125,8 @@ def test_transactions_that_write_first_take_turns(db):
 
     db.run("INSERT INTO p VALUES(1, 0)")
     with ThreadPoolExecutor() as pool:
-        list(pool.map(work, ["BEGIN", "SAVEPOINT a", "BEGIN; SAVEPOINT a"]))
-    assert db.run("SELECT n FROM p") == [[30]]
+        list(pool.map(work, ["BEGIN", "SAVEPOINT a", "BEGIN; SAVEPOINT a", "BEGIN; SELECT 1"]))
+    assert db.run("SELECT n FROM p") == [[40]]
 
 
 @pytest.mark.parametrize("begin, options", [("BEGIN CONCURRENT", ""), ("BEGIN", "concurrent"), ("PRAGMA busy_timeout=0; BEGIN", "")])
@@ -181,6 +190,9 @@ def test_after_a_leader_change_lost_temp_names_never_reach_main(cluster):
     change_leader(cluster)
     for sql in "DROP TABLE k", "DELETE FROM p", "SELECT * FROM p", "BEGIN; DROP TABLE p; ROLLBACK; DELETE FROM p":
         assert "TEMP table p was lost" in db.error(sql)
+    for undone in "CREATE TEMP TABLE p AS SELECT nix", "SAVEPOINT s; DROP TABLE p; ROLLBACK TO s", "CREATE TEMP TABLE p(a); ROLLBACK TO s", "END":
+        db.send(undone)
+        assert "TEMP table p was lost" in db.error("DELETE FROM p")
     assert db.run("SELECT n, last_insert_rowid() FROM main.p") == [[7, 1]]
     db.run("DROP TABLE p", "UPDATE p SET n = 8")
     assert "transaction lost" in other.error("DELETE FROM p") and "aborted" in other.error("DELETE FROM p")
@@ -274,3 +286,36 @@ def test_temp_conflicts_only_with_a_schema_that_invalidates_it(db):
     db.send("COMMIT")
     assert db.info["autocommit"] and db.info.get("failure") in (None, "CONFLICT")
     assert Connection(db.node).run("INSERT INTO k VALUES(3, 3); SELECT count(*) FROM k") == [[2 if db.info.get("failure") else 3]]
+
+
+def test_a_rebuild_in_one_request_commits_once(db):
+    db.run("INSERT INTO k VALUES(1, 2)")
+    before = transactions(db.node)["committed"]
+    db.run("CREATE TEMP TABLE keep AS SELECT * FROM k; DROP TABLE k; PRAGMA user_version=2; BEGIN; CREATE TABLE k AS SELECT * FROM keep; COMMIT")
+    assert transactions(db.node)["committed"] == before + 1
+    assert "cannot use earlier TEMP" in db.error("DELETE FROM k; ATTACH ':memory:' AS m; INSERT INTO k SELECT * FROM keep")
+    assert db.node.query("SELECT * FROM k") == [[1, 2]]
+
+
+def test_a_program_that_never_drops_its_temp_tables_recovers_from_their_loss(db):
+    work = "BEGIN; CREATE TEMP TABLE t(a); INSERT INTO k VALUES(1, 1); CREATE TEMP TABLE u(a); COMMIT"
+    db.run(work)
+    db.node.restart()
+    for sql in "INSERT INTO k VALUES(2, 2)", "DELETE FROM k", "DROP TABLE k", "INSERT INTO u VALUES(1)":
+        assert "was lost" in db.error(sql)
+    assert db.run("INSERT INTO k VALUES(2, 2)", work, "SELECT p FROM k") == [[1], [2], [1]]
+
+
+def test_counters_are_refused_after_a_missed_response(db):
+    assert "last_insert_rowid() is unknown" in db.error("INSERT INTO k VALUES(last_insert_rowid(), 0)", options="abort")
+    assert db.run("DELETE FROM k; SELECT changes()") == [[0]]
+    assert "is unknown" in db.error("SELECT last_insert_rowid()")
+    db.run("INSERT INTO p VALUES(7, 7) RETURNING n")
+    assert db.run("SELECT last_insert_rowid()") == [[7]]
+    assert "only while it has an object" in db.error("PRAGMA temp.user_version=5")
+
+
+def test_a_paused_transaction_keeps_the_lease_for_the_configured_time(db):
+    db.run("BEGIN", "INSERT INTO k VALUES(1, 1)")
+    time.sleep(0.6)
+    assert "database is locked" in Connection(db.node).error("PRAGMA busy_timeout=1; BEGIN IMMEDIATE")

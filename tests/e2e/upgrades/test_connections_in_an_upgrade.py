@@ -25,6 +25,8 @@ def test_connections_and_batons_work_throughout(previous_release, cluster, leade
     assert db.error("INSERT INTO k VALUES(last_insert_rowid(), changes()); SELECT nix; DELETE FROM k") == "no such column: nix"
     assert db.run("SELECT * FROM k") == [[7, 1]]
     assert "newer version" in db.error("CREATE TEMP TABLE k(a)")
+    db.run("CREATE TEMP TABLE c AS SELECT * FROM k; DELETE FROM k; BEGIN; INSERT INTO k SELECT * FROM c; COMMIT; DROP TABLE c")
+    assert db.error("ATTACH ':memory:' AS m; CREATE TABLE m.x(a); INSERT INTO m.x SELECT nix; DELETE FROM k") == "no such column: nix"
     new.wait_rows("SELECT * FROM k", [[7, 1]])
     assert s(describe("DELETE FROM k")) == ["ok"]
     for first, second in (old, new), (new, old):
