@@ -149,11 +149,14 @@ static bool alter_find_key(const char **from, const char **to, const char *keywo
 {
     const char *at = *from;
     struct db_token t;
+    int depth = 0;
 
     do {
         if (!sql_token(&at, *to, &t)) return false;
-    } while (!sql_token_is(&t, keyword));
+        depth += (*t.at == '(') - (*t.at == ')');
+    } while (depth > 0 || !sql_token_is(&t, keyword));
     *from = t.at;
+    if (sql_token_is(&t, "collate")) (void)sql_token(&at, *to, &t);
     if (sql_take(&at, *to, "key") && !sql_take(&at, *to, "asc"))
         (void)sql_take(&at, *to, "desc");
     if (sql_take(&at, *to, "on") && sql_take(&at, *to, "conflict"))
@@ -186,6 +189,7 @@ bool alter_column_script(struct buf *out, const struct alter_column *a,
     if (!alter_find_column(&from, &to, a->column)) return false;
     buf_append(out, row[0].u.s.p, row[0].u.s.n);
     buf_printf(out, "%.*s%s", (int)(from - create), create, a->definition);
+    alter_keep_key(out, a->definition, from, to, "collate");
     alter_keep_key(out, a->definition, from, to, "primary");
     alter_keep_key(out, a->definition, from, to, "unique");
     buf_printf(out, "%.*s\n", (int)(end - to), to);

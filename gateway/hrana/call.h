@@ -59,8 +59,9 @@ struct hrana_call {
     bool running, looping;
     struct hrana_results results;
 
-    struct buf script;  /* SQL that migration.c has generated */
-    bool referenced;    /* see alter_column_script() */
+    struct buf script; /* SQL that migration.c has generated */
+    bool shadows;    /* temp_guard.c has found a hidden table, whose name is in script */
+    bool referenced; /* see alter_column_script() */
     bool wraps_rebuild; /* in a transaction of its own, to be followed by: */
     Rqlite__ConnectionState before_rebuild;
 
@@ -84,6 +85,7 @@ void hrana_results_init(struct hrana_call *c, size_t n);
 void hrana_call_steps(struct hrana_call *c, size_t n);
 void hrana_call_statement(struct hrana_call *c, Rqlite__Statement *s, hrana_then *then);
 void hrana_call_sql(struct hrana_call *c, const char *sql, hrana_then *then);
+void hrana_call_next(struct hrana_call *c); /* as many steps as can share a call */
 /* End the current step. */
 void hrana_succeed(struct hrana_call *c);
 void hrana_fail(struct hrana_call *c, const char *code, const char *message);
@@ -99,6 +101,10 @@ bool migration_step(struct hrana_call *c);
 bool migration_concerns(const struct hrana_call *c, const struct hrana_statement *s);
 /* For a whole transaction of n steps. False: it must run step by step. */
 bool migration_allows_atomic(struct hrana_call *c, size_t n, bool *keys_off);
+
+/* As migration_step() and migration_concerns(). */
+bool temp_guard_step(struct hrana_call *c);
+bool temp_guard_concerns(const struct hrana_call *c, const struct hrana_statement *s);
 
 void hrana_response_begin(struct hrana_call *c);
 /* From the sink: send a cursor's rows so far, if possible. False: stop producing rows. */

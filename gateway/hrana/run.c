@@ -98,24 +98,30 @@ static bool run_atomic(struct hrana_call *c)
     c->message.no_keys = keys_off;
     next += next < r->n_steps && r->steps[next].statement.class.verb == SQL_ROLLBACK;
     c->options.close = closes && next == r->n_steps;
+    next += next < r->n_steps && r->steps[next].statement.class.verb == SQL_PRAGMA;
+    /* The engine then reports shadowed names, as temp_guard.c does for other steps. */
+    c->options.transaction_temp = closes && next == r->n_steps;
     return true;
 }
 
-/* How many steps from the current one can share a call. A sequence has only one result. */
-static size_t run_count_steps(const struct hrana_call *c)
+/* A sequence has only one result. */
+void hrana_call_next(struct hrana_call *c)
 {
     const struct hrana_request *r = c->encoder.request;
+    bool with_control = false; /* the layer keeps such a script together */
     size_t n = 0;
 
     for (size_t i = c->encoder.at.step; r->type == HRANA_SEQUENCE && i < r->n_steps;
          i++, n++) {
         const struct hrana_statement *s = &r->steps[i].statement;
 
-        if (s->error.code || sql_verb_is_control(s->class.verb) ||
-            migration_concerns(c, s))
+        if (s->error.code || (sql_verb_is_control(s->class.verb) && !with_control) ||
+            migration_concerns(c, s) || (n > 0 && temp_guard_concerns(c, s)))
             break;
+        with_control |= !r->alters_column &&
+                        (s->class.verb == SQL_ATTACH || sql_creates_temp(&s->class));
     }
-    return n > 0 ? n : 1;
+    hrana_call_steps(c, n > 0 ? n : 1);
 }
 
 /* Drivers go on sending a transaction's statements without checking that it is open. */
@@ -142,7 +148,7 @@ static void run_statement(struct hrana_call *c, struct hrana_statement *s)
             s->message.sql = (char *)"BEGIN IMMEDIATE";
     }
     baton_restore_savepoint(stream, &s->class, &c->x->arena);
-    if (!migration_step(c)) hrana_call_steps(c, run_count_steps(c));
+    if (!migration_step(c) && !temp_guard_step(c)) hrana_call_next(c);
 }
 
 static void run_step(struct hrana_call *c)
@@ -188,7 +194,7 @@ static void run_end_pipeline(struct hrana_call *c)
         hrana_call_sql(c, "ROLLBACK", run_ignore);
     } else if (state->phase == PHASE_PENDING &&
                router_has_older_nodes(backend_of(c->x)->router, DB_RULES_CONNECTIONS)) {
-        hrana_call_sql(c, "SELECT 1",
+        hrana_call_sql(c, "SELECT 1 FROM (VALUES (1))",
                        run_ignore); /* they can only continue an open one */
     }
 }

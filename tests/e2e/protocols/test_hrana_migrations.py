@@ -49,11 +49,11 @@ def test_alter_column_keeps_generated_values(s):
 
 
 def test_alter_column_keeps_keys_in_any_kind_of_request(s):
-    s("CREATE TABLE o(id integer PRIMARY KEY AUTOINCREMENT, u text UNIQUE ON CONFLICT IGNORE)", "INSERT INTO o VALUES(1, 'a')")
+    s("CREATE TABLE o(id integer PRIMARY KEY AUTOINCREMENT, u text UNIQUE ON CONFLICT IGNORE COLLATE NOCASE)", "INSERT INTO o VALUES(1, 'a')")
     alter = "ALTER TABLE o ALTER COLUMN id TO id integer NOT NULL REFERENCES t -- note"
     assert s(alter, sequence(alter), transaction("ALTER TABLE o ALTER COLUMN u TO u text NOT NULL")) == ["ok", "ok", ["ok"] * 3 + [None]]
     assert s.values("SELECT sql FROM sqlite_schema WHERE name = 'o'") == [
-        "CREATE TABLE o(id integer NOT NULL REFERENCES t PRIMARY KEY AUTOINCREMENT, u text NOT NULL UNIQUE ON CONFLICT IGNORE)"]
+        "CREATE TABLE o(id integer NOT NULL REFERENCES t PRIMARY KEY AUTOINCREMENT, u text NOT NULL COLLATE NOCASE UNIQUE ON CONFLICT IGNORE)"]
     assert s("ALTER TABLE t ALTER COLUMN b TO b CHECK (0)", "ALTER TABLE t ALTER COLUMN b TO b NOT NULL") == ["SQLITE_CONSTRAINT", "ok"]
     assert s.values("SELECT * FROM c") + s.values("PRAGMA foreign_keys") == ["1", "1"]
 
@@ -75,3 +75,17 @@ def test_a_script_keeps_its_temp_table_and_counters(s):
     assert s(sequence("""CREATE TEMP TABLE keep AS SELECT a FROM c; DROP TABLE c; CREATE TABLE c(a); INSERT INTO c SELECT a FROM keep;
         INSERT INTO c VALUES(changes()); INSERT INTO c VALUES(last_insert_rowid()), (last_insert_rowid())""")) == ["ok"]
     assert s.values("SELECT * FROM c") + s.values("SELECT * FROM keep") == ["1", "1", "2", "3", "1"]
+
+
+def test_a_closing_stream_leaves_no_temp_object_that_would_be_missed(s):
+    def call(request):
+        return Stream(s.node)(request, CLOSE)[0]
+
+    shadow = "CREATE TEMP TABLE C(a)"
+    assert call(shadow) == call(sequence("SELECT 1;" + shadow)) == "SQLITE_ERROR"
+    assert "SQLITE_ERROR" in call(transaction(shadow))
+    assert call(sequence(shadow + "; DELETE FROM c; DROP TABLE c")) == call("CREATE TEMP TABLE other(a)") == "ok"
+    assert call("CREATE TEMP TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; END") == MISUSE
+    s("BEGIN", shadow, "DELETE FROM main.c")
+    assert s("COMMIT", CLOSE)[0] == "SQLITE_ERROR"
+    assert Stream(s.node).values("SELECT * FROM c") == ["1"]
