@@ -42,7 +42,7 @@ func (c *conn) adopt(r *rows) {
 		c.tx.begin = ""
 	}
 	if c.state.autocommit {
-		c.lost = false
+		c.lost, c.checkout.inherited = false, false
 		c.tx.done = c.tx.managed && wasOpen && r.failed
 	}
 }
@@ -88,18 +88,38 @@ func (c *conn) send(ctx context.Context, message []byte, query string, lazyBegin
 	}
 	if err != nil {
 		c.fail(err)
+		// In autocommit, abort marks the counters as unknown.
+		c.abort = c.abort || errors.Is(err, ErrOutcomeUnknown) || r == nil && errors.Is(err, ErrResultsLost)
 		return nil, err
 	}
 	if r.call != nil && !r.stateless {
-		c.streaming = r
+		c.streaming, r.call.Resumable = r, true
 	}
 	return r, nil
 }
 
 // settle reads the rest of a result that is still open, since the next request needs its state.
-func (c *conn) settle() {
-	for c.streaming != nil {
-		c.streaming.fetch()
+// A query whose own context has ended may be endless, so it gets only drainTime.
+func (c *conn) settle(ctx context.Context) {
+	r := c.streaming
+	if r == nil {
+		return
+	}
+	for r.call != nil && r.fetch(r.ctx) {
+	}
+	ctx, cancel := context.WithTimeout(ctx, drainTime)
+	defer cancel()
+	for r.call != nil && r.fetch(ctx) {
+		r.batches = []batch{{err: r.incomplete(r.ctx.Err().Error())}}
+	}
+	c.cancelStream()
+}
+
+// cancelStream stops a result that is still open, which aborts its transaction.
+func (c *conn) cancelStream() {
+	for r := c.streaming; c.streaming != nil; {
+		r.call.Cancel()
+		r.fetch(context.Background())
 	}
 }
 
@@ -107,7 +127,7 @@ func (c *conn) run(ctx context.Context, query string, args []driver.NamedValue) 
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	if c.settle(); c.tx.done {
+	if c.settle(ctx); c.tx.done || c.leftTx() && !betweenTransactions.MatchString(query) {
 		return nil, sql.ErrTxDone
 	}
 	if c.state.opaque == nil { // the server needs a state of its own to recognise a retry
@@ -137,14 +157,13 @@ func (c *conn) run(ctx context.Context, query string, args []driver.NamedValue) 
 
 // execute runs the application's SQL.
 func (c *conn) execute(ctx context.Context, query string, args []driver.NamedValue) (*rows, error) {
-	wasOpen, wasLost := c.inTransaction(), c.lost
 	c.checkout.statements++
 	r, err := c.run(ctx, query, args)
 	if err != nil {
 		ends := c.inTransaction() && endsTransaction.MatchString(query)
 		c.checkout.failed = true
-		c.checkout.abandoned = ends || !wasOpen || wasLost
-		if ends && c.lost && !c.tx.managed {
+		c.checkout.triedToEnd = c.checkout.triedToEnd || ends
+		if ends && (c.lost || ctx.Err() != nil) && !c.tx.managed {
 			c.rollback()
 		}
 	}
@@ -160,7 +179,7 @@ func (c *conn) QueryContext(ctx context.Context, query string, args []driver.Nam
 }
 
 func (c *conn) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
-	c.settle()
+	c.settle(ctx)
 	before := c.state.totalChanges
 	r, err := c.execute(ctx, query, args)
 	if err != nil {
@@ -168,6 +187,7 @@ func (c *conn) ExecContext(ctx context.Context, query string, args []driver.Name
 	}
 	defer r.Close()
 	if err := r.discard(); err != io.EOF {
+		c.cancelStream() // a failed Exec must not be committed
 		return nil, err
 	}
 	if c.state.totalChanges == before { // changes() may be that of an earlier statement
@@ -190,7 +210,7 @@ func (c *conn) Ping(ctx context.Context) error {
 
 func (c *conn) Close() error {
 	defer c.disconnect()
-	c.settle()
+	c.cancelStream()
 	c.finishRollback()
 	if c.inTransaction() || c.state.hasTemp {
 		c.cleanUp(appendFlag(c.request(context.Background(), 0), fieldClose, true))

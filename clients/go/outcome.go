@@ -23,6 +23,9 @@ var (
 	endsTransaction = regexp.MustCompile(`(?i)^` + blank + `(COMMIT|END|ROLLBACK)(\s+TRANSACTION)?[\s;]*$`)
 )
 
+// A migration may leave its tool's sql.Tx for statements that do not work in a transaction, and then begin another.
+var betweenTransactions = regexp.MustCompile(`(?i)^(` + blank + `(PRAGMA|VACUUM)\b[^;]*(;|$))*` + blank + `(BEGIN\b|(--.*)?$)`)
+
 func mayBeScript(query string) bool {
 	return strings.Contains(strings.TrimRight(query, "; \t\r\n"), ";")
 }

@@ -11,23 +11,24 @@ import (
 type checkout struct {
 	statements int
 	failed     bool
-	abandoned  bool // the application cannot be expected to end the open transaction
+	inherited  bool // an earlier checkout began the open transaction
+	triedToEnd bool // a COMMIT or ROLLBACK failed
 }
 
 // IsValid rolls back an abandoned transaction, which would swallow the next
 // user's writes. The connection is kept, because it holds PRAGMA settings.
 //
-// After a single statement the transaction stays open: a program with one
-// connection may send BEGIN, its statements and COMMIT through sql.DB.
+// A transaction that a single statement began stays open until the program ends
+// it: with one connection, it may send BEGIN, statements and COMMIT through sql.DB.
 func (c *conn) IsValid() bool {
-	if c.checkout.statements > 1 || c.checkout.abandoned {
+	if use := c.checkout; use.triedToEnd || !use.inherited && (use.statements > 1 || use.failed) {
 		c.rollback()
 	}
 	// On a new connection the name of a lost TEMP table could mean a real one, so an error must come first.
 	if c.state.tempLost && c.checkout.failed && !c.inTransaction() {
 		return false
 	}
-	c.checkout = checkout{}
+	c.checkout = checkout{inherited: c.inTransaction()}
 	return true
 }
 

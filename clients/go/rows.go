@@ -6,12 +6,18 @@ import (
 	"context"
 	"database/sql/driver"
 	"io"
+	"time"
 
 	"rqlited/internal/rpc"
 )
 
 // In a transaction, a result of up to this size is read at once, so that a broken call can be retried.
 const prefetchBytes = 4 << 20
+
+const drainTime = 20 * time.Second
+
+// errInterrupted means that a context ended, and that the call is still open.
+var errInterrupted = &Error{}
 
 // rows is the response stream of one call.
 type rows struct {
@@ -29,9 +35,12 @@ type rows struct {
 }
 
 // receive buffers one message. The status is read with the last message, so a complete call is not cancelled.
-func (r *rows) receive() *Error {
+func (r *rows) receive(ctx context.Context) *Error {
 	for call := r.call; ; {
-		message, err := call.Receive(r.ctx)
+		message, err := call.Receive(ctx)
+		if err == rpc.ErrInterrupted {
+			return errInterrupted
+		}
 		if err == io.EOF && r.state != nil {
 			r.call = nil
 			return nil
@@ -54,20 +63,27 @@ func (r *rows) receive() *Error {
 // prefetch reads until rows may be returned. A write in autocommit is acknowledged only by the call's status.
 func (r *rows) prefetch(inTransaction bool) *Error {
 	for {
-		err := r.receive()
+		err := r.receive(r.ctx)
 		if r.call == nil || r.columns != nil && (r.stateless || inTransaction && r.received > prefetchBytes) {
 			return err
 		}
 	}
 }
 
+func (r *rows) incomplete(reason string) *Error {
+	return &Error{Message: "the result is incomplete; run the query again: " + reason, kind: ErrUnavailable, cause: rpc.ContextError(r.ctx)}
+}
+
 // fetch buffers one more message of a result that is being returned, or its failure.
-func (r *rows) fetch() {
-	e := r.receive()
+// It returns false if the context ended and the call is still open.
+func (r *rows) fetch(ctx context.Context) (ok bool) {
+	e := r.receive(ctx)
+	if e == errInterrupted {
+		return false
+	}
 	if e != nil {
 		if e.Code == 0 && e.kind != ErrConflict {
-			message := "the result is incomplete; run the query again: " + e.Message
-			e = &Error{Message: message, kind: ErrUnavailable, cause: rpc.ContextError(r.ctx)}
+			e = r.incomplete(e.Message)
 		}
 		r.batches = append(r.batches, batch{err: e})
 	}
@@ -78,6 +94,7 @@ func (r *rows) fetch() {
 			c.tx.done = c.tx.done || c.tx.begin != "" // the rows came from a snapshot that cannot be continued
 		}
 	}
+	return true
 }
 
 func (r *rows) parse(message []byte) (ok bool) {
@@ -136,8 +153,8 @@ func (r *rows) advance() error {
 			}
 		case r.call == nil:
 			return io.EOF
-		default:
-			r.fetch()
+		case !r.fetch(r.ctx):
+			return r.incomplete(r.ctx.Err().Error())
 		}
 	}
 }
@@ -168,8 +185,12 @@ func (r *rows) Next(dest []driver.Value) error {
 }
 
 // Close reads a result in a transaction to its end, because cancelling it would abort the transaction.
+// If the context has ended, that is left to the next request.
 func (r *rows) Close() (err error) {
 	for r.conn.streaming == r {
+		if r.ctx.Err() != nil {
+			return nil
+		}
 		if e := r.discard(); e != io.EOF {
 			err = e
 		}

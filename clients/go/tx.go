@@ -26,6 +26,9 @@ type unawaitedRollback struct {
 	message []byte
 }
 
+// leftTx reports whether SQL has ended the transaction of the open sql.Tx.
+func (c *conn) leftTx() bool { return c.tx.managed && c.tx.begin == "" && !c.inTransaction() }
+
 func (c *conn) Begin() (driver.Tx, error) {
 	return c.BeginTx(context.Background(), driver.TxOptions{})
 }
@@ -35,8 +38,7 @@ func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	if c.settle(); c.inTransaction() || c.tx.managed {
-		c.checkout.abandoned = c.lost
+	if c.settle(ctx); c.inTransaction() || c.tx.managed {
 		return nil, sqliteError(1, "cannot start a transaction within a transaction")
 	}
 	if sql.IsolationLevel(options.Isolation) == sql.LevelLinearizable {
@@ -68,7 +70,7 @@ type tx struct {
 func (t tx) Commit() error {
 	c := t.conn
 	defer t.Rollback()
-	switch c.settle(); {
+	switch c.settle(t.ctx); {
 	case c.tx.begin != "" && !c.tx.done:
 		return nil
 	case !c.inTransaction():
@@ -89,7 +91,7 @@ func (t tx) Rollback() error {
 }
 
 func (c *conn) rollback() {
-	if c.settle(); !c.inTransaction() {
+	if c.cancelStream(); !c.inTransaction() {
 		return
 	}
 	c.finishRollback()
@@ -102,6 +104,7 @@ func (c *conn) rollback() {
 		c.adopt(r)
 	}
 	c.detach, c.abort, c.lost = !c.state.autocommit, false, false
+	c.checkout.inherited = false
 }
 
 // finishRollback repeats an unawaited ROLLBACK that failed. Its response has normally arrived by now.

@@ -116,19 +116,69 @@ func TestAbandonedTransactionDoesNotReachTheNextUser(t *testing.T) {
 		func() {
 			fails(t, errorOf(db.Exec("BEGIN; DELETE FROM t; DELETE FROM absent; COMMIT")), "no such table")
 		},
-		func() {
-			each(db, "BEGIN", "DELETE FROM t")
-			brief, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
-			defer cancel()
-			is(t, errorOf(db.ExecContext(brief, endless+" WHERE i < 0")), context.DeadlineExceeded)
-			is(t, db.Ping(), rqlited.ErrConflict)
-		},
 	} {
 		abandon()
 		db.MustExec(insert, i)
 		equal(t, one(other, "SELECT count(*) FROM t"), int64(i+1))
 	}
 	equal(t, one(db, "PRAGMA foreign_keys"), int64(1))
+}
+
+func TestPoolKeepsATransactionOfAnEarlierCheckout(t *testing.T) {
+	db := openSingle("")
+	each(db, "BEGIN", "INSERT INTO t(v) VALUES (1)")
+	conn := must(db.Conn(ctx))
+	is(t, conn.PingContext(ctx), nil)
+	each(conn, "SELECT 1")
+	conn.Close()
+	db.MustExec(insert, 2)
+	equal(t, one(db, contents), "1,2")
+
+	brief, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+	defer cancel()
+	conn = must(db.Conn(ctx))
+	is(t, errorOf(conn.ExecContext(brief, endless+" WHERE i < 0")), context.DeadlineExceeded)
+	conn.Close()
+	for i := 0; i < 2; i++ {
+		is(t, errorOf(db.Exec(insert, 3)), rqlited.ErrConflict)
+		fails(t, errorOf(db.Begin()), "within a transaction")
+	}
+	db.MustExec("ROLLBACK")
+	equal(t, one(db, contents), "")
+}
+
+func TestTxThatSQLEndedDoesNotAutocommit(t *testing.T) {
+	db := open("")
+	for _, end := range []string{"ROLLBACK", "COMMIT", "SELECT 1; END"} {
+		tx := db.MustBegin()
+		each(tx, end, "PRAGMA foreign_keys=ON; -- a")
+		is(t, errorOf(tx.Exec(insert, 1)), sql.ErrTxDone)
+		is(t, errorOf(tx.Exec("PRAGMA foreign_keys=ON;"+insert, 1)), sql.ErrTxDone)
+		is(t, tx.Commit(), sql.ErrTxDone)
+	}
+	equal(t, one(db, contents), "")
+}
+
+func TestCancellingOpenRowsKeepsTheTransaction(t *testing.T) {
+	db := openSingle("")
+	abandonRows := func(tx *sqlx.Tx, limit int) {
+		query, cancel := context.WithCancel(ctx)
+		rows := must(tx.QueryContext(query, "SELECT zeroblob(10000) FROM ("+endless+" LIMIT ?)", limit))
+		equal(t, rows.Next(), true)
+		cancel()
+		is(t, rows.Close(), nil)
+	}
+	tx := db.MustBegin()
+	tx.MustExec(insert, 1)
+	abandonRows(tx, -1)
+	is(t, tx.Rollback(), nil)
+
+	tx = db.MustBegin()
+	abandonRows(tx, 1200)
+	tx.MustExec(insert, 2)
+	abandonRows(tx, 1200)
+	is(t, tx.Commit(), nil)
+	equal(t, one(db, contents), "2")
 }
 
 func TestOptimisticTransactionsLeaveTheLeaseFree(t *testing.T) {

@@ -224,6 +224,19 @@ func TestOutcomeIsUnknownIfTheSQLMayCommit(t *testing.T) {
 	}
 }
 
+func TestUnknownOutcomeInvalidatesTheCounters(t *testing.T) {
+	db := mockDB(t, startMock(t, func(x exchange) {
+		if equal(t, x.request.Abort, x.number == 3); x.number < 3 {
+			x.socket.Close()
+		} else {
+			succeed(x)
+		}
+	}).address+noRetries)
+	is(t, errorOf(db.Exec("SELECT 1")), rqlited.ErrUnavailable)
+	is(t, errorOf(db.Exec(insert, 1)), rqlited.ErrOutcomeUnknown)
+	each(db, "SELECT 1", "SELECT 1")
+}
+
 func TestReadTransactionAwaitsOnlyItsReads(t *testing.T) {
 	requests, committed := make(chan string, 3), make(chan struct{})
 	db := mockDB(t, startMock(t, func(x exchange) {

@@ -27,6 +27,9 @@ const (
 
 var errTruncated = errors.New("the response is truncated")
 
+// ErrInterrupted means that the context ended while a resumable call was being read.
+var ErrInterrupted = errors.New("the read was interrupted")
+
 // Status is a gRPC status other than OK.
 type Status struct {
 	Code    int
@@ -44,6 +47,8 @@ func (s HTTPStatus) Error() string { return "the response is not gRPC: HTTP stat
 type Call struct {
 	// MaxSilence is how long the server may send nothing, in spite of a ping.
 	MaxSilence time.Duration
+	// Resumable keeps the call open when the context of Receive ends.
+	Resumable bool
 
 	conn       *Conn
 	id         uint32
@@ -154,7 +159,13 @@ func (call *Call) Receive(ctx context.Context) ([]byte, error) {
 		if call.uncredited > streamWindow/2 { // the message may exceed the window
 			call.credit(call.uncredited)
 		}
-		call.wait()
+		if !call.Resumable {
+			call.wait()
+		} else if ctx.Err() != nil {
+			return nil, ErrInterrupted
+		} else {
+			call.conn.readFrame()
+		}
 	}
 }
 
