@@ -82,21 +82,17 @@ func (c *Conn) Start(ctx context.Context, method string, message []byte, maxSile
 
 func (call *Call) sendHeaders(ctx context.Context, method string) {
 	c := call.conn
-	c.encoder.WriteField(hpack.HeaderField{Name: ":path", Value: method})
-	for _, field := range c.headers {
-		c.encoder.WriteField(field)
-	}
+	c.encoder.begin(method)
 	if deadline, ok := ctx.Deadline(); ok {
 		if ms := deadline.Sub(c.lastStart).Milliseconds() + 2; 0 < ms && ms <= maxTimeoutMs { // never expires before ours
 			c.encoder.WriteField(hpack.HeaderField{Name: "grpc-timeout", Value: strconv.FormatInt(ms, 10) + "m", Sensitive: true})
 		}
 	}
-	block := &c.headerBlock
+	block := &c.encoder.block
 	c.framer.WriteHeaders(http2.HeadersFrameParam{StreamID: call.id, EndHeaders: block.Len() <= frameBytes, BlockFragment: block.Next(frameBytes)})
 	for block.Len() > 0 {
 		c.framer.WriteContinuation(call.id, block.Len() <= frameBytes, block.Next(frameBytes))
 	}
-	block.Reset()
 }
 
 func (call *Call) sendBody(body []byte) {
@@ -242,8 +238,8 @@ func (call *Call) end(err error) {
 // handle returns an error only if the whole connection is broken.
 func (call *Call) handle(frame http2.Frame) error {
 	switch f := frame.(type) {
-	case *http2.MetaHeadersFrame:
-		call.handleHeaders(f)
+	case *http2.HeadersFrame, *http2.ContinuationFrame:
+		call.handleHeaders(call.conn.decoder.fields, call.conn.decoder.endsStream)
 	case *http2.DataFrame:
 		if call.uncredited += int(f.Length); !call.responded || call.uncredited > streamWindow {
 			return errors.New("unexpected DATA frame")
@@ -263,30 +259,30 @@ func (call *Call) handle(frame http2.Frame) error {
 	return nil
 }
 
-func (call *Call) handleHeaders(f *http2.MetaHeadersFrame) {
-	status, first := f.PseudoValue("status"), !call.responded
-	if first && strings.HasPrefix(status, "1") && !f.StreamEnded() {
+func (call *Call) handleHeaders(fields []hpack.HeaderField, last bool) {
+	status, first := lookUp(fields, ":status"), !call.responded
+	if first && strings.HasPrefix(status, "1") && !last {
 		return
 	}
 	call.responded = true
-	code := lookUp(f.Fields, "grpc-status")
+	code := lookUp(fields, "grpc-status")
 	switch {
-	case f.StreamEnded() && code != "" && code != "0":
-		s := &Status{Message: lookUp(f.Fields, "grpc-message")}
+	case last && code != "" && code != "0":
+		s := &Status{Message: lookUp(fields, "grpc-message")}
 		s.Code, _ = strconv.Atoi(code)
 		if s.Message == "" {
 			s.Message = "gRPC status " + code
 		} else if text, err := url.PathUnescape(s.Message); err == nil {
 			s.Message = text
 		}
-		call.trailers = f.Fields
+		call.trailers = append(call.trailers, fields...)
 		call.end(s)
-	case first && (status != "200" || !strings.HasPrefix(lookUp(f.Fields, "content-type"), "application/grpc")):
+	case first && (status != "200" || !strings.HasPrefix(lookUp(fields, "content-type"), "application/grpc")):
 		call.reset(HTTPStatus(status))
-	case f.StreamEnded() && code == "0":
-		call.trailers = f.Fields
+	case last && code == "0":
+		call.trailers = append(call.trailers, fields...)
 		call.end(io.EOF)
-	case f.StreamEnded() || !first:
+	case last || !first:
 		call.reset(errTruncated)
 	}
 }

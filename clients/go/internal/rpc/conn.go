@@ -38,14 +38,13 @@ var ErrRefused = errors.New("the node is closing the connection")
 
 // Conn is an HTTP/2 connection.
 type Conn struct {
-	socket      socket
-	in          *bufio.Reader
-	out         bytes.Buffer
-	framer      *http2.Framer
-	encoder     *hpack.Encoder
-	smallBody   [1024]byte
-	headerBlock bytes.Buffer
-	headers     []hpack.HeaderField // of every call
+	socket    socket
+	in        *bufio.Reader
+	out       bytes.Buffer
+	framer    *http2.Framer
+	encoder   headerWriter
+	decoder   headerReader
+	smallBody [1024]byte
 
 	calls         []*Call // open ones
 	nextID        uint32
@@ -79,19 +78,19 @@ func Dial(ctx context.Context, address string, security *tls.Config, authorizati
 	c.socket = socket{Conn: stream, raw: raw, ping: c.ping}
 	c.socket.SetReadDeadline(time.Now())
 	c.in = bufio.NewReaderSize(&c.socket, 2*frameBytes)
-	c.encoder = hpack.NewEncoder(&c.headerBlock)
+	c.encoder.Encoder = hpack.NewEncoder(&c.encoder.block)
+	c.decoder.Decoder = hpack.NewDecoder(headerTableBytes, c.decoder.add)
 	c.framer = http2.NewFramer(&c.out, c.in)
-	c.framer.ReadMetaHeaders = hpack.NewDecoder(headerTableBytes, nil)
 	c.framer.SetReuseFrames()
-	c.headers = []hpack.HeaderField{
+	c.encoder.common = []hpack.HeaderField{
 		{Name: ":method", Value: "POST"}, {Name: ":scheme", Value: scheme}, {Name: ":authority", Value: address},
 		{Name: "content-type", Value: "application/grpc"}, {Name: "te", Value: "trailers"},
 	}
 	if security != nil && security.ServerName != "" {
-		c.headers[2].Value = security.ServerName
+		c.encoder.common[2].Value = security.ServerName
 	}
 	if authorization != "" {
-		c.headers = append(c.headers, hpack.HeaderField{Name: "authorization", Value: authorization})
+		c.encoder.common = append(c.encoder.common, hpack.HeaderField{Name: "authorization", Value: authorization})
 	}
 	c.out.WriteString(http2.ClientPreface)
 	c.framer.WriteSettings(http2.Setting{ID: http2.SettingEnablePush}, http2.Setting{ID: http2.SettingInitialWindowSize, Val: streamWindow})
@@ -212,6 +211,10 @@ func (c *Conn) handle(frame http2.Frame) error {
 		}
 	case *http2.PushPromiseFrame:
 		return errors.New("unexpected server push")
+	case headerFrame:
+		if err := c.decoder.read(f); err != nil || !f.HeadersEnded() {
+			return err
+		}
 	}
 	id := frame.Header().StreamID
 	if id >= c.nextID || id != 0 && id%2 == 0 {
@@ -229,6 +232,7 @@ func (c *Conn) apply(setting http2.Setting) error {
 	switch setting.ID {
 	case http2.SettingHeaderTableSize:
 		c.encoder.SetMaxDynamicTableSize(setting.Val)
+		c.encoder.cachedMethod = ""
 	case http2.SettingMaxConcurrentStreams:
 		c.maxCalls = setting.Val
 	case http2.SettingInitialWindowSize:
