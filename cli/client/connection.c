@@ -51,11 +51,18 @@ static enum err connection_update(struct connection *c, const json_t *report,
     if (!copy) return why_set(why, ERR_NOMEM, "out of memory");
     free(c->state);
     c->state = copy;
-    c->detach = false;
+    c->detach = c->abort = false;
     c->in_transaction = !json_is_true(json_object_get(report, "autocommit"));
     c->has_temp =
         json_object_get(report, "has_temp") || json_object_get(report, "temp_lost");
     return conn_settings_parse(&c->settings, settings ? settings : "", why);
+}
+
+static bool connection_outcome_is_unknown(const struct connection *c,
+                                          const struct client_reply *reply)
+{
+    if (c->failure != CONNECTION_NO_REPORT) return c->failure == CONNECTION_UNKNOWN;
+    return reply->doubtful || reply->status == 200 || reply->status >= 500;
 }
 
 static enum err connection_exchange(struct connection *c, struct client *client,
@@ -68,9 +75,9 @@ static enum err connection_exchange(struct connection *c, struct client *client,
     c->failure = CONNECTION_NO_REPORT;
     c->sqlite_code = 0;
     /* tx=- makes an older node refuse the request instead of ignoring the state. */
-    if (asprintf(&path, "%s%ctx=-&connection=%s&connection_options=%s%s", request.path,
+    if (asprintf(&path, "%s%ctx=-&connection=%s&connection_options=%s%s%s", request.path,
                  strchr(request.path, '?') ? '&' : '?', c->state ? c->state : "",
-                 c->detach ? "detach," : "", option) < 0)
+                 c->detach ? "detach," : "", c->abort ? "abort," : "", option) < 0)
         return why_set(why, ERR_NOMEM, "out of memory");
     request.path = path;
     if (request.effect == CLIENT_WRITES_ONCE) {
@@ -81,11 +88,14 @@ static enum err connection_exchange(struct connection *c, struct client *client,
     enum err e = client_send(client, &request, reply, why);
 
     free(path);
-    if (e) return e;
-    json_t *report = connection_parse_report(&reply->body);
+    if (!e) {
+        json_t *report = connection_parse_report(&reply->body);
 
-    e = connection_update(c, report, why);
-    json_decref(report);
+        e = connection_update(c, report, why);
+        json_decref(report);
+    }
+    if (request.effect != CLIENT_READS && !c->in_transaction)
+        c->abort |= connection_outcome_is_unknown(c, reply);
     return e;
 }
 

@@ -21,6 +21,7 @@ struct connection { /* starts zeroed */
     char *state;    /* owned; NULL if the server has no connections */
     bool in_transaction, has_temp;
     bool detach;       /* the next request drops the transaction from the state */
+    bool abort;        /* the next request marks the counters as unknown */
     uint64_t settings; /* conn_settings.h */
 
     /* Of the last request. */

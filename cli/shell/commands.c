@@ -242,6 +242,10 @@ static void commands_query_schema(struct session *s, const char *select, const c
     buf_init(&sql, 0);
     s->shows_sql =
         s->style.mode == RENDER_LIST && strncmp(select, "SELECT sql ", 11) == 0;
+    if (s->connection.has_temp) /* the offset sorts TEMP objects last */
+        buf_append_str(&sql, "WITH sqlite_master AS (SELECT rowid AS rowid, * FROM "
+                             "main.sqlite_master UNION ALL SELECT rowid + (1 << 62), * "
+                             "FROM temp.sqlite_master) ");
     buf_append_str(&sql, select);
     if (*pattern) buf_printf(&sql, " AND %s LIKE '", name);
     for (const char *p = pattern; *p; p++) {

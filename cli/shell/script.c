@@ -28,6 +28,7 @@ void script_init(struct script *sc, struct session *s)
     *sc = (struct script){.session = s, .ends = !s->transaction.open && s->reading <= 1};
     buf_init(&sc->pending, 0);
     buf_init(&sc->held, 0);
+    past_init(&sc->behind);
     sqltext_init(&sc->state);
 }
 
@@ -47,6 +48,7 @@ void script_fini(struct script *sc)
 {
     if (!sc->looks && script_is_outermost(sc)) keys_end(sc->session);
     transaction_clear(&sc->looked_at);
+    past_fini(&sc->behind);
     free(sc->last_query);
     buf_fini(&sc->pending);
     buf_fini(&sc->held);
@@ -114,8 +116,15 @@ static void script_look_at(struct script *sc, const char *sql)
     /* A dump without its transaction: only a load leaves other tables their counters. */
     sc->together |= sc->emptied && dumped_tells_counter(sql);
     sc->emptied |= !t->open && dumped_empties_counters(sql);
+    if (!t->open && past_drops(&sc->behind, sql)) return;
+    sc->together |= past_asks(&sc->behind, t, sql) != TRANSACTION_FREE ||
+                    past_ties(&sc->behind, t, sql) != TRANSACTION_FREE;
+    past_learn(&sc->behind, sql);
+    if (!t->open && transaction_ties(sql) == TRANSACTION_TEMPORARY) transaction_imply(t);
     if (transaction_take(t, sql, &turn, NULL)) return; /* there is too little memory */
     if (turn != TRANSACTION_COMMIT && turn != TRANSACTION_ROLLBACK) return;
+    if (turn == TRANSACTION_ROLLBACK && transaction_undo_at_end(t, NULL)) return;
+    past_add(&sc->behind, t->statements, t->n);
     transaction_clear(t);
 }
 
@@ -133,6 +142,11 @@ static void script_fail_apart(struct session *s, enum transaction_ties ties)
                  session_has_connection(s) ? "" : ", or upgrade the server");
 }
 
+static bool script_is_buffered(const struct script *sc)
+{
+    return !sc->by_hand && !sc->session->unbuffered;
+}
+
 /* Outside a transaction: begin an implied one if the statement needs it. Returns false after
  * refusing the statement. */
 static bool script_keep_together(struct script *sc, const char *sql)
@@ -143,17 +157,15 @@ static bool script_keep_together(struct script *sc, const char *sql)
     const char *at = sql;
 
     if (script_only_tidies(sql) || sqltext_skip(&at, "DETACH")) return true;
-    if (connected && (sc->by_hand || s->unbuffered) && !sqltext_skip(&at, "ATTACH"))
-        return true;
+    if (connected && !script_is_buffered(sc) && !sqltext_skip(&at, "ATTACH")) return true;
     if (sc->typed && temporary) {
         script_fail_apart(s, TRANSACTION_TEMPORARY);
         session_stop(s);
     }
     if (sc->typed) return !temporary;
-    if (sc->together || temporary || script_opens_schema(sql) ||
-        (!connected && transaction_sets(sql))) {
+    if (sc->together || temporary || script_opens_schema(sql) || transaction_sets(sql)) {
         transaction_imply(&s->transaction);
-    } else if (!connected && transaction_defers(sql)) {
+    } else if (transaction_defers(sql)) {
         transaction_imply(&s->transaction);
         s->transaction.brief = true;
     }
@@ -230,7 +242,9 @@ static bool script_may_be_needed(const struct script *sc)
     const struct transaction *t = &sc->session->transaction;
 
     return sc->session->knows_nofk && !t->doomed && !t->told &&
-           script_would_lose(sc->session);
+           !(sc->looked && script_is_last(sc)) &&
+           (script_is_buffered(sc) ? past_outlives(t->statements, t->n)
+                                   : script_would_lose(sc->session));
 }
 
 /* What a script has set holds for the rest of it, too, even behind ROLLBACK. */
@@ -239,7 +253,7 @@ static bool script_stays_set(const struct script *sc)
     const struct transaction *t = &sc->session->transaction;
     bool set = false;
 
-    if (session_has_connection(sc->session)) return false;
+    if (session_has_connection(sc->session) && !script_is_buffered(sc)) return false;
     for (size_t i = 0; i < t->n && !sc->typed && sc->session->knows_nofk; i++)
         set = set || transaction_sets(t->statements[i]);
     return set;
@@ -420,7 +434,7 @@ static bool script_begins_live(const struct script *sc, const char *sql)
 {
     const struct session *s = sc->session;
 
-    return (sc->by_hand || s->unbuffered) && !sc->behind_error && !s->transaction.open &&
+    return !script_is_buffered(sc) && !sc->behind_error && !s->transaction.open &&
            s->keys.wish == KEYS_AS_THEY_ARE && transaction_begins(sql);
 }
 
@@ -1055,6 +1069,14 @@ static int script_status_of(const char *farewell)
     return (int)(strtol(farewell + strcspn(farewell, " \t\r\n;"), NULL, 10) & 0xff);
 }
 
+/* Nothing is run yet. */
+static void script_look_at_command(struct script *sc, const char *command)
+{
+    script_end(sc);
+    if (strncasecmp(command, ".read", 5) == 0 || strncasecmp(command, ".rest", 5) == 0)
+        sc->together |= past_has_temporary(&sc->behind); /* a file may need anything */
+}
+
 /* The script is stopped.  What a person goes on to type must not fall out of his transaction. */
 static void script_doom(struct script *sc)
 {
@@ -1088,7 +1110,7 @@ static void script_take_line(struct script *sc, const char *line, size_t len)
         sc->over = true;
         if (!sc->looks) sc->session->exit_status = script_status_of(command);
     } else if (sc->looks) {
-        script_end(sc);
+        script_look_at_command(sc, command);
     } else {
         script_run_command(sc, command);
     }
@@ -1308,6 +1330,12 @@ void script_finish(struct script *sc)
     s->stopped = true;
 }
 
+static bool script_may_write(const char *line)
+{
+    return strcasestr(line, "INTO") || strcasestr(line, "UPDATE") ||
+           strcasestr(line, "DELETE");
+}
+
 void script_look(struct script *sc, FILE *f)
 {
     off_t at = ftello(f);
@@ -1315,15 +1343,19 @@ void script_look(struct script *sc, FILE *f)
     char *line = NULL;
     size_t cap = 0;
     ssize_t len;
-    bool may_ask = false;
+    bool may_ask = false, writes = false;
 
     if (at < 0) return; /* a pipe */
     if (newlines_cr_is_data(f)) sc->breaks = SCRIPT_UNIX;
     (void)fseeko(f, at, SEEK_SET); /* a failure is reported below */
     script_init(&ahead, sc->session);
-    while (!may_ask && getline(&line, &cap, f) >= 0)
-        may_ask = strcasestr(line, "sqlite_sequence");
-    may_ask = may_ask && fseeko(f, at, SEEK_SET) == 0;
+    while (!may_ask && getline(&line, &cap, f) >= 0) {
+        may_ask = transaction_may_ask(line) || strcasestr(line, "sqlite_sequence");
+        writes = writes || script_may_write(line);
+    }
+    if (sc->session->knows_nofk && (may_ask || writes))
+        session_learn(sc->session, &ahead.behind);
+    may_ask = (may_ask || ahead.behind.askers.len > 0) && fseeko(f, at, SEEK_SET) == 0;
     ahead.looks = true;
     while (may_ask && !ahead.together && !ahead.over &&
            (len = script_read_line(&ahead, &line, &cap, f)) >= 0)

@@ -23,6 +23,7 @@
 #include <stdio.h>
 
 #include "cli/shell/pasted.h"
+#include "cli/text/past.h"
 #include "cli/text/sqltext.h"
 #include "cli/text/transaction.h"
 #include "core/base/buf.h"
@@ -53,12 +54,13 @@ struct script {
      * values, and means LF, as the sqlite3 shell reads it. */
     enum { SCRIPT_UNKNOWN, SCRIPT_WINDOWS, SCRIPT_UNIX } breaks; /* of its lines so far */
 
-    bool together; /* it is a dump without BEGIN: all statements go in one request */
+    bool together; /* all statements go in one request */
     bool ends;     /* the transaction that is implied in it or in one that it reads */
     bool looked;   /* ahead: it is known what its statements need */
     bool looks;    /* runs nothing, and finds out about together */
     bool emptied;  /* the counters, outside a transaction, by what it looked at */
     struct transaction looked_at; /* or, of one that is typed, what was left out */
+    struct past behind;           /* what it looked at before that */
     unsigned lines;               /* taken so far */
     bool over;                    /* it said .quit */
 };

@@ -855,7 +855,10 @@ static void session_tell_beginning(struct session *s)
 
     while (i < t->n && sqltext_kind(t->statements[i]) == SQLTEXT_TRANSACTS) i++;
     if (t->implied && i < t->n)
-        session_fail_with(s, "the script is one transaction from here on",
+        session_fail_with(s,
+                          dumped_needs_load(t, false) && !session_owes_rows(s)
+                              ? "nothing was done from here on"
+                              : "the script is one transaction from here on",
                           t->statements[i]);
 }
 
@@ -1102,7 +1105,8 @@ enum session_sql session_commit(struct session *s)
                             session_exports_to(s->once_owed == 1 ? stdout : s->output));
 
     if (!write) return session_commit_at_once(s);
-    if (s->settings && !s->gathers && !session_needs_load(s))
+    if (s->settings && !(s->gathers && transaction_has_temporary(t)) &&
+        !session_needs_load(s))
         return live_run_gathered(s) ? SESSION_SQL_DONE : SESSION_SQL_FAILED;
     session_fail_with(s,
                       "not run, as what is temporary ties a write to the rows before it, "
@@ -1228,7 +1232,8 @@ json_t *session_ask(struct session *s, const char *sql)
     return rows;
 }
 
-int64_t session_probe(struct session *s, const char *sql)
+/* Queries outside the connection, and reports no error. The caller owns the rows, if any. */
+static json_t *session_probe_rows(struct session *s, const char *sql)
 {
     struct client_reply reply = {0};
     json_t *json = NULL;
@@ -1244,14 +1249,39 @@ int64_t session_probe(struct session *s, const char *sql)
     if (!buf_error(&path) && !client_send(s->client, &request, &reply, NULL))
         (void)!json_read(&json, (const char *)reply.body.data, reply.body.len, NULL);
     const json_t *result = json_array_get(json_object_get(json, "results"), 0);
-    const json_t *value =
-        json_array_get(json_array_get(json_object_get(result, "values"), 0), 0);
-    int64_t number = json_is_integer(value) ? json_integer_value(value) : -1;
+    json_t *rows = json_incref(json_object_get(result, "values"));
 
     buf_fini(&path);
     json_decref(json);
     client_reply_fini(&reply);
+    return rows;
+}
+
+int64_t session_probe(struct session *s, const char *sql)
+{
+    json_t *rows = session_probe_rows(s, sql);
+    const json_t *value = json_array_get(json_array_get(rows, 0), 0);
+    int64_t number = json_is_integer(value) ? json_integer_value(value) : -1;
+
+    json_decref(rows);
     return number;
+}
+
+void session_learn(struct session *s, struct past *p)
+{
+    /* All of it only where something may ask. */
+    static const char SQL[] =
+        "SELECT sql FROM sqlite_schema WHERE type='view' OR sql LIKE '%WITHOUT%ROWID%' "
+        "OR "
+        "sql LIKE '%IGNORE%' OR EXISTS(SELECT 1 FROM sqlite_schema WHERE sql LIKE "
+        "'%changes%' OR sql LIKE '%last_insert_rowid%')";
+    json_t *rows = session_probe_rows(s, SQL);
+
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const char *sql = json_string_value(json_array_get(json_array_get(rows, i), 0));
+        if (sql) past_learn(p, sql);
+    }
+    json_decref(rows);
 }
 
 /* --- foreign keys ----------------------------------------------------------------- */

@@ -14,6 +14,7 @@
 #include "cli/shell/keys.h"
 #include "cli/shell/live.h"
 #include "cli/shell/settings.h"
+#include "cli/text/past.h"
 #include "cli/text/render.h"
 #include "cli/text/sqltext.h"
 #include "cli/text/transaction.h"
@@ -246,6 +247,9 @@ bool session_flush(struct session *s);
 
 /* Query one integer outside the connection. Returns -1 after a failure, without reporting it. */
 int64_t session_probe(struct session *s, const char *sql);
+
+/* Adds the schema's tables, views and triggers to p. */
+void session_learn(struct session *s, struct past *p);
 
 /* Ask db/query, as the commands do that show tables. */
 void session_query(struct session *s, const char *sql);

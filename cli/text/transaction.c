@@ -286,6 +286,12 @@ bool transaction_has_temporary(const struct transaction *t)
     return false;
 }
 
+bool transaction_may_ask(const char *text)
+{
+    return strcasestr(text, "changes") || strcasestr(text, "last_insert_rowid") ||
+           strcasestr(text, "temp") || strcasestr(text, "attach");
+}
+
 /* CREATE VIEW v AS SELECT changes(): not it asks, but who uses what it makes. */
 static bool transaction_asks_later(const char *sql)
 {
@@ -304,24 +310,67 @@ static bool transaction_asks_later(const char *sql)
     return !sqltext_skip(&at, "AS");
 }
 
-/* A table of the same name would have columns between the parentheses. */
-static bool transaction_calls(const char *sql, const char *function)
+/* By a function, which has no arguments: a table of that name has its columns there. */
+static unsigned transaction_question_named(const char *name, size_t len)
 {
-    if (!strcasestr(sql, function)) return false;
-    for (struct sqltext_word w; (w = sqltext_next(&sql)).len > 0;)
-        if (sqltext_is_called(w, function) && sqltext_skip(&sql, "(") &&
-            sqltext_skip(&sql, ")"))
-            return true;
-    return false;
+    const char *at = name + len;
+
+    if (!sqltext_skip(&at, "(") || !sqltext_skip(&at, ")")) return 0;
+    return transaction_is_name(name, len, "total_changes") ? TRANSACTION_ASKS_TOTAL
+           : transaction_is_name(name, len, "changes")     ? TRANSACTION_ASKS_CHANGES
+           : transaction_is_name(name, len, "last_insert_rowid") ? TRANSACTION_ASKS_NUMBER
+                                                                 : 0;
+}
+
+/* The body of a trigger may ask for what it has done itself; and before it begins, the row that
+ * sets it off was inserted. */
+static unsigned transaction_questions_of_trigger(const char *sql)
+{
+    unsigned asks = 0, answered = 0, next = 0;
+    const char *at = sql;
+    size_t len;
+
+    for (bool first = false; at = sqltext_token(at, &len), len > 0; at += len) {
+        const char *behind = at + len;
+        bool inserts = sqltext_is(at, len, "INSERT") || sqltext_is(at, len, "REPLACE");
+
+        asks |= transaction_question_named(at, len) & ~answered;
+        if (sqltext_is(at, len, "AFTER") && sqltext_skip(&behind, "INSERT"))
+            answered |= TRANSACTION_ASKS_NUMBER;
+        if (first &&
+            (inserts || sqltext_is(at, len, "UPDATE") || sqltext_is(at, len, "DELETE")))
+            next = TRANSACTION_ASKS_CHANGES | (inserts ? TRANSACTION_ASKS_NUMBER : 0);
+        first = *at == ';' || sqltext_is(at, len, "BEGIN");
+        if (first) answered |= next, next = 0;
+    }
+    return asks;
+}
+
+unsigned transaction_questions(const char *sql, bool *later)
+{
+    unsigned asks = 0;
+    const char *at = sql;
+    size_t len;
+
+    *later = transaction_asks_later(sql);
+    if (!transaction_may_ask(sql)) return 0;
+    if (*later && sqltext_has(sql, "TRIGGER"))
+        return transaction_questions_of_trigger(sql);
+    for (; at = sqltext_token(at, &len), len > 0; at += len)
+        asks |= transaction_question_named(at, len);
+    return asks;
 }
 
 enum transaction_ties transaction_missing_counter(const struct transaction *t,
                                                   const char *sql)
 {
-    if (transaction_asks_later(sql)) return TRANSACTION_FREE;
-    if (transaction_calls(sql, "total_changes")) return TRANSACTION_COUNTS;
-    bool changes = transaction_calls(sql, "changes");
-    bool rowid = transaction_calls(sql, "last_insert_rowid");
+    bool later;
+    unsigned asks = transaction_questions(sql, &later);
+
+    if (later) return TRANSACTION_FREE;
+    if (asks & TRANSACTION_ASKS_TOTAL) return TRANSACTION_COUNTS;
+    bool changes = asks & TRANSACTION_ASKS_CHANGES;
+    bool rowid = asks & TRANSACTION_ASKS_NUMBER;
 
     for (size_t i = t->n; i > 0 && (changes || rowid); i--) {
         const char *write = t->statements[i - 1];
@@ -381,6 +430,30 @@ static size_t transaction_find_savepoint(const struct transaction *t,
         if (sqltext_same(sqltext_next(&name), says->name)) return i - 1;
     }
     return t->n_savepoints;
+}
+
+bool transaction_find_undone(bool *undone, char *const *statements, size_t n)
+{
+    size_t *set = calloc(n + 1, sizeof *set), depth = 0; /* where the open ones are */
+
+    if (!set) return false;
+    for (size_t i = 0; i < n; i++) {
+        const struct says says = transaction_read_statement(statements[i]);
+        size_t d = depth;
+
+        if (says.verb == VERB_SAVEPOINT) set[depth++] = i;
+        if (says.verb <= VERB_SAVEPOINT) continue;
+        while (d > 0 &&
+               !sqltext_same(transaction_read_statement(statements[set[d - 1]]).name,
+                             says.name))
+            d--;
+        if (d == 0) continue;
+        depth = says.verb == VERB_RELEASE ? d - 1 : d;
+        if (says.verb == VERB_ROLLBACK_TO)
+            for (size_t j = set[d - 1]; j < i; j++) undone[j] = true;
+    }
+    free(set);
+    return true;
 }
 
 /* --- taking ----------------------------------------------------------------------- */

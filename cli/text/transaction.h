@@ -70,6 +70,10 @@ MUST_USE enum err transaction_take(struct transaction *t, const char *sql,
 enum transaction_turn transaction_turn_within(const struct transaction *t,
                                               const char *sql);
 
+/* Mark those that a ROLLBACK TO among them takes back; undone comes with n times false.  False: there
+ * is too little memory. */
+MUST_USE bool transaction_find_undone(bool *undone, char *const *statements, size_t n);
+
 /* Would the statement begin one? */
 bool transaction_begins(const char *sql);
 
@@ -81,6 +85,19 @@ enum transaction_ties {
     TRANSACTION_NUMBERS /* ... or which was the last, which another may answer */
 };
 enum transaction_ties transaction_ties(const char *sql);
+
+/* What a statement asks for that others before it have done. */
+enum transaction_question {
+    TRANSACTION_ASKS_TOTAL = 1, /* total_changes() */
+    TRANSACTION_ASKS_CHANGES = 2,
+    TRANSACTION_ASKS_NUMBER = 4 /* last_insert_rowid() */
+};
+
+/* All of these; later: not itself, but whoever uses the view, trigger or table that it makes. */
+unsigned transaction_questions(const char *sql, bool *later);
+
+/* Quickly: may a statement in the text need what those before it did or made? */
+bool transaction_may_ask(const char *text);
 
 bool transaction_makes_temporary(const char *sql);
 

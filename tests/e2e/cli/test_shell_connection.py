@@ -51,6 +51,27 @@ def test_an_unbuffered_script_continues_after_errors_like_sqlite(server):
     assert (status, printed(out)) == (1, in_sqlite(ERRORS))
 
 
+@pytest.mark.parametrize("text, piped", [
+    ("DELETE FROM t; SELECT changes();", False),
+    ("DELETE FROM t; SELECT * FROM counted;", False),
+    ("DELETE FROM t; BEGIN; CREATE TEMP TABLE k(a); COMMIT; SELECT * FROM k;", False),
+    ("BEGIN; CREATE TEMP TABLE k(a); DELETE FROM t; COMMIT; SELECT * FROM k;", True),
+    ("PRAGMA legacy_alter_table=ON; DELETE FROM t;", True),
+    ("BEGIN; PRAGMA legacy_alter_table=ON; DELETE FROM t; COMMIT;", True)])
+def test_a_script_that_depends_on_connection_state_is_atomic(table, tmp_path, text, piped):
+    table.execute("CREATE VIEW counted AS SELECT changes()")
+    for way, run in ways(table, tmp_path, text + "\nINSERT INTO nope VALUES(1);\nDELETE FROM t;\n").items():
+        if piped or way != "pipe":
+            status, out = run()
+            assert (status, table.count()) == (1, 3) and "no such table: nope" in out, (way, out)
+
+
+def test_schema_commands_list_temp_objects(server):
+    server.execute("CREATE TABLE m(a)")
+    status, out = script(server, ".mode list\nCREATE TEMP TABLE k(a);\nCREATE INDEX i ON k(a);\n.tables\n.schema\n.indexes k\n")
+    assert (status, out.splitlines()[2:]) == (0, ["k", "m", "CREATE TABLE m(a);", "CREATE TABLE k(a);"] + ["CREATE INDEX i ON k(a);"] * 2)
+
+
 def test_typed_statements_and_files_share_temp_tables(table, terminal, tmp_path):
     (tmp_path / "rows.csv").write_text("100\n")
     (tmp_path / "s.sql").write_text("INSERT INTO t VALUES(10 + changes());\n")
@@ -68,6 +89,19 @@ def test_a_script_reports_that_foreign_keys_ended_with_it(table):
         status, out = script(table, "PRAGMA foreign_keys=ON;\nINSERT INTO c VALUES(1);\n")
         assert (status, "ended with this connection" in out) == (0, warns)
         table.execute("PRAGMA foreign_keys=ON")
+
+
+def test_a_write_without_a_response_invalidates_the_counters(fake, terminal):
+    class Node(dict):
+        def get(self, key, _):
+            body = '{"results":[{}],"connection":{"state":"AA","autocommit":true}}'
+            return lambda r: None if b"DELETE" in r.body else (200, body, {"X-Rqlite-Features": "nofk,settings"})
+    node = fake({})
+    node.answers = Node()
+    t = ready(terminal(node))
+    for sql in "UPDATE t SET a=1;", "DELETE FROM t;", "UPDATE t SET a=2;", "UPDATE t SET a=3;":
+        say(t, sql, NONE)
+    assert ["abort" in r.path for r in node.requests if b"UPDATE" in r.body] == [False, True, False]
 
 
 def test_an_older_server_gets_no_statement_that_needs_an_earlier_counter(fake):

@@ -941,9 +941,11 @@ def test_what_a_script_sets_ends_with_it(table, setting):
     assert (status, table.count(), table.query(f"PRAGMA {setting}")) == (0, 2, [[0]]), out
 
 
-def test_a_setting_does_not_make_a_script_one_transaction(table):
+def test_what_was_undone_with_an_error_is_told(table):
     script_ = "PRAGMA recursive_triggers=ON;\nINSERT INTO t VALUES(8, 'b');\nALTER TABLE t ADD COLUMN a;\nINSERT INTO t VALUES(9, 'c');\n"
-    assert (script(table, script_)[0], table.count()) == (1, 5)
+    status, out = script(table, script_)
+    assert (status, table.count()) == (1, 3)
+    assert "nothing was done from here on: PRAGMA recursive_triggers=ON;" in out
 
 
 def test_the_first_text_of_a_windows_script_has_its_line_breaks(table, tmp_path):
@@ -1009,7 +1011,7 @@ def test_a_script_knows_what_it_changed(server, tmp_path):
         assert server.query("SELECT name FROM sqlite_schema WHERE name='gone'") == []
     (tmp_path / "rows.csv").write_text("1\n2\n")
     text = (f"DELETE FROM s;\n.mode csv\nINSERT INTO s VALUES(1),(2);\nSELECT changes() AS n;\n.import {tmp_path}/rows.csv s\n"
-            "VACUUM;\nINSERT INTO nosuch VALUES(1);\n.mode line\n")
+            "VACUUM;\nINSERT INTO nosuch VALUES(1);\n.mode line\nDROP TABLE s;\n")
     status, out = ways(server, tmp_path, text)["read"]()
     assert status == 1 and "n\n2\n" in out, out
     assert server.query("SELECT n FROM s") == [[1], [2], [1], [2]], out
@@ -1050,10 +1052,10 @@ def test_a_missing_commit_undoes_no_other_transaction(table, tmp_path, before):
 
 
 def test_an_error_quotes_what_was_written(table, tmp_path):
-    text = "CREATE TEMP TABLE x(a);\nBEGIN;\nDELETE FROM t;\nCOMMIT;\nINSERT INTO t VALUES(changes(), 'n');\nINSERT INTO nope VALUES(1);\n"
+    text = "BEGIN;\nDELETE FROM t;\nCOMMIT;\nINSERT INTO t VALUES(changes(), 'n');\nINSERT INTO nope VALUES(1);\n"
     status, out = ways(table, tmp_path, text)["file"]()
     assert (status, table.count()) == (1, 3)
-    assert "one transaction from here on: CREATE TEMP TABLE x(a);" in out and "SAVEPOINT" not in out
+    assert "one transaction from here on: DELETE FROM t;" in out and "SAVEPOINT" not in out
 
 
 def test_a_script_that_is_cancelled_leaves_no_transaction_open(fake, terminal, tmp_path):
