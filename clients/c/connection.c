@@ -24,11 +24,12 @@ struct rqlite_conn {
     char id[33];
     uint64_t serial;
     struct blob *state;            /* NULL: a new connection */
-    bool abort;                    /* the leader's transaction may be ahead of state */
+    bool abort;                    /* state may lack the effects of a call */
     Rqlite__ConnectionResult last; /* without its state */
 
     struct rqlite_call *call; /* in progress, or NULL */
     struct blob *next_state;  /* the latest that it has received, or NULL */
+    bool changes_rows;        /* it may change the counters */
     bool responded;           /* the current attempt has received a state, */
     struct why failure;       /* and this with it */
 };
@@ -135,7 +136,9 @@ void conn_on_end(struct rqlite_call *c)
         conn->state = conn->next_state;
         conn->next_state = NULL;
     }
-    conn->abort = !conn->responded && (conn->abort || c->error.unknown);
+    bool missed = c->error.unknown && (conn->changes_rows || !conn->last.autocommit);
+
+    conn->abort = !conn->responded && (conn->abort || missed);
     conn->call = NULL;
     c->conn = NULL;
 }
@@ -159,6 +162,7 @@ enum rqlite_code rqlite_conn_run(struct rqlite_call **out, struct rqlite_conn *c
     if (code) return code;
     conn->serial++;
     conn->responded = false;
+    conn->changes_rows = request_may_change_rows(request);
     conn->last.sqlite_code = 0;
     conn->call = *out;
     conn->call->conn = conn;

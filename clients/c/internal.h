@@ -112,6 +112,8 @@ enum rqlite_code request_pack_script(struct blob **out, const struct rqlite *db,
 
 /* Whether the first statement of r, which is valid or NULL, is BEGIN. */
 bool request_has_begin(const struct rqlite_request *r);
+/* False only if r, which has been checked, has no INSERT, UPDATE, DELETE or REPLACE. */
+bool request_may_change_rows(const struct rqlite_request *r);
 
 /* --- nodes (nodes.c) -------------------------------------------------------------- */
 

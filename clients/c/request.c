@@ -56,7 +56,8 @@ static void request_pack_statement(Rqlite__Statement *out,
     Rqlite__Value *values, **value_pointers;
 
     rqlite__statement__init(out);
-    out->sql = (char *)(uintptr_t)s->sql;
+    /* The server gives a result for blank SQL, but none for an empty string. */
+    out->sql = (char *)(uintptr_t)(*s->sql ? s->sql : " ");
     if (s->n_params == 0) return;
     params = request_messages(a, s->n_params, sizeof *params, &out->parameters);
     values = request_messages(a, s->n_params, sizeof *values, &value_pointers);
@@ -71,7 +72,8 @@ static void request_pack_statement(Rqlite__Statement *out,
     }
 }
 
-static enum rqlite_code check(const struct rqlite_request *r, struct rqlite_error *error)
+static enum rqlite_code check(const struct rqlite_request *r, bool allow_empty,
+                              struct rqlite_error *error)
 {
     if (r == NULL || r->n_statements == 0 || r->statements == NULL)
         return client_set_error(error, RQLITE_INVALID, "a request without statements");
@@ -81,7 +83,7 @@ static enum rqlite_code check(const struct rqlite_request *r, struct rqlite_erro
     for (size_t i = 0; i < r->n_statements; i++) {
         const struct rqlite_statement *s = &r->statements[i];
 
-        if (s->sql == NULL || s->sql[0] == '\0')
+        if (s->sql == NULL || (s->sql[0] == '\0' && (!allow_empty || s->n_params > 0)))
             return client_set_error(error, RQLITE_INVALID, "statement %zu is empty", i);
         if (s->n_params > 0 && s->params == NULL)
             return client_set_error(error, RQLITE_INVALID,
@@ -211,7 +213,7 @@ enum rqlite_code request_pack(struct blob **out, const struct rqlite *db,
                               enum call_kind kind, const struct rqlite_request *r,
                               struct rqlite_error *error)
 {
-    enum rqlite_code code = check(r, error);
+    enum rqlite_code code = check(r, kind == CALL_RUN, error);
 
     return code ? code : request_pack_checked(out, db, kind, NULL, r, error);
 }
@@ -241,6 +243,37 @@ static bool request_begins_with(const char *sql, const char *word)
     return *word == '\0';
 }
 
+static bool request_is_word_byte(char c)
+{
+    return c == '_' || (c >= '0' && c <= '9') || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z');
+}
+
+static bool request_mentions_dml(const char *sql)
+{
+    static const char *const verbs[] = {"insert", "update", "delete", "replace"};
+
+    for (size_t len; *sql; sql += len ? len : 1) {
+        len = 0;
+        while (request_is_word_byte(sql[len])) len++;
+        for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
+            if (len == strlen(verbs[i]) && request_begins_with(sql, verbs[i]) &&
+                sql[len] != '(')
+                return true;
+    }
+    return false;
+}
+
+bool request_may_change_rows(const struct rqlite_request *r)
+{
+    for (size_t i = 0; i < r->n_statements; i++) {
+        const char *sql = request_first_word(r->statements[i].sql);
+
+        if (request_begins_with(sql, "select") && !(sql = strchr(sql, ';'))) continue;
+        if (request_mentions_dml(sql)) return true;
+    }
+    return false;
+}
+
 bool request_has_begin(const struct rqlite_request *r)
 {
     return r && r->n_statements > 0 &&
@@ -258,7 +291,7 @@ enum rqlite_code request_pack_tx(struct blob **out, const struct rqlite *db,
 
     if (tx->end && (r == NULL || r->n_statements == 0))
         return request_pack_checked(out, db, CALL_TRANSACT, tx, r ? r : &none, error);
-    code = check(r, error);
+    code = check(r, false, error);
     if (code) return code;
     /* The server would commit, and we would take an answer that is lost for "nothing was done".
      * Anywhere but here it refuses the word itself. */

@@ -383,7 +383,9 @@ RQLITE_API enum rqlite_code rqlite_conn_open(struct rqlite_conn **out, struct rq
 RQLITE_API void rqlite_conn_close(struct rqlite_conn *conn);
 
 /* Start a call, as rqlite_execute() does, with any SQL. Execution stops at the first error. A string
- * of several statements has one result: that of its last statement, or the error. */
+ * of several statements has one result: that of its last statement, or the error. Empty SQL does
+ * nothing. After a write with an unknown outcome, SQL that calls last_insert_rowid() or another
+ * counter fails until a later write sets that counter. */
 RQLITE_API enum rqlite_code rqlite_conn_run(struct rqlite_call **out,
                                             struct rqlite_conn *conn,
                                             const struct rqlite_request *request,

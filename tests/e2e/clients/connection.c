@@ -5,7 +5,9 @@
  *
  *     .counters      print the three counters as a row
  *     .abandon SQL   free the call after its first event
+ *     .cancel SQL    free the call as soon as it has started
  *     .exec SQL      use rqlite_conn_exec(), with the parameter 7
+ *     .empty         the same, with an empty string and no parameter
  *     .write SQL     use rqlite_write(), outside the connection
  *     .twice SQL     the same, pipelined behind a rqlite_execute() of it
  */
@@ -48,6 +50,15 @@ static void run(struct rqlite_conn *conn, const char *sql, bool abandon,
     rqlite_free(call);
 }
 
+static void cancel(struct rqlite_conn *conn, const char *sql, struct rqlite_error *error)
+{
+    struct rqlite_statement s = {.sql = sql};
+    struct rqlite_request r = {.statements = &s, .n_statements = 1};
+    struct rqlite_call *call;
+
+    if (!rqlite_conn_run(&call, conn, &r, error)) rqlite_free(call);
+}
+
 static void write_twice(struct rqlite *db, const char *sql, struct rqlite_error *error)
 {
     struct rqlite_statement s = {.sql = sql};
@@ -79,8 +90,12 @@ int main(int argc, char **argv)
             printf("%" PRId64 ",%" PRId64 ",%" PRId64 "\n",
                    rqlite_conn_last_insert_rowid(conn), rqlite_conn_changes(conn),
                    rqlite_conn_total_changes(conn));
+        else if (strncmp(line, ".cancel", 7) == 0)
+            cancel(conn, sql, &error);
         else if (strncmp(line, ".exec", 5) == 0)
             rqlite_conn_exec(conn, sql, &seven, 1, &error);
+        else if (strcmp(line, ".empty\n") == 0)
+            rqlite_conn_exec(conn, "", NULL, 0, &error);
         else if (strncmp(line, ".write", 6) == 0)
             rqlite_write(db, NULL, sql, NULL, 0, &error);
         else if (strncmp(line, ".twice", 6) == 0)

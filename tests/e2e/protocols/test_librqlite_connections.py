@@ -106,6 +106,23 @@ def test_an_abandoned_call_aborts_its_transaction_only(node, connect):
     assert db.run("ROLLBACK; SELECT count(*) FROM t") == (["0"], "", 0, True)
 
 
+def test_counters_are_unknown_after_a_cancelled_write_but_not_a_read(node, connect):
+    node.start().write(TABLE)
+    db = connect(node)
+    db.run("INSERT INTO t VALUES (7, 7)")
+    for read in "SELECT 'delete';", "WITH updated(a) AS (SELECT 1) SELECT replace(a, 1, 2) FROM updated":
+        db.run(".cancel " + read)
+        assert db.run("SELECT last_insert_rowid()").rows == ["7"]
+    db.run(".cancel SELECT 1; INSERT INTO t VALUES (8, 8)")
+    assert "is unknown" in db.run("SELECT last_insert_rowid()").error
+    assert db.run("INSERT INTO t VALUES (9, 9); SELECT last_insert_rowid()").rows == ["9"]
+
+
+def test_empty_sql_does_nothing(node, connect):
+    db = connect(node.start())
+    assert [db.run(sql) for sql in (".empty", "BEGIN", ".empty")] == [([], "", 0, autocommit) for autocommit in (True, False, False)]
+
+
 def test_statements_need_their_permissions(node, connect, tmp_path):
     users = tmp_path / "users.json"
     users.write_text(json.dumps([{"username": p, "password": p, "perms": [p]} for p in ("all", "query", "execute", "status")]))
