@@ -1,4 +1,5 @@
 """State that SQLite keeps in a connection, through the Python clients."""
+import asyncio
 import json
 import sqlite3
 from contextlib import closing, suppress
@@ -6,8 +7,11 @@ from contextlib import closing, suppress
 import pytest
 import rqlite_tx
 import rqlited
+import rqlited.sqlalchemy
+import sqlalchemy
 from conftest import wait_until
 from driver_fixtures import hosts
+from sqlalchemy.ext.asyncio import create_async_engine
 
 
 @pytest.fixture
@@ -127,6 +131,66 @@ def test_transaction_temp_ends_temp_tables_at_commit(connect, transaction_temp, 
         with db:
             db.execute("CREATE TEMP TABLE IF NOT EXISTS x(a)").execute("INSERT INTO x VALUES(1)")
             assert db.execute("SELECT count(*) FROM x").fetchone()[0] == count
+
+
+@pytest.mark.parametrize("steps", [
+    ("INSERT INTO t SELECT length(a) FROM big", "COMMIT"), ("BEGIN", "INSERT INTO t SELECT length(a) FROM big", "COMMIT"),
+    ("SAVEPOINT a", "SAVEPOINT b", "ROLLBACK TO a", "INSERT INTO t SELECT length(a) FROM big", "RELEASE a"),
+    ("CREATE TABLE copy AS SELECT length(a) FROM big",), ("DROP TABLE big",), ("VACUUM",)])
+def test_transaction_temp_allows_a_temp_table_too_large_to_keep(db, node, steps):
+    with rqlited.connect(hosts(node), transaction_temp=True) as brief:
+        brief.execute("CREATE TEMP TABLE big AS SELECT zeroblob(20000000) AS a")
+        assert brief.execute("SELECT count(*) FROM big").fetchall() == [(1,)]
+        for sql in steps:
+            brief.execute(sql)
+        assert not brief.in_transaction
+        brief.execute("INSERT INTO t VALUES(2)")
+    assert node.one("SELECT count(*) FROM t") == 2 + (len(steps) > 1)
+
+
+def test_counters_are_unknown_after_an_interrupted_write_but_not_a_read(connect, monkeypatch):
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    def execute_without_response(sql):
+        with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
+            patch.setattr("rqlited._transport.Transport.read", interrupt)
+            patch.setattr("http.client.HTTPConnection.getresponse", interrupt)
+            db.execute(sql)
+
+    db = connect(isolation_level=None)
+    db.executescript("CREATE TABLE t(id INTEGER PRIMARY KEY); INSERT INTO t VALUES(7)")
+    execute_without_response("SELECT * FROM t")
+    assert db.execute("SELECT last_insert_rowid()").fetchone()[0] == 7
+    execute_without_response("INSERT INTO t VALUES(8)")
+    for sql in "", "", "BEGIN":
+        with pytest.raises(sqlite3.Error, match="is unknown"):
+            db.execute(sql).execute("SELECT last_insert_rowid()")
+    assert db.execute("INSERT INTO t VALUES(9)").execute("SELECT last_insert_rowid()").fetchone()[0] == 9
+
+
+@pytest.mark.parametrize("scheme, asynchronous", [("rqlited", False), ("rqlited", True), ("rqlite+tx", False)])
+def test_a_pool_replaces_a_connection_that_lost_its_temp_objects(db, node, scheme, asynchronous):
+    def use(engine):
+        with engine.begin() as connection:
+            connection.exec_driver_sql("CREATE TEMP TABLE child(a)")
+        node.restart()
+        with engine.connect() as connection:
+            for _ in range(2):
+                with pytest.raises(sqlalchemy.exc.OperationalError, match="was lost"):
+                    connection.exec_driver_sql("DELETE FROM child")
+                connection.rollback()
+        with engine.begin() as connection:
+            connection.exec_driver_sql("INSERT INTO child VALUES(2)")
+        engine.dispose()
+
+    sqlalchemy.dialects.registry.register("rqlite.tx", "rqlite_tx.dialect", "Dialect")
+    url = f"{scheme}://{hosts(node)}"
+    if asynchronous:
+        asyncio.run(sqlalchemy.util.greenlet_spawn(use, create_async_engine(url).sync_engine))
+    else:
+        use(sqlalchemy.create_engine(url))
+    assert node.query("SELECT * FROM child") == [[1], [2]]
 
 
 @pytest.mark.parametrize("concurrent", [False, True])

@@ -93,6 +93,37 @@ def test_bulk_insert_matches_sqlite3(db, values):
         assert observe(db, *step) == observe(reference, *step)
 
 
+@pytest.mark.parametrize("level", ["", None])
+def test_bulk_insert_keeps_the_boundaries_of_statements_that_can_observe_them(db, level):
+    def outcome(connection, schema):
+        connection.isolation_level = level
+        connection.executescript(f"PRAGMA foreign_keys=ON; DROP TABLE IF EXISTS b; CREATE {schema}")
+        try:
+            connection.executemany("INSERT INTO b(id, up) VALUES (?, ?)", [(i, 1051 if i == 1050 else None) for i in range(1500)])
+        except sqlite3.IntegrityError as error:
+            return str(error)
+        return connection.execute("SELECT * FROM b").fetchall()
+
+    trigger = "; CREATE TRIGGER g AFTER INSERT ON b BEGIN UPDATE b SET up = %s WHERE id = new.id; END"
+    for schema in ("TABLE b(id INTEGER PRIMARY KEY, up REFERENCES b)", "TABLE b(id, up, c DEFAULT (changes() = 100))",
+                   "TABLE b(id, up, CHECK (id = 0 OR changes() = 1))", "TABLE b(id PRIMARY KEY, up)" + trigger % "(SELECT count(*) FROM b)",
+                   "TABLE b(id INTEGER PRIMARY KEY AUTOINCREMENT, up)" + trigger % "(SELECT seq FROM sqlite_sequence WHERE name = 'b')",
+                   "VIRTUAL TABLE b USING fts5(id, up)", "TEMP TABLE b(id INTEGER PRIMARY KEY, up REFERENCES b)"):
+        assert outcome(db, schema) == outcome(sqlite3.connect(":memory:"), schema), schema
+
+
+def test_bulk_inserts_replicate_after_a_concurrent_write(cluster):
+    leader = cluster.start(2).leader()
+    leader.execute("CREATE VIRTUAL TABLE f USING fts5(v)", "CREATE TABLE other(v)")
+    with rqlited.connect(hosts(leader), concurrent=True) as db:
+        db.execute("BEGIN").execute("CREATE TABLE t(v)")
+        for table in "tf":
+            db.executemany(f"INSERT INTO {table} VALUES (?)", zip(range(1500)))
+        leader.execute("INSERT INTO other VALUES (zeroblob(100000))")
+    assert leader.one("SELECT count(*) FROM f") == 1500
+    cluster.wait_same("SELECT * FROM t UNION ALL SELECT * FROM f")
+
+
 @pytest.mark.parametrize("returning", ["", "RETURNING id"])
 def test_executemany_of_several_requests_is_atomic(db, node, returning):
     sql, rows = "INSERT INTO t(v) VALUES (?) " + returning, [(f"{i:20000}",) for i in range(100)]
@@ -101,6 +132,13 @@ def test_executemany_of_several_requests_is_atomic(db, node, returning):
         db.executemany(sql, reversed(rows))
     db.commit()
     assert node.one("SELECT count(*) FROM t") == 50
+
+
+def test_a_large_request_is_not_abandoned_early(db, monkeypatch):
+    db.isolation_level = None
+    monkeypatch.setattr("rqlited._transport._SHORT_PATIENCE", 0)
+    assert db.executemany("INSERT INTO log VALUES (? + 0)", zip(range(30_000))).rowcount == 30_000
+    assert not db._transport.in_doubt
 
 
 def test_bulk_insert_fits_a_transaction(db, node):

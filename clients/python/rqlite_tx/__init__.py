@@ -274,6 +274,7 @@ class Connection(connections.Connection):
     _begin = None  # a BEGIN to be sent with the next statement
     _begun = False  # begin() opened the transaction, rather than SAVEPOINT or a script
     _detach = False  # the state still names a transaction that has ended
+    _stale = None  # a value of _remote whose counters a write may have changed
     _failure = None  # why the transaction cannot go on
     _repeat_uri = None  # for repeating the current request, if that is safe
     _isolation_level = ""
@@ -294,6 +295,11 @@ class Connection(connections.Connection):
     @property
     def in_transaction(self):
         return bool(self._begin or self._failure) or self._open_on_server()
+
+    @property
+    def temp_lost(self) -> bool:
+        """The server has reported the loss of this connection's TEMP objects. A pool should discard it."""
+        return bool(self._remote.get("temp_lost"))
 
     def _open_on_server(self) -> bool:
         return not (self._remote["autocommit"] or self._detach)
@@ -434,6 +440,8 @@ class Connection(connections.Connection):
     def _post(self, body: bytes, flags: list, query: str = "", state: "str | None" = None) -> dict:
         """One request of this connection. An older rqlited, which would ignore the state, rejects tx=-."""
         flags = [*self._flags, *flags] + ["detach"] * (self._detach and not state)
+        if self._stale is self._remote and not state:
+            flags.append("abort")
         if self.busy_timeout is not None:
             query += "busy_timeout=%dms&" % max(0, self.busy_timeout * 1000)
         uri = "/db/request?%sexact&blob_array&tx=-&connection=%s&connection_options=" % (query, state or self._remote["state"])
@@ -518,12 +526,15 @@ class Connection(connections.Connection):
             raise self._failure
         begin, was_open = self._begin, self.in_transaction
         body = _encode([begin, *statements] if begin else statements)
+        sent = None
         try:
             if not self._remote["state"]:
                 self._check_server()
+            sent = self._remote
             answer = self._post(body, [], query)
         except _NoAnswer as e:
             if not was_open:
+                self._note_unknown_outcome(sent, statements)
                 raise
             self._failure = TransactionLost("transaction lost: %s" % e)
             raise self._failure from e
@@ -534,6 +545,8 @@ class Connection(connections.Connection):
             raise
         except BaseException:  # as KeyboardInterrupt: nobody knows whether the statement has run
             self._connection.close()
+            if not was_open:
+                self._note_unknown_outcome(sent, statements)
             self._failure = _Ended("transaction lost: a statement was interrupted") if was_open else None
             raise
         finally:
@@ -543,6 +556,11 @@ class Connection(connections.Connection):
             self._begin = None
             del answer["results"][0]
         return answer
+
+    def _note_unknown_outcome(self, sent: "dict | None", statements: list) -> None:
+        """The statements of one request share their SQL."""
+        if any(_verb(sql) in _DML for sql in values.split(statements[0][0])):
+            self._stale = sent
 
     def _commit_until_answered(self, name, flags=()):
         """name: the state, and after a space the statement if that is not COMMIT."""

@@ -1,15 +1,25 @@
 # SPDX-License-Identifier: MIT
 """sqlalchemy-rqlite over rqlite_tx: the URL rqlite+tx://host:4001/."""
-from sqlalchemy import pool, util
+from sqlalchemy import event, exc, pool, util
 from sqlalchemy.dialects import registry
 from sqlalchemy_rqlite.pyrqlite import SQLiteDialect_rqlite
 
 import rqlite_tx
 
 
+def _reject_lost_temp(dbapi_connection: object, *_: object) -> None:
+    """Replace the connection only at checkout: for its current user, the name of a TEMP table must not reach a real one."""
+    if getattr(dbapi_connection, "temp_lost", False):
+        raise exc.DisconnectionError("the connection's TEMP objects were lost")
+
+
 class Dialect(SQLiteDialect_rqlite):
     driver = "tx"
     supports_statement_cache = True
+
+    @classmethod
+    def engine_created(cls, engine: object) -> None:
+        event.listen(engine, "checkout", _reject_lost_temp)
 
     @classmethod
     def import_dbapi(cls):

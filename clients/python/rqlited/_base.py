@@ -37,6 +37,11 @@ class BaseConnection:
         return self._transport.closed
 
     @property
+    def temp_lost(self) -> bool:
+        """The server has reported the loss of this connection's TEMP objects. A pool should discard it."""
+        return self._session.remote.connection.temp_lost
+
+    @property
     def in_transaction(self) -> bool:
         return self._remote.in_transaction
 
@@ -187,9 +192,9 @@ class BaseCursor:
             async with self.connection._transport:
                 self.rowcount = await self.connection._session.execute_rows(statement, requests)
             return
-        parts, count = _values.bind_many(statement, rows)
+        encoded = _values.encode_rows(statement, rows)
         async with self.connection._transport:
-            self.rowcount = await self.connection._session.execute_many(statement, parts, count) if count else 0
+            self.rowcount = await self.connection._session.execute_many(statement, encoded) if encoded else 0
 
     async def _executescript(self, script: str) -> None:
         self._reset()

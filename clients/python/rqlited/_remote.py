@@ -27,6 +27,10 @@ def _milliseconds(seconds: float) -> int:
     return math.ceil(min(round(seconds * 1000, 6), 2**31 - 1))
 
 
+def _may_have_run(error: BaseException) -> bool:
+    return isinstance(error, (errors.OutcomeUnknown, errors.ResultsLost)) or not isinstance(error, sqlite3.Error)
+
+
 class Remote:
     def __init__(self, transport: Transport) -> None:
         self.transport, self.options = transport, transport.options
@@ -38,6 +42,7 @@ class Remote:
         #: The transaction is known to hold no lease, so no other connection waits for its end.
         self.without_lease = False
         self._lost = False  # a statement's outcome is unknown, so its transaction must not commit
+        self._stale = False  # a write may have changed the counters since the state was issued
         self._detach = False  # the state still names a transaction that has ended
         self._unfinished: Reply | None = None
         self._pid, self._id, self._serial = transport.pid, secrets.token_urlsafe(16), 0
@@ -56,9 +61,13 @@ class Remote:
 
     def _complete(self, request: bytes) -> bytes:
         self._serial += 1
+        if self._stale and self.connection.autocommit:
+            request += _encode.ABORT
         return _encode.request(request, self._fixed + _encode.DETACH if self._detach else self._fixed, self.connection.state, self._serial)
 
     def _adopt(self, connection: pb.Connection) -> None:
+        if self._stale and self.connection.autocommit:
+            self._stale = False  # the new state records it
         self.connection, self._detach = connection, False
         if connection.autocommit:
             self.in_transaction = bool(self._begin)
@@ -126,13 +135,15 @@ class Remote:
             encoded = _encode.cached_statement(begin) + encoded
         replies: list[Reply] = []
         try:
-            self.transport.first_attempt()
+            self.transport.first_attempt(len(encoded))
             try:
                 reply = await self._attempt(encoded, streams, replies)
             except (errors.Unavailable, errors.OutcomeUnknown) as error:
                 reply = await self.transport.retry(partial(self._attempt, encoded, streams, replies), commits, failed=error)
         except BaseException as error:
             self._after_failure(error, [r.connection for r in replies if r.connection is not None])
+            if commits and request != _COMMIT and _may_have_run(error) and not (replies and replies[-1].connection):
+                self._stale = True
             raise
         results = reply.results
         if begin and results and not results[0].statement and not results[0].HasField("error"):
@@ -191,7 +202,7 @@ class Remote:
         if self._unfinished and not self._unfinished.stateless:
             await self.catch_up()
         try:
-            if self.connection.has_temp or not (self.connection.autocommit or self._detach):
+            if self.connection.has_temp or self.connection.temp_lost or not (self.connection.autocommit or self._detach):
                 await self._try_once(_encode.CLOSE)
         finally:
             self._forget_transaction()

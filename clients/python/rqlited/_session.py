@@ -5,12 +5,14 @@ from __future__ import annotations
 import sqlite3
 from contextlib import suppress
 
-from . import _encode, _remote, _sql, _trace, _values
+from . import _bulk, _encode, _remote, _sql, _trace, _values
 from ._functions import Functions
 from ._options import LEGACY_TRANSACTION_CONTROL
 from ._reply import Reply
 
 _SAVEPOINT, _UNDO, _RELEASE = (_encode.statement(verb + " rqlited_executemany") for verb in ("SAVEPOINT", "ROLLBACK TO", "RELEASE"))
+_USE_TEMP = _encode.statement("SELECT count(*) FROM sqlite_temp_master")
+_SQLITE_SCHEMA = 17
 
 
 def _rows_changed(reply: Reply) -> int:
@@ -24,6 +26,8 @@ class Session:
         self.functions: Functions | None = None
         self.trace: _trace.Callback | None = None
         self._provisional = False  # the transaction is open where sqlite3's default mode would have none
+        self._held_temp: set[str] = set()  # TEMP objects for whose sake alone the transaction is open
+        self._savepoints: list[str] | None = None  # set if SAVEPOINT has taken over such a transaction
 
     def _report(self, sql: str) -> None:
         if self.trace:
@@ -59,9 +63,12 @@ class Session:
             return False
         return True
 
-    async def execute(self, statement: _sql.Statement, request: bytes | None = None, stream: bool = False, may_begin: bool = True) -> Reply:
+    async def execute(self, statement: _sql.Statement, request: bytes | None = None, stream: bool = False, may_begin: bool = True,
+                      hold_temp: bool = True) -> Reply:
         """`request` holds the statement with its parameters, if it has any."""
         remote, verb = self.remote, statement.verb
+        if self.options.transaction_temp and may_begin and hold_temp and self.options.begins_like_sqlite3():
+            return await self._execute_holding_temp(statement, request, stream)
         if request is None:
             request = _values.bind(statement, ())
         if remote.is_behind():
@@ -94,22 +101,95 @@ class Session:
                 remote.retract_begin()
             raise
 
-    async def execute_many(self, statement: _sql.Statement, parts: list[bytearray], count: int) -> int:
+    async def _execute_holding_temp(self, statement: _sql.Statement, request: bytes | None, stream: bool) -> Reply:
+        """With transaction_temp, CREATE TEMP opens a transaction, in which the size limit of kept TEMP objects does not apply."""
+        remote, verb, held = self.remote, statement.verb, self._held_temp
+        await remote.catch_up()
+        if not remote.in_transaction:
+            self._savepoints = None
+        if not (remote.in_transaction and self._provisional):
+            held.clear()
+        if held and verb == "BEGIN":
+            self._provisional = False
+            return Reply(remote.transport)
+        if held and (verb == "VACUUM" or statement.sets_foreign_keys):
+            await self._commit_held_temp()
+        target = _sql.temp_target(statement, held)
+        opens = target is not None and not remote.in_transaction
+        if opens:
+            remote.begin(f"BEGIN {self.options.isolation_level}")
+            self._provisional = True
+        if held and verb == "SAVEPOINT":
+            self._savepoints = []
+        try:
+            reply = await self.execute(statement, request, stream, hold_temp=False)
+        except BaseException:
+            if opens:
+                await remote.rollback()
+            raise
+        if self._releases_outermost(statement):
+            await self._commit_held_temp()
+        elif (opens or held) and self._provisional:
+            if target is not None:
+                (held.discard if verb == "DROP" or "RENAME" in statement.words else held.add)(target)
+            writes_main = target is None and verb not in _sql.READS and (verb in _sql.DML or any(not r.columns for r in reply.results))
+            if writes_main or not held:
+                await self._commit_held_temp()  # as sqlite3 has done by now
+        return reply
+
+    def _releases_outermost(self, statement: _sql.Statement) -> bool:
+        """Follow the savepoints of a transaction that, in sqlite3, SAVEPOINT would have opened."""
+        names = self._savepoints
+        if names is None or not statement.verb:
+            return False
+        verb, name = statement.verb, statement.words[-1]
+        if verb == "SAVEPOINT":
+            names.append(name)
+        elif verb in ("RELEASE", "ROLLBACK") and name in names:
+            del names[len(names) - names[::-1].index(name) - (verb == "RELEASE"):]
+        return verb == "RELEASE" and not names
+
+    async def _commit_held_temp(self) -> None:
+        self._held_temp.clear()
+        await self.remote.commit()
+        if self.remote.connection.has_temp:
+            with suppress(sqlite3.OperationalError):  # only a use shows whether they were too large to keep
+                await self.remote.run(_USE_TEMP, commits=False)
+        if self.remote.connection.temp_lost:
+            await self.remote.release()
+
+    async def execute_many(self, statement: _sql.Statement, rows: list[bytes]) -> int:
         """Apply all rows or none. In a transaction, each part is its own request, which bounds the server's memory."""
         remote = self.remote
-        if len(parts) == 1 or not (remote.in_transaction or self._begins_implicitly(statement, False)):
-            return _rows_changed(await self.execute(statement, b"".join(parts) + _encode.ATOMIC * (count > 1)))
+        await remote.catch_up()
+        single = _bulk.SINGLE_ROWS if _bulk.may_group(statement) else len(rows)
+        parts, rest = list(_bulk.parts(statement, rows[:single])), rows[single:]
+        if (len(parts) == 1 and not rest) or not (remote.in_transaction or self._begins_implicitly(statement, False)):
+            return _rows_changed(await self._execute_at_once(statement, b"".join(parts) + _encode.ATOMIC * (len(rows) > 1), rest))
         try:
             reply = await self.execute(statement, _SAVEPOINT + parts[0])
             reply.results.popleft()
             changed = _rows_changed(reply)
+            if rest:  # only now, because a transaction that reads first takes no lease
+                parts += _bulk.parts(statement, rest, await _bulk.group_size(remote, statement))
             for part in parts[1:]:
-                changed += _rows_changed(await self.execute(statement, bytes(part)))
+                changed += _rows_changed(await self.execute(statement, part))
             await remote.run(_RELEASE, commits=False)
             return changed
         except BaseException:
             await self._undo_rows()
             raise
+
+    async def _execute_at_once(self, statement: _sql.Statement, first: bytes, rest: list[bytes]) -> Reply:
+        """Send `first` and the remaining rows in one request."""
+        if rest and (guard := await _bulk.schema_guard(self.remote)):
+            group = await _bulk.group_size(self.remote, statement)
+            try:
+                return await self.execute(statement, b"".join((first, guard, *_bulk.parts(statement, rest, group))))
+            except sqlite3.OperationalError as error:
+                if getattr(error, "sqlite_errorcode", 0) != _SQLITE_SCHEMA:
+                    raise
+        return await self.execute(statement, b"".join((first, *_bulk.parts(statement, rest))))
 
     async def _undo_rows(self) -> None:
         if self.remote.in_transaction:
@@ -165,9 +245,11 @@ class Session:
         remote = self.remote
         if remote.is_behind():
             await remote.catch_up()
+        self._held_temp.clear()
+        self._savepoints = None
         if self.trace and remote.in_transaction:
             self._report(sql or ("COMMIT" if commit else "ROLLBACK"))
         await (remote.commit() if commit else remote.rollback())
         # In sqlite3's default mode DDL runs outside a transaction, so there TEMP objects last until now.
-        if self.options.transaction_temp and remote.connection.has_temp:
+        if self.options.transaction_temp and (remote.connection.has_temp or remote.connection.temp_lost):
             await remote.release()

@@ -6,6 +6,7 @@ import re
 import sqlite3
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
+from itertools import islice
 from typing import Iterator
 
 from . import _encode
@@ -109,6 +110,21 @@ def _verb(tokens: Iterator[str]) -> str:
             depth += (token == "(") - (token == ")")
             previous = token
     return "COMMIT" if first == "END" else first
+
+
+def temp_target(statement: Statement, known: set[str]) -> str | None:
+    """The TEMP object that a DDL statement creates, indexes, alters or drops, given the known ones."""
+    if statement.verb not in ("CREATE", "ALTER", "DROP"):
+        return None
+    words = [token.strip("'\"`[]").upper() for token in islice(_tokens(statement.sql), 12)]
+    words = [word for word in words if word not in ("IF", "NOT", "EXISTS", "UNIQUE", "VIRTUAL")] + [""] * 5
+    if words[1] in ("TEMP", "TEMPORARY"):
+        return words[5] if words[4] == "." else words[3]
+    if words[3] == ".":
+        return words[4] if words[2] == "TEMP" else None
+    if statement.verb == "CREATE":
+        return words[2] if words[1] == "INDEX" and words[4] in known else None
+    return words[2] if words[2] in known else None
 
 
 def _is_plain_insert(sql: str, tokens: list[str], count: int) -> bool:

@@ -36,6 +36,8 @@ RUN = "/rqlite.v1.Database/Run"
 # Seconds of silence, despite a ping, after which a node counts as frozen. The short limit applies only where
 # giving up is harmless: on the first attempt of a request that can be repeated.
 _SHORT_PATIENCE, _LONG_PATIENCE = 3, 15
+# A node may be busy decoding such a request, and may not keep all its results for a retry.
+_LARGE_REQUEST_BYTES = 1 << 14
 _LEADER_CONNECT_SECONDS, _LEADER_RETRY_SECONDS = 1, 5
 _PERMISSION_DENIED, _OUT_OF_RANGE, _UNIMPLEMENTED, _UNAUTHENTICATED = "7", "11", "12", "16"
 _BY_STATUS = {
@@ -314,9 +316,9 @@ class Transport:
             call.cancel()
             raise errors.OutcomeUnknown(f"malformed response: {error}") from None
 
-    def first_attempt(self) -> None:
+    def first_attempt(self, size: int = 0) -> None:
         self.in_doubt = False
-        self._patience = _SHORT_PATIENCE if self.options.retry_timeout else _LONG_PATIENCE
+        self._patience = _SHORT_PATIENCE if self.options.retry_timeout and size < _LARGE_REQUEST_BYTES else _LONG_PATIENCE
 
     async def retry(self, attempt: Callable[[], Awaitable[T]], commits: bool = False, once: bool = False,
                     failed: sqlite3.Error | None = None) -> T:

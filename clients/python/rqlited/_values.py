@@ -20,9 +20,6 @@ Converter = Callable[[bytes], Any]
 
 # The lists of PackedRows, by kind. 0 is NULL.
 _LISTS = {1: "integers", 2: "reals", 3: "texts", 4: "blobs", 5: "raw_texts"}
-_PART_BYTES = 1 << 18
-_BULK_ROWS = 1000
-_GROUP_PARAMETERS = 200
 
 
 def _ordered(statement: Statement, parameters: Parameters) -> Sequence[Any]:
@@ -46,24 +43,8 @@ def bind(statement: Statement, parameters: Parameters) -> bytes:
     return _encode.bound(statement.encoded, _encode.parameters(parameters))  # type: ignore[arg-type]
 
 
-def bind_many(statement: Statement, rows: Iterable[Parameters]) -> tuple[list[bytearray], int]:
-    """Return parts, which may be sent separately or joined, and the number of rows.
-
-    Bulk inserts share statements, which count against a transaction's size. The last row stays alone, for changes().
-    """
-    encoded = [_encode.parameters(_ordered(statement, parameters)) for parameters in rows]
-    width = statement.parameter_count
-    group = max(_GROUP_PARAMETERS // width, 1) if statement.plain_insert else 1
-    parts, at, previous = [bytearray()], 0, 0
-    while at < len(encoded):
-        if len(parts[-1]) > _PART_BYTES:
-            parts.append(bytearray())
-        count = group if _BULK_ROWS <= at < len(encoded) - group else 1
-        # Empty SQL with parameters repeats the previous text.
-        sql = "" if width and parts[-1] and count == previous else statement.sql + f"\n,({','.join('?' * width)})" * (count - 1)
-        parts[-1] += _encode.statement(sql, b"".join(encoded[at:at + count]))
-        at, previous = at + count, count
-    return parts, len(encoded)
+def encode_rows(statement: Statement, rows: Iterable[Parameters]) -> list[bytes]:
+    return [_encode.parameters(_ordered(statement, parameters)) for parameters in rows]
 
 
 def decode(value: pb.Value) -> Any:

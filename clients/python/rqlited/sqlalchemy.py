@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Coroutine
 
-from sqlalchemy import exc, pool, util
+from sqlalchemy import event, exc, pool, util
 from sqlalchemy.dialects import registry
 from sqlalchemy.dialects.sqlite.base import SQLiteDialect, SQLiteExecutionContext
 
@@ -22,6 +22,12 @@ class _ExecutionContext(SQLiteExecutionContext):
         return cursor
 
 
+def _reject_lost_temp(dbapi_connection: object, *_: object) -> None:
+    """Replace the connection only at checkout: for its current user, the name of a TEMP table must not reach a real one."""
+    if getattr(dbapi_connection, "temp_lost", False):
+        raise exc.DisconnectionError("the connection's TEMP objects were lost")
+
+
 class Dialect(SQLiteDialect):
     """Its name stays "sqlite", so Alembic and the sqlite_* options of tables apply."""
 
@@ -31,6 +37,10 @@ class Dialect(SQLiteDialect):
     returns_native_bytes = True
     supports_server_side_cursors = True
     supports_statement_cache = True
+
+    @classmethod
+    def engine_created(cls, engine: object) -> None:
+        event.listen(engine, "checkout", _reject_lost_temp)
 
     @classmethod
     def import_dbapi(cls) -> Any:
