@@ -143,8 +143,9 @@ def test_a_large_request_is_not_abandoned_early(db, monkeypatch):
 
 def test_bulk_insert_fits_a_transaction(db, node):
     with db:
-        db.executemany("INSERT INTO log VALUES (?)", zip(range(300_000)))
-    assert node.one("SELECT sum(v) FROM log") == sum(range(300_000))
+        db.execute("CREATE TABLE unrelated(v DEFAULT (changes()))")
+        db.executemany("INSERT INTO log VALUES (?)", zip(range(600_000)))
+    assert node.one("SELECT sum(v) FROM log") == sum(range(600_000))
 
 
 def test_bulk_insert_of_wide_rows_fits_a_transaction(db, node):

@@ -6,21 +6,22 @@ its size limit than the values. Bulk inserts therefore share statements, if the 
 """
 from __future__ import annotations
 
-from typing import Iterator
+from typing import Any, Iterator
 
 from . import _encode, _values, errors
 from . import database_pb2 as pb
 from ._remote import Remote
+from ._reply import Reply
 from ._sql import Statement, scan
 
 #: So many rows always get a statement each.
 SINGLE_ROWS = 1000
 _PART_BYTES = 1 << 18
 _GROUP_PARAMETERS = 200
-_COUNTERS = ("total_changes(0)", "last_insert_rowid(0)")
+_COUNTERS = ("changes(0)", "total_changes(0)", "last_insert_rowid(0)")
 _HALT_ROLLBACK = 1
-_NAMING_CHANGES = _encode.statement(
-    "SELECT sql FROM (SELECT sql FROM sqlite_master UNION ALL SELECT sql FROM sqlite_temp_master) WHERE instr(lower(sql), 'changes')")
+_CANDIDATES = _encode.statement("""SELECT type, tbl_name, sql FROM (SELECT * FROM sqlite_master UNION ALL SELECT * FROM sqlite_temp_master)
+    WHERE type = 'trigger' OR instr(lower(sql), 'changes') OR instr(lower(sql), 'replace')""")
 
 
 def _with_rows(statement: Statement, count: int) -> str:
@@ -56,20 +57,30 @@ def _observes_statement_end(program: list[tuple[str, int, int, str]]) -> bool:
             or not opcodes.isdisjoint(("VUpdate", "VOpen")))
 
 
+def _rows(reply: Reply) -> list[Any]:
+    width = len(reply.results[0].columns)
+    return [row for result in reply.results if result.packed_rows.kinds
+            for row in _values.unpack(result.packed_rows, width, lambda text: text.decode(errors="replace"))]
+
+
+async def _may_call_changes(remote: Remote, statement: Statement) -> bool:
+    """Only triggers and the foreign key actions of REPLACE lead beyond the table's own definition."""
+    objects = _rows(await remote.run(_CANDIDATES, commits=False))
+    own = [(kind, table, sql) for kind, table, sql in objects if table.upper() in statement.words or not table.isidentifier()]
+    spreads = "REPLACE" in statement.words or any(kind == "trigger" or "replace" in sql.lower() for kind, _, sql in own)
+    return any(0 in scan(sql).calls.get("changes", ()) for *_, sql in (objects if spreads else own) if "changes" in sql.lower())
+
+
 async def group_size(remote: Remote, statement: Statement) -> int:
     """How many rows of a plain INSERT may share a statement, with the current schema and settings."""
     nulls = _encode.parameters([None] * statement.parameter_count * 2)
     try:
-        # EXPLAIN INSERT itself resets changes().
-        reply = await remote.run(_NAMING_CHANGES, commits=False)
-        if any(0 in scan(sql).calls.get("changes", ()) for result in reply.results for sql in result.packed_rows.texts):
+        if await _may_call_changes(remote, statement):  # EXPLAIN INSERT itself would reset it
             return 1
         reply = await remote.run(_encode.statement("EXPLAIN " + _with_rows(statement, 2), nulls), commits=False)
     except errors.AccessDenied:
         return 1
-    width = len(reply.results[0].columns)
-    program = [(opcode.decode(), p1, p2, (p4 or b"").decode(errors="replace")) for result in reply.results if result.packed_rows.kinds
-               for _, opcode, p1, p2, _, p4, *_ in _values.unpack(result.packed_rows, width, bytes)]
+    program = [(opcode, p1, p2, p4) for _, opcode, p1, p2, _, p4, *_ in _rows(reply)]
     return 1 if _observes_statement_end(program) else _GROUP_PARAMETERS // statement.parameter_count
 
 
