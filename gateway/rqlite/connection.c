@@ -203,7 +203,9 @@ static bool connection_prepare(struct json_call *c, const struct params *p,
     }
     enum err e = connection_read(c, p);
 
-    if (!e && (permissions & ~x->granted) && !connection_is_permitted(&c->sql.call))
+    if (!e && (permissions & ~x->granted) &&
+        (!connection_is_permitted(&c->sql.call) ||
+         (c->sql.call.reads && !c->sql.call.may_read)))
         e = ERR_UNAUTHORIZED;
     if (e == ERR_UNAUTHORIZED)
         http_respond_empty(x, 401, API_JSON);
