@@ -121,3 +121,10 @@ def test_a_script_may_mix_dollar_numbers_and_question_marks(node):
     sql = "CREATE TABLE k(a, b); INSERT INTO k VALUES($1, 0); INSERT INTO k VALUES($2, ?); SELECT * FROM k"
     request = pb.RunRequest(statements=[{"sql": sql, "parameters": [{"integer": i} for i in (1, 2, 3)]}], dollar_numbers=True)
     assert Reply(Client(node.start()).db.Run(request, timeout=PATIENCE)).rows == [[1, 0], [2, 3]]
+
+
+def test_with_heartbeats_an_autocommit_write_honours_the_busy_timeout(node):
+    db, other = Connection(node.start("-tx-lease-idle-timeout", "1m", "-tx-lease-timeout", "1m")), Connection(node, heartbeat=True)
+    db(TABLE, "BEGIN IMMEDIATE")
+    assert failure(lambda: other("DELETE FROM t", busy_timeout_ms=50)) == ("RESOURCE_EXHAUSTED", "LOCKED")
+    assert db("COMMIT; SELECT count(*) FROM t").rows == [[50]]

@@ -77,7 +77,7 @@ void router_end(struct request *q)
     if (q->why.code == ERR_NO_LEADER) node_explain_no_leader(q->router->node, &q->why);
     if (q->doubt && q->why.code && q->why.code != ERR_LEADERSHIP_LOST &&
         q->why.code != ERR_CONFLICT && q->why.code != ERR_ABORTED &&
-        q->why.code != ERR_LOCKED)
+        (q->why.code != ERR_LOCKED || q->kind != REQUEST_TRANSACT))
         router_unknown(&q->why);
     q->done(q);
 }

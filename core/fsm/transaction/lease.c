@@ -169,6 +169,29 @@ static uint64_t lease_deadline_of(const struct request *waiter, bool is_next)
     return waiter->wait_until_ms > least ? waiter->wait_until_ms : least;
 }
 
+static void lease_time_out(struct lease *lease, struct request *r)
+{
+    lease->timeouts++;
+    (void)why_set(&r->why, ERR_LOCKED,
+                  LOCKED("the write lease was busy for longer than busy_timeout "
+                         "(default: -tx-busy-timeout)"));
+}
+
+/* Move the deferred writes that have timed out to done. */
+static void lease_review_deferred(struct lease *lease, uint64_t now_ms,
+                                  struct queue *done)
+{
+    struct queue all = lease_take(&lease->deferred);
+
+    for (struct request *r = lease_pop(&all); r; r = lease_pop(&all)) {
+        uint64_t deadline_ms = LIST_ITEM(r, struct request_execute, base)->busy_until_ms;
+        bool late = deadline_ms && now_ms >= deadline_ms;
+
+        if (late) lease_time_out(lease, r);
+        lease_push(late ? done : &lease->deferred, r);
+    }
+}
+
 /* Move the waiters that are granted or have failed to done. Retransmitted copies of the
  * holder's request go with it. Returns the earliest deadline of the rest. */
 static uint64_t lease_review_waiters(struct lease *lease, bool may_grant, uint64_t now_ms,
@@ -192,10 +215,7 @@ static uint64_t lease_review_waiters(struct lease *lease, bool may_grant, uint64
                 next_ms = lease_min(next_ms, deadline_ms);
                 continue;
             }
-            lease->timeouts++;
-            (void)why_set(&r->why, ERR_LOCKED,
-                          LOCKED("the write lease was busy for longer than busy_timeout "
-                                 "(default: -tx-busy-timeout)"));
+            lease_time_out(lease, r);
         }
         if (now_ms > r->since_ms) lease->wait_ms += now_ms - r->since_ms;
         lease_push(done, r);
@@ -344,6 +364,7 @@ static uint64_t lease_advance(struct lease *lease, bool drained, uint64_t now_ms
                               struct queue *writes, struct queue *done)
 {
     lease_expire(lease, now_ms);
+    if (lease->held) lease_review_deferred(lease, now_ms, done);
     bool writes_due = lease->deferred.first && now_ms >= lease->defer_until_ms;
     uint64_t next_ms = lease_review_waiters(lease, drained && !writes_due, now_ms, done);
 

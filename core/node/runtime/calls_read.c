@@ -331,6 +331,9 @@ static void calls_request_writes(struct node *n, struct request_query *c)
     c->writes = true;
     c->write.base.settled = calls_write_done;
     c->write.base.why = (struct why){0}; /* the call may have been here before */
+    /* A retry must reach the log, which knows the outcome of the first attempt. */
+    if (c->request->heartbeat && !c->request->retry_from)
+        c->write.busy_until_ms = node_now_ms(n) + lease_busy_ms(n->tx.lease, c);
     c->write.base.sink = c->base.sink;
     node_execute(n, &c->write.base);
 }
