@@ -148,6 +148,12 @@ def test_bulk_insert_fits_a_transaction(db, node):
     assert node.one("SELECT sum(v) FROM log") == sum(range(600_000))
 
 
+def test_bulk_insert_that_fits_only_in_groups_warns(db, node):
+    with db, pytest.warns(RuntimeWarning, match="merged rows"):
+        db.execute("CREATE TABLE b(v, c DEFAULT (changes()))").executemany("INSERT INTO b(v) VALUES (?)", zip(range(600_000)))
+    assert node.one("SELECT count(*) FROM b") == 600_000
+
+
 def test_bulk_insert_of_wide_rows_fits_a_transaction(db, node):
     with db:
         db.execute("CREATE TABLE wide(a, b, c, d, e, f, g, h, i, j)")

@@ -6,6 +6,7 @@ its size limit than the values. Bulk inserts therefore share statements, if the 
 """
 from __future__ import annotations
 
+import warnings
 from typing import Any, Iterator
 
 from . import _encode, _values, errors
@@ -18,6 +19,7 @@ from ._sql import Statement, scan
 SINGLE_ROWS = 1000
 _PART_BYTES = 1 << 18
 _GROUP_PARAMETERS = 200
+_TRANSACTION_BYTES, _STEP_BYTES, _PARAMETER_BYTES = 32 << 20, 90, 10  # half of the default limit; the rest is for pages
 _COUNTERS = ("changes(0)", "total_changes(0)", "last_insert_rowid(0)")
 _HALT_ROLLBACK = 1
 _CANDIDATES = _encode.statement("""SELECT type, tbl_name, sql FROM (SELECT * FROM sqlite_master UNION ALL SELECT * FROM sqlite_temp_master)
@@ -71,17 +73,27 @@ async def _may_call_changes(remote: Remote, statement: Statement) -> bool:
     return any(0 in scan(sql).calls.get("changes", ()) for *_, sql in (objects if spreads else own) if "changes" in sql.lower())
 
 
-async def group_size(remote: Remote, statement: Statement) -> int:
-    """How many rows of a plain INSERT may share a statement, with the current schema and settings."""
+async def _may_observe_groups(remote: Remote, statement: Statement) -> bool:
     nulls = _encode.parameters([None] * statement.parameter_count * 2)
     try:
         if await _may_call_changes(remote, statement):  # EXPLAIN INSERT itself would reset it
-            return 1
+            return True
         reply = await remote.run(_encode.statement("EXPLAIN " + _with_rows(statement, 2), nulls), commits=False)
     except errors.AccessDenied:
-        return 1
+        return True
     program = [(opcode, p1, p2, p4) for _, opcode, p1, p2, _, p4, *_ in _rows(reply)]
-    return 1 if _observes_statement_end(program) else _GROUP_PARAMETERS // statement.parameter_count
+    return _observes_statement_end(program)
+
+
+async def group_size(remote: Remote, statement: Statement, rows: list[bytes]) -> int:
+    """How many rows of a plain INSERT share a statement, with the current schema and settings."""
+    if await _may_observe_groups(remote, statement):
+        overhead = _STEP_BYTES + len(statement.sql) + _PARAMETER_BYTES * statement.parameter_count
+        if sum(map(len, rows)) + len(rows) * overhead < _TRANSACTION_BYTES:
+            return 1
+        warnings.warn("executemany() merged rows to fit one transaction, so foreign keys and counters see them in groups; "
+                      "commit fewer rows at a time", RuntimeWarning, stacklevel=2)
+    return _GROUP_PARAMETERS // statement.parameter_count
 
 
 async def schema_guard(remote: Remote) -> bytes:

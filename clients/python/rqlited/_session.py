@@ -171,7 +171,7 @@ class Session:
             reply.results.popleft()
             changed = _rows_changed(reply)
             if rest:  # only now, because a transaction that reads first takes no lease
-                parts += _bulk.parts(statement, rest, await _bulk.group_size(remote, statement))
+                parts += _bulk.parts(statement, rest, await _bulk.group_size(remote, statement, rest))
             for part in parts[1:]:
                 changed += _rows_changed(await self.execute(statement, part))
             await remote.run(_RELEASE, commits=False)
@@ -182,8 +182,9 @@ class Session:
 
     async def _execute_at_once(self, statement: _sql.Statement, first: bytes, rest: list[bytes]) -> Reply:
         """Send `first` and the remaining rows in one request."""
-        if rest and (guard := await _bulk.schema_guard(self.remote)):
-            group = await _bulk.group_size(self.remote, statement)
+        if rest:
+            guard = await _bulk.schema_guard(self.remote)
+            group = await _bulk.group_size(self.remote, statement, rest)
             try:
                 return await self.execute(statement, b"".join((first, guard, *_bulk.parts(statement, rest, group))))
             except sqlite3.OperationalError as error:
