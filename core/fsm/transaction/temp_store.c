@@ -32,11 +32,16 @@ static void store_drop(struct temp_store *s, struct stored *item)
     free(item);
 }
 
+/* Spares images below the average size, so that large ones do not evict small ones. */
 static void store_shrink(struct temp_store *s, uint64_t bytes)
 {
     for (struct list *l = s->by_use.next, *next; s->bytes > bytes; l = next) {
         next = l->next;
-        store_drop(s, LIST_ITEM(l, struct stored, link));
+        if (l == &s->by_use) continue;
+        struct stored *item = LIST_ITEM(l, struct stored, link);
+
+        if (bytes == 0 || item->image->len * s->by_id.count >= s->bytes)
+            store_drop(s, item);
     }
 }
 
