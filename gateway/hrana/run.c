@@ -303,6 +303,8 @@ static void run_start(struct hrana_call *c)
     struct connection *memory = call->run;
 
     if (!router_is_leader(backend_of(c->x)->router)) run_make_idempotent(c);
+    c->options.transaction_temp |=
+        c->pipeline.stream.state.legacy; /* as on older nodes */
     sql_call_init(&c->sql, c->x, &c->message);
     call->run = memory;
     call->sink = &c->results.sink;

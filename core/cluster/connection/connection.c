@@ -132,10 +132,8 @@ static void connection_plan_autocommit(struct connection *c, size_t end)
         c->state->phase = PHASE_PENDING;
         send_in_transaction(c, end);
     } else if (c->legacy && writes && !atomic && sql_creates_temp(class)) {
-        output_error(
-            c, CODE_ERROR,
-            "TEMP objects outside a transaction need a newer version on every node; "
-            "the statement was not executed; finish the upgrade, or use BEGIN");
+        output_error(c, CODE_ERROR,
+                     "TEMP objects outside a transaction" NEED_UPGRADE ", or use BEGIN");
     } else if (writes || (class->assigns && end == c->at + 1) ||
                !connection_refuse_retry(c, end)) {
         send_autocommit(c, end, atomic);
@@ -206,13 +204,12 @@ static bool connection_plan_entry(struct connection *c)
 static void connection_plan_step(struct connection *c)
 {
     enum sql_verb verb = connection_verb(c, c->at);
+    const char *refusal = c->legacy ? legacy_refusal(c) : NULL;
 
     if (c->state->phase == PHASE_ABORTED && !sql_verb_is_control(verb)) {
         control_fail_aborted(c);
-    } else if (c->legacy && c->options->n_calls > 0) {
-        output_error(c, CODE_ERROR,
-                     "application functions need a newer version on every node; "
-                     "the statement was not executed; finish the upgrade");
+    } else if (refusal) {
+        output_error(c, CODE_ERROR, refusal);
     } else if (c->call->in->describe) {
         if (!temp_handle_lost(c, c->n_steps)) connection_plan_describe(c);
     } else if (!connection_plan_entry(c) && !connection_plan_locally(c)) {
@@ -309,6 +306,8 @@ static void connection_finish_autocommit(struct connection *c)
     int code = c->call->sqlite_code & 0xff;
 
     c->n_keys += b->may_commit;
+    if (b->may_commit && (b->incomplete || b->joined))
+        c->state->stale_counters = STALE_ALL;
     if (b->failed && b->incomplete)
         sink_request_failed(c->out, 0, false, ran, sizeof ran - 1);
     if (c->group != GROUP_WHOLE || b->incomplete) return;
@@ -394,9 +393,7 @@ bool connection_next(struct connection_call *call)
     if (c->batch.action) connection_finish(c);
     c->batch.action = DO_NOTHING;
     if (c->cancelled && !call->why.code) connection_fail(c, &cancelled, false);
-    if (c->invalid.code && !c->stopped)
-        output_error(c, c->invalid.code == ERR_STALE ? CODE_ABORT : CODE_RANGE,
-                     c->invalid.text);
+    if (c->unbound.code && !c->stopped) output_error(c, CODE_RANGE, c->unbound.text);
     while (!arena_failed(c->arena) && connection_plan(c))
         if (c->batch.action && !arena_failed(c->arena)) return true;
     if (arena_failed(c->arena)) {
@@ -405,7 +402,7 @@ bool connection_next(struct connection_call *call)
         if (!state_is_autocommit(c->state)) c->state->phase = PHASE_ABORTED;
     }
     if (c->options->close) c->state->n_lost = 0;
-    if (call->unknown && call->writes) stale_mark(c);
+    if (call->unknown && call->writes) c->state->stale_counters = STALE_ALL;
     c->state->index =
         call->raft_index > call->commit_index ? call->raft_index : call->commit_index;
     return false;
@@ -442,10 +439,7 @@ static enum err connection_survey(struct connection *c)
         if (sql_verb_writes(verb) || verb == SQL_COMMIT || verb == SQL_RELEASE)
             c->commits_until = i + 1;
     }
-    if (!call->in->describe) {
-        stale_check(c);
-        return ERR_OK;
-    }
+    if (!call->in->describe) return ERR_OK;
     if (!call->may_read || c->n_steps != 1)
         return why_set(&call->why, ERR_INVALID,
                        "describe takes one statement, and the permission to query");
@@ -468,7 +462,8 @@ enum err connection_start(struct connection_call *call)
     call->run = c;
     *c = (struct connection){
         .call = call, .state = &call->state, .options = options, .arena = call->arena};
-    if (options->abort && state_is_autocommit(c->state)) stale_mark(c);
+    if (options->abort && state_is_autocommit(c->state))
+        c->state->stale_counters = STALE_ALL;
     if (options->detach && !state_is_autocommit(c->state)) control_end(c, false);
     if (options->abort && !state_is_autocommit(c->state)) c->state->phase = PHASE_ABORTED;
     c->legacy = c->state->legacy;

@@ -9,7 +9,6 @@
  *     temp.c        which steps need the TEMP database, and what follows its loss
  *     send.c        builds database requests
  *     output.c      turns their results into those of the call
- *     stale.c       counters after an unknown outcome
  *     legacy.c      counters during a rolling upgrade
  *
  * Allocation failures are left in the arena, which is checked before each request.
@@ -33,6 +32,12 @@ enum {
     CODE_TOOBIG = 18,
     CODE_RANGE = 25
 };
+
+#define NEED_UPGRADE                                                                     \
+    " need a newer version on every node; the statement was not executed; finish the "   \
+    "upgrade"
+
+enum { STALE_ROWID = 1, STALE_CHANGES = 2, STALE_TOTAL = 4, STALE_ALL = 7 };
 
 struct step { /* one SQL statement */
     Rqlite__Statement *message;
@@ -61,7 +66,8 @@ enum group {
 enum role { /* of a statement in a request */
             ROLE_STEP,
             ROLE_HIDDEN,
-            ROLE_ROWID /* see legacy_needs_rowid() */
+            ROLE_PROBE, /* reads batch.rowid_before */
+            ROLE_ROWID  /* see legacy_needs_rowid() */
 };
 
 struct batch { /* one database request */
@@ -72,6 +78,8 @@ struct batch { /* one database request */
     size_t first;                   /* step */
     Rqlite__ConnectionState before; /* to send it again in another form */
     bool may_commit, queues;        /* queues: the write lease is optional */
+    bool joined;                    /* see legacy_join() */
+    int64_t rowid_before;           /* of an older engine, which all clients share */
 
     size_t n_results;
     int64_t n_rows; /* of the current result */
@@ -91,7 +99,7 @@ struct connection {
     size_t commits_until;  /* no step from here on can commit */
     size_t attaches_until; /* likewise, for ATTACH */
     bool creates_temp;
-    struct why invalid; /* a parameter error or a stale counter: no step runs */
+    struct why unbound; /* a parameter error */
 
     bool stopped, cancelled;
     bool opened;    /* the transaction, so the client does not have its token */
@@ -127,11 +135,6 @@ bool span_is_speculative(const struct connection *c, size_t end);
 size_t span_entry_end(const struct connection *c);
 /* Whether the current step reads no table, so the next may still wait for the write lease. */
 bool span_stays_pending(const struct connection *c);
-
-/* stale.c */
-void stale_mark(struct connection *c);
-void stale_note_success(struct connection *c); /* of the current step */
-void stale_check(struct connection *c);        /* sets c->invalid */
 
 /* control.c */
 /* Handle the current step, which is transaction control. False: it must be sent. */
@@ -182,6 +185,8 @@ void output_hold(struct connection *c);
 void output_release(struct connection *c, bool deliver);
 
 /* legacy.c */
+/* Why the remaining steps cannot run correctly, or NULL. */
+const char *legacy_refusal(struct connection *c);
 /* The step's SQL with literal counters; NULL if it uses none. */
 const char *legacy_substitute(struct connection *c, const struct step *s);
 bool legacy_needs_rowid(const struct step *s);
@@ -189,7 +194,8 @@ bool legacy_needs_rowid(const struct step *s);
 const char *legacy_join(struct connection *c, size_t end);
 const struct row_column *legacy_columns(const struct row_column *cols, size_t n,
                                         struct arena *arena);
-void legacy_count(struct connection *c, int64_t rowid, int64_t changes);
+void legacy_count(struct connection *c, int64_t changes);
+void legacy_note_rowid(struct connection *c, int64_t rowid); /* after legacy_count() */
 
 static inline enum sql_verb connection_verb(const struct connection *c, size_t step)
 {

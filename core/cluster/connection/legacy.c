@@ -15,7 +15,7 @@
 static bool legacy_follows(const struct connection *c, const struct step *s,
                            enum sql_verb verb)
 {
-    while (s-- > &c->steps[c->batch.first])
+    while (s-- > &c->steps[c->at])
         if (s->class->verb == verb) return true;
     return false;
 }
@@ -32,6 +32,39 @@ static const int64_t *legacy_value(const struct connection *c, const struct step
         legacy_follows(c, s, SQL_UPDATE))
         return NULL;
     return total ? &c->state->total_changes : &c->state->changes;
+}
+
+static const char *legacy_stale_counter(struct connection *c, const struct step *s)
+{
+    const Rqlite__ConnectionState *state = c->state;
+    const char *at = s->message->sql, *end = at + strlen(at);
+
+    for (struct db_token t; state->stale_counters && sql_token(&at, end, &t);) {
+        const int64_t *value = legacy_value(c, s, &t);
+        uint32_t bit = value == &state->rowid     ? STALE_ROWID
+                       : value == &state->changes ? STALE_CHANGES
+                                                  : STALE_TOTAL;
+
+        if (value && (state->stale_counters & bit) && sql_take(&at, end, "(") &&
+            sql_take(&at, end, ")"))
+            return arena_printf(c->arena, "%.*s" COUNTER_UNKNOWN_TEXT, (int)t.len, t.at);
+    }
+    return NULL;
+}
+
+const char *legacy_refusal(struct connection *c)
+{
+    bool together = c->call->in->transaction || connection_verb(c, c->at) == SQL_BEGIN ||
+                    span_entry_end(c);
+    size_t end = together ? c->n_steps : c->at + 1;
+    const char *refusal = NULL;
+
+    if (c->options->n_calls > 0) return "application functions" NEED_UPGRADE;
+    if (!c->options->transaction_temp && !temp_fits_entry(c, end))
+        return "lasting TEMP triggers" NEED_UPGRADE;
+    for (size_t i = c->at; i < end && !refusal; i++)
+        refusal = legacy_stale_counter(c, &c->steps[i]);
+    return refusal;
 }
 
 const char *legacy_substitute(struct connection *c, const struct step *s)
@@ -109,13 +142,27 @@ const struct row_column *legacy_columns(const struct row_column *cols, size_t n,
     return copy ? copy : cols;
 }
 
-void legacy_count(struct connection *c, int64_t rowid, int64_t changes)
+void legacy_count(struct connection *c, int64_t changes)
 {
     enum sql_verb verb = connection_verb(c, c->at);
 
     if (verb != SQL_INSERT && verb != SQL_UPDATE) return;
-    if (verb == SQL_INSERT && changes > 0) c->state->rowid = rowid;
+    c->state->stale_counters &= ~(uint32_t)STALE_CHANGES;
     c->state->changes = changes;
     c->state->total_changes =
         (int64_t)((uint64_t)c->state->total_changes + (uint64_t)changes);
+}
+
+void legacy_note_rowid(struct connection *c, int64_t rowid)
+{
+    Rqlite__ConnectionState *s = c->state;
+    bool unchanged = rowid == c->batch.rowid_before;
+
+    if (connection_verb(c, c->at) != SQL_INSERT || s->changes == 0 ||
+        (unchanged && rowid == 0))
+        return;
+    /* An upsert or a WITHOUT ROWID table leaves another client's, or the new one is the same. */
+    if (unchanged && rowid != s->rowid) s->stale_counters |= STALE_ROWID;
+    if (!unchanged) s->stale_counters &= ~(uint32_t)STALE_ROWID;
+    s->rowid = rowid;
 }

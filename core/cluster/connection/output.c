@@ -87,8 +87,10 @@ static bool output_on_row(struct row_sink *sink, const struct db_value *values, 
     c->batch.n_rows++;
     if (output_is_shown(c))
         c->blocked = !c->out->ops->row(output_sink(c), values, n);
-    else if (output_role(c, 0) == ROLE_ROWID && n == 1 && c->state->changes > 0)
-        c->state->rowid = values->u.i;
+    else if (output_role(c, 0) == ROLE_ROWID && n == 1)
+        legacy_note_rowid(c, values->u.i);
+    else if (output_role(c, 0) == ROLE_PROBE && n == 1)
+        c->batch.rowid_before = values->u.i;
     /* A log entry runs on regardless, and its counters are still wanted. */
     return !c->blocked || c->call->request.base.kind == REQUEST_EXECUTE;
 }
@@ -111,9 +113,9 @@ static void output_on_rows_end(struct row_sink *sink, uint64_t elapsed_ns)
     enum role role = output_next(c);
 
     if (role == ROLE_STEP && c->legacy && !c->call->in->describe)
-        legacy_count(c, c->state->rowid, c->batch.n_rows);
-    if (role == ROLE_HIDDEN || output_role(c, 0) == ROLE_ROWID) return;
-    stale_note_success(c);
+        legacy_count(c, c->batch.n_rows);
+    if (role == ROLE_HIDDEN || role == ROLE_PROBE || output_role(c, 0) == ROLE_ROWID)
+        return;
     if (c->steps[c->at++].last && !c->blocked)
         c->out->ops->rows_end(output_ending(c), elapsed_ns);
 }
@@ -125,8 +127,10 @@ static void output_on_written(struct row_sink *sink, int64_t rowid, int64_t chan
 
     if (c->batch.message.describe) c->call->read_only = changes == 0;
     if (output_next(c) != ROLE_STEP) return;
-    if (c->legacy) legacy_count(c, rowid, changes);
-    stale_note_success(c);
+    if (c->legacy) {
+        legacy_count(c, changes);
+        legacy_note_rowid(c, rowid);
+    }
     output_written(c, !sql_verb_is_control(connection_verb(c, c->at)), elapsed_ns);
 }
 
@@ -180,12 +184,21 @@ static void output_on_settings(struct row_sink *sink, uint64_t settings)
     c->state->settings = settings & ~(uint64_t)CONN_REQUEST_FLAGS;
 }
 
+/* Returns the bit if the counter is still unknown. */
+static uint32_t output_take(int64_t *counter, int64_t value, uint32_t bit)
+{
+    if (value == COUNTER_UNKNOWN) return bit;
+    *counter = value;
+    return 0;
+}
+
 static void output_on_counters(struct row_sink *sink, struct db_counted counters)
 {
     Rqlite__ConnectionState *s = output_of(sink)->state;
 
-    s->rowid = counters.rowid;
-    s->changes = counters.changes;
+    s->stale_counters = output_take(&s->rowid, counters.rowid, STALE_ROWID) |
+                        output_take(&s->changes, counters.changes, STALE_CHANGES) |
+                        (s->stale_counters & STALE_TOTAL);
     s->total_changes = counters.total;
 }
 

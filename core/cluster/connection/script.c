@@ -136,8 +136,8 @@ static void script_bind_piece(struct connection *c, Rqlite__Statement *out,
         size_t number = dollar ? base + dollar : ++a->used;
 
         if (number <= a->n) out->parameters[i] = a->positional[number - 1];
-        if (name && *name != '?' && !dollar && a->named.count > 0 && !c->invalid.code)
-            (void)why_set(&c->invalid, ERR_SQL, "no value for the parameter %.256s",
+        if (name && *name != '?' && !dollar && a->named.count > 0 && !c->unbound.code)
+            (void)why_set(&c->unbound, ERR_SQL, "no value for the parameter %.256s",
                           name);
     }
 }
@@ -173,9 +173,9 @@ static void script_bind(struct connection *c, struct step *step, struct piece *p
     for (struct piece *p = pieces; p; p = p->next, step++)
         if (p->valid && p->class.verb != SQL_INVALID)
             script_bind_piece(c, step->message, &p->parameters, &a);
-    if (!c->invalid.code &&
+    if (!c->unbound.code &&
         (a.used > a.n || (valid && a.used < a.n && c->options->binding == BIND_EXACT)))
-        (void)why_set(&c->invalid, ERR_SQL, "%s args to execute query: want %zu got %zu",
+        (void)why_set(&c->unbound, ERR_SQL, "%s args to execute query: want %zu got %zu",
                       a.used > a.n ? "not enough" : "too many", a.used, a.n);
     map_fini(&a.named);
 }

@@ -45,9 +45,11 @@ static void send_begin(struct connection *c, enum action action, size_t max_stat
     if (action <= DO_OPEN && !c->committed && !c->options->retry && !in->freshness_ns)
         m->schema_version = in->schema_version;
     m->counters = &b->counters;
-    b->counters.rowid = s->rowid;
-    b->counters.changes = s->changes;
-    b->counters.total = s->total_changes;
+    b->counters.rowid = s->stale_counters & STALE_ROWID ? COUNTER_UNKNOWN : s->rowid;
+    b->counters.changes =
+        s->stale_counters & STALE_CHANGES ? COUNTER_UNKNOWN : s->changes;
+    b->counters.total =
+        s->stale_counters & STALE_TOTAL ? ~s->total_changes : s->total_changes;
 }
 
 /* A statement with the parameters of like, and with sql if that is not NULL. */
@@ -78,13 +80,14 @@ static const char *send_pragma_query(struct connection *c, const struct sql_clas
     return sql;
 }
 
-/* Adds at most two statements. */
+/* Adds at most three statements. */
 static void send_add_step(struct connection *c, const struct step *s)
 {
     const Rqlite__QueryRequest *in = c->call->in;
     const char *sql =
         s->class->verb == SQL_PRAGMA ? send_pragma_query(c, s->class) : NULL;
     bool legacy = c->legacy && !in->describe;
+    bool probes = legacy && c->call->may_read && !in->noparse;
 
     if (c->state->temp && !in->describe) {
         c->batch.message.tx_uses_temp |= temp_is_needed(c, s);
@@ -92,8 +95,10 @@ static void send_add_step(struct connection *c, const struct step *s)
         temp_note_write(c, s);
     }
     if (c->group && s->class->verb >= SQL_BEGIN) sql = " "; /* see span_implicit_end() */
+    if (probes && s->class->verb == SQL_INSERT && c->batch.action == DO_AUTOCOMMIT)
+        send_add(c, ROLE_PROBE, NULL, "SELECT last_insert_rowid()");
     send_add(c, ROLE_STEP, s->message, legacy && !sql ? legacy_substitute(c, s) : sql);
-    if (legacy && c->call->may_read && !in->noparse && legacy_needs_rowid(s))
+    if (probes && legacy_needs_rowid(s))
         send_add(c, ROLE_ROWID, NULL, "SELECT last_insert_rowid()");
 }
 
@@ -146,7 +151,9 @@ static void send_add_key(struct connection *c, size_t end)
     const char *user = c->call->user ? c->call->user : "", *id = c->options->id;
     size_t user_len = strnlen(user, USER_MAX), len = user_len + 2 + strlen(id) + 1;
     uint8_t *key = arena_calloc(c->arena, 1, len + KEY_PRINT_BYTES);
-    struct fingerprint print = {{send_hash}, m->transaction};
+    /* A response that an older engine saved has another form. */
+    struct fingerprint print = {{send_hash},
+                                (m->transaction ? 1U : 0U) | (c->legacy ? 2U : 0U)};
 
     if (!key) return;
     memcpy(key, user, user_len);
@@ -182,7 +189,7 @@ void send_autocommit(struct connection *c, size_t end, bool atomic)
     Rqlite__QueryRequest *m = &c->batch.message;
     enum request_kind kind = send_kind(c, end);
 
-    send_begin(c, DO_AUTOCOMMIT, 2 * (end - c->at) + 1);
+    send_begin(c, DO_AUTOCOMMIT, 3 * (end - c->at) + 1);
     for (size_t i = c->at; i < end; i++) send_add_step(c, &c->steps[i]);
     c->batch.may_commit = kind != REQUEST_QUERY;
     /* Shows whether the entry went on after a failed read. */
@@ -212,6 +219,7 @@ void send_entry(struct connection *c, size_t end)
     if (c->legacy) {
         send_add(c, ROLE_STEP, NULL, legacy_join(c, end));
         c->at = end - 1;
+        c->batch.joined = true;
     } else {
         for (size_t i = c->at; i < end; i++) send_add_step(c, &c->steps[i]);
     }
@@ -262,7 +270,7 @@ void send_in_transaction(struct connection *c, size_t end)
     bool opens = !*s->token;
     size_t savepoints = opens ? s->n_savepoints : 0;
 
-    send_begin(c, opens ? DO_OPEN : DO_CONTINUE, 1 + savepoints + 2 * (end - c->at));
+    send_begin(c, opens ? DO_OPEN : DO_CONTINUE, 1 + savepoints + 3 * (end - c->at));
     c->batch.queues = opens && send_writes_first(c, end);
     if (c->batch.queues) send_add(c, ROLE_HIDDEN, NULL, "BEGIN IMMEDIATE");
     for (size_t i = 0; i < savepoints; i++) send_add_savepoint(c, s->savepoints[i]);

@@ -276,11 +276,10 @@ static bool temp_refuse(struct connection *c, const struct step *s)
     c->state->loss_reported = true;
     output_error(c, CODE_ABORT,
                  arena_printf(c->arena,
-                              "TEMP %s %s was lost, because the leader changed or TEMP "
-                              "objects exceeded their "
-                              "share of -tx-max-memory; the statement was not executed; "
-                              "drop the connection's "
-                              "TEMP objects or reconnect",
+                              "TEMP %s %s was lost in a leader change or a restore, or "
+                              "because TEMP objects exceeded their share of "
+                              "-tx-max-memory; the statement was not executed; drop "
+                              "the connection's TEMP objects or reconnect",
                               lost.list[i]->type, lost.list[i]->name));
     return true;
 }

@@ -66,9 +66,10 @@ struct db_conn {
     struct db_value *values; /* owned scratch: one row */
     size_t values_cap;
 
-    struct db_entropy entropy;   /* of a reader: for its random() */
-    sqlite3_stmt *count_nothing; /* owned; of the writer (counters.c) */
-    int64_t *fts5_cursors;       /* of the writer: FTS5's count of them; may be NULL */
+    struct db_entropy entropy;        /* of a reader: for its random() */
+    bool lacks_counters, lacks_total; /* COUNTER_UNKNOWN is installed */
+    sqlite3_stmt *count_nothing;      /* owned; of the writer (counters.c) */
+    int64_t *fts5_cursors; /* of the writer: FTS5's count of them; may be NULL */
 };
 
 /* Run our own SQL, past the authorizer.  What it changes is not counted (counters.c). */

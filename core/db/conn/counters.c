@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * counters: changes() and total_changes() count from the start of an entry.  What went
- * before may have happened before a restart of one node and not of another.
+ * before may have happened before a restart of one node and not of another.  With
+ * DB_RULES_SHARED_CHANGES, changes() starts from a replicated value instead.
  *
  * SQLite keeps the number that changes() gives until another statement has changed rows,
  * and shows it to triggers of that statement, too.  No function sets it to zero; a DELETE
@@ -91,10 +92,21 @@ static int counters_update(sqlite3_vtab *t, int argc, sqlite3_value **argv,
 
 int64_t counters_total(const struct db_conn *c)
 {
+    if (!c->writer) return sqlite3_total_changes64(c->sqlite);
     /* Unsigned, because the client chooses prior_changes. */
     return (
         int64_t)((uint64_t)c->fn->prior_changes +
                  (uint64_t)(sqlite3_total_changes64(c->sqlite) - c->fn->base_changes));
+}
+
+static void counters_return(sqlite3_context *ctx, int64_t value, const char *error)
+{
+    const struct db_conn *c = sqlite3_user_data(ctx);
+
+    if (value == COUNTER_UNKNOWN && c->lacks_counters)
+        sqlite3_result_error(ctx, error, -1);
+    else
+        sqlite3_result_int64(ctx, value);
 }
 
 static void counters_total_changes(sqlite3_context *ctx, int argc, sqlite3_value **argv)
@@ -102,7 +114,29 @@ static void counters_total_changes(sqlite3_context *ctx, int argc, sqlite3_value
     const struct db_conn *c = sqlite3_user_data(ctx);
 
     (void)argc, (void)argv;
-    sqlite3_result_int64(ctx, counters_total(c));
+    counters_return(ctx, c->lacks_total ? COUNTER_UNKNOWN : counters_total(c),
+                    "total_changes" COUNTER_UNKNOWN_TEXT);
+}
+
+static void counters_changes(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    (void)argc, (void)argv;
+    counters_return(ctx, sqlite3_changes64(sqlite3_context_db_handle(ctx)),
+                    "changes" COUNTER_UNKNOWN_TEXT);
+}
+
+static void counters_last_rowid(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    (void)argc, (void)argv;
+    counters_return(ctx, sqlite3_last_insert_rowid(sqlite3_context_db_handle(ctx)),
+                    "last_insert_rowid" COUNTER_UNKNOWN_TEXT);
+}
+
+static int counters_define(struct db_conn *c, const char *name,
+                           void (*function)(sqlite3_context *, int, sqlite3_value **))
+{
+    return sqlite3_create_function_v2(c->sqlite, name, 0, SQLITE_UTF8 | SQLITE_INNOCUOUS,
+                                      c, function, NULL, NULL, NULL);
 }
 
 int counters_register(struct db_conn *c)
@@ -118,10 +152,12 @@ int counters_register(struct db_conn *c)
                                           .xColumn = counters_column,
                                           .xRowid = counters_rowid,
                                           .xUpdate = counters_update};
-    int rc = sqlite3_create_function_v2(c->sqlite, "total_changes", 0,
-                                        SQLITE_UTF8 | SQLITE_INNOCUOUS, c,
-                                        counters_total_changes, NULL, NULL, NULL);
+    int rc = counters_define(c, "total_changes", counters_total_changes);
 
+    if (rc == SQLITE_OK) rc = counters_define(c, "changes", counters_changes);
+    if (rc == SQLITE_OK)
+        rc = counters_define(c, "last_insert_rowid", counters_last_rowid);
+    if (!c->writer) return rc;
     if (rc == SQLITE_OK)
         rc = sqlite3_create_module_v2(c->sqlite, DB_NOTHING, &module, NULL, NULL);
     if (rc == SQLITE_OK)
@@ -140,9 +176,12 @@ int counters_next(struct db_conn *c, const struct db_prep *p)
         !(c->ctx->rules >= DB_RULES_NO_HISTORY &&
           sqlite3_db_name(sqlite, FIRST_ATTACHED)))
         return SQLITE_OK;
-    if (sqlite3_changes64(sqlite) == 0 ||
-        sqlite3_total_changes64(sqlite) != c->fn->base_changes)
+    if (sqlite3_total_changes64(sqlite) != c->fn->base_changes) return SQLITE_OK;
+    if (c->fn->shared_changes && parts_count) {
+        parts_count(sqlite, *c->fn->shared_changes, 0);
         return SQLITE_OK;
+    }
+    if (sqlite3_changes64(sqlite) == 0) return SQLITE_OK;
     sqlite3_step(c->count_nothing);
     return sqlite3_reset(c->count_nothing);
 }
@@ -165,8 +204,11 @@ void counters_back(struct db_conn *c, struct db_counted were)
 
 void counters_install(struct db_conn *c, struct db_counted counters)
 {
-    int64_t total = counters.total < 0 ? 0 : counters.total;
+    int64_t total = counters.total < 0 ? ~counters.total : counters.total;
 
+    c->lacks_total = counters.total < 0;
+    c->lacks_counters = c->lacks_total || counters.rowid == COUNTER_UNKNOWN ||
+                        counters.changes == COUNTER_UNKNOWN;
     sqlite3_set_last_insert_rowid(c->sqlite, counters.rowid);
     if (c->writer) c->fn->prior_changes = total;
     if (parts_count)

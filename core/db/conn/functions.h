@@ -24,6 +24,8 @@ struct db_functions { /* state of the deterministic functions of the write conne
     struct rand rand;
     int64_t base_changes;  /* sqlite3_total_changes64() when the request began */
     int64_t prior_changes; /* total_changes() of the client's connection at that time */
+    const int64_t
+        *shared_changes; /* changes() until the request changes a row; NULL: 0 */
 };
 
 int functions_register(struct db_conn *c);

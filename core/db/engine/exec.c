@@ -304,6 +304,8 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     size_t n_were = db_settings_copy(d, were);
 
     exec_entry_begin(d, ctx);
+    if (ctx->rules >= DB_RULES_SHARED_CHANGES && !r->client_settings && !r->req->script)
+        d->fn.shared_changes = &d->rows_affected;
     if (r->stateful) r->shared = exec_swap_counters(r, r->req->counters);
     tap_entry(d->tap, ctx, r->req->script);
     r->c->interactive = r->req->told != NULL;

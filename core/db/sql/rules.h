@@ -304,6 +304,8 @@ enum {
 
     /* An entry may carry a connection's counters and TEMP database (CONN_STATEFUL). */
     DB_RULES_CONNECTIONS = 18,
+    /* Without a connection, changes() continues from the previous request, as in rqlite. */
+    DB_RULES_SHARED_CHANGES = 18,
     /* A retry is refused if its sender's key may have been evicted. */
     DB_RULES_UNKNOWN_RETRIES = 18,
     /* A failed binding reports SQLite's own code, which stored responses contain. */

@@ -81,11 +81,12 @@ def test_results_equal_sqlites_and_survive_replay(db, name):
         assert db.node.query(f"SELECT * FROM {table}") == [list(row) for row in plain.execute(f"SELECT * FROM main.{table}")]
 
 
-def test_a_connection_leaves_the_rowid_of_plain_requests_alone(db):
+def test_a_connection_leaves_the_counters_of_plain_requests_alone(db):
     db.node.execute("INSERT INTO p VALUES(500, 0)")
-    db.run("INSERT INTO p VALUES(7, 7)")
+    db.run("INSERT INTO p VALUES(7, 7), (8, 8)")
+    db.node.restart()
     db.node.execute("INSERT INTO k VALUES(last_insert_rowid(), changes())")
-    assert db.run("SELECT * FROM k") == [[500, 0]]
+    assert db.run("SELECT * FROM k") == [[500, 1]]
     assert db.node.query("SELECT last_insert_rowid(), changes(), total_changes()") == [[0, 0, 0]]
 
 
@@ -309,9 +310,14 @@ def test_a_program_that_never_drops_its_temp_tables_recovers_from_their_loss(db)
 def test_counters_are_refused_after_a_missed_response(db):
     assert "last_insert_rowid() is unknown" in db.error("INSERT INTO k VALUES(last_insert_rowid(), 0)", options="abort")
     assert db.run("DELETE FROM k; SELECT changes()") == [[0]]
-    assert "is unknown" in db.error("SELECT last_insert_rowid()")
+    db.run("CREATE VIEW v AS SELECT last_insert_rowid()", "BEGIN", "INSERT INTO w VALUES(1, 1)")
+    assert "is unknown" in db.error("COMMIT; SELECT * FROM v") and "is unknown" in db.error("SELECT total_changes()")
+    assert db.counters == (0, 1, 1)
     db.run("INSERT INTO p VALUES(7, 7) RETURNING n")
     assert db.run("SELECT last_insert_rowid()") == [[7]]
+    db.run("INSERT INTO p VALUES(8, 8) RETURNING zeroblob(3000000)")
+    db.retry()
+    assert "is unknown" in db.error("SELECT last_insert_rowid()")
     assert "only while it has an object" in db.error("PRAGMA temp.user_version=5")
 
 
@@ -319,3 +325,12 @@ def test_a_paused_transaction_keeps_the_lease_for_the_configured_time(db):
     db.run("BEGIN", "INSERT INTO k VALUES(1, 1)")
     time.sleep(0.6)
     assert "database is locked" in Connection(db.node).error("PRAGMA busy_timeout=1; BEGIN IMMEDIATE")
+
+
+def test_large_temp_tables_do_not_evict_small_ones(node):
+    node.start("-tx-max-memory", str(32 << 20))
+    small, *large = [Connection(node) for _ in range(6)]
+    small.run("CREATE TEMP TABLE t AS SELECT 1")
+    for each in large:
+        each.run("CREATE TEMP TABLE t AS SELECT zeroblob(1900000)")
+    assert "was lost" in large[0].error("SELECT 1 FROM t") and small.run("SELECT * FROM t") == [[1]]

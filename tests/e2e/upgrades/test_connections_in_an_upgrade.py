@@ -25,18 +25,25 @@ def test_connections_and_batons_work_throughout(previous_release, cluster, leade
     assert db.error("INSERT INTO k VALUES(last_insert_rowid(), changes()); SELECT nix; DELETE FROM k") == "no such column: nix"
     assert db.run("SELECT * FROM k") == [[7, 1]]
     assert "newer version" in db.error("CREATE TEMP TABLE k(a)")
-    db.run("CREATE TEMP TABLE c AS SELECT * FROM k; DELETE FROM k; BEGIN; INSERT INTO k SELECT * FROM c; COMMIT; DROP TABLE c")
-    assert db.error("ATTACH ':memory:' AS m; CREATE TABLE m.x(a); INSERT INTO m.x SELECT nix; DELETE FROM k") == "no such column: nix"
+    other = Connection(new)
+    other.run("CREATE TABLE w(a PRIMARY KEY) WITHOUT ROWID", "INSERT INTO w VALUES(1)")
+    assert "is unknown" in other.error("INSERT INTO w VALUES(last_insert_rowid())")
+    assert "newer version" in other.error("BEGIN; CREATE TEMP TRIGGER g AFTER INSERT ON w BEGIN SELECT 1; END; COMMIT")
+    other.send("ROLLBACK")
+    other.run("CREATE TEMP TABLE c AS SELECT * FROM k; DELETE FROM k; BEGIN; INSERT INTO k SELECT * FROM c; COMMIT; DROP TABLE c")
+    assert other.error("ATTACH ':memory:' AS m; CREATE TABLE m.x(a); INSERT INTO m.x SELECT nix; DELETE FROM k") == "no such column: nix"
     new.wait_rows("SELECT * FROM k", [[7, 1]])
     assert s(describe("DELETE FROM k")) == ["ok"]
     for first, second in (old, new), (new, old):
         for s.node, sql in zip([first, second] * 2, ["SAVEPOINT a", INSERT, "DELETE FROM t WHERE a = last_insert_rowid()", "RELEASE A"], strict=True):
             assert s(sql, AUTOCOMMIT) == ["ok", sql == "RELEASE A"]
     assert cluster.wait_same("SELECT t.a FROM t, k ORDER BY 1") == [[7], [500]]
+    other.run("INSERT INTO t VALUES(9, 9)")
     old.program = RQLITED
     old.restart(*CALM)
     wait_until(lambda: "error" not in str(db.send("CREATE TEMP TABLE c AS SELECT last_insert_rowid()")), "version 18")
     assert db.run("SELECT * FROM c") == [[1]]
+    assert "outcome is unknown" in other.retry()["error"]
 
 
 @pytest.mark.parametrize("leader", ["old", "new"])
