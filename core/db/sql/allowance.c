@@ -488,7 +488,8 @@ static bool allowance_is_set(const atomic_bool *flag)
 static enum db_over allowance_look(const struct db_allowance *a, uint64_t now)
 {
     if (allowance_is_set(a->stop.cancelled)) return DB_OVER_LEFT;
-    if (a->stop.in_the_way && atomic_load(a->stop.in_the_way) & 1)
+    if (a->stop.in_the_way && atomic_load(a->stop.in_the_way) & 1 &&
+        (!a->stop.grace_ms || now >= a->began_ns + a->stop.grace_ms * 1000000ULL))
         return DB_OVER_IN_THE_WAY;
     if (a->deadline_ns && now >= a->deadline_ns)
         return a->timeout ? DB_OVER_TIMEOUT : DB_OVER_LATE;

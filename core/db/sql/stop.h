@@ -13,6 +13,7 @@ struct db_stop {
     const atomic_bool *cancelled;  /* nobody wants to know the result */
     const atomic_uint *in_the_way; /* odd: its thread is wanted for other reads */
     const atomic_bool *awaited;    /* so is any thread: wait less for slow clients */
+    unsigned grace_ms;             /* it may run this long in spite of in_the_way */
 };
 
 /* This thread counts there how often it asks whether its read has to end.  A thread that

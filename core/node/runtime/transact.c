@@ -9,7 +9,7 @@
 #include "core/node/runtime/internal.h"
 #include "core/fsm/transaction/transactions.h"
 
-enum { LOOK_MS = 1000, REPLAYS_MS = 1000 };
+enum { LOOK_MS = 1000, REPLAYS_MS = 1000, GRACE_MS = 5000 };
 
 #define NOT_YET                                                                          \
     "transactions need all members to know them: upgrade those that store.rules in "     \
@@ -33,9 +33,12 @@ void transact_on_reader(struct reader_job *j, struct db_reader *r)
     struct request_query *c = LIST_ITEM(j, struct request_query, base.job);
     struct node *n = c->base.owner;
     const struct transactions_now now = transact_now(n);
-    const struct db_stop stop = calls_stop_of(&c->base);
+    struct db_stop stop = calls_stop_of(&c->base);
     struct db_request req;
 
+    /* Under overload even short statements look long, and an interrupt aborts the transaction. */
+    if (c->request->tx_writes && (c->request->conn_settings & CONN_STATEFUL))
+        stop.grace_ms = GRACE_MS;
     if (!atomic_load(&n->tx.stateful))
         c->request->conn_settings &= ~(uint64_t)CONN_COUNTERS;
     if (c->request->tx_opens && calls_yield_to_replays(n, c)) return;

@@ -56,6 +56,20 @@ static void a8_a_read_that_is_over_hears_it_wherever_it_asks(void **state)
     assert_text(query(f, "SELECT 1", NULL), "(1) [1]");
 }
 
+static void a_statement_yields_its_thread_only_after_its_grace(void **state)
+{
+    struct fixture *f = *state;
+    atomic_uint odd = 1;
+
+    assert_text(query(f, "SELECT 1", NULL), "(1) [1]");
+    for (unsigned ms = 0; ms <= 600000; ms += 600000) {
+        allowance_begin(&f->reader->allowance,
+                        &(struct db_stop){.in_the_way = &odd, .grace_ms = ms}, 0);
+        assert_int_equal(allowance_over(&f->reader->allowance) != 0, ms == 0);
+        allowance_end(&f->reader->allowance);
+    }
+}
+
 static void a8_what_needs_too_much_memory_fails_alone(void **state)
 {
     static const char *const greedy[] = {
@@ -494,6 +508,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         BOTH(a8_a_read_that_is_over_hears_it_wherever_it_asks),
+        BOTH(a_statement_yields_its_thread_only_after_its_grace),
         BOTH(a8_what_needs_too_much_memory_fails_alone),
         BOTH(a_reader_that_is_closed_has_freed_its_memory),
         BOTH(what_stays_from_one_read_to_the_next_is_little),
