@@ -245,7 +245,11 @@ static bool send_writes_first(const struct connection *c, size_t end)
     const struct sql_class *first = c->steps[c->at].class;
 
     if (c->state->concurrent || c->impatient || c->call->in->describe) return false;
-    if (c->group != GROUP_IMPLICIT) return sql_verb_writes(first->verb) || first->assigns;
+    if (c->group != GROUP_IMPLICIT) {
+        if (!sql_verb_writes(first->verb)) return first->assigns;
+        /* A client with heartbeats takes the lease later, by replaying. */
+        if (!c->call->in->heartbeat) return true;
+    }
     for (size_t i = c->at; i < end; i++)
         if (!temp_spares_main(c, &c->steps[i])) return true;
     return false;

@@ -14,6 +14,10 @@ enum { INVOCATION_FUNCTION = 1, INVOCATION_ARGUMENTS, VALUE_RAW_TEXT = 5 }; /* f
 
 static const char MISSING[] = "the result of an application function is missing";
 
+/* Not a function: if a table offers this name, equal invocations are numbered, so that each
+ * can have its own result. */
+static const char NUMBERED[] = "rqlite_numbered_calls";
+
 struct call_function { /* owned by SQLite */
     struct call_function *next;
     struct db_conn *conn;
@@ -23,6 +27,13 @@ struct call_function { /* owned by SQLite */
 static bool call_is_entry(const struct db_param *p)
 {
     return p->name && *p->name == *CALL_FUNCTION;
+}
+
+static bool call_offers(const struct db_param *p, const char *name)
+{
+    return strcmp(p->name, CALL_FUNCTION) == 0 && p->value.type == DB_TEXT &&
+           p->value.u.s.n == strlen(name) &&
+           memcmp(p->value.u.s.p, name, strlen(name)) == 0;
 }
 
 bool call_table_is_in(const struct db_stmt *in)
@@ -80,6 +91,27 @@ static void call_return(sqlite3_context *ctx, const struct db_value *v)
     }
 }
 
+/* Appends the number of earlier, equal invocations as a last argument. */
+static bool call_add_number(struct call_table *t)
+{
+    enum { ARGUMENT_BYTES = 32 };
+    struct buf *key = &t->invocation;
+    int64_t *count = map_get(&t->count_by_call, key->data, key->len);
+
+    if (!count) {
+        const void *copy = arena_dup(&t->counts, key->data, key->len);
+
+        count = arena_calloc(&t->counts, 1, sizeof *count);
+        if (!copy || !count || map_put(&t->count_by_call, copy, key->len, count, NULL))
+            return false;
+    }
+    const struct db_value number = {.type = DB_INTEGER, .u.i = (*count)++};
+    uint8_t *p = buf_reserve(key, ARGUMENT_BYTES);
+
+    if (p) buf_advance(key, (size_t)(packed_put(p, INVOCATION_ARGUMENTS, &number) - p));
+    return p;
+}
+
 /* False: the run has found enough. */
 static bool call_add_miss(struct call_table *t)
 {
@@ -100,7 +132,8 @@ static void call_function(sqlite3_context *ctx, int argc, sqlite3_value **argv)
     const struct call_function *f = sqlite3_user_data(ctx);
     struct call_table *t = f->conn->call_table;
 
-    if (t && !call_encode(&t->invocation, f->name, argc, argv)) {
+    if (t && (!call_encode(&t->invocation, f->name, argc, argv) ||
+              (t->numbered && !call_add_number(t)))) {
         if (buf_error(&t->invocation) == ERR_TOO_BIG) {
             sqlite3_result_error_toobig(ctx);
         } else {
@@ -186,11 +219,15 @@ int call_table_begin(struct call_table *t, struct db_stepper *step, struct db_st
                              .invocation.limit = INVOCATION_BYTES};
     map_init(&t->results, rand_entropy());
     arena_init(&t->arena, 0);
+    map_init(&t->count_by_call, rand_entropy());
+    arena_init(&t->counts, 0);
     while (call_table_is_in(in)) in->n_params--;
     for (size_t i = in->n_params; i < end && rc == SQLITE_OK; i++) {
         const struct db_param *p = &in->params[i];
 
-        if (strcmp(p->name, CALL_FUNCTION) == 0)
+        if (call_offers(p, NUMBERED))
+            t->numbered = true;
+        else if (strcmp(p->name, CALL_FUNCTION) == 0)
             rc = call_register(c, &p->value);
         else if (strcmp(p->name, CALL_RESULT) == 0)
             t->placeholder = &p->value;
@@ -226,6 +263,8 @@ int call_table_end(struct call_table *t)
     if (rc == SQLITE_OK && t->tentative && !sqlite3_get_autocommit(c->sqlite))
         rc = dbconn_exec(c, "RELEASE rqlite_calls");
     map_fini(&t->results);
+    map_fini(&t->count_by_call);
+    arena_fini(&t->counts);
     buf_fini(&t->invocation);
     buf_fini(&t->misses);
     arena_fini(&t->arena);

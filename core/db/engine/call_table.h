@@ -27,6 +27,9 @@ struct call_table {
     struct map results;            /* by invocation; the table itself marks a miss */
     struct buf invocation, misses; /* misses: a struct db_value each */
     struct arena arena;
+    bool numbered;
+    struct map count_by_call; /* if numbered; allocated in counts */
+    struct arena counts;
 };
 
 bool call_table_is_in(const struct db_stmt *in);
