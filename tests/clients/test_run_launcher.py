@@ -39,6 +39,21 @@ def test_an_existing_database_is_refused_until_it_is_imported(app, node):
     assert node.one("SELECT length(v) FROM t") == 3000000
 
 
+def test_import_names_an_unusable_table_and_keeps_the_mode(app):
+    path = app.directory / "app.db"
+    subprocess.check_call(["/usr/bin/sqlite3", path, "CREATE TABLE c(a COLLATE uint); CREATE VIRTUAL TABLE f USING fts5(a)"])
+    assert "the table c cannot work" in app.run(flags=["--import"], status=125).stderr
+    subprocess.check_call(["/usr/bin/sqlite3", path, "DROP TABLE c"])
+    path.chmod(0o600)
+    app.run(flags=["--import"])
+    assert path.stat().st_mode & 0o777 == 0o600
+
+
+def test_a_path_that_is_never_opened_gets_a_warning(app):
+    assert "check --db" in app.run("/usr/bin/sqlite3", "other.db", "SELECT 1").stderr
+    assert app.run("/usr/bin/sqlite3", "app.db", "SELECT 1").stderr == ""
+
+
 def test_the_file_exists_once_the_cluster_has_a_schema(app, node):
     app.run("test", "-e", "app.db", status=1)
     node.execute("CREATE TABLE t AS SELECT 5")

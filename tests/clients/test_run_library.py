@@ -16,6 +16,12 @@ def test_results_equal_sqlites(app, name):
     assert app.run(*command).stdout == app.plain(*command) != ""
 
 
+@pytest.mark.skipif(SANITIZED, reason="the sanitizers do not follow Ruby's longjmp()")
+def test_ruby_sees_current_columns_and_survives_exceptions(app):
+    command = "/usr/bin/ruby", PROGRAMS / "callbacks.rb"
+    assert app.run(*command).stdout == app.plain(*command)
+
+
 @pytest.fixture
 def calls(app):
     subprocess.check_call(["cc", PROGRAMS / "calls.c", "-lsqlite3", "-o", app.directory / "calls"])
@@ -29,7 +35,9 @@ def test_c_calls_equal_sqlites(app, node, calls):
 
 
 def test_unsupported_calls_fail_and_change_nothing(app, node, calls):
-    assert app.run(calls, "refused").stdout.count("1 rqlite-run does not support") == 6
+    output = app.run(calls, "refused").stdout
+    assert "range 25, sorts -1" in output
+    assert output.count("1 rqlite-run does not support") == 6
     assert node.query("SELECT * FROM t") == [["a"]]
 
 
@@ -49,7 +57,7 @@ def test_call_tables_fetch_no_table_and_local_execution_is_bounded(app, node):
     node.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)", NUMBERS % 100000 + "INSERT INTO t SELECT i, i FROM n")
     db = app.connect("--local-limit", "1")
     db.evaluate("db.create_function('pure', 1, hex, deterministic=True), db.create_function('impure', 1, hex)")
-    assert db("BEGIN", "UPDATE t SET v = pure(v) WHERE id = 255") == []
+    assert db("BEGIN", "UPDATE t SET v = pure(v) WHERE id = 255") == db("UPDATE t SET v = impure(id) WHERE id = 255") == []
     assert "uses impure, so rqlite-run must fetch the table t, which exceeds --local-limit" in db("UPDATE t SET v = impure(id)")
     assert db("COMMIT") == []
     assert node.query("SELECT * FROM t WHERE v <> id") == [[255, "0xff"]]
@@ -57,12 +65,15 @@ def test_call_tables_fetch_no_table_and_local_execution_is_bounded(app, node):
 
 def test_local_execution_refuses_what_it_would_get_wrong(app, node):
     node.execute("CREATE TABLE t(v)", "CREATE TRIGGER r AFTER INSERT ON t BEGIN SELECT 1; END", "CREATE VIRTUAL TABLE f USING fts5(v)",
-                 "CREATE TABLE w(v PRIMARY KEY) WITHOUT ROWID")
+                 "CREATE TABLE w(v PRIMARY KEY) WITHOUT ROWID", "CREATE TABLE c(v CHECK(lower(v)))")
     db = app.connect()
-    db.evaluate("db.create_function('pure', 1, str, deterministic=True), db.create_function('impure', 1, str)")
-    for sql, cause in {"INSERT INTO t VALUES(impure(1))": "triggers", "SELECT impure(1) FROM t JOIN f USING(v)": "virtual table",
-                       "INSERT INTO w VALUES(impure(1))": "WITHOUT ROWID", "SELECT impure(name) FROM dbstat": "database file",
-                       "CREATE INDEX i ON t(pure(v))": "in the schema"}.items():
+    db.evaluate("db.create_function('pure', 1, str, deterministic=True), db.create_function('lower', 1, str, deterministic=True)")
+    db.evaluate("db.create_function('rows', 0, lambda: len(db.execute('SELECT * FROM t').fetchall()))")
+    for sql, cause in {"INSERT INTO t VALUES(lower(1))": "triggers", "SELECT lower(1) FROM t JOIN f USING(v)": "virtual table",
+                       "INSERT INTO w VALUES(lower(1))": "WITHOUT ROWID", "SELECT lower(name) FROM dbstat": "database file",
+                       "CREATE INDEX i ON t(pure(v))": "in the schema", "INSERT INTO c VALUES(1)": "in the schema",
+                       "CREATE TRIGGER g AFTER UPDATE OF v ON t BEGIN SELECT pure(1); END": "in the schema",
+                       "INSERT INTO t VALUES(rows()), (rows())": "raised exception"}.items():
         assert cause in db(sql)
 
 

@@ -16,6 +16,24 @@ def test_a_live_client_keeps_its_lease_and_a_dead_one_loses_it(app, node):
     assert node.query("SELECT v FROM t") == [[1], [2], [3]]
 
 
+def test_an_autocommit_write_is_busy_while_another_client_writes(app, node):
+    holder, db = app.connect(), app.connect()
+    assert holder(*TABLE, "BEGIN", "DELETE FROM t") == []
+    for timeout in 0, 50:
+        assert db(f"PRAGMA busy_timeout={timeout}", "INSERT INTO t(v) VALUES(3)") == "SQLITE_BUSY: database is locked"
+    assert holder("COMMIT", "SELECT * FROM t") == []
+
+
+def test_temp_writes_need_no_lease(app, node):
+    other, db = app.connect(), app.connect()
+    assert other(*TABLE, "PRAGMA busy_timeout=0", "BEGIN IMMEDIATE") == []
+    assert db("PRAGMA busy_timeout=0", "CREATE TEMP TABLE x(v)", "BEGIN", "INSERT INTO x VALUES(3)", "COMMIT") == []
+    assert other("COMMIT") == db("BEGIN", "SELECT * FROM x", "INSERT INTO x VALUES(4)") == other("DELETE FROM t") == []
+    assert db("INSERT INTO t(v) SELECT v FROM x") == []
+    assert other("BEGIN IMMEDIATE") == "SQLITE_BUSY: database is locked"
+    assert db("COMMIT", "SELECT v FROM t") == [(3,), (4,)]
+
+
 def test_a_write_after_a_read_fails_only_if_that_read_is_stale(app, node):
     db = app.connect()
     assert db(*TABLE, "BEGIN", "SELECT v FROM t WHERE id = 1") == [(1,)]

@@ -3,6 +3,7 @@
 
 #include <pthread.h>
 
+#include "clients/run/session/execute.h"
 #include "core/base/map.h"
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
@@ -90,12 +91,27 @@ struct statement *api_statement(sqlite3_stmt *handle, const void *caller)
     return t && t->session == thread.entered && real_is_library_code(caller) ? NULL : t;
 }
 
-struct api_scope api_enter(struct session *s)
+/* Release the calls that never returned. */
+static void api_unwind(struct session *s, int depth)
 {
-    struct api_scope scope = {s, thread.entered};
+    for (; s->depth > depth; s->depth--) sqlite3_mutex_leave(sqlite3_db_mutex(s->db));
+}
+
+struct api_scope api_enter(struct session *s, struct frame frame)
+{
+    struct session *outer = thread.entered;
 
     sqlite3_mutex_enter(sqlite3_db_mutex(s->db));
-    s->depth++;
+    if (s->depth && frame_is_gone(s->frame, frame)) {
+        if (outer == s) outer = NULL;
+        thread.entered = s;
+        s->frame = frame;
+        execute_recover(s);
+        api_unwind(s, 0);
+    }
+    struct api_scope scope = {s, outer, s->depth, s->evaluating};
+
+    if (s->depth++ == 0) s->frame = frame;
     thread.entered = s;
     return scope;
 }
@@ -103,6 +119,9 @@ struct api_scope api_enter(struct session *s)
 void api_leave(struct api_scope *scope)
 {
     struct session *s = scope->session;
+
+    api_unwind(s, scope->depth + 1);
+    s->evaluating = scope->evaluating;
     bool unused = --s->depth == 0 && s->closed && !s->users;
 
     thread.entered = scope->outer;

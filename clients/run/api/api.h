@@ -13,18 +13,20 @@
 
 #define API_SESSION(db)       api_session((db), __builtin_return_address(0))
 #define API_STATEMENT(handle) api_statement((handle), __builtin_return_address(0))
-/* Hold the session's mutex until the end of the block. */
+/* Hold the session's mutex until the end of the block. At most once per stack frame. */
 #define API_ENTER(s)                                                                     \
-    __attribute__((cleanup(api_leave), unused)) struct api_scope scope = api_enter(s)
+    __attribute__((cleanup(api_leave), unused)) struct api_scope scope =                 \
+        api_enter(s, FRAME_CURRENT)
 
 struct api_scope {
     struct session *session, *outer;
+    int depth, evaluating;
 };
 
 /* NULL if the call belongs to the system's SQLite. */
 struct session *api_session(sqlite3 *db, const void *caller);
 struct statement *api_statement(sqlite3_stmt *handle, const void *caller);
-struct api_scope api_enter(struct session *s);
+struct api_scope api_enter(struct session *s, struct frame frame);
 /* Frees a closed session that has no more users. */
 void api_leave(struct api_scope *scope);
 

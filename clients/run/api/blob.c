@@ -14,7 +14,8 @@ struct blob {
     sqlite3 *copy;
     struct statement *select;
     char *update; /* NULL if it is read-only */
-    bool has_triggers;
+    bool has_triggers, expired;
+    int64_t total_changes; /* the connection's, when the copy was last compared */
 };
 
 static int blob_store(struct blob *b, struct value v)
@@ -39,12 +40,42 @@ static int blob_fetch(struct blob *b, sqlite3_int64 rowid)
     struct statement *t = b->select;
     int code = statement_bind(t, 1, VALUE_INTEGER(rowid));
 
+    b->total_changes = t->session->counters.total_changes;
+    b->expired = false;
     if (!code) code = statement_step(t);
     if (code == SQLITE_ROW) code = blob_store(b, t->row[0].value);
     if (code == SQLITE_DONE)
         code = session_fail(t->session, SQLITE_ERROR, "no such rowid: %lld", rowid);
     statement_reset(t);
     return api_code(t->session, code);
+}
+
+static bool blob_equals(struct blob *b, struct value v)
+{
+    if (!value_has_bytes(v) || v.len != (uint64_t)sqlite3_blob_bytes(b->handle))
+        return false;
+    char *copy = malloc(v.len + 1);
+    bool equal = copy && !REAL(blob_read)(b->handle, copy, (int)v.len, 0) &&
+                 !memcmp(copy, v.data, v.len);
+
+    free(copy);
+    return equal;
+}
+
+/* The handle expires when a statement changes its value. */
+static int blob_check(struct blob *b)
+{
+    struct statement *t = b->select;
+    struct session *s = t->session;
+
+    if (!b->expired && b->total_changes != s->counters.total_changes) {
+        bool equal = statement_step(t) == SQLITE_ROW && blob_equals(b, t->row[0].value);
+
+        if (statement_reset(t)) return s->code;
+        b->expired = !equal;
+        b->total_changes = s->counters.total_changes;
+    }
+    return session_status(s, b->expired ? SQLITE_ABORT : SQLITE_OK);
 }
 
 static void blob_free(struct blob *b)
@@ -91,7 +122,8 @@ static int blob_update(struct blob *b, const void *data, int len, int offset)
     /* Unlike an UPDATE, a blob write fires no trigger. */
     if (b->has_triggers)
         return session_refuse(s, "incremental blob writes to a table with triggers");
-    if (execute_check_write(s) || transaction_run(s, &query)) return s->code;
+    if (execute_check_write(s) || blob_check(b) || transaction_run(s, &query))
+        return s->code;
     return session_status(s, query.effect.changes
                                  ? REAL(blob_write)(b->handle, data, len, offset)
                                  : SQLITE_ABORT);
@@ -141,6 +173,19 @@ int sqlite3_blob_reopen(sqlite3_blob *handle, sqlite3_int64 rowid)
     if (!b) return REAL(blob_reopen)(handle, rowid);
     API_ENTER(b->select->session);
     return blob_fetch(b, rowid);
+}
+
+int sqlite3_blob_read(sqlite3_blob *handle, void *data, int len, int offset)
+{
+    struct blob *b = api_find(handle);
+
+    if (!b) return REAL(blob_read)(handle, data, len, offset);
+    API_ENTER(b->select->session);
+    int code = blob_check(b);
+
+    if (!code)
+        code = session_status(scope.session, REAL(blob_read)(handle, data, len, offset));
+    return api_code(scope.session, code);
 }
 
 int sqlite3_blob_write(sqlite3_blob *handle, const void *data, int len, int offset)

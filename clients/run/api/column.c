@@ -6,7 +6,10 @@ static const struct value *column_find(const struct statement *t, int index)
 {
     static const struct value MISSING = {.type = SQLITE_NULL};
 
-    return index >= 0 && index < t->n_cells ? &t->row[index].value : &MISSING;
+    if (index >= 0 && index < t->n_cells) return &t->row[index].value;
+    API_ENTER(t->session);
+    session_status(t->session, SQLITE_RANGE);
+    return &MISSING;
 }
 
 static sqlite3_value *column_convert(struct statement *t, int index)

@@ -10,14 +10,14 @@ typedef int (*compare_callback)(void *, int, const void *, int, const void *);
 
 static enum extension_kind extensions_function_kind(int flags, step_callback scalar)
 {
-    return scalar && flags & SQLITE_DETERMINISTIC && !(flags & SQLITE_SUBTYPE)
-               ? EXTENSION_SCALAR
-               : EXTENSION_FUNCTION;
+    if (!scalar || flags & SQLITE_SUBTYPE) return EXTENSION_FUNCTION;
+    return flags & SQLITE_DETERMINISTIC ? EXTENSION_SCALAR : EXTENSION_VOLATILE;
 }
 
 /* code is the result of the registration. s may be NULL. */
-static int extensions_note(struct session *s, int code, enum extension_kind kind,
-                           const char *name, int arguments)
+__attribute__((noinline)) static int extensions_note(struct session *s, int code,
+                                                     enum extension_kind kind,
+                                                     const char *name, int arguments)
 {
     struct extension *e;
 

@@ -83,6 +83,7 @@ void sqlite3_progress_handler(sqlite3 *db, int period, int (*callback)(void *),
     API_ENTER(s);
     s->callbacks.progress = period > 0 ? callback : NULL;
     s->callbacks.progress_arg = context;
+    s->callbacks.progress_period = period;
 }
 
 int sqlite3_set_authorizer(sqlite3 *db,

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* Opening and closing: decides which connections go to the cluster. */
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "clients/run/api/api.h"
 #include "clients/run/common/config.h"
@@ -9,9 +12,13 @@
 #include "core/base/percent.h"
 
 static struct why config_error;
+static char witness[PATH_MAX];
 
 __attribute__((constructor)) static void open_init(void)
 {
+    const char *path = getenv(PLACEHOLDER_WITNESS_VARIABLE);
+
+    if (path) snprintf(witness, sizeof witness, "%s", path);
     if (!config_load(&config_error)) config_error.code = ERR_OK;
 }
 
@@ -45,17 +52,39 @@ static bool open_parse_uri(const char *uri, char path[PATH_MAX], int *flags)
     return !open_has_option(query, "mode=memory") && !open_has_option(query, "vfs=memdb");
 }
 
+/* SQLite judges the authority and the options, on a database in memory. */
+static bool open_is_valid_uri(const char *uri, int flags)
+{
+    char *probe = sqlite3_mprintf("%.*s%cmode=memory", (int)strcspn(uri, "#"), uri,
+                                  uri[strcspn(uri, "?#")] == '?' ? '&' : '?');
+    sqlite3 *db = NULL;
+    int code = REAL(open_v2)(probe, &db, flags | SQLITE_OPEN_URI, NULL);
+
+    REAL(close)(db);
+    sqlite3_free(probe);
+    return code != SQLITE_ERROR && code != SQLITE_PERM;
+}
+
+static bool open_is_hard_link(const char *path)
+{
+    struct stat theirs, ours;
+
+    return !stat(path, &theirs) && !stat(config.text[CONFIG_DB], &ours) &&
+           theirs.st_ino == ours.st_ino && theirs.st_dev == ours.st_dev;
+}
+
 static bool open_is_replicated(const char *name, int *flags)
 {
     char decoded[PATH_MAX], path[PATH_MAX];
 
     if (!config.text[CONFIG_DB] || !name || *flags & SQLITE_OPEN_MEMORY) return false;
     if (!strncmp(name, "file:", 5)) {
-        if (!open_parse_uri(name + 5, decoded, flags)) return false;
+        if (!open_is_valid_uri(name, *flags) || !open_parse_uri(name + 5, decoded, flags))
+            return false;
         name = decoded;
     }
     return strcmp(name, ":memory:") != 0 && placeholder_resolve(name, path) &&
-           !strcmp(path, config.text[CONFIG_DB]);
+           (!strcmp(path, config.text[CONFIG_DB]) || open_is_hard_link(path));
 }
 
 static int open_check_file(struct session *s, int flags)
@@ -75,6 +104,15 @@ static int open_check_file(struct session *s, int flags)
     return SQLITE_OK;
 }
 
+static void open_notify_launcher(void)
+{
+    static _Atomic bool done;
+    int fd = done ? -1 : open(witness, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+
+    done = true;
+    if (fd >= 0) close(fd);
+}
+
 static int open_session(sqlite3 **out, int flags)
 {
     struct session *s = session_new(config.text[CONFIG_DB], flags);
@@ -86,6 +124,7 @@ static int open_session(sqlite3 **out, int flags)
         return SQLITE_NOMEM;
     }
     *out = s->db;
+    open_notify_launcher();
     s->open_failed = open_check_file(s, flags);
     return s->code;
 }

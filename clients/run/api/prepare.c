@@ -23,8 +23,10 @@ int api_finalize(struct statement *t)
     return statement_finalize(t);
 }
 
-static int prepare_utf8(struct session *s, const char *sql, int len, unsigned flags,
-                        sqlite3_stmt **out, const char **tail)
+/* A nested API_ENTER needs its own frame. */
+__attribute__((noinline)) static int prepare_utf8(struct session *s, const char *sql,
+                                                  int len, unsigned flags,
+                                                  sqlite3_stmt **out, const char **tail)
 {
     struct statement *t;
 

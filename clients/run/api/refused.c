@@ -34,6 +34,14 @@ int sqlite3_transfer_bindings(sqlite3_stmt *from, sqlite3_stmt *to)
     return t ? refused_call(t->session, __func__) : REAL(transfer_bindings)(from, to);
 }
 
+/* The cluster does not report these counters, and 0 would look like a measurement. */
+int sqlite3_stmt_status(sqlite3_stmt *handle, int counter, int reset)
+{
+    return api_find(handle) && counter != SQLITE_STMTSTATUS_MEMUSED
+               ? -1
+               : REAL(stmt_status)(handle, counter, reset);
+}
+
 int sqlite3session_create(sqlite3 *db, const char *schema, sqlite3_session **out)
 {
     struct session *s = api_find(db);

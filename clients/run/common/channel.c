@@ -285,7 +285,10 @@ bool channel_call(struct channel *ch, struct call *call)
     ch->call = call;
     channel_await(ch, call);
     if (out->status == GRPC_NO_STATUS)
-        why_set(&out->why, ERR_UNREACHABLE, "%s: no gRPC response", ch->address);
+        why_set(&out->why, ERR_UNREACHABLE,
+                "%s: no gRPC response (the node may have stopped, or may require --tls "
+                "or --client-cert)",
+                ch->address);
     if (ch->request.cap > WINDOW_BYTES) buf_fini(&ch->request);
     if (ch->response.cap > WINDOW_BYTES) buf_fini(&ch->response);
     return !ch->call && out->status != GRPC_NO_STATUS;

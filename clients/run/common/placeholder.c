@@ -54,6 +54,8 @@ bool placeholder_resolve(const char *path, char out[PATH_MAX])
     bool is_link = readlink(path, target, sizeof target - 1) > 0;
     const char *name = is_link ? target : basename(strdupa(path));
 
+    if (!strcmp(name, ".")) return true;
+    if (!strcmp(name, "..")) return placeholder_resolve(dirname(strdupa(out)), out);
     if (*name == '/') at = 0;
     if ((size_t)snprintf(out + at, PATH_MAX - at, "/%s", name) >= PATH_MAX - at)
         return false;

@@ -12,6 +12,8 @@
 
 /* Names a file that a process creates to make the launcher end the run. */
 #define PLACEHOLDER_MARKER_VARIABLE "RQLITE_RUN_MARKER"
+/* Names a file that a process opens to show the launcher that it uses the database. */
+#define PLACEHOLDER_WITNESS_VARIABLE "RQLITE_RUN_WITNESS"
 #define PLACEHOLDER_REMEDY                                                               \
     "rebuild the SQLite driver against the system's shared libsqlite3, or use a "        \
     "client library (see docs/guides/sqlite-applications.md)"

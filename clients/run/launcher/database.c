@@ -4,6 +4,7 @@
 #include <sqlite3.h>
 #include <stdio.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "clients/run/common/nodes.h"
@@ -94,6 +95,55 @@ static enum err database_upload(int fd, struct why *why)
                          call.outcome.why.text);
 }
 
+/* Repeats the schema without the application, whose code the cluster does not have. */
+static enum err database_check_schema(sqlite3 *db, struct why *why)
+{
+    static const char OBJECTS[] =
+        "SELECT type, name, sql FROM sqlite_master WHERE sql GLOB 'CREATE *' AND name "
+        "NOT GLOB 'sqlite_*' AND tbl_name NOT IN (SELECT name FROM pragma_table_list "
+        "WHERE type = 'shadow') AND type IN ('table', 'index') ORDER BY type DESC";
+    sqlite3_stmt *list = NULL;
+    sqlite3 *scratch;
+    enum err e = ERR_OK;
+
+    if (sqlite3_open(":memory:", &scratch) ||
+        sqlite3_prepare_v2(db, OBJECTS, -1, &list, NULL))
+        e = why_set(why, ERR_IO, "cannot read the schema: %s; nothing was imported",
+                    sqlite3_errmsg(db));
+    while (!e && sqlite3_step(list) == SQLITE_ROW) {
+        sqlite3_stmt *create;
+
+        if (sqlite3_prepare_v2(scratch, (const char *)sqlite3_column_text(list, 2), -1,
+                               &create, NULL) ||
+            sqlite3_step(create) != SQLITE_DONE)
+            e = why_set(why, ERR_INVALID,
+                        "the %s %s cannot work without the application: %s; nothing was "
+                        "imported; change or drop it",
+                        sqlite3_column_text(list, 0), sqlite3_column_text(list, 1),
+                        sqlite3_errmsg(scratch));
+        sqlite3_finalize(create);
+    }
+    sqlite3_finalize(list);
+    sqlite3_close(scratch);
+    return e;
+}
+
+static enum err database_copy_permissions(const char *from, const char *to,
+                                          struct why *why)
+{
+    struct stat original;
+    int fd = open(to, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    enum err e = ERR_OK;
+
+    if (fd < 0) return why_errno(why, "cannot open %s", to);
+    /* If the owner cannot be kept, the placeholder stays readable for all. */
+    if (stat(from, &original) || (!fchown(fd, original.st_uid, original.st_gid) &&
+                                  fchmod(fd, original.st_mode & 0777)))
+        e = why_errno(why, "imported %s, but cannot keep its permissions", to);
+    close(fd);
+    return e;
+}
+
 static enum err database_import(const char *path, struct why *why)
 {
     /* Excludes other programs, and leaves all committed data in the main file. */
@@ -116,7 +166,7 @@ static enum err database_import(const char *path, struct why *why)
             why, ERR_BUSY,
             "cannot lock %s: %s; nothing was imported; stop the programs that use it",
             path, sqlite3_errmsg(db));
-    else
+    else if (!(e = database_check_schema(db, why)))
         e = database_upload(fd, why);
     sqlite3_close(db);
     close(fd);
@@ -124,7 +174,8 @@ static enum err database_import(const char *path, struct why *why)
     if (rename(path, kept))
         return why_errno(why, "imported %s, but cannot move it away", path);
     fprintf(stderr, "rqlite-run: imported %s; the original is now %s\n", path, kept);
-    return placeholder_create(path, why);
+    e = placeholder_create(path, why);
+    return e ? e : database_copy_permissions(kept, path, why);
 }
 
 enum err database_prepare(const char *path, bool import, struct why *why)

@@ -9,6 +9,7 @@
 #include <sys/inotify.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -20,6 +21,8 @@ enum { CHECK_NS = 200000000, GRACE_MS = 3000 };
 struct supervisor {
     const char *path;
     char marker[PATH_MAX + 32];
+    char witness[32];
+    struct pollfd witness_opens; /* fd is -1 if it cannot be watched */
     sigset_t signals;
     pid_t child;
     uint64_t bypassed_at_ms; /* 0 if not */
@@ -98,9 +101,35 @@ static int supervisor_die_of(int number)
     return 128 + number;
 }
 
+static void supervisor_create_witness(struct supervisor *s)
+{
+    int fd = mkstemp(s->witness);
+
+    if (fd < 0) return;
+    fchmod(fd, 0444); /* the command may change its user */
+    close(fd);
+    setenv(PLACEHOLDER_WITNESS_VARIABLE, s->witness, 1);
+    fd = inotify_init1(IN_CLOEXEC);
+    if (inotify_add_watch(fd, s->witness, IN_OPEN) >= 0) s->witness_opens.fd = fd;
+}
+
+static void supervisor_check_witness(struct supervisor *s)
+{
+    if (s->witness_opens.fd >= 0 && !s->bypassed_at_ms &&
+        poll(&s->witness_opens, 1, 0) == 0)
+        fprintf(
+            stderr,
+            "rqlite-run: warning: the command has not opened %s on the cluster; check "
+            "--db, and that it keeps LD_PRELOAD and RQLITE_RUN_* in its environment\n",
+            s->path);
+    unlink(s->witness);
+}
+
 int supervisor_run(char **command, const char *path)
 {
-    struct supervisor s = {.path = path};
+    struct supervisor s = {.path = path,
+                           .witness = "/tmp/rqlite-run-XXXXXX",
+                           .witness_opens = {.fd = -1, .events = POLLIN}};
     /* A driver that avoids libc leaves one trace: it opens the placeholder for writing. */
     struct pollfd writers = {.fd = inotify_init1(IN_CLOEXEC), .events = POLLIN};
     sigset_t original;
@@ -110,6 +139,7 @@ int supervisor_run(char **command, const char *path)
     snprintf(s.marker, sizeof s.marker, "%s-bypassed-%d", path, getpid());
     setenv(PLACEHOLDER_MARKER_VARIABLE, s.marker, 1);
     unlink(s.marker);
+    supervisor_create_witness(&s);
     signal(SIGCHLD, SIG_DFL);
     sigfillset(&s.signals);
     sigdelset(&s.signals, SIGTSTP);
@@ -123,11 +153,13 @@ int supervisor_run(char **command, const char *path)
     int status = supervisor_wait(&s);
 
     supervisor_detect_bypass(&s);
+    supervisor_check_witness(&s);
     unlink(s.marker);
     if (s.bypassed_at_ms) return EXIT_LAUNCHER;
     if (status && poll(&writers, 1, 0) > 0)
         fprintf(stderr,
-                "rqlite-run: a program opened %s directly; if it reported \"file is not "
+                "rqlite-run: a program opened %s directly; if it neither attached the "
+                "file nor cleared its environment, and reported \"file is not "
                 "a database\", " PLACEHOLDER_REMEDY "\n",
                 path);
     return WIFSIGNALED(status) ? supervisor_die_of(WTERMSIG(status))

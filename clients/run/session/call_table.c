@@ -6,10 +6,17 @@
 
 /* Each run sends all earlier results again, so more would cost more than a table copy. */
 enum { RUNS_MAX = 8 };
+/* Volatile functions cannot start again locally. Only a run's first miss is certain to be a real
+ * call, so they are computed one at a time while there are few. */
+enum { VOLATILE_RUNS_MAX = 1000, EXACT_CALLS_MAX = 16 };
+
+/* Makes the server append a number to the arguments, which distinguishes equal invocations. */
+static const char *const NUMBERED = "rqlite_numbered_calls";
 
 struct call_table {
     struct session *s;
-    const struct buf *functions; /* names */
+    struct statement *t;
+    struct buf functions; /* names */
     struct arena arena;
     struct buf calls; /* pointers to Pb__Call */
     Pb__Call **sent;  /* the computed ones, which stay in place while misses arrive */
@@ -19,8 +26,8 @@ struct call_table {
 
 void call_table_attach(const struct call_table *table, Pb__RunRequest *request)
 {
-    request->functions = (void *)table->functions->data;
-    request->n_functions = table->functions->len / sizeof(void *);
+    request->functions = (void *)table->functions.data;
+    request->n_functions = table->functions.len / sizeof(void *);
     request->calls = table->sent;
     request->n_calls = table->computed;
 }
@@ -39,23 +46,24 @@ void call_table_add_miss(struct call_table *table, ProtobufCBinaryData invocatio
 /* The server may request only the functions that the statement uses. */
 static bool call_table_offers(const struct call_table *table, const char *name)
 {
-    char *const *names = (void *)table->functions->data;
+    char *const *names = (void *)table->functions.data;
 
-    for (size_t i = 0; i < table->functions->len / sizeof *names; i++)
+    for (size_t i = 0; i < table->functions.len / sizeof *names; i++)
         if (!sqlite3_stricmp(names[i], name)) return true;
     return false;
 }
 
 static int call_table_bind(struct call_table *table, const Pb__Invocation *invocation)
 {
-    if (!call_table_offers(table, invocation->function))
+    size_t n = invocation->n_arguments - table->t->plan.has_volatile;
+
+    if (!call_table_offers(table, invocation->function) || n > invocation->n_arguments)
         return session_status(table->s, SQLITE_PROTOCOL);
     sqlite3_str *text = sqlite3_str_new(NULL);
     int code = SQLITE_OK;
 
     sqlite3_str_appendf(text, "SELECT \"%w\"(", invocation->function);
-    for (size_t i = 0; i < invocation->n_arguments; i++)
-        sqlite3_str_appendall(text, i ? ",?" : "?");
+    for (size_t i = 0; i < n; i++) sqlite3_str_appendall(text, i ? ",?" : "?");
     sqlite3_str_appendall(text, ")");
     char *sql = sqlite3_str_finish(text);
 
@@ -65,7 +73,7 @@ static int call_table_bind(struct call_table *table, const Pb__Invocation *invoc
         code = mirror_prepare(table->s, &table->evaluator, "%s", sql);
     }
     sqlite3_free(sql);
-    for (size_t i = 0; !code && i < invocation->n_arguments; i++)
+    for (size_t i = 0; !code && i < n; i++)
         code = session_check(table->s,
                              value_bind(table->evaluator, (int)i + 1,
                                         value_from_proto(invocation->arguments[i])));
@@ -75,7 +83,8 @@ static int call_table_bind(struct call_table *table, const Pb__Invocation *invoc
 /* An error is only recorded: the final run may not need this invocation. */
 static void call_table_evaluate(struct call_table *table, Pb__Call *call)
 {
-    table->s->evaluating++;
+    if (table->s->evaluating++ == 0) table->s->running.evaluator = table->evaluator;
+    table->t->called_application |= table->t->plan.has_volatile;
     if (REAL(step)(table->evaluator) == SQLITE_ROW) {
         struct value v = value_from_sqlite(REAL(column_value)(table->evaluator, 0));
 
@@ -89,7 +98,7 @@ static void call_table_evaluate(struct call_table *table, Pb__Call *call)
                                    *message ? message : sqlite3_errstr(SQLITE_ERROR));
     }
     REAL(reset)(table->evaluator);
-    table->s->evaluating--;
+    if (--table->s->evaluating == 0) table->s->running.evaluator = NULL;
 }
 
 static int call_table_compute(struct call_table *table)
@@ -97,6 +106,10 @@ static int call_table_compute(struct call_table *table)
     struct arena scratch = {0};
     int code = SQLITE_OK;
 
+    size_t n = table->calls.len / sizeof(void *);
+
+    if (table->t->plan.has_volatile && n > table->computed && n <= EXACT_CALLS_MAX)
+        table->calls.len = (table->computed + 1) * sizeof(void *);
     table->sent = arena_dup(&table->arena, table->calls.data, table->calls.len);
     while (!code && !arena_failed(&table->arena) &&
            table->computed < table->calls.len / sizeof(void *)) {
@@ -124,7 +137,9 @@ static int call_table_converge(struct call_table *table, struct query *query)
             return session_status(table->s, SQLITE_NOTFOUND);
         /* A placeholder for a missing result can trigger OR ROLLBACK. */
         if (query->conflict) return session_status(table->s, SQLITE_NOTFOUND);
-        if (code != SQLITE_NOTFOUND || run == RUNS_MAX) return code;
+        if (code != SQLITE_NOTFOUND ||
+            run == (table->t->plan.has_volatile ? VOLATILE_RUNS_MAX : RUNS_MAX))
+            return code;
         spool_clear(query->rows);
         if (call_table_compute(table)) return table->s->code;
     }
@@ -133,17 +148,21 @@ static int call_table_converge(struct call_table *table, struct query *query)
 int call_table_run(struct statement *t, struct query *query)
 {
     struct session *s = t->session;
-    struct call_table table = {.s = s, .functions = &t->plan.scalars};
+    struct call_table table = {.s = s, .t = t};
     /* A transaction keeps the arguments stable between runs, and survives a failover. */
     bool own = query->writes && !s->transaction.open;
 
     if (own && transaction_begin(s, true)) return s->code;
+    buf_append(&table.functions, t->plan.scalars.data, t->plan.scalars.len);
+    if (t->plan.has_volatile) buf_append(&table.functions, &NUMBERED, sizeof NUMBERED);
     query->calls = &table;
-    int code = call_table_converge(&table, query);
+    int code = table.functions.error ? session_status(s, SQLITE_NOMEM)
+                                     : call_table_converge(&table, query);
 
     query->calls = NULL;
     REAL(finalize)(table.evaluator);
     arena_fini(&table.arena);
     buf_fini(&table.calls);
+    buf_fini(&table.functions);
     return own ? transaction_finish(s, code != SQLITE_NOTFOUND) : code;
 }

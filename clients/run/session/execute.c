@@ -8,7 +8,7 @@
 #include "clients/run/session/time_zone.h"
 #include "core/base/sip.h"
 
-enum { SCHEMA_RETRIES = 25 };
+enum { SCHEMA_RETRIES = 25, SHORT_STATEMENT_STEPS = 10 };
 
 static struct query execute_make_query(struct statement *t)
 {
@@ -19,6 +19,7 @@ static struct query execute_make_query(struct statement *t)
         .parameters = t->parameters,
         .n_parameters = t->n_parameters,
         .writes = t->plan.writes,
+        .spares_main = t->plan.target_is_temp && !t->plan.writes_main,
         .may_commit = kind == PLAN_COMMIT ||
                       (kind == PLAN_RELEASE && !t->session->transaction.began),
         .is_control = kind >= PLAN_BEGIN,
@@ -95,8 +96,7 @@ static void execute_count(struct statement *t, const struct query *query)
 
     s->counters.total_changes += query->effect.total_changes;
     if (t->plan.kind == PLAN_DML) s->counters.changes = query->effect.changes;
-    if (query->effect.sets_rowid ||
-        (t->plan.kind == PLAN_DML && t->plan.inserts && query->effect.changes))
+    if (query->effect.sets_rowid)
         s->counters.last_insert_rowid = s->remote.counters.last_insert_rowid;
 }
 
@@ -118,6 +118,22 @@ static int execute_set_busy_timeout(struct statement *t)
     return SQLITE_OK;
 }
 
+/* An upsert may leave last_insert_rowid() unchanged, so the server must start from ours. */
+static int execute_send_rowid(struct session *s)
+{
+    if (s->counters.last_insert_rowid == s->remote.counters.last_insert_rowid)
+        return SQLITE_OK;
+    char *sql =
+        sqlite3_mprintf("CREATE TEMP TABLE rqlite_run(a); INSERT INTO "
+                        "temp.rqlite_run(rowid) VALUES(%lld); DROP TABLE temp.rqlite_run",
+                        (long long)s->counters.last_insert_rowid);
+    int code = transaction_run(
+        s, &(struct query){.sql = sql, .writes = true, .checks_schema = true});
+
+    sqlite3_free(sql);
+    return code == SQLITE_READONLY ? session_status(s, code) : code;
+}
+
 static int execute_remote(struct statement *t)
 {
     struct session *s = t->session;
@@ -127,6 +143,9 @@ static int execute_remote(struct statement *t)
 
     if (calls && code == SQLITE_NOTFOUND) {
         spool_clear(&t->rows);
+        if (t->called_application)
+            return session_refuse(
+                s, "this use of a function that is not registered as deterministic");
         return local_run(t, *(char **)(void *)t->plan.scalars.data);
     }
     if (query.executed && code != SQLITE_SCHEMA) execute_count(t, &query);
@@ -146,8 +165,11 @@ static const char *execute_local_cause(const struct statement *t)
 
     if (plan->local_cause) return plan->local_cause;
     if (plan->kind == PLAN_EXPLAIN && plan->scalars.len) return "an application function";
-    if (plan->kind <= PLAN_DML && time_zone_is_needed(t))
-        return "local time (TZ=UTC avoids this)";
+    if (plan->kind <= PLAN_DDL && time_zone_is_needed(t)) return "local time";
+    if ((plan->kind == PLAN_QUERY || plan->kind == PLAN_DML) &&
+        sqlite3_limit(t->session->db, SQLITE_LIMIT_LENGTH, -1) <
+            t->session->default_length_limit)
+        return "SQLITE_LIMIT_LENGTH";
     if (t->has_pointer) return "a pointer parameter";
     if ((plan->reads_rowid && ours->last_insert_rowid != theirs->last_insert_rowid) ||
         (plan->reads_changes && ours->changes != theirs->changes) ||
@@ -167,6 +189,51 @@ int execute_check_write(struct session *s)
     return SQLITE_OK;
 }
 
+/* A function's queries cannot see the rows that its statement has changed so far. */
+static int execute_check_nested_read(struct statement *t)
+{
+    struct session *s = t->session;
+    const struct statement *outer = s->running.statement;
+    struct footprint f;
+    bool overlaps = false;
+
+    if (outer->plan.kind != PLAN_DML || t->plan.kind != PLAN_QUERY) return SQLITE_OK;
+    int code = plan_find_footprint(s, sqlite3_sql(t->handle), &f);
+
+    if (!code)
+        code = mirror_exists(
+            s, &overlaps,
+            "SELECT 1 FROM %s.sqlite_master WHERE tbl_name = %Q AND rootpage IN (-1%s)",
+            outer->plan.target_is_temp ? "temp" : "main", outer->plan.target.data,
+            f.roots[outer->plan.target_is_temp].data);
+    plan_fini_footprint(&f);
+    return overlaps ? session_refuse(s, "a function that reads the table being written")
+                    : code;
+}
+
+/* With a short period, SQLite calls the progress handler in every statement. */
+static int execute_check_progress(struct statement *t)
+{
+    struct session *s = t->session;
+
+    if (!s->callbacks.progress || s->callbacks.progress_period > SHORT_STATEMENT_STEPS ||
+        !session_is_cancelled(s))
+        return SQLITE_OK;
+    if (t->plan.writes) transaction_rollback(s);
+    return session_status(s, SQLITE_INTERRUPT);
+}
+
+static bool execute_has_foreign_keys(struct statement *t)
+{
+    bool found = false;
+
+    mirror_exists(t->session, &found,
+                  "SELECT 1 FROM pragma_foreign_keys, pragma_foreign_key_list(%Q) WHERE "
+                  "foreign_keys",
+                  t->plan.target.data);
+    return found;
+}
+
 static int execute_once(struct statement *t)
 {
     struct session *s = t->session;
@@ -181,7 +248,24 @@ static int execute_once(struct statement *t)
             return session_status(s, SQLITE_READONLY);
         if (execute_check_write(s)) return s->code;
     }
+    if (execute_check_progress(t) || (s->evaluating && execute_check_nested_read(t)))
+        return s->code;
+    if (t->plan.creates_trigger && s->extensions &&
+        schema_check_trigger(s, sqlite3_sql(t->handle), (char *)t->plan.target.data))
+        return s->code;
+    if (t->plan.kind == PLAN_DML && t->plan.inserts && !execute_local_cause(t) &&
+        execute_send_rowid(s))
+        return s->code;
     const char *cause = execute_local_cause(t);
+
+    t->called_application = false;
+    /* Local execution sends single rows, which foreign keys may reject. */
+    if (!cause && t->plan.prefers_local &&
+        !(t->plan.writes && execute_has_foreign_keys(t))) {
+        int code = local_run(t, *(char **)(void *)t->plan.scalars.data);
+
+        if (code != SQLITE_ERROR || t->called_application) return code;
+    }
 
     if (!cause) return execute_remote(t);
     if (t->plan.kind == PLAN_DDL || t->plan.kind == PLAN_ATTACH) s->generation++;
@@ -191,10 +275,31 @@ static int execute_once(struct statement *t)
 int execute_statement(struct statement *t)
 {
     struct session *s = t->session;
+    struct statement *outer = s->running.statement;
+
+    if (!outer) s->running.statement = t;
     int code = execute_once(t);
 
     for (int i = 0; code == SQLITE_SCHEMA && i < SCHEMA_RETRIES; i++)
         if (!(code = schema_verify(s))) code = execute_once(t);
     execute_align_transactions(s);
+    s->running.statement = outer;
     return code;
+}
+
+void execute_recover(struct session *s)
+{
+    struct statement *t = s->running.statement;
+
+    s->plan = NULL;
+    s->evaluating = 0;
+    if (!t) return;
+    REAL(finalize)(s->running.evaluator);
+    REAL(reset)(t->handle);
+    t->executing = false;
+    spool_clear(&t->rows);
+    t->rows.error = SQLITE_ABORT;
+    local_recover(t);
+    s->running = (struct running){0};
+    execute_align_transactions(s);
 }

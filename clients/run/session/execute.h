@@ -10,4 +10,7 @@ int execute_statement(struct statement *t);
 /* Fails if a write would skip the application's hooks, or disturb a running statement. */
 int execute_check_write(struct session *s);
 
+/* Clean up after a statement that a callback left by longjmp(). */
+void execute_recover(struct session *s);
+
 #endif

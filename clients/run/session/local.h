@@ -13,4 +13,7 @@
 /* The cause appears in error messages. */
 int local_run(struct statement *t, const char *cause);
 
+/* Empty the mirror after a local_run() that never returned. */
+void local_recover(struct statement *t);
+
 #endif

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/session/plan.h"
 
+#include <stdlib.h>
+
 #include "clients/run/session/mirror.h"
 #include "clients/run/session/time_zone.h"
+
+enum { P2_IS_REGISTER = 0x10 }; /* in P5 of OpenWrite */
 
 static const char ATTACHED[] = "an attached database";
 
@@ -20,7 +24,7 @@ static bool plan_is_one_of(const char *word, const char *list)
     return word && plan_is_listed(word, strlen(word), list);
 }
 
-static const char *plan_skip_blanks(const char *sql)
+const char *plan_skip_blanks(const char *sql)
 {
     for (const char *end;;) {
         sql += strspn(sql, " \t\r\n\f;");
@@ -33,6 +37,15 @@ static const char *plan_skip_blanks(const char *sql)
         else
             return sql;
     }
+}
+
+static bool plan_has_scalar(const struct plan *plan, const char *name)
+{
+    char *const *names = (void *)plan->scalars.data;
+
+    for (size_t i = 0; i < plan->scalars.len / sizeof *names; i++)
+        if (!sqlite3_stricmp(names[i], name)) return true;
+    return false;
 }
 
 static void plan_note_function(struct session *s, const char *name)
@@ -48,17 +61,18 @@ static void plan_note_function(struct session *s, const char *name)
     for (const struct extension *e = s->extensions; e; e = e->next) {
         if (e->kind > EXTENSION_FUNCTION || sqlite3_stricmp(e->name, name)) continue;
         if (e->kind == EXTENSION_FUNCTION) plan->local_cause = e->name;
+        plan->has_volatile |= e->kind == EXTENSION_VOLATILE;
         found = e->name;
     }
-    if (found && (!plan->scalars.len ||
-                  !memmem(plan->scalars.data, plan->scalars.len, &found, sizeof found)))
+    if (found && !plan_has_scalar(plan, found))
         buf_append(&plan->scalars, &found, sizeof found);
 }
 
 static void plan_note_read(struct session *s, const char *table, const char *column)
 {
+    s->plan->reads_catalog |= plan_is_one_of(table, "sqlite_master sqlite_schema ");
     if (plan_is_one_of(table, "pragma_database_list ")) {
-        if (sqlite3_db_name(s->db, 2)) s->plan->local_cause = ATTACHED;
+        s->plan->local_cause = "pragma_database_list";
     } else if (!sqlite3_strnicmp(table, "pragma_", 7)) {
         s->plan->reads_storage |=
             !plan_is_one_of(table + 7, "table_info table_xinfo table_list index_list "
@@ -139,9 +153,20 @@ int plan_authorize(void *session, int action, const char *first, const char *sec
         return verdict ? verdict : plan_note_pragma(s, first, second, schema);
     case SQLITE_FUNCTION: plan_note_function(s, second); break;
     case SQLITE_READ: plan_note_read(s, first, second); break;
+    case SQLITE_SELECT: plan->selects = true; break;
+    case SQLITE_CREATE_TABLE:
+    case SQLITE_CREATE_TEMP_TABLE:
+    case SQLITE_CREATE_TRIGGER:
+        if (session_is_attached(s, schema)) break;
+        plan->creates_trigger = action == SQLITE_CREATE_TRIGGER;
+        plan->creates_table = !plan->creates_trigger;
+        buf_clear(&plan->target);
+        buf_printf(&plan->target, "%s%c", plan->creates_table ? first : second, 0);
+        break;
     case SQLITE_INSERT:
     case SQLITE_UPDATE:
     case SQLITE_DELETE:
+        plan->writes_main |= !sqlite3_stricmp(schema, "main");
         if (trigger || plan->target.len || !strcmp(first, "sqlite_master")) break;
         plan->inserts |= action == SQLITE_INSERT;
         plan->target_is_temp = !strcmp(schema, "temp");
@@ -168,19 +193,41 @@ static enum plan_kind plan_find_kind(const struct plan *plan, const char *sql)
     return plan_is_listed(word, len, "analyze vacuum reindex ") ? PLAN_OTHER : plan->kind;
 }
 
-/* The authorizer does not report collations. A false match only costs time. */
-static void plan_find_collations(struct session *s, struct plan *plan, const char *sql)
+/* EXPLAIN prints a collation as "name-8", cut to 18 bytes, and a key as "k(2,name,-N.name)". */
+static bool plan_names_collation(const char *operand, const char *name)
 {
+    enum { PRINTED_BYTES = 18 };
+    size_t len = strnlen(name, PRINTED_BYTES);
+
+    if (!sqlite3_strnicmp(operand, name, (int)len) && operand[len] == '-') return true;
+    if (strncmp(operand, "k(", 2) != 0 || !*name) return false;
+    for (const char *at = operand + 1; (at = strcasestr(at + 1, name));)
+        if (strchr(",-.", at[-1]) && strchr(",)", at[strlen(name)])) return true;
+    return false;
+}
+
+/* The authorizer reports no collations, nor functions in defaults, constraints and indexes. */
+static void plan_note_operand(struct session *s, struct footprint *f, sqlite3_stmt *row)
+{
+    const char *opcode = (const char *)REAL(column_text)(row, 1);
+    const char *operand = (const char *)REAL(column_text)(row, 5);
+
+    if (!operand || plan_is_one_of(opcode, "String8 ")) return;
+    const char *arity = plan_is_one_of(opcode, "Function PureFunc AggStep ")
+                            ? strrchr(operand, '(')
+                            : NULL;
+    size_t len = arity ? (size_t)(arity - operand) : 0;
+
     for (const struct extension *e = s->extensions; e; e = e->next) {
-        if (e->kind != EXTENSION_COLLATION) continue;
-        /* Any column may use a built-in collation that the application has replaced. */
-        if (plan_is_one_of(e->name, "binary nocase rtrim ")) plan->local_cause = e->name;
-        for (const char *at = sql; (at = strcasestr(at, "collate"));) {
-            at = plan_skip_blanks(at + strlen("collate"));
-            at += strspn(at, "\"'`[");
-            if (!sqlite3_strnicmp(at, e->name, (int)strlen(e->name)))
-                plan->local_cause = e->name;
-        }
+        if (e->kind == EXTENSION_COLLATION && (!sqlite3_stricmp(e->name, "binary") ||
+                                               plan_names_collation(operand, e->name)))
+            f->collation = e->name;
+        if (!arity || e->kind > EXTENSION_FUNCTION ||
+            sqlite3_strnicmp(e->name, operand, (int)len) || e->name[len] ||
+            e->arguments != strtol(arity + 1, NULL, 10))
+            continue;
+        f->function = e->name;
+        buf_append(&f->functions, &f->function, sizeof f->function);
     }
 }
 
@@ -190,6 +237,8 @@ static void plan_note_opcode(struct footprint *f, sqlite3_stmt *row)
     int p1 = REAL(column_int)(row, 2), p2 = REAL(column_int)(row, 3),
         p3 = REAL(column_int)(row, 4);
 
+    f->scans |= plan_is_one_of(opcode, "Rewind Last VFilter InitCoroutine ");
+    f->has_side_effects |= plan_is_one_of(opcode, "Program FkCounter FkIfZero MemMax ");
     if (plan_is_one_of(opcode, "Transaction Vacuum ")) {
         f->uses_main |= p1 == 0;
         f->uses_temp |= p1 == 1;
@@ -197,7 +246,8 @@ static void plan_note_opcode(struct footprint *f, sqlite3_stmt *row)
         f->writes_main |= p1 == 0 && p2;
         f->writes_attached |= p1 > 1 && p2;
     } else if (plan_is_one_of(opcode, "OpenRead OpenWrite ReopenIdx ") && p3 < 2) {
-        buf_printf(&f->roots[p3], ",%d", p2);
+        if (!(REAL(column_int)(row, 6) & P2_IS_REGISTER))
+            buf_printf(&f->roots[p3], ",%d", p2);
     } else if (plan_is_one_of(opcode, "Clear ") && p2 < 2) {
         buf_printf(&f->roots[p2], ",%d", p1);
     } else if (plan_is_one_of(opcode, "VOpen VUpdate ")) {
@@ -209,12 +259,16 @@ static void plan_note_opcode(struct footprint *f, sqlite3_stmt *row)
 /* The authorizer omits a table that is only joined with USING. */
 int plan_find_footprint(struct session *s, const char *sql, struct footprint *out)
 {
-    struct buf *lists[] = {&out->roots[0], &out->roots[1], &out->virtual_tables};
+    struct buf *lists[] = {&out->roots[0], &out->roots[1], &out->virtual_tables,
+                           &out->functions};
     sqlite3_stmt *explain;
 
     *out = (struct footprint){0};
     if (mirror_prepare(s, &explain, "EXPLAIN %s", plan_skip_blanks(sql))) return s->code;
-    while (REAL(step)(explain) == SQLITE_ROW) plan_note_opcode(out, explain);
+    while (REAL(step)(explain) == SQLITE_ROW) {
+        plan_note_opcode(out, explain);
+        plan_note_operand(s, out, explain);
+    }
     int code = REAL(finalize)(explain);
 
     for (size_t i = 0; i < sizeof lists / sizeof(void *); i++) {
@@ -226,24 +280,58 @@ int plan_find_footprint(struct session *s, const char *sql, struct footprint *ou
 
 void plan_fini_footprint(struct footprint *footprint)
 {
+    buf_fini(&footprint->functions);
     buf_fini(&footprint->roots[0]);
     buf_fini(&footprint->roots[1]);
     buf_fini(&footprint->virtual_tables);
 }
 
+static int plan_refuse_in_schema(struct session *s, const char *name)
+{
+    return session_fail(s, SQLITE_ERROR,
+                        "rqlite-run does not support application functions or collations "
+                        "in the schema: %s; nothing was applied",
+                        name);
+}
+
+int plan_check_schema(struct session *s, const char *sql)
+{
+    struct footprint f;
+
+    if (!sql) return session_status(s, SQLITE_NOMEM);
+    plan_find_footprint(s, sql, &f);
+    const char *name = f.function ? f.function : f.collation;
+
+    plan_fini_footprint(&f);
+    return name ? plan_refuse_in_schema(s, name) : session_status(s, SQLITE_OK);
+}
+
+static void plan_note_code(struct plan *plan, const struct footprint *f)
+{
+    char *const *names = (void *)f->functions.data;
+
+    plan->prefers_local = plan->has_volatile && f->scans && !f->has_side_effects;
+    if (f->collation) plan->local_cause = f->collation;
+    for (size_t i = 0; i < f->functions.len / sizeof *names; i++)
+        if (plan->kind == PLAN_DDL || !plan_has_scalar(plan, names[i]))
+            plan->local_cause = names[i];
+}
+
 static int plan_place_statement(struct session *s, struct plan *plan, const char *sql)
 {
-    bool on_rows = plan->kind == PLAN_QUERY || plan->kind == PLAN_DML;
+    bool on_rows = plan->kind == PLAN_QUERY || plan->kind == PLAN_DML ||
+                   (plan->creates_table && plan->selects);
     struct footprint f;
 
     if (on_rows && time_zone_check_schema(s, plan)) return s->code;
-    if (on_rows) plan_find_collations(s, plan, sql);
+    plan->uses_dates &= on_rows;
     if (!on_rows) plan->local_cause = NULL;
     if (plan->kind == PLAN_OTHER) buf_clear(&plan->scalars);
-    if (!sqlite3_db_name(s->db, 2) && !plan->reads_version &&
-        !(plan->scalars.len && !plan->writes))
+    if (!sqlite3_db_name(s->db, 2) && !plan->reads_version && !(on_rows && s->extensions))
         return SQLITE_OK;
     int code = plan_find_footprint(s, sql, &f);
+
+    if (on_rows) plan_note_code(plan, &f);
 
     if (f.uses_attached &&
         (on_rows || (f.writes_attached ? !f.writes_main : !f.uses_main && !f.uses_temp)))
@@ -267,10 +355,7 @@ static int plan_place(struct session *s, struct plan *plan, const char *sql)
     if (plan->ignores) plan->local_cause = "an authorizer";
     if (plan->kind <= PLAN_DDL && plan_place_statement(s, plan, sql)) return s->code;
     if (plan->kind == PLAN_DDL && plan->scalars.len && !plan->local_cause)
-        return session_fail(s, SQLITE_ERROR,
-                            "rqlite-run does not support application functions in the "
-                            "schema: %s(); nothing was applied",
-                            *(char **)(void *)plan->scalars.data);
+        return plan_refuse_in_schema(s, *(char **)(void *)plan->scalars.data);
     if (plan->pragma_subject.len && sqlite3_db_name(s->db, 2) &&
         mirror_exists(s, &replicated,
                       "SELECT 1 FROM " MIRROR_CATALOG " WHERE name = %Q COLLATE NOCASE",
@@ -294,6 +379,7 @@ int plan_prepare(struct session *s, struct plan *plan, const char *sql, int len,
     sql = sqlite3_sql(*out);
     plan->writes = !sqlite3_stmt_readonly(*out) && !sqlite3_stmt_isexplain(*out);
     plan->kind = plan_find_kind(plan, sql);
+    plan->creates_table &= plan->kind == PLAN_DDL;
     if ((code = plan_place(s, plan, sql))) {
         REAL(finalize)(*out);
         *out = NULL;

@@ -25,12 +25,18 @@ enum plan_kind {
 struct plan {
     enum plan_kind kind;
     bool writes, inserts, target_is_temp;
-    bool ignores; /* the application's authorizer returned SQLITE_IGNORE */
+    bool writes_main;
+    bool creates_table, selects; /* both: CREATE TABLE AS, on the cluster */
+    bool creates_trigger;        /* in main; the target is its table */
+    bool reads_catalog;
+    bool has_volatile;  /* among the scalars */
+    bool prefers_local; /* to a call table */
+    bool ignores;       /* the application's authorizer returned SQLITE_IGNORE */
     bool reads_rowid, reads_changes, reads_total, reads_version, reads_storage;
     bool is_setting; /* a PRAGMA that also affects the mirror */
     bool is_database_list, sets_busy_timeout;
     const char *local_cause; /* why it must run here, or NULL */
-    struct buf scalars;      /* pointers to the names of its EXTENSION_SCALAR functions */
+    struct buf scalars;      /* pointers to the names of its scalar functions */
     struct buf target;       /* name of the table that it writes; empty if attached */
     struct buf pragma_subject;
     bool uses_dates;
@@ -42,13 +48,19 @@ struct plan {
 /* The databases and tables that a statement's bytecode opens. */
 struct footprint {
     bool uses_main, uses_temp, writes_main, uses_attached, writes_attached, uses_virtual;
-    struct buf roots[2];       /* root pages in main and temp, as ",2,5" */
-    struct buf virtual_tables; /* their addresses, as EXPLAIN prints them */
+    bool scans;
+    bool has_side_effects;            /* triggers, foreign keys or AUTOINCREMENT */
+    const char *function, *collation; /* one of the application's, or NULL */
+    struct buf functions;             /* pointers to the names of all its functions */
+    struct buf roots[2];              /* root pages in main and temp, as ",2,5" */
+    struct buf virtual_tables;        /* their addresses, as EXPLAIN prints them */
 };
 
 int plan_prepare(struct session *s, struct plan *plan, const char *sql, int len,
                  unsigned flags, sqlite3_stmt **out, const char **tail);
 void plan_fini(struct plan *plan);
+/* Also skips comments and semicolons. */
+const char *plan_skip_blanks(const char *sql);
 /* The mirror's authorizer, which also calls the application's. */
 int plan_authorize(void *session, int action, const char *first, const char *second,
                    const char *schema, const char *trigger);
@@ -56,5 +68,7 @@ int plan_authorize(void *session, int action, const char *first, const char *sec
 /* Finalize the footprint even after an error. */
 int plan_find_footprint(struct session *s, const char *sql, struct footprint *out);
 void plan_fini_footprint(struct footprint *footprint);
+/* Refuse if the statement, which has no application code itself, reaches some in the schema. */
+int plan_check_schema(struct session *s, const char *sql);
 
 #endif

@@ -20,7 +20,8 @@ struct query {
     const char *sql; /* NULL reports a failed allocation */
     const struct value *parameters;
     int n_parameters;
-    bool writes; /* or takes the write lease */
+    bool writes;      /* or takes the write lease */
+    bool spares_main; /* it writes only TEMP objects, without the lease */
     bool may_commit, is_control, is_begin, checks_schema;
     uint64_t time_ns, seed;   /* chosen at the first run */
     struct call_table *calls; /* optional */

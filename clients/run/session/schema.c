@@ -4,6 +4,7 @@
 #include <pthread.h>
 
 #include "clients/run/session/mirror.h"
+#include "clients/run/session/plan.h"
 #include "core/base/map.h"
 
 /* Virtual tables come first, because they create and drop their shadow tables. */
@@ -22,7 +23,7 @@ struct schema {
     struct map by_sql;
 };
 
-/* A serialized mirror, from which new connections start without a request. */
+/* A serialized mirror, from which new connections start. */
 static struct {
     pthread_mutex_t mutex;
     unsigned char *data;
@@ -128,7 +129,13 @@ static void schema_create(struct session *s, const struct schema_object *o)
                 s, NULL, "CREATE TABLE rqlite_run(id INTEGER PRIMARY KEY AUTOINCREMENT)"))
             mirror_query(s, NULL, "DROP TABLE main.rqlite_run");
     } else if (!sqlite3_strnicmp(o->sql, "CREATE ", 7)) {
-        mirror_query(s, NULL, "%s", o->sql);
+        /* Shadow tables exist already. */
+        if (mirror_query(s, NULL, "%s", o->sql) && !*s->schema_gap &&
+            REAL(table_column_metadata)(s->db, "main", o->name, NULL, NULL, NULL, NULL,
+                                        NULL, NULL))
+            sqlite3_snprintf(sizeof s->schema_gap, s->schema_gap,
+                             "rqlite-run cannot load the %s %s: %s", o->type, o->name,
+                             session_message(s));
     }
 }
 
@@ -137,7 +144,14 @@ static int schema_reconcile(struct session *s, const struct schema *theirs)
     struct schema ours = {0};
     int keys = mirror_configure(s, SQLITE_DBCONFIG_ENABLE_FKEY, 0);
     int quotes = mirror_configure(s, SQLITE_DBCONFIG_DQS_DDL, 1);
+    struct spool triggers = {0}; /* dropping a table drops its TEMP triggers too */
     int code = schema_read(s, &ours, false);
+
+    *s->schema_gap = 0;
+    if (!code && s->remote.has_temp)
+        code = mirror_query(s, &triggers,
+                            "SELECT substr(sql, length('CREATE ')) FROM "
+                            "sqlite_temp_master WHERE type = 'trigger'");
 
     for (const struct schema_object *o = ours.first; o && !code; o = o->next)
         if (!schema_contains(theirs, o))
@@ -145,27 +159,38 @@ static int schema_reconcile(struct session *s, const struct schema *theirs)
     if (!code) code = schema_read(s, &ours, false); /* indexes went with their tables */
     for (const struct schema_object *o = theirs->first; o && !code; o = o->next)
         if (!schema_contains(&ours, o)) schema_create(s, o);
+    while (!code && spool_next_row(&triggers))
+        mirror_query(s, NULL, "CREATE TEMP%s", spool_take(&triggers).data);
+    spool_clear(&triggers);
     mirror_configure(s, SQLITE_DBCONFIG_DQS_DDL, quotes);
     mirror_configure(s, SQLITE_DBCONFIG_ENABLE_FKEY, keys);
     schema_fini(&ours);
     return code;
 }
 
+static int schema_fetch_version(struct session *s, uint32_t *out)
+{
+    struct spool rows = {0};
+    int code = transaction_run(
+        s, &(struct query){.sql = "PRAGMA main.schema_version", .rows = &rows});
+
+    *out = (uint32_t)spool_take_integer(&rows);
+    return code;
+}
+
 int schema_verify(struct session *s)
 {
     struct schema theirs = {0};
-    struct spool rows = {0};
+    uint32_t version;
 
     if (s->evaluating) return session_status(s, SQLITE_OK); /* the mirror is in use */
     /* The version comes first: after a change in between, it is rejected as stale. */
-    int code = transaction_run(
-        s, &(struct query){.sql = "PRAGMA main.schema_version", .rows = &rows});
-    uint32_t version = (uint32_t)spool_take_integer(&rows);
+    int code = schema_fetch_version(s, &version);
 
     if (!code) code = schema_read(s, &theirs, true);
     if (!code) code = schema_reconcile(s, &theirs);
     if (!code) code = schema_set_version(s, version);
-    if (!code && !s->transaction.wrote) schema_save_image(s);
+    if (!code && !s->transaction.wrote && !*s->schema_gap) schema_save_image(s);
     s->has_schema |= !code;
     schema_fini(&theirs);
     return code;
@@ -174,10 +199,16 @@ int schema_verify(struct session *s)
 int schema_ensure(struct session *s)
 {
     if (!s->mirror_used) {
+        uint32_t version;
+
         s->mirror_used = true;
-        s->has_schema = schema_load_image(s);
-        /* Each empty table and index takes a page of the image. */
-        if (!s->has_schema) mirror_query(s, NULL, "PRAGMA page_size = 512");
+        if (schema_load_image(s)) {
+            /* Applications read column names before the first step. */
+            if (schema_fetch_version(s, &version)) return s->code;
+            s->has_schema = version == s->schema_version;
+        } else { /* each empty table and index takes a page of the image */
+            mirror_query(s, NULL, "PRAGMA page_size = 512");
+        }
     }
     return s->has_schema ? SQLITE_OK : schema_verify(s);
 }
@@ -191,6 +222,28 @@ void schema_apply(struct session *s, const char *sql)
     schema_set_version(s, s->schema_version + mirror_read_pragma(s, "schema_version") -
                               before);
     session_status(s, SQLITE_OK);
+}
+
+int schema_check_trigger(struct session *s, const char *sql, const char *table)
+{
+    static const char WRITES[] =
+        "SELECT printf(column1, %Q, (SELECT group_concat(printf('\"%%w\"=?', name)) FROM "
+        "pragma_table_info(%Q, 'main'))) FROM (VALUES ('INSERT INTO main.\"%%w\" DEFAULT "
+        "VALUES'), ('UPDATE main.\"%%w\" SET %%s'), ('DELETE FROM main.\"%%w\"'))";
+    struct spool writes = {0};
+
+    if (mirror_query(s, NULL, "SAVEPOINT rqlite_run")) return s->code;
+    int code = mirror_query(s, NULL, "%s", sql);
+
+    if (!code) code = mirror_query(s, &writes, WRITES, table, table);
+    while (!code && spool_next_row(&writes))
+        code = plan_check_schema(s, spool_take(&writes).data);
+    spool_clear(&writes);
+    struct saved_error error = session_save_error(s);
+
+    mirror_query(s, NULL, "ROLLBACK TO rqlite_run");
+    mirror_query(s, NULL, "RELEASE rqlite_run");
+    return session_restore_error(s, error);
 }
 
 void schema_after_rollback(struct session *s)

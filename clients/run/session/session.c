@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "clients/run/session/database_list.h"
 #include "clients/run/session/plan.h"
 
 static void session_read_counter(sqlite3_context *context, int n,
@@ -29,6 +30,7 @@ struct session *session_new(const char *path, int open_flags)
                           SQLITE_OPEN_EXRESCODE,
                       NULL) ||
         !(s->filename = sqlite3_create_filename(path, "", "", 0, NULL)) ||
+        database_list_register(s) ||
         REAL(create_function)(s->db, "changes", 0, SQLITE_UTF8,
                               (void *)&s->counters.changes, session_read_counter, NULL,
                               NULL) ||
@@ -38,6 +40,7 @@ struct session *session_new(const char *path, int open_flags)
         session_free(s);
         return NULL;
     }
+    s->default_length_limit = sqlite3_limit(s->db, SQLITE_LIMIT_LENGTH, -1);
     REAL(set_authorizer)(s->db, plan_authorize, s);
     return s;
 }

@@ -11,11 +11,13 @@
 #ifndef CLIENTS_RUN_SESSION_SESSION_H
 #define CLIENTS_RUN_SESSION_SESSION_H
 
+#include "clients/run/session/frame.h"
 #include "clients/run/session/remote.h"
 #include "clients/run/session/transaction.h"
 
 enum extension_kind {
     EXTENSION_SCALAR,   /* deterministic, so a call table can replace it */
+    EXTENSION_VOLATILE, /* scalar, but each call may have another result */
     EXTENSION_FUNCTION, /* any other function */
     EXTENSION_COLLATION,
     EXTENSION_MODULE
@@ -39,15 +41,26 @@ struct callbacks {
     void *authorize_arg, *busy_arg, *progress_arg, *trace_arg, *profile_arg, *commit_arg,
         *rollback_arg, *update_arg, *preupdate_arg, *wal_arg;
     unsigned trace_mask;
+    int progress_period;
     bool commit, rollback, update, preupdate,
         wal; /* these cannot be called, so writes fail */
+};
+
+/* What the outermost statement must undo, even if a callback leaves it by longjmp(). */
+struct running {
+    struct statement *statement;
+    sqlite3_stmt *evaluator; /* the function call in progress */
+    bool suspended_keys;
 };
 
 struct session {
     sqlite3 *db;
     const char *filename;
     bool read_only, extended_codes, open_failed, closed;
-    int depth;  /* nested API calls */
+    int depth;          /* nested API calls */
+    struct frame frame; /* of the outermost one */
+    struct running running;
+    int default_length_limit;
     int active; /* statements that have been stepped and not reset */
     int users;  /* open statements and blobs */
     _Atomic bool interrupted;
@@ -65,6 +78,7 @@ struct session {
     unsigned generation;     /* changes when plans become invalid */
     uint32_t schema_version; /* the cluster's, if has_schema */
     bool has_schema, mirror_used;
+    char schema_gap[256];    /* describes an object that the mirror lacks, or is empty */
     bool schema_uncommitted; /* a rollback may change the mirror's schema */
     bool holds_rows;         /* a local statement has filled the mirror */
     int evaluating;          /* depth of statements that may be calling the application */

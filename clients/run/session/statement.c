@@ -20,6 +20,8 @@ static int statement_compile(struct statement *t, const char *sql, int len,
         code = schema_verify(s);
         if (!code) code = plan_prepare(s, &t->plan, sql, len, flags, out, tail);
     }
+    if (code == SQLITE_ERROR && *s->schema_gap)
+        session_fail(s, code, "%s (%s)", session_message(s), s->schema_gap);
     if (!code) t->generation = s->generation;
     return code;
 }

@@ -22,6 +22,7 @@ struct statement {
     int n_cells;            /* 0 without a current row */
     uint64_t checked_names; /* digest of the server's column names */
     bool active, failed, executing;
+    bool called_application;  /* in this execution, which therefore cannot start again */
     struct saved_error error; /* returned after the rows, and again by reset */
 };
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "clients/run/session/mirror.h"
+#include "clients/run/session/plan.h"
 
 enum { HIDDEN_VIRTUAL = 2 }; /* in PRAGMA table_xinfo */
 
@@ -124,6 +125,13 @@ int table_copy_watch(struct table_copy *copy, struct session *s, const char *sch
         !sqlite3_strnicmp(name, "sqlite_", 7))
         return session_refuse(s, "local execution of a write to a system table, a "
                                  "WITHOUT ROWID table or one with virtual columns");
+    /* The cluster would use its own functions for constraints, indexes and stored columns. */
+    char *insert = sqlite3_mprintf("INSERT INTO %s.\"%w\"(%s) VALUES(%s)", schema, name,
+                                   copy->columns.data, copy->marks.data);
+    int code = plan_check_schema(s, insert);
+
+    sqlite3_free(insert);
+    if (code) return code;
     copy->changes.width = copy->width + 2;
     REAL(preupdate_hook)(s->db, table_copy_on_change, copy);
     return SQLITE_OK;
@@ -156,6 +164,11 @@ static int table_copy_send_row(struct table_copy *copy, struct value *values)
     int code = transaction_run(copy->s, &query);
 
     sqlite3_free(sql);
+    if (!code && operation == SQLITE_DELETE &&
+        !query.effect.changes) { /* a cascade came first */
+        copy->s->counters.changes--;
+        copy->s->counters.total_changes--;
+    }
     /* A self-referencing ON UPDATE action may have changed rows that are still to be sent. */
     if (!code && operation == SQLITE_UPDATE && query.effect.total_changes > 1) {
         bool cascades;
@@ -185,4 +198,17 @@ int table_copy_send(struct table_copy *copy)
         code = table_copy_send_row(copy, values);
     free(values);
     return code ? code : session_status(copy->s, copy->changes.error);
+}
+
+int table_copy_upload(struct session *s, const char *schema, const char *name)
+{
+    struct table_copy copy;
+    int code = table_copy_init(&copy, s, schema, name);
+
+    if (!code)
+        code = mirror_query(s, &copy.changes, "SELECT %d, %s, 0 FROM %s.\"%w\"",
+                            SQLITE_INSERT, copy.columns.data, schema, name);
+    if (!code) code = table_copy_send(&copy);
+    table_copy_fini(&copy);
+    return code;
 }

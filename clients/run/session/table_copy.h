@@ -20,6 +20,9 @@ struct table_copy {
 int table_copy_fetch(struct session *s, const char *schema, const char *name,
                      uint64_t *budget_bytes);
 
+/* Insert all the mirror's rows on the cluster. */
+int table_copy_upload(struct session *s, const char *schema, const char *name);
+
 /* Record the mirror's changes to a table. Finalize the copy even after an error. */
 int table_copy_watch(struct table_copy *copy, struct session *s, const char *schema,
                      const char *name);

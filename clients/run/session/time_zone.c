@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/session/time_zone.h"
 
+#include <ctype.h>
 #include <time.h>
 
 #include "clients/run/session/mirror.h"
@@ -16,17 +17,96 @@ static bool time_zone_is_utc(void)
            localtime_r(&other_season, &parts) && !parts.tm_gmtoff;
 }
 
+/* The position of a date function's first modifier, or 0 for any other name. */
+static int time_zone_first_modifier(const char *name, size_t len)
+{
+    static const char *const FUNCTIONS[] = {"strftime",  "date",      "time", "datetime",
+                                            "julianday", "unixepoch", NULL};
+
+    if (len > 2 && strchr("\"`[", *name)) {
+        name++;
+        len -= 2;
+    }
+    for (int i = 0; FUNCTIONS[i]; i++)
+        if (strlen(FUNCTIONS[i]) == len &&
+            !sqlite3_strnicmp(name, FUNCTIONS[i], (int)len))
+            return i ? 1 : 2;
+    return 0;
+}
+
+static size_t time_zone_token_length(const char *at)
+{
+    const char *end = at + 1;
+
+    if (!*at) return 0;
+    if (strchr("'\"`[", *at)) {
+        end = strchrnul(end, *at == '[' ? ']' : *at);
+        if (*end) end++;
+    } else if (!ispunct((uint8_t)*at) || strchr("_?:@$", *at)) {
+        while (isalnum((uint8_t)*end) || *end == '_' || (uint8_t)*end >= 0x80) end++;
+    }
+    return (size_t)(end - at);
+}
+
+static const char *time_zone_next_token(const char *at)
+{
+    return plan_skip_blanks(at + time_zone_token_length(at));
+}
+
+static bool time_zone_is_bound(const struct statement *t)
+{
+    for (int i = 0; t && i < t->n_parameters; i++) {
+        const char *text = t->parameters[i].data;
+
+        if (!sqlite3_stricmp(text, "localtime") || !sqlite3_stricmp(text, "utc"))
+            return true;
+    }
+    return false;
+}
+
+/* Advances to the end of an argument. Returns false if it cannot be 'localtime' or 'utc',
+ * like '+1 day' or n || ' days'. */
+static bool time_zone_scan_argument(const char **cursor, const struct statement *t)
+{
+    const char *first = *cursor, *at = first;
+    bool has_other_text = false, concatenates = true;
+
+    for (int depth = 0; *at && (depth || !strchr(",)", *at));
+         at = time_zone_next_token(at)) {
+        depth += (*at == '(') - (*at == ')');
+        if (depth) continue;
+        if (*at == '>' || !sqlite3_strnicmp(at, "case", 4)) concatenates = false;
+        if (*at == '\'')
+            has_other_text |= at[1 + strspn(at + 1, "localtimeuLOCALTIMEU")] != '\'';
+    }
+    *cursor = at;
+    if (strchr("?:@$", *first) && time_zone_next_token(first) == at)
+        return time_zone_is_bound(t);
+    return !(has_other_text && concatenates);
+}
+
+/* t has the parameters, and may be NULL. */
+static bool time_zone_may_apply(const char *sql, const struct statement *t)
+{
+    for (sql = plan_skip_blanks(sql); *sql; sql = time_zone_next_token(sql)) {
+        int first = time_zone_first_modifier(sql, time_zone_token_length(sql));
+        const char *at = time_zone_next_token(sql);
+
+        for (int i = 0; first && *at == (i ? ',' : '('); i++) {
+            at = time_zone_next_token(at);
+            if (time_zone_scan_argument(&at, t) && i >= first) return true;
+        }
+    }
+    return false;
+}
+
 void time_zone_note(struct plan *plan, int action, const char *name, const char *trigger)
 {
-    static const char *const FUNCTIONS[] = {
-        "date", "time", "datetime", "julianday", "unixepoch", "strftime", NULL};
-
     if (action == SQLITE_INSERT) buf_printf(&plan->date_sources, ",%s,", name);
-    for (int i = 0; action == SQLITE_FUNCTION && FUNCTIONS[i]; i++) {
-        if (sqlite3_stricmp(name, FUNCTIONS[i])) continue;
-        plan->uses_dates = true;
-        if (trigger) buf_printf(&plan->date_sources, ",%s,", trigger);
-    }
+    if (action != SQLITE_FUNCTION || !time_zone_first_modifier(name, strlen(name)))
+        return;
+    plan->uses_dates = true;
+    if (trigger) buf_printf(&plan->date_sources, ",%s,", trigger);
 }
 
 int time_zone_check_schema(struct session *s, struct plan *plan)
@@ -34,26 +114,22 @@ int time_zone_check_schema(struct session *s, struct plan *plan)
     if (!plan->date_sources.len || time_zone_is_utc()) return SQLITE_OK;
     buf_append_u8(&plan->date_sources, 0);
     if (plan->date_sources.error) return session_status(s, SQLITE_NOMEM);
-    /* The comma distinguishes a modifier from DEFAULT 'UTC'. */
-    return mirror_exists(
-        s, &plan->schema_uses_zone,
-        "SELECT 1 FROM " MIRROR_CATALOG
-        " WHERE instr(lower(%Q), ',' || lower(name) || ',') AND (lower(sql) GLOB "
-        "'*[''\"]localtime[''\"]*' OR instr(replace(lower(sql), ' ', ''), ',''utc'''))",
+    struct spool rows = {0};
+    int code = mirror_query(
+        s, &rows,
+        "SELECT sql FROM " MIRROR_CATALOG
+        " WHERE sql NOT NULL AND instr(lower(%Q), ',' || lower(name) || ',')",
         plan->date_sources.data);
+
+    while (spool_next_row(&rows))
+        plan->schema_uses_zone |= time_zone_may_apply(spool_take(&rows).data, NULL);
+    spool_clear(&rows);
+    return code;
 }
 
 bool time_zone_is_needed(const struct statement *t)
 {
     if (t->plan.schema_uses_zone) return true;
-    if (!t->plan.uses_dates || time_zone_is_utc()) return false;
-    for (int i = 0; i < t->n_parameters; i++) {
-        const char *text = t->parameters[i].data;
-
-        if (!sqlite3_stricmp(text, "localtime") || !sqlite3_stricmp(text, "utc"))
-            return true;
-    }
-    const char *sql = sqlite3_sql(t->handle);
-
-    return strcasestr(sql, "localtime") || strcasestr(sql, "'utc'");
+    return t->plan.uses_dates && !time_zone_is_utc() &&
+           time_zone_may_apply(sqlite3_sql(t->handle), t);
 }

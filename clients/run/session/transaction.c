@@ -78,7 +78,7 @@ static void transaction_record(struct transaction *tx, const struct query *q,
         tx->open = true;
         tx->began = q->is_begin;
     }
-    tx->has_lease |= q->writes;
+    tx->has_lease |= q->writes && !q->spares_main;
     tx->has_read |= !q->is_control;
     tx->wrote |= q->writes && !q->is_control;
     struct journal_entry *entry = arena_alloc(&tx->journal, sizeof *entry + len);
@@ -115,7 +115,7 @@ static bool transaction_add_reads(const struct transaction *tx, struct arena *ar
          entry = entry->next) {
         Pb__RunRequest *one;
 
-        if (batch->n_statements == BATCH_MAX ||
+        if (batch->n_statements == BATCH_MAX || entry->writes ||
             pb_unpack(&one, &pb__run_request__descriptor, arena, entry->request,
                       entry->len, NULL) ||
             one->n_functions)
@@ -160,7 +160,7 @@ static bool transaction_is_upgradable(const struct transaction *tx)
 static int transaction_replay(struct session *s, struct query *next)
 {
     struct transaction *tx = &s->transaction;
-    bool lease = tx->began && (tx->has_lease || next->writes);
+    bool lease = tx->began && (tx->has_lease || (next->writes && !next->spares_main));
 
     transaction_abandon(s);
     transaction_restore_state(s);
@@ -191,7 +191,7 @@ static int transaction_attempt(struct session *s, struct query *q,
     struct transaction *tx = &s->transaction;
 
     q->executed = q->conflict = q->locked = false;
-    if (q->writes && !q->is_control && transaction_is_upgradable(tx))
+    if (q->writes && !q->is_control && !q->spares_main && transaction_is_upgradable(tx))
         transaction_upgrade(s, q);
     if (q->locked || (tx->needs_replay && transaction_replay(s, q))) return s->code;
     if (tx->failed) return session_status(s, SQLITE_BUSY_SNAPSHOT);

@@ -83,6 +83,7 @@ static void supported(void)
 static void refused(void)
 {
     sqlite3_session *session;
+    sqlite3_stmt *query;
     sqlite3_blob *blob;
     sqlite3 *other;
 
@@ -96,6 +97,12 @@ static void refused(void)
     sqlite3_blob_open(db, "main", "t", "v", 1, 1, &blob);
     show(sqlite3_blob_write(blob, "x", 1, 0));
     sqlite3_blob_close(blob);
+    sqlite3_prepare_v2(db, "SELECT 1", -1, &query, NULL);
+    sqlite3_step(query);
+    sqlite3_column_int(query, 1);
+    printf("range %d, sorts %d\n", sqlite3_errcode(db),
+           sqlite3_stmt_status(query, SQLITE_STMTSTATUS_SORT, 0));
+    sqlite3_finalize(query);
     sqlite3_commit_hook(db, veto, NULL);
     show(run("DELETE FROM t"));
 }

@@ -64,6 +64,9 @@ def schema_changes(db):
 def temp_tables(db):
     show(db, "CREATE TEMP TABLE x AS SELECT * FROM t", "BEGIN", "SELECT * FROM x", "DROP TABLE t", "CREATE TABLE t(id, v, w)",
          "INSERT INTO t SELECT *, 1 FROM x", "DROP TABLE x", "COMMIT", "SELECT * FROM t", "SELECT * FROM x")
+    show(db, "CREATE TEMP TRIGGER r AFTER INSERT ON t BEGIN SELECT 1; END")
+    show(connect(), "ALTER TABLE t ADD z")
+    show(db, "SELECT * FROM t", "DROP TRIGGER r")
 
 
 def use_functions(db, deterministic):
@@ -101,19 +104,70 @@ def aggregates_and_collations(db):
          'SELECT v FROM t ORDER BY v COLLATE "reverse"', "INSERT INTO t(v) SELECT joined(v) FROM t", "SELECT * FROM t")
 
 
+def volatile_functions(db):
+    numbers = iter(range(100))
+    db.create_function("serial", 0, lambda: next(numbers))
+    db.create_function("n", 1, lambda v: v)
+    show(db, "CREATE TABLE k(id INTEGER PRIMARY KEY AUTOINCREMENT, p REFERENCES k ON DELETE CASCADE, v UNIQUE)",
+         "CREATE TABLE c(p REFERENCES t, v CHECK(v))", "PRAGMA ignore_check_constraints=1", "INSERT INTO c VALUES(1, 0), (9, 1)",
+         "PRAGMA ignore_check_constraints=0", "SELECT n(v) FROM c", "UPDATE c SET v = n(0)",
+         "PRAGMA query_only=1", "DELETE FROM t WHERE n(1)", "PRAGMA query_only=0", "SELECT total_changes()", "PRAGMA foreign_keys=1",
+         "REPLACE INTO t VALUES(1, n('z'))", "UPDATE c SET v = n(2)", "INSERT INTO k(v) VALUES(n(1))",
+         "INSERT OR IGNORE INTO k(v) VALUES(n(1))", "INSERT INTO k(p) VALUES(1)", "DELETE FROM k WHERE n(1)",
+         "CREATE TRIGGER r AFTER UPDATE ON t BEGIN INSERT INTO k(v) VALUES(new.v); END", "UPDATE t SET v = n(serial()) || serial()",
+         "DELETE FROM t WHERE n(id) = 3", "SELECT *, serial() FROM k", "CREATE TABLE w(v PRIMARY KEY) WITHOUT ROWID",
+         "INSERT INTO w SELECT serial() FROM t", "SELECT * FROM w")
+
+
+def application_code_in_ddl(db):
+    db.create_function("lower", 1, lambda v: v * 2, deterministic=True)
+    db.create_collation("reverse", lambda a, b: (a < b) - (a > b))
+    show(db, "CREATE TABLE d(a DEFAULT (lower('X')))", "INSERT INTO d DEFAULT VALUES", "SELECT * FROM d",
+         "CREATE VIEW w AS SELECT v FROM t ORDER BY v COLLATE reverse", "SELECT * FROM w", "SELECT v < 'b' COLLATE reverse FROM t",
+         "CREATE TABLE u AS SELECT id, lower(v) FROM t", "BEGIN", "CREATE TEMP TABLE x AS SELECT lower(v) FROM w", "COMMIT",
+         "SELECT * FROM u, x", "CREATE TABLE IF NOT EXISTS u AS SELECT lower(1)", "SELECT sql FROM sqlite_master")
+    show(db, "CREATE TABLE k(id INTEGER PRIMARY KEY AUTOINCREMENT, v UNIQUE)", "INSERT OR IGNORE INTO k(v) VALUES(2), (lower(1))",
+         "INSERT INTO k(v) VALUES(3)")
+
+
+def limits_and_expiry(db):
+    with db.blobopen("t", "v", 1) as blob:
+        show(db, "UPDATE t SET v = 'z'")
+        for action in blob.read, lambda: connect("file:app.db?mode=readonly"):
+            try:
+                action()
+            except sqlite3.Error as error:
+                print(error)
+    db.set_progress_handler(lambda: 1, 1)
+    show(db, "DELETE FROM t WHERE id > 1")
+    db.set_progress_handler(None, 0)
+    db.setlimit(sqlite3.SQLITE_LIMIT_LENGTH, 1000)
+    show(db, "INSERT INTO t(v) VALUES(zeroblob(2000))", "SELECT * FROM t")
+
+
+def paths(db):
+    os.link("app.db", "link")
+    for name in "link", "missing/../app.db":
+        show(connect(name), "SELECT * FROM t")
+    show(db, "SELECT name, file = ? FROM pragma_database_list", values=[os.path.realpath("app.db")])
+
+
 def local_time(db):
     os.environ["TZ"] = "JST-9"
     time.tzset()
     show(db, "CREATE TABLE d(a DEFAULT (time('01:00', 'localtime')))", "INSERT INTO d DEFAULT VALUES", "SELECT a, time(a, 'UTC') FROM d",
          "CREATE VIEW w AS SELECT time(a, 'localtime') FROM d", "SELECT * FROM w")
     show(db, "SELECT time(a, ?) FROM d", values=["localtime"])
+    show(db, "CREATE TABLE m AS SELECT 'localtime' m, time('01:00', 'localtime')", "SELECT *, time('02:00', m) FROM m",
+         "SELECT time('02:00', 'local' || 'time')", "SELECT strftime('%H', '02:00', CASE WHEN 0 THEN '1 day' ELSE m END) FROM m")
 
 
 def attached_files(db):
     show(db, "ATTACH 'other.db' AS o", "CREATE TABLE o.a AS SELECT * FROM t", "SELECT count(*) FROM a", "PRAGMA table_info(a)",
          "BEGIN", "DELETE FROM a", "DELETE FROM t", "ROLLBACK", "INSERT INTO t(v) SELECT v FROM a", "INSERT INTO a VALUES(5, 5)",
          "INSERT INTO t(v) VALUES(last_insert_rowid())", "ALTER TABLE a ADD w", "SELECT * FROM t LEFT JOIN a USING(id)",
-         "CREATE TABLE m(a)", "DROP TABLE IF EXISTS n", "DETACH o", "SELECT * FROM a")
+         "INSERT INTO a(rowid) VALUES(77)", "INSERT INTO t VALUES(1, 1) ON CONFLICT DO UPDATE SET v = 1",
+         "CREATE TABLE m AS SELECT * FROM o.a", "DROP TABLE IF EXISTS n", "DETACH o", "SELECT * FROM a")
     show(connect("other.db"), "SELECT * FROM a")
     show(connect(), "SELECT * FROM t", "SELECT * FROM m")
 
@@ -171,6 +225,7 @@ def threads_and_forks(db):
 
 
 SCENARIOS = [values, transactions, pragmas, schema_changes, temp_tables, call_tables, local_functions, aggregates_and_collations,
+             volatile_functions, application_code_in_ddl, limits_and_expiry, paths,
              local_time, attached_files, copies, blobs, callbacks, threads_and_forks]
 
 if __name__ == "__main__":
