@@ -2,6 +2,7 @@
 #include "clients/run/session/call_table.h"
 
 #include "clients/run/session/mirror.h"
+#include "clients/run/session/time_zone.h"
 #include "core/base/pb.h"
 
 /* Each run sends all earlier results again, so more would cost more than a table copy. */
@@ -155,6 +156,8 @@ int call_table_run(struct statement *t, struct query *query)
     if (own && transaction_begin(s, true)) return s->code;
     buf_append(&table.functions, t->plan.scalars.data, t->plan.scalars.len);
     if (t->plan.has_volatile) buf_append(&table.functions, &NUMBERED, sizeof NUMBERED);
+    if (time_zone_is_needed(t))
+        buf_append(&table.functions, &(const char *){TIME_ZONE_FUNCTION}, sizeof(void *));
     query->calls = &table;
     int code = table.functions.error ? session_status(s, SQLITE_NOMEM)
                                      : call_table_converge(&table, query);

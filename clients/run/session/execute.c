@@ -138,7 +138,8 @@ static int execute_remote(struct statement *t)
 {
     struct session *s = t->session;
     struct query query = execute_make_query(t);
-    bool calls = t->plan.kind <= PLAN_DML && t->plan.scalars.len;
+    bool calls =
+        t->plan.kind <= PLAN_DML && (t->plan.scalars.len || time_zone_is_needed(t));
     int code = calls ? call_table_run(t, &query) : transaction_run(s, &query);
 
     if (calls && code == SQLITE_NOTFOUND) {
@@ -146,7 +147,8 @@ static int execute_remote(struct statement *t)
         if (t->called_application)
             return session_refuse(
                 s, "this use of a function that is not registered as deterministic");
-        return local_run(t, *(char **)(void *)t->plan.scalars.data);
+        return local_run(t, t->plan.scalars.len ? *(char **)(void *)t->plan.scalars.data
+                                                : "local time");
     }
     if (query.executed && code != SQLITE_SCHEMA) execute_count(t, &query);
     if (code) return code == SQLITE_READONLY ? session_status(s, code) : code;
@@ -165,7 +167,7 @@ static const char *execute_local_cause(const struct statement *t)
 
     if (plan->local_cause) return plan->local_cause;
     if (plan->kind == PLAN_EXPLAIN && plan->scalars.len) return "an application function";
-    if (plan->kind <= PLAN_DDL && time_zone_is_needed(t)) return "local time";
+    if (plan->kind == PLAN_DDL && time_zone_is_needed(t)) return "local time";
     if ((plan->kind == PLAN_QUERY || plan->kind == PLAN_DML) &&
         sqlite3_limit(t->session->db, SQLITE_LIMIT_LENGTH, -1) <
             t->session->default_length_limit)

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "clients/run/session/database_list.h"
-#include "clients/run/session/plan.h"
+#include "clients/run/session/time_zone.h"
 
 static void session_read_counter(sqlite3_context *context, int n,
                                  sqlite3_value **arguments)
@@ -31,6 +31,8 @@ struct session *session_new(const char *path, int open_flags)
                       NULL) ||
         !(s->filename = sqlite3_create_filename(path, "", "", 0, NULL)) ||
         database_list_register(s) ||
+        REAL(create_function)(s->db, TIME_ZONE_FUNCTION, 2, SQLITE_UTF8, NULL,
+                              time_zone_offset, NULL, NULL) ||
         REAL(create_function)(s->db, "changes", 0, SQLITE_UTF8,
                               (void *)&s->counters.changes, session_read_counter, NULL,
                               NULL) ||

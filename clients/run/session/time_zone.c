@@ -17,6 +17,18 @@ static bool time_zone_is_utc(void)
            localtime_r(&other_season, &parts) && !parts.tm_gmtoff;
 }
 
+void time_zone_offset(sqlite3_context *context, int n, sqlite3_value **arguments)
+{
+    time_t start = sqlite3_value_int64(arguments[0]);
+    struct tm first, last;
+
+    (void)n;
+    if (localtime_r(&start, &first) &&
+        localtime_r(&(time_t){start + sqlite3_value_int(arguments[1]) - 1}, &last) &&
+        first.tm_gmtoff == last.tm_gmtoff)
+        sqlite3_result_int64(context, first.tm_gmtoff);
+}
+
 /* The position of a date function's first modifier, or 0 for any other name. */
 static int time_zone_first_modifier(const char *name, size_t len)
 {

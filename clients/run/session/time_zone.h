@@ -1,12 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The cluster's time zone is UTC. In any other, a statement with the date modifier
- * 'localtime' or 'utc' needs local execution.
+ * 'localtime' or 'utc' gets the offsets from a call table.
  */
 #ifndef CLIENTS_RUN_SESSION_TIME_ZONE_H
 #define CLIENTS_RUN_SESSION_TIME_ZONE_H
 
 #include "clients/run/session/statement.h"
+
+#define TIME_ZONE_FUNCTION "rqlite_utc_offset"
+
+/* That function: the offset during (start, length), or NULL if it changes. */
+void time_zone_offset(sqlite3_context *context, int n, sqlite3_value **arguments);
 
 /* For the authorizer. The name is that of the function or table. */
 void time_zone_note(struct plan *plan, int action, const char *name, const char *trigger);

@@ -9,7 +9,7 @@
 #include "core/db/sql/call_names.h"
 #include "core/db/sql/packed.h"
 
-enum { MISSES_BYTES = 2 << 20, FUNCTIONS_MAX = 256, NAME_MAX_BYTES = 255 };
+enum { MISSES_BYTES = 2 << 20, FUNCTIONS_MAX = 256, NAME_MAX_BYTES = 255, DAY_S = 86400 };
 enum { INVOCATION_FUNCTION = 1, INVOCATION_ARGUMENTS, VALUE_RAW_TEXT = 5 }; /* fields */
 
 static const char MISSING[] = "the result of an application function is missing";
@@ -17,6 +17,11 @@ static const char MISSING[] = "the result of an application function is missing"
 /* Not a function: if a table offers this name, equal invocations are numbered, so that each
  * can have its own result. */
 static const char NUMBERED[] = "rqlite_numbered_calls";
+
+/* The client's time zone: maps (start, length) to an offset in seconds, or to NULL if the offset
+ * changes in that period. */
+static const char UTC_OFFSET[] = "rqlite_utc_offset";
+static _Thread_local struct call_table *zone_table; /* SQLite's hook has no context */
 
 struct call_function { /* owned by SQLite */
     struct call_function *next;
@@ -91,10 +96,19 @@ static void call_return(sqlite3_context *ctx, const struct db_value *v)
     }
 }
 
+static bool call_add_integer(struct buf *invocation, int64_t i)
+{
+    enum { ARGUMENT_BYTES = 32 };
+    const struct db_value v = {.type = DB_INTEGER, .u.i = i};
+    uint8_t *p = buf_reserve(invocation, ARGUMENT_BYTES);
+
+    if (p) buf_advance(invocation, (size_t)(packed_put(p, INVOCATION_ARGUMENTS, &v) - p));
+    return p;
+}
+
 /* Appends the number of earlier, equal invocations as a last argument. */
 static bool call_add_number(struct call_table *t)
 {
-    enum { ARGUMENT_BYTES = 32 };
     struct buf *key = &t->invocation;
     int64_t *count = map_get(&t->count_by_call, key->data, key->len);
 
@@ -105,11 +119,7 @@ static bool call_add_number(struct call_table *t)
         if (!copy || !count || map_put(&t->count_by_call, copy, key->len, count, NULL))
             return false;
     }
-    const struct db_value number = {.type = DB_INTEGER, .u.i = (*count)++};
-    uint8_t *p = buf_reserve(key, ARGUMENT_BYTES);
-
-    if (p) buf_advance(key, (size_t)(packed_put(p, INVOCATION_ARGUMENTS, &number) - p));
-    return p;
+    return call_add_integer(key, (*count)++);
 }
 
 /* False: the run has found enough. */
@@ -157,6 +167,32 @@ static void call_function(sqlite3_context *ctx, int argc, sqlite3_value **argv)
     } else {
         call_return(ctx, &p->value);
     }
+}
+
+static bool call_add_offset(struct call_table *t, time_t *seconds, int64_t period_s)
+{
+    struct buf *key = &t->invocation;
+    int64_t start = *seconds - (*seconds % period_s + period_s) % period_s;
+
+    if (!call_encode(key, UTC_OFFSET, 0, NULL) || !call_add_integer(key, start) ||
+        !call_add_integer(key, period_s) || (t->numbered && !call_add_integer(key, 0))) {
+        (void)weight_lacks(SQLITE_NOMEM);
+        return false;
+    }
+    const struct db_param *p = map_get(&t->results, key->data, key->len);
+
+    if (!p) return t->tentative && call_add_miss(t);
+    if ((const void *)p == t) return true;
+    if (p->value.type != DB_INTEGER)
+        return period_s > 1 && call_add_offset(t, seconds, 1);
+    if (p->value.u.i < -DAY_S || p->value.u.i > DAY_S) return false;
+    *seconds += p->value.u.i;
+    return true;
+}
+
+bool call_table_localize(time_t *seconds)
+{
+    return !zone_table || call_add_offset(zone_table, seconds, DAY_S);
 }
 
 /* --- functions ------------------------------------------------------------------------ */
@@ -227,6 +263,8 @@ int call_table_begin(struct call_table *t, struct db_stepper *step, struct db_st
 
         if (call_offers(p, NUMBERED))
             t->numbered = true;
+        else if (call_offers(p, UTC_OFFSET))
+            zone_table = t;
         else if (strcmp(p->name, CALL_FUNCTION) == 0)
             rc = call_register(c, &p->value);
         else if (strcmp(p->name, CALL_RESULT) == 0)
@@ -249,7 +287,7 @@ int call_table_end(struct call_table *t)
     struct db_conn *c = t->step->d->w;
     int rc = SQLITE_OK;
 
-    c->call_table = NULL;
+    c->call_table = zone_table = NULL;
     if (t->step->voided) {
         rc = dbconn_exec(c, "ROLLBACK TO rqlite_calls");
         counters_back(c, t->counters);

@@ -11,6 +11,8 @@
 #ifndef CORE_DB_ENGINE_CALL_TABLE_H
 #define CORE_DB_ENGINE_CALL_TABLE_H
 
+#include <time.h>
+
 #include "core/base/arena.h"
 #include "core/base/buf.h"
 #include "core/base/map.h"
@@ -39,5 +41,8 @@ bool call_table_is_in(const struct db_stmt *in);
 int call_table_begin(struct call_table *t, struct db_stepper *step, struct db_stmt *in);
 /* After a miss, undoes the statement, reports its failure and sets step->voided. */
 int call_table_end(struct call_table *t);
+
+/* Adds the client's UTC offset, if this thread's statement has one. False if it is missing. */
+bool call_table_localize(time_t *seconds);
 
 #endif

@@ -16,6 +16,7 @@
 #include "core/base/clock.h"
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
+#include "core/db/engine/call_table.h"
 #include "core/db/engine/internal.h"
 #include "core/db/vfs/vfs_spill.h"
 #include "core/db/sql/extension.h"
@@ -28,10 +29,12 @@ enum {
     CACHE_PARTS = 64   /* ... but no more than this part of what a read may use */
 };
 
-/* 'localtime' must not depend on the machine's time zone: every node is in UTC. */
+/* 'localtime' must not depend on the machine's time zone: it is UTC or the client's. */
 static int open_utc_localtime(const void *t, void *out)
 {
-    return gmtime_r(t, out) == NULL;
+    time_t local = *(const time_t *)t;
+
+    return !call_table_localize(&local) || gmtime_r(&local, out) == NULL;
 }
 
 static void open_configure_sqlite(void)

@@ -160,6 +160,12 @@ def local_time(db):
     show(db, "SELECT time(a, ?) FROM d", values=["localtime"])
     show(db, "CREATE TABLE m AS SELECT 'localtime' m, time('01:00', 'localtime')", "SELECT *, time('02:00', m) FROM m",
          "SELECT time('02:00', 'local' || 'time')", "SELECT strftime('%H', '02:00', CASE WHEN 0 THEN '1 day' ELSE m END) FROM m")
+    os.environ["TZ"] = "CET-1CEST,M3.5.0,M10.5.0/3"
+    time.tzset()
+    db.create_function("n", 1, lambda v: v)
+    show(db, "CREATE TRIGGER r AFTER INSERT ON t BEGIN UPDATE t SET v = datetime(v, 'localtime') WHERE id = new.id; END",
+         "INSERT INTO t(v) VALUES('2024-03-31 00:59:59'), ('2024-03-31 01:00'), ('1900-07-01')", "BEGIN",
+         "INSERT INTO t(v) VALUES(n('2024-12-01'))", "COMMIT", "SELECT v, datetime(v, 'utc') FROM t")
 
 
 def attached_files(db):
