@@ -60,11 +60,14 @@ def test_functions_and_dumps_match_sqlite3(pair):
         assert observe(db, *step) == observe(reference, *step), step
 
 
+def test_each_call_of_a_non_deterministic_function_has_its_own_result(pair):
+    db, reference = pair
+    for sql in "SELECT serial(1) FROM t", "SELECT serial(1), serial(1)", "SELECT id + serial() FROM t":
+        assert observe(db, "execute", sql) == observe(reference, "execute", sql)
+
+
 def test_unsupported_uses_fail_and_change_nothing(pair):
     db, reference = pair
-    for sql in "UPDATE t SET v = id + serial()", "SELECT serial(1) FROM t", "SELECT serial(1), serial(1)":
-        with pytest.raises(sqlite3.NotSupportedError, match="not deterministic"):
-            db.execute(sql)
     for name in "LOWER", "like":
         with pytest.raises(sqlite3.NotSupportedError, match="override"):
             db.create_function(name, -1, str)

@@ -13,8 +13,8 @@ from ._remote import Remote
 from ._reply import MissingCalls, Reply
 
 _MAX_RUNS, _MAX_ARGUMENTS, _MAX_NAME_BYTES = 1000, 1000, 255
-# The first call is repeated more often, because a random function with few values can return equal results by chance.
-_FIRST_REPEATS = 24
+# With this name, the server appends a sequence number to equal calls, so each gets its own result.
+_NUMBERED = "rqlite_numbered_calls"
 _FAILED, _TOO_BIG = "user-defined function raised exception", "string or blob too big"
 _SQLITE_TOOBIG = 18
 _LIST_FUNCTIONS = _encode.statement("SELECT DISTINCT lower(name) FROM pragma_function_list")
@@ -87,18 +87,11 @@ class Functions:
             raise errors.sqlite_error(1, f"wrong number of arguments to function {name}()")
         return function
 
-    def _resolve(self, statement: _sql.Statement, miss: bytes, checked: set[tuple[str, int]]) -> pb.Call:
-        """The server uses one result for all equal calls, so refuse a function for which that is wrong."""
+    def _resolve(self, miss: bytes, numbered: bool) -> pb.Call:
         invocation = pb.Invocation.FromString(miss)
-        name, count = key = invocation.function, len(invocation.arguments)
-        function = self._find(name, count)
-        call = _evaluate(function, invocation)
-        if not (function.deterministic or call.error or (statement.evaluates_once and len(statement.calls[name]) == 1)):
-            if not count or any(_evaluate(function, invocation) != call for _ in range(1 if key in checked else _FIRST_REPEATS)):
-                raise sqlite3.NotSupportedError(
-                    f"{name}() is not deterministic, and the statement may call it repeatedly; nothing was applied; pass its "
-                    "values as parameters, or register it with deterministic=True if equal calls may share a result")
-            checked.add(key)
+        if numbered:
+            del invocation.arguments[-1]
+        call = _evaluate(self._find(invocation.function, len(invocation.arguments)), invocation)
         call.invocation = miss
         return call
 
@@ -110,9 +103,9 @@ class Functions:
         for name in names:
             for count in set(statement.calls[name]) - {_sql.UNKNOWN_COUNT}:
                 self._find(name, count)
+        numbered = not all(function.deterministic for name in names for function in self._registered[name].values())
         # Arguments that depend on 'now' or random() must be equal in every run.
-        table = pb.RunRequest(functions=names, time_ns=time.time_ns(), seed=secrets.randbits(63) + 1)
-        checked: set[tuple[str, int]] = set()
+        table = pb.RunRequest(functions=names + [_NUMBERED] * numbered, time_ns=time.time_ns(), seed=secrets.randbits(63) + 1)
         for _ in range(_MAX_RUNS):
             try:
                 return await self._remote.run(request + table.SerializeToString(), commits)
@@ -122,6 +115,6 @@ class Functions:
                 if str(error) == _TOO_BIG:
                     raise errors.sqlite_error(_SQLITE_TOOBIG, _TOO_BIG) from None
                 raise
-            table.calls.extend([self._resolve(statement, miss, checked) for miss in misses])
+            table.calls.extend([self._resolve(miss, numbered) for miss in misses])
         raise sqlite3.OperationalError(
             f"the statement still needs new function results after {_MAX_RUNS} runs; nothing was applied; split it into smaller ones")

@@ -59,11 +59,6 @@ class Statement:
                 calls.setdefault(name.strip('"`[]'), []).append(UNKNOWN_COUNT if name in _MAYBE_KEYWORDS else count)
         return calls
 
-    @cached_property
-    def evaluates_once(self) -> bool:
-        """No clause can evaluate an expression twice."""
-        return {"from", "update", "returning", "where", "group", "having", "order", "with"}.isdisjoint(map(fold, _tokens(self.sql)))
-
 
 def fold(name: str) -> str:
     """SQLite ignores the case of ASCII letters only."""
