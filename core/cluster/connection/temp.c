@@ -273,6 +273,9 @@ static bool temp_refuse(struct connection *c, const struct step *s)
         ((temp_spares_main(c, s) || temp_tolerates_loss(c, s)) &&
          !temp_is_mentioned(lost, s)))
         return false;
+    for (size_t k = lost.n, first = i;
+         k-- > first;) /* prefer one that the statement names */
+        if (temp_is_mentioned((struct objects){&lost.list[k], 1}, s)) i = k;
     c->state->loss_reported = true;
     output_error(c, CODE_ABORT,
                  arena_printf(c->arena,

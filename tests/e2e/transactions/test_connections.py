@@ -302,8 +302,9 @@ def test_a_program_that_never_drops_its_temp_tables_recovers_from_their_loss(db)
     work = "BEGIN; CREATE TEMP TABLE t(a); INSERT INTO k VALUES(1, 1); CREATE TEMP TABLE u(a); COMMIT"
     db.run(work)
     db.node.restart()
-    for sql in "INSERT INTO k VALUES(2, 2)", "DELETE FROM k", "DROP TABLE k", "INSERT INTO u VALUES(1)":
+    for sql in "INSERT INTO k VALUES(2, 2)", "DELETE FROM k", "DROP TABLE k":
         assert "was lost" in db.error(sql)
+    assert "TEMP table u was lost" in db.error("INSERT INTO u VALUES(1)")
     assert db.run("INSERT INTO k VALUES(2, 2)", work, "SELECT p FROM k") == [[1], [2], [1]]
 
 
