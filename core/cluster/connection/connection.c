@@ -170,12 +170,6 @@ static bool connection_plan_locally(struct connection *c)
     if (sql_verb_is_control(class->verb))
         return (autocommit && class->verb == SQL_BEGIN && connection_try_whole(c)) ||
                (alone && control_step(c));
-    if (class->temp && class->assigns && pragma_may_write(class) && autocommit &&
-        !c->state->temp) {
-        output_error(c, CODE_ERROR,
-                     "the TEMP database keeps this value only while it has an object");
-        return true;
-    }
     if (!alone || (keys < 0 && class->verb != SQL_EMPTY)) return false;
     if (keys >= 0 && autocommit) /* SQLite ignores it in a transaction */
         c->state->settings =
@@ -201,10 +195,26 @@ static bool connection_plan_entry(struct connection *c)
     return true;
 }
 
+/* Why the current step would give a wrong result, or NULL. */
+static const char *connection_refusal(struct connection *c)
+{
+    const struct step *s = &c->steps[c->at];
+
+    if (s->class->temp && s->class->assigns && pragma_may_write(s->class) &&
+        state_is_autocommit(c->state) && !c->state->temp)
+        return "the TEMP database keeps this value only while it has an object";
+    if (c->state->busy_timeout_ms && s->class->verb == SQL_SELECT &&
+        strcasestr(s->message->sql, "pragma_") &&
+        sql_has_word(s->message->sql, "pragma_busy_timeout"))
+        return "pragma_busy_timeout does not show this connection's value; use PRAGMA "
+               "busy_timeout";
+    return c->legacy ? legacy_refusal(c) : NULL;
+}
+
 static void connection_plan_step(struct connection *c)
 {
     enum sql_verb verb = connection_verb(c, c->at);
-    const char *refusal = c->legacy ? legacy_refusal(c) : NULL;
+    const char *refusal = connection_refusal(c);
 
     if (c->state->phase == PHASE_ABORTED && !sql_verb_is_control(verb)) {
         control_fail_aborted(c);

@@ -319,7 +319,12 @@ def test_counters_are_refused_after_a_missed_response(db):
     db.run("INSERT INTO p VALUES(8, 8) RETURNING zeroblob(3000000)")
     db.retry()
     assert "is unknown" in db.error("SELECT last_insert_rowid()")
+
+
+def test_pragmas_that_would_read_back_wrongly_fail(db):
     assert "only while it has an object" in db.error("PRAGMA temp.user_version=5")
+    db.run("PRAGMA busy_timeout=1234")
+    assert "use PRAGMA busy_timeout" in db.error("SELECT * FROM pragma_busy_timeout")
 
 
 def test_a_paused_transaction_keeps_the_lease_for_the_configured_time(db):
