@@ -47,7 +47,7 @@ void control_fail_aborted(struct connection *c)
     c->stopped = true;
 }
 
-static char *control_savepoint_name(struct connection *c, const struct sql_class *class)
+char *control_name(struct connection *c, const struct sql_class *class)
 {
     char *text = sql_token_text(&class->name),
          *name = text ? arena_strdup(c->arena, text) : NULL;
@@ -79,7 +79,7 @@ void control_track_savepoint(struct connection *c, const struct sql_class *class
 
         if (!names) return;
         for (size_t i = 0; i < s->n_savepoints; i++) names[i] = s->savepoints[i];
-        names[s->n_savepoints++] = control_savepoint_name(c, class);
+        names[s->n_savepoints++] = control_name(c, class);
         s->savepoints = names;
     } else if (class->verb == SQL_RELEASE || class->verb == SQL_ROLLBACK_TO) {
         size_t depth = control_find_savepoint(c, class);
@@ -118,9 +118,9 @@ static bool control_savepoint(struct connection *c, const struct sql_class *clas
     } else if (c->state->phase == PHASE_OPEN) {
         return false;
     } else if (class->verb != SQL_SAVEPOINT && !control_find_savepoint(c, class)) {
-        output_error(c, CODE_ERROR,
-                     arena_printf(c->arena, "no such savepoint: %s",
-                                  control_savepoint_name(c, class)));
+        output_error(
+            c, CODE_ERROR,
+            arena_printf(c->arena, "no such savepoint: %s", control_name(c, class)));
     } else {
         if (state_is_autocommit(c->state)) control_begin(c, class);
         control_track_savepoint(c, class);

@@ -142,6 +142,7 @@ bool control_step(struct connection *c);
 /* A savepoint statement has succeeded. */
 void control_track_savepoint(struct connection *c, const struct sql_class *class);
 char *control_new_id(struct connection *c); /* for a transaction */
+char *control_name(struct connection *c, const struct sql_class *class); /* unquoted */
 void control_end(struct connection *c, bool committed);
 /* End the transaction in the state now, and on the leader with the next request. */
 void control_abandon(struct connection *c);
@@ -175,6 +176,7 @@ void send_commit(struct connection *c);
 void send_rollback(struct connection *c);
 void send_heartbeat(struct connection *c);
 void send_free_temp(struct connection *c);
+const char *send_quote(struct connection *c, const char *text); /* as a SQL literal */
 
 /* output.c */
 void output_init(struct connection *c);
@@ -189,6 +191,8 @@ void output_release(struct connection *c, bool deliver);
 const char *legacy_refusal(struct connection *c);
 /* The step's SQL with literal counters; NULL if it uses none. */
 const char *legacy_substitute(struct connection *c, const struct step *s);
+/* A query that returns the rowid before an INSERT, if the INSERT may leave it unchanged. */
+const char *legacy_probe(struct connection *c, const struct step *s);
 bool legacy_needs_rowid(const struct step *s);
 /* Steps without parameters as one string, in which an older engine stops at an error. */
 const char *legacy_join(struct connection *c, size_t end);

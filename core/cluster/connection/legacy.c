@@ -98,6 +98,16 @@ bool legacy_needs_rowid(const struct step *s)
     return s->class->verb == SQL_INSERT && sql_has_word(s->message->sql, "returning");
 }
 
+const char *legacy_probe(struct connection *c, const struct step *s)
+{
+    if (s->class->name.len == 0 || sql_has_word(s->message->sql, "update"))
+        return "SELECT last_insert_rowid()";
+    return arena_printf(c->arena,
+                        "SELECT last_insert_rowid() FROM sqlite_schema WHERE name = %s "
+                        "COLLATE NOCASE AND lower(sql) GLOB '*)*without*rowid*'",
+                        send_quote(c, control_name(c, s->class)));
+}
+
 const char *legacy_join(struct connection *c, size_t end)
 {
     struct buf b = {0};
@@ -158,6 +168,7 @@ void legacy_note_rowid(struct connection *c, int64_t rowid)
     Rqlite__ConnectionState *s = c->state;
     bool unchanged = rowid == c->batch.rowid_before;
 
+    c->batch.rowid_before = 0;
     if (connection_verb(c, c->at) != SQL_INSERT || s->changes == 0 ||
         (unchanged && rowid == 0))
         return;

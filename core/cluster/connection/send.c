@@ -96,7 +96,7 @@ static void send_add_step(struct connection *c, const struct step *s)
     }
     if (c->group && s->class->verb >= SQL_BEGIN) sql = " "; /* see span_implicit_end() */
     if (probes && s->class->verb == SQL_INSERT && c->batch.action == DO_AUTOCOMMIT)
-        send_add(c, ROLE_PROBE, NULL, "SELECT last_insert_rowid()");
+        send_add(c, ROLE_PROBE, NULL, legacy_probe(c, s));
     send_add(c, ROLE_STEP, s->message, legacy && !sql ? legacy_substitute(c, s) : sql);
     if (probes && legacy_needs_rowid(s))
         send_add(c, ROLE_ROWID, NULL, "SELECT last_insert_rowid()");
@@ -255,16 +255,22 @@ static bool send_writes_first(const struct connection *c, size_t end)
     return false;
 }
 
+const char *send_quote(struct connection *c, const char *text)
+{
+    char *literal = arena_calloc(c->arena, 1, 2 * strlen(text) + sizeof "''"),
+         *to = literal;
+
+    if (!literal) return "";
+    for (*to++ = '\''; *text; *to++ = *text++)
+        if (*text == '\'') *to++ = *text;
+    *to = '\'';
+    return literal;
+}
+
 static void send_add_savepoint(struct connection *c, const char *name)
 {
-    char *sql = arena_alloc(c->arena, 2 * strlen(name) + sizeof "SAVEPOINT ''");
-
-    if (!sql) return;
-    char *to = stpcpy(sql, "SAVEPOINT '");
-    for (; *name; *to++ = *name++)
-        if (*name == '\'') *to++ = *name;
-    memcpy(to, "'", sizeof "'");
-    send_add(c, ROLE_HIDDEN, NULL, sql);
+    send_add(c, ROLE_HIDDEN, NULL,
+             arena_printf(c->arena, "SAVEPOINT %s", send_quote(c, name)));
 }
 
 void send_in_transaction(struct connection *c, size_t end)

@@ -25,6 +25,7 @@ def test_connections_and_batons_work_throughout(previous_release, cluster, leade
     assert db.error("INSERT INTO k VALUES(last_insert_rowid(), changes()); SELECT nix; DELETE FROM k") == "no such column: nix"
     assert db.run("SELECT * FROM k") == [[7, 1]]
     assert "newer version" in db.error("CREATE TEMP TABLE k(a)")
+    assert Connection(new).run("CREATE TABLE same(a)", "INSERT INTO same VALUES(0)", "SELECT last_insert_rowid()") == [[1]]
     other = Connection(new)
     other.run("CREATE TABLE w(a PRIMARY KEY) WITHOUT ROWID", "INSERT INTO w VALUES(1)")
     assert "is unknown" in other.error("INSERT INTO w VALUES(last_insert_rowid())")
