@@ -92,7 +92,8 @@ void transact_tick(struct node *n, uint64_t now_ms)
 {
     bool leads = raft_role(n->raft) == RAFT_LEADER, due = now_ms >= n->tx.look_ms;
 
-    if (leads && (due || !atomic_load(&n->tx.stateful) || !atomic_load(&n->caught_up))) {
+    if (leads && (due || !atomic_load(&n->tx.stateful) ||
+                  !elder_supports_connections(n) || !atomic_load(&n->caught_up))) {
         atomic_store(&n->tx.clock_ns,
                      clock_wall_ns(n->o.clock) +
                          (uint64_t)member_clock_error_ns(n->member, now_ms) -
