@@ -26,6 +26,7 @@ static void exec_run_strings(struct run *r)
     for (size_t i = told ? told->n : 0; i < r->req->n && !exec_over(r); i++) {
         if (r->req->stmts[i].first && r->d->ctx.rules >= DB_RULES_QUEUED_COUNT_ALONE)
             exec_count_anew(r->d);
+        if (r->req->stmts[i].first) r->d->fn.shared_changes = NULL;
         if (r->req->stmts[i].first && r->defers && sqlite3_get_autocommit(r->c->sqlite))
             exec_end_deferring(r);
         exec_run_string(r, exec_turn_to(r, i));
