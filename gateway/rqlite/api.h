@@ -69,6 +69,7 @@ struct api_call {
         struct request_reap reap;
         struct request_status status;
         struct request_join join;
+        struct request_activity activity;
     } c;
 };
 
@@ -170,6 +171,6 @@ typedef void api_handler(struct http_exchange *x, const struct params *p);
 api_handler api_execute, api_query, api_request, api_sql, api_load, api_backup, api_boot,
     api_nodes, api_leader, api_ready, api_remove, api_snapshot, api_reap, api_status,
     api_vars, api_pprof, api_prom, api_licenses, api_root, api_console, api_join,
-    api_notify, api_changes, api_watch;
+    api_notify, api_activity, api_cancel, api_changes, api_watch;
 
 #endif

@@ -21,12 +21,14 @@ import (
 const _ = grpc.SupportPackageIsVersion7
 
 const (
-	Database_Run_FullMethodName     = "/rqlite.v1.Database/Run"
-	Database_Execute_FullMethodName = "/rqlite.v1.Database/Execute"
-	Database_Query_FullMethodName   = "/rqlite.v1.Database/Query"
-	Database_Changes_FullMethodName = "/rqlite.v1.Database/Changes"
-	Database_Backup_FullMethodName  = "/rqlite.v1.Database/Backup"
-	Database_Load_FullMethodName    = "/rqlite.v1.Database/Load"
+	Database_Run_FullMethodName      = "/rqlite.v1.Database/Run"
+	Database_Execute_FullMethodName  = "/rqlite.v1.Database/Execute"
+	Database_Query_FullMethodName    = "/rqlite.v1.Database/Query"
+	Database_Changes_FullMethodName  = "/rqlite.v1.Database/Changes"
+	Database_Backup_FullMethodName   = "/rqlite.v1.Database/Backup"
+	Database_Load_FullMethodName     = "/rqlite.v1.Database/Load"
+	Database_Activity_FullMethodName = "/rqlite.v1.Database/Activity"
+	Database_Cancel_FullMethodName   = "/rqlite.v1.Database/Cancel"
 )
 
 // DatabaseClient is the client API for Database service.
@@ -52,6 +54,13 @@ type DatabaseClient interface {
 	// Replaces the database with a SQLite file, or runs a SQL dump against it.
 	// Starts when the client closes its stream. Needs the permission "load".
 	Load(ctx context.Context, opts ...grpc.CallOption) (Database_LoadClient, error)
+	// Lists the cluster's running statements and open transactions: the user's
+	// own, or all with the permission "status".
+	Activity(ctx context.Context, in *ActivityRequest, opts ...grpc.CallOption) (*ActivityResponse, error)
+	// Cancels a statement or rolls back a transaction: the user's own, or any with
+	// the permission "leader-ops". The statement may still finish. Otherwise it
+	// fails with SQLITE_INTERRUPT.
+	Cancel(ctx context.Context, in *CancelRequest, opts ...grpc.CallOption) (*CancelResponse, error)
 }
 
 type databaseClient struct {
@@ -256,6 +265,24 @@ func (x *databaseLoadClient) CloseAndRecv() (*LoadResponse, error) {
 	return m, nil
 }
 
+func (c *databaseClient) Activity(ctx context.Context, in *ActivityRequest, opts ...grpc.CallOption) (*ActivityResponse, error) {
+	out := new(ActivityResponse)
+	err := c.cc.Invoke(ctx, Database_Activity_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *databaseClient) Cancel(ctx context.Context, in *CancelRequest, opts ...grpc.CallOption) (*CancelResponse, error) {
+	out := new(CancelResponse)
+	err := c.cc.Invoke(ctx, Database_Cancel_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // DatabaseServer is the server API for Database service.
 // All implementations must embed UnimplementedDatabaseServer
 // for forward compatibility
@@ -279,6 +306,13 @@ type DatabaseServer interface {
 	// Replaces the database with a SQLite file, or runs a SQL dump against it.
 	// Starts when the client closes its stream. Needs the permission "load".
 	Load(Database_LoadServer) error
+	// Lists the cluster's running statements and open transactions: the user's
+	// own, or all with the permission "status".
+	Activity(context.Context, *ActivityRequest) (*ActivityResponse, error)
+	// Cancels a statement or rolls back a transaction: the user's own, or any with
+	// the permission "leader-ops". The statement may still finish. Otherwise it
+	// fails with SQLITE_INTERRUPT.
+	Cancel(context.Context, *CancelRequest) (*CancelResponse, error)
 	mustEmbedUnimplementedDatabaseServer()
 }
 
@@ -303,6 +337,12 @@ func (UnimplementedDatabaseServer) Backup(*BackupRequest, Database_BackupServer)
 }
 func (UnimplementedDatabaseServer) Load(Database_LoadServer) error {
 	return status.Errorf(codes.Unimplemented, "method Load not implemented")
+}
+func (UnimplementedDatabaseServer) Activity(context.Context, *ActivityRequest) (*ActivityResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method Activity not implemented")
+}
+func (UnimplementedDatabaseServer) Cancel(context.Context, *CancelRequest) (*CancelResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method Cancel not implemented")
 }
 func (UnimplementedDatabaseServer) mustEmbedUnimplementedDatabaseServer() {}
 
@@ -448,13 +488,58 @@ func (x *databaseLoadServer) Recv() (*Chunk, error) {
 	return m, nil
 }
 
+func _Database_Activity_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ActivityRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DatabaseServer).Activity(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Database_Activity_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DatabaseServer).Activity(ctx, req.(*ActivityRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Database_Cancel_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CancelRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DatabaseServer).Cancel(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Database_Cancel_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DatabaseServer).Cancel(ctx, req.(*CancelRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Database_ServiceDesc is the grpc.ServiceDesc for Database service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var Database_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "rqlite.v1.Database",
 	HandlerType: (*DatabaseServer)(nil),
-	Methods:     []grpc.MethodDesc{},
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Activity",
+			Handler:    _Database_Activity_Handler,
+		},
+		{
+			MethodName: "Cancel",
+			Handler:    _Database_Cancel_Handler,
+		},
+	},
 	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "Run",

@@ -76,7 +76,7 @@ class Session(_message.Message):
     def __init__(self, transaction: _Optional[str] = ..., settings: _Optional[str] = ...) -> None: ...
 
 class Request(_message.Message):
-    __slots__ = ("statements", "atomic", "session", "begin", "idempotency_key", "level", "freshness_ms", "freshness_strict", "db_timeout_ms", "busy_timeout_ms", "packed")
+    __slots__ = ("statements", "atomic", "session", "begin", "idempotency_key", "level", "freshness_ms", "freshness_strict", "db_timeout_ms", "busy_timeout_ms", "packed", "tag")
     STATEMENTS_FIELD_NUMBER: _ClassVar[int]
     ATOMIC_FIELD_NUMBER: _ClassVar[int]
     SESSION_FIELD_NUMBER: _ClassVar[int]
@@ -88,6 +88,7 @@ class Request(_message.Message):
     DB_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     BUSY_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     PACKED_FIELD_NUMBER: _ClassVar[int]
+    TAG_FIELD_NUMBER: _ClassVar[int]
     statements: _containers.RepeatedCompositeFieldContainer[Statement]
     atomic: bool
     session: Session
@@ -99,7 +100,8 @@ class Request(_message.Message):
     db_timeout_ms: int
     busy_timeout_ms: int
     packed: bool
-    def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: bool = ..., session: _Optional[_Union[Session, _Mapping]] = ..., begin: bool = ..., idempotency_key: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: bool = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: bool = ...) -> None: ...
+    tag: str
+    def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: bool = ..., session: _Optional[_Union[Session, _Mapping]] = ..., begin: bool = ..., idempotency_key: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: bool = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: bool = ..., tag: _Optional[str] = ...) -> None: ...
 
 class RunRequest(_message.Message):
     __slots__ = ("statements", "atomic", "state", "settings", "connection_id", "level", "freshness_ms", "freshness_strict", "db_timeout_ms", "busy_timeout_ms", "packed", "serial", "retry", "concurrent", "binding", "dollar_numbers", "transaction_temp", "abort", "detach", "close", "describe", "query_only", "heartbeat", "replay", "schema_version", "time_ns", "seed", "functions", "calls")
@@ -382,3 +384,55 @@ class LoadResponse(_message.Message):
     WARNING_FIELD_NUMBER: _ClassVar[int]
     warning: str
     def __init__(self, warning: _Optional[str] = ...) -> None: ...
+
+class ActivityRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class ActivityResponse(_message.Message):
+    __slots__ = ("activity", "warnings")
+    ACTIVITY_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    activity: _containers.RepeatedCompositeFieldContainer[ActivityItem]
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, activity: _Optional[_Iterable[_Union[ActivityItem, _Mapping]]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class ActivityItem(_message.Message):
+    __slots__ = ("id", "kind", "user", "sql", "elapsed_ms", "node", "state", "waiting_for", "transaction", "lease", "cancelled")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    SQL_FIELD_NUMBER: _ClassVar[int]
+    ELAPSED_MS_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    WAITING_FOR_FIELD_NUMBER: _ClassVar[int]
+    TRANSACTION_FIELD_NUMBER: _ClassVar[int]
+    LEASE_FIELD_NUMBER: _ClassVar[int]
+    CANCELLED_FIELD_NUMBER: _ClassVar[int]
+    id: str
+    kind: str
+    user: str
+    sql: str
+    elapsed_ms: int
+    node: str
+    state: str
+    waiting_for: str
+    transaction: str
+    lease: bool
+    cancelled: bool
+    def __init__(self, id: _Optional[str] = ..., kind: _Optional[str] = ..., user: _Optional[str] = ..., sql: _Optional[str] = ..., elapsed_ms: _Optional[int] = ..., node: _Optional[str] = ..., state: _Optional[str] = ..., waiting_for: _Optional[str] = ..., transaction: _Optional[str] = ..., lease: bool = ..., cancelled: bool = ...) -> None: ...
+
+class CancelRequest(_message.Message):
+    __slots__ = ("id", "tag", "serial")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    TAG_FIELD_NUMBER: _ClassVar[int]
+    SERIAL_FIELD_NUMBER: _ClassVar[int]
+    id: str
+    tag: str
+    serial: int
+    def __init__(self, id: _Optional[str] = ..., tag: _Optional[str] = ..., serial: _Optional[int] = ...) -> None: ...
+
+class CancelResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...

@@ -488,6 +488,7 @@ static bool allowance_is_set(const atomic_bool *flag)
 static enum db_over allowance_look(const struct db_allowance *a, uint64_t now)
 {
     if (allowance_is_set(a->stop.cancelled)) return DB_OVER_LEFT;
+    if (allowance_is_set(a->stop.interrupted)) return DB_OVER_CANCELLED;
     if (a->stop.in_the_way && atomic_load(a->stop.in_the_way) & 1 &&
         (!a->stop.grace_ms || now >= a->began_ns + a->stop.grace_ms * 1000000ULL))
         return DB_OVER_IN_THE_WAY;
@@ -632,6 +633,7 @@ const char *allowance_words(const struct db_allowance *a, char text[DB_ALLOWANCE
     switch (a->over) {
     case DB_OVER_NOT: return NULL;
     case DB_OVER_LEFT: return "interrupted";
+    case DB_OVER_CANCELLED: return DB_CANCELLED;
     case DB_OVER_TIMEOUT: return "query timeout";
     case DB_OVER_LATE:
         text_duration(time, (int64_t)a->all->time_ns);

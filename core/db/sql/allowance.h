@@ -53,6 +53,7 @@ struct db_reads { /* of one database: the limits, and what all reads use togethe
 enum db_over {
     DB_OVER_NOT,
     DB_OVER_LEFT,       /* nobody wants it any more */
+    DB_OVER_CANCELLED,  /* by a cancel request */
     DB_OVER_TIMEOUT,    /* the client's db_timeout */
     DB_OVER_LATE,       /* the server's limit */
     DB_OVER_IN_THE_WAY, /* others wait for its thread */

@@ -27,6 +27,8 @@ struct reader_job {
     void (*run)(struct reader_job *j, struct db_reader *r);
     /* Instead of run(), if it has waited too long; NULL: it waits.  why: for what. */
     void (*refuse)(struct reader_job *j, const char *why);
+    /* May be NULL. Once set, the job ends at once, so it bypasses the queue. */
+    const atomic_bool *interrupted;
 
     /* readers.c's */
     struct readers *pool;

@@ -17,6 +17,7 @@
 #include <stdint.h>
 
 #include "core/fsm/request/job.h"
+#include "core/fsm/request/tracking.h"
 #include "core/base/blob.h"
 #include "core/base/err.h"
 #include "core/base/mailbox.h"
@@ -75,6 +76,7 @@ enum request_kind {                   /* each a row of request_kinds[] (kinds.h)
                     REQUEST_REAP,
                     REQUEST_STATUS,
                     REQUEST_JOIN,
+                    REQUEST_ACTIVITY, /* list or cancel */
                     REQUEST_KINDS
 };
 
@@ -102,6 +104,14 @@ struct request {
     enum request_kind kind;
     void (*done)(struct request *c); /* from router_end(); any thread; must not block */
     atomic_bool cancelled;           /* the caller left: stop early where that is cheap */
+    atomic_bool interrupted;         /* an explicit cancel, which also stops a write */
+    /* Of an inner write: the submitted request, which outlives it. Otherwise NULL. */
+    const struct request *parent;
+    /* A cancel must not keep it from the log: an earlier attempt may be there, or other
+     * writes depend on it. */
+    bool must_log;
+    struct request_identity identity;
+    struct request_tracking tracking; /* the router's */
 
     /* inputs for requests that may be forwarded */
     const char *user, *password; /* of the HTTP request; NULL = none */
@@ -132,6 +142,29 @@ static inline void request_fail(struct request *c, enum err code, const char *te
 {
     (void)why_set(&c->why, code, "%s", text);
     c->settled(c);
+}
+
+static inline const struct request *request_root(const struct request *c)
+{
+    return c->parent ? c->parent : c;
+}
+
+static inline bool request_is_interrupted(const struct request *c)
+{
+    return atomic_load_explicit(&request_root(c)->interrupted, memory_order_relaxed);
+}
+
+/* Whether a request that has had no effect yet should now fail with ERR_CANCELLED.
+ * router_end() reports that as a cancelled statement. */
+static inline bool request_is_withdrawn(const struct request *c)
+{
+    return request_is_interrupted(c) && !c->must_log && !request_root(c)->must_log;
+}
+
+static inline void request_set_stage(struct request *c, enum request_stage stage)
+{
+    atomic_store_explicit(&((struct request *)request_root(c))->tracking.stage,
+                          (uint8_t)stage, memory_order_relaxed);
 }
 
 struct request_execute {
@@ -291,6 +324,13 @@ struct request_status { /* GET /status, all but "http" */
     struct request base;
     struct doc *into; /* an object */
     bool figures;     /* also store.figures, for /metrics */
+};
+
+struct request_activity { /* /db/activity; ERR_NOT_FOUND: nothing to cancel */
+    struct request base;
+    struct arena *arena;
+    Rqlite__ActivityRequest in;
+    Rqlite__ActivityReply out; /* in the arena; items are sorted, the oldest first */
 };
 
 struct request_join { /* POST /join and /notify of v5-v7 */

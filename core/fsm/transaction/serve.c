@@ -107,6 +107,8 @@ static void serve_propose(struct transactions *ts, struct transaction *t,
     c->transaction = t;
     c->write = (struct request_execute){
         .base = {.settled = serve_entry_settled, .sink = c->base.sink}, .request = entry};
+    c->write.base.parent = &c->base;
+    c->write.base.must_log = !t;
     if (entry)
         ts->o.propose(ts->o.host, &c->write);
     else

@@ -59,7 +59,13 @@
 const uint8_t frame_preface[FRAME_PREFACE_BYTES] = {0x89, 'R', 'Q', 'L',
                                                     'N',  'E', 'T', '\n'};
 
-enum { META_FORWARDED = 1, META_USER = 2, META_PASSWORD = 4, META_NODE = 8 };
+enum {
+    META_FORWARDED = 1,
+    META_USER = 2,
+    META_PASSWORD = 4,
+    META_NODE = 8,
+    META_ACTIVITY = 16
+};
 
 /* --- header ----------------------------------------------------------------------- */
 
@@ -331,6 +337,13 @@ size_t frame_put_meta(uint8_t *out, const struct net_meta *m)
     put_le64(out + 19, m->call_id[1]);
     p = frame_put_text(p, m->user ? m->user : "", FRAME_USER_MAX);
     p = frame_put_text(p, m->password ? m->password : "", FRAME_PASSWORD_MAX);
+    if (m->activity.id) {
+        put_le64(p, m->activity.id);
+        put_le64(p + 8, m->activity.tag_hash);
+        p[16] = m->activity.flags;
+        p += 17;
+        out[2] |= META_ACTIVITY;
+    }
     put_le16(out, (uint16_t)(p - out - 2));
     return (size_t)(p - out);
 }
@@ -377,6 +390,11 @@ enum err frame_get_meta(struct net_meta *out, struct arena *a, const void *body,
         !frame_get_secret(&r, a, FRAME_PASSWORD_MAX, (flags & META_PASSWORD) != 0,
                           &out->password))
         return why_set(why, ERR_CORRUPT, "call with malformed metadata");
+    if (flags & META_ACTIVITY) {
+        out->activity.id = read_le64(&r);
+        out->activity.tag_hash = read_le64(&r);
+        out->activity.flags = read_u8(&r);
+    }
     if (arena_failed(a)) return why_set(why, ERR_NOMEM, "out of memory for a call");
     return ERR_OK;
 }

@@ -39,7 +39,7 @@ enum {
     FRAME_HELLO_ROOM = 18 + 3 * 2 + FRAME_ID_MAX + FRAME_ADDR_MAX + FRAME_SOFTWARE_MAX +
                        1 + FRAME_CHALLENGE_BYTES + FRAME_PROOF_BYTES + 8 + 8 + 2 + 1 + 8 +
                        2 * 2 + FRAME_NAMES_MAX + FRAME_SOFTWARE_MAX + 8 + 2,
-    FRAME_META_ROOM = 2 + 25 + 2 * 2 + FRAME_USER_MAX + FRAME_PASSWORD_MAX
+    FRAME_META_ROOM = 2 + 25 + 17 + 2 * 2 + FRAME_USER_MAX + FRAME_PASSWORD_MAX
 };
 
 enum frame_kind {
@@ -162,6 +162,10 @@ struct net_meta { /* of a call; texts may be NULL */
     uint64_t call_id[2]; /* the same in each repetition of a call; 0,0 = none */
     bool node_authority; /* the caller is a member that has checked who wants this */
     bool forwarded; /* came from a node that passed it on: not to be passed on again */
+    struct net_activity { /* of a forwarded request; sent only if id is not 0 */
+        uint64_t id, tag_hash;
+        uint8_t flags;
+    } activity;
 };
 
 /* Encoders give the length.  The rooms above suffice.  In a hello, texts over their limit

@@ -26,6 +26,8 @@ void calls_submit(struct node *n, struct request *c, enum reader_kind kind,
     c->job.kind = kind;
     c->job.run = run;
     c->job.refuse = calls_refuse_late;
+    c->job.interrupted = &c->interrupted;
+    request_set_stage(c, STAGE_AWAITS_READER);
     readers_submit(n->readers, &c->job);
 }
 
@@ -56,6 +58,7 @@ bool calls_view_query(struct db_request *out, struct request_query *c,
 {
     struct why why = {0};
 
+    request_set_stage(&c->base, STAGE_ON_READER);
     if (r == NULL)
         (void)why_set(&why, ERR_IO, "no read connection");
     else if (!calls_check_schema(c->request, r, &why) &&
@@ -68,6 +71,7 @@ bool calls_view_query(struct db_request *out, struct request_query *c,
 struct db_stop calls_stop_of(const struct request *c)
 {
     return (struct db_stop){.cancelled = &c->cancelled,
+                            .interrupted = &c->interrupted,
                             .in_the_way = c->job.in_the_way,
                             .awaited = c->job.awaited};
 }
@@ -148,6 +152,7 @@ static void calls_post(struct node *n, struct request *c,
                        void (*deliver)(struct mail *m, void *node))
 {
     c->mail.deliver = deliver;
+    request_set_stage(c, STAGE_STARTING);
     if (!loop_post_in_turn(n->loop, &c->mail))
         request_fail(c, ERR_NOT_OPEN, "store not open");
 }
@@ -335,6 +340,7 @@ static void calls_request_writes(struct node *n, struct request_query *c)
     if (c->request->heartbeat && !c->request->retry_from)
         c->write.busy_until_ms = node_now_ms(n) + lease_busy_ms(n->tx.lease, c);
     c->write.base.sink = c->base.sink;
+    c->write.base.parent = &c->base;
     node_execute(n, &c->write.base);
 }
 

@@ -83,6 +83,8 @@ bool load_log_propose(struct loading *l, const ProtobufCMessage *m, uint8_t type
     k->begun_ns = clock_mono_ns(l->node->o.clock);
     k->x.base.settled = load_log_chunk_done;
     k->x.base.sink = sink;
+    k->x.base.parent = &l->request->base;
+    k->x.base.must_log = type == COMMAND_LOAD;
     k->x.load_bytes = l->bytes;
     k->x.ends_load = l->given_up;
     l->bytes = 0;
