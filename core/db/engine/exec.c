@@ -29,7 +29,7 @@ static void exec_run_strings(struct run *r)
         if (r->req->stmts[i].first) r->d->fn.shared_changes = NULL;
         if (r->req->stmts[i].first && r->defers && sqlite3_get_autocommit(r->c->sqlite))
             exec_end_deferring(r);
-        exec_run_string(r, exec_turn_to(r, i));
+        (r->req->script ? exec_run_script : exec_run_string)(r, exec_turn_to(r, i));
         r->stopped |= r->failed && (r->in_request_tx || (r->c->overlay & CONN_STATEFUL));
         if (r->stopped) return;
     }
@@ -353,7 +353,7 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     if (!exec_over(r) && r->defer_fk) dbconn_exec(d->w, "PRAGMA defer_foreign_keys=0");
     if (!exec_over(r) && keys) exec_enforce_keys_again(r);
     if (!exec_over(r) && checks) exec_make_checks_again(r);
-    if (!exec_over(r) && back) exec_set_back(r, were, n_were);
+    if (!exec_over(r) && back) r->session |= db_settings_back(d, were, n_were);
     /* The client's next request may be pipelined, and then continues from these. */
     if (r->stateful && !(r->req->conn_settings & CONN_STATEFUL)) {
         int64_t rowid = sqlite3_last_insert_rowid(r->c->sqlite);

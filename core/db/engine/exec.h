@@ -12,12 +12,10 @@
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
 #include "core/base/mutation.h"
-#include "core/base/remarks.h"
 #include "core/base/text.h"
 #include "core/db/engine/internal.h"
 #include "core/db/engine/overlay.h"
 #include "core/db/import/adopt.h"
-#include "core/db/sql/many_rows.h"
 
 static const char TIMED_OUT[] = DB_TIMED_OUT;
 static const char TOO_MANY_STEPS[] =
@@ -95,6 +93,16 @@ struct run {
     struct why *why;
 };
 
+/* Position in the running string. */
+struct exec_cursor {
+    const char *at, *tail; /* the next statement and, once prepared, its end */
+    struct db_prep *prep;
+    struct db_binding binding;
+    size_t bound; /* parameters consumed so far */
+    bool reads;   /* rows are wanted, and no statement has written yet */
+    bool last;    /* the final statement has run */
+};
+
 /* exec_result.c */
 bool exec_over(const struct run *r);
 void exec_set_fatal(struct run *r, int rc, const char *what);
@@ -141,19 +149,20 @@ void exec_end_left_open(struct run *r);
 void exec_set_back(struct run *r, const struct db_setting *were, size_t n);
 void exec_run_string(struct run *r, const struct db_stmt *in);
 void exec_count_anew(struct db *d);
+bool exec_is_as_committed(const struct run *r, const char *at, const char *end);
+void exec_tell_unprepared(struct run *r, int rc, const char *sql, const char *end);
+/* The stages of a statement loop. False: the string ends, and the error is reported.
+ * A failure to prepare is left to the caller, in *rc. */
+bool exec_open_cursor(struct run *r, const struct db_stmt *in, struct exec_cursor *cur);
+bool exec_begin_next(struct run *r);
+bool exec_prepare_next(struct run *r, struct exec_cursor *cur, uint64_t overhead,
+                       int *rc);
+bool exec_run_next(struct run *r, struct exec_cursor *cur);
 
 /* exec_import.c */
-int exec_prepare_figures(struct run *r, int rc, const char *sql, size_t len, bool whole,
-                         struct db_prep **out, const char **tail);
-int exec_prepare_infinite(struct run *r, int rc, const char *sql, const char *end,
-                          struct db_prep **out, const char **tail);
-bool exec_skip_needless(struct run *r, struct adopt *a, int *rc, const char **at,
-                        const char *end);
-bool exec_adopt_row(struct run *r, struct adopt *a, int *rc, const char **at,
-                    const char *end);
-bool exec_adopt(struct run *r, struct adopt *a, const char **at, const char *end);
-bool exec_run_many_rows(struct run *r, struct adopt *a, struct db_binding *b,
-                        const char **at, const char *end);
+void exec_run_script(struct run *r, const struct db_stmt *in);
+/* After SQLITE_ERROR: prepares the statement again if it has a form known from dumps. */
+int exec_prepare_dumped(struct run *r, struct exec_cursor *cur);
 
 /* exec_replay.c */
 const struct db_stmt *exec_turn_to(struct run *r, size_t i);

@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* Statements of SQL dumps that cannot run as written. */
+/* Runs SQL scripts, including the statements of dumps that cannot run as written. */
 #include "core/db/engine/exec.h"
+
+#include "core/base/remarks.h"
+#include "core/db/sql/many_rows.h"
 
 /* A dump holds the planner's figures as the SQLite that wrote it keeps them, and ours may
  * have no table for them (sqlite_stat4).  An entry of an older version was refused. */
-int exec_prepare_figures(struct run *r, int rc, const char *sql, size_t len, bool whole,
-                         struct db_prep **out, const char **tail)
+static int exec_prepare_figures(struct run *r, int rc, const char *sql, size_t len,
+                                bool whole, struct db_prep **out, const char **tail)
 {
     struct db *d = r->d;
 
@@ -25,15 +28,15 @@ int exec_prepare_figures(struct run *r, int rc, const char *sql, size_t len, boo
 }
 
 /* The sqlite3 shell of 3.53 dumps an infinite number as Inf, which is none in SQL. */
-int exec_prepare_infinite(struct run *r, int rc, const char *sql, const char *end,
-                          struct db_prep **out, const char **tail)
+static int exec_prepare_infinite(struct run *r, int rc, const char *sql, const char *end,
+                                 struct db_prep **out, const char **tail)
 {
     const char *closing, *at = sql, *copied = sql, *behind;
     struct db_token t;
     struct buf text;
     bool values = false;
 
-    if (rc != SQLITE_ERROR || !r->req->script || r->d->ctx.max_steps == 0 ||
+    if (rc != SQLITE_ERROR || r->d->ctx.max_steps == 0 ||
         sql_first_word(sql, (size_t)(end - sql)) != WORD_INSERT ||
         strcmp(sqlite3_errmsg(r->c->sqlite), "no such column: Inf") != 0)
         return rc;
@@ -59,15 +62,24 @@ int exec_prepare_infinite(struct run *r, int rc, const char *sql, const char *en
     return rc;
 }
 
+int exec_prepare_dumped(struct run *r, struct exec_cursor *cur)
+{
+    int rc = exec_prepare_figures(r, SQLITE_ERROR, cur->at, (size_t)(r->end - cur->at),
+                                  cur->at == r->text, &cur->prep, &cur->tail);
+
+    if (exec_over(r) || !r->req->script) return rc;
+    return exec_prepare_infinite(r, rc, cur->at, r->end, &cur->prep, &cur->tail);
+}
+
 /* Past what a script need not do here: a CREATE TABLE for what is there anyway, where the
  * sqlite3 shell goes on, too, and PRAGMA wal_checkpoint. */
-bool exec_skip_needless(struct run *r, struct adopt *a, int *rc, const char **at,
-                        const char *end)
+static bool exec_skip_needless(struct run *r, struct adopt *a, int *rc, const char **at,
+                               const char *end)
 {
     const struct db_pragma *refused = r->c->seen.refused_pragma;
     const char *closing;
 
-    if (!r->req->script || r->d->ctx.rules < DB_RULES_SCRIPT_OWN_TABLES) return false;
+    if (r->d->ctx.rules < DB_RULES_SCRIPT_OWN_TABLES) return false;
     size_t len = sql_statement_by(r->d->ctx.rules, *at, (size_t)(end - *at), &closing);
     if (!(*rc == SQLITE_ERROR && adopt_is_needless(a, r->c, *at, len, rc)) &&
         !(*rc == SQLITE_AUTH && refused && refused->rule == PRAGMA_REFUSED &&
@@ -80,14 +92,13 @@ bool exec_skip_needless(struct run *r, struct adopt *a, int *rc, const char **at
 
 /* The same for a row of a table behind a virtual one, which dumps of rqlite have.  *rc: why
  * it cannot be there. */
-bool exec_adopt_row(struct run *r, struct adopt *a, int *rc, const char **at,
-                    const char *end)
+static bool exec_adopt_row(struct run *r, struct adopt *a, int *rc, const char **at,
+                           const char *end)
 {
     const char *sql = *at, *tail;
     struct db_prep *p;
 
-    if (*rc != SQLITE_ERROR || !r->req->script ||
-        r->d->ctx.rules < DB_RULES_SCRIPT_OWN_TABLES ||
+    if (*rc != SQLITE_ERROR || r->d->ctx.rules < DB_RULES_SCRIPT_OWN_TABLES ||
         !strstr(sqlite3_errmsg(r->c->sqlite), " may not be modified"))
         return false;
     exec_share_no_longer(r);
@@ -109,14 +120,14 @@ bool exec_adopt_row(struct run *r, struct adopt *a, int *rc, const char **at,
 
 /* Past what a dump says of the schema table, which is done here (adopt.c).  An entry of
  * an older version comes to what it came to there: it was refused.  False: so is this. */
-bool exec_adopt(struct run *r, struct adopt *a, const char **at, const char *end)
+static bool exec_adopt(struct run *r, struct adopt *a, const char **at, const char *end)
 {
     struct db *d = r->d;
     enum adopt_result result = ADOPT_DONE;
     char text[ADOPT_TEXT];
     int rc = SQLITE_OK;
 
-    if (!r->req->script || d->ctx.max_steps == 0) return true;
+    if (d->ctx.max_steps == 0) return true;
     if (d->ctx.rules < DB_RULES_SCRIPT_MARKS && sql_marked(*at, end)) return true;
     while (result == ADOPT_DONE && !sql_blank(*at, end) && adopt_wants(a, *at, end)) {
         exec_share_no_longer(r);
@@ -208,8 +219,8 @@ static void exec_run_parts(struct run *r, struct many_rows *m, struct buf *part,
  * enforced: rows may need those behind them.  False: it is none, or something else has to be
  * done first.
  */
-bool exec_run_many_rows(struct run *r, struct adopt *a, struct db_binding *b,
-                        const char **at, const char *end)
+static bool exec_run_many_rows(struct run *r, struct adopt *a, struct db_binding *b,
+                               const char **at, const char *end)
 {
     enum { LONG = 1000000 }; /* bytes */
     const char *sql = *at;
@@ -217,8 +228,7 @@ bool exec_run_many_rows(struct run *r, struct adopt *a, struct db_binding *b,
     struct db_prep *p;
     struct buf part;
 
-    if (!r->req->script || r->d->ctx.rules < DB_RULES_SCRIPT_MANY_ROWS ||
-        end - sql <= LONG || !parts_count)
+    if (r->d->ctx.rules < DB_RULES_SCRIPT_MANY_ROWS || end - sql <= LONG || !parts_count)
         return false;
     size_t len = sql_first_by(r->d->ctx.rules, &sql, (size_t)(end - sql));
     if (len <= LONG || dbconn_enforces_keys(r->c) ||
@@ -238,4 +248,173 @@ bool exec_run_many_rows(struct run *r, struct adopt *a, struct db_binding *b,
     buf_fini(&part);
     if (any && !later) *at = sql + len < end ? sql + len + 1 : end;
     return any;
+}
+
+/* ROLLBACK; -- due to errors: so the sqlite3 shell ends the dump of a database that it could
+ * not read, and there may be nothing else in it. */
+static bool exec_says_errors(const char *tail, const char *end)
+{
+    static const char words[] = "-- due to errors";
+
+    while (tail < end && *tail == ' ') tail++;
+    return (size_t)(end - tail) >= sizeof words - 1 &&
+           memcmp(tail, words, sizeof words - 1) == 0;
+}
+
+/* A piece of a script has run, before which a transaction was open or not.  That of APSW ends
+ * a dump by making a table and taking it back, so that SQLite reads the schema again. */
+static void exec_see_undone(struct run *r, const char *sql, const char *tail,
+                            unsigned flags, bool was_open)
+{
+    bool ends = (flags & PREP_END) && was_open;
+    struct db_token t;
+
+    if (ends && sql_token(&sql, tail, &t) && sql_token_is(&t, "rollback")) {
+        bool errors = exec_says_errors(tail, r->end);
+
+        r->damaged |= errors && r->d->ctx.rules >= DB_RULES_DAMAGE_IS_TOLD;
+        r->undone = errors || (r->tx_wrote && !r->committed) ||
+                    sqlite3_total_changes64(r->c->sqlite) != r->tx_changes;
+        return;
+    }
+    if (!(flags & (PREP_PRAGMA | PREP_READ))) r->undone = false;
+    r->committed |= ends;
+}
+
+/* Runs, skips or postpones the statement at the cursor. False: the script has failed. */
+static bool exec_import_next(struct run *r, struct adopt *a, struct exec_cursor *cur)
+{
+    const char *sql = r->piece = cur->at;
+    int rc;
+
+    r->as_committed = exec_is_as_committed(r, sql, r->end);
+    if (exec_run_many_rows(r, a, &cur->binding, &cur->at, r->end)) {
+        if (exec_over(r) || r->failed) return false;
+        adopt_ran(a, r->c, sql, cur->at, true);
+        return true;
+    }
+    if (!exec_prepare_next(r, cur, 0, &rc)) return false;
+    if (rc != SQLITE_OK) {
+        bool handled = exec_skip_needless(r, a, &rc, &cur->at, r->end) ||
+                       exec_adopt_row(r, a, &rc, &cur->at, r->end);
+
+        if (!handled && !exec_over(r)) exec_tell_unprepared(r, rc, sql, r->end);
+        return handled && !exec_over(r);
+    }
+    unsigned flags = cur->prep->flags;
+    bool was_open = r->open_before, comment = !cur->prep->handle;
+
+    if (adopt_puts_off(a, r->c, sql, cur->tail, flags)) {
+        stmt_done(r->c, cur->prep);
+        return true;
+    }
+    if ((flags & PREP_SCHEMA) && r->c->seen.virtual && adopt_made(a, r->c)) {
+        stmt_done(r->c, cur->prep);
+        exec_set_fatal(r, SQLITE_NOMEM, "apply");
+        return false;
+    }
+    bool ok = exec_run_next(r, cur);
+    if (!comment) exec_see_undone(r, sql, cur->tail, flags, was_open);
+    adopt_ran(a, r->c, sql, cur->tail, ok);
+    return ok;
+}
+
+/* False: not all of the script was run. */
+static bool exec_import_all(struct run *r, const struct db_stmt *in, struct adopt *a)
+{
+    struct exec_cursor cur;
+
+    if (!exec_open_cursor(r, in, &cur)) return false;
+    adopt_begin(a, r->d->ctx.rules, cur.at, r->end);
+    while (!cur.last) {
+        if (!exec_begin_next(r) || !exec_adopt(r, a, &cur.at, r->end)) return false;
+        if (cur.at > in->sql && sql_blank(cur.at, r->end)) {
+            exec_tell_counters(r);
+            return true;
+        }
+        if (!exec_import_next(r, a, &cur)) return false;
+    }
+    return exec_adopt(r, a, &cur.at, r->end);
+}
+
+/* What a script that failed, or was taken back at its end, has left of its virtual tables. */
+static void exec_clear_up(struct run *r, struct adopt *a, bool undone)
+{
+    static const char dropped[] = "filled only in part, and so dropped: ";
+    char names[ADOPT_TEXT];
+    size_t len = strlen(r->failure);
+    int rc = adopt_clear(a, r->c, undone ? NULL : r->piece, r->end, names);
+
+    if (*names) {
+        exec_schema_touched(r);
+        db_effect_text(r->d, names, strlen(names));
+        sqlite3_snprintf((int)(FAILURE_MAX - len), r->failure + len, "%s%s%s",
+                         len ? "; " : "", dropped, names);
+    }
+    if (rc != SQLITE_OK) exec_tell_sqlite_failed(r, NULL, rc, false);
+}
+
+/* Before what others are owed is given back, which has to stay. */
+static void exec_end_script(struct run *r, struct adopt *a)
+{
+    bool undone = exec_in_own_transaction(r);
+
+    if (!exec_over(r)) exec_end_left_open(r);
+    if (!exec_over(r) && (r->failed || undone)) exec_clear_up(r, a, undone);
+    if (undone || r->undone) adopt_undone(a);
+}
+
+static void exec_add_warning(struct buf *all, const char *text)
+{
+    if (text) buf_printf(all, "%s%s", all->len ? "; " : "", text);
+}
+
+/* What the client should know of a text that has worked. */
+static void exec_tell_warnings(struct run *r, const struct db_stmt *in,
+                               const struct adopt *a)
+{
+    static const char line[] = REMARK_CASE, row[] = "\n" REMARK_ROW;
+    size_t head = sizeof line + 3; /* a mark of UTF-8 may come first */
+    struct buf all;
+
+    if (exec_over(r)) return;
+    buf_init(&all, 0);
+    exec_add_warning(&all, adopt_warning(a));
+    if (memmem(in->sql, in->sql_len, row, sizeof row - 1))
+        exec_add_warning(&all, REMARK_ROW_WARNING);
+    if (r->turned_case && r->does_more &&
+        r->d->ctx.rules >= DB_RULES_SCRIPT_TELLS_OF_CASE &&
+        schema_ask(r->c, "SELECT EXISTS (" DB_TABLES_WITH_LIKE ")") == 1)
+        exec_add_warning(&all, CASE_HAS_ENDED);
+    else if (!r->heeded_case && memmem(in->sql, in->sql_len < head ? in->sql_len : head,
+                                       line, sizeof line - 1))
+        exec_add_warning(&all, REMARK_CASE_WARNING);
+    struct row_sink *s = all.len && !exec_over(r) ? exec_hearer(r) : NULL;
+    if (s && s->ops->warned && !buf_error(&all))
+        s->ops->warned(s, (const char *)all.data, all.len);
+    buf_fini(&all);
+}
+
+void exec_run_script(struct run *r, const struct db_stmt *in)
+{
+    struct adopt_host host = {db_whose_fault, db_encode_empty, &r->d->rows_affected,
+                              &r->d->steps, r->d->logger};
+    struct adopt owed;
+    struct db_setting were[DB_SETTINGS_MAX];
+    size_t n_were = db_settings_copy(r->d, were);
+    char failure[FAILURE_MAX] = "";
+
+    adopt_init(&owed, host);
+    r->failure = failure;
+    r->heeded_case = db_heeds_case(r->d);
+    if (in->sql_len > 0 && !exec_import_all(r, in, &owed)) exec_set_back(r, were, n_were);
+    exec_end_script(r, &owed);
+    int rc = exec_over(r) ? SQLITE_OK : adopt_close(&owed, r->c);
+    if (rc != SQLITE_OK) exec_tell_sqlite_failed(r, NULL, rc, false);
+    if (!exec_over(r) && *failure) exec_tell_error(r, false, failure);
+    const char *left_out = adopt_left_out(&owed);
+    exec_tell_warnings(r, in, &owed);
+    if (!exec_over(r) && left_out) exec_tell_request_failed(r, left_out);
+    r->failure = NULL;
+    adopt_fini(&owed, &r->d->schema);
 }

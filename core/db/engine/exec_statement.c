@@ -7,10 +7,9 @@
  * all, and yet takes nothing that a file would refuse. */
 static const char AS_COMMITTED[] = "/*+commit*/";
 
-static bool exec_is_as_committed(const struct run *r, const char *at, const char *end)
+bool exec_is_as_committed(const struct run *r, const char *at, const char *end)
 {
     if (r->d->ctx.rules < DB_RULES_DEFERS_AS_FILE) return false;
-    if (!r->in_request_tx && !r->req->script) return false;
     while (at < end && (*at == ' ' || *at == '\n')) at++;
     return (size_t)(end - at) >= sizeof AS_COMMITTED - 1 &&
            memcmp(at, AS_COMMITTED, sizeof AS_COMMITTED - 1) == 0;
@@ -725,37 +724,6 @@ void exec_see_keys(struct run *r, const struct db_prep *p)
     r->keeps_keys = said && sqlite3_get_autocommit(r->c->sqlite);
 }
 
-/* ROLLBACK; -- due to errors: so the sqlite3 shell ends the dump of a database that it could
- * not read, and there may be nothing else in it. */
-static bool exec_says_errors(const char *tail, const char *end)
-{
-    static const char words[] = "-- due to errors";
-
-    while (tail < end && *tail == ' ') tail++;
-    return (size_t)(end - tail) >= sizeof words - 1 &&
-           memcmp(tail, words, sizeof words - 1) == 0;
-}
-
-/* A piece of a script has run, before which a transaction was open or not.  That of APSW ends
- * a dump by making a table and taking it back, so that SQLite reads the schema again. */
-static void exec_see_undone(struct run *r, const char *sql, const char *tail,
-                            unsigned flags, bool was_open)
-{
-    bool ends = (flags & PREP_END) && was_open;
-    struct db_token t;
-
-    if (ends && sql_token(&sql, tail, &t) && sql_token_is(&t, "rollback")) {
-        bool errors = exec_says_errors(tail, r->end);
-
-        r->damaged |= errors && r->d->ctx.rules >= DB_RULES_DAMAGE_IS_TOLD;
-        r->undone = errors || (r->tx_wrote && !r->committed) ||
-                    sqlite3_total_changes64(r->c->sqlite) != r->tx_changes;
-        return;
-    }
-    if (!(flags & (PREP_PRAGMA | PREP_READ))) r->undone = false;
-    r->committed |= ends;
-}
-
 /* It has run, and was this text. */
 void exec_finish_piece(struct run *r, struct db_prep *p, const char *sql, size_t len)
 {
@@ -772,138 +740,119 @@ void exec_finish_piece(struct run *r, struct db_prep *p, const char *sql, size_t
 }
 
 /* The piece at sql could not be prepared. */
-static void exec_tell_unprepared(struct run *r, int rc, const char *sql, const char *end)
+void exec_tell_unprepared(struct run *r, int rc, const char *sql, const char *end)
 {
     r->d->effect.tables |= DB_TABLES_OTHER; /* a PRAGMA may have set something */
     if (!*r->said && r->d->ctx.rules >= DB_RULES_UNOPENED_GOES)
         words_of_drop(r->c, rc, sql, end, r->said);
     exec_tell_sqlite_failed(r, NULL, rc, false);
     *r->said = '\0';
+    if (!exec_over(r)) exec_pay_for_schema(r, sql, (size_t)(end - sql), NULL);
+}
+
+bool exec_open_cursor(struct run *r, const struct db_stmt *in, struct exec_cursor *cur)
+{
+    char text[DB_BIND_ERR_MAX];
+    bool cut = r->d->ctx.rules >= DB_RULES_NO_NUL && sql_cut(in->sql, in->sql_len);
+
+    *cur = (struct exec_cursor){.at = in->sql, .reads = r->req->rows};
+    r->text = in->sql;
+    r->piece = NULL; /* that of the string before is not in this text */
+    r->end = in->sql + in->sql_len;
+    if (!cut && bind_init(&cur->binding, in, false, r->req->limited, text)) return true;
+    exec_tell_failed(r, false, cut ? DB_CUT : text);
+    return false;
+}
+
+bool exec_begin_next(struct run *r)
+{
+    /* Or the WAL would grow with each statement that commits by itself. */
+    if (r->n_pieces++ > 0 && sqlite3_get_autocommit(r->c->sqlite)) db_checkpoint(r->d);
+    if (steps_given_up(&r->d->steps)) {
+        exec_set_fatal(r, SQLITE_INTERRUPT, "apply");
+        return false;
+    }
+    if (!exec_out_of_steps(r)) return true;
+    exec_tell_out_of_steps(r);
+    return false;
+}
+
+bool exec_prepare_next(struct run *r, struct exec_cursor *cur, uint64_t overhead, int *rc)
+{
+    enum { NOTHING = 20 }; /* steps charged for a statement that does not run */
+    struct db_steps *steps = &r->d->steps;
+    bool budgeted = r->d->ctx.rules >= DB_RULES_PREPARE_WITHIN_BUDGET;
+
+    if (budgeted) r->c->steps_left = steps->limit - steps->used;
+    *rc = exec_prepare_piece(r, cur->at, (size_t)(r->end - cur->at), cur->at == r->text,
+                             &cur->prep, &cur->tail);
+    if (*rc == SQLITE_ERROR && !exec_over(r)) *rc = exec_prepare_dumped(r, cur);
+    r->c->steps_left = 0;
+    if (exec_over(r)) return false;
+    if (*rc == SQLITE_OK) {
+        struct db_prep *p = cur->prep;
+
+        steps->used += steps_new(steps, p->plan_steps + (p->handle ? overhead : NOTHING));
+        if (overhead) steps->used += stmt_setup_steps(p, r->d->ctx.rules);
+        if (!exec_out_of_steps(r)) return true;
+        stmt_done(r->c, p);
+    } else {
+        steps->used += steps_new(steps, r->c->plan_steps + NOTHING + overhead);
+        if (!budgeted || r->d->weight.refused != DB_REFUSED_PLAN || !exec_out_of_steps(r))
+            return true;
+    }
+    exec_tell_out_of_steps(r);
+    return false;
+}
+
+bool exec_run_next(struct run *r, struct exec_cursor *cur)
+{
+    struct db_prep *p = cur->prep;
+
+    cur->reads = cur->reads && (p->flags & PREP_READ);
+    /* A read: its parameters are missed, as on the read path. */
+    cur->binding.checked = cur->reads || r->req->limited;
+    cur->last = sql_blank(cur->tail, r->end);
+    if (!exec_may_share(r->d, p, cur->last)) exec_share_no_longer(r);
+    if (exec_over(r)) {
+        stmt_done(r->c, p);
+        return false;
+    }
+    exec_see_keys(r, p);
+    bool own = exec_in_own_transaction(r);
+    bool ok = exec_run_piece(r, p, &cur->binding, &cur->bound, cur->reads, cur->last);
+    exec_finish_piece(r, p, cur->at, (size_t)(cur->tail - cur->at));
+    if (r->d->ctx.rules >= DB_RULES_FAILED_SETS_ALONE)
+        r->stopped = !ok && own && !exec_in_own_transaction(r);
+    cur->at = cur->tail;
+    return ok;
 }
 
 /* False: not all of the string was run. */
-static bool exec_run_pieces(struct run *r, const struct db_stmt *in, struct adopt *owed)
+static bool exec_run_pieces(struct run *r, const struct db_stmt *in)
 {
-    /* Steps for what takes none, to see that and to say it; and for each statement, besides
-     * its own: a load may have any number of them, which its length says. */
-    enum { NOTHING = 20, EACH = 100 };
-    uint64_t each =
-        r->d->ctx.rules >= DB_RULES_STATEMENT_COSTS && !r->req->script ? EACH : 0;
-    const char *at = in->sql, *end = in->sql + in->sql_len, *tail;
-    struct db_binding b;
-    char text[DB_BIND_ERR_MAX];
-    size_t used = 0;
-    bool reads = r->req->rows; /* as long as nothing in the string writes */
-    bool last, ok;
+    enum { EACH = 100 }; /* steps per statement, in addition to its own */
+    uint64_t overhead = r->d->ctx.rules >= DB_RULES_STATEMENT_COSTS ? EACH : 0;
+    struct exec_cursor cur;
+    int rc;
 
-    r->text = in->sql;
-    r->piece = NULL; /* that of the string before is not in this text */
-    r->end = end;
-    if (in->sql_len == 0) return true;
-    if (r->req->script) adopt_begin(owed, r->d->ctx.rules, at, end);
-    if (r->d->ctx.rules >= DB_RULES_NO_NUL && sql_cut(in->sql, in->sql_len)) {
-        exec_tell_failed(r, false, DB_CUT);
-        return false;
+    if (!exec_open_cursor(r, in, &cur)) return false;
+    while (!cur.last) {
+        if (!exec_begin_next(r)) return false;
+        r->as_committed = r->in_request_tx && exec_is_as_committed(r, cur.at, r->end);
+        if (!exec_prepare_next(r, &cur, overhead, &rc)) return false;
+        if (rc != SQLITE_OK) exec_tell_unprepared(r, rc, cur.at, r->end);
+        if (rc != SQLITE_OK || !exec_run_next(r, &cur)) return false;
     }
-    if (!bind_init(&b, in, false, r->req->limited, text)) {
-        exec_tell_failed(r, false, text);
-        return false;
-    }
-    do {
-        struct db_prep *p;
-        /* Or the WAL would grow with each statement that commits by itself. */
-        if (r->n_pieces++ > 0 && sqlite3_get_autocommit(r->c->sqlite))
-            db_checkpoint(r->d);
-        if (steps_given_up(&r->d->steps)) {
-            exec_set_fatal(r, SQLITE_INTERRUPT, "apply");
-            return false;
-        }
-        if (exec_out_of_steps(r)) {
-            exec_tell_out_of_steps(r);
-            return false;
-        }
-        if (!exec_adopt(r, owed, &at, end)) return false;
-        if (at > in->sql && sql_blank(at, end)) { /* no other piece came behind */
-            exec_tell_counters(r);
-            return true;
-        }
-        r->piece = at;
-        r->as_committed = exec_is_as_committed(r, at, end);
-        const char *begin = at; /* r->piece goes on with the rows */
-        if (exec_run_many_rows(r, owed, &b, &at, end)) {
-            if (exec_over(r) || r->failed) return false;
-            adopt_ran(owed, r->c, begin, at, true);
-            ok = true;
-            last = false;
-            continue;
-        }
-        if (r->d->ctx.rules >= DB_RULES_PREPARE_WITHIN_BUDGET)
-            r->c->steps_left = r->d->steps.limit - r->d->steps.used;
-        int rc = exec_prepare_piece(r, at, (size_t)(end - at), at == in->sql, &p, &tail);
-        if (!exec_over(r))
-            rc = exec_prepare_figures(r, rc, at, (size_t)(end - at), at == in->sql, &p,
-                                      &tail);
-        if (!exec_over(r)) rc = exec_prepare_infinite(r, rc, at, end, &p, &tail);
-        r->c->steps_left = 0;
-        if (exec_over(r)) return false;
-        if (rc != SQLITE_OK) {
-            r->d->steps.used +=
-                steps_new(&r->d->steps, r->c->plan_steps + NOTHING + each);
-            if (r->d->ctx.rules >= DB_RULES_PREPARE_WITHIN_BUDGET &&
-                r->d->weight.refused == DB_REFUSED_PLAN && exec_out_of_steps(r)) {
-                exec_tell_out_of_steps(r);
-                return false;
-            }
-            ok = exec_skip_needless(r, owed, &rc, &at, end) ||
-                 exec_adopt_row(r, owed, &rc, &at, end);
-            if (exec_over(r)) return false;
-            last = false;
-            if (ok) continue;
-            exec_tell_unprepared(r, rc, at, end);
-            if (!exec_over(r)) exec_pay_for_schema(r, at, (size_t)(end - at), NULL);
-            return false;
-        }
-        r->d->steps.used +=
-            steps_new(&r->d->steps, p->plan_steps + (p->handle ? each : NOTHING));
-        if (each) r->d->steps.used += stmt_setup_steps(p, r->d->ctx.rules);
-        if (exec_out_of_steps(r)) {
-            stmt_done(r->c, p);
-            exec_tell_out_of_steps(r);
-            return false;
-        }
-        if (r->req->script && adopt_puts_off(owed, r->c, at, tail, p->flags)) {
-            stmt_done(r->c, p);
-            ok = true;
-            last = false;
-            continue;
-        }
-        reads = reads && (p->flags & PREP_READ);
-        /* A read: its parameters are missed, as on the read path. */
-        b.checked = reads || r->req->limited;
-        last = sql_blank(tail, end);
-        if (!exec_may_share(r->d, p, last)) exec_share_no_longer(r);
-        if (exec_over(r)) {
-            stmt_done(r->c, p);
-            return false;
-        }
-        unsigned flags = p->flags;
-        exec_see_keys(r, p);
-        if ((flags & PREP_SCHEMA) && r->c->seen.virtual && adopt_made(owed, r->c)) {
-            stmt_done(r->c, p);
-            exec_set_fatal(r, SQLITE_NOMEM, "apply");
-            return false;
-        }
-        bool was_open = r->open_before, comment = !p->handle,
-             own = exec_in_own_transaction(r);
-        ok = exec_run_piece(r, p, &b, &used, reads, last);
-        exec_finish_piece(r, p, at, (size_t)(tail - at));
-        if (r->d->ctx.rules >= DB_RULES_FAILED_SETS_ALONE)
-            r->stopped = !ok && own && !exec_in_own_transaction(r);
-        if (!comment) exec_see_undone(r, at, tail, flags, was_open);
-        if (r->req->script) adopt_ran(owed, r->c, at, tail, ok);
-        at = tail;
-    } while (ok && !last);
-    return ok && exec_adopt(r, owed, &at, end);
+    return true;
+}
+
+void exec_run_string(struct run *r, const struct db_stmt *in)
+{
+    struct db_setting were[DB_SETTINGS_MAX];
+    size_t n_were = db_settings_copy(r->d, were);
+
+    if (in->sql_len > 0 && !exec_run_pieces(r, in)) exec_set_back(r, were, n_were);
 }
 
 /* A transaction that the request left open. */
@@ -926,98 +875,11 @@ void exec_end_left_open(struct run *r)
     exec_tell_request_failed(r, changed || r->at_fault ? text : DB_BEGUN_ALONE);
 }
 
-/* What a script that failed, or was taken back at its end, has left of its virtual tables. */
-static void exec_clear_up(struct run *r, struct adopt *a, bool undone)
-{
-    static const char dropped[] = "filled only in part, and so dropped: ";
-    char names[ADOPT_TEXT];
-    size_t len = strlen(r->failure);
-    int rc = adopt_clear(a, r->c, undone ? NULL : r->piece, r->end, names);
-
-    if (*names) {
-        exec_schema_touched(r);
-        db_effect_text(r->d, names, strlen(names));
-        sqlite3_snprintf((int)(FAILURE_MAX - len), r->failure + len, "%s%s%s",
-                         len ? "; " : "", dropped, names);
-    }
-    if (rc != SQLITE_OK) exec_tell_sqlite_failed(r, NULL, rc, false);
-}
-
-/* Before what others are owed is given back, which has to stay. */
-static void exec_end_script(struct run *r, struct adopt *a)
-{
-    bool undone = exec_in_own_transaction(r);
-
-    if (!exec_over(r)) exec_end_left_open(r);
-    if (!exec_over(r) && (r->failed || undone)) exec_clear_up(r, a, undone);
-    if (undone || r->undone) adopt_undone(a);
-}
-
-/* As they were: at once for others, for the request itself when it has ended. */
+/* After a string has failed: the PRAGMA that restores a setting may not have run. */
 void exec_set_back(struct run *r, const struct db_setting *were, size_t n)
 {
-    r->session |= db_settings_back(r->d, were, n);
-}
-
-static void exec_add_warning(struct buf *all, const char *text)
-{
-    if (text) buf_printf(all, "%s%s", all->len ? "; " : "", text);
-}
-
-/* What the client should know of a text that has worked. */
-static void exec_tell_warnings(struct run *r, const struct db_stmt *in,
-                               const struct adopt *a)
-{
-    static const char line[] = REMARK_CASE, row[] = "\n" REMARK_ROW;
-    size_t head = sizeof line + 3; /* a mark of UTF-8 may come first */
-    bool script = r->req->script;
-    struct buf all;
-
-    if (exec_over(r) || !(script || adopt_warning(a))) return;
-    buf_init(&all, 0);
-    exec_add_warning(&all, adopt_warning(a));
-    if (script && memmem(in->sql, in->sql_len, row, sizeof row - 1))
-        exec_add_warning(&all, REMARK_ROW_WARNING);
-    if (script && r->turned_case && r->does_more &&
-        r->d->ctx.rules >= DB_RULES_SCRIPT_TELLS_OF_CASE &&
-        schema_ask(r->c, "SELECT EXISTS (" DB_TABLES_WITH_LIKE ")") == 1)
-        exec_add_warning(&all, CASE_HAS_ENDED);
-    else if (script && !r->heeded_case &&
-             memmem(in->sql, in->sql_len < head ? in->sql_len : head, line,
-                    sizeof line - 1))
-        exec_add_warning(&all, REMARK_CASE_WARNING);
-    struct row_sink *s = all.len && !exec_over(r) ? exec_hearer(r) : NULL;
-    if (s && s->ops->warned && !buf_error(&all))
-        s->ops->warned(s, (const char *)all.data, all.len);
-    buf_fini(&all);
-}
-
-void exec_run_string(struct run *r, const struct db_stmt *in)
-{
-    struct adopt_host host = {db_whose_fault, db_encode_empty, &r->d->rows_affected,
-                              &r->d->steps, r->d->logger};
-    struct adopt owed;
-    struct db_setting were[DB_SETTINGS_MAX];
-    size_t n_were = db_settings_copy(r->d, were);
-    char failure[FAILURE_MAX];
-
-    adopt_init(&owed, host);
-    *failure = '\0';
-    r->failure = r->req->script ? failure : NULL;
-    r->heeded_case = r->req->script && db_heeds_case(r->d);
-    bool whole = exec_run_pieces(r, in, &owed);
-    /* The PRAGMA that was to set it back may be in what was not run. */
-    if (!whole && !exec_over(r) && r->d->ctx.rules >= DB_RULES_FAILED_SETS_ALONE)
-        exec_set_back(r, were, n_were);
-    if (r->req->script) exec_end_script(r, &owed);
-    int rc = exec_over(r) ? SQLITE_OK : adopt_close(&owed, r->c);
-    if (rc != SQLITE_OK) exec_tell_sqlite_failed(r, NULL, rc, false);
-    if (!exec_over(r) && *failure) exec_tell_error(r, false, failure);
-    const char *left_out = adopt_left_out(&owed);
-    exec_tell_warnings(r, in, &owed);
-    if (!exec_over(r) && left_out) exec_tell_request_failed(r, left_out);
-    r->failure = NULL;
-    adopt_fini(&owed, &r->d->schema);
+    if (!exec_over(r) && r->d->ctx.rules >= DB_RULES_FAILED_SETS_ALONE)
+        r->session |= db_settings_back(r->d, were, n);
 }
 
 /* Note if rows were changed; changes() and total_changes() know nothing of them any more. */
