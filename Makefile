@@ -55,7 +55,7 @@ include deploy/build/sqlite.mk
 # --- modules, lowest first: each may use only earlier ones of its program (tests/lib/check-includes) ---
 MODULES := core/base \
     core/net/tls core/net/auth core/net/web core/net/rpc \
-    core/db/sql core/db/vfs core/db/conn core/db/import core/db/feed core/db/engine core/db/file \
+    core/db/sql core/db/stats core/db/vfs core/db/conn core/db/import core/db/feed core/db/engine core/db/file \
     core/raft/consensus core/raft/wal core/raft/snapshot core/raft/transport \
     core/fsm/request core/fsm/apply core/fsm/transaction \
     core/node/startup core/node/replica core/node/repair core/node/snapshotter core/node/runtime \

@@ -113,7 +113,7 @@ docs: all ## regenerate the flags, metrics and shell pages in docs/reference
 	@python3 tests/lib/generate-docs --write
 flags: docs
 bench: ## run the benchmarks (ARGS=--help lists options)
-	@bash deploy/build/install-packages $(PACKAGES) python3
+	@bash deploy/build/install-packages $(PACKAGES) python3 $(if $(findstring stats,$(ARGS)),valgrind)
 	@$(MAKE) --no-print-directory all
 	@python3 tests/bench/bench.py $(ARGS)
 soak: deps-fuzz ## run the simulator, fuzzers and crash tests until interrupted

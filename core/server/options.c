@@ -143,6 +143,7 @@ TIME("raft-reap-read-only-node-timeout", raft_reap_read_only_node_timeout_ns, ""
 HEADING("Logs"),
 TEXT("log-format", log_format, "text", WORKS, "Format of log lines: text, or json (an object on each line)"),
 TEXT("access-log", access_log, "", WORKS, "Where to write a line for each HTTP request: a file, stderr or stdout. If not set, nowhere"),
+BOOL("statement-stats", statement_stats, "true", WORKS, "Collect statement statistics for /db/statements"),
 UINT("slow-query-ms", slow_query_ms, "", WORKS, "Log database requests that take at least this many milliseconds. 0 disables it"),
 
 HEADING("Queued writes"),

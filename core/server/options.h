@@ -79,6 +79,7 @@ struct options {
 
     /* logs */
     const char *log_format, *access_log;
+    bool statement_stats;
     uint64_t slow_query_ms;
 
     /* queued writes */

@@ -38,6 +38,7 @@
 #include "gateway/grpc/methods.h"
 #include "gateway/hrana/routes.h"
 #include "gateway/rqlite/route.h"
+#include "core/db/stats/stats.h"
 
 enum {
     STOP_GRACE_MS = 10000, /* for requests in flight at a shutdown */
@@ -103,6 +104,7 @@ enum err server_begin(struct server *s, const struct options *opt,
     if (!e && strcmp(opt->log_format, "json") == 0)
         logger_set_format(s->logger, LOGGER_JSON);
     if (!e) e = s->words ? metrics_new(&s->metrics) : ERR_NOMEM;
+    if (!e && opt->statement_stats && !(s->backend.stats = stats_new())) e = ERR_NOMEM;
     if (e) return why_set(why, e, "out of memory");
     e = signals_open(&s->signals, s->logger, server_takes_hangup(opt), why);
     if (e) return e;
@@ -698,6 +700,7 @@ enum err server_open_node(struct server *s, struct why *why)
         .io = io_real(),
         .logger = s->logger,
         .metrics = s->metrics,
+        .stats = s->backend.stats,
         .on_fatal = server_on_fatal,
         .on_fatal_arg = s,
         .on_endless = server_on_node_endless,
@@ -838,6 +841,7 @@ bool server_close(struct server *s)
     auth_free(s->auth);
     if (s->serving) logger_info(s->logger, "rqlited", "rqlite server stopped");
     metrics_free(s->metrics);
+    stats_free(s->backend.stats);
     logger_free(s->logger);
     server_close_fd(&s->fatal_fd);
     return true;

@@ -492,6 +492,60 @@ paths:
               schema: {type: object}
         '401': {$ref: '#/components/responses/Unauthorized'}
         default: {$ref: '#/components/responses/Failed'}
+  /db/statements:
+    parameters:
+    - name: sort
+      in: query
+      description: The counter to sort by, in descending order.
+      schema: {type: string, default: total_time, enum: [total_time, max_time, wait_time, calls, rows, full_scan_steps, conflicts, errors]}
+    - name: limit
+      in: query
+      description: The maximum number of statements.
+      schema: {type: integer, minimum: 1, default: 100}
+    - {$ref: '#/components/parameters/pretty'}
+    get:
+      operationId: statementStats
+      summary: Show this node's statement statistics
+      x-permissions: [status]
+      responses:
+        '200':
+          description: Counters by normalized SQL. Times are in seconds.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [enabled, evicted, statements]
+                properties:
+                  enabled: {type: boolean}
+                  evicted: {type: integer}
+                  since: {type: string, format: date-time}
+                  statements:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        id: {type: string}
+                        sql: {type: string}
+                        truncated: {type: boolean}
+                        total_time: {type: number}
+                        max_time: {type: number}
+                        wait_time: {type: number}
+                        parameters: {type: integer}
+                        calls: {type: integer}
+                        rows: {type: integer}
+                        full_scan_steps: {type: integer}
+                        conflicts: {type: integer}
+                        errors: {type: integer}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        default: {$ref: '#/components/responses/Failed'}
+    delete:
+      operationId: resetStatementStats
+      summary: Reset this node's statement statistics
+      x-permissions: [status]
+      responses:
+        '204': {description: The statistics were reset.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        default: {$ref: '#/components/responses/Failed'}
   /status:
     parameters:
     - {$ref: '#/components/parameters/key'}

@@ -10,6 +10,7 @@
 struct backend {
     struct router *router;      /* borrowed */
     struct events_hubs *events; /* its subscriptions; see events_start() */
+    struct stats *stats;        /* statement statistics; NULL if they are off */
 };
 
 static inline struct backend *backend_of(const struct http_exchange *x)

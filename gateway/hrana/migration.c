@@ -9,6 +9,7 @@
 #include "core/cluster/connection/pragma.h"
 #include "gateway/hrana/call.h"
 #include "gateway/hrana/cascade.h"
+#include "core/db/stats/stats.h"
 
 static bool migration_has_keys(const struct hrana_call *c)
 {
@@ -158,7 +159,8 @@ static void migration_plan_rebuild(struct hrana_call *c)
     c->wraps_rebuild = state_is_autocommit(state);
     c->before_rebuild = *state;
     if (query && c->wraps_rebuild)
-        query = arena_printf(&c->x->arena, "PRAGMA foreign_keys=OFF; BEGIN IMMEDIATE; %s",
+        query = arena_printf(&c->x->arena,
+                             "PRAGMA foreign_keys=OFF; BEGIN IMMEDIATE; " STATS_SKIP "%s",
                              query);
     hrana_call_sql(c, query, migration_rebuild);
     c->results.on_row = migration_take_plan;

@@ -9,6 +9,7 @@
 #include "gateway/hrana/batch.h"
 #include "gateway/hrana/call.h"
 #include "gateway/hrana/errors.h"
+#include "core/db/stats/stats.h"
 
 void hrana_succeed(struct hrana_call *c)
 {
@@ -48,7 +49,7 @@ void hrana_call_sql(struct hrana_call *c, const char *sql, hrana_then *then)
 {
     Rqlite__Statement s = RQLITE__STATEMENT__INIT;
 
-    s.sql = (char *)sql;
+    s.sql = sql ? arena_printf(&c->x->arena, STATS_SKIP "%s", sql) : NULL;
     hrana_call_statement(c, arena_dup(&c->x->arena, &s, sizeof s), then);
 }
 

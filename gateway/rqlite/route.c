@@ -24,6 +24,8 @@ static const struct route routes[] = {
      HTTP_BODY_FILE,   NULL,     METRIC_http_loads, api_load},
     {"/db/sql",        ROUTE_PREFIX, ROUTE_GET | ROUTE_POST, AUTH_QUERY, false,
      HTTP_BODY_MEMORY, API_JSON, METRIC_http_sql_analyze, api_sql},
+    {"/db/statements", ROUTE_EXACT,  ROUTE_GET | ROUTE_DELETE, AUTH_STATUS, false,
+     HTTP_BODY_NONE,   API_JSON, ROUTE_NO_METRIC, api_statement_stats},
     {"/db/changes",    ROUTE_EXACT,  ROUTE_GET,              AUTH_QUERY, false,
      HTTP_BODY_NONE,   NULL,     ROUTE_NO_METRIC, api_changes},
     {"/db/watch",      ROUTE_EXACT,  ROUTE_GET,              AUTH_QUERY, false,

@@ -38,6 +38,7 @@ import python_client
 import hrana_server
 import rqlite_run
 import scans
+import statement_stats
 import watchers
 from compare import command as compare
 from nodes import BIN, ROOT, Cluster, Node, gap, kill_nodes, rewrite_sync_rate
@@ -288,7 +289,7 @@ def main():
     ap.add_argument("--seconds", type=float, help="length of one run (default 4; in the comparison 5, and rounded up)")
     ap.add_argument("--only", default="", help="workloads of the comparison, separated by commas, with * as a wildcard: "
                     + ", ".join(compare.WORKLOADS) + ". Any other word selects workloads of --mode all")
-    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "run", "all", "compare"],
+    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "stats", "run", "all", "compare"],
                     help="all is the first four")
     ap.add_argument("--megabytes", type=int, default=500, help="size of the database of --mode big")
     ap.add_argument("--where", choices=["disk", "memory", "both"], default="both", help="its nodes keep it there")
@@ -314,6 +315,8 @@ def main():
                 changes.run_changes(sys.modules[__name__], base, opts, report)
             elif mode == "scans":
                 scans.run_scans(sys.modules[__name__], base, opts, report)
+            elif mode == "stats":
+                statement_stats.run_stats(base, opts, report)
             elif mode == "run":
                 rqlite_run.run_applications(base, opts.seconds, report)
             elif mode == "cluster":

@@ -21,10 +21,12 @@ import (
 const _ = grpc.SupportPackageIsVersion7
 
 const (
-	Cluster_Nodes_FullMethodName    = "/rqlite.v1.Cluster/Nodes"
-	Cluster_Status_FullMethodName   = "/rqlite.v1.Cluster/Status"
-	Cluster_Remove_FullMethodName   = "/rqlite.v1.Cluster/Remove"
-	Cluster_StepDown_FullMethodName = "/rqlite.v1.Cluster/StepDown"
+	Cluster_Nodes_FullMethodName           = "/rqlite.v1.Cluster/Nodes"
+	Cluster_Status_FullMethodName          = "/rqlite.v1.Cluster/Status"
+	Cluster_Remove_FullMethodName          = "/rqlite.v1.Cluster/Remove"
+	Cluster_StepDown_FullMethodName        = "/rqlite.v1.Cluster/StepDown"
+	Cluster_Statements_FullMethodName      = "/rqlite.v1.Cluster/Statements"
+	Cluster_ResetStatements_FullMethodName = "/rqlite.v1.Cluster/ResetStatements"
 )
 
 // ClusterClient is the client API for Cluster service.
@@ -40,6 +42,11 @@ type ClusterClient interface {
 	// Transfers leadership and waits for the transfer to finish. Needs the
 	// permission "leader-ops".
 	StepDown(ctx context.Context, in *StepDownRequest, opts ...grpc.CallOption) (*StepDownResponse, error)
+	// Returns the statement statistics of the node that receives the call. Needs
+	// the permission "status".
+	Statements(ctx context.Context, in *StatementsRequest, opts ...grpc.CallOption) (*StatementsResponse, error)
+	// Clears them. Needs the permission "status".
+	ResetStatements(ctx context.Context, in *ResetStatementsRequest, opts ...grpc.CallOption) (*ResetStatementsResponse, error)
 }
 
 type clusterClient struct {
@@ -86,6 +93,24 @@ func (c *clusterClient) StepDown(ctx context.Context, in *StepDownRequest, opts 
 	return out, nil
 }
 
+func (c *clusterClient) Statements(ctx context.Context, in *StatementsRequest, opts ...grpc.CallOption) (*StatementsResponse, error) {
+	out := new(StatementsResponse)
+	err := c.cc.Invoke(ctx, Cluster_Statements_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *clusterClient) ResetStatements(ctx context.Context, in *ResetStatementsRequest, opts ...grpc.CallOption) (*ResetStatementsResponse, error) {
+	out := new(ResetStatementsResponse)
+	err := c.cc.Invoke(ctx, Cluster_ResetStatements_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // ClusterServer is the server API for Cluster service.
 // All implementations must embed UnimplementedClusterServer
 // for forward compatibility
@@ -99,6 +124,11 @@ type ClusterServer interface {
 	// Transfers leadership and waits for the transfer to finish. Needs the
 	// permission "leader-ops".
 	StepDown(context.Context, *StepDownRequest) (*StepDownResponse, error)
+	// Returns the statement statistics of the node that receives the call. Needs
+	// the permission "status".
+	Statements(context.Context, *StatementsRequest) (*StatementsResponse, error)
+	// Clears them. Needs the permission "status".
+	ResetStatements(context.Context, *ResetStatementsRequest) (*ResetStatementsResponse, error)
 	mustEmbedUnimplementedClusterServer()
 }
 
@@ -117,6 +147,12 @@ func (UnimplementedClusterServer) Remove(context.Context, *RemoveRequest) (*Remo
 }
 func (UnimplementedClusterServer) StepDown(context.Context, *StepDownRequest) (*StepDownResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method StepDown not implemented")
+}
+func (UnimplementedClusterServer) Statements(context.Context, *StatementsRequest) (*StatementsResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method Statements not implemented")
+}
+func (UnimplementedClusterServer) ResetStatements(context.Context, *ResetStatementsRequest) (*ResetStatementsResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method ResetStatements not implemented")
 }
 func (UnimplementedClusterServer) mustEmbedUnimplementedClusterServer() {}
 
@@ -203,6 +239,42 @@ func _Cluster_StepDown_Handler(srv interface{}, ctx context.Context, dec func(in
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Cluster_Statements_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StatementsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServer).Statements(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Cluster_Statements_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServer).Statements(ctx, req.(*StatementsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Cluster_ResetStatements_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ResetStatementsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServer).ResetStatements(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Cluster_ResetStatements_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServer).ResetStatements(ctx, req.(*ResetStatementsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Cluster_ServiceDesc is the grpc.ServiceDesc for Cluster service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -225,6 +297,14 @@ var Cluster_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "StepDown",
 			Handler:    _Cluster_StepDown_Handler,
+		},
+		{
+			MethodName: "Statements",
+			Handler:    _Cluster_Statements_Handler,
+		},
+		{
+			MethodName: "ResetStatements",
+			Handler:    _Cluster_ResetStatements_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

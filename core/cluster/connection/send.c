@@ -3,6 +3,7 @@
 #include "core/cluster/connection/internal.h"
 #include "core/fsm/apply/command.h"
 #include "core/fsm/request/key.h"
+#include "core/db/stats/stats.h"
 
 enum {
     NS_PER_MS = 1000000,
@@ -194,7 +195,7 @@ void send_autocommit(struct connection *c, size_t end, bool atomic)
     c->batch.may_commit = kind != REQUEST_QUERY;
     /* Shows whether the entry went on after a failed read. */
     if (atomic && c->batch.may_commit && connection_verb(c, end - 1) == SQL_SELECT)
-        send_add(c, ROLE_HIDDEN, NULL, "SELECT 1");
+        send_add(c, ROLE_HIDDEN, NULL, STATS_SKIP "SELECT 1");
     m->transaction = atomic;
     m->no_keys = c->call->in->no_keys;
     m->rows = c->batch.may_commit && c->call->may_read;

@@ -148,6 +148,7 @@ void router_submit(struct router *router, struct request *q)
     q->settled = router_settled;
     q->moves = 0;
     q->doubt = false;
+    if (q->sink) q->sink->received_ns = clock_mono_ns(clock_real());
     if (q->user && *q->user) q->job.who = fnv_text(FNV_BEGIN, q->user);
     if (atomic_load_explicit(&router->open, memory_order_acquire)) {
         router_begin(q);

@@ -302,6 +302,8 @@ int authorizer_decide(void *conn, int action, const char *a, const char *b,
     const char *why =
         c->interactive ? authorizer_why_not_interactive(c, action, a, b, schema) : NULL;
     if (why) return authorizer_refuse(c, why);
+    if (c->cache.shapes.wants_names && (action == SQLITE_READ || action == SQLITE_UPDATE))
+        shape_see_column(&c->cache.shapes, a, b);
     seen->looks |= trigger != NULL; /* or a view */
     seen->makes |= authorizer_makes(action, a);
     switch (action) {

@@ -44,6 +44,7 @@ void stmt_cache_init(struct db_stmt_cache *k)
 static void cache_prep_free(struct db_prep *p)
 {
     sqlite3_finalize(p->handle);
+    shape_unref(p->shape);
     free(p->cols);
     free(p);
 }
@@ -62,6 +63,7 @@ static void cache_remove(struct db_stmt_cache *k, struct db_prep *p)
 
 void stmt_cache_clear(struct db_stmt_cache *k)
 {
+    shape_cache_clear(&k->shapes);
     while (!list_empty(&k->lru))
         cache_remove(k, LIST_ITEM(k->lru.prev, struct db_prep, lru));
 }
@@ -363,6 +365,7 @@ int stmt_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
     if (c->writer && c->schema->stale)
         sqlite3_table_column_metadata(c->sqlite, "main", "sqlite_schema", NULL, NULL,
                                       NULL, NULL, NULL, NULL);
+    if (c->cache.has_shapes) shape_expect(&c->cache.shapes, sql, len);
     c->prepares_local = c->allows_local && local_is_query(word, sql, len);
     int rc = SQLITE_OK;
     if (strspn(sql, " \t\n\f\r;") == len) /* nothing at all: there may be millions */
@@ -415,6 +418,8 @@ int stmt_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
     if (whole) {
         p->len = len;
         memcpy(p->sql, sql, len);
+        /* Now, while the names that it uses are known. */
+        if (c->cache.has_shapes) p->shape = shape_of(&c->cache.shapes, sql, end);
         cache_add(&c->cache, p, hash);
         *tail = end;
     }

@@ -13,6 +13,7 @@
 #include "core/base/list.h"
 #include "core/db/sql/stmt.h"
 #include "core/db/sql/text.h"
+#include "core/db/stats/shape.h"
 
 struct db_conn;
 
@@ -54,6 +55,7 @@ struct db_prep {
     int reprepared;
     uint64_t tables;       /* cached by step_tables_of(); 0 = not yet */
     int tables_reprepared; /* the handle's counter at that time */
+    struct shape *shape;   /* owned; see stmt_shape() */
 
     struct list lru;
     struct db_prep *next; /* in its bucket */
@@ -78,6 +80,8 @@ struct db_stmt_cache {
     struct list lru;        /* head: the most recently used */
     unsigned n;
     size_t bytes;
+    bool has_shapes; /* statement statistics are on */
+    struct shape_cache shapes;
 };
 
 /*
@@ -95,6 +99,20 @@ void stmt_cache_clear(struct db_stmt_cache *k);
 /* Names and declared types of the columns, after the first step (which may prepare anew);
  * NULL when out of memory. */
 const struct row_column *stmt_columns(struct db_prep *p);
+
+/* What p counts as in the statement statistics, or NULL. sql is its text. */
+static inline struct shape *stmt_shape(struct db_stmt_cache *k, struct db_prep *p,
+                                       const char *sql, const char *end)
+{
+    if (!p->cached && !p->shape && p->handle) p->shape = shape_of(&k->shapes, sql, end);
+    return p->shape;
+}
+
+static inline uint32_t stmt_take_full_scan_steps(struct db_prep *p)
+{
+    if (!p->handle) return 0;
+    return (uint32_t)sqlite3_stmt_status(p->handle, SQLITE_STMTSTATUS_FULLSCAN_STEP, 1);
+}
 
 uint64_t stmt_hash_bytes(const void *data, size_t len);
 

@@ -33,6 +33,7 @@ struct doc;
 struct feed;
 struct logger;
 struct metrics;
+struct stats;
 
 /* --- statements --------------------------------------------------------------------- */
 
@@ -91,6 +92,7 @@ struct db_options {
     void *damaged_arg;
     struct logger *logger;   /* may be NULL */
     struct metrics *metrics; /* may be NULL */
+    struct stats *stats;     /* may be NULL */
 };
 
 /* Open an empty database (an old file at path is removed: the caller replays the log). On

@@ -433,8 +433,10 @@ static enum err exec_apply(struct db *d, const struct db_context *ctx,
 
     exec_count(d, req);
     if (sink) r.started_ns = clock_mono_ns(d->clock);
+    exec_stats_begin(&r, r.sink->received_ns);
     exec_run_request(&r, ctx);
     if (r.lost) exec_run_again(&r, ctx);
+    exec_stats_end(&r, r.fatal);
     if (!r.fatal) exec_return_settings(&r);
     if (!r.fatal) exec_entry_end(d);
     if (!r.fatal && d->batch && !db_redo_add(&d->redo, ctx, req, d->effect.entry))

@@ -78,8 +78,10 @@ static enum db_verdict exec_run_again_as_told(struct run *r, const struct db_stm
     if (mutation_made(NODE_MUT_DIGEST_IGNORED)) s.digest = step->digest;
     bool spent = exec_out_of_steps(r);
     steps->limit = r->tries == tried ? limit : limit / 2;
-    if (!spent && s.digest == step->digest && !sqlite3_get_autocommit(r->c->sqlite))
+    if (!spent && s.digest == step->digest && !sqlite3_get_autocommit(r->c->sqlite)) {
+        exec_stats_validated(r);
         return VERDICT_UNDONE;
+    }
     enum db_verdict verdict = step_verdict(&s);
     /* With half of its limits that proves nothing. */
     r->lost |= (spent || verdict == VERDICT_TOO_LARGE) && (r->tries || r->d->batch);
@@ -155,7 +157,10 @@ enum err db_run_step(struct db *d, const struct db_stmt *in, struct db_stepper *
                     .open_before = true,
                     .why = why};
 
+    exec_stats_begin(&r, s->to ? s->to->received_ns : 0);
     exec_run_step(&r, in, s);
+    exec_stats_end(&r, s->voided);
+    if (s->to && s->to->received_ns) s->to->received_ns = SINK_WAIT_COUNTED;
     *touched = r.touched;
     return r.fatal;
 }

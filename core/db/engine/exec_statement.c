@@ -83,6 +83,7 @@ static int exec_step_rows(struct run *r, struct db_prep *p, bool last)
         const struct db_value *row =
             last ? dbconn_row(r->c, p->handle, (size_t)p->n_cols) : NULL;
         if (last && !row) return SQLITE_NOMEM;
+        r->d->collecting.collector.rows++;
         if (last && r->sink != &db_null_sink) {
             struct row_sink *s = exec_hearer(r);
             /* Who asked may leave; the entry is applied all the same. */
@@ -747,6 +748,7 @@ void exec_tell_unprepared(struct run *r, int rc, const char *sql, const char *en
         words_of_drop(r->c, rc, sql, end, r->said);
     exec_tell_sqlite_failed(r, NULL, rc, false);
     *r->said = '\0';
+    exec_stats_invalid(r, sql);
     if (!exec_over(r)) exec_pay_for_schema(r, sql, (size_t)(end - sql), NULL);
 }
 
@@ -821,6 +823,7 @@ bool exec_run_next(struct run *r, struct exec_cursor *cur)
     exec_see_keys(r, p);
     bool own = exec_in_own_transaction(r);
     bool ok = exec_run_piece(r, p, &cur->binding, &cur->bound, cur->reads, cur->last);
+    if (r->d->stats) exec_stats_ran(r, p, cur->at, cur->tail, ok);
     exec_finish_piece(r, p, cur->at, (size_t)(cur->tail - cur->at));
     if (r->d->ctx.rules >= DB_RULES_FAILED_SETS_ALONE)
         r->stopped = !ok && own && !exec_in_own_transaction(r);

@@ -18,6 +18,7 @@
 #include "core/base/map.h"
 #include "core/base/rand.h"
 #include "core/db/engine/legacy.h"
+#include "core/db/engine/exec_stats.h"
 #include "core/db/engine/extensions.h"
 #include "core/db/engine/snapshot.h"
 #include "core/db/engine/step.h"
@@ -158,6 +159,8 @@ struct db {
     struct extensions_state extensions_state;
     struct logger *logger;
     struct metrics *metrics;
+    struct stats *stats; /* may be NULL */
+    struct exec_stats collecting;
     const struct clock *clock;
 
     struct db_vfs_mem *mem; /* owned; NULL on disk */

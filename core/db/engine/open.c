@@ -169,6 +169,7 @@ static enum err open_conn(struct db_conn **out, struct db *d, const char *file,
     c->weight = &d->weight;
     c->steps = &d->steps;
     stmt_cache_init(&c->cache);
+    c->cache.has_shapes = d->stats != NULL;
     /* FTS5 marks values with a number that it draws when a connection is opened. */
     if (writer) chance_begin(&d->chance, 1, NULL);
     int rc = sqlite3_open_v2(file, &c->sqlite, flags, vfs->zName);
@@ -329,6 +330,7 @@ static enum err open_copy_options(struct db *d, const struct db_options *o,
     d->legacy.enabled = o->imitate_legacy;
     d->logger = o->logger;
     d->metrics = o->metrics;
+    d->stats = o->stats;
     d->clock = clock_real();
     d->wal_valve = open_valve();
     d->file = strdup(o->path ? o->path : "/main");
@@ -503,6 +505,7 @@ enum err db_open_private(struct db **out, struct db *like, bool keys, sqlite3_vf
                                  .foreign_keys = keys,
                                  .extensions = (const char *const *)like->extensions,
                                  .n_extensions = like->n_extensions,
+                                 .stats = like->stats,
                                  .logger = like->logger};
     struct db *d = open_new(&o);
     enum err e;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "core/base/text.h"
+#include "core/base/clock.h"
 #include "core/db/engine/internal.h"
 #include "core/db/vfs/vfs_spill.h"
 #include "core/db/engine/overlay.h"
@@ -391,6 +392,18 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
     step->tables = s.tables && had_written ? DB_TABLES_ALL : s.tables;
     step->guarded = step_guarded(d, s.guarded);
     return e;
+}
+
+void private_record_control(struct db_private *p, const char *sql, struct row_sink *sink)
+{
+    struct collector c;
+
+    if (!p->db->stats || !sink->received_ns) return;
+    collector_begin(&c, p->db->stats, sink->received_ns, clock_mono_ns(p->db->clock));
+    const struct stats_statement control = collector_control(sql, c.wait_ns, 0);
+
+    stats_add(c.stats, &control);
+    sink->received_ns = SINK_WAIT_COUNTED;
 }
 
 enum err private_count(struct db_private *p, uint64_t bytes, struct why *why)

@@ -48,6 +48,9 @@ MUST_USE enum err private_begin(struct db_private **out, struct db_privates *all
 void private_advance(struct db_private *p);
 void private_end(struct db_private *p); /* NULL is allowed */
 
+/* Add a BEGIN, COMMIT or ROLLBACK without a log entry to the statement statistics. */
+void private_record_control(struct db_private *p, const char *sql, struct row_sink *sink);
+
 struct private_run {
     struct db_reader *reader;
     const struct db_stop *stop;

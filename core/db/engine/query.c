@@ -94,6 +94,7 @@ struct query {
     uint64_t started_ns; /* the running string */
     bool stop;           /* the sink takes no more */
     bool failed;
+    struct collector collector;
 };
 
 static void query_fail_text(struct query *q, int rc, bool read_side, const char *text)
@@ -159,6 +160,7 @@ static bool query_run_rows(struct query *q, struct db_prep *p, bool last)
                 return false;
             }
         }
+        q->collector.rows++;
         rc = allowance_step(q->allowance, p->handle);
     }
     if (rc != SQLITE_DONE) {
@@ -217,6 +219,7 @@ static void query_run_string(struct query *q, const struct db_stmt *in)
     struct db_binding b;
     char text[DB_BIND_ERR_MAX];
     size_t used = 0;
+    uint64_t now_ns;
     bool last, ok;
 
     if (in->sql_len == 0) return;
@@ -238,10 +241,15 @@ static void query_run_string(struct query *q, const struct db_stmt *in)
         query_see_settings(q->c);
         if (rc != SQLITE_OK) {
             query_fail_sqlite(q, NULL, rc, !q->req->rows);
+            if (q->collector.stats) collector_record_invalid(&q->collector, at, end);
             return;
         }
         last = sql_blank(tail, end);
         ok = query_run_piece(q, p, &b, &used, last);
+        now_ns = clock_mono_ns(clock_real());
+        if (q->collector.stats)
+            collector_record(&q->collector, stmt_shape(&q->c->cache, p, at, tail), now_ns,
+                             stmt_take_full_scan_steps(p), !ok && !q->stop);
         bool pragma = p->flags & PREP_PRAGMA;
         stmt_done(q->c, p);
         if (q->c->overlay) query_record_settings(q->c, pragma);
@@ -250,7 +258,7 @@ static void query_run_string(struct query *q, const struct db_stmt *in)
         if (ok && !last && !(ok = allowance_goes_on(q->allowance)))
             query_fail_sqlite(q, NULL, SQLITE_INTERRUPT, true);
     } while (ok && !last);
-    if (ok) q->sink->ops->rows_end(q->sink, clock_mono_ns(clock_real()) - q->started_ns);
+    if (ok) q->sink->ops->rows_end(q->sink, now_ns - q->started_ns);
 }
 
 static void query_run_request(struct db_reader *r, const struct db_request *req,
@@ -272,12 +280,15 @@ static void query_run_request(struct db_reader *r, const struct db_request *req,
     }
     for (size_t i = 0; i < req->n && !q.stop; i++) {
         q.started_ns = clock_mono_ns(clock_real());
+        if (i == 0)
+            collector_begin(&q.collector, c->db->stats, sink->received_ns, q.started_ns);
         if (req->describes)
             db_describe(c, &req->stmts[i], sink);
         else
             query_run_string(&q, &req->stmts[i]);
         if (q.failed && (req->conn_settings & CONN_STATEFUL)) break;
     }
+    collector_flush(&q.collector);
     if (sqlite3_get_autocommit(c->sqlite)) return;
     dbconn_exec(c, "ROLLBACK");
     overlay_set_defers(c, false);

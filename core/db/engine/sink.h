@@ -101,7 +101,12 @@ struct row_sink {
     /* During failed() and request_failed(): SQLite's extended result code; 0 if unknown. */
     int sqlite_code;
     struct row_basis *basis; /* a read adds to it; NULL: nobody asks */
+    /* When this node received the request (monotonic), or SINK_WAIT_COUNTED. 0: it is
+     * internal, and stays out of the statement statistics. */
+    uint64_t received_ns;
 };
+
+#define SINK_WAIT_COUNTED UINT64_MAX
 
 enum { SINK_LOOK_MS = 200 };
 

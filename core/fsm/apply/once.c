@@ -84,6 +84,7 @@ static enum err once_run(struct once *o, struct db *d, const struct db_context *
     if (ctx->rules < RULES_TALLY || !once_is_queue(key))
         return db_apply(d, ctx, req, record, why);
     tally_init(&tally);
+    tally.sink.received_ns = record->received_ns;
     e = db_apply(d, ctx, req, &tally.sink, why);
     tally_tell(&tally, record);
     return e;

@@ -130,6 +130,7 @@ static const struct row_sink_ops recorder_ops = {.columns = recorder_columns,
 void recorder_init(struct recorder *r, struct row_sink *to)
 {
     *r = (struct recorder){.sink.ops = &recorder_ops, .to = to, .keeps_undone = true};
+    r->sink.received_ns = to ? to->received_ns : 0;
     results_writer_init(&r->kept, recorder_keep_no_more);
 }
 

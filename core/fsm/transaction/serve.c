@@ -198,6 +198,8 @@ static enum err serve_here(struct visit *v, struct row_sink *sink)
 
     v->run.sink = sink;
     if (v->o.begins) serve_tell_done(sink);
+    if (t->answers == 0)
+        private_record_control(t->db, v->o.immediate ? "BEGIN IMMEDIATE" : "BEGIN", sink);
     e = serve_statements(v);
     v->conn_settings = private_conn_settings(t->db);
     if (v->run.rolled_back) {
@@ -215,6 +217,7 @@ static enum err serve_here(struct visit *v, struct row_sink *sink)
     }
     if (!v->run.failed || v->o.end == ORDER_ROLLBACK) serve_tell_done(sink);
     bool committed = v->o.end == ORDER_COMMIT && !v->run.failed;
+    private_record_control(t->db, committed ? "COMMIT" : "ROLLBACK", sink);
     serve_count(t->all, committed ? TX_COMMITS : TX_ROLLBACKS);
     temp_end(t, committed);
     table_end(t, TX_ENDED);

@@ -200,6 +200,7 @@ static enum err node_open_database(struct node *n, const struct snapshot_meta *m
                            .damaged = node_on_damaged,
                            .damaged_arg = n,
                            .logger = n->o.logger,
+                           .stats = n->o.stats,
                            .metrics = n->o.metrics};
     uint64_t begun_ns = clock_mono_ns(n->o.clock);
     struct restarted_database d;

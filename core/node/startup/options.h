@@ -76,6 +76,7 @@ struct node_options {
     struct io *io;
     struct logger *logger;
     struct metrics *metrics;
+    struct stats *stats; /* may be NULL */
 
     /* The node met an error after which it must not serve (failed fsync, an entry that
      * could not be applied): called once, from any of its threads, after it has stopped

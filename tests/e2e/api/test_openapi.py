@@ -82,6 +82,8 @@ def test_every_operation_responds_as_described(node):
     call("POST", "/db/sql", ["SELECT 1", "invalid"])
     call("POST", "/snapshot")
     call("POST", "/reap")
+    call("GET", "/db/statements?sort=calls&limit=5")
+    call("DELETE", "/db/statements", status=204)
     for target in ("/db/sql?q=SELECT+1", "/db/changes?ddl", "/db/watch?q=SELECT+1", "/db/backup?fmt=sql",
                    "/db/backup?compress", "/nodes", "/nodes?ver=2", "/leader", "/readyz", "/status", "/metrics",
                    "/licenses", "/debug/vars", "/debug/pprof/", "/console/"):
