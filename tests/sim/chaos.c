@@ -375,6 +375,7 @@ static void on_chaos(struct sim *w, struct event *e)
     settings_chaos(w);
     transactions_chaos(w);
     connections_chaos(w);
+    cancels_chaos(w);
     sim_post(w, 500 + sim_below(w, 8 * MS), *e);
 }
 
@@ -451,6 +452,7 @@ static void check_dumps(struct sim *w)
             sim_violated(w, "%s has another database than %s", h->id, leader->id);
         transactions_check_end(h);
         connections_check_end(h);
+        cancels_check_end(h);
     }
     w->digest = sim_mix(w->digest, dump);
     client_check_end(w, leader);

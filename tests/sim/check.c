@@ -533,6 +533,9 @@ enum err __wrap_applier_run(struct applier *a, struct mail *jobs, struct why *wh
     whole = check_jobs(h, jobs);
     if (h->to_hurt && LIST_ITEM(jobs, struct apply_job, mail)->n > 0) disks_hurt_now(h);
     e = __real_applier_run(a, jobs, why);
+    if (!h->up) return e; /* it ended while the turn was suspended */
+    h->w->stats.abandoned += e == ERR_CLOSED;
+    if (e == ERR_CLOSED && cancels_run(h->w)) return e;
     /* A snapshot that was received may be unreadable by now. */
     if (e && !faulty_dead(h->disk) && (h->w->calm || why->code != ERR_IO))
         sim_violated(h->w, "%s cannot apply: %s", h->id, why->text);

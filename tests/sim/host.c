@@ -15,6 +15,11 @@ enum { LIMIT_MS = 1, SNAPSHOT_INTERVAL_MS = 4000 };
 static struct host *opening;
 static struct sim *world; /* there is one at a time */
 
+struct sim *host_world(void)
+{
+    return world;
+}
+
 struct host *host_opening(void)
 {
     return opening;

@@ -11,6 +11,7 @@
 #include "core/base/lane.h"
 #include "core/node/replica/readers.h"
 #include "core/net/rpc/loop.h"
+#include "tests/sim/coroutine.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/timers.h"
 
@@ -48,8 +49,9 @@ struct lane {
     struct mail *batch; /* what it is at, if that is not done yet */
     bool is_wal, started, stops, busy, done;
     int wait_ms;
-    uint64_t number;  /* of its last turn */
-    uint64_t says_at; /* what it has posted since is heard then, or later */
+    struct coroutine *suspended; /* a turn that continues in a later event */
+    uint64_t number;             /* of its last turn */
+    uint64_t says_at;            /* what it has posted since is heard then, or later */
 };
 
 static struct lane *here; /* whose turn it is; NULL: not a lane's */
@@ -69,16 +71,27 @@ enum err lane_new(struct lane **out, const struct lane_options *o, struct why *w
     return ERR_OK;
 }
 
+static void lane_run(void *lane)
+{
+    struct lane *l = lane;
+    struct mail *batch = l->batch;
+
+    l->batch = NULL;
+    l->number++;
+    l->wait_ms = l->o.turn(l->o.owner, batch);
+}
+
 static void lane_turn(struct lane *l)
 {
     struct lane *before = here;
-    struct mail *batch = l->batch;
 
     here = l;
-    l->batch = NULL;
-    l->done = true;
-    l->number++;
-    l->wait_ms = l->o.turn(l->o.owner, batch);
+    if (l->is_wal || !cancels_run(l->h->w))
+        lane_run(l);
+    else
+        l->suspended =
+            coroutine_resume(l->suspended ? l->suspended : coroutine_new(lane_run, l));
+    l->done = !l->suspended;
     here = before;
 }
 
@@ -98,8 +111,11 @@ static void lane_ends(struct sim *w, struct event *e)
 {
     struct lane *l = e->arg;
 
-    (void)w;
     if (!l->done) lane_turn(l);
+    if (l->suspended) {
+        host_post(l->h, 10 + sim_below(w, 6 * MS), lane_ends, NULL, l);
+        return;
+    }
     l->busy = false;
     lane_goes_on(l);
 }
@@ -153,8 +169,8 @@ void lane_stop(struct lane *l)
     if (l == NULL) return;
     l->stops = true;
     if (l->started && l->busy && !l->done) lane_turn(l);
-    while (l->started && l->queue.first) {
-        l->batch = queue_take(&l->queue);
+    while (l->started && (l->suspended || l->queue.first)) {
+        if (!l->suspended) l->batch = queue_take(&l->queue);
         lane_turn(l);
     }
     l->started = false;

@@ -37,6 +37,10 @@ static const struct mutant mutants[] = {
     {"failed-passed-over", RAFT_MUT_NONE, NODE_MUT_FAILED_PASSED_OVER, 174, false},
     {"ids-not-checked", RAFT_MUT_NONE, NODE_MUT_IDS_NOT_CHECKED, 9, false},
     {"lost-not-stored", RAFT_MUT_NONE, NODE_MUT_LOST_NOT_STORED, 34, false},
+    {"verdict-not-awaited", RAFT_MUT_NONE, NODE_MUT_VERDICT_NOT_AWAITED, 3, false},
+    {"late-stop-wins", RAFT_MUT_NONE, NODE_MUT_LATE_STOP_WINS, 3, false},
+    {"verdict-after-snapshot", RAFT_MUT_NONE, NODE_MUT_VERDICT_AFTER_SNAPSHOT, 3, false},
+    {"meter-ignored", RAFT_MUT_NONE, NODE_MUT_METER_IGNORED, 13, false},
 };
 
 const struct mutant *mutant_at(size_t i)

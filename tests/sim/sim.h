@@ -16,6 +16,7 @@
  *     requests.c   what else a node is asked
  *     client.c     what clients ask, and what they may believe afterwards
  *     transactions.c  the same of those with transactions of several requests
+ *     cancels.c    long writes, and their verdicts
  *     check.c      what must hold after every step
  *     losses.c     disks that are lost, or set back
  *     disks.c      disks that lose what was on them, or are full
@@ -191,6 +192,7 @@ host_stopping(const struct raft *r); /* the same of one that is stopped now */
 uint64_t host_newest_snapshot(const struct host *h); /* 0: it has none */
 /* It belongs to the cluster as it was before others were recovered by hand. */
 bool host_is_outside(const struct host *h);
+struct sim *host_world(void);
 struct host *host_opening(void); /* whose node is being opened */
 void host_look(struct host *h);  /* after each turn of its node */
 /* After something was asked of its member, as if from within the node. */
@@ -300,6 +302,13 @@ struct host *transactions_host(struct sim *w); /* mostly the leader; it may be d
 void connections_chaos(struct sim *w);
 void connections_check_end(struct host *h);
 
+/* --- cancels.c ----------------------------------------------------------------- */
+
+bool cancels_run(const struct sim *w);
+uint32_t cancels_announced_rules(struct sim *w); /* by a node that starts */
+void cancels_chaos(struct sim *w);
+void cancels_check_end(struct host *h);
+
 /* --- check.c ------------------------------------------------------------------- */
 
 struct known { /* an entry that once was in some log */
@@ -360,7 +369,7 @@ struct sim_stats {
         resumed, installs, changes, transfers, crashes, kills, disk_deaths, disk_errors,
         restarts, torn, messages, hurts, losses, set_back, rotten, full, wrong, recovered,
         repeated, otherwise, tx_commits, tx_aborts, tx_repeats, tx_leased, tx_silent,
-        connection_writes, tx_locked, content_checks;
+        connection_writes, tx_locked, content_checks, cancelled, abandoned;
 };
 
 struct sim {
@@ -369,6 +378,7 @@ struct sim {
     /* Of their own, so that what a seed does else stays as it is. */
     struct rand clocks, fates, disks, room, settings, recoveries, repeats, transacts;
     struct sim_connections *connections; /* owned; may be NULL */
+    struct sim_cancels *cancels;         /* likewise */
     bool rots;                           /* disks.c has its way */
     struct host hosts[HOSTS];
     struct host *stopping; /* is not up any more, but may still write to its log */

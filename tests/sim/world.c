@@ -232,6 +232,7 @@ void sim_free(struct sim *w)
     client_free(w);
     transactions_forget(w);
     free(w->connections);
+    free(w->cancels);
     check_free(w);
     raft_config_fini(&w->founders);
     free(w->heap);

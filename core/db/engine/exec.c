@@ -312,6 +312,7 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     r->c->interactive = r->req->told != NULL;
     d->effect.tables = DB_TABLES_ANY | (r->req->script ? DB_TABLES_OTHER : 0);
     steps_begin(&d->steps, exec_limit_of(ctx, r->req), ctx->rules);
+    gate_begin_entry(&d->gate, ctx);
     /* A statement's program, and so its step count, depends on the version. */
     if ((d->weight.rules < DB_RULES_TRUNCATE) != (ctx->rules < DB_RULES_TRUNCATE))
         stmt_cache_clear(&r->c->cache);

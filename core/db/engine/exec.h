@@ -89,6 +89,7 @@ struct run {
     bool stateful; /* the client's counters are installed (CONN_HAS_COUNTERS) */
     struct db_counted shared; /* then, those that other entries continue from */
     bool temp_misfits;        /* see temp_image_misfits() */
+    bool cancel_unreported;   /* the next error is that of the cancelled statement */
     enum err fatal;           /* this node cannot go on */
     struct why *why;
 };
@@ -126,6 +127,21 @@ bool exec_batch_lost(const struct run *r, const struct db_prep *p, int rc,
                      uint64_t rows_before);
 void exec_tell_sqlite_failed(struct run *r, const struct db_prep *p, int rc,
                              bool read_side);
+
+/* exec_cancel.c */
+struct exec_mark { /* the state before a statement */
+    struct db_effect effect;
+    struct db_counted counters;
+    uint64_t steps;
+};
+/* Before a statement runs, and after it has returned rc. If the second returns false, call the
+ * third, which ends the statement and returns its result code. */
+bool exec_gate_enter(struct run *r, const struct db_prep *p);
+bool exec_gate_leave(struct run *r, const struct db_prep *p, int rc,
+                     const struct exec_mark *before);
+int exec_gate_refuse(struct run *r, struct db_prep *p, bool started,
+                     const struct exec_mark *before);
+bool exec_is_cancelled(const struct run *r);
 
 /* exec_batch.c */
 void exec_batch_end(struct run *r);

@@ -182,7 +182,8 @@ static bool exec_run_rows(struct run *r, const struct buf *part, struct db_bindi
     }
     r->d->steps.used += steps_new(&r->d->steps, p->plan_steps);
     exec_see_keys(r, p);
-    bool stays = exec_run_piece(r, p, b, &used, false, false) || parts_stay(p->handle);
+    bool stays = exec_run_piece(r, p, b, &used, false, false) ||
+                 (!exec_is_cancelled(r) && parts_stay(p->handle));
     exec_finish_piece(r, p, (const char *)part->data, part->len - 1);
     return stays;
 }

@@ -75,6 +75,7 @@ static enum db_verdict exec_run_again_as_told(struct run *r, const struct db_stm
         return VERDICT_CONFLICT;
     exec_limit_to(steps, tried ? more / 2 : more);
     exec_run_step(r, in, &s);
+    if (exec_is_cancelled(r)) return VERDICT_UNDONE;
     if (mutation_made(NODE_MUT_DIGEST_IGNORED)) s.digest = step->digest;
     bool spent = exec_out_of_steps(r);
     steps->limit = r->tries == tried ? limit : limit / 2;
@@ -124,11 +125,15 @@ bool exec_run_told(struct run *r, const struct db_told *told)
     /* With other foreign keys, say, DROP TABLE would tell the same and delete other rows. */
     bool same = !told->settings || told->settings == db_settings_print(d);
     d->verdict = same && !r->temp_misfits ? VERDICT_UNDONE : VERDICT_CONFLICT;
-    for (size_t i = 0; i < told->n && d->verdict == VERDICT_UNDONE && !exec_over(r); i++)
+    for (size_t i = 0; i < told->n && d->verdict == VERDICT_UNDONE && !exec_over(r) &&
+                       !exec_is_cancelled(r);
+         i++)
         if (!told->steps[i].tables || (told->steps[i].tables & told->changed))
             d->verdict = exec_run_again_as_told(r, exec_turn_to(r, i), &told->steps[i]);
     if (told->n > 0) r->client_settings = r->c->overlay;
     r->failed = d->verdict != VERDICT_UNDONE;
+    if (exec_is_cancelled(r) && !exec_over(r))
+        exec_tell_coded(r, SQLITE_INTERRUPT, false, DB_CANCELLED);
     if (r->failed || exec_over(r)) return false;
     if (r->req->max_steps) exec_limit_to(&d->steps, r->req->max_steps);
     if (told->begins) exec_tell_written(r, 0, 0);

@@ -162,7 +162,8 @@ void exec_tell_error(struct run *r, bool read_side, const char *text)
 {
     struct row_sink *s = exec_end_result(r);
 
-    s->late = exec_out_of_steps(r);
+    s->late = exec_out_of_steps(r) && !r->cancel_unreported;
+    r->cancel_unreported = false;
     if (s != &db_null_sink)
         sink_failed(s, r->sqlite_code, read_side || r->req->reads_only, text,
                     strlen(text));
@@ -198,6 +199,7 @@ const char *exec_why_out_of_steps(const struct run *r)
     bool clients =
         r->req->told ? r->req->max_steps > 0 : r->d->steps.limit == r->req->max_steps;
 
+    if (exec_is_cancelled(r)) return DB_CANCELLED;
     return clients ? TIMED_OUT : TOO_MANY_STEPS;
 }
 

@@ -267,8 +267,7 @@ static int exec_look_after(struct run *r, const struct db_prep *p, struct db_cou
 static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, bool last)
 {
     struct db *d = r->d;
-    struct db_effect effect = d->effect;
-    struct db_counted were = counters_note(r->c);
+    const struct exec_mark before = {d->effect, counters_note(r->c), d->steps.used};
     /* Before DB_RULES 7 all that such a statement did counted as if it were prepared. */
     bool as_plan = p->flags & PREP_ALTER && d->steps.rules < DB_RULES_INDEX_COSTS_STEPS;
     bool makes = (p->flags & PREP_LOOK_AFTER) && (p->flags & (PREP_ALTER | PREP_GROWS));
@@ -288,30 +287,33 @@ static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, boo
         weight_begin(&d->weight, &d->steps);
     if (makes) schema_limit(r->c);
     extensions_begin_statement(d);
-    rc = wants_rows ? exec_step_rows(r, p, last) : exec_step_once(r, p);
+    bool started = exec_gate_enter(r, p);
+    if (started) rc = wants_rows ? exec_step_rows(r, p, last) : exec_step_once(r, p);
     extensions_end_statement(d);
     weight_end();
     if (makes) r->c->too_long = schema_unlimit(r->c);
     if (as_plan) d->steps.used += steps_new(&d->steps, weight_plan_steps(&d->weight));
     chance_end();
+    if (!exec_gate_leave(r, p, rc, &before))
+        return exec_gate_refuse(r, p, started, &before);
     if (rc == SQLITE_ROW || rc == SQLITE_DONE) {
         /* Ends it, and so commits where it stands alone: before the counters are read. */
         rc = sqlite3_reset(p->handle);
         steps_ran(&d->steps);
         if (rc == SQLITE_OK && (p->flags & PREP_LOOK_AFTER))
-            rc = exec_look_after(r, p, were);
+            rc = exec_look_after(r, p, before.counters);
         return rc == SQLITE_OK ? exec_hash_unseen(r, p) : rc;
     }
     steps_ran(&d->steps);
     if (db_whose_fault(d, rc)) return rc;
-    r->lost = exec_batch_lost(r, p, rc, effect.rows) ||
+    r->lost = exec_batch_lost(r, p, rc, before.effect.rows) ||
               (r->tries && ((rc & 0xff) == SQLITE_INTERRUPT || d->weight.refused));
     if ((rc & 0xff) == SQLITE_INTERRUPT || d->weight.refused ||
         ((rc & 0xff) == SQLITE_FULL && d->ctx.rules >= DB_RULES_FULL_SHOWS_NOTHING)) {
         /* Undone as a whole: where exactly it was stopped must not show. */
         if (d->batch) p->slow = true;
-        d->effect = effect;
-        sqlite3_set_last_insert_rowid(r->c->sqlite, were.rowid);
+        d->effect = before.effect;
+        sqlite3_set_last_insert_rowid(r->c->sqlite, before.counters.rowid);
     }
     return rc;
 }
@@ -658,6 +660,7 @@ static void exec_connect_anew(struct run *r)
 static int exec_connect_for_entry(struct run *r, const char *sql, size_t len, bool whole,
                                   struct db_prep **p, const char **tail)
 {
+    enum { USUAL_STEPS = 500 }; /* of a statement on a virtual table */
     struct db *d = r->d;
     unsigned flags = (*p)->flags;
 
@@ -666,7 +669,8 @@ static int exec_connect_for_entry(struct run *r, const char *sql, size_t len, bo
         return SQLITE_OK;
     bool one = r->req->n == 1 && r->n_pieces == 1 && sql_blank(*tail, sql + len);
     if ((one || r->in_request_tx) && (flags & (PREP_DML | PREP_READ)) && !r->again &&
-        !r->req->script && !r->touched && !r->session && d->steps.limit >= STEPS_LONG) {
+        !r->req->script && !r->touched && !r->session && d->steps.limit >= STEPS_LONG &&
+        gate_is_far(&d->gate, d->steps.used + r->req->n * USUAL_STEPS)) {
         r->tries = true;
         d->steps.limit /= 2;
         d->weight.most /= 2;

@@ -30,6 +30,7 @@
 #include "core/db/sql/changed.h"
 #include "core/db/sql/allowance.h"
 #include "core/db/sql/chance.h"
+#include "core/db/sql/gate.h"
 #include "core/db/sql/math.h"
 #include "core/db/sql/own_tables.h"
 #include "core/db/sql/row_hash.h"
@@ -226,6 +227,7 @@ struct db {
     } upkept[DB_UPKEEPS];
 
     struct db_steps steps;
+    struct gate gate;
     _Atomic size_t statement;     /* db_statement_now() */
     _Atomic uint64_t steps_since; /* of entries, since db_captured() */
     _Atomic uint64_t bytes_since; /* of pages that changed since then, as far as noted */

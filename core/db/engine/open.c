@@ -64,7 +64,10 @@ static int open_on_wal_commit(void *arg, sqlite3 *sqlite, const char *schema, in
 
 static int open_before_commit(void *arg)
 {
-    atomic_store(&((struct db *)arg)->whole_before, 0);
+    struct db *d = arg;
+
+    if (!gate_pass(&d->steps)) return 1;
+    atomic_store(&d->whole_before, 0);
     return 0;
 }
 

@@ -76,6 +76,9 @@ struct row_sink_ops {
     void (*temp)(struct row_sink *s, const void *schema, size_t len);
     /* Before failed(): an invocation that the call table lacks (call_table.h). May be NULL. */
     void (*missed)(struct row_sink *s, const void *invocation, size_t len);
+    /* Before counters() and failed(): a verdict has cancelled the statement. Each node may have
+     * produced a different number of its rows. May be NULL. */
+    void (*cancelled)(struct row_sink *s);
 };
 
 enum sink_pace {

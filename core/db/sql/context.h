@@ -7,6 +7,8 @@
 
 #include <stdint.h>
 
+struct verdict_table;
+
 /* Are foreign keys enforced, where no PRAGMA says so?  Untold: as this node was started. */
 enum db_keys { DB_KEYS_UNTOLD, DB_KEYS_OFF, DB_KEYS_ON };
 
@@ -30,6 +32,10 @@ struct db_context {
      * says which rules counted when it was made.  0: those of versions without any. */
     uint32_t rules;
     enum db_keys keys; /* as its leader was started (-fk); untold before rules 9 */
+    uint32_t meter;    /* its leader's, as in verdict_table.h; 0: it needs no verdicts */
+    uint32_t stop;     /* the cancelled statement, if that is known in advance; else 0 */
+    struct verdict_table
+        *verdicts; /* decides its long statements; NULL: only stop does */
 };
 
 #endif

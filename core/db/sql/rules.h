@@ -312,6 +312,8 @@ enum {
     DB_RULES_BIND_CODES = 18,
     /* A step of a transaction may carry the results of application functions. */
     DB_RULES_CALL_TABLES = 18,
+    /* Long statements wait for a verdict, which can cancel them (gate.h). */
+    DB_RULES_VERDICTS = 18,
 };
 /* What versions know that do not say it to others (net_settings.rules). */
 enum { DB_RULES_UNTOLD = 3 };

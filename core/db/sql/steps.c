@@ -21,6 +21,7 @@
 
 #include "core/base/clock.h"
 #include "core/db/sql/allowance.h"
+#include "core/db/sql/gate.h"
 #include "core/db/sql/rules.h"
 #include "core/db/sql/weight.h"
 
@@ -60,6 +61,7 @@ void steps_ran(struct db_steps *s)
     s->used += (unsigned)n % STEP_BLOCK;
     if (work_interrupt_over) work_interrupt_over(sqlite3_db_handle(s->running));
     s->running = NULL;
+    s->gate = NULL;
 }
 
 /* By its time as well as by its steps: what does not count as it should ends no sooner. */
@@ -75,7 +77,8 @@ bool steps_given_up(struct db_steps *s)
 
 static bool steps_over(struct db_steps *s)
 {
-    return steps_given_up(s) || s->used >= s->stop ||
+    return steps_given_up(s) ||
+           (s->used >= s->stop && (!s->gate || gate_interrupts(s))) ||
            (s->also && allowance_over(s->also));
 }
 

@@ -18,6 +18,7 @@
 enum { STEP_BLOCK = 1000, STEPS_LONG = 20000000 /* a second's worth */ };
 
 struct db_allowance;
+struct gate;
 
 struct db_steps {
     uint64_t used, limit;  /* by the entry */
@@ -30,6 +31,7 @@ struct db_steps {
     sqlite3_stmt *running; /* NULL: nothing is counted */
     atomic_bool closing;   /* db_give_up() */
     bool given_up;         /* for that, the statement was ended */
+    struct gate *gate;     /* decides at stop whether the statement ends; may be NULL */
     struct db_allowance
         *also; /* borrowed: it is no entry, and ends as a read does; or NULL */
 };

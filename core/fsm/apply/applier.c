@@ -23,6 +23,7 @@
 #include "core/db/engine/uploads.h"
 #include "core/db/file/dbfile.h"
 #include "core/db/feed/feed.h"
+#include "core/db/sql/verdict_table.h"
 #include "core/fsm/apply/blame.h"
 #include "core/fsm/apply/clocks.h"
 #include "core/fsm/apply/command.h"
@@ -54,6 +55,7 @@ struct applier {
     struct feed *feed;   /* borrowed; NULL = none */
     struct arena arena;  /* one entry's decoded message */
     char load_path[4096];
+    struct verdict_table *verdicts; /* borrowed; may be NULL */
     struct load load;
     bool load_ended;   /* the heap still holds the memory of its chunks */
     bool replaced;     /* since the last capture */
@@ -154,6 +156,11 @@ static void applier_publish(struct applier *a, uint64_t index, uint64_t term)
 void applier_skip(struct applier *a, struct skips *s)
 {
     a->skips = s;
+}
+
+void applier_verdicts(struct applier *a, struct verdict_table *t)
+{
+    a->verdicts = t;
 }
 
 void applier_blame(struct applier *a, struct blame *b)
@@ -376,6 +383,46 @@ static void apply_skipped(struct applier *a, struct db_context *ctx,
                   "entry %" PRIu64 " was not applied: it is skipped", ctx->index);
 }
 
+/* An idempotency key starts with its user, which identifies an inherited entry's owner. */
+static const char *applier_user_of(const struct command *cmd)
+{
+    const ProtobufCBinaryData *key =
+        cmd->type == COMMAND_EXECUTE       ? &cmd->u.execute->once_key
+        : cmd->type == COMMAND_TRANSACTION ? &cmd->u.transaction->once_key
+                                           : NULL;
+
+    return key && key->len > 0 && memchr(key->data, 0, key->len) ? (const char *)key->data
+                                                                 : NULL;
+}
+
+/* Under another meter, this node cannot tell which statements are held. It then needs the
+ * outcome of the whole entry before it starts. */
+static enum err applier_use_verdicts(struct applier *a, struct db_context *ctx,
+                                     const struct command *cmd,
+                                     const struct request *request, struct why *why)
+{
+    struct verdict_table *t = a->verdicts;
+    struct verdict v = {ctx->index, VERDICT_WHOLE_ENTRY, cmd->stop};
+
+    ctx->stop = cmd->stop;
+    if (!t || !cmd->meter) return ERR_OK;
+    if (request) request = request_root(request);
+    t->origin = (struct verdict_origin){ctx->index, request,
+                                        request && request->user ? request->user
+                                                                 : applier_user_of(cmd)};
+    if (cmd->meter == t->meter || mutation_made(NODE_MUT_METER_IGNORED)) {
+        ctx->verdicts = t;
+        return ERR_OK;
+    }
+    verdict_table_hold(t, &(struct held_statement){.index = v.index,
+                                                   .statement = v.statement,
+                                                   .foreign = true});
+    if (verdict_table_wait(t, &v) == VERDICT_UNREACHABLE)
+        return why_set(why, ERR_CLOSED, "store not open");
+    ctx->stop = v.stop;
+    return ERR_OK;
+}
+
 static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
                             struct row_sink *sink, struct request *request,
                             struct why *why)
@@ -422,6 +469,9 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
     ctx.max_copied = cmd.limit_copied;
     ctx.rules = cmd.rules;
     ctx.keys = cmd.keys;
+    if (cmd.rules >= DB_RULES_VERDICTS)
+        e = applier_use_verdicts(a, &ctx, &cmd, request, why);
+    if (e) return e;
     e = legacy_select(
         a->db, cmd.type != COMMAND_LOAD && cmd.rules == 0 && cmd.limit_steps == 0, why);
     if (!e) e = db_go_by_keys(a->db, cmd.keys, why);
@@ -615,6 +665,7 @@ static enum err applier_run_entries(struct applier *a, struct mail *jobs,
             atomic_store_explicit(&a->at, it->entry.index, memory_order_relaxed);
             blame_at(a->blame, it->entry.index, it->entry.term);
             e = apply_entry(a, &it->entry, applier_sink_of(it), it->request, why);
+            if (a->verdicts) verdict_table_release(a->verdicts);
             index = it->entry.index;
             term = it->entry.term;
             if (e == ERR_OK) applier_record_effects(a);
@@ -673,6 +724,7 @@ static enum err applier_run_other(struct applier *a, struct apply_job *j, struct
         j->copy->done(j->copy);
     }
     if (j->restore) {
+        if (a->verdicts) verdict_table_end_restore(a->verdicts);
         if (!mutation_made(NODE_MUT_NOT_RESTORED))
             e = applier_restore(a, j->restore, why);
         j->restore->done(j->restore, e ? NULL : a->db);
@@ -724,6 +776,8 @@ enum err applier_run(struct applier *a, struct mail *jobs, struct why *why)
 
         jobs = applier_run_some(a, jobs, &local);
         if (!local.code) continue;
+        /* The entry was abandoned for a repair that has already begun. */
+        if (local.code == ERR_CLOSED && !applier_is_trusted(a)) continue;
         applier_distrust(a);
         if (!e && why) *why = local;
         if (!e) e = local.code;

@@ -23,6 +23,7 @@ struct blame;
 struct feed;
 struct logger;
 struct skips;
+struct verdict_table;
 
 struct apply_item {
     struct raft_entry entry; /* one reference of the payload */
@@ -89,6 +90,9 @@ void applier_free(struct applier *a); /* NULL is allowed */
 /* Before the first run: these entries are not applied, but what they leave is another
  * hash than that of one which does nothing.  Borrowed. */
 void applier_skip(struct applier *a, struct skips *s);
+/* The same: the source of verdicts. Without one, each entry must include its STOP. Borrowed.
+ * If a verdict is unreachable, applier_run() fails with ERR_CLOSED. */
+void applier_verdicts(struct applier *a, struct verdict_table *t);
 /* The same: who is told what is applied, and knows what must not be.  Borrowed. */
 void applier_blame(struct applier *a, struct blame *b);
 /* The same, after applier_begin_at(): who is told what entries change.  Borrowed; it outlives the

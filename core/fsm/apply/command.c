@@ -7,6 +7,8 @@
 #include "core/base/bytes.h"
 #include "core/base/conn_settings.h"
 #include "core/base/pb.h"
+#include "core/base/wire.h"
+#include "core/db/sql/verdict_table.h"
 #include "core/fsm/request/request.h"
 
 /* Tags of the context fields: number << 3 | wire type 1 (fixed64).  The same numbers in
@@ -20,6 +22,9 @@ enum {
     TAG_KEYS = 19 << 3 | 0,
     TAG_CHANGED = 20 << 3 | 5,
     TAG_COPIED = 21 << 3 | 5,
+    TAG_METER = 50 << 3 | 5,
+    TAG_STOP = 51 << 3 | 5,
+    FIXED32_BYTES = 6, /* with a tag */
     SEAL_BYTES = 52
 };
 
@@ -28,6 +33,13 @@ enum {
 enum { RULES_OF_LOADS = 9 };
 /* Before these nobody looked whether an entry tells of foreign keys, whoever wrote it. */
 enum { RULES_OF_KEYS = 9 };
+
+static void command_append_fixed32(struct blob *payload, unsigned tag, uint32_t value)
+{
+    CHECK(payload->cap - payload->len >= FIXED32_BYTES);
+    put_le32(wire_put_varint(payload->data + payload->len, tag), value);
+    payload->len += FIXED32_BYTES;
+}
 
 void command_seal(struct blob *payload, const struct db_context *c)
 {
@@ -58,6 +70,30 @@ void command_seal(struct blob *payload, const struct db_context *c)
     p[47] = TAG_COPIED >> 7;
     put_le32(p + 48, c->max_copied);
     payload->len += SEAL_BYTES;
+    if (c->rules < DB_RULES_VERDICTS) return;
+    if (c->meter) command_append_fixed32(payload, TAG_METER, c->meter);
+    if (c->stop) command_append_fixed32(payload, TAG_STOP, c->stop);
+}
+
+struct blob *command_with_stop(const struct blob *payload, uint32_t stop)
+{
+    struct blob *copy = blob_new(payload->len + FIXED32_BYTES);
+
+    if (!copy) return NULL;
+    memcpy(copy->data, payload->data, payload->len);
+    copy->len = payload->len;
+    command_append_fixed32(copy, TAG_STOP, stop);
+    return copy;
+}
+
+enum err command_record_verdict(const struct raft_entry *e, void *table, struct why *why)
+{
+    struct verdict v;
+
+    if (e->type != COMMAND_QUERY || !verdict_decode(&v, e->payload)) return ERR_OK;
+    return verdict_table_record(table, e->index, v)
+               ? why_set(why, ERR_NOMEM, "out of memory")
+               : ERR_OK;
 }
 
 static enum db_keys command_keys_of(uint32_t keys, uint32_t rules)
@@ -135,6 +171,8 @@ static enum err command_decode_transaction(struct command *out, struct arena *a,
     out->limit_pages = m->limit_pages;
     out->limit_changed = m->limit_changed;
     out->limit_copied = m->limit_copied;
+    out->meter = m->meter;
+    out->stop = m->stop;
     out->rules = m->rules;
     out->keys = command_keys_of(m->keys, m->rules);
     return ERR_OK;
@@ -164,6 +202,8 @@ enum err command_decode(struct command *out, struct arena *a, uint8_t type,
         out->limit_pages = m->limit_pages;
         out->limit_changed = command_changed_of(m->limit_changed, m->rules);
         out->limit_copied = m->limit_copied;
+        out->meter = m->meter;
+        out->stop = m->stop;
         out->rules = m->rules;
         out->keys = command_keys_of(m->keys, m->rules);
         return ERR_OK;
@@ -182,6 +222,8 @@ enum err command_decode(struct command *out, struct arena *a, uint8_t type,
         out->limit_pages = m->limit_pages;
         out->limit_changed = command_changed_of(m->limit_changed, m->rules);
         out->limit_copied = m->limit_copied;
+        out->meter = m->meter;
+        out->stop = m->stop;
         out->rules = m->rules;
         out->keys = command_keys_of(m->keys, m->rules);
         return ERR_OK;
@@ -201,6 +243,8 @@ enum err command_decode(struct command *out, struct arena *a, uint8_t type,
             out->limit_pages = m->limit_pages;
             out->limit_changed = m->limit_changed;
             out->limit_copied = m->limit_copied;
+            out->meter = m->meter;
+            out->stop = m->stop;
         }
         out->rules = m->rules >= RULES_OF_LOADS ? m->rules : 0;
         out->keys = command_keys_of(m->keys, m->rules);

@@ -31,11 +31,16 @@ enum command_type {
 /* Append the context to a payload with REQUEST_SPARE bytes of room that nobody else holds
  * yet. */
 void command_seal(struct blob *payload, const struct db_context *c);
+/* A copy of a sealed payload that includes its STOP. NULL when out of memory. */
+struct blob *command_with_stop(const struct blob *payload, uint32_t stop);
+/* If the entry is a verdict, add it to the struct verdict_table. Returns ERR_NOMEM on failure. */
+MUST_USE enum err command_record_verdict(const struct raft_entry *e, void *table,
+                                         struct why *why);
 
 struct command {
     enum command_type type;
     uint64_t time_ns, seed, limit_steps;
-    uint32_t limit_pages, limit_changed, limit_copied, rules;
+    uint32_t limit_pages, limit_changed, limit_copied, rules, meter, stop;
     enum db_keys keys;
     struct statements
         statements; /* of an ExecuteRequest or a TransactionEntry; not in its message */

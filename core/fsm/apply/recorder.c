@@ -18,6 +18,8 @@ static void recorder_columns(struct row_sink *s, const struct row_column *cols, 
 {
     struct recorder *r = recorder_of(s);
 
+    r->in_rows = !r->kept.stopped;
+    r->rows_at = r->kept.out.len;
     r->kept.sink.ops->columns(&r->kept.sink, cols, n);
     if (r->to) r->to->ops->columns(r->to, cols, n);
 }
@@ -34,6 +36,7 @@ static void recorder_rows_end(struct row_sink *s, uint64_t elapsed_ns)
 {
     struct recorder *r = recorder_of(s);
 
+    r->in_rows = false;
     r->kept.sink.ops->rows_end(&r->kept.sink, 0);
     if (r->to) r->to->ops->rows_end(r->to, elapsed_ns);
 }
@@ -52,6 +55,7 @@ static void recorder_failed(struct row_sink *s, bool read_side, const char *text
 {
     struct recorder *r = recorder_of(s);
 
+    r->in_rows = false;
     if (s->local_failure) {
         r->kept.sink.ops->rows_end(&r->kept.sink, 0);
     } else {
@@ -114,6 +118,16 @@ static void recorder_missed(struct row_sink *s, const void *invocation, size_t l
     sink_missed(r->to, invocation, len);
 }
 
+static void recorder_cancelled(struct row_sink *s)
+{
+    struct recorder *r = recorder_of(s);
+
+    if (!r->in_rows || r->kept.error == ERR_NOMEM) return;
+    buf_truncate(&r->kept.out, r->rows_at);
+    r->too_large = r->kept.stopped = false;
+    r->kept.error = ERR_OK;
+}
+
 static const struct row_sink_ops recorder_ops = {.columns = recorder_columns,
                                                  .row = recorder_row,
                                                  .rows_end = recorder_rows_end,
@@ -125,7 +139,8 @@ static const struct row_sink_ops recorder_ops = {.columns = recorder_columns,
                                                  .settings = recorder_settings,
                                                  .counters = recorder_counters,
                                                  .temp = recorder_temp,
-                                                 .missed = recorder_missed};
+                                                 .missed = recorder_missed,
+                                                 .cancelled = recorder_cancelled};
 
 void recorder_init(struct recorder *r, struct row_sink *to)
 {

@@ -20,6 +20,8 @@ struct recorder {
 
     struct results_writer kept; /* in out, unless it is */
     bool too_large;
+    bool in_rows;   /* a result with rows is open, and there was space when it began */
+    size_t rows_at; /* its offset in kept.out */
     bool
         failed; /* something did: the words are SQLite's, and may change with its version */
 };

@@ -652,6 +652,17 @@ static void heal_say_entry(struct heal *h, uint64_t index, bool ends_us, bool ag
         heal_say_way(h, index, ends_us, len, why);
 }
 
+/* The entry is half applied, and only a snapshot can supply its outcome. */
+static void heal_abandoned(struct heal *h, uint64_t index, uint64_t now_ms)
+{
+    snprintf(h->why, sizeof h->why,
+             "fell behind the leader's log during the long write at index %" PRIu64,
+             index);
+    h->has_reread = raft_snapshot_index(h->o.raft) < index;
+    h->may_pass = true;
+    heal_begin(h, index, now_ms);
+}
+
 void heal_not_applied(struct heal *h, const struct why *why, uint64_t now_ms)
 {
     bool sure, again;
@@ -659,6 +670,10 @@ void heal_not_applied(struct heal *h, const struct why *why, uint64_t now_ms)
     bool ends_us = index && index == blame_culprit(h->o.blame);
 
     if (applier_is_trusted(h->o.applier)) return; /* restored since */
+    if (why->code == ERR_CLOSED) {
+        heal_abandoned(h, index, now_ms);
+        return;
+    }
     h->stopped = ends_us && blame_never_applied(h->o.blame, index) ? index : 0;
     if (ends_us) h->has_reread = true; /* it was applied anew at each start */
     again = index && sure && (h->has_reread || index == h->lacked_at);

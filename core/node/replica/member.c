@@ -36,6 +36,7 @@ struct member {
     uint32_t apply_timeout_ms;
     uint64_t limit_steps;
     enum db_keys keys;
+    struct verdict_table *verdicts; /* borrowed */
 
     struct request *queue, **queue_end; /* proposals not yet in the log */
 
@@ -93,6 +94,7 @@ enum err member_new(struct member **out, struct raft *r, const struct member_opt
     m->ports = o->ports;
     m->host = o->host;
     m->metrics = o->metrics;
+    m->verdicts = o->verdicts;
     m->apply_timeout_ms = o->apply_timeout_ms;
     m->limit_steps = o->limit_steps;
     m->keys = o->foreign_keys ? DB_KEYS_ON : DB_KEYS_OFF;
@@ -210,11 +212,12 @@ static size_t member_entry_bytes(const struct raft_entry *e)
 
 static void member_hand_over(struct member *m, struct apply_job *job, size_t bytes)
 {
-    size_t slot = (m->ahead_head + m->ahead_n) % (AHEAD_JOBS);
+    bool extends = m->ahead_n == AHEAD_JOBS; /* the last slot, while seeking a verdict */
+    size_t slot = (m->ahead_head + m->ahead_n - extends) % (AHEAD_JOBS);
 
     m->ahead[slot].last = job->items[job->n - 1].entry.index;
-    m->ahead[slot].bytes = bytes;
-    m->ahead_n++;
+    m->ahead[slot].bytes = bytes + (extends ? m->ahead[slot].bytes : 0);
+    m->ahead_n += !extends;
     m->ahead_bytes += bytes;
     m->apply_next = m->ahead[slot].last + 1;
     m->ports->to_apply(m->host, job);
@@ -222,6 +225,7 @@ static void member_hand_over(struct member *m, struct apply_job *job, size_t byt
 
 static bool member_may_hand_over(const struct member *m)
 {
+    if (verdict_table_is_pending(m->verdicts)) return true;
     return m->ahead_n < AHEAD_JOBS &&
            (m->ahead_n == 0 || m->ahead_bytes < APPLY_AHEAD_BYTES);
 }
@@ -229,6 +233,10 @@ static bool member_may_hand_over(const struct member *m)
 static void member_put_item(struct member *m, struct apply_job *job,
                             const struct raft_entry *e)
 {
+    if (e->type == COMMAND_QUERY && e->payload) {
+        verdict_table_prune(m->verdicts, m->restoring ? 0 : m->applied);
+        if (command_record_verdict(e, m->verdicts, NULL)) member_no_memory(m);
+    }
     job->items[job->n].entry = *e;
     blob_ref(e->payload);
     job->items[job->n].request = member_claim(m, e);
@@ -269,6 +277,19 @@ static void member_advance_apply(struct member *m)
         }
         member_hand_over(m, job, bytes);
     }
+}
+
+void member_seek_verdict(struct member *m)
+{
+    if (!m->failed) member_advance_apply(m);
+}
+
+/* The leader cannot extend this log. A statement that still waits for its verdict would block the
+ * snapshot that replaces it. */
+static void member_abandon_held(struct member *m)
+{
+    if (m->apply_next > m->apply_to && verdict_table_is_pending(m->verdicts))
+        verdict_table_suspend(m->verdicts);
 }
 
 static void member_fetched_for_apply(struct member *m, struct wal_job *fetch)
@@ -515,6 +536,7 @@ static void member_carry_out(struct member *m, const struct raft_effects *fx)
     for (size_t i = 0; i < fx->n_snapshots; i++)
         m->ports->send_snapshot(m->host, fx->snapshots[i].peer,
                                 fx->snapshots[i].min_index);
+    if (fx->install_snapshot || fx->superseded) member_abandon_held(m);
     if (fx->install_snapshot)
         m->ports->expect_snapshot(m->host, fx->offered.from, fx->offered.index,
                                   fx->offered.term);
@@ -681,7 +703,8 @@ static bool member_propose_some(struct member *m, uint64_t now_ms)
                                  .max_steps = m->limit_steps,
                                  .rules = m->ports->rules ? m->ports->rules(m->host)
                                                           : DB_RULES,
-                                 .keys = m->keys};
+                                 .keys = m->keys,
+                                 .meter = m->verdicts->meter};
     size_t n = 0;
 
     if (most == 0) {
@@ -703,6 +726,7 @@ static bool member_propose_some(struct member *m, uint64_t now_ms)
         payloads[n] = blob_ref(member_execute_of(c)->request);
         lens[n] = payloads[n]->len;
         context.seed = m->ports->random(m->host);
+        context.stop = request_is_interrupted(c); /* at its first statement */
         command_seal(payloads[n], &context);
     }
     ev.u.propose.types = types;
@@ -743,6 +767,23 @@ static bool member_propose_some(struct member *m, uint64_t now_ms)
     }
     member_carry_out(m, &fx);
     return m->queue != NULL && !m->stopped;
+}
+
+enum err member_propose_verdict(struct member *m, struct verdict v, uint64_t now_ms)
+{
+    uint8_t type = COMMAND_QUERY;
+    struct raft_effects fx;
+
+    if (m->stopped || m->halted) return ERR_CLOSED;
+    struct blob *payload = verdict_encode(v);
+    const struct raft_event ev = {
+        .type = RAFT_PROPOSE,
+        .now_ms = now_ms,
+        .u.propose = {.types = &type, .payloads = &payload, .n = 1}};
+
+    if (!payload) return ERR_NOMEM;
+    member_turn(m, &ev, &fx);
+    return fx.refused;
 }
 
 void member_flush(struct member *m, uint64_t now_ms)
@@ -990,6 +1031,7 @@ void member_snapshot_taken(struct member *m, uint64_t index, uint64_t term,
 
 void member_hold(struct member *m)
 {
+    verdict_table_suspend(m->verdicts);
     m->held = true;
     m->restoring = false;
     m->applied = 0;
@@ -998,6 +1040,7 @@ void member_hold(struct member *m)
 /* What was handed over before is behind it, or is dropped. */
 static void member_restore_at(struct member *m, uint64_t index, struct apply_job *job)
 {
+    verdict_table_begin_restore(m->verdicts, index);
     m->apply_next = index + 1;
     m->ahead_n = m->ahead_bytes = 0;
     m->held = false;

@@ -12,6 +12,7 @@
 #ifndef CORE_MEMBER_MEMBER_H
 #define CORE_MEMBER_MEMBER_H
 
+#include "core/db/sql/verdict_table.h"
 #include "core/fsm/apply/applier.h"
 #include "core/fsm/request/request.h"
 #include "core/node/replica/walworker.h"
@@ -65,7 +66,8 @@ struct member_options {
         apply_timeout_ms; /* longest wait of a proposal before it is taken into the log */
     uint64_t limit_steps; /* that an entry may take on every node; 0 = DB_MAX_STEPS */
     bool foreign_keys;    /* for db_context.keys */
-    struct metrics *metrics; /* may be NULL */
+    struct metrics *metrics;        /* may be NULL */
+    struct verdict_table *verdicts; /* borrowed */
 };
 
 /* r is borrowed and not stepped by anybody else. */
@@ -73,6 +75,12 @@ MUST_USE enum err member_new(struct member **out, struct raft *r,
                              const struct member_options *o, struct why *why);
 /* Every waiting call has been failed before (member_stop()). */
 void member_free(struct member *m); /* NULL is allowed */
+
+/* Append a verdict at once, bypassing the proposals that wait for the held statement. */
+MUST_USE enum err member_propose_verdict(struct member *m, struct verdict v,
+                                         uint64_t now_ms);
+/* A statement is held: read committed entries until its verdict appears. */
+void member_seek_verdict(struct member *m);
 
 /* What to add to this node's clock for the time that an entry would get. */
 int64_t member_clock_error_ns(const struct member *m, uint64_t now_ms);

@@ -128,6 +128,7 @@ static void node_peer_message(void *arg, const struct net_peer *from,
     dismissed_hear(n, m);
     elder_hear_rules(n, m);
     restoring_hear(n, m);
+    verdicts_receive(n, m);
     member_message(n->member, m, node_now_ms(n));
     loop_settle(n->loop); /* what several have to be written is written once */
 }

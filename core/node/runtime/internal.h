@@ -23,6 +23,7 @@
 #include "core/node/runtime/compare.h"
 #include "core/node/runtime/node.h"
 #include "core/node/runtime/turns.h"
+#include "core/node/runtime/verdicts.h"
 #include "core/node/replica/readers.h"
 #include "core/fsm/apply/skip.h"
 #include "core/fsm/transaction/lease.h"
@@ -171,6 +172,7 @@ struct node {
         uint64_t seen, logged, quiet_ms; /* who is behind, as a number; 0 = nobody */
     } rules;
     struct compare compare;
+    struct verdicts verdicts;
     unsigned terms_believed;             /* of read-only nodes (admit.c) */
     char other_history[RAFT_ID_MAX + 1]; /* node_met_other_history() */
     uint64_t has_more_than;     /* the leader, whose data have this origin; 0 = no */

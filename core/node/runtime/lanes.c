@@ -236,7 +236,8 @@ static int node_apply_turn(void *node, struct mail *jobs)
     if (node_apply_timed(n, jobs, &why) != ERR_OK) {
         /* Closing, in the middle of an entry: the next start applies it. */
         bool waited = why.code == ERR_NO_SPACE && lane_stops(n->apply_lane);
-        if (why.code != ERR_CLOSED && !waited) node_tell_not_applied(n, &why);
+        bool closes = why.code == ERR_CLOSED && !atomic_load(&n->open);
+        if (!closes && !waited) node_tell_not_applied(n, &why);
         room_database_goes_on(&n->room);
         return LANE_NO_MATTER;
     }
@@ -249,8 +250,9 @@ static int node_apply_turn(void *node, struct mail *jobs)
     if (atomic_load(&n->applied.wanted) && !atomic_exchange(&n->applied.posted, true)) {
         n->applied.mail.deliver = node_deliver_applied;
         /* The next holder of the write lease waits for this. */
-        if (!(lease_is_contended(n->tx.lease) ? loop_post_in_turn(n->loop, &n->applied.mail)
-                                              : loop_post(n->loop, &n->applied.mail)))
+        if (!(lease_is_contended(n->tx.lease)
+                  ? loop_post_in_turn(n->loop, &n->applied.mail)
+                  : loop_post(n->loop, &n->applied.mail)))
             atomic_store(&n->applied.posted, false); /* closing: nobody asks */
     }
     return LANE_NO_MATTER;
@@ -262,6 +264,7 @@ static void node_set_timer(struct node *n)
     uint64_t snapshot_at = snapshots_deadline_ms(n->snapshots);
 
     if (snapshot_at < at) at = snapshot_at;
+    if (verdicts_deadline_ms(n) < at) at = verdicts_deadline_ms(n);
     if (n->tx.lease_ms < at) at = n->tx.lease_ms;
     if (maintenance_deadline_ms(n->maintenance) < at)
         at = maintenance_deadline_ms(n->maintenance);
@@ -385,6 +388,7 @@ void node_after_turn(struct node *n)
         node_run_own_jobs(n);
         node_want_applied(n);
         transact_tick_lease(n);
+        verdicts_tick(n);
         if (n->changes) calls_changes(n);
         if (n->readies) calls_readies(n, false);
         heal_tick(n->heal, node_now_ms(n));

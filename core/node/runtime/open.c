@@ -218,6 +218,7 @@ static enum err node_open_database(struct node *n, const struct snapshot_meta *m
     n->db = d.db;
     n->applier = d.applier;
     if (n->applier) applier_skip(n->applier, &n->skips);
+    if (n->applier) applier_verdicts(n->applier, &n->verdicts.table);
     if (n->applier) applier_blame(n->applier, n->blame);
     n->no_snapshot = d.lost;
     n->damaged_snapshot = d.damaged;
@@ -441,12 +442,14 @@ static enum err node_open_once(struct node **out, const struct node_options *o,
     atomic_store(&n->lost_entries, raft_owes(n->raft));
     node_open_blame(n);
     compare_init(n);
+    verdicts_init(n);
     e = node_open_database(n, &found.snapshot, why);
     if (!e) e = node_open_feed(n, why);
     if (!e && found.snapshot.index == 0)
         atomic_store(&n->unfilled_to, raft_commit(n->raft) ? raft_commit(n->raft)
                                                            : raft_last_index(n->raft));
     mo.host = n;
+    mo.verdicts = &n->verdicts.table;
     mo.apply_timeout_ms = o->apply_timeout_ms ? o->apply_timeout_ms : 10000;
     mo.limit_steps = request_max_steps(o->write_time_ns);
     mo.foreign_keys = o->foreign_keys;
@@ -588,6 +591,7 @@ bool node_stop(struct node *n)
     ran = loop_end(n->loop, &stop);
     node_stop_wal(n); /* what it has been given is still written and synced */
     db_give_up(n->db);
+    verdict_table_suspend(&n->verdicts.table);
     lane_stop(n->apply_lane);
     mailbox_close(n->questions);
     node_deliver_all(n, mailbox_take(n->questions));
@@ -625,6 +629,7 @@ void node_free(struct node *n)
     member_free(n->member);
     raft_free(n->raft);
     applier_free(n->applier);
+    if (n->verdicts.table.arg) verdict_table_fini(&n->verdicts.table);
     transactions_free(n->tx.all);
     lease_free(n->tx.lease);
     db_close(n->db);

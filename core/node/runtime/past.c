@@ -6,6 +6,7 @@
 #include "core/node/snapshotter/snapshots.h"
 #include "core/db/engine/delivered.h"
 #include "core/db/engine/uploads.h"
+#include "core/fsm/apply/command.h"
 #include "core/node/runtime/parts.h"
 
 enum { FETCH_BYTES = 256 << 10 /* writes wait behind a fetch */, STOP_LOOK_MS = 50 };
@@ -145,23 +146,59 @@ static enum err past_fetch(struct wal_job **out, struct node *n, uint64_t from,
     return ERR_OK;
 }
 
-enum err past_read(struct node *n, uint64_t from, uint64_t to,
-                   const struct past_reader *reader, struct why *why)
+static enum err
+past_scan(struct node *n, uint64_t from, uint64_t to, const atomic_bool *stop,
+          enum err (*each)(const struct raft_entry *, void *, struct why *), void *arg,
+          struct why *why)
 {
     enum err e = ERR_OK;
 
     while (!e && from <= to) {
         struct wal_job *job = NULL;
 
-        e = past_fetch(&job, n, from, to, reader->stop, why);
-        for (size_t i = 0; !e && i < job->n_entries; i++, from++) {
-            const struct raft_entry *entry = &job->entries[i];
-
-            e = reader->each(reader->arg, entry, past_hash_at(n, from),
-                             skips_has(&n->skips, from, entry->term), why);
-        }
+        e = past_fetch(&job, n, from, to, stop, why);
+        for (size_t i = 0; !e && i < job->n_entries; i++, from++)
+            e = each(&job->entries[i], arg, why);
         walworker_free_job(job);
     }
+    return e;
+}
+
+struct reading {
+    struct node *node;
+    const struct past_reader *reader;
+    struct verdict_table verdicts;
+};
+
+/* A cancelled entry is returned with its STOP, so that a restore can end at any index. */
+static enum err past_read_entry(const struct raft_entry *logged, void *arg,
+                                struct why *why)
+{
+    struct reading *r = arg;
+    struct raft_entry entry = *logged;
+    uint32_t stop = verdict_table_stop_of(&r->verdicts, entry.index);
+
+    if (stop && !(entry.payload = command_with_stop(entry.payload, stop)))
+        return why_set(why, ERR_NOMEM, "out of memory");
+    enum err e =
+        r->reader->each(r->reader->arg, &entry, past_hash_at(r->node, entry.index),
+                        skips_has(&r->node->skips, entry.index, entry.term), why);
+
+    if (stop) blob_unref(entry.payload);
+    return e;
+}
+
+enum err past_read(struct node *n, uint64_t from, uint64_t to,
+                   const struct past_reader *reader, struct why *why)
+{
+    struct reading r = {.node = n, .reader = reader};
+
+    verdict_table_init(&r.verdicts, from);
+    enum err e = past_scan(n, from + 1, atomic_load(&n->verdicts.table.stops_end),
+                           reader->stop, command_record_verdict, &r.verdicts, why);
+
+    if (!e) e = past_scan(n, from, to, reader->stop, past_read_entry, &r, why);
+    verdict_table_fini(&r.verdicts);
     return e;
 }
 

@@ -181,6 +181,7 @@ static void node_port_seal(void *host, struct raft_message *messages, size_t cou
     dismissed_tell(n, messages, count);
     elder_tell_rules(n, messages, count);
     restoring_tell(n, messages, count);
+    verdicts_send(n, messages, count);
 }
 
 static void node_port_unreadable(void *host, const struct why *why)

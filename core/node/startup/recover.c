@@ -19,6 +19,7 @@
 #include "core/node/startup/pages.h"
 #include "core/node/startup/restart.h"
 #include "core/node/startup/settings.h"
+#include "core/db/sql/verdict_table.h"
 #include "core/fsm/apply/blame.h"
 #include "core/fsm/apply/command.h"
 #include "core/fsm/apply/skip.h"
@@ -34,6 +35,7 @@ struct recovery {
     struct restarted found;
     struct db *db; /* owned, as the next */
     struct applier *applier;
+    struct verdict_table verdicts;
     struct skips skips;
     uint64_t from;       /* the cluster that is recovered */
     uint64_t cluster_id; /* the one that goes on */
@@ -291,6 +293,25 @@ static void recover_name_suspect(const struct recovery *r, uint64_t last)
     blame_close(b);
 }
 
+/* No leader is left to decide. The statement may be endless, so it is stopped if possible. */
+static void recover_decide(void *recovery)
+{
+    struct recovery *r = recovery;
+    struct held_statement h;
+
+    if (!verdict_table_is_pending(&r->verdicts)) return;
+    (void)verdict_table_look(&r->verdicts, &h, NULL);
+    if (!h.foreign)
+        logger_warn(r->o->logger, "store",
+                    "the long write at index %" PRIu64
+                    " has no outcome in this log, and is cancelled: %.200s",
+                    h.index, h.sql);
+    if (verdict_table_record(
+            &r->verdicts, 0,
+            (struct verdict){h.index, h.statement, h.foreign ? 0 : h.statement}))
+        verdict_table_suspend(&r->verdicts);
+}
+
 /* All of it, committed or not: nobody is left who could tell. */
 static enum err recover_apply_log(struct recovery *r, uint64_t last, struct why *why)
 {
@@ -299,7 +320,16 @@ static enum err recover_apply_log(struct recovery *r, uint64_t last, struct why 
 
     recover_name_suspect(r, last);
     applier_alone_to(r->applier, last); /* as a node does when a batch has failed */
+    verdict_table_init(&r->verdicts, next - 1);
+    r->verdicts.on_hold = recover_decide;
+    r->verdicts.arg = r;
+    applier_verdicts(r->applier, &r->verdicts);
+    if (next <= last)
+        e = wal_read(r->found.wal, next, last, SIZE_MAX, command_record_verdict,
+                     &r->verdicts, why);
     while (!e && next <= last) e = recover_apply_batch(r, &next, last, why);
+    applier_verdicts(r->applier, NULL);
+    verdict_table_fini(&r->verdicts);
     return e;
 }
 

@@ -227,6 +227,7 @@ struct raft_message {
     size_t n_skipped;
     uint64_t dismissed, dismissed_ms; /* the same, for core/node/runtime/dismissed.c */
     uint32_t rules;                   /* and for core/node/runtime/elder.h */
+    uint64_t awaited, cancelled;      /* and for core/node/runtime/verdicts.h */
 };
 
 /* --- events ------------------------------------------------------------------------- */

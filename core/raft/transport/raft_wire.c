@@ -117,6 +117,8 @@ bool raft_wire_encode(struct evbuffer *out, const struct raft_message *m)
     w.dismissed = m->dismissed;
     w.dismissed_ms = m->dismissed_ms;
     w.rules = m->rules;
+    w.awaited = m->awaited;
+    w.cancelled = m->cancelled;
     len = rqlite__raft_message__get_packed_size(&w);
     CHECK(len <= sizeof head);
     (void)rqlite__raft_message__pack(&w, head);
@@ -295,6 +297,8 @@ enum err raft_wire_decode(struct raft_message *out, struct arena *a,
     out->dismissed = in->dismissed;
     out->dismissed_ms = in->dismissed_ms;
     out->rules = in->rules;
+    out->awaited = in->awaited;
+    out->cancelled = in->cancelled;
     return wire_copy_entries(out, a, in, why);
 }
 

@@ -19,6 +19,7 @@
 struct host {
     struct raft *raft;
     struct member *member;
+    struct verdict_table verdicts;
     struct wal_job *wal[64];
     size_t n_wal;
     struct apply_job *apply[64];
@@ -135,9 +136,11 @@ static int setup(void **state)
     struct raft_options ro = {
         .id = "1", .seed = 1, .heartbeat_ms = 1000, .election_ms = 1000, .lease_ms = 500};
     struct raft_restored found = {0};
-    struct member_options mo = {.ports = &ports, .host = h, .apply_timeout_ms = 100};
+    struct member_options mo = {
+        .ports = &ports, .host = h, .apply_timeout_ms = 100, .verdicts = &h->verdicts};
     struct raft_config c;
 
+    verdict_table_init(&h->verdicts, 0);
     h->now = 1000;
     h->wall = 5000;
     assert_int_equal(raft_new(&h->raft, &ro, &found, NULL), ERR_OK);
@@ -159,6 +162,7 @@ static int teardown(void **state)
     for (size_t i = 0; i < h->n_wal; i++) walworker_free_job(h->wal[i]);
     for (size_t i = 0; i < h->n_apply; i++) apply_job_free(h->apply[i]);
     member_free(h->member);
+    verdict_table_fini(&h->verdicts);
     raft_free(h->raft);
     free(h);
     return 0;
