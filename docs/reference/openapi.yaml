@@ -12,6 +12,7 @@ security:
 paths:
   /db/execute:
     parameters:
+    - {$ref: '#/components/parameters/tag'}
     - {$ref: '#/components/parameters/transaction'}
     - {$ref: '#/components/parameters/tx'}
     - {$ref: '#/components/parameters/Rqlite-Tx'}
@@ -57,6 +58,7 @@ paths:
         default: {$ref: '#/components/responses/Failed'}
   /db/query:
     parameters:
+    - {$ref: '#/components/parameters/tag'}
     - {$ref: '#/components/parameters/q'}
     - {$ref: '#/components/parameters/level'}
     - {$ref: '#/components/parameters/freshness'}
@@ -115,6 +117,7 @@ paths:
         default: {$ref: '#/components/responses/Failed'}
   /db/request:
     parameters:
+    - {$ref: '#/components/parameters/tag'}
     - {$ref: '#/components/parameters/transaction'}
     - {$ref: '#/components/parameters/tx'}
     - {$ref: '#/components/parameters/Rqlite-Tx'}
@@ -207,6 +210,60 @@ paths:
         '400': {$ref: '#/components/responses/Invalid'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         default: {$ref: '#/components/responses/Failed'}
+  /db/activity:
+    parameters:
+    - {$ref: '#/components/parameters/tag'}
+    - {$ref: '#/components/parameters/pretty'}
+    - {$ref: '#/components/parameters/timeout'}
+    get:
+      operationId: activity
+      summary: List running statements and open transactions (any of the permissions; status shows all users)
+      x-permissions: [query, execute, load, status, leader-ops]
+      responses:
+        '200':
+          description: The oldest first.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [activity]
+                properties:
+                  activity:
+                    type: array
+                    items: {$ref: '#/components/schemas/ActivityItem'}
+                  warnings:
+                    type: array
+                    items: {type: string}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/Failed'}
+    delete:
+      operationId: cancelByTag
+      summary: Cancel the user's own request by its tag (any of the permissions)
+      x-permissions: [query, execute, load, status, leader-ops]
+      responses:
+        '202': {description: Accepted. The statement may still finish.}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/Failed'}
+  /db/activity/{id}:
+    parameters:
+    - {name: id, in: path, required: true, schema: {type: string}}
+    - {$ref: '#/components/parameters/timeout'}
+    delete:
+      operationId: cancel
+      summary: Cancel a statement or transaction (any of the permissions; leader-ops cancels for all users)
+      x-permissions: [query, execute, load, status, leader-ops]
+      responses:
+        '202': {description: Accepted. The statement may still finish.}
+        '404':
+          description: It is not running, or the user may not cancel it.
+          content:
+            text/plain: {}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/Failed'}
   /db/changes:
     parameters:
     - {$ref: '#/components/parameters/since'}
@@ -281,6 +338,7 @@ paths:
         default: {$ref: '#/components/responses/Failed'}
   /db/load:
     parameters:
+    - {$ref: '#/components/parameters/tag'}
     - {$ref: '#/components/parameters/transaction'}
     - {$ref: '#/components/parameters/settings'}
     - {$ref: '#/components/parameters/nofk'}
@@ -794,6 +852,11 @@ components:
       in: query
       description: Wait until this node has caught up.
       schema: {$ref: '#/components/schemas/Flag'}
+    tag:
+      name: tag
+      in: query
+      description: A unique name by which the request can be cancelled.
+      schema: {type: string}
     tables:
       name: tables
       in: query
@@ -934,6 +997,21 @@ components:
         application/json:
           schema: {$ref: '#/components/schemas/Response'}
   schemas:
+    ActivityItem:
+      type: object
+      required: [id, kind, user, sql, elapsed, node, state]
+      properties:
+        id: {type: string}
+        kind: {enum: [read, write, transaction]}
+        user: {type: string}
+        sql: {type: string}
+        elapsed: {type: number}
+        node: {type: string}
+        state: {enum: [running, waiting, active, idle]}
+        waiting_for: {enum: [reader, lease, log, leader]}
+        transaction: {type: string}
+        lease: {type: boolean}
+        cancelled: {type: boolean}
     Flag:
       type: boolean
       enum: [true]

@@ -24,6 +24,7 @@ static inline void backend_submit(struct http_exchange *x, struct request *q)
     auth_credentials(x, &q->user, &q->password);
     if (!x->thread->gateway->options.auth) q->job.who = x->from;
     if (q->kind == REQUEST_TRANSACT) ((struct request_query *)q)->from = q->job.who;
+    q->identity.owned = true;
     router_submit(backend_of(x)->router, q);
 }
 

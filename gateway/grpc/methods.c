@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "core/cluster/router/activity.h"
 #include "gateway/common/events.h"
 #include "gateway/http/origin.h"
 #include "proto/grpc/cluster.pb-c.h"
@@ -26,6 +27,10 @@ static const struct grpc_method methods[] = {
     {"/rqlite.v1.Database/Load", &rqlite__v1__chunk__descriptor,
      grpc_load, METRIC_http_loads, .needs = AUTH_LOAD, .large = true, .counted = true,
      .on_message = grpc_load_chunk},
+    {"/rqlite.v1.Database/Activity", &rqlite__v1__activity_request__descriptor,
+     grpc_activity, METRIC_COUNT, .wants = ACTIVITY_PERMISSIONS, .needs_any = true},
+    {"/rqlite.v1.Database/Cancel", &rqlite__v1__cancel_request__descriptor,
+     grpc_cancel_activity, METRIC_COUNT, .wants = ACTIVITY_PERMISSIONS, .needs_any = true},
     {"/rqlite.v1.Cluster/Nodes", &rqlite__v1__nodes_request__descriptor,
      grpc_nodes, METRIC_COUNT, .needs = AUTH_STATUS},
     {"/rqlite.v1.Cluster/Status", &rqlite__v1__status_request__descriptor,

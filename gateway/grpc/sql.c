@@ -140,6 +140,7 @@ static void grpc_sql(struct grpc_call *c, enum request_kind kind, enum metric re
     row_batch_init(&s->batch, c, in->packed);
     s->batch.settings = s->message.conn_settings;
     s->base.sink = &s->batch.sink;
+    s->base.identity.tag = in->tag;
     grpc_submit(c, &s->base, grpc_sql_done);
 }
 

@@ -92,6 +92,7 @@ struct api_call *api_call_new(struct http_exchange *x, const struct params *p,
     a->answer = answer;
     c = &a->c.base;
     c->done = api_on_done;
+    if (params_has(p, PARAM_tag)) c->identity.tag = params_text(p, PARAM_tag).s;
     c->timeout_ns = p->timeout_ns;
     c->retries = p->retries < 0 ? 0 : p->retries > 1000 ? 1000 : (int)p->retries;
     c->redirect = params_has(p, PARAM_redirect);

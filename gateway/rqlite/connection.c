@@ -249,6 +249,7 @@ void api_connection(struct http_exchange *x, const struct params *p,
                                  : METRIC_http_execute_stmts_rx,
                 (int64_t)statements.received);
     c->api->connection = call;
+    call->tag = c->api->c.base.identity.tag;
     call->sink = api_call_sink(c->api);
     sql_call_run(&c->sql, connection_on_done);
 }

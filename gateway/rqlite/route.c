@@ -26,6 +26,9 @@ static const struct route routes[] = {
      HTTP_BODY_MEMORY, API_JSON, METRIC_http_sql_analyze, api_sql},
     {"/db/statements", ROUTE_EXACT,  ROUTE_GET | ROUTE_DELETE, AUTH_STATUS, false,
      HTTP_BODY_NONE,   API_JSON, ROUTE_NO_METRIC, api_statement_stats},
+    {"/db/activity",   ROUTE_PREFIX, ROUTE_GET | ROUTE_DELETE,
+     AUTH_QUERY | AUTH_EXECUTE | AUTH_LOAD | AUTH_STATUS | AUTH_LEADER_OPS, true,
+     HTTP_BODY_NONE,   API_JSON, ROUTE_NO_METRIC, api_activity},
     {"/db/changes",    ROUTE_EXACT,  ROUTE_GET,              AUTH_QUERY, false,
      HTTP_BODY_NONE,   NULL,     ROUTE_NO_METRIC, api_changes},
     {"/db/watch",      ROUTE_EXACT,  ROUTE_GET,              AUTH_QUERY, false,
@@ -194,7 +197,8 @@ static void route_dispatch(struct http_exchange *x, void *arg)
         http_respond_busy(x, "the body was not taken; try again");
         return;
     }
-    if (route_is_work(r) && !http_count(x)) return;
+    /* A cancel is needed most when the node is at its limit. */
+    if (route_is_work(r) && r->handler != api_activity && !http_count(x)) return;
     http_accept(x, x->granted & r->permissions);
     r->handler(x, d->params);
 }

@@ -66,10 +66,16 @@ static void connection_ungroup(struct connection *c)
 /* An implicit transaction has failed. Steps before the one at fault must still commit. */
 static void connection_fail_implicit(struct connection *c)
 {
-    if (c->group_end - c->group_first > 1 && !c->call->in->transaction)
-        connection_ungroup(c);
-    else
+    if (c->group_end - c->group_first <= 1 || c->call->in->transaction ||
+        (c->batch.cancelled && c->out == c->call->sink)) {
         control_abandon(c);
+    } else if (c->batch.cancelled) {
+        /* As if the cancel had hit the first step. */
+        connection_undo_group(c);
+        output_error(c, DB_CANCELLED_CODE, DB_CANCELLED);
+    } else {
+        connection_ungroup(c);
+    }
 }
 
 /* --- choosing the next request -------------------------------------------------------- */
@@ -370,6 +376,8 @@ static void connection_finish(struct connection *c)
     const struct batch *b = &c->batch;
 
     if (q->kind == REQUEST_EXECUTE) blob_unref(call->request.execute.request);
+    if (b->action != DO_CLEAN_UP) c->activity_id = q->identity.id;
+    c->interrupted |= request_is_interrupted(q);
     /* A function has written in a transaction that seemed to only read. */
     if (b->action == DO_CLEAN_UP && q->why.code == ERR_INVALID) control_fail_aborted(c);
     if (b->action == DO_CLEAN_UP || connection_replan(c, q->why.code)) return;

@@ -36,6 +36,7 @@ struct connection_call {
     const Rqlite__QueryRequest
         *in;          /* statements and options; in->connection is required */
     const char *user; /* may be NULL */
+    const char *tag;  /* by which to cancel it; NULL: its connection ID and serial */
     bool may_read, may_write;
     uint64_t commit_index; /* router_commit_index() */
     struct arena *arena;

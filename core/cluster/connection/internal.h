@@ -84,6 +84,7 @@ struct batch { /* one database request */
     size_t n_results;
     int64_t n_rows; /* of the current result */
     bool failed;
+    bool cancelled;   /* that failure is a cancel, so nothing runs again */
     bool rolled_back; /* the whole request or transaction was */
     bool incomplete;  /* it took effect, but its results do not show how */
 };
@@ -102,11 +103,13 @@ struct connection {
     struct why unbound; /* a parameter error */
 
     bool stopped, cancelled;
-    bool opened;    /* the transaction, so the client does not have its token */
-    bool committed; /* an earlier request of this call may have */
-    bool legacy;    /* the cluster has refused CONN_STATEFUL */
-    bool impatient; /* a wait for the write lease has expired */
-    bool blocked;   /* the front end's sink takes no more */
+    bool interrupted;     /* a cancel has reached one of its requests */
+    uint64_t activity_id; /* shared by its requests; 0 before the first */
+    bool opened;          /* the transaction, so the client does not have its token */
+    bool committed;       /* an earlier request of this call may have */
+    bool legacy;          /* the cluster has refused CONN_STATEFUL */
+    bool impatient;       /* a wait for the write lease has expired */
+    bool blocked;         /* the front end's sink takes no more */
     uint64_t n_keys;
     const char *abandoned; /* the token of a transaction to roll back, or NULL */
 

@@ -134,6 +134,15 @@ static void output_on_written(struct row_sink *sink, int64_t rowid, int64_t chan
     output_written(c, !sql_verb_is_control(connection_verb(c, c->at)), elapsed_ns);
 }
 
+/* Time limits have the same code, and only the text crosses the network with it. */
+static bool output_is_cancel(const struct row_sink *sink, const char *text, size_t len)
+{
+    static const char word[] = " cancelled";
+
+    return sink->sqlite_code == DB_CANCELLED_CODE &&
+           memmem(text, len, word, sizeof word - 1);
+}
+
 static void output_on_failed(struct row_sink *sink, bool read_side, const char *text,
                              size_t len)
 {
@@ -142,6 +151,7 @@ static void output_on_failed(struct row_sink *sink, bool read_side, const char *
     (void)output_next(c);
     if (c->batch.failed || c->batch.action == DO_CLEAN_UP) return;
     c->batch.failed = true;
+    c->batch.cancelled = output_is_cancel(sink, text, len);
     if (c->batch.action == DO_COMMIT && c->group) { /* it replaces the steps' results */
         output_release(c, false);
         output_hold(c);
@@ -162,6 +172,7 @@ static void output_on_request_failed(struct row_sink *sink, bool undone, const c
     c->stopped = true;
     if (c->batch.failed) return; /* the statement has reported it */
     c->call->sqlite_code = sink->sqlite_code;
+    c->batch.cancelled = output_is_cancel(sink, text, len);
     sink_request_failed(output_sink(c), sink->sqlite_code, undone, text, len);
 }
 

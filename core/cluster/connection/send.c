@@ -103,6 +103,18 @@ static void send_add_step(struct connection *c, const struct step *s)
         send_add(c, ROLE_ROWID, NULL, "SELECT last_insert_rowid()");
 }
 
+static struct request_identity send_identity(const struct connection *c)
+{
+    const char *tag = c->call->tag;
+
+    /* A cancel of the call must not reach its ROLLBACK. */
+    if (c->batch.action == DO_CLEAN_UP) return (struct request_identity){.owned = true};
+    return (struct request_identity){.id = c->activity_id,
+                                     .tag = tag ? tag : c->options->id,
+                                     .serial = tag ? 0 : c->options->serial,
+                                     .owned = true};
+}
+
 static void send_request(struct connection *c, enum request_kind kind)
 {
     struct connection_call *call = c->call;
@@ -110,6 +122,10 @@ static void send_request(struct connection *c, enum request_kind kind)
     Rqlite__QueryRequest *m = &c->batch.message;
     const struct request base = {.kind = kind,
                                  .sink = &c->sink,
+                                 .identity = send_identity(c),
+                                 .interrupted =
+                                     c->interrupted && c->batch.action != DO_CLEAN_UP,
+                                 .must_log = c->options->retry && c->batch.may_commit,
                                  .once = kind == REQUEST_TRANSACT || m->once_key.len > 0,
                                  .done = was->done,
                                  .user = was->user,

@@ -255,7 +255,7 @@ static void forward_go_on(struct forward *f, const struct next_facts *s,
     case NEXT_UNKNOWN: forward_unknown_outcome(f); return;
     case NEXT_REDIRECT:
     case NEXT_HERE:
-        if (f->repeat) q->doubt = true;
+        if (f->repeat) q->doubt = q->must_log = true;
         forward_release(f);
         forward_free(f);
         if (next == NEXT_REDIRECT) {
@@ -266,7 +266,7 @@ static void forward_go_on(struct forward *f, const struct next_facts *s,
         }
         return;
     case NEXT_LEADER:
-        if (f->repeat) q->doubt = true;
+        if (f->repeat) q->doubt = q->must_log = true;
         forward_begin_anew(f);
         f->leader = *leader;
         forward_start_try(f);
@@ -279,7 +279,14 @@ static void forward_go_on(struct forward *f, const struct next_facts *s,
         f->patience_ms = s->now_ms + PATIENCE_MS;
         forward_begin_anew(f);
         break;
-    case NEXT_WAIT: forward_begin_anew(f); break;
+    case NEXT_WAIT:
+        /* An open transaction has to learn of the cancel on its leader. */
+        if (q->kind != REQUEST_TRANSACT && request_is_withdrawn(q)) {
+            forward_finish(f, ERR_CANCELLED, DB_CANCELLED);
+            return;
+        }
+        forward_begin_anew(f);
+        break;
     case NEXT_WAIT_REPEAT: f->repeat = true; break;
     }
     f->again_ms = s->now_ms + ROUTER_TICK_MS;
@@ -598,6 +605,7 @@ static enum err forward_start_exchange(struct forward *f, struct why *why)
                                     .meta = {.user = f->request->user,
                                              .password = f->request->password,
                                              .node_authority = f->request->own_authority,
+                                             .activity = registry_export(f->request),
                                              .forwarded = true},
                                     .user = f};
     uint64_t now = router_now_ms(f->router);
@@ -668,6 +676,7 @@ static void forward_deliver(struct mail *m, void *node)
 
 void forward_start(struct request *c)
 {
+    request_set_stage(c, STAGE_FORWARDED);
     if (!node_post(c->router->node, &c->mail, forward_deliver))
         router_fail(c, ERR_NOT_OPEN, "store not open");
 }
@@ -703,6 +712,8 @@ static void forward_look_after_reads(struct router *router)
         if (f->bulk.busy) continue; /* it is looked after when that is back */
         if ((f->k->reads || forward_in_pieces(f)) && atomic_load(&f->request->cancelled))
             forward_finish(f, ERR_CANCELLED, "the caller left");
+        else if (!f->k->writes && !f->results.begun && request_is_interrupted(f->request))
+            forward_finish(f, ERR_CANCELLED, DB_CANCELLED); /* the leader may be silent */
         else if (!forward_reads_only(f))
             continue;
         else if (f->room && now - f->full_ms > FULL_MAX_MS)

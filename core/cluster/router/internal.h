@@ -16,6 +16,8 @@
  *   targets.c        channels to other nodes
  *   spool.c          files on their way
  *   infos.c          what other nodes say of themselves: /nodes, /readyz, redirects
+ *   registry.c       the requests in progress
+ *   activity.c       listing and cancelling them
  *   permit.c         who may do what
  */
 #ifndef CORE_REQUEST_INTERNAL_H
@@ -33,6 +35,7 @@
 #include "core/base/mailbox.h"
 #include "core/base/metrics.h"
 #include "core/cluster/router/answers.h"
+#include "core/cluster/router/registry.h"
 #include "core/cluster/router/router.h"
 #include "core/cluster/membership/membership.h"
 #include "core/net/rpc/server.h"
@@ -62,6 +65,7 @@ struct router {
     atomic_bool stopping;
     struct mail stop;
     atomic_size_t lender; /* borrow.c: which of the members is asked first */
+    struct registry registry;
 
     /* The node thread's, all of it. */
     struct list targets;

@@ -4,6 +4,7 @@
 #include "core/net/auth/auth.h"
 #include "core/base/doc.h"
 #include "core/cluster/membership/membership.h"
+#include "core/cluster/router/activity.h"
 #include "core/cluster/router/forward.h"
 
 /* --- before there is a node ------------------------------------------------------- */
@@ -124,5 +125,6 @@ const struct request_row request_kinds[REQUEST_KINDS] = {
     [REQUEST_SNAPSHOT] = {.here = node_snapshot},
     [REQUEST_REAP] = {.here = node_reap},
     [REQUEST_STATUS] = {.here = router_status, .closed = kinds_closed_status},
+    [REQUEST_ACTIVITY] = {.here = activity_serve},
     [REQUEST_JOIN] = {.here = kinds_join},
 };

@@ -169,20 +169,24 @@ static const struct {
     {&net_service_cluster, NET_CLUSTER_JOIN},
     /* Changes that it has to pass on, and lacks (borrow.h). */
     {&net_service_database, NET_DATABASE_CHANGES},
+    /* Listing or cancelling for a client that it has authenticated. */
+    {&net_service_database, NET_DATABASE_ACTIVITY},
 };
 
 /* A voter that was removed still knows the secret.  The leader knows who is listed; nothing
- * comes of what others are asked for, but for changes. */
+ * comes of what others are asked for, but for changes and activity. */
 static bool permit_is_listed(struct router *router, const struct net_call *c)
 {
-    bool changes = net_call_is(c, &net_service_database, NET_DATABASE_CHANGES), listed;
+    bool any_node = net_call_is(c, &net_service_database, NET_DATABASE_CHANGES) ||
+                    net_call_is(c, &net_service_database, NET_DATABASE_ACTIVITY);
+    bool listed;
     const struct raft_member *m;
     struct raft_config members;
 
-    if (!changes && !node_is_leader(router->node)) return true;
+    if (!any_node && !node_is_leader(router->node)) return true;
     if (node_members(router->node, &members) != ERR_OK) return false;
     m = raft_config_find(&members, net_call_peer(c)->hello.node_id);
-    listed = m && (m->voter || !changes);
+    listed = m && (m->voter || !any_node);
     raft_config_fini(&members);
     return listed;
 }

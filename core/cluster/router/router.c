@@ -72,8 +72,23 @@ void router_unknown(struct why *why)
     (void)why_set(why, ERR_LEADERSHIP_LOST, "%s", text);
 }
 
+/* A request that was withdrawn while it waited fails like an interrupted statement. */
+static void router_report_withdrawn(struct request *q)
+{
+    if (!q->sink || !request_is_interrupted(q) || q->doubt || atomic_load(&q->cancelled))
+        return;
+    q->why = (struct why){0};
+    sink_failed(q->sink, DB_CANCELLED_CODE, q->kind == REQUEST_QUERY, DB_CANCELLED,
+                strlen(DB_CANCELLED));
+    if (q->kind == REQUEST_TRANSACT)
+        sink_request_failed(q->sink, DB_CANCELLED_CODE, true, DB_CANCELLED,
+                            strlen(DB_CANCELLED));
+}
+
 void router_end(struct request *q)
 {
+    registry_leave(q);
+    if (q->why.code == ERR_CANCELLED) router_report_withdrawn(q);
     if (q->why.code == ERR_NO_LEADER) node_explain_no_leader(q->router->node, &q->why);
     if (q->doubt && q->why.code && q->why.code != ERR_LEADERSHIP_LOST &&
         q->why.code != ERR_CONFLICT && q->why.code != ERR_ABORTED &&
@@ -149,8 +164,10 @@ void router_submit(struct router *router, struct request *q)
     q->moves = 0;
     q->doubt = false;
     if (q->sink) q->sink->received_ns = clock_mono_ns(clock_real());
+    q->must_log |= q->kind == REQUEST_EXECUTE && !q->identity.owned; /* a queued batch */
     if (q->user && *q->user) q->job.who = fnv_text(FNV_BEGIN, q->user);
     if (atomic_load_explicit(&router->open, memory_order_acquire)) {
+        registry_enter(&router->registry, q);
         router_begin(q);
     } else if (request_kinds[q->kind].closed) {
         request_kinds[q->kind].closed(q);
@@ -255,6 +272,7 @@ enum err router_new(struct router **out)
     pthread_mutex_init(&router->late_lock, NULL);
     pthread_mutex_init(&router->hint.lock, NULL);
     router->session = rand_entropy() | 1;
+    registry_init(&router->registry, rand_entropy());
     return ERR_OK;
 }
 
@@ -359,6 +377,7 @@ void router_free(struct router *router)
     if (router->packed) evbuffer_free(router->packed);
     pthread_mutex_destroy(&router->late_lock);
     pthread_mutex_destroy(&router->hint.lock);
+    registry_fini(&router->registry);
     arena_fini(&router->names);
     free(router);
 }

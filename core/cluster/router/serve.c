@@ -25,6 +25,7 @@
 #include "core/base/fnv.h"
 #include "core/base/io.h"
 #include "core/base/pb.h"
+#include "core/cluster/router/activity.h"
 #include "core/cluster/router/kinds.h"
 #include "core/cluster/router/permit.h"
 #include "core/fsm/apply/command.h"
@@ -489,6 +490,9 @@ static struct work *serve_work_new(struct router *router, enum request_kind kind
     w->u.base.sink = &w->writer.sink;
     if (net_call_meta(c)->user)
         w->u.base.job.who = fnv_text(FNV_BEGIN, net_call_meta(c)->user);
+    w->u.base.identity.owned = !net_call_meta(c)->node_authority;
+    if (!router->o.auth || net_call_peer(c)->standing != NET_STRANGER)
+        registry_import(&w->u.base, &net_call_meta(c)->activity);
     list_init(&w->link);
     arena_init(&w->arena, 0);
     w->arena.afford = serve_afford_arena;
@@ -657,6 +661,7 @@ static void serve_start(struct spool_job *j)
         serve_run_start(w);
         return;
     }
+    w->u.base.user = w->own_keys;
     if (w->u.base.kind == REQUEST_EXECUTE) {
         w->u.execute.request = w->packed;
         w->u.execute.looked_at = true;
@@ -666,7 +671,6 @@ static void serve_start(struct spool_job *j)
         blob_unref(w->packed);
         w->packed = NULL;
         w->u.query.arena = &w->arena;
-        w->u.base.user = w->own_keys;
         if (rows && w->u.base.kind == REQUEST_QUERY) w->u.base.kind = REQUEST_MIXED;
         metrics_add(router->o.metrics,
                     rows ? METRIC_cluster_num_request_req : METRIC_cluster_num_query_req,
@@ -806,6 +810,9 @@ static void serve_start_load(struct router *router, struct net_call *c, int fd,
         net_call_refuse(c, why.code, why.text);
         return;
     }
+    if (net_call_meta(c)->user)
+        w->u.base.user = arena_strdup(&w->arena, net_call_meta(c)->user);
+    if (arena_failed(&w->arena)) w->u.base.identity.owned = false;
     w->u.load.size = size;
     w->u.load.script = script != NULL;
     if (script) w->u.load.options = *script;
@@ -868,6 +875,7 @@ const struct net_method serve_methods[NET_DATABASE_METHODS] = {
     [NET_DATABASE_BACKUP] = {.on_call = transfer_on_backup, .late = true},
     [NET_DATABASE_TRANSACT] = {.on_call = serve_on_transact, .raw = true},
     [NET_DATABASE_CHANGES] = {.on_call = changes_on_call, .late = true},
+    [NET_DATABASE_ACTIVITY] = {.on_call = activity_on_call, .late = true},
     [NET_DATABASE_RUN] = {.on_call = serve_on_query, .raw = true},
 };
 

@@ -313,3 +313,20 @@ bool statements_read_blocks(struct db_stmt *out, struct arena *a,
     statements_walk_blocks(&w, s);
     return true;
 }
+
+void statements_each_sql(const uint8_t *request, size_t len,
+                         bool (*visit)(void *arg, const char *sql, size_t len), void *arg)
+{
+    const uint8_t *p = request, *end = p + len;
+    struct field statement, f;
+
+    while (p < end && statements_next(&p, end, &statement)) {
+        const uint8_t *at = statement.data;
+
+        if (statement.id != 1 || statement.wire != WIRE_BYTES) continue;
+        while (at < p && statements_next(&at, p, &f))
+            if (f.id == 1 && f.wire == WIRE_BYTES &&
+                !visit(arg, (const char *)f.data, f.n))
+                return;
+    }
+}

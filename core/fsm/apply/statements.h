@@ -43,6 +43,11 @@ MUST_USE enum err statements_rest(struct statements *out, struct arena *a,
 /* By which the same statements with the same parameters are known again; never 0. */
 uint64_t statements_print(const struct blob *request);
 
+/* Visit the SQL texts of a packed ExecuteRequest until visit() returns false. */
+void statements_each_sql(const uint8_t *request, size_t len,
+                         bool (*visit)(void *arg, const char *sql, size_t len),
+                         void *arg);
+
 /* The conn_settings field of a packed ExecuteRequest or TransactionEntry. */
 uint64_t statements_conn_settings(const struct blob *request);
 

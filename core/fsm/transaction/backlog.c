@@ -94,7 +94,7 @@ struct request *backlog_expired(struct transactions *ts,
 
     for (struct request *r = ts->backlog.first, *next; r; r = next) {
         bool is_due = all || now->ms >= backlog_query(r)->admit_by_ms ||
-                      atomic_load(&r->cancelled) ||
+                      atomic_load(&r->cancelled) || request_is_interrupted(r) ||
                       (r == ts->backlog.first && !backlog_is_full(ts));
 
         next = r->next;

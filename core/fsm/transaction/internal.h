@@ -42,6 +42,8 @@ struct transaction {
     struct transactions *all;
     char id[REQUEST_TX_ID + 1];
     uint64_t term;
+    uint64_t activity_id, begun_ms;
+    atomic_bool cancelled;
 
     /* Under the lock. */
     struct list link;        /* in open or in over */
@@ -50,6 +52,7 @@ struct transaction {
     struct request *waiting; /* for that, the oldest first */
     unsigned n_waiting;
     uint64_t used_ms;
+    struct request *running; /* the request that has it, or NULL */
 
     enum tx_state state;
     bool leased; /* it held the write lease when its last request began */
@@ -59,6 +62,7 @@ struct transaction {
     uint64_t base;
     struct ids ids;
     struct buf record;
+    char last_sql[TRANSACTION_SQL_MAX];
     struct tx_temp temp;
     uint64_t answers,
         print;           /* so many there have been; that of the last one's request, */
@@ -80,8 +84,10 @@ struct transactions {
     struct map by_id;
     struct list open; /* the oldest first */
     struct list over; /* likewise: for a while, so that a client can be told why */
+    /* Apart from over, where they would soon be displaced: drivers retry an unknown one. */
+    struct list cancelled;
     struct list owners;
-    size_t n_open, n_over;
+    size_t n_open, n_over, n_cancelled;
     struct backlog {
         struct request *first, *last;
         _Atomic size_t n;
@@ -96,6 +102,8 @@ struct visit { /* of a request, on a reader's thread */
     struct order o;
     const struct transactions_now *now;
     struct private_run run;
+    const struct db_stop
+        *stop;              /* for the client's statements; run.stop ignores a cancel */
     uint64_t conn_settings; /* after its statements */
     size_t n_steps;         /* that have used the client's seed */
     struct why *why;        /* c's */

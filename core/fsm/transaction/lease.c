@@ -177,7 +177,7 @@ static void lease_time_out(struct lease *lease, struct request *r)
                          "(default: -tx-busy-timeout)"));
 }
 
-/* Move the deferred writes that have timed out to done. */
+/* Move the deferred writes that have timed out or were cancelled to done. */
 static void lease_review_deferred(struct lease *lease, uint64_t now_ms,
                                   struct queue *done)
 {
@@ -185,10 +185,14 @@ static void lease_review_deferred(struct lease *lease, uint64_t now_ms,
 
     for (struct request *r = lease_pop(&all); r; r = lease_pop(&all)) {
         uint64_t deadline_ms = LIST_ITEM(r, struct request_execute, base)->busy_until_ms;
-        bool late = deadline_ms && now_ms >= deadline_ms;
+        bool late = lease->held && deadline_ms && now_ms >= deadline_ms;
+        bool withdrawn = request_is_withdrawn(r);
 
-        if (late) lease_time_out(lease, r);
-        lease_push(late ? done : &lease->deferred, r);
+        if (withdrawn)
+            (void)why_set(&r->why, ERR_CANCELLED, DB_CANCELLED);
+        else if (late)
+            lease_time_out(lease, r);
+        lease_push(late || withdrawn ? done : &lease->deferred, r);
     }
 }
 
@@ -207,6 +211,8 @@ static uint64_t lease_review_waiters(struct lease *lease, bool may_grant, uint64
 
         if (atomic_load(&r->cancelled)) {
             (void)why_set(&r->why, ERR_CANCELLED, "the client disconnected");
+        } else if (request_is_interrupted(r)) {
+            (void)why_set(&r->why, ERR_CANCELLED, DB_CANCELLED);
         } else if (is_next && may_grant) {
             lease_grant(lease, lease_waiter_of(r)->request, now_ms);
         } else if (!lease_held_by(lease, id)) {
@@ -238,6 +244,7 @@ void lease_acquire(struct lease *lease, struct request_query *waiter, uint64_t n
     struct request *r = &waiter->base;
     enum err e = ERR_OK;
 
+    request_set_stage(r, STAGE_AWAITS_LEASE);
     if (!waiter->awaited_lease) { /* a grant can expire before it is used */
         waiter->awaited_lease = true;
         r->since_ms = now_ms;
@@ -307,6 +314,14 @@ void lease_release(struct lease *lease, const char *id)
     if (wake) lease->o.wake(lease->o.host);
 }
 
+bool lease_is_held_by(struct lease *lease, const char *id)
+{
+    pthread_mutex_lock(&lease->lock);
+    bool holds = lease_held_by(lease, id);
+    pthread_mutex_unlock(&lease->lock);
+    return holds;
+}
+
 bool lease_is_contended(struct lease *lease)
 {
     pthread_mutex_lock(&lease->lock);
@@ -352,6 +367,7 @@ void lease_submit(struct lease *lease, struct request_execute *write, uint64_t n
         if (!lease->deferred.first) lease_start_deferring(lease, now_ms);
         lease_push(&lease->deferred, &write->base);
         lease->deferred_writes++;
+        request_set_stage(&write->base, STAGE_AWAITS_LEASE);
         passes = false;
     }
     pthread_mutex_unlock(&lease->lock);
@@ -364,7 +380,7 @@ static uint64_t lease_advance(struct lease *lease, bool drained, uint64_t now_ms
                               struct queue *writes, struct queue *done)
 {
     lease_expire(lease, now_ms);
-    if (lease->held) lease_review_deferred(lease, now_ms, done);
+    lease_review_deferred(lease, now_ms, done);
     bool writes_due = lease->deferred.first && now_ms >= lease->defer_until_ms;
     uint64_t next_ms = lease_review_waiters(lease, drained && !writes_due, now_ms, done);
 

@@ -65,6 +65,7 @@ void lease_expect_commit(struct lease *lease, const char *id,
                          const struct request_execute *commit);
 void lease_release(struct lease *lease, const char *id);
 
+bool lease_is_held_by(struct lease *lease, const char *id);
 bool lease_is_contended(struct lease *lease); /* a transaction or a write waits */
 void lease_status(struct lease *lease, struct doc *store); /* adds "write_lease" */
 

@@ -12,6 +12,7 @@
 
 #include "core/base/arena.h"
 #include "core/base/conn_settings.h"
+#include "core/db/sql/classify.h"
 #include "core/fsm/apply/recorder.h"
 #include "core/fsm/transaction/internal.h"
 #include "core/fsm/transaction/record.h"
@@ -165,6 +166,40 @@ enum err serve_own_step(struct visit *v, const char *sql, unsigned how)
     return e;
 }
 
+/* As in SQLite, a cancelled write rolls the transaction back, and a cancelled read does not.
+ * Neither is reported as a conflict, which drivers would retry. */
+static enum err serve_client_step(struct visit *v, size_t i, unsigned how,
+                                  bool *cancelled)
+{
+    const struct db_stmt *in = &v->req->stmts[i];
+    const struct db_stop *own_stop = v->run.stop;
+    size_t len =
+        in->sql_len < TRANSACTION_SQL_MAX ? in->sql_len : TRANSACTION_SQL_MAX - 1;
+    enum err e = ERR_OK;
+
+    *(char *)mempcpy(v->t->last_sql, in->sql, len) = '\0';
+    *cancelled = request_is_interrupted(&v->c->base);
+    if (*cancelled) {
+        sink_failed(v->run.sink, DB_CANCELLED_CODE, false, DB_CANCELLED,
+                    strlen(DB_CANCELLED));
+    } else {
+        v->run.stop = v->stop;
+        e = serve_step(v, v->c->request->statements[i], in, how);
+        v->run.stop = own_stop;
+        *cancelled = request_is_interrupted(&v->c->base) && !v->run.rolled_back &&
+                     (e ? e == ERR_ABORTED : v->run.failed && !v->run.counts);
+    }
+    if (!*cancelled) return e;
+    if (!e && !v->t->cancelled &&
+        (v->run.describes ||
+         !sql_verb_writes(sql_classify(in->sql, in->sql + in->sql_len).verb)))
+        return ERR_OK;
+    v->run.rolled_back = true;
+    sink_request_failed(v->run.sink, DB_CANCELLED_CODE, true, DB_CANCELLED,
+                        strlen(DB_CANCELLED));
+    return ERR_ABORTED;
+}
+
 /* v->run.failed says in the end whether they were stopped by an error. */
 static enum err serve_statements(struct visit *v)
 {
@@ -176,9 +211,9 @@ static enum err serve_statements(struct visit *v)
 
     for (size_t i = v->o.first; i < v->o.first + v->o.n && !e && !stopped; i++) {
         v->run.describes = v->req->describes;
-        e = serve_step(v, v->c->request->statements[i], &v->req->stmts[i], how);
+        e = serve_client_step(v, i, how, &stopped);
         v->run.describes = false;
-        stopped = (stops || (v->req->conn_settings & CONN_STATEFUL)) && v->run.failed;
+        stopped |= (stops || (v->req->conn_settings & CONN_STATEFUL)) && v->run.failed;
         if (v->c->request->tx_checks_keys && private_owes_keys(v->t->db)) break;
     }
     if (!e && savepoint && stopped)
@@ -310,6 +345,15 @@ static enum err serve_too_late(const struct visit *v)
         serve_tell_done(v->c->base.sink);
         return ERR_OK;
     }
+    if (t->state == TX_LOST && t->cancelled) {
+        static const char text[] = "transaction cancelled: it was rolled back by a "
+                                   "cancel request; nothing was applied";
+
+        sink_failed(v->c->base.sink, DB_CANCELLED_CODE, false, text, sizeof text - 1);
+        sink_request_failed(v->c->base.sink, DB_CANCELLED_CODE, true, text,
+                            sizeof text - 1);
+        return ERR_OK;
+    }
     if (t->state == TX_LOST)
         return why_set(v->why, ERR_ABORTED, ORDER_LOST "%s",
                        t->lost ? t->lost : "out of memory");
@@ -348,8 +392,9 @@ static enum err serve_visit(struct visit *v, bool *entry)
         t->state == TX_SENT && v->o.end == ORDER_COMMIT && !(v->o.how & HOW_READS_ONLY);
     table_look_at(t, v->now);
     if (*entry) return ERR_OK;
+    /* After a failed heartbeat, the client would replay a cancelled transaction. */
     if (v->c->request->heartbeat && v->req->n == 0 && !v->o.opens)
-        return t->state == TX_OPEN ? ERR_OK : serve_too_late(v);
+        return t->state == TX_OPEN || t->cancelled ? ERR_OK : serve_too_late(v);
     if (serve_is_repeat(v))
         return recorder_tell_again(t->answer ? t->answer->data : NULL,
                                    t->answer ? t->answer->len : 0, v->c->base.sink,
@@ -410,12 +455,14 @@ void transactions_serve(struct transactions *ts, struct request_query *c,
                         const struct db_request *req, struct db_reader *r,
                         const struct db_stop *stop, const struct transactions_now *now)
 {
+    struct db_stop own_stop = stop ? *stop : (struct db_stop){0};
     struct visit v = {.c = c,
+                      .stop = stop,
                       .req = req,
                       .now = now,
                       .why = &c->base.why,
                       .run = {.reader = r,
-                              .stop = stop,
+                              .stop = &own_stop,
                               .timeout_ns = req->timeout_ns,
                               .max_disk = ts->o.max_disk,
                               .rules = now->rules,
@@ -425,6 +472,7 @@ void transactions_serve(struct transactions *ts, struct request_query *c,
     enum err e = order_read(&v.o, c->request, req, v.why);
     bool entry;
 
+    own_stop.interrupted = NULL;
     c->tx[0] = '\0';
     if (c->request->tx_frees_temp) {
         temp_store_remove(&ts->temps, c->request->temp_id, c->base.user);

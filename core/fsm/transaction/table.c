@@ -101,6 +101,7 @@ static bool table_is_due(const struct transaction *t, const struct transactions_
     char time[TEXT_DURATION_MAX];
     uint64_t idle_ms = t->all->o.idle_ms;
 
+    if (t->cancelled) return why_set(why, ERR_ABORTED, "it was cancelled");
     if (t->term != now->term)
         return why_set(why, ERR_ABORTED, "its leader has lost office");
     if (now->ms < t->used_ms + idle_ms) return t->db && private_look(t->db, why);
@@ -131,20 +132,19 @@ static void table_forget(struct transaction *t)
 static void table_move_over(struct transaction *t)
 {
     struct transactions *ts = t->all;
+    struct list *over = t->cancelled ? &ts->cancelled : &ts->over;
+    size_t *n = t->cancelled ? &ts->n_cancelled : &ts->n_over;
 
     if (t->answer && (t->state != TX_ENDED || t->answer->len > OVER_ANSWER_MAX)) {
         blob_unref(t->answer);
         t->answer = NULL;
     }
     list_remove(&t->link);
-    list_push_back(&ts->over, &t->link);
+    list_push_back(over, &t->link);
     if (!t->owner) return;
     table_disown(t);
-    ts->n_over++;
-    while (ts->n_over > OVER_MAX && !table_at(ts->over.next)->busy) {
-        table_forget(table_at(ts->over.next));
-        ts->n_over--;
-    }
+    for (++*n; *n > OVER_MAX && !table_at(over->next)->busy; --*n)
+        table_forget(table_at(over->next));
 }
 
 static void table_resume(struct transactions *ts, struct request *waiting)
@@ -168,6 +168,9 @@ void table_give(struct transaction *t)
     t->waiting = NULL;
     t->n_waiting = 0;
     t->busy = false;
+    if (t->running)
+        atomic_store_explicit(&t->running->tracking.transaction, 0, memory_order_relaxed);
+    t->running = NULL;
     t->used_ms = ts->o.now_ms(ts->o.host);
     if (t->state != TX_OPEN) {
         table_move_over(t);
@@ -324,7 +327,8 @@ static enum err table_add(struct transaction **out, struct transactions *ts,
     strcpy(t->user, user);
     t->all = ts;
     t->term = now->term;
-    t->used_ms = now->ms;
+    t->activity_id = sip_hash(ts->secret + 2, id, REQUEST_TX_ID) | 1;
+    t->begun_ms = t->used_ms = now->ms;
     t->busy = true;
     ids_init(&t->ids, &ts->ids);
     buf_init(&t->record, 0);
@@ -366,6 +370,10 @@ enum err table_take(struct transaction **out, struct transactions *ts,
     pthread_mutex_lock(&ts->lock);
     bool is_new = o->opens && !map_get(&ts->by_id, o->id, REQUEST_TX_ID);
 
+    if (is_new && c->admit_by_ms && request_is_interrupted(&c->base)) {
+        pthread_mutex_unlock(&ts->lock);
+        return why_set(why, ERR_CANCELLED, DB_CANCELLED);
+    }
     if (is_new && backlog_defer(ts, c, key, now->ms)) {
         pthread_mutex_unlock(&ts->lock);
         return ERR_OK;
@@ -391,6 +399,11 @@ enum err table_take(struct transaction **out, struct transactions *ts,
         t->busy = true;
         *out = t;
     }
+    if (*out) {
+        (*out)->running = &c->base;
+        atomic_store_explicit(&c->base.tracking.transaction, (*out)->activity_id,
+                              memory_order_relaxed);
+    }
     pthread_mutex_unlock(&ts->lock);
     return e;
 }
@@ -413,6 +426,7 @@ enum err transactions_new(struct transactions **out, const struct transactions_o
     map_init(&ts->by_id, rand_entropy());
     list_init(&ts->open);
     list_init(&ts->over);
+    list_init(&ts->cancelled);
     list_init(&ts->owners);
     ts->privates = private_all_new(o->db, ts->o.max_memory);
     temp_store_init(&ts->temps, ts->privates, ts->o.max_memory / 4);
@@ -424,6 +438,7 @@ void transactions_free(struct transactions *ts)
     if (!ts) return;
     while (!list_empty(&ts->open)) table_forget(table_at(ts->open.next));
     while (!list_empty(&ts->over)) table_forget(table_at(ts->over.next));
+    while (!list_empty(&ts->cancelled)) table_forget(table_at(ts->cancelled.next));
     temp_store_fini(&ts->temps);
     private_all_free(ts->privates);
     map_fini(&ts->by_id);

@@ -66,6 +66,24 @@ bool transactions_refuse_lost_temp(struct transactions *ts, struct request_query
 bool transactions_keep_memory(const struct transactions *ts);
 void transactions_sweep(struct transactions *ts, const struct transactions_now *now);
 
+enum { TRANSACTION_SQL_MAX = 256 };
+
+struct transaction_view { /* texts are borrowed for the visit */
+    uint64_t id;          /* for the activity list; it does not reveal the token */
+    const char *user;
+    const char *sql; /* the start of its last statement; "" while it is active */
+    uint64_t elapsed_ms;
+    bool active, lease;
+};
+
+/* Visit the open transactions of user, or all if it is NULL, under a lock. */
+void transactions_visit(struct transactions *ts, const char *user,
+                        void (*visit)(void *arg, const struct transaction_view *t),
+                        void *arg);
+/* Interrupt its request and release its lease. The next sweep or request rolls it back.
+ * False: user has no such transaction. */
+bool transactions_cancel(struct transactions *ts, const char *user, uint64_t id);
+
 /* Add "transactions" to "store". */
 void transactions_status(struct transactions *ts, struct doc *store);
 

@@ -373,12 +373,16 @@ static void member_tell_expired(const struct member *m, struct request *c)
 static void member_expire(const struct member *m, struct request **list, uint64_t now_ms)
 {
     for (struct request **at = list, *c; (c = *at) != NULL;) {
-        if (c->wait_until_ms > now_ms) {
+        bool withdrawn = request_is_withdrawn(c);
+
+        if (c->wait_until_ms > now_ms && !withdrawn) {
             at = &c->next;
             continue;
         }
         *at = c->next;
-        if (c->verified)
+        if (withdrawn)
+            request_fail(c, ERR_CANCELLED, DB_CANCELLED);
+        else if (c->verified)
             c->verified(c, m->host, false);
         else
             member_tell_expired(m, c);
@@ -670,7 +674,8 @@ static void member_weed_queue(struct member *m, uint64_t now_ms)
     while ((c = *at) != NULL) {
         bool late = c->entry_type == COMMAND_QUERY && now_ms >= c->wait_until_ms;
 
-        if (!late && !atomic_load_explicit(&c->cancelled, memory_order_relaxed)) {
+        if (!late && !request_is_withdrawn(c) &&
+            !atomic_load_explicit(&c->cancelled, memory_order_relaxed)) {
             at = &c->next;
             continue;
         }
@@ -683,6 +688,8 @@ static void member_weed_queue(struct member *m, uint64_t now_ms)
         gone = c->next;
         if (atomic_load_explicit(&c->cancelled, memory_order_relaxed))
             request_fail(c, ERR_CANCELLED, "the client left");
+        else if (request_is_withdrawn(c))
+            request_fail(c, ERR_CANCELLED, DB_CANCELLED);
         else
             member_tell_expired(m, c);
     }

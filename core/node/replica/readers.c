@@ -20,6 +20,7 @@ enum {
     TAKE_MAX = 4,   /* jobs a thread takes at once when many wait */
     SPARE = 8,      /* threads above the maximum, for what comes first */
     LOST_LOOK_MS = 1000,
+    CANCELS_MS = 50, /* between two searches for cancelled jobs */
     JAMMED_MS = 250, /* the first job has waited so long: users take turns */
     TURN_MS = 10,    /* between two searches for one who has no thread */
     USERS = 251,     /* that are told apart in a round; others share their turn */
@@ -79,6 +80,7 @@ struct readers {
     unsigned serving;   /* of them, those that have not yet decided to end */
     uint64_t waits, waited_ns;
     uint64_t turn_ms;     /* of the latest search that readers_let_pass() made in vain */
+    uint64_t cancels_ms;  /* of the latest search for cancelled jobs */
     bool had_turn[USERS]; /* in this round, by who */
     uint64_t freed;       /* by reads since the latest readers_trim() */
     uint64_t moves;       /* of connections to another thread, since the last trim */
@@ -553,11 +555,34 @@ static bool readers_grow(struct readers *r, bool first)
     return r->opening > 0 || ((first || db_reader_fits(r->db)) && readers_spawn(r));
 }
 
+/* A cancelled job only has to report that, for which it may use a spare thread. */
+static void readers_expedite_cancelled(struct readers *r)
+{
+    struct queue *q = &r->jobs;
+
+    if (clock_coarse_ms() - r->cancels_ms < CANCELS_MS) return;
+    r->cancels_ms = clock_coarse_ms();
+    for (q->end = &q->first; *q->end;) {
+        struct reader_job *j = *q->end;
+
+        if (j->interrupted && atomic_load(j->interrupted)) {
+            *q->end = j->next;
+            q->n--;
+            j->kind = READER_FIRST;
+            readers_push(&r->own, j);
+            readers_wake_one(r);
+        } else {
+            q->end = &j->next;
+        }
+    }
+}
+
 static void readers_look(struct readers *r)
 {
     bool full = readers_is_full(r), stuck;
 
     readers_take_back(r);
+    readers_expedite_cancelled(r);
     if (r->idle == 0 && readers_waits(&r->own, 0, STARVED_MS))
         (void)readers_grow(r, true);
     if (readers_waits(&r->jobs, 0, STARVED_MS) && (full || r->idle == 0)) {

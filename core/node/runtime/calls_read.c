@@ -84,6 +84,10 @@ static void calls_read_now(struct reader_job *j, struct db_reader *r)
 
     /* What it has waited for may be gone by now: the node heals from an older snapshot. */
     if (calls_refuse_unsound(c->base.owner, &c->base)) return;
+    if (request_is_interrupted(&c->base)) {
+        request_fail(&c->base, ERR_CANCELLED, DB_CANCELLED);
+        return;
+    }
     if (!calls_view_query(&req, c, r)) return;
     if (c->base.sink) { /* else it was only about needs_index */
         c->base.sink->pace = SINK_WAITS;
@@ -347,7 +351,7 @@ static void calls_request_writes(struct node *n, struct request_query *c)
 /* Only the SQL decides, so the parameters, which may be millions, are not decoded. */
 static enum err calls_classify(struct request_query *c, struct db_reader *r, bool *reads)
 {
-    const struct db_stop stop = calls_stop_of(&c->base);
+    struct db_stop stop = calls_stop_of(&c->base);
     struct why *why = &c->base.why;
     Rqlite__QueryRequest options = *c->request;
     size_t n = options.n_statements;
@@ -366,6 +370,7 @@ static enum err calls_classify(struct request_query *c, struct db_reader *r, boo
     }
     req.stmts = stmts;
     req.n = n;
+    stop.interrupted = NULL; /* the read or write that follows reports a cancel */
     return db_reader_is_read_only(r, &req, &stop, reads, why);
 }
 

@@ -85,7 +85,10 @@ void node_propose(struct node *n, struct request_execute *c, uint8_t type)
     struct why why = {0};
 
     c->base.entry_type = type;
-    if (c->request->len > REQUEST_ENTRY_MAX)
+    request_set_stage(&c->base, STAGE_WRITING);
+    if (request_is_withdrawn(&c->base))
+        (void)why_set(&why, ERR_CANCELLED, DB_CANCELLED);
+    else if (c->request->len > REQUEST_ENTRY_MAX)
         (void)why_set(&why, ERR_TOO_BIG, "the request is too large for the Raft log");
     else if (type == COMMAND_EXECUTE && !c->looked_at)
         (void)!statements_refuse(c->request, &why);

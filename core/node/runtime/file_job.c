@@ -28,6 +28,7 @@ void file_job_submit(struct node *n, struct turns *t, struct request *c,
     c->job.kind = READER_FILE;
     c->job.run = run;
     c->job.refuse = refuse;
+    request_set_stage(c, STAGE_AWAITS_READER);
     if (turns_take(t, c)) readers_submit(n->readers, &c->job);
 }
 

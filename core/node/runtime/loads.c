@@ -49,6 +49,8 @@ static void loads_load_script(struct loading *l)
     enum err e = load_text_read(&text, &l->input, &l->request->options, &l->why);
 
     load_input_fini(&l->input);
+    if (!e && request_is_withdrawn(&l->request->base))
+        e = why_set(&l->why, ERR_CANCELLED, DB_CANCELLED);
     if (!e) loads_propose_script(l, text);
     load_text_free(text);
 }
@@ -145,7 +147,10 @@ static void loads_load_on_reader(struct reader_job *j, struct db_reader *r)
     struct loading l;
 
     load_log_init(&l, c);
-    enum err e = load_input_decompress(&l.input, &l.why);
+    request_set_stage(&c->base, STAGE_ON_READER);
+    enum err e = request_is_withdrawn(&c->base)
+                     ? why_set(&l.why, ERR_CANCELLED, DB_CANCELLED)
+                     : load_input_decompress(&l.input, &l.why);
     if (!e && c->script) loads_load_script(&l);
     if (!e && !c->script) loads_load_file(&l, r);
     load_input_fini(&l.input);
@@ -173,6 +178,7 @@ void node_restore(struct node *n, struct request *q)
     } else if (!atomic_load(&n->is_leader)) {
         calls_not_leader(n, &c->base);
     } else if (!calls_refuse_disowned(n, &c->base)) {
+        c->base.job.interrupted = &c->base.interrupted;
         file_job_submit(n, &n->loads, &c->base, loads_load_on_reader, loads_refuse_load);
     }
 }

@@ -130,6 +130,9 @@ void node_on_leader(struct node *n, void (*on_leader)(void *arg), void *arg);
  * The caller ends it with raft_config_fini(). */
 MUST_USE enum err node_members(struct node *n, struct raft_config *out);
 
+/* Any thread. Owned by the node. */
+struct transactions *node_transactions(struct node *n);
+
 /* Any thread: progress as this node knows it. */
 struct node_progress {
     uint64_t term, commit_index, applied_index, last_index, cluster_id, effect_hash;

@@ -118,6 +118,7 @@ static void transact_pass_write(void *host, struct request_execute *c)
     struct node *n = host;
 
     n->tx.proposed = true;
+    request_set_stage(&c->base, STAGE_WRITING);
     member_propose(n->member, c, c->base.entry_type, node_now_ms(n));
 }
 
@@ -181,4 +182,9 @@ enum err transact_open(struct node *n, struct why *why)
                                            .host = n};
 
     return transactions_new(&n->tx.all, &o, why);
+}
+
+struct transactions *node_transactions(struct node *n)
+{
+    return n->tx.all;
 }

@@ -34,7 +34,7 @@ def test_paths_methods_and_permissions_are_those_of_the_route_table():
     for path, methods, permissions in re.findall(r'\{"(/[^"]*)",\s*ROUTE_\w+,\s*([^,]+),\s*(AUTH_[^,]+),', table):
         for method in set(re.findall(r"ROUTE_(\w+)", methods.replace("ANY", "GET"))) - {"HEAD"}:
             routes[method, path] = re.findall(r"auth-([a-z-]+)", permissions.lower().replace("_", "-"))
-    assert {(method, path.rstrip("/")): o["x-permissions"] for (method, path), o in OPERATIONS.items()} == routes
+    assert {(method, path.removesuffix("{id}").rstrip("/")): o["x-permissions"] for (method, path), o in OPERATIONS.items()} == routes
 
 
 def test_parameters_are_those_of_the_parameter_table():
@@ -77,6 +77,9 @@ def test_every_operation_responds_as_described(node):
     call("GET", "/db/query?q=SELECT+*+FROM+t&blob_array")
     call("POST", "/db/query?associative&level=strong", ["SELECT *, NULL FROM t"])
     token = call("POST", "/db/request?tx", ["SELECT count(*) FROM t"]).json["tx"]
+    assert call("GET", "/db/activity").json["activity"]
+    call("DELETE", "/db/activity?tag=a", status=202)
+    call("DELETE", "/db/activity/{id}", status=404)
     call("POST", "/db/request?associative", [insert, "SELECT 1 WHERE 0"])
     call("POST", f"/db/request?tx={token}", [insert, "COMMIT"], 409)
     call("POST", "/db/sql", ["SELECT 1", "invalid"])

@@ -1,0 +1,218 @@
+/* SPDX-License-Identifier: MIT */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/base/utf8.h"
+#include "core/cluster/router/activity.h"
+#include "core/cluster/router/internal.h"
+#include "core/fsm/apply/statements.h"
+#include "core/fsm/transaction/transactions.h"
+
+enum { SQL_MAX = 1024, UTF8_MAX = 4, SHARD_ITEMS_MAX = 256, ID_DIGITS = 16 };
+
+struct listing {
+    struct request_activity *c;
+};
+
+/* An array's capacity is the next power of two. NULL when out of memory. */
+static void *activity_grow(struct arena *arena, void *pointers, size_t n)
+{
+    if (n & (n - 1)) return pointers;
+    void *larger = arena_calloc(arena, n ? 2 * n : 1, sizeof(void *));
+
+    if (larger && n) memcpy(larger, pointers, n * sizeof(void *));
+    return larger;
+}
+
+void activity_add(struct request_activity *c, const Rqlite__ActivityItem *item)
+{
+    Rqlite__ActivityItem **items = activity_grow(c->arena, c->out.items, c->out.n_items);
+
+    if (!items) return;
+    c->out.items = items;
+    items[c->out.n_items++] = arena_dup(c->arena, item, sizeof *item);
+}
+
+void activity_warn(struct request_activity *c, const char *text)
+{
+    char **warnings = activity_grow(c->arena, c->out.warnings, c->out.n_warnings);
+
+    if (!warnings) return;
+    c->out.warnings = warnings;
+    warnings[c->out.n_warnings++] = (char *)text;
+}
+
+/* --- SQL text ------------------------------------------------------------------------- */
+
+struct excerpt {
+    char text[SQL_MAX + UTF8_MAX];
+    size_t len;
+};
+
+static void activity_append(struct excerpt *e, const char *text, size_t len)
+{
+    if (len > sizeof e->text - e->len) len = sizeof e->text - e->len;
+    memcpy(e->text + e->len, text, len);
+    e->len += len;
+}
+
+/* False: the excerpt is full. */
+static bool activity_append_statement(void *excerpt, const char *sql, size_t len)
+{
+    struct excerpt *e = excerpt;
+
+    if (e->len > 0) activity_append(e, "; ", e->text[e->len - 1] == ';' ? 0 : 2);
+    activity_append(e, sql, len);
+    return e->len < sizeof e->text;
+}
+
+/* Whole characters within max bytes. Invalid bytes become '?'. */
+static char *activity_copy_text(struct arena *arena, const char *text, size_t len,
+                                size_t max)
+{
+    const uint8_t *from = (const uint8_t *)text;
+    char *copy = arena_calloc(arena, 1, (len < max ? len : max) + 1);
+
+    for (size_t at = 0; copy && at < len && at < max;) {
+        size_t n = utf8_len(from + at, from + len);
+
+        if (at + n > max) break;
+        memcpy(copy + at, n ? text + at : "?", n ? n : 1);
+        at += n ? n : 1;
+    }
+    return copy;
+}
+
+static char *activity_sql_of(struct arena *arena, const struct request *q)
+{
+    struct excerpt e = {0};
+
+    if (q->kind == REQUEST_LOAD)
+        return arena_printf(arena, "-- load of %" PRIu64 " bytes of SQL",
+                            ((const struct request_load *)q)->size);
+    if (q->kind == REQUEST_EXECUTE) {
+        statements_each_sql(q->tracking.packed, q->tracking.packed_len,
+                            activity_append_statement, &e);
+    } else {
+        const Rqlite__QueryRequest *m = ((const struct request_query *)q)->request;
+
+        for (size_t i = 0; i < m->n_statements; i++) {
+            const char *sql = m->statements[i]->sql;
+
+            if (!activity_append_statement(&e, sql, strnlen(sql, sizeof e.text))) break;
+        }
+    }
+    return activity_copy_text(arena, e.text, e.len, SQL_MAX);
+}
+
+/* --- listing -------------------------------------------------------------------------- */
+
+static char *activity_format_id(struct arena *arena, uint64_t id)
+{
+    return arena_printf(arena, "%016" PRIx64, id);
+}
+
+/* 0 if it is malformed. */
+static uint64_t activity_parse_id(const char *text)
+{
+    if (strspn(text, "0123456789abcdef") != ID_DIGITS || text[ID_DIGITS]) return 0;
+    return strtoull(text, NULL, 16);
+}
+
+static Rqlite__ActivityItem activity_item(const struct request_activity *c, uint64_t id,
+                                          const char *kind, const char *user)
+{
+    Rqlite__ActivityItem item = RQLITE__ACTIVITY_ITEM__INIT;
+
+    item.id = activity_format_id(c->arena, id);
+    item.kind = (char *)kind;
+    item.node = (char *)c->base.router->o.id;
+    item.state = (char *)"running";
+    if (user) item.user = arena_strdup(c->arena, user);
+    return item;
+}
+
+static const char *activity_kind_of(const struct request *q, enum request_stage stage)
+{
+    if (q->kind == REQUEST_TRANSACT) return "transaction";
+    if (q->kind == REQUEST_QUERY) return "read";
+    return q->kind == REQUEST_MIXED && stage < STAGE_AWAITS_LEASE ? "read" : "write";
+}
+
+static const char *activity_wait_of(enum request_stage stage)
+{
+    switch (stage) {
+    case STAGE_STARTING: return "log";
+    case STAGE_FORWARDED: return "leader";
+    case STAGE_AWAITS_READER: return "reader";
+    case STAGE_AWAITS_LEASE: return "lease";
+    default: return "";
+    }
+}
+
+static void activity_list_request(void *arg, const struct request *q)
+{
+    struct listing *l = arg;
+    struct arena *arena = l->c->arena;
+    enum request_stage stage = q->tracking.stage;
+    uint64_t transaction = q->tracking.transaction;
+    Rqlite__ActivityItem item =
+        activity_item(l->c, q->identity.id, activity_kind_of(q, stage),
+                      q->identity.owned ? q->user : NULL);
+
+    item.sql = activity_sql_of(arena, q);
+    item.elapsed_ms = clock_coarse_ms() - q->tracking.since_ms;
+    item.waiting_for = (char *)activity_wait_of(stage);
+    if (*item.waiting_for) item.state = (char *)"waiting";
+    if (transaction) item.transaction = activity_format_id(arena, transaction);
+    item.cancelled = request_is_interrupted(q);
+    item.forwarded = stage == STAGE_FORWARDED;
+    activity_add(l->c, &item);
+}
+
+static void activity_list_transaction(void *arg, const struct transaction_view *t)
+{
+    struct request_activity *c = arg;
+    Rqlite__ActivityItem item = activity_item(c, t->id, "transaction", t->user);
+
+    item.sql = activity_copy_text(c->arena, t->sql, strlen(t->sql),
+                                  TRANSACTION_SQL_MAX - UTF8_MAX);
+    item.elapsed_ms = t->elapsed_ms;
+    item.state = (char *)(t->active ? "active" : "idle");
+    item.lease = t->lease;
+    activity_add(c, &item);
+}
+
+void activity_list_local(struct request_activity *c)
+{
+    struct router *router = c->base.router;
+    const char *user = c->in.any_user ? NULL : c->in.user;
+    struct listing l = {.c = c};
+
+    if (!registry_visit(&router->registry, user, SHARD_ITEMS_MAX, activity_list_request,
+                        &l))
+        activity_warn(c, arena_printf(c->arena,
+                                      "node %s: only the oldest requests are listed",
+                                      router->o.id));
+    if (node_is_leader(router->node))
+        transactions_visit(node_transactions(router->node), user,
+                           activity_list_transaction, c);
+}
+
+/* --- cancelling ----------------------------------------------------------------------- */
+
+void activity_cancel_local(struct request_activity *c)
+{
+    struct router *router = c->base.router;
+    const char *user = c->in.any_user ? NULL : c->in.user;
+    uint64_t id = activity_parse_id(c->in.id);
+    enum registry_match match =
+        registry_cancel(&router->registry, user,
+                        *c->in.tag ? registry_tag_hash(c->in.tag, c->in.serial) : id);
+
+    c->out.forwarded = match == REGISTRY_FORWARDED;
+    c->out.cancelled =
+        match == REGISTRY_CANCELLED ||
+        (id && transactions_cancel(node_transactions(router->node), user, id));
+}
