@@ -329,6 +329,18 @@ static void queue_batch_put_back(struct queue *q, const struct list *from)
     }
 }
 
+/* A cancelled request, which is waiting again, fails instead of getting another turn. */
+static void queue_drop_cancelled(struct queue *q, struct entry *e)
+{
+    list_remove(&e->link);
+    q->n_waiting--;
+    q->bytes_waiting -= e->len;
+    list_push_back(&q->batch, &e->link);
+    q->n_batch++;
+    queue_batch_end(q, &q->failure);
+    queue_admit(q);
+}
+
 /* Nothing of it stays, so all have another turn: alone the one at which it has ended.  What is
  * done in vain stays in proportion, however many fail. */
 static void queue_trial_failed(struct queue *q)
@@ -342,6 +354,7 @@ static void queue_trial_failed(struct queue *q)
     e->alone = true;
     q->trial_max = q->n_batch / 2;
     queue_batch_put_back(q, q->batch.next);
+    if (strcmp(q->failure.text, DB_CANCELLED) == 0) queue_drop_cancelled(q, e);
 }
 
 /*

@@ -13,6 +13,7 @@ The other modes measure this build beside the machine's limits.
     make bench ARGS="--seconds 10 --mode memory"
     make bench ARGS="--mode changes" what keeping changes costs, and how soon a reader has them, see changes.py
     make bench ARGS="--mode big"     a database of 500 MB (--megabytes 2000) beside copying its file, see big.py
+    make bench ARGS="--mode cancel"  how soon a cancel takes effect, and what verdicts cost long writes
     make bench ARGS="--mode run"     Django and Python's sqlite3 under rqlite-run, beside PostgreSQL and a file
 
 Nothing is asserted: machines are noisy, so look at the ratios.  The load comes from
@@ -31,6 +32,7 @@ import tempfile
 import time
 
 import big
+import cancel
 import changes
 import grpc_server
 import hot_row
@@ -289,7 +291,7 @@ def main():
     ap.add_argument("--seconds", type=float, help="length of one run (default 4; in the comparison 5, and rounded up)")
     ap.add_argument("--only", default="", help="workloads of the comparison, separated by commas, with * as a wildcard: "
                     + ", ".join(compare.WORKLOADS) + ". Any other word selects workloads of --mode all")
-    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "stats", "run", "all", "compare"],
+    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "cancel", "stats", "run", "all", "compare"],
                     help="all is the first four")
     ap.add_argument("--megabytes", type=int, default=500, help="size of the database of --mode big")
     ap.add_argument("--where", choices=["disk", "memory", "both"], default="both", help="its nodes keep it there")
@@ -315,6 +317,8 @@ def main():
                 changes.run_changes(sys.modules[__name__], base, opts, report)
             elif mode == "scans":
                 scans.run_scans(sys.modules[__name__], base, opts, report)
+            elif mode == "cancel":
+                cancel.run_cancel(base, report)
             elif mode == "stats":
                 statement_stats.run_stats(base, opts, report)
             elif mode == "run":

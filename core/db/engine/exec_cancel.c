@@ -45,6 +45,9 @@ static void exec_undo_cancelled(struct run *r, const struct db_prep *p,
     struct db_counted counters = before->counters;
     int rc = exec_in_own_transaction(r) ? dbconn_exec(r->c, "ROLLBACK") : SQLITE_OK;
 
+    /* SQLite resets this only if the statement has started. */
+    if (rc == SQLITE_OK && r->defers)
+        rc = dbconn_exec(r->c, "PRAGMA defer_foreign_keys=0");
     if (rc != SQLITE_OK) exec_set_fatal(r, rc, "undo a cancelled statement");
     if (p->flags & PREP_DML) counters.changes = 0;
     counters_back(r->c, counters);

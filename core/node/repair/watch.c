@@ -130,7 +130,8 @@ void watch_entry(struct watch *w, bool disk_waits, uint64_t now_ms)
                 "all writes wait for entry %" PRIu64
                 ", which has been running for %" PRIu64
                 " s: %s. It ends when it has taken the steps that its db_timeout or "
-                "-db-max-write-time allows; should it not, this process will start anew",
+                "-db-max-write-time allows; should it not, this process will start anew. "
+                "To cancel it, see /db/activity",
                 at, took_ms / 1000, w->what);
 }
 

@@ -358,10 +358,14 @@ static void member_tell_expired(const struct member *m, struct request *c)
                       "to have it",
                       c->wait_index);
     } else if (c->wait_index) {
-        (void)why_set(&c->why, ERR_TIMEOUT,
-                      "index %" PRIu64 ": timeout waiting for fsm: what comes before it "
-                      "in the log is still being carried out (see /readyz)",
-                      c->wait_index);
+        (void)why_set(
+            &c->why, ERR_TIMEOUT,
+            "index %" PRIu64 ": timeout waiting for fsm: what comes before it "
+            "in the log is still being carried out (see /readyz)%s",
+            c->wait_index,
+            atomic_load(&m->verdicts->holds)
+                ? "; the read waited behind a long write, which /db/activity lists"
+                : "");
     } else {
         metrics_add(m->metrics, METRIC_store_num_verify_leader_failed, 1);
         (void)why_set(&c->why, ERR_TIMEOUT,
@@ -686,6 +690,8 @@ static void member_weed_queue(struct member *m, uint64_t now_ms)
     m->queue_end = at;
     while ((c = gone) != NULL) {
         gone = c->next;
+        /* A read was kept out of the log by the entries being applied, not by the quorum. */
+        if (m->apply_to > m->applied) c->wait_index = m->apply_to;
         if (atomic_load_explicit(&c->cancelled, memory_order_relaxed))
             request_fail(c, ERR_CANCELLED, "the client left");
         else if (request_is_withdrawn(c))

@@ -1,0 +1,230 @@
+"""Cancelling writes that are already in the log (docs/internals/cancellation.md). SEED varies the random test."""
+import os
+import random
+import signal
+
+import pytest
+
+from activity import CANCELLED, background
+from conftest import wait_until
+from followers import Copy, Stream
+from test_cluster import write_peers
+from test_history import Backup
+
+SEED = int(os.environ.get("SEED") or 1)
+TABLE = "CREATE TABLE t(k INTEGER PRIMARY KEY, v)"
+ROWS = "SELECT * FROM t"
+pytestmark = pytest.mark.usefixtures("brisk")
+
+
+def series(n):
+    return f"WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT {n}) "
+
+
+def insert(value, length=1):
+    """Inserts three rows at most, however long it runs."""
+    return series(length) + f"INSERT INTO t(v) SELECT '{value}' FROM n WHERE i <= 3"
+
+
+ENDLESS = insert("endless", -1)
+
+
+def running(node, text="endless"):
+    def find():
+        activity = node.get("/db/activity?timeout=300ms").json["activity"]
+        return next((a["id"] for a in activity if text in a["sql"] and a["state"] == "running" and a["elapsed"] > 0.1), None)
+    return wait_until(find, "the running write")
+
+
+def cancel(node, text="endless"):
+    wait_until(lambda: node.ask("DELETE", "/db/activity/" + running(node, text)).status == 202, "a cancel")
+
+
+def errors(response):
+    return [r.get("error") for r in response.results]
+
+
+def values(node):
+    return [v for _, v in node.query(ROWS)]
+
+
+def wait_applying(node, index):
+    wait_until(lambda: node.get("/status").json["store"]["raft"]["commit_index"] >= index, "the entry on " + node.id)
+
+
+def test_only_statements_before_the_cancelled_one_stay(node):
+    node.start().execute(TABLE)
+    statements = [insert("before"), ENDLESS, insert("after")]
+    for path, body, expected, stays in [
+            ("/db/execute", statements, [None, CANCELLED, CANCELLED], ["before"]),
+            ("/db/request?transaction", statements, [None, CANCELLED], []),
+            ("/db/execute", ["BEGIN", *statements, "COMMIT"], [None, None, CANCELLED], []),
+            ("/db/load", ";".join(statements).encode(), [CANCELLED], ["before"]),
+            ("/db/load?transaction", ";".join(statements).encode(), [CANCELLED], [])]:
+        response = background(node.post, path, body)
+        cancel(node)
+        assert errors(response()) == expected, path
+        assert values(node) == stays, path
+        node.execute("DELETE FROM t")
+
+
+def test_a_request_of_many_short_statements_stops_between_two(node):
+    node.start().execute(TABLE)
+    response = background(node.post, "/db/execute", [insert("short", 50000)] * 5000)
+    cancel(node, "short")
+    found = errors(response())
+    done = found.index(CANCELLED)
+    assert found == [None] * done + [CANCELLED] * (5000 - done)
+    assert len(values(node)) == 3 * done
+
+
+def test_a_short_write_needs_no_verdict_and_a_long_one_needs_one(node):
+    node.start().execute(TABLE)
+    first, second, third = (node.post("/db/execute?raft_index", [insert("x", n)]).json["raft_index"] for n in (1, 2000000, 1))
+    assert (second - first, third - second) == (1, 2)
+
+
+def test_a_retry_returns_the_cancellation_also_after_a_crash(node):
+    node.start().execute(TABLE)
+    def send():
+        body = [insert("before"), series(-1) + "SELECT 'endless', zeroblob(1000) FROM n WHERE i < 100"]
+        return errors(node.post("/db/request", body, headers={"Idempotency-Key": "k"}))
+    response = background(send)
+    cancel(node)
+    assert response() == send() == [None, CANCELLED]
+    node.kill()
+    node.start()
+    assert send() == [None, CANCELLED]
+    assert values(node) == ["before"]
+
+
+def test_a_cancelled_commit_is_rolled_back_and_is_no_conflict(node):
+    node.start().execute(TABLE)
+    tx = node.post("/db/request?tx", [insert("first")]).json["tx"]
+    response = background(node.post, "/db/request?tx=" + tx, [ENDLESS, "COMMIT"])
+    cancel(node)
+    assert errors(response()) == [CANCELLED]
+    assert values(node) == []
+
+
+@pytest.mark.parametrize("options", ["", "&transaction"])
+def test_other_queued_writes_survive_a_cancel(node, options):
+    node.start("-write-queue-timeout", "1m", "-write-queue-batch-size", "3").execute(TABLE)
+    for sql in insert("before"), ENDLESS, insert("after"):
+        assert node.post("/db/execute?queue" + options, [sql]).status == 200
+    cancel(node)
+    node.wait_rows("SELECT v FROM t", [["before"], ["after"]])
+
+
+def test_a_read_behind_a_long_write_names_it(node):
+    node.start().execute(TABLE)
+    background(node.post, "/db/execute", [ENDLESS])
+    running(node)
+    for level in ["linearizable", "strong"] * 3:  # the later ones cannot even enter the log
+        text = node.post(f"/db/query?level={level}&linearizable_timeout=200ms", [ROWS]).text
+        assert "long write" in text and "majority" not in text
+    cancel(node)
+
+
+@pytest.mark.parametrize("end", ["kill", "stop"])
+def test_a_write_is_cancellable_after_a_restart(node, end):
+    node.start().execute(TABLE, insert("before"))
+    background(node.post, "/db/execute", [ENDLESS])
+    running(node)
+    getattr(node, end)()
+    node.launch()
+    wait_until(lambda: is_listening(node), "the HTTP port")
+    cancel(node)
+    node.write(insert("after"))
+    assert values(node) == ["before", "after"]
+
+
+def is_listening(node):
+    try:
+        return node.get("/db/activity").status == 200
+    except OSError:
+        return False
+
+
+def test_recovery_by_hand_obeys_verdicts_and_cancels_an_undecided_write(node):
+    node.start().execute(TABLE, insert("long", 400000))
+    background(node.post, "/db/execute", [insert("before"), ENDLESS])
+    running(node)
+    node.kill()
+    write_peers(node, (node.id, f"127.0.0.1:{node.raft}", {}))
+    node.start()
+    assert values(node) == ["long"] * 3 + ["before"]
+    assert "has no outcome in this log" in node.log()
+
+
+def test_a_new_leader_cancels_an_inherited_write(cluster):
+    old = cluster.start(3).leader()
+    old.write(TABLE)
+    background(old.post, "/db/execute", [ENDLESS])
+    running(old)
+    old.kill()
+    cancel(cluster.follower())
+    cluster.leader().write(insert("after"))
+    old.start()
+    assert cluster.wait_same(ROWS) == [[1, "after"]]
+
+
+def test_a_follower_whose_verdict_was_compacted_takes_a_snapshot(cluster):
+    leader, follower = cluster.start(3).leader(), cluster.follower()
+    index = leader.post("/db/execute?raft_index", [TABLE]).json["raft_index"]
+    background(leader.post, "/db/execute", [ENDLESS])
+    wait_applying(follower, index + 1)
+    follower.process.send_signal(signal.SIGSTOP)
+    leader.kill()  # so that no verdict waits in the follower's socket
+    leader.launch()
+    wait_until(lambda: is_listening(leader), "the HTTP port")
+    cancel(leader)
+    for node in set(cluster.nodes) - {follower}:
+        for _ in range(3):
+            node.write(insert("after"))
+        node.wait_rows(ROWS, node.query(ROWS))
+        assert node.post("/snapshot?trailing_logs=1").status == 200
+    follower.process.send_signal(signal.SIGCONT)
+    assert [v for _, v in cluster.wait_same(ROWS)] == ["after"] * 6
+
+
+def test_random_cancels_leave_equal_contents_everywhere(cluster, directory):
+    print("SEED =", SEED)
+    dice, backup = random.Random(SEED), Backup(directory)
+    cluster.start(3, *backup.flags, "-raft-timeout", "5s", "-raft-election-timeout", "5s", "-raft-leader-lease-timeout", "5s")
+    cluster[1].write(TABLE)
+    wait_until(backup.links, "the first upload")
+    expected, moments, copy = [], [], Copy()
+    with Stream(cluster[3], "snapshot") as stream:
+        copy.take_rows(stream)
+        for i in range(8):
+            lengths = [dice.choice([3, 300000]) for _ in range(3)]
+            lengths[dice.randrange(3)] = -1 if i % 4 else 600000
+            atomic = dice.random() < 0.3
+            response = background(dice.choice(cluster.nodes).post, "/db/execute?raft_index" + "&transaction" * atomic,
+                                  [insert(f"w{i}.{k}", n) + dice.choice(["", " RETURNING k"]) for k, n in enumerate(lengths)])
+            if -1 in lengths:
+                cancel(dice.choice(cluster.nodes), f"w{i}.")
+            found = errors(response())
+            assert set(found) <= {None, CANCELLED} and (CANCELLED in found) == (-1 in lengths)
+            if not (atomic and CANCELLED in found):
+                expected += [f"w{i}.{k}" for k, error in enumerate(found) if not error for _ in range(3)]
+            moments.append((response().json.get("raft_index"), dict(enumerate(expected, 1))))
+        last = cluster[1].post("/db/execute?raft_index", [insert("last")]).json["raft_index"]
+        for message in stream.until(last):
+            copy.apply(message.data)
+    rows = cluster.wait_same(ROWS)
+    assert [v for _, v in rows] == [*expected, "last"]
+    copy.check(cluster[3])
+
+    wait_until(lambda: any(link.end >= last for link in backup.links("log")), "an upload")
+    for index, contents in moments[1::2]:  # each ends at an entry, before its verdict
+        assert backup.restore("-until", index) == contents
+    for node in cluster.nodes:
+        assert "other data" not in node.log()
+        node.kill()
+    for node in cluster.nodes:
+        node.launch()
+    for node in cluster.nodes:
+        node.wait_ready()
+        node.wait_rows(ROWS, rows)

@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: MIT */
+/* Replicas hold the same statements, and a STOP leaves the same state whenever it arrives [E9]. */
+#include "core/base/conn_settings.h"
+#include "core/db/engine/internal.h"
+#include "core/fsm/apply/recorder.h"
+#include "tests/unit/db/engine/mix.h"
+
+#define SERIES(n) "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT " #n ") "
+
+enum arrival { WHILE_RUNNING, WHEN_FINISHED, BEFORE_START };
+enum { REPLICAS = 6, STATEMENTS = 6, VERDICTS_MAX = 64 };
+
+struct replica {
+    struct fixture f;
+    struct verdict_table table;
+    struct recorder recorder;
+    enum arrival arrival;
+    size_t n_read;
+};
+
+static struct replica replicas[REPLICAS]; /* the first one leads */
+static struct verdict verdicts[VERDICTS_MAX];
+static size_t n_verdicts, n_stops;
+static struct rand dice;
+
+static const char *const long_statements[] = {
+    SERIES(300) "INSERT INTO r(v) SELECT i FROM n RETURNING id, zeroblob(300)",
+    SERIES(200) "INSERT OR FAIL INTO s SELECT 1000 + i % 150, i FROM n",
+    SERIES(50) "INSERT INTO ft SELECT 'some words ' || i FROM n",
+    SERIES(500) "SELECT i, zeroblob(200) FROM n",
+    "CREATE TABLE copy AS " SERIES(300) "SELECT * FROM n",
+    "CREATE TEMP TABLE scratch AS " SERIES(300) "SELECT * FROM n",
+    "ALTER TABLE copy ADD COLUMN j DEFAULT 1 CHECK (j > 0)",
+    "CREATE INDEX copy_i ON copy(i)",
+    "UPDATE copy SET i = i + changes()",
+    "DROP TABLE copy",
+    "DELETE FROM r WHERE id % 8",
+    "REINDEX"};
+
+static void read_verdict(struct replica *r)
+{
+    assert_int_equal(verdict_table_record(&r->table, 0, verdicts[r->n_read++]), ERR_OK);
+}
+
+static void on_hold(void *arg)
+{
+    struct replica *r = arg;
+    struct held_statement h;
+
+    (void)verdict_table_look(&r->table, &h, NULL);
+    if (!verdict_table_is_pending(&r->table) ||
+        (r->arrival == WHEN_FINISHED && !h.finished))
+        return;
+    if (r == replicas) {
+        uint32_t delay = (uint32_t)rand_below(&dice, 5);
+
+        verdicts[n_verdicts++] =
+            (struct verdict){h.index, h.statement, delay < 2 ? h.statement + delay : 0};
+        n_stops += delay < 2;
+    }
+    if (r->n_read == n_verdicts || verdicts[r->n_read].statement != h.statement)
+        fail_msg("replica %td alone holds %s", r - replicas, h.sql);
+    read_verdict(r);
+}
+
+static void apply(struct replica *r, const struct db_request *req)
+{
+    struct why why = {0};
+
+    r->n_read = 0;
+    while (r->arrival == BEFORE_START && r->n_read < n_verdicts) read_verdict(r);
+    r->f.ctx.seed = ++r->f.ctx.index;
+    fixture_clear(&r->f);
+    recorder_fini(&r->recorder);
+    recorder_init(&r->recorder, &r->f.sink.base);
+    if (db_apply(r->f.db, &r->f.ctx, req, &r->recorder.sink, &why))
+        fail_msg("%s", why.text);
+    verdict_table_release(&r->table);
+    assert_text(fixture_text(&r->f), fixture_text(&replicas->f));
+    assert_int_equal(r->n_read, n_verdicts);
+}
+
+static void assert_same_state(struct replica *a, struct replica *b)
+{
+    const struct buf *x = &a->recorder.kept.out, *y = &b->recorder.kept.out;
+
+    assert_int_equal(db_effect_hash(a->f.db, NULL), db_effect_hash(b->f.db, NULL));
+    assert_int_equal(db_changed_index(a->f.db), db_changed_index(b->f.db));
+    assert_int_equal(a->recorder.too_large, b->recorder.too_large);
+    assert_int_equal(x->len, y->len);
+    if (x->len > 0) assert_memory_equal(x->data, y->data, x->len);
+}
+
+static void apply_random_request(void)
+{
+    enum { LONG = sizeof long_statements / sizeof *long_statements };
+    struct db_stmt stmts[STATEMENTS];
+    struct db_request req = {.stmts = stmts,
+                             .n = random_stmts(&dice, stmts, STATEMENTS, false)};
+    const char *sql = long_statements[rand_below(&dice, LONG)];
+    char script[2000] = "";
+
+    if (rand_below(&dice, 2))
+        stmts[rand_below(&dice, req.n)] =
+            (struct db_stmt){.sql = sql, .sql_len = strlen(sql)};
+    req.transaction = rand_below(&dice, 4) == 0;
+    req.rows = rand_below(&dice, 2);
+    req.noparse = rand_below(&dice, 8) == 0;
+    if (rand_below(&dice, 4) == 0) req.conn_settings = CONN_SETTINGS_NEW | CONN_STATEFUL;
+    if (rand_below(&dice, 8) == 0) {
+        for (size_t i = 0; i < req.n; i++) strcat(strcat(script, stmts[i].sql), "\n;");
+        stmts[0] = (struct db_stmt){.sql = script, .sql_len = strlen(script)};
+        req = (struct db_request){.stmts = stmts, .n = 1, .script = true};
+    }
+    n_verdicts = 0;
+    for (struct replica *r = replicas; r < replicas + REPLICAS; r++) {
+        apply(r, &req);
+        assert_same_state(r, replicas);
+        if (rand_below(&dice, 3) == 0) assert_int_equal(db_commit(r->f.db, NULL), ERR_OK);
+    }
+}
+
+static void run_seed(uint64_t seed)
+{
+    print_message("DB_SEED=%" PRIu64 "\n", seed);
+    rand_init(&dice, seed);
+    for (size_t i = 0; i < REPLICAS; i++) {
+        struct replica *r = &replicas[i];
+
+        fixture_open(&r->f, false, seed % 2);
+        setup_mix(&r->f);
+        r->arrival = (enum arrival)(i % 3);
+        r->f.db->never_share = i % 2;
+        r->f.ctx.max_steps = DB_MAX_STEPS;
+        r->f.ctx.verdicts = &r->table;
+        verdict_table_init(&r->table, 0);
+        r->table.gate_steps = 200u << seed % 6;
+        r->table.on_hold = on_hold;
+        r->table.arg = r;
+        recorder_init(&r->recorder, NULL);
+    }
+    for (int i = 0; i < 150; i++) apply_random_request();
+    for (struct replica *r = replicas; r < replicas + REPLICAS; r++) {
+        assert_int_equal(db_commit(r->f.db, NULL), ERR_OK);
+        assert_int_equal(db_effect_contents(r->f.db), SQLITE_OK);
+        assert_int_equal(r->f.db->effect.entry, replicas->f.db->effect.entry);
+        assert_int_equal(db_bytes(r->f.db), db_bytes(replicas->f.db));
+        assert_text(query(&r->f, "PRAGMA integrity_check", NULL),
+                    "(integrity_check) ['ok']");
+    }
+    for (struct replica *r = replicas; r < replicas + REPLICAS; r++) {
+        recorder_fini(&r->recorder);
+        fixture_close(&r->f);
+        verdict_table_fini(&r->table);
+    }
+}
+
+static void a_stop_has_one_effect_whenever_it_arrives(void **state)
+{
+    const char *first = getenv("DB_SEED"), *count = getenv("DB_SEEDS");
+    uint64_t seed = first ? strtoull(first, NULL, 0) : 1;
+
+    (void)state;
+    for (uint64_t n = count ? strtoull(count, NULL, 0) : 6; n > 0; n--) run_seed(seed++);
+    assert_true(n_stops > 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_stop_has_one_effect_whenever_it_arrives)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
