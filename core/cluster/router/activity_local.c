@@ -3,16 +3,20 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/sip.h"
 #include "core/base/utf8.h"
 #include "core/cluster/router/activity.h"
 #include "core/cluster/router/internal.h"
 #include "core/fsm/apply/statements.h"
 #include "core/fsm/transaction/transactions.h"
+#include "core/node/runtime/verdicts.h"
 
 enum { SQL_MAX = 1024, UTF8_MAX = 4, SHARD_ITEMS_MAX = 256, ID_DIGITS = 16 };
 
 struct listing {
     struct request_activity *c;
+    struct long_write write;
+    bool has_write, write_listed;
 };
 
 /* An array's capacity is the next power of two. NULL when out of memory. */
@@ -151,6 +155,12 @@ static const char *activity_wait_of(enum request_stage stage)
     }
 }
 
+/* It may have been cut inside a character. */
+static char *activity_sql_of_write(struct arena *arena, const struct long_write *w)
+{
+    return activity_copy_text(arena, w->sql, strlen(w->sql), sizeof w->sql - UTF8_MAX);
+}
+
 static void activity_list_request(void *arg, const struct request *q)
 {
     struct listing *l = arg;
@@ -164,6 +174,13 @@ static void activity_list_request(void *arg, const struct request *q)
     item.sql = activity_sql_of(arena, q);
     item.elapsed_ms = clock_coarse_ms() - q->tracking.since_ms;
     item.waiting_for = (char *)activity_wait_of(stage);
+    if (l->has_write && stage == STAGE_WRITING) {
+        l->write_listed |= l->write.request == q;
+        if (l->write.request != q)
+            item.waiting_for = (char *)"log";
+        else if (*l->write.sql)
+            item.sql = activity_sql_of_write(arena, &l->write);
+    }
     if (*item.waiting_for) item.state = (char *)"waiting";
     if (transaction) item.transaction = activity_format_id(arena, transaction);
     item.cancelled = request_is_interrupted(q);
@@ -184,23 +201,61 @@ static void activity_list_transaction(void *arg, const struct transaction_view *
     activity_add(c, &item);
 }
 
+/* A long write has no request after an election or a restart. Its ID is equal on all nodes. */
+static uint64_t activity_id_of_write(const struct long_write *w)
+{
+    return sip_hash(w->index, "write", strlen("write")) | 1;
+}
+
+static bool activity_owns_write(const struct long_write *w, const char *user)
+{
+    return !user || (!w->request && *user && strcmp(w->user, user) == 0);
+}
+
+static void activity_list_write(struct request_activity *c, const struct long_write *w)
+{
+    Rqlite__ActivityItem item =
+        activity_item(c, activity_id_of_write(w), "write", w->user);
+
+    item.sql = activity_sql_of_write(c->arena, w);
+    item.elapsed_ms = w->elapsed_ms;
+    activity_add(c, &item);
+}
+
+/* Followers apply the same write, but leave it to their leader. */
+static bool activity_find_write(struct node *n, struct long_write *out)
+{
+    return (node_is_leader(n) || !node_has_leader(n)) && verdicts_running(n, out);
+}
+
 void activity_list_local(struct request_activity *c)
 {
     struct router *router = c->base.router;
     const char *user = c->in.any_user ? NULL : c->in.user;
     struct listing l = {.c = c};
 
+    l.has_write = activity_find_write(router->node, &l.write);
     if (!registry_visit(&router->registry, user, SHARD_ITEMS_MAX, activity_list_request,
                         &l))
         activity_warn(c, arena_printf(c->arena,
                                       "node %s: only the oldest requests are listed",
                                       router->o.id));
+    if (l.has_write && !l.write_listed && activity_owns_write(&l.write, user))
+        activity_list_write(c, &l.write);
     if (node_is_leader(router->node))
         transactions_visit(node_transactions(router->node), user,
                            activity_list_transaction, c);
 }
 
 /* --- cancelling ----------------------------------------------------------------------- */
+
+static bool activity_cancel_write(struct node *n, const char *user, uint64_t id)
+{
+    struct long_write w;
+
+    return activity_find_write(n, &w) && activity_id_of_write(&w) == id &&
+           activity_owns_write(&w, user) && verdicts_cancel(n, w.index);
+}
 
 void activity_cancel_local(struct request_activity *c)
 {
@@ -213,6 +268,6 @@ void activity_cancel_local(struct request_activity *c)
 
     c->out.forwarded = match == REGISTRY_FORWARDED;
     c->out.cancelled =
-        match == REGISTRY_CANCELLED ||
+        match == REGISTRY_CANCELLED || activity_cancel_write(router->node, user, id) ||
         (id && transactions_cancel(node_transactions(router->node), user, id));
 }
