@@ -5,6 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 import pytest
+from activity import ENDLESS, background
 from conftest import wait_until
 from stock_stubs import Client, failure, numbers, pb, request
 
@@ -172,3 +173,15 @@ def test_quorum_loss_distinguishes_unknown_from_not_executed(cluster):
     cluster[2].kill()
     assert failure(lambda: client.execute("CREATE TABLE a(v)")) == ("UNKNOWN", "OUTCOME_UNKNOWN")
     assert failure(lambda: client.execute("CREATE TABLE b(v)")) == ("UNAVAILABLE", "NOT_EXECUTED")
+
+
+def test_call_is_listed_and_cancelled_by_id_or_tag(client):
+    for tag in "", "mine":
+        reply = background(client.query, ENDLESS, tag=tag)
+        item, = wait_until(lambda: [i for i in client.db.Activity(pb.ActivityRequest()).activity if i.state == "running"], "the read")
+        assert (item.kind, item.sql, item.node) == ("read", ENDLESS, "1")
+        client.db.Cancel(pb.CancelRequest(tag=tag, id="" if tag else item.id))
+        assert reply().codes == [INTERRUPT]
+    for fields, code in ({"id": "0" * 16}, "NOT_FOUND"), ({}, "INVALID_ARGUMENT"), ({"id": "a", "tag": "b"}, "INVALID_ARGUMENT"):
+        with pytest.raises(grpc.RpcError, match=code):
+            client.db.Cancel(pb.CancelRequest(**fields))

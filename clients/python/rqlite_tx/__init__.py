@@ -25,6 +25,7 @@ from . import values
 from .values import register_converter  # instead of pyrqlite's
 
 _REPEATS = 9
+_CANCEL_SECONDS = 5
 _SQLITE_CONSTRAINT = 19
 _JSON = {"Content-Type": "application/json"}
 _TOKEN = re.compile(r"%s|(%s|\w+|[(),])" % (values.COMMENT.pattern, values.QUOTED), re.S)
@@ -277,6 +278,7 @@ class Connection(connections.Connection):
     _stale = None  # a value of _remote whose counters a write may have changed
     _failure = None  # why the transaction cannot go on
     _repeat_uri = None  # for repeating the current request, if that is safe
+    _tag = None  # of the request in progress
     _isolation_level = ""
     _implicit_commit = True
     _provisional = False  # a transaction is open where sqlite3 would have none: no BEGIN, SAVEPOINT or DML so far
@@ -399,6 +401,20 @@ class Connection(connections.Connection):
                 self._post(b"[]", ["close"])
         super().close()
 
+    def interrupt(self) -> None:
+        """Cancel the running statement, from any thread. Unless it finishes first, it raises OperationalError."""
+        if not (tag := self._tag):
+            return
+        with contextlib.closing(self._init_connection()) as connection:
+            connection.timeout = _CANCEL_SECONDS
+            try:
+                connection.request("DELETE", "/db/activity?tag=" + tag, headers=self._headers)
+                status = connection.getresponse().status
+            except (OSError, http.client.HTTPException) as e:
+                raise OperationalError("the statement may still be running: %s" % e) from e
+        if status != 202:
+            raise OperationalError("the statement may still be running: HTTP %d" % status)
+
     def ping(self, reconnect=True):
         """Opens no transaction, and does not disturb one."""
         self._ask("GET", "/db/query?q=SELECT+1", None, {})
@@ -444,14 +460,20 @@ class Connection(connections.Connection):
             flags.append("abort")
         if self.busy_timeout is not None:
             query += "busy_timeout=%dms&" % max(0, self.busy_timeout * 1000)
+        self._tag = secrets.token_hex(12)
+        query += "tag=%s&" % self._tag
         uri = "/db/request?%sexact&blob_array&tx=-&connection=%s&connection_options=" % (query, state or self._remote["state"])
         self._repeat_uri = uri + ",".join([*flags, "retry"]) if self._open_on_server() else None
         # The flag retry requires a key. In a transaction, it is the state that identifies a repeated request.
         key = {"Idempotency-Key": secrets.token_hex(16), "Idempotency-Serial": "1"} if self._repeat_uri or state else {}
         try:
             answer = self._ask("POST", uri + ",".join(flags), body, {**_JSON, **key})
+        except KeyboardInterrupt:
+            with contextlib.suppress(OperationalError):
+                self.interrupt()
+            raise
         finally:
-            self._repeat_uri = None
+            self._repeat_uri = self._tag = None
         if "connection" not in answer:
             raise _Ended(_TOO_OLD)
         return answer

@@ -100,6 +100,7 @@ class BaseConnection:
 
     async def _transact_once(self, work: Callable[[], Awaitable[T]], begin: str) -> T:
         async with self._transport:
+            self._remote.interrupted = False
             await self._session.execute(_sql.scan(begin))
         try:
             result = await work()
@@ -166,6 +167,7 @@ class BaseCursor:
         if not transport.try_lock():
             await transport.lock.acquire()
         try:
+            connection._remote.interrupted = False
             reply = await connection._session.execute(statement, request, self.stream)
             counters = connection._remote.connection
         finally:
@@ -190,15 +192,18 @@ class BaseCursor:
         if self.connection._session.uses_functions(statement):
             requests = [_values.bind(statement, row) for row in rows]
             async with self.connection._transport:
+                self.connection._remote.interrupted = False
                 self.rowcount = await self.connection._session.execute_rows(statement, requests)
             return
         encoded = _values.encode_rows(statement, rows)
         async with self.connection._transport:
+            self.connection._remote.interrupted = False
             self.rowcount = await self.connection._session.execute_many(statement, encoded) if encoded else 0
 
     async def _executescript(self, script: str) -> None:
         self._reset()
         async with self.connection._transport:
+            self.connection._remote.interrupted = False
             await self.connection._session.execute_script(script)
 
     def _decode(self, wanted: int) -> Reply | None:
@@ -224,6 +229,7 @@ class BaseCursor:
     async def _fill(self, wanted: int) -> None:
         while reply := self._decode(wanted):
             async with self.connection._transport:
+                self.connection._remote.awaited = reply.serial
                 await reply.read_ahead(1)
 
     def _pop(self) -> Any:

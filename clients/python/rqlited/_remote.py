@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import os
 import secrets
 import sqlite3
 from contextlib import suppress
@@ -46,6 +47,10 @@ class Remote:
         self._detach = False  # the state still names a transaction that has ended
         self._unfinished: Reply | None = None
         self._pid, self._id, self._serial = transport.pid, secrets.token_urlsafe(16), 0
+        #: The serial of the call that was last waited for.
+        self.awaited = 0
+        #: interrupt() was called during the current operation, which may take several calls.
+        self.interrupted = False
         self.configure()
 
     def configure(self) -> None:
@@ -97,6 +102,7 @@ class Remote:
         if self._pid != self.transport.pid:
             self._leave_parent()
         if reply := self._unfinished:
+            self.awaited = reply.serial
             await reply.read_ahead(_READ_AHEAD_MESSAGES if reply.stateless else math.inf)
             self._unfinished = None
             if reply.stateless:
@@ -131,6 +137,7 @@ class Remote:
         if self._lost:
             raise errors.TransactionConflict("the transaction was aborted; call rollback() and retry it")
         begin, encoded = self._begin, self._complete(request)
+        self.awaited = self._serial
         if begin:
             encoded = _encode.cached_statement(begin) + encoded
         replies: list[Reply] = []
@@ -144,13 +151,16 @@ class Remote:
             self._after_failure(error, [r.connection for r in replies if r.connection is not None])
             if commits and request != _COMMIT and _may_have_run(error) and not (replies and replies[-1].connection):
                 self._stale = True
+            if commits and isinstance(error, KeyboardInterrupt):  # anything else has ended with its stream
+                with suppress(sqlite3.OperationalError):
+                    await self.interrupt(blocking=True)
             raise
         results = reply.results
         if begin and results and not results[0].statement and not results[0].HasField("error"):
             results.popleft()
             self._begin = ""
         if reply.connection is None:
-            self._unfinished = reply
+            self._unfinished, reply.serial = reply, self._serial
         else:
             self._adopt(reply.connection)
         if not results:
@@ -161,6 +171,12 @@ class Remote:
                 raise MissingCalls(reply.last.misses)
             check(results[-1])
         return reply
+
+    async def interrupt(self, blocking: bool) -> None:
+        """Needs no lock. A call that has ended is not affected, nor is a later one."""
+        serial, self.interrupted = self.awaited, True
+        if serial and self._pid == os.getpid():
+            await self.transport.cancel(self._id, serial, blocking)
 
     def _after_failure(self, error: BaseException, connections: list[pb.Connection]) -> None:
         if connections:

@@ -32,13 +32,14 @@ class MissingCalls(sqlite3.OperationalError):
 
 
 class Reply:
-    __slots__ = ("call", "results", "connection", "stateless", "last", "_transport", "_repeatable", "failure")
+    __slots__ = ("call", "results", "connection", "stateless", "last", "_transport", "_repeatable", "failure", "serial")
 
     def __init__(self, transport: Transport, call: Call | None = None) -> None:
         #: None once the call has ended.
         self.call = call
         self.results: deque[Any] = deque()
         self.connection: pb.Connection | None = None
+        self.serial = 0
         self.last: Any = None  # message
         #: The call does not change the connection, so it may be cancelled or overlap others.
         self.stateless = False

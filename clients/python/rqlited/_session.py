@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 from contextlib import suppress
 
-from . import _bulk, _encode, _remote, _sql, _trace, _values
+from . import _bulk, _encode, _remote, _sql, _trace, _values, errors
 from ._functions import Functions
 from ._options import LEGACY_TRANSACTION_CONTROL
 from ._reply import Reply
@@ -73,6 +73,8 @@ class Session:
             request = _values.bind(statement, ())
         if remote.is_behind():
             await remote.catch_up()
+        if remote.interrupted:
+            raise errors.sqlite_error(errors.SQLITE_INTERRUPT, "statement cancelled")
         if not verb or (statement.plain_control and await self._control(verb, statement.sql)):
             return Reply(remote.transport)
         # A transaction would ignore foreign_keys=OFF, and a table rebuild would then cascade.

@@ -18,6 +18,7 @@ import threading
 import time
 import weakref
 from contextlib import suppress
+from dataclasses import replace
 from typing import Any, Awaitable, Callable, Coroutine, TypeVar
 from urllib.parse import unquote
 
@@ -32,6 +33,7 @@ from ._sockets import AsyncSocket, BlockingSocket
 T = TypeVar("T")
 
 RUN = "/rqlite.v1.Database/Run"
+_CANCEL = "/rqlite.v1.Database/Cancel"
 
 # Seconds of silence, despite a ping, after which a node counts as frozen. The short limit applies only where
 # giving up is harmless: on the first attempt of a request that can be repeated.
@@ -289,6 +291,19 @@ class Transport:
             except sqlite3.OperationalError as error:
                 if not isinstance(error, _Refusal):
                     return
+
+    async def cancel(self, connection_id: str, serial: int, blocking: bool) -> None:
+        """Cancel a call of Run. This takes a channel of its own, and no lock."""
+        other = (BlockingTransport if blocking else Transport)(
+            replace(self.options, connect_timeout=self.options.connect_timeout or _SHORT_PATIENCE))
+        other._hosts.current, other._patience = self._hosts.current, _SHORT_PATIENCE
+        try:
+            call = await other.start(_CANCEL, pb.CancelRequest(tag=connection_id, serial=serial).SerializeToString())
+            await other.read(call, pb.CancelResponse)
+        except sqlite3.OperationalError as error:
+            raise sqlite3.OperationalError(f"the statement may still be running: {error}") from None
+        finally:
+            await other.close()
 
     def succeeded(self, call: Call) -> bool:
         """Whether the call has been read to its end, and its status is OK."""

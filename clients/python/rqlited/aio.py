@@ -87,6 +87,11 @@ class Connection(BaseConnection, _Resource):
     async def close(self) -> None:
         await self._close()
 
+    async def interrupt(self) -> None:
+        """Cancel the statement that another task awaits. Unless it finishes first, it raises OperationalError."""
+        self._transport.check_open()
+        await self._remote.interrupt(blocking=False)
+
     async def create_function(self, name: str, narg: int, func: Callable[..., Any] | None, deterministic: bool = False) -> None:
         """Register a scalar SQL function, which runs in this process. It should have no side effects."""
         await self._create_function(name, narg, func, deterministic)

@@ -75,6 +75,11 @@ class Connection(BaseConnection):
         """Roll back any open transaction and disconnect."""
         self._run(self._close())
 
+    def interrupt(self) -> None:
+        """Cancel the running statement, from any thread or a signal handler. Unless it finishes first, it raises OperationalError."""
+        self._transport.check_open()
+        run_blocking(self._remote.interrupt(blocking=True))
+
     def create_function(self, name: str, narg: int, func: Callable[..., Any] | None, *, deterministic: bool = False) -> None:
         """Register a scalar SQL function, which runs in this process. It should have no side effects."""
         self._run(self._create_function(name, narg, func, deterministic))

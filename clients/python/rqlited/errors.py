@@ -35,6 +35,7 @@ class PositionUnavailable(sqlite3.OperationalError):
 
 
 SQLITE_BUSY = 5
+SQLITE_INTERRUPT = 9
 _CLASSES = {
     2: sqlite3.InternalError,
     SQLITE_BUSY: DatabaseLocked,

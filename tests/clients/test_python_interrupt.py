@@ -1,0 +1,91 @@
+"""interrupt() and Ctrl-C in the Python clients."""
+import asyncio
+import signal
+import threading
+from contextlib import closing
+
+import pytest
+import rqlite_tx
+import rqlited
+import rqlited.aio
+from activity import CANCELLED, ENDLESS, ENDLESS_WRITE, SQLITE_INTERRUPT, background, cancel, listed, wait_listed
+from conftest import wait_until
+from driver_fixtures import hosts
+
+ERRORS = rqlited.OperationalError, rqlite_tx.OperationalError
+
+
+@pytest.fixture(autouse=True)
+def table(node):
+    node.start().execute("CREATE TABLE t(a)")
+
+
+@pytest.fixture(params=["rqlited", "rqlite_tx"])
+def db(request, node):
+    with closing(rqlited.connect(hosts(node)) if request.param == "rqlited" else rqlite_tx.connect(host=node.host, port=node.http)) as db:
+        yield db
+
+
+def interrupt(node, db, sql):
+    sent = background(lambda: wait_listed(node, sql) and db.interrupt())
+    with pytest.raises(ERRORS, match=CANCELLED):
+        db.execute(sql).fetchall()
+    sent()
+
+
+def test_interrupt_hits_only_the_running_statement(node, db):
+    db.execute("INSERT INTO t VALUES(1)")
+    db.interrupt()
+    interrupt(node, db, ENDLESS)
+    db.commit()
+    db.execute("INSERT INTO t VALUES(2)")
+    interrupt(node, db, ENDLESS_WRITE)
+    db.rollback()
+    db.autocommit = True
+    interrupt(node, db, ENDLESS_WRITE)
+    db.execute("INSERT INTO t VALUES(3)")
+    assert node.query("SELECT a FROM t") == [[1], [3]]
+
+
+def test_ctrl_c_stops_an_autocommit_write(node, db, request):
+    previous = signal.signal(signal.SIGINT, signal.default_int_handler)
+    request.addfinalizer(lambda: signal.signal(signal.SIGINT, previous))
+    db.autocommit = True
+    background(lambda: wait_listed(node) and signal.pthread_kill(threading.main_thread().ident, signal.SIGINT))
+    with pytest.raises(KeyboardInterrupt):
+        db.execute(ENDLESS_WRITE)
+    wait_until(lambda: not listed(node), "the write to stop")
+    assert db.execute("SELECT a FROM t").fetchall() == []
+
+
+def test_cancelled_transaction_is_not_retried(node, db):
+    attempts = []
+
+    def work(*_):
+        attempts.append(db.execute("INSERT INTO t VALUES(1)"))
+        cancel(node, wait_listed(node, "INSERT", "idle"))
+        db.commit()
+    with pytest.raises(ERRORS, match="transaction cancelled"):
+        getattr(db, "transact", rqlite_tx.retry)(work)
+    assert (len(attempts), node.query("SELECT a FROM t")) == (1, [])
+
+
+def test_interrupt_between_requests_stops_a_script(node):
+    with closing(rqlited.connect(hosts(node))) as db:
+        db.set_trace_callback(lambda _: db.interrupt())
+        with pytest.raises(ERRORS, match=CANCELLED):
+            db.executescript("SELECT 1; INSERT INTO t VALUES(1)")
+    assert node.query("SELECT a FROM t") == []
+
+
+def test_asyncio_interrupt_spares_another_connection(node):
+    async def main():
+        async with rqlited.aio.connect(hosts(node)) as a, rqlited.aio.connect(hosts(node)) as b:
+            tasks = [asyncio.ensure_future(db.execute(ENDLESS)) for db in (a, b)]
+            for db, task, running in zip((a, b), tasks, (2, 1), strict=True):
+                await asyncio.to_thread(wait_until, lambda n=running: sum("cancelled" not in i for i in listed(node)) == n, "the reads")
+                await db.interrupt()
+                with pytest.raises(ERRORS) as caught:
+                    await task
+                assert caught.value.sqlite_errorcode == SQLITE_INTERRUPT
+    asyncio.run(main())
