@@ -1,5 +1,7 @@
 """Under rqlite-run, applications need not retry: leases, replay and failover."""
 import pytest
+from activity import ENDLESS, ENDLESS_WRITE, background, cancel, wait_listed
+from conftest import wait_until
 from run_fixtures import app, launcher  # noqa: F401 (fixtures)
 
 TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, v)", "INSERT INTO t(v) VALUES(1), (2)"
@@ -80,3 +82,30 @@ def test_an_unavailable_cluster_is_an_error_and_the_connection_recovers(app, nod
     assert db("DELETE FROM t").startswith("SQLITE_IOERR: the cluster is unavailable")
     node.start()
     assert db("SELECT count(*) FROM t") == [(2,)]
+
+
+def interrupt(db, sql, *listed_as):
+    result = background(db.evaluate, f"interrupt_on_next_line() or db.execute({sql!r}).fetchall()")
+    wait_listed(*listed_as)
+    print(file=db.process.stdin, flush=True)
+    assert (result(), db.evaluate("db.in_transaction")) == ("SQLITE_INTERRUPT: interrupted", False)
+
+
+def test_interrupt_stops_a_write_or_its_wait_for_the_lease(app, node):
+    holder, db = app.connect(), app.connect()
+    assert holder("CREATE TABLE t(a)", "BEGIN", "INSERT INTO t VALUES(1)") == db("BEGIN", "SELECT * FROM t") == []
+    interrupt(db, "INSERT INTO t VALUES(2)", node, "BEGIN IMMEDIATE", "waiting")
+    interrupt(holder, ENDLESS_WRITE, node)
+    interrupt(db, ENDLESS_WRITE, node)
+    assert db("INSERT INTO t VALUES(3)", "SELECT * FROM t") == [(3,)]
+
+
+def test_cancelled_work_is_not_replayed(app, node):
+    db = app.connect()
+    read = background(db, *TABLE, "BEGIN", "SELECT * FROM t", ENDLESS)
+    cancel(node, wait_listed(node))
+    assert (read(), db("DELETE FROM t")) == ("SQLITE_INTERRUPT: statement cancelled", [])
+    cancel(node, wait_listed(node, "DELETE", "idle"))
+    wait_until(lambda: node.get("/status").json["store"]["transactions"]["open"] == 0, "the rollback")
+    assert db("COMMIT").startswith("SQLITE_INTERRUPT: transaction cancelled")
+    assert db("BEGIN", "SELECT count(*) FROM t") == [(2,)]

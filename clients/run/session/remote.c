@@ -147,12 +147,25 @@ int remote_send(struct session *s, struct query *q, Pb__RunRequest request)
     if (response.state.len && !response.state.error) remote_adopt(r, &response);
     buf_fini(&response.state);
     if (!q->executed) remote_fail(s, q, &call.outcome, request.retry);
+    if (response.interrupted && s->code == SQLITE_INTERRUPT)
+        session_status(s, SQLITE_INTERRUPT); /* with SQLite's message */
     r->missed_response = r->in_transaction && !q->executed &&
                          (r->missed_response || request.retry ||
                           call.outcome.failure == PB__FAILURE__EXECUTED);
     if (r->in_transaction && !r->missed_response)
         heartbeat_start(&r->heartbeat, &r->state);
     return s->code;
+}
+
+bool remote_cancel(struct remote *r)
+{
+    Pb__CancelRequest request = PB__CANCEL_REQUEST__INIT;
+
+    request.tag = r->id;
+    request.serial = r->serial;
+    return nodes_call(&(struct call){.method = CHANNEL_METHOD("Cancel"),
+                                     .request = &request.base,
+                                     .response_type = &pb__cancel_response__descriptor});
 }
 
 int remote_command(struct session *s, struct query *q, bool replay)

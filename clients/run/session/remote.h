@@ -61,6 +61,8 @@ bool remote_detect_fork(struct remote *r);
 int remote_build(struct session *s, struct query *query, struct arena *arena,
                  Pb__RunRequest *out);
 int remote_send(struct session *s, struct query *query, Pb__RunRequest request);
+/* Cancel the request in progress. False: no node has accepted that. */
+bool remote_cancel(struct remote *r);
 int remote_command(struct session *s, struct query *query, bool replay);
 void remote_close(struct session *s);
 

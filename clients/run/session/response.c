@@ -10,7 +10,7 @@ void response_restart(struct response *response)
 
     if (q->rows) spool_clear(q->rows);
     for (size_t i = 0; i < q->n_digests; i++) q->digests[i] = 0;
-    q->conflict = q->locked = false;
+    q->conflict = q->locked = response->cancel_sent = false;
     q->digest = q->names_digest = 0;
     session_status(response->session, SQLITE_OK);
 }
@@ -96,12 +96,20 @@ bool response_receive(void *context, const void *message)
     return !response->state.error;
 }
 
-/* A write always runs to its end, so that its outcome is known. */
+/* A read is abandoned. A write or a wait for the lease is cancelled on the server and awaited,
+ * so that its outcome is known. */
 bool response_is_cancelled(void *context)
 {
-    const struct response *response = context;
+    struct response *response = context;
+    struct session *s = response->session;
     const struct query *q = response->query;
 
-    return q->rows && !q->writes && !q->is_control &&
-           session_is_cancelled(response->session);
+    if (q->rows && !q->writes && !q->is_control) return session_is_cancelled(s);
+    if (q->may_commit || !(q->writes || q->digests) || response->cancel_sent)
+        return false;
+    if (!response->interrupted)
+        response->interrupted =
+            q->rows && !q->is_control ? session_is_cancelled(s) : s->interrupted;
+    if (response->interrupted) response->cancel_sent = remote_cancel(&s->remote);
+    return false;
 }

@@ -11,6 +11,8 @@ struct response {
     size_t statement;          /* of the latest result */
     Pb__Connection connection; /* the latest, of any attempt */
     struct buf state;          /* its state; the caller frees it */
+    bool interrupted;          /* the application wants to stop a write */
+    bool cancel_sent;          /* in this attempt */
 };
 
 /* Discard the results of an earlier attempt. */

@@ -127,8 +127,9 @@ static bool transaction_add_reads(const struct transaction *tx, struct arena *ar
 }
 
 /* The common replay, of a few reads to take the lease, in one round trip. It cannot repeat
- * their time and seed, so a difference leaves the decision to transaction_replay(). */
-static void transaction_upgrade(struct session *s, struct query *next)
+ * their time and seed, so a difference leaves the decision to transaction_replay().
+ * Returns false if it was refused the lease or cancelled. */
+static bool transaction_upgrade(struct session *s, struct query *next)
 {
     struct transaction *tx = &s->transaction;
     Pb__Statement rollback = PB__STATEMENT__INIT, begin = PB__STATEMENT__INIT;
@@ -148,6 +149,7 @@ static void transaction_upgrade(struct session *s, struct query *next)
     tx->needs_replay = !tx->has_lease;
     next->locked = q.locked;
     arena_fini(&arena);
+    return !q.locked && !(q.executed && s->code == SQLITE_INTERRUPT);
 }
 
 static bool transaction_is_upgradable(const struct transaction *tx)
@@ -175,7 +177,7 @@ static int transaction_replay(struct session *s, struct query *next)
             transaction_resend(s, entry, &q);
         next->conflict = q.conflict;
         next->locked = q.locked;
-        if (!q.executed) return s->code;
+        if (!q.executed || s->code == SQLITE_INTERRUPT) return s->code;
         tx->failed = !s->remote.in_transaction ||
                      (entry != tx->first && q.digest != entry->digest);
     }
@@ -191,9 +193,14 @@ static int transaction_attempt(struct session *s, struct query *q,
     struct transaction *tx = &s->transaction;
 
     q->executed = q->conflict = q->locked = false;
-    if (q->writes && !q->is_control && !q->spares_main && transaction_is_upgradable(tx))
-        transaction_upgrade(s, q);
-    if (q->locked || (tx->needs_replay && transaction_replay(s, q))) return s->code;
+    bool upgrades =
+        q->writes && !q->is_control && !q->spares_main && transaction_is_upgradable(tx);
+
+    if ((upgrades && !transaction_upgrade(s, q)) ||
+        (tx->needs_replay && transaction_replay(s, q))) {
+        if (s->code == SQLITE_INTERRUPT) transaction_rollback(s);
+        return s->code;
+    }
     if (tx->failed) return session_status(s, SQLITE_BUSY_SNAPSHOT);
     int code = remote_send(s, q, *request);
 
@@ -234,7 +241,8 @@ int transaction_run(struct session *s, struct query *q)
     if (q->checks_schema && s->has_schema)
         request.schema_version = (uint64_t)s->schema_version + 1;
     if (!code) code = transaction_send(s, q, &request);
-    bool is_void = code == SQLITE_SCHEMA || (q->calls && code == SQLITE_NOTFOUND);
+    bool is_void = code == SQLITE_SCHEMA || code == SQLITE_INTERRUPT ||
+                   (q->calls && code == SQLITE_NOTFOUND);
 
     if (!q->executed && q->rows) spool_clear(q->rows);
     if (code && !tx->open)
