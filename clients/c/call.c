@@ -315,6 +315,7 @@ static enum err call_start(struct rqlite_call *c, struct node *n, uint64_t left_
         c->node = n;
         if (call_needs_id(c)) call_put_id(c, n, o.meta.call_id);
         e = net_request_start(&c->request, n->channel, &o, why);
+        if (!e) conn_check_interrupt(c);
     }
     if (o.packed) evbuffer_free(o.packed);
     return e;

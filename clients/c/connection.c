@@ -11,6 +11,7 @@
 #include "clients/c/internal.h"
 #include "core/base/pb.h"
 #include "core/base/rand.h"
+#include "proto/cluster.pb-c.h"
 
 enum {
     CLOSE_MS = 1000, /* otherwise the leader frees the resources when they expire */
@@ -22,10 +23,10 @@ struct rqlite_conn {
     struct list link; /* db->connections */
     unsigned flags;
     char id[33];
-    uint64_t serial;
-    struct blob *state;            /* NULL: a new connection */
-    bool abort;                    /* state may lack the effects of a call */
-    Rqlite__ConnectionResult last; /* without its state */
+    _Atomic uint64_t serial, interrupted; /* the latter: the serial to cancel */
+    struct blob *state;                   /* NULL: a new connection */
+    bool abort;                           /* state may lack the effects of a call */
+    Rqlite__ConnectionResult last;        /* without its state */
 
     struct rqlite_call *call; /* in progress, or NULL */
     struct blob *next_state;  /* the latest that it has received, or NULL */
@@ -141,6 +142,41 @@ void conn_on_end(struct rqlite_call *c)
     conn->abort = !conn->responded && (conn->abort || missed);
     conn->call = NULL;
     c->conn = NULL;
+}
+
+/* --- interrupts ----------------------------------------------------------------------- */
+
+/* The cancelled call reports the outcome. */
+static void conn_on_cancel_done(struct net_request *r, const struct net_result *result)
+{
+    (void)r, (void)result;
+}
+
+void conn_check_interrupt(struct rqlite_call *c)
+{
+    static const struct net_request_events events = {.on_done = conn_on_cancel_done};
+
+    if (!c->conn || c->conn->interrupted != c->conn->serial) return;
+    Rqlite__ActivityRequest m = RQLITE__ACTIVITY_REQUEST__INIT;
+    const struct net_request_options o = {
+        .service = &net_service_database,
+        .method = NET_DATABASE_ACTIVITY,
+        .message = &m.base,
+        .meta = {.user = c->db->user, .password = c->db->password},
+        .events = &events};
+    struct net_request *request;
+    struct why why;
+
+    m.tag = c->conn->id;
+    m.serial = c->conn->serial;
+    if (!c->request || net_request_start(&request, c->node->channel, &o, &why))
+        rqlite_cancel(c);
+}
+
+void rqlite_conn_interrupt(struct rqlite_conn *conn)
+{
+    conn->interrupted = conn->serial;
+    loop_interrupt_connections(conn->db);
 }
 
 /* --- calls ---------------------------------------------------------------------------- */

@@ -219,6 +219,8 @@ bool conn_on_message(struct rqlite_call *c, const Rqlite__Results *m);
 /* An attempt has ended. True: it failed, and the call was ended or will be retried. */
 bool conn_handle_failure(struct rqlite_call *c, const struct net_result *result);
 void conn_on_end(struct rqlite_call *c);
+/* Act on a rqlite_conn_interrupt() that was meant for this call. */
+void conn_check_interrupt(struct rqlite_call *c);
 /* Free the remaining connections, and start the calls that close them on the leader. */
 void conn_close_all(struct rqlite *db);
 
@@ -312,6 +314,8 @@ void loop_close(struct rqlite *db);
 /* One round; wait: until something happens. */
 void loop_turn(struct rqlite *db, bool wait);
 void loop_forget_interrupt(struct rqlite *db);
+/* Any thread: have the loop call conn_check_interrupt(). */
+void loop_interrupt_connections(struct rqlite *db);
 /* What was asked of the loop from outside has to be seen by who polls the descriptor. */
 void loop_changed(struct rqlite *db);
 

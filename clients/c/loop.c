@@ -184,13 +184,16 @@ int rqlite_fd(struct rqlite *db)
 
 /* --- the loop --------------------------------------------------------------------- */
 
+/* The eventfd counts rqlite_interrupt() below this, and rqlite_conn_interrupt() in multiples. */
+#define CONN_INTERRUPT (UINT64_C(1) << 32)
+
 void loop_forget_interrupt(struct rqlite *db)
 {
     uint64_t n;
 
     /* Nothing in it: it has been read already. */
     if (read(db->interrupt_fd, &n, sizeof n) < 0) return;
-    db->interrupts++;
+    if (n % CONN_INTERRUPT) db->interrupts++;
 }
 
 static void loop_on_interrupt(evutil_socket_t fd, short what, void *arg)
@@ -199,9 +202,17 @@ static void loop_on_interrupt(evutil_socket_t fd, short what, void *arg)
 
     (void)fd;
     (void)what;
+    uint64_t before = db->interrupts;
+
     loop_forget_interrupt(db);
-    for (struct list *l = db->calls.next; l != &db->calls; l = l->next)
-        rqlite_cancel(LIST_ITEM(l, struct rqlite_call, all));
+    for (struct list *l = db->calls.next; l != &db->calls; l = l->next) {
+        struct rqlite_call *c = LIST_ITEM(l, struct rqlite_call, all);
+
+        if (db->interrupts != before)
+            rqlite_cancel(c);
+        else
+            conn_check_interrupt(c);
+    }
 }
 
 static struct event_base *loop_new_base(void)
@@ -256,11 +267,20 @@ void loop_changed(struct rqlite *db)
     if (!db->telling) loop_update(db); /* else once, when all have been told */
 }
 
-void rqlite_interrupt(struct rqlite *db)
+static void loop_signal(struct rqlite *db, uint64_t n)
 {
-    uint64_t one = 1;
     int before = errno;
 
     /* Full: it has been interrupted already. */
-    if (write(db->interrupt_fd, &one, sizeof one) < 0) errno = before;
+    if (write(db->interrupt_fd, &n, sizeof n) < 0) errno = before;
+}
+
+void rqlite_interrupt(struct rqlite *db)
+{
+    loop_signal(db, 1);
+}
+
+void loop_interrupt_connections(struct rqlite *db)
+{
+    loop_signal(db, CONN_INTERRUPT);
 }

@@ -39,7 +39,8 @@
  * with an event loop use rqlite_try_next(), rqlite_fd() and rqlite_process() instead.
  *
  * Threads: a client and its calls belong to one thread at a time; only rqlite_interrupt()
- * may be called from others.  Different clients have nothing in common.  The library
+ * and rqlite_conn_interrupt() may be called from others.
+ * Different clients have nothing in common.  The library
  * keeps no global state and starts a thread only to look up a name.  SIGPIPE is kept from
  * the program.  After fork(2) the child must not touch the parent's clients.
  *
@@ -395,6 +396,12 @@ RQLITE_API enum rqlite_code rqlite_conn_run(struct rqlite_call **out,
 RQLITE_API enum rqlite_code rqlite_conn_exec(struct rqlite_conn *conn, const char *sql,
                                              const struct rqlite_param *params,
                                              size_t n_params, struct rqlite_error *error);
+
+/* As sqlite3_interrupt(): cancel the call in progress on the server, even a write. Safe from any
+ * thread and from signal handlers while conn is open. Unless the call finishes first, its statement
+ * fails with SQLITE_INTERRUPT, and a write rolls back its transaction. A call that has no node at
+ * the moment ends as by rqlite_cancel(). */
+RQLITE_API void rqlite_conn_interrupt(struct rqlite_conn *conn);
 
 /* As their sqlite3_ namesakes, after the last call. They send nothing. */
 RQLITE_API int64_t rqlite_conn_last_insert_rowid(const struct rqlite_conn *conn);

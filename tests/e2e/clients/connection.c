@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Runs each input line on one librqlite connection; sql_lines.py describes the output.
- * Arguments: NODES [FLAGS [USER]]. The password equals the user.
+ * Arguments: NODES [FLAGS [USER]]. The password equals the user. SIGINT interrupts the connection.
  *
  *     .counters      print the three counters as a row
  *     .abandon SQL   free the call after its first event
@@ -13,6 +13,7 @@
  */
 #include <inttypes.h>
 #include <rqlite.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -70,6 +71,14 @@ static void write_twice(struct rqlite *db, const char *sql, struct rqlite_error 
     rqlite_free(call);
 }
 
+static struct rqlite_conn *interruptible;
+
+static void interrupt(int number)
+{
+    (void)number;
+    rqlite_conn_interrupt(interruptible);
+}
+
 int main(int argc, char **argv)
 {
     const char *user = argc > 3 ? argv[3] : NULL;
@@ -82,6 +91,9 @@ int main(int argc, char **argv)
     char *line = NULL;
 
     if (rqlite_open(&db, &o, NULL) || rqlite_conn_open(&conn, db, flags, NULL)) return 1;
+    interruptible = conn;
+    sigaction(SIGINT,
+              &(struct sigaction){.sa_handler = interrupt, .sa_flags = SA_RESTART}, NULL);
     for (size_t size = 0; getline(&line, &size, stdin) > 0; fflush(stdout)) {
         const char *sql = line + (*line == '.' ? strcspn(line, " ") : 0);
         struct rqlite_error error = {0};

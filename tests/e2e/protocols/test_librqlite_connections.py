@@ -1,10 +1,12 @@
 """The C client's connections and Database.Run. tests/clients/test_same_as_sqlite.py covers their SQL."""
 import json
+import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import peer
 import pytest
+from activity import CANCELLED, ENDLESS, ENDLESS_WRITE, SQLITE_INTERRUPT, background, wait_listed
 from conftest import wait_until
 from peer import Peer, field, hello, statements
 from protobuf_wire import select
@@ -175,3 +177,15 @@ def test_writes_are_applied_once_while_leaders_exit(brisk, cluster, connect):
         writer.result()
     assert written == [([f"{i + 1},{i}"], "", 0, True) for i in range(len(written))]
     assert cluster.leader().one("SELECT count(*) FROM t") == len(written)
+
+
+def test_interrupt_cancels_only_the_running_call(node, connect):
+    db = connect(node.start())
+    db.run("CREATE TABLE t(a); BEGIN; INSERT INTO t VALUES(1)")
+    for sql, autocommit in (ENDLESS, False), (ENDLESS_WRITE, True), (ENDLESS_WRITE, True):
+        outcome = background(db.run, sql)
+        wait_listed(node)
+        db.process.send_signal(signal.SIGINT)
+        assert outcome() == ([], CANCELLED, SQLITE_INTERRUPT, autocommit)
+    db.process.send_signal(signal.SIGINT)
+    assert db.run("SELECT count(*) FROM t") == (["0"], "", 0, True)
