@@ -53,6 +53,7 @@ type Config struct {
 	Concurrent       bool          // transactions that start with a write do not wait their turn, and may conflict
 	TransactionTemp  bool          // TEMP objects end with their transaction instead of the connection
 	ConvertIntegers  bool          // return integers in BOOLEAN columns as bool, and in date columns as time.Time
+	Interrupt        bool          // a context that ends also cancels a running write on the server
 }
 
 type (
@@ -135,6 +136,8 @@ func (c *Config) set(name string, options url.Values) (err error) {
 		c.Concurrent, err = strconv.ParseBool(value)
 	case "transaction_temp":
 		c.TransactionTemp, err = strconv.ParseBool(value)
+	case "interrupt":
+		c.Interrupt, err = strconv.ParseBool(value)
 	case "convert_integers":
 		c.ConvertIntegers, err = strconv.ParseBool(value)
 	case "busy_timeout":

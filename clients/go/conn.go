@@ -87,6 +87,7 @@ func (c *conn) send(ctx context.Context, message []byte, query string, lazyBegin
 		c.adopt(r)
 	}
 	if err != nil {
+		c.interruptAbandoned(ctx, err)
 		c.fail(err)
 		// In autocommit, abort marks the counters as unknown.
 		c.abort = c.abort || errors.Is(err, ErrOutcomeUnknown) || r == nil && errors.Is(err, ErrResultsLost)
