@@ -10,6 +10,7 @@
 #include "core/fsm/apply/statements.h"
 #include "core/fsm/transaction/transactions.h"
 #include "core/node/runtime/verdicts.h"
+#include "core/node/runtime/withdraw.h"
 
 enum { SQL_MAX = 1024, UTF8_MAX = 4, SHARD_ITEMS_MAX = 256, ID_DIGITS = 16 };
 
@@ -266,6 +267,7 @@ void activity_cancel_local(struct request_activity *c)
         registry_cancel(&router->registry, user,
                         *c->in.tag ? registry_tag_hash(c->in.tag, c->in.serial) : id);
 
+    if (match == REGISTRY_CANCELLED) withdraw_cancelled(router->node);
     c->out.forwarded = match == REGISTRY_FORWARDED;
     c->out.cancelled =
         match == REGISTRY_CANCELLED || activity_cancel_write(router->node, user, id) ||

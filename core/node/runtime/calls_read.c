@@ -157,7 +157,9 @@ static void calls_post(struct node *n, struct request *c,
 {
     c->mail.deliver = deliver;
     request_set_stage(c, STAGE_STARTING);
-    if (!loop_post_in_turn(n->loop, &c->mail))
+    if (request_is_withdrawn(c))
+        request_fail(c, ERR_CANCELLED, DB_CANCELLED);
+    else if (!loop_post_in_turn(n->loop, &c->mail))
         request_fail(c, ERR_NOT_OPEN, "store not open");
 }
 

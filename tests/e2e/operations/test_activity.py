@@ -1,4 +1,5 @@
 """Listing and cancelling statements and transactions."""
+import contextlib
 import json
 import signal
 
@@ -140,6 +141,46 @@ def test_cancelled_transaction_is_remembered_on_a_busy_node(db):
     for _ in range(1030):
         db.post("/db/request?tx", ["ROLLBACK"])
     assert c.error("COMMIT").startswith("transaction cancelled")
+
+
+def test_long_write_of_every_front_end_is_cancelled(cluster):
+    leader, follower = cluster.start(2, *CALM).leader(), cluster.follower()
+    leader.execute("CREATE TABLE t(a)")
+    for path, body in [("execute", [ENDLESS_WRITE]), ("request", [ENDLESS_WRITE]), ("request?tx", [ENDLESS_WRITE, "COMMIT"]),
+                       ("request?connection", [f"BEGIN; INSERT INTO t VALUES(1); {ENDLESS_WRITE}; COMMIT"]), ("load", ENDLESS_WRITE)]:
+        response = interrupted(follower, follower.post, "/db/" + path, body)
+        assert (response.status, CANCELLED in response.text) == (200, True), (path, response)
+    assert interrupted(leader, Stream(follower), ENDLESS_WRITE) == ["SQLITE_INTERRUPT"]
+    interrupted(follower, follower.post, "/db/execute?queue", [ENDLESS_WRITE])
+    follower.post("/db/execute?queue&wait", ["INSERT INTO t VALUES(2)"])
+    assert cluster.wait_same("SELECT a FROM t") == [[2]]
+
+
+def test_requests_behind_a_long_write_are_cancelled(db):
+    long_write = background(db.post, "/db/execute", [[ENDLESS_WRITE + " WHERE ?", 7]])
+    wait_until(lambda: wait_listed(db)["elapsed"] > 1.5, "the leader to stop proposing")
+    for path, sql in ("query?level=strong", "SELECT 5"), ("execute", "INSERT INTO t VALUES(5)"):
+        response = background(db.post, "/db/" + path, [sql])
+        assert (cancel(db, wait_listed(db, sql, "waiting", waiting_for="log")), response().results) == (202, FAILED)
+    item, = listed(db)
+    assert (item["sql"], cancel(db, item), long_write().results) == (ENDLESS_WRITE + " WHERE ?", 202, FAILED)
+
+
+def test_write_outlives_its_client_and_a_restart_until_it_is_cancelled(db):
+    client = db.connect()
+    client.request("POST", "/db/execute", json.dumps([ENDLESS_WRITE]))
+    elapsed = wait_listed(db)["elapsed"]
+    client.close()
+    wait_until(lambda: wait_listed(db)["elapsed"] > elapsed + 0.3, "the write to go on")
+    db.kill().launch()
+
+    def open_again():
+        with contextlib.suppress(OSError):
+            return db.get("/db/activity").status == 200
+    wait_until(open_again, "the restart")
+    assert cancel(db, wait_listed(db, kind="write")) == 202
+    db.write("INSERT INTO t VALUES(1)")
+    assert db.query("SELECT a FROM t") == [[1]]
 
 
 def login(user):
