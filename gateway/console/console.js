@@ -75,9 +75,12 @@ class Refused extends Error {
 const postStatements = (endpoint, params, statements, signal, headers) => askJson('db/' + endpoint + '?' + params.join('&'), {
   method: 'POST', headers: {'Content-Type': 'application/json', ...headers}, body: JSON.stringify(statements), signal});
 
+/* Keeps a statement of the console's own out of the statement statistics. */
+const uncounted = statement => Array.isArray(statement) ? [uncounted(statement[0]), ...statement.slice(1)] : '/* nostats */ ' + statement;
+
 /* Rows of one query on this node, for the console's own use. */
 async function rowsOf(sql, ...args) {
-  const a = await postStatements('query', ['level=none'], [[sql, ...args]]);
+  const a = await postStatements('query', ['level=none'], [uncounted([sql, ...args])]);
   const result = a.results[0] || {};
   if (a.error || result.error) throw new Error(a.error || result.error);
   return result.values || [];
@@ -642,15 +645,15 @@ function browse(name) {
 /* --- nodes --------------------------------------------------------------------------------- */
 
 /* Entries that each peer has yet to confirm, as far as this node (the leader, then) knows. */
-async function lags() {
+function parseLags(metrics) {
   const out = new Map();
-  for (const m of (await ask('metrics')).matchAll(/^rqlite_raft_peer_lag_entries\{peer="((?:[^"\\]|\\.)*)"\} (\d+)$/gm))
+  for (const m of metrics.matchAll(/^rqlite_raft_peer_lag_entries\{peer="((?:[^"\\]|\\.)*)"\} (\d+)$/gm))
     out.set(m[1].replace(/\\(.)/g, (_, c) => c === 'n' ? '\n' : c), Number(m[2]));
   return out;
 }
 
 async function loadNodes() {
-  const [{nodes}, lag] = await Promise.all([askJson('nodes?nonvoters&ver=2'), lags().catch(() => new Map())]);
+  const [{nodes}, lag] = await Promise.all([askJson('nodes?nonvoters&ver=2'), ask('metrics').then(parseLags).catch(() => new Map())]);
   const badge = (text, kind) => el('span.badge.' + kind, {}, text), unseen = nodes.some(n => n.leader) ? 'known to the leader' : '–';
   $('nodes').replaceChildren(el('div.card.scroll', {}, plainTable('Nodes of the cluster',
     ['Node', 'Role', 'Reachable', 'HTTP', 'Raft', 'Answers in', 'Behind', 'Version'],
@@ -837,7 +840,7 @@ async function restore() {
 
 const tabs = [...document.querySelectorAll('[role=tab]')];
 const nameOf = tab => tab.id.slice(4);
-const loaders = {schema: loadSchema, nodes: loadNodes, status: loadStatus};
+const loaders = {schema: loadSchema, activity: () => Activity.poll(true), nodes: loadNodes, status: loadStatus};
 let current = 'query', maySeeNode = true;
 
 function select(name, focus) {
@@ -897,6 +900,7 @@ function begin() {
   Past.load();
   Editor.begin();
   Live.begin();
+  Activity.begin();
   $('example-take').addEventListener('click', () => replaceText($('example-sql').textContent));
 
   $('tx-commit').addEventListener('click', () => { select('query'); run('COMMIT'); });

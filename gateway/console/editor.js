@@ -13,7 +13,7 @@ const Editor = {
   /* Ask for the names of the schema.  Who may not read them, or has no answer, keeps those that are known. */
   async learn(level) {
     const lesson = ++this.lessons, rows = result => result.values || [];
-    const results = async statements => (await postStatements('query', ['level=' + level], statements)).results;
+    const results = async statements => (await postStatements('query', ['level=' + level], statements.map(uncounted))).results;
     try {
       const [found, functions] = await results([
         "SELECT name FROM sqlite_master WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY name",

@@ -26,6 +26,7 @@ CHROMIUM, DRIVER = shutil.which("chromium-headless-shell") or shutil.which("chro
 FILES = {"": "text/html; charset=utf-8", "static/console.css": "text/css; charset=utf-8",
          "static/console.js": "text/javascript; charset=utf-8", "static/sql.js": "text/javascript; charset=utf-8",
          "static/editor.js": "text/javascript; charset=utf-8", "static/transaction.js": "text/javascript; charset=utf-8",
+         "static/activity.js": "text/javascript; charset=utf-8", "static/charts.js": "text/javascript; charset=utf-8",
          "static/live.js": "text/javascript; charset=utf-8", "static/theme.js": "text/javascript; charset=utf-8", "static/icon.svg": "image/svg+xml"}
 
 
