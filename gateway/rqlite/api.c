@@ -217,6 +217,9 @@ void api_answer_results(struct api_call *a, uint64_t raft_index)
         envelope.tx = a->c.query.tx;
         r.headers[r.n_headers++] = (struct http_header){API_TX, envelope.tx};
     }
+    if (a->sink.request_failed)
+        r.headers[r.n_headers++] = (struct http_header){
+            "Rqlite-Error", errors_classify(ERR_OK, false, &a->sink).name};
     if (c->why.code && !a->stream)
         errors_respond_failed(a->x, a->params, a->endpoint, c);
     else
@@ -263,8 +266,12 @@ void api_respond_json(struct http_exchange *x, const char *type, struct buf *bod
 }
 
 void api_respond_top_level(struct http_exchange *x, const struct params *p, int status,
-                           const char *type, const char *text)
+                           const char *type, const char *text, const char *failure)
 {
+    const struct http_response r = {.status = status,
+                                    .content_type = type,
+                                    .headers = {{"Rqlite-Error", failure}},
+                                    .n_headers = 1};
     struct json_envelope envelope = {.error = text, .elapsed_ns = api_elapsed_ns(x)};
     struct json_sink s;
     struct why why;
@@ -273,7 +280,7 @@ void api_respond_top_level(struct http_exchange *x, const struct params *p, int 
     if (json_sink_finish(&s, &envelope, &why))
         http_respond_text(x, 500, why.text);
     else
-        api_respond_typed(x, status, type, &s.body);
+        http_respond(x, &r, &s.body);
     json_sink_fini(&s);
 }
 
@@ -292,7 +299,7 @@ static void api_refuse_request(struct http_exchange *x, const struct params *p,
                                const char *text)
 {
     if (status == 200)
-        api_respond_top_level(x, p, 200, endpoint->type, text);
+        api_respond_top_level(x, p, 200, endpoint->type, text, "REJECTED");
     else
         http_respond_text(x, status, text);
 }

@@ -155,7 +155,7 @@ bool api_refuse_once(struct http_exchange *x, const char *what);
 
 /* {"results":[],"error":text} */
 void api_respond_top_level(struct http_exchange *x, const struct params *p, int status,
-                           const char *type, const char *text);
+                           const char *type, const char *text, const char *failure);
 
 /* JSON text in body (whose bytes move), or 500 if it could not be built. */
 void api_respond_json(struct http_exchange *x, const char *type, struct buf *body);

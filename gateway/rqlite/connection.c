@@ -14,34 +14,11 @@ struct json_call {
     Rqlite__ConnectionOptions options;
 };
 
-struct failure {
-    const char *name; /* as in enum Failure of database.proto; NULL: none */
-    int status;
-};
-
 /* --- responses ------------------------------------------------------------------------ */
 
 static struct failure connection_failure(const struct json_call *c)
 {
-    const struct json_sink *sink = &c->api->sink;
-
-    if (c->sql.call.unknown) return (struct failure){"OUTCOME_UNKNOWN", 503};
-    switch (c->sql.call.why.code) {
-    case ERR_OK:
-        return (struct failure){!sink->request_failed ? NULL
-                                : sink->undone        ? "ROLLED_BACK"
-                                                      : "EXECUTED",
-                                200};
-    case ERR_ABORTED: return (struct failure){"CONFLICT", 409};
-    case ERR_LOCKED: return (struct failure){"LOCKED", 503};
-    case ERR_TOO_BIG: return (struct failure){"REJECTED", 413};
-    case ERR_UNAUTHORIZED: return (struct failure){"REJECTED", 401};
-    case ERR_CONFLICT:
-    case ERR_INVALID:
-    case ERR_SQL:
-    case ERR_UNSUPPORTED: return (struct failure){"REJECTED", 400};
-    default: return (struct failure){"NOT_EXECUTED", 503};
-    }
+    return errors_classify(c->sql.call.why.code, c->sql.call.unknown, &c->api->sink);
 }
 
 static void connection_put_number(struct json *j, const char *key, int64_t value)

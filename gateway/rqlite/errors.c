@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "core/base/metrics.h"
+#include "core/fsm/request/outcome.h"
 #include "gateway/rqlite/api.h"
 
 static void errors_respond_line(struct http_exchange *x, const struct http_response *r,
@@ -106,6 +107,27 @@ static bool errors_is_top_level(enum err code, enum api_family family)
            code != ERR_UNAUTHORIZED && code != ERR_CONFLICT;
 }
 
+struct failure errors_classify(enum err code, bool unknown, const struct json_sink *sink)
+{
+    if (unknown) return (struct failure){"OUTCOME_UNKNOWN", 503};
+    switch (code) {
+    case ERR_OK:
+        return (struct failure){!sink->request_failed ? NULL
+                                : sink->undone        ? "ROLLED_BACK"
+                                                      : "EXECUTED",
+                                200};
+    case ERR_ABORTED: return (struct failure){"CONFLICT", 409};
+    case ERR_LOCKED: return (struct failure){"LOCKED", 503};
+    case ERR_TOO_BIG: return (struct failure){"REJECTED", 413};
+    case ERR_UNAUTHORIZED: return (struct failure){"REJECTED", 401};
+    case ERR_CONFLICT:
+    case ERR_INVALID:
+    case ERR_SQL:
+    case ERR_UNSUPPORTED: return (struct failure){"REJECTED", 400};
+    default: return (struct failure){"NOT_EXECUTED", 503};
+    }
+}
+
 void errors_respond_failed(struct http_exchange *x, const struct params *p,
                            const struct api_endpoint *endpoint, const struct request *c)
 {
@@ -136,7 +158,10 @@ void errors_respond_failed(struct http_exchange *x, const struct params *p,
         return;
     }
     if (errors_is_top_level(code, endpoint->family)) {
-        api_respond_top_level(x, p, status == 503 ? 503 : 200, endpoint->type, cause);
+        bool unknown = c->kind != REQUEST_QUERY && outcome_is_unknown(code);
+
+        api_respond_top_level(x, p, status == 503 ? 503 : 200, endpoint->type, cause,
+                              errors_classify(code, unknown, NULL).name);
         return;
     }
     if (code == ERR_NO_LEADER) {

@@ -27,6 +27,16 @@ struct api_endpoint {
     const char *type;   /* Content-Type of its answers; NULL = none */
 };
 
+struct json_sink;
+
+struct failure {
+    const char *name; /* as in enum Failure of database.proto; NULL: none */
+    int status;       /* on a connection */
+};
+
+/* The effect of a SQL request. unknown: it may have been applied. sink is read only for ERR_OK. */
+struct failure errors_classify(enum err code, bool unknown, const struct json_sink *sink);
+
 /* Answer x for a call that has failed: redirect, text error or top-level error. */
 void errors_respond_failed(struct http_exchange *x, const struct params *p,
                            const struct api_endpoint *endpoint, const struct request *c);

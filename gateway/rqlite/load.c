@@ -145,7 +145,7 @@ void api_load(struct http_exchange *x, const struct params *p)
     if (script && load_refuse_script(x, p, !memchr(head, '\n', (size_t)n), &options))
         return;
     if (script && load_is_disallowed(head, (size_t)n)) {
-        api_respond_top_level(x, p, 200, API_TEXT, "disallowed pragma");
+        api_respond_top_level(x, p, 200, API_TEXT, "disallowed pragma", "REJECTED");
         return;
     }
     if (script && !load_afford_script(x)) return;
