@@ -19,7 +19,7 @@
 #include "core/base/text.h"
 #include "version.h"
 
-enum { MOST_REDIRECTS = 21, PROGRESS_EVERY_MS = 250 };
+enum { MOST_REDIRECTS = 21, PROGRESS_EVERY_MS = 250, CANCEL_TIMEOUT_MS = 5000 };
 
 struct client {
     char *scheme, *prefix, *ca_cert, *client_cert, *client_key, *credentials; /* owned */
@@ -29,6 +29,10 @@ struct client {
     bool knows_keys; /* the servers */
     char key[40];    /* of this client's writes, which have numbers */
     uint64_t serial;
+    bool can_cancel;
+    char tag[24];    /* by which the current request is cancelled; "" = none */
+    size_t target;   /* the host that it was last sent to */
+    bool cancelling; /* only a second Ctrl-C ends the wait for it */
     uint64_t timeout_ms;
     char *no_proxy; /* owned */
     CURLM *multi;   /* owned; keeps the connections */
@@ -192,6 +196,11 @@ bool client_has_user(const struct client *c)
 void client_trust_keys(struct client *c)
 {
     c->knows_keys = true;
+}
+
+void client_enable_cancel(struct client *c)
+{
+    c->can_cancel = true;
 }
 
 /* --- one exchange ----------------------------------------------------------------- */
@@ -465,18 +474,66 @@ static bool client_shows_progress(const struct client_request *request)
            !(request->download && isatty(fileno(request->download)));
 }
 
+static bool client_has_sent_body(const struct client *c)
+{
+    curl_off_t sent = 0, size = -1;
+    long head = 0;
+
+    curl_easy_getinfo(c->easy, CURLINFO_REQUEST_SIZE, &head);
+    curl_easy_getinfo(c->easy, CURLINFO_SIZE_UPLOAD_T, &sent);
+    curl_easy_getinfo(c->easy, CURLINFO_CONTENT_LENGTH_UPLOAD_T, &size);
+    return head > 0 && sent == size;
+}
+
+/* Cancel the current request over a second connection. True if the server accepted that. */
+static bool client_send_cancel(const struct client *c)
+{
+    char path[64];
+    const struct client_request request = {.method = "DELETE",
+                                           .effect = CLIENT_NAMED,
+                                           .path = path,
+                                           .timeout_ms = CANCEL_TIMEOUT_MS};
+    struct client_reply reply = {0};
+    struct client side = *c; /* borrows the configuration */
+
+    snprintf(path, sizeof path, "db/activity?tag=%s", c->tag);
+    side.current = c->target;
+    side.cancelling = true;
+    side.multi = curl_multi_init();
+    side.easy = curl_easy_init();
+    bool accepted = side.multi && side.easy &&
+                    !client_send(&side, &request, &reply, NULL) && reply.status == 202;
+
+    client_reply_fini(&reply);
+    curl_easy_cleanup(side.easy);
+    curl_multi_cleanup(side.multi);
+    return accepted;
+}
+
+static bool client_keeps_waiting(struct client *c)
+{
+    if (!cancel_wished()) return true;
+    if (!c->cancelling && *c->tag && client_has_sent_body(c)) {
+        if (isatty(STDERR_FILENO))
+            fputs("\r\033[KCancelling; press Ctrl-C again to stop waiting\n", stderr);
+        c->cancelling = client_send_cancel(c);
+    }
+    return c->cancelling && !cancel_repeated();
+}
+
 /* Run what is set up until it is done or Ctrl-C is pressed. */
 static enum err client_perform(struct client *c, const struct client_request *request,
                                CURLcode *result, struct why *why)
 {
     struct curl_waitfd cancel = {.fd = cancel_fd(), .events = CURL_WAIT_POLLIN};
-    unsigned n_cancel = cancel.fd >= 0;
     CURLMcode code = curl_multi_add_handle(c->multi, c->easy);
     int running = 1, queued;
     bool shows = client_shows_progress(request);
     uint64_t began_ms = clock_coarse_ms(), shown_ms = began_ms;
 
-    while (!code && !cancel_wished()) {
+    while (!code && client_keeps_waiting(c)) {
+        unsigned n_cancel = cancel.fd >= 0 && !c->cancelling; /* it stays readable */
+
         code = curl_multi_perform(c->multi, &running);
         if (code || running == 0) break;
         code = curl_multi_poll(c->multi, n_cancel ? &cancel : NULL, n_cancel,
@@ -591,6 +648,7 @@ static enum err client_send_to(struct client *c, const char *url,
         client_copy_header(c, "X-Rqlite-Version", reply->version, sizeof(reply->version));
         client_copy_header(c, "X-Rqlite-Features", reply->features,
                            sizeof(reply->features));
+        client_copy_header(c, "Rqlite-Error", reply->failure, sizeof(reply->failure));
         buf_append(&reply->body, "", 1);
         if (buf_error(&reply->body))
             e = why_set(why, ERR_NOMEM, "out of memory");
@@ -623,6 +681,8 @@ static enum err client_send_to_any(struct client *c, const struct client_request
                                    struct client_reply *reply, enum fate *worst,
                                    struct why *why)
 {
+    const char *tag_key = strchr(request->path, '?') ? "&tag=" : "?tag=";
+
     for (size_t i = 0; i < c->n_hosts; i++) {
         size_t host = (c->current + i) % c->n_hosts;
         struct why cause = {0};
@@ -630,12 +690,16 @@ static enum err client_send_to_any(struct client *c, const struct client_request
         char *url = NULL;
         enum err e;
 
-        if (asprintf(&url, "%s://%s%s%s%s", c->scheme, c->hosts[host], c->prefix,
+        if (asprintf(&url, "%s://%s%s%s%s%s%s", c->scheme, c->hosts[host], c->prefix,
                      request->path,
-                     *worst && request->retry_suffix ? request->retry_suffix : "") < 0)
+                     *worst && request->retry_suffix ? request->retry_suffix : "",
+                     *c->tag ? tag_key : "", c->tag) < 0)
             return why_set(why, ERR_NOMEM, "out of memory");
+        c->target = host;
         e = client_send_to(c, url, request, reply, &fate, &cause);
         free(url);
+        /* A cancelled request must not start again on another host. */
+        if (e && *c->tag) c->cancelling = false;
         if (!e) c->current = host;
         if (fate > *worst) *worst = fate;
         if (e != ERR_UNREACHABLE) return e ? why_set(why, e, "%s", cause.text) : ERR_OK;
@@ -651,6 +715,17 @@ static enum err client_send_to_any(struct client *c, const struct client_request
     return why_set(why, ERR_UNREACHABLE, "no host available to perform the request");
 }
 
+static bool client_runs_sql(const struct client_request *request)
+{
+    static const char *const paths[] = {"db/query", "db/execute", "db/request"};
+
+    if (!request->path || !request->body.type) return false;
+    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
+        if (strncmp(request->path, paths[i], strlen(paths[i])) == 0) return true;
+    return strncmp(request->path, "db/load", 7) == 0 &&
+           strcmp(request->body.type, "text/plain") == 0;
+}
+
 enum err client_send(struct client *c, const struct client_request *request,
                      struct client_reply *reply, struct why *why)
 {
@@ -660,12 +735,19 @@ enum err client_send(struct client *c, const struct client_request *request,
     memset(reply, 0, sizeof(*reply));
     buf_init(&reply->body, 0);
     if (request->effect == CLIENT_WRITES_ONCE) c->serial++;
+    c->tag[0] = '\0';
+    if (c->can_cancel && client_runs_sql(request))
+        snprintf(c->tag, sizeof c->tag, "%016" PRIx64, rand_entropy());
     if (request->url) return client_send_to(c, request->url, request, reply, &fate, why);
     e = client_send_to_any(c, request, reply, &fate, why);
     /* A write ends when its time is up: then this gets the answer that was just missed. */
     if (e == ERR_UNREACHABLE && fate == FATE_RUNS &&
         request->effect == CLIENT_WRITES_ONCE && client_may_repeat(c, request))
         e = client_send_to_any(c, request, reply, &fate, why);
+    if (c->cancelling && !e && reply->status == 200 &&
+        !strstr((const char *)reply->body.data, "\"error\":"))
+        fputs("Warning: too late to cancel; the request has completed\n", stderr);
+    c->cancelling = false;
     /* A later try may have been answered, by a node that knows nothing of the first. */
     reply->doubtful =
         fate && request->effect != CLIENT_READS && strcmp(request->method, "GET") != 0;

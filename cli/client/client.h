@@ -6,7 +6,8 @@
  * There is a current host.  A request that fails to be carried there (not one that is
  * refused) goes to the next of the hosts, once round; the one that answers is the current
  * host from then on.  Each host that failed is reported on stderr.  Redirects are
- * followed, keeping method and body. Ctrl-C (cancel.h) ends a request with ERR_CANCELLED.
+ * followed, keeping method and body. Ctrl-C (cancel.h) ends a request with ERR_CANCELLED;
+ * but see client_enable_cancel().
  *
  * What may have changed something is not sent a second time [A10], unless the servers
  * recognise it by its idempotency key; such a write is asked for once more if it only took
@@ -75,6 +76,7 @@ struct client_reply {
     struct buf body;    /* followed by a NUL that it does not count */
     char version[64];   /* X-Rqlite-Version; "" = absent */
     char features[128]; /* X-Rqlite-Features, the same */
+    char failure[24];   /* Rqlite-Error, the same */
     bool doubtful;      /* no answer came to a write that may have been carried out */
 };
 
@@ -105,6 +107,10 @@ void client_reply_fini(struct client_reply *reply);
 
 /* The servers know idempotency keys, and numbers with them. */
 void client_trust_keys(struct client *c);
+
+/* From now on, Ctrl-C cancels a SQL request on the server and waits for its response.
+ * ERR_CANCELLED then means that the cancel failed or that Ctrl-C was pressed again. */
+void client_enable_cancel(struct client *c);
 
 /* Append text as part of a query string. */
 void client_append_escaped(struct buf *out, const char *text);

@@ -132,6 +132,7 @@ static void connection_control(struct connection *c, struct client *client,
 void connection_open(struct connection *c, struct client *client)
 {
     connection_control(c, client, "[]", "");
+    if (c->state) client_enable_cancel(client); /* both came with one server version */
 }
 
 void connection_close(struct connection *c, struct client *client)

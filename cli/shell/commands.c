@@ -345,6 +345,8 @@ static const struct command {
                 const char *arg); /* NULL: the session ends before it gets here */
     enum where where;
 } COMMANDS[] = {
+    {".activity", "", "Show running statements and open transactions", command_activity,
+     ANYWHERE},
     {".backup", "[main] FILE", "Write database backup to FILE", command_backup,
      BEFORE_ALL},
     {".bail", "[on|off]", "Show or set whether a script stops at its first error",
@@ -354,6 +356,8 @@ static const struct command {
     {".boot", "FILE",
      "Boot the node using a SQLite file read from FILE, which replaces all data",
      command_boot, OUTSIDE},
+    {".cancel", "ID", "Cancel a statement or transaction listed by .activity",
+     command_cancel, ANYWHERE},
     {".changes", "[on|off]",
      "Show setting, or set display of last insert ID after writes",
      commands_command_changes, BEFORE_ROWS},
@@ -440,6 +444,9 @@ static const struct command {
      "Show or set display of statement times; on by default for writes at a "
      "terminal",
      commands_command_timer, BEFORE_ROWS},
+    {".top", "[COLUMN] [N] | reset",
+     "Show this node's N costliest statements by COLUMN, or reset them", command_top,
+     ANYWHERE},
     {".version", "", "Show the versions of the shell and of the server's SQLite",
      commands_command_version, ANYWHERE},
     {".width", "[NUMBER...]", "Set minimum column widths; negative values align right",
@@ -475,7 +482,7 @@ static const struct command *commands_find_meant(const char *name, size_t len)
         {" .time ", ".timer"}, {" .rest .resto .restor ", ".restore"}};
     /* A typo must not replace the database or change the cluster. */
     static const char NO_PREFIX[] =
-        " .boot .reap .remove .restore .snapshot .stepdown .sysdump ";
+        " .boot .cancel .reap .remove .restore .snapshot .stepdown .sysdump ";
     const struct command *c = commands_find_command(name, len);
 
     if (c) return c;

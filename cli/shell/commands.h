@@ -59,6 +59,10 @@ void command_import(struct session *s, const char *arg); /* command_import.c */
 void command_print(struct session *s, const char *arg); /* command_text.c; quotes stay */
 void command_separator(struct session *s, const char *arg);
 
+void command_activity(struct session *s, const char *arg); /* command_activity.c */
+void command_cancel(struct session *s, const char *arg);
+void command_top(struct session *s, const char *arg);
+
 void command_expvar(struct session *s, const char *arg); /* command_nodes.c */
 void command_extensions(struct session *s, const char *arg);
 void command_leader(struct session *s, const char *arg);

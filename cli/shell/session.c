@@ -342,7 +342,7 @@ static void session_write_bom(struct session *s)
     *written = true;
 }
 
-static void session_show_table(struct session *s, const json_t *result)
+void session_show_table(struct session *s, const json_t *result)
 {
     const json_t *values = json_object_get(result, "values");
     struct buf text;
@@ -891,7 +891,7 @@ static enum committed session_refused_or_not(const struct client_reply *reply)
     return refused ? COMMITTED_NOTHING : COMMITTED_PERHAPS;
 }
 
-/* The entry is in a log, and may still be applied.  For responses without a failure class. */
+/* The entry is in a log, and may still be applied.  Older servers say so only in words. */
 static bool session_is_doubtful(const struct client_reply *reply)
 {
     static const char *const words[] = {"leadership lost", "outcome is unknown",
@@ -899,6 +899,9 @@ static bool session_is_doubtful(const struct client_reply *reply)
                                         "while committing log"};
     bool any = reply->doubtful;
 
+    if (*reply->failure)
+        return any || strcmp(reply->failure, "OUTCOME_UNKNOWN") == 0 ||
+               strcmp(reply->failure, "EXECUTED") == 0;
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
         any |= strstr((const char *)reply->body.data, words[i]) != NULL;
     return any;

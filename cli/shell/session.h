@@ -202,6 +202,9 @@ enum session_sql session_sql(struct session *s, const char *sql, bool may_go_on)
 /* The same within the transaction that is live; in live.c. */
 enum session_sql live_sql(struct session *s, const char *sql, bool may_go_on);
 
+/* Write the "columns" and "values" of result to the output. */
+void session_show_table(struct session *s, const json_t *result);
+
 /* Show what came back for one statement. */
 enum session_sql session_show_reply(struct session *s, const struct client_reply *reply,
                                     enum sqltext_kind kind, bool may_go_on);

@@ -16,7 +16,7 @@ static void cancel_on_sigint(int sig)
     ssize_t written;
 
     (void)sig;
-    wished = 1;
+    wished = wished ? 2 : 1;
     written = write(pipe_fds[1], "", 1); /* a full pipe is readable, too */
     (void)written;
     errno = saved;
@@ -35,6 +35,11 @@ enum err cancel_init(struct why *why)
 bool cancel_wished(void)
 {
     return wished != 0;
+}
+
+bool cancel_repeated(void)
+{
+    return wished > 1;
 }
 
 void cancel_clear(void)

@@ -16,6 +16,7 @@ MUST_USE enum err cancel_init(struct why *why);
 
 /* Was Ctrl-C pressed since the last cancel_clear()? */
 bool cancel_wished(void);
+bool cancel_repeated(void); /* more than once */
 void cancel_clear(void);
 
 /* Readable from the moment of the wish until it is cleared. */

@@ -654,12 +654,12 @@ def test_show(fake, tmp_path):
 
 def test_help_lists_the_commands_in_columns(fake):
     lines = commands(fake(), ".help").splitlines()
-    assert lines[0] == ".backup [main] FILE                           Write database backup to FILE"
+    assert lines[1] == ".backup [main] FILE                           Write database backup to FILE"
     assert (
-        lines[5] == ".consistency [none|weak|linearizable|strong]  Show or set read consistency level"
+        lines[7] == ".consistency [none|weak|linearizable|strong]  Show or set read consistency level"
     )
     assert lines == sorted(lines)
-    assert len(lines) == 46
+    assert len(lines) == 49
 
 
 def test_table_commands_use_query(fake):
