@@ -198,7 +198,9 @@ static void route_dispatch(struct http_exchange *x, void *arg)
         return;
     }
     /* A cancel is needed most when the node is at its limit. */
-    if (route_is_work(r) && r->handler != api_activity && !http_count(x)) return;
+    if (route_is_work(r) && r->handler != api_activity &&
+        r->handler != api_statement_stats && !http_count(x))
+        return;
     http_accept(x, x->granted & r->permissions);
     r->handler(x, d->params);
 }

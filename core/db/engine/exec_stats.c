@@ -20,7 +20,7 @@ void exec_stats_begin(struct run *r, uint64_t received_ns)
 /* Reporting a result has usually just read the clock. */
 static uint64_t exec_stats_now_ns(const struct run *r)
 {
-    return r->started_ns > r->d->collecting.collector.started_ns
+    return !r->again && r->started_ns > r->d->collecting.collector.started_ns
                ? r->started_ns
                : clock_mono_ns(r->d->clock);
 }
@@ -53,10 +53,12 @@ void exec_stats_ran(struct run *r, struct db_prep *p, const char *sql, const cha
         exec_stats_replayed(s, shape, now_ns);
         return;
     }
-    if (r->n_pieces > s->counted)
-        s->counted = r->n_pieces;
-    else
-        shape = NULL;
+    /* The clock keeps running: a rerun is charged to the statement that caused it. */
+    if (r->n_pieces <= s->counted) {
+        s->collector.rows = 0;
+        return;
+    }
+    s->counted = r->n_pieces;
     if (p->flags & PREP_DML) s->collector.rows = ok ? (uint64_t)r->d->rows_affected : 0;
     collector_record(&s->collector, shape, now_ns, scanned, !ok);
 }

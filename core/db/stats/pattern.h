@@ -13,6 +13,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 /* The identifiers that a statement is known to use. SQLite reads any other double-quoted
  * token as a string. A name that does not fit is omitted, and so masked like a string. */
@@ -47,5 +48,15 @@ void pattern_append(struct pattern *pattern, const char *text, size_t len,
                     enum pattern_hole hole);
 bool pattern_matches(const uint8_t *bytes, const char *sql, const char *end,
                      const struct pattern_names *names);
+
+/* A cheaper, necessary condition: sql starts with the text before the first hole. */
+static inline bool pattern_may_match(const uint8_t *bytes, const char *sql,
+                                     const char *end)
+{
+    uint16_t len;
+
+    memcpy(&len, bytes, sizeof len);
+    return end - sql >= len && memcmp(bytes + sizeof len, sql, len) == 0;
+}
 
 #endif

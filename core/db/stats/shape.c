@@ -93,7 +93,8 @@ struct shape *shape_of(struct shape_cache *cache, const char *sql, const char *e
 {
     if (shape_is_skipped(sql, end)) return NULL;
     for (size_t i = 0; i < SHAPE_CACHE_SIZE && cache->recent[i]; i++)
-        if (pattern_matches(cache->recent[i]->pattern, sql, end, &cache->names))
+        if ((i == 0 || pattern_may_match(cache->recent[i]->pattern, sql, end)) &&
+            pattern_matches(cache->recent[i]->pattern, sql, end, &cache->names))
             return shape_promote(cache, i, cache->recent[i]);
     return shape_normalize(cache, sql, end);
 }

@@ -113,6 +113,21 @@ def test_rerun_of_a_batch_counts_once(node):
     assert stats(node, "calls", "rows", "errors") == {INSERT: [2, 2, 0], "INSERT INTO t(id, a) VALUES (?, ?)": [1, 0, 1]}
 
 
+def test_cancelled_write_keeps_its_time(node):
+    start(node)
+    with ThreadPoolExecutor() as pool:
+        write = pool.submit(node.post, "/db/execute?tag=w", [[INSERT, 1], SERIES % -1 + "INSERT INTO t(a) SELECT max(i) FROM n"])
+
+        def elapsed():
+            return sum(item["elapsed"] for item in node.get("/db/activity").json["activity"] if item["state"] == "running")
+        running_at = wait_until(elapsed, "the write")
+        wait_until(lambda: elapsed() > running_at + 0.3, "its progress")
+        node.ask("DELETE", "/db/activity?tag=w")
+        assert "statement cancelled" in write.result().text
+    cancelled, first = stats(node, "calls", "errors", "total_time", params="sort=errors").values()
+    assert (cancelled[:2], first[:2]) == ([1, 1], [1, 0]) and cancelled[2] > 0.1
+
+
 def test_conflict_is_charged_to_the_statement_that_failed_validation(node):
     start(node)
     first, second = Connection(node), Connection(node)
