@@ -342,7 +342,7 @@ static void no_user_and_an_empty_user_differ(void **state)
 static void credentials_have_a_limit_and_no_zero_bytes(void **state)
 {
     char user[FRAME_USER_MAX + 2] = "", password[FRAME_PASSWORD_MAX + 2] = "";
-    struct net_meta m = {.user = user, .password = password}, back;
+    struct net_meta m = {.user = user, .password = password, .activity.id = 1}, back;
     uint8_t *bytes = malloc(FRAME_META_ROOM);
     struct arena a;
     size_t used, len;
