@@ -4,21 +4,22 @@ import http.client
 import json
 import re
 import shlex
-import subprocess
+import statistics
 from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import nodes
 
-REQUESTS, BULK = 300, 1000
+REQUESTS, BULK, FIRST_ID = 40, 200, 100
 INSERT = "INSERT INTO t(name, age) VALUES "
 # Name: endpoint, statements per request, and the i-th statement.
 WORKLOADS: dict[str, tuple[str, int, Callable[[int], Any]]] = {
     "read, parameters": ("query", 1, lambda i: ["SELECT name, age FROM t WHERE id = ?", i]),
     "read, literals": ("query", 1, lambda i: f"SELECT name, age FROM t WHERE id = {i}"),
     "read, literals, 10 statements": ("query", 1, lambda i: f'SELECT "name", "age" AS a{i % 10} FROM "t" WHERE "id" = {i}'),
+    "read, never the same statement": ("query", 1, lambda i: f"SELECT name, age AS a{i} FROM t WHERE id = {i}"),
     "write, parameters": ("execute", 1, lambda i: [INSERT + "(?, ?)", f"name {i}", i]),
     "write, literals": ("execute", 1, lambda i: INSERT + f"('name {i}', {i})"),
     "bulk, parameters": ("execute?transaction", BULK, lambda i: [INSERT + "(?, ?)", f"name {i}", i]),
@@ -27,39 +28,57 @@ WORKLOADS: dict[str, tuple[str, int, Callable[[int], Any]]] = {
 }
 
 
-def instructions(node: Any, base: Path) -> int:
-    """User-space instructions of all threads since the previous call."""
-    subprocess.run(["vgdb", f"--pid={node.proc.pid}", "dump"], check=True, capture_output=True)
-    newest = max(base.glob("counts.*"), key=lambda path: int(path.suffix[1:]))
-    return int(re.findall(r"^totals: (\d+)", newest.read_text(), re.MULTILINE)[0])
+class Cost(NamedTuple):
+    """User-space instructions. Those outside the engine vary with scheduling, and do not depend on the flag."""
+    request: int
+    engine: int
 
 
-def measure(node: Any, base: Path, name: str) -> float:
-    """The lowest of three rounds, since timers and warm-up only add instructions."""
+def inclusive_cost(dump: str, functions: str) -> int:
+    ids = "|".join(re.findall(rf"fn=\((\d+)\) (?:{functions})\n", dump))
+    calls = re.findall(rf"cfn=\((?:{ids})\).*\ncalls=.*\n.*?(\d+) *\n", dump)
+    assert calls, f"the profile has no call of {functions}"
+    return sum(map(int, calls))
+
+
+def parse_dump(path: Path) -> Cost:
+    dump = path.read_text(encoding="utf-8")
+    # The allocator's work depends on the heap's layout. Statistics allocate only for a new statement.
+    engine = inclusive_cost(dump, "db_apply|db_reader_query") - inclusive_cost(dump, "malloc|calloc|realloc|free")
+    return Cost(int(re.findall(r"totals: (\d+)", dump)[0]), engine)
+
+
+def summarize(dumps: list[Path]) -> Cost:
+    costs = [parse_dump(path) for path in dumps]
+    return Cost(min(cost.request for cost in costs), statistics.median_low(cost.engine for cost in costs))
+
+
+def measure(node: Any, base: Path, name: str) -> Cost:
     endpoint, size, statement = WORKLOADS[name]
-    count, rounds = max(REQUESTS // size, 3), []
+    count = max(REQUESTS // size, 5)
     with closing(http.client.HTTPConnection("127.0.0.1", node.http, timeout=600)) as connection:
-        for request in range(3 * count):
-            body = json.dumps([statement(request * size + i) for i in range(size)]).encode()
+        for request in range(count):
+            body = json.dumps([statement(FIRST_ID + request * size + i) for i in range(size)]).encode()
             connection.request("POST", "/db/" + endpoint, body, {"Content-Type": "application/json"})
             response = connection.getresponse()
             assert response.status == 200 and b'"error"' not in response.read()
-            if (request + 1) % count == 0:
-                rounds.append(instructions(node, base))
-    return min(rounds) / count
+    # Each dump spans from one submission to the next, so the first includes the previous workload.
+    dumps = sorted(base.glob("counts.*"), key=lambda path: int(path.suffix[1:]))[1 - count:]
+    return summarize(dumps)
 
 
-def measure_all(base: Path, enabled: str, only: str) -> dict[str, float]:
+def measure_all(base: Path, enabled: str, only: str) -> dict[str, Cost]:
     base.mkdir()
     wrapper = base / "rqlited"
-    command = shlex.join(["valgrind", "--tool=callgrind", f"--callgrind-out-file={base}/counts", nodes.RQLITED])
+    command = shlex.join(["valgrind", "--tool=callgrind", "--dump-before=router_submit", "--dump-line=no",
+                          f"--callgrind-out-file={base}/counts", nodes.RQLITED])
     wrapper.write_text(f'#!/bin/sh\nexec {command} "$@"\n')
     wrapper.chmod(0o755)
-    node = nodes.Node(str(base), ["-statement-stats=" + enabled, "-raft-snap=1000000"], binary=str(wrapper))
+    node = nodes.Node(str(base), ["-statement-stats=" + enabled], binary=str(wrapper))
     node.start()
     try:
         node.post("/db/execute", ["CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT, age INTEGER)",
-                                  INSERT + ", ".join(["('name', 1)"] * 3 * REQUESTS)])
+                                  INSERT + ", ".join(["('name', 1)"] * (FIRST_ID + REQUESTS))])
         return {name: measure(node, base, name) for name in WORKLOADS if only in name}
     finally:
         node.stop()
@@ -67,6 +86,6 @@ def measure_all(base: Path, enabled: str, only: str) -> dict[str, float]:
 
 def run_stats(base: str, opts: argparse.Namespace, report: Any) -> None:
     off, on = (measure_all(Path(base, "stats-" + enabled), enabled, opts.only) for enabled in ("false", "true"))
-    for name, count in off.items():
-        report.add("statistics: " + name, f"{100 * (on[name] / count - 1):+.1f} % instructions", "<= 3 %",
-                   f"{count:,.0f} off, {on[name]:,.0f} on")
+    for name, cost in off.items():
+        added = on[name].engine - cost.engine
+        report.add("statistics: " + name, f"{100 * added / cost.request:+.1f} % instructions", "<= 3 %", f"{added:,} on top of {cost.request:,}")
