@@ -34,7 +34,6 @@ enum node_mutations {
     NODE_MUT_IDS_NOT_CHECKED, /* rows get other ids there than their client was told */
     NODE_MUT_VERDICT_NOT_AWAITED, /* a held statement commits without a verdict */
     NODE_MUT_LATE_STOP_WINS,      /* a STOP overrides an earlier GO */
-    NODE_MUT_VERDICT_AFTER_SNAPSHOT, /* a later verdict releases an entry before a snapshot */
     NODE_MUT_METER_IGNORED, /* a node trusts its own count for an entry of another meter */
     NODE_MUT_LOST_NOT_STORED /* "transaction lost" is said, and forgotten */
 };

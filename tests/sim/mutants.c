@@ -39,8 +39,7 @@ static const struct mutant mutants[] = {
     {"lost-not-stored", RAFT_MUT_NONE, NODE_MUT_LOST_NOT_STORED, 34, false},
     {"verdict-not-awaited", RAFT_MUT_NONE, NODE_MUT_VERDICT_NOT_AWAITED, 3, false},
     {"late-stop-wins", RAFT_MUT_NONE, NODE_MUT_LATE_STOP_WINS, 3, false},
-    {"verdict-after-snapshot", RAFT_MUT_NONE, NODE_MUT_VERDICT_AFTER_SNAPSHOT, 3, false},
-    {"meter-ignored", RAFT_MUT_NONE, NODE_MUT_METER_IGNORED, 13, false},
+    {"meter-ignored", RAFT_MUT_NONE, NODE_MUT_METER_IGNORED, 333, false},
 };
 
 const struct mutant *mutant_at(size_t i)

@@ -69,8 +69,7 @@ static enum verdict_state verdict_table_state(const struct verdict_table *t,
 {
     const struct verdict *stops = (const void *)t->stops.data;
 
-    if (t->restores > 0 && !mutation_made(NODE_MUT_VERDICT_AFTER_SNAPSHOT))
-        return VERDICT_UNREACHABLE;
+    if (t->restores > 0) return VERDICT_UNREACHABLE;
     if (!verdict_covers(&t->decided, v))
         return t->suspended ? VERDICT_UNREACHABLE : VERDICT_PENDING;
     for (size_t i = t->stops.len / sizeof *stops; i-- > 0 && stops[i].index >= v->index;)

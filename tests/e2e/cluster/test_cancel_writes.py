@@ -7,7 +7,7 @@ import pytest
 
 from activity import CANCELLED, background
 from conftest import wait_until
-from followers import Copy, Stream
+from followers import WHOLE, Copy, Stream
 from test_cluster import write_peers
 from test_history import Backup
 
@@ -193,9 +193,10 @@ def test_random_cancels_leave_equal_contents_everywhere(cluster, directory):
     dice, backup = random.Random(SEED), Backup(directory)
     cluster.start(3, *backup.flags, "-raft-timeout", "5s", "-raft-election-timeout", "5s", "-raft-leader-lease-timeout", "5s")
     cluster[1].write(TABLE)
+    cluster.wait_same(ROWS)
     wait_until(backup.links, "the first upload")
     expected, moments, copy = [], [], Copy()
-    with Stream(cluster[3], "snapshot") as stream:
+    with Stream(cluster[3], WHOLE + "&snapshot=1") as stream:
         copy.take_rows(stream)
         for i in range(8):
             lengths = [dice.choice([3, 300000]) for _ in range(3)]
@@ -228,3 +229,5 @@ def test_random_cancels_leave_equal_contents_everywhere(cluster, directory):
     for node in cluster.nodes:
         node.wait_ready()
         node.wait_rows(ROWS, rows)
+    for node in cluster.nodes:
+        node.kill()

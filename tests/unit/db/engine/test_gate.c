@@ -165,10 +165,28 @@ static void a_stop_has_one_effect_whenever_it_arrives(void **state)
     assert_true(n_stops > 0);
 }
 
+/* The STOP of the held entry may be hidden in the snapshot. */
+static void a_verdict_after_a_snapshot_releases_no_earlier_entry(void **state)
+{
+    struct verdict_table t;
+
+    (void)state;
+    verdict_table_init(&t, 0);
+    verdict_table_begin_restore(&t, 10);
+    assert_int_equal(verdict_table_record(&t, 12, (struct verdict){11, 1, 0}), ERR_OK);
+    assert_int_equal(verdict_table_poll(&t, &(struct verdict){5, 1, 0}),
+                     VERDICT_UNREACHABLE);
+    verdict_table_end_restore(&t);
+    assert_int_equal(verdict_table_poll(&t, &(struct verdict){11, 1, 0}),
+                     VERDICT_DECIDED);
+    verdict_table_fini(&t);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_stop_has_one_effect_whenever_it_arrives)};
+        cmocka_unit_test(a_stop_has_one_effect_whenever_it_arrives),
+        cmocka_unit_test(a_verdict_after_a_snapshot_releases_no_earlier_entry)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
