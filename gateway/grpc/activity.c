@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Database.Activity and Database.Cancel. */
-#include "core/cluster/router/activity.h"
+#include "core/fsm/request/activity.h"
 
 #include "gateway/grpc/encode.h"
 #include "gateway/grpc/methods.h"

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "core/cluster/router/activity.h"
+#include "core/fsm/request/activity.h"
 #include "gateway/common/events.h"
 #include "gateway/http/origin.h"
 #include "proto/grpc/cluster.pb-c.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* GET and DELETE /db/activity [http-api#activity]. */
-#include "core/cluster/router/activity.h"
+#include "core/fsm/request/activity.h"
 
 #include <string.h>
 
