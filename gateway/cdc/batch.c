@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "core/base/io.h"
+#include "core/fsm/changes/subscription.h"
 #include "gateway/cdc/filter.h"
 #include "gateway/json/json_write.h"
 
@@ -75,7 +76,7 @@ enum err batch_add(struct batch *b, const struct feed_record *r, struct why *why
     bool wanted = false;
 
     arena_init(&a, 0);
-    enum err e = group_unpack(&c, &a, r, why);
+    enum err e = subscription_unpack(&c, &a, r, why);
     if (!e) e = batch_wants(&wanted, b, c, why);
     if (!e && wanted) {
         if (!b->open.index) batch_open(b, r->index, r->time_ms);

@@ -1,16 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Database.Changes: the change log, after an optional snapshot of the existing rows.
- * gateway/common/events.h schedules it; anything that reads a file runs off the event loop.
- */
-#include <strings.h>
+/* Database.Changes: the gRPC encoding of a change subscription. */
 #include <unistd.h>
 
-#include "core/db/feed/feed.h"
-#include "gateway/common/events.h"
+#include "gateway/common/subscriber.h"
 #include "gateway/grpc/encode.h"
 #include "gateway/grpc/methods.h"
-#include "gateway/json/group.h"
 
 #define TOO_OLD                                                                          \
     "this node no longer has the changes after that position; start from a snapshot"
@@ -30,19 +24,10 @@ enum {
     CHANGE_TIME
 };
 
-struct subscription {
-    struct events events; /* first */
+struct grpc_subscriber {
+    struct subscriber base; /* first */
     struct grpc_call *call;
-    struct aside aside;
-    bool reading; /* the aside thread owns the fields below */
-    bool ended;
-
-    struct feed_cursor cursor;
-    int snapshot_fd; /* owned; -1 = none, or sent */
-    uint64_t snapshot_offset, snapshot_size;
-    struct buf records, out;
-    struct share memory;
-    struct why why;
+    uint64_t partial; /* the entry that the previous batch ended inside, or 0 */
 };
 
 /* --- encoding ------------------------------------------------------------------------- */
@@ -89,143 +74,46 @@ static void grpc_put_change(struct buf *out, const struct feed_record *record,
 static void grpc_changes_close_frame(const struct subscription *s, struct buf *out,
                                      size_t frame)
 {
-    if (s->snapshot_fd >= 0)
+    if (s->phase == SUBSCRIPTION_ROWS)
         grpc_put_number(out, RESPONSE_SNAPSHOT, true);
     else
         grpc_put_number(out, RESPONSE_POSITION, s->cursor.since);
     grpc_frame_close(out, frame);
 }
 
-static bool grpc_changes_wants(const Rqlite__V1__ChangesRequest *in,
-                               const Rqlite__Change *change)
+static void grpc_changes_encode(struct subscriber *base)
 {
-    if (change->op == RQLITE__CHANGE__OP__DDL) return in->ddl;
-    for (size_t i = 0; i < in->n_tables; i++)
-        if (strcasecmp(in->tables[i], change->table) == 0) return true;
-    return in->n_tables == 0 || change->op == RQLITE__CHANGE__OP__LOAD;
-}
-
-/* Without changes, a message is written only if it is forced. */
-static enum err grpc_changes_encode(struct subscription *s, bool forced)
-{
-    size_t frame = grpc_frame_open(&s->out);
+    struct grpc_subscriber *g = (struct grpc_subscriber *)base;
+    struct subscription *s = &base->changes;
     struct feed_record record;
-    struct arena arena;
-    enum err e = ERR_OK;
+    Rqlite__Change *change;
 
-    arena_init(&arena, 0);
-    for (size_t at = 0; !e && feed_record_next(&s->records, &at, &record);
-         arena_reset(&arena)) {
-        Rqlite__Change *change;
-
-        e = group_unpack(&change, &arena, &record, &s->why);
-        if (!e && grpc_changes_wants(s->call->message, change))
-            grpc_put_change(&s->out, &record, change);
-    }
-    arena_fini(&arena);
-    if (forced || s->out.len > frame + GRPC_PREFIX)
-        grpc_changes_close_frame(s, &s->out, frame);
-    else
-        buf_truncate(&s->out, frame);
-    if (s->call->gzip) grpc_frames_compress(&s->out);
-    return e;
-}
-
-/* --- turns ---------------------------------------------------------------------------- */
-
-/* A record is held three times: as read, decoded and encoded. */
-static bool grpc_changes_may_read(struct buf *records, size_t bytes)
-{
-    return budget_share_cover(&LIST_ITEM(records, struct subscription, records)->memory,
-                              3 * (uint64_t)bytes);
-}
-
-static void grpc_changes_close_snapshot(struct subscription *s)
-{
-    if (s->snapshot_fd < 0) return;
-    close(s->snapshot_fd);
-    s->snapshot_fd = -1;
-    holds_give(&s->call->x->file);
-}
-
-static void grpc_changes_read(struct aside *a)
-{
-    struct subscription *s = LIST_ITEM(a, struct subscription, aside);
-    uint64_t partial = s->cursor.within;
-    bool snapshot_ends = s->snapshot_fd >= 0 && s->snapshot_offset == s->snapshot_size;
-    enum err e = ERR_OK;
-
-    if (snapshot_ends) {
-        grpc_changes_close_snapshot(s);
-    } else if (s->snapshot_fd >= 0) {
-        e = feed_record_read_fd(s->snapshot_fd, s->snapshot_offset, s->snapshot_size,
-                                STREAM_PIECE, &s->records, &s->why);
-        s->snapshot_offset += s->records.len;
-    } else {
-        e = feed_read(router_feed(backend_of(a->x)->router), &s->cursor, &s->records,
-                      &s->why);
-    }
+    if (s->why.code) return;
+    size_t frame = grpc_frame_open(&base->out);
+    while (subscription_next(s, &record, &change))
+        grpc_put_change(&base->out, &record, change);
     /* Clients wait for the position that completes a snapshot or a large write. */
-    s->why.code = e ? e
-                    : grpc_changes_encode(
-                          s, snapshot_ends || (partial && partial != s->cursor.within));
-}
-
-static void grpc_changes_on_read(struct aside *a)
-{
-    struct subscription *s = LIST_ITEM(a, struct subscription, aside);
-
-    s->reading = false;
-    if (buf_error(&s->records) || buf_error(&s->out))
-        why_set(&s->why, ERR_NOMEM,
-                "no memory for the next change (-http-max-memory); resume later");
-    buf_fini(&s->records);
-    budget_share_end(&s->memory);
-    if (s->why.code)
-        events_fail(&s->events, s->why.code, s->why.text);
+    if (base->out.len > frame + GRPC_PREFIX || s->phase == SUBSCRIPTION_READY ||
+        (g->partial && g->partial != s->cursor.within))
+        grpc_changes_close_frame(s, &base->out, frame);
     else
-        events_send(&s->events, &s->out);
-    buf_fini(&s->out);
-    if (s->ended)
-        grpc_changes_close_snapshot(s);
-    else if (s->cursor.at_end)
-        events_await(&s->events, s->cursor.news);
-    else
-        events_again(&s->events);
-}
-
-static void grpc_changes_turn(struct events *events)
-{
-    struct subscription *s = (struct subscription *)events;
-
-    if (s->reading) return;
-    if (s->snapshot_fd < 0) {
-        s->cursor.hurries = true; /* only what is in memory */
-        grpc_changes_read(&s->aside);
-        if (s->why.code != ERR_BUSY) {
-            grpc_changes_on_read(&s->aside);
-            return;
-        }
-    }
-    s->cursor.hurries = false;
-    s->reading = true;
-    events_aside(&s->aside);
+        buf_truncate(&base->out, frame);
+    g->partial = s->cursor.within;
+    if (g->call->gzip) grpc_frames_compress(&base->out);
 }
 
 static void grpc_changes_end(struct events *events)
 {
-    struct subscription *s = (struct subscription *)events;
-
-    s->ended = true;
-    if (!s->reading) grpc_changes_close_snapshot(s);
-    grpc_end(s->call, GRPC_STATUS(CANCELLED, NOT_EXECUTED, "cancelled"));
+    subscriber_end(events);
+    grpc_end(((struct grpc_subscriber *)events)->call,
+             GRPC_STATUS(CANCELLED, NOT_EXECUTED, "cancelled"));
 }
 
 static void grpc_changes_heartbeat(struct events *events, struct buf *out)
 {
-    const struct subscription *s = (struct subscription *)events;
+    const struct subscriber *s = (struct subscriber *)events;
 
-    if (!s->reading) grpc_changes_close_frame(s, out, grpc_frame_open(out));
+    if (!s->reading) grpc_changes_close_frame(&s->changes, out, grpc_frame_open(out));
 }
 
 static void grpc_changes_respond(struct events *events)
@@ -259,23 +147,32 @@ static void grpc_changes_begin(struct grpc_call *c, uint64_t since,
                                                 .heartbeat = grpc_changes_heartbeat,
                                                 .error = grpc_changes_error};
     static const struct events_ops ops = {
-        .format = &format, .turn = grpc_changes_turn, .end = grpc_changes_end};
-    struct subscription *s = grpc_alloc(c, sizeof *s);
+        .format = &format, .turn = subscriber_turn, .end = grpc_changes_end};
+    const Rqlite__V1__ChangesRequest *in = c->message;
+    struct grpc_subscriber *s = grpc_alloc(c, sizeof *s);
+    const char *const *tables;
 
-    if (!s && snapshot) close(snapshot->fd);
-    if (!s) return;
-    *s = (struct subscription){
+    if (!s || !grpc_table_list(c, &tables, in->tables, in->n_tables)) {
+        if (snapshot) close(snapshot->fd);
+        return;
+    }
+    *s = (struct grpc_subscriber){
         .call = c,
-        .aside = {.x = c->x, .work = grpc_changes_read, .then = grpc_changes_on_read},
-        .cursor.since = since,
-        .snapshot_fd = snapshot ? snapshot->fd : -1,
-        .snapshot_size = snapshot ? snapshot->size : 0,
-        .records.may_hold = grpc_changes_may_read,
-        .memory.budget = c->x->memory.budget};
+        .base.encode = grpc_changes_encode,
+        .base.no_memory =
+            "no memory for the next change (-http-max-memory); resume later",
+        .base.changes = {.feed = router_feed(backend_of(c->x)->router),
+                         .cursor.since = since,
+                         .tables = tables,
+                         .ddl = in->ddl,
+                         .memory.budget = c->x->memory.budget}};
+    if (snapshot)
+        subscription_set_snapshot(&s->base.changes, snapshot->fd, snapshot->size,
+                                  &c->x->file);
     c->state = s;
     c->busy = true;
     c->on_expired = grpc_changes_on_expired;
-    events_begin(&s->events, c->x, &ops, since);
+    events_begin(&s->base.events, c->x, &ops, since);
 }
 
 static void grpc_changes_on_snapshot(struct grpc_call *c)

@@ -4,22 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "core/base/pb.h"
 #include "gateway/json/json_write.h"
-
-enum err group_unpack(Rqlite__Change **out, struct arena *a, const struct feed_record *r,
-                      struct why *why)
-{
-    enum err e = pb_unpack(out, &rqlite__change__descriptor, a, r->change, r->len, why);
-    const Rqlite__Change *c = e ? NULL : *out;
-
-    if (c && (c->op < RQLITE__CHANGE__OP__INSERT || c->op > RQLITE__CHANGE__OP__LOAD ||
-              (c->n_before && c->n_before != c->n_columns) ||
-              (c->n_after && c->n_after != c->n_columns)))
-        return why_set(why, ERR_CORRUPT, "a change of entry %" PRIu64 " cannot be read",
-                       r->index);
-    return e;
-}
 
 void group_open(struct buf *out, uint64_t index, uint64_t time_ms)
 {

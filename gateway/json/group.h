@@ -17,10 +17,6 @@ struct group_form {
     bool ids_only;          /* no before and after */
 };
 
-/* Into the arena.  ERR_CORRUPT: it is no change that this version knows.  ERR_NOMEM. */
-MUST_USE enum err group_unpack(Rqlite__Change **out, struct arena *a,
-                               const struct feed_record *r, struct why *why);
-
 /* Up to the beginning of its events. */
 void group_open(struct buf *out, uint64_t index, uint64_t time_ms);
 /* first: of its group.  It takes a little of a. */

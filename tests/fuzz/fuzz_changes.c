@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Bytes as a file of changes, and as the change in a sound record: refused, or one line of an event. */
 #include "core/base/arena.h"
-#include "core/db/feed/record.h"
+#include "core/fsm/changes/subscription.h"
 #include "gateway/json/group.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -15,7 +15,7 @@ static void tell(const struct feed_record *r)
 
     arena_init(&a, 0);
     buf_init(&out, 0);
-    if (group_unpack(&c, &a, r, NULL) == ERR_OK) {
+    if (subscription_unpack(&c, &a, r, NULL) == ERR_OK) {
         group_put(&out, c, true, &form, &a);
         CHECK(out.data[0] == '{' && out.data[out.len - 1] == '}');
         for (size_t i = 0; i < out.len; i++) CHECK(out.data[i] >= ' ');

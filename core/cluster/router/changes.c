@@ -14,11 +14,9 @@
 #include <event2/event.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <strings.h>
-#include <unistd.h>
 
 #include "core/base/pb.h"
-#include "core/db/feed/feed.h"
+#include "core/fsm/changes/subscription.h"
 #include "core/cluster/router/permit.h"
 #include "core/cluster/router/spool.h"
 #include "core/cluster/router/internal.h"
@@ -46,7 +44,7 @@ struct follower {
     struct net_call *call;
     const Rqlite__ChangesRequest *q; /* in the call's arena */
     struct hold hold, file;
-    struct request_backup rows; /* fd: owned */
+    struct request_backup rows;
     struct request_query index; /* does the leader have since? */
     Rqlite__QueryRequest question;
     struct spool_job job;
@@ -60,34 +58,23 @@ struct follower {
     bool as_member;
     bool begun; /* one that is not of a snapshot has been sent */
 
-    struct feed_cursor cursor;
-    uint64_t skip, rows_offset;
+    struct subscription sub;
+    uint64_t skip;
     uint64_t
         open; /* the entry of which some records were packed, but not its end; or 0 */
-    struct buf in;
-    struct share memory;
     struct blob *piece; /* owned; packed Changes that wait for the wire, or NULL */
     uint64_t whole;     /* its index */
-    bool of_rows;       /* it is of the snapshot */
-    bool ends;          /* behind it, for this reason: */
-    struct why why;
+    bool ends;          /* behind it, for the reason in sub.why */
 };
-
-static void changes_close_rows(struct follower *f)
-{
-    if (f->rows.fd >= 0) close(f->rows.fd);
-    f->rows.fd = -1;
-}
 
 static void changes_forget(struct follower *f)
 {
     list_remove(&f->link);
     list_remove(&f->waiting);
-    changes_close_rows(f);
+    subscription_fini(&f->sub);
     holds_give(&f->file);
     holds_give(&f->hold);
     blob_unref(f->piece);
-    budget_share_end(&f->memory);
     free(f);
 }
 
@@ -103,19 +90,11 @@ static void changes_end(struct follower *f, enum err code, const char *text)
 
 /* --- packing: on the spool's thread, but for the first message ------------------------- */
 
-/* A change is there as it was read, unpacked, and in the piece. */
-static bool changes_may_read(struct buf *b, size_t bytes)
-{
-    return budget_share_cover(&LIST_ITEM(b, struct follower, in)->memory,
-                              3 * (uint64_t)bytes);
-}
-
 static enum err changes_keep(struct follower *f, const Rqlite__Changes *m,
                              struct why *why)
 {
     f->piece = pb_pack(&m->base, 0);
     f->whole = m->index;
-    f->of_rows = m->snapshot;
     return f->piece ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
 }
 
@@ -135,27 +114,6 @@ static enum err changes_too_old(struct follower *f, struct why *why)
                    now.floor);
 }
 
-static enum err changes_wants(bool *out, const Rqlite__ChangesRequest *q,
-                              const struct feed_record *r, struct why *why)
-{
-    Rqlite__Change *c;
-    struct arena a;
-
-    *out = q->ddl && q->n_tables == 0;
-    if (*out) return ERR_OK;
-    arena_init(&a, 0);
-    enum err e = pb_unpack(&c, &rqlite__change__descriptor, &a, r->change, r->len, why);
-    if (!e && c->op == RQLITE__CHANGE__OP__DDL) {
-        *out = q->ddl;
-    } else if (!e) {
-        *out = c->op == RQLITE__CHANGE__OP__LOAD || q->n_tables == 0;
-        for (size_t i = 0; i < q->n_tables && !*out; i++)
-            *out = strcasecmp(q->tables[i], c->table) == 0;
-    }
-    arena_fini(&a);
-    return e;
-}
-
 /* Put the records that were read and are wanted into m. */
 static enum err changes_choose(struct follower *f, Rqlite__Changes *m, struct arena *a,
                                struct why *why)
@@ -163,18 +121,14 @@ static enum err changes_choose(struct follower *f, Rqlite__Changes *m, struct ar
     struct feed_record r;
     size_t n = 0;
 
-    for (size_t at = 0; feed_record_next(&f->in, &at, &r);) n++;
+    for (size_t at = 0; feed_record_next(&f->sub.records, &at, &r);) n++;
     Rqlite__ChangeRecord *records = arena_calloc(a, n + 1, sizeof *records);
     m->records = arena_calloc(a, n + 1, sizeof *m->records);
     if (arena_failed(a)) return why_set(why, ERR_NOMEM, "out of memory");
-    for (size_t at = 0; feed_record_next(&f->in, &at, &r);) {
+    while (subscription_next(&f->sub, &r, NULL)) {
         Rqlite__ChangeRecord *to = &records[m->n_records];
-        bool wanted;
 
         if (f->q->until && r.index > f->q->until) break;
-        enum err e = changes_wants(&wanted, f->q, &r, why);
-        if (e) return e;
-        if (!wanted) continue;
         if (!m->snapshot) f->open = r.index;
         if (f->skip > 0 && r.index - 1 == f->q->since) {
             f->skip--;
@@ -187,40 +141,25 @@ static enum err changes_choose(struct follower *f, Rqlite__Changes *m, struct ar
         to->change = (ProtobufCBinaryData){r.len, (uint8_t *)r.change};
         m->records[m->n_records++] = to;
     }
-    return ERR_OK;
-}
-
-static enum err changes_pack_rows(struct follower *f, struct arena *a, struct why *why)
-{
-    Rqlite__Changes m = RQLITE__CHANGES__INIT;
-
-    if (f->rows_offset == f->rows.size) {
-        changes_close_rows(f);
-        holds_give(&f->file);
-        m.index = f->cursor.since;
-        return changes_keep(f, &m, why);
-    }
-    m.snapshot = true;
-    enum err e = feed_record_read_fd(f->rows.fd, f->rows_offset, f->rows.size, ROWS_BYTES,
-                                     &f->in, why);
-    f->rows_offset += f->in.len;
-    if (!e) e = changes_choose(f, &m, a, why);
-    return e ? e : changes_keep(f, &m, why);
+    return f->sub.why.code;
 }
 
 /* There is no piece if nothing of it is wanted: the next sign of life has the index. */
-static enum err changes_pack_feed(struct follower *f, struct arena *a, struct why *why)
+static enum err changes_encode(struct follower *f, struct arena *a, struct why *why)
 {
     Rqlite__Changes m = RQLITE__CHANGES__INIT;
     const uint64_t until = f->q->until;
-    enum err e = feed_read(f->hub->feed, &f->cursor, &f->in, why);
+    enum err e = f->sub.why.code;
 
+    m.snapshot = f->sub.phase == SUBSCRIPTION_ROWS;
     if (e == ERR_NOT_FOUND) return changes_too_old(f, why);
     if (!e) e = changes_choose(f, &m, a, why);
     if (e) return e;
-    f->whole = m.index = until && until < f->cursor.since ? until : f->cursor.since;
-    f->ends = until && (m.index == until || f->cursor.at_end);
-    bool closes = f->open && f->open <= m.index;
+    if (m.snapshot) return changes_keep(f, &m, why);
+    f->whole = m.index =
+        until && until < f->sub.cursor.since ? until : f->sub.cursor.since;
+    f->ends = until && (m.index == until || f->sub.cursor.at_end);
+    bool closes = f->sub.phase == SUBSCRIPTION_READY || (f->open && f->open <= m.index);
     if (closes) f->open = 0;
     return m.n_records > 0 || closes || f->ends ? changes_keep(f, &m, why) : ERR_OK;
 }
@@ -231,17 +170,15 @@ static void changes_pack(struct spool_job *j)
     struct arena a;
 
     arena_init(&a, 0);
-    buf_init(&f->in, 0);
-    f->in.may_hold = changes_may_read;
-    f->why.code = f->rows.fd >= 0 ? changes_pack_rows(f, &a, &f->why)
-                                  : changes_pack_feed(f, &a, &f->why);
-    if (buf_error(&f->in))
-        (void)why_set(&f->why, ERR_BUSY,
+    subscription_read(&f->sub, ROWS_BYTES);
+    f->sub.why.code = changes_encode(f, &a, &f->sub.why);
+    if (buf_error(&f->sub.records))
+        (void)why_set(&f->sub.why, ERR_BUSY,
                       "there is no memory for the next change now (-http-max-memory)");
-    if (f->why.code) f->ends = true;
-    buf_fini(&f->in);
+    if (f->sub.why.code) f->ends = true;
+    subscription_free_batch(&f->sub);
     arena_fini(&a);
-    budget_share_shrink(&f->memory, f->piece ? f->piece->len : 0);
+    budget_share_shrink(&f->sub.memory, f->piece ? f->piece->len : 0);
 }
 
 /* --- going on --------------------------------------------------------------------------- */
@@ -267,7 +204,7 @@ static void changes_deliver_news(struct mail *m, void *node)
     while ((l = list_pop_front(&h->waiting))) {
         struct follower *f = LIST_ITEM(l, struct follower, waiting);
 
-        f->cursor.at_end = false;
+        f->sub.cursor.at_end = false;
         changes_go_on(f);
     }
 }
@@ -284,7 +221,7 @@ static void changes_wake(struct feed_waiter *w)
 static bool changes_await(struct follower *f)
 {
     struct changes_hub *h = f->hub;
-    const uint64_t news = f->cursor.news;
+    const uint64_t news = f->sub.cursor.news;
 
     if (h->listens ? news < h->heard : !feed_wait(h->feed, &h->waiter, news))
         return false;
@@ -305,10 +242,10 @@ static enum err changes_send_piece(struct follower *f)
     if (e) return e;
     blob_unref(f->piece);
     f->piece = NULL;
-    budget_share_end(&f->memory);
+    budget_share_end(&f->sub.memory);
     f->sent_ms = router_now_ms(f->hub->router);
     f->told = f->whole;
-    f->begun = !f->of_rows;
+    f->begun = f->sub.phase != SUBSCRIPTION_ROWS;
     return ERR_OK;
 }
 
@@ -341,8 +278,9 @@ static void changes_go_on(struct follower *f)
     if (e) {
         changes_end(f, e, "a change cannot be sent");
     } else if (f->ends) {
-        changes_end(f, f->why.code, f->why.text);
-    } else if (!(f->cursor.at_end && changes_await(f)) && net_call_writable(f->call)) {
+        changes_end(f, f->sub.why.code, f->sub.why.text);
+    } else if (!(f->sub.cursor.at_end && changes_await(f)) &&
+               net_call_writable(f->call)) {
         f->busy = true;
         if (spool_submit(router, &f->job, &why)) changes_end(f, why.code, why.text);
     }
@@ -414,12 +352,14 @@ static void changes_deliver_rows(struct mail *m, void *node)
     struct follower *f = LIST_ITEM(m, struct follower, mail);
 
     f->busy = false;
-    f->why = f->rows.base.why;
-    if (!f->why.code)
-        f->why.code =
-            holds_leave_room(&f->file, node_scratch_dir(node), f->rows.size, &f->why);
-    f->ends = f->why.code != ERR_OK;
-    f->cursor.since = f->rows.base.raft_index;
+    f->sub.why = f->rows.base.why;
+    if (f->rows.fd >= 0)
+        subscription_set_snapshot(&f->sub, f->rows.fd, f->rows.size, &f->file);
+    if (!f->sub.why.code)
+        f->sub.why.code =
+            holds_leave_room(&f->file, node_scratch_dir(node), f->rows.size, &f->sub.why);
+    f->ends = f->sub.why.code != ERR_OK;
+    f->sub.cursor.since = f->rows.base.raft_index;
     changes_go_on(f);
 }
 
@@ -432,21 +372,13 @@ static void changes_rows_done(struct request *q)
 
 static void changes_ask_rows(struct follower *f)
 {
-    const size_t n = f->q->n_tables;
-    const char **tables = arena_calloc(net_call_arena(f->call), n + 1, sizeof *tables);
-
-    if (tables == NULL) {
-        changes_end(f, ERR_NOMEM, "out of memory");
-        return;
-    }
-    for (size_t i = 0; i < n; i++) tables[i] = f->q->tables[i];
     changes_beat(f, f->sent_ms);
     f->busy = true;
     f->rows.base.kind = REQUEST_BACKUP;
     f->rows.base.from_node = f->rows.base.no_leader = f->rows.placed = true;
     f->rows.base.done = changes_rows_done;
     f->rows.format = DB_BACKUP_ROWS;
-    f->rows.tables = n > 0 ? tables : NULL;
+    f->rows.tables = f->sub.tables;
     router_submit(f->hub->router, &f->rows.base);
 }
 
@@ -454,11 +386,11 @@ static void changes_begin_behind(struct follower *f, const struct feed_state *no
 {
     Rqlite__Changes m = RQLITE__CHANGES__INIT;
 
-    f->cursor.since = m.index =
+    f->sub.cursor.since = m.index =
         f->q->from == RQLITE__CHANGES_REQUEST__FROM__NOW ? now->index : f->q->since;
     f->skip = f->q->skip;
-    f->ends = (m.index < now->floor ? changes_too_old(f, &f->why)
-                                    : changes_keep(f, &m, &f->why)) != ERR_OK;
+    f->ends = (m.index < now->floor ? changes_too_old(f, &f->sub.why)
+                                    : changes_keep(f, &m, &f->sub.why)) != ERR_OK;
     changes_go_on(f);
 }
 
@@ -545,8 +477,11 @@ static struct follower *changes_admit(struct router *router, struct net_call *c,
     static const struct timeval every = {.tv_usec = LOOK_MS * 1000};
     struct changes_hub *h = router->changes;
     struct follower *f = calloc(1, sizeof *f);
+    const char **tables =
+        arena_calloc(net_call_arena(c), q->n_tables + 1, sizeof *tables);
 
-    if (f == NULL || (list_empty(&h->all) && event_add(h->timer, &every) != 0)) {
+    if (f == NULL || tables == NULL ||
+        (list_empty(&h->all) && event_add(h->timer, &every) != 0)) {
         free(f);
         net_call_refuse(c, ERR_NOMEM, "out of memory");
         return NULL;
@@ -558,7 +493,11 @@ static struct follower *changes_admit(struct router *router, struct net_call *c,
     f->rows.fd = -1;
     f->job.work = changes_pack;
     f->job.done = changes_packed;
-    f->memory.budget = &router->results;
+    for (size_t i = 0; i < q->n_tables; i++) tables[i] = q->tables[i];
+    f->sub = (struct subscription){.feed = h->feed,
+                                   .tables = q->n_tables > 0 ? tables : NULL,
+                                   .ddl = q->ddl,
+                                   .memory.budget = &router->results};
     f->sent_ms = f->led_ms = router_now_ms(router);
     list_init(&f->waiting);
     list_push_back(&h->all, &f->link);
