@@ -149,7 +149,7 @@ include clients/run/build.mk
 
 ARCHIVES      = $(foreach m,$(1),$(call LIB,$(m)))
 NODE_ARCHIVES = $(call ARCHIVES,$(filter-out cli%,$(MODULES)) proto llhttp) $(SQLITE_LIB)
-CLI_ARCHIVES  = $(call ARCHIVES,core/base $(filter cli%,$(MODULES)))
+CLI_ARCHIVES  = $(call ARCHIVES,core/base $(filter cli%,$(MODULES)) llhttp)
 # Links a rule's objects and archives. Append the system libraries.
 LINK = $(call say,LD,$@)mkdir -p $(@D); $(CC) $(FLAGS) $(CFLAGS) $(LINK_$(VARIANT)) -pie $(LDFLAGS) -o $@ \
     $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group
