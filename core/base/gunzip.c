@@ -3,7 +3,6 @@
 
 #include <string.h>
 #include <unistd.h>
-#include <zlib.h>
 
 enum { GZIP_WINDOW = 15 + 16, PIECE = 32 << 10 };
 
@@ -14,44 +13,44 @@ bool gunzip_is_needed(int fd)
     return pread(fd, magic, 2, 0) == 2 && memcmp(magic, "\x1f\x8b", 2) == 0;
 }
 
-static enum err gunzip_run(z_stream *z, int fd, gunzip_sink sink, void *arg,
-                           struct why *why)
+enum err gunzip_feed(struct gunzip *g, const void *data, size_t len, struct why *why)
 {
-    Bytef in[PIECE], out[PIECE];
+    z_stream *z = &g->z;
+    Bytef out[PIECE];
     enum err e = ERR_OK;
-    int rc = Z_OK;
 
-    for (off_t at = 0; !e;) {
-        if (z->avail_in == 0) {
-            ssize_t n = pread(fd, in, PIECE, at);
-
-            if (n < 0) return why_errno(why, "read the compressed file");
-            if (n == 0 && rc == Z_STREAM_END) break;
-            z->next_in = in;
-            z->avail_in = (uInt)n;
-            at += n;
-        }
-        if (rc == Z_STREAM_END) inflateReset(z); /* another member follows */
+    if (!z->state && inflateInit2(z, GZIP_WINDOW))
+        return why_set(why, ERR_NOMEM, "out of memory");
+    z->next_in = (Bytef *)data;
+    z->avail_in = (uInt)len;
+    while (!e && (z->avail_in > 0 || (z->avail_out == 0 && !g->complete))) {
+        if (g->complete) inflateReset(z); /* another member follows */
         z->next_out = out;
         z->avail_out = PIECE;
-        rc = inflate(z, Z_NO_FLUSH);
+        int rc = inflate(z, Z_NO_FLUSH);
+        z->next_out = NULL;
         if (rc == Z_MEM_ERROR) return why_set(why, ERR_NOMEM, "out of memory");
-        if (rc != Z_OK && rc != Z_STREAM_END)
-            return why_set(why, ERR_INVALID, "invalid gzip data: %s",
-                           z->msg ? z->msg : "unexpected end of file");
-        e = sink(arg, out, PIECE - z->avail_out, why);
+        if (rc != Z_OK && rc != Z_STREAM_END && rc != Z_BUF_ERROR)
+            return why_set(why, g->corrupt, "%s: %s", g->prefix,
+                           z->msg ? z->msg : "invalid data");
+        g->complete = rc == Z_STREAM_END;
+        e = g->sink(g->arg, out, PIECE - z->avail_out, why);
     }
     return e;
 }
 
 enum err gunzip_file(int fd, gunzip_sink sink, void *arg, struct why *why)
 {
-    z_stream z = {0};
+    struct gunzip g = {sink, arg, ERR_INVALID, .prefix = "invalid gzip data"};
+    Bytef in[PIECE];
+    enum err e = ERR_OK;
 
-    if (inflateInit2(&z, GZIP_WINDOW)) return why_set(why, ERR_NOMEM, "out of memory");
-    enum err e = gunzip_run(&z, fd, sink, arg, why);
-    inflateEnd(&z);
-    return e;
+    for (off_t at = 0, n; !e && (n = pread(fd, in, PIECE, at)) != 0; at += n)
+        e = n < 0 ? why_errno(why, "read the compressed file")
+                  : gunzip_feed(&g, in, (size_t)n, why);
+    inflateEnd(&g.z);
+    if (e || g.complete) return e;
+    return why_set(why, g.corrupt, "%s: unexpected end of file", g.prefix);
 }
 
 struct head {

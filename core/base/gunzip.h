@@ -5,10 +5,24 @@
 
 #include <stdbool.h>
 #include <sys/types.h>
+#include <zlib.h>
 
 #include "core/base/err.h"
 
 typedef enum err (*gunzip_sink)(void *arg, const void *data, size_t len, struct why *why);
+
+/* Incremental decompression of concatenated gzip members. */
+struct gunzip {
+    gunzip_sink sink;
+    void *arg;
+    enum err corrupt;   /* the code for invalid input */
+    const char *prefix; /* of that error's text */
+    bool complete;      /* the input so far ends with a whole member */
+    z_stream z;         /* starts as zero; release with inflateEnd() */
+};
+
+MUST_USE enum err gunzip_feed(struct gunzip *g, const void *data, size_t len,
+                              struct why *why);
 
 bool gunzip_is_needed(int fd);
 

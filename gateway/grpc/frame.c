@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "core/base/bytes.h"
-#include "gateway/http/gzip.h"
+#include "core/base/gzip.h"
 
 static enum err grpc_too_large(size_t max, struct why *why)
 {

@@ -12,7 +12,7 @@
 #include "gateway/http/app.h"
 #include "gateway/http/auth.h"
 #include "gateway/http/conn.h"
-#include "gateway/http/gzip.h"
+#include "core/base/gzip.h"
 #include "gateway/http/http.h"
 #include "gateway/http/observe.h"
 #include "gateway/http/origin.h"
@@ -682,7 +682,7 @@ void http_respond_file_gzip(struct http_exchange *x, const struct http_response 
 {
     struct payload p = {.kind = PAYLOAD_GZIP, .fd = fd};
 
-    p.gzip = gzip_new(fd, size);
+    p.gzip = gzip_new(fd, size, false);
     if (!p.gzip) {
         close(fd);
         http_respond_text(x, 500, err_name(ERR_NOMEM));

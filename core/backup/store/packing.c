@@ -1,17 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/backup/store/packing.h"
 
-#include <stdlib.h>
+#include <errno.h>
 #include <string.h>
-
-#define ZLIB_CONST
-#include <zlib.h>
 
 #include "core/backup/store/store_kind.h"
 #include "core/base/crc32c.h"
+#include "core/base/gunzip.h"
+#include "core/base/gzip.h"
 #include "core/base/io.h"
-
-enum { GZIP_WINDOW = 15 + 16, PIECE = STORE_PIECE_BYTES };
 
 enum err packing_write(void *file, const void *data, size_t len, struct why *why)
 {
@@ -29,35 +26,19 @@ enum err packing_write(void *file, const void *data, size_t len, struct why *why
 
 enum err packing_pack(struct packing_file *to, int fd, uint64_t size, struct why *why)
 {
-    const struct store_put from = {.fd = fd, .size = size};
-    uint8_t *in = malloc(2 * PIECE);
-    z_stream z = {0};
-    enum err e = ERR_OK;
-    uint64_t at = 0;
-    int rc = Z_OK;
+    struct gzip *g = gzip_new(fd, size, true);
+    enum err e = g ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
+    uint8_t piece[32 << 10];
+    ssize_t n = 0;
 
-    if (!in ||
-        deflateInit2(&z, Z_BEST_SPEED, Z_DEFLATED, GZIP_WINDOW, 8, Z_DEFAULT_STRATEGY)) {
-        free(in);
-        return why_set(why, ERR_NOMEM, "out of memory");
+    while (!e && (n = gzip_read(g, piece, sizeof piece)) > 0) {
+        to->crc32c = crc32c(to->crc32c, piece, (size_t)n);
+        e = packing_write(to, piece, (size_t)n, why);
     }
-    while (!e && rc != Z_STREAM_END) {
-        if (z.avail_in == 0 && at < size) {
-            z.next_in = in;
-            z.avail_in = size - at < PIECE ? (uInt)(size - at) : PIECE;
-            e = store_read(&from, at, in, z.avail_in, why);
-            if (e) break;
-            at += z.avail_in;
-        }
-        z.next_out = in + PIECE;
-        z.avail_out = PIECE;
-        rc = deflate(&z, at == size ? Z_FINISH : Z_NO_FLUSH);
-        CHECK(rc != Z_STREAM_ERROR);
-        to->crc32c = crc32c(to->crc32c, in + PIECE, PIECE - z.avail_out);
-        e = packing_write(to, in + PIECE, PIECE - z.avail_out, why);
-    }
-    deflateEnd(&z);
-    free(in);
+    if (n < 0)
+        e = errno ? why_errno(why, "read what is to be uploaded")
+                  : why_set(why, ERR_IO, "what is to be uploaded has become shorter");
+    gzip_free(g);
     return e;
 }
 
@@ -67,35 +48,23 @@ struct unpacking {
     uint64_t bytes;
     uint32_t crc;
     uint8_t first[3];
-    bool packed, whole; /* whole: a member of the file has just ended */
-    z_stream z;
-    uint8_t out[PIECE];
+    bool packed;
+    struct gunzip gunzip;
 };
+
+static enum err packing_deliver(void *arg, const void *data, size_t len, struct why *why)
+{
+    struct unpacking *u = arg;
+    enum err e = store_go_on(u->store, why);
+
+    return e ? e : u->sink->take(u->sink->arg, data, len, why);
+}
 
 static enum err packing_pass_on(struct unpacking *u, const uint8_t *data, size_t len,
                                 struct why *why)
 {
-    enum err e = ERR_OK;
-
     if (!u->packed) return u->sink->take(u->sink->arg, data, len, why);
-    u->z.next_in = data;
-    u->z.avail_in = (uInt)len;
-    while (!e && (u->z.avail_in > 0 || (u->z.avail_out == 0 && !u->whole))) {
-        int rc;
-
-        if (u->whole) inflateReset(&u->z);
-        u->z.next_out = u->out;
-        u->z.avail_out = PIECE;
-        rc = inflate(&u->z, Z_NO_FLUSH);
-        if (rc == Z_MEM_ERROR) return why_set(why, ERR_NOMEM, "out of memory");
-        if (rc != Z_OK && rc != Z_STREAM_END && rc != Z_BUF_ERROR)
-            return why_set(why, ERR_CORRUPT, "it is damaged: gzip: %s",
-                           u->z.msg ? u->z.msg : "invalid data");
-        u->whole = rc == Z_STREAM_END;
-        e = store_go_on(u->store, why);
-        if (!e) e = u->sink->take(u->sink->arg, u->out, PIECE - u->z.avail_out, why);
-    }
-    return e;
+    return gunzip_feed(&u->gunzip, data, len, why);
 }
 
 static enum err packing_take(void *arg, const void *data, size_t len, struct why *why)
@@ -118,22 +87,16 @@ static enum err packing_take(void *arg, const void *data, size_t len, struct why
 enum err packing_get(struct store *s, const char *name, const struct store_sink *sink,
                      struct packing_object *out, struct why *why)
 {
-    struct unpacking *u = calloc(1, sizeof *u);
-    enum err e;
+    struct unpacking u = {
+        s, sink,
+        .gunzip = {packing_deliver, &u, ERR_CORRUPT, .prefix = "it is damaged: gzip"}};
+    enum err e = store_get(s, name, &(struct store_sink){packing_take, &u}, why);
 
-    if (!u || inflateInit2(&u->z, GZIP_WINDOW)) {
-        free(u);
-        return why_set(why, ERR_NOMEM, "out of memory");
-    }
-    u->store = s;
-    u->sink = sink;
-    e = store_get(s, name, &(struct store_sink){packing_take, u}, why);
-    if (!e && u->bytes < sizeof u->first)
-        e = sink->take(sink->arg, u->first, (size_t)u->bytes, why);
-    if (!e && u->packed && !u->whole)
+    if (!e && u.bytes < sizeof u.first)
+        e = sink->take(sink->arg, u.first, (size_t)u.bytes, why);
+    if (!e && u.packed && !u.gunzip.complete)
         e = why_set(why, ERR_CORRUPT, "it is cut off: gzip: unexpected end of file");
-    if (out) *out = (struct packing_object){u->bytes, u->crc, u->packed};
-    inflateEnd(&u->z);
-    free(u);
+    if (out) *out = (struct packing_object){u.bytes, u.crc, u.packed};
+    inflateEnd(&u.gunzip.z);
     return e;
 }

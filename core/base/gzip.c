@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "gateway/http/gzip.h"
+#include "core/base/gzip.h"
 
 #include <errno.h>
 #include <stdbool.h>
@@ -20,13 +20,13 @@ struct gzip {
     uint8_t in[READ_BYTES];
 };
 
-struct gzip *gzip_new(int fd, uint64_t size)
+struct gzip *gzip_new(int fd, uint64_t size, bool fastest)
 {
     struct gzip *g = calloc(1, sizeof *g);
 
     if (!g) return NULL;
-    if (deflateInit2(&g->z, Z_DEFAULT_COMPRESSION, Z_DEFLATED, MAX_WBITS + GZIP_WRAPPER,
-                     8, Z_DEFAULT_STRATEGY) != Z_OK) {
+    if (deflateInit2(&g->z, fastest ? Z_BEST_SPEED : Z_DEFAULT_COMPRESSION, Z_DEFLATED,
+                     MAX_WBITS + GZIP_WRAPPER, 8, Z_DEFAULT_STRATEGY) != Z_OK) {
         free(g);
         return NULL;
     }
@@ -50,6 +50,7 @@ static bool gzip_refill(struct gzip *g)
 
     do n = pread(g->fd, g->in, want, (off_t)g->off);
     while (n < 0 && errno == EINTR);
+    if (n == 0) errno = 0;
     if (n <= 0) return false;
     g->off += (uint64_t)n;
     g->z.next_in = g->in;

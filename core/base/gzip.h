@@ -2,9 +2,10 @@
 /*
  * gzip: a file, compressed while it is read.  One owner; does not keep the fd.
  */
-#ifndef GATEWAY_HTTP_GZIP_H
-#define GATEWAY_HTTP_GZIP_H
+#ifndef CORE_BASE_GZIP_H
+#define CORE_BASE_GZIP_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -19,11 +20,11 @@ MUST_USE enum err gzip_decompress(struct buf *out, const uint8_t *data, size_t l
 struct gzip;
 
 /* NULL when out of memory. */
-struct gzip *gzip_new(int fd, uint64_t size);
+struct gzip *gzip_new(int fd, uint64_t size, bool fastest);
 void gzip_free(struct gzip *g); /* NULL is allowed */
 
 /* The next compressed bytes, at most cap (> 0); 0 at the end, -1 when the file cannot be
- * read or is shorter than size. */
+ * read or is shorter than size (errno is then 0). */
 ssize_t gzip_read(struct gzip *g, void *out, size_t cap);
 
 #endif
