@@ -10,7 +10,9 @@ install: sqlite-pinned all ## install binaries, man pages, documents, bash compl
 	$(BIN)/rqlite --man > $(DESTDIR)$(PREFIX)/share/man/man1/rqlite.1
 	$(BIN)/rqbench -man > $(DESTDIR)$(PREFIX)/share/man/man1/rqbench.1
 	install -d $(addprefix $(DESTDIR)$(PREFIX)/lib/,systemd/system sysusers.d tmpfiles.d)
-	sed 's|/usr/bin/rqlited|$(PREFIX)/bin/rqlited|' deploy/systemd/rqlited.service > $(DESTDIR)$(PREFIX)/lib/systemd/system/rqlited.service
+	for unit in rqlited.service rqlited@.service; do \
+	    sed 's|/usr/bin/rqlited|$(PREFIX)/bin/rqlited|' deploy/systemd/$$unit > $(DESTDIR)$(PREFIX)/lib/systemd/system/$$unit || exit; \
+	done
 	install -m 644 deploy/systemd/rqlite.sysusers $(DESTDIR)$(PREFIX)/lib/sysusers.d/rqlite.conf
 	install -m 644 deploy/systemd/rqlite.tmpfiles $(DESTDIR)$(PREFIX)/lib/tmpfiles.d/rqlite.conf
 	install -D -m 644 deploy/systemd/rqlited.default $(DESTDIR)$(PREFIX)/share/doc/rqlited/examples/rqlited.default

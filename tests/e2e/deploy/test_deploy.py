@@ -171,18 +171,25 @@ UNIT = os.path.join(DEPLOY, "systemd", "rqlited.service")
 
 
 @pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="there is no systemd-analyze")
-def test_the_unit_is_valid(directory):
-    with open(UNIT, encoding="utf-8") as f:
+@pytest.mark.parametrize("name", ["rqlited.service", "rqlited@.service"])
+def test_the_unit_is_valid(directory, name):
+    with open(os.path.join(DEPLOY, "systemd", name), encoding="utf-8") as f:
         text = f.read()
     # What it names is not installed here.
     text = text.replace("/usr/bin/rqlited", RQLITED).replace("Documentation=man:rqlited(8)\n", "")
-    path = os.path.join(directory, "rqlited.service")
+    path = os.path.join(directory, name)
     with open(path, "w", encoding="utf-8") as f:
         f.write(text)
     done = subprocess.run(["systemd-analyze", "verify", path], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           text=True, check=False)
     said = [line for line in done.stdout.splitlines() if "rqlited" in line]
     assert not said, done.stdout
+
+
+def test_the_template_unit_differs_only_in_its_name_and_paths():
+    with open(UNIT, encoding="utf-8") as plain, open(UNIT.replace(".service", "@.service"), encoding="utf-8") as template:
+        differing = {line.split("=")[0] for line in set(plain) ^ set(template) if not line.startswith("#")}
+    assert differing == {"Description", "EnvironmentFile", "ExecStart", "ReadWritePaths", "StateDirectory", "StateDirectoryMode"}
 
 
 @pytest.mark.skipif(SANITIZED, reason="make install takes the ordinary ones")

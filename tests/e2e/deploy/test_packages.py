@@ -62,6 +62,7 @@ def test_each_package_holds_its_files(debs):
     for name, paths in {
             "rqlited": ["/usr/bin/rqlited", "/usr/lib/systemd/system/rqlited.service", "/usr/lib/sysusers.d/rqlite.conf",
                         "/usr/lib/tmpfiles.d/rqlite.conf", "/etc/default/rqlited", completions + "rqlited",
+                        "/usr/lib/systemd/system/rqlited@.service",
                         "/usr/share/man/man8/rqlited.8.gz", "/usr/share/doc/rqlited/docs/operations.md"],
             "rqlite": ["/usr/bin/rqlite", "/usr/bin/rqbench", completions + "rqlite", completions + "rqbench",
                        "/usr/share/man/man1/rqlite.1.gz", "/usr/share/man/man1/rqbench.1.gz"],
@@ -264,7 +265,7 @@ def booted(root):
             wait_until(lambda: run("systemctl is-system-running", status=None) in ("running", "degraded"), "the boot", pause=0.1)
             yield run
         finally:
-            print(run("journalctl -u rqlited", status=None))
+            print(run("journalctl -u 'rqlited*'", status=None))
             os.kill(pid, signal.SIGKILL)
             nspawn.wait(PATIENCE)
 
@@ -340,3 +341,45 @@ def test_the_service_is_installed_started_upgraded_and_removed(debs, root, tmp_p
             "[Service]\nExecStart=\nExecStart=/usr/bin/rqlited -http-addr localhost:4005 /var/lib/rqlite/data\n")
         run("systemctl daemon-reload; systemctl start rqlited", timeout=PATIENCE)
         assert "kept" in ask("SELECT * FROM t")
+
+
+@new_debian.needs("mmdebstrap", "systemd-nspawn")
+def test_instances_of_the_template_unit_are_separate_databases(debs, root, tmp_path_factory):
+    bring(debs, new_system(tmp_path_factory, root, "systemd", "procps"), "debs")
+    shell_in("chroot", root)("apt-get update; apt-get install -y --no-install-recommends /debs/rqlited_* /debs/rqlite_*")
+    ports = {"orders": 4011, "user-events": 4021}
+
+    with booted(root) as run:
+        def query(name, sql):
+            shell = f"rqlite -p {ports[name]} -list --noheader"
+            wait_until(lambda: run(f"{shell} 'SELECT 1'", status=None) == "1", name, pause=0.1)
+            return run(f'{shell} "{sql}"')
+
+        run("systemctl start rqlited@unconfigured", status=1)
+        run("systemctl stop rqlited@unconfigured; test ! -e /var/lib/rqlite-unconfigured/data")
+        for name, port in ports.items():
+            (root / f"etc/default/rqlited@{name}").write_text(
+                f'RQLITED_FLAGS="-http-addr localhost:{port} -raft-addr localhost:{port + 1}"\n')
+            run(f"systemctl enable --now rqlited@{name}", timeout=PATIENCE)
+            query(name, f"CREATE TABLE t AS SELECT '{name}'")
+            assert run(f"stat -c '%a %U' /var/lib/rqlite-{name}") == "750 rqlite"
+        assert "systemctl restart rqlited@orders" in run("dpkg -i /debs/rqlited_*")
+        run("systemctl restart rqlited@orders; systemctl reload rqlited@user-events", timeout=PATIENCE)
+        assert [query(name, "SELECT * FROM t") for name in ports] == list(ports)
+
+        pid = run("systemctl show --value -p MainPID rqlited@orders")
+        assert "Read-only" in run(f"nsenter --mount --target {pid} touch /var/lib/rqlite-user-events/x", status=1)
+
+        # The manual's drop-in keeps a node off the disk beneath its volume.
+        guide = check("cat", os.path.join(ROOT, "docs/guides/encrypted-volumes.md"))
+        drop_in = root / "run-on-volume.conf"
+        drop_in.write_text(re.search(r"```ini\n(.*?)```", guide, re.S)[1].replace("/rqlite", "/rqlite-orders"))
+        run(f"install -D -m 644 -t /run/systemd/system/rqlited@orders.service.d /{drop_in.name}; systemctl daemon-reload")
+        run("systemctl stop rqlited@orders; mv /var/lib/rqlite-orders /plain; mkdir /var/lib/rqlite-orders")
+        assert "Assertion failed" in run("systemctl start rqlited@orders", status=1)
+        run("mount -t tmpfs volume /var/lib/rqlite-orders; mv /plain/data /var/lib/rqlite-orders")
+        run("systemctl start rqlited@orders", timeout=PATIENCE)
+        assert query("orders", "SELECT * FROM t") == "orders"
+
+        run("dpkg --purge rqlited; test -d /var/lib/rqlite-orders/data/wal")
+        assert run("pgrep -x rqlited; true", status=None) == run("find /etc/systemd -name '*rqlite*'") == ""
