@@ -22,6 +22,7 @@
 
 #include "core/db/conn/conn.h"
 #include "core/db/conn/local.h"
+#include "core/db/sql/rules.h"
 
 /* In alphabetical order, as bsearch() needs them.  fts3_tokenizer() and load_extension()
  * are switched off (core/db/sql/trust.h) and say so themselves.  Not here on purpose:
@@ -337,7 +338,7 @@ static int allowed_refused_connect(sqlite3 *sqlite, void *refused, int argc,
     char *columns;
 
     (void)argc, (void)argv;
-    if (r->c->writer && r->c->ctx->rules < 9) {
+    if (r->c->writer && r->c->ctx->rules < DB_RULES_V16) {
         *error = allowed_why_refused(r);
         return SQLITE_ERROR;
     }

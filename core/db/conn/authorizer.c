@@ -105,7 +105,7 @@ static bool authorizer_optimizes(const struct db_conn *c, const char *value)
 {
     bool hex = value && value[0] == '0' && (value[1] | 0x20) == 'x';
 
-    if (!value || (c->writer && c->ctx->rules < 9)) return true;
+    if (!value || (c->writer && c->ctx->rules < DB_RULES_V16)) return true;
     return (strtoll(value, NULL, hex ? 16 : 10) & 3) == 2;
 }
 
@@ -195,10 +195,9 @@ static int authorizer_authorize_attach(struct db_conn *c, const char *file)
 /* A disk that is full before its end would stop the node, in memory or not. */
 static bool authorizer_copy_is_too_large(struct db_conn *c)
 {
-    return c->ctx->rules >= DB_RULES_COPY_BOUND && c->ctx->max_copied &&
-           dbconn_int(c, "PRAGMA main.page_count") -
-                   dbconn_int(c, "PRAGMA main.freelist_count") >
-               c->ctx->max_copied;
+    return c->ctx->max_copied && dbconn_int(c, "PRAGMA main.page_count") -
+                                         dbconn_int(c, "PRAGMA main.freelist_count") >
+                                     c->ctx->max_copied;
 }
 
 bool authorizer_refuses_vacuum(struct db_conn *c)
@@ -210,8 +209,7 @@ bool authorizer_refuses_vacuum(struct db_conn *c)
     c->internal = true;
     bool misread = own_misread(c->sqlite);
     /* It would make the table beside it, and nobody could read that schema. */
-    bool taken =
-        c->ctx->rules >= DB_RULES_VACUUM_ONE_SEQUENCE && own_sequence_taken(c->sqlite);
+    bool taken = own_sequence_taken(c->sqlite);
     bool large = authorizer_copy_is_too_large(c);
     c->internal = was;
     if (misread)

@@ -163,7 +163,8 @@ int bind_params(struct db_conn *c, struct db_prep *p, const struct db_binding *b
     int rc = SQLITE_OK;
 
     if (want == 0) return SQLITE_OK;
-    if (n == 0 && !b->checked && !(c->ctx->rules >= 8 && bind_is_about_old_rows(p))) {
+    if (n == 0 && !b->checked &&
+        !(c->ctx->rules >= DB_RULES_V16 && bind_is_about_old_rows(p))) {
         sqlite3_clear_bindings(p->handle); /* all NULL: kept from the reference */
         return SQLITE_OK;
     }
@@ -178,7 +179,8 @@ int bind_params(struct db_conn *c, struct db_prep *p, const struct db_binding *b
         for (size_t i = 0; i < want && rc == SQLITE_OK; i++)
             rc = bind_value(p->handle, (int)i + 1, &params[first + i].value);
     } else {
-        bool whole = c->writer && c->ctx->rules >= 9 && bind_is_about_old_rows(p);
+        bool whole =
+            c->writer && c->ctx->rules >= DB_RULES_V16 && bind_is_about_old_rows(p);
         bool *given = whole ? calloc(want + 1, sizeof *given) : NULL;
         const char *forgotten;
 

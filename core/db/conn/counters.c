@@ -195,7 +195,7 @@ struct db_counted counters_note(const struct db_conn *c)
 
 void counters_back(struct db_conn *c, struct db_counted were)
 {
-    if (!c->writer || c->ctx->rules < 10) return;
+    if (!c->writer || c->ctx->rules < DB_RULES_V16) return;
     sqlite3_set_last_insert_rowid(c->sqlite, were.rowid);
     if (parts_count)
         parts_count(c->sqlite, were.changes,

@@ -50,7 +50,7 @@ void limits_levels(const struct db_conn *c, sqlite3_stmt *s)
     int registers = levels_registers ? levels_registers(s) : 0, most = LEVELS;
 
     if (registers == 0) return;
-    if (c->ctx->rules >= 7 && registers < REGISTERS / LEVELS)
+    if (c->ctx->rules >= DB_RULES_V16 && registers < REGISTERS / LEVELS)
         most = REGISTERS / registers;
     sqlite3_limit(c->sqlite, SQLITE_LIMIT_TRIGGER_DEPTH,
                   most < LEVELS_MOST ? most : LEVELS_MOST);
@@ -72,12 +72,12 @@ static bool limits_computes_too_much(const struct db_conn *c, const char *sql, s
         sql_creates(c->ctx->rules, sql, len) != CREATES_OTHER)
         return false;
     /* As for a file (load.c), whose dump has to come back: what computes nothing is free. */
-    n = c->ctx->rules >= (word == WORD_CREATE ? 2 : 7)
+    n = c->ctx->rules >= (word == WORD_CREATE ? DB_RULES_UNTOLD : DB_RULES_V16)
             ? sql_computing(c->ctx->rules, sql, len)
             : sql_computed(sql, len);
     if (word == WORD_ALTER)
         before = c->ctx->rules >= DB_RULES_WHOLE_PARAMETERS ? c->schema->computing
-                 : c->ctx->rules >= 7                       ? c->schema->computing_before
+
                                                             : c->schema->computed;
     return n > 0 && n + before > DB_COMPUTED_MOST;
 }
@@ -91,7 +91,7 @@ static bool limits_names_too_often(const struct db_conn *c, const char *sql, siz
 
 const char *limits_refuse(const struct db_conn *c, const char *sql, size_t len)
 {
-    if (c->ctx->rules < 6 && limits_names_too_often(c, sql, len))
+    if (c->ctx->rules < DB_RULES_V16 && limits_names_too_often(c, sql, len))
         return "too many queries: the statement's common table expressions name each "
                "other too often; keep what they have in common in a table";
     if (limits_computes_too_much(c, sql, len))
@@ -106,7 +106,7 @@ const char *limits_refuse(const struct db_conn *c, const char *sql, size_t len)
     if (len > TEXT_BYTES)
         return "statement too long: a write may have 130 MiB, larger values as "
                "parameters or in a SQLite file that is loaded";
-    if (c->ctx->rules < 7 && sql_tokens(sql, len) > WRITTEN_TOKENS)
+    if (c->ctx->rules < DB_RULES_V16 && sql_tokens(sql, len) > WRITTEN_TOKENS)
         return "statement too long: a write may have 1,000,000 words and signs; use "
                "parameters, or several statements";
     return NULL;

@@ -171,7 +171,6 @@ static uint64_t schema_figures_steps(struct db_conn *c)
     bool was = c->internal;
     uint64_t steps = 0;
 
-    if (c->ctx->rules < DB_RULES_FIGURES_COUNT) return 0;
     c->internal = true;
     for (int i = 0; sqlite3_db_name(c->sqlite, i); i++) {
         struct own_size size =
@@ -192,7 +191,7 @@ void schema_pay(struct db_conn *c, unsigned times)
 {
     enum { EACH = 80, KIB = 3 << 10 };
 
-    if (c->ctx->rules < 9) return;
+    if (c->ctx->rules < DB_RULES_V16) return;
     uint64_t text = schema_steps(c, EACH, KIB); /* for which SQLite has read it */
     uint64_t cost = schema_has_cost(c) ? cost_of_schemas(c->sqlite) : 0;
 
@@ -247,22 +246,9 @@ bool schema_too_large(sqlite3 *sqlite)
     return schema_bytes(sqlite) > DB_SCHEMA_MOST;
 }
 
-/* Older rules guessed by the text.  But a short one can make much: each index of a UNIQUE
- * column has the name of its table, and CREATE TABLE AS those of all that it selects. */
-bool schema_may_grow(const struct db_conn *c, size_t len)
-{
-    enum { PER_BYTE = 100 };
-
-    if (c->ctx->rules >= DB_RULES_SCHEMA_BOUND) return c->seen.makes;
-    return c->ctx->rules >= 8 &&
-           (uint64_t)c->schema->used + PER_BYTE * (c->schema->added + len) >
-               DB_SCHEMA_MOST;
-}
-
 static void schema_measure(struct db_conn *c)
 {
     c->schema->used = schema_bytes(c->sqlite);
-    c->schema->added = 0;
     c->schema->counter = allowance_allocated();
     c->schema->counted = *c->schema->counter;
 }
@@ -365,10 +351,8 @@ static bool schema_take(struct db_schema *s, const char *sql, size_t len, bool t
     if (table && len > DB_COMPUTED_MOST / 4) {
         size_t computed = sql_computed(sql, len);
         size_t computing = sql_computing(DB_RULES, sql, len);
-        size_t before = sql_computing(DB_RULES_WHOLE_PARAMETERS - 1, sql, len);
         if (computed > s->computed) s->computed = computed;
         if (computing > s->computing) s->computing = computing;
-        if (before > s->computing_before) s->computing_before = before;
     }
     return sql_contains(sql, len, "deferred");
 }
@@ -426,7 +410,7 @@ enum err schema_refresh(struct db_conn *c, struct why *why)
     stmt_cache_clear(&c->cache);
     if (c->schema->reload) schema_reload(c);
     c->schema->reload = false;
-    c->schema->computed = c->schema->computing = c->schema->computing_before = 0;
+    c->schema->computed = c->schema->computing = 0;
     c->schema->counts = c->schema->unconnected = false;
     c->schema->connect_steps = 0;
     schema_free(c->schema);

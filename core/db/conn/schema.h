@@ -29,11 +29,9 @@ struct db_schema {
     bool reload;      /* what SQLite has read of it may not be what it would read now */
     unsigned owed;    /* enum db_schema_owed */
     size_t computed;  /* largest sql_computed() of a table, */
-    size_t computing; /* and sql_computing(), */
-    size_t computing_before; /* also before DB_RULES_WHOLE_PARAMETERS */
+    size_t computing; /* and sql_computing() */
 #define DB_SCHEMA_UNKNOWN INT64_MAX
     int64_t used;            /* bytes of memory that it takes, */
-    size_t added;            /* and of text that has come since; */
     const uint64_t *counter; /* allowance_allocated() of who measured it, */
     uint64_t counted;        /* and what that was then */
     uint64_t text;           /* schema_before_change() */
@@ -54,7 +52,7 @@ void schema_reload(struct db_conn *c);
 void schema_disconnect(struct db_conn *c);
 /* The entry at hand has changed it, or what SQLite makes of it. */
 void schema_changed(struct db_schema *s);
-/* The entry pays for reading it so many times, as large as it is: since DB_RULES 9. */
+/* The entry pays for reading it so many times, as large as it is: since DB_RULES 16. */
 void schema_pay(struct db_conn *c, unsigned times);
 /* Around what may make it cost more to read, while the connection has read it: that fails with
  * SQLITE_TOOBIG where it would be too much (cost.h).  Then the second says so in words; else NULL. */
@@ -90,9 +88,6 @@ enum { DB_SCHEMA_MOST = 128 << 20 }; /* bytes of memory */
 /* What it takes on that connection.  The same on all nodes if it has just been read. */
 int64_t schema_bytes(sqlite3 *sqlite);
 bool schema_too_large(sqlite3 *sqlite);
-/* Could the CREATE that was just prepared, of so many bytes, make it so?  Then somebody has to
- * look. */
-bool schema_may_grow(const struct db_conn *c, size_t len);
 bool schema_is_virtual(const struct db_schema *s, const char *table);
 /* sqlite/views.c: the columns of all views are to be worked out again where a statement
  * names them.  Not there with SQLite as a library of the system: then nobody pays for that. */

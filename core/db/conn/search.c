@@ -39,14 +39,14 @@ static bool continues(uint8_t c) /* a character that began before */
 }
 
 /* memmem() looks at a text of up to LONG bytes again wherever its last bytes are.  False: it
- * is too much work, and the call has to end.  Counts since DB_RULES 9, as what follows. */
+ * is too much work, and the call has to end.  Counts since DB_RULES 16, as what follows. */
 static bool search_may_look_for(sqlite3_context *ctx, struct span what, struct span in)
 {
     enum { SHORT = 16, PHRASE = 64, LONG = 256 };
     uint64_t times = (what.n < LONG ? what.n : LONG) / SHORT;
 
     if (what.n < PHRASE && weight_within(DB_RULES_LIGHTER_SCANS)) times = 0;
-    if (!weight_since(9) || weight_work(in.n * times)) return true;
+    if (!weight_since(DB_RULES_V16) || weight_work(in.n * times)) return true;
     sqlite3_result_error_code(ctx, SQLITE_INTERRUPT);
     return false;
 }
@@ -155,7 +155,7 @@ static void search_fn_replace(sqlite3_context *ctx, int argc, sqlite3_value **ar
     }
     if (!by.p || !search_may_look_for(ctx, what, in)) return;
     n = search_count(in, what);
-    if (weight_since(9) && !weight_work(n * PLACE)) {
+    if (weight_since(DB_RULES_V16) && !weight_work(n * PLACE)) {
         sqlite3_result_error_code(ctx, SQLITE_INTERRUPT);
         return;
     }
@@ -292,7 +292,8 @@ static void search_fn_trim(sqlite3_context *ctx, int argc, sqlite3_value **argv)
     if (sides & LEFT) from = search_trim_left(&set, text);
     if (sides & RIGHT) end = search_trim_right(&set, from, end);
     sqlite3_free(set.longer);
-    if (weight_since(9) && !weight_work((text.n - (size_t)(end - from)) * LOOK))
+    if (weight_since(DB_RULES_V16) &&
+        !weight_work((text.n - (size_t)(end - from)) * LOOK))
         set.ended = true;
     if (set.ended) {
         sqlite3_result_error_code(ctx, SQLITE_INTERRUPT);

@@ -116,7 +116,8 @@ static bool cache_only_adds(struct db_conn *c, unsigned flags)
 
     /* To the authorizer the index of a UNIQUE column looks like any other, */
     flags &= ~(unsigned)PREP_ALTER;
-    if (!c->writer || c->ctx->rules < 10) return seen->table && flags == PREP_SCHEMA;
+    if (!c->writer || c->ctx->rules < DB_RULES_V16)
+        return seen->table && flags == PREP_SCHEMA;
     /* and CREATE INDEX like REINDEX. */
     if (seen->adds) flags &= ~(unsigned)PREP_ALL_TABLES;
     /* Whether the schema may be large is seen differently by nodes. */
@@ -125,8 +126,7 @@ static bool cache_only_adds(struct db_conn *c, unsigned flags)
            (seen->table || (seen->adds && cache_lists_in_order(c)));
 }
 
-static unsigned cache_classify(struct db_conn *c, sqlite3_stmt *s, enum db_word word,
-                               size_t len)
+static unsigned cache_classify(struct db_conn *c, sqlite3_stmt *s, enum db_word word)
 {
     const struct db_seen *seen = &c->seen;
     /* A full-text table asks for settings, too, where a statement is the first to name
@@ -159,7 +159,8 @@ static unsigned cache_classify(struct db_conn *c, sqlite3_stmt *s, enum db_word 
         f |= PREP_LOOK_AFTER;
     if (seen->alter) f |= PREP_ALTER;
     if (seen->statistics || seen->alter_table) f |= PREP_LOOK_AFTER;
-    if (seen->schema && word == WORD_CREATE && c->writer && schema_may_grow(c, len))
+    if (seen->schema && word == WORD_CREATE && c->writer &&
+        c->ctx->rules >= DB_RULES_SCHEMA_BOUND && c->seen.makes)
         f |= PREP_LOOK_AFTER | PREP_GROWS;
     if (seen->all_tables) f |= PREP_ALL_TABLES;
     if (seen->schema) f |= PREP_SCHEMA;
@@ -232,7 +233,7 @@ static int cache_prepare(struct db_conn *c, const char *sql, size_t len, unsigne
 static int cache_prepare_weighed(struct db_conn *c, const char *sql, size_t len,
                                  sqlite3_stmt **out, const char **tail)
 {
-    bool forgets = views_forget && c->ctx->rules >= 9;
+    bool forgets = views_forget && c->ctx->rules >= DB_RULES_V16;
 
     if (forgets) views_forget(c->sqlite);
     chance_begin(c->chance, c->ctx->seed, c->rows);
@@ -245,8 +246,7 @@ static int cache_prepare_weighed(struct db_conn *c, const char *sql, size_t len,
     sqlite3_progress_handler(c->sqlite, STEP_BLOCK, steps_hook, c->steps);
     /* What is still used then, SQLite keeps for other reasons. */
     if (forgets && c->weight->refused) views_forget(c->sqlite);
-    if (forgets && c->weight->refused == DB_REFUSED_PLAN &&
-        c->ctx->rules >= DB_RULES_ERROR_NOT_KEPT)
+    if (forgets && c->weight->refused == DB_REFUSED_PLAN)
         work_forget_error(c->sqlite); /* limits_words() has another */
     weight_end();
     /* Random names of a view's columns stay with the connection, which a node may have
@@ -258,18 +258,18 @@ static int cache_prepare_weighed(struct db_conn *c, const char *sql, size_t len,
 /* Was it prepared for nothing?  It fails, or makes a table that is there already. */
 static bool cache_in_vain(const struct db_conn *c, int rc, enum db_word word)
 {
-    return c->ctx->rules >= 9 && word != WORD_PRAGMA &&
+    return c->ctx->rules >= DB_RULES_V16 && word != WORD_PRAGMA &&
            (rc != SQLITE_OK || (c->seen.table && !c->seen.table_is_new));
 }
 
 /* What it takes to read its words, which may need no memory. */
-static uint64_t cache_steps_to_read(uint32_t rules, const char *at, const char *end)
+static uint64_t cache_steps_to_read(const char *at, const char *end)
 {
     enum { WORD = 8 };
     struct db_token t;
     uint64_t n = 0;
 
-    while (sql_token_by(rules, &at, end, &t)) n += WORD;
+    while (sql_token(&at, end, &t)) n += WORD;
     return n;
 }
 
@@ -293,7 +293,7 @@ static bool cache_has_to_pay(const struct db_conn *c, bool vain, size_t len)
 /*
  * What the entry has to pay for it must follow from the text and the schema alone.  But
  * SQLite keeps some things that it works out where they are needed first, such as what a
- * foreign key does, so that it takes less from then on; before DB_RULES 9 also the columns of
+ * foreign key does, so that it takes less from then on; before DB_RULES 16 also the columns of
  * views.  So what has to pay is prepared again, when all of that is there.  What was refused
  * may have been on its way to it: as long as SQLite keeps something more, it is tried again.
  */
@@ -320,7 +320,7 @@ static int cache_prepare_paid(struct db_conn *c, const char *sql, size_t len,
                         cache_steps_for_large(c, (size_t)(*tail - sql));
     /* So many it takes only where they lead nowhere, and then on every node. */
     if (tries == TRIES && c->ctx->rules >= DB_RULES_FIGURES_COUNT) c->plan_steps *= TRIES;
-    if (vain) c->plan_steps += cache_steps_to_read(c->ctx->rules, sql, *tail);
+    if (vain) c->plan_steps += cache_steps_to_read(sql, *tail);
     return rc;
 }
 
@@ -388,7 +388,7 @@ int stmt_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
     /* SQLite changes what it has read already while it prepares a statement, also if that
      * fails, or is only explained: CREATE INDEX makes it guess anew how many rows there are.
      * Older entries have found their rows by those guesses. */
-    if (c->writer && c->ctx->rules >= 9 && c->seen.schema &&
+    if (c->writer && c->ctx->rules >= DB_RULES_V16 && c->seen.schema &&
         (!c->seen.table || c->seen.table_is_new)) {
         c->schema->reload = true;
         c->schema->owed |= SCHEMA_READ;
@@ -397,7 +397,7 @@ int stmt_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
         c->too_long = limits_long(c->writer ? c->ctx->rules : DB_RULES, sql, len);
     if (rc != SQLITE_OK) return rc;
 
-    unsigned flags = cache_classify(c, handle, word, (size_t)(*tail - sql));
+    unsigned flags = cache_classify(c, handle, word);
     /* How many savepoints there are is looked at while one is prepared (sqlite/bounds.c). */
     whole = whole && handle && sql_blank(*tail, end) && !c->seen.whole_check &&
             !c->seen.savepoint && !c->seen.local &&

@@ -27,7 +27,7 @@ enum err db_copy_in(struct db *d, sqlite3 *from, const struct why *cause, struct
 enum err db_encode_empty(struct db *d, const char *encoding, struct why *why)
 {
     sqlite3 *empty = NULL;
-    bool keeps = d->ctx.rules >= 4; /* what the text has said before */
+    bool keeps = d->ctx.rules >= DB_RULES_V16; /* what the text has said before */
     char *sql = sqlite3_mprintf(
         "PRAGMA encoding=%Q; PRAGMA page_size=%d; CREATE TABLE t(a); DROP TABLE t;"
         "PRAGMA user_version=%lld; PRAGMA application_id=%lld",

@@ -210,22 +210,6 @@ static void exec_enforce_keys_again(struct run *r)
     if (r->said_keys) db_settings_put(r->d, authorizer_find_pragma("foreign_keys"), "1");
 }
 
-static bool exec_ignores_checks(const struct run *r)
-{
-    return dbconn_int(r->c, "PRAGMA ignore_check_constraints") == 1;
-}
-
-/* The same, for rows that their own CHECK constraints refuse. */
-static void exec_make_checks_again(struct run *r)
-{
-    static const char name[] = "ignore_check_constraints";
-
-    if ((r->keeps_checks && !r->failed) || !exec_ignores_checks(r)) return;
-    dbconn_exec(r->c, "PRAGMA ignore_check_constraints=0");
-    db_settings_put(r->d, authorizer_find_pragma(name), "0");
-    r->d->schema.stale = r->d->schema.reload = true;
-}
-
 /*
  * What a script sets is for itself, as it would be with a connection of its own: dumps
  * switch foreign keys off, and scripts of many tools then on, whatever others go by.  One
@@ -299,8 +283,6 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     bool by_itself = r->req->script && ctx->rules >= DB_RULES_SCRIPT_SETS_ALONE;
     bool keys = (r->req->script || r->req->no_keys) && !by_itself && ctx->max_steps &&
                 dbconn_enforces_keys(r->c);
-    bool checks = r->req->script && !by_itself && ctx->rules >= DB_RULES_CHECKS_AGAIN &&
-                  !exec_ignores_checks(r);
     struct db_setting were[DB_SETTINGS_MAX];
     size_t n_were = db_settings_copy(d, were);
 
@@ -353,7 +335,6 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
         exec_tell_request_failed(r, DAMAGED_PART);
     if (!exec_over(r) && r->defer_fk) dbconn_exec(d->w, "PRAGMA defer_foreign_keys=0");
     if (!exec_over(r) && keys) exec_enforce_keys_again(r);
-    if (!exec_over(r) && checks) exec_make_checks_again(r);
     if (!exec_over(r) && back) r->session |= db_settings_back(d, were, n_were);
     /* The client's next request may be pipelined, and then continues from these. */
     if (r->stateful && !(r->req->conn_settings & CONN_STATEFUL)) {

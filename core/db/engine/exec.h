@@ -60,7 +60,6 @@ struct run {
     bool heeded_case;   /* case_sensitive_like was on before the script ... */
     bool turned_case;   /* ... and otherwise somewhere in it */
     bool keeps_keys;    /* what was run last has set them, for what follows */
-    bool keeps_checks;  /* or ignore_check_constraints */
     bool does_more;     /* there was more than PRAGMAs that set something */
     bool in_request_tx; /* req->transaction: COMMIT and ROLLBACK are refused */
     bool shared_tx;     /* that transaction is a savepoint in the batch */

@@ -73,7 +73,7 @@ int exec_prepare_dumped(struct run *r, struct exec_cursor *cur)
 
 /* Past what a script need not do here: a CREATE TABLE for what is there anyway, where the
  * sqlite3 shell goes on, too, and PRAGMA wal_checkpoint. */
-static bool exec_skip_needless(struct run *r, struct adopt *a, int *rc, const char **at,
+static bool exec_skip_needless(struct run *r, struct adopt *a, int rc, const char **at,
                                const char *end)
 {
     const struct db_pragma *refused = r->c->seen.refused_pragma;
@@ -81,8 +81,8 @@ static bool exec_skip_needless(struct run *r, struct adopt *a, int *rc, const ch
 
     if (r->d->ctx.rules < DB_RULES_SCRIPT_OWN_TABLES) return false;
     size_t len = sql_statement_by(r->d->ctx.rules, *at, (size_t)(end - *at), &closing);
-    if (!(*rc == SQLITE_ERROR && adopt_is_needless(a, r->c, *at, len, rc)) &&
-        !(*rc == SQLITE_AUTH && refused && refused->rule == PRAGMA_REFUSED &&
+    if (!(rc == SQLITE_ERROR && adopt_is_needless(a, r->c, *at, len)) &&
+        !(rc == SQLITE_AUTH && refused && refused->rule == PRAGMA_REFUSED &&
           r->d->ctx.rules >= DB_RULES_SCRIPT_CHECKPOINTS))
         return false;
     *at += len;
@@ -231,9 +231,8 @@ static bool exec_run_many_rows(struct run *r, struct adopt *a, struct db_binding
 
     if (r->d->ctx.rules < DB_RULES_SCRIPT_MANY_ROWS || end - sql <= LONG || !parts_count)
         return false;
-    size_t len = sql_first_by(r->d->ctx.rules, &sql, (size_t)(end - sql));
-    if (len <= LONG || dbconn_enforces_keys(r->c) ||
-        !many_rows_find(&m, sql, len, r->d->ctx.rules))
+    size_t len = sql_first(&sql, (size_t)(end - sql));
+    if (len <= LONG || dbconn_enforces_keys(r->c) || !many_rows_find(&m, sql, len))
         return false;
     exec_share_no_longer(r);
     if (exec_over(r)) return false;
@@ -296,7 +295,7 @@ static bool exec_import_next(struct run *r, struct adopt *a, struct exec_cursor 
     }
     if (!exec_prepare_next(r, cur, 0, &rc)) return false;
     if (rc != SQLITE_OK) {
-        bool handled = exec_skip_needless(r, a, &rc, &cur->at, r->end) ||
+        bool handled = exec_skip_needless(r, a, rc, &cur->at, r->end) ||
                        exec_adopt_row(r, a, &rc, &cur->at, r->end);
 
         if (!handled && !exec_over(r)) exec_tell_unprepared(r, rc, sql, r->end);

@@ -191,7 +191,6 @@ static void exec_note_change(struct run *r, const struct db_prep *p, const char 
     if (r->touched && (p->flags & PREP_CONTROL) && sql_token(&at, sql + len, &t) &&
         sql_token_is(&t, "rollback"))
         schema_pay(d->w, 1);
-    if (p->flags & PREP_SCHEMA) d->schema.added += len;
     if (p->flags & PREP_SCHEMA) extensions_note_change(d, sql, len);
     /* What they keep in memory does not always go back with a rollback. */
     if (p->flags & PREP_VTAB) r->touched = true;
@@ -268,7 +267,7 @@ static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, boo
 {
     struct db *d = r->d;
     const struct exec_mark before = {d->effect, counters_note(r->c), d->steps.used};
-    /* Before DB_RULES 7 all that such a statement did counted as if it were prepared. */
+    /* Before DB_RULES 16 all that such a statement did counted as if it were prepared. */
     bool as_plan = p->flags & PREP_ALTER && d->steps.rules < DB_RULES_INDEX_COSTS_STEPS;
     bool makes = (p->flags & PREP_LOOK_AFTER) && (p->flags & (PREP_ALTER | PREP_GROWS));
     int rc = functions_next(d->w, p);
@@ -569,7 +568,7 @@ static bool exec_adds_figures(const char *sql, size_t len)
  * statistics.  What finds none, as INSERT with values, need not wait for them: a dump has
  * thousands.
  *
- * Before DB_RULES 9 SQLite read them again only after what had changed them in the file.  An
+ * Before DB_RULES 16 SQLite read them again only after what had changed them in the file.  An
  * older entry has to find the rows that it found then.
  */
 
@@ -725,7 +724,6 @@ void exec_see_keys(struct run *r, const struct db_prep *p)
     r->does_more |= p->handle && !((p->flags & PREP_PRAGMA) && set);
     r->said_keys |= said;
     r->turned_case |= set && db_heeds_case(r->d) != r->heeded_case;
-    r->keeps_checks = set && strcmp(set->name, "ignore_check_constraints") == 0;
     r->keeps_keys = said && sqlite3_get_autocommit(r->c->sqlite);
 }
 

@@ -37,13 +37,6 @@ enum { CHANGE = 10 };
     " SELECT max(name), iif(tbl IN " LACKING ", NULL, max(n)) FROM both GROUP BY tbl"    \
     " HAVING max(id) NOT NULL AND (max(n) NOT NULL OR tbl IN (SELECT tbl FROM indexes))" \
     " ORDER BY max(id)"
-/* Before DB_RULES_FIGURES_BOUND: its steps have counted. */
-#define TABLES_BEFORE(figures)                                                           \
-    INDEXES(figures)                                                                     \
-    " had AS MATERIALIZED (SELECT tbl, max(n) AS n FROM figures GROUP BY tbl)"           \
-    " SELECT name, iif(lower(name) IN " LACKING ", NULL, n)"                             \
-    " FROM main.sqlite_schema AS t LEFT JOIN had ON had.tbl=lower(name) WHERE " ORDINARY \
-    " AND (n NOT NULL OR lower(name) IN (SELECT tbl FROM indexes)) ORDER BY t.rowid"
 #define FIGURES                                                                          \
     "SELECT lower(tbl) AS tbl, lower(idx) AS idx, CAST(stat AS INTEGER) AS n"            \
     " FROM main.sqlite_stat1"
@@ -90,27 +83,6 @@ static int optimize_analyze(struct db *d, const char *table, char said[DB_WORDS_
     return optimize_step(d, "ANALYZE main.\"%w\"", table, &unused, said);
 }
 
-/* Here and below, rows has the name and the size that it had for each of n tables.
- *
- * Before DB_RULES_FIGURES_BOUND.  A table whose collation is not here is told of when the others
- * have their figures. */
-static int optimize_one_by_one(struct db *d, char **rows, int n, char said[DB_WORDS_MAX])
-{
-    char lacks[DB_WORDS_MAX] = "";
-    int rc = SQLITE_DONE;
-
-    for (int i = 0; i < n && rc == SQLITE_DONE; i++) {
-        rc = optimize_is_due(d, rows[2 * i], rows[2 * i + 1], said);
-        if (rc == SQLITE_ROW) rc = optimize_analyze(d, rows[2 * i], said);
-        if ((rc & 0xff) != SQLITE_ERROR) continue;
-        snprintf(lacks, sizeof lacks, "%.400s (table %.100s)", said, rows[2 * i]);
-        rc = SQLITE_DONE;
-    }
-    if (rc != SQLITE_DONE || !*lacks) return rc;
-    snprintf(said, DB_WORDS_MAX, "%s", lacks);
-    return SQLITE_ERROR;
-}
-
 /* As ANALYZE does for one, also with the samples that a loaded file may have. */
 static int optimize_forget(struct db *d, char *const *tables, int n,
                            char said[DB_WORDS_MAX])
@@ -136,7 +108,8 @@ static int optimize_forget(struct db *d, char *const *tables, int n,
     return rc;
 }
 
-/* All figures are gone through once, and not for each table. */
+/* All figures are gone through once, and not for each table.  rows has the name and the
+ * size that it had for each of n tables. */
 static int optimize_together(struct db *d, char **rows, int n, char said[DB_WORDS_MAX])
 {
     char **due = calloc((size_t)n + 1, sizeof *due);
@@ -168,19 +141,14 @@ static int optimize_tables(struct db *d, char said[DB_WORDS_MAX])
     bool any =
         dbconn_int(d->w, "SELECT 1 FROM main.sqlite_schema WHERE name='sqlite_stat1'"
                          " AND type='table' AND rootpage>0") == 1;
-    bool together = d->ctx.rules >= DB_RULES_FIGURES_BOUND;
-    const char *list = together
-                           ? (any ? TABLES(FIGURES) : TABLES(NO_FIGURES))
-                           : (any ? TABLES_BEFORE(FIGURES) : TABLES_BEFORE(NO_FIGURES));
+    const char *list = any ? TABLES(FIGURES) : TABLES(NO_FIGURES);
     char **rows = NULL;
     int n = 0, rc = sqlite3_get_table(d->w->sqlite, list, &rows, &n, NULL, NULL);
 
     if (rc == SQLITE_OK && n == 0)
         rc = SQLITE_DONE;
-    else if (rc == SQLITE_OK && together)
-        rc = optimize_together(d, rows + HEAD, n, said);
     else if (rc == SQLITE_OK)
-        rc = optimize_one_by_one(d, rows + HEAD, n, said);
+        rc = optimize_together(d, rows + HEAD, n, said);
     sqlite3_free_table(rows);
     return rc;
 }

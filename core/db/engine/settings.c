@@ -113,7 +113,7 @@ bool db_settings_see(struct db_conn *c)
     if (!p) return false;
     /* What the connection has may be what a string that failed has set.  In a transaction
      * this PRAGMA does nothing. */
-    if (c->db->ctx.rules >= 9 && strcmp(p->name, "foreign_keys") == 0 &&
+    if (c->db->ctx.rules >= DB_RULES_V16 && strcmp(p->name, "foreign_keys") == 0 &&
         !sqlite3_get_autocommit(c->sqlite))
         return false;
     if (p->rule == PRAGMA_REPLICATED) {

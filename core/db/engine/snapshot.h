@@ -92,7 +92,7 @@ void db_know(struct db *d, const struct db_pages *from);
  * be is logged. */
 void db_renew_indexes(struct db *d);
 
-/* Before each entry that follows DB_RULES 9 or later: the same, if an older version did not
+/* Before each entry that follows DB_RULES 16 or later: the same, if an older version did not
  * tell the extensions.  Entries of before were applied with the indexes as they were. */
 MUST_USE enum err db_renew_untold(struct db *d, struct why *why);
 

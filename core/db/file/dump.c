@@ -829,7 +829,7 @@ static bool dump_is_behind(struct dump *d, const char *name, const char *owner)
         const char *made = (const char *)sqlite3_column_text(s, 0);
 
         if (made && sql_virtual(DB_RULES, made, strlen(made), &v)) {
-            own = own_keeps(DB_RULES, v.module, made, name + strlen(owner));
+            own = own_keeps(v.module, made, name + strlen(owner));
             free(v.name);
             free(v.module);
         }

@@ -740,7 +740,8 @@ enum err dbfile_apply_replace(struct db *d, const struct db_context *ctx,
     vfs_image_close(from, vfs);
     if (e) return e;
     d->indexes_by = sqlite;
-    d->indexes_with = ctx->rules >= 9 ? d->extensions_id : DB_EXTENSIONS_UNTOLD;
+    d->indexes_with =
+        ctx->rules >= DB_RULES_V16 ? d->extensions_id : DB_EXTENSIONS_UNTOLD;
     db_renew_indexes(d);
     atomic_store_explicit(&d->changed_index, ctx->index, memory_order_relaxed);
     db_effect_end(d);

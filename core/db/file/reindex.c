@@ -560,8 +560,7 @@ static enum err reindex_searches(sqlite3 *sqlite, struct db_allowance *a,
 
         last = sqlite3_column_int64(s, 0);
         sqlite3_reset(s); /* or nothing would be committed */
-        rc = name && made ? digits_mend(&host, DB_RULES, name, made, &found)
-                          : SQLITE_NOMEM;
+        rc = name && made ? digits_mend(&host, name, made, &found) : SQLITE_NOMEM;
         if (!a->over && sqlite3_get_autocommit(sqlite) &&
             (rc == SQLITE_INTERRUPT || rc == SQLITE_FULL || indexes_fail_by_values(rc) ||
              (rc & 0xff) == SQLITE_CORRUPT)) {

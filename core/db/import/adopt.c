@@ -198,7 +198,7 @@ void adopt_fini(struct adopt *a, struct db_schema *schema)
 }
 
 /* Our own SQL may do more than others': so it must not run theirs, which would follow it as
- * triggers, or as what foreign keys do.  For entries of before DB_RULES 10 it did. */
+ * triggers, or as what foreign keys do.  For entries of before DB_RULES 16 it did. */
 struct alone {
     int triggers, keys;
 };
@@ -414,17 +414,15 @@ static enum adopt_result adopt_make_trigger(struct db_conn *c, const struct db_t
         *rc = weight_lacks(SQLITE_NOMEM);
         return ADOPT_REFUSED;
     }
-    size_t len = sql_statement_by(c->ctx->rules, sql, strlen(sql), &closing);
-    if (sql_token_by(c->ctx->rules, &at, sql + len, &t) && sql_token_is(&t, "create") &&
-        sql_token_by(c->ctx->rules, &at, sql + len, &t) && sql_token_is(&t, "trigger")) {
+    size_t len = sql_statement(sql, strlen(sql), &closing);
+    if (sql_token(&at, sql + len, &t) && sql_token_is(&t, "create") &&
+        sql_token(&at, sql + len, &t) && sql_token_is(&t, "trigger")) {
         *rc = stmt_prepare(c, sql, len, false, &p, &tail);
         if (*rc == SQLITE_OK && p->flags & PREP_SESSION)
             result = adopt_refuse(
                 text, "a list of a schema has no temporary triggers: %s", sql);
-        else if (*rc == SQLITE_OK && c->ctx->rules >= DB_RULES_SCRIPT_SCHEMA_LIMITED)
-            *rc = adopt_step_trigger(c, p, &why);
         else if (*rc == SQLITE_OK)
-            *rc = sqlite3_step(p->handle);
+            *rc = adopt_step_trigger(c, p, &why);
         if (*rc == SQLITE_DONE) *rc = SQLITE_OK;
         if (why)
             result = adopt_refuse(text, "%s", why);
@@ -485,18 +483,15 @@ static enum adopt_result adopt_pass_row(struct adopt *a, const struct db_conn *c
     if (!t) return ADOPT_NOTHING;
     if (!adopt_is_whole_row(c, sql, end)) return adopt_refuse(text, NOT_YET, t->name);
     t->passed = true;
-    if (c->ctx->rules >= DB_RULES_SCRIPT_PROVES) {
-        end = adopt_behind(c->ctx->rules, sql, end);
-        if (!adopt_dumped_values(c, t->name, sql, end))
-            return adopt_refuse(text, NOT_YET, t->name);
-        adopt_note_row(t, sql, end);
-    }
-    return t->behind && c->ctx->rules >= DB_RULES_SCRIPT_LOSES_NO_ROW
-               ? adopt_refuse(text, NOT_YET, t->name)
-               : ADOPT_DONE;
+    if (c->ctx->rules < DB_RULES_SCRIPT_PROVES) return ADOPT_DONE;
+    end = adopt_behind(c->ctx->rules, sql, end);
+    if (!adopt_dumped_values(c, t->name, sql, end))
+        return adopt_refuse(text, NOT_YET, t->name);
+    adopt_note_row(t, sql, end);
+    return t->behind ? adopt_refuse(text, NOT_YET, t->name) : ADOPT_DONE;
 }
 
-/* sql_virtual(); before DB_RULES 10 one IF NOT EXISTS was none. */
+/* sql_virtual(); before DB_RULES 16 one IF NOT EXISTS was none. */
 static bool adopt_read_virtual(const struct db_conn *c, const char *sql, size_t len,
                                struct db_virtual_text *out)
 {
@@ -639,7 +634,7 @@ static enum adopt_result adopt_leave_out(struct adopt *a, struct db_conn *c,
     if (advice) *advice = '\0';
     sqlite3_snprintf((int)(sizeof a->left_out - len), a->left_out + len, "%s%s (%s)",
                      len ? ", " : begin, name, text);
-    if (c->ctx->rules >= DB_RULES_SCRIPT_NOTES_COUNT) schema_pay_for_look(c);
+    schema_pay_for_look(c);
     *rc = adopt_exec_on_schema(c, sql, text);
     sqlite3_free(sql);
     return *rc == SQLITE_OK ? ADOPT_DONE : ADOPT_REFUSED;
@@ -683,7 +678,7 @@ static enum adopt_result adopt_look_if_whole(struct db_conn *c, const struct ado
     enum adopt_result result = ADOPT_DONE;
     struct db_virtual_text made;
     /* With the rows that it was to take itself it cannot. */
-    bool spare = c->ctx->rules >= DB_RULES_SCRIPT_LEAVES_OUT && (t->behind || !t->passed);
+    bool spare = t->behind || !t->passed;
     bool was = c->internal;
     sqlite3_stmt *s = NULL;
 
@@ -693,8 +688,7 @@ static enum adopt_result adopt_look_if_whole(struct db_conn *c, const struct ado
     }
     c->internal = true;
     char *ask = sqlite3_mprintf("SELECT 1 FROM main.\"%w\"", made.name);
-    char *missing =
-        own_missing(c->sqlite, made.name, made.module, t->sql, c->ctx->rules, rc);
+    char *missing = own_missing(c->sqlite, made.name, made.module, t->sql, rc);
     if (!ask) *rc = weight_lacks(SQLITE_NOMEM);
     if (missing) {
         result = adopt_refuse(
@@ -716,7 +710,6 @@ static enum adopt_result adopt_look_if_whole(struct db_conn *c, const struct ado
         sqlite3_finalize(s);
         weight_end();
     } else if (*rc == SQLITE_OK && t->passed && !t->behind &&
-               c->ctx->rules >= DB_RULES_SCRIPT_LOSES_NO_ROW &&
                adopt_ask_row(c, t->name, NULL, text) == SQLITE_DONE) {
         result = adopt_refuse(text, NOT_YET, t->name); /* they were no second ones */
     }
@@ -887,9 +880,8 @@ static bool adopt_has_column(struct db_conn *c, const char *table,
     char *name = sql_token_text(column), *sql = NULL;
 
     if (name)
-        sql = sqlite3_mprintf("SELECT count(*) FROM %spragma_table_info(%Q, 'main')"
+        sql = sqlite3_mprintf("SELECT count(*) FROM temp.pragma_table_info(%Q, 'main')"
                               " WHERE name=%Q COLLATE NOCASE",
-                              c->ctx->rules >= DB_RULES_SCRIPT_EXACT ? "temp." : "",
                               table, name);
     int64_t n = sql ? dbconn_int(c, sql) : -1;
     sqlite3_free(sql);
@@ -908,9 +900,8 @@ static bool adopt_has_columns(struct db_conn *c, const char *table, const char *
     int depth = 1;
     bool begins = true;
 
-    if (!sql_token_by(c->ctx->rules, &sql, end, &t) || !sql_token_is(&t, "("))
-        return false;
-    while (depth > 0 && sql_token_by(c->ctx->rules, &sql, end, &t)) {
+    if (!sql_token(&sql, end, &t) || !sql_token_is(&t, "(")) return false;
+    while (depth > 0 && sql_token(&sql, end, &t)) {
         if (begins) {
             size_t i = 0;
             while (constraints[i] && !sql_token_is(&t, constraints[i])) i++;
@@ -940,8 +931,7 @@ static int adopt_empty_listed(struct adopt *a, struct db_conn *c, struct adopted
         /* The savepoint has the virtual table write what it still has in memory. */
         rc = sql ? adopt_exec_unprotected(c, "SAVEPOINT adopt;RELEASE adopt", false, text)
                  : weight_lacks(SQLITE_NOMEM);
-        if (rc == SQLITE_OK && c->ctx->rules >= DB_RULES_SCRIPT_ROWS_COME_AGAIN)
-            rc = proof_sum_behind(c, one->name, &one->held);
+        if (rc == SQLITE_OK) rc = proof_sum_behind(c, one->name, &one->held);
         if (rc == SQLITE_OK) rc = adopt_exec_unprotected(c, sql, false, text);
         sqlite3_free(sql);
         *at = one->next;
@@ -971,8 +961,6 @@ static bool adopt_lists_made(struct adopt *a, struct db_conn *c,
     return lists;
 }
 
-static int adopt_drop_counters(struct adopt *a, struct db_conn *c);
-
 /* So that SQLite says again what it said. */
 static void adopt_fail_again(struct db_conn *c, const char *sql, size_t len)
 {
@@ -984,19 +972,18 @@ static void adopt_fail_again(struct db_conn *c, const char *sql, size_t len)
 
 /* What SQLite makes by itself is in lists of a schema, too, as in that of .schema.  Some
  * tools drop it before. */
-bool adopt_is_needless(struct adopt *a, struct db_conn *c, const char *sql, size_t len,
-                       int *rc)
+bool adopt_is_needless(struct adopt *a, struct db_conn *c, const char *sql, size_t len)
 {
     static const char reserved[] = "object name reserved for internal use: ";
     const char *said = sqlite3_errmsg(c->sqlite), *end = sql + len, *begin = sql;
     struct db_token name;
 
     if (strcmp(said, "table sqlite_sequence may not be dropped") == 0) {
-        int got = c->ctx->rules >= DB_RULES_SCRIPT_ANY_COUNTERS
-                      ? adopt_drop_counters(a, c)
-                      : SQLITE_OK;
-        if (got != SQLITE_OK) *rc = got;
-        return c->ctx->rules >= DB_RULES_SCRIPT_MORE_FORMS && got == SQLITE_OK;
+        if (c->ctx->rules < DB_RULES_SCRIPT_MORE_FORMS) return false;
+        /* Navicat and Adminer drop and recreate it, but some of their dumps then only
+         * update it. So its rows stay until the dump inserts others. */
+        a->brings = a->tells = a->drops = true;
+        return true;
     }
     if (c->ctx->rules >= DB_RULES_SCRIPT_DROPS_BEHIND && adopt_passes_drop(a, said))
         return true;
@@ -1009,7 +996,7 @@ bool adopt_is_needless(struct adopt *a, struct db_conn *c, const char *sql, size
     for (size_t i = 0; i < adopt_count_own_tables(c); i++)
         if (adopt_token_equals(&name, own_tables[i].name)) return true;
     if (sqlite3_strnicmp(said + sizeof reserved - 1, "sqlite_", 7) == 0) return false;
-    /* Any other name is of a table behind a virtual one.  Before DB_RULES 9 what the
+    /* Any other name is of a table behind a virtual one.  Before DB_RULES 16 what the
      * statement makes was always taken for what the module has made. */
     if (c->ctx->rules < DB_RULES_SCRIPT_LISTS ||
         adopt_lists_made(a, c, &name, sql, end,
@@ -1200,7 +1187,7 @@ static bool adopt_ends_foresight(const char *sql, const char *end)
 static void adopt_foresee_rebuilds(struct adopt *a, struct db_conn *c, const char *sql,
                                    const char *end)
 {
-    bool follows = c->ctx->rules >= DB_RULES_SCRIPT_PROOF_FOLLOWS, sees = true;
+    bool sees = true;
 
     if (!a->first || c->ctx->rules < DB_RULES_SCRIPT_PROVES ||
         sqlite3_get_autocommit(c->sqlite))
@@ -1211,7 +1198,7 @@ static void adopt_foresee_rebuilds(struct adopt *a, struct db_conn *c, const cha
 
         c->steps->used += 1 + (uint64_t)(next - sql) / 8;
         if (adopt_take(&sql, next, "commit") || adopt_take(&sql, next, "end")) return;
-        bool undoes = follows && adopt_take(&sql, next, "rollback");
+        bool undoes = adopt_take(&sql, next, "rollback");
         bool rebuilds = sees && adopt_is_rebuild(sql, next, &name);
 
         for (struct adopted *t = undoes || rebuilds ? a->first : NULL; t; t = t->next) {
@@ -1219,7 +1206,7 @@ static void adopt_foresee_rebuilds(struct adopt *a, struct db_conn *c, const cha
             adopt_count_noted(a, t->name);
             t->rebuilt = !undoes && (t->rebuilt || adopt_token_equals(&name, t->name));
         }
-        if (follows && adopt_ends_foresight(sql, next)) sees = false;
+        if (adopt_ends_foresight(sql, next)) sees = false;
         sql = next;
     }
 }
@@ -1329,8 +1316,7 @@ static char *adopt_emptying(sqlite3 *sqlite, const char *virtual, const char *ta
 int adopt_made(struct adopt *a, const struct db_conn *c)
 {
     /* What was listed for an earlier one of that name has gone with it. */
-    for (struct adopted **at = &a->listed, *one;
-         c->ctx->rules >= DB_RULES_SCRIPT_ROWS_COME_AGAIN && (one = *at);) {
+    for (struct adopted **at = &a->listed, *one; (one = *at);) {
         adopt_count_noted(a, c->new_table);
         if (!adopt_is_behind(one->name, c->new_table)) {
             at = &one->next;
@@ -1382,7 +1368,6 @@ static bool adopt_begin_filling(struct adopt *a, struct db_conn *c, const char *
         return *rc == SQLITE_OK;
     }
     c->internal = true;
-    if (c->ctx->rules >= DB_RULES_SCRIPT_NOTES_COUNT) schema_pay_for_look(c);
     sql = adopt_emptying(c->sqlite, t->name, table, rc);
     c->internal = was;
     if (sql) *rc = adopt_exec_unprotected(c, sql, false, text);
@@ -1402,7 +1387,7 @@ static bool adopt_is_refilled(struct db_conn *c, struct adopted *t, int *rc)
     size_t n_kept = 0;
     uint64_t sum;
 
-    if (!t->emptied || c->ctx->rules < DB_RULES_SCRIPT_ROWS_COME_AGAIN) return true;
+    if (!t->emptied) return true;
     for (const struct adopted *one = t->emptied; one; one = one->next) {
         had |= one->held != 0;
         index |= one->held && proof_is_index(one->name);
@@ -1560,7 +1545,7 @@ static char *adopt_dropping(struct db_conn *c, const char *name, const char *tab
         *rc = read || (behind && made && v.len == 0) ? SQLITE_OK
                                                      : weight_lacks(SQLITE_NOMEM);
         if (!read) continue; /* nobody can say what it keeps */
-        if (own_keeps(c->ctx->rules, v.module, made, behind + strlen(name)) == OWN_YES) {
+        if (own_keeps(v.module, made, behind + strlen(name)) == OWN_YES) {
             if (n_kept) ++*n_kept;
             keeps |= table && sqlite3_strnicmp(behind, table, (int)strlen(table)) == 0;
             sql = sqlite3_mprintf("%z;DROP TABLE main.\"%w\"", sql, behind);
@@ -1641,12 +1626,12 @@ int adopt_clear(struct adopt *a, struct db_conn *c, const char *piece, const cha
 /* --- virtual tables that take no rows ------------------------------------------------- */
 
 /* FTS4 with content=. */
-static bool adopt_has_content(uint32_t rules, const char *sql, const char *end)
+static bool adopt_has_content(const char *sql, const char *end)
 {
     struct db_token t;
     bool content = false;
 
-    while (sql_token_by(rules, &sql, end, &t)) {
+    while (sql_token(&sql, end, &t)) {
         if (content && sql_token_is(&t, "=")) return true;
         content = sql_token_is(&t, "content");
     }
@@ -1693,11 +1678,9 @@ static bool adopt_is_shown(struct db_conn *c, const char *sql, const char *end,
         shown = adopt_named(c->ctx->rules, &rest, end, insert_words, &t) &&
                 adopt_token_equals(&t, out->name);
     } else if (sqlite3_stricmp(out->module, "fts4") == 0 &&
-               (c->ctx->rules < DB_RULES_SCRIPT_LOSES_NO_ROW ||
-                adopt_has_content(c->ctx->rules, sql, rest))) {
+               adopt_has_content(sql, rest)) {
         /* Only where SQLite would fail: such a table takes no row without a number. */
-        shown = c->ctx->rules < DB_RULES_SCRIPT_PROVES ||
-                adopt_dumped_values(c, out->name, rest, end) ||
+        shown = adopt_dumped_values(c, out->name, rest, end) ||
                 adopt_lacks_columns(c, sql, rest);
         made = sqlite3_mprintf("CREATE TABLE '%q_segdir'(", out->name);
         shown = shown && made && memmem(rest, (size_t)(end - rest), made, strlen(made));
@@ -1709,11 +1692,11 @@ static bool adopt_is_shown(struct db_conn *c, const char *sql, const char *end,
     return false;
 }
 
-static enum adopt_result adopt_note_shown(uint32_t rules, struct adopt *a,
-                                          const char *sql, const char *end,
-                                          struct db_virtual_text *made, int *rc)
+static enum adopt_result adopt_note_shown(struct adopt *a, const char *sql,
+                                          const char *end, struct db_virtual_text *made,
+                                          int *rc)
 {
-    size_t len = sql_first_by(rules, &sql, (size_t)(end - sql));
+    size_t len = sql_first(&sql, (size_t)(end - sql));
     struct adopted *t = calloc(1, sizeof *t);
 
     free(made->module);
@@ -1756,16 +1739,14 @@ static bool adopt_is_row_deleted(struct db_conn *c, const char *sql, const char 
     struct db_token t;
 
     if (!adopt_take(&sql, end, "delete") || !adopt_take(&sql, end, "from") ||
-        !sql_token_by(c->ctx->rules, &sql, end, &t) || !adopt_is_schema(&t) ||
+        !sql_token(&sql, end, &t) || !adopt_is_schema(&t) ||
         !adopt_take(&sql, end, "where") || !adopt_take(&sql, end, "name") ||
-        !adopt_take(&sql, end, "=") || !sql_token_by(c->ctx->rules, &sql, end, name) ||
-        !name->quoted || *name->at != '\'')
+        !adopt_take(&sql, end, "=") || !sql_token(&sql, end, name) || !name->quoted ||
+        *name->at != '\'')
         return false;
-    if (adopt_ends(sql, end))
-        return c->ctx->rules >= DB_RULES_UNOPENED_GOES &&
-               adopt_names_virtual_alone(c, name);
+    if (adopt_ends(sql, end)) return adopt_names_virtual_alone(c, name);
     return adopt_take(&sql, end, "and") && adopt_take(&sql, end, "type") &&
-           adopt_take(&sql, end, "=") && sql_token_by(c->ctx->rules, &sql, end, &t) &&
+           adopt_take(&sql, end, "=") && sql_token(&sql, end, &t) &&
            adopt_token_equals(&t, "table") && adopt_ends(sql, end);
 }
 
@@ -1828,8 +1809,7 @@ static enum adopt_result adopt_drop_anyhow(struct db_conn *c, const char *name,
 
     *rc = adopt_run_counted(c, sql, &opened);
     if (*rc == SQLITE_OK) return ADOPT_DONE;
-    if (!opened && (*rc == SQLITE_ERROR || *rc == SQLITE_CORRUPT_VTAB) &&
-        c->ctx->rules >= DB_RULES_UNOPENED_GOES)
+    if (!opened && (*rc == SQLITE_ERROR || *rc == SQLITE_CORRUPT_VTAB))
         return adopt_drop_unopened(c, name, text, rc);
     return adopt_refuse(text, "%s", sqlite3_errmsg(c->sqlite));
 }
@@ -1902,12 +1882,12 @@ static enum adopt_result adopt_follow(struct adopt *a, const struct db_conn *c,
                                       const char *sql, const char *end,
                                       char text[ADOPT_TEXT], int *rc)
 {
-    size_t len = sql_first_by(c->ctx->rules, &sql, (size_t)(end - sql));
+    size_t len = sql_first(&sql, (size_t)(end - sql));
     struct db_token first, name, t;
     bool to = false;
 
     end = sql + len;
-    if (!sql_token_by(c->ctx->rules, &sql, end, &first)) return ADOPT_NOTHING;
+    if (!sql_token(&sql, end, &first)) return ADOPT_NOTHING;
     bool begins = sql_token_is(&first, "begin"),
          releases = sql_token_is(&first, "release");
     bool saves = sql_token_is(&first, "savepoint");
@@ -1916,8 +1896,7 @@ static enum adopt_result adopt_follow(struct adopt *a, const struct db_conn *c,
         adopt_forget_marks(a, NULL);
     if (!begins && !saves && !releases && !sql_token_is(&first, "rollback"))
         return ADOPT_NOTHING;
-    for (name = first; sql_token_by(c->ctx->rules, &sql, end, &t); name = t)
-        to |= sql_token_is(&t, "to");
+    for (name = first; sql_token(&sql, end, &t); name = t) to |= sql_token_is(&t, "to");
     if (begins || saves) {
         if (adopt_add_mark(a, c, saves ? &name : NULL)) return ADOPT_NOTHING;
         *rc = weight_lacks(SQLITE_NOMEM);
@@ -1977,8 +1956,7 @@ static bool adopt_keeps_encoding(struct db_conn *c, const char *name)
     /* What is attached may have a view of that name; temp has nothing when it is asked. */
     sqlite3_snprintf(
         sizeof sql, sql,
-        "SELECT instr(replace(encoding, '-', ''), '%s') FROM %spragma_encoding", name,
-        c->ctx->rules >= DB_RULES_SCRIPT_EXACT ? "temp." : "");
+        "SELECT instr(replace(encoding, '-', ''), '%s') FROM temp.pragma_encoding", name);
     return dbconn_int(c, "SELECT count(*) FROM temp.sqlite_schema") != 0 ||
            dbconn_int(c, sql) != 0;
 }
@@ -2017,7 +1995,7 @@ static bool adopt_announces_encoding(const char *sql, const char *end, uint32_t 
         if (adopt_is_pragma(sql, end, rules, "encoding", value)) return true;
         if (!sql_token_by(rules, &at, end, &t) ||
             !(sql_token_is(&t, "begin") || sql_token_is(&t, "pragma") ||
-              (rules >= DB_RULES_SCRIPT_ENCODING_FIRST && sql_token_is(&t, "savepoint"))))
+              sql_token_is(&t, "savepoint")))
             return false;
     }
 }
@@ -2068,20 +2046,11 @@ static bool adopt_take_true(const char **sql, const char *end)
 /* Does a DELETE that goes on so mean all rows?  Some programs say WHERE 1. */
 static bool adopt_means_all(const char *sql, const char *end, uint32_t rules)
 {
-    struct db_token t;
-
-    if (rules >= DB_RULES_SCRIPT_WHOLE_STATEMENTS) {
-        if (!adopt_take(&sql, end, "where")) return adopt_ends(sql, end);
-        return adopt_take_true(&sql, end) &&
-               (!adopt_take(&sql, end, "=") || adopt_take_true(&sql, end)) &&
-               adopt_ends(sql, end);
-    }
-    while (sql_token_by(rules, &sql, end, &t) && !sql_token_is(&t, ";"))
-        if (rules < DB_RULES_SCRIPT_ANY_COUNTERS ||
-            !(sql_token_is(&t, "where") || sql_token_is(&t, "1") ||
-              sql_token_is(&t, "=") || sql_token_is(&t, "true")))
-            return false;
-    return true;
+    if (rules < DB_RULES_SCRIPT_WHOLE_STATEMENTS || !adopt_take(&sql, end, "where"))
+        return adopt_ends(sql, end);
+    return adopt_take_true(&sql, end) &&
+           (!adopt_take(&sql, end, "=") || adopt_take_true(&sql, end)) &&
+           adopt_ends(sql, end);
 }
 
 /* Does the text go on to tell counters? */
@@ -2148,7 +2117,7 @@ static enum adopt_result adopt_take_counters(struct adopt *a, struct db_conn *c,
     bool was = c->internal;
 
     a->drops = false;
-    if (c->ctx->rules >= DB_RULES_SCRIPT_EXACT && !adopt_has_counters(c))
+    if (!adopt_has_counters(c))
         return adopt_refuse(text, DB_OWN_TAKEN, "sqlite_sequence");
     *rc = adopt_give_counters(a, c); /* a text may be several dumps */
     c->internal = true;
@@ -2167,32 +2136,17 @@ static enum adopt_result adopt_take_counters(struct adopt *a, struct db_conn *c,
     return ADOPT_DONE;
 }
 
-/* Navicat and Adminer have the table of the counters dropped and made anew, as any other.
- * But some of their dumps then only update it.  So its rows stay until others come, which
- * before DB_RULES 10 they did not. */
-static int adopt_drop_counters(struct adopt *a, struct db_conn *c)
-{
-    char text[ADOPT_TEXT];
-    int rc = SQLITE_OK;
-
-    a->creates = a->brings = a->tells = true; /* so it is a dump */
-    a->drops = c->ctx->rules >= DB_RULES_DROPPED_COUNTERS_STAY;
-    if (!a->drops) (void)adopt_take_counters(a, c, text, &rc);
-    return rc;
-}
-
 /* Does it write rows, after what it may begin with?  Then *sql is at the name of their table. */
-static bool adopt_is_write(uint32_t rules, const char **sql, const char *end,
-                           bool *deletes)
+static bool adopt_is_write(const char **sql, const char *end, bool *deletes)
 {
     struct db_token t;
 
-    while (sql_token_by(rules, sql, end, &t) && !sql_token_is(&t, "select")) {
+    while (sql_token(sql, end, &t) && !sql_token_is(&t, "select")) {
         *deletes = sql_token_is(&t, "delete");
         if (*deletes) return adopt_take(sql, end, "from");
         if (sql_token_is(&t, "into")) return true;
         if (sql_token_is(&t, "update"))
-            return !adopt_take(sql, end, "or") || sql_token_by(rules, sql, end, &t);
+            return !adopt_take(sql, end, "or") || sql_token(sql, end, &t);
         while (adopt_take_list(sql, end)) continue;
     }
     return false;
@@ -2208,7 +2162,7 @@ static struct adopted *adopt_find_written(const struct adopt *a, const char *sql
     (void)sql_first(&sql, (size_t)(end - sql));
     *alters = adopt_take(&sql, end, "alter");
     if (!(*alters ? adopt_take(&sql, end, "table")
-                  : adopt_is_write(DB_RULES, &sql, end, &deletes)) ||
+                  : adopt_is_write(&sql, end, &deletes)) ||
         !sql_token(&sql, end, &name) ||
         (adopt_take(&sql, end, ".") && !sql_token(&sql, end, &name)))
         return NULL;
@@ -2335,9 +2289,9 @@ static void adopt_note_touched(struct adopt *a, struct db_conn *c, const char **
     struct db_token name;
     struct adopted *t = a->touched;
 
-    if (!sql_token_by(c->ctx->rules, sql, end, &name)) return;
-    if (adopt_take(sql, end, ".") && !(adopt_token_equals(&name, "main") &&
-                                       sql_token_by(c->ctx->rules, sql, end, &name)))
+    if (!sql_token(sql, end, &name)) return;
+    if (adopt_take(sql, end, ".") &&
+        !(adopt_token_equals(&name, "main") && sql_token(sql, end, &name)))
         return;
     char *table = sql_token_text(&name);
     bool notes = table && (!rows || adopt_is_counted(c, table));
@@ -2383,7 +2337,7 @@ void adopt_ran(struct adopt *a, struct db_conn *c, const char *sql, const char *
     case WORD_UPDATE:
     case WORD_DELETE:
     case WORD_WITH:
-        if (!adopt_is_write(c->ctx->rules, &sql, end, &deletes)) return;
+        if (!adopt_is_write(&sql, end, &deletes)) return;
         a->deletes |= deletes;
         if (a->resets && !deletes) { /* it may still tell some */
             const char *at = sql;
@@ -2394,7 +2348,7 @@ void adopt_ran(struct adopt *a, struct db_conn *c, const char *sql, const char *
         return;
     default:
         (void)sql_first(&sql, (size_t)(end - sql));
-        if (!sql_token_by(c->ctx->rules, &sql, end, &first)) return;
+        if (!sql_token(&sql, end, &first)) return;
         table = adopt_take(&sql, end, "table");
         a->brings |= word == WORD_CREATE && (table || adopt_take(&sql, end, "virtual"));
         if (table) adopt_note_table(a, c, sql, end, sql_token_is(&first, "alter"));
@@ -2403,37 +2357,19 @@ void adopt_ran(struct adopt *a, struct db_conn *c, const char *sql, const char *
 
 int adopt_close(struct adopt *a, struct db_conn *c)
 {
-    bool brings = c->ctx->rules >= DB_RULES_SCRIPT_EXACT ? a->brings : a->creates;
-
     /* One that brings no table means all counters.  So does one that tells none, if it deletes
      * rows, or says it otherwise than dumps do. */
-    return brings && (a->tells || !(a->deletes || a->resets)) ? adopt_give_counters(a, c)
-                                                              : SQLITE_OK;
-}
-
-/* What comes next is no part of a dump there: the text fills tables that it has emptied, and
- * has them count from one. */
-static bool adopt_fills_others(uint32_t rules, const char *next, const char *end)
-{
-    size_t len = sql_first_by(rules, &next, (size_t)(end - next));
-
-    switch (sql_first_word(next, len)) {
-    case WORD_INSERT:
-    case WORD_REPLACE:
-    case WORD_UPDATE:
-    case WORD_DELETE:
-    case WORD_WITH: return true;
-    default: return false;
-    }
+    return a->brings && (a->tells || !(a->deletes || a->resets))
+               ? adopt_give_counters(a, c)
+               : SQLITE_OK;
 }
 
 /*
- * As it was before DB_RULES 9, which knew the names only where they stand as 'name': only
+ * As it was before DB_RULES 16, which knew the names only where they stand as 'name': only
  * those are removed that come again right behind; the others that are the dump's went
  * with the table that it made anew.
  */
-static enum adopt_result adopt_make_room_for_counters(const struct adopt *a,
-                                                      struct db_conn *c, const char *next,
+static enum adopt_result adopt_make_room_for_counters(struct db_conn *c, const char *next,
                                                       const char *end,
                                                       char text[ADOPT_TEXT], int *rc)
 {
@@ -2458,11 +2394,6 @@ static enum adopt_result adopt_make_room_for_counters(const struct adopt *a,
             buf_append(&sql, t.at, t.len);
             any = true;
         }
-    }
-    if (!any && c->ctx->rules >= DB_RULES_SCRIPT_RESETS_COUNTERS &&
-        (a->deletes || adopt_fills_others(c->ctx->rules, next, end))) {
-        buf_fini(&sql);
-        return ADOPT_NOTHING; /* now it may run */
     }
     buf_append_str(&sql, ")");
     buf_append_u8(&sql, 0);
@@ -2552,14 +2483,13 @@ enum adopt_result adopt_next(struct adopt *a, struct db_conn *c, const char **sq
                       (rules >= DB_RULES_OTHERS_COUNTERS_STAY && a->creates))))
             return ADOPT_NOTHING; /* now it may run */
         a->tells |= adopt_tells_counters(rules, next, end);
-        a->resets |= rules >= DB_RULES_SCRIPT_RESETS_ALONE && !a->open &&
-                     sqlite3_get_autocommit(c->sqlite);
+        a->resets |= !a->open && sqlite3_get_autocommit(c->sqlite);
         if (result == ADOPT_DONE)
             result = rules < DB_RULES_SCRIPT_ANY_COUNTERS
-                         ? adopt_make_room_for_counters(a, c, next, end, text, rc)
+                         ? adopt_make_room_for_counters(c, next, end, text, rc)
                          : adopt_take_counters(a, c, text, rc);
     } else if (rules >= DB_RULES_SCRIPT_SHOWN_ROWS && adopt_is_shown(c, at, end, &made)) {
-        result = adopt_note_shown(rules, a, at, end, &made, rc);
+        result = adopt_note_shown(a, at, end, &made, rc);
     } else if ((a->open || a->filled) && sql_token_by(rules, &p, end, &first)) {
         p = at;
         if (sql_token_is(&first, "rollback")) {

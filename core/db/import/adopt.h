@@ -72,9 +72,8 @@ void adopt_ran(struct adopt *a, struct db_conn *c, const char *sql, const char *
 int adopt_missing(struct db_conn *c);
 /* After that statement could not be prepared: does it make a table that SQLite makes by
  * itself, or drop it before, and so is not needed?  Where it would drop the counters, the
- * first row that comes for them empties their table.  *rc: SQLite's code, if that failed. */
-bool adopt_is_needless(struct adopt *a, struct db_conn *c, const char *sql, size_t len,
-                       int *rc);
+ * first row that comes for them empties their table. */
+bool adopt_is_needless(struct adopt *a, struct db_conn *c, const char *sql, size_t len);
 /* The statement that was prepared last makes a virtual table.  SQLite's code. */
 int adopt_made(struct adopt *a, const struct db_conn *c);
 /* After an INSERT that could not be prepared: is it a row of a table behind a virtual one?

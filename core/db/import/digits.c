@@ -340,23 +340,23 @@ static int digits_look_at_hidden(const struct digits_host *host, const char *tab
     return rc;
 }
 
-bool digits_keeps_texts(uint32_t rules, const char *module, const char *made)
+bool digits_keeps_texts(const char *module, const char *made)
 {
     /* With content='' FTS5 may keep columns that are not indexed. */
-    return own_keeps(rules, module, made, "_content") == OWN_YES &&
+    return own_keeps(module, made, "_content") == OWN_YES &&
            !(sqlite3_stricmp(module, "fts5") == 0 &&
              sql_contains(made, strlen(made), "contentless_unindexed"));
 }
 
 /* Of a full-text index that was made so. */
-static int digits_mend_numbers(const struct digits_host *host, uint32_t rules,
-                               const char *table, const char *made, bool fts5, bool keeps,
+static int digits_mend_numbers(const struct digits_host *host, const char *table,
+                               const char *made, bool fts5, bool keeps,
                                enum digits_found *found)
 {
-    bool tries = rules >= DB_RULES_SCRIPT_PROOF_FOLLOWS, any = false;
+    bool any = false;
     int rc = digits_look(host, table, keeps, &any);
 
-    if (rc == SQLITE_OK && !any && !keeps && tries)
+    if (rc == SQLITE_OK && !any && !keeps)
         rc = digits_look_at_hidden(host, table, fts5, found);
     if (rc != SQLITE_OK || !any) return digits_is_unreadable(rc) ? SQLITE_OK : rc;
     rc = digits_command(host, table, "integrity-check", fts5);
@@ -365,8 +365,7 @@ static int digits_mend_numbers(const struct digits_host *host, uint32_t rules,
     if (rc == SQLITE_CORRUPT_VTAB)
         rc = keeps ? SQLITE_OK : digits_check_as_then(host, table, fts5);
     /* FTS4 tells the words of only one language. */
-    if (rc == SQLITE_CORRUPT_VTAB && tries &&
-        !sql_contains(made, strlen(made), "languageid"))
+    if (rc == SQLITE_CORRUPT_VTAB && !sql_contains(made, strlen(made), "languageid"))
         return digits_mend_on_trial(host, table, fts5, found);
     if (rc != SQLITE_OK) return digits_is_unreadable(rc) ? SQLITE_OK : rc;
     rc = digits_command(host, table, "rebuild", false);
@@ -393,27 +392,24 @@ static int digits_look_for_stray(const struct digits_host *host, const char *tab
     return digits_is_unreadable(rc) ? SQLITE_OK : rc;
 }
 
-int digits_mend(const struct digits_host *host, uint32_t rules, const char *table,
-                const char *made, enum digits_found *found)
+int digits_mend(const struct digits_host *host, const char *table, const char *made,
+                enum digits_found *found)
 {
     struct db_virtual_text v;
 
     *found = DIGITS_FIT;
-    if (!sql_virtual(rules, made, strlen(made), &v))
+    if (!sql_virtual(DB_RULES, made, strlen(made), &v))
         return v.len == 0 ? SQLITE_OK : SQLITE_NOMEM;
     bool fts5 = sqlite3_stricmp(v.module, "fts5") == 0;
     bool fts = fts5 || sqlite3_stricmp(v.module, "fts4") == 0 ||
                sqlite3_stricmp(v.module, "fts3") == 0;
-    bool keeps = digits_keeps_texts(rules, v.module, made) &&
-                 (rules >= DB_RULES_SCRIPT_PROOF_FOLLOWS ||
-                  !sql_contains(made, strlen(made), "contentless_unindexed"));
+    bool keeps = digits_keeps_texts(v.module, made);
 
     free(v.name);
     free(v.module);
     if (!fts) return SQLITE_OK;
-    int rc = digits_mend_numbers(host, rules, table, made, fts5, keeps, found);
-    if (rc == SQLITE_OK && *found == DIGITS_FIT && !keeps &&
-        rules >= DB_RULES_STRAY_ROWS_TOLD)
+    int rc = digits_mend_numbers(host, table, made, fts5, keeps, found);
+    if (rc == SQLITE_OK && *found == DIGITS_FIT && !keeps)
         rc = digits_look_for_stray(host, table, found);
     return rc;
 }

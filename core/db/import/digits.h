@@ -34,12 +34,12 @@ struct digits_host {
 };
 
 /* Does the virtual table that was made so, by that module, keep all of its texts? */
-bool digits_keeps_texts(uint32_t rules, const char *module, const char *made);
+bool digits_keeps_texts(const char *module, const char *made);
 
 /* Of the virtual table that was made so.  One that is no full-text index, or cannot be read
  * here, stays as it is. */
-int digits_mend(const struct digits_host *host, uint32_t rules, const char *table,
-                const char *made, enum digits_found *found);
+int digits_mend(const struct digits_host *host, const char *table, const char *made,
+                enum digits_found *found);
 /* What stays in doubt is also added to warning (may be NULL), a text of size bytes. */
 void digits_report(enum digits_found found, const char *table, struct logger *logger,
                    char *warning, size_t size);

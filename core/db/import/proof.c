@@ -8,7 +8,6 @@
 
 #include "core/base/sip.h"
 #include "core/db/sql/own_tables.h"
-#include "core/db/sql/rules.h"
 #include "core/db/sql/text.h"
 
 /* Old dumps have only 15 digits of a real number.  Those of an R*Tree are floats, which often
@@ -95,10 +94,10 @@ static int proof_run(struct db_conn *c, char *sql, uint64_t *sum)
     return proof_run_until(c, sql, proof_hash_row, sum, NULL);
 }
 
-static enum proof_kind proof_kind_of(uint32_t rules, const char *module, const char *made)
+static enum proof_kind proof_kind_of(const char *module, const char *made)
 {
-    if (own_keeps(rules, module, made, "_node") == OWN_YES) return PROOF_TREE;
-    if (digits_keeps_texts(rules, module, made)) return PROOF_TEXTS;
+    if (own_keeps(module, made, "_node") == OWN_YES) return PROOF_TREE;
+    if (digits_keeps_texts(module, made)) return PROOF_TEXTS;
     if (sqlite3_stricmp(module, "fts5") == 0) return PROOF_FTS5_INDEX;
     return sqlite3_stricmp(module, "fts4") == 0 ? PROOF_FTS4_INDEX : PROOF_OTHER;
 }
@@ -128,7 +127,7 @@ int proof_find_kind(struct db_conn *c, const char *table, enum proof_kind *kind)
 
         rc = read || (made && v.len == 0) ? SQLITE_OK : weight_lacks(SQLITE_NOMEM);
         if (read) {
-            *kind = proof_kind_of(c->ctx->rules, v.module, made);
+            *kind = proof_kind_of(v.module, made);
             free(v.name);
             free(v.module);
         }
@@ -238,7 +237,7 @@ int proof_sum_behind(struct db_conn *c, const char *table, uint64_t *sum)
     sqlite3_finalize(s);
     c->internal = was;
     sqlite3_free(ask);
-    return c->ctx->rules >= DB_RULES_SCRIPT_PROOF_FOLLOWS ? rc : SQLITE_OK;
+    return rc;
 }
 
 /* Only another virtual table tells them, which is made for so long. */
@@ -337,7 +336,7 @@ int proof_mend_digits(struct db_conn *c, const char *table, enum digits_found *f
     sqlite3_finalize(s);
     *found = DIGITS_FIT;
     if (rc != SQLITE_ROW) return rc == SQLITE_DONE ? SQLITE_OK : rc;
-    rc = made ? digits_mend(&host, c->ctx->rules, table, made, found) : SQLITE_NOMEM;
+    rc = made ? digits_mend(&host, table, made, found) : SQLITE_NOMEM;
     if (!made) return weight_lacks(rc);
     sqlite3_free(made);
     /* The savepoint has the virtual table write what it still has in memory. */

@@ -34,7 +34,7 @@ int proof_find_rows(struct db_conn *c, const char *table, uint64_t sum, bool *ar
 bool proof_is_index(const char *table);
 /* What such a table holds, as far as it is the same whether the module has written it or a
  * dump: all values where the rows are kept, and of an index that it has any.  0 also where
- * nothing can be said.  Before DB_RULES 12 it never failed. */
+ * nothing can be said. */
 int proof_sum_behind(struct db_conn *c, const char *table, uint64_t *sum);
 /* The words of a full-text index, and where they stand. */
 int proof_sum_words(struct db_conn *c, const char *table, enum proof_kind kind,

@@ -31,7 +31,7 @@ struct db_context {
     /* What it comes to must not change when nodes are upgraded and apply it again: so it
      * says which rules counted when it was made.  0: those of versions without any. */
     uint32_t rules;
-    enum db_keys keys; /* as its leader was started (-fk); untold before rules 9 */
+    enum db_keys keys; /* as its leader was started (-fk); untold before rules 16 */
     uint32_t meter;    /* its leader's, as in verdict_table.h; 0: it needs no verdicts */
     uint32_t stop;     /* the cancelled statement, if that is known in advance; else 0 */
     struct verdict_table

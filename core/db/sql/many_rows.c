@@ -2,7 +2,6 @@
 #include "core/db/sql/many_rows.h"
 
 #include "core/base/buf.h"
-#include "core/db/sql/rules.h"
 #include "core/db/sql/text.h"
 
 /* And the rest of a row.  Every node has to take the same parts: random() goes by them. */
@@ -10,18 +9,16 @@ enum { PART_BYTES = 64 << 10 };
 
 /* Past one row in parentheses, if it looks at no table, nor at what triggers change: where
  * there are any, SQLite computes all rows first. */
-static bool rows_skip_row(const char **at, const char *end, uint32_t rules)
+static bool rows_skip_row(const char **at, const char *end)
 {
     struct db_token t, last = {.at = ""};
     unsigned open = 0;
 
-    for (; sql_token_by(rules, at, end, &t); last = t) {
+    for (; sql_token(at, end, &t); last = t) {
         /* A table that IN names is looked at without SELECT. */
-        if (rules >= 10 && sql_token_is(&last, "in") && !sql_token_is(&t, "("))
-            return false;
+        if (sql_token_is(&last, "in") && !sql_token_is(&t, "(")) return false;
         /* A function in quotes may be any, and rtreecheck() reads tables. */
-        if (rules >= DB_RULES_ROWS_CALL_NOTHING_HIDDEN && sql_token_is(&t, "(") &&
-            (last.quoted || sql_token_is(&last, "rtreecheck")))
+        if (sql_token_is(&t, "(") && (last.quoted || sql_token_is(&last, "rtreecheck")))
             return false;
         if (sql_token_is(&t, "("))
             open++;
@@ -44,7 +41,7 @@ static bool rows_skip_comma(const char **at, const char *end, bool *rest)
     return *rest && sql_token_is(&t, ",");
 }
 
-bool many_rows_find(struct many_rows *m, const char *sql, size_t len, uint32_t rules)
+bool many_rows_find(struct many_rows *m, const char *sql, size_t len)
 {
     const char *at = sql, *end = sql + len;
     enum db_word word = sql_first_word(sql, len);
@@ -53,13 +50,11 @@ bool many_rows_find(struct many_rows *m, const char *sql, size_t len, uint32_t r
 
     if (word != WORD_INSERT && word != WORD_REPLACE) return false;
     do {
-        if (!sql_token_by(rules, &at, end, &t) || sql_token_is(&t, "select"))
-            return false;
+        if (!sql_token(&at, end, &t) || sql_token_is(&t, "select")) return false;
     } while (!sql_token_is(&t, "values"));
-    *m = (struct many_rows){
-        .head = sql, .rows = at, .next = at, .end = end, .rules = rules};
+    *m = (struct many_rows){.head = sql, .rows = at, .next = at, .end = end};
     do {
-        if (!rows_skip_row(&at, end, rules)) return false;
+        if (!rows_skip_row(&at, end)) return false;
     } while (rows_skip_comma(&at, end, &rest));
     return !rest;
 }
@@ -71,7 +66,7 @@ bool many_rows_take(struct many_rows *m, struct buf *out)
 
     if (!from) return false;
     do {
-        (void)rows_skip_row(&at, m->end, m->rules);
+        (void)rows_skip_row(&at, m->end);
         behind = at;
         more = rows_skip_comma(&at, m->end, &rest);
     } while (more && at - from < PART_BYTES);

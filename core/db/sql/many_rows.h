@@ -19,11 +19,10 @@ struct buf;
 struct many_rows {
     const char *head, *rows; /* INSERT INTO t VALUES, and what follows it */
     const char *next, *end;  /* of the rows, those that were not taken yet; NULL: none */
-    uint32_t rules;          /* of the entry (rules.h) */
 };
 
 /* Is that statement one, with nothing but rows behind VALUES?  It has to stay where it is. */
-bool many_rows_find(struct many_rows *m, const char *sql, size_t len, uint32_t rules);
+bool many_rows_find(struct many_rows *m, const char *sql, size_t len);
 
 /* The next part, as a statement of its own that ends with a NUL, into out.  False: there is
  * no more. */

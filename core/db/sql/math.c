@@ -98,7 +98,8 @@ static double math_mod_of(double x, double y)
 
     if (isfinite(x)) (void)frexp(x, &of_x);
     if (isfinite(y)) (void)frexp(y, &of_y);
-    if (of_x > of_y && weight_since(9)) weight_little((uint64_t)(of_x - of_y) * BIT);
+    if (of_x > of_y && weight_since(DB_RULES_V16))
+        weight_little((uint64_t)(of_x - of_y) * BIT);
     return fmod(x, y);
 }
 

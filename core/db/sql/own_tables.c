@@ -38,20 +38,20 @@ enum { MODULES = sizeof kept / sizeof *kept };
 
 /* The value of an option that a virtual table was made with.  FTS5 takes the beginning of
  * its name as well, of so many letters at least.  False: it has none. */
-static bool own_has_option(uint32_t rules, const char *made, const char *option,
-                           size_t least, struct db_token *value)
+static bool own_has_option(const char *made, const char *option, size_t least,
+                           struct db_token *value)
 {
     const char *end = made + strlen(made);
     bool begins = false;
     struct db_token t;
 
-    while (sql_token_by(rules, &made, end, &t)) {
+    while (sql_token(&made, end, &t)) {
         const char *next = made;
 
         if (begins && t.len >= least && t.len <= strlen(option) &&
             sqlite3_strnicmp(t.at, option, (int)t.len) == 0 &&
-            sql_token_by(rules, &next, end, value) && sql_token_is(value, "="))
-            return sql_token_by(rules, &next, end, value);
+            sql_token(&next, end, value) && sql_token_is(value, "="))
+            return sql_token(&next, end, value);
         begins = sql_token_is(&t, "(") || sql_token_is(&t, ",");
     }
     return false;
@@ -62,37 +62,36 @@ static bool own_says(const struct db_token *value, char digit)
     return value->at[value->quoted] == digit;
 }
 
-static bool own_has_word(uint32_t rules, const char *made, const char *word)
+static bool own_has_word(const char *made, const char *word)
 {
     const char *end = made + strlen(made);
     struct db_token t;
 
-    while (sql_token_by(rules, &made, end, &t))
+    while (sql_token(&made, end, &t))
         if (sql_token_is(&t, word)) return true;
     return false;
 }
 
-static bool own_fts5_leaves_out(uint32_t rules, const char *made, const char *suffix)
+static bool own_fts5_leaves_out(const char *made, const char *suffix)
 {
     struct db_token value;
 
     if (strcmp(suffix, "_docsize") == 0)
-        return own_has_option(rules, made, "columnsize", 3, &value) &&
-               own_says(&value, '0');
+        return own_has_option(made, "columnsize", 3, &value) && own_says(&value, '0');
     return strcmp(suffix, "_content") == 0 &&
-           own_has_option(rules, made, "content", 1, &value) &&
-           !(own_has_option(rules, made, "contentless_unindexed", 13, &value) &&
-             own_says(&value, '1') && own_has_word(rules, made, "unindexed"));
+           own_has_option(made, "content", 1, &value) &&
+           !(own_has_option(made, "contentless_unindexed", 13, &value) &&
+             own_says(&value, '1') && own_has_word(made, "unindexed"));
 }
 
-static bool own_fts4_leaves_out(uint32_t rules, const char *made, const char *suffix)
+static bool own_fts4_leaves_out(const char *made, const char *suffix)
 {
     const char *option = strcmp(suffix, "_docsize") == 0   ? "matchinfo"
                          : strcmp(suffix, "_content") == 0 ? "content"
                                                            : NULL;
     struct db_token value;
 
-    return option && own_has_option(rules, made, option, strlen(option), &value);
+    return option && own_has_option(made, option, strlen(option), &value);
 }
 
 /* MODULES: it is none of SQLite. */
@@ -104,18 +103,16 @@ static size_t own_find_module(const char *module)
     return i;
 }
 
-enum db_own own_keeps(uint32_t rules, const char *module, const char *made,
-                      const char *suffix)
+enum db_own own_keeps(const char *module, const char *made, const char *suffix)
 {
     size_t i = own_find_module(module);
 
     if (i == MODULES) return OWN_UNKNOWN;
     for (const char *const *s = kept[i].suffixes; *s; s++) {
         if (sqlite3_stricmp(*s, suffix) != 0) continue;
-        bool out =
-            strcmp(kept[i].module, "fts5") == 0   ? own_fts5_leaves_out(rules, made, *s)
-            : strcmp(kept[i].module, "fts4") == 0 ? own_fts4_leaves_out(rules, made, *s)
-                                                  : false;
+        bool out = strcmp(kept[i].module, "fts5") == 0   ? own_fts5_leaves_out(made, *s)
+                   : strcmp(kept[i].module, "fts4") == 0 ? own_fts4_leaves_out(made, *s)
+                                                         : false;
         return out ? OWN_NO : OWN_YES;
     }
     return OWN_NO;
@@ -128,10 +125,10 @@ enum {
     STATISTICS_MOST = 1 << 20
 };
 
-/* --- before DB_RULES 9 ------------------------------------------------------------------ */
+/* --- before DB_RULES 16 ------------------------------------------------------------------ */
 
 /* The name of a module counted wherever it stood, and so did that of an option. */
-static const char find_before_9[] =
+static const char find_before_16[] =
     "WITH behind(module, suffix) AS (VALUES"
     " ('*fts5*', '_config'), ('*fts5*', '_data'), ('*fts5*', '_docsize'),"
     " ('*fts5*', '_idx'), ('*fts[34]*', '_docsize'), ('*fts[34]*', '_segdir'),"
@@ -147,29 +144,6 @@ static const char find_before_9[] =
     "            instr(replace(lower(sql), ' ', ''), 'columnsize=0')))))"
     "UNION ALL SELECT name FROM main.sqlite_schema WHERE lower(name)='" DB_NOTHING "'";
 
-static bool own_mentions(const char *made, const char *option)
-{
-    for (; *made; made++) {
-        const char *p = made, *o = option;
-
-        for (; *o && *p && (*p == ' ' || sqlite3_strnicmp(p, o, 1) == 0); p++)
-            o += *p != ' ';
-        if (!*o) return true;
-    }
-    return false;
-}
-
-static bool own_was_needed(const char *module, const char *made, const char *suffix)
-{
-    if (sqlite3_stricmp(module, "rtree_i32") == 0) return false;
-    if (sqlite3_strnicmp(module, "fts", 3) != 0 || sqlite3_stricmp(module, "fts3") == 0)
-        return true;
-    if (strcmp(suffix, "_docsize") == 0)
-        return !own_mentions(made, sqlite3_stricmp(module, "fts5") ? "matchinfo="
-                                                                   : "columnsize=");
-    return strcmp(suffix, "_content") != 0 || !own_mentions(made, "content=");
-}
-
 /* --- what is wrong ---------------------------------------------------------------------- */
 
 /* Is a view, or another virtual table, in the place of what one reads? */
@@ -180,7 +154,7 @@ static bool own_is_read(uint32_t rules, const char *made, const char *suffix)
     if (!made) return true; /* it has a name of SQLite's own */
     if (strcmp(suffix, "_content") == 0 || !sql_virtual(rules, made, strlen(made), &v))
         return false;
-    bool keeps = own_keeps(rules, v.module, made, suffix) == OWN_YES;
+    bool keeps = own_keeps(v.module, made, suffix) == OWN_YES;
     free(v.name);
     free(v.module);
     return keeps;
@@ -219,12 +193,14 @@ char *own_taken(sqlite3 *sqlite, uint32_t rules, int *rc)
     sqlite3_stmt *s = NULL;
     char *name = NULL;
 
-    *rc = sqlite3_prepare_v2(sqlite, rules < 9 ? find_before_9 : find, -1, &s, NULL);
-    if (*rc == SQLITE_OK && rules < 9) *rc = sqlite3_bind_int(s, 1, rules < 7);
+    *rc = sqlite3_prepare_v2(sqlite, rules < DB_RULES_V16 ? find_before_16 : find, -1, &s,
+                             NULL);
+    if (*rc == SQLITE_OK && rules < DB_RULES_V16) *rc = sqlite3_bind_int(s, 1, true);
     while (*rc == SQLITE_OK && !name && (*rc = sqlite3_step(s)) == SQLITE_ROW) {
         *rc = SQLITE_OK;
-        if (rules >= 9 && !own_is_read(rules, (const char *)sqlite3_column_text(s, 1),
-                                       (const char *)sqlite3_column_text(s, 2)))
+        if (rules >= DB_RULES_V16 &&
+            !own_is_read(rules, (const char *)sqlite3_column_text(s, 1),
+                         (const char *)sqlite3_column_text(s, 2)))
             continue;
         name = own_spelled(sqlite, (const char *)sqlite3_column_text(s, 0));
         if (!name) *rc = SQLITE_NOMEM;
@@ -243,7 +219,7 @@ static int own_is_table(sqlite3 *sqlite, const char *name)
 }
 
 char *own_missing(sqlite3 *sqlite, const char *name, const char *module, const char *made,
-                  uint32_t rules, int *rc)
+                  int *rc)
 {
     size_t i = own_find_module(module);
 
@@ -251,10 +227,7 @@ char *own_missing(sqlite3 *sqlite, const char *name, const char *module, const c
     if (i == MODULES) return NULL;
     for (const char *const *s = kept[i].suffixes; *s; s++) {
         /* Earlier versions of FTS4 had no such table, and it is made when it is needed. */
-        if (strcmp(*s, "_stat") == 0 ||
-            !(rules < 9 ? own_was_needed(module, made, *s)
-                        : own_keeps(rules, module, made, *s) == OWN_YES))
-            continue;
+        if (strcmp(*s, "_stat") == 0 || own_keeps(module, made, *s) != OWN_YES) continue;
         char *table = sqlite3_mprintf("%s%s", name, *s);
         *rc = table ? own_is_table(sqlite, table) : SQLITE_NOMEM;
         if (*rc == SQLITE_ERROR) {
@@ -381,8 +354,6 @@ bool own_too_large(sqlite3 *sqlite, uint32_t rules, struct own_size *read)
         if (read) *read = figures;
         return !own_figures_fit(figures);
     }
-    if (rules >= DB_RULES_FIGURES_COUNT)
-        figures.bytes += figures.rows; /* empty ones, too */
     if (figures.bytes > STATISTICS_MOST || read)
         schema = own_size_by(
             sqlite, "SELECT count(*), total(length(sql)) FROM main.sqlite_master");

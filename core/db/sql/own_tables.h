@@ -13,8 +13,7 @@
  * "f")?  That is for its module to say, and for what it was made with, which the text in
  * the schema has.  Pure, any thread. */
 enum db_own { OWN_NO, OWN_YES, OWN_UNKNOWN /* it is no module of SQLite */ };
-enum db_own own_keeps(uint32_t rules, const char *module, const char *made,
-                      const char *suffix);
+enum db_own own_keeps(const char *module, const char *made, const char *suffix);
 
 /* All such ends, as rows for SQL. */
 #define DB_OWN_SUFFIXES                                                                  \
@@ -29,7 +28,7 @@ char *own_taken(sqlite3 *sqlite, uint32_t rules, int *rc);
 /* The name of a table that a module of SQLite needs for that virtual one and does not find,
  * for sqlite3_free().  NULL: there is none, if *rc is SQLITE_OK. */
 char *own_missing(sqlite3 *sqlite, const char *name, const char *module, const char *made,
-                  uint32_t rules, int *rc);
+                  int *rc);
 /* Is there a table of that name in main, and no view or virtual one, whatever the other columns
  * of its row say? */
 bool own_is_ordinary(sqlite3 *sqlite, const char *name);

@@ -47,7 +47,7 @@ bool steps_given_up(struct db_steps *s);
 bool steps_add(struct db_steps *s, uint64_t n);
 /* An entry that is no statement has copied so many pages: db_steps_now(). */
 void steps_copied(struct db_steps *s, uint32_t pages);
-/* So many of n, which have counted since DB_RULES 1 only, count for this entry. */
+/* So many of n, which have counted since DB_RULES 3 only, count for this entry. */
 uint64_t steps_new(struct db_steps *s, uint64_t n);
 int steps_hook(void *steps); /* sqlite3_progress_handler() of the write connection */
 

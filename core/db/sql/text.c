@@ -465,7 +465,7 @@ enum db_creates sql_creates(uint32_t rules, const char *sql, size_t len)
  *
  * "c2 AS (SELECT a.x FROM c1 a, c1 b)" and seventeen more of its kind are 100,000
  * queries, and SQLite makes them all while it prepares the statement.  No budget counted
- * that once, so entries of before DB_RULES 6 were refused for it.  Expressions of the same
+ * that once, so entries of before DB_RULES 16 were refused for it.  Expressions of the same
  * name count as one, wherever they are.
  */
 enum { CTES_MAX = 1000, NAMES = 4096, USES_MAX = 200000, DEPTH_MAX = 1000 };

@@ -46,7 +46,8 @@ int64_t weight_most(uint32_t max_pages, uint32_t rules)
     }; /* what counts as low leaves more (core/node/repair/space.h) */
     int64_t bytes = 2 * (int64_t)max_pages * DB_PAGE;
 
-    if (rules < 8 || max_pages == 0 || bytes > DB_WEIGHT_MOST) return DB_WEIGHT_MOST;
+    if (rules < DB_RULES_V16 || max_pages == 0 || bytes > DB_WEIGHT_MOST)
+        return DB_WEIGHT_MOST;
     return bytes < LEAST ? LEAST : bytes;
 }
 
@@ -130,7 +131,7 @@ bool weight_inner(struct db_inner_plan *before)
     static const uint32_t INNER = UINT32_C(1) << 31;
 
     if (!here || !here->steps || here->preparing || here->paused) return false;
-    if (!weight_since(7)) return false;
+    if (!weight_since(DB_RULES_V16)) return false;
     *before = (struct db_inner_plan){here->plan_steps, here->used, here->run};
     here->run ^= INNER;
     here->preparing = true;
@@ -148,14 +149,9 @@ void weight_outer(const struct db_inner_plan *before)
     here->run = before->run;
     here->plan_steps = before->steps;
     here->preparing = false;
-    if (weight_since(9)) {
-        here->inner_free -= free;
-        took -= free;
-        if (took > 0)
-            weight_add_steps(took > PLAN_STEPS_FREE ? took : took / PLAN_LIGHTER);
-    } else if (took > PLAN_STEPS_FREE) {
-        weight_add_steps(took);
-    }
+    here->inner_free -= free;
+    took -= free;
+    if (took > 0) weight_add_steps(took > PLAN_STEPS_FREE ? took : took / PLAN_LIGHTER);
 }
 
 bool weight_inner_again(const struct db_inner_plan *before)
@@ -206,7 +202,8 @@ bool weight_name(uint64_t bytes)
 
 bool weight_moved(uint64_t bytes)
 {
-    if (here && here->rules < 6 && (here->moved += bytes) < MOVED_FREE) return true;
+    if (here && here->rules < DB_RULES_V16 && (here->moved += bytes) < MOVED_FREE)
+        return true;
     return weight_little(bytes);
 }
 
@@ -220,7 +217,8 @@ void weight_search(uint32_t tree, uint32_t page, uint32_t pages, bool scan)
     uint32_t room = tree ? DB_CACHED_TEMPORARY : DB_CACHED_MAIN;
     struct db_cached *at;
 
-    if (pages <= room || !here || here->rules < 8 || here->preparing || here->paused)
+    if (pages <= room || !here || here->rules < DB_RULES_V16 || here->preparing ||
+        here->paused)
         return;
     at = here->cached + page % room;
     if (tree) at += DB_CACHED_MAIN + tree % DB_CACHED_TREES * room;
@@ -308,7 +306,7 @@ bool weight_within(uint32_t rules)
 
 bool weight_reads_all(void)
 {
-    return !here || !here->steps || here->steps->rules >= 2;
+    return !here || !here->steps || here->steps->rules >= DB_RULES_UNTOLD;
 }
 
 int weight_lacks(int rc)
@@ -368,7 +366,8 @@ static bool weight_is_ours(uint32_t mark)
 
 bool weight_small(int64_t n, uint32_t *mark)
 {
-    if (!here || !here->steps || here->steps->rules < 7 || weight_is_ours(*mark))
+    if (!here || !here->steps || here->steps->rules < DB_RULES_V16 ||
+        weight_is_ours(*mark))
         return true;
     if (here->used + n > here->most) {
         here->refused = DB_REFUSED_VALUES;

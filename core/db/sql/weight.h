@@ -118,13 +118,13 @@ bool weight_work(uint64_t bytes);
 bool weight_little(uint64_t bytes);
 /* The same for names and types, which count only while a statement is prepared. */
 bool weight_name(uint64_t bytes);
-/* The same for queries that become parts of others, which has counted since DB_RULES 6:
+/* The same for queries that become parts of others, which has counted since DB_RULES 16:
  * what an older version has acknowledged may take some minutes. */
 bool weight_moved(uint64_t bytes);
 /* The number of a temporary B-tree that is opened now, from 1 on. */
 uint32_t weight_tree(void);
 /* In the B-tree of that number, or the database (0), which has so many pages, a search has
- * ended at this one, or a scan leaves it.  Counts since DB_RULES 8 if it would have to be read for that. */
+ * ended at this one, or a scan leaves it.  Counts since DB_RULES 16 if it would have to be read for that. */
 void weight_search(uint32_t tree, uint32_t page, uint32_t pages, bool scan);
 /* This page of the database, which has so many, is to be written (changed.h).  SQLITE_OK, or
  * why it must not be. */

@@ -459,6 +459,10 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
                        "entry %" PRIu64 " follows rules that only newer versions know",
                        entry->index);
 
+    if (db_rules_are_unreleased(cmd.rules))
+        return why_set(why, ERR_UNSUPPORTED, "entry %" PRIu64 " has " COMMAND_UNRELEASED,
+                       entry->index, cmd.rules);
+
     applier_follow_time(a, &cmd);
     ctx.time_ns = a->time.now_ns;
     atomic_store_explicit(&a->time_ns, ctx.time_ns, memory_order_relaxed);
@@ -475,7 +479,7 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
     e = legacy_select(
         a->db, cmd.type != COMMAND_LOAD && cmd.rules == 0 && cmd.limit_steps == 0, why);
     if (!e) e = db_go_by_keys(a->db, cmd.keys, why);
-    if (!e && cmd.rules >= 9) e = db_renew_untold(a->db, why);
+    if (!e && cmd.rules >= DB_RULES_V16) e = db_renew_untold(a->db, why);
     if (e) return e;
 
     switch (cmd.type) {

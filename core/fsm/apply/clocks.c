@@ -22,8 +22,6 @@ enum { KEEP_MS = 10000 };
 #define HOLD_NS (10 * (uint64_t)NS_PER_S)
 /* The longest pause between two entries that counts for the age of what is kept. */
 #define PAUSE_NS (3600 * (uint64_t)NS_PER_S)
-/* DB_RULES since which a jump back takes back what the one before it has counted for. */
-enum { RULES_TAKEN_BACK = 8 };
 /* More than anything can be old, and too little for differences of ages to overflow. */
 #define BACK_NS (UINT64_C(1) << 62)
 
@@ -148,8 +146,6 @@ bool clocks_log_time_next(struct log_time *t, uint64_t entry_ns, uint32_t rules)
         return false;
     else if (all)
         t->age_ns -= back_ns < BACK_NS ? back_ns : BACK_NS;
-    else if (rules >= RULES_TAKEN_BACK)
-        t->age_ns -= clocks_pause_of(back_ns);
     t->now_ns = entry_ns;
     return all;
 }

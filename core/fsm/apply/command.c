@@ -28,12 +28,6 @@ enum {
     SEAL_BYTES = 52
 };
 
-/* Parts of a load have always been sealed as all entries are, but nobody looked at the
- * rules in them before these (DB_RULES). */
-enum { RULES_OF_LOADS = 9 };
-/* Before these nobody looked whether an entry tells of foreign keys, whoever wrote it. */
-enum { RULES_OF_KEYS = 9 };
-
 static void command_append_fixed32(struct blob *payload, unsigned tag, uint32_t value)
 {
     CHECK(payload->cap - payload->len >= FIXED32_BYTES);
@@ -98,8 +92,8 @@ enum err command_record_verdict(const struct raft_entry *e, void *table, struct 
 
 static enum db_keys command_keys_of(uint32_t keys, uint32_t rules)
 {
-    return rules < RULES_OF_KEYS || keys > DB_KEYS_ON ? DB_KEYS_UNTOLD
-                                                      : (enum db_keys)keys;
+    return rules < DB_RULES_V16 || keys > DB_KEYS_ON ? DB_KEYS_UNTOLD
+                                                     : (enum db_keys)keys;
 }
 
 static uint32_t command_changed_of(uint32_t pages, uint32_t rules)
@@ -137,7 +131,7 @@ static enum err command_decode_transaction(struct command *out, struct arena *a,
                       out->statements.rest_len, why);
     if (e) return e;
     if (m->n_steps > out->statements.n || m->once_key.len == 0 ||
-        m->once_key.len > REMEMBER_KEY_MAX || m->rules < DB_RULES_TRANSACTIONS)
+        m->once_key.len > REMEMBER_KEY_MAX || m->rules <= DB_RULES_UNTOLD)
         return why_set(why, ERR_CORRUPT,
                        "decode rqlite.TransactionEntry: malformed message");
 
@@ -246,7 +240,7 @@ enum err command_decode(struct command *out, struct arena *a, uint8_t type,
             out->meter = m->meter;
             out->stop = m->stop;
         }
-        out->rules = m->rules >= RULES_OF_LOADS ? m->rules : 0;
+        out->rules = m->rules == DB_RULES_UNTOLD ? 0 : m->rules; /* 3 loads as 0 does */
         out->keys = command_keys_of(m->keys, m->rules);
         return ERR_OK;
     }

@@ -12,9 +12,9 @@
 
 enum {
     SERIAL = 8,       /* bytes of a request's number */
-    RULES_FAIR = 5,   /* DB_RULES since which each user has his share of the table */
-    RULES_TALLY = 10, /* and what is told of queued writes is a tally */
-    RULES_UNDONE = 10 /* and it is kept that nothing of a request stays */
+    RULES_FAIR = 16,  /* DB_RULES since which each user has his share of the table */
+    RULES_TALLY = 16, /* and what is told of queued writes is a tally */
+    RULES_UNDONE = 16 /* and it is kept that nothing of a request stays */
 };
 
 static bool once_is_queue(const ProtobufCBinaryData *key)

@@ -54,7 +54,7 @@ uint32_t elder_rules(const struct node *n)
 
         if (its < least) least = its;
     }
-    return least;
+    return db_rules_are_unreleased(least) ? DB_RULES_UNTOLD : least;
 }
 
 bool elder_is_older(const struct node *n, const char *id, uint32_t rules)

@@ -267,6 +267,9 @@ enum err settings_fit(const char *me, const struct net_settings *mine,
                        "node %s (%s) writes log entries of format %u, node %s of format "
                        "%u: run the same version on all nodes",
                        peer->node_id, peer->software, theirs->format, me, mine->format);
+    if (db_rules_are_unreleased(theirs->rules))
+        return why_set(why, ERR_INVALID, "node %s writes " COMMAND_UNRELEASED,
+                       peer->node_id, (unsigned)theirs->rules);
     if (theirs->foreign_keys != mine->foreign_keys)
         return why_set(why, ERR_INVALID,
                        "node %s runs with -fk=%s, node %s with -fk=%s: it must be the "

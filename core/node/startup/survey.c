@@ -4,12 +4,14 @@
 #include <limits.h>
 #include <stdio.h>
 
+#include "core/base/arena.h"
 #include "core/base/blob.h"
 #include "core/base/io.h"
 #include "core/fsm/apply/command.h"
 #include "core/node/startup/identity.h"
 #include "core/node/startup/pages.h"
 #include "core/raft/wal/segment.h"
+#include "core/raft/wal/wal.h"
 
 struct scan {
     char log_dir[IDENTITY_DIR_MAX];
@@ -56,8 +58,24 @@ static void survey_snapshot(struct scan *scan, const char *dir)
     blob_unref(manifest);
 }
 
+static void survey_write(struct survey *found, const struct record *r)
+{
+    struct raft_entry entry;
+    struct command command;
+    struct arena arena;
+
+    found->has_tail = true;
+    if (wal_entry_of_record(&entry, r, NULL)) return;
+    arena_init(&arena, 0);
+    if (!command_decode(&command, &arena, entry.type, entry.payload, NULL) &&
+        db_rules_are_unreleased(command.rules))
+        found->unreleased = command.rules;
+    arena_fini(&arena);
+    blob_unref(entry.payload);
+}
+
 /* Entries that were truncated later count too, which errs on the safe side. */
-static bool survey_has_write(const struct blob *segment, uint64_t seq, uint64_t after)
+static void survey_records(struct scan *scan, const struct blob *segment, uint64_t seq)
 {
     const uint32_t seed = segment_record_seed(seq);
     struct record r;
@@ -65,12 +83,12 @@ static bool survey_has_write(const struct blob *segment, uint64_t seq, uint64_t 
     for (uint64_t at = SEGMENT_HEADER; at < segment->len;) {
         if (!segment_record_decode(&r, seed, segment->data + at, segment->len - at))
             break;
-        if ((r.kind == RECORD_ENTRY || r.kind == RECORD_ENTRY_ZLIB) && r.index > after &&
-            r.type >= RAFT_ENTRY_APP && r.type != COMMAND_QUERY)
-            return true;
+        if ((r.kind == RECORD_ENTRY || r.kind == RECORD_ENTRY_ZLIB) &&
+            r.index > scan->snapshot_index && r.type >= RAFT_ENTRY_APP &&
+            r.type != COMMAND_QUERY)
+            survey_write(&scan->found, &r);
         at += segment_record_size(r.len);
     }
-    return false;
 }
 
 static void survey_segment(const char *name, void *arg)
@@ -78,10 +96,10 @@ static void survey_segment(const char *name, void *arg)
     struct scan *scan = arg;
     uint64_t first, seq;
 
-    if (scan->found.has_tail || !segment_name_parse(name, &first, &seq)) return;
+    if (!segment_name_parse(name, &first, &seq)) return;
     struct blob *segment = survey_read(scan->log_dir, name);
-    scan->found.has_tail =
-        !segment || survey_has_write(segment, seq, scan->snapshot_index);
+    scan->found.has_tail |= !segment;
+    if (segment) survey_records(scan, segment, seq);
     blob_unref(segment);
 }
 

@@ -13,6 +13,7 @@ struct survey {
     bool has_tail;   /* the log has writes after the newest snapshot, or is unreadable */
     bool has_peers;  /* the newest snapshot lists other members */
     uint32_t sqlite; /* version number of the SQLite that took it; 0 if unknown */
+    uint32_t unreleased; /* an unreleased state machine version in the tail; 0 if none */
 };
 
 struct survey survey_directory(const char *dir);

@@ -13,6 +13,7 @@
 #include "core/base/smallfile.h"
 #include "core/db/engine/db.h"
 #include "core/db/engine/variant.h"
+#include "core/fsm/apply/command.h"
 #include "core/node/startup/survey.h"
 
 #define ENGINE_FILE "engine"
@@ -67,6 +68,13 @@ enum err upgrade_inspect(struct upgrade *u, const char *dir, unsigned format,
     if (format == 0) return ERR_OK;
     enum err e = upgrade_read_engine(u, dir, why);
     if (e) return e;
+    /* The builds that wrote such versions are older than ENGINE_FILE. */
+    uint32_t unreleased = u->recorded ? 0 : survey_directory(dir).unreleased;
+    if (unreleased)
+        return why_set(why, ERR_UNSUPPORTED,
+                       "the log in %.200s has " COMMAND_UNRELEASED
+                       "; no file was changed",
+                       dir, unreleased);
     if (!*u->engine)
         snprintf(u->engine, sizeof u->engine, "%s",
                  format == 1 || upgrade_is_provably_plain(dir) ? PLAIN

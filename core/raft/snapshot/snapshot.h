@@ -66,7 +66,7 @@ struct snapshot_meta {
     struct blob *extra;        /* replicated state beside the database, opaque here; one
                                   reference; NULL = none */
     struct raft_config config; /* in force at index; owned */
-    struct raft_terms terms;   /* with any, only versions since DB_RULES 13 can read it */
+    struct raft_terms terms;   /* with any, only versions since DB_RULES 16 can read it */
     char id[SNAPSHOT_ID_MAX];  /* set by snapshot_begin_*() and by decoding */
 };
 

@@ -120,8 +120,6 @@ enum err wal_keep_vote(struct wal *w, struct why *why);
 
 /* wal_read.c */
 void wal_window_close(struct wal *w);
-enum err wal_entry_of_record(struct raft_entry *entry, const struct record *r,
-                             struct why *why);
 enum err wal_read_entries(struct wal *w, uint64_t from, uint64_t to, size_t max_bytes,
                           each_entry *each, void *arg, struct why *why);
 

@@ -39,6 +39,7 @@ struct io; /* real files, or the simulator's faulty disk */
 struct clock;
 struct logger;
 struct metrics;
+struct record;
 struct wal; /* opaque */
 
 enum wal_loss { /* what to do if entries are damaged that no snapshot holds */
@@ -226,5 +227,9 @@ struct wal_scan {
 };
 MUST_USE enum err wal_scan_segment(const void *data, size_t len, struct wal_scan *out,
                                    struct why *why);
+
+/* Decodes an entry record (segment.h), on any thread. The caller owns entry->payload. */
+enum err wal_entry_of_record(struct raft_entry *entry, const struct record *r,
+                             struct why *why);
 
 #endif

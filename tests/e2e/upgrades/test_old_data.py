@@ -97,6 +97,29 @@ def test_a_cluster_of_an_earlier_build_goes_on(cluster, directory, addresses, bu
     assert cluster.leader().one("SELECT count(*) FROM people") == 11
 
 
+def test_a_log_of_an_unreleased_version_is_refused_before_any_file_changes(node, directory):
+    unpack("version8", directory)
+    node.data = os.path.join(directory, "1")
+    original = releases.files(node.data)
+    assert node.launch().wait_end() == 1
+    assert "version 8 of a development build" in node.log() and "no file was changed" in node.log()
+    assert releases.files(node.data) == original
+
+
+def test_a_release_converts_the_log_of_an_unreleased_version(cluster, directory):
+    unpack("version8", directory)
+    node = cluster.make_node("1")
+    cluster.nodes.append(node)
+    node.data = os.path.join(directory, "1")
+    current, node.program = node.program, releases.released_binary(releases.THIRD)
+    assert node.start().post("/snapshot").status == 200
+    node.stop()
+    node.program = current
+    check_content(node.start())
+    cluster.add()
+    cluster.wait_same("SELECT * FROM people")
+
+
 def test_e7_a_log_that_does_not_tell_is_not_applied_again_with_other_settings(node, directory):
     """A row that was acknowledged without -fk could be refused when the log is run with it."""
     unpack("v1-memory", directory)

@@ -59,7 +59,7 @@ static bool deep_refuse(Parse *parse, const Select *last, int row)
     int n = 0;
 
     if (last->pNext || (last->selFlags & SF_MultiValue)) return false;
-    if (weight_since && !weight_since(8)) return false;
+    if (weight_since && !weight_since(DB_RULES_V16)) return false;
     for (const Select *s = last; s->pPrior; s = s->pPrior) n++;
     if (n == row || n < SQLITE_MAX_COMPOUND_SELECT) return false;
     sqlite3ErrorMsg(parse, "too many terms in compound SELECT");

@@ -9,7 +9,7 @@
 
 static void doclists_pass(u64 places)
 {
-    if (work_since_12()) work_on_list(places);
+    if (work_is_bound()) work_on_list(places);
 }
 
 /* The number of each row is read by this, and most places. */

@@ -1,14 +1,4 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * fts: what full-text search writes does not depend on what it has in memory, which is gone
- * where the node was started since: its own tables would differ, or their changes
- * (effect.c).  Nor does it write beyond a page that came in a damaged file.
- */
-static int fts_since_8(void)
-{
-    return meter_since(8);
-}
-
 /* The query '*reads' would tell how many pages were read since the table was connected. */
 static int sqlite3Fts5IndexReads(Fts5Index *index)
 {
@@ -24,7 +14,7 @@ static int fts5StorageGetStmt(Fts5Storage *storage, int which, sqlite3_stmt **ou
 {
     int rc = plain_fts5StorageGetStmt(storage, which, out, error);
 
-    if (*out && fts_since_8()) sqlite3_clear_bindings(*out);
+    if (*out && work_is_bound()) sqlite3_clear_bindings(*out);
     return rc;
 }
 
@@ -32,7 +22,7 @@ static int fts5StorageGetStmt(Fts5Storage *storage, int which, sqlite3_stmt **ou
  * empty one.  Should the old one be damaged, this mends it. */
 static int sqlite3Fts5StorageDeleteAll(Fts5Storage *storage)
 {
-    if (fts_since_8()) (void)sqlite3Fts5IndexLoadConfig(storage->pIndex);
+    if (work_is_bound()) (void)sqlite3Fts5IndexLoadConfig(storage->pIndex);
     return plain_sqlite3Fts5StorageDeleteAll(storage);
 }
 
@@ -40,9 +30,9 @@ static int sqlite3Fts5StorageDeleteAll(Fts5Storage *storage)
 int sqlite3Fts3IntegrityCheck(Fts3Table *t, int *sound)
 {
     int rc = plain_sqlite3Fts3IntegrityCheck(t, sound);
-    bool since_15 = !weight_since || weight_since(DB_RULES_CHECK_BROKEN_OFF);
+    bool since_16 = !weight_since || weight_since(DB_RULES_CHECK_BROKEN_OFF);
 
-    return since_15 && !*sound && t->db->errCode == SQLITE_INTERRUPT ? SQLITE_INTERRUPT
+    return since_16 && !*sound && t->db->errCode == SQLITE_INTERRUPT ? SQLITE_INTERRUPT
                                                                      : rc;
 }
 
@@ -51,7 +41,7 @@ static int fts3BeginMethod(sqlite3_vtab *table)
 {
     enum { NOT_READ = 0xff };
 
-    if (fts_since_8()) ((Fts3Table *)table)->nAutoincrmerge = NOT_READ;
+    if (work_is_bound()) ((Fts3Table *)table)->nAutoincrmerge = NOT_READ;
     return plain_fts3BeginMethod(table);
 }
 
@@ -61,9 +51,9 @@ static int fts3BeginMethod(sqlite3_vtab *table)
 static int fts3InitVtab(int creates, sqlite3 *db, void *arg, int argc,
                         const char *const *argv, sqlite3_vtab **out, char **error)
 {
-    bool since_9 = !weight_since || weight_since(9);
+    bool since_16 = !weight_since || weight_since(DB_RULES_V16);
 
-    if (creates && since_9 && argv[0][3] == '4') {
+    if (creates && since_16 && argv[0][3] == '4') {
         char *name = sqlite3_mprintf("%s_stat", argv[2]);
         const Table *taken = name ? sqlite3FindTable(db, name, argv[1]) : NULL;
 

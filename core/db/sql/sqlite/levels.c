@@ -55,14 +55,14 @@ static VdbeCursor *allocateCursor(Vdbe *p, int number, int fields, u8 type)
     VdbeCursor *c = plain_allocateCursor(p, number, fields, type);
     const Mem *m = number > 0 ? &p->aMem[p->nMem - number] : p->aMem;
 
-    if (!c || !work_since_9() || levels_keep(p->db, m->zMalloc, m->szMalloc)) return c;
+    if (!c || !work_is_bound() || levels_keep(p->db, m->zMalloc, m->szMalloc)) return c;
     return p->apCsr[number] = NULL; /* it is freed with its register */
 }
 
 /* All that is allocated from here on counts, and none of it comes from the store. */
 static bool levels_begin(sqlite3 *db)
 {
-    if (!weight_all || !work_since_9()) return false;
+    if (!weight_all || !work_is_bound()) return false;
     meter_count_allocations(true);
     DisableLookaside;
     return true;
@@ -134,7 +134,7 @@ static int btreeGetPage(BtShared *bt, Pgno number, MemPage **out, int flags)
     int rc = plain_btreeGetPage(bt, number, out, flags);
 
     if (rc != SQLITE_OK || !(bt->openFlags & BTREE_SINGLE) || !weight_value ||
-        !work_since_9() || weight_value((*out)->aData))
+        !work_is_bound() || weight_value((*out)->aData))
         return rc;
     releasePage(*out);
     *out = NULL;

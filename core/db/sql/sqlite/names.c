@@ -166,11 +166,11 @@ const char *sqlite3VListNumToName(VList *list, int number)
     return name;
 }
 
-/* --- since DB_RULES 8 ------------------------------------------------------------------ */
+/* --- since DB_RULES 16 ------------------------------------------------------------------ */
 
 static bool names_work_8(Parse *parse, u64 n)
 {
-    return (weight_since && !weight_since(8)) || names_work(parse, n);
+    return (weight_since && !weight_since(DB_RULES_V16)) || names_work(parse, n);
 }
 
 /* A schema is read often.  So its long lists are taken as they are: of two of a name the first
@@ -235,14 +235,12 @@ static void findOrCreateAggInfoColumn(Parse *parse, AggInfo *info, Expr *e)
         plain_findOrCreateAggInfoColumn(parse, info, e);
 }
 
-/* --- since DB_RULES 10 ----------------------------------------------------------------- */
-
 /* Each sum() is compared with those before it, which counts there. */
 static int analyzeAggregate(Walker *w, Expr *e)
 {
     Parse *parse = w->u.pNC->pParse;
 
-    if (work_since_10() && (parse->nErr || !names_work(parse, 0))) return WRC_Abort;
+    if (work_is_bound() && (parse->nErr || !names_work(parse, 0))) return WRC_Abort;
     return plain_analyzeAggregate(w, e);
 }
 
@@ -251,20 +249,20 @@ static WhereTerm *whereNthSubterm(WhereTerm *side, int n)
 {
     enum { PAIR = 2 };
 
-    return work_since_10() && !work_on_list(PAIR) ? NULL : plain_whereNthSubterm(side, n);
+    return work_is_bound() && !work_on_list(PAIR) ? NULL : plain_whereNthSubterm(side, n);
 }
 
 /* Where no statement is at hand that could fail.  False: it gets no more memory, so that
  * nothing comes of it. */
 static bool names_passed(u64 n)
 {
-    return !work_since_10() || work_on_list(n);
+    return !work_is_bound() || work_on_list(n);
 }
 
 /* ORDER BY a, b: what the query gives a name. */
 static int resolveAsName(Parse *parse, ExprList *given, Expr *e)
 {
-    if (e->op == TK_ID && work_since_10() &&
+    if (e->op == TK_ID && work_is_bound() &&
         !names_work(parse, names_like((u64)given->nExpr, e->u.zToken)))
         return 0;
     return plain_resolveAsName(parse, given, e);
@@ -295,7 +293,7 @@ static bool names_key_column(Parse *parse, const char *name, int *at)
 {
     enum { HASHES = 4 }; /* are as much as a place */
     Table *t = parse->pNewTable;
-    bool counts = !parse->db->init.busy && work_since_12();
+    bool counts = !parse->db->init.busy && work_is_bound();
     int found = counts ? sqlite3ColumnIndex(t, name) : plain_sqlite3ColumnIndex(t, name);
 
     if (found > 0) cost_done += (u64)found;
@@ -331,7 +329,7 @@ int sqlite3FkLocateIndex(Parse *parse, Table *to, FKey *key, Index **out, int **
 
     for (const Index *i = to->pIndex; i; i = i->pNext)
         n += 1 + (i->nKeyCol == key->nCol && IsUniqueIndex(i) ? each : 0);
-    return work_since_10() && !names_work(parse, n)
+    return work_is_bound() && !names_work(parse, n)
                ? 1
                : plain_sqlite3FkLocateIndex(parse, to, key, out, columns);
 }

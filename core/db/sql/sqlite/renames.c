@@ -4,7 +4,7 @@
  *
  * SQLite reads each text, keeps a list of the names in it and of what was made of them, and
  * goes through that list for each name that it looks for; then it moves the whole text for
- * each that it writes anew.  Since DB_RULES 10 the list has an index, and the text is written
+ * each that it writes anew.  Since DB_RULES 16 the list has an index, and the text is written
  * once.  In older entries all that counts as it did.
  *
  * The functions stand in the place of SQLite's own, as those of work.c.
@@ -101,7 +101,7 @@ static RenameToken *renames_find(Parse *parse, const void *made)
     return NULL;
 }
 
-/* Before DB_RULES 10: what it takes to go through the list. */
+/* Before DB_RULES 16: what it takes to go through the list. */
 static bool renames_work(const Parse *parse, const void *upto)
 {
     u64 n = 1;
@@ -115,7 +115,7 @@ void sqlite3RenameTokenRemap(Parse *parse, const void *to, const void *from)
 {
     RenameToken *t;
 
-    if (!work_since_10()) {
+    if (!work_is_bound()) {
         if (renames_work(parse, from)) plain_sqlite3RenameTokenRemap(parse, to, from);
         return;
     }
@@ -131,7 +131,7 @@ static RenameToken *renameTokenFind(Parse *parse, struct RenameCtx *found, const
 {
     RenameToken *t, *copy;
 
-    if (!work_since_10()) /* without a list, it has to be found */
+    if (!work_is_bound()) /* without a list, it has to be found */
         return renames_work(parse, p) || !found ? plain_renameTokenFind(parse, found, p)
                                                 : NULL;
     t = renames_find(parse, p);
@@ -184,7 +184,7 @@ static int renameEditSql(sqlite3_context *c, struct RenameCtx *found, const char
     sqlite3_str *out;
     int rc, len;
 
-    if (!work_since_10())
+    if (!work_is_bound())
         return work_on_list(n * n) ? plain_renameEditSql(c, found, sql, name, quote)
                                    : SQLITE_INTERRUPT;
     if (!work_on_list(0)) return SQLITE_INTERRUPT;

@@ -61,29 +61,8 @@ static bool work_on_list(u64 n)
     return meter_little(n * PLACE);
 }
 
-/* Do the rules since 7 count here?  In older entries small values are free, and a statement
- * that is interrupted goes on to the next jump: it may end before that. */
-static int work_since_7(void)
-{
-    return meter_since(7);
-}
-
-/* The same for what did not count before. */
-static bool work_since_9(void)
-{
-    return meter_since(9);
-}
-
-static bool work_since_10(void)
-{
-    return meter_since(10);
-}
-
-static bool work_since_12(void)
-{
-    return meter_since(DB_RULES_WALKS_COUNT);
-}
-
+/* Before version 16, less work is counted, and an interrupted statement runs on to its
+ * next jump, so it may still complete. */
 static bool work_is_bound(void)
 {
     return meter_since(DB_RULES_WORK_BOUND);
@@ -131,9 +110,9 @@ static int nocaseCollatingFunc(void *unused, int n1, const void *p1, int n2,
 
     (void)unused;
     while (i < n && a[i] && sqlite3UpperToLower[a[i]] == sqlite3UpperToLower[b[i]]) i++;
-    if (i > PIECE || (i > FREE && work_since_7()))
+    if (i > PIECE || (i > FREE && work_is_bound()))
         work_on((u64)i);
-    else if (i > SHORT && work_since_9())
+    else if (i > SHORT && work_is_bound())
         work_on_list((u64)i / PLACE);
     r = i < n ? sqlite3UpperToLower[a[i]] - sqlite3UpperToLower[b[i]] : 0;
     return r ? r : n1 - n2;
@@ -194,7 +173,7 @@ static void work_on_arguments(const sqlite3_context *c)
     enum { ARGUMENT = 64 };
     u64 n = 0;
 
-    if (!work_since_7()) return;
+    if (!work_is_bound()) return;
     for (int i = 0; i < c->argc; i++)
         n += ARGUMENT +
              (c->argv[i]->flags & (MEM_Str | MEM_Blob) ? (u64)c->argv[i]->n : 0);
@@ -220,7 +199,7 @@ static void work_on_small(const sqlite3_context *c)
 
     for (int i = 0; i < c->argc && i < WORK_FEW; i++) n += work_small_bytes(c->argv[i]);
     n = n * TIMES / PLACE + work_passed * PASSED;
-    if (n > 0 && work_since_9()) work_on_list(n);
+    if (n > 0 && work_is_bound()) work_on_list(n);
 }
 
 /* The running LIKE or GLOB pays for the bytes that it examines, not for its arguments. */
@@ -265,7 +244,7 @@ static bool work_on_numbers(sqlite3_context *c, sqlite3_value **argv, u64 bytes_
 {
     u64 n = argv[0]->flags & (MEM_Str | MEM_Blob) ? (u64)argv[0]->n / bytes_each : 0;
 
-    return !work_since_9() || work_on_result(c, n * NUMBER);
+    return !work_is_bound() || work_on_result(c, n * NUMBER);
 }
 
 /* For the number of a week the whole date is computed anew. */
@@ -284,7 +263,7 @@ static u64 work_conversions(const char *format)
 
 static void strftimeFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 {
-    if (argc == 0 || !work_since_9() ||
+    if (argc == 0 || !work_is_bound() ||
         work_on_result(c, work_conversions((const char *)sqlite3_value_text(argv[0])) *
                               NUMBER))
         plain_strftimeFunc(c, argc, argv);
@@ -293,7 +272,7 @@ static void strftimeFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 /* format() has an argument for most, and what it puts there counts. */
 static void printfFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 {
-    if (argc == 0 || !work_since_9() ||
+    if (argc == 0 || !work_is_bound() ||
         work_on_result(c, work_conversions((const char *)sqlite3_value_text(argv[0])) *
                               NAMED))
         plain_printfFunc(c, argc, argv);
@@ -304,7 +283,7 @@ static void timediffFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 {
     enum { DAYS = 5 };
 
-    if (work_since_9()) work_on_list(DAYS * NUMBER / PLACE);
+    if (work_is_bound()) work_on_list(DAYS * NUMBER / PLACE);
     plain_timediffFunc(c, argc, argv);
 }
 
@@ -328,14 +307,14 @@ static void rtreenode(sqlite3_context *c, int argc, sqlite3_value **argv)
 /* To find a column, SQLite goes through all that the row has before it. */
 static void work_on_header(int columns)
 {
-    if (work_since_9()) work_on_list((u64)columns);
+    if (work_is_bound()) work_on_list((u64)columns);
 }
 
 static void work_on_values(int n)
 {
     enum { VALUE = 2 }; /* places */
 
-    if (work_since_12()) work_on_list((u64)n * VALUE);
+    if (work_is_bound()) work_on_list((u64)n * VALUE);
 }
 
 /* Each of the words behind a date; 'utc' tries several times. */
@@ -344,7 +323,7 @@ static int parseModifier(sqlite3_context *c, const char *text, int n, DateTime *
 {
     enum { MODIFIER = 24 }; /* places */
 
-    if (work_since_12()) work_on_list(MODIFIER);
+    if (work_is_bound()) work_on_list(MODIFIER);
     return plain_parseModifier(c, text, n, date, at);
 }
 
@@ -353,7 +332,7 @@ static int checkRef(IntegrityCk *check, Pgno page)
 {
     enum { CHECKED = 2048 };
 
-    if (work_since_9() && !work_on_list(CHECKED / PLACE)) return 1;
+    if (work_is_bound() && !work_on_list(CHECKED / PLACE)) return 1;
     return plain_checkRef(check, page);
 }
 
@@ -441,7 +420,7 @@ static int freePage2(BtShared *bt, MemPage *page, Pgno number)
 {
     enum { FREED = 1024 };
 
-    if (work_since_9()) work_on_list(FREED / PLACE);
+    if (work_is_bound()) work_on_list(FREED / PLACE);
     return plain_freePage2(bt, page, number);
 }
 
@@ -452,7 +431,7 @@ static void work_on_cursors(const BtShared *bt)
     enum { FEW = 32, CURSOR = 64 };
     u64 n = 0;
 
-    if (!work_since_9()) return;
+    if (!work_is_bound()) return;
     for (const BtCursor *c = bt->pCursor; c; c = c->pNext) n++;
     if (n > FEW) work_on_list(n * CURSOR / PLACE);
 }
@@ -481,7 +460,7 @@ int sqlite3PagerWrite(PgHdr *page)
                  ? weight_change(page->pgno, page->pPager->dbSize)
                  : SQLITE_OK;
 
-    if (n > FEW && work_since_9()) work_on_list(n);
+    if (n > FEW && work_is_bound()) work_on_list(n);
     return rc == SQLITE_OK ? plain_sqlite3PagerWrite(page) : rc;
 }
 
@@ -574,38 +553,15 @@ int sqlite3Reprepare(Vdbe *p)
 
 /* They take a time that may grow with the product of text and pattern. */
 static const u64 LIKE_MOST = 8000000000;
-static _Thread_local u64 like_work; /* that does not count yet */
-static _Thread_local enum {
-    LIKE_FREE, /* the patterns are SQLite's own */
-    LIKE_GUESSED,
-    LIKE_COUNTED
-} likes;
+static _Thread_local u64 like_work;    /* that does not count yet */
+static _Thread_local bool like_counts; /* false for SQLite's own patterns */
 enum { LIKE_CALL = 8, LIKE_LETTER = 3 };
 
 static void work_on_match(const struct work_match *m)
 {
-    if (likes == LIKE_COUNTED)
+    if (like_counts)
         like_work += LIKE_LETTER * (u64)(*m->pattern_at - m->pattern) +
                      (u64)(*m->text_at - m->text) / (like_is_light ? COPIES : 1);
-}
-
-/* For older entries: how far do they look alike?  A [set] counts as if it had the letter. */
-static u64 work_guess_match(const u8 *p, const u8 *text, const struct compareInfo *info)
-{
-    const u8 *begin = p;
-
-    for (; *p && *text; p++, text++) {
-        if (info->matchSet && *p == '[') {
-            if (*++p == '^') p++;
-            if (*p == ']') p++;
-            while (*p && *p != ']') p++;
-            if (*p == 0) break;
-        } else if (sqlite3UpperToLower[*p] != sqlite3UpperToLower[*text] &&
-                   *p != info->matchOne) {
-            break;
-        }
-    }
-    return (u64)(p - begin);
 }
 
 /* Called again for each place of the text where a part of the pattern may begin. */
@@ -614,10 +570,8 @@ static int patternCompare(const u8 *pattern, const u8 *text,
 {
     enum { MUCH = 64 << 10 };
 
-    if (likes == LIKE_FREE) return plain_patternCompare(pattern, text, info, other);
+    if (!like_counts) return plain_patternCompare(pattern, text, info, other);
     like_work += LIKE_CALL;
-    if (likes == LIKE_GUESSED)
-        like_work += LIKE_LETTER * work_guess_match(pattern, text, info);
     if (like_work >= MUCH) {
         u64 work = like_work;
 
@@ -639,12 +593,12 @@ static void likeFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
         return;
     }
     like_work = 0;
-    likes = work_is_bound() ? LIKE_COUNTED : work_since_7() ? LIKE_GUESSED : LIKE_FREE;
-    if (likes == LIKE_FREE && product > OLD_FREE) work_on(2 * product);
+    like_counts = work_is_bound();
+    if (!like_counts && product > OLD_FREE) work_on(2 * product);
     like_is_light = meter_current && meter_since(DB_RULES_LIGHTER_SCANS);
     plain_likeFunc(c, argc, argv);
     like_is_light = false;
-    likes = LIKE_FREE;
+    like_counts = false;
     work_on(like_work);
 }
 
@@ -678,7 +632,7 @@ static int wherePathSolver(WhereInfo *w, LogEst rows)
     u64 plans = w->nLevel > 2 ? PLANS : w->nLevel, ways = 0;
 
     for (const WhereLoop *l = w->pLoops; l; l = l->pNextLoop) ways++;
-    if (work_since_9()) work_on(w->nLevel * plans * ways * PAIR);
+    if (work_is_bound()) work_on(w->nLevel * plans * ways * PAIR);
     return plain_wherePathSolver(w, rows);
 }
 
@@ -746,9 +700,9 @@ static u64 work_alike(const Expr *a, const Expr *b)
 /* When in doubt two expressions differ: so they do as soon as it was too much. */
 int sqlite3ExprCompare(const Parse *parse, const Expr *a, const Expr *b, int table)
 {
-    enum { PAIR = 4 }; /* places; one before DB_RULES 10 */
+    enum { PAIR = 4 }; /* places; one before DB_RULES 16 */
 
-    return work_on_list((work_since_10() ? PAIR : 1) + work_alike(a, b) / PLACE)
+    return work_on_list((work_is_bound() ? PAIR : 1) + work_alike(a, b) / PLACE)
                ? plain_sqlite3ExprCompare(parse, a, b, table)
                : 2;
 }
@@ -833,7 +787,7 @@ static int nodeAcquire(Rtree *t, i64 number, RtreeNode *parent, RtreeNode **out)
 {
     *out = NULL;
     if (climbs > 0 && --climbs == 0) return SQLITE_CORRUPT_VTAB;
-    if (work_since_9() && !work_on_list((u64)(t->iNodeSize / t->nBytesPerCell)))
+    if (work_is_bound() && !work_on_list((u64)(t->iNodeSize / t->nBytesPerCell)))
         return SQLITE_INTERRUPT;
     return plain_nodeAcquire(t, number, parent, out);
 }
@@ -844,7 +798,7 @@ static int fixLeafParent(Rtree *t, RtreeNode *leaf)
 {
     int rc;
 
-    climbs = work_since_9() ? RTREE_MAX_DEPTH : 0;
+    climbs = work_is_bound() ? RTREE_MAX_DEPTH : 0;
     rc = plain_fixLeafParent(t, leaf);
     climbs = 0;
     return rc;
@@ -854,7 +808,7 @@ static int fixLeafParent(Rtree *t, RtreeNode *leaf)
 static int splitNodeStartree(Rtree *t, RtreeCell *cells, int n, RtreeNode *left,
                              RtreeNode *right, RtreeCell *left_box, RtreeCell *right_box)
 {
-    if (n > RTREE_MAXCELLS + 1 && work_since_9()) return SQLITE_CORRUPT_VTAB;
+    if (n > RTREE_MAXCELLS + 1 && work_is_bound()) return SQLITE_CORRUPT_VTAB;
     return plain_splitNodeStartree(t, cells, n, left, right, left_box, right_box);
 }
 
@@ -892,7 +846,7 @@ static int jsonEachFilter(sqlite3_vtab_cursor *c, int index, const char *text, i
     begun = levels_begin(db);
     rc = plain_jsonEachFilter(c, index, text, argc, argv);
     levels_end(db, begun);
-    if (rc == SQLITE_OK && work_since_9() && !work_on_list(work_passed * PASSED))
+    if (rc == SQLITE_OK && work_is_bound() && !work_on_list(work_passed * PASSED))
         rc = SQLITE_INTERRUPT;
     return rc;
 }
@@ -951,7 +905,7 @@ static bool work_on_paths(sqlite3_context *c, int argc, sqlite3_value **argv, bo
     for (int i = 2; puts && i < argc; i += 2)
         size += PLACE + (argv[i]->flags & (MEM_Str | MEM_Blob) ? (u64)argv[i]->n : 0);
     n = size * (u64)(argc - 1);
-    if (!work_since_9()) {
+    if (!work_is_bound()) {
         if (n <= (u64)1 << 33) return work_on_result(c, n);
     } else if (!work_on_result(c, n)) {
         return false;
@@ -1106,7 +1060,8 @@ static int fts5IndexTombstoneQuery(Fts5Data *page, int pages, u64 row)
     for (u64 at = row / (u64)pages % slots;
          n < slots && (memcmp)(page->p + 8 + at * size, NONE, size) != 0; n++)
         at = (at + 1) % slots;
-    if (n > FREE && work_since_9() && !work_on_list(n)) return 0; /* and is interrupted */
+    if (n > FREE && work_is_bound() && !work_on_list(n))
+        return 0; /* and is interrupted */
     return plain_fts5IndexTombstoneQuery(page, pages, row);
 }
 
@@ -1116,7 +1071,7 @@ static void fts5IndexTombstoneRebuild(Fts5Index *index, Fts5StructureSegment *se
                                       Fts5Data *page, int number, int size, int *pages,
                                       Fts5Data ***out)
 {
-    bool counts = weight_all && work_since_9();
+    bool counts = weight_all && work_is_bound();
 
     if (counts) weight_all(true);
     plain_fts5IndexTombstoneRebuild(index, segment, page, number, size, pages, out);
@@ -1126,14 +1081,14 @@ static void fts5IndexTombstoneRebuild(Fts5Index *index, Fts5StructureSegment *se
 /* For a word that only begins so (a*): each that does, whatever else is looked for. */
 static void fts5MultiIterNext2(Fts5Index *index, Fts5Iter *i, int *new_word)
 {
-    if (work_since_9() && !work_on(ENTRY) && index->rc == SQLITE_OK)
+    if (work_is_bound() && !work_on(ENTRY) && index->rc == SQLITE_OK)
         index->rc = SQLITE_INTERRUPT;
     plain_fts5MultiIterNext2(index, i, new_word);
 }
 
 int sqlite3Fts3SegReaderStep(Fts3Table *t, Fts3MultiSegReader *words)
 {
-    if (work_since_9() && !work_on(ENTRY)) return SQLITE_INTERRUPT;
+    if (work_is_bound() && !work_on(ENTRY)) return SQLITE_INTERRUPT;
     return plain_sqlite3Fts3SegReaderStep(t, words);
 }
 

@@ -343,8 +343,7 @@ static inline size_t work_length(const char *text)
     return n;
 }
 
-static int work_since_7(void);
-static _Bool work_since_9(void);
+static _Bool work_is_bound(void);
 static int vacuum_makes(const char *sql);
 static void work_on_arguments(const struct sqlite3_context *);
 static void work_on_small(const struct sqlite3_context *);

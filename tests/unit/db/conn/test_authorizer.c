@@ -353,7 +353,7 @@ static void the_schema_may_name_what_a_write_cannot_read(void **state)
             " INSERT INTO log SELECT * FROM pragma_freelist_count; END",
             NULL);
     static const char add[] = "ALTER TABLE t RENAME TO u";
-    f.ctx.rules = 8;
+    f.ctx.rules = DB_RULES_UNTOLD;
     assert_non_null(strstr(execute(&f, add, NULL), DB_NOT_IN_WRITES));
     f.ctx.rules = DB_RULES;
     assert_text(execute(&f, add, "ALTER TABLE u RENAME COLUMN a TO c",
@@ -367,7 +367,7 @@ static void the_schema_may_name_what_a_write_cannot_read(void **state)
                 "error: pragma_page_count" DB_NOT_IN_WRITES
                 " | error: dbstat" DB_NOT_IN_WRITES
                 " | error: pragma_freelist_count" DB_NOT_IN_WRITES);
-    f.ctx.rules = 8; /* whatever was connected meanwhile */
+    f.ctx.rules = DB_RULES_UNTOLD; /* whatever was connected meanwhile */
     assert_non_null(
         strstr(execute(&f, "ALTER TABLE u RENAME TO t", NULL), DB_NOT_IN_WRITES));
     fixture_close(&f);
@@ -390,7 +390,7 @@ static void t2_no_pointer_comes_or_goes_as_a_parameter(void **state)
     fixture_open(&f, false, false);
     assert_text(query_request(&f, &req), want);
     assert_text(apply_request(&f, &req), want);
-    f.ctx.rules = 1;
+    f.ctx.rules = 0;
     assert_text(apply_request(&f, &req), want);
     assert_null(
         strstr(execute(&f, "CREATE VIRTUAL TABLE f USING fts4(a)", NULL), "error"));

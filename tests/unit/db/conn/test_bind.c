@@ -179,9 +179,9 @@ static void rows_that_are_there_need_the_parameters_that_are_meant(void **state)
     assert_text(TELL(f, "UPDATE t SET a=5 WHERE 1=:x AND a=?", NAMED("x", 1), INT(5)),
                 "id=1 n=1");
     assert_text(query(f, "SELECT a FROM t", NULL), "(a) [5]");
-    f->ctx.rules = 8; /* as it was acknowledged */
+    f->ctx.rules = DB_RULES_UNTOLD; /* as it was acknowledged */
     assert_text(TELL(f, "UPDATE t SET a=5 WHERE a IS NOT @y", NAMED("Y", 2)), "id=1 n=1");
-    f->ctx.rules = 7;
+    f->ctx.rules = DB_RULES_UNTOLD;
     assert_text(tell(f, sql[0], NULL, 0), "id=1 n=1");
 }
 

@@ -109,14 +109,11 @@ static void a_script_may_have_any_number_of_rows_in_an_insert(void **state)
     };
     execute(&f, "CREATE TABLE t(a, b, c, d, e)", "CREATE VIEW v AS SELECT a FROM t",
             NULL);
-    for (size_t i = 0; i <= sizeof looks / sizeof *looks; i++) {
-        bool old = i == sizeof looks / sizeof *looks; /* an entry of an older version */
-        f.ctx.rules = old ? 9 : DB_RULES;
+    for (size_t i = 0; i < sizeof looks / sizeof *looks; i++) {
         execute(&f, "DELETE FROM t", NULL);
-        make_rows(&sql, "INSERT INTO t VALUES ", SOME, looks[old ? 0 : i]);
+        make_rows(&sql, "INSERT INTO t VALUES ", SOME, looks[i]);
         run_script(&f, &sql);
-        assert_text(query(&f, "SELECT min(a) a FROM t", NULL),
-                    old ? "(a) [-1]" : "(a) [0]");
+        assert_text(query(&f, "SELECT min(a) a FROM t", NULL), "(a) [0]");
     }
     buf_fini(&sql);
     fixture_close(&f);
@@ -239,7 +236,7 @@ static void larger_ones_that_are_there_can_be_read_and_removed(void **state)
     execute(&f, "INSERT INTO t VALUES('x', 1), ('y', 1)", NULL);
     if (row_new) { /* not the system's SQLite */
         assert_says(execute(&f, "UPDATE t SET b=3 WHERE a='x'", NULL), "n=1");
-        f.ctx.rules = 1; /* it was refused then */
+        f.ctx.rules = 0; /* it was refused then */
         assert_says(execute(&f, "DELETE FROM t WHERE a='x'", NULL), "may have 64 MiB");
         f.ctx.rules = DB_RULES;
     }
@@ -285,7 +282,7 @@ static void a1_they_have_less_where_little_is_free(void **state)
     f.ctx.max_pages = 16384;
     assert_says(execute(&f, LARGE, NULL), "n=1");
     f.ctx.max_pages = 1000;
-    f.ctx.rules = 7; /* an older version has taken it */
+    f.ctx.rules = DB_RULES_UNTOLD; /* an older version has taken it */
     assert_says(execute(&f, LARGE, NULL), "n=1");
     fixture_close(&f);
 }
@@ -378,7 +375,7 @@ static void all_rows_of_a_table_fit_into_one_insert(void **state)
     buf_append_str(&sql, "', 1, 2)");
     for (int i = 1; i < N; i++) buf_printf(&sql, ",\n(%d, 'it''s', NULL, 7)", i);
     buf_append_u8(&sql, 0);
-    f.ctx.rules = 5; /* it was refused then */
+    f.ctx.rules = DB_RULES_UNTOLD; /* it was refused then */
     assert_says(execute(&f, (const char *)sql.data, NULL), "1,000,000 words and signs");
     f.ctx.rules = DB_RULES;
     assert_text(execute(&f, (const char *)sql.data, NULL), "id=150000 n=150000");
@@ -401,7 +398,7 @@ static void a_chain_of_rows_is_deleted_as_a_whole(void **state)
             "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c WHERE i<990) "
             "INSERT INTO t SELECT i, nullif(i-1, 0) FROM c",
             NULL);
-    f.ctx.rules = 6; /* it was refused then */
+    f.ctx.rules = DB_RULES_UNTOLD; /* it was refused then */
     assert_says(execute(&f, "DELETE FROM t WHERE id=1", NULL), "too many levels");
     f.ctx.rules = DB_RULES;
     assert_says(execute(&f, "DELETE FROM t WHERE id=1", NULL), "n=1");
@@ -732,16 +729,16 @@ static void a1_prefixes_and_empty_columns_of_a_search_index_count(void **state)
     (void)state;
     if (!row_new) skip();
     fixture_open(&f, false, false);
-    f.ctx.rules = DB_RULES_KEPT_BOUND - 1; /* which let there be so many */
     buf_init(&sql, 0);
     buf_append_str(&sql, "CREATE VIRTUAL TABLE four USING fts4(a, prefix='1");
-    for (int i = 0; i < 2000; i++) buf_append_str(&sql, ",1");
+    for (int i = 0; i < 60; i++) buf_append_str(&sql, ",1");
     buf_append_str(&sql,
                    "'); CREATE VIRTUAL TABLE five USING fts5(content='', columnsize=0");
     for (int i = 0; i < 1000; i++) buf_printf(&sql, ",c%d", i);
     buf_append(&sql, ")", 2);
     execute(&f, (const char *)sql.data, "DELETE FROM four", NULL);
-    execute(&f, TIMES("500") "INSERT INTO four(four) SELECT 'flush' FROM c", NULL);
+    execute(&f, TIMES("17000") "INSERT INTO four(four) SELECT 'flush' FROM c", NULL);
+    assert_says(fixture_text(&f), "n=");
     assert_true(f.db->steps.used > 900000);
     execute(&f, TIMES("2000") "INSERT INTO five(rowid) SELECT x FROM c", NULL);
     assert_true(f.db->steps.used > 900000);

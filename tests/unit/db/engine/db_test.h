@@ -171,6 +171,13 @@ static inline void fixture_close(struct fixture *f)
     }
     rmdir(f->dir);
 }
+/* For loops over the supported state machine versions. */
+static inline uint32_t next_rules(uint32_t rules)
+{
+    do rules++;
+    while (db_rules_are_unreleased(rules));
+    return rules;
+}
 /* For tests that each want one in memory, as their state. */
 static inline int fixture_setup(void **state)
 {

@@ -283,7 +283,7 @@ static void counters_of_tables_that_a_dump_does_not_bring_stay(void **state)
     execute(&f, "DELETE FROM orders", NULL);
     load(&f, "CREATE TABLE w3(a); DELETE FROM sqlite_sequence");
     assert_text(execute(&f, "INSERT INTO orders VALUES(NULL)", NULL), "id=1 n=1");
-    f.ctx.rules = 2;
+    f.ctx.rules = 0;
     load(&f, "CREATE TABLE x(a); DELETE FROM orders; DELETE FROM sqlite_sequence;");
     assert_text(execute(&f, "INSERT INTO orders VALUES(NULL)", NULL), "id=1 n=1");
     fixture_close(&f);
@@ -332,7 +332,7 @@ static void a_table_that_a_script_empties_gets_no_counter_back(void **state)
     };
 
     (void)state;
-    for (size_t i = 0; i < 2 * sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct fixture f;
         char want[20];
 
@@ -342,9 +342,8 @@ static void a_table_that_a_script_empties_gets_no_counter_back(void **state)
              "CREATE TABLE b(id INTEGER PRIMARY KEY AUTOINCREMENT);"
              "CREATE TABLE c(id INTEGER PRIMARY KEY AUTOINCREMENT);"
              "INSERT INTO a VALUES(1); INSERT INTO b VALUES(2); INSERT INTO c VALUES(3)");
-        if (i % 2) f.ctx.rules = DB_RULES_SCRIPT_EXACT - 1;
-        assert_null(strstr(load(&f, cases[i / 2].text), "error"));
-        snprintf(want, sizeof want, "(n) ['%s']", i % 2 ? "abc" : cases[i / 2].counted);
+        assert_null(strstr(load(&f, cases[i].text), "error"));
+        snprintf(want, sizeof want, "(n) ['%s']", cases[i].counted);
         assert_text(query(&f,
                           "SELECT coalesce(group_concat(name, ''), '') AS n FROM"
                           " (SELECT name FROM sqlite_sequence ORDER BY name)",
@@ -393,7 +392,7 @@ static void a_rollback_takes_only_the_virtual_tables_behind_its_savepoint(void *
         fixture_close(&f);
     }
     fixture_open(&f, false, false);
-    f.ctx.rules = DB_RULES_SCRIPT_EXACT - 1;
+    f.ctx.rules = DB_RULES_UNTOLD;
     load(&f, cases[0].text);
     assert_text(query(&f, ask, NULL), "(n) ['']");
     fixture_close(&f);
@@ -431,7 +430,7 @@ static void tables_that_sqlite_makes_itself_may_be_listed(void **state)
         execute(&f, "INSERT INTO f VALUES('hello')", "INSERT INTO z VALUES(1)", NULL),
         "id=1 n=1 | id=1 n=1");
     assert_non_null(strstr(load(&f, "CREATE TABLE sqlite_mine(a)"), "reserved"));
-    f.ctx.rules = 1; /* it was refused then */
+    f.ctx.rules = 0; /* it was refused then */
     assert_non_null(strstr(load(&f, "CREATE TABLE sqlite_stat1(a)"), "reserved"));
     fixture_close(&f);
 }
@@ -453,7 +452,7 @@ static void the_table_of_counters_may_be_dropped_and_made(void **state)
 
     (void)state;
     fixture_open(&f, false, false);
-    f.ctx.rules = 3; /* it was refused then */
+    f.ctx.rules = DB_RULES_UNTOLD; /* it was refused then */
     assert_non_null(strstr(load(&f, dump), "may not be dropped"));
     f.ctx.rules = DB_RULES;
     const char *said = load(&f, dump);
@@ -474,7 +473,7 @@ static void dumps_of_rqlite_fill_what_is_behind_a_virtual_table(void **state)
     (void)state;
     fixture_open(&f, false, false);
     load(&f, made);
-    f.ctx.rules = 1; /* it was refused then */
+    f.ctx.rules = 0; /* it was refused then */
     assert_non_null(strstr(load(&f, behind), "reserved"));
     f.ctx.rules = DB_RULES;
     /* Values alone, and nowhere else. */
@@ -941,14 +940,13 @@ static void counters_can_be_updated_where_their_table_was_to_be_dropped(void **s
         "UPDATE \"main\".\"sqlite_sequence\" SET seq = 12 WHERE name = 'x';";
 
     (void)state;
-    for (uint32_t rules = 9; rules <= DB_RULES; rules++) {
+    for (uint32_t rules = DB_RULES_V16; rules <= DB_RULES; rules++) {
         struct fixture f;
 
         fixture_open(&f, false, false);
         f.ctx.rules = rules;
         load(&f, dump);
-        assert_text(execute(&f, "INSERT INTO x(n) VALUES('c')", NULL),
-                    rules < 10 ? "id=8 n=1" : "id=13 n=1");
+        assert_text(execute(&f, "INSERT INTO x(n) VALUES('c')", NULL), "id=13 n=1");
         fixture_close(&f);
     }
 }
@@ -1166,7 +1164,7 @@ static void what_is_behind_a_new_virtual_table_may_be_dropped(void **state)
 
     (void)state;
     fixture_open(&f, false, false);
-    f.ctx.rules = 7; /* it was refused then */
+    f.ctx.rules = DB_RULES_UNTOLD; /* it was refused then */
     assert_non_null(strstr(load(&f, dump), "table f_content may not be dropped"));
     f.ctx.rules = DB_RULES;
     for (int i = 0; i < 2; i++) {
@@ -1211,8 +1209,8 @@ static void the_schema_is_behind_no_virtual_table(void **state)
     sqlite3_db_config(s, SQLITE_DBCONFIG_WRITABLE_SCHEMA, 1, NULL);
     assert_int_equal(sqlite3_exec(s, rename, NULL, NULL, NULL), SQLITE_OK);
     assert_int_equal(db_writer_reopen(f.db, true, NULL), ERR_OK);
-    for (int rules = 2; rules <= DB_RULES; rules++) {
-        f.ctx.rules = (uint32_t)rules;
+    for (uint32_t rules = DB_RULES_UNTOLD; rules <= DB_RULES; rules = next_rules(rules)) {
+        f.ctx.rules = rules;
         load(&f, "INSERT INTO sqlite_config VALUES('version',4);"
                  "INSERT INTO sqlite_master VALUES('table','e','e',99999,'CREATE TABLE "
                  "e(a)')");
@@ -1253,7 +1251,7 @@ static void figures_that_only_others_keep_are_taken(void **state)
                            "INSERT INTO sqlite_stat3 VALUES('t','i','1','0','0',8)",
                            NULL),
                 "id=2 n=1 | id=1 n=1");
-    f.ctx.rules = 5; /* it was refused then */
+    f.ctx.rules = DB_RULES_UNTOLD; /* it was refused then */
     assert_non_null(strstr(load(&f, old), "no such table: sqlite_stat2"));
     f.ctx.rules = DB_RULES;
     assert_null(strstr(load(&f, old), "error"));
@@ -1309,7 +1307,7 @@ static void so_it_does_of_what_was_recovered(void **state)
         "PRAGMA writable_schema = off;\nCOMMIT;\n";
 
     (void)state;
-    for (uint32_t rules = 7; rules <= 8; rules++) {
+    for (uint32_t rules = DB_RULES_UNTOLD; rules <= DB_RULES; rules = next_rules(rules)) {
         struct fixture f;
 
         fixture_open(&f, false, false);
@@ -1317,10 +1315,10 @@ static void so_it_does_of_what_was_recovered(void **state)
         assert_null(strstr(load(&f, text), "error"));
         assert_text(query(&f, "PRAGMA encoding", "SELECT rowid+0 AS n, a FROM t",
                           "PRAGMA user_version", NULL),
-                    rules < 8 ? "(encoding) ['UTF-8'] | (n, a) [7, 'x'] | "
-                                "(user_version) [3]"
-                              : "(encoding) ['UTF-16le'] | (n, a) [7, 'x'] | "
-                                "(user_version) [3]");
+                    rules < DB_RULES_V16 ? "(encoding) ['UTF-8'] | (n, a) [7, 'x'] | "
+                                           "(user_version) [3]"
+                                         : "(encoding) ['UTF-16le'] | (n, a) [7, 'x'] | "
+                                           "(user_version) [3]");
         fixture_close(&f);
     }
 }
@@ -1453,7 +1451,7 @@ static void foreign_keys_were_enforced_again_after_a_dump(void **state)
     (void)state;
     fixture_open(&f, false, true);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        f.ctx.rules = 2;
+        f.ctx.rules = 0;
         load(&f, cases[i].dump);
         bool refused = strstr(execute(&f, "INSERT INTO c VALUES(99)", NULL), "FOREIGN");
         if (refused != cases[i].enforced) fail_msg("%s", cases[i].dump);
@@ -1472,7 +1470,7 @@ static void checks_are_made_again_after_a_dump(void **state)
         bool made;
     } cases[] = {
         {"CREATE TABLE c(a CHECK(a>0)); INSERT INTO c VALUES(-1);", DB_RULES, true},
-        {"INSERT INTO c VALUES(-1); PRAGMA foreign_keys=ON;", 2, true},
+        {"INSERT INTO c VALUES(-1); PRAGMA foreign_keys=ON;", DB_RULES_UNTOLD, true},
         {"INSERT INTO nowhere VALUES(1);", DB_RULES, true},
         {"INSERT INTO c VALUES(-1);", 0, false},
         {"PRAGMA ignore_check_constraints=OFF;", DB_RULES, true},
@@ -1541,13 +1539,15 @@ static void names_are_read_as_by_the_version_that_made_the_entry(void **state)
          "f_docsize has to be a table"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
-        for (uint32_t rules = 3; rules <= DB_RULES; rules += 4) {
+        for (uint32_t rules = DB_RULES_UNTOLD; rules <= DB_RULES;
+             rules = next_rules(rules)) {
             struct fixture f;
 
             fixture_open(&f, false, false);
             f.ctx.rules = rules;
             const char *said = load(&f, cases[i].sql);
-            if (rules < 7 ? !strstr(said, cases[i].was) : strstr(said, "error") != NULL)
+            if (rules < DB_RULES_V16 ? !strstr(said, cases[i].was)
+                                     : strstr(said, "error") != NULL)
                 fail_msg("%zu, %u: %s", i, rules, said);
             fixture_close(&f);
         }
@@ -1566,13 +1566,14 @@ static void a_view_may_have_any_name_that_no_virtual_table_keeps(void **state)
                 "CREATE VIEW net_node AS SELECT 1; CREATE VIEW net_stat AS SELECT 1;";
 
     (void)state;
-    for (uint32_t rules = 8; rules <= 9; rules++) {
+    for (uint32_t rules = DB_RULES_UNTOLD; rules <= DB_RULES; rules = next_rules(rules)) {
         struct fixture f;
 
         fixture_open(&f, false, false);
         f.ctx.rules = rules;
         const char *said = load(&f, dump);
-        if (rules < 9 ? !strstr(said, "has to be a table") : !!strstr(said, "error"))
+        if (rules < DB_RULES_V16 ? !strstr(said, "has to be a table")
+                                 : !!strstr(said, "error"))
             fail_msg("%u: %s", rules, said);
         fixture_close(&f);
     }
@@ -1745,7 +1746,7 @@ static void settings_of_other_programs_are_taken(void **state)
             if (k > 0)
                 assert_text(query(&f, "SELECT count(*) FROM t", NULL),
                             k == 2 ? "(count(*)) [1]" : "(count(*)) [0]");
-            f.ctx.rules = 7; /* it was refused then */
+            f.ctx.rules = DB_RULES_UNTOLD; /* it was refused then */
             if (strstr(pragmas[i], "wal_checkpoint"))
                 assert_non_null(strstr(load(&f, sql), k == 0 ? "disallowed" : "error"));
             fixture_close(&f);
@@ -1812,17 +1813,16 @@ static void t2_what_follows_our_own_sql_is_never_that_of_others(void **state)
 }
 
 /* Once they did, and such entries are in the logs of users. */
-static void e5_what_followed_our_own_sql_follows_it_in_older_entries(void **state)
+static void e5_the_cleanup_after_a_failed_script_deletes_no_child_rows(void **state)
 {
     (void)state;
-    for (uint32_t rules = 9; rules <= DB_RULES; rules++) {
+    for (uint32_t rules = DB_RULES_V16; rules <= DB_RULES; rules++) {
         struct fixture f;
 
         fixture_open(&f, false, false);
         f.ctx.rules = rules;
         load(&f, HALF_FILLED "SELECT 1; END; SELECT nonsense FROM nowhere");
-        assert_text(query(&f, "SELECT count(*) FROM c", NULL),
-                    rules < 10 ? "(count(*)) [0]" : "(count(*)) [2]");
+        assert_text(query(&f, "SELECT count(*) FROM c", NULL), "(count(*)) [2]");
         fixture_close(&f);
     }
 }
@@ -1917,8 +1917,9 @@ static void nothing_is_done_for_a_statement_that_goes_on_otherwise(void **state)
 
         fixture_open(&f, false, false);
         load(&f, COUNTED("a") "INSERT INTO a VALUES(1)");
-        if (old) f.ctx.rules = DB_RULES_SCRIPT_WHOLE_STATEMENTS - 1;
-        if (!strstr(load(&f, texts[i / 2]), "error") != old)
+        if (old) f.ctx.rules = DB_RULES_UNTOLD;
+        /* Version 3 leaves the DELETEs to SQLite. */
+        if (!strstr(load(&f, texts[i / 2]), "error") != (old && *texts[i / 2] != 'D'))
             fail_msg("%zu: %s", i, fixture_text(&f));
         if (!old)
             assert_text(query(&f, "SELECT seq FROM sqlite_sequence", NULL), "(seq) [1]");
@@ -1957,7 +1958,7 @@ static void a_virtual_table_that_cannot_be_opened_goes_as_its_error_says(void **
         assert_non_null(strstr(
             load(&f, ON "DELETE FROM sqlite_master WHERE name='f_mine'"), "error"));
         load(&f, "BEGIN;" ON "DELETE FROM sqlite_master WHERE name='f'; ROLLBACK");
-        f.ctx.rules = DB_RULES_UNOPENED_GOES - 1;
+        f.ctx.rules = DB_RULES_UNTOLD;
         assert_non_null(strstr(load(&f, way), "error"));
         f.ctx.rules = DB_RULES;
         assert_non_null(strstr(query(&f, names, NULL), "'f,"));
@@ -1977,7 +1978,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(t2_what_follows_our_own_sql_is_never_that_of_others),
-        cmocka_unit_test(e5_what_followed_our_own_sql_follows_it_in_older_entries),
+        cmocka_unit_test(e5_the_cleanup_after_a_failed_script_deletes_no_child_rows),
         cmocka_unit_test(a2_triggers_of_a_list_count_as_others),
         cmocka_unit_test(a_virtual_table_comes_with_what_is_behind_it),
         cmocka_unit_test(a_virtual_table_may_come_anew),

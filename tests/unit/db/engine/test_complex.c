@@ -74,7 +74,6 @@ static void a1_each_attempt_at_a_plan_is_paid_for(void **state)
 {
     enum { BUDGET = 20000 };
     struct fixture f;
-    uint64_t used[2];
 
     (void)state;
     if (!row_new) skip(); /* the system's SQLite */
@@ -84,12 +83,9 @@ static void a1_each_attempt_at_a_plan_is_paid_for(void **state)
             "CREATE TABLE c(k REFERENCES r_rowid(rowid) ON DELETE CASCADE)",
             "CREATE TRIGGER g AFTER DELETE ON c BEGIN SELECT a FROM v14; END", NULL);
     f.ctx.max_steps = BUDGET;
-    for (int old = 0; old < 2; old++) {
-        f.ctx.rules = DB_RULES_FIGURES_COUNT - (uint32_t)old;
-        assert_says(execute(&f, "INSERT INTO r VALUES(1, 1, 2)", NULL), "error");
-        used[old] = f.db->steps.used;
-    }
-    assert_in_range(used[0], 50 * used[1], 200 * used[1]);
+    assert_says(execute(&f, "INSERT INTO r VALUES(1, 1, 2)", NULL), "error");
+    /* 100 attempts, each charged an eighth of what is left of the budget. */
+    assert_in_range(f.db->steps.used, 5 * BUDGET, 20 * BUDGET);
     fixture_close(&f);
 }
 
@@ -209,7 +205,7 @@ static void a1_columns_that_are_computed_from_each_other(void **state)
     }
 
     /* One after the other, as they could be added once. */
-    f.ctx.rules = DB_RULES_ADDED_COLUMNS_TRIED - 1;
+    f.ctx.rules = DB_RULES_UNTOLD;
     execute(&f, "CREATE TABLE g(c0)", NULL);
     for (int n = 1; n <= 5; n++) {
         buf_clear(&sql);
@@ -244,7 +240,7 @@ static void a_text_with_many_apostrophes_is_one_word(void **state)
     buf_append_str(&sql, "'))");
     buf_append_u8(&sql, 0);
     assert_says(execute(&f, (const char *)sql.data, NULL), "id=");
-    f.ctx.rules = 5; /* it was refused then */
+    f.ctx.rules = DB_RULES_UNTOLD; /* it was refused then */
     assert_says(execute(&f, "ALTER TABLE q ADD COLUMN c AS (b)", NULL), "8,000 words");
     f.ctx.rules = DB_RULES;
     assert_says(execute(&f, "ALTER TABLE q ADD COLUMN c AS (b)", NULL), "id=");
@@ -505,7 +501,7 @@ static void a1_a_name_is_changed_in_a_time_that_grows_with_the_text(void **state
     assert_text(execute(&f, "ALTER TABLE r RENAME COLUMN aa TO b", NULL), "id=1 n=1");
     assert_true(f.db->steps.used < 20000);
     execute(&f, "ALTER TABLE r RENAME COLUMN b TO aa", many, NULL);
-    f.ctx.rules = 9; /* it was refused then */
+    f.ctx.rules = DB_RULES_UNTOLD; /* it was refused then */
     assert_says(execute(&f, "ALTER TABLE r RENAME COLUMN aa TO b", NULL), TOO_COMPLEX);
     f.ctx.rules = DB_RULES;
     assert_text(query(&f, "SELECT aa FROM r", NULL), "(aa)");
@@ -536,7 +532,7 @@ static void a_changed_name_stands_where_sqlite_puts_it(void **state)
             struct fixture f;
 
             open_one(&f);
-            f.ctx.rules = 9 + k;
+            f.ctx.rules = k ? DB_RULES_V16 : DB_RULES_UNTOLD;
             execute(
                 &f,
                 "CREATE TABLE r(a, \"b c\", d, CHECK(a<>\"b c\"), UNIQUE(a, \"b c\"))",
@@ -982,7 +978,7 @@ static void a1_names_that_are_compared_count(void **state)
 {
     static const struct {
         void (*of)(struct names *n);
-        uint64_t more; /* steps than before DB_RULES 10 */
+        uint64_t more; /* steps than before DB_RULES 16 */
     } cases[] = {
         {foreign_keys, 300000},
         {changes_of_parents, 100000},
@@ -1001,7 +997,7 @@ static void a1_names_that_are_compared_count(void **state)
         for (int k = 0; k < 3; k++) buf_init(all[k], 0);
         cases[i].of(&n);
         for (int k = 0; k < 3; k++) buf_append_u8(all[k], 0);
-        uint64_t now = steps_by(10, &n), before = steps_by(9, &n);
+        uint64_t now = steps_by(DB_RULES_V16, &n), before = steps_by(DB_RULES_UNTOLD, &n);
         if (now < before + cases[i].more)
             fail_msg("%zu: %" PRIu64 " steps, and %" PRIu64 " before", i, now, before);
         for (int k = 0; k < 3; k++) buf_fini(all[k]);

@@ -106,7 +106,7 @@ static void a1_constraints_count_before_their_table_is_there(void **state)
                           spelled("{,UNIQUE(c0)}", 0, 30000));
     assert_null(strstr(execute(f, sql, NULL), "nothing_"));
     assert_true(f->db->steps.used >= f->ctx.max_steps);
-    f->ctx.rules = DB_RULES_CONSTRAINTS_COUNT - 1;
+    f->ctx.rules = DB_RULES_UNTOLD;
     assert_says(execute(f, sql, NULL), "nothing_");
     sqlite3_free(sql);
 }
@@ -120,7 +120,7 @@ static void a1_thousands_of_triggers_count_for_what_it_takes_to_find_them(void *
     execute(f, spelled("{CREATE TRIGGER g# INSERT ON t BEGIN SELECT 1; END;}", 0, 8000),
             NULL);
     f->ctx.max_steps = 20000000;
-    f->ctx.rules = DB_RULES_MANY_TRIGGERS_COUNT - 1;
+    f->ctx.rules = DB_RULES_UNTOLD;
     assert_says(execute(f, "INSERT INTO t VALUES(1)", NULL), "n=1");
     f->ctx.rules = DB_RULES;
     assert_says(execute(f, "INSERT INTO t VALUES(2)", NULL), "timeout");
@@ -138,7 +138,7 @@ static void a1_numbered_parameters_count_as_they_are_looked_for(void **state)
         strstr(execute(f, spelled("SELECT 1 IN (0{,?1#})", 0, 9999), NULL), "timeout"));
     const char *late = spelled("SELECT 1 IN (?30000{,?1#})", 0, 9999);
     assert_says(execute(f, late, NULL), "timeout");
-    f->ctx.rules = DB_RULES_NUMBERS_COUNT - 1;
+    f->ctx.rules = DB_RULES_UNTOLD;
     assert_null(strstr(execute(f, late, NULL), "timeout"));
 }
 
@@ -184,7 +184,7 @@ static void a_long_with_is_no_generated_column(void **state)
     struct fixture *f = *state;
 
     for (size_t i = 0; i < sizeof long_ones / sizeof *long_ones; i++) {
-        f->ctx.rules = DB_RULES_LONG_WITH - 1;
+        f->ctx.rules = DB_RULES_UNTOLD;
         assert_says(execute(f, spelled(long_ones[i], 0, 3000), NULL), "8,000 words");
         f->ctx.rules = DB_RULES;
         assert_null(strstr(execute(f, spelled(long_ones[i], 0, 3000), NULL), "error"));
@@ -233,7 +233,7 @@ static void a1_one_of_an_older_version_stays_and_can_shrink(void **state)
     struct fixture *f = *state;
 
     if (!cost_of_schemas) skip();
-    f->ctx.rules = DB_RULES_SCHEMA_COST - 1;
+    f->ctx.rules = DB_RULES_UNTOLD;
     execute(f, heavy_table(), "CREATE TABLE longer(a)", NULL);
     add_indexes(f, 0, 5, "{}");
     assert_true(cost_now(f) > DB_COST_MOST);
@@ -304,7 +304,7 @@ static void a1_who_has_it_read_pays_what_it_costs(void **state)
     execute(f, spelled("CREATE TABLE t(~{ UNIQUE})", 5000, 1000), NULL);
     uint64_t cost = cost_now(f);
     assert_true(steps_to_read_again(f, DB_RULES) >= cost);
-    assert_true(steps_to_read_again(f, DB_RULES_SCHEMA_COST - 1) < cost / 4);
+    assert_true(steps_to_read_again(f, DB_RULES_UNTOLD) < cost / 4);
 }
 
 static uint64_t cost_of_text(const char *sql)
@@ -439,6 +439,7 @@ static void e1_and_not_from_the_rules_under_which_it_was_read(void **state)
     for (uint32_t rules = DB_RULES; rules > 0; rules--) {
         struct fixture f;
 
+        if (db_rules_are_unreleased(rules)) continue;
         fixture_open(&f, false, false);
         f.ctx.rules = rules;
         for (size_t i = 0; i < 7; i++) {

@@ -342,8 +342,8 @@ static void older_entries_find_the_rows_that_they_found(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof kept / sizeof *kept; i++)
-        assert_false(finds_the_same_after_a_restart(kept[i], 8));
-    assert_true(finds_the_same_after_a_restart(figures, 8));
+        assert_false(finds_the_same_after_a_restart(kept[i], DB_RULES_UNTOLD));
+    assert_true(finds_the_same_after_a_restart(figures, DB_RULES_UNTOLD));
 }
 
 static void an_explain_does_not_say_where_things_lie_in_memory(void **state)

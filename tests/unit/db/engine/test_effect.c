@@ -137,7 +137,7 @@ static void e6_what_sqlite_writes_anew_by_itself_is_in_the_hash(void **state)
 
         if (same_after(DB_RULES, c[0], c[1], c[2], c[3])) fail_msg("%zu is not seen", i);
         assert_true(same_after(DB_RULES, c[0], c[1], c[1], c[3]));
-        assert_true(same_after(DB_RULES_HASH_REWRITES - 1, c[0], c[1], c[2], c[3]));
+        assert_true(same_after(DB_RULES_UNTOLD, c[0], c[1], c[2], c[3]));
     }
 }
 

@@ -120,7 +120,7 @@ static void nothing_is_run_up_to_a_nul(void **state)
     assert_non_null(strstr(query_request(f, &req), "error: the statement has a NUL"));
     s = (struct db_stmt){.sql = only_ends, .sql_len = sizeof only_ends - 1};
     assert_text(query_request(f, &req), "(column1) [1]");
-    f->ctx.rules = 8; /* it was run then */
+    f->ctx.rules = DB_RULES_UNTOLD; /* it was run then */
     s = (struct db_stmt){.sql = text, .sql_len = sizeof text - 1};
     assert_text(apply_request(f, &req), "id=2 n=2");
 }
@@ -352,7 +352,7 @@ static void nothing_is_run_behind_a_transaction_that_an_error_ended(void **state
         if (strcmp(execute(f, "DELETE FROM u WHERE a=3", NULL), "id=3 n=1") != 0)
             fail_msg("%s", fails[i]);
     }
-    f->ctx.rules = 8; /* an older entry */
+    f->ctx.rules = DB_RULES_UNTOLD; /* an older entry */
     execute(f, "BEGIN", fails[0], "DELETE FROM u", "ROLLBACK", NULL);
     assert_text(query(f, "SELECT count(*) AS n FROM u", NULL), "(n) [0]");
 }
@@ -486,7 +486,7 @@ static void what_a_text_has_set_ends_with_its_failure(void **state)
             "PRAGMA foreign_keys=OFF; DROP TABLE nope", NULL);
     assert_text(settings(f), "(foreign_keys) [1] | (recursive_triggers) [1]");
 
-    f->ctx.rules = 8; /* an older entry */
+    f->ctx.rules = DB_RULES_UNTOLD; /* an older entry */
     execute(f, texts[0][0], NULL);
     assert_text(settings(f), "(foreign_keys) [0] | (recursive_triggers) [1]");
 }
@@ -624,7 +624,7 @@ static void optimize_writes_only_if_its_argument_says_so(void **state)
     execute(f, "PRAGMA optimize=0x10002", NULL);
     assert_text(query(f, analyzed, NULL), "(n) [1]");
     execute(f, "DROP TABLE sqlite_stat1", NULL);
-    f->ctx.rules = 8;
+    f->ctx.rules = DB_RULES_UNTOLD;
     execute(f, "PRAGMA optimize(-1)", NULL);
     assert_text(query(f, analyzed, NULL), "(n) [1]");
 }
@@ -701,7 +701,7 @@ static void a_savepoint_leaves_the_number_of_the_last_row(void **state)
         assert_text(query(f, "SELECT min(n) n FROM c", NULL), "(n) [42]");
         execute(f, "DELETE FROM n", "DELETE FROM c", NULL);
     }
-    f->ctx.rules = DB_RULES_FLUSH_KEEPS_ROWID - 1;
+    f->ctx.rules = DB_RULES_UNTOLD;
     execute_tx(f, "INSERT INTO n VALUES(42)", asks[0], NULL);
     assert_text(query(f, "SELECT min(n) n FROM c", NULL), "(n) [0]");
 }
@@ -733,7 +733,7 @@ static void the_counters_are_those_of_the_statement_before(void **state)
         execute(f, "DELETE FROM seen", "DELETE FROM post", "DELETE FROM f4",
                 "DELETE FROM f5", NULL);
     }
-    f->ctx.rules = 9; /* an entry of an older version */
+    f->ctx.rules = DB_RULES_UNTOLD; /* an entry of an older version */
     execute_tx(f, "INSERT INTO post(id, t) VALUES(41, 'one'), (42, 'two')", between[1],
                "INSERT INTO seen VALUES(last_insert_rowid(), changes(), 0)", NULL);
     assert_text(query(f, "SELECT * FROM seen", NULL), "(a, b, c) [0, 1, 0]");
@@ -804,7 +804,7 @@ static void vacuum_gives_no_row_another_number(void **state)
                       "SELECT rowid, a FROM s WHERE s MATCH 'two'", NULL),
                 "(rowid:INTEGER, a) [2, 'two'] [3, 'three'] | (rowid:INTEGER, a) [2, "
                 "'two']");
-    f->ctx.rules = 2; /* an entry of an older version, and what came behind it */
+    f->ctx.rules = 0; /* an entry of an older version, and what came behind it */
     execute(f, "VACUUM", NULL);
     assert_text(query(f, "SELECT rowid, a FROM t", NULL),
                 "(rowid:INTEGER, a) [1, 'two'] [2, 'three']");

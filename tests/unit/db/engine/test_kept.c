@@ -195,7 +195,7 @@ static void a1_an_entry_of_an_older_version_is_not_refused(void **state)
     struct fixture *f = *state;
 
     make_long_names(f);
-    f->ctx.rules = DB_RULES_KEPT_BOUND - 1;
+    f->ctx.rules = DB_RULES_UNTOLD;
     assert_null(strstr(for_all(f, "SELECT 1", " UNION ALL SELECT 1 FROM v%d"), "error"));
 }
 

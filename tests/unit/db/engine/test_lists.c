@@ -61,7 +61,8 @@ static void a1_words_of_one_hash_are_found_as_soon_as_others(void **state)
             fail_msg("%s: %" PRIu64 " steps, not %" PRIu64, tables[i], one, other);
     }
     /* In what an older version has acknowledged they count as they did. */
-    assert_true(steps_of(tables[1], 9, alike) > 2 * steps_of(tables[1], 9, others));
+    assert_true(steps_of(tables[1], DB_RULES_UNTOLD, alike) >
+                2 * steps_of(tables[1], DB_RULES_UNTOLD, others));
     free(alike);
     free(others);
 }

@@ -157,7 +157,7 @@ static void a_module_says_which_tables_are_behind_its_own(void **state)
             snprintf(name, sizeof name, "f%s", suffixes[k]);
             bool there = sqlite3_table_column_metadata(s, "main", name, NULL, NULL, NULL,
                                                        NULL, NULL, NULL) == SQLITE_OK;
-            if ((own_keeps(DB_RULES, v.module, sql, suffixes[k]) == OWN_YES) != there)
+            if ((own_keeps(v.module, sql, suffixes[k]) == OWN_YES) != there)
                 fail_msg("%s: %s", sql, name);
         }
         free(v.name);
@@ -165,9 +165,9 @@ static void a_module_says_which_tables_are_behind_its_own(void **state)
         sqlite3_free(sql);
         sqlite3_close(s);
     }
-    assert_int_equal(own_keeps(DB_RULES, "fts5vocab", "", "_data"), OWN_NO);
-    assert_int_equal(own_keeps(DB_RULES, "fts4aux", "", "_stat"), OWN_NO);
-    assert_int_equal(own_keeps(DB_RULES, "theirs", "", "_data"), OWN_UNKNOWN);
+    assert_int_equal(own_keeps("fts5vocab", "", "_data"), OWN_NO);
+    assert_int_equal(own_keeps("fts4aux", "", "_stat"), OWN_NO);
+    assert_int_equal(own_keeps("theirs", "", "_data"), OWN_UNKNOWN);
 }
 
 /* --- what a file brings --------------------------------------------------------------
@@ -284,7 +284,7 @@ static void a1_a_commit_ends_whatever_a_virtual_table_does_then(void **state)
 
     (void)state;
     fixture_open(&f, false, false);
-    f.ctx.rules = 8; /* as it may have been made */
+    f.ctx.rules = DB_RULES_UNTOLD; /* as it may have been made */
     run_all(&f, sql);
     f.ctx.rules = DB_RULES;
     f.ctx.max_steps = 1000000;
@@ -451,7 +451,7 @@ static void a_virtual_table_is_not_made_where_others_have_its_names(void **state
         execute(&f, names[i].taken, NULL);
         if (!strstr(execute(&f, make, NULL), names[i].says))
             fail_msg("%s: %s", names[i].taken, fixture_text(&f));
-        f.ctx.rules = 8; /* such entries are in logs */
+        f.ctx.rules = DB_RULES_UNTOLD; /* such entries are in logs */
         run_all(&f, (const char *const[]){make, NULL});
         fixture_close(&f);
     }
@@ -482,7 +482,7 @@ static void a1_the_planners_figures_are_small(void **state)
                 "INSERT INTO sqlite_stat1 SELECT NULL, NULL, NULL FROM c",
                 NULL),
         "error: " DB_OWN_TOO_LARGE);
-    f.ctx.rules = DB_RULES_FIGURES_BOUND - 1;
+    f.ctx.rules = DB_RULES_UNTOLD;
     assert_text(execute(&f, "UPDATE sqlite_stat1 SET stat = hex(zeroblob(600000))", NULL),
                 "error: " DB_OWN_TOO_LARGE_BEFORE);
     f.ctx.rules = DB_RULES;

@@ -886,7 +886,7 @@ static void e1_a_statement_costs_the_same_whatever_was_prepared_before(void **st
                    "NULL);",
                    i);
     execute_all(&f, &schema);
-    for (f.ctx.rules = 8; f.ctx.rules <= DB_RULES; f.ctx.rules++) {
+    for (f.ctx.rules = DB_RULES_V16; f.ctx.rules <= DB_RULES; f.ctx.rules++) {
         for (size_t i = 0; i < N; i++) {
             assert_int_equal(db_writer_reopen(f.db, true, NULL), ERR_OK);
             execute(&f, sql[i], NULL);
@@ -920,7 +920,7 @@ static void e1_so_does_one_that_is_nearly_too_complex(void **state)
         snprintf(sql, sizeof sql, "v%d", i);
         add_view(&schema, sql, SELECTS);
     }
-    f.ctx.rules = DB_RULES_SCHEMA_BOUND - 1; /* they take more than they may now */
+    f.ctx.rules = DB_RULES_UNTOLD; /* they take more than they may now */
     execute_all(&f, &schema);
     f.ctx.rules = DB_RULES;
     assert_int_equal(db_writer_reopen(f.db, true, NULL), ERR_OK);
@@ -935,7 +935,7 @@ static void e1_so_does_one_that_is_nearly_too_complex(void **state)
     execute(&f, all, NULL);
     assert_int_equal(f.db->steps.used, used);
     /* An older version took it where the views were known: it is there on every node. */
-    f.ctx.rules = 8;
+    f.ctx.rules = DB_RULES_UNTOLD;
     assert_int_equal(db_writer_reopen(f.db, true, NULL), ERR_OK);
     assert_null(strstr(execute(&f, all, NULL), "error"));
     fixture_close(&f);
@@ -1083,7 +1083,7 @@ static void a1_a_search_in_a_large_tree_counts(void **state)
                      "INSERT INTO t WITH w AS (SELECT %s AS k FROM keys) %s",
                      k == 1 ? "rising" : "mixed", sql[i]);
             for (int n = 0; n < 2; n++) {
-                f[n].ctx.rules = k == 0 ? 7 : DB_RULES;
+                f[n].ctx.rules = k == 0 ? DB_RULES_UNTOLD : DB_RULES;
                 if (strstr(execute(&f[n], text, NULL), "error"))
                     fail_msg("%s: %s", text, fixture_text(&f[n]));
                 if (n == 0) used[k] = f[n].db->steps.used;
@@ -1165,7 +1165,7 @@ static void a1_a_call_counts_each_thing_that_it_makes(void **state)
         if (f.db->steps.used < CALLS * calls[i].steps)
             fail_msg("%s: %" PRIu64 " steps", calls[i].call, f.db->steps.used / CALLS);
         /* An entry of an older version comes to what it came to there. */
-        f.ctx.rules = 8;
+        f.ctx.rules = DB_RULES_UNTOLD;
         execute(&f, sql, NULL);
         assert_in_range(f.db->steps.used, 0, CALLS * calls[i].steps);
         f.ctx.rules = DB_RULES;
@@ -1196,7 +1196,7 @@ static void a1_what_is_prepared_for_each_row_counts(void **state)
             COUNT_TO(2000) "INSERT INTO c SELECT i FROM c", NULL);
     buf_fini(&view);
     for (size_t i = 0; i < sizeof sql / sizeof *sql; i++) {
-        f.ctx.rules = 8;
+        f.ctx.rules = DB_RULES_UNTOLD;
         assert_null(strstr(execute(&f, sql[i], NULL), "error"));
         uint64_t before = f.db->steps.used;
         f.ctx.rules = DB_RULES;
@@ -1222,7 +1222,7 @@ static void a1_letters_that_are_alike_count(void **state)
             COUNT_TO(3000) "INSERT INTO s SELECT upper(a), a FROM c, (SELECT "
                            "replace(hex(zeroblob(125)), '0', 'a') AS a)",
             NULL);
-    f.ctx.rules = 8;
+    f.ctx.rules = DB_RULES_UNTOLD;
     execute(&f, sql, NULL);
     before = f.db->steps.used;
     f.ctx.rules = DB_RULES;
@@ -1301,7 +1301,7 @@ static void a1_a_search_in_an_r_tree_counts_the_nodes(void **state)
             NULL);
     for (int i = 0; i <= DEPTH; i++) put_node(&sql, i + 1, i ? 0 : DEPTH, i == DEPTH);
     put_behind(&f, &sql);
-    f.ctx.rules = 8;
+    f.ctx.rules = DB_RULES_UNTOLD;
     assert_text(execute(&f, search, NULL), "id=1 n=1");
     assert_in_range(f.db->steps.used, 0, 10000);
     f.ctx.rules = DB_RULES;
@@ -1337,7 +1337,7 @@ static void a1_an_r_tree_is_no_higher_than_sqlite_makes_it(void **state)
     for (int i = 0; i < CELLS; i++)
         buf_printf(&sql, "REPLACE INTO r_rowid VALUES(%d, %d);", 10 + i, HEIGHT);
     put_behind(&f, &sql);
-    f.ctx.rules = 8; /* as it was acknowledged */
+    f.ctx.rules = DB_RULES_UNTOLD; /* as it was acknowledged */
     assert_text(execute(&f, "DELETE FROM r WHERE id=11", NULL), "id=1 n=1");
     f.ctx.rules = DB_RULES;
     assert_non_null(
@@ -1365,7 +1365,7 @@ static void a1_places_where_a_deleted_row_may_stand_count(void **state)
                          "replace(hex(zeroblob(200000)), '0', 'a') AS BLOB) "
                          "WHERE id>=1<<53");
     put_behind(&f, &sql);
-    f.ctx.rules = 8;
+    f.ctx.rules = DB_RULES_UNTOLD;
     execute(&f, search, NULL);
     assert_in_range(f.db->steps.used, 0, ROWS * 1000);
     f.ctx.rules = DB_RULES;
@@ -1612,8 +1612,7 @@ static void a1_what_is_computed_sorted_or_indented_counts(void **state)
     if (!row_new) skip();
     for (size_t i = 0; i < sizeof writes / sizeof *writes; i++)
         assert_in_range(steps_by(DB_RULES, NULL, writes[i]),
-                        2 * steps_by(DB_RULES_SORTS_COUNT - 1, NULL, writes[i]),
-                        UINT32_MAX);
+                        2 * steps_by(DB_RULES_UNTOLD, NULL, writes[i]), UINT32_MAX);
 }
 
 static void a1_what_is_set_up_for_a_statement_counts(void **state)
@@ -1625,8 +1624,7 @@ static void a1_what_is_set_up_for_a_statement_counts(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof writes / sizeof *writes; i++)
         assert_in_range(steps_by(DB_RULES, NULL, writes[i]),
-                        200 + steps_by(DB_RULES_SETTING_UP_COUNTS - 1, NULL, writes[i]),
-                        UINT32_MAX);
+                        200 + steps_by(DB_RULES_UNTOLD, NULL, writes[i]), UINT32_MAX);
 }
 
 static void a1_tables_and_columns_that_are_passed_count(void **state)
@@ -1655,8 +1653,7 @@ static void a1_tables_and_columns_that_are_passed_count(void **state)
         strcpy(schema + n, cases[i].end);
         snprintf(write, sizeof write, "%s%s", COUNT_TO(5000), cases[i].write);
         assert_in_range(steps_by(DB_RULES, schema, write),
-                        2 * steps_by(DB_RULES_WALKS_COUNT - 1, schema, write),
-                        UINT32_MAX);
+                        2 * steps_by(DB_RULES_UNTOLD, schema, write), UINT32_MAX);
     }
 }
 
@@ -1702,8 +1699,7 @@ static void a1_the_type_of_a_column_counts_for_each_use(void **state)
     for (int i = 0; i < 1000; i++) n += sprintf(write + n, " WHEN %d THEN 1", i);
     strcpy(write + n, " END FROM t");
     assert_in_range(steps_by(DB_RULES, schema, write),
-                    steps_by(DB_RULES_NAMES_COUNT - 1, schema, write) + 2000000,
-                    UINT32_MAX);
+                    steps_by(DB_RULES_UNTOLD, schema, write) + 2000000, UINT32_MAX);
 }
 
 /* Each statement of a text looks at all of them. */
@@ -1736,7 +1732,7 @@ static void a1_the_name_of_a_table_counts_for_each_row(void **state)
     snprintf(schema, sizeof schema, "CREATE TABLE %s(a)", name);
     snprintf(write, sizeof write, COUNT_TO(2000) "INSERT INTO %s SELECT i FROM c", name);
     assert_in_range(steps_by(DB_RULES, schema, write),
-                    5 * steps_by(DB_RULES_NAMES_COUNT - 1, schema, write), UINT32_MAX);
+                    5 * steps_by(DB_RULES_UNTOLD, schema, write), UINT32_MAX);
 }
 
 static void a1_columns_that_a_foreign_key_passes_count(void **state)
@@ -1753,7 +1749,7 @@ static void a1_columns_that_a_foreign_key_passes_count(void **state)
                      i % 1000 == 999 ? ") REFERENCES p" : "");
     strcpy(sql + n, ")");
     assert_in_range(steps_by(DB_RULES, NULL, sql),
-                    steps_by(DB_RULES_WALKS_COUNT - 1, NULL, sql) + 2000000, UINT32_MAX);
+                    steps_by(DB_RULES_UNTOLD, NULL, sql) + 2000000, UINT32_MAX);
 }
 
 static void a1_rows_that_a_search_passes_count(void **state)
@@ -1770,8 +1766,7 @@ static void a1_rows_that_a_search_passes_count(void **state)
     if (!row_new) skip();
     for (size_t i = 0; i < sizeof writes / sizeof *writes; i++)
         assert_in_range(steps_by(DB_RULES, schema, writes[i]),
-                        3 * steps_by(DB_RULES_WALKS_COUNT - 1, schema, writes[i]),
-                        UINT32_MAX);
+                        3 * steps_by(DB_RULES_UNTOLD, schema, writes[i]), UINT32_MAX);
 }
 
 /* Each value that is passed on the way to one takes longer than its only byte says. */
@@ -1933,7 +1928,7 @@ static void a1_the_planners_figures_count_the_same_on_every_node(void **state)
             }
             assert_int_equal(used[0], used[1]);
             assert_in_range(used[0], writes[k].least, 10 * 700000);
-            f.ctx.rules = DB_RULES_FIGURES_COUNT - 1; /* such entries are in logs */
+            f.ctx.rules = DB_RULES_UNTOLD; /* such entries are in logs */
             execute(&f, writes[k].sql, NULL);
             assert_in_range(f.db->steps.used, 0, 5000);
             f.ctx.rules = DB_RULES;
@@ -1972,11 +1967,10 @@ static uint64_t steps_to_make(unsigned tables, uint32_t rules)
 static void tables_that_are_added_need_no_schema_read_anew(void **state)
 {
     (void)state;
-    uint64_t few = steps_to_make(200, 10);
+    uint64_t few = steps_to_make(200, DB_RULES_V16);
     assert_in_range(few, 0, 200 * 3000);
     if (!row_new) skip(); /* the system's SQLite */
-    assert_in_range(steps_to_make(800, 10), 0, 5 * few);
-    assert_in_range(steps_to_make(200, 9), 40 * few, 1000 * few);
+    assert_in_range(steps_to_make(800, DB_RULES_V16), 0, 5 * few);
 }
 
 /* One has read the schema for the entry, and another knew it. */

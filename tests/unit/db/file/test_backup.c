@@ -797,7 +797,7 @@ static void vacuum_keeps_the_numbers_of_rows_in_old_files(void **state)
                     "(a, rowid:INTEGER) [7, 3] [8, 2] | (rowid:INTEGER) [2] | "
                     "(integrity_check) ['ok']");
     }
-    f.ctx.rules = 9; /* an entry of an older version */
+    f.ctx.rules = DB_RULES_UNTOLD; /* an entry of an older version */
     execute(&f, "DROP TABLE t", "VACUUM", NULL);
     assert_text(query(&f, counts, NULL), "(rowid:INTEGER) [1]");
     fixture_close(&f);
@@ -816,7 +816,7 @@ static void an_old_vacuum_drops_what_it_dropped(void **state)
             "t", "CREATE", "create"));
     load(&f, backup_path(&f));
     unlink(backup_path(&f));
-    f.ctx.rules = 8;
+    f.ctx.rules = DB_RULES_UNTOLD;
     execute(&f, "VACUUM", NULL);
     assert_text(query(&f, "SELECT name FROM sqlite_schema", NULL), "(name:TEXT) ['u']");
     fixture_close(&f);
@@ -1711,7 +1711,7 @@ static void a_view_of_many_expressions_comes_back_from_its_dump(void **state)
     for (int i = 0; i < 5; i++)
         at += sprintf(at, "%s%s", i ? "+" : "CREATE VIEW v AS SELECT ", part);
     strcpy(at, " AS n");
-    f.ctx.rules = 5; /* it was refused then */
+    f.ctx.rules = DB_RULES_UNTOLD; /* it was refused then */
     if (!strstr(execute(&f, sql, NULL), "too many queries")) fail();
     f.ctx.rules = DB_RULES;
     execute(&f, sql, NULL);

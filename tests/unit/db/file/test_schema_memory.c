@@ -6,7 +6,7 @@
 #include "core/db/file/dbfile.h"
 #include "tests/unit/db/engine/db_test.h"
 
-enum { MIB = 1 << 20, OLD_RULES = 14 };
+enum { MIB = 1 << 20, OLD_RULES = DB_RULES_UNTOLD };
 
 #define assert_says(text, part)                                                          \
     do {                                                                                 \
@@ -106,7 +106,7 @@ static void a_schema_that_is_too_large_already_works_and_shrinks(void **state)
                         "CREATE TABLE t(a, b); CREATE INDEX i ON t(a);"
                         "CREATE VIEW v AS SELECT 1",
                         NULL));
-    f->ctx.rules = 7; /* nobody looked */
+    f->ctx.rules = DB_RULES_UNTOLD; /* nobody looked */
     fill(f, 129);
     f->ctx.rules = DB_RULES;
     assert_text(execute(f, "CREATE TABLE u(a)", NULL), "error: " DB_SCHEMA_TOO_LARGE);

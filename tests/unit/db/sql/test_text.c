@@ -202,7 +202,7 @@ static void old_entries_take_a_parameter_apart_as_they_did(void **state)
 {
     static const char sql[] =
         "CREATE TABLE t(a CHECK(0 AND $v(')), b AS (a), c DEFAULT ';')";
-    const uint32_t old = DB_RULES_WHOLE_PARAMETERS - 1;
+    const uint32_t old = DB_RULES_UNTOLD;
     const char *closing;
 
     (void)state;

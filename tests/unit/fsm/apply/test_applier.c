@@ -226,9 +226,8 @@ static void a6_a_load_that_was_given_up_does_not_come_back_with_the_time(void **
 
     assert_int_equal(go_on_after_a_jump(f, DB_RULES, true), ERR_INVALID);
     assert_int_equal(go_on_after_a_jump(f, DB_RULES, false), ERR_INVALID);
-    assert_int_equal(go_on_after_a_jump(f, DB_RULES_ALL_TAKEN_BACK - 1, false), ERR_OK);
-    for (uint32_t rules = 0; rules < 9; rules++) /* it was refused then */
-        assert_int_equal(go_on_after_a_jump(f, rules, false), ERR_INVALID);
+    assert_int_equal(go_on_after_a_jump(f, DB_RULES_UNTOLD, false), ERR_INVALID);
+    assert_int_equal(go_on_after_a_jump(f, 0, false), ERR_INVALID);
 }
 
 /* Else nodes would differ by when they took a snapshot. */
@@ -263,10 +262,10 @@ static void indexes_are_made_anew_where_all_nodes_know_of_it(void **state)
 
     f->db->extensions_id = 7;
     f->db->indexes_with = DB_EXTENSIONS_UNTOLD; /* the snapshot of an older version */
-    f->rules = 8;
+    f->rules = DB_RULES_UNTOLD;
     write_something(f);
     assert_true(f->db->indexes_with == DB_EXTENSIONS_UNTOLD);
-    f->rules = 9;
+    f->rules = DB_RULES_V16;
     write_something(f);
     assert_int_equal(f->db->indexes_with, 7);
 }
@@ -284,6 +283,22 @@ static void an_entry_that_follows_newer_rules_is_not_applied(void **state)
     assert_int_equal(
         apply(f, COMMAND_EXECUTE, pb_pack(&m.base, REQUEST_SPARE), &c.base, &why),
         ERR_UNSUPPORTED);
+    assert_true(applier_index(f->applier) == f->index - 1);
+}
+
+static void an_entry_of_an_unreleased_version_is_not_applied(void **state)
+{
+    struct fixture *f = *state;
+    Rqlite__ExecuteRequest m = RQLITE__EXECUTE_REQUEST__INIT;
+    struct request_execute c = {0};
+    struct why why = {0};
+
+    write_something(f);
+    f->rules = 15;
+    assert_int_equal(
+        apply(f, COMMAND_EXECUTE, pb_pack(&m.base, REQUEST_SPARE), &c.base, &why),
+        ERR_UNSUPPORTED);
+    assert_non_null(strstr(why.text, "version 15 of a development build"));
     assert_true(applier_index(f->applier) == f->index - 1);
 }
 
@@ -311,7 +326,7 @@ static void entries_that_are_to_be_alone_lose_no_batch(void **state)
         m.statements = &all;
         m.n_statements = 1;
         payload = pb_pack(&m.base, REQUEST_SPARE);
-        command_seal(payload, &(struct db_context){.rules = DB_RULES_NOTHING_STAYS - 1});
+        command_seal(payload, &(struct db_context){.rules = DB_RULES_UNTOLD});
         j->items[j->n] =
             (struct apply_item){.entry = {j->n + 1, 1, COMMAND_EXECUTE, payload}};
     }
@@ -491,7 +506,7 @@ static void a6_a_clock_that_swings_makes_no_key_old(void **state)
     write_something(f);
     pass_hours(f, 100);
     assert_int_equal(verdict_of(f, "\xff-2-\xff", true, 0), VERDICT_COMMITTED);
-    assert_int_equal(verdict_after_swings(f, "\xff-3-\xff", DB_RULES_ALL_TAKEN_BACK - 1),
+    assert_int_equal(verdict_after_swings(f, "\xff-3-\xff", DB_RULES_UNTOLD),
                      VERDICT_UNKNOWN);
 }
 
@@ -554,6 +569,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(entries_that_are_to_be_alone_lose_no_batch, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(an_entry_that_follows_newer_rules_is_not_applied,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(an_entry_of_an_unreleased_version_is_not_applied,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(
             a_transaction_is_lost_for_good_and_only_if_that_is_sure, setup, teardown),

@@ -146,7 +146,7 @@ static void who_has_no_vote_has_no_say(void **state)
 
 /* --- the log's half --------------------------------------------------------------- */
 
-enum { RULES = 8 }; /* since which a jump back takes back what was counted */
+enum { RULES = 16, OLD_RULES = 3 }; /* since 16 a jump back takes back what was counted */
 
 static void a6_time_comes_back_from_a_jump(void **state)
 {
@@ -168,9 +168,10 @@ static void a6_nothing_ages_by_a_jump(void **state)
     assert_true(t.age_ns == 5 + 3 * S);
     clocks_log_time_next(&t, TRUTH + YEARS, RULES);
     clocks_log_time_next(&t, TRUTH + 4 * S, RULES);
+    uint64_t back_ns = t.age_ns;
     clocks_log_time_next(&t, TRUTH + 5 * S, RULES);
-    assert_true(t.age_ns < 5 + 2 * 3600 * S);
-    assert_true(t.age_ns > 5 + 3 * S);
+    assert_true(clocks_log_time_since(t.age_ns, 5) <= 5 * (int64_t)S);
+    assert_true(t.age_ns == back_ns + S);
 }
 
 static void a6_a_clock_that_swings_makes_nothing_old(void **state)
@@ -181,8 +182,8 @@ static void a6_a_clock_that_swings_makes_nothing_old(void **state)
     for (uint64_t i = 1; i <= 100; i++) {
         clocks_log_time_next(&t, TRUTH + 7200 * S + i * S, RULES);
         clocks_log_time_next(&t, TRUTH + i * S, RULES);
-        clocks_log_time_next(&old, TRUTH + 7200 * S, RULES - 1);
-        clocks_log_time_next(&old, TRUTH, RULES - 1);
+        clocks_log_time_next(&old, TRUTH + 7200 * S, OLD_RULES);
+        clocks_log_time_next(&old, TRUTH, OLD_RULES);
     }
     assert_true(clocks_log_time_since(t.age_ns, 5) <= 100 * (int64_t)S);
     assert_true(old.age_ns == 5 + 100 * 3600 * S); /* what such entries came to before */

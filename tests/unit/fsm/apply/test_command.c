@@ -88,7 +88,8 @@ static void e7_an_entry_of_older_rules_tells_nothing_of_foreign_keys(void **stat
     struct command c;
 
     (void)state;
-    command_seal(b, &(struct db_context){.time_ns = 1, .rules = 8, .keys = DB_KEYS_ON});
+    command_seal(b, &(struct db_context){
+                        .time_ns = 1, .rules = DB_RULES_UNTOLD, .keys = DB_KEYS_ON});
     arena_init(&a, 0);
     assert_int_equal(command_decode(&c, &a, COMMAND_EXECUTE, b, NULL), ERR_OK);
     assert_int_equal(c.keys, DB_KEYS_UNTOLD);

@@ -120,9 +120,23 @@ static void e7_a_log_that_a_newer_version_wrote_is_refused(void **state)
     }
 }
 
+static void e7_a_peer_with_an_unreleased_version_is_refused(void **state)
+{
+    const struct net_settings mine = {.format = SETTINGS_FORMAT, .rules = DB_RULES};
+    struct net_hello peer = {.node_id = "2", .settings = mine};
+
+    (void)state;
+    for (uint16_t rules = 0; rules <= DB_RULES + 1; rules++) {
+        peer.settings.rules = rules;
+        assert_int_equal(settings_fit("1", &mine, &peer, NULL),
+                         rules == 0 || rules == 3 || rules >= 16 ? ERR_OK : ERR_INVALID);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(e7_a_peer_with_an_unreleased_version_is_refused),
         cmocka_unit_test(e7_nodes_alike_fit),
         cmocka_unit_test(e7_what_differs_is_named),
         cmocka_unit_test(e7_a_log_that_a_newer_version_wrote_is_refused),
