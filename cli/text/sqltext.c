@@ -1,67 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 #include "cli/text/sqltext.h"
 
-#include <ctype.h>
 #include <stdint.h>
 #include <string.h>
 #include <strings.h>
 
-static bool sqltext_is_word(char c)
-{
-    return isalnum((unsigned char)c) || c == '_' || c == '$' || (unsigned char)c >= 0x80;
-}
-
-/* U+FEFF, which editors of Windows put in front of a text. */
-static const char MARK[] = "\xef\xbb\xbf";
+#include "core/base/sql_lex.h"
 
 const char *sqltext_unmarked(const char *line)
 {
-    return strncmp(line, MARK, 3) == 0 ? line + 3 : line;
-}
-
-/* So much white space is at text, which ends at len or at a NUL.  To SQLite the mark is some
- * wherever no word has begun. */
-static size_t sqltext_space_at(const char *text, size_t len)
-{
-    size_t n = 0;
-
-    for (;;) {
-        if (n < len && isspace((unsigned char)text[n]))
-            n++;
-        else if (len - n >= 3 && strncmp(text + n, MARK, 3) == 0)
-            n += 3;
-        else
-            return n;
-    }
-}
-
-/* So long is the parameter or word at text, which ends at len or at a NUL.  As in Tcl the name of
- * a parameter may have "::", and end in parentheses, in which quotes, comments and semicolons
- * are none. */
-static size_t sqltext_word_at(const char *text, size_t len)
-{
-    bool named = false;
-    size_t n = 0;
-
-    if (*text == '?') {
-        for (n = 1; n < len && isdigit((unsigned char)text[n]);) n++;
-        return n;
-    }
-    if (!*text || !strchr("$@:#", *text)) {
-        while (n < len && sqltext_is_word(text[n])) n++;
-        return n;
-    }
-    for (n = 1; n < len; n++) {
-        if (sqltext_is_word(text[n]))
-            named = true;
-        else if (len - n >= 2 && text[n] == ':' && text[n + 1] == ':')
-            n++;
-        else
-            break;
-    }
-    if (!named || n == len || text[n] != '(') return n;
-    while (n < len && text[n] && text[n] != ')' && !isspace((unsigned char)text[n])) n++;
-    return n + (n < len && text[n] == ')');
+    return sql_lex_is_bom(line, SIZE_MAX) ? line + 3 : line;
 }
 
 void sqltext_init(struct sqltext *s)
@@ -207,7 +155,7 @@ size_t sqltext_take(struct sqltext *s, const char *line, size_t len)
     size_t i = 0;
 
     if (s->inside) i = sqltext_skip_inside(s, line, 0, len);
-    while ((i += sqltext_space_at(line + i, len - i)) < len) {
+    while ((i += sql_lex_space(line + i, len - i)) < len) {
         char c = line[i];
         size_t start = i;
 
@@ -232,7 +180,7 @@ size_t sqltext_take(struct sqltext *s, const char *line, size_t len)
             s->needs_next = false;
             s->words += s->words == 0;
             i = sqltext_skip_inside(s, line, i + 1, len);
-        } else if ((i += sqltext_word_at(line + i, len - i)) > start) {
+        } else if ((i += sql_lex_word(line + i, len - i)) > start) {
             sqltext_take_word(s, line + start, i - start);
         } else {
             sqltext_take_operator(s, c);
@@ -271,7 +219,7 @@ bool sqltext_starts(const char *text)
     next = sqltext_next(&text);
     if (next.len == 0 || strchr(";#", *next.at))
         return sqltext_is_whole(verb.at, verb.len);
-    if (sqltext_is_word(*next.at))
+    if (sql_lex_is_word(*next.at))
         return !sqltext_is_one_of(next.at, next.len, BEHIND_NAMES);
     return strchr("'\"`[", *next.at) != NULL;
 }
@@ -355,7 +303,7 @@ bool sqltext_is_whole(const char *word, size_t len)
 static const char *sqltext_first_word(const char *sql)
 {
     for (;;) {
-        sql += sqltext_space_at(sql, SIZE_MAX);
+        sql += sql_lex_space(sql, SIZE_MAX);
         if (strncmp(sql, "--", 2) == 0) {
             sql += strcspn(sql, "\n");
         } else if (strncmp(sql, "/*", 2) == 0) {
@@ -382,7 +330,7 @@ const char *sqltext_token(const char *sql, size_t *len)
 {
     const char *at = sqltext_first_word(sql), *end;
     char close = *at == '[' ? ']' : *at;
-    size_t n = sqltext_word_at(at, SIZE_MAX);
+    size_t n = sql_lex_word(at, SIZE_MAX);
 
     if (n == 0 && *at && strchr("'\"`[", *at)) {
         end = strchr(at + 1, close);
@@ -420,18 +368,17 @@ bool sqltext_skip(const char **at, const char *word)
 
 bool sqltext_is_remark(const char *line, size_t len)
 {
-    size_t i = sqltext_space_at(line, len);
+    size_t i = sql_lex_space(line, len);
 
     return i < len && line[i] == '#';
 }
 
 bool sqltext_goes(const struct sqltext *s, const char *line, size_t len)
 {
-    size_t i = sqltext_space_at(line, len), n = strcspn(line + i, " \t\r\n");
+    size_t i = sql_lex_space(line, len), n = strcspn(line + i, " \t\r\n");
     struct sqltext then = *s;
 
-    if (s->inside || i + n + sqltext_space_at(line + i + n, len - i - n) < len)
-        return false;
+    if (s->inside || i + n + sql_lex_space(line + i + n, len - i - n) < len) return false;
     if (!sqltext_is_one_of(line + i, n, "go /")) return false;
     sqltext_line(&then, ";", 1);
     return then.end == SQLTEXT_DONE;
@@ -439,7 +386,7 @@ bool sqltext_goes(const struct sqltext *s, const char *line, size_t len)
 
 bool sqltext_ignorable(const char *line, size_t len)
 {
-    size_t i = sqltext_space_at(line, len);
+    size_t i = sql_lex_space(line, len);
 
     return i == len || (len - i >= 2 && line[i] == '-' && line[i + 1] == '-');
 }
@@ -472,18 +419,9 @@ static char sqltext_quote_of(struct sqltext_word w)
 
 bool sqltext_is_name(struct sqltext_word w)
 {
-    static const char RESERVED[] =
-        "ADD ALL ALTER AND AS AUTOINCREMENT BETWEEN CASE CHECK COLLATE COMMIT CONSTRAINT "
-        "CREATE DEFAULT DEFERRABLE DELETE DISTINCT DROP ELSE ESCAPE EXCEPT EXISTS "
-        "FOREIGN "
-        "FROM GROUP HAVING IN INDEX INSERT INTERSECT INTO IS ISNULL JOIN LIMIT NOT "
-        "NOTHING "
-        "NOTNULL NULL ON OR ORDER PRIMARY REFERENCES RETURNING SELECT SET TABLE THEN TO "
-        "TRANSACTION UNION UNIQUE UPDATE USING VALUES WHEN WHERE";
-
     if (sqltext_quote_of(w)) return true;
-    return w.len > 0 && sqltext_is_word(*w.at) && !strchr("0123456789$", *w.at) &&
-           !sqltext_is_one_of(w.at, w.len, RESERVED);
+    return w.len > 0 && sql_lex_is_word(*w.at) && !strchr("0123456789$", *w.at) &&
+           !sql_lex_is_reserved(w.at, w.len);
 }
 
 bool sqltext_same(struct sqltext_word a, struct sqltext_word b)

@@ -265,25 +265,14 @@ static enum adopt_result adopt_refuse(char text[ADOPT_TEXT], const char *why,
 /* SQLite never reads a statement for which something else is done.  So we have to, up to its
  * end: where a semicolon is missing, the next one would be lost with it. */
 
-/* Is that word next?  Then *sql is behind it. */
-static bool adopt_take(const char **sql, const char *end, const char *word)
-{
-    const char *at = *sql;
-    struct db_token t;
-
-    if (!sql_token(&at, end, &t) || !sql_token_is(&t, word)) return false;
-    *sql = at;
-    return true;
-}
-
-/* The same for parentheses, with all that is in them. */
+/* sql_take() for parentheses, with all that is in them. */
 static bool adopt_take_list(const char **sql, const char *end)
 {
     const char *at = *sql;
     struct db_token t;
     size_t depth = 1;
 
-    if (!adopt_take(&at, end, "(")) return false;
+    if (!sql_take(&at, end, "(")) return false;
     while (depth > 0) {
         if (!sql_token(&at, end, &t) || sql_token_is(&t, ";")) return false;
         if (sql_token_is(&t, "(")) depth++;
@@ -307,12 +296,12 @@ static bool adopt_is_whole_table(const struct db_conn *c, const char *sql,
     struct db_token name;
 
     if (c->ctx->rules < DB_RULES_SCRIPT_WHOLE_STATEMENTS) return true;
-    if (!adopt_take(&sql, end, "create") || !adopt_take(&sql, end, "table")) return false;
-    if (adopt_take(&sql, end, "if") &&
-        !(adopt_take(&sql, end, "not") && adopt_take(&sql, end, "exists")))
+    if (!sql_take(&sql, end, "create") || !sql_take(&sql, end, "table")) return false;
+    if (sql_take(&sql, end, "if") &&
+        !(sql_take(&sql, end, "not") && sql_take(&sql, end, "exists")))
         return false;
     if (!sql_token(&sql, end, &name) || !adopt_take_list(&sql, end)) return false;
-    if (adopt_take(&sql, end, "without") && !adopt_take(&sql, end, "rowid")) return false;
+    if (sql_take(&sql, end, "without") && !sql_take(&sql, end, "rowid")) return false;
     return adopt_ends(sql, end);
 }
 
@@ -322,16 +311,16 @@ static bool adopt_is_whole_row(const struct db_conn *c, const char *sql, const c
     struct db_token t;
 
     if (c->ctx->rules < DB_RULES_SCRIPT_WHOLE_STATEMENTS) return true;
-    if (!adopt_take(&sql, end, "insert")) return false;
-    if (adopt_take(&sql, end, "or") && !adopt_take(&sql, end, "ignore") &&
-        !adopt_take(&sql, end, "replace") && !adopt_take(&sql, end, "abort"))
+    if (!sql_take(&sql, end, "insert")) return false;
+    if (sql_take(&sql, end, "or") && !sql_take(&sql, end, "ignore") &&
+        !sql_take(&sql, end, "replace") && !sql_take(&sql, end, "abort"))
         return false;
-    if (!adopt_take(&sql, end, "into") || !sql_token(&sql, end, &t)) return false;
+    if (!sql_take(&sql, end, "into") || !sql_token(&sql, end, &t)) return false;
     (void)adopt_take_list(&sql, end);
-    if (!adopt_take(&sql, end, "values")) return false;
+    if (!sql_take(&sql, end, "values")) return false;
     do {
         if (!adopt_take_list(&sql, end)) return false;
-    } while (adopt_take(&sql, end, ","));
+    } while (sql_take(&sql, end, ","));
     return adopt_ends(sql, end);
 }
 
@@ -1164,21 +1153,21 @@ static bool adopt_is_rebuild(const char *sql, const char *end, struct db_token *
 {
     struct db_token column, value;
 
-    return adopt_take(&sql, end, "insert") && adopt_take(&sql, end, "into") &&
-           sql_token(&sql, end, name) && adopt_take(&sql, end, "(") &&
+    return sql_take(&sql, end, "insert") && sql_take(&sql, end, "into") &&
+           sql_token(&sql, end, name) && sql_take(&sql, end, "(") &&
            sql_token(&sql, end, &column) && adopt_are_one_name(name, &column) &&
-           adopt_take(&sql, end, ")") && adopt_take(&sql, end, "values") &&
-           adopt_take(&sql, end, "(") && sql_token(&sql, end, &value) &&
-           adopt_token_equals(&value, "rebuild") && adopt_take(&sql, end, ")") &&
+           sql_take(&sql, end, ")") && sql_take(&sql, end, "values") &&
+           sql_take(&sql, end, "(") && sql_token(&sql, end, &value) &&
+           adopt_token_equals(&value, "rebuild") && sql_take(&sql, end, ")") &&
            adopt_ends(sql, end);
 }
 
 /* May a name mean another table behind that statement, or the transaction be over? */
 static bool adopt_ends_foresight(const char *sql, const char *end)
 {
-    return adopt_take(&sql, end, "release") || adopt_take(&sql, end, "alter") ||
-           (adopt_take(&sql, end, "drop") && adopt_take(&sql, end, "table")) ||
-           (adopt_take(&sql, end, "create") &&
+    return sql_take(&sql, end, "release") || sql_take(&sql, end, "alter") ||
+           (sql_take(&sql, end, "drop") && sql_take(&sql, end, "table")) ||
+           (sql_take(&sql, end, "create") &&
             sql_contains(sql, (size_t)(end - sql), "temp"));
 }
 
@@ -1197,8 +1186,8 @@ static void adopt_foresee_rebuilds(struct adopt *a, struct db_conn *c, const cha
         struct db_token name;
 
         c->steps->used += 1 + (uint64_t)(next - sql) / 8;
-        if (adopt_take(&sql, next, "commit") || adopt_take(&sql, next, "end")) return;
-        bool undoes = adopt_take(&sql, next, "rollback");
+        if (sql_take(&sql, next, "commit") || sql_take(&sql, next, "end")) return;
+        bool undoes = sql_take(&sql, next, "rollback");
         bool rebuilds = sees && adopt_is_rebuild(sql, next, &name);
 
         for (struct adopted *t = undoes || rebuilds ? a->first : NULL; t; t = t->next) {
@@ -1738,15 +1727,15 @@ static bool adopt_is_row_deleted(struct db_conn *c, const char *sql, const char 
 {
     struct db_token t;
 
-    if (!adopt_take(&sql, end, "delete") || !adopt_take(&sql, end, "from") ||
+    if (!sql_take(&sql, end, "delete") || !sql_take(&sql, end, "from") ||
         !sql_token(&sql, end, &t) || !adopt_is_schema(&t) ||
-        !adopt_take(&sql, end, "where") || !adopt_take(&sql, end, "name") ||
-        !adopt_take(&sql, end, "=") || !sql_token(&sql, end, name) || !name->quoted ||
+        !sql_take(&sql, end, "where") || !sql_take(&sql, end, "name") ||
+        !sql_take(&sql, end, "=") || !sql_token(&sql, end, name) || !name->quoted ||
         *name->at != '\'')
         return false;
     if (adopt_ends(sql, end)) return adopt_names_virtual_alone(c, name);
-    return adopt_take(&sql, end, "and") && adopt_take(&sql, end, "type") &&
-           adopt_take(&sql, end, "=") && sql_token(&sql, end, &t) &&
+    return sql_take(&sql, end, "and") && sql_take(&sql, end, "type") &&
+           sql_take(&sql, end, "=") && sql_token(&sql, end, &t) &&
            adopt_token_equals(&t, "table") && adopt_ends(sql, end);
 }
 
@@ -1924,18 +1913,18 @@ static enum adopt_result adopt_follow(struct adopt *a, const struct db_conn *c,
 static bool adopt_is_pragma(const char *sql, const char *end, uint32_t rules,
                             const char *name, struct db_token *value)
 {
-    if (!adopt_take(&sql, end, "pragma")) return false;
+    if (!sql_take(&sql, end, "pragma")) return false;
     if (rules >= DB_RULES_SCRIPT_ENCODING_FIRST && strcmp(name, "encoding") == 0 &&
-        adopt_take(&sql, end, "main") && !adopt_take(&sql, end, "."))
+        sql_take(&sql, end, "main") && !sql_take(&sql, end, "."))
         return false;
-    if (!adopt_take(&sql, end, name)) return false;
-    bool call = adopt_take(&sql, end, "(");
+    if (!sql_take(&sql, end, name)) return false;
+    bool call = sql_take(&sql, end, "(");
 
-    if (!(call || adopt_take(&sql, end, "=")) || !sql_token_by(rules, &sql, end, value))
+    if (!(call || sql_take(&sql, end, "=")) || !sql_token_by(rules, &sql, end, value))
         return false;
     if (rules < DB_RULES_SCRIPT_WHOLE_STATEMENTS) return true;
     return (value->quoted || isalnum((unsigned char)*value->at)) &&
-           (!call || adopt_take(&sql, end, ")")) && adopt_ends(sql, end);
+           (!call || sql_take(&sql, end, ")")) && adopt_ends(sql, end);
 }
 
 static bool adopt_says_on(const struct db_token *t)
@@ -2040,16 +2029,16 @@ static bool adopt_is_sequence(const char *sql, const char *end, uint32_t rules,
 
 static bool adopt_take_true(const char **sql, const char *end)
 {
-    return adopt_take(sql, end, "1") || adopt_take(sql, end, "true");
+    return sql_take(sql, end, "1") || sql_take(sql, end, "true");
 }
 
 /* Does a DELETE that goes on so mean all rows?  Some programs say WHERE 1. */
 static bool adopt_means_all(const char *sql, const char *end, uint32_t rules)
 {
-    if (rules < DB_RULES_SCRIPT_WHOLE_STATEMENTS || !adopt_take(&sql, end, "where"))
+    if (rules < DB_RULES_SCRIPT_WHOLE_STATEMENTS || !sql_take(&sql, end, "where"))
         return adopt_ends(sql, end);
     return adopt_take_true(&sql, end) &&
-           (!adopt_take(&sql, end, "=") || adopt_take_true(&sql, end)) &&
+           (!sql_take(&sql, end, "=") || adopt_take_true(&sql, end)) &&
            adopt_ends(sql, end);
 }
 
@@ -2143,10 +2132,10 @@ static bool adopt_is_write(const char **sql, const char *end, bool *deletes)
 
     while (sql_token(sql, end, &t) && !sql_token_is(&t, "select")) {
         *deletes = sql_token_is(&t, "delete");
-        if (*deletes) return adopt_take(sql, end, "from");
+        if (*deletes) return sql_take(sql, end, "from");
         if (sql_token_is(&t, "into")) return true;
         if (sql_token_is(&t, "update"))
-            return !adopt_take(sql, end, "or") || sql_token(sql, end, &t);
+            return !sql_take(sql, end, "or") || sql_token(sql, end, &t);
         while (adopt_take_list(sql, end)) continue;
     }
     return false;
@@ -2160,11 +2149,10 @@ static struct adopted *adopt_find_written(const struct adopt *a, const char *sql
     bool deletes;
 
     (void)sql_first(&sql, (size_t)(end - sql));
-    *alters = adopt_take(&sql, end, "alter");
-    if (!(*alters ? adopt_take(&sql, end, "table")
-                  : adopt_is_write(&sql, end, &deletes)) ||
+    *alters = sql_take(&sql, end, "alter");
+    if (!(*alters ? sql_take(&sql, end, "table") : adopt_is_write(&sql, end, &deletes)) ||
         !sql_token(&sql, end, &name) ||
-        (adopt_take(&sql, end, ".") && !sql_token(&sql, end, &name)))
+        (sql_take(&sql, end, ".") && !sql_token(&sql, end, &name)))
         return NULL;
     char *table = sql_token_text(&name);
     struct adopted *t = table ? adopt_find_made(a, table, strlen(table)) : NULL;
@@ -2290,7 +2278,7 @@ static void adopt_note_touched(struct adopt *a, struct db_conn *c, const char **
     struct adopted *t = a->touched;
 
     if (!sql_token(sql, end, &name)) return;
-    if (adopt_take(sql, end, ".") &&
+    if (sql_take(sql, end, ".") &&
         !(adopt_token_equals(&name, "main") && sql_token(sql, end, &name)))
         return;
     char *table = sql_token_text(&name);
@@ -2312,12 +2300,12 @@ static void adopt_note_table(struct adopt *a, struct db_conn *c, const char *sql
     if (!alters && !a->counters &&
         !sql_contains(sql, (size_t)(end - sql), "autoincrement"))
         return;
-    if (adopt_take(&sql, end, "if")) {
-        (void)adopt_take(&sql, end, "not");
-        (void)adopt_take(&sql, end, "exists");
+    if (sql_take(&sql, end, "if")) {
+        (void)sql_take(&sql, end, "not");
+        (void)sql_take(&sql, end, "exists");
     }
     adopt_note_touched(a, c, &sql, end, false);
-    if (adopt_take(&sql, end, "rename") && adopt_take(&sql, end, "to"))
+    if (sql_take(&sql, end, "rename") && sql_take(&sql, end, "to"))
         adopt_note_touched(a, c, &sql, end, false);
 }
 
@@ -2349,8 +2337,8 @@ void adopt_ran(struct adopt *a, struct db_conn *c, const char *sql, const char *
     default:
         (void)sql_first(&sql, (size_t)(end - sql));
         if (!sql_token(&sql, end, &first)) return;
-        table = adopt_take(&sql, end, "table");
-        a->brings |= word == WORD_CREATE && (table || adopt_take(&sql, end, "virtual"));
+        table = sql_take(&sql, end, "table");
+        a->brings |= word == WORD_CREATE && (table || sql_take(&sql, end, "virtual"));
         if (table) adopt_note_table(a, c, sql, end, sql_token_is(&first, "alter"));
     }
 }

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/db/sql/classify.h"
 
-#include <ctype.h>
 #include <sqlite3.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "core/base/sql_lex.h"
 
 size_t sql_next_statement(const char **sql, const char *end)
 {
@@ -137,29 +138,16 @@ static void classify_pragma(struct sql_class *c, const char *at, const char *end
         c->name.len = 0;
 }
 
-/* SQLite accepts all other keywords as names. */
-static bool classify_is_reserved(const struct db_token *keyword)
+static bool classify_is_name(const struct db_token *t)
 {
-    static const char reserved[] =
-        "add all alter and as autoincrement between case check collate commit constraint "
-        "create default deferrable delete distinct drop else escape except exists "
-        "foreign from group having in index insert intersect into is isnull join limit "
-        "not nothing notnull null on or order primary references returning select set "
-        "table then to transaction union unique update using values when where";
-    char word[sizeof "current_timestamp"] = "";
-
-    for (size_t i = 0; i < keyword->len && i + 1 < sizeof word; i++)
-        word[i] = (char)tolower((unsigned char)keyword->at[i]);
-    return sql_has_word(reserved, word);
+    return sql_token_is_name(t) || (sqlite3_keyword_check(t->at, (int)t->len) &&
+                                    !sql_lex_is_reserved(t->at, t->len));
 }
 
 static bool classify_savepoint_name(struct sql_class *c, const char **at, const char *end)
 {
     if (c->verb != SQL_SAVEPOINT) (void)sql_take(at, end, "savepoint");
-    return sql_token(at, end, &c->name) &&
-           (sql_token_is_name(&c->name) ||
-            (sqlite3_keyword_check(c->name.at, (int)c->name.len) &&
-             !classify_is_reserved(&c->name)));
+    return sql_token(at, end, &c->name) && classify_is_name(&c->name);
 }
 
 static enum sql_begin_mode classify_mode(const char **at, const char *end)
@@ -178,7 +166,7 @@ static void classify_control(struct sql_class *c, const char *at, const char *en
 
     if (c->verb == SQL_BEGIN) c->mode = classify_mode(&at, end);
     if (c->verb >= SQL_BEGIN && sql_take(&at, end, "transaction") &&
-        sql_token(&at, end, &t) && !sql_token_is_name(&t))
+        sql_token(&at, end, &t) && !classify_is_name(&t))
         at = t.at;
     if (c->verb == SQL_ROLLBACK && sql_take(&at, end, "to")) c->verb = SQL_ROLLBACK_TO;
     if ((c->verb < SQL_BEGIN && !classify_savepoint_name(c, &at, end)) ||

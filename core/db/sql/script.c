@@ -2,72 +2,58 @@
 #include "core/db/sql/script.h"
 
 #include <string.h>
-#include <strings.h>
 
 #include "core/base/buf.h"
-#include "core/db/sql/text.h"
+#include "core/db/sql/classify.h"
 
 #define NESTED "rqlite_load"
 
-/* With or without quotes. */
-static bool script_token_says(const struct db_token *t, const char *word)
+/* A script goes to SQLite as written, which has no BEGIN CONCURRENT. */
+static enum sql_verb script_verb(const char *sql, size_t len)
 {
-    return t->quoted ? t->len == strlen(word) + 2 &&
-                           strncasecmp(t->at + 1, word, t->len - 2) == 0
-                     : sql_token_is(t, word);
+    struct sql_class c = sql_classify(sql, sql + len);
+
+    return c.mode == SQL_CONCURRENT ? SQL_INVALID : c.verb;
 }
 
-/* Of a PRAGMA outside a transaction, behind that word. */
+/* A PRAGMA outside a transaction. Unlike sql_classify(), this accepts any value. */
 static void script_see_pragma(struct script_says *says, const char *sql, const char *end,
                               bool early)
 {
     struct db_token name, t;
 
+    (void)sql_take(&sql, end, "pragma");
     if (!sql_token(&sql, end, &name) || !sql_token(&sql, end, &t)) return;
     if (sql_token_is(&t, ".") &&
         !(sql_token(&sql, end, &name) && sql_token(&sql, end, &t)))
         return;
     if (!sql_token(&sql, end, &t)) return; /* it only asks */
-    if (script_token_says(&name, "user_version") ||
-        script_token_says(&name, "application_id"))
+    if (sql_token_names(&name, "user_version") ||
+        sql_token_names(&name, "application_id"))
         says->transaction = false;
-    if (!script_token_says(&name, "foreign_keys")) return;
+    if (!sql_token_names(&name, "foreign_keys")) return;
     says->no_keys = (early || says->no_keys) &&
-                    (script_token_says(&t, "off") || script_token_says(&t, "0") ||
-                     script_token_says(&t, "false") || script_token_says(&t, "no"));
-}
-
-/* Of a ROLLBACK, behind that word. */
-static bool script_names_savepoint(const char *sql, const char *end)
-{
-    struct db_token t;
-
-    while (sql_token(&sql, end, &t))
-        if (sql_token_is(&t, "to")) return true;
-    return false;
+                    (sql_token_names(&t, "off") || sql_token_names(&t, "0") ||
+                     sql_token_names(&t, "false") || sql_token_names(&t, "no"));
 }
 
 struct script_says script_read_says(const char *sql, const char *end)
 {
     enum { BEFORE, WITHIN, BEHIND } place = BEFORE;
     struct script_says says = {.transaction = true};
-    struct db_token t;
 
     for (size_t len; (len = sql_first(&sql, (size_t)(end - sql))) > 0; sql += len) {
-        const char *rest = sql;
+        enum sql_verb verb = script_verb(sql, len);
 
-        if (!sql_token(&rest, sql + len, &t)) continue;
-        if (sql_token_is(&t, "pragma")) {
+        if (verb == SQL_PRAGMA) {
             if (place != WITHIN)
-                script_see_pragma(&says, rest, sql + len, place == BEFORE);
-        } else if (place == BEFORE && sql_token_is(&t, "begin")) {
+                script_see_pragma(&says, sql, sql + len, place == BEFORE);
+        } else if (place == BEFORE && verb == SQL_BEGIN) {
             place = WITHIN;
         } else if (place != WITHIN) {
             says.transaction = false;
             place = BEHIND;
-        } else if (sql_token_is(&t, "commit") || sql_token_is(&t, "end") ||
-                   (sql_token_is(&t, "rollback") &&
-                    !script_names_savepoint(rest, sql + len))) {
+        } else if (verb == SQL_COMMIT || verb == SQL_ROLLBACK) {
             place = BEHIND;
         }
     }
@@ -83,34 +69,11 @@ static bool script_is_setting(const char *sql, size_t len)
 
 /* What replaces a statement that begins or ends a transaction; NULL for any other. A BEGIN
  * inside a transaction stays, and fails as it would have. */
-static const char *script_nested_form(const char *sql, const char *end, bool open)
+static const char *script_nested_form(enum sql_verb verb, bool open)
 {
-    struct db_token t;
-
-    if (!sql_token(&sql, end, &t)) return NULL;
-    if (sql_token_is(&t, "begin")) return open ? NULL : "SAVEPOINT " NESTED;
-    if (sql_token_is(&t, "commit") || sql_token_is(&t, "end")) return "RELEASE " NESTED;
-    if (sql_token_is(&t, "rollback") && !script_names_savepoint(sql, end))
-        return "ROLLBACK TO " NESTED "; RELEASE " NESTED;
-    return NULL;
-}
-
-/* Is more in the statement than its keywords, as when a semicolon is missing? */
-static bool script_has_excess(const char *sql, const char *end)
-{
-    struct db_token t;
-    bool more;
-
-    (void)sql_token(&sql, end, &t);
-    more = sql_token(&sql, end, &t);
-    if (more && (sql_token_is(&t, "deferred") || sql_token_is(&t, "immediate") ||
-                 sql_token_is(&t, "exclusive")))
-        more = sql_token(&sql, end, &t);
-    if (more && sql_token_is(&t, "transaction")) {
-        (void)sql_token(&sql, end, &t); /* its optional name */
-        more = sql_token(&sql, end, &t);
-    }
-    return more;
+    if (verb == SQL_BEGIN) return open ? NULL : "SAVEPOINT " NESTED;
+    if (verb == SQL_COMMIT) return "RELEASE " NESTED;
+    return verb == SQL_ROLLBACK ? "ROLLBACK TO " NESTED "; RELEASE " NESTED : NULL;
 }
 
 /* The sqlite3 shell ends the dump of a corrupt database with ROLLBACK and this text. */
@@ -126,9 +89,8 @@ static bool script_is_failed_dump(const char *sql, const char *end)
 static bool script_keys_after(const char *sql, const char *end, bool keys)
 {
     struct script_says says = {.no_keys = !keys};
-    struct db_token t;
 
-    if (sql_token(&sql, end, &t)) script_see_pragma(&says, sql, end, true);
+    script_see_pragma(&says, sql, end, true);
     return !says.no_keys;
 }
 
@@ -148,7 +110,7 @@ bool script_make_atomic(struct buf *out, const char *sql, const char *end, bool 
     buf_append_str(out, "BEGIN; ");
     for (copied = sql; (len = sql_first(&sql, (size_t)(end - sql))) > 0;
          copied = sql += len) {
-        const char *nested = script_nested_form(sql, sql + len, open), *closing;
+        const char *nested = script_nested_form(script_verb(sql, len), open), *closing;
 
         if (sql_first_word(sql, len) == WORD_PRAGMA) {
             if (!open) wanted = script_keys_after(sql, sql + len, wanted);
@@ -160,7 +122,7 @@ bool script_make_atomic(struct buf *out, const char *sql, const char *end, bool 
             buf_append_str(out, FAILED_DUMP);
             return true;
         }
-        if (nested && !script_has_excess(sql, sql + len)) {
+        if (nested) {
             open = !open;
             buf_append_str(out, nested);
             for (size_t i = 0; i < len; i++)

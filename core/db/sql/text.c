@@ -7,15 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/sql_lex.h"
 #include "core/db/sql/rules.h"
 #include "core/db/sql/text.h"
-
-/* White space, words and what else is told apart as SQLite's own tokenizer does it, which
- * its sqlite3_complete() does not. */
-static bool text_is_space(char c)
-{
-    return c == ' ' || (c >= '\t' && c <= '\r');
-}
 
 static char text_lower(char c)
 {
@@ -26,13 +20,7 @@ static char text_lower(char c)
  * then it is no letter. */
 static bool text_is_letter(char c, bool dollar)
 {
-    return (text_lower(c) >= 'a' && text_lower(c) <= 'z') || (c >= '0' && c <= '9') ||
-           c == '_' || (c == '$' && dollar) || (unsigned char)c >= 0x80;
-}
-
-static bool text_is_word(char c)
-{
-    return text_is_letter(c, true);
+    return sql_lex_is_word(c) && (dollar || c != '$');
 }
 
 static const char *text_skip_old_word(const char *p, const char *end)
@@ -41,23 +29,15 @@ static const char *text_skip_old_word(const char *p, const char *end)
     return p;
 }
 
-/* U+FEFF, which editors of Windows put in front of a text.  Within a word it is a letter. */
-static bool text_is_mark(const char *p, const char *end)
-{
-    return end - p >= 3 && memcmp(p, "\xef\xbb\xbf", 3) == 0;
-}
-
 static const char *text_skip_space(const char *p, const char *end)
 {
-    while (p < end && (text_is_space(*p) || text_is_mark(p, end)))
-        p += text_is_space(*p) ? 1 : 3;
-    return p;
+    return p < end ? p + sql_lex_space(p, (size_t)(end - p)) : p;
 }
 
 bool sql_marked(const char *sql, const char *end)
 {
-    while (sql < end && text_is_space(*sql)) sql++;
-    return text_is_mark(sql, end);
+    while (sql < end && sql_lex_is_space(*sql)) sql++;
+    return sql_lex_is_bom(sql, (size_t)(end - sql));
 }
 
 const char *sql_behind_space(const char *sql, const char *end)
@@ -146,36 +126,12 @@ static const char *text_skip_quoted(const char *p, const char *end, const char *
     return close ? close + 1 : end; /* a doubled quote just opens again */
 }
 
-/* Past the parameter that begins at p; p itself if none does.  As in Tcl its name may have "::",
- * and end in parentheses, in which quotes, comments and semicolons are none. */
-static const char *text_skip_parameter(const char *p, const char *end)
-{
-    bool named = false;
-
-    if (*p == '?') {
-        for (p++; p < end && *p >= '0' && *p <= '9';) p++;
-        return p;
-    }
-    if (*p != '$' && *p != '@' && *p != ':' && *p != '#') return p;
-    for (p++; p < end; p++) {
-        if (text_is_word(*p))
-            named = true;
-        else if (end - p >= 2 && p[0] == ':' && p[1] == ':')
-            p++;
-        else
-            break;
-    }
-    if (!named || p == end || *p != '(') return p;
-    while (p < end && *p && *p != ')' && !text_is_space(*p)) p++;
-    return p < end && *p == ')' ? p + 1 : p;
-}
-
 /* Past the parameter, word or sign at p. */
 static const char *text_skip_bare(const char *p, const char *end, uint32_t rules,
                                   bool dollar)
 {
     const char *next =
-        rules >= DB_RULES_WHOLE_PARAMETERS ? text_skip_parameter(p, end) : p;
+        rules >= DB_RULES_WHOLE_PARAMETERS ? p + sql_lex_word(p, (size_t)(end - p)) : p;
 
     if (next > p) return next;
     while (next < end && text_is_letter(*next, dollar)) next++;
@@ -219,7 +175,7 @@ bool sql_token_is(const struct db_token *t, const char *word)
 {
     const char *p = t->at, *end = t->at + t->len;
 
-    if (t->len == 1 && !text_is_word(*p)) return *p == *word && word[1] == '\0';
+    if (t->len == 1 && !sql_lex_is_word(*p)) return *p == *word && word[1] == '\0';
     return !t->quoted && text_take_word(&p, end, word) && p == end;
 }
 
@@ -240,7 +196,7 @@ bool sql_token_is_name(const struct db_token *t)
     size_t quotes = 0;
 
     if (!t->quoted)
-        return text_is_word(*t->at) && !(*t->at >= '0' && *t->at <= '9') &&
+        return sql_lex_is_word(*t->at) && !(*t->at >= '0' && *t->at <= '9') &&
                *t->at != '$' && t->len <= INT_MAX &&
                !sqlite3_keyword_check(t->at, (int)t->len);
     for (const char *p = t->at + 1; p < end; p++) quotes += *p == quote;
@@ -290,7 +246,8 @@ static bool text_is_windows(const char *sql, const char *end)
             continue;
         }
         bool ends = *p == ';';
-        p = text_is_mark(p, end) ? p + 3 : text_skip_bare(p, end, DB_RULES, true);
+        p = sql_lex_is_bom(p, (size_t)(end - p)) ? p + 3
+                                                 : text_skip_bare(p, end, DB_RULES, true);
         if (!ends || found) continue;
         while (p < end && (*p == ' ' || *p == '\t')) p++;
         if (p < end && *p == '\n') return false;
@@ -659,7 +616,7 @@ bool sql_contains(const char *sql, size_t len, const char *word)
 static const char *text_skip_schema(const char *p, const char *end)
 {
     const char *at = p;
-    while (at < end && text_is_word(*at)) at++;
+    while (at < end && sql_lex_is_word(*at)) at++;
     return at > p && at < end && *at == '.' ? at + 1 : p;
 }
 

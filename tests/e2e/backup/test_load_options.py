@@ -18,6 +18,8 @@ def test_a_failed_transaction_applies_nothing(target):
         (f"{INSERT} BEGIN; {INSERT}", "not committed"),
         (f"{INSERT} BEGIN {INSERT} COMMIT;", "syntax error"),
         (f"{INSERT} COMMIT; {INSERT}", "error"),
+        (f"BEGIN; {INSERT} COMMIT TRANSACTION key; nonsense;", "syntax error"),
+        (f"{INSERT} BEGIN CONCURRENT; {INSERT} COMMIT;", "syntax error"),
         (f"{INSERT} BEGIN; ROLLBACK; -- due to errors\n{INSERT}", "damaged"),
         (f"BEGIN; {INSERT}\n/*{' ' * (1 << 20)}*/ COMMIT; nonsense;", "syntax error"),
         (f"{INSERT} nonsense;".encode("utf-16"), "syntax error"),
