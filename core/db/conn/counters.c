@@ -139,6 +139,9 @@ static int counters_define(struct db_conn *c, const char *name,
                                       c, function, NULL, NULL, NULL);
 }
 
+/* sqlite/levels.c; absent from an unpatched SQLite. */
+void levels_suspend_lookaside(sqlite3 *db, bool suspend) __attribute__((weak));
+
 int counters_register(struct db_conn *c)
 {
     static const sqlite3_module module = {.xConnect = counters_connect_table,
@@ -154,9 +157,13 @@ int counters_register(struct db_conn *c)
                                           .xUpdate = counters_update};
     int rc = counters_define(c, "total_changes", counters_total_changes);
 
+    /* The steps of an import's checks (proof.c) depend on the free lookaside slots. Versions
+     * 16 and 17 were released without these two functions, so they must occupy none. */
+    if (levels_suspend_lookaside) levels_suspend_lookaside(c->sqlite, true);
     if (rc == SQLITE_OK) rc = counters_define(c, "changes", counters_changes);
     if (rc == SQLITE_OK)
         rc = counters_define(c, "last_insert_rowid", counters_last_rowid);
+    if (levels_suspend_lookaside) levels_suspend_lookaside(c->sqlite, false);
     if (!c->writer) return rc;
     if (rc == SQLITE_OK)
         rc = sqlite3_create_module_v2(c->sqlite, DB_NOTHING, &module, NULL, NULL);

@@ -75,6 +75,16 @@ static void levels_end(sqlite3 *db, bool begun)
     meter_count_allocations(false);
 }
 
+void levels_suspend_lookaside(sqlite3 *db, bool suspend);
+void levels_suspend_lookaside(sqlite3 *db, bool suspend)
+{
+    if (suspend) {
+        DisableLookaside;
+    } else {
+        EnableLookaside;
+    }
+}
+
 /* Rows that are to be changed, or were found already. */
 static struct RowSetEntry *rowSetEntryAlloc(RowSet *rows)
 {

@@ -1974,9 +1974,27 @@ static void a_virtual_table_that_cannot_be_opened_goes_as_its_error_says(void **
     }
 }
 
+/* The count is that of release bd2b8d2c. */
+static void e7_checking_a_search_index_takes_the_released_steps(void **state)
+{
+    struct fixture f;
+
+    (void)state;
+    if (!parts_count) skip(); /* the system's SQLite */
+    fixture_open(&f, false, false);
+    f.ctx.rules = 17;
+    load(&f, "BEGIN;CREATE VIRTUAL TABLE n USING fts4(a, content=''); "
+             "INSERT INTO n(docid, a) VALUES(1,'x');"
+             "CREATE TABLE IF NOT EXISTS n_segdir(idx); "
+             "INSERT INTO n_segdir VALUES(5,0,0,0,0,0);COMMIT;");
+    assert_int_equal(f.db->steps.used, 6678);
+    fixture_close(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(e7_checking_a_search_index_takes_the_released_steps),
         cmocka_unit_test(t2_what_follows_our_own_sql_is_never_that_of_others),
         cmocka_unit_test(e5_the_cleanup_after_a_failed_script_deletes_no_child_rows),
         cmocka_unit_test(a2_triggers_of_a_list_count_as_others),
