@@ -37,7 +37,10 @@ static void gate_hold(struct gate *g, const struct db_steps *s)
 
 static void gate_obey(struct gate *g, enum verdict_state state)
 {
-    if (state == VERDICT_UNREACHABLE)
+    /* Only a miscount lets a node run past a STOP. It must not go on to commit. */
+    bool overran = g->at.stop && g->at.stop < g->at.statement;
+
+    if (state == VERDICT_UNREACHABLE || overran)
         g->outcome = GATE_ABANDONED;
     else if (g->at.stop == g->at.statement)
         g->outcome = GATE_CANCELLED;

@@ -182,10 +182,35 @@ static void a_verdict_after_a_snapshot_releases_no_earlier_entry(void **state)
     verdict_table_fini(&t);
 }
 
+static void stop_the_first_statement(void *table)
+{
+    assert_int_equal(verdict_table_record(table, 0, (struct verdict){100, 1, 1}), ERR_OK);
+}
+
+static void a_replica_that_ran_past_a_stop_abandons_the_entry(void **state)
+{
+    static const char sql[] =
+        "BEGIN; CREATE TABLE t(i);" SERIES(9000) "INSERT INTO t SELECT i FROM n; COMMIT";
+    struct fixture *f = *state;
+    struct verdict_table t;
+
+    verdict_table_init(&t, 0);
+    t.gate_steps = 50000;
+    t.on_hold = stop_the_first_statement;
+    t.arg = f->ctx.verdicts = &t;
+    f->ctx.index = 100;
+    assert_int_equal(db_apply_script(f->db, &f->ctx, sql, sizeof sql - 1, NULL, NULL),
+                     ERR_CLOSED);
+    assert_text(query(f, "SELECT count(*) n FROM sqlite_schema", NULL), "(n) [0]");
+    verdict_table_fini(&t);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_stop_has_one_effect_whenever_it_arrives),
+        cmocka_unit_test_setup_teardown(a_replica_that_ran_past_a_stop_abandons_the_entry,
+                                        fixture_setup, fixture_teardown),
         cmocka_unit_test(a_verdict_after_a_snapshot_releases_no_earlier_entry)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
