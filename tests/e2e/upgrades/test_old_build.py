@@ -156,12 +156,15 @@ class Writer(threading.Thread):
         super().__init__(daemon=True)
         self.node, self.acked, self.enough = node, [], threading.Event()
 
+    def send(self, n):
+        return self.node.post("/db/execute", [["INSERT INTO t(v) VALUES(?)", n]])
+
     def run(self):
         n = int(self.node.id) * 1000000
         while not self.enough.is_set():
             n += 1
             try:
-                answer = self.node.post("/db/execute", [["INSERT INTO t(v) VALUES(?)", n]])
+                answer = self.send(n)
             except (OSError, http.client.HTTPException):
                 answer = None
             if answer and answer.status == 200 and "error" not in answer.text:
@@ -176,7 +179,7 @@ def test_e7_an_upgrade_node_by_node_loses_no_acknowledged_write(previous_release
     upgrade_under_writes(cluster, previous_release, mode, order, end)
 
 
-def upgrade_under_writes(cluster, old, mode, order, end, each_step=lambda: None):
+def upgrade_under_writes(cluster, old, mode, order, end, each_step=lambda: None, writer_type=Writer):
     flags = [*mode, "-raft-snap", "100", "-raft-snap-int", "100ms"]
     first = add(cluster, old, *flags)
     first.execute(*SCHEMA)
@@ -184,7 +187,7 @@ def upgrade_under_writes(cluster, old, mode, order, end, each_step=lambda: None)
         add(cluster, old, *flags, via=first)
     cluster.wait_secret()
     lead(cluster, first)
-    writers = [Writer(node) for node in cluster.nodes]
+    writers = [writer_type(node) for node in cluster.nodes]
 
     def wait_writes():
         goals = {w: len(w.acked) + 30 for w in writers if w.node.alive()}
