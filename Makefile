@@ -1,7 +1,8 @@
 # rqlited: `make run` builds and starts a node, `make test` tests it.
 # `make help` lists the rest.  Everything made goes below build/.
 
-VERSION  := v1.0.0-dev
+# tests/e2e/deploy/test_version.py checks the files that need a literal copy.
+VERSION  := v1.0.0
 VARIANT  ?= release
 BUILD    := build/$(VARIANT)
 GEN      := build/gen

@@ -7,7 +7,7 @@ clusterDomain: cluster.local
 
 image:
   repository: rqlited # build it, and push it to a registry of yours
-  tag: null # the chart's appVersion; in quotes, as all texts that look like numbers
+  tag: latest # as `make image` tags it; quote a tag that looks like a number
   pullPolicy: IfNotPresent
   pullSecrets: []
 

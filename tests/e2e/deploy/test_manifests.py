@@ -94,6 +94,12 @@ def test_the_chart_lets_everybody_probe_beside_what_he_may_do():
     assert sorted(u["username"] for u in users) == ["*", "_system_metrics", "_system_rqlite", "you"]
 
 
+@pytest.mark.parametrize("args", [[], ["--set", "image.tag=null"]], ids=["default", "null"])
+def test_the_chart_defaults_to_the_image_that_make_builds(args):
+    voters, = of_kind(manifests.chart(*args), "StatefulSet")
+    assert voters["spec"]["template"]["spec"]["containers"][0]["image"] == "rqlited:latest"
+
+
 def test_more_voters_restart_no_pod():
     few, many = (named(manifests.chart("--set", "replicaCount=%d" % n), "StatefulSet", "db-rqlite") for n in (3, 5))
     assert few["spec"]["template"] == many["spec"]["template"]

@@ -89,6 +89,17 @@ def test_the_packages_name_what_they_need(debs):
     check("dpkg", "--compare-versions", version, "lt", re.fullmatch(r"rqlite \(>= (.*)\)", field(debs["rqlited"], "Conflicts"))[1])
 
 
+def test_versions_sort_after_those_of_earlier_releases(debs, unpacked):
+    for deb in debs.values():
+        # Their packages end in the commit's time and hash.
+        check("dpkg", "--compare-versions", field(deb, "Version"), "gt", "1.0.0~dev+99991231.235959.ffffffff")
+    library, = unpacked.glob("usr/lib/*/pkgconfig")
+    version = check(unpacked / "usr/bin/rqlited", "-version").split()[1][1:]
+    env = {**os.environ, "PKG_CONFIG_PATH": str(library)}
+    assert check("pkg-config", "--modversion", "librqlite", env=env).startswith(version)
+    check("pkg-config", "--exists", "librqlite > 1.0.0-dev", env=env)
+
+
 def test_the_packed_server_is_the_one_that_was_built_and_has_its_symbols(debs, unpacked):
     said = check(unpacked / "usr/bin/rqlited", "-version")
     assert said == check(os.path.join(BIN, "rqlited"), "-version")
