@@ -11,7 +11,7 @@
 
 /* In both texts [PART~BETWEEN] stands for n parts in a row, {PART~OPERATOR} for a tree of
  * them, and # for the number of a part. */
-static const struct shape {
+static const struct workload {
     const char *schema, *sql;
 } SHAPES[] = {
     /* each side with the other */
@@ -346,7 +346,7 @@ static const char *run(struct fixture *f, const char *sql, uint64_t most)
 }
 
 /* The steps that it counts with n parts. */
-static uint64_t steps_of(const struct shape *s, int n, uint64_t most)
+static uint64_t steps_of(const struct workload *s, int n, uint64_t most)
 {
     struct fixture f;
     char *schema = with_parts(s->schema, n), *sql = with_parts(s->sql, n);
@@ -364,7 +364,7 @@ static uint64_t steps_of(const struct shape *s, int n, uint64_t most)
 }
 
 /* With so many times the parts it has to count more than so many times the steps. */
-static void grows(const struct shape *s, int n, int times, uint64_t more)
+static void grows(const struct workload *s, int n, int times, uint64_t more)
 {
     uint64_t few = steps_of(s, n, 0), many = steps_of(s, n * times, 0);
 
