@@ -73,7 +73,7 @@ void api_execute(struct http_exchange *x, const struct params *p)
         return;
     }
     a->c.execute.request = a->packed;
-    a->c.base.once = keyed.once_key.len > 0;
+    a->c.base.once = a->c.base.must_log = keyed.once_key.len > 0;
     a->c.base.sink = api_call_sink(a);
     a->sql = arena_dup(&x->arena, &statements, sizeof statements);
     api_submit(a, REQUEST_EXECUTE);

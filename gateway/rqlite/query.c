@@ -177,6 +177,6 @@ void api_request(struct http_exchange *x, const struct params *p)
         api_call_end(a);
         return;
     }
-    a->c.base.once = a->c.query.request->once_key.len > 0;
+    a->c.base.once = a->c.base.must_log = a->c.query.request->once_key.len > 0;
     api_submit(a, REQUEST_MIXED);
 }

@@ -329,6 +329,11 @@ static void queue_batch_put_back(struct queue *q, const struct list *from)
     }
 }
 
+static bool queue_is_cancelled(const struct queue *q)
+{
+    return strcmp(q->failure.text, DB_CANCELLED) == 0;
+}
+
 /* A cancelled request, which is waiting again, fails instead of getting another turn. */
 static void queue_drop_cancelled(struct queue *q, struct entry *e)
 {
@@ -354,7 +359,7 @@ static void queue_trial_failed(struct queue *q)
     e->alone = true;
     q->trial_max = q->n_batch / 2;
     queue_batch_put_back(q, q->batch.next);
-    if (strcmp(q->failure.text, DB_CANCELLED) == 0) queue_drop_cancelled(q, e);
+    if (queue_is_cancelled(q)) queue_drop_cancelled(q, e);
 }
 
 /*
@@ -373,7 +378,10 @@ static void queue_batch_cut(struct queue *q)
     while (before <= through && l != &q->batch) {
         struct entry *e = LIST_ITEM(l, struct entry, link);
 
-        if (before > 0 && through < before + e->statements) {
+        /* The rest of a cancelled request must not run. */
+        bool cancelled = queue_is_cancelled(q) && before < through;
+
+        if (!cancelled && before > 0 && through < before + e->statements) {
             queue_entry_skip(e, through - before);
             before = through;
             break;

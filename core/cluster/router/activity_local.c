@@ -148,7 +148,8 @@ static const char *activity_kind_of(const struct request *q, enum request_stage 
 static const char *activity_wait_of(enum request_stage stage)
 {
     switch (stage) {
-    case STAGE_STARTING: return "log";
+    case STAGE_STARTING:
+    case STAGE_WRITING: return "log";
     case STAGE_FORWARDED: return "leader";
     case STAGE_AWAITS_READER: return "reader";
     case STAGE_AWAITS_LEASE: return "lease";
@@ -175,12 +176,9 @@ static void activity_list_request(void *arg, const struct request *q)
     item.sql = activity_sql_of(arena, q);
     item.elapsed_ms = clock_coarse_ms() - q->tracking.since_ms;
     item.waiting_for = (char *)activity_wait_of(stage);
-    if (l->has_write && stage == STAGE_WRITING) {
-        l->write_listed |= l->write.request == q;
-        if (l->write.request != q)
-            item.waiting_for = (char *)"log";
-        else if (*l->write.sql)
-            item.sql = activity_sql_of_write(arena, &l->write);
+    if (l->has_write && l->write.request == q) {
+        l->write_listed = true;
+        if (*l->write.sql) item.sql = activity_sql_of_write(arena, &l->write);
     }
     if (*item.waiting_for) item.state = (char *)"waiting";
     if (transaction) item.transaction = activity_format_id(arena, transaction);
@@ -258,6 +256,11 @@ static bool activity_cancel_write(struct node *n, const char *user, uint64_t id)
            activity_owns_write(&w, user) && verdicts_cancel(n, w.index);
 }
 
+static void activity_cancel_first_attempt(void *node, const struct request *q)
+{
+    withdraw_first_attempt(node, q);
+}
+
 void activity_cancel_local(struct request_activity *c)
 {
     struct router *router = c->base.router;
@@ -267,6 +270,9 @@ void activity_cancel_local(struct request_activity *c)
         registry_cancel(&router->registry, user,
                         *c->in.tag ? registry_tag_hash(c->in.tag, c->in.serial) : id);
 
+    if (match != REGISTRY_NONE)
+        (void)registry_visit(&router->registry, user, SIZE_MAX,
+                             activity_cancel_first_attempt, router->node);
     if (match == REGISTRY_CANCELLED) withdraw_cancelled(router->node);
     c->out.forwarded = match == REGISTRY_FORWARDED;
     c->out.cancelled =

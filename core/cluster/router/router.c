@@ -14,6 +14,7 @@
 #include "core/cluster/router/permit.h"
 #include "core/cluster/router/spool.h"
 #include "core/cluster/router/targets.h"
+#include "core/node/runtime/withdraw.h"
 
 /* --- mail ------------------------------------------------------------------------- */
 
@@ -168,6 +169,7 @@ void router_submit(struct router *router, struct request *q)
     if (q->user && *q->user) q->job.who = fnv_text(FNV_BEGIN, q->user);
     if (atomic_load_explicit(&router->open, memory_order_acquire)) {
         registry_enter(&router->registry, q);
+        withdraw_first_attempt(router->node, q);
         router_begin(q);
     } else if (request_kinds[q->kind].closed) {
         request_kinds[q->kind].closed(q);

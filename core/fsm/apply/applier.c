@@ -29,6 +29,7 @@
 #include "core/fsm/apply/command.h"
 #include "core/fsm/apply/once.h"
 #include "core/fsm/apply/skip.h"
+#include "core/fsm/request/key.h"
 
 /* A load whose next chunk is so late was given up by whoever sent it.  By the time in the
  * log, so every node gives it up at the same entry. */
@@ -65,7 +66,7 @@ struct applier {
         _Atomic uint64_t changes, index, hash;
     } done;
     _Atomic uint64_t time_ns; /* time.now_ns, published */
-    _Atomic uint64_t failed_at, at;
+    _Atomic uint64_t failed_at, at, key_hash;
     atomic_bool failed_sure;
     uint64_t
         alone_to; /* entries up to here are committed one by one, to find which fails */
@@ -383,16 +384,33 @@ static void apply_skipped(struct applier *a, struct db_context *ctx,
                   "entry %" PRIu64 " was not applied: it is skipped", ctx->index);
 }
 
-/* An idempotency key starts with its user, which identifies an inherited entry's owner. */
+static ProtobufCBinaryData applier_key_of(const struct command *cmd)
+{
+    return cmd->type == COMMAND_EXECUTE       ? cmd->u.execute->once_key
+           : cmd->type == COMMAND_TRANSACTION ? cmd->u.transaction->once_key
+                                              : (ProtobufCBinaryData){0};
+}
+
+/* An idempotency key names its user (key.h), which identifies an inherited entry's owner. */
 static const char *applier_user_of(const struct command *cmd)
 {
-    const ProtobufCBinaryData *key =
-        cmd->type == COMMAND_EXECUTE       ? &cmd->u.execute->once_key
-        : cmd->type == COMMAND_TRANSACTION ? &cmd->u.transaction->once_key
-                                           : NULL;
+    ProtobufCBinaryData key = applier_key_of(cmd);
 
-    return key && key->len > 0 && memchr(key->data, 0, key->len) ? (const char *)key->data
-                                                                 : NULL;
+    if (key.len == 0 || !memchr(key.data, 0, key.len)) return NULL;
+    return (const char *)key.data + (key.data[0] == KEY_TRANSACTION);
+}
+
+static uint64_t applier_key_hash_of(const struct command *cmd)
+{
+    ProtobufCBinaryData key = applier_key_of(cmd);
+
+    return key_hash(key.data, key.len,
+                    cmd->type == COMMAND_EXECUTE ? cmd->u.execute->once_serial : 0);
+}
+
+uint64_t applier_key_hash(const struct applier *a)
+{
+    return atomic_load(&a->key_hash);
 }
 
 /* Under another meter, this node cannot tell which statements are held. It then needs the
@@ -407,6 +425,7 @@ static enum err applier_use_verdicts(struct applier *a, struct db_context *ctx,
     ctx->stop = cmd->stop;
     if (!t || !cmd->meter) return ERR_OK;
     if (request) request = request_root(request);
+    atomic_store_explicit(&a->key_hash, applier_key_hash_of(cmd), memory_order_release);
     t->origin = (struct verdict_origin){ctx->index, request,
                                         request && request->user ? request->user
                                                                  : applier_user_of(cmd)};
@@ -668,7 +687,9 @@ static enum err applier_run_entries(struct applier *a, struct mail *jobs,
             arena_reset(&a->arena);
             atomic_store_explicit(&a->at, it->entry.index, memory_order_relaxed);
             blame_at(a->blame, it->entry.index, it->entry.term);
+            if (it->request) request_set_stage(it->request, STAGE_APPLYING);
             e = apply_entry(a, &it->entry, applier_sink_of(it), it->request, why);
+            if (it->request) request_set_stage(it->request, STAGE_WRITING);
             if (a->verdicts) verdict_table_release(a->verdicts);
             index = it->entry.index;
             term = it->entry.term;

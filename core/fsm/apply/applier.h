@@ -119,6 +119,8 @@ uint64_t applier_trust(const struct applier *a);
 bool applier_is_trusted(const struct applier *a);
 /* The entry that it is at; 0: none.  Any thread. */
 uint64_t applier_at(const struct applier *a);
+/* Any thread: key_hash() of the running entry, while one of its statements is held. */
+uint64_t applier_key_hash(const struct applier *a);
 /* The entry at which applier_run() failed last; 0: at none, but in another job.  Entries
  * share a transaction, and if that could not be committed it may have been an earlier
  * one: then *sure is false, and it will be true when they have been applied anew.  Any

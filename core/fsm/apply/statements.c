@@ -14,6 +14,7 @@
 #include "core/base/bytes.h"
 #include "core/base/fnv.h"
 #include "core/base/wire.h"
+#include "core/fsm/request/key.h"
 
 struct field {
     const uint8_t *at, *data; /* its tag; its n bytes */
@@ -226,6 +227,20 @@ uint64_t statements_print(const struct blob *request)
     while (p < end && statements_next(&p, end, &f))
         if (f.id == 1) print = fnv_bytes(print, f.at, (size_t)(p - f.at));
     return print ? print : 1;
+}
+
+uint64_t statements_key_hash(const uint8_t *request, size_t len)
+{
+    enum { KEY = 8, SERIAL = 10 };
+    const uint8_t *p = request, *end = p + len;
+    struct field f, key = {0};
+    uint64_t serial = 0;
+
+    while (p < end && statements_next(&p, end, &f)) {
+        if (f.id == KEY && f.wire == WIRE_BYTES) key = f;
+        if (f.id == SERIAL && f.wire == WIRE_VARINT) serial = f.number;
+    }
+    return key_hash(key.data, key.n, serial);
 }
 
 uint64_t statements_conn_settings(const struct blob *request)

@@ -48,6 +48,9 @@ void statements_each_sql(const uint8_t *request, size_t len,
                          bool (*visit)(void *arg, const char *sql, size_t len),
                          void *arg);
 
+/* key_hash() of a packed ExecuteRequest. */
+uint64_t statements_key_hash(const uint8_t *request, size_t len);
+
 /* The conn_settings field of a packed ExecuteRequest or TransactionEntry. */
 uint64_t statements_conn_settings(const struct blob *request);
 

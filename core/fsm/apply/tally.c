@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "core/base/list.h"
+#include "core/db/sql/stop.h"
 
 static struct tally *tally_of(struct row_sink *s)
 {
@@ -44,7 +45,11 @@ static void tally_failed(struct row_sink *s, bool read_side, const char *text, s
     struct tally *t = tally_of(s);
 
     (void)read_side;
-    if (t->found.failed + t->found.late == 0) tally_keep_text(t, text, len);
+    /* The queue must learn of a cancel even after another failure. */
+    bool cancelled = s->sqlite_code == DB_CANCELLED_CODE && len == strlen(DB_CANCELLED) &&
+                     memcmp(text, DB_CANCELLED, len) == 0;
+
+    if (cancelled || t->found.failed + t->found.late == 0) tally_keep_text(t, text, len);
     if (s->late) {
         t->found.late++;
     } else {

@@ -13,11 +13,19 @@
 #ifndef CORE_ASK_KEY_H
 #define CORE_ASK_KEY_H
 
+#include "core/base/sip.h"
+
 enum {
     KEY_TRANSACTION = 0xff, /* in no text of UTF-8 */
     KEY_QUEUE_ZEROS = 8,
     KEY_QUEUE_BYTES = 24,
     KEY_PRINT_BYTES = 16 /* tell one request with a key from another */
 };
+
+/* Equal for all attempts of one write; 0 without a key. */
+static inline uint64_t key_hash(const void *key, size_t len, uint64_t serial)
+{
+    return len > 0 ? sip_hash(serial, key, len) | 1 : 0;
+}
 
 #endif

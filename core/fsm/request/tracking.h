@@ -15,7 +15,8 @@ enum request_stage {
     STAGE_AWAITS_READER,
     STAGE_ON_READER,
     STAGE_AWAITS_LEASE,
-    STAGE_WRITING
+    STAGE_WRITING, /* waits for a quorum, or for other entries */
+    STAGE_APPLYING
 };
 
 /* Shared by all requests of one client call. All fields may be zero. */

@@ -73,6 +73,14 @@ static size_t record_key(uint8_t *key, const char *user, const char *id)
     return 3 + len + REQUEST_TX_ID;
 }
 
+uint64_t record_key_hash(const char *user, const char *token)
+{
+    uint8_t key[3 + USER_MAX + REQUEST_TX_ID];
+
+    if (strlen(token) < REQUEST_TX_ID) return 0;
+    return key_hash(key, record_key(key, user, token), 0);
+}
+
 struct blob *record_entry(const struct buf *record, uint64_t settings,
                           const struct order *o, const Rqlite__QueryRequest *q,
                           const char *user)

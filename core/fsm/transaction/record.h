@@ -18,6 +18,9 @@ struct blob *record_entry(const struct buf *record, uint64_t settings,
                           const struct order *o, const Rqlite__QueryRequest *q,
                           const char *user);
 
+/* key_hash() of the COMMIT of the transaction with this token; 0 if the token is too short. */
+uint64_t record_key_hash(const char *user, const char *token);
+
 /* Before the first step: the settings and counters with which the transaction begins. */
 void record_begin(struct buf *record, const Rqlite__QueryRequest *q);
 /* At any time: the TEMP database with which it began. Returns the bytes added. */

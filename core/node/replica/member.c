@@ -701,6 +701,15 @@ static void member_weed_queue(struct member *m, uint64_t now_ms)
     }
 }
 
+/* A cancelled batch of queued writes stops at its long statement instead: the first one may be
+ * another client's, and is already acknowledged. */
+static bool member_stops_at_start(const struct request *c)
+{
+    const struct request *root = request_root(c);
+
+    return request_is_interrupted(c) && (root->identity.owned || !root->must_log);
+}
+
 /* Take up to PROPOSE_MAX queued requests into the log.  False when there is no use in trying
  * again now. */
 static bool member_propose_some(struct member *m, uint64_t now_ms)
@@ -739,7 +748,7 @@ static bool member_propose_some(struct member *m, uint64_t now_ms)
         payloads[n] = blob_ref(member_execute_of(c)->request);
         lens[n] = payloads[n]->len;
         context.seed = m->ports->random(m->host);
-        context.stop = request_is_interrupted(c); /* at its first statement */
+        context.stop = member_stops_at_start(c);
         command_seal(payloads[n], &context);
     }
     ev.u.propose.types = types;

@@ -1,12 +1,13 @@
 """Cancelling writes that are already in the log (docs/internals/cancellation.md). SEED varies the random test."""
+import json
 import os
 import random
 import signal
 
 import pytest
 
-from activity import CANCELLED, background
-from conftest import wait_until
+from activity import CANCELLED, background, wait_listed
+from conftest import CALM, wait_until
 from followers import WHOLE, Copy, Stream
 from test_cluster import write_peers
 from test_history import Backup
@@ -114,6 +115,70 @@ def test_other_queued_writes_survive_a_cancel(node, options):
         assert node.post("/db/execute?queue" + options, [sql]).status == 200
     cancel(node)
     node.wait_rows("SELECT v FROM t", [["before"], ["after"]])
+
+
+@pytest.mark.parametrize("first", [insert("before"), "INSERT INTO missing VALUES(1)"], ids=["applied", "failed"])
+def test_the_rest_of_a_cancelled_queued_request_does_not_run(node, first):
+    node.start("-write-queue-timeout", "1m", "-write-queue-batch-size", "3").execute(TABLE)
+    for body in [first], [ENDLESS, insert("rest")], [insert("after")]:
+        node.post("/db/execute?queue", body)
+    cancel(node)
+    wait_until(lambda: "after" in values(node), "the next request")
+    assert "rest" not in values(node)
+
+
+def test_cancelling_a_waiting_batch_stops_only_its_long_statement(node):
+    node.start("-write-queue-timeout", "1m", "-write-queue-batch-size", "3").execute(TABLE)
+    background(node.post, "/db/execute", [insert("blocker", -1)])
+    wait_until(lambda: wait_listed(node, "blocker")["elapsed"] > 1.5, "the leader to stop proposing")
+    for sql in insert("before"), ENDLESS, insert("after"):
+        node.post("/db/execute?queue", [sql])
+    assert node.ask("DELETE", "/db/activity/" + wait_listed(node, "endless", "waiting")["id"]).status == 202
+    cancel(node, "blocker")
+    node.wait_rows("SELECT v FROM t", [["before"], ["after"]])
+
+
+@pytest.mark.parametrize("path", ["/db/execute?tag=a", "/db/request?tag=a"])
+def test_a_cancelled_retry_of_an_applied_write_reports_success(node, path):
+    node.start().execute(TABLE)
+    def send(key):
+        return errors(node.post(path, [insert(key)], headers={"Idempotency-Key": key}))
+    assert send("first") == [None]
+    node.ask("DELETE", "/db/activity?tag=a")
+    assert (send("first"), send("second"), values(node)) == ([None], [CANCELLED], ["first"])
+
+
+@pytest.mark.parametrize("kind, overtakes", [("execute", False), ("execute", True), ("request", False), ("commit", False)])
+def test_cancelling_a_retry_stops_its_inherited_first_attempt(node, tmp_path, kind, overtakes):
+    (tmp_path / "users").write_text(json.dumps([{"username": "bob", "password": "pw", "perms": ["all"]}]))
+    node.login = "bob:pw"
+    node.start("-auth", str(tmp_path / "users")).execute(TABLE)
+    path, body, headers = f"/db/{kind}?tag=a", [ENDLESS], {"Idempotency-Key": "k"}
+    if kind == "commit":
+        tx = node.post("/db/request?tx", [insert("first")]).json["tx"]
+        path, body, headers = "/db/request?tag=a&tx=" + tx, [ENDLESS, "COMMIT"], {}
+    background(node.post, path, body, headers=headers)
+    running(node)
+    node.kill().launch()
+    wait_until(lambda: is_listening(node), "the HTTP port")
+    assert wait_listed(node, "endless")["user"] == "bob"
+    if overtakes:
+        node.ask("DELETE", "/db/activity?tag=a")
+    retry = background(node.post, path, body, headers=headers)
+    if not overtakes:
+        wait_listed(node, "endless", "waiting")
+        node.ask("DELETE", "/db/activity?tag=a")
+    assert errors(retry()) == [CANCELLED]
+    node.write(insert("after"))
+    assert values(node) == ["after"]
+
+
+def test_a_write_without_a_quorum_is_listed_as_waiting(cluster):
+    leader, follower = cluster.start(2, *CALM).leader(), cluster.follower()
+    follower.kill()
+    background(leader.post, "/db/execute", [TABLE])
+    assert wait_listed(leader, TABLE, "waiting")["waiting_for"] == "log"
+    leader.kill()
 
 
 def test_a_read_behind_a_long_write_names_it(node):
