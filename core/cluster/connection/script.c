@@ -5,6 +5,7 @@
 #include "core/base/pb.h"
 #include "core/base/rand.h"
 #include "core/cluster/connection/internal.h"
+#include "core/db/stats/stats.h"
 #include "core/fsm/apply/statements.h"
 
 #define BIND_LENIENT RQLITE__CONNECTION_OPTIONS__BINDING__LENIENT
@@ -25,20 +26,33 @@ struct arguments { /* of an input string */
     bool shares_numbers; /* $N counts through the whole string */
 };
 
+/* Where a statement starts, including a comment since gap that the engine acts on. */
+static const char *script_start(const char *gap, const char *statement, bool is_first)
+{
+    if (is_first && strncmp(gap, "/*+", 3) == 0) return gap; /* such as +commit [sql] */
+    if (gap == statement) return statement;
+    gap += strspn(gap, "; \t\r\n\f");
+    bool uncounted = gap < statement && strncmp(gap, STATS_SKIP, strlen(STATS_SKIP)) == 0;
+
+    return uncounted && !memchr(gap, ';', (size_t)(statement - gap)) ? gap : statement;
+}
+
 /* At least one piece, unless the arena fails. */
 static struct piece *script_pieces(char *sql, struct arena *arena)
 {
-    const char *at = sql, *end = sql + strlen(sql);
+    const char *at = sql, *gap = sql, *end = sql + strlen(sql);
     struct piece *first = NULL, **link = &first;
 
     for (size_t len; (len = sql_next_statement(&at, end)) || !first; at += len) {
         struct piece *p = *link = arena_calloc(arena, 1, sizeof *p);
 
         if (!p) return NULL;
-        if (p == first && len > 0 &&
-            strncmp(sql, "/*+", 3) == 0) { /* such as +commit [sql] */
-            len += (size_t)(at - sql);
-            at = sql;
+        if (len > 0) {
+            const char *start = script_start(gap, at, p == first);
+
+            gap = at + len;
+            len = (size_t)(gap - start);
+            at = start;
         }
         /* The engine gives no result for an empty string. */
         p->sql = len == 0          ? (char *)" "
