@@ -89,3 +89,22 @@ def test_asyncio_interrupt_spares_another_connection(node):
                     await task
                 assert caught.value.sqlite_errorcode == SQLITE_INTERRUPT
     asyncio.run(main())
+
+
+@pytest.mark.parametrize("sql, rows", [("SELECT f(a) FROM t", [(1,), (2,)]), ("UPDATE t SET a = f(a)", [])])
+def test_interrupt_during_an_application_function_stops_the_statement(node, sql, rows):
+    calls = []
+    with closing(rqlited.connect(hosts(node))) as db:
+        db.create_function("f", 1, lambda a: calls.append(a) or db.interrupt())
+        db.execute("INSERT INTO t VALUES(1), (2)")
+        with pytest.raises(ERRORS, match=CANCELLED):
+            db.execute(sql).fetchall()
+        assert (calls, db.in_transaction, db.execute("SELECT a FROM t").fetchall()) == ([1], bool(rows), rows)
+
+
+def test_schema_queries_stay_out_of_the_statistics(node):
+    with closing(rqlited.connect(hosts(node), isolation_level=None)) as db:
+        db.executescript("/* nostats */ SELECT 1;\n/* nostats */ DELETE FROM t")
+        db.create_function("f", 1, abs)
+        db.executemany("INSERT INTO t VALUES(?)", [(1,)] * 1002)
+    assert {s["sql"] for s in node.get("/db/statements").json["statements"]} == {"CREATE TABLE t(a)", "INSERT INTO t VALUES(?)"}

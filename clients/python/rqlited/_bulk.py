@@ -22,7 +22,8 @@ _GROUP_PARAMETERS = 200
 _TRANSACTION_BYTES, _STEP_BYTES, _PARAMETER_BYTES = 32 << 20, 90, 10  # half of the default limit; the rest is for pages
 _COUNTERS = ("changes(0)", "total_changes(0)", "last_insert_rowid(0)")
 _HALT_ROLLBACK = 1
-_CANDIDATES = _encode.statement("""SELECT type, tbl_name, sql FROM (SELECT * FROM sqlite_master UNION ALL SELECT * FROM sqlite_temp_master)
+_CANDIDATES = _encode.statement(_encode.UNCOUNTED + """SELECT type, tbl_name, sql
+    FROM (SELECT * FROM sqlite_master UNION ALL SELECT * FROM sqlite_temp_master)
     WHERE type = 'trigger' OR instr(lower(sql), 'changes') OR instr(lower(sql), 'replace')""")
 
 
@@ -78,7 +79,7 @@ async def _may_observe_groups(remote: Remote, statement: Statement) -> bool:
     try:
         if await _may_call_changes(remote, statement):  # EXPLAIN INSERT itself would reset it
             return True
-        reply = await remote.run(_encode.statement("EXPLAIN " + _with_rows(statement, 2), nulls), commits=False)
+        reply = await remote.run(_encode.statement(_encode.UNCOUNTED + "EXPLAIN " + _with_rows(statement, 2), nulls), commits=False)
     except errors.AccessDenied:
         return True
     program = [(opcode, p1, p2, p4) for _, opcode, p1, p2, _, p4, *_ in _rows(reply)]
@@ -99,7 +100,7 @@ async def group_size(remote: Remote, statement: Statement, rows: list[bytes]) ->
 async def schema_guard(remote: Remote) -> bytes:
     """The field that makes a request fail if the schema has changed since now. Empty if the user may not read it."""
     try:
-        reply = await remote.run(_encode.statement("PRAGMA schema_version"), commits=False)
+        reply = await remote.run(_encode.statement(_encode.UNCOUNTED + "PRAGMA schema_version"), commits=False)
     except errors.AccessDenied:
         return b""
     return pb.RunRequest(schema_version=reply.results[-1].packed_rows.integers[0] % 2**32 + 1).SerializeToString()

@@ -17,6 +17,8 @@ RETRY = pb.RunRequest(retry=True).SerializeToString()
 ABORT = pb.RunRequest(abort=True).SerializeToString()
 DETACH = pb.RunRequest(detach=True).SerializeToString()
 CLOSE = pb.RunRequest(close=True).SerializeToString()
+#: A prefix that keeps the driver's own SQL out of the statement statistics.
+UNCOUNTED = "/* nostats */ "
 
 _BYTES = [bytes([n]) for n in range(256)]
 _TWO_BYTES, _THREE_BYTES = struct.Struct("2B").pack, struct.Struct("3B").pack

@@ -17,7 +17,7 @@ _MAX_RUNS, _MAX_ARGUMENTS, _MAX_NAME_BYTES = 1000, 1000, 255
 _NUMBERED = "rqlite_numbered_calls"
 _FAILED, _TOO_BIG = "user-defined function raised exception", "string or blob too big"
 _SQLITE_TOOBIG = 18
-_LIST_FUNCTIONS = _encode.statement("SELECT DISTINCT lower(name) FROM pragma_function_list")
+_LIST_FUNCTIONS = _encode.statement(_encode.UNCOUNTED + "SELECT DISTINCT lower(name) FROM pragma_function_list")
 
 _built_in: dict[tuple[str, ...], set[str]] = {}  # by the hosts of a cluster
 
@@ -115,6 +115,11 @@ class Functions:
                 if str(error) == _TOO_BIG:
                     raise errors.sqlite_error(_SQLITE_TOOBIG, _TOO_BIG) from None
                 raise
-            table.calls.extend([self._resolve(miss, numbered) for miss in misses])
+            for miss in misses:
+                table.calls.append(self._resolve(miss, numbered))
+                if self._remote.interrupted:
+                    if statement.verb in _sql.DML:
+                        await self._remote.rollback()
+                    self._remote.check_interrupt()
         raise sqlite3.OperationalError(
             f"the statement still needs new function results after {_MAX_RUNS} runs; nothing was applied; split it into smaller ones")

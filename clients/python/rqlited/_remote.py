@@ -178,6 +178,11 @@ class Remote:
         if serial and self._pid == os.getpid():
             await self.transport.cancel(self._id, serial, blocking)
 
+    def check_interrupt(self) -> None:
+        """Raise for an interrupt() that came between two calls of the current operation."""
+        if self.interrupted:
+            raise errors.sqlite_error(errors.SQLITE_INTERRUPT, "statement cancelled")
+
     def _after_failure(self, error: BaseException, connections: list[pb.Connection]) -> None:
         if connections:
             self._adopt(connections[-1])

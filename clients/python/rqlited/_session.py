@@ -5,13 +5,13 @@ from __future__ import annotations
 import sqlite3
 from contextlib import suppress
 
-from . import _bulk, _encode, _remote, _sql, _trace, _values, errors
+from . import _bulk, _encode, _remote, _sql, _trace, _values
 from ._functions import Functions
 from ._options import LEGACY_TRANSACTION_CONTROL
 from ._reply import Reply
 
 _SAVEPOINT, _UNDO, _RELEASE = (_encode.statement(verb + " rqlited_executemany") for verb in ("SAVEPOINT", "ROLLBACK TO", "RELEASE"))
-_USE_TEMP = _encode.statement("SELECT count(*) FROM sqlite_temp_master")
+_USE_TEMP = _encode.statement(_encode.UNCOUNTED + "SELECT count(*) FROM sqlite_temp_master")
 _SQLITE_SCHEMA = 17
 
 
@@ -73,8 +73,7 @@ class Session:
             request = _values.bind(statement, ())
         if remote.is_behind():
             await remote.catch_up()
-        if remote.interrupted:
-            raise errors.sqlite_error(errors.SQLITE_INTERRUPT, "statement cancelled")
+        remote.check_interrupt()
         if not verb or (statement.plain_control and await self._control(verb, statement.sql)):
             return Reply(remote.transport)
         # A transaction would ignore foreign_keys=OFF, and a table rebuild would then cascade.
@@ -232,6 +231,7 @@ class Session:
                 request = _values.bind(statement, [None] * statement.parameter_count)
                 await (await self.execute(statement, request, may_begin=False)).discard()
         elif not _sql.is_empty(script):
+            self.remote.check_interrupt()
             self._provisional = self.remote.without_lease = False
             await self.remote.run(_encode.statement(script), commits=True)
 
