@@ -109,3 +109,28 @@ def test_cancelled_work_is_not_replayed(app, node):
     wait_until(lambda: node.get("/status").json["store"]["transactions"]["open"] == 0, "the rollback")
     assert db("COMMIT").startswith("SQLITE_INTERRUPT: transaction cancelled")
     assert db("BEGIN", "SELECT count(*) FROM t") == [(2,)]
+
+
+@pytest.mark.parametrize("reads", [1, 70])
+def test_cancelled_transaction_that_only_read_is_not_replayed(app, node, reads):
+    db = app.connect()
+    db(*TABLE, "BEGIN", *["SELECT * FROM t"] * reads)
+    cancel(node, wait_listed(node, "SELECT", "idle"))
+    wait_until(lambda: node.get("/status").json["store"]["transactions"]["open"] == 0, "the rollback")
+    assert "SQLITE_INTERRUPT: transaction cancelled" in db("DELETE FROM t")
+    assert db("BEGIN", "SELECT count(*) FROM t") == [(2,)]
+
+
+@pytest.mark.parametrize("sql, rows", [("SELECT f(v) FROM t", 3), ("UPDATE t SET v = f(v)", 2)])
+@pytest.mark.parametrize("deterministic", [False, True])
+def test_interrupt_during_an_application_function_stops_the_statement(app, sql, rows, deterministic):
+    db = app.connect()
+    db.evaluate(f"db.create_function('f', 1, lambda _: db.interrupt(), {deterministic=})")
+    assert db(*TABLE, "BEGIN", "INSERT INTO t(v) VALUES(3)", sql) == "SQLITE_INTERRUPT: interrupted"
+    assert db("SELECT count(v) FROM t") == [(rows,)]
+
+
+def test_schema_queries_stay_out_of_the_statistics(app, node):
+    app.connect()("CREATE TABLE t(a)", "SELECT a FROM t")
+    assert {s["sql"] for s in node.get("/db/statements").json["statements"]} - {"BEGIN", "COMMIT", "ROLLBACK"} == {
+        "CREATE TABLE t(a)", "SELECT a FROM t"}

@@ -8,6 +8,9 @@
 
 #define CHANNEL_METHOD(name) "/rqlite.v1.Database/" name
 
+/* A prefix that keeps our own SQL out of the statement statistics. */
+#define UNCOUNTED "/* nostats */ "
+
 enum grpc_status {
     GRPC_NO_STATUS = -1,
     GRPC_OK = 0,

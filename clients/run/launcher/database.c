@@ -38,8 +38,8 @@ static enum err database_probe(bool *has_schema, struct why *why)
                         .on_response = database_on_schema};
     struct nodes_retry retry = {0};
 
-    statement.sql =
-        (char *)"SELECT 1 FROM sqlite_master WHERE name NOT GLOB 'sqlite_*' LIMIT 1";
+    statement.sql = (char *)UNCOUNTED
+        "SELECT 1 FROM sqlite_master WHERE name NOT GLOB 'sqlite_*' LIMIT 1";
     request.statements = &list;
     request.n_statements = 1;
     request.level = PB__LEVEL__LINEARIZABLE;

@@ -122,6 +122,7 @@ static int call_table_compute(struct call_table *table)
             code = session_status(table->s, SQLITE_PROTOCOL);
         else if (!(code = call_table_bind(table, invocation)))
             call_table_evaluate(table, call);
+        if (table->s->interrupted) code = session_status(table->s, SQLITE_INTERRUPT);
         arena_reset(&scratch);
     }
     arena_fini(&scratch);
@@ -167,5 +168,7 @@ int call_table_run(struct statement *t, struct query *query)
     arena_fini(&table.arena);
     buf_fini(&table.calls);
     buf_fini(&table.functions);
-    return own ? transaction_finish(s, code != SQLITE_NOTFOUND) : code;
+    return own ? transaction_finish(s,
+                                    code != SQLITE_NOTFOUND && code != SQLITE_INTERRUPT)
+               : code;
 }

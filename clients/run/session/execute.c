@@ -284,6 +284,8 @@ int execute_statement(struct statement *t)
 
     for (int i = 0; code == SQLITE_SCHEMA && i < SCHEMA_RETRIES; i++)
         if (!(code = schema_verify(s))) code = execute_once(t);
+    /* As in SQLite, even if the write had not reached the server. */
+    if (code == SQLITE_INTERRUPT && t->plan.kind == PLAN_DML) transaction_rollback(s);
     execute_align_transactions(s);
     s->running.statement = outer;
     return code;

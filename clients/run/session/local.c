@@ -2,6 +2,7 @@
 #include "clients/run/session/local.h"
 
 #include "clients/run/common/config.h"
+#include "clients/run/common/channel.h"
 #include "clients/run/session/mirror.h"
 #include "clients/run/session/schema.h"
 #include "clients/run/session/table_copy.h"
@@ -191,7 +192,8 @@ static int local_write(struct local *l)
     if (!code || (copy.changes.bytes && s->counters.changes)) {
         struct saved_error error = session_save_error(s);
 
-        code = table_copy_send(&copy);
+        code =
+            s->interrupted ? session_status(s, SQLITE_INTERRUPT) : table_copy_send(&copy);
         if (!code && l->t->plan.inserts) code = local_send_sequence(&copy);
         l->keeps_changes = !code;
         if (code) {
@@ -211,8 +213,8 @@ static int local_run_on_copy(struct local *l)
 
     if (own && transaction_begin(s, l->writes)) return s->code;
     /* The first read checks the schema, even if no table is fetched. */
-    int code =
-        transaction_run(s, &(struct query){.sql = MIRROR_PROBE, .checks_schema = true});
+    int code = transaction_run(
+        s, &(struct query){.sql = UNCOUNTED MIRROR_PROBE, .checks_schema = true});
 
     if (!code && nested) code = transaction_command(s, "SAVEPOINT rqlite_run");
     nested &= !code;

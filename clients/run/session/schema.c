@@ -3,12 +3,13 @@
 
 #include <pthread.h>
 
+#include "clients/run/common/channel.h"
 #include "clients/run/session/mirror.h"
 #include "clients/run/session/plan.h"
 #include "core/base/map.h"
 
 /* Virtual tables come first, because they create and drop their shadow tables. */
-static const char OBJECTS[] =
+static const char OBJECTS[] = UNCOUNTED
     "SELECT type, name, sql FROM main.sqlite_master WHERE sql NOT NULL "
     "ORDER BY sql NOT GLOB 'CREATE VIRTUAL*', type <> 'table', type <> 'view', name";
 
@@ -172,7 +173,7 @@ static int schema_fetch_version(struct session *s, uint32_t *out)
 {
     struct spool rows = {0};
     int code = transaction_run(
-        s, &(struct query){.sql = "PRAGMA main.schema_version", .rows = &rows});
+        s, &(struct query){.sql = UNCOUNTED "PRAGMA main.schema_version", .rows = &rows});
 
     *out = (uint32_t)spool_take_integer(&rows);
     return code;

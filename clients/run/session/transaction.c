@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/session/transaction.h"
 
+#include "clients/run/common/channel.h"
 #include "clients/run/session/session.h"
 #include "core/base/pb.h"
 
@@ -133,18 +134,23 @@ static bool transaction_upgrade(struct session *s, struct query *next)
 {
     struct transaction *tx = &s->transaction;
     Pb__Statement rollback = PB__STATEMENT__INIT, begin = PB__STATEMENT__INIT;
-    Pb__Statement *statements[BATCH_MAX] = {&rollback, &begin};
+    Pb__Statement probe = PB__STATEMENT__INIT;
+    Pb__Statement *statements[BATCH_MAX] = {&probe, &rollback, &begin};
     uint64_t expected[BATCH_MAX] = {0}, digests[BATCH_MAX] = {0};
     Pb__RunRequest batch = PB__RUN_REQUEST__INIT;
     struct query q = {.digests = digests, .n_digests = BATCH_MAX};
     struct arena arena = {0};
 
+    /* ROLLBACK alone would hide that the transaction was cancelled. */
+    probe.sql = (char *)UNCOUNTED "SELECT 1 WHERE 0";
     rollback.sql = (char *)"ROLLBACK";
     begin.sql = (char *)"BEGIN IMMEDIATE";
     batch.statements = statements;
-    batch.n_statements = 2;
-    tx->has_lease = transaction_add_reads(tx, &arena, &batch, expected) &&
-                    !remote_send(s, &q, batch) && s->remote.in_transaction &&
+    batch.n_statements = 3;
+    bool fits = transaction_add_reads(tx, &arena, &batch, expected);
+
+    if (!fits) batch.n_statements = 1;
+    tx->has_lease = !remote_send(s, &q, batch) && fits && s->remote.in_transaction &&
                     !memcmp(digests, expected, sizeof digests);
     tx->needs_replay = !tx->has_lease;
     next->locked = q.locked;
