@@ -1244,6 +1244,7 @@ static json_t *session_probe_rows(struct session *s, const char *sql)
 
     buf_init(&path, 0);
     buf_append_str(&path, "db/query?q=");
+    if (session_has_connection(s)) client_append_escaped(&path, "/* nostats */ ");
     client_append_escaped(&path, sql);
     buf_append_u8(&path, 0);
     const struct client_request request = {.method = "GET",

@@ -115,3 +115,8 @@ def test_failure_class_decides_whether_a_commit_is_in_doubt(node, server, fake):
         other = fake({("POST", "/db/request?transaction"): (200, json.dumps({"error": text}), {"Rqlite-Error": failure})})
         output = commands(other, "BEGIN;", "DELETE FROM t;", "COMMIT;")
         assert text in output and ("nothing of the transaction was done" in output) == (failure == "ROLLED_BACK")
+
+
+def test_schema_probes_stay_out_of_the_statistics(node, server):
+    subprocess.run([RQLITE, "-p", str(node.http), "INSERT INTO t VALUES (1)", "BEGIN", "DELETE FROM t", "COMMIT"], check=True, timeout=PATIENCE)
+    assert "sqlite_schema" not in node.get("/db/statements").text
