@@ -417,7 +417,7 @@ async function setBack(were, done, left, unsure, run) {
 /* What to say of an error, and of a write that may have been carried out all the same. */
 function outcomeOf(e, reads, what) {
   if (e.name === 'AbortError') return reads ? 'Cancelled.'
-    : 'Cancelled, but ' + what + ' may be carried out all the same. If it still runs, the next write waits for it.';
+    : 'Cancelled, but ' + what + ' may be carried out all the same if it finishes before the cancel arrives. Check the data.';
   return (e instanceof Unanswered && !reads ? new Unanswered(what + ' was carried out') : e).message;
 }
 

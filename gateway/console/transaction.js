@@ -33,8 +33,13 @@ const Connection = {
 
   async post(endpoint, params, statements, signal) {
     const key = {'Idempotency-Key': this.id, 'Idempotency-Serial': String(++this.serial)};
+    // Aborting only disconnects, which does not stop a write.
+    const tag = 'tag=' + this.id + '-' + this.serial;
+    const cancel = () => ask('db/activity?' + tag, {method: 'DELETE', keepalive: true})
+      .catch(e => alertText('The cancel failed, so the statement may still be running. ' + e.message));
+    if (endpoint !== 'query') signal?.addEventListener('abort', cancel);
     try {
-      const a = await postStatements(endpoint, [this.query(), ...params], statements, signal, endpoint === 'query' ? {} : key);
+      const a = await postStatements(endpoint, [this.query(), tag, ...params], statements, signal, endpoint === 'query' ? {} : key);
       this.update(a.connection);
       return a;
     } catch (e) {
@@ -42,6 +47,8 @@ const Connection = {
       const {error, connection} = JSON.parse(e.body);
       this.update(connection);
       throw Object.assign(new Refused(error, e.status), {failure: connection?.failure});
+    } finally {
+      signal?.removeEventListener('abort', cancel);
     }
   },
 

@@ -2,6 +2,7 @@
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from activity import ENDLESS_WRITE, listed, wait_listed
 from conftest import wait_until
 from test_console import browser, one_browser, start_with_user  # noqa: F401
 
@@ -72,3 +73,16 @@ def test_missing_permission_is_explained(node, browser, directory):
                        ("running-scope", "your own"), ("running-note", "Nothing is running.")]:
         wait_text(browser, name, text)
     assert not browser.id("top-reset").is_displayed()
+
+
+def test_cancel_in_the_query_tab_stops_a_write(cluster, browser):
+    cluster.start(2).leader().execute("CREATE TABLE t(a)")
+    node = cluster.follower()
+    browser.driver.get(f"http://127.0.0.1:{node.http}/console/")
+    wait_until(lambda: browser.id("raft-state").text == "Follower", "the page")
+    browser.driver.execute_script("$('limit').selectedOptions[0].value = '1h'; $('sql').value = arguments[0]", ENDLESS_WRITE)
+    browser.id("run").click()
+    wait_listed(node)
+    browser.id("cancel").click()
+    wait_until(lambda: not listed(node), "the write to stop")
+    assert node.query("SELECT a FROM t") == []
