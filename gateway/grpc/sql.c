@@ -63,7 +63,7 @@ static enum err grpc_sql_set_key(struct http_exchange *x, struct sql_request *s,
         return why_set(why, ERR_INVALID,
                        "idempotency_key must be 1 to 255 printable ASCII characters");
     auth_credentials(x, &user, &password);
-    s->base.once = true;
+    s->base.once = s->base.must_log = true;
     return build_idempotent(&s->message, &x->arena, user, key) ? ERR_OK : ERR_NOMEM;
 }
 

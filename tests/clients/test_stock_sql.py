@@ -185,3 +185,11 @@ def test_call_is_listed_and_cancelled_by_id_or_tag(client):
     for fields, code in ({"id": "0" * 16}, "NOT_FOUND"), ({}, "INVALID_ARGUMENT"), ({"id": "a", "tag": "b"}, "INVALID_ARGUMENT"):
         with pytest.raises(grpc.RpcError, match=code):
             client.db.Cancel(pb.CancelRequest(**fields))
+
+
+def test_cancelled_retry_of_an_applied_write_reports_success(client):
+    def send(key):
+        return client.execute(f"CREATE TABLE {key}(a)", idempotency_key=key, tag="mine").codes
+    assert send("first") == [0]
+    client.db.Cancel(pb.CancelRequest(tag="mine"))
+    assert (send("first"), send("second")) == ([0], [INTERRUPT])
