@@ -135,7 +135,7 @@ void dbfile_drop_old_wal(const char *path);
 /* Rename the file at path, with what SQLite has beside it, to a name that goes into out.  If
  * there are several such files, it replaces the last.  Before db_open(), which would remove
  * it. */
-enum { DB_ASIDE_MAX = 4096 + 16 };
+enum { DB_ASIDE_MAX = 4096 + 32 };
 MUST_USE enum err dbfile_put_aside(const char *path, char out[DB_ASIDE_MAX],
                                    struct why *why);
 
