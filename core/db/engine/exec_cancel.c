@@ -18,10 +18,13 @@ bool exec_gate_enter(struct run *r, const struct db_prep *p)
     struct db *d = r->d;
 
     if (p->flags & UNGATED) return true;
+    /* A STOP must not move to the next statement if that may be another client's. */
+    bool queued = r->req->n > 0 && r->req->stmts[0].first;
+
     return gate_enter(
         &d->gate, &d->steps,
         (struct gate_statement){.unmetered = r->req->script ? PARSE_STEPS : 0,
-                                .shared = d->batch,
+                                .shared = d->batch && !queued,
                                 .inexact = r->tries});
 }
 

@@ -127,15 +127,16 @@ def test_the_rest_of_a_cancelled_queued_request_does_not_run(node, first):
     assert "rest" not in values(node)
 
 
-def test_cancelling_a_waiting_batch_stops_only_its_long_statement(node):
+@pytest.mark.parametrize("before, length", [(1, -1), (100000, 400000)])
+def test_cancelling_a_waiting_batch_stops_only_its_long_statement(node, before, length):
     node.start("-write-queue-timeout", "1m", "-write-queue-batch-size", "3").execute(TABLE)
     background(node.post, "/db/execute", [insert("blocker", -1)])
     wait_until(lambda: wait_listed(node, "blocker")["elapsed"] > 1.5, "the leader to stop proposing")
-    for sql in insert("before"), ENDLESS, insert("after"):
+    for sql in insert("before", before), insert("target", length), insert("after"):
         node.post("/db/execute?queue", [sql])
-    assert node.ask("DELETE", "/db/activity/" + wait_listed(node, "endless", "waiting")["id"]).status == 202
+    assert node.ask("DELETE", "/db/activity/" + wait_listed(node, "target", "waiting")["id"]).status == 202
     cancel(node, "blocker")
-    node.wait_rows("SELECT v FROM t", [["before"], ["after"]])
+    node.wait_rows("SELECT DISTINCT v FROM t", [["before"], ["after"]])
 
 
 @pytest.mark.parametrize("path", ["/db/execute?tag=a", "/db/request?tag=a"])
