@@ -65,7 +65,10 @@ void __wrap_verdict_table_init(struct verdict_table *t, uint64_t base)
     struct sim *w = host_world();
 
     __real_verdict_table_init(t, base);
-    if (!cancels_run(w)) return;
+    if (!cancels_run(w)) {
+        t->meter = 0; /* without coroutines, no statement may be held */
+        return;
+    }
     bool other_meter = w->seed % 40 == 13 && sim_chance(w, 400);
 
     t->meter += other_meter;

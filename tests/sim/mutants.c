@@ -8,7 +8,7 @@
 
 static const struct mutant mutants[] = {
     {"vote-unsaved", RAFT_MUT_VOTE_UNSAVED, NODE_MUT_NONE, 5233, true},
-    {"commit-old-term", RAFT_MUT_COMMIT_OLD_TERM, NODE_MUT_NONE, 308, true},
+    {"commit-old-term", RAFT_MUT_COMMIT_OLD_TERM, NODE_MUT_NONE, 309, true},
     {"no-pre-vote", RAFT_MUT_NO_PRE_VOTE, NODE_MUT_NONE, 1, true},
     {"read-unconfirmed", RAFT_MUT_READ_UNCONFIRMED, NODE_MUT_NONE, 7, true},
     {"ack-before-sync", RAFT_MUT_ACK_BEFORE_SYNC, NODE_MUT_NONE, 326, true},
@@ -22,11 +22,11 @@ static const struct mutant mutants[] = {
     {"changes-forgotten", RAFT_MUT_NONE, NODE_MUT_CHANGES_FORGOTTEN, 4522, true},
     {"not-restored", RAFT_MUT_NONE, NODE_MUT_NOT_RESTORED, 9, true},
     {"read-before-applied", RAFT_MUT_NONE, NODE_MUT_READ_BEFORE_APPLIED, 31, true},
-    {"lost-is-refused", RAFT_MUT_NONE, NODE_MUT_LOST_IS_REFUSED, 6, true},
+    {"lost-is-refused", RAFT_MUT_NONE, NODE_MUT_LOST_IS_REFUSED, 7, true},
     {"own-clock", RAFT_MUT_NONE, NODE_MUT_OWN_CLOCK, 51, true},
     {"leader-is-right", RAFT_MUT_NONE, NODE_MUT_LEADER_IS_RIGHT, 144, true},
-    {"last-decides", RAFT_MUT_NONE, NODE_MUT_LAST_DECIDES, 283, false},
-    {"full-is-done", RAFT_MUT_NONE, NODE_MUT_FULL_IS_DONE, 717, false},
+    {"last-decides", RAFT_MUT_NONE, NODE_MUT_LAST_DECIDES, 284, false},
+    {"full-is-done", RAFT_MUT_NONE, NODE_MUT_FULL_IS_DONE, 745, false},
     {"dropped-too-far", RAFT_MUT_NONE, NODE_MUT_DROPPED_TOO_FAR, 118, false},
     {"keys-forgotten", RAFT_MUT_NONE, NODE_MUT_KEYS_FORGOTTEN, 30, false},
     {"time-forgotten", RAFT_MUT_NONE, NODE_MUT_TIME_FORGOTTEN, 70, false},
@@ -34,12 +34,12 @@ static const struct mutant mutants[] = {
     {"any-cluster", RAFT_MUT_NONE, NODE_MUT_ANY_CLUSTER, 6, false},
     {"lease-too-early", RAFT_MUT_NONE, NODE_MUT_LEASE_TOO_EARLY, 22, false},
     {"digest-ignored", RAFT_MUT_NONE, NODE_MUT_DIGEST_IGNORED, 9, false},
-    {"failed-passed-over", RAFT_MUT_NONE, NODE_MUT_FAILED_PASSED_OVER, 174, false},
+    {"failed-passed-over", RAFT_MUT_NONE, NODE_MUT_FAILED_PASSED_OVER, 362, false},
     {"ids-not-checked", RAFT_MUT_NONE, NODE_MUT_IDS_NOT_CHECKED, 9, false},
     {"lost-not-stored", RAFT_MUT_NONE, NODE_MUT_LOST_NOT_STORED, 34, false},
     {"verdict-not-awaited", RAFT_MUT_NONE, NODE_MUT_VERDICT_NOT_AWAITED, 3, false},
-    {"late-stop-wins", RAFT_MUT_NONE, NODE_MUT_LATE_STOP_WINS, 3, false},
-    {"meter-ignored", RAFT_MUT_NONE, NODE_MUT_METER_IGNORED, 333, false},
+    {"late-stop-wins", RAFT_MUT_NONE, NODE_MUT_LATE_STOP_WINS, 13, false},
+    {"meter-ignored", RAFT_MUT_NONE, NODE_MUT_METER_IGNORED, 173, false},
 };
 
 const struct mutant *mutant_at(size_t i)

@@ -274,7 +274,7 @@ enum err router_new(struct router **out)
     pthread_mutex_init(&router->late_lock, NULL);
     pthread_mutex_init(&router->hint.lock, NULL);
     router->session = rand_entropy() | 1;
-    registry_init(&router->registry, rand_entropy());
+    registry_init(&router->registry, router->session);
     return ERR_OK;
 }
 

@@ -433,7 +433,8 @@ static void node_on_time(void *node)
 
     n->timer_ms = UINT64_MAX;
     if (now >= member_deadline_ms(n->member)) member_tick(n->member, now);
-    member_flush(n->member, now); /* expires reads that wait behind a long write */
+    /* Expire the reads that wait behind a long write. */
+    if (applier_at(n->applier)) member_flush(n->member, now);
     node_after_turn(n);
 }
 
