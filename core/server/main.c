@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "core/base/logger.h"
+#include "core/net/tls/tls.h"
 #include "core/server/options.h"
 #include "core/server/restore.h"
 #include "core/server/server.h"
@@ -49,6 +50,7 @@ int main(int argc, char **argv)
     bool ended;
     enum err e;
 
+    tls_skip_exit_cleanup();
     if (argc > 1 && strcmp(args[1], "restore") == 0)
         return restore_command(argc - 1, args + 1);
     options_end_init(&end);

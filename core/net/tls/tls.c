@@ -355,3 +355,8 @@ void tls_report(struct tls *t, const struct tls_session *s, const struct why *wh
         logger_warn(t->logger, t->component, "TLS handshake error from %s: %s",
                     s ? session_remote(s) : "a client", why->text);
 }
+
+void tls_skip_exit_cleanup(void)
+{
+    (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
+}

@@ -105,4 +105,8 @@ static inline bool tls_begins(uint8_t first)
     return first == 0x16; /* a record of the handshake; RFC 8446, 5.1 */
 }
 
+/* Call before any other use of OpenSSL. Its cleanup at exit() would race with detached threads,
+ * which free their OpenSSL state after they have reported their end. */
+void tls_skip_exit_cleanup(void);
+
 #endif
