@@ -169,15 +169,21 @@ static const char *pattern_skip_rows(const char *at, const char *end)
     return at;
 }
 
-__attribute__((always_inline)) inline const char *
-pattern_skip(enum pattern_hole hole, const char *at, const char *end,
-             const struct pattern_names *names)
+__attribute__((always_inline)) static inline const char *
+pattern_skip_hole(enum pattern_hole hole, const char *at, const char *end,
+                  const struct pattern_names *names)
 {
     if (hole == HOLE_ELEMENT) return pattern_skip_element(at, end, names);
     if (hole == HOLE_VALUE) return pattern_skip_value(at, end, names);
     if (hole == HOLE_ROWS) return pattern_skip_rows(at, end);
     if (hole == HOLE_LIST) return pattern_skip_list(at, end, names);
     return pattern_skip_comments(at, end);
+}
+
+const char *pattern_skip(enum pattern_hole hole, const char *at, const char *end,
+                         const struct pattern_names *names)
+{
+    return pattern_skip_hole(hole, at, end, names);
 }
 
 void pattern_append(struct pattern *pattern, const char *text, size_t len,
@@ -214,7 +220,7 @@ bool pattern_matches(const uint8_t *bytes, const char *sql, const char *end,
         bytes += len;
         sql += len;
         if (*bytes == HOLE_END) return sql == end;
-        sql = pattern_skip(*bytes++, sql, end, names);
+        sql = pattern_skip_hole(*bytes++, sql, end, names);
     }
     return false;
 }
