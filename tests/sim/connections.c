@@ -38,7 +38,7 @@ struct sim_connection {
     int tries;
     bool doubts;                 /* an attempt may have been executed */
     struct operation *operation; /* NULL while it sets up */
-    char id[8], sql[200];
+    char id[12], sql[200];
 };
 
 struct sim_connections {

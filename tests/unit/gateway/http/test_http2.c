@@ -736,7 +736,7 @@ static void t3_streams_that_do_not_end_are_counted_as_their_connections(void **s
     client_rest(c);
     before = rig_conn(r)->memory.held;
     for (int i = 1; i <= 50; i++) {
-        char path[16];
+        char path[32];
 
         snprintf(path, sizeof path, "/later/%d", i);
         get(c, path);
