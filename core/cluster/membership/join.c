@@ -178,17 +178,26 @@ enum err join_round(const struct join_options *o, char via[ADDRESS_URL_MAX],
     return why_set(why, told.code, "%s", told.text);
 }
 
-/* As join_pause(), but a first leader ends it: the next attempt may succeed then. */
-static bool join_pause_until_led(const struct join_options *o, bool was_led)
+/* Waits for one interval. A member that has a leader keeps trying meanwhile, because its
+ * attempt may only have met an election. ERR_TIMEOUT: the next attempt is due. */
+static enum err join_between_attempts(const struct join_options *o, bool was_led,
+                                      char via[ADDRESS_URL_MAX])
 {
-    enum { LOOK_MS = 50 };
-    const uint64_t end = clock_real_ms() + o->interval_ns / 1000000;
+    enum { LOOK_MS = 50, RETRY_MS = 1000 };
+    uint64_t now = clock_real_ms(), retry = was_led ? now + RETRY_MS : now;
+    const uint64_t end = now + o->interval_ns / 1000000;
 
-    for (uint64_t now = clock_real_ms();; now = clock_real_ms()) {
-        if (now >= end || (!was_led && node_has_leader(o->asker.node))) return true;
-        if (!join_pause(&o->asker, end - now < LOOK_MS ? end - now : LOOK_MS))
-            return false;
+    for (; now < end; now = clock_real_ms()) {
+        if (now >= retry && node_has_leader(o->asker.node)) {
+            enum err e = join_round(o, via, NULL);
+
+            if (!e || e == ERR_CANCELLED) return e;
+            retry = clock_real_ms() + RETRY_MS;
+        } else if (!join_pause(&o->asker, end - now < LOOK_MS ? end - now : LOOK_MS)) {
+            return ERR_CANCELLED;
+        }
     }
+    return ERR_TIMEOUT;
 }
 
 enum err join_cluster(const struct join_options *o, struct why *why)
@@ -205,18 +214,19 @@ enum err join_cluster(const struct join_options *o, struct why *why)
 
         told = (struct why){0};
         e = join_round(&now, via, &told);
-
+        if (e && e != ERR_CANCELLED) {
+            node_waits_for(o->asker.node, told.text);
+            if (i == o->attempts) break;
+            join_say(o, LOGGER_INFO, "cluster-join",
+                     "failed to join cluster at %s, sleeping %s before retry", list,
+                     pause);
+            e = join_between_attempts(&now, was_led, via);
+        }
         if (!e) {
             logger_info(o->logger, "rqlited", "successfully joined cluster at %s", via);
             return ERR_OK;
         }
-        if (e == ERR_CANCELLED) return why_set(why, e, "%s", told.text);
-        node_waits_for(o->asker.node, told.text);
-        if (i == o->attempts) break;
-        join_say(o, LOGGER_INFO, "cluster-join",
-                 "failed to join cluster at %s, sleeping %s before retry", list, pause);
-        if (!join_pause_until_led(o, was_led))
-            return why_set(why, ERR_CANCELLED, "join operation canceled");
+        if (e == ERR_CANCELLED) return why_set(why, e, "join operation canceled");
     }
     logger_info(o->logger, "cluster-join",
                 "failed to join cluster at %s, after %u attempt(s)", list, o->attempts);
