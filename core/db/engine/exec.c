@@ -18,17 +18,24 @@
 
 #include "core/db/engine/shadow.h"
 
+static void exec_begin_queued(struct run *r)
+{
+    if (r->d->ctx.rules >= DB_RULES_QUEUED_COUNT_ALONE) exec_count_anew(r->d);
+    r->d->fn.shared_changes = NULL;
+    if (r->defers && sqlite3_get_autocommit(r->c->sqlite)) exec_end_deferring(r);
+    gate_begin_request(&r->d->gate, &r->d->steps);
+}
+
 static void exec_run_strings(struct run *r)
 {
     const struct db_told *told = r->req->told;
 
+    /* After a timeout, a batch can begin in the middle of a request. */
+    for (size_t i = 0; i < r->req->n && !r->queued; i++)
+        r->queued = r->req->stmts[i].first;
     if (told && !exec_run_told(r, told)) return;
     for (size_t i = told ? told->n : 0; i < r->req->n && !exec_over(r); i++) {
-        if (r->req->stmts[i].first && r->d->ctx.rules >= DB_RULES_QUEUED_COUNT_ALONE)
-            exec_count_anew(r->d);
-        if (r->req->stmts[i].first) r->d->fn.shared_changes = NULL;
-        if (r->req->stmts[i].first && r->defers && sqlite3_get_autocommit(r->c->sqlite))
-            exec_end_deferring(r);
+        if (r->req->stmts[i].first) exec_begin_queued(r);
         (r->req->script ? exec_run_script : exec_run_string)(r, exec_turn_to(r, i));
         r->stopped |= r->failed && (r->in_request_tx || (r->c->overlay & CONN_STATEFUL));
         if (r->stopped) return;

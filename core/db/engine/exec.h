@@ -88,6 +88,7 @@ struct run {
     bool stateful; /* the client's counters are installed (CONN_HAS_COUNTERS) */
     struct db_counted shared; /* then, those that other entries continue from */
     bool temp_misfits;        /* see temp_image_misfits() */
+    bool queued;              /* the entry holds requests from the write queue */
     bool cancel_unreported;   /* the next error is that of the cancelled statement */
     enum err fatal;           /* this node cannot go on */
     struct why *why;

@@ -10,21 +10,18 @@
 bool exec_gate_enter(struct run *r, const struct db_prep *p)
 {
     /* A rollback cannot undo these, or their steps differ between nodes. */
-    enum {
-        UNGATED = PREP_PRAGMA | PREP_VACUUM | PREP_OPTIMIZE | PREP_CONTROL | PREP_LOCAL
-    };
+    enum { UNGATED = PREP_PRAGMA | PREP_VACUUM | PREP_OPTIMIZE | PREP_CONTROL };
     /* A script is not charged for parsing, which dominates its short statements. */
     enum { PARSE_STEPS = 200 };
     struct db *d = r->d;
 
     if (p->flags & UNGATED) return true;
     /* A STOP must not move to the next statement if that may be another client's. */
-    bool queued = r->req->n > 0 && r->req->stmts[0].first;
-
     return gate_enter(
         &d->gate, &d->steps,
         (struct gate_statement){.unmetered = r->req->script ? PARSE_STEPS : 0,
-                                .shared = d->batch && !queued,
+                                .shared = d->batch && !r->queued,
+                                .local = p->flags & PREP_LOCAL,
                                 .inexact = r->tries});
 }
 

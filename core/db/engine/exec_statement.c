@@ -350,6 +350,10 @@ static void exec_run_local_read(struct run *r, struct db_prep *p)
     int rc = exec_run_steps(r, p, true, true);
     r->c->runs_local = false;
     if (r->lost) return;
+    if (exec_is_cancelled(r)) { /* by a verdict, and so on every node */
+        exec_tell_sqlite_failed(r, p, rc, true);
+        return;
+    }
     if (rc == SQLITE_OK) {
         exec_tell_rows_end(r);
     } else {

@@ -18,6 +18,11 @@ void gate_begin_entry(struct gate *g, const struct db_context *ctx)
                        .due = t ? t->gate_steps : UINT64_MAX};
 }
 
+void gate_begin_request(struct gate *g, const struct db_steps *s)
+{
+    if (g->table) g->due = s->used + g->table->gate_steps;
+}
+
 bool gate_is_far(const struct gate *g, uint64_t inexact_steps)
 {
     return !g->table || inexact_steps < g->table->gate_steps / 2;
@@ -64,6 +69,7 @@ bool gate_enter(struct gate *g, struct db_steps *s, struct gate_statement statem
 
     if (g->held) g->due = s->used + g->table->gate_steps;
     g->due -= MIN(g->due, statement.unmetered);
+    if (statement.local) g->due = 0;
     g->held = false;
     g->inexact = statement.inexact;
     g->slow_undo = statement.shared && s->used >= g->table->gate_steps / 4;

@@ -26,6 +26,7 @@ struct gate_statement {
     uint64_t unmetered; /* its work that the step count omits */
     bool shared;        /* it runs in a batch of entries */
     bool inexact;       /* other nodes may count up to twice as many steps */
+    bool local;         /* its steps differ between nodes, so it is held from the start */
 };
 
 struct gate {
@@ -38,6 +39,8 @@ struct gate {
 };
 
 void gate_begin_entry(struct gate *g, const struct db_context *ctx);
+/* The next statement begins another client's request, which is counted by itself. */
+void gate_begin_request(struct gate *g, const struct db_steps *s);
 /* After steps_run(). False: the statement must not start, for the reason in g->outcome. */
 bool gate_enter(struct gate *g, struct db_steps *s, struct gate_statement statement);
 /* The statement has reached s->stop. True: interrupt it. */

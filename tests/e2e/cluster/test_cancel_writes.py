@@ -69,6 +69,17 @@ def test_only_statements_before_the_cancelled_one_stay(node):
         node.execute("DELETE FROM t")
 
 
+def test_a_read_of_node_local_state_among_writes_is_cancelled_on_every_node(cluster):
+    leader = cluster.start(2, *CALM).leader()
+    leader.write(TABLE)
+    read = series(-1) + "SELECT 'endless', count(*) FROM pragma_page_count CROSS JOIN n"
+    response = background(leader.post, "/db/request", [insert("before"), "SELECT sqlite_version()", read, insert("rest")])
+    cancel(leader)
+    assert errors(response()) == [None, None, CANCELLED, CANCELLED]
+    leader.write(insert("after"))
+    assert cluster.wait_same(ROWS) == [[1, "before"], [2, "after"]]
+
+
 def test_a_request_of_many_short_statements_stops_between_two(node):
     node.start().execute(TABLE)
     response = background(node.post, "/db/execute", [insert("short", 50000)] * 5000)
@@ -127,16 +138,16 @@ def test_the_rest_of_a_cancelled_queued_request_does_not_run(node, first):
     assert "rest" not in values(node)
 
 
-@pytest.mark.parametrize("before, length", [(1, -1), (100000, 400000)])
+@pytest.mark.parametrize("before, length", [([1], -1), ([100000], 400000), ([100000] * 4, -1)])
 def test_cancelling_a_waiting_batch_stops_only_its_long_statement(node, before, length):
-    node.start("-write-queue-timeout", "1m", "-write-queue-batch-size", "3").execute(TABLE)
+    node.start("-write-queue-timeout", "1m", "-write-queue-batch-size", str(len(before) + 2)).execute(TABLE)
     background(node.post, "/db/execute", [insert("blocker", -1)])
     wait_until(lambda: wait_listed(node, "blocker")["elapsed"] > 1.5, "the leader to stop proposing")
-    for sql in insert("before", before), insert("target", length), insert("after"):
+    for sql in *(insert("before", n) for n in before), insert("target", length), insert("after"):
         node.post("/db/execute?queue", [sql])
     assert node.ask("DELETE", "/db/activity/" + wait_listed(node, "target", "waiting")["id"]).status == 202
     cancel(node, "blocker")
-    node.wait_rows("SELECT DISTINCT v FROM t", [["before"], ["after"]])
+    node.wait_rows("SELECT v FROM t", [["before"]] * sum(min(n, 3) for n in before) + [["after"]])
 
 
 @pytest.mark.parametrize("path", ["/db/execute?tag=a", "/db/request?tag=a"])

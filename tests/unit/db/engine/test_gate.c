@@ -28,6 +28,8 @@ static const char *const long_statements[] = {
     SERIES(200) "INSERT OR FAIL INTO s SELECT 1000 + i % 150, i FROM n",
     SERIES(50) "INSERT INTO ft SELECT 'some words ' || i FROM n",
     SERIES(500) "SELECT i, zeroblob(200) FROM n",
+    SERIES(500) "SELECT i FROM n, pragma_page_count",
+    "SELECT sqlite_version()",
     "CREATE TABLE copy AS " SERIES(300) "SELECT * FROM n",
     "CREATE TEMP TABLE scratch AS " SERIES(300) "SELECT * FROM n",
     "ALTER TABLE copy ADD COLUMN j DEFAULT 1 CHECK (j > 0)",
@@ -205,11 +207,46 @@ static void a_replica_that_ran_past_a_stop_abandons_the_entry(void **state)
     verdict_table_fini(&t);
 }
 
+static void allow_without_delay(void *table)
+{
+    struct held_statement h;
+
+    (void)verdict_table_look(table, &h, NULL);
+    assert_false(h.slow_undo);
+    assert_int_equal(
+        verdict_table_record(table, 0, (struct verdict){h.index, h.statement, 0}),
+        ERR_OK);
+}
+
+static void a_stop_stays_in_a_queued_request_that_was_resumed(void **state)
+{
+    static const char sql[] = SERIES(2000) "INSERT INTO t SELECT i FROM n";
+    const struct db_stmt rest = {.sql = sql, .sql_len = sizeof sql - 1};
+    struct db_stmt stmts[] = {rest, rest, rest};
+    struct fixture *f = *state;
+    struct verdict_table t;
+
+    execute(f, "CREATE TABLE t(i)", NULL);
+    verdict_table_init(&t, 0);
+    t.gate_steps = 5000;
+    t.on_hold = allow_without_delay;
+    t.arg = f->ctx.verdicts = &t;
+    stmts[2].first = true;
+    assert_int_equal(db_apply(f->db, &f->ctx,
+                              &(struct db_request){.stmts = stmts, .n = 3}, NULL, NULL),
+                     ERR_OK);
+    assert_true(f->db->batch);
+    assert_int_equal(t.decided.statement, 3);
+    verdict_table_fini(&t);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_stop_has_one_effect_whenever_it_arrives),
         cmocka_unit_test_setup_teardown(a_replica_that_ran_past_a_stop_abandons_the_entry,
+                                        fixture_setup, fixture_teardown),
+        cmocka_unit_test_setup_teardown(a_stop_stays_in_a_queued_request_that_was_resumed,
                                         fixture_setup, fixture_teardown),
         cmocka_unit_test(a_verdict_after_a_snapshot_releases_no_earlier_entry)};
 
