@@ -162,11 +162,12 @@ void exec_tell_error(struct run *r, bool read_side, const char *text)
 {
     struct row_sink *s = exec_end_result(r);
 
-    s->late = exec_out_of_steps(r) && !r->cancel_unreported;
-    r->cancel_unreported = false;
-    if (s != &db_null_sink)
+    if (s != &db_null_sink) {
+        s->late = exec_out_of_steps(r) && !r->cancel_unreported;
         sink_failed(s, r->sqlite_code, read_side || r->req->reads_only, text,
                     strlen(text));
+    }
+    r->cancel_unreported = false;
     r->sqlite_code = 0;
 }
 
