@@ -1667,7 +1667,6 @@ static void chinook_goes_round(void **state)
     struct fixture f;
     (void)state;
     snprintf(path, sizeof path, "%s/tests/data/chinook.sqlite", root ? root : ".");
-    if (access(path, R_OK) != 0) skip();
     fixture_open(&f, false, false);
     char *image = NULL;
     struct stat st;

@@ -412,7 +412,7 @@ static void before_there_is_a_leader_a_write_is_refused(void **state)
     struct request_execute c = write_call();
 
     ended = 0;
-    if (raft_role(h->raft) == RAFT_LEADER) skip();
+    assert_int_not_equal(raft_role(h->raft), RAFT_LEADER);
     member_propose(h->member, &c, COMMAND_EXECUTE, h->now);
     member_flush(h->member, h->now);
     assert_int_equal(ended, 1);
