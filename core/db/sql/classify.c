@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/db/sql/classify.h"
 
+#include <ctype.h>
 #include <sqlite3.h>
 #include <stdlib.h>
 #include <string.h>
@@ -120,6 +121,62 @@ static void classify_definition(struct sql_class *c, const char *at, const char 
     classify_name(c, &at, end);
 }
 
+static const char *classify_skip_digits(const char *at, const char *end)
+{
+    while (at < end && isdigit((unsigned char)*at)) at++;
+    return at;
+}
+
+/* The end of a decimal number, which sql_token() splits at its point and exponent sign. */
+static const char *classify_skip_number(const char *start, const char *end)
+{
+    const char *at = classify_skip_digits(start, end);
+
+    if (at < end && *at == '.') at = classify_skip_digits(at + 1, end);
+    if (at == start || end - at < 2 || (*at != 'e' && *at != 'E')) return at;
+    const char *exponent = at + 1 + (at[1] == '+' || at[1] == '-');
+    const char *after = classify_skip_digits(exponent, end);
+
+    return after > exponent ? after : at;
+}
+
+static bool classify_value(struct db_token *value, const char **at, const char *end)
+{
+    if (!sql_token(at, end, value)) return false;
+    struct db_token t = *value;
+
+    if ((*t.at == '+' || *t.at == '-') && !sql_token(at, end, &t)) return false;
+    const char *after = classify_skip_number(t.at, end);
+
+    if (after > *at) *at = after;
+    value->len = (size_t)(*at - value->at);
+    return true;
+}
+
+bool sql_pragma_is_on(const struct sql_class *c)
+{
+    const char *at = c->value.at, *end = at + c->value.len;
+    struct db_token t;
+    char digits[24];
+
+    (void)sql_take(&at, end, "+");
+    if (!sql_token(&at, end, &t)) return false;
+    at = t.at + t.quoted;
+    if (at == end || !isdigit((unsigned char)*at))
+        return sql_token_names(&t, "on") || sql_token_names(&t, "yes") ||
+               sql_token_names(&t, "true");
+    bool hex = end - at > 2 && sqlite3_strnicmp(at, "0x", 2) == 0;
+    size_t n = 0;
+
+    for (at += hex ? 2 : 0; at < end && *at == '0';) at++;
+    while (at < end && isxdigit((unsigned char)*at) && n + 1 < sizeof digits)
+        digits[n++] = *at++;
+    digits[n] = '\0';
+    long long number = strtoll(digits, NULL, hex ? 16 : 10);
+
+    return number <= INT32_MAX && (uint8_t)number != 0; /* SQLite keeps the low byte */
+}
+
 /* A PRAGMA in any other form than "name", "name = value" or "name(value)" gets no name. */
 static void classify_pragma(struct sql_class *c, const char *at, const char *end)
 {
@@ -127,13 +184,10 @@ static void classify_pragma(struct sql_class *c, const char *at, const char *end
 
     classify_name(c, &at, end);
     c->assigns = sql_take(&at, end, "=");
+    if (c->assigns && at < end && *at == '=') at++; /* "==" is the same token */
     bool parenthesis = !c->assigns && sql_take(&at, end, "(");
-    bool valid = !(c->assigns || parenthesis) || sql_token(&at, end, &c->value);
+    bool valid = !(c->assigns || parenthesis) || classify_value(&c->value, &at, end);
 
-    if (c->value.len == 1 && strchr("+-", *c->value.at)) {
-        valid = sql_token(&at, end, &t);
-        c->value.len = (size_t)(at - c->value.at);
-    }
     if (!valid || (parenthesis && !sql_take(&at, end, ")")) || sql_token(&at, end, &t))
         c->name.len = 0;
 }

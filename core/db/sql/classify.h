@@ -61,6 +61,9 @@ size_t sql_next_statement(const char **sql, const char *end);
 /* One statement, without its semicolon. */
 struct sql_class sql_classify(const char *sql, const char *end);
 
+/* The value of a PRAGMA that has one, read as SQLite reads a boolean. */
+bool sql_pragma_is_on(const struct sql_class *c);
+
 /* Whether the token, quoted or not, is this identifier. */
 bool sql_token_names(const struct db_token *t, const char *name);
 

@@ -16,25 +16,19 @@ static enum sql_verb script_verb(const char *sql, size_t len)
     return c.mode == SQL_CONCURRENT ? SQL_INVALID : c.verb;
 }
 
-/* A PRAGMA outside a transaction. Unlike sql_classify(), this accepts any value. */
+/* A PRAGMA outside a transaction. A malformed one fails, which must undo the rest. */
 static void script_see_pragma(struct script_says *says, const char *sql, const char *end,
                               bool early)
 {
-    struct db_token name, t;
+    const struct sql_class c = sql_classify(sql, end);
 
-    (void)sql_take(&sql, end, "pragma");
-    if (!sql_token(&sql, end, &name) || !sql_token(&sql, end, &t)) return;
-    if (sql_token_is(&t, ".") &&
-        !(sql_token(&sql, end, &name) && sql_token(&sql, end, &t)))
-        return;
-    if (!sql_token(&sql, end, &t)) return; /* it only asks */
-    if (sql_token_names(&name, "user_version") ||
-        sql_token_names(&name, "application_id"))
+    if (c.name.len == 0) says->transaction = false;
+    if (c.value.len == 0) return; /* it only asks */
+    if (sql_token_names(&c.name, "user_version") ||
+        sql_token_names(&c.name, "application_id"))
         says->transaction = false;
-    if (!sql_token_names(&name, "foreign_keys")) return;
-    says->no_keys = (early || says->no_keys) &&
-                    (sql_token_names(&t, "off") || sql_token_names(&t, "0") ||
-                     sql_token_names(&t, "false") || sql_token_names(&t, "no"));
+    if (sql_token_names(&c.name, "foreign_keys"))
+        says->no_keys = (early || says->no_keys) && !sql_pragma_is_on(&c);
 }
 
 struct script_says script_read_says(const char *sql, const char *end)

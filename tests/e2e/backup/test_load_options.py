@@ -1,4 +1,7 @@
 """/db/load honours transaction and db_timeout for SQL text, on the leader and through a follower."""
+import sqlite3
+from contextlib import closing
+
 import pytest
 
 INSERT = "INSERT INTO t VALUES(1);"
@@ -19,6 +22,7 @@ def test_a_failed_transaction_applies_nothing(target):
         (f"{INSERT} BEGIN {INSERT} COMMIT;", "syntax error"),
         (f"{INSERT} COMMIT; {INSERT}", "error"),
         (f"BEGIN; {INSERT} COMMIT TRANSACTION key; nonsense;", "syntax error"),
+        (f"BEGIN; {INSERT} COMMIT; PRAGMA foreign_keys ON;", "syntax error"),
         (f"{INSERT} BEGIN CONCURRENT; {INSERT} COMMIT;", "syntax error"),
         (f"{INSERT} BEGIN; ROLLBACK; -- due to errors\n{INSERT}", "damaged"),
         (f"BEGIN; {INSERT}\n/*{' ' * (1 << 20)}*/ COMMIT; nonsense;", "syntax error"),
@@ -55,6 +59,18 @@ def test_a_transaction_never_cascades_where_the_text_turns_foreign_keys_off(targ
         response = target.post("/db/load?transaction" + query, first + text)
         assert "move it to the start" in response.text if refused else "error" not in response.text, response
         assert target.query("SELECT * FROM c") == [[1]]
+
+
+def test_a_transaction_reads_the_value_of_foreign_keys_as_sqlite_does(node):
+    node.start("-fk").execute("CREATE TABLE t(a)")
+    for value in ["OFF", "[yes]", "True", "full", "''", "+0", "+ 1", "'+1'", "-1", "00", "08", "2", "256", "4294967297",
+                  "0x0", "0xA", "0.5", ".5", "1.", "1e-3", "'1x'"]:
+        for form in ("=%s", " == %s", "(%s)"):
+            pragma = f"PRAGMA foreign_keys{form % value};"
+            with closing(sqlite3.connect(":memory:")) as db:
+                (enforced,) = db.executescript(pragma).execute("PRAGMA foreign_keys").fetchone()
+            text = node.post("/db/load?transaction", INSERT + pragma + INSERT).text
+            assert "error" not in text if enforced else "move it to the start" in text, pragma
 
 
 def test_db_timeout_ends_a_load_at_every_replay(target):
