@@ -13,7 +13,8 @@ import urllib.parse
 
 import pytest
 
-from conftest import LIBC, PATIENCE, RQLITED, free_ports, wait_until
+from conftest import LIBC, PATIENCE, RQLITED, SANITIZED, free_ports, wait_until
+from test_healing import build_library
 
 ENDLESS = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c) SELECT count(*) FROM c"
 
@@ -199,6 +200,15 @@ def test_moving_from_the_go_server_by_the_readme(make_node, directory):
         saved = os.path.join(directory, "saved.sqlite")
         subprocess.run(["curl", "-sfo", saved, "http://127.0.0.1:%d/db/backup" % second.http], check=True)
         assert subprocess.check_output(["sqlite3", saved, "PRAGMA integrity_check; SELECT count(*) FROM foo"]) == b"ok\n2\n"
+
+
+@pytest.mark.skipif(SANITIZED, reason="a sanitizer must be the first library loaded")
+def test_a_thread_that_outlasts_the_exit_handlers_does_not_crash_the_node(make_node, directory):
+    first = make_node("1").start(env=dict(os.environ, LD_PRELOAD=build_library("slow_thread_exit", directory)))
+    second = make_node("2").start("-join", "127.0.0.1:%d" % first.raft)
+    second.write("CREATE TABLE t(a)")
+    first.stop(status=0)
+    second.kill()
 
 
 def test_a_data_path_that_is_a_file(node):
