@@ -16,19 +16,19 @@ static enum sql_verb script_verb(const char *sql, size_t len)
     return c.mode == SQL_CONCURRENT ? SQL_INVALID : c.verb;
 }
 
-/* A PRAGMA outside a transaction. A malformed one fails, which must undo the rest. */
+/* A PRAGMA outside a transaction. If one fails after the COMMIT, that must undo the rest. */
 static void script_see_pragma(struct script_says *says, const char *sql, const char *end,
                               bool early)
 {
     const struct sql_class c = sql_classify(sql, end);
+    bool keys = sql_token_names(&c.name, "foreign_keys");
 
-    if (c.name.len == 0) says->transaction = false;
+    if (c.name.len == 0 || (!early && !keys)) says->transaction = false;
     if (c.value.len == 0) return; /* it only asks */
     if (sql_token_names(&c.name, "user_version") ||
         sql_token_names(&c.name, "application_id"))
         says->transaction = false;
-    if (sql_token_names(&c.name, "foreign_keys"))
-        says->no_keys = (early || says->no_keys) && !sql_pragma_is_on(&c);
+    if (keys) says->no_keys = (early || says->no_keys) && !sql_pragma_is_on(&c);
 }
 
 struct script_says script_read_says(const char *sql, const char *end)

@@ -23,6 +23,7 @@ def test_a_failed_transaction_applies_nothing(target):
         (f"{INSERT} COMMIT; {INSERT}", "error"),
         (f"BEGIN; {INSERT} COMMIT TRANSACTION key; nonsense;", "syntax error"),
         (f"BEGIN; {INSERT} COMMIT; PRAGMA foreign_keys ON;", "syntax error"),
+        (f"BEGIN; {INSERT} COMMIT; PRAGMA query_only=1;", "query_only"),
         (f"{INSERT} BEGIN CONCURRENT; {INSERT} COMMIT;", "syntax error"),
         (f"{INSERT} BEGIN; ROLLBACK; -- due to errors\n{INSERT}", "damaged"),
         (f"BEGIN; {INSERT}\n/*{' ' * (1 << 20)}*/ COMMIT; nonsense;", "syntax error"),
@@ -59,6 +60,15 @@ def test_a_transaction_never_cascades_where_the_text_turns_foreign_keys_off(targ
         response = target.post("/db/load?transaction" + query, first + text)
         assert "move it to the start" in response.text if refused else "error" not in response.text, response
         assert target.query("SELECT * FROM c") == [[1]]
+
+
+def test_a_transaction_accepts_pragmas_after_the_commit_of_a_dump(node):
+    node.start().execute("CREATE TABLE t(a)")
+    pragmas = ["journal_mode=WAL", "synchronous=NORMAL", "temp_store=2", "optimize", "incremental_vacuum", "auto_vacuum=0",
+               "integrity_check", "foreign_key_check", "writable_schema=OFF", "case_sensitive_like=0", "wal_checkpoint(TRUNCATE)"]
+    for pragma in pragmas:
+        assert "error" not in node.post("/db/load?transaction", f"BEGIN; {INSERT} COMMIT; PRAGMA {pragma};").text, pragma
+    assert node.query("SELECT count(*) FROM t") == [[len(pragmas)]]
 
 
 def test_a_transaction_reads_the_value_of_foreign_keys_as_sqlite_does(node):
