@@ -82,6 +82,7 @@ struct import {
     } fields; /* counts for the current record */
     struct csvmap_tally header_rows, empty_rows, padded_rows, total_rows;
     struct csvmap_tally keyless_rows; /* their first field is empty */
+    bool decimal_commas;              /* some value has one */
     uint64_t started_ms, progress_ms;
 };
 
@@ -197,8 +198,8 @@ static void import_append_value(struct import *im, size_t index, bool quoted)
     }
     if (column && column->numeric && !csvmap_is_number(text, len))
         csvmap_count(&column->text, im->line);
-    if (column && column->numeric && im->separator == ';' &&
-        csvmap_may_be_grouped(text, len))
+    im->decimal_commas |= csvmap_has_decimal_comma(text, len);
+    if (column && column->numeric && csvmap_may_be_grouped(text, len))
         csvmap_count(&column->grouped, im->line);
     if (memchr(text, '\0', im->field.len))
         import_append_with_nul(&im->sql, text, im->field.len);
@@ -613,6 +614,26 @@ static bool import_has_names_of_others(struct import *im)
     return true;
 }
 
+/* If a header follows within a few records, report how to skip the title above it. */
+static bool import_report_title(struct import *im)
+{
+    enum { TITLE_RECORDS_MAX = 50 };
+    size_t start = 0;
+
+    for (size_t n = 1; n <= TITLE_RECORDS_MAX && start < im->ahead.len; n++) {
+        for (const char *s = ",;\t|"; *s && start >= im->ahead_at; s++) {
+            if (!import_is_header(im, start, *s)) continue;
+            session_fail(im->session,
+                         "nothing was imported: title rows precede the header; use "
+                         ".import --skip %zu",
+                         n);
+            return true;
+        }
+        start = import_end_of_record(im, start);
+    }
+    return false;
+}
+
 /* Are the names of columns about to become a row?  This shell writes them unasked, that of
  * sqlite3 does not.  That is reported. */
 static bool import_meets_names(struct import *im)
@@ -624,7 +645,15 @@ static bool import_meets_names(struct import *im)
          !columns_are_noted(&im->session->headers, im->first) &&
          !import_has_words_for_numbers(im) && !import_has_names_of_others(im)))
         return false;
-    if (match.unknown && match.known > 0 && match.names > im->map.n) {
+    if (import_report_title(im)) return true;
+    size_t next_width = import_count_values(
+        im, im->ahead_at, import_end_of_record(im, im->ahead_at), im->separator);
+    /* Skipping the header cannot help if the rows do not fit the table either. */
+    bool misfit = next_width > 1 && next_width != im->map.n &&
+                  next_width == json_array_size(im->first);
+
+    if (misfit && match.known == 0) return false; /* the caller reports the width */
+    if (match.unknown && match.known > 0 && (misfit || match.names > im->map.n)) {
         session_fail(im->session,
                      "nothing was imported: the header has an unknown or repeated column "
                      "\"%.100s\"; correct it, or import into a new table",
@@ -892,7 +921,8 @@ static void import_warn_of_text(const struct import *im)
     for (size_t i = 0; i < im->map.n; i++) {
         const struct csvmap_column *c = &im->map.columns[i];
 
-        if (c->grouped.count > 0)
+        if (c->grouped.count > 0 &&
+            (c->integer || im->decimal_commas || im->separator == ';'))
             session_warn("numeric column \"%s\" received %zu value%s like 1.500, first "
                          "on line %zu; the point was read as a decimal point, so remove "
                          "any thousands separators",

@@ -37,6 +37,7 @@ bool csvmap_init(struct csvmap *map, const json_t *table_info)
 
         map->columns[i].name = csvmap_text_at(column, 0);
         map->columns[i].numeric = csvmap_is_numeric_type(csvmap_text_at(column, 1));
+        map->columns[i].integer = strstr(csvmap_text_at(column, 1), "INT") != NULL;
     }
     return map->columns != NULL;
 }
@@ -144,8 +145,22 @@ bool csvmap_may_be_grouped(const char *text, size_t len)
     csvmap_skip(&text, end, " +-", len);
     if (!csvmap_skip(&text, end, "123456789", 1)) return false;
     csvmap_skip(&text, end, "0123456789", 2);
-    return csvmap_skip(&text, end, ".", 1) &&
-           csvmap_skip(&text, end, "0123456789", 3) == 3 && text == end;
+    if (!csvmap_skip(&text, end, ".", 1)) return false;
+    size_t digits = csvmap_skip(&text, end, "0123456789", len);
+    csvmap_skip(&text, end, " ", len);
+    return digits == 3 && text == end;
+}
+
+bool csvmap_has_decimal_comma(const char *text, size_t len)
+{
+    const char *end = text + len;
+
+    csvmap_skip(&text, end, " +-", len);
+    if (!csvmap_skip(&text, end, ".0123456789", len) || !csvmap_skip(&text, end, ",", 1))
+        return false;
+    size_t digits = csvmap_skip(&text, end, "0123456789", len);
+    csvmap_skip(&text, end, " ", len);
+    return digits > 0 && digits != 3 && text == end;
 }
 
 bool csvmap_is_total(const char *text, size_t len)

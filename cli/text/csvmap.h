@@ -15,7 +15,7 @@ struct csvmap_tally {
 
 struct csvmap_column {
     const char *name; /* borrowed */
-    bool numeric, rowid;
+    bool numeric, integer, rowid;
     struct csvmap_tally text;    /* values of a numeric column that are not numbers */
     struct csvmap_tally grouped; /* see csvmap_may_be_grouped() */
 };
@@ -52,6 +52,9 @@ bool csvmap_is_number(const char *text, size_t len);
 
 /* Could the point in this number be a thousands separator, as in 1.500? */
 bool csvmap_may_be_grouped(const char *text, size_t len);
+
+/* Is this a number like 2,5 or 1.234,50? In 1,500 the comma may separate thousands. */
+bool csvmap_has_decimal_comma(const char *text, size_t len);
 
 /* Is this the label that a spreadsheet gives a row of sums? */
 bool csvmap_is_total(const char *text, size_t len);

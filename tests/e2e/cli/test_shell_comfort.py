@@ -1,5 +1,6 @@
 # What makes the shell pleasant at a terminal: modes, Tab, times, progress.
 import json
+import re
 import shutil
 import signal
 import socket
@@ -162,6 +163,29 @@ def test_import_names_the_column_at_fault(server, tmp_path):
         (tmp_path / "f.csv").write_text(text)
         done = shell(*server.address, f".import {tmp_path}/f.csv t")
         assert done.returncode == status and message in done.stderr
+
+
+def test_import_warns_of_thousands_points_with_any_separator(server, tmp_path):
+    server.execute("CREATE TABLE t(stock INTEGER, price REAL)")
+    for text, columns in (("stock\tprice\n1.500\t2\n", ["stock"]), ("stock;price\n1;1.500 \n", ["price"]),
+                          ('stock,price\n1,1.500\n2,"2,5"\n', ["price"]), ('stock,price\n"1,500",1.500\n', [])):
+        (tmp_path / "f.csv").write_text(text)
+        done = shell(*server.address, f".import {tmp_path}/f.csv t")
+        assert (done.returncode, re.findall(r'"(\w+)" received 1 value like', done.stderr)) == (0, columns), text
+
+
+def test_import_advises_a_skip_that_works(server, tmp_path):
+    server.execute("CREATE TABLE t(id INTEGER, stock INTEGER, price REAL)")
+    path = tmp_path / "f.csv"
+    titled = ["# Export\n# Shop\nid,stock,price\n1,2,3\n", '"Two\nlines"\n\nShop\nprice;id;stock\n3;1;2\n', "Export\n1,2,3\n"]
+    for text in titled:
+        path.write_text(text)
+        advice = re.search(r"--skip \d+", shell(*server.address, f".import {path} t").stderr)[0]
+        assert shell(*server.address, f".import {advice} {path} t").stderr == "", text
+    assert server.query("SELECT * FROM t") == [[1, 2, 3]] * len(titled)
+    for text, message in (("id,amount\n1,2\n", 'column "amount"'), ("key,amount\n1,2\n", "2 values, the table 3 columns")):
+        path.write_text(text)
+        assert message in shell(*server.address, f".import {path} t").stderr
 
 
 def test_version_fullschema_and_eqp(server):
