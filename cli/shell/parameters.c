@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* session->parameters maps each name, without its prefix, to [name, SQL literal, JSON text]. */
+/* session->parameters maps each name to [name, SQL literal, JSON text]. */
 #include "cli/shell/parameters.h"
 
 #include <stdlib.h>
@@ -26,9 +26,9 @@ void parameters_append_statement(const struct session *s, struct buf *out,
     bool bound = false;
 
     for (struct sqltext_word w; (w = sqltext_next(&at)).len > 0;) {
-        const json_t *entry = json_object_getn(s->parameters, w.at + 1, w.len - 1);
+        const json_t *entry = json_object_getn(s->parameters, w.at, w.len);
 
-        if (*parameters_field(entry, FIELD_NAME) != *w.at) continue;
+        if (!entry) continue;
         if (!bound) {
             buf_append_u8(out, '[');
             json_append_string(out, sql, strlen(sql));
@@ -80,7 +80,7 @@ static void parameters_set(struct session *s, const char *name, const char *valu
     json_t *entry = json_array_get(rows, 0);
 
     if (!*parameters_field(entry, FIELD_JSON) ||
-        json_object_set(s->parameters, name + 1, entry))
+        json_object_set(s->parameters, name, entry))
         session_fail(s, "%s was not set; write the value in the statement instead", name);
     json_decref(rows);
     buf_fini(&sql);
@@ -119,7 +119,7 @@ void parameters_command(struct session *s, const char *arg)
     if (strcmp(verb, "set") == 0 && named && has_value)
         parameters_set(s, name, value);
     else if (strcmp(verb, "unset") == 0 && named)
-        json_object_del(s->parameters, name + 1);
+        json_object_del(s->parameters, name);
     else if (strcmp(verb, "list") == 0)
         parameters_list(s);
     else if (strcmp(verb, "clear") == 0)

@@ -127,3 +127,11 @@ def test_parameters_are_bound_with_their_types(server):
     lines = [".mode list", *(f".parameter set {name} {value}" for name, value in values.items()), query, f"BEGIN; {query} COMMIT;",
              ".parameter clear", ".parameter set :a 1", ".parameter set :b 2", ".parameter unset :a", ".parameter list"]
     assert script(server, "\n".join(lines)) == (0, "5|'it''s'|X'00FF'|1.0|NULL|5\n" * 2 + ":b 2\n")
+
+
+def test_the_prefix_is_part_of_a_parameter_name(server):
+    setup = ".mode list\n.parameter set :a 1\n.parameter set @a 2\n.parameter unset $a\n"
+    assert script(server, setup + "SELECT :a; SELECT @a;") == (0, "1\n2\n")
+    # A JSON request names parameters without their prefix, so it cannot carry both.
+    status, output = script(server, setup + "SELECT :a, @a;")
+    assert status == 1 and "not enough" in output
