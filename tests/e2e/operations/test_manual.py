@@ -78,6 +78,11 @@ def test_the_readme_and_every_getting_started_page_have_examples():
     assert {"README.md", *(page for page in TEXTS if "getting-started" in page)} <= set(PAGES)
 
 
+def test_no_example_listens_on_a_host_name():
+    """Debian resolves a machine's own name to 127.0.1.1, which other nodes cannot reach."""
+    assert [page for page, text in TEXTS.items() if re.search(r"-(http|raft)-addr[ =](?!localhost)[a-z][\w.-]*:", text)] == []
+
+
 def test_the_metrics_page_lists_what_a_node_exports(node):
     families = re.findall(r"^# TYPE (?!rqlite_vars_)(\w+) (\w+)", node.start().get("/metrics").text, re.MULTILINE)
     assert families
