@@ -91,6 +91,8 @@ fuzz: fuzz-build ## run the fuzz targets (T=name, SECONDS_EACH=n)
 	@T="$(T)" SECONDS_EACH=$(or $(SECONDS_EACH),10) bash tests/lib/run-fuzz
 
 # --- other targets ------------------------------------------------------------------------------
+# -O2 merges byte loads into words. Checking each byte separately would dominate the storage tests.
+build/asan/core/base/crc32c.o build/tsan/core/base/crc32c.o: WARN += -O2
 asan tsan: deps-test ## the tests of `make test` under sanitizers (TIER=exhaustive for the others)
 	@TIER=$(or $(TIER),quick) VARIANT=$@ T="$(T)" bash tests/lib/run-tests
 check: export TIER := quick

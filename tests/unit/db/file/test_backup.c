@@ -27,7 +27,7 @@ static char *slurp(const char *path)
 
 static char *backup_path(struct fixture *f)
 {
-    static char path[160];
+    static _Thread_local char path[160];
     snprintf(path, sizeof path, "%s/backup", f->dir);
     return path;
 }
