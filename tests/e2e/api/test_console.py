@@ -2,6 +2,7 @@
 the tests with a browser are skipped, those of what is served run all the same."""
 import json
 import os
+import re
 import shutil
 import sqlite3
 import subprocess
@@ -192,12 +193,12 @@ class Browser:
                 for r in self.all("tbody tr", card)]
 
     def expect(self, *words):
-        """Errors with all these words are none until the test's end: the page goes on asking by itself."""
+        """Errors with all these patterns are none until the test's end: the page goes on asking by itself."""
         self.expected = words
 
     def errors(self):
         return [e for e in self.driver.get_log("browser")
-                if e["level"] == "SEVERE" and not (self.expected and all(w in e["message"] for w in self.expected))]
+                if e["level"] == "SEVERE" and not (self.expected and all(re.search(w, e["message"]) for w in self.expected))]
 
 
 @pytest.fixture(scope="module")
@@ -1121,7 +1122,7 @@ def test_a_live_table_keeps_itself_up_to_date(node, browser, directory):
     node.execute("INSERT INTO t VALUES (9223372036854775807)")
     wait_until(lambda: shown() == ["up to date", "1", "9223372036854775807"], "the new row")
     assert "2 rows" in card.text and browser.driver.switch_to.active_element == switch
-    browser.expect("net::ERR_")
+    browser.expect("net::ERR_|status of 503")  # while the node is down, and while it starts
     node.stop()
     wait_until(lambda: shown()[0].startswith("not live") and len(shown()) == 3, "it to say so, and to keep its rows")
     start_with_user(node, directory, "bob", "all")
