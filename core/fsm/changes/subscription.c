@@ -46,7 +46,6 @@ void subscription_read(struct subscription *s, size_t rows_bytes)
     } else {
         s->phase = SUBSCRIPTION_READY;
     }
-    if (s->snapshot.offset == s->snapshot.size) subscription_close_snapshot(s);
 }
 
 enum err subscription_unpack(Rqlite__Change **out, struct arena *a,
@@ -89,6 +88,7 @@ bool subscription_next(struct subscription *s, struct feed_record *record,
 
 void subscription_free_batch(struct subscription *s)
 {
+    if (s->snapshot.offset == s->snapshot.size) subscription_close_snapshot(s);
     buf_fini(&s->records);
     arena_fini(&s->arena);
 }

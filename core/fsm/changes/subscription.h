@@ -54,7 +54,8 @@ void subscription_read(struct subscription *s, size_t rows_bytes);
 bool subscription_next(struct subscription *s, struct feed_record *record,
                        Rqlite__Change **change);
 
-/* Required before the next read, unless this one failed with ERR_BUSY. */
+/* Required before the next read, unless this one failed with ERR_BUSY. After the last rows
+ * it releases the hold, so it must run on the thread that uses the hold. */
 void subscription_free_batch(struct subscription *s);
 void subscription_fini(struct subscription *s);
 
