@@ -209,7 +209,9 @@ def test_a_client_that_does_not_read_is_cut_off(cluster, through):
     leader = cluster.leader()
     with begin(leader if through == "leader" else cluster.follower(), path(ENDLESS)) as s:
         assert s.recv(1)
-        assert leader.one("SELECT 1") == 1  # as soon as the reader was given up
+        # A spare reader can serve another query earlier, so that is no sign of the end.
+        wait_until(lambda: not leader.get("/db/activity").json["activity"], "the query to end")
+        assert leader.one("SELECT 1") == 1
         with pytest.raises((ConnectionError, EOFError)):
             while True:
                 if not s.recv(1 << 20):
