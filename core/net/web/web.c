@@ -190,8 +190,9 @@ static bool web_set_tls(CURL *c, const struct web_tls *t)
         libcurl.easy_setopt(c, CURLOPT_SSL_VERIFYHOST, 0L);
     }
     if (!own_ca || t->with_system_cas) {
-        /* libcurl reads neither variable. */
-        if ((own_ca || web_given(getenv("SSL_CERT_FILE")) ||
+        /* libcurl reads neither variable. Loading the CAs is slow, so only verification does. */
+        if (!t->insecure &&
+            (own_ca || web_given(getenv("SSL_CERT_FILE")) ||
              web_given(getenv("SSL_CERT_DIR"))) &&
             !libcurl.easy_setopt(c, CURLOPT_SSL_CTX_FUNCTION, web_on_tls_context))
             libcurl.easy_setopt(c, CURLOPT_CAINFO, NULL);

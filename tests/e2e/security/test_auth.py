@@ -635,7 +635,9 @@ def test_a_stranger_at_a_raft_address_is_not_told_a_password(make_node, users_fi
         pair = ca.issue("node")
         flags += ["-node-cert", pair.cert, "-node-key", pair.key, "-node-ca-cert", ca.cert]
     node = make_node("2")
-    node.launch(*flags)
+    unread = os.path.join(directory, "cas")  # the probe verifies nothing, and must not spend its time loading CAs
+    os.mkfifo(unread)
+    node.launch(*flags, env=dict(os.environ, SSL_CERT_FILE=unread) if not encrypted else None)
     assert node.wait_end() == 1
     stranger.socket.close()
     assert stranger.requests and "Authorization" not in stranger.requests[0], node.log()
