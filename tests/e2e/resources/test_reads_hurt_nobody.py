@@ -113,7 +113,7 @@ def test_a8_reads_that_want_all_memory_get_little_of_it(node):
                 peak = max(peak, node.rss())
                 status, text = answer(clients.pop())
                 assert status == 200 and "-db-max-read-memory" in text, text
-    assert peak < 400 << 20
+    assert SANITIZED or peak < 400 << 20  # sanitizers add shadow memory
     assert node.one("SELECT count(*) FROM t") == 400
 
 
