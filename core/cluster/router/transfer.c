@@ -83,9 +83,11 @@ static void transfer_free(struct transfer *t)
 static void transfer_end_with(struct transfer *t, enum err code, const char *text)
 {
     struct net_call *c = t->call;
+    struct why why = {0};
 
+    if (text) why_set(&why, code, "%s", text); /* it may be part of t */
     transfer_free(t);
-    net_call_end(c, code, text);
+    net_call_end(c, code, text ? why.text : NULL);
 }
 
 static void transfer_on_gone(struct net_call *c)
