@@ -361,18 +361,17 @@ static void exec_run_again(struct run *r, const struct db_context *ctx)
 {
     struct db *d = r->d;
     struct db_effect effect = d->effect; /* of the entries before r */
-    struct metrics *metrics = d->metrics;
 
     if (!sqlite3_get_autocommit(r->c->sqlite)) dbconn_exec(r->c, "ROLLBACK");
     d->batch = false;
     sqlite3_set_last_insert_rowid(r->c->sqlite, d->redo.rowid);
     d->rows_affected = d->redo.rows_affected;
-    d->metrics = NULL; /* they are counted */
     for (const struct db_redone *e = d->redo.first; e && !r->fatal; e = e->next) {
         struct run one = {.d = d,
                           .c = r->c,
                           .req = &e->req,
                           .sink = &db_null_sink,
+                          .counted = true,
                           .again = true,
                           .why = r->why};
 
@@ -384,7 +383,6 @@ static void exec_run_again(struct run *r, const struct db_context *ctx)
                         "apply: entry %" PRIu64 " did not come to the same a second time",
                         e->ctx.index);
     }
-    d->metrics = metrics;
     db_redo_clear(&d->redo);
     d->effect = effect;
     if (r->fatal) return;

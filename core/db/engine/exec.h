@@ -64,6 +64,7 @@ struct run {
     bool in_request_tx; /* req->transaction: COMMIT and ROLLBACK are refused */
     bool shared_tx;     /* that transaction is a savepoint in the batch */
     bool again;         /* the batch in which it ran before was lost */
+    bool counted;       /* an earlier run has added it to the metrics */
     bool joined;        /* the entry has done something in the batch */
     bool alone;         /* the entry shares no transaction */
     uint64_t commits;   /* the database's before that */

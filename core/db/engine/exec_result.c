@@ -114,7 +114,8 @@ void exec_tell_request_failed(struct run *r, const char *text)
 static void exec_count_failed(struct run *r)
 {
     r->failed = true;
-    if (r->calls >= r->heard) metrics_add(r->d->metrics, METRIC_db_execution_errors, 1);
+    if (r->calls >= r->heard && !r->counted)
+        metrics_add(r->d->metrics, METRIC_db_execution_errors, 1);
     exec_elapsed(r);
 }
 
