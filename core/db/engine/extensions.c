@@ -29,15 +29,25 @@ static void extensions_do_nothing(sqlite3_context *ctx, int argc, sqlite3_value 
     (void)ctx, (void)argc, (void)argv;
 }
 
+static pthread_mutex_t load_lock = PTHREAD_RECURSIVE_MUTEX_INITIALIZER_NP;
+
+void extensions_lock(void)
+{
+    pthread_mutex_lock(&load_lock);
+}
+
+void extensions_unlock(void)
+{
+    pthread_mutex_unlock(&load_lock);
+}
+
 static int extensions_load_one(sqlite3 *sqlite, const char *path, bool *wrote,
                                struct why *why)
 {
-    /* Entry points often set up global state without locking. */
-    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
     char *error = NULL;
     int rc = SQLITE_ERROR;
 
-    pthread_mutex_lock(&lock);
+    extensions_lock();
     void *library = dlopen(path, RTLD_NOW | RTLD_GLOBAL); /* SQLite reports a failure */
 
     if (library && !extension_inputs_redirect(library))
@@ -53,7 +63,7 @@ static int extensions_load_one(sqlite3 *sqlite, const char *path, bool *wrote,
                                      extensions_do_nothing, NULL, NULL);
     /* A failed entry point may have registered destructors, which run on close. */
     if (library && rc == SQLITE_OK) dlclose(library);
-    pthread_mutex_unlock(&lock);
+    extensions_unlock();
     if (rc != SQLITE_OK)
         why_set(why, ERR_INVALID, "load extension: %s", error ? error : "unknown error");
     sqlite3_free(error);

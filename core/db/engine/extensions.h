@@ -22,6 +22,11 @@ struct extensions_state { /* of the write connection */
     bool logged; /* that writes were discarded */
 };
 
+/* A recursive lock around entry points, which often set up global state without locking. They
+ * may read a transaction's view, so take it before db_keep_views() if a connection opens there. */
+void extensions_lock(void);
+void extensions_unlock(void);
+
 /* Load them into a new connection, and clear its authorizer. Returns SQLite's code. */
 int extensions_attach(struct db_conn *c, struct why *why);
 

@@ -270,7 +270,10 @@ enum err db_writer_reopen(struct db *d, bool keep, struct why *why)
 
     d->left = (struct db_wal){0};
     if (d->w) db_changes_look(d, &d->left);
-    if (d->path) db_keep_views(d); /* others may make a checkpoint meanwhile */
+    if (d->path) {
+        extensions_lock();
+        db_keep_views(d); /* others may make a checkpoint meanwhile */
+    }
     db_conn_close(d->w);
     d->w = NULL;
     d->batch = false;
@@ -280,7 +283,10 @@ enum err db_writer_reopen(struct db *d, bool keep, struct why *why)
     if (!keep) db_settings_clear(d);
     enum err e = db_conn_open(&d->w, d, true, why);
     if (!e) db_guard(d);
-    if (d->path) db_kept_views(d);
+    if (d->path) {
+        db_kept_views(d);
+        extensions_unlock();
+    }
     if (e) return e;
     d->fn.base_changes = 0;
     if (!keep) {

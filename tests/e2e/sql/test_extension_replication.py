@@ -5,6 +5,7 @@ import time
 import pytest
 
 import toolbox
+from activity import background
 from test_changes import snapshot, told
 from test_transactions import COUNT, Tx
 
@@ -64,6 +65,15 @@ def test_an_entry_point_that_writes_loads_and_changes_nothing(node, directory, m
     tx.commit()
     assert node.kill().start().query("SELECT a FROM notes") == [[1], [2]]
     assert node.one("PRAGMA user_version") == 0
+
+
+def test_a_transaction_and_the_writer_load_an_extension_without_deadlock(node, directory):
+    node.start("-on-disk", *build(directory, COUNT % 300000 + "SELECT count(*) FROM n; SELECT * FROM sqlite_schema"))
+    node.execute(NOTES)
+    reads = background(lambda: [Tx(node).run("BEGIN", "SELECT count(*) FROM notes")[1]["values"] for _ in range(4)])
+    for _ in range(4):
+        node.execute("CREATE TEMP TABLE reopens_the_writer(a)")
+    assert reads() == [[[0]]] * 4
 
 
 @pytest.mark.parametrize("options", [["-Wl,-z,lazy"], ["-fno-plt", "-Wl,-z,relro,-z,now"]], ids=["lazy", "relro"])
