@@ -197,8 +197,11 @@ def test_a_read_behind_a_long_write_names_it(node):
     node.start().execute(TABLE)
     background(node.post, "/db/execute", [ENDLESS])
     running(node)
+    def read(level):
+        return node.post(f"/db/query?level={level}&linearizable_timeout=200ms", [ROWS]).text
+    wait_until(lambda: "long write" in read("linearizable"), "the write to reach the gate, which counts steps")
     for level in ["linearizable", "strong"] * 3:  # the later ones cannot even enter the log
-        text = node.post(f"/db/query?level={level}&linearizable_timeout=200ms", [ROWS]).text
+        text = read(level)
         assert "long write" in text and "majority" not in text
     cancel(node)
 
