@@ -551,7 +551,6 @@ def test_a_bad_file_costs_the_older_changes_and_leaves_no_gap(node, harm):
     assert [m.id for m in history(node, first, ids[-1], "")] == [i for i in ids if i > first]
 
 
-@pytest.mark.skipif(SANITIZED, reason="a sanitizer wants to be the first library that is loaded")
 def test_a_full_disk_fails_no_write(node, disk):  # noqa: F811
     fill(node.start(env=disk.env()), 4)
     disk.fail("write", "ENOSPC", "/changes/")
@@ -629,7 +628,6 @@ def test_all_nodes_tell_the_same_and_one_that_was_sent_a_snapshot_tells_what_cam
         assert first > last and history(node, first, end) == history(cluster[1], first, end)
 
 
-@pytest.mark.skipif(SANITIZED, reason="a sanitizer wants to be the first library that is loaded")
 def test_entries_that_wait_for_room_in_the_database_are_told_once(cluster, disk):  # noqa: F811
     leader = cluster.start(1)[1]
     node = cluster.make_node("2").start("-join", "127.0.0.1:%d" % leader.raft, "-raft-non-voter", "-on-disk", env=disk.env())

@@ -9,10 +9,9 @@ import time
 
 import pytest
 
-from conftest import E2E, SANITIZED, wait_until
+from conftest import E2E, wait_until
 from test_history import Backup, Model
 
-pytestmark = pytest.mark.skipif(SANITIZED, reason="a sanitizer wants to be the first library that is loaded")
 YEAR = 365 * 24 * 3600
 
 

@@ -13,7 +13,7 @@ import urllib.parse
 
 import pytest
 
-from conftest import LIBC, PATIENCE, RQLITED, SANITIZED, free_ports, wait_until
+from conftest import LIBC, PATIENCE, RQLITED, free_ports, wait_until
 from test_healing import build_library
 
 ENDLESS = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c) SELECT count(*) FROM c"
@@ -202,7 +202,6 @@ def test_moving_from_the_go_server_by_the_readme(make_node, directory):
         assert subprocess.check_output(["sqlite3", saved, "PRAGMA integrity_check; SELECT count(*) FROM foo"]) == b"ok\n2\n"
 
 
-@pytest.mark.skipif(SANITIZED, reason="a sanitizer must be the first library loaded")
 def test_a_thread_that_outlasts_the_exit_handlers_does_not_crash_the_node(make_node, directory):
     first = make_node("1").start(env=dict(os.environ, LD_PRELOAD=build_library("slow_thread_exit", directory)))
     second = make_node("2").start("-join", "127.0.0.1:%d" % first.raft)

@@ -10,7 +10,7 @@ import subprocess
 
 import pytest
 
-from conftest import SANITIZED, Cluster, wait_until
+from conftest import Cluster, wait_until
 from test_disk_faults import disk, library  # noqa: F401 (fixtures)
 
 SIZE = 80 << 20
@@ -280,7 +280,6 @@ def test_a4_a_load_for_which_a_majority_has_no_room_is_not_begun(cluster, small_
     assert cluster.wait_same("SELECT length(b) FROM t") == [[15 << 20]]
 
 
-@pytest.mark.skipif(SANITIZED, reason="a sanitizer wants to be the first library that is loaded")
 def test_a4_a_load_that_is_refused_half_way_is_in_nobody_s_way(node, small_disk, disk, directory):  # noqa: F811
     """Somebody else fills the disk while the first part is applied."""
     small_disk(node).start("-raft-snap", "0", env=disk.env())

@@ -6,16 +6,13 @@ import threading
 
 import pytest
 
-from conftest import E2E, SANITIZED, Cluster, wait_until
+from conftest import E2E, Cluster, wait_until
 
-pytestmark = pytest.mark.skipif(SANITIZED, reason="a sanitizer wants to be the first library that is loaded")
 SNAPSHOTS = ["-raft-snap", "100", "-raft-snap-int", "100ms"]
 
 
 @pytest.fixture(scope="session")
 def library(tmp_path_factory):
-    if SANITIZED:  # also for other files' tests
-        pytest.skip("a sanitizer wants to be the first library that is loaded")
     path = str(tmp_path_factory.mktemp("faulty") / "faulty_disk.so")
     source = os.path.join(E2E, "faulty_disk.c")
     subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-D_GNU_SOURCE", "-o", path, source, "-ldl"], check=True)

@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from conftest import SANITIZED, wait_until
+from conftest import wait_until
 from test_damage_stays_where_it_is import damage_row
 from test_disk_faults import disk, library  # pylint: disable=unused-import
 from test_healing import QUICK, begin, snapshot, store, wait_healed, write
@@ -64,7 +64,6 @@ def test_a2_a_node_alone_heals_from_its_snapshot(node):
     assert ask(node) == RIGHT + 1
 
 
-@pytest.mark.skipif(SANITIZED, reason="a sanitizer wants to be the first library that is loaded")
 def test_a2_a_file_that_is_used_again_after_a_restart_is_checked_as_well(node, disk):
     node.launch(*QUICK, env=disk.env()).wait_ready()
     node.execute(*BIG)
@@ -219,7 +218,6 @@ def test_e7_a_log_is_not_applied_from_its_beginning_with_other_settings(node):
     assert node.query("SELECT i FROM c") == [[7]]
 
 
-@pytest.mark.skipif(SANITIZED, reason="a sanitizer wants to be the first library that is loaded")
 @pytest.mark.parametrize("what", ["a load", "VACUUM", "CREATE INDEX i ON big(x)"])
 def test_a3_what_a_scratch_file_has_changed_does_not_come_into_the_database(cluster, disk, what):
     cluster.start(2)
