@@ -132,7 +132,8 @@ def test_a_real_node_behind_the_entry_point_ends_on_sigterm(directory):
         ["/bin/sh", ENTRYPOINT, "-http-addr=127.0.0.1:%d" % http, "-http-adv-addr=127.0.0.1:%d" % http,
          "-raft-addr=127.0.0.1:%d" % raft, "-raft-adv-addr=127.0.0.1:%d" % raft],
         stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=log, preexec_fn=die_with_us,
-        env={"PATH": os.path.dirname(RQLITED) + ":/usr/bin:/bin", "DATA_DIR": os.path.join(directory, "data")})
+        env={"PATH": os.path.dirname(RQLITED) + ":/usr/bin:/bin", "DATA_DIR": os.path.join(directory, "data"),
+             **{name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")}})
 
     def ready():
         assert process.poll() is None, open(log.name, encoding="utf-8").read()[-2000:]

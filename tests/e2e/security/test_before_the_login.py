@@ -9,7 +9,7 @@ import pytest
 import conftest
 import frames
 import peer
-from conftest import basic, wait_until
+from conftest import SANITIZED, basic, wait_until
 
 BCRYPT = "$2b$10$7EqJtq98hPqEX7fNZaFWoOeVbjSKMWBJCb9rbhK4HpVYL1tWh7v8i"  # nobody knows the password
 SECRET = "$2b$08$abcdefghijklmnopqrstuuKxCcvB7KZ7.BpDoK0bh6qM7Dl1/xiJa"
@@ -150,7 +150,8 @@ def test_t3_strangers_get_a_part_of_the_memory(node, directory, addresses):
             sent += 1
         except OSError:
             pass
-    assert sent > 0 and node.rss() - before < 50 << 20
+    assert sent > 0
+    assert SANITIZED or node.rss() - before < 50 << 20  # sanitizers keep freed memory
     body = json.dumps(["SELECT length('%s')" % ("x" * (4 << 20))])
     assert node.post("/db/query", body).results[0]["values"] == [[4 << 20]]
     for s in held:

@@ -22,6 +22,12 @@ def vec():
     return "-extensions-path", path.strip() + ".so"
 
 
+@pytest.fixture(autouse=True)
+def ignore_leaks(monkeypatch):
+    """sqlite-vec leaks a few strings per table, and is unloaded before a suppression could match its name."""
+    monkeypatch.setenv("LSAN_OPTIONS", "detect_leaks=0")
+
+
 def insert(rowid, table="emb"):
     return [f"INSERT INTO {table}(rowid, v, kind, note) VALUES(?, ?, 'a rather long category', 'n')", rowid, f"[{rowid}, 0]"]
 
