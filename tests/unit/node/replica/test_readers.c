@@ -285,7 +285,7 @@ static void a8_a_read_that_never_asks_is_out_of_the_way(void **state)
     assert_true(ends(&endless) && shrinks_to(r, 1));
     submit(r, &quick, NULL);
     assert_true(ends(&quick));
-    readers_stop(r);
+    while (!readers_stop(r)) usleep(1000); /* it does not wait for lost threads */
     readers_free(r);
     db_close(d);
 }
@@ -314,7 +314,7 @@ static void a8_not_any_number_of_reads_is_out_of_the_way(void **state)
     atomic_store(&go, true);
     for (int i = 0; i < ENDLESS; i++) assert_true(ends(&endless[i]));
     assert_true(ends(&late) && !atomic_load(&late.refused));
-    readers_stop(r);
+    while (!readers_stop(r)) usleep(1000); /* it does not wait for lost threads */
     readers_free(r);
     db_close(d);
 }
