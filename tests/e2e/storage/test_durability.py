@@ -12,7 +12,7 @@ import time
 
 import pytest
 
-from conftest import PATIENCE
+from conftest import PATIENCE, wait_until
 
 ROUNDS = int(os.environ.get("ROUNDS") or 40)
 SEED = int(os.environ.get("SEED") or random.SystemRandom().randrange(1 << 32))
@@ -115,6 +115,8 @@ def test_acknowledged_writes_survive_kill_exactly_once(node, mode):
         writers = [Writer(node, "%s%d" % (kind, i), first["%s%d" % (kind, i)], kind) for i, kind in enumerate(KINDS)]
         for w in writers:
             w.start()
+        if number == 0:  # every random moment may precede the first write
+            wait_until(lambda: sum(len(w.acked) for w in writers) > 5 * ROUNDS, "acknowledged writes")
         time.sleep(rand.choice([0.01, 0.05, 0.1, 0.3, 0.6]) * rand.random())  # the random moment
         node.kill()
         for w in writers:
