@@ -72,9 +72,9 @@ def check_equal(cluster):
         assert contents(backup(node, "?noleader")) == want, "node %s differs" % node.id
         assert node.one("PRAGMA integrity_check", params="?level=none") == "ok"
         with open(node.log_path, encoding="utf-8", errors="replace") as log:  # of all its runs
-            # A stop during a long write skips the last snapshot with similar words. That is no repair.
-            lines = [line for line in log if "pre-close snapshot failed" not in line]
-            assert not [line for line in lines if "made anew" in line or "asks the leader for a snapshot" in line]
+            # The messages of a repair. A snapshot that fails at a stop during a long write has similar ones.
+            repairs = "is made anew", "has been made anew", "asks the leader for a snapshot"
+            assert not [line for line in log if any(text in line for text in repairs)]
 
 
 @pytest.fixture(params=["old_leads", "new_leads"])
