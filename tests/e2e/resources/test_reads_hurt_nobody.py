@@ -105,16 +105,17 @@ def test_a8_reads_that_want_all_memory_get_little_of_it(node):
               COUNTING % "length(group_concat(hex(zeroblob(1000))))",
               COUNTING % "length(json_group_array(hex(zeroblob(1000))))",
               "SELECT length(replace(hex(zeroblob(100000)), '00', hex(zeroblob(1000))))"]
+    n = 4 if SANITIZED else 100  # slow reads that keep others waiting are interrupted for that instead
     peak = node.rss()
     for sql in greedy:
-        with asking(node, sql, n=100) as clients:
+        with asking(node, sql, n=n) as clients:
             while clients:
                 node.execute("INSERT INTO t VALUES(1)")
                 peak = max(peak, node.rss())
                 status, text = answer(clients.pop())
                 assert status == 200 and "-db-max-read-memory" in text, text
     assert SANITIZED or peak < 400 << 20  # sanitizers add shadow memory
-    assert node.one("SELECT count(*) FROM t") == 400
+    assert node.one("SELECT count(*) FROM t") == 4 * n
 
 
 def test_a8_a_text_of_very_many_short_reads_has_a_time_limit(node):

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from conftest import IN_SOAK, ON_DISK_IN_SOAK, SANITIZED, run, wait_until
+from conftest import IN_SOAK, ON_DISK_IN_SOAK, VARIANT, run, wait_until
 from test_entries_that_end_nodes import Boom
 
 ENDLESS = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c) SELECT "
@@ -226,9 +226,9 @@ def noted(n):
     lambda: noted(60000),
     lambda: noted(20000) + "INSERT INTO t VALUES(1);" * 20000,
 ], ids=["tables", "rows past them"])
+@pytest.mark.skipif(VARIANT == "tsan", reason="TSan slows these steps beyond what the watchdog allows")
 def test_a1_what_is_noted_of_a_script_counts(node, script):
-    limit = "20ms" if SANITIZED else "200ms"  # sanitizers slow each step, but not the watchdog
-    node.start("-db-max-write-time", limit).execute("CREATE TABLE t(a)")
+    node.start("-db-max-write-time", "200ms").execute("CREATE TABLE t(a)")
     assert "more steps than -db-max-write-time" in node.post("/db/load", script(), headers={"Content-Type": "text/plain"}).text
     assert node.query("SELECT name FROM sqlite_schema WHERE name > 'f0'") == [["t"]]
     assert "starts anew" not in node.log()

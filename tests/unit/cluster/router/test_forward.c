@@ -367,6 +367,8 @@ static void a_follower_is_ready_when_it_has_what_the_leader_committed(void **sta
 
         asked_free(execute_on(leader_of(s), "CREATE TABLE IF NOT EXISTS y(x)"));
         a->u.ready.sync = true;
+        /* A follower may still be applying the long writes of earlier tests. */
+        a->u.ready.base.timeout_ns = WAIT_MS * 1000000LL;
         node_progress(leader_of(s)->node, &at);
         submit_to(&s->n[i], REQUEST_READY, a);
         asked_wait(a);
