@@ -119,9 +119,12 @@ def parted(cluster, request):
             node.wait_ready()
         return cluster.leader()
 
+    copied_terms = set()
+
     def go_on():
         before = term(start())
         while term(cluster.leader()) <= before + 300:  # more than three nodes leap at their first campaigns
+            copied_terms.add(term(cluster.leader()))
             for node in cluster.nodes:
                 node.kill()
             start()
@@ -136,7 +139,11 @@ def parted(cluster, request):
     for node in cluster.nodes:
         node.flags = QUICK
     copies = fork(cluster.nodes, go_on)
-    write(start(), 2)
+    # Terms leap at random. If both histories draw the same one, their logs match and only the data differs.
+    while term(start()) in copied_terms:
+        for node in cluster.nodes:
+            node.kill()
+    write(cluster.leader(), 2)
     cluster.wait_same("SELECT x FROM t")
     for node in cluster.nodes:
         node.kill()
