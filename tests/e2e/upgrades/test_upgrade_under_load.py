@@ -2,7 +2,7 @@
 import pytest
 
 from activity import CANCELLED, background, cancel, wait_listed
-from conftest import wait_until
+from conftest import PATIENCE, wait_until
 from releases import MODES, THIRD, released_binary
 from test_old_build import CALM, NEW, SCHEMA, Writer, add, check_equal, lead, upgrade_under_writes
 
@@ -87,7 +87,8 @@ def test_a_running_write_is_cancelled_only_once_all_members_are_upgraded(cluster
         return cluster[leader].get("/status").json["store"]["raft"]["commit_index"]
 
     before = committed()
-    response = background(cluster[3].post, "/db/execute?tag=mine", [insert("long", 20 * LONG), insert("next")])
+    # The released binary is unoptimised, so it takes several times longer over this write than the new one.
+    response = background(cluster[3].post, f"/db/execute?tag=mine&timeout={PATIENCE}s", [insert("long", 3 * LONG), insert("next")])
     wait_until(lambda: committed() > before, "the write in the log")
     assert cluster[3].ask("DELETE", "/db/activity?tag=mine").status == status
     assert [result.get("rows_affected") for result in response().results] == [1, 1]
