@@ -115,7 +115,7 @@ BOOL("compress-snap-transport", compress_snap_transport, "", WORKS, "Compress sn
 HEADING("Forming a cluster"),
 TEXT("join", join, "", WORKS, "Comma-delimited list of nodes to join a cluster through, each host:port of a Raft port or http(s)://host:port"),
 INT("join-attempts", join_attempts, "5", WORKS, "Number of attempts on each join address"),
-TIME("join-interval", join_interval_ns, "3s", WORKS, "Delay between join attempts"),
+TIME("join-interval", join_interval_ns, "3s", WORKS, "Delay between join attempts; a member that has a leader also retries every second"),
 TEXT("join-as", join_as, "", WORKS, "User of the -auth file to join as. If not set, joins anonymously"),
 INT("bootstrap-expect", bootstrap_expect, "", WORKS, "Number of voters required to bootstrap a new cluster. 0 bootstraps immediately"),
 TIME("bootstrap-expect-timeout", bootstrap_expect_timeout_ns, "", WORKS, "Exit if bootstrapping takes longer than this. If not set, it waits for ever"),
