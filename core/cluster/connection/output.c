@@ -205,12 +205,18 @@ static uint32_t output_take(int64_t *counter, int64_t value, uint32_t bit)
 
 static void output_on_counters(struct row_sink *sink, struct db_counted counters)
 {
-    Rqlite__ConnectionState *s = output_of(sink)->state;
+    const struct connection *c = output_of(sink);
+    Rqlite__ConnectionState *s = c->state;
 
+    s->total_changes = counters.total;
+    /* A virtual table's writes at commit overwrite changes(), but an autocommit statement
+     * sets it after its commit. */
+    if (c->batch.action == DO_COMMIT && c->group && !c->call->in->transaction &&
+        connection_verb(c, c->group_end - 1) != SQL_COMMIT)
+        return;
     s->stale_counters = output_take(&s->rowid, counters.rowid, STALE_ROWID) |
                         output_take(&s->changes, counters.changes, STALE_CHANGES) |
                         (s->stale_counters & STALE_TOTAL);
-    s->total_changes = counters.total;
 }
 
 static void output_on_temp(struct row_sink *sink, const void *schema, size_t len)

@@ -67,18 +67,21 @@ struct row_sink *exec_hearer(struct run *r)
     return r->calls++ < r->heard ? &db_null_sink : r->sink;
 }
 
+struct db_counted db_client_counters(const struct db *d)
+{
+    struct db_counted now = counters_note(d->w);
+
+    if (!parts_count) now.changes = d->rows_affected;
+    now.total = counters_total(d->w);
+    return now;
+}
+
 /* The sink for the call that ends a result, which the counters precede. */
 static struct row_sink *exec_end_result(struct run *r)
 {
     struct row_sink *s = exec_hearer(r);
 
-    if (r->stateful) {
-        struct db_counted now = counters_note(r->c);
-
-        if (!parts_count) now.changes = r->d->rows_affected;
-        now.total = counters_total(r->c);
-        sink_counters(s, now);
-    }
+    if (r->stateful) sink_counters(s, db_client_counters(r->d));
     return s;
 }
 

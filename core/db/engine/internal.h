@@ -333,6 +333,8 @@ uint64_t db_hash_value(uint64_t h, sqlite3_value *v);
  * the schema, or one before it has.  An error: the transaction cannot go on. */
 enum err db_run_step(struct db *d, const struct db_stmt *in, struct db_stepper *s,
                      bool *touched, struct why *why);
+/* The counters as the client's connection sees them. */
+struct db_counted db_client_counters(const struct db *d);
 
 /* --- optimize.c --------------------------------------------------------------------- */
 

@@ -511,6 +511,11 @@ uint64_t private_conn_settings(const struct db_private *p)
     return p->db->w->overlay;
 }
 
+struct db_counted private_counters(const struct db_private *p)
+{
+    return db_client_counters(p->db);
+}
+
 uint64_t private_bytes(const struct db_private *p)
 {
     return (uint64_t)p->allowance.granted;

@@ -91,6 +91,7 @@ struct blob *private_save_temp(struct db_private *p, struct db_reader *r,
 uint64_t private_base(const struct db_private *p);     /* the last entry that it sees */
 uint64_t private_settings(const struct db_private *p); /* for db_told */
 uint64_t private_conn_settings(const struct db_private *p); /* the client's, as of now */
+struct db_counted private_counters(const struct db_private *p);
 uint64_t private_bytes(const struct db_private *p);
 bool private_has_written(const struct db_private *p);
 bool private_owes_keys(

@@ -250,8 +250,10 @@ static enum err serve_here(struct visit *v, struct row_sink *sink)
         sink_failed(sink, CONSTRAINT_FOREIGNKEY, false, keys, sizeof keys - 1);
         return ERR_OK;
     }
-    if (!v->run.failed || v->o.end == ORDER_ROLLBACK) serve_tell_done(sink);
     bool committed = v->o.end == ORDER_COMMIT && !v->run.failed;
+    /* TEMP virtual tables wrote their pending changes in temp_prepare_commit(). */
+    if (committed && t->temp.next_image) sink_counters(sink, private_counters(t->db));
+    if (committed || v->o.end == ORDER_ROLLBACK) serve_tell_done(sink);
     private_record_control(t->db, committed ? "COMMIT" : "ROLLBACK", sink);
     serve_count(t->all, committed ? TX_COMMITS : TX_ROLLBACKS);
     temp_end(t, committed);
