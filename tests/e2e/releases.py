@@ -17,10 +17,11 @@ import pytest
 
 from conftest import BRISK, ROOT, Cluster, Node, wait_until
 import version17  # after conftest, which makes the test files importable
+import version18
 
 FIXTURES = pathlib.Path(__file__).parent / "released"
-FIRST, SECOND, THIRD = "71987386", "7fe330a1", "bd2b8d2c"
-LATEST = THIRD
+FIRST, SECOND, THIRD, FOURTH = "71987386", "7fe330a1", "bd2b8d2c", "32af3084"
+LATEST = FOURTH
 MODES = {"memory": [], "disk": ["-on-disk"]}
 # A cluster's configuration holds its addresses.
 HOSTS = ["127.113.0.1", "127.113.0.2", "127.113.0.3"]
@@ -68,8 +69,8 @@ def released_binary(release):
 
 
 def rows(node):
-    has_17 = node.query("SELECT 1 FROM sqlite_schema WHERE name = 'counters'", params="?level=none")
-    tables = TABLES + version17.TABLES if has_17 else TABLES
+    names = node.query("SELECT name FROM sqlite_schema", params="?level=none")
+    tables = TABLES + [table for table in version17.TABLES + version18.TABLES if [table] in names]
     return {table: node.query(f"SELECT rowid, * FROM {table} ORDER BY 1", params="?level=none") for table in tables}
 
 
@@ -122,8 +123,12 @@ def pack(name, directory, expected, parts):
 def write(node):
     for sql in WRITES:
         node.execute(sql, errors=True)
-    if node.get("/status").json["store"].get("rules", {}).get("in_use", 0) >= 17:
+    version = node.get("/status").json["store"].get("rules", {}).get("in_use", 0)
+    if version >= 17:
         version17.write(node)
+    if version >= 18:
+        version18.write(node)
+        version18.write_with_functions(node)
 
 
 def single_node(program, directory):

@@ -9,6 +9,7 @@ from activity import CANCELLED, ENDLESS, ENDLESS_WRITE, SQLITE_INTERRUPT, backgr
 from conftest import RQLITED, basic, wait_until
 from hrana import AUTOCOMMIT, Stream
 from json_connection import Connection
+from releases import THIRD, released_binary
 from test_old_build import CALM, add, lead
 
 FAILED = [{"error": CANCELLED}]
@@ -226,8 +227,8 @@ def test_silent_leader_is_reported(cluster):
     leader.wake()
 
 
-def test_older_leader_is_reported(previous_release, cluster):
-    old = add(cluster, previous_release, *CALM)
+def test_older_leader_is_reported(cluster):
+    old = add(cluster, released_binary(THIRD), *CALM)
     new = add(cluster, RQLITED, *CALM, via=old)
     lead(cluster, old)
     check_without_leader(new, "its release cannot list")

@@ -3,7 +3,7 @@ import pytest
 from conftest import RQLITED, wait_until
 from hrana import AUTOCOMMIT, INSERT, TABLE, Stream, describe
 from json_connection import Connection
-from releases import SECOND, released_binary
+from releases import SECOND, THIRD, released_binary
 from test_old_build import CALM, add, lead
 
 
@@ -15,8 +15,8 @@ def start(cluster, release, leader, *flags):
 
 
 @pytest.mark.parametrize("leader", ["old", "new"])
-def test_connections_and_batons_work_throughout(previous_release, cluster, leader):
-    old, new = start(cluster, previous_release, leader)
+def test_connections_and_batons_work_throughout(cluster, leader):
+    old, new = start(cluster, released_binary(THIRD), leader)
     db, s = Connection(new), Stream(new)
     db.run(TABLE, "CREATE TABLE k(a, b)", "INSERT INTO t VALUES(7, 'a') RETURNING b")
     old.execute("INSERT INTO t VALUES(500, 'b')")

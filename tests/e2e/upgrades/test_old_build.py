@@ -6,6 +6,7 @@ import threading
 import pytest
 
 import version17
+import version18
 from conftest import RQLITED, wait_until
 
 NEW = RQLITED
@@ -111,6 +112,7 @@ def test_e7_every_node_takes_writes_and_reads(mixed):
 def test_e7_settings_counters_and_temp_objects_give_equal_rows(mixed):
     for node in mixed.nodes[:2]:
         version17.write(node)
+        version18.write(node)
     check_equal(mixed)
 
 

@@ -1,4 +1,5 @@
 """What users stored with a release opens with the same rows (fixtures: releases.py)."""
+import itertools
 import os
 import shutil
 
@@ -8,7 +9,7 @@ import releases
 import test_old_data
 import version17
 from conftest import IN_SOAK, run
-from releases import FIRST, MODES, SECOND, THIRD, files, released_binary, rows, unpack
+from releases import FIRST, FOURTH, MODES, SECOND, THIRD, files, released_binary, rows, unpack
 from test_old_build import upgrade_under_writes
 
 addresses = test_old_data.addresses
@@ -33,7 +34,7 @@ def check_survives_restarts(node):
 
 
 @pytest.mark.parametrize("kind", MODES)
-@pytest.mark.parametrize("release, end", [(FIRST, "clean"), (SECOND, "clean"), (SECOND, "killed"), (THIRD, "clean"), (THIRD, "killed")])
+@pytest.mark.parametrize("release, end", [(FIRST, "clean"), *itertools.product([SECOND, THIRD, FOURTH], ["clean", "killed"])])
 def test_a_directory_opens_unchanged(node, directory, release, kind, end):
     expected = open_fixture(node, directory, f"{release}-{kind}-{end}")
     assert rows(node.start(*MODES[kind])) == expected
@@ -42,8 +43,9 @@ def test_a_directory_opens_unchanged(node, directory, release, kind, end):
 
 
 @pytest.mark.parametrize("name", ["memory-killed", "disk-clean"])
-def test_a_retry_from_before_the_upgrade_is_not_executed_again(node, directory, name):
-    expected = open_fixture(node, directory, f"{THIRD}-{name}")
+@pytest.mark.parametrize("release", [THIRD, FOURTH])
+def test_a_retry_from_before_the_upgrade_is_not_executed_again(node, directory, release, name):
+    expected = open_fixture(node, directory, f"{release}-{name}")
     node.start(*MODES[name.split("-")[0]])
     latest = [(rowid, key) for rowid, key in expected["keyed"] if not key.endswith("/1")]
     assert len(latest) == 4
@@ -103,7 +105,7 @@ def test_a_node_that_joins_gets_the_rows_of_a_killed_first_release(cluster, dire
     assert rows(joiner) == expected and "made anew" not in joiner.log()
 
 
-@pytest.mark.parametrize("release", [SECOND, THIRD])
+@pytest.mark.parametrize("release", [SECOND, THIRD, FOURTH])
 def test_an_incremental_backup_is_restored(node, directory, release):
     expected = unpack(f"{release}-backup", directory)
     status, out, err = run("restore", "-from", releases.backup_config(directory), node.data)
@@ -137,7 +139,7 @@ def test_a_rolling_upgrade_from_the_first_release_names_the_remedy_and_can_be_un
 
 
 @pytest.mark.parametrize("kind, order, end", [("memory", (1, 2, 3), "stop"), ("disk", (3, 2, 1), "kill")])
-@pytest.mark.parametrize("release", [SECOND, THIRD])
+@pytest.mark.parametrize("release", [SECOND, THIRD, FOURTH])
 def test_e7_a_rolling_upgrade_under_writes_keeps_replicas_equal(cluster, brisk, release, kind, order, end):
     def write_through_each_node():
         for node in cluster.nodes:

@@ -21,11 +21,16 @@ def output(*command):
 
 def flags(_node):
     found = set()
-    for program in ("rqlited", "rqlited restore", "rqlite", "rqbench"):
+    for program in ("rqlited", "rqlited restore", "rqlite", "rqbench", "rqlite-run"):
         name, *words = program.split()
         for names in re.findall(r"^ {1,6}(-[\w-]+(?:, -[\w-]+)*)", output(f"{BIN}/{name}", *words, "--help"), re.M):
             found |= {f"{program} {flag}" for flag in names.split(", ")}
     return found
+
+
+def variables(_node):
+    """Each environment variable of rqlite-run, with the flag that it stands for."""
+    return {" ".join(pair) for pair in re.findall(r"^  (--[\w-]+).*\((RQLITE_\w+)\)$", output(f"{BIN}/rqlite-run", "--help"), re.M)}
 
 
 def metrics(node):
@@ -42,7 +47,7 @@ def released(name):
     return set((FIXTURES / f"{name}.txt").read_text().splitlines())
 
 
-@pytest.mark.parametrize("collect", [flags, metrics, symbols])
+@pytest.mark.parametrize("collect", [flags, variables, metrics, symbols])
 def test_no_released_name_is_missing(node, collect):
     expected = released(collect.__name__)
     assert expected and not expected - collect(node)
@@ -80,5 +85,5 @@ def record(collect):
 
 
 if __name__ == "__main__":
-    for each in (flags, metrics, symbols):
+    for each in (flags, variables, metrics, symbols):
         record(each)
