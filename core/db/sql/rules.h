@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { DB_RULES = 18 };
+enum { DB_RULES = 19 };
 
 /* The first version with each behaviour. */
 enum {
@@ -245,6 +245,11 @@ enum {
     DB_RULES_CALL_TABLES = 18,
     /* Long statements wait for a verdict, which can cancel them (gate.h). */
     DB_RULES_VERDICTS = 18,
+
+    /* The leader's clock enforces db_timeout, and its step budget is only a backstop. */
+    DB_RULES_CLOCK_TIMEOUT = 19,
+    /* A transaction carries only the pages of its TEMP database that it used. */
+    DB_RULES_TEMP_PAGES = 19,
 };
 
 static inline bool db_rules_are_unreleased(uint32_t rules)
