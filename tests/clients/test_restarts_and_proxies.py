@@ -34,13 +34,11 @@ def go_writer(tmp_path_factory):
     return program
 
 
-def restart_under_load(nodes, restarts, url, go_writer, stubs=False):
-    """Every writer must advance after every restart, and each acknowledged row must be stored once."""
-    names = DRIVER_WRITERS + [f"stubs-{i}" for i in range(2 * len(nodes) * stubs)]
-    commands = [[go_writer], [sys.executable, HERE / "writer.py", "driver"]] + [[sys.executable, HERE / "writer.py", "stubs"]] * stubs
-
+@contextmanager
+def writing(observer, commands, names):
+    """Run writers, and yield a function that waits until each has advanced. Each acknowledged row must be stored once."""
     def query(*statement):
-        return wait_until(lambda: nodes[0].post("/db/query?level=linearizable", [statement]).outcome, "a leader")[0]["values"]
+        return wait_until(lambda: observer.post("/db/query?level=linearizable", [statement]).outcome, "a leader")[0]["values"]
 
     def positions():
         assert all(worker.poll() is None for worker in workers), "a writer failed"
@@ -50,16 +48,24 @@ def restart_under_load(nodes, restarts, url, go_writer, stubs=False):
         for name, before in positions().items():
             wait_until(lambda name=name, before=before: positions()[name] != before, f"the writer {name}")
 
-    nodes[0].write("CREATE TABLE t(writer TEXT, n)", "CREATE INDEX i ON t(writer, n)")
+    observer.write("CREATE TABLE t(writer TEXT, n)", "CREATE INDEX i ON t(writer, n)")
     with ExitStack() as stack:
-        workers = [stack.enter_context(process(*command, url, str(PATIENCE))) for command in commands]
-        for i in range(restarts):
-            wait_for_progress()
-            nodes[i % len(nodes)].restart()
+        workers = [stack.enter_context(process(*command, str(PATIENCE))) for command in commands]
+        yield wait_for_progress
         wait_for_progress()
         acknowledged = sorted(line.split() for worker in workers for line in worker.communicate(timeout=PATIENCE)[0].splitlines())
     assert query("SELECT writer, count(*), count(DISTINCT n), max(n) + 1 FROM t GROUP BY 1 ORDER BY 1") == [
         [name, int(count), int(count), int(count)] for name, count in acknowledged]
+
+
+def restart_under_load(nodes, restarts, url, go_writer, stubs=False):
+    """Every writer must advance after every restart."""
+    names = DRIVER_WRITERS + [f"stubs-{i}" for i in range(2 * len(nodes) * stubs)]
+    commands = [[go_writer], [sys.executable, HERE / "writer.py", "driver"]] + [[sys.executable, HERE / "writer.py", "stubs"]] * stubs
+    with writing(nodes[0], [[*command, url] for command in commands], names) as wait_for_progress:
+        for i in range(restarts):
+            wait_for_progress()
+            nodes[i % len(nodes)].restart()
 
 
 @contextmanager

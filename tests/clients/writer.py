@@ -48,6 +48,18 @@ def driver_writers():
     return [autocommit, transactions, lambda: asyncio.run(asynchronous())]
 
 
+def sqlite_writers():
+    """For rqlite-run. The URL is the file's name."""
+    import sqlite3
+
+    def write(name):
+        db = sqlite3.connect(url, isolation_level=None, timeout=float(patience))
+        for row in rows(name):
+            db.execute(INSERT, row)
+
+    return [lambda: write("run-1"), lambda: write("run-2")]
+
+
 def stub_writers():
     import grpc
     from stock_stubs import OPTIONS, Client
@@ -73,7 +85,7 @@ def fail(failure):
 
 
 threading.excepthook = fail
-threads = [threading.Thread(target=writer) for writer in {"driver": driver_writers, "stubs": stub_writers}[kind]()]
+threads = [threading.Thread(target=writer) for writer in {"driver": driver_writers, "sqlite": sqlite_writers, "stubs": stub_writers}[kind]()]
 for thread in threads:
     thread.start()
 sys.stdin.read()

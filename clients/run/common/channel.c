@@ -7,7 +7,6 @@
 #include <stdlib.h>
 
 #include "clients/run/common/config.h"
-#include "clients/run/common/socket.h"
 #include "core/base/clock.h"
 #include "core/base/pb.h"
 #include "core/base/percent.h"
@@ -169,15 +168,15 @@ static bool channel_start_http(struct channel *ch)
            !nghttp2_session_set_local_window_size(ch->http, 0, 0, WINDOW_BYTES);
 }
 
-struct channel *channel_open(const char *address, struct why *why)
+struct channel *channel_open(const char *name, struct socket_addresses *to,
+                             struct why *why)
 {
     struct channel *ch = calloc(1, sizeof *ch);
 
     why_set(why, ERR_NOMEM, "out of memory");
     if (!ch) return NULL;
-    ch->address = address;
-    if (!socket_open(&ch->socket, address, why) && channel_start_http(ch)) return ch;
-    err_wrap(why, why->code, "%s", address);
+    ch->address = name;
+    if (!socket_open(&ch->socket, name, to, why) && channel_start_http(ch)) return ch;
     channel_close(ch);
     return NULL;
 }

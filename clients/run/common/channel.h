@@ -3,6 +3,7 @@
 #ifndef CLIENTS_RUN_COMMON_CHANNEL_H
 #define CLIENTS_RUN_COMMON_CHANNEL_H
 
+#include "clients/run/common/socket.h"
 #include "core/base/buf.h"
 #include "proto/run/database.pb-c.h"
 
@@ -43,8 +44,9 @@ struct call {
 
 struct channel;
 
-/* The address must outlive the channel. Returns NULL on failure. */
-struct channel *channel_open(const char *address, struct why *why);
+/* Connects as socket_open() does. The name must outlive the channel. NULL on failure. */
+struct channel *channel_open(const char *name, struct socket_addresses *to,
+                             struct why *why);
 void channel_close(struct channel *channel);
 /* Is an idle channel still open at both ends? */
 bool channel_is_usable(struct channel *channel);

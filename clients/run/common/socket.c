@@ -2,6 +2,7 @@
 #include "clients/run/common/socket.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <netdb.h>
 #include <netinet/tcp.h>
 #include <openssl/err.h>
@@ -101,16 +102,27 @@ static enum err socket_handshake(struct socket *s, const char *host, struct why 
                    X509_verify_cert_error_string(verdict));
 }
 
-/* Returns an errno value. */
-static int socket_connect(struct socket *s, const struct addrinfo *to)
+/* A daemon that has closed its standard streams may still write to them. */
+static int socket_new_descriptor(int family)
 {
-    int fd = socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    int error = ETIMEDOUT;
+    int fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+    if (fd < 0 || fd > STDERR_FILENO) return fd;
+    int moved = fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+
+    close(fd);
+    return moved;
+}
+
+/* Returns an errno value. */
+static int socket_connect(struct socket *s, const union socket_address *to)
+{
+    socklen_t len = to->any.sa_family == AF_INET ? sizeof to->v4 : sizeof to->v6;
+    int fd = socket_new_descriptor(to->any.sa_family), error = ETIMEDOUT;
     struct stat info;
 
     if (fd < 0) return errno;
-    if (fstat(fd, &info) ||
-        (connect(fd, to->ai_addr, to->ai_addrlen) && errno != EINPROGRESS))
+    if (fstat(fd, &info) || (connect(fd, &to->any, len) && errno != EINPROGRESS))
         error = errno;
     else if (socket_wait(fd, POLLOUT, SOCKET_TIMEOUT_MS / 2))
         getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof error});
@@ -123,22 +135,56 @@ static int socket_connect(struct socket *s, const struct addrinfo *to)
     return 0;
 }
 
-enum err socket_open(struct socket *s, const char *address, struct why *why)
+/* Returns the port, or NULL if the name is not HOST:PORT. */
+static const char *socket_split(const char *name, char host[NI_MAXHOST])
+{
+    struct hostport parts;
+
+    return hostport_split(&parts, name) && hostport_copy_host(&parts, host, NI_MAXHOST)
+               ? parts.port
+               : NULL;
+}
+
+enum err socket_resolve(struct socket_addresses *out, const char *name, struct why *why)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found;
-    struct hostport parts;
     char host[NI_MAXHOST];
+    const char *port = socket_split(name, host);
 
-    *s = (struct socket){.fd = -1};
-    if (!hostport_split(&parts, address) ||
-        !hostport_copy_host(&parts, host, sizeof host))
-        return why_set(why, ERR_INVALID, "invalid address");
-    int error = getaddrinfo(host, parts.port, &hints, &found);
+    memset(out, 0, sizeof *out);
+    if (!port) return why_set(why, ERR_INVALID, "invalid address");
+    int error = getaddrinfo(host, port, &hints, &found);
 
     if (error) return why_set(why, ERR_UNREACHABLE, "%s", gai_strerror(error));
-    for (struct addrinfo *to = found; to && s->fd < 0; to = to->ai_next)
-        error = socket_connect(s, to);
+    for (struct addrinfo *i = found; i && out->n < SOCKET_ADDRESSES_MAX; i = i->ai_next)
+        if (i->ai_addrlen <= sizeof *out->list)
+            memcpy(&out->list[out->n++], i->ai_addr, i->ai_addrlen);
     freeaddrinfo(found);
+    return ERR_OK;
+}
+
+bool socket_address_equal(const union socket_address *a, const union socket_address *b)
+{
+    return memcmp(&a->v6, &b->v6, sizeof a->v6) == 0;
+}
+
+void socket_addresses_remove_first(struct socket_addresses *addresses)
+{
+    if (addresses->n == 0) return;
+    memmove(addresses->list, addresses->list + 1,
+            (size_t)--addresses->n * sizeof *addresses->list);
+}
+
+enum err socket_open(struct socket *s, const char *name, struct socket_addresses *to,
+                     struct why *why)
+{
+    char host[NI_MAXHOST];
+    int error = EDESTADDRREQ;
+
+    *s = (struct socket){.fd = -1};
+    if (!socket_split(name, host)) return why_set(why, ERR_INVALID, "invalid address");
+    while (to->n > 0 && (error = socket_connect(s, to->list)))
+        socket_addresses_remove_first(to);
     if (error) return why_set(why, ERR_UNREACHABLE, "%s", strerror(error));
     return config.tls ? socket_handshake(s, host, why) : ERR_OK;
 }

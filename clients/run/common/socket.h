@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* A TCP connection, with TLS if configured. Never raises SIGPIPE. One owner. */
+/*
+ * A TCP connection, with TLS if configured. It never raises SIGPIPE or keeps one of the
+ * descriptors 0 to 2. One owner.
+ */
 #ifndef CLIENTS_RUN_COMMON_SOCKET_H
 #define CLIENTS_RUN_COMMON_SOCKET_H
 
+#include <netinet/in.h>
 #include <sys/types.h>
 
 #include "core/base/err.h"
@@ -10,14 +14,36 @@
 /* A node that is silent for this long, even to pings, counts as failed. */
 enum { SOCKET_TIMEOUT_MS = 4000 };
 
+enum { SOCKET_ADDRESSES_MAX = 32 };
+
+union socket_address { /* unused bytes are zero */
+    struct sockaddr_in6 v6;
+    struct sockaddr_in v4;
+    struct sockaddr any;
+};
+
+struct socket_addresses {
+    union socket_address list[SOCKET_ADDRESSES_MAX];
+    int n;
+};
+
 struct socket {
     int fd;
     ino_t inode; /* daemons close all descriptors, and the number is then reused */
     struct ssl_st *tls;
 };
 
-/* ERR_INVALID means a certificate problem, which no retry fixes. Close it in any case. */
-MUST_USE enum err socket_open(struct socket *s, const char *address, struct why *why);
+/* Looks up HOST:PORT, which may block. Finds no address on failure. why may be NULL. */
+enum err socket_resolve(struct socket_addresses *out, const char *name, struct why *why);
+bool socket_address_equal(const union socket_address *a, const union socket_address *b);
+/*
+ * Connects to the first of the addresses that accepts, and removes those before it (all,
+ * if none accepts). TLS verifies the name, HOST:PORT. ERR_INVALID means a certificate
+ * problem, which no retry fixes. Close the socket in any case.
+ */
+MUST_USE enum err socket_open(struct socket *s, const char *name,
+                              struct socket_addresses *to, struct why *why);
+void socket_addresses_remove_first(struct socket_addresses *addresses);
 /* Sends nothing, so a child process may close its parent's socket. */
 void socket_close(struct socket *s);
 bool socket_is_owned(const struct socket *s);
