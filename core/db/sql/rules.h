@@ -250,6 +250,8 @@ enum {
     DB_RULES_CLOCK_TIMEOUT = 19,
     /* A transaction carries only the pages of its TEMP database that it used. */
     DB_RULES_TEMP_PAGES = 19,
+    /* A connection may choose 250,000 parameters, and a LIKE that matches no BLOB (CONN_DIALECT). */
+    DB_RULES_DIALECT = 19,
 };
 
 static inline bool db_rules_are_unreleased(uint32_t rules)
