@@ -74,6 +74,8 @@
 
 #include "core/db/sql/sqlite/doclists.c"
 
+#include "core/db/sql/sqlite/poslists.c"
+
 #include "core/db/sql/sqlite/program.c"
 
 #include "core/db/sql/sqlite/tapped.c"

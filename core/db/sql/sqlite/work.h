@@ -211,6 +211,7 @@ struct PgHdr;
 struct Rtree;
 struct RtreeCell;
 struct RtreeNode;
+struct SnippetFragment;
 struct sqlite3;
 struct sqlite3_vtab;
 struct sqlite3_vtab_cursor;
@@ -247,6 +248,10 @@ static int fixLeafParent(struct Rtree *, struct RtreeNode *);
 static int splitNodeStartree(struct Rtree *, struct RtreeCell *, int, struct RtreeNode *,
                              struct RtreeNode *, struct RtreeCell *, struct RtreeCell *);
 static int freePage2(struct BtShared *, struct MemPage *, unsigned);
+static int poslists_fetch(struct Fts3Cursor *, struct Fts3Expr *, int, char **);
+static int fts3BestSnippet(int, struct Fts3Cursor *, int, unsigned long long,
+                           unsigned long long *, struct SnippetFragment *, int *);
+static int fts3MatchinfoLcs(struct Fts3Cursor *, struct MatchInfo *);
 static int fts3BeginMethod(struct sqlite3_vtab *);
 static int fts3SavepointMethod(struct sqlite3_vtab *, int);
 static int fts3InitVtab(int, struct sqlite3 *, void *, int, const char *const *,
