@@ -40,7 +40,11 @@ enum {
     /* Only the counters. Unlike the former, it is ignored where it is not supported. */
     CONN_COUNTERS = 1 << 21,
     CONN_HAS_COUNTERS = CONN_STATEFUL | CONN_COUNTERS,
-    CONN_REQUEST_FLAGS = CONN_DISCARD_TEMP | CONN_HAS_COUNTERS,
+    /* Compile options of the client's own SQLite, as in RunRequest. Also ignored there. */
+    CONN_MANY_PARAMETERS = 1 << 24,
+    CONN_LIKE_SKIPS_BLOBS = 1 << 25,
+    CONN_DIALECT = CONN_MANY_PARAMETERS | CONN_LIKE_SKIPS_BLOBS,
+    CONN_REQUEST_FLAGS = CONN_DISCARD_TEMP | CONN_HAS_COUNTERS | CONN_DIALECT,
     CONN_SETTINGS_TEXT_MAX = 256
 };
 

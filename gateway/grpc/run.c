@@ -18,7 +18,9 @@ enum {
     READ_ONLY,
     HAS_TEMP,
     TEMP_LOST,
-    FINAL
+    FINAL,
+    READ_INDEX,
+    WRITE_INDEX
 };
 enum { DESCRIPTION_PARAMETERS = 1, DESCRIPTION_READ_ONLY };
 
@@ -60,6 +62,8 @@ static void run_put_connection(struct row_batch *b)
     grpc_put_number(out, HAS_TEMP, s->temp != NULL);
     grpc_put_number(out, TEMP_LOST, s->n_lost > 0);
     grpc_put_number(out, FINAL, call->final);
+    grpc_put_number(out, READ_INDEX, call->read_index);
+    grpc_put_number(out, WRITE_INDEX, call->write_index);
     grpc_field_close(out, field);
     if (call->in->describe) run_put_description(out, call);
 }

@@ -170,6 +170,12 @@ enum err grpc_statements_convert_run(Rqlite__QueryRequest *out,
     out->schema_version = in->schema_version;
     out->time_ns = in->time_ns;
     out->seed = in->seed;
+    out->keep_snapshot = in->keep_snapshot;
+    out->snapshot_index = in->snapshot_index;
+    out->needs_lease = in->needs_lease;
+    out->ordered_rowids = in->ordered_rowids;
+    if (in->many_parameters) out->conn_settings |= CONN_MANY_PARAMETERS;
+    if (in->like_skips_blobs) out->conn_settings |= CONN_LIKE_SKIPS_BLOBS;
     for (size_t i = 1; !e && i < out->n_statements; i++)
         if (!*out->statements[i]->sql && out->statements[i]->n_parameters > 0)
             out->statements[i]->sql = out->statements[i - 1]->sql;

@@ -104,7 +104,7 @@ class Request(_message.Message):
     def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: bool = ..., session: _Optional[_Union[Session, _Mapping]] = ..., begin: bool = ..., idempotency_key: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: bool = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: bool = ..., tag: _Optional[str] = ...) -> None: ...
 
 class RunRequest(_message.Message):
-    __slots__ = ("statements", "atomic", "state", "settings", "connection_id", "level", "freshness_ms", "freshness_strict", "db_timeout_ms", "busy_timeout_ms", "packed", "serial", "retry", "concurrent", "binding", "dollar_numbers", "transaction_temp", "abort", "detach", "close", "describe", "query_only", "heartbeat", "replay", "schema_version", "time_ns", "seed", "functions", "calls")
+    __slots__ = ("statements", "atomic", "state", "settings", "connection_id", "level", "freshness_ms", "freshness_strict", "db_timeout_ms", "busy_timeout_ms", "packed", "serial", "retry", "concurrent", "binding", "dollar_numbers", "transaction_temp", "abort", "detach", "close", "describe", "query_only", "heartbeat", "replay", "schema_version", "time_ns", "seed", "functions", "calls", "keep_snapshot", "snapshot_index", "needs_lease", "ordered_rowids", "many_parameters", "like_skips_blobs")
     class Binding(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         LENIENT: _ClassVar[RunRequest.Binding]
@@ -142,6 +142,12 @@ class RunRequest(_message.Message):
     SEED_FIELD_NUMBER: _ClassVar[int]
     FUNCTIONS_FIELD_NUMBER: _ClassVar[int]
     CALLS_FIELD_NUMBER: _ClassVar[int]
+    KEEP_SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_INDEX_FIELD_NUMBER: _ClassVar[int]
+    NEEDS_LEASE_FIELD_NUMBER: _ClassVar[int]
+    ORDERED_ROWIDS_FIELD_NUMBER: _ClassVar[int]
+    MANY_PARAMETERS_FIELD_NUMBER: _ClassVar[int]
+    LIKE_SKIPS_BLOBS_FIELD_NUMBER: _ClassVar[int]
     statements: _containers.RepeatedCompositeFieldContainer[Statement]
     atomic: bool
     state: bytes
@@ -171,7 +177,13 @@ class RunRequest(_message.Message):
     seed: int
     functions: _containers.RepeatedScalarFieldContainer[str]
     calls: _containers.RepeatedCompositeFieldContainer[Call]
-    def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: bool = ..., state: _Optional[bytes] = ..., settings: _Optional[str] = ..., connection_id: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: bool = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: bool = ..., serial: _Optional[int] = ..., retry: bool = ..., concurrent: bool = ..., binding: _Optional[_Union[RunRequest.Binding, str]] = ..., dollar_numbers: bool = ..., transaction_temp: bool = ..., abort: bool = ..., detach: bool = ..., close: bool = ..., describe: bool = ..., query_only: bool = ..., heartbeat: bool = ..., replay: bool = ..., schema_version: _Optional[int] = ..., time_ns: _Optional[int] = ..., seed: _Optional[int] = ..., functions: _Optional[_Iterable[str]] = ..., calls: _Optional[_Iterable[_Union[Call, _Mapping]]] = ...) -> None: ...
+    keep_snapshot: bool
+    snapshot_index: int
+    needs_lease: bool
+    ordered_rowids: bool
+    many_parameters: bool
+    like_skips_blobs: bool
+    def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: bool = ..., state: _Optional[bytes] = ..., settings: _Optional[str] = ..., connection_id: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: bool = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: bool = ..., serial: _Optional[int] = ..., retry: bool = ..., concurrent: bool = ..., binding: _Optional[_Union[RunRequest.Binding, str]] = ..., dollar_numbers: bool = ..., transaction_temp: bool = ..., abort: bool = ..., detach: bool = ..., close: bool = ..., describe: bool = ..., query_only: bool = ..., heartbeat: bool = ..., replay: bool = ..., schema_version: _Optional[int] = ..., time_ns: _Optional[int] = ..., seed: _Optional[int] = ..., functions: _Optional[_Iterable[str]] = ..., calls: _Optional[_Iterable[_Union[Call, _Mapping]]] = ..., keep_snapshot: bool = ..., snapshot_index: _Optional[int] = ..., needs_lease: bool = ..., ordered_rowids: bool = ..., many_parameters: bool = ..., like_skips_blobs: bool = ...) -> None: ...
 
 class Invocation(_message.Message):
     __slots__ = ("function", "arguments")
@@ -192,7 +204,7 @@ class Call(_message.Message):
     def __init__(self, invocation: _Optional[bytes] = ..., result: _Optional[_Union[Value, _Mapping]] = ..., error: _Optional[str] = ...) -> None: ...
 
 class Connection(_message.Message):
-    __slots__ = ("state", "autocommit", "last_insert_rowid", "changes", "total_changes", "read_only", "has_temp", "temp_lost", "final")
+    __slots__ = ("state", "autocommit", "last_insert_rowid", "changes", "total_changes", "read_only", "has_temp", "temp_lost", "final", "read_index", "write_index")
     STATE_FIELD_NUMBER: _ClassVar[int]
     AUTOCOMMIT_FIELD_NUMBER: _ClassVar[int]
     LAST_INSERT_ROWID_FIELD_NUMBER: _ClassVar[int]
@@ -202,6 +214,8 @@ class Connection(_message.Message):
     HAS_TEMP_FIELD_NUMBER: _ClassVar[int]
     TEMP_LOST_FIELD_NUMBER: _ClassVar[int]
     FINAL_FIELD_NUMBER: _ClassVar[int]
+    READ_INDEX_FIELD_NUMBER: _ClassVar[int]
+    WRITE_INDEX_FIELD_NUMBER: _ClassVar[int]
     state: bytes
     autocommit: bool
     last_insert_rowid: int
@@ -211,7 +225,9 @@ class Connection(_message.Message):
     has_temp: bool
     temp_lost: bool
     final: bool
-    def __init__(self, state: _Optional[bytes] = ..., autocommit: bool = ..., last_insert_rowid: _Optional[int] = ..., changes: _Optional[int] = ..., total_changes: _Optional[int] = ..., read_only: bool = ..., has_temp: bool = ..., temp_lost: bool = ..., final: bool = ...) -> None: ...
+    read_index: int
+    write_index: int
+    def __init__(self, state: _Optional[bytes] = ..., autocommit: bool = ..., last_insert_rowid: _Optional[int] = ..., changes: _Optional[int] = ..., total_changes: _Optional[int] = ..., read_only: bool = ..., has_temp: bool = ..., temp_lost: bool = ..., final: bool = ..., read_index: _Optional[int] = ..., write_index: _Optional[int] = ...) -> None: ...
 
 class Description(_message.Message):
     __slots__ = ("parameters", "read_only")

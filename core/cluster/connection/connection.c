@@ -90,7 +90,9 @@ static bool connection_has_writes(const struct connection *c, size_t end)
 /* Whether the steps can run only on the private database of a transaction. */
 static bool connection_needs_private(const struct connection *c, size_t end)
 {
-    if (c->options->n_calls > 0 && !c->call->in->describe) return true;
+    if ((c->options->n_calls > 0 || c->call->in->snapshot_index) &&
+        !c->call->in->describe)
+        return true;
     /* TEMP objects that are created now can simply end with the log entry. */
     if (c->options->close && !c->state->temp && end == c->n_steps) return false;
     for (size_t i = c->at; i < end; i++)
@@ -258,8 +260,8 @@ static bool connection_plan(struct connection *c)
         connection_plan_step(c);
     else if (open && (c->group || c->options->close || (c->cancelled && c->opened)))
         control_abandon(c);
-    else if (c->call->in->heartbeat && c->n_steps == 0 && c->state->phase == PHASE_OPEN &&
-             !c->legacy && !c->stopped)
+    else if (c->call->in->heartbeat && c->n_steps == 0 && !c->legacy && !c->stopped &&
+             (c->state->phase == PHASE_OPEN || c->call->in->snapshot_index))
         send_heartbeat(c);
     else if (c->options->close && c->state->temp)
         send_free_temp(c);
@@ -388,7 +390,11 @@ static void connection_finish(struct connection *c)
         connection_request_failed(c, &q->why);
         return;
     }
-    if (q->raft_index) call->raft_index = q->raft_index;
+    if (q->raft_index && b->may_commit) call->write_index = q->raft_index;
+    if (b->message.snapshot_key && !b->may_commit)
+        call->read_index = q->raft_index;
+    else if (q->raft_index)
+        call->raft_index = q->raft_index;
     c->committed |= b->may_commit && (q->raft_index || b->action == DO_COMMIT);
     if (b->action == DO_AUTOCOMMIT)
         connection_finish_autocommit(c);

@@ -58,7 +58,8 @@ struct connection_call {
     int sqlite_code;  /* of the statement that failed; 0 if none did */
     bool rolled_back; /* that failure has ended the client's transaction */
     uint64_t raft_index;
-    struct parameters parameters; /* with in->describe, as the next */
+    uint64_t read_index, write_index; /* as in Connection of the gRPC API */
+    struct parameters parameters;     /* with in->describe, as the next */
     bool read_only;
 
     struct connection *run; /* the layer's own; a later call may reuse this memory */

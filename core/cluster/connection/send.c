@@ -11,6 +11,22 @@ enum {
     ORDINAL_BITS = 24 /* of once_serial, for the writes of one call */
 };
 
+static void send_add_snapshot(struct connection *c)
+{
+    const Rqlite__QueryRequest *in = c->call->in;
+    Rqlite__QueryRequest *m = &c->batch.message;
+    const char *id = c->options->id;
+
+    m->ordered_rowids = in->ordered_rowids;
+    m->needs_lease = in->needs_lease;
+    if (!*id || !(in->keep_snapshot || in->snapshot_index ||
+                  (in->heartbeat && c->batch.action != DO_AUTOCOMMIT)))
+        return;
+    m->snapshot_key = sip_hash(0, id, strlen(id)) | 1;
+    m->keep_snapshot = in->keep_snapshot;
+    m->snapshot_index = in->snapshot_index;
+}
+
 static void send_begin(struct connection *c, enum action action, size_t max_statements)
 {
     const Rqlite__QueryRequest *in = c->call->in;
@@ -42,6 +58,8 @@ static void send_begin(struct connection *c, enum action action, size_t max_stat
     m->replay = in->replay;
     m->time_ns = in->time_ns;
     m->seed = in->seed;
+    m->conn_settings |= in->conn_settings & CONN_DIALECT;
+    send_add_snapshot(c);
     /* An earlier request or attempt may have changed the schema itself. */
     if (action <= DO_OPEN && !c->committed && !c->options->retry && !in->freshness_ns)
         m->schema_version = in->schema_version;
@@ -209,6 +227,7 @@ void send_autocommit(struct connection *c, size_t end, bool atomic)
     send_begin(c, DO_AUTOCOMMIT, 3 * (end - c->at) + 1);
     for (size_t i = c->at; i < end; i++) send_add_step(c, &c->steps[i]);
     c->batch.may_commit = kind != REQUEST_QUERY;
+    m->keep_snapshot &= kind == REQUEST_QUERY;
     /* Shows whether the entry went on after a failed read. */
     if (atomic && c->batch.may_commit && connection_verb(c, end - 1) == SQL_SELECT)
         send_add(c, ROLE_HIDDEN, NULL, STATS_SKIP "SELECT 1");
@@ -261,6 +280,7 @@ static bool send_writes_first(const struct connection *c, size_t end)
 {
     const struct sql_class *first = c->steps[c->at].class;
 
+    if (c->call->in->needs_lease) return true;
     if (c->state->concurrent || c->impatient || c->call->in->describe) return false;
     if (c->group != GROUP_IMPLICIT) {
         if (!sql_verb_writes(first->verb)) return first->assigns;

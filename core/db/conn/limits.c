@@ -9,6 +9,7 @@
  */
 #include <stdio.h>
 
+#include "core/base/conn_settings.h"
 #include "core/db/conn/conn.h"
 #include "core/db/conn/limits.h"
 #include "core/db/sql/allowance.h"
@@ -17,10 +18,12 @@
 enum {
     WRITTEN_BYTES = DB_ROW_MOST,
     TEXT_BYTES = 130 << 20, /* of a statement: a dump has two letters for each byte */
-    LEVELS = 100,           /* of triggers, whatever they do */
-    LEVELS_MOST = 1000,     /* of small ones, as in SQLite */
-    REGISTERS = 200000,     /* of all levels, each with 1,200 bytes that do not count */
-    SHORT_TEXT = 1000000,   /* a million words take up to 140 MB to read */
+    PARAMETERS = 32766,     /* as the reference */
+    MANY_PARAMETERS = 250000,
+    LEVELS = 100,         /* of triggers, whatever they do */
+    LEVELS_MOST = 1000,   /* of small ones, as in SQLite */
+    REGISTERS = 200000,   /* of all levels, each with 1,200 bytes that do not count */
+    SHORT_TEXT = 1000000, /* a million words take up to 140 MB to read */
     WRITTEN_TOKENS = SHORT_TEXT /* in that text, before what they take was counted */
 };
 
@@ -29,7 +32,7 @@ void limits_set(sqlite3 *sqlite, bool writer)
     static const struct {
         int id, most;
     } limits[] = {
-        {SQLITE_LIMIT_VARIABLE_NUMBER, 32766}, /* as the reference */
+        {SQLITE_LIMIT_VARIABLE_NUMBER, PARAMETERS},
         /* Triggers that keep old rows give two for each column to json_object(). */
         {SQLITE_LIMIT_FUNCTION_ARG, 1000},
         {SQLITE_LIMIT_ATTACHED, DB_ATTACHED_MOST},
@@ -43,6 +46,17 @@ void limits_set(sqlite3 *sqlite, bool writer)
     for (size_t i = 0; i < sizeof limits / sizeof *limits; i++)
         sqlite3_limit(sqlite, limits[i].id, limits[i].most);
     if (writer) sqlite3_limit(sqlite, SQLITE_LIMIT_LENGTH, WRITTEN_BYTES);
+}
+
+unsigned limits_use_dialect(struct db_conn *c)
+{
+    bool known = !c->writer || c->ctx->rules >= DB_RULES_DIALECT;
+    unsigned dialect = known ? (unsigned)(c->overlay & CONN_DIALECT) : 0;
+
+    sqlite3_limit(c->sqlite, SQLITE_LIMIT_VARIABLE_NUMBER,
+                  dialect & CONN_MANY_PARAMETERS ? MANY_PARAMETERS : PARAMETERS);
+    if (like_skip_blobs) like_skip_blobs(c->sqlite, dialect & CONN_LIKE_SKIPS_BLOBS);
+    return dialect;
 }
 
 void limits_levels(const struct db_conn *c, sqlite3_stmt *s)

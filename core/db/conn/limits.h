@@ -15,6 +15,11 @@ struct db_conn;
 enum { DB_ATTACHED_MOST = 3 };   /* databases; VACUUM needs one */
 enum { DB_ROW_MOST = 64 << 20 }; /* bytes of a row that is written, or of a value */
 void limits_set(sqlite3 *sqlite, bool writer);
+/* Before a statement is prepared or run: apply the client's CONN_DIALECT bits, and return
+ * them. A prepared statement is valid only under the same ones. */
+unsigned limits_use_dialect(struct db_conn *c);
+/* sqlite/work.c. Not there with SQLite as a library of the system. */
+void like_skip_blobs(sqlite3 *sqlite, bool on) __attribute__((weak));
 /* How many triggers and cascades, each started by the one before, s may have. */
 void limits_levels(const struct db_conn *c, sqlite3_stmt *s);
 /* Why the first statement of sql is not even read; NULL: it is. */

@@ -74,12 +74,14 @@ static bool cache_same_text(const struct db_prep *p, const char *sql, size_t len
 }
 
 static struct db_prep *cache_find(struct db_stmt_cache *k, const char *sql, size_t len,
-                                  uint64_t *hash)
+                                  unsigned dialect, uint64_t *hash)
 {
-    if (k->latest && cache_same_text(k->latest, sql, len)) return k->latest;
+    if (k->latest && k->latest->dialect == dialect &&
+        cache_same_text(k->latest, sql, len))
+        return k->latest;
     *hash = stmt_hash_bytes(sql, len);
     for (struct db_prep *p = k->buckets[*hash % STMT_CACHE_BUCKETS]; p; p = p->next)
-        if (p->hash == *hash && cache_same_text(p, sql, len)) {
+        if (p->hash == *hash && p->dialect == dialect && cache_same_text(p, sql, len)) {
             list_remove(&p->lru);
             list_push_front(&k->lru, &p->lru);
             return k->latest = p;
@@ -186,7 +188,9 @@ static unsigned cache_classify(struct db_conn *c, sqlite3_stmt *s, enum db_word 
 struct db_prep *stmt_cached(struct db_conn *c, const char *sql, size_t len)
 {
     uint64_t hash;
-    return len <= STMT_CACHE_SQL_MAX ? cache_find(&c->cache, sql, len, &hash) : NULL;
+    return len <= STMT_CACHE_SQL_MAX
+               ? cache_find(&c->cache, sql, len, limits_use_dialect(c), &hash)
+               : NULL;
 }
 
 /* SQLite compares plans without allocating anything.  So many at a time count for more
@@ -328,6 +332,7 @@ int stmt_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
                  struct db_prep **out, const char **tail)
 {
     uint64_t hash = 0;
+    unsigned dialect = limits_use_dialect(c);
     bool whole = cacheable && len <= STMT_CACHE_SQL_MAX;
     struct db_prep *p;
     sqlite3_stmt *handle = NULL;
@@ -335,7 +340,7 @@ int stmt_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
 
     *out = NULL;
     *tail = end;
-    if (whole && (p = cache_find(&c->cache, sql, len, &hash))) {
+    if (whole && (p = cache_find(&c->cache, sql, len, dialect, &hash))) {
         *out = p;
         return SQLITE_OK;
     }
@@ -410,6 +415,7 @@ int stmt_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
     }
     p->handle = handle;
     p->flags = flags;
+    p->dialect = dialect;
     p->plan_steps = c->plan_steps;
     p->n_params = sqlite3_bind_parameter_count(handle);
     p->n_cols = sqlite3_column_count(handle);

@@ -49,6 +49,7 @@ enum db_prep_flag {
 struct db_prep {
     sqlite3_stmt *handle; /* owned; NULL for blanks and comments */
     unsigned flags;
+    unsigned dialect;    /* limits_use_dialect() */
     uint64_t plan_steps; /* the entry pays for preparing it, even if it is in the cache */
     int n_params, n_cols;
     struct row_column *cols; /* owned; valid while reprepared is the handle's counter */

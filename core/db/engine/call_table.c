@@ -213,6 +213,42 @@ static int call_check_name(struct db_conn *c, char *name)
     return rc == SQLITE_ABORT ? SQLITE_MISUSE : rc;
 }
 
+/* These work only with OVER or on an FTS5 table, so a plain call can only mean the
+ * application's. The mask has a bit for each number of arguments that SQLite's must keep. */
+static bool call_is_namesake(const struct db_conn *c, const char *name, unsigned *taken)
+{
+    static const struct {
+        const char *name;
+        unsigned taken;
+    } namesakes[] = {{"rank", 1},        {"dense_rank", 1}, {"percent_rank", 1},
+                     {"cume_dist", 1},   {"row_number", 1}, {"ntile", 2},
+                     {"first_value", 2}, {"last_value", 2}, {"nth_value", 4},
+                     {"lead", 14},       {"lag", 14},       {"bm25", 0},
+                     {"highlight", 0}};
+
+    if (c->ctx->rules < DB_RULES_CALL_NAMESAKES) return false;
+    for (size_t i = 0; i < sizeof namesakes / sizeof *namesakes; i++) {
+        if (sqlite3_stricmp(namesakes[i].name, name) != 0) continue;
+        *taken = namesakes[i].taken;
+        return true;
+    }
+    return false;
+}
+
+/* Takes f. A variadic function would hide SQLite's of the same name. */
+static int call_create(struct db_conn *c, struct call_function *f, unsigned taken)
+{
+    enum { FLAGS = SQLITE_UTF8 | SQLITE_DIRECTONLY, ARGUMENTS_MAX = 31 };
+    int rc = sqlite3_create_function_v2(c->sqlite, f->name, taken ? ARGUMENTS_MAX : -1,
+                                        FLAGS, f, call_function, NULL, NULL, free);
+
+    for (int n = 0; taken && n < ARGUMENTS_MAX && rc == SQLITE_OK; n++)
+        if (!(taken >> n & 1))
+            rc = sqlite3_create_function(c->sqlite, f->name, n, FLAGS, f, call_function,
+                                         NULL, NULL);
+    return rc;
+}
+
 static int call_register(struct db_conn *c, const struct db_value *v)
 {
     char name[NAME_MAX_BYTES + 1] = "";
@@ -226,7 +262,9 @@ static int call_register(struct db_conn *c, const struct db_value *v)
         memcpy(f->name, name, strlen(name) + 1); /* as this table spells it */
         return SQLITE_OK;
     }
-    int rc = n < FUNCTIONS_MAX ? call_check_name(c, name) : SQLITE_MISUSE;
+    if (n >= FUNCTIONS_MAX) return SQLITE_MISUSE;
+    unsigned taken = 0;
+    int rc = call_is_namesake(c, name, &taken) ? SQLITE_OK : call_check_name(c, name);
     if (rc != SQLITE_OK) return rc;
 
     struct call_function *f = malloc(sizeof *f + strlen(name) + 1);
@@ -234,8 +272,7 @@ static int call_register(struct db_conn *c, const struct db_value *v)
     *f = (struct call_function){c->call_functions, c};
     memcpy(f->name, name, strlen(name) + 1);
     c->dirty = true;
-    rc = sqlite3_create_function_v2(c->sqlite, name, -1, SQLITE_UTF8 | SQLITE_DIRECTONLY,
-                                    f, call_function, NULL, NULL, free);
+    rc = call_create(c, f, taken);
     if (rc == SQLITE_OK) c->call_functions = f;
     return rc;
 }

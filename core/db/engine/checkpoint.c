@@ -73,10 +73,13 @@ void db_unguard(struct db *d)
 
 static struct view_label checkpoint_label(const struct db *d)
 {
-    return (struct view_label){.index = d->effect.index,
+    struct view_label label = {.index = d->effect.index,
                                .schemas = atomic_load(&d->schemas),
                                .replaced = atomic_load(&d->replaced),
                                .keys = d->keys};
+
+    label.changed = tables_last_change(&d->tables, label.index);
+    return label;
 }
 
 /* Without the guard another program may copy the WAL back at any time. */

@@ -250,8 +250,11 @@ enum err private_begin(struct db_private **out, struct db_privates *all,
     enum err e;
 
     *out = NULL;
+    if (!p && start->view) views_close(all->db->views, start->view);
     if (!p) return why_set(why, ERR_NOMEM, "out of memory");
-    if (!views_open(all->db->views, &p->view)) {
+    if (start->view) {
+        views_move(all->db->views, &p->view, start->view);
+    } else if (!views_open(all->db->views, &p->view)) {
         private_free(p);
         return why_set(why, ERR_BUSY,
                        "no transaction can begin while the database is loaded");
@@ -282,8 +285,7 @@ void private_advance(struct db_private *p)
     struct views *views = p->all->db->views;
     struct view newest = {0};
 
-    if (sqlite3_txn_state(p->db->w->sqlite, "main") != SQLITE_TXN_NONE ||
-        private_look(p, NULL) || !views_open(views, &newest))
+    if (private_has_snapshot(p) || private_look(p, NULL) || !views_open(views, &newest))
         return;
     if (private_same_schema(&newest.label, &p->made_for)) {
         views_close(views, &p->view);
@@ -499,6 +501,16 @@ void private_end(struct db_private *p)
 uint64_t private_base(const struct db_private *p)
 {
     return p->view.label.index;
+}
+
+struct view *private_view(struct db_private *p)
+{
+    return &p->view;
+}
+
+bool private_has_snapshot(const struct db_private *p)
+{
+    return sqlite3_txn_state(p->db->w->sqlite, "main") != SQLITE_TXN_NONE;
 }
 
 uint64_t private_settings(const struct db_private *p)

@@ -16,6 +16,7 @@
 struct db_private;  /* opaque */
 struct db_privates; /* opaque: what all have in common, and those that are not in use */
 struct program_ids;
+struct view;
 
 /* All of them, with the old pages that they need, may take so many bytes; each a quarter.  d
  * outlives it.  NULL when out of memory. */
@@ -37,6 +38,7 @@ struct private_start {
     uint64_t conn_settings;
     struct db_counted counters;
     const struct blob *temp; /* may be NULL; ERR_TEMP_LOST if it no longer fits main */
+    struct view *view; /* an open one, which is taken over; NULL: the newest state */
 };
 
 /* A transaction on the newest state.  Its memory is added to *owner, which those of one user share: they
@@ -88,8 +90,11 @@ MUST_USE enum err private_list_temp(struct db_private *p, struct db_reader *r,
 struct blob *private_save_temp(struct db_private *p, struct db_reader *r,
                                uint64_t max_bytes);
 
-uint64_t private_base(const struct db_private *p);     /* the last entry that it sees */
-uint64_t private_settings(const struct db_private *p); /* for db_told */
+uint64_t private_base(const struct db_private *p); /* the last entry that it sees */
+struct view *private_view(struct db_private *p);
+bool private_has_snapshot(
+    const struct db_private *p); /* private_advance() cannot move it */
+uint64_t private_settings(const struct db_private *p);      /* for db_told */
 uint64_t private_conn_settings(const struct db_private *p); /* the client's, as of now */
 struct db_counted private_counters(const struct db_private *p);
 uint64_t private_bytes(const struct db_private *p);

@@ -12,6 +12,7 @@
 #include "core/base/metrics.h"
 #include "core/base/process.h"
 #include "core/db/engine/internal.h"
+#include "core/db/engine/kept_views.h"
 #include "core/db/engine/overlay.h"
 #include "core/db/engine/step.h"
 
@@ -457,6 +458,13 @@ enum err db_reader_query(struct db_reader *r, const struct db_request *req,
                          const struct db_stop *stop, struct row_sink *sink,
                          struct why *why)
 {
+    return db_reader_query_kept(r, req, stop, sink, NULL, why);
+}
+
+enum err db_reader_query_kept(struct db_reader *r, const struct db_request *req,
+                              const struct db_stop *stop, struct row_sink *sink,
+                              struct kept_read *read, struct why *why)
+{
     struct db_allowance *before;
     enum err e = query_use_settings(r, req->conn_settings, why);
 
@@ -464,7 +472,10 @@ enum err db_reader_query(struct db_reader *r, const struct db_request *req,
     before = query_begin(r, stop, req->timeout_ns);
     sink->blocks_too_long = allowance_blocks_too_long;
     sink->blocks_arg = &r->allowance;
+    sqlite3_stmt *holder = read ? kept_views_begin_read(read, r) : NULL;
+
     query_run_request(r, req, sink);
+    sqlite3_finalize(holder);
     if (r->conn->overlay != req->conn_settings) sink_settings(sink, r->conn->overlay);
     sink->blocks_too_long = NULL;
     query_end(r, before);

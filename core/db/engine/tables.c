@@ -38,6 +38,16 @@ uint64_t tables_since(const struct db_tables *t, uint64_t index)
     return changed;
 }
 
+uint64_t tables_last_change(const struct db_tables *t, uint64_t applied)
+{
+    uint64_t last = t->known ? 0 : applied;
+
+    for (int i = 0; i < DB_TABLES_BITS && t->known; i++)
+        if (t->changed_at[i] > last) last = t->changed_at[i];
+    if (last > applied) last = applied;
+    return last ? last : 1;
+}
+
 void tables_encode(const struct db_tables *t, uint8_t out[TABLES_BYTES])
 {
     for (size_t i = 0; i < DB_TABLES_BITS; i++) put_le64(out + 8 * i, t->changed_at[i]);

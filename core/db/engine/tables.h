@@ -39,6 +39,8 @@ void tables_begin(struct db_tables *t, const struct db_context *ctx);
 void tables_end(struct db_tables *t, uint64_t changed, uint64_t index);
 /* Those that entries after this one have changed. */
 uint64_t tables_since(const struct db_tables *t, uint64_t index);
+/* An index from 1 to applied, after which no entry up to applied has changed any. */
+uint64_t tables_last_change(const struct db_tables *t, uint64_t applied);
 
 /* For a state, if known; and from the rest of one. */
 void tables_encode(const struct db_tables *t, uint8_t out[TABLES_BYTES]);

@@ -252,6 +252,8 @@ enum {
     DB_RULES_TEMP_PAGES = 19,
     /* A connection may choose 250,000 parameters, and a LIKE that matches no BLOB (CONN_DIALECT). */
     DB_RULES_DIALECT = 19,
+    /* An application function may be named like a window function or one of FTS5. */
+    DB_RULES_CALL_NAMESAKES = 19,
 };
 
 static inline bool db_rules_are_unreleased(uint32_t rules)

@@ -315,6 +315,19 @@ bool views_open(struct views *vs, struct view *v)
     return has_now;
 }
 
+bool views_copy(struct views *vs, struct view *to, struct view *from)
+{
+    pthread_mutex_lock(&vs->lock);
+    bool whole = !atomic_load(&from->lost);
+    if (whole) {
+        *to = *from;
+        list_push_front(&from->link, &to->link);
+        vs->n_open++;
+    }
+    pthread_mutex_unlock(&vs->lock);
+    return whole;
+}
+
 void views_move(struct views *vs, struct view *to, struct view *from)
 {
     pthread_mutex_lock(&vs->lock);

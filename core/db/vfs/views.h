@@ -21,6 +21,8 @@ struct views; /* opaque */
 
 struct view_label { /* what the writer says of a state */
     uint64_t index;
+    uint64_t
+        changed; /* no entry after it, up to index, has changed the content; never 0 */
     unsigned schemas, replaced;
     bool keys;
 };
@@ -57,6 +59,8 @@ void views_lose(struct views *vs, enum view_loss why);
 /* False: there is no state to be seen now. */
 bool views_open(struct views *vs, struct view *v);
 void views_close(struct views *vs, struct view *v);
+/* Open another view of the same state. False: from is lost. */
+bool views_copy(struct views *vs, struct view *to, struct view *from);
 /* Give an open view another address. */
 void views_move(struct views *vs, struct view *to, struct view *from);
 /* A page, by files of a connection that is the caller's (wal_index_files()).  The first one

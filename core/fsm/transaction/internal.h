@@ -9,6 +9,7 @@
 #include "core/fsm/transaction/ids.h"
 #include "core/fsm/transaction/lease.h"
 #include "core/fsm/transaction/order.h"
+#include "core/fsm/transaction/snapshots.h"
 #include "core/fsm/transaction/temp_store.h"
 #include "core/fsm/transaction/transactions.h"
 
@@ -74,6 +75,7 @@ struct transaction {
 struct transactions {
     struct transactions_options o;
     struct db_privates *privates; /* owned */
+    struct kept_views *kept;      /* owned */
     struct ids_all ids;
     struct temp_store temps;
     uint64_t secret;

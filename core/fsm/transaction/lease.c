@@ -33,11 +33,12 @@ struct lease {
     struct queue waiters, deferred;
     uint64_t defer_until_ms;
 
-    bool held;                    /* the next four are valid */
+    bool held;                    /* the next five are valid */
     uint64_t heartbeats_until_ms; /* 0: the holder sends none */
     char holder[REQUEST_TX_ID];
     uint64_t idle_until_ms;               /* UINT64_MAX while a request runs */
     const struct request_execute *commit; /* only compared */
+    bool outlasts_commit;
 
     uint64_t grants, waits, wait_ms, timeouts, expiries, deferred_writes;
 };
@@ -134,6 +135,7 @@ static uint64_t lease_idle_deadline(const struct lease *lease, uint64_t now_ms)
 
 static void lease_start_deferring(struct lease *lease, uint64_t now_ms)
 {
+    if (lease->held && lease->outlasts_commit) return;
     lease->defer_until_ms = lease_has_heartbeats(lease) ? lease->heartbeats_until_ms
                                                         : now_ms + lease->o.defer_ms;
 }
@@ -143,7 +145,9 @@ static void lease_expire(struct lease *lease, uint64_t now_ms)
     bool starves = (lease->deferred.first || lease_has_heartbeats(lease)) &&
                    now_ms >= lease->defer_until_ms;
 
-    if (!lease->held || (!starves && now_ms < lease->idle_until_ms)) return;
+    if (!lease->held || lease->outlasts_commit ||
+        (!starves && now_ms < lease->idle_until_ms))
+        return;
     lease->expiries++;
     lease_end(lease);
 }
@@ -155,6 +159,7 @@ static void lease_grant(struct lease *lease, const Rqlite__QueryRequest *q,
     memcpy(lease->holder, q->tx, REQUEST_TX_ID);
     lease->heartbeats_until_ms = q->heartbeat ? now_ms + lease->o.heartbeat_ms : 0;
     lease->commit = NULL;
+    lease->outlasts_commit = false;
     lease->idle_until_ms = lease_idle_deadline(lease, now_ms);
     lease_start_deferring(lease, now_ms);
     lease->grants++;
@@ -301,6 +306,18 @@ void lease_expect_commit(struct lease *lease, const char *id,
     pthread_mutex_unlock(&lease->lock);
 }
 
+bool lease_outlast_commit(struct lease *lease, const char *id)
+{
+    pthread_mutex_lock(&lease->lock);
+    bool holds = lease_held_by(lease, id);
+    if (holds) {
+        lease->outlasts_commit = true;
+        lease->defer_until_ms = UINT64_MAX;
+    }
+    pthread_mutex_unlock(&lease->lock);
+    return holds;
+}
+
 void lease_release(struct lease *lease, const char *id)
 {
     bool wake = false;
@@ -361,8 +378,10 @@ void lease_submit(struct lease *lease, struct request_execute *write, uint64_t n
 
     pthread_mutex_lock(&lease->lock);
     if (lease->held && lease->commit == write) {
-        lease_end(lease);
-        behind = lease_take(&lease->deferred); /* they share the COMMIT's fsync */
+        if (!lease->outlasts_commit) {
+            lease_end(lease);
+            behind = lease_take(&lease->deferred); /* they share the COMMIT's fsync */
+        }
     } else if (lease->held || lease_contended(lease)) {
         if (!lease->deferred.first) lease_start_deferring(lease, now_ms);
         lease_push(&lease->deferred, &write->base);

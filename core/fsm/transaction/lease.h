@@ -54,7 +54,7 @@ void lease_acquire(struct lease *lease, struct request_query *waiter, uint64_t n
 /* The request's busy timeout, or the default. */
 uint64_t lease_busy_ms(const struct lease *lease, const struct request_query *c);
 
-/* The next four do nothing unless id holds the lease. */
+/* The next five do nothing unless id holds the lease. */
 
 /* Bracket each request, during which the holder is not idle. False: id is not the holder. */
 bool lease_enter(struct lease *lease, const char *id);
@@ -63,6 +63,9 @@ void lease_leave(struct lease *lease, const char *id, uint64_t now_ms);
  * memory is reused. */
 void lease_expect_commit(struct lease *lease, const char *id,
                          const struct request_execute *commit);
+/* Before that: keep the lease until lease_release(), so that no write is applied together
+ * with the COMMIT. False: id is not the holder. */
+bool lease_outlast_commit(struct lease *lease, const char *id);
 void lease_release(struct lease *lease, const char *id);
 
 bool lease_is_held_by(struct lease *lease, const char *id);

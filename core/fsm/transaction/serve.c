@@ -82,6 +82,7 @@ static void serve_entry_settled(struct request *w)
     c->base.raft_index = w->raft_index;
     c->base.why = w->why;
     if (!w->why.code) (void)serve_explain(v, &c->base.why);
+    if (v == VERDICT_COMMITTED) snapshots_finish_commit(c);
     if (t) {
         serve_count(t->all, v == VERDICT_COMMITTED ? TX_COMMITS
                             : v == VERDICT_UNDONE  ? TX_ROLLBACKS
@@ -139,7 +140,7 @@ static enum err serve_step(struct visit *v, Rqlite__Statement *m,
     enum err e;
 
     if (v->run.sink) serve_use_inputs(v, &step);
-    v->run.chooser = v->now->tells_ids ? chooser : NULL;
+    v->run.chooser = v->now->tells_ids && !v->c->request->ordered_rowids ? chooser : NULL;
     e = private_run(t->db, in, &step, &v->run, v->why);
     if (e || !v->run.counts) return e;
     step.ids = (const int64_t *)(const void *)t->ids.told.data;
@@ -370,8 +371,10 @@ static enum err serve_begin(struct visit *v)
 {
     struct transaction *t = v->t;
     enum err e = temp_begin(v);
+    struct view kept;
     const struct private_start start = {v->req->conn_settings, v->req->counters,
-                                        t->temp.image};
+                                        t->temp.image,
+                                        e ? NULL : snapshots_open(v, &kept)};
 
     if (!e)
         e = private_begin(&t->db, t->all->privates, v->run.reader, &t->owner->bytes,
@@ -408,11 +411,15 @@ static enum err serve_visit(struct visit *v, bool *entry)
             v->why, ERR_CONFLICT,
             "the transaction has gone on since it had this name: give the \"tx\" of "
             "the last answer, repeat the request whose answer was lost, or ROLLBACK");
-    if (t->db && (v->req->conn_settings & CONN_STATEFUL)) private_advance(t->db);
+    if (t->db && (v->req->conn_settings & CONN_STATEFUL) &&
+        !v->c->request->snapshot_index)
+        private_advance(t->db);
     if (!t->db && (e = serve_begin(v))) return e;
+    snapshots_keep(v);
     if (v->o.end == ORDER_COMMIT && (e = temp_prepare_commit(v)))
         return serve_abort(v, e);
     e = serve_wants_entry(v, entry);
+    if (!e && *entry && (e = snapshots_prepare_commit(v))) e = serve_abort(v, e);
     if (e) *entry = false;
     return e || *entry ? e : serve_and_keep(v);
 }
@@ -481,6 +488,7 @@ void transactions_serve(struct transactions *ts, struct request_query *c,
         request_fail(&c->base, ERR_OK, "");
         return;
     }
+    if (snapshots_serve_heartbeat(ts, c)) return;
     if (!e && v.o.id[0] == '\0')
         snprintf(v.o.id, sizeof v.o.id, "%016" PRIx64 "%016" PRIx64, table_draw(ts),
                  table_draw(ts));
@@ -507,6 +515,7 @@ void transactions_serve(struct transactions *ts, struct request_query *c,
     }
     if (!e && v.t->state == TX_OPEN)
         order_name(c->tx, v.t->id, v.t->base, now->cluster, v.t->answers);
+    if (!e) snapshots_report(&v);
     if (e && v.t->answers == 0 && v.t->db)
         table_lose(v.t, v.why->text); /* nobody has its name */
     table_give(v.t);

@@ -305,6 +305,7 @@ void transactions_sweep(struct transactions *ts, const struct transactions_now *
     struct request *due = backlog_expired(ts, now);
     pthread_mutex_unlock(&ts->lock);
     table_resume(ts, due);
+    kept_views_sweep(ts->kept, now->ms);
     if (now->term == 0) temp_store_clear(&ts->temps);
     private_all_sweep(ts->privates, ts->o.idle_ms / SWEEP_MS + 1);
 }
@@ -430,7 +431,8 @@ enum err transactions_new(struct transactions **out, const struct transactions_o
     list_init(&ts->owners);
     ts->privates = private_all_new(o->db, ts->o.max_memory);
     temp_store_init(&ts->temps, ts->privates, ts->o.max_memory / 4);
-    return ts->privates ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
+    ts->kept = kept_views_new(o->db);
+    return ts->privates && ts->kept ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
 }
 
 void transactions_free(struct transactions *ts)
@@ -440,6 +442,7 @@ void transactions_free(struct transactions *ts)
     while (!list_empty(&ts->over)) table_forget(table_at(ts->over.next));
     while (!list_empty(&ts->cancelled)) table_forget(table_at(ts->cancelled.next));
     temp_store_fini(&ts->temps);
+    kept_views_free(ts->kept);
     private_all_free(ts->privates);
     map_fini(&ts->by_id);
     pthread_mutex_destroy(&ts->lock);
@@ -449,7 +452,8 @@ void transactions_free(struct transactions *ts)
 
 bool transactions_keep_memory(const struct transactions *ts)
 {
-    return private_all_bytes(ts->privates) > 0 || ts->backlog.n > 0;
+    return private_all_bytes(ts->privates) > 0 || ts->backlog.n > 0 ||
+           kept_views_any(ts->kept);
 }
 
 void transactions_status(struct transactions *ts, struct doc *store)

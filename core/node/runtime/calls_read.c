@@ -3,7 +3,7 @@
 #include "core/node/runtime/calls.h"
 
 #include "core/base/conn_settings.h"
-#include "core/fsm/transaction/transactions.h"
+#include "core/fsm/transaction/snapshots.h"
 
 static struct request_query *calls_query_of(struct request *c)
 {
@@ -91,7 +91,8 @@ static void calls_read_now(struct reader_job *j, struct db_reader *r)
     if (!calls_view_query(&req, c, r)) return;
     if (c->base.sink) { /* else it was only about needs_index */
         c->base.sink->pace = SINK_WAITS;
-        c->base.why.code = db_reader_query(r, &req, &stop, c->base.sink, &c->base.why);
+        c->base.why.code =
+            snapshots_query(node_transactions(c->base.owner), c, r, &req, &stop);
     }
     c->base.settled(&c->base);
 }
