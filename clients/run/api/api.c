@@ -91,6 +91,11 @@ struct statement *api_statement(sqlite3_stmt *handle, const void *caller)
     return t && t->session == thread.entered && real_is_library_code(caller) ? NULL : t;
 }
 
+bool api_is_entered(void)
+{
+    return thread.entered;
+}
+
 /* Release the calls that never returned. */
 static void api_unwind(struct session *s, int depth)
 {

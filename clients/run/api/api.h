@@ -26,6 +26,7 @@ struct api_scope {
 /* NULL if the call belongs to the system's SQLite. */
 struct session *api_session(sqlite3 *db, const void *caller);
 struct statement *api_statement(sqlite3_stmt *handle, const void *caller);
+bool api_is_entered(void); /* is this thread inside a call on a session? */
 struct api_scope api_enter(struct session *s, struct frame frame);
 /* Frees a closed session that has no more users. */
 void api_leave(struct api_scope *scope);

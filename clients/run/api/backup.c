@@ -1,67 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 /* Backups and serialization, which read a downloaded snapshot. */
-#include <limits.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "clients/run/api/api.h"
-#include "clients/run/common/nodes.h"
+#include "clients/run/session/download.h"
 
 struct backup {
     sqlite3_backup *handle;
     sqlite3 *snapshot;
 };
 
-static bool backup_on_chunk(void *context, const void *message)
-{
-    const Pb__Chunk *chunk = message;
-
-    return write(*(int *)context, chunk->data.data, chunk->data.len) ==
-           (ssize_t)chunk->data.len;
-}
-
-static int backup_download(struct session *s, int fd)
-{
-    Pb__BackupRequest request = PB__BACKUP_REQUEST__INIT;
-    struct call call = {.method = CHANNEL_METHOD("Backup"),
-                        .request = &request.base,
-                        .response_type = &pb__chunk__descriptor,
-                        .context = &fd,
-                        .on_response = backup_on_chunk};
-    struct nodes_retry retry = {0};
-
-    request.format = PB__BACKUP_REQUEST__FORMAT__SQLITE_DELETE;
-    while (!nodes_call(&call)) {
-        if (call.outcome.status == GRPC_CANCELLED) return session_status(s, SQLITE_FULL);
-        if (!nodes_should_retry(&retry, &call) || ftruncate(fd, 0) ||
-            lseek(fd, 0, SEEK_SET))
-            return session_fail(s, SQLITE_IOERR, "backup failed: %s",
-                                call.outcome.why.text);
-    }
-    return SQLITE_OK;
-}
-
-/* The caller closes *out in any case. */
 static int backup_open_snapshot(struct session *s, const char *schema, sqlite3 **out)
 {
-    char path[PATH_MAX];
-
     API_ENTER(s);
-    *out = NULL;
-    if (schema && sqlite3_stricmp(schema, "main"))
-        return session_refuse(s, "copying this database");
-    if (s->transaction.wrote)
-        return session_refuse(s, "copying the database inside a write transaction");
-    int fd = spool_create_file(path, sizeof path);
-
-    if (fd < 0) return session_status(s, SQLITE_CANTOPEN);
-    int code = backup_download(s, fd);
-
-    close(fd);
-    if (!code)
-        code = session_status(s, REAL(open_v2)(path, out, SQLITE_OPEN_READONLY, NULL));
-    unlink(path);
-    return code;
+    return download_open(s, schema, out);
 }
 
 /* The error belongs to the destination, and SQLite offers no way to set one. Its message
@@ -131,7 +83,7 @@ unsigned char *sqlite3_serialize(sqlite3 *db, const char *schema, sqlite3_int64 
     API_ENTER(s);
     if (session_is_attached(s, schema)) return REAL(serialize)(db, schema, size, flags);
     if (size) *size = -1;
-    if (!backup_open_snapshot(s, schema, &snapshot))
+    if (!download_open(s, schema, &snapshot))
         image = REAL(serialize)(snapshot, "main", size, flags);
     REAL(close)(snapshot);
     return image;

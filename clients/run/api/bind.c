@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* sqlite3_bind_*(). Values are copied at once. */
+/* sqlite3_bind_*(). */
 #include "clients/run/api/api.h"
 
 static int bind_value(struct statement *t, int index, struct value v)
@@ -8,39 +8,39 @@ static int bind_value(struct statement *t, int index, struct value v)
     return statement_bind(t, index, v);
 }
 
-/* An encoding of 0 means a BLOB. */
-static int bind_bytes(struct statement *t, int index, const void *data, int64_t len,
-                      sqlite3_destructor_type destroy, int encoding)
+/* SQLite too converts it at once. */
+static int bind_text16(struct statement *t, int index, const void *data, int64_t len,
+                       sqlite3_destructor_type destroy, int encoding)
 {
-    int code;
-
-    API_ENTER(t->session);
-    if (!data) return statement_bind(t, index, VALUE_NULL);
-    if (encoding > SQLITE_UTF8) {
-        sqlite3_value *text = session_make_text16(t->session, data, len, encoding);
-
-        code = text ? statement_bind(t, index, value_from_sqlite(text))
+    sqlite3_value *text = session_make_text16(t->session, data, len, encoding);
+    int code = text ? statement_bind(t, index, value_from_sqlite(text))
                     : session_status(t->session, SQLITE_NOMEM);
-        sqlite3_value_free(text);
-    } else {
-        code = statement_bind(t, index,
-                              VALUE_BYTES(encoding ? SQLITE_TEXT : SQLITE_BLOB, data,
-                                          len < 0 ? strlen(data) : (uint64_t)len));
-    }
+
+    sqlite3_value_free(text);
     if (destroy == SQLITE_STATIC || destroy == SQLITE_TRANSIENT) return code;
     if (code) {
         destroy((void *)data);
         return code;
     }
     /* The application may use the buffer until SQLite would have destroyed it. */
-    if (!encoding)
-        return REAL(bind_blob64)(t->handle, index, data, (uint64_t)len, destroy);
-    if (len >= 0)
-        return REAL(bind_text64)(t->handle, index, data, (uint64_t)len, destroy,
-                                 (unsigned char)encoding);
-    return encoding == SQLITE_UTF8
-               ? REAL(bind_text)(t->handle, index, data, -1, destroy)
-               : REAL(bind_text16)(t->handle, index, data, -1, destroy);
+    return len < 0 ? REAL(bind_text16)(t->handle, index, data, -1, destroy)
+                   : REAL(bind_text64)(t->handle, index, data, (uint64_t)len, destroy,
+                                       (unsigned char)encoding);
+}
+
+/* An encoding of 0 means a BLOB. */
+static int bind_bytes(struct statement *t, int index, const void *data, int64_t len,
+                      sqlite3_destructor_type destroy, int encoding)
+{
+    API_ENTER(t->session);
+    if (!data) return statement_bind(t, index, VALUE_NULL);
+    if (encoding > SQLITE_UTF8)
+        return bind_text16(t, index, data, len, destroy, encoding);
+    struct value v = VALUE_BYTES(encoding ? SQLITE_TEXT : SQLITE_BLOB, data,
+                                 len < 0 ? strlen(data) : (uint64_t)len);
+
+    return destroy == SQLITE_TRANSIENT ? statement_bind(t, index, v)
+                                       : statement_bind_in_place(t, index, v, destroy);
 }
 
 #define BIND(name, type, value)                                                          \

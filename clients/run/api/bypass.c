@@ -14,7 +14,7 @@
 
 #include "clients/run/common/config.h"
 #include "clients/run/common/placeholder.h"
-#include "clients/run/session/real.h"
+#include "clients/run/session/session.h"
 
 enum {
     PENDING_BYTE = 0x40000000
@@ -43,10 +43,12 @@ static void bypass_report(const void *caller)
 {
     if (real_is_library_code(caller)) {
         dprintf(STDERR_FILENO,
-                "rqlite-run: %s cannot be attached; open it as the main database\n",
+                "rqlite-run: %s cannot be attached; open it as the main "
+                "database" SESSION_REMEDY "\n",
                 config.text[CONFIG_DB]);
         return;
     }
+    spool_reserve_standard_descriptors();
     int fd = open(marker, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 
     if (fd >= 0)

@@ -137,3 +137,23 @@ int sqlite3_create_module_v2(sqlite3 *db, const char *name, const sqlite3_module
                            REAL(create_module_v2)(db, name, module, context, destroy),
                            EXTENSION_MODULE, name, 0);
 }
+
+/* These functions return a pointer, which only a local R*Tree can use. */
+int sqlite3_rtree_geometry_callback(sqlite3 *db, const char *name,
+                                    int (*callback)(sqlite3_rtree_geometry *, int,
+                                                    sqlite3_rtree_dbl *, int *),
+                                    void *context)
+{
+    return extensions_note(API_SESSION(db),
+                           REAL(rtree_geometry_callback)(db, name, callback, context),
+                           EXTENSION_FUNCTION, name, -1);
+}
+
+int sqlite3_rtree_query_callback(sqlite3 *db, const char *name,
+                                 int (*callback)(sqlite3_rtree_query_info *),
+                                 void *context, sqlite3_destructor_type destroy)
+{
+    return extensions_note(
+        API_SESSION(db), REAL(rtree_query_callback)(db, name, callback, context, destroy),
+        EXTENSION_FUNCTION, name, -1);
+}

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "clients/run/api/api.h"
+#include "clients/run/api/auto_extension.h"
 #include "clients/run/common/config.h"
 #include "clients/run/common/placeholder.h"
 #include "core/base/percent.h"
@@ -22,34 +23,52 @@ __attribute__((constructor)) static void open_init(void)
     if (!config_load(&config_error)) config_error.code = ERR_OK;
 }
 
-static bool open_has_option(const char *query, const char *option)
+/* Decodes up to one of the delimiters, and returns its position. */
+static const char *open_decode(const char *text, const char *delimiters, char *out,
+                               size_t cap)
 {
-    while (*query == '?' || *query == '&') {
-        size_t len = strcspn(++query, "&#");
+    size_t len = strcspn(text, delimiters), n = 0;
 
-        if (len == strlen(option) && !memcmp(query, option, len)) return true;
-        query += len;
+    for (size_t at = 0; at < len && n < cap - 1;) {
+        int byte = percent_next(text, len, &at);
+
+        out[n++] = (char)(byte < 0 ? text[at++] : byte);
     }
-    return false;
+    out[n] = 0;
+    return text + len;
+}
+
+static bool open_is_true(const char *value)
+{
+    const char *name =
+        sqlite3_create_filename("", "", "", 1, (const char *[]){"key", value});
+    bool is_true = sqlite3_uri_boolean(name, "key", false);
+
+    sqlite3_free_filename((char *)name);
+    return is_true;
 }
 
 /* See https://sqlite.org/uri.html. Returns false if it names no file. */
 static bool open_parse_uri(const char *uri, char path[PATH_MAX], int *flags)
 {
+    bool is_file = true;
+
     if (!strncmp(uri, "//", 2)) uri = strchrnul(uri + 2, '/');
-    size_t len = strcspn(uri, "?#"), n = 0;
-    const char *query = uri + len;
+    uri = open_decode(uri, "?#", path, PATH_MAX);
+    while (*uri == '?' || *uri == '&') {
+        char key[32], value[32] = "";
 
-    for (size_t at = 0; at < len && n < PATH_MAX - 1;) {
-        int byte = percent_next(uri, len, &at);
+        uri = open_decode(uri + 1, "=&#", key, sizeof key);
+        if (*uri == '=') uri = open_decode(uri + 1, "&#", value, sizeof value);
+        const char *mode = strcmp(key, "mode") ? "" : value;
 
-        path[n++] = (char)(byte < 0 ? uri[at++] : byte);
+        if (!strcmp(mode, "rw")) *flags &= ~SQLITE_OPEN_CREATE;
+        if (!strcmp(mode, "ro") || (!strcmp(key, "immutable") && open_is_true(value)))
+            *flags &= ~(SQLITE_OPEN_CREATE | SQLITE_OPEN_READWRITE);
+        if (!strcmp(mode, "memory") || (!strcmp(key, "vfs") && !strcmp(value, "memdb")))
+            is_file = false;
     }
-    path[n] = 0;
-    if (open_has_option(query, "mode=rw")) *flags &= ~SQLITE_OPEN_CREATE;
-    if (open_has_option(query, "mode=ro") || open_has_option(query, "immutable=1"))
-        *flags &= ~(SQLITE_OPEN_CREATE | SQLITE_OPEN_READWRITE);
-    return !open_has_option(query, "mode=memory") && !open_has_option(query, "vfs=memdb");
+    return is_file;
 }
 
 /* SQLite judges the authority and the options, on a database in memory. */
@@ -115,7 +134,7 @@ static void open_notify_launcher(void)
 
 static int open_session(sqlite3 **out, int flags)
 {
-    struct session *s = session_new(config.text[CONFIG_DB], flags);
+    struct session *s = auto_extension_new_session(config.text[CONFIG_DB], flags);
 
     *out = NULL;
     if (!s) return SQLITE_NOMEM;
@@ -124,8 +143,10 @@ static int open_session(sqlite3 **out, int flags)
         return SQLITE_NOMEM;
     }
     *out = s->db;
+    spool_reserve_standard_descriptors();
     open_notify_launcher();
     s->open_failed = open_check_file(s, flags);
+    if (!s->open_failed) s->open_failed = auto_extension_load(s);
     return s->code;
 }
 
@@ -148,7 +169,7 @@ int sqlite3_open(const char *name, sqlite3 **out)
 int sqlite3_open16(const void *name, sqlite3 **out)
 {
     int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE;
-    struct session *converter = session_new("", flags);
+    struct session *converter = auto_extension_new_session("", flags);
     sqlite3_value *text =
         converter ? session_make_text16(converter, name, -1, SQLITE_UTF16) : NULL;
     int code = SQLITE_NOMEM;

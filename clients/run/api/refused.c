@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Calls that would act on the empty mirror instead of the cluster. */
 #include "clients/run/api/api.h"
+#include "clients/run/session/mirror.h"
 
 static int refused_call(struct session *s, const char *name)
 {
@@ -40,6 +41,18 @@ int sqlite3_stmt_status(sqlite3_stmt *handle, int counter, int reset)
     return api_find(handle) && counter != SQLITE_STMTSTATUS_MEMUSED
                ? -1
                : REAL(stmt_status)(handle, counter, reset);
+}
+
+/* Only the cluster knows whether the transaction has left a key unresolved. */
+int sqlite3_db_status(sqlite3 *db, int counter, int *current, int *highest, int reset)
+{
+    struct session *s = API_SESSION(db);
+    int code = REAL(db_status)(db, counter, current, highest, reset);
+
+    if (!s || counter != SQLITE_DBSTATUS_DEFERRED_FKS || !s->transaction.wrote ||
+        !mirror_configure(s, SQLITE_DBCONFIG_ENABLE_FKEY, -1))
+        return code;
+    return refused_call(s, "SQLITE_DBSTATUS_DEFERRED_FKS");
 }
 
 int sqlite3session_create(sqlite3 *db, const char *schema, sqlite3_session **out)

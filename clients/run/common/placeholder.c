@@ -15,16 +15,16 @@ static const char TEXT[] =
 
 enum placeholder_state placeholder_inspect(const char *path)
 {
-    char start[sizeof TEXT];
+    char start[16];
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 
     if (fd < 0) return errno == ENOENT ? PLACEHOLDER_ABSENT : PLACEHOLDER_OTHER;
-    ssize_t n = pread(fd, start, sizeof start, 0);
+    /* The launcher warns when the placeholder is read. No database has its size. */
+    bool present = lseek(fd, 0, SEEK_END) == sizeof TEXT - 1;
+    ssize_t n = present ? 0 : pread(fd, start, sizeof start, 0);
 
     close(fd);
-    if (n == 0) return PLACEHOLDER_EMPTY;
-    if (n == sizeof TEXT - 1 && !memcmp(start, TEXT, (size_t)n))
-        return PLACEHOLDER_PRESENT;
+    if (n == 0) return present ? PLACEHOLDER_PRESENT : PLACEHOLDER_EMPTY;
     if (n >= 16 && !memcmp(start, "SQLite format 3", 16)) return PLACEHOLDER_DATABASE;
     return PLACEHOLDER_OTHER;
 }

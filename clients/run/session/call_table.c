@@ -154,7 +154,7 @@ int call_table_run(struct statement *t, struct query *query)
     /* A transaction keeps the arguments stable between runs, and survives a failover. */
     bool own = query->writes && !s->transaction.open;
 
-    if (own && transaction_begin(s, true)) return s->code;
+    if (own && transaction_begin(s, !query->spares_main)) return s->code;
     buf_append(&table.functions, t->plan.scalars.data, t->plan.scalars.len);
     if (t->plan.has_volatile) buf_append(&table.functions, &NUMBERED, sizeof NUMBERED);
     if (time_zone_is_needed(t))

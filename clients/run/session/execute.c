@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/session/execute.h"
 
+#include <stdlib.h>
+
+#include "clients/run/common/channel.h"
 #include "clients/run/session/call_table.h"
+#include "clients/run/session/download.h"
 #include "clients/run/session/local.h"
 #include "clients/run/session/mirror.h"
 #include "clients/run/session/schema.h"
@@ -9,6 +13,11 @@
 #include "core/base/sip.h"
 
 enum { SCHEMA_RETRIES = 25, SHORT_STATEMENT_STEPS = 10 };
+
+static bool execute_spares_main(const struct statement *t)
+{
+    return t->plan.target_is_temp && !t->plan.writes_main;
+}
 
 static struct query execute_make_query(struct statement *t)
 {
@@ -19,7 +28,8 @@ static struct query execute_make_query(struct statement *t)
         .parameters = t->parameters,
         .n_parameters = t->n_parameters,
         .writes = t->plan.writes,
-        .spares_main = t->plan.target_is_temp && !t->plan.writes_main,
+        .spares_main = execute_spares_main(t),
+        .ignores_snapshot = kind == PLAN_PRAGMA || kind == PLAN_OTHER,
         .may_commit = kind == PLAN_COMMIT ||
                       (kind == PLAN_RELEASE && !t->session->transaction.began),
         .is_control = kind >= PLAN_BEGIN,
@@ -37,6 +47,11 @@ static int execute_control(struct statement *t)
     bool was_open = s->transaction.open;
 
     if (s->evaluating) return session_refuse(s, "transaction control inside a function");
+    if (s->transaction
+            .implicit) { /* BEGIN adopts it, and the others find no transaction */
+        s->transaction.implicit = statement_run_on_mirror(t) != SQLITE_OK;
+        return s->code;
+    }
     if (t->plan.kind == PLAN_ROLLBACK && was_open) {
         transaction_rollback(s);
         return session_status(s, SQLITE_OK);
@@ -57,7 +72,9 @@ static int execute_control(struct statement *t)
 /* Either side may have rolled back by itself. */
 static void execute_align_transactions(struct session *s)
 {
-    if (s->evaluating || s->transaction.open == !sqlite3_get_autocommit(s->db)) return;
+    if (s->evaluating || s->transaction.implicit ||
+        s->transaction.open == !sqlite3_get_autocommit(s->db))
+        return;
     struct saved_error error = session_save_error(s);
 
     if (s->transaction.open)
@@ -118,6 +135,24 @@ static int execute_set_busy_timeout(struct statement *t)
     return SQLITE_OK;
 }
 
+/* Changes in the log count, unless all entries since the last call are the connection's. */
+static int execute_data_version(struct statement *t)
+{
+    struct session *s = t->session;
+    struct query query = {.sql = UNCOUNTED MIRROR_PROBE, .checks_schema = true};
+
+    if (transaction_run(s, &query)) return s->code;
+    if (!query.read_index) return SQLITE_NOTFOUND; /* an older server */
+    if (query.read_index > s->seen_index) {
+        s->data_version += !s->data_version || s->remote.own_from > s->seen_index + 1 ||
+                           s->remote.own_to < query.read_index;
+        s->seen_index = query.read_index;
+    }
+    t->rows.width = 1;
+    spool_append(&t->rows, VALUE_INTEGER(s->data_version));
+    return SQLITE_OK;
+}
+
 /* An upsert may leave last_insert_rowid() unchanged, so the server must start from ours. */
 static int execute_send_rowid(struct session *s)
 {
@@ -132,6 +167,38 @@ static int execute_send_rowid(struct session *s)
 
     sqlite3_free(sql);
     return code == SQLITE_READONLY ? session_status(s, code) : code;
+}
+
+static bool execute_lacks_extension(struct session *s)
+{
+    static const char *const PREFIXES[] = {[EXTENSION_COLLATION] =
+                                               "no such collation sequence: ",
+                                           [EXTENSION_MODULE] = "no such module: "};
+
+    for (const struct extension *e = s->extensions; e; e = e->next) {
+        const char *prefix = PREFIXES[e->kind] ? PREFIXES[e->kind] : "no such function: ";
+
+        if (!strncmp(session_message(s), prefix, strlen(prefix)) &&
+            !sqlite3_stricmp(session_message(s) + strlen(prefix), e->name))
+            return true;
+    }
+    return false;
+}
+
+/* Adds the cause and the remedy to an error of the cluster. */
+static int execute_explain_failure(struct statement *t)
+{
+    struct session *s = t->session;
+
+    if (s->code == SQLITE_READONLY) return session_status(s, s->code);
+    if (t->plan.needs_file && (s->code == SQLITE_ERROR || s->code == SQLITE_AUTH))
+        return session_fail(s, s->code, "%s" SESSION_REMEDY, session_message(s));
+    if (!execute_lacks_extension(s)) return s->code;
+    return session_fail(
+        s, s->code,
+        "%s; rqlite-run does not support application functions, collations or "
+        "modules in the schema" SESSION_REMEDY,
+        session_message(s));
 }
 
 static int execute_remote(struct statement *t)
@@ -151,7 +218,7 @@ static int execute_remote(struct statement *t)
                                                 : "local time");
     }
     if (query.executed && code != SQLITE_SCHEMA) execute_count(t, &query);
-    if (code) return code == SQLITE_READONLY ? session_status(s, code) : code;
+    if (code) return execute_explain_failure(t);
     if (t->plan.kind == PLAN_QUERY || t->plan.kind == PLAN_DML)
         return execute_check_columns(t, &query);
     if (t->plan.kind == PLAN_DDL) schema_apply(s, query.sql);
@@ -169,7 +236,7 @@ static const char *execute_local_cause(const struct statement *t)
     if (plan->kind == PLAN_EXPLAIN && plan->scalars.len) return "an application function";
     if (plan->kind == PLAN_DDL && time_zone_is_needed(t)) return "local time";
     if ((plan->kind == PLAN_QUERY || plan->kind == PLAN_DML) &&
-        sqlite3_limit(t->session->db, SQLITE_LIMIT_LENGTH, -1) <
+        REAL(limit)(t->session->db, SQLITE_LIMIT_LENGTH, -1) <
             t->session->default_length_limit)
         return "SQLITE_LIMIT_LENGTH";
     if (t->has_pointer) return "a pointer parameter";
@@ -236,17 +303,57 @@ static bool execute_has_foreign_keys(struct statement *t)
     return found;
 }
 
+static bool execute_returns_written_rows(const struct statement *t)
+{
+    return t->plan.kind == PLAN_DML && t->plan.target.len &&
+           REAL(column_count)(t->current);
+}
+
+/* Until execute_end(), the statement holds what it would hold in SQLite. */
+static void execute_hold(struct statement *t)
+{
+    struct session *s = t->session;
+
+    if (t->holds_snapshot) return;
+    t->holds_commit = execute_returns_written_rows(t);
+    t->holds_snapshot = t->holds_commit || t->plan.is_data_version ||
+                        (t->plan.kind == PLAN_QUERY && t->plan.reads_main);
+    s->writers += t->holds_commit;
+    s->snapshot.readers += t->holds_snapshot;
+}
+
+/* Only queries, DML and BEGIN join the transaction of an unfinished write. Others commit it. */
+static int execute_leave_implicit(struct statement *t)
+{
+    struct session *s = t->session;
+    enum plan_kind kind = t->plan.kind;
+    bool needs_autocommit = kind == PLAN_OTHER || kind == PLAN_DDL ||
+                            kind == PLAN_ATTACH || kind == PLAN_SAVEPOINT ||
+                            t->plan.is_setting;
+
+    if (!s->transaction.implicit || s->evaluating || !needs_autocommit) return SQLITE_OK;
+    session_status(s, SQLITE_OK);
+    return transaction_finish(s, true);
+}
+
 static int execute_once(struct statement *t)
 {
     struct session *s = t->session;
 
     spool_clear(&t->rows);
-    if (statement_refresh(t)) return s->code;
+    if (statement_refresh(t) || execute_leave_implicit(t)) return s->code;
     if (t->plan.kind >= PLAN_BEGIN) return execute_control(t);
+    if (t->plan.is_vacuum_into) return download_vacuum_into(t);
+    execute_hold(t);
+    if (t->plan.kind == PLAN_PRAGMA && t->plan.is_data_version) {
+        int code = execute_data_version(t);
+
+        if (code != SQLITE_NOTFOUND) return code;
+    }
     if (t->plan.kind == PLAN_PRAGMA && t->plan.sets_busy_timeout)
         return execute_set_busy_timeout(t);
     if (t->plan.kind == PLAN_DML || t->plan.kind == PLAN_DDL) {
-        if (s->read_only && t->plan.writes && !t->plan.target_is_temp)
+        if (s->read_only && t->plan.writes && !execute_spares_main(t))
             return session_status(s, SQLITE_READONLY);
         if (execute_check_write(s)) return s->code;
     }
@@ -258,6 +365,10 @@ static int execute_once(struct statement *t)
     if (t->plan.kind == PLAN_DML && t->plan.inserts && !execute_local_cause(t) &&
         execute_send_rowid(s))
         return s->code;
+    if (t->holds_commit && !s->transaction.open) {
+        if (transaction_begin(s, !execute_spares_main(t))) return s->code;
+        s->transaction.implicit = true;
+    }
     const char *cause = execute_local_cause(t);
 
     t->called_application = false;
@@ -289,6 +400,28 @@ int execute_statement(struct statement *t)
     execute_align_transactions(s);
     s->running.statement = outer;
     return code;
+}
+
+void execute_end(struct statement *t)
+{
+    struct session *s = t->session;
+
+    s->writers -= t->holds_commit;
+    s->snapshot.readers -= t->holds_snapshot;
+    t->holds_commit = t->holds_snapshot = false;
+    if (s->transaction.implicit && !s->writers) {
+        struct saved_error status = session_save_error(s);
+
+        if (transaction_finish(s, !t->rows.error) && !t->failed) {
+            free(t->error.message);
+            t->error = session_save_error(s);
+            t->failed = true;
+            s->counters.changes = 0;
+        }
+        session_status(s, SQLITE_OK);
+        session_restore_error(s, status);
+    }
+    snapshot_release(s);
 }
 
 void execute_recover(struct session *s)

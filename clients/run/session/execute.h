@@ -7,6 +7,9 @@
 
 /* The rows go to the statement's spool. */
 int execute_statement(struct statement *t);
+/* The statement has ended or is reset: release its snapshot, and commit its write. A failure
+ * of that is stored in the statement. */
+void execute_end(struct statement *t);
 /* Fails if a write would skip the application's hooks, or disturb a running statement. */
 int execute_check_write(struct session *s);
 

@@ -3,6 +3,7 @@
 
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 
 #include "clients/run/common/nodes.h"
 #include "core/base/clock.h"
@@ -46,11 +47,17 @@ static void heartbeat_schedule(struct heartbeat *beat)
 }
 
 /* If the transaction is lost, its next statement finds that out. */
-static void heartbeat_send(const struct buf *state)
+static void heartbeat_send(const struct buf *state, char *connection_id,
+                           uint64_t snapshot_index)
 {
     Pb__RunRequest request = PB__RUN_REQUEST__INIT;
 
     request.heartbeat = true;
+    request.snapshot_index = snapshot_index;
+    if (snapshot_index) {
+        request.connection_id = connection_id;
+        request.serial = 1; /* required with an ID; a heartbeat is never repeated */
+    }
     request.state = (ProtobufCBinaryData){state->len, state->data};
     nodes_call(&(struct call){.method = CHANNEL_METHOD("Run"),
                               .request = &request.base,
@@ -63,15 +70,19 @@ static void *heartbeat_run(void *unused)
     while (!TAILQ_EMPTY(&queue) || clock_real_ms() < last_due_ms + LINGER_MS) {
         struct heartbeat *beat = TAILQ_FIRST(&queue);
         struct buf state = {0};
+        char id[64] = "";
+        uint64_t snapshot_index = 0;
 
         if (beat && beat->due_ms <= clock_real_ms()) {
             buf_append(&state, beat->state->data, beat->state->len);
+            snprintf(id, sizeof id, "%s", beat->connection_id);
+            snapshot_index = beat->snapshot_index;
             TAILQ_REMOVE(&queue, beat, link);
             heartbeat_schedule(beat);
         }
         heartbeat_unlock();
         if (state.len)
-            heartbeat_send(&state);
+            heartbeat_send(&state, id, snapshot_index);
         else
             poll(NULL, 0, TICK_MS);
         buf_fini(&state);
@@ -97,10 +108,13 @@ static bool heartbeat_spawn(void)
     return started;
 }
 
-void heartbeat_start(struct heartbeat *beat, const struct buf *state)
+void heartbeat_start(struct heartbeat *beat, const struct buf *state,
+                     const char *connection_id, uint64_t snapshot_index)
 {
     heartbeat_lock();
     beat->state = state;
+    beat->connection_id = connection_id;
+    beat->snapshot_index = snapshot_index;
     heartbeat_schedule(beat);
     if (!running) running = heartbeat_spawn();
     heartbeat_unlock();

@@ -19,10 +19,10 @@ struct local {
 
 static int local_refuse(struct local *l, const char *what)
 {
-    return session_fail(
-        l->s, SQLITE_ERROR,
-        "rqlite-run cannot combine %s with %s in one statement; nothing was applied",
-        l->cause, what);
+    return session_fail(l->s, SQLITE_ERROR,
+                        "rqlite-run cannot combine %s with %s in one statement; nothing "
+                        "was applied" SESSION_REMEDY,
+                        l->cause, what);
 }
 
 static int local_check_virtual_tables(struct local *l)
@@ -53,7 +53,7 @@ static int local_check(struct local *l)
     if (l->s->holds_rows)
         return local_refuse(l, "a callback that needs local execution too");
     if (l->t->plan.reads_catalog && *l->s->schema_gap)
-        return session_fail(l->s, SQLITE_ERROR, "%s", l->s->schema_gap);
+        return session_fail(l->s, SQLITE_ERROR, "%s" SESSION_REMEDY, l->s->schema_gap);
     if (l->t->plan.reads_storage)
         return local_refuse(l, "information about the database file");
     /* TEMP triggers cannot be disabled while the tables are copied. */
@@ -96,10 +96,11 @@ static int local_reset_tables(struct local *l, bool fetch)
         code = mirror_query(s, NULL, "DELETE FROM %s.\"%w\"", schema, name);
         if (!code && fetch) code = table_copy_fetch(s, schema, name, &budget_bytes);
         if (code == SQLITE_TOOBIG)
-            session_fail(s, code,
-                         "the statement uses %s, so rqlite-run must fetch the table %s, "
-                         "which exceeds --local-limit; nothing was applied",
-                         l->cause, name);
+            session_fail(
+                s, code,
+                "the statement uses %s, so rqlite-run must fetch the table %s, "
+                "which exceeds --local-limit; nothing was applied" SESSION_REMEDY,
+                l->cause, name);
     }
     if (!unchecked)
         REAL(exec)(s->db, "PRAGMA ignore_check_constraints = 0", NULL, NULL, NULL);

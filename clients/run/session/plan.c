@@ -57,7 +57,8 @@ static void plan_note_function(struct session *s, const char *name)
     plan->reads_changes |= !sqlite3_stricmp(name, "changes");
     plan->reads_total |= !sqlite3_stricmp(name, "total_changes");
     plan->reads_version |=
-        plan_is_one_of(name, "sqlite_version sqlite_source_id load_extension ");
+        plan_is_one_of(name, "sqlite_version sqlite_source_id load_extension "
+                             "sqlite_compileoption_get sqlite_compileoption_used ");
     for (const struct extension *e = s->extensions; e; e = e->next) {
         if (e->kind > EXTENSION_FUNCTION || sqlite3_stricmp(e->name, name)) continue;
         if (e->kind == EXTENSION_FUNCTION) plan->local_cause = e->name;
@@ -73,7 +74,10 @@ static void plan_note_read(struct session *s, const char *table, const char *col
     s->plan->reads_catalog |= plan_is_one_of(table, "sqlite_master sqlite_schema ");
     if (plan_is_one_of(table, "pragma_database_list ")) {
         s->plan->local_cause = "pragma_database_list";
+    } else if (plan_is_one_of(table, "pragma_compile_options ")) {
+        s->plan->describes_build = true;
     } else if (!sqlite3_strnicmp(table, "pragma_", 7)) {
+        buf_append(&s->plan->pragma_tables, table, strlen(table) + 1);
         s->plan->reads_storage |=
             !plan_is_one_of(table + 7, "table_info table_xinfo table_list index_list "
                                        "index_info index_xinfo foreign_key_list ");
@@ -96,6 +100,10 @@ static int plan_note_pragma(struct session *s, const char *name, const char *arg
     if (plan->kind == PLAN_PRAGMA) return SQLITE_OK; /* issued by a virtual table */
     plan->kind = PLAN_PRAGMA;
     plan->is_database_list = plan_is_one_of(name, "database_list ");
+    plan->needs_file =
+        argument && plan_is_one_of(name, "writable_schema max_page_count ");
+    plan->is_data_version = plan_is_one_of(name, "data_version ") &&
+                            (!schema || plan_is_one_of(schema, "main "));
     plan->sets_busy_timeout = argument && plan_is_one_of(name, "busy_timeout ");
     plan->is_setting =
         argument &&
@@ -152,7 +160,10 @@ int plan_authorize(void *session, int action, const char *first, const char *sec
     case SQLITE_PRAGMA:
         return verdict ? verdict : plan_note_pragma(s, first, second, schema);
     case SQLITE_FUNCTION: plan_note_function(s, second); break;
-    case SQLITE_READ: plan_note_read(s, first, second); break;
+    case SQLITE_READ:
+        plan->reads_main |= !schema || !sqlite3_stricmp(schema, "main");
+        plan_note_read(s, first, second);
+        break;
     case SQLITE_SELECT: plan->selects = true; break;
     case SQLITE_CREATE_TABLE:
     case SQLITE_CREATE_TEMP_TABLE:
@@ -244,6 +255,7 @@ static void plan_note_opcode(struct footprint *f, sqlite3_stmt *row)
         f->uses_temp |= p1 == 1;
         f->uses_attached |= p1 > 1;
         f->writes_main |= p1 == 0 && p2;
+        f->copies_main |= p1 == 0 && p2 && *opcode == 'V';
         f->writes_attached |= p1 > 1 && p2;
     } else if (plan_is_one_of(opcode, "OpenRead OpenWrite ReopenIdx ") && p3 < 2) {
         if (!(REAL(column_int)(row, 6) & P2_IS_REGISTER))
@@ -290,7 +302,7 @@ static int plan_refuse_in_schema(struct session *s, const char *name)
 {
     return session_fail(s, SQLITE_ERROR,
                         "rqlite-run does not support application functions or collations "
-                        "in the schema: %s; nothing was applied",
+                        "in the schema: %s; nothing was applied" SESSION_REMEDY,
                         name);
 }
 
@@ -327,11 +339,16 @@ static int plan_place_statement(struct session *s, struct plan *plan, const char
     plan->uses_dates &= on_rows;
     if (!on_rows) plan->local_cause = NULL;
     if (plan->kind == PLAN_OTHER) buf_clear(&plan->scalars);
-    if (!sqlite3_db_name(s->db, 2) && !plan->reads_version && !(on_rows && s->extensions))
+    if (!sqlite3_db_name(s->db, 2) && !plan->reads_version && !plan->describes_build &&
+        plan->kind != PLAN_OTHER && !(on_rows && s->extensions))
         return SQLITE_OK;
     int code = plan_find_footprint(s, sql, &f);
 
     if (on_rows) plan_note_code(plan, &f);
+    plan->is_vacuum_into = f.copies_main;
+    if (plan->describes_build && plan->kind == PLAN_QUERY && !plan->reads_storage &&
+        !*f.roots[0].data && !*f.roots[1].data)
+        plan->local_cause = "pragma_compile_options";
 
     if (f.uses_attached &&
         (on_rows || (f.writes_attached ? !f.writes_main : !f.uses_main && !f.uses_temp)))
@@ -344,12 +361,39 @@ static int plan_place_statement(struct session *s, struct plan *plan, const char
     return code;
 }
 
+/* SQLite authorizes the PRAGMA of such a table when it runs, which is on the cluster. Its
+ * argument is not known here. */
+static int plan_authorize_pragma_tables(struct session *s, struct plan *plan)
+{
+    const struct callbacks *c = &s->callbacks;
+
+    for (size_t at = 0; c->authorize && at < plan->pragma_tables.len;) {
+        const char *table = (char *)plan->pragma_tables.data + at;
+        bool is_real;
+
+        at += strlen(table) + 1;
+        if (mirror_exists(s, &is_real, "SELECT 1 FROM " MIRROR_CATALOG " WHERE name = %Q",
+                          table))
+            return s->code;
+        int verdict = is_real ? SQLITE_OK
+                              : c->authorize(c->authorize_arg, SQLITE_PRAGMA, table + 7,
+                                             NULL, NULL, NULL);
+
+        plan->ignores |= verdict == SQLITE_IGNORE;
+        if (verdict && verdict != SQLITE_IGNORE)
+            return session_fail(s, SQLITE_AUTH, "not authorized");
+    }
+    return SQLITE_OK;
+}
+
 static int plan_place(struct session *s, struct plan *plan, const char *sql)
 {
     bool replicated = true;
 
-    if (plan->scalars.error || plan->target.error || plan->pragma_subject.error)
+    if (plan->scalars.error || plan->target.error || plan->pragma_subject.error ||
+        plan->pragma_tables.error)
         return session_status(s, SQLITE_NOMEM);
+    if (plan_authorize_pragma_tables(s, plan)) return s->code;
     if (plan->ignores && plan->kind != PLAN_QUERY)
         return session_refuse(s, "SQLITE_IGNORE from an authorizer, except in queries");
     if (plan->ignores) plan->local_cause = "an authorizer";
@@ -393,5 +437,6 @@ void plan_fini(struct plan *plan)
     buf_fini(&plan->target);
     buf_fini(&plan->date_sources);
     buf_fini(&plan->pragma_subject);
+    buf_fini(&plan->pragma_tables);
     *plan = (struct plan){0};
 }

@@ -25,20 +25,23 @@ enum plan_kind {
 struct plan {
     enum plan_kind kind;
     bool writes, inserts, target_is_temp;
-    bool writes_main;
+    bool reads_main, writes_main;
     bool creates_table, selects; /* both: CREATE TABLE AS, on the cluster */
     bool creates_trigger;        /* in main; the target is its table */
-    bool reads_catalog;
+    bool reads_catalog, describes_build;
+    bool is_vacuum_into;
+    bool needs_file;    /* a PRAGMA that the cluster may refuse */
     bool has_volatile;  /* among the scalars */
     bool prefers_local; /* to a call table */
     bool ignores;       /* the application's authorizer returned SQLITE_IGNORE */
     bool reads_rowid, reads_changes, reads_total, reads_version, reads_storage;
     bool is_setting; /* a PRAGMA that also affects the mirror */
-    bool is_database_list, sets_busy_timeout;
+    bool is_database_list, is_data_version, sets_busy_timeout;
     const char *local_cause; /* why it must run here, or NULL */
     struct buf scalars;      /* pointers to the names of its scalar functions */
     struct buf target;       /* name of the table that it writes; empty if attached */
     struct buf pragma_subject;
+    struct buf pragma_tables; /* names that start with pragma_, each with a NUL */
     bool uses_dates;
     struct buf
         date_sources; /* ",name," of tables, views and triggers that may add more */
@@ -48,7 +51,7 @@ struct plan {
 /* The databases and tables that a statement's bytecode opens. */
 struct footprint {
     bool uses_main, uses_temp, writes_main, uses_attached, writes_attached, uses_virtual;
-    bool scans;
+    bool scans, copies_main;
     bool has_side_effects;            /* triggers, foreign keys or AUTOINCREMENT */
     const char *function, *collation; /* one of the application's, or NULL */
     struct buf functions;             /* pointers to the names of all its functions */

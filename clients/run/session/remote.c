@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/session/remote.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "clients/run/common/nodes.h"
 #include "clients/run/session/call_table.h"
+#include "clients/run/session/dialect.h"
 #include "clients/run/session/response.h"
 #include "core/base/clock.h"
 
@@ -56,7 +59,23 @@ int remote_build(struct session *s, struct query *q, struct arena *arena,
     return SQLITE_OK;
 }
 
-static void remote_add_connection(struct session *s, Pb__RunRequest *request)
+static void remote_add_snapshot(const struct session *s, const struct query *q,
+                                Pb__RunRequest *request)
+{
+    const struct transaction *tx = &s->transaction;
+    const struct snapshot *snapshot = &s->snapshot;
+
+    if (q->ignores_snapshot && !tx->open) return;
+    request->snapshot_index = snapshot->index;
+    /* A transaction returns to its snapshot if it is refused the lease. */
+    request->keep_snapshot = snapshot->readers || (tx->open && !tx->has_lease);
+    /* The server's COMMIT validates no read from outside the transaction. */
+    request->needs_lease = q->needs_lease || (q->may_commit && tx->has_lease &&
+                                              (snapshot->readers || snapshot->reads.n));
+}
+
+static void remote_add_connection(struct session *s, const struct query *q,
+                                  Pb__RunRequest *request)
 {
     struct remote *r = &s->remote;
 
@@ -68,7 +87,12 @@ static void remote_add_connection(struct session *s, Pb__RunRequest *request)
     request->packed = true;
     request->heartbeat = request->n_statements > 0;
     request->abort = r->missed_response;
-    request->query_only = s->read_only;
+    /* A read-only connection may write TEMP objects, and commit that. */
+    request->query_only =
+        s->read_only && !q->spares_main && (q->writes || !s->transaction.wrote);
+    request->ordered_rowids = true;
+    dialect_add(request);
+    remote_add_snapshot(s, q, request);
     request->busy_timeout_ms = r->busy_timeout_ms > 0 ? r->busy_timeout_ms : -1;
 }
 
@@ -110,6 +134,12 @@ static void remote_adopt(struct remote *r, struct response *response)
     q->effect.changes = next->changes;
     q->effect.total_changes = next->total_changes - r->counters.total_changes;
     q->effect.sets_rowid = next->last_insert_rowid != r->counters.last_insert_rowid;
+    q->read_index = next->read_index;
+    q->write_index = next->write_index;
+    if (q->write_index) {
+        if (q->write_index != r->own_to + 1) r->own_from = q->write_index;
+        r->own_to = q->write_index;
+    }
     buf_fini(&r->state);
     r->state = response->state;
     response->state = (struct buf){0};
@@ -135,7 +165,7 @@ int remote_send(struct session *s, struct query *q, Pb__RunRequest request)
     if (!r->state.len && q->writes &&
         remote_send(s, &(struct query){0}, (Pb__RunRequest)PB__RUN_REQUEST__INIT))
         return s->code;
-    remote_add_connection(s, &request);
+    remote_add_connection(s, q, &request);
     heartbeat_stop(&r->heartbeat);
     do {
         response_restart(&response);
@@ -152,9 +182,18 @@ int remote_send(struct session *s, struct query *q, Pb__RunRequest request)
     r->missed_response = r->in_transaction && !q->executed &&
                          (r->missed_response || request.retry ||
                           call.outcome.failure == PB__FAILURE__EXECUTED);
-    if (r->in_transaction && !r->missed_response)
-        heartbeat_start(&r->heartbeat, &r->state);
+    /* Applications and their tools watch the file's time to notice changes. */
+    if (q->write_index) (void)utimensat(AT_FDCWD, s->filename, NULL, 0);
     return s->code;
+}
+
+void remote_start_heartbeat(struct session *s)
+{
+    struct remote *r = &s->remote;
+
+    heartbeat_stop(&r->heartbeat);
+    if ((r->in_transaction || s->snapshot.index) && !r->missed_response)
+        heartbeat_start(&r->heartbeat, &r->state, r->id, s->snapshot.index);
 }
 
 bool remote_cancel(struct remote *r)

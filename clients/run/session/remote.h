@@ -23,6 +23,8 @@ struct query {
     bool writes;      /* or takes the write lease */
     bool spares_main; /* it writes only TEMP objects, without the lease */
     bool may_commit, is_control, is_begin, checks_schema;
+    bool needs_lease;         /* although it only reads */
+    bool ignores_snapshot;    /* outside a transaction, it runs on the newest state */
     uint64_t time_ns, seed;   /* chosen at the first run */
     struct call_table *calls; /* optional */
     struct spool *rows;       /* optional */
@@ -35,6 +37,7 @@ struct query {
     bool locked;     /* the write lease was not granted */
     uint64_t digest; /* of everything that the application can observe */
     uint64_t names_digest;
+    uint64_t read_index, write_index; /* in the log; 0 if there is none */
     struct {
         int64_t changes, total_changes;
         bool sets_rowid;
@@ -51,6 +54,7 @@ struct remote {
     bool in_transaction, has_temp;
     bool missed_response; /* so the server's transaction cannot continue */
     int busy_timeout_ms;
+    uint64_t own_from, own_to; /* the latest consecutive log entries that are ours */
     struct heartbeat heartbeat;
 };
 
@@ -61,6 +65,8 @@ bool remote_detect_fork(struct remote *r);
 int remote_build(struct session *s, struct query *query, struct arena *arena,
                  Pb__RunRequest *out);
 int remote_send(struct session *s, struct query *query, Pb__RunRequest request);
+/* Keep the open transaction and the snapshot alive until the next request. */
+void remote_start_heartbeat(struct session *s);
 /* Cancel the request in progress. False: no node has accepted that. */
 bool remote_cancel(struct remote *r);
 int remote_command(struct session *s, struct query *query, bool replay);

@@ -11,7 +11,7 @@ void response_restart(struct response *response)
     if (q->rows) spool_clear(q->rows);
     for (size_t i = 0; i < q->n_digests; i++) q->digests[i] = 0;
     q->conflict = q->locked = response->cancel_sent = false;
-    q->digest = q->names_digest = 0;
+    q->digest = q->names_digest = q->read_index = q->write_index = 0;
     session_status(response->session, SQLITE_OK);
 }
 
@@ -22,7 +22,8 @@ static void response_digest(struct response *response, struct value v)
                            ? &q->digests[response->statement]
                            : &q->digest;
 
-    if (!response->session->transaction.open) return;
+    if (!response->session->transaction.open && !response->session->snapshot.readers)
+        return;
     *digest += (uint64_t)v.type;
     *digest = value_has_bytes(v) ? sip_hash(*digest, v.data, v.len)
                                  : sip_hash(*digest, &v.integer, sizeof v.integer);

@@ -42,7 +42,7 @@ struct session *session_new(const char *path, int open_flags)
         session_free(s);
         return NULL;
     }
-    s->default_length_limit = sqlite3_limit(s->db, SQLITE_LIMIT_LENGTH, -1);
+    s->default_length_limit = REAL(limit)(s->db, SQLITE_LIMIT_LENGTH, -1);
     REAL(set_authorizer)(s->db, plan_authorize, s);
     return s;
 }
@@ -95,8 +95,9 @@ int session_check(struct session *s, int code)
 
 int session_refuse(struct session *s, const char *what)
 {
-    return session_fail(s, SQLITE_ERROR,
-                        "rqlite-run does not support %s; nothing was applied", what);
+    return session_fail(
+        s, SQLITE_ERROR,
+        "rqlite-run does not support %s; nothing was applied" SESSION_REMEDY, what);
 }
 
 const char *session_message(const struct session *s)

@@ -13,7 +13,11 @@
 
 #include "clients/run/session/frame.h"
 #include "clients/run/session/remote.h"
+#include "clients/run/session/snapshot.h"
 #include "clients/run/session/transaction.h"
+
+/* Ends the messages about what only a real file can do. */
+#define SESSION_REMEDY "; rqlite-run --pages supports this"
 
 enum extension_kind {
     EXTENSION_SCALAR,   /* deterministic, so a call table can replace it */
@@ -72,6 +76,10 @@ struct session {
     struct counters counters; /* the server's, plus the effects of local statements */
     struct remote remote;
     struct transaction transaction;
+    struct snapshot snapshot;
+    int writers;         /* unfinished statements with RETURNING */
+    uint64_t seen_index; /* of the last change that PRAGMA data_version has counted */
+    int64_t data_version;
     struct callbacks callbacks;
     struct extension *extensions;
     struct plan *plan;       /* being filled by the authorizer */

@@ -10,12 +10,22 @@
 
 enum { BLOCK_BYTES = 1 << 20 };
 
+void spool_reserve_standard_descriptors(void)
+{
+    int fd;
+
+    do fd = open("/dev/null", O_RDONLY);
+    while (fd >= 0 && fd <= STDERR_FILENO);
+    if (fd >= 0) close(fd);
+}
+
 int spool_create_file(char *path, size_t cap)
 {
     const char *directory = getenv("TMPDIR");
 
     snprintf(path, cap, "%s/rqlite-run-XXXXXX",
              directory && *directory ? directory : "/tmp");
+    spool_reserve_standard_descriptors();
     return mkostemp(path, O_CLOEXEC);
 }
 

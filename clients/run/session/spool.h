@@ -30,6 +30,9 @@ int64_t spool_take_integer(struct spool *spool);
 /* Frees everything, and keeps the limit. */
 void spool_clear(struct spool *spool);
 
+/* Occupy the descriptors 0 to 2 that are closed, as SQLite does. Output that is meant for
+ * them must not reach our files. */
+void spool_reserve_standard_descriptors(void);
 /* Create a private file in TMPDIR, which the caller unlinks. Returns -1 on failure. */
 int spool_create_file(char *path, size_t cap);
 

@@ -4,6 +4,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "clients/run/session/dialect.h"
 #include "clients/run/session/execute.h"
 #include "clients/run/session/schema.h"
 #include "core/base/clock.h"
@@ -21,7 +22,8 @@ static int statement_compile(struct statement *t, const char *sql, int len,
         if (!code) code = plan_prepare(s, &t->plan, sql, len, flags, out, tail);
     }
     if (code == SQLITE_ERROR && *s->schema_gap)
-        session_fail(s, code, "%s (%s)", session_message(s), s->schema_gap);
+        session_fail(s, code, "%s (%s)" SESSION_REMEDY, session_message(s),
+                     s->schema_gap);
     if (!code) t->generation = s->generation;
     return code;
 }
@@ -38,7 +40,8 @@ int statement_prepare(struct session *s, const char *sql, int len, unsigned flag
     int code = statement_compile(t, sql, len, flags, &t->handle, tail);
     int n = sqlite3_bind_parameter_count(t->handle);
 
-    if (n && !(t->parameters = calloc((size_t)n, sizeof *t->parameters)))
+    if (n && (!(t->parameters = calloc((size_t)n, sizeof *t->parameters)) ||
+              !(t->copies = calloc((size_t)n, sizeof *t->copies))))
         code = session_status(s, SQLITE_NOMEM);
     s->users++;
     t->current = t->handle;
@@ -67,33 +70,69 @@ int statement_refresh(struct statement *t)
     return SQLITE_OK;
 }
 
-int statement_bind(struct statement *t, int index, struct value v)
+static void statement_unbind(struct statement *t, int i)
+{
+    free(t->copies[i]);
+    t->copies[i] = NULL;
+    t->parameters[i] = VALUE_NULL;
+}
+
+static uint64_t statement_max_value_bytes(const struct statement *t)
+{
+    int local = REAL(limit)(t->session->db, SQLITE_LIMIT_LENGTH, -1);
+    int remote = t->plan.local_cause ? local
+                 : t->plan.writes    ? DIALECT_VALUE_BYTES
+                                     : DIALECT_REQUEST_BYTES;
+
+    return (uint64_t)(remote < local ? remote : local);
+}
+
+/* Leaves the parameter NULL, and checks that it may take the value. */
+static int statement_prepare_binding(struct statement *t, int index, struct value v)
 {
     struct session *s = t->session;
 
     if (t->active) return session_status(s, SQLITE_MISUSE);
     if (index < 1 || index > t->n_parameters) return session_status(s, SQLITE_RANGE);
+    REAL(bind_null)(t->handle, index);
+    statement_unbind(t, index - 1);
+    return session_status(s, value_has_bytes(v) && v.len > statement_max_value_bytes(t)
+                                 ? SQLITE_TOOBIG
+                                 : SQLITE_OK);
+}
+
+int statement_bind(struct statement *t, int index, struct value v)
+{
+    if (statement_prepare_binding(t, index, v)) return t->session->code;
     if (v.type == SQLITE_FLOAT && isnan(v.real)) v = VALUE_NULL;
     if (value_has_bytes(v)) {
-        if (v.len > (uint64_t)sqlite3_limit(s->db, SQLITE_LIMIT_LENGTH, -1))
-            return session_status(s, SQLITE_TOOBIG);
-        char *copy = calloc(1, v.len + 1);
+        char *copy = t->copies[index - 1] = calloc(1, v.len + 1);
 
-        if (!copy) return session_status(s, SQLITE_NOMEM);
+        if (!copy) return session_status(t->session, SQLITE_NOMEM);
         if (v.data) memcpy(copy, v.data, v.len); /* otherwise a zeroblob */
         v.data = copy;
     }
-    free((void *)t->parameters[index - 1].data);
     t->parameters[index - 1] = v;
-    return session_check(s, value_bind(t->handle, index, v));
+    return session_check(t->session, value_bind(t->handle, index, v));
+}
+
+int statement_bind_in_place(struct statement *t, int index, struct value v,
+                            sqlite3_destructor_type destroy)
+{
+    int code = statement_prepare_binding(t, index, v);
+
+    if (code && destroy != SQLITE_STATIC) destroy((void *)v.data);
+    if (code) return code;
+    code = v.type == SQLITE_BLOB
+               ? REAL(bind_blob64)(t->handle, index, v.data, v.len, destroy)
+               : REAL(bind_text64)(t->handle, index, v.data, v.len, destroy, SQLITE_UTF8);
+    if (!code) t->parameters[index - 1] = v;
+    return session_check(t->session, code);
 }
 
 void statement_clear_bindings(struct statement *t)
 {
-    for (int i = 0; i < t->n_parameters; i++) {
-        free((void *)t->parameters[i].data);
-        t->parameters[i] = VALUE_NULL;
-    }
+    for (int i = 0; i < t->n_parameters; i++) statement_unbind(t, i);
     t->has_pointer = false;
 }
 
@@ -104,6 +143,7 @@ static void statement_drop_row(struct statement *t)
 
 static void statement_rewind(struct statement *t)
 {
+    if (t->active) execute_end(t);
     statement_drop_row(t);
     spool_clear(&t->rows);
     free(t->row);
@@ -163,8 +203,8 @@ int statement_step(struct statement *t)
         return session_status(s, SQLITE_ROW);
     }
     if (!t->error.code) t->error.code = t->rows.error;
-    statement_rewind(t);
     t->failed = t->error.code;
+    statement_rewind(t);
     if (t->error.message) return session_fail(s, t->error.code, "%s", t->error.message);
     return session_status(s, t->failed ? t->error.code : SQLITE_DONE);
 }
@@ -204,6 +244,7 @@ int statement_finalize(struct statement *t)
     plan_fini(&t->plan);
     t->session->users--;
     free(t->parameters);
+    free(t->copies);
     free(t);
     return code;
 }

@@ -11,7 +11,8 @@ struct statement {
     sqlite3_stmt *current; /* for metadata: the handle, or a copy for a later schema */
     struct plan plan;
     unsigned generation;
-    struct value *parameters; /* own their bytes */
+    struct value *parameters; /* their bytes are the application's, or in copies */
+    char **copies;            /* owned, or NULL, for each parameter */
     int n_parameters;
     bool has_pointer; /* sqlite3_bind_pointer() was used */
     struct spool rows;
@@ -22,6 +23,7 @@ struct statement {
     int n_cells;            /* 0 without a current row */
     uint64_t checked_names; /* digest of the server's column names */
     bool active, failed, executing;
+    bool holds_snapshot, holds_commit; /* while it is unfinished */
     bool called_application;  /* in this execution, which therefore cannot start again */
     struct saved_error error; /* returned after the rows, and again by reset */
 };
@@ -31,7 +33,12 @@ int statement_prepare(struct session *s, const char *sql, int len, unsigned flag
                       struct statement **out, const char **tail);
 /* Prepare it again if the schema or the application's extensions have changed. */
 int statement_refresh(struct statement *t);
+/* Copies the value. */
 int statement_bind(struct statement *t, int index, struct value v);
+/* Text or a BLOB that each execution reads from the application's buffer, as in SQLite. The
+ * destructor is called as there, also after an error. */
+int statement_bind_in_place(struct statement *t, int index, struct value v,
+                            sqlite3_destructor_type destroy);
 void statement_clear_bindings(struct statement *t);
 int statement_step(struct statement *t);
 /* Run the handle itself, into the spool. */

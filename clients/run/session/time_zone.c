@@ -68,9 +68,11 @@ static const char *time_zone_next_token(const char *at)
 static bool time_zone_is_bound(const struct statement *t)
 {
     for (int i = 0; t && i < t->n_parameters; i++) {
-        const char *text = t->parameters[i].data;
+        struct value v = t->parameters[i];
 
-        if (!sqlite3_stricmp(text, "localtime") || !sqlite3_stricmp(text, "utc"))
+        if (value_has_bytes(v) &&
+            ((v.len == 9 && !sqlite3_strnicmp(v.data, "localtime", 9)) ||
+             (v.len == 3 && !sqlite3_strnicmp(v.data, "utc", 3))))
             return true;
     }
     return false;

@@ -2,24 +2,18 @@
 #include "clients/run/session/transaction.h"
 
 #include "clients/run/common/channel.h"
-#include "clients/run/session/session.h"
+#include "clients/run/session/mirror.h"
 #include "core/base/pb.h"
 
-enum { JOURNAL_BYTES = 64 << 20, REPLAYS_MAX = 8, BATCH_MAX = 64 };
-
-struct journal_entry {
-    struct journal_entry *next;
-    uint64_t digest;
-    bool writes;
-    size_t len;
-    uint8_t request[];
-};
+enum { REPLAYS_MAX = 8, BATCH_MAX = 64 };
 
 void transaction_forget(struct session *s)
 {
-    arena_fini(&s->transaction.journal);
+    snapshot_inherit(s);
+    journal_clear(&s->transaction.journal);
     buf_fini(&s->transaction.state_before);
     s->transaction = (struct transaction){0};
+    snapshot_release(s);
 }
 
 static void transaction_save_state(struct session *s)
@@ -67,52 +61,32 @@ void transaction_rollback(struct session *s)
     transaction_check_fork(s);
     transaction_abandon(s);
     transaction_forget(s);
+    remote_start_heartbeat(s);
 }
 
-static void transaction_record(struct transaction *tx, const struct query *q,
+static void transaction_record(struct session *s, const struct query *q,
                                const Pb__RunRequest *request)
 {
-    size_t len = pb__run_request__get_packed_size(request);
+    struct transaction *tx = &s->transaction;
 
+    /* A BEGIN inside a transaction fails. */
+    tx->has_lease |= q->writes && !q->spares_main && !(q->is_begin && tx->open);
     if (!tx->open) {
-        arena_init(&tx->journal, JOURNAL_BYTES);
         tx->open = true;
         tx->began = q->is_begin;
+        tx->needs_replay =
+            s->snapshot.index && !tx->has_lease; /* to enter the snapshot */
     }
-    tx->has_lease |= q->writes && !q->spares_main;
-    tx->has_read |= !q->is_control;
+    tx->has_read |= !q->is_control || s->snapshot.index;
     tx->wrote |= q->writes && !q->is_control;
-    struct journal_entry *entry = arena_alloc(&tx->journal, sizeof *entry + len);
-
-    if (!entry) return;
-    *entry = (struct journal_entry){.digest = q->digest, .writes = q->writes, .len = len};
-    pb__run_request__pack(request, entry->request);
-    *(tx->last ? &tx->last->next : &tx->first) = entry;
-    tx->last = entry;
-}
-
-static void transaction_resend(struct session *s, const struct journal_entry *entry,
-                               struct query *q)
-{
-    struct arena arena = {0};
-    Pb__RunRequest *request;
-
-    if (pb_unpack(&request, &pb__run_request__descriptor, &arena, entry->request,
-                  entry->len, NULL)) {
-        session_status(s, SQLITE_NOMEM);
-    } else {
-        request->replay = s->transaction.wrote;
-        request->schema_version = 0;
-        remote_send(s, q, *request);
-    }
-    arena_fini(&arena);
+    journal_add(&tx->journal, q, request);
 }
 
 /* Returns false if the entries after BEGIN do not fit into one request. */
 static bool transaction_add_reads(const struct transaction *tx, struct arena *arena,
                                   Pb__RunRequest *batch, uint64_t *digests)
 {
-    for (const struct journal_entry *entry = tx->first->next; entry;
+    for (const struct journal_entry *entry = tx->journal.first->next; entry;
          entry = entry->next) {
         Pb__RunRequest *one;
 
@@ -153,6 +127,7 @@ static bool transaction_upgrade(struct session *s, struct query *next)
     tx->has_lease = !remote_send(s, &q, batch) && fits && s->remote.in_transaction &&
                     !memcmp(digests, expected, sizeof digests);
     tx->needs_replay = !tx->has_lease;
+    if (tx->has_lease) s->snapshot.index = q.read_index;
     next->locked = q.locked;
     arena_fini(&arena);
     return !q.locked && !(q.executed && s->code == SQLITE_INTERRUPT);
@@ -160,49 +135,122 @@ static bool transaction_upgrade(struct session *s, struct query *next)
 
 static bool transaction_is_upgradable(const struct transaction *tx)
 {
-    return tx->began && tx->has_read && !tx->has_lease && !tx->needs_replay &&
-           !tx->failed && !arena_failed(&tx->journal);
+    return tx->has_read && !tx->has_lease && !tx->needs_replay && !tx->failed &&
+           !tx->journal.incomplete;
+}
+
+bool transaction_continues(struct session *s, const struct query *done,
+                           struct query *next)
+{
+    next->conflict = done->conflict;
+    next->locked = done->locked;
+    return done->executed && s->code != SQLITE_INTERRUPT;
+}
+
+int transaction_reopen(struct session *s, struct query *next, bool lease, uint64_t *index)
+{
+    struct transaction *tx = &s->transaction;
+    struct query q = {
+        .sql = lease ? "BEGIN IMMEDIATE" : "BEGIN", .writes = lease, .is_begin = true};
+    bool by_savepoint = tx->open && !tx->began;
+
+    transaction_abandon(s);
+    transaction_restore_state(s);
+    if (by_savepoint)
+        journal_resend(s, tx->journal.first, &q);
+    else
+        remote_command(s, &q, tx->wrote);
+    if (!transaction_continues(s, &q, next) || s->code) return s->code;
+    /* The server starts a deferred transaction at its first read. */
+    if (!q.read_index && (s->snapshot.reads.n || (lease && by_savepoint))) {
+        q = (struct query){.sql = UNCOUNTED MIRROR_PROBE,
+                           .writes = lease,
+                           .is_begin = true,
+                           .needs_lease = lease};
+        remote_command(s, &q, tx->wrote);
+        transaction_continues(s, &q, next);
+    }
+    *index = q.read_index;
+    return s->code;
+}
+
+static bool transaction_needs_lease(const struct query *q)
+{
+    return q->writes && !q->is_control && !q->spares_main;
 }
 
 /* Reports a conflict or a lock timeout through the query that is to follow. */
 static int transaction_replay(struct session *s, struct query *next)
 {
     struct transaction *tx = &s->transaction;
-    bool lease = tx->began && (tx->has_lease || (next->writes && !next->spares_main));
+    bool lease = tx->has_lease || transaction_needs_lease(next);
+    uint64_t index = 0;
 
-    transaction_abandon(s);
-    transaction_restore_state(s);
-    tx->failed |= arena_failed(&tx->journal);
-    for (const struct journal_entry *entry = tx->first; entry && !tx->failed;
-         entry = entry->next) {
-        struct query q = {.sql = "BEGIN IMMEDIATE", .writes = entry->writes};
-
-        if (entry == tx->first && lease)
-            remote_command(s, &q, tx->wrote);
-        else
-            transaction_resend(s, entry, &q);
-        next->conflict = q.conflict;
-        next->locked = q.locked;
-        if (!q.executed || s->code == SQLITE_INTERRUPT) return s->code;
-        tx->failed = !s->remote.in_transaction ||
-                     (entry != tx->first && q.digest != entry->digest);
+    tx->failed |= tx->journal.incomplete;
+    if (!tx->failed && snapshot_enter(s, next, lease, &index)) {
+        if (s->code != SQLITE_BUSY_SNAPSHOT) return s->code;
+        tx->failed = true;
     }
-    tx->has_lease |= lease;
+    for (const struct journal_entry *entry = tx->journal.first;
+         !tx->failed && (entry = entry->next);) {
+        struct query q;
+
+        journal_resend(s, entry, &q);
+        if (!transaction_continues(s, &q, next)) return s->code;
+        tx->failed = !s->remote.in_transaction || q.digest != entry->digest;
+        if (q.read_index) index = q.read_index;
+    }
     tx->needs_replay = false;
-    if (tx->failed) transaction_abandon(s);
+    if (tx->failed) {
+        transaction_abandon(s);
+    } else {
+        tx->has_lease = lease;
+        s->snapshot.index = index;
+    }
     return SQLITE_OK;
+}
+
+/* Outside a transaction: BEGIN IMMEDIATE, or a read whose snapshot the leader has lost. */
+static int transaction_move_snapshot(struct session *s, struct query *q)
+{
+    uint64_t index = 0;
+
+    transaction_save_state(s);
+    q->executed = false;
+    if (!snapshot_enter(s, q, q->writes, &index)) s->snapshot.index = index;
+    q->executed = q->writes && !s->code;
+    if (!q->executed) transaction_abandon(s);
+    if (s->code != SQLITE_BUSY_SNAPSHOT || q->writes) return s->code;
+    return session_fail(
+        s, s->code,
+        "database is locked: the cluster lost the snapshot of an unfinished "
+        "statement, whose results have changed; reset that statement");
+}
+
+static int transaction_send_on_snapshot(struct session *s, struct query *q,
+                                        const Pb__RunRequest *request)
+{
+    if (q->is_begin && q->writes) return transaction_move_snapshot(s, q);
+    int code = remote_send(s, q, *request);
+
+    if (!q->executed || !q->read_index || snapshot_is_at(&s->snapshot, q->read_index))
+        return code;
+    if (transaction_move_snapshot(s, q)) return s->code;
+    q->conflict = true; /* so that it runs again */
+    return session_status(s, SQLITE_BUSY);
 }
 
 static int transaction_attempt(struct session *s, struct query *q,
                                const Pb__RunRequest *request)
 {
     struct transaction *tx = &s->transaction;
+    bool upgrades = transaction_needs_lease(q) && transaction_is_upgradable(tx);
 
     q->executed = q->conflict = q->locked = false;
-    bool upgrades =
-        q->writes && !q->is_control && !q->spares_main && transaction_is_upgradable(tx);
-
-    if ((upgrades && !transaction_upgrade(s, q)) ||
+    if (!tx->open && s->snapshot.index)
+        return transaction_send_on_snapshot(s, q, request);
+    tx->needs_replay |= upgrades && (!tx->began || s->snapshot.reads.n);
+    if ((upgrades && !tx->needs_replay && !transaction_upgrade(s, q)) ||
         (tx->needs_replay && transaction_replay(s, q))) {
         if (s->code == SQLITE_INTERRUPT) transaction_rollback(s);
         return s->code;
@@ -234,37 +282,70 @@ static int transaction_send(struct session *s, struct query *q,
     }
 }
 
-int transaction_run(struct session *s, struct query *q)
+/* Before the outcome is recorded in the transaction. */
+static void transaction_follow_snapshot(struct session *s, const struct query *q)
+{
+    struct snapshot *snapshot = &s->snapshot;
+
+    if (!snapshot->index)
+        snapshot->index = q->read_index;
+    else if (q->write_index && (q->may_commit || q->write_index == snapshot->index + 1))
+        snapshot->index = q->write_index;
+}
+
+static int transaction_run_statement(struct session *s, struct query *q)
 {
     struct transaction *tx = &s->transaction;
     struct arena arena = {0};
     Pb__RunRequest request;
 
-    transaction_check_fork(s);
     if (!tx->open && q->is_control) transaction_save_state(s);
     int code = remote_build(s, q, &arena, &request);
 
-    if (q->checks_schema && s->has_schema)
+    if (q->checks_schema && s->has_schema && !s->snapshot.index)
         request.schema_version = (uint64_t)s->schema_version + 1;
     if (!code) code = transaction_send(s, q, &request);
     bool is_void = code == SQLITE_SCHEMA || code == SQLITE_INTERRUPT ||
                    (q->calls && code == SQLITE_NOTFOUND);
 
+    if (q->executed) transaction_follow_snapshot(s, q);
+    /* Full-text tables write at a savepoint or a commit. */
+    if (q->executed && q->is_control)
+        s->counters.total_changes += q->effect.total_changes;
     if (!q->executed && q->rows) spool_clear(q->rows);
+    if (!tx->open && q->executed && !is_void && q->read_index && !q->writes)
+        journal_add(&s->snapshot.reads, q, &request);
     if (code && !tx->open)
         transaction_abandon(s);
     else if (q->executed && !s->remote.in_transaction)
         transaction_forget(s);
     /* A COMMIT that a deferred key refused is left out, because its replay might succeed. */
     else if (q->executed && !is_void && !(code && q->may_commit))
-        transaction_record(tx, q, &request);
+        transaction_record(s, q, &request);
+    snapshot_release(s);
+    remote_start_heartbeat(s);
     arena_fini(&arena);
     return code;
 }
 
+int transaction_run(struct session *s, struct query *q)
+{
+    transaction_check_fork(s);
+    if (s->transaction.open || !s->snapshot.index || !q->writes || q->is_control ||
+        q->ignores_snapshot)
+        return transaction_run_statement(s, q);
+    /* Only a transaction can check the snapshot before it writes. */
+    if (transaction_begin(s, !q->spares_main)) return s->code;
+    int code = transaction_run_statement(s, q);
+
+    if (transaction_finish(s, code != SQLITE_INTERRUPT) != code) q->effect.changes = 0;
+    return s->code;
+}
+
 int transaction_command(struct session *s, const char *sql)
 {
-    return transaction_run(s, &(struct query){.sql = sql, .is_control = true});
+    return transaction_run(
+        s, &(struct query){.sql = sql, .is_control = true, .ignores_snapshot = true});
 }
 
 int transaction_begin(struct session *s, bool writes)

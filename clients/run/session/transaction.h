@@ -10,15 +10,15 @@
 #ifndef CLIENTS_RUN_SESSION_TRANSACTION_H
 #define CLIENTS_RUN_SESSION_TRANSACTION_H
 
-#include "clients/run/session/remote.h"
+#include "clients/run/session/journal.h"
 
 struct transaction {
-    bool open;  /* as the application sees it */
-    bool began; /* with BEGIN, not SAVEPOINT */
+    bool open;     /* as the application sees it */
+    bool began;    /* with BEGIN, not SAVEPOINT */
+    bool implicit; /* it commits when the last unfinished write ends */
     bool has_read, has_lease, wrote;
     bool needs_replay, failed;
-    struct arena journal; /* when it is full, replay is no longer possible */
-    struct journal_entry *first, *last;
+    struct journal journal;
     struct buf state_before;
     struct counters counters_before;
 };
@@ -33,5 +33,14 @@ int transaction_finish(struct session *s, bool commit);
 void transaction_rollback(struct session *s);
 /* Free the journal without a request. */
 void transaction_forget(struct session *s);
+
+/* For replays. A failure is also reported through the query that is to follow. */
+
+/* Replace the server's transaction with an empty one. *index is that of its snapshot, or 0. */
+int transaction_reopen(struct session *s, struct query *next, bool lease,
+                       uint64_t *index);
+/* False: the replay cannot go on after this request. */
+bool transaction_continues(struct session *s, const struct query *done,
+                           struct query *next);
 
 #endif

@@ -1,0 +1,184 @@
+"""interleave.py FIRST_SEED COUNT: makes random C API calls on three connections to the cluster and on three to a WAL file.
+
+Each seed is one script. Every result and the final contents must be equal, except as the constants below explain.
+"""
+import random
+import sys
+from collections import Counter
+from ctypes import c_void_p
+from dataclasses import dataclass
+
+from capi import BUSY, BUSY_SNAPSHOT, DONE, OK, ROW, Connection, lib, row
+
+# Differences that the scripts avoid or accept. None loses a write.
+READS_STILL_HOLD = "a write on an old snapshot succeeds if every read on it has the same result on the newest state"
+STALE_UNTIL_ROLLBACK = "after SQLITE_BUSY_SNAPSHOT a transaction cannot read or commit, so that a replay that fails is never ignored"
+WRITE_IS_COMPLETE = "COMMIT and savepoints succeed while a RETURNING statement is unfinished, because its first step did all its work"
+NO_LOCK_FROM_ERROR = "BEGIN IMMEDIATE inside a transaction fails in both, but only SQLite takes the write lock first"
+BIND_NEEDS_NO_RESET = "binding after SQLITE_DONE needs no reset, which is SQLITE_MISUSE in SQLite; released programs may rely on it"
+ROLLBACK_ENDS_WRITE = "a RETURNING statement that was rolled back no longer delays the commit of later writes"
+# SQLite leaves open whether an unfinished query sees its own connection's changes, so these sort their rows first.
+QUERIES = ["SELECT id, x FROM t ORDER BY +id", "SELECT id, x FROM t WHERE id % 2 = ? % 2 ORDER BY +id", "SELECT sum(x) FROM t",
+           "SELECT id, v FROM q ORDER BY +id", "SELECT count(*) FROM q WHERE v >= ?", "SELECT 1 UNION ALL SELECT ?"]
+WRITES = ["UPDATE t SET x = x + 1 WHERE id = ?", "UPDATE t SET x = ? * 7", "INSERT INTO t(x) VALUES(?)", "DELETE FROM t WHERE id = ?",
+          "INSERT INTO q(v) VALUES(?)", "INSERT INTO q(v) SELECT sum(x) FROM t", "DELETE FROM q WHERE v = ?", "INSERT INTO t VALUES(?, 0)",
+          "INSERT OR ROLLBACK INTO t VALUES(?, 0)", "INSERT INTO q(v) VALUES(?), (9) RETURNING id", "UPDATE t SET x = x + ? RETURNING x"]
+CONTROL = ["BEGIN", "BEGIN", "BEGIN IMMEDIATE", "COMMIT", "COMMIT", "COMMIT", "ROLLBACK", "ROLLBACK",
+           "SAVEPOINT a", "SAVEPOINT a", "SAVEPOINT b", "RELEASE a", "RELEASE a", "RELEASE b", "ROLLBACK TO a", "ROLLBACK TO b"]
+SETUP = ["BEGIN", "DROP TABLE IF EXISTS t", "DROP TABLE IF EXISTS q", "CREATE TABLE t(id INTEGER PRIMARY KEY, x)",
+         "CREATE TABLE q(id INTEGER PRIMARY KEY AUTOINCREMENT, v)", "INSERT INTO t(x) VALUES(10), (20), (30)", "COMMIT"]
+CONTENTS = ["SELECT * FROM t", "SELECT * FROM q", "SELECT * FROM sqlite_sequence"]
+PATHS = "file.db", "app.db"
+CALLS = 80
+
+
+class DivergedError(Exception):
+    """A permitted difference ends the script, because the two databases now differ."""
+
+
+@dataclass
+class Statement:
+    sql: str
+    handles: list[c_void_p]
+    parameter: int = 0
+
+
+class Pair:
+    """The same connection to the file and to the cluster."""
+
+    def __init__(self, name: str, script: "Script") -> None:
+        self.name, self.script = name, script
+        self.file, self.cluster = self.both = [Connection(path) for path in PATHS]
+        self.statements: list[Statement] = []
+        self.reads: set[tuple[str, int]] = set()  # on the file's current snapshot
+
+    def call(self, function: str, statement: Statement, *arguments: int) -> None:
+        if function == "step" and not self.may_step(statement.sql):
+            return
+        if lib.sqlite3_txn_state(self.file.handle, b"main") == 0:
+            self.reads.clear()
+        file, cluster = (self.observe(db, function, handle, arguments) for db, handle in zip(self.both, statement.handles))
+        self.script.log.append(f"{self.name} {function}{arguments or ''} {statement.sql}: {file}")
+        if function == "bind_int" and file[0] == OK:
+            statement.parameter = arguments[1]
+        if function == "step" and statement.sql in QUERIES:
+            self.reads.add((statement.sql, statement.parameter))
+        if file[0] == BUSY_SNAPSHOT != cluster[0] and self.reads_still_hold():
+            raise DivergedError(READS_STILL_HOLD)
+        assert file == cluster, f"the cluster gives {cluster}: {lib.sqlite3_errmsg(self.cluster.handle)}"
+        self.script.counts[file[0]] += 1
+        if function == "step" and file[0] not in (ROW, DONE):
+            self.call("reset", statement)
+            if file[0] == BUSY_SNAPSHOT and not lib.sqlite3_get_autocommit(self.file.handle):
+                self.script.counts[STALE_UNTIL_ROLLBACK] += 1
+                self.execute("ROLLBACK")
+        if function == "step" and "ROLLBACK" in statement.sql and lib.sqlite3_get_autocommit(self.file.handle):
+            for write in self.unfinished_writes():
+                self.script.counts[ROLLBACK_ENDS_WRITE] += 1
+                self.call("reset", write)
+
+    @staticmethod
+    def observe(db: Connection, function: str, handle: c_void_p, arguments: tuple) -> tuple:
+        code = getattr(lib, "sqlite3_" + function)(handle, *arguments)
+        return code, row(handle) if code == ROW else (), lib.sqlite3_get_autocommit(db.handle), lib.sqlite3_last_insert_rowid(db.handle)
+
+    def unfinished_writes(self) -> list[Statement]:
+        return [each for each in self.statements if "RETURNING" in each.sql and lib.sqlite3_stmt_busy(each.handles[0])]
+
+    def may_step(self, sql: str) -> bool:
+        if self.unfinished_writes() and sql.startswith(("COMMIT", "SAVEPOINT", "RELEASE")):
+            self.script.counts[WRITE_IS_COMPLETE] += 1
+        elif sql == "BEGIN IMMEDIATE" and not lib.sqlite3_get_autocommit(self.file.handle):
+            self.script.counts[NO_LOCK_FROM_ERROR] += 1
+        else:
+            return True
+        return False
+
+    def reads_still_hold(self) -> bool:
+        return all(self.file.run(*read) == self.script.observers[0].run(*read) for read in self.reads)
+
+    def prepare(self, sql: str) -> Statement:
+        codes, handles = zip(*(db.prepare(sql) for db in self.both))
+        assert codes == (OK, OK), sql
+        self.statements.append(Statement(sql, list(handles)))
+        if "?" in sql:
+            self.bind(self.statements[-1])
+        return self.statements[-1]
+
+    def bind(self, statement: Statement) -> None:
+        if not lib.sqlite3_stmt_busy(statement.handles[0]):
+            self.script.counts[BIND_NEEDS_NO_RESET] += 1
+            self.call("reset", statement)
+        self.call("bind_int", statement, 1, self.script.random.randint(1, 5))
+
+    def finalize(self, statement: Statement) -> None:
+        self.statements.remove(statement)
+        self.call("finalize", statement)
+
+    def execute(self, sql: str) -> None:
+        statement = self.prepare(sql)
+        self.call("step", statement)
+        while lib.sqlite3_stmt_busy(statement.handles[0]):
+            self.call("step", statement)
+        self.finalize(statement)
+
+    def act(self, chance: random.Random) -> None:
+        action = chance.choices(["control", "execute", "start", "step", "reset", "bind", "finalize"], [5, 5, 2, 5, 1, 1, 2])[0]
+        if action == "control":
+            self.execute(chance.choice(CONTROL))
+        elif action == "execute" or not self.statements and action != "start":
+            self.execute(chance.choice(QUERIES + WRITES))
+        elif action == "start":
+            self.call("step", self.prepare(chance.choice(QUERIES * 3 + WRITES)))
+        elif action in ("step", "reset"):
+            self.call(action, chance.choice(self.statements))
+        else:
+            getattr(self, action)(chance.choice(self.statements))
+
+    def close(self) -> None:
+        for side, db in enumerate(self.both):
+            for statement in self.statements:
+                lib.sqlite3_finalize(statement.handles[side])
+            assert lib.sqlite3_close(db.handle) == OK
+
+
+class Script:
+    def __init__(self, seed: int, observers: list[Connection], counts: Counter) -> None:
+        self.random, self.observers, self.counts = random.Random(seed), observers, counts
+        self.log: list[str] = []
+        assert all(db.run(sql)[0] == OK for db in observers for sql in SETUP)
+        self.pairs = [Pair(name, self) for name in "ABC"]
+
+    def run(self) -> None:
+        pair = self.pairs[0]
+        for _ in range(CALLS):
+            if self.random.random() < 0.4:
+                pair = self.random.choice(self.pairs)
+            pair.act(self.random)
+        for pair in self.pairs:
+            while pair.statements:
+                pair.finalize(pair.statements[-1])
+            pair.execute("COMMIT")
+        file, cluster = ([db.run(sql) for sql in CONTENTS] for db in self.observers)
+        assert file == cluster, f"the file has {file}, and the cluster {cluster}"
+        self.counts["complete"] += 1
+
+
+def main(first: int, count: int) -> None:
+    observers, counts = [Connection(path) for path in PATHS], Counter()
+    assert observers[0].run("PRAGMA journal_mode=WAL") == (OK, [(b"wal",)])
+    for seed in range(first, first + count):
+        script = Script(seed, observers, counts)
+        try:
+            script.run()
+        except DivergedError as reason:
+            counts[str(reason)] += 1
+        except AssertionError as difference:
+            sys.exit("\n".join([*script.log, f"SEED={seed}: {difference}"]))
+        for pair in script.pairs:
+            pair.close()
+    print(counts["complete"], counts[BUSY], counts[BUSY_SNAPSHOT])
+
+
+if __name__ == "__main__":
+    main(int(sys.argv[1]), int(sys.argv[2]))
