@@ -43,16 +43,28 @@ bool overlay_differs(struct db_conn *c, uint64_t settings)
     return false;
 }
 
+/* case_sensitive_like replaces like(). A second PRAGMA undoes that, unless like() may be an
+ * extension's, or unpatched SQLite has made it non-deterministic. */
+static bool overlay_is_irreversible(const struct db_conn *c, enum conn_setting which)
+{
+    return which == CONN_CASE_SENSITIVE_LIKE &&
+           (c->db->n_extensions > 0 || db_sqlite_warning());
+}
+
+/* Entries of different clients alternate, so the cost must not grow with the schema. */
 static void overlay_set(struct db_conn *c, enum conn_setting which, int value)
 {
     char sql[64];
 
     snprintf(sql, sizeof sql, "PRAGMA %s=%d", conn_settings_name(which), value);
-    /* case_sensitive_like replaces like(), which may be an extension's. */
-    c->dirty |= dbconn_exec(c, sql) != SQLITE_OK || which == CONN_CASE_SENSITIVE_LIKE;
+    c->dirty |= dbconn_exec(c, sql) != SQLITE_OK || overlay_is_irreversible(c, which);
     if (!c->writer) return;
-    c->schema->stale = true;
-    c->schema->reload |= which != CONN_FOREIGN_KEYS;
+    stmt_cache_clear(&c->cache); /* it holds the steps that each plan took */
+    /* SQLite reads the statistics in the order that this setting says. */
+    bool reload = which == CONN_REVERSE_UNORDERED_SELECTS || c->dirty;
+
+    c->schema->reload |= reload;
+    c->schema->stale |= reload || which == CONN_FOREIGN_KEYS;
 }
 
 void overlay_apply(struct db_conn *c, uint64_t settings)
@@ -93,9 +105,20 @@ bool overlay_record_pragma(struct db_conn *c)
         snprintf(sql, sizeof sql, "PRAGMA %s", conn_settings_name(which));
     int value = (int)dbconn_int(c, sql);
 
-    c->dirty |= value < 0 || which == CONN_CASE_SENSITIVE_LIKE;
+    c->dirty |= value < 0 || overlay_is_irreversible(c, which);
     c->overlay = conn_settings_with(c->overlay, which, value);
     return true;
+}
+
+void overlay_absorb_pragma(struct db_conn *c)
+{
+    uint64_t before = c->overlay;
+
+    if (!c->seen.pragma_setting) return;
+    c->seen.pragma_setting = false;
+    if (!overlay_record_pragma(c)) c->dirty = true;
+    /* SQLite expires statements only if the PRAGMA also runs. */
+    if (c->overlay != before) stmt_cache_clear(&c->cache);
 }
 
 bool overlay_defers(const struct db_conn *c)

@@ -25,6 +25,9 @@ void overlay_apply(struct db_conn *c, uint64_t settings);
 bool overlay_covers_pragma(const struct db_conn *c);
 /* Record what that statement has set. False if it is not for the overlay. */
 bool overlay_record_pragma(struct db_conn *c);
+/* On a reader, after any attempt to prepare a statement. Records a setting so that the next
+ * request can undo it, or else sets c->dirty. */
+void overlay_absorb_pragma(struct db_conn *c);
 
 /* Whether defer_foreign_keys is pending for the client's next transaction. */
 bool overlay_defers(const struct db_conn *c);
