@@ -27,7 +27,9 @@ deps-packaging: ## install dependencies of the image and package tests
 $(BUILD)/tests/rqlited-system-sqlite: $(BUILD)/core/server/main.o $(filter-out $(SQLITE_LIB),$(NODE_ARCHIVES))
 	$(LINK) $(NODE_LIBS) -lsqlite3
 $(BUILD)/tests/rqlited-older-pin: $(BUILD)/core/server/main.o $(BUILD)/tests/lib/older_pin.o $(filter-out $(SQLITE_LIB),$(NODE_ARCHIVES))
-	$(LINK) -Wl,--wrap=db_sqlite_name $(NODE_LIBS) -lsqlite3
+	$(LINK) -Wl,--wrap=db_sqlite_name,--wrap=variant_check $(NODE_LIBS) -lsqlite3
+$(BUILD)/tests/rqlited-later-pin: $(BUILD)/core/server/main.o $(BUILD)/tests/lib/later_pin.o $(NODE_ARCHIVES)
+	$(LINK) $(FAST_LINKER) -Wl,--wrap=sqlite3_libversion,--wrap=sqlite3_libversion_number $(NODE_LIBS)
 
 # --- unit tests: tests/unit/<module>/test_*.c, each a program ---------------------------------
 UNIT_SRC := $(wildcard tests/unit/*/test_*.c tests/unit/*/*/test_*.c)

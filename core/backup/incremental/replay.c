@@ -319,6 +319,25 @@ static enum err replay_take(struct replay *r, const struct object_entry *got,
     return e;
 }
 
+/* Another pin's image is restored, but not its writes. After the moment they would only
+ * serve to compare hashes. */
+static enum err replay_check_engine(struct replay *r, const struct object_entry *got,
+                                    struct why *why)
+{
+    char remedy[100];
+
+    if (got->skipped || got->entry.type < RAFT_ENTRY_APP ||
+        got->entry.type == COMMAND_QUERY || !variant_is_foreign(r->head.sqlite))
+        return ERR_OK;
+    if (r->stage == BEHIND_MOMENT) {
+        r->stage = COMPARED;
+        return ERR_OK;
+    }
+    snprintf(remedy, sizeof remedy,
+             "restore it; this one can restore until entry %" PRIu64, r->taken);
+    return variant_check_log(r->head.sqlite, "the incremental backup", remedy, why);
+}
+
 static enum err replay_on_entry(void *arg, const struct object_entry *got,
                                 struct why *why)
 {
@@ -329,6 +348,7 @@ static enum err replay_on_entry(void *arg, const struct object_entry *got,
     if (got->entry.index <= r->taken) return ERR_OK;
     e = replay_is_too_late(r, got, &late, why);
     if (!e && late && r->stage == BEFORE_MOMENT) e = replay_at_moment(r, why);
+    if (!e && r->stage != COMPARED) e = replay_check_engine(r, got, why);
     return e || r->stage == COMPARED ? e : replay_take(r, got, why);
 }
 

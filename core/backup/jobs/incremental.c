@@ -321,7 +321,7 @@ static bool incremental_base_is_due(const struct incremental *k)
     const struct link *base = incremental_newest(k, true);
     uint64_t deltas = 0;
 
-    if (incremental_is_broken(k)) return true;
+    if (incremental_is_broken(k) || base->made != k->made) return true;
     for (const struct link *l = base; l <= catalog_last(&k->chain); l++)
         if (l->kind == LINK_DELTA) deltas += l->size;
     return deltas > base->size ||

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/db/engine/variant.h"
 
+#include <sqlite3.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "core/db/engine/db.h"
@@ -8,6 +10,35 @@
 bool variant_is_evaluation(const char *engine)
 {
     return strstr(engine, "plain") != NULL;
+}
+
+static const char *variant_pin(const char *engine)
+{
+    return strverscmp(engine, VARIANT_FIRST_PIN) > 0 ? engine : VARIANT_FIRST_PIN;
+}
+
+bool variant_pins_differ(const char *one, const char *other)
+{
+    return !variant_is_evaluation(one) && !variant_is_evaluation(other) &&
+           strcmp(variant_pin(one), variant_pin(other)) != 0;
+}
+
+bool variant_is_foreign(const char *engine)
+{
+    char ours[VARIANT_NAME_MAX];
+
+    db_sqlite_name(ours, sizeof ours);
+    return variant_pins_differ(engine, ours);
+}
+
+bool variant_of_meter(char out[VARIANT_NAME_MAX], uint32_t meter)
+{
+    unsigned number = meter / 2;
+
+    if (meter % 2 == 0) return false;
+    snprintf(out, VARIANT_NAME_MAX, "%u.%u.%u", number / 1000000, number / 1000 % 1000,
+             number % 1000);
+    return true;
 }
 
 enum err variant_check(const char *engine, const char *what, struct why *why)
@@ -21,11 +52,30 @@ enum err variant_check(const char *engine, const char *what, struct why *why)
             "SQLite: make clean, then make with network access or SQLITE_SRC "
             "(docs/internals/sqlite.md)",
             what, engine, db_sqlite_version());
-    if (strverscmp(engine, db_sqlite_version()) > 0)
-        return why_set(
-            why, ERR_UNSUPPORTED,
-            "%s was written with SQLite %s, but this build has the older %s; "
-            "nothing was changed. Use the rqlited that wrote it, or a later one",
-            what, engine, db_sqlite_version());
     return ERR_OK;
+}
+
+enum err variant_check_log(const char *engine, const char *what, const char *remedy,
+                           struct why *why)
+{
+    if (!variant_is_foreign(engine)) return ERR_OK;
+    return why_set(why, ERR_UNSUPPORTED,
+                   "%s was written with SQLite %s, but this build has the %s %s; nothing "
+                   "was changed. Use the rqlited that wrote it, whose -version prints "
+                   "sqlite%s, to %s (docs/guides/upgrades.md)",
+                   what, engine,
+                   strverscmp(engine, db_sqlite_version()) > 0 ? "older" : "newer",
+                   db_sqlite_version(), engine, remedy);
+}
+
+enum err variant_check_meter(uint32_t meter, struct why *why)
+{
+    char engine[VARIANT_NAME_MAX];
+
+    if (meter / 2 == (uint32_t)sqlite3_libversion_number() ||
+        !variant_of_meter(engine, meter) || !variant_is_foreign(engine))
+        return ERR_OK;
+    return why_set(why, ERR_UNSUPPORTED,
+                   "it was logged with SQLite %s, but this build has %s", engine,
+                   db_sqlite_version());
 }

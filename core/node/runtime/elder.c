@@ -64,22 +64,10 @@ bool elder_is_older(const struct node *n, const char *id, uint32_t rules)
     return its != 0 && its < rules;
 }
 
+/* The handshake has refused peers whose SQLite is patched otherwise (settings_fit()). */
 bool elder_supports_connections(const struct node *n)
 {
-    return elder_rules(n) >= DB_RULES_CONNECTIONS && !elder_has_plain_sqlite(n) &&
-           !db_sqlite_warning();
-}
-
-bool elder_has_plain_sqlite(const struct node *n)
-{
-    const struct raft_config *c = raft_config(n->raft);
-
-    for (size_t i = 0; i < c->n && n->peers; i++) {
-        const char *its = peers_sqlite(n->peers, c->members[i].id);
-
-        if (its && strstr(its, "plain")) return true;
-    }
-    return db_sqlite_warning() != NULL;
+    return elder_rules(n) >= DB_RULES_CONNECTIONS && !db_sqlite_warning();
 }
 
 void elder_tell_rules(const struct node *n, struct raft_message *messages, size_t count)

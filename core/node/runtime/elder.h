@@ -9,7 +9,8 @@
  * keeps the rules from rising, but if it knows less than was reached, it is too old.  The
  * leader tells what that is, since any voter may lead next.
  *
- * What the oldest version of SQLite can carry out, all can.  So a leader that hears of a
+ * Members have the same pin (variant.h), but those of the release without one, and evaluation
+ * builds, may have any SQLite.  What the oldest can carry out, all can.  So a leader that hears of a
  * voter with an older one than its own hands over to it, and no write is acknowledged that
  * some members do not understand.  When a cluster is upgraded node by node, the last old
  * one leads to the end.
@@ -33,8 +34,6 @@ uint32_t elder_number(const char *sqlite);
 uint32_t elder_rules(const struct node *n);
 /* Whether that member has reported a state machine version below this one. */
 bool elder_is_older(const struct node *n, const char *id, uint32_t rules);
-/* Has a member no core/db/sql/sqlite, as far as this node has heard? */
-bool elder_has_plain_sqlite(const struct node *n);
 /* Whether every member can apply an entry with CONN_STATEFUL. */
 bool elder_supports_connections(const struct node *n);
 void elder_tell_rules(const struct node *n, struct raft_message *messages, size_t count);

@@ -163,7 +163,8 @@ struct node {
         atomic_bool wakes; /* that mail is in flight */
     } tx;
 
-    uint64_t elder_ms; /* when elder.c looks again */
+    uint64_t withheld_to; /* entries up to here had other settings or another SQLite */
+    uint64_t elder_ms;    /* when elder.c looks again */
     struct {
         _Atomic uint32_t known; /* to all members, when they were last reached */
         uint32_t told;          /* by the leader; 0 = not */

@@ -402,7 +402,7 @@ static enum err node_open_once(struct node **out, const struct node_options *o,
     struct node *n = calloc(1, sizeof *n);
     struct member_options mo = {.ports = &node_member_ports};
     struct restarted found = {0};
-    uint64_t cluster_id = 0, since = 0;
+    uint64_t cluster_id = 0;
     enum err e;
 
     if (n == NULL) return why_set(why, ERR_NOMEM, "out of memory");
@@ -435,10 +435,11 @@ static enum err node_open_once(struct node **out, const struct node_options *o,
     if (!e) node_recall_founded(n);
     if (!e && !found.fresh) node_recall_has_more(n);
     if (!e)
-        e = settings_keep(&n->settings, &n->o, n->wal, found.snapshot.index, &since, why);
+        e = settings_keep(&n->settings, &n->o, n->wal, found.snapshot.index,
+                          &n->withheld_to, why);
     if (!e) e = settings_know_log(&n->o, n->wal, found.snapshot.index, why);
     if (e) goto fail;
-    raft_restore_withheld(n->raft, since);
+    raft_restore_withheld(n->raft, n->withheld_to);
     atomic_store(&n->lost_entries, raft_owes(n->raft));
     node_open_blame(n);
     compare_init(n);

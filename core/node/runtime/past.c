@@ -2,6 +2,7 @@
 #include "core/node/runtime/past.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "core/node/snapshotter/snapshots.h"
 #include "core/db/engine/delivered.h"
@@ -32,7 +33,7 @@ static void past_deliver_look(struct mail *mail, void *node)
     m->changed_index = db_changed_index(n->db);
     /* An entry counts as a change as soon as it is begun. */
     if (m->changed_index > m->index) m->changed_index = m->index;
-    m->first = raft_first_index(n->raft);
+    m->first = MAX(raft_first_index(n->raft), n->withheld_to + 1);
     m->term = raft_term(n->raft);
     m->cluster_id = atomic_load(&n->cluster_id);
     if (!atomic_load(&n->open) || atomic_load(&n->unsound) ||

@@ -28,7 +28,7 @@ struct past_mark {
         time_ns; /* all that was acknowledged by then is applied, and nothing later */
     uint64_t index, hash;
     uint64_t changed_index; /* as db_changed_index() */
-    uint64_t first;         /* of the entries in the log */
+    uint64_t first;         /* of the entries in the log that others may apply */
     uint64_t term, cluster_id;
     uint64_t trust, taken_ms; /* past_confirm()'s */
 };

@@ -101,7 +101,7 @@ void transact_tick(struct node *n, uint64_t now_ms)
         atomic_store(&n->tx.rules, elder_rules(n));
         atomic_store(&n->tx.stateful, elder_supports_connections(n));
         atomic_store(&n->tx.known, elder_rules(n) >= DB_RULES_TRANSACTIONS);
-        atomic_store(&n->tx.tells_ids, !elder_has_plain_sqlite(n));
+        atomic_store(&n->tx.tells_ids, !db_sqlite_warning());
     }
     if (!leads && raft_config(n->raft)->n > 1)
         atomic_store(&n->tx.replays_until_ms, now_ms + REPLAYS_MS);

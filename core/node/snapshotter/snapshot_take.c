@@ -475,6 +475,20 @@ static void take_end_begun(struct snapshots *s, uint64_t now_ms)
     snapshots_free_taking(s);
 }
 
+/* Also a write that failed or changed nothing, which might on another SQLite pin. Each
+ * write advances the log's time. */
+static bool take_has_new_writes(const struct snapshots *s)
+{
+    struct snapshot_meta newest;
+    uint64_t time_ns = 0;
+
+    if (snapshot_newest(s->o.store, &newest) == ERR_OK) {
+        time_ns = newest.time_ns;
+        snapshot_meta_fini(&newest);
+    }
+    return applier_time_ns(s->o.applier) != time_ns;
+}
+
 enum err snapshots_write_last(struct snapshots *s, struct why *why)
 {
     uint64_t now = snapshots_now_ms(s);
@@ -493,6 +507,7 @@ enum err snapshots_write_last(struct snapshots *s, struct why *why)
     e = take_new(&t, &job, s, true, why);
     if (e) return e;
     t->until_ms = now + CLOSE_MS;
+    t->unchanged = take_has_new_writes(s);
     e = applier_run(a, &job->mail, why); /* take_capture() */
     if (!e && t->why.code == ERR_OK) take_write(t);
     if (!e && t->why.code && why) *why = t->why;

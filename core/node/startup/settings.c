@@ -292,5 +292,14 @@ enum err settings_fit(const char *me, const struct net_settings *mine,
             "pinned SQLite (docs/internals/sqlite.md); to convert an evaluation "
             "cluster, stop all nodes first",
             peer->node_id, theirs->sqlite, me, mine->sqlite);
+    /* The release of that version has no pin, whatever SQLite it was built with. */
+    if (variant_pins_differ(theirs->rules <= DB_RULES_V16 ? VARIANT_FIRST_PIN
+                                                          : theirs->sqlite,
+                            mine->sqlite))
+        return why_set(why, ERR_INVALID,
+                       "node %s has SQLite %s, node %s has %s: the same write could give "
+                       "them different data. Run one release on all nodes; to change "
+                       "SQLite, stop all nodes first (docs/guides/upgrades.md)",
+                       peer->node_id, theirs->sqlite, me, mine->sqlite);
     return ERR_OK;
 }

@@ -6,8 +6,8 @@
  * settings, and nodes that do not fit refuse each other, whoever dials, before one joins
  * the other's cluster or takes part in it.
  *
- * SQLite's version is shown, too.  It may differ while a cluster is being upgraded, but
- * evaluation builds and production builds refuse each other.
+ * SQLite's version is shown, too.  Builds with different pins refuse each other, as do
+ * evaluation builds and production builds (variant.h).
  */
 #ifndef CORE_START_SETTINGS_H
 #define CORE_START_SETTINGS_H

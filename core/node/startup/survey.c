@@ -15,7 +15,6 @@
 
 struct scan {
     char log_dir[IDENTITY_DIR_MAX];
-    uint64_t snapshot_index;
     struct survey found;
 };
 
@@ -50,7 +49,7 @@ static void survey_snapshot(struct scan *scan, const char *dir)
     snapshot_meta_init(&meta);
     if (manifest && !snapshot_meta_of_manifest(&meta, manifest->data, manifest->len)) {
         pages_state(&state, &meta);
-        scan->snapshot_index = meta.index;
+        scan->found.snapshot_index = meta.index;
         scan->found.has_peers = meta.config.n > 1;
         scan->found.sqlite = db_state_sqlite(&state);
     }
@@ -67,9 +66,10 @@ static void survey_write(struct survey *found, const struct record *r)
     found->has_tail = true;
     if (wal_entry_of_record(&entry, r, NULL)) return;
     arena_init(&arena, 0);
-    if (!command_decode(&command, &arena, entry.type, entry.payload, NULL) &&
-        db_rules_are_unreleased(command.rules))
-        found->unreleased = command.rules;
+    if (!command_decode(&command, &arena, entry.type, entry.payload, NULL)) {
+        if (db_rules_are_unreleased(command.rules)) found->unreleased = command.rules;
+        if (command.meter) found->meter = command.meter;
+    }
     arena_fini(&arena);
     blob_unref(entry.payload);
 }
@@ -84,7 +84,7 @@ static void survey_records(struct scan *scan, const struct blob *segment, uint64
         if (!segment_record_decode(&r, seed, segment->data + at, segment->len - at))
             break;
         if ((r.kind == RECORD_ENTRY || r.kind == RECORD_ENTRY_ZLIB) &&
-            r.index > scan->snapshot_index && r.type >= RAFT_ENTRY_APP &&
+            r.index > scan->found.snapshot_index && r.type >= RAFT_ENTRY_APP &&
             r.type != COMMAND_QUERY)
             survey_write(&scan->found, &r);
         at += segment_record_size(r.len);

@@ -10,6 +10,8 @@
 #include <stdint.h>
 
 struct survey {
+    uint64_t snapshot_index; /* of the newest snapshot; 0 if there is none */
+    uint32_t meter;  /* of a write in the tail (verdict_table.h); 0 if none has one */
     bool has_tail;   /* the log has writes after the newest snapshot, or is unreadable */
     bool has_peers;  /* the newest snapshot lists other members */
     uint32_t sqlite; /* version number of the SQLite that took it; 0 if unknown */

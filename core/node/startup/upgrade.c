@@ -14,6 +14,7 @@
 #include "core/db/engine/db.h"
 #include "core/db/engine/variant.h"
 #include "core/fsm/apply/command.h"
+#include "core/node/startup/identity.h"
 #include "core/node/startup/survey.h"
 
 #define ENGINE_FILE "engine"
@@ -22,7 +23,7 @@
 /* An unpatched SQLite of unknown version. */
 #define PLAIN "plain"
 /* The production engine of format 2 directories that have no ENGINE_FILE. */
-#define UNRECORDED_ENGINE "3.53.4"
+#define UNRECORDED_ENGINE VARIANT_FIRST_PIN
 enum { UNRECORDED_NUMBER = 3053004 };
 
 static const char *upgrade_path(char out[PATH_MAX], const char *dir, const char *name)
@@ -69,16 +70,22 @@ enum err upgrade_inspect(struct upgrade *u, const char *dir, unsigned format,
     enum err e = upgrade_read_engine(u, dir, why);
     if (e) return e;
     /* The builds that wrote such versions are older than ENGINE_FILE. */
-    uint32_t unreleased = u->recorded ? 0 : survey_directory(dir).unreleased;
-    if (unreleased)
+    struct survey found = u->recorded && !variant_is_foreign(u->engine)
+                              ? (struct survey){0}
+                              : survey_directory(dir);
+    if (found.unreleased)
         return why_set(why, ERR_UNSUPPORTED,
                        "the log in %.200s has " COMMAND_UNRELEASED
                        "; no file was changed",
-                       dir, unreleased);
-    if (!*u->engine)
+                       dir, found.unreleased);
+    if (!*u->engine && !variant_of_meter(u->engine, found.meter))
         snprintf(u->engine, sizeof u->engine, "%s",
                  format == 1 || upgrade_is_provably_plain(dir) ? PLAIN
                                                                : UNRECORDED_ENGINE);
+    if (found.has_tail && variant_is_foreign(u->engine))
+        return variant_check_log(
+            u->engine, "the log in the data directory",
+            "finish it: start that one, wait for /readyz and stop it with SIGTERM", why);
     e = variant_check(u->engine, "the data directory", &refusal);
     if (!e) return ERR_OK;
     if (u->recorded) return why_set(why, e, "%s", refusal.text);
@@ -205,6 +212,10 @@ enum err upgrade_take_over(struct upgrade *u, const char *dir, struct why *why)
     db_sqlite_name(ours, sizeof ours);
     bool same = strcmp(u->engine, ours) == 0;
     if (!same && variant_is_evaluation(u->engine)) e = upgrade_prepare_replay(dir, why);
+    /* The entries before the snapshot must not reach a follower, a repair or a backup. */
+    uint64_t foreign_to =
+        variant_is_foreign(u->engine) ? survey_directory(dir).snapshot_index : 0;
+    if (foreign_to) e = identity_save(io_real(), dir, SETTINGS_SINCE, foreign_to, why);
     if (e) return e;
     upgrade_set_warning(u, dir);
     if (same && u->recorded) return ERR_OK;

@@ -3,9 +3,9 @@
  * Taking over a data directory that another build wrote.
  *
  * The file "engine" names the SQLite that applies the directory's log. A build that would
- * replay a production log to different data refuses the directory. Where the log must be
- * replayed with another SQLite (format 1, evaluation builds), the original files are first
- * copied to before-upgrade/.
+ * replay a production log to different data refuses the directory, so another pin must have
+ * left no write after its snapshot. Where the log must be replayed with another SQLite
+ * (format 1, evaluation builds), the original files are first copied to before-upgrade/.
  *
  * Thread: the main thread, before the node is opened.
  */

@@ -40,6 +40,22 @@ static void e7_nodes_alike_fit(void **state)
     assert_int_equal(settings_fit("1", &mine, &peer, NULL), ERR_OK);
 }
 
+static void e7_only_the_release_without_a_pin_fits_with_another_sqlite(void **state)
+{
+    struct net_settings first = {.format = 1, .rules = 18, .sqlite = "3.53.4"};
+    struct net_settings later = {.format = 1, .rules = 18, .sqlite = "3.53.10"};
+    struct net_hello peer = peer_with(first);
+
+    (void)state;
+    assert_int_equal(settings_fit("1", &later, &peer, NULL), ERR_INVALID);
+    peer = peer_with(later);
+    assert_int_equal(settings_fit("1", &later, &peer, NULL), ERR_OK);
+    assert_int_equal(settings_fit("1", &first, &peer, NULL), ERR_INVALID);
+    peer.settings.rules = 16;
+    assert_int_equal(settings_fit("1", &first, &peer, NULL), ERR_OK);
+    assert_int_equal(settings_fit("1", &later, &peer, NULL), ERR_INVALID);
+}
+
 static void e7_what_differs_is_named(void **state)
 {
     static const struct {
@@ -138,6 +154,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(e7_a_peer_with_an_unreleased_version_is_refused),
         cmocka_unit_test(e7_nodes_alike_fit),
+        cmocka_unit_test(e7_only_the_release_without_a_pin_fits_with_another_sqlite),
         cmocka_unit_test(e7_what_differs_is_named),
         cmocka_unit_test(e7_a_log_that_a_newer_version_wrote_is_refused),
     };
