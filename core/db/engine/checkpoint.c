@@ -73,7 +73,7 @@ void db_unguard(struct db *d)
 
 static struct view_label checkpoint_label(const struct db *d)
 {
-    struct view_label label = {.index = d->effect.index,
+    struct view_label label = {.index = d->published_index,
                                .schemas = atomic_load(&d->schemas),
                                .replaced = atomic_load(&d->replaced),
                                .keys = d->keys};
@@ -102,10 +102,22 @@ void db_publish(struct db *d)
     struct db_wal wal = checkpoint_look(d);
 
     db_note_whole(d);
+    d->published_index = d->effect.index;
     if (!wal.main)
         views_lose(d->views, VIEW_UNREADABLE);
     else if (!d->replacing)
         views_publish(d->views, &wal, checkpoint_label(d));
+}
+
+/* The index stays: while a lost batch runs again, the state is older than effect.index. */
+void db_publish_commit(struct db *d)
+{
+    if (!d->committing) return;
+    struct db_wal wal = checkpoint_look(d);
+
+    d->committing = false;
+    if (!wal.main) views_lose(d->views, VIEW_UNREADABLE);
+    views_end_commit(d->views, &wal, checkpoint_label(d));
 }
 
 void db_keep_views(struct db *d)

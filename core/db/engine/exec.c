@@ -332,6 +332,7 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
         exec_run_own_transaction(r);
     else
         exec_run_shared_transaction(r);
+    db_publish_commit(d);
     if (r->req->told) db_effect_mix(d, d->verdict);
     bool back = !exec_over(r) && exec_sets_for_itself(r);
     if (!r->in_request_tx && !exec_in_own_transaction(r)) exec_check_shadows(r);

@@ -9,6 +9,7 @@ void exec_batch_end(struct run *r)
     if (!d->batch) return;
     int rc = exec_step_control(d->commit);
     d->batch = false;
+    db_publish_commit(d);
     db_redo_clear(&d->redo);
     if (rc != SQLITE_OK) exec_set_fatal(r, rc, "commit");
 }

@@ -744,6 +744,7 @@ void exec_finish_piece(struct run *r, struct db_prep *p, const char *sql, size_t
     if (!(kept.flags & (PREP_PLAIN | PREP_CONTROL | PREP_LOCAL)))
         r->d->effect.tables |= DB_TABLES_OTHER;
     if (!(kept.flags & PREP_PLAIN)) exec_note_change(r, &kept, sql, len);
+    db_publish_commit(r->d); /* after a change of the schema was noted */
 }
 
 /* The piece at sql could not be prepared. */

@@ -242,6 +242,8 @@ struct db {
     /* For transactions of several requests. */
     struct views *
         views; /* owned; NULL: it is the private database of one (core/fsm/transaction) */
+    bool committing; /* views wait for db_publish_commit() */
+    uint64_t published_index;
     bool replacing; /* the content is being replaced: there is no state to be seen */
     struct db_tables tables;
     enum db_verdict verdict;
@@ -351,6 +353,8 @@ bool db_wal_empty(struct db *d);
 void db_wal_count(struct db *d);
 /* Between transactions: who opens a view from now on sees what there is. */
 void db_publish(struct db *d);
+/* If a statement or a batch has committed: show that to views, as readers see it already. */
+void db_publish_commit(struct db *d);
 /* The same for readers that ask which entries they see. */
 void db_note_whole(struct db *d);
 /* Around whatever may copy the WAL back. */

@@ -71,6 +71,17 @@ static int open_before_commit(void *arg)
     return 0;
 }
 
+/* After the commit's disk writes, so that a full or stalled disk blocks no new transaction. */
+static void open_before_visible(struct db_room *room)
+{
+    struct db *d = LIST_ITEM(room, struct db, room);
+
+    /* The engine's own commits change no rows, or have made all views lost. */
+    if (d->committing || !(d->batch || d->steps.running)) return;
+    d->committing = true;
+    views_begin_commit(d->views);
+}
+
 static int open_prepare_control(struct db_conn *c, const char *sql, sqlite3_stmt **out)
 {
     return sqlite3_prepare_v3(c->sqlite, sql, -1, SQLITE_PREPARE_PERSISTENT, out, NULL);
@@ -350,6 +361,7 @@ static enum err open_copy_options(struct db *d, const struct db_options *o,
     d->room.temp_most = UINT64_MAX;
     if (o->path) d->room.make = o->make_room;
     d->room.arg = o->room_arg;
+    d->room.on_commit = open_before_visible;
     d->reads.scratch_dir = d->scratch_dir;
     d->extensions = calloc(o->n_extensions + 1, sizeof *d->extensions);
     bool ok = d->file && (d->path || !o->path) && d->scratch_dir && d->extensions;

@@ -23,12 +23,14 @@ struct db_room {             /* on the disk, for the writing connection */
     bool damaged;            /* one gave back something else than was written */
     bool (*make)(void *arg); /* as in db_options */
     void *arg;
-    uint64_t temp, temp_most;       /* bytes in temporary files (growth.c) */
-    bool temp_over;                 /* they would have been more */
-    bool written;                   /* something, to others */
-    uint32_t frames;                /* written to the WAL since db_commit() */
-    bool first_page;                /* is what comes next in the WAL */
-    _Atomic uint32_t pages, unused; /* of the database, as that one says */
+    uint64_t temp, temp_most; /* bytes in temporary files (growth.c) */
+    bool temp_over;           /* they would have been more */
+    bool written;             /* something, to others */
+    uint32_t frames;          /* written to the WAL since db_commit() */
+    bool first_page;          /* is what comes next in the WAL */
+    bool commit_written;      /* to the WAL, and not yet shown to readers */
+    void (*on_commit)(struct db_room *room); /* just before it is shown; may be NULL */
+    _Atomic uint32_t pages, unused;          /* of the database, as that one says */
     atomic_uint
         call; /* odd while the disk is asked for something, and another each time */
 };

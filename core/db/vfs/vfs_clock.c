@@ -110,7 +110,7 @@ static bool vfs_clock_make_room(const struct db_room *room, int lacks)
  * back counts until the next is written. */
 static void vfs_clock_see_frame(struct db_room *room, const uint8_t *data, int len)
 {
-    enum { HEADER = 24, PAGES_AT = 28, UNUSED_AT = 36 };
+    enum { HEADER = 24, COMMIT_AT = 4, PAGES_AT = 28, UNUSED_AT = 36 };
 
     if (room->first_page && len == DB_PAGE) {
         atomic_store_explicit(&room->pages, get_be32(data + PAGES_AT),
@@ -120,6 +120,7 @@ static void vfs_clock_see_frame(struct db_room *room, const uint8_t *data, int l
     }
     room->first_page = len == HEADER && get_be32(data) == 1;
     room->frames += len == HEADER;
+    if (len == HEADER) room->commit_written = get_be32(data + COMMIT_AT) != 0;
 }
 
 static int clock_write(sqlite3_file *file, const void *data, int len, sqlite3_int64 at)
@@ -169,6 +170,17 @@ static int clock_shm_map(sqlite3_file *file, int region, int size, int extend,
     } while (vfs_clock_make_room(room, errno));
     room->full = true;
     return SQLITE_FULL;
+}
+
+/* Readers accept a wal-index header once both of its copies agree, and SQLite writes them on
+ * either side of a barrier (https://www.sqlite.org/walformat.html, 2.1). */
+static void vfs_clock_shm_barrier(sqlite3_file *file)
+{
+    struct clock_file *f = vfs_clock_behind(file);
+
+    if (f->room->commit_written && f->room->on_commit) f->room->on_commit(f->room);
+    f->room->commit_written = false;
+    f->base->xShmBarrier(file);
 }
 
 static int vfs_clock_keep_lock(sqlite3_file *file, int slot, int n, int how)
@@ -316,6 +328,7 @@ static void vfs_clock_watch(struct clock_file *f, sqlite3_file *file,
     if (f->base->iVersion > 1 && f->base->xShmMap) {
         f->methods.xShmMap = clock_shm_map;
         f->methods.xShmLock = clock_shm_lock;
+        f->methods.xShmBarrier = vfs_clock_shm_barrier;
         f->methods.xShmUnmap = clock_shm_unmap;
     }
     if (temporary) {

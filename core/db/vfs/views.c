@@ -34,12 +34,14 @@ struct views {
     uint64_t bytes;
     uint64_t looked; /* frames up to this time have been dealt with */
 
-    pthread_mutex_t lock; /* guards the next five */
+    pthread_mutex_t lock; /* guards the next six */
     struct list open;     /* the oldest first; none that is lost */
     size_t n_open;
     bool closed; /* some were, since the last sweep */
     bool has_now;
     struct view now;
+    uint64_t commits; /* odd while one is in progress */
+    pthread_cond_t committed;
 
     uint64_t base,
         last; /* the writer's: time before the WAL's first frame, and its last */
@@ -59,6 +61,7 @@ struct views *views_new(void)
     pthread_rwlock_init(&vs->files, &attr);
     pthread_rwlockattr_destroy(&attr);
     pthread_mutex_init(&vs->lock, NULL);
+    pthread_cond_init(&vs->committed, NULL);
     map_init(&vs->newest, rand_entropy());
     list_init(&vs->versions);
     list_init(&vs->open);
@@ -259,6 +262,22 @@ void views_publish(struct views *vs, const struct db_wal *w, struct view_label l
     pthread_mutex_unlock(&vs->lock);
 }
 
+void views_begin_commit(struct views *vs)
+{
+    pthread_mutex_lock(&vs->lock);
+    vs->commits++;
+    pthread_mutex_unlock(&vs->lock);
+}
+
+void views_end_commit(struct views *vs, const struct db_wal *w, struct view_label label)
+{
+    pthread_mutex_lock(&vs->lock);
+    if (vs->has_now) views_set_now(vs, w, label);
+    vs->commits++;
+    pthread_mutex_unlock(&vs->lock);
+    pthread_cond_broadcast(&vs->committed);
+}
+
 /* A view that is opened from here on sees the last frame, and wants nothing older. */
 void views_before_checkpoint(struct views *vs, const struct db_wal *w)
 {
@@ -305,6 +324,8 @@ void views_lose(struct views *vs, enum view_loss why)
 bool views_open(struct views *vs, struct view *v)
 {
     pthread_mutex_lock(&vs->lock);
+    for (uint64_t first = vs->commits; first % 2 && vs->commits == first && vs->has_now;)
+        pthread_cond_wait(&vs->committed, &vs->lock);
     bool has_now = vs->has_now;
     if (has_now) {
         *v = vs->now;
@@ -404,6 +425,7 @@ void views_free(struct views *vs)
     CHECK(vs->n_open == 0 && vs->bytes == 0);
     map_fini(&vs->newest);
     pthread_rwlock_destroy(&vs->files);
+    pthread_cond_destroy(&vs->committed);
     pthread_mutex_destroy(&vs->lock);
     free(vs);
 }

@@ -20,7 +20,7 @@
 struct views; /* opaque */
 
 struct view_label { /* what the writer says of a state */
-    uint64_t index;
+    uint64_t index; /* it has all entries up to this one, and may have later commits */
     uint64_t
         changed; /* no entry after it, up to index, has changed the content; never 0 */
     unsigned schemas, replaced;
@@ -46,6 +46,11 @@ void views_free(struct views *vs); /* none is open; NULL is allowed */
 /* Before one is opened: what is put aside may take so many bytes, and is added to *used. */
 void views_limit(struct views *vs, uint64_t most, _Atomic uint64_t *used);
 
+/* The writer, before SQLite shows a commit to other connections: views_open() waits until
+ * views_end_commit(), so that no view lacks what a reader has seen. */
+void views_begin_commit(struct views *vs);
+/* Publishes w, unless views_lose() is in effect. */
+void views_end_commit(struct views *vs, const struct db_wal *w, struct view_label label);
 /* The writer, between transactions: views that are opened from now on see this. */
 void views_publish(struct views *vs, const struct db_wal *w, struct view_label label);
 /* The writer, around whatever may copy the WAL back.  Nobody reads meanwhile.  w->main NULL: the
@@ -56,7 +61,7 @@ void views_after_checkpoint(struct views *vs, const struct db_wal *w,
 /* The writer: all that are open are lost, and none can be opened until the next is published. */
 void views_lose(struct views *vs, enum view_loss why);
 
-/* False: there is no state to be seen now. */
+/* Waits for a commit that is in progress. False: there is no state to be seen now. */
 bool views_open(struct views *vs, struct view *v);
 void views_close(struct views *vs, struct view *v);
 /* Open another view of the same state. False: from is lost. */

@@ -2,8 +2,8 @@
 /*
  * Carries a connection's TEMP database through a transaction [connections#temp-objects].
  *
- * The transaction starts from the stored image. If a statement depends on it, the image
- * enters the record, so followers need no state. A successful COMMIT publishes the next one.
+ * The transaction starts from the stored image. If a statement depends on it, the pages
+ * that were used enter the record, so followers need no state. A successful COMMIT publishes the next one.
  */
 #include <string.h>
 
