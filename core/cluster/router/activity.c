@@ -7,6 +7,7 @@
  */
 #include "core/cluster/router/activity.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,6 +15,7 @@
 #include "core/cluster/router/internal.h"
 #include "core/cluster/router/permit.h"
 #include "core/cluster/router/targets.h"
+#include "core/db/stats/normalize.h"
 
 struct survey { /* in the request's arena */
     struct request_activity *c;
@@ -60,11 +62,36 @@ static void activity_sort(Rqlite__ActivityReply *out)
     qsort(out->items, kept, sizeof(void *), activity_compare_ages);
 }
 
+/* The description that activity_local.c gives a load. */
+static bool activity_is_load(const char *sql)
+{
+    int len = 0;
+
+    (void)sscanf(sql, "-- load of %*[0-9] bytes of SQL%n", &len);
+    return len > 0 && sql[len] == '\0';
+}
+
+/* On the node that knows the client's permissions, which covers older members too. */
+static void activity_hide_literals(struct request_activity *c)
+{
+    for (size_t i = 0; i < c->out.n_items && !arena_failed(c->arena); i++) {
+        Rqlite__ActivityItem *item = c->out.items[i];
+        struct normalized n;
+
+        if ((*item->user && strcmp(item->user, c->in.user) == 0) ||
+            activity_is_load(item->sql))
+            continue;
+        normalize_unchecked_sql(&n, item->sql);
+        item->sql = arena_strndup(c->arena, n.sql, n.len);
+    }
+}
+
 static void activity_finish(struct request_activity *c, bool leader_failed)
 {
     struct why *why = &c->base.why;
     bool missed = activity_is_cancel(&c->in) && !c->out.cancelled && !c->in.local;
 
+    if (c->hides_literals) activity_hide_literals(c);
     if (arena_failed(c->arena))
         (void)why_set(why, ERR_NOMEM, "out of memory");
     else if (missed && leader_failed)
@@ -292,7 +319,10 @@ static void activity_on_permitted(struct net_call *call, const ProtobufCMessage 
     s->c.base.timeout_ns = activity_timeout_within(meta->timeout_ns);
     activity_init(&s->c, &s->arena, in->id, in->tag, granted);
     s->c.in.serial = in->serial;
-    if (meta->node_authority) s->c.in = *in;
+    if (meta->node_authority) {
+        s->c.in = *in;
+        s->c.hides_literals = false; /* the caller does */
+    }
     router_submit(router, &s->c.base);
 }
 

@@ -331,3 +331,27 @@ void normalize_sql(struct normalized *out, const char *sql, const char *end,
     out->pattern.unusable |= out->truncated;
     normalize_hole(&n, HOLE_END, end, end);
 }
+
+static bool normalize_is_unterminated(const struct db_token *t)
+{
+    size_t quotes = 0;
+
+    for (size_t i = 0; i < t->len; i++) quotes += t->at[i] == *t->at;
+    return *t->at == '[' ? t->at[t->len - 1] != ']' : quotes % 2;
+}
+
+void normalize_unchecked_sql(struct normalized *out, const char *sql)
+{
+    struct pattern_names names = {0};
+    const char *at = sql, *end = sql + strlen(sql), *first_end = NULL;
+
+    for (struct db_token t; sql_token(&at, end, &t);) {
+        if (!t.quoted) continue;
+        if (normalize_is_unterminated(&t))
+            end = first_end ? first_end : t.at;
+        else if (normalize_is_letter(*at))
+            end = at;
+        if (!first_end && *t.at == '\'') first_end = at;
+    }
+    normalize_sql(out, sql, end, &names);
+}

@@ -2,7 +2,7 @@
 /*
  * Normalization: removes values and comments from a statement [activity#normalization].
  *
- * The input must be one statement that SQLite has prepared. In invalid SQL, a stray quote
+ * normalize_sql() needs one statement that SQLite has prepared. In invalid SQL, a stray quote
  * can turn the content of a string into words. Pure.
  */
 #ifndef CORE_DB_STATS_NORMALIZE_H
@@ -22,5 +22,8 @@ struct normalized {
 /* Adds the statement's aliases to names. */
 void normalize_sql(struct normalized *out, const char *sql, const char *end,
                    struct pattern_names *names);
+/* The same for text that may be invalid, cut off, or several statements. It stops at a string
+ * that a stray quote may have ended early. Quoted column names are masked like strings. */
+void normalize_unchecked_sql(struct normalized *out, const char *sql);
 
 #endif

@@ -32,6 +32,7 @@ static inline void activity_init(struct request_activity *c, struct arena *arena
     rqlite__activity_request__init(&c->in);
     c->in.id = (char *)id;
     c->in.tag = (char *)tag;
+    c->hides_literals = !(granted & AUTH_QUERY);
     c->in.any_user = !*tag && (granted & (*id ? AUTH_LEADER_OPS : AUTH_STATUS));
 }
 

@@ -4,9 +4,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <string.h>
 
 #include "core/fsm/apply/applier.h"
 #include "core/fsm/apply/blame.h"
+#include "core/db/stats/normalize.h"
 #include "core/fsm/apply/command.h"
 #include "core/fsm/request/request.h"
 #include "core/base/arena.h"
@@ -152,6 +154,20 @@ void watch_explain(const struct watch *w, uint64_t now_ms, char *out, size_t siz
              w->index, (now_ms - w->since_ms) / 1000);
 }
 
+/* Without literals, because /status needs no permission to read data. */
+static void watch_add_what(const struct watch *w, struct doc *d)
+{
+    const char *colon = strstr(w->what, ": ");
+    const char *sql = colon ? colon + strlen(": ") : w->what + strlen(w->what);
+    struct normalized n;
+    char text[sizeof w->what];
+
+    normalize_unchecked_sql(&n, sql);
+    snprintf(text, sizeof text, "%.*s%.*s", (int)(sql - w->what), w->what, (int)n.len,
+             n.sql);
+    doc_add_text(d, "what", text);
+}
+
 void watch_status(const struct watch *w, uint64_t now_ms, struct doc *store)
 {
     struct doc *d;
@@ -160,5 +176,5 @@ void watch_status(const struct watch *w, uint64_t now_ms, struct doc *store)
     d = doc_add_object(store, "applying");
     doc_add_uint(d, "index", w->index);
     doc_add_duration(d, "for", (int64_t)(now_ms - w->since_ms) * 1000000);
-    doc_add_text(d, "what", w->what);
+    watch_add_what(w, d);
 }

@@ -55,7 +55,7 @@ def test_a_write_that_holds_up_all_others_is_told_of(node, directory):
             reads = node.get("/readyz"), node.get("/readyz?sync&timeout=100ms"), node.query("SELECT 1", params="?level=none")
         finally:
             boom.disarm()
-        assert lag >= 4 and told["what"].startswith("a write of 3 statements, at number 2: SELECT boom("), (lag, told)
+        assert lag >= 4 and told["what"] == "a write of 3 statements, at number 2: SELECT boom(?)", (lag, told)
         node.wait_log("all writes wait for entry %d, which has been running for" % told["index"])
         assert [r.status for r in reads[:2]] == [200, 503] and "[+]sync " in reads[1].text and reads[2] == [[1]], reads
         assert "[+]store ok: all writes wait for entry %d, which has been" % told["index"] in reads[0].text, reads[0].text
