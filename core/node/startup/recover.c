@@ -293,7 +293,8 @@ static void recover_name_suspect(const struct recovery *r, uint64_t last)
     blame_close(b);
 }
 
-/* No leader is left to decide. The statement may be endless, so it is stopped if possible. */
+/* No leader is left to decide. Later entries may depend on the statement, so it runs to its end.
+ * Its step budget ends an endless one. */
 static void recover_decide(void *recovery)
 {
     struct recovery *r = recovery;
@@ -304,11 +305,11 @@ static void recover_decide(void *recovery)
     if (!h.foreign)
         logger_warn(r->o->logger, "store",
                     "the long write at index %" PRIu64
-                    " has no outcome in this log, and is cancelled: %.200s",
+                    " has no outcome in this log, and runs until it ends or reaches its "
+                    "time limit: %.200s",
                     h.index, h.sql);
-    if (verdict_table_record(
-            &r->verdicts, 0,
-            (struct verdict){h.index, h.statement, h.foreign ? 0 : h.statement}))
+    if (verdict_table_record(&r->verdicts, 0,
+                             (struct verdict){h.index, VERDICT_WHOLE_ENTRY, 0}))
         verdict_table_suspend(&r->verdicts);
 }
 

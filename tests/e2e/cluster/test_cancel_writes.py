@@ -10,6 +10,7 @@ from activity import CANCELLED, background, wait_listed
 from conftest import CALM, wait_until
 from followers import WHOLE, Copy, Stream
 from test_cluster import write_peers
+from test_entries_that_end_nodes import Boom
 from test_history import Backup
 
 SEED = int(os.environ.get("SEED") or 1)
@@ -226,14 +227,32 @@ def is_listening(node):
         return False
 
 
-def test_recovery_by_hand_obeys_verdicts_and_cancels_an_undecided_write(node):
-    node.start().execute(TABLE, insert("long", 400000))
-    background(node.post, "/db/execute", [insert("before"), ENDLESS])
-    running(node)
+def kill_with_entries(node, *writes):
+    """Kills the node once its log has these writes, of which the first must be stuck at boom()."""
+    def last():
+        return node.get("/status").json["store"]["raft"]["commit_index"]
+    for sql in writes:
+        before = last()
+        background(node.post, "/db/execute", [sql])
+        wait_until(lambda before=before: last() > before, "the entry")
     node.kill()
+
+
+def test_recovery_by_hand_obeys_verdicts_and_finishes_an_undecided_write(node, directory):
+    boom = Boom(directory)
+    node.start(*boom.flags, "-db-max-write-time", "1h").execute(TABLE, insert("long", 400000))
+    response = background(node.post, "/db/execute", [ENDLESS])
+    cancel(node)
+    assert errors(response()) == [CANCELLED]
+    node.stop()
+    node.start(*boom.flags, "-db-max-write-time", "1s")
+    boom.arm()
+    kill_with_entries(node, "SELECT boom('held');" + insert("undecided", 400000), ENDLESS,
+                      "INSERT INTO t(v) SELECT count(*) FROM t")
+    boom.disarm()
     write_peers(node, (node.id, f"127.0.0.1:{node.raft}", {}))
-    node.start()
-    assert values(node) == ["long"] * 3 + ["before"]
+    node.start(*boom.flags)
+    assert values(node) == ["long"] * 3 + ["undecided"] * 3 + [6]
     assert "has no outcome in this log" in node.log()
 
 
