@@ -211,11 +211,6 @@ static const char *connection_refusal(struct connection *c)
     if (s->class->temp && s->class->assigns && pragma_may_write(s->class) &&
         state_is_autocommit(c->state) && !c->state->temp)
         return "the TEMP database keeps this value only while it has an object";
-    if (c->state->busy_timeout_ms && s->class->verb == SQL_SELECT &&
-        strcasestr(s->message->sql, "pragma_") &&
-        sql_has_word(s->message->sql, "pragma_busy_timeout"))
-        return "pragma_busy_timeout does not show this connection's value; use PRAGMA "
-               "busy_timeout";
     return c->legacy ? legacy_refusal(c) : NULL;
 }
 

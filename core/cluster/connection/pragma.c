@@ -52,6 +52,16 @@ int pragma_foreign_keys(const struct sql_class *c)
     return -1;
 }
 
+bool pragma_sets_busy_timeout(const struct sql_class *c)
+{
+    return pragma_is(c, "busy_timeout") && c->value.len > 0;
+}
+
+bool pragma_may_read_busy_timeout(const char *sql)
+{
+    return strcasestr(sql, "pragma_busy_timeout") != NULL;
+}
+
 const char *pragma_result_query(const struct sql_class *c, int32_t *busy_timeout_ms,
                                 struct arena *arena)
 {
@@ -59,7 +69,7 @@ const char *pragma_result_query(const struct sql_class *c, int32_t *busy_timeout
     for (size_t i = 0; i < sizeof storage_pragmas / sizeof *storage_pragmas; i++)
         if (pragma_is(c, storage_pragmas[i].name)) return storage_pragmas[i].query;
     if (!pragma_is(c, "busy_timeout")) return NULL;
-    if (c->value.len > 0) {
+    if (pragma_sets_busy_timeout(c)) {
         long long ms = strtoll(c->value.at + c->value.quoted, NULL, 10);
 
         *busy_timeout_ms = ms > 0 && ms <= INT32_MAX ? (int32_t)ms : -1;

@@ -23,4 +23,8 @@ const char *pragma_result_query(const struct sql_class *c, int32_t *busy_timeout
 /* Whether the token may be a table such as pragma_table_info. */
 bool pragma_names_table(const struct db_token *t);
 
+bool pragma_sets_busy_timeout(const struct sql_class *c);
+/* Through its table, for which a request carries one value. */
+bool pragma_may_read_busy_timeout(const char *sql);
+
 #endif

@@ -108,6 +108,9 @@ static void send_add_step(struct connection *c, const struct step *s)
     bool legacy = c->legacy && !in->describe;
     bool probes = legacy && c->call->may_read && !in->noparse;
 
+    if (c->state->busy_timeout_ms != c->batch.before.busy_timeout_ms &&
+        pragma_may_read_busy_timeout(s->message->sql))
+        c->batch.message.busy_timeout_ns = (int64_t)c->state->busy_timeout_ms * NS_PER_MS;
     if (c->state->temp && !in->describe) {
         c->batch.message.tx_uses_temp |= temp_is_needed(c, s);
         send_add(c, ROLE_HIDDEN, NULL, temp_replace(c, s));

@@ -79,9 +79,11 @@ size_t span_batch_end(const struct connection *c, bool autocommit)
         temp_replaced_by(c, &c->steps[c->at]))
         return end;
     if (autocommit && temp_is_needed(c, &c->steps[c->at])) return span_implicit_end(c);
-    for (; end < c->n_steps; end++) {
+    for (bool sets_timeout = false; end < c->n_steps; end++) {
         const struct step *s = &c->steps[end];
 
+        sets_timeout |= pragma_sets_busy_timeout(s[-1].class);
+        if (sets_timeout && pragma_may_read_busy_timeout(s->message->sql)) break;
         if (sql_verb_is_control(s->class->verb) || pragma_foreign_keys(s->class) >= 0 ||
             temp_replaced_by(c, s))
             break;

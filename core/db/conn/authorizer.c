@@ -139,6 +139,9 @@ static int authorizer_authorize_pragma(struct db_conn *c, const char *name,
     }
     if (!value) {
         seen->pragma_question = true;
+        /* Set only now, so that other requests keep waiting for file locks. */
+        if (c->busy_timeout_ns && strcmp(p->name, "busy_timeout") == 0)
+            sqlite3_busy_timeout(c->sqlite, (int)(c->busy_timeout_ns / 1000000));
         return SQLITE_OK;
     }
     /* What one client sets for its connection must not change how the writes of others

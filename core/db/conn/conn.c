@@ -16,6 +16,12 @@ bool dbconn_owes_keys(const struct db_conn *c)
     return owed != 0;
 }
 
+void dbconn_show_busy_timeout(struct db_conn *c, int64_t timeout_ns)
+{
+    if (c->busy_timeout_ns) sqlite3_busy_timeout(c->sqlite, DB_BUSY_MS);
+    c->busy_timeout_ns = timeout_ns;
+}
+
 enum err dbconn_why(struct db_conn *c, int rc, struct why *why, const char *what)
 {
     const char *text = c && c->sqlite ? sqlite3_errmsg(c->sqlite) : sqlite3_errstr(rc);

@@ -42,7 +42,8 @@ struct db_conn {
     bool interactive;   /* what it runs is part of a transaction of several requests */
     bool allows_local;  /* the request may contain node-local reads (local.h) */
     bool prepares_local, runs_local; /* the current statement may be one; is one */
-    uint64_t overlay; /* the client's connection settings (engine/overlay.h) */
+    uint64_t overlay;        /* the client's connection settings (engine/overlay.h) */
+    int64_t busy_timeout_ns; /* dbconn_show_busy_timeout() */
     struct db_seen seen;
     const char *too_long; /* why the latest text was not prepared; or NULL */
     uint64_t plan_steps;  /* to be paid for preparing it, or trying to; */
@@ -72,6 +73,11 @@ struct db_conn {
     int64_t *fts5_cursors; /* of the writer: FTS5's count of them; may be NULL */
 };
 
+enum { DB_BUSY_MS = 5000 }; /* how long a connection waits for a file lock */
+
+/* From now on pragma_busy_timeout returns a client's value: negative for no wait. Call it with
+ * 0 when the request ends. */
+void dbconn_show_busy_timeout(struct db_conn *c, int64_t timeout_ns);
 /* Run our own SQL, past the authorizer.  What it changes is not counted (counters.c). */
 int dbconn_exec(struct db_conn *c, const char *sql);
 /* First column of the first row as integer; -1 on an error. */

@@ -23,8 +23,7 @@ enum {
     CHECKPOINT_FRAMES = 1000, /* copy the WAL back when it has grown by so many pages */
     TRUNCATE_FRAMES = 4000,   /* wait a moment for readers, and give its memory back */
     RESTART_WAIT_MS = 10,
-    LARGE_WAIT_MS = 500, /* or so long, when it is much too large */
-    BUSY_MS = 5000
+    LARGE_WAIT_MS = 500 /* or so long, when it is much too large */
 };
 static const uint64_t RETRY_NS = 1000000000, OLD_MS = 10000, NS_PER_MS = 1000000;
 
@@ -187,7 +186,7 @@ static int checkpoint(struct db *d, int mode)
                                                ? RESTART_WAIT_MS
                                                : LARGE_WAIT_MS);
     int rc = sqlite3_wal_checkpoint_v2(d->w->sqlite, "main", mode, &frames, &copied);
-    if (mode != SQLITE_CHECKPOINT_PASSIVE) sqlite3_busy_timeout(d->w->sqlite, BUSY_MS);
+    if (mode != SQLITE_CHECKPOINT_PASSIVE) sqlite3_busy_timeout(d->w->sqlite, DB_BUSY_MS);
     db_guard(d);
     db_kept_views(d);
     metrics_add(d->metrics, METRIC_db_checkpoints, 1);

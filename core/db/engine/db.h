@@ -56,6 +56,7 @@ struct db_request {
     bool describes;             /* read path: as QueryRequest.describe */
     uint64_t max_steps;         /* write path: the client's limit of VM steps; 0 = none */
     uint64_t timeout_ns;        /* read path: real time; 0 = none */
+    int64_t busy_timeout_ns;    /* as in dbconn_show_busy_timeout() */
 };
 
 /* One that says only how (enum db_how) its statements are run. */

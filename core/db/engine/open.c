@@ -22,7 +22,6 @@
 #include "core/db/sql/extension.h"
 
 enum {
-    BUSY_MS = 5000,
     WAL_VALVE = 65536, /* 256 MiB */
     FILE_PARTS = 4,    /* or such a part of the largest file there may be */
     CACHE_KIB = 4000,  /* pages that a reader keeps ... */
@@ -195,7 +194,7 @@ static enum err open_conn(struct db_conn **out, struct db *d, const char *file,
     }
     if (rc == SQLITE_OK) {
         sqlite3_extended_result_codes(c->sqlite, 1);
-        sqlite3_busy_timeout(c->sqlite, BUSY_MS);
+        sqlite3_busy_timeout(c->sqlite, DB_BUSY_MS);
         limits_set(c->sqlite, writer);
         sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
         sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_ENABLE_FKEY,

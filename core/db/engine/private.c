@@ -373,6 +373,7 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
         run->streamed->blocks_too_long = allowance_blocks_too_long;
         run->streamed->blocks_arg = &p->allowance;
     }
+    dbconn_show_busy_timeout(d->w, run->busy_timeout_ns);
     if (run->describes)
         db_describe(d->w, in, run->sink);
     else

@@ -56,11 +56,12 @@ void private_record_control(struct db_private *p, const char *sql, struct row_si
 struct private_run {
     struct db_reader *reader;
     const struct db_stop *stop;
-    uint64_t timeout_ns; /* the client's; 0 = none */
-    uint64_t began_ns;   /* the time counts from here; 0: from now, and it is set */
-    uint64_t max_steps;  /* as in db_context */
-    uint64_t max_disk;   /* for temporary files of all transactions; 0: as for reads */
-    uint32_t rules;      /* the cluster's state machine version; 0 = DB_RULES */
+    uint64_t timeout_ns;     /* the client's; 0 = none */
+    int64_t busy_timeout_ns; /* as in db_request */
+    uint64_t began_ns;       /* the time counts from here; 0: from now, and it is set */
+    uint64_t max_steps;      /* as in db_context */
+    uint64_t max_disk; /* for temporary files of all transactions; 0: as for reads */
+    uint32_t rules;    /* the cluster's state machine version; 0 = DB_RULES */
     struct program_ids *chooser; /* of the ids of new rows; may be NULL */
     struct row_sink *sink;
     /* If a statement rolls the transaction back, report that to the sink and set

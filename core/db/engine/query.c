@@ -474,7 +474,9 @@ enum err db_reader_query_kept(struct db_reader *r, const struct db_request *req,
     sink->blocks_arg = &r->allowance;
     sqlite3_stmt *holder = read ? kept_views_begin_read(read, r) : NULL;
 
+    dbconn_show_busy_timeout(r->conn, req->busy_timeout_ns);
     query_run_request(r, req, sink);
+    dbconn_show_busy_timeout(r->conn, 0);
     sqlite3_finalize(holder);
     if (r->conn->overlay != req->conn_settings) sink_settings(sink, r->conn->overlay);
     sink->blocks_too_long = NULL;

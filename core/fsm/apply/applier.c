@@ -515,6 +515,7 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
                                  .counters =
                                      command_counters(m->counters, m->conn_settings),
                                  .limited = m->max_steps > 0,
+                                 .busy_timeout_ns = m->busy_timeout_ns,
                                  .max_steps = m->max_steps};
 
         if (m->once_key.len > 0) return apply_once(a, &ctx, &req, m, sink, request, why);

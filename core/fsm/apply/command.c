@@ -333,6 +333,7 @@ struct blob *command_pack_write(const Rqlite__QueryRequest *q)
     x.conn_settings = q->conn_settings;
     x.counters = q->counters;
     x.retry_from = q->retry_from;
+    if (q->conn_settings & CONN_STATEFUL) x.busy_timeout_ns = q->busy_timeout_ns;
     return pb_pack(&x.base, REQUEST_SPARE);
 }
 
@@ -353,6 +354,7 @@ enum err command_query(struct db_request *out, struct arena *a,
     out->rows = q->rows;
     out->conn_settings = q->conn_settings;
     out->counters = command_counters(q->counters, q->conn_settings);
+    if (q->conn_settings & CONN_STATEFUL) out->busy_timeout_ns = q->busy_timeout_ns;
     out->describes = q->describe;
     out->qualify_columns = q->qualify_columns;
     out->limited = q->db_timeout_ns > 0;

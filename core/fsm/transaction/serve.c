@@ -473,6 +473,7 @@ void transactions_serve(struct transactions *ts, struct request_query *c,
                       .run = {.reader = r,
                               .stop = &own_stop,
                               .timeout_ns = req->timeout_ns,
+                              .busy_timeout_ns = req->busy_timeout_ns,
                               .max_disk = ts->o.max_disk,
                               .rules = now->rules,
 

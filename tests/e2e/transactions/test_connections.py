@@ -327,8 +327,18 @@ def test_counters_are_refused_after_a_missed_response(db):
 
 def test_pragmas_that_would_read_back_wrongly_fail(db):
     assert "only while it has an object" in db.error("PRAGMA temp.user_version=5")
-    db.run("PRAGMA busy_timeout=1234")
-    assert "use PRAGMA busy_timeout" in db.error("SELECT * FROM pragma_busy_timeout")
+
+
+def test_pragma_busy_timeout_shows_the_connections_value(db):
+    read = "SELECT * FROM pragma_busy_timeout"
+    for ms in 100, 0, 70000:
+        db.run(f"PRAGMA busy_timeout={ms}")
+        assert db.run(read) == db.run("DELETE FROM k; " + read) == db.run("BEGIN; DELETE FROM k; " + read) == [[ms]]
+        db.run("COMMIT")
+    results = db.send(read, "PRAGMA busy_timeout=7", read)["results"]
+    assert [r["values"] for r in results] == [[[70000]], [[7]], [[7]]]
+    assert db.run("PRAGMA busy_timeout=8", read, params="transaction") == [[8]]
+    assert Connection(db.node).run(read) == db.node.query(read) == [[5000]]
 
 
 def test_a_paused_transaction_keeps_the_lease_for_the_configured_time(db):
