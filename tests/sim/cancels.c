@@ -149,6 +149,7 @@ static struct blob *pack_write(struct sim *w, const struct cancel_write *x, size
     m.statements = list;
     m.n_statements = 1 + sim_below(w, STATEMENTS);
     m.transaction = x->atomic;
+    if (sim_chance(w, 200)) m.max_steps = 1 + sim_below(w, 8 * (uint64_t)GATE_STEPS);
     if (x->request.base.once)
         m.once_key = m.once_print = (ProtobufCBinaryData){sizeof key, key};
     for (size_t i = 0; i < m.n_statements; i++) {

@@ -56,7 +56,7 @@ static void exec_undo_cancelled(struct run *r, const struct db_prep *p,
     d->weight.refused = DB_REFUSED_NOT;
     changed_begin(&d->growth.changed, d->growth.changed.most);
     r->c->too_long = NULL;
-    r->cancel_unreported = true;
+    r->cancel_unreported = !gate_timed_out(&d->gate);
     r->heard = 0; /* an earlier run may have returned more of its rows */
     if (r->sink->ops->cancelled) r->sink->ops->cancelled(r->sink);
 }
@@ -80,4 +80,23 @@ int exec_gate_refuse(struct run *r, struct db_prep *p, bool started,
 bool exec_is_cancelled(const struct run *r)
 {
     return r->d->gate.outcome == GATE_CANCELLED;
+}
+
+uint64_t exec_client_steps(const struct db_context *ctx, const struct db_request *req)
+{
+    enum {
+        BACKSTOP = 16
+    }; /* no machine is this much faster than db_timeout's steps assume */
+
+    if (ctx->rules < DB_RULES_CLOCK_TIMEOUT) return req->max_steps;
+    return req->max_steps < UINT64_MAX / BACKSTOP ? req->max_steps * BACKSTOP
+                                                  : UINT64_MAX;
+}
+
+void exec_begin_timeout(struct run *r)
+{
+    struct db *d = r->d;
+
+    if (exec_client_steps(&d->ctx, r->req) > r->req->max_steps)
+        gate_set_timeout(&d->gate, &d->steps, r->req->max_steps);
 }

@@ -15,7 +15,27 @@ void gate_begin_entry(struct gate *g, const struct db_context *ctx)
 
     *g = (struct gate){.table = t,
                        .at = {.index = ctx->index, .stop = stop ? stop : ctx->stop},
-                       .due = t ? t->gate_steps : UINT64_MAX};
+                       .due = t ? t->gate_steps : UINT64_MAX,
+                       .run = g->run + 1,
+                       .timeout_at = UINT64_MAX};
+}
+
+void gate_set_timeout(struct gate *g, const struct db_steps *s, uint64_t steps)
+{
+    g->run++;
+    g->timeout_steps = steps;
+    g->timeout_at = s->used + MIN(steps, UINT64_MAX - s->used);
+}
+
+bool gate_timed_out(const struct gate *g)
+{
+    return g->outcome == GATE_CANCELLED && (g->at.stop & VERDICT_TIMEOUT);
+}
+
+/* The cancelled statement; 0 if none is known. */
+static uint32_t gate_stopped_statement(const struct gate *g)
+{
+    return g->at.stop & ~VERDICT_TIMEOUT;
 }
 
 void gate_begin_request(struct gate *g, const struct db_steps *s)
@@ -30,10 +50,13 @@ bool gate_is_far(const struct gate *g, uint64_t inexact_steps)
 
 static void gate_hold(struct gate *g, const struct db_steps *s)
 {
+    g->overdrawn = s->used >= g->timeout_at;
     struct held_statement h = {.index = g->at.index,
                                .statement = g->at.statement,
                                .slow_undo = g->slow_undo,
-                               .begun_ms = s->begun_ms};
+                               .begun_ms = s->begun_ms,
+                               .run = g->run,
+                               .overdrawn_steps = g->overdrawn ? g->timeout_steps : 0};
 
     snprintf(h.sql, sizeof h.sql, "%.*s", (int)sizeof h.sql - 1, sqlite3_sql(s->running));
     g->held = true;
@@ -43,11 +66,11 @@ static void gate_hold(struct gate *g, const struct db_steps *s)
 static void gate_obey(struct gate *g, enum verdict_state state)
 {
     /* Only a miscount lets a node run past a STOP. It must not go on to commit. */
-    bool overran = g->at.stop && g->at.stop < g->at.statement;
+    bool overran = g->at.stop && gate_stopped_statement(g) < g->at.statement;
 
     if (state == VERDICT_UNREACHABLE || overran)
         g->outcome = GATE_ABANDONED;
-    else if (g->at.stop == g->at.statement)
+    else if (gate_stopped_statement(g) == g->at.statement)
         g->outcome = GATE_CANCELLED;
 }
 
@@ -57,14 +80,15 @@ static void gate_reach(struct gate *g, struct db_steps *s)
         g->outcome = GATE_RECOUNT;
         return;
     }
-    if (!g->held) gate_hold(g, s);
+    if (!g->held || (!g->overdrawn && s->used >= g->timeout_at)) gate_hold(g, s);
     gate_obey(g, verdict_table_poll(g->table, &g->at));
     if (g->outcome == GATE_PASSED) s->stop = MIN(g->stop, s->used + POLL_STEPS);
 }
 
 bool gate_enter(struct gate *g, struct db_steps *s, struct gate_statement statement)
 {
-    if (++g->at.statement == g->at.stop && g->at.stop) g->outcome = GATE_CANCELLED;
+    if (++g->at.statement == gate_stopped_statement(g) && g->at.stop)
+        g->outcome = GATE_CANCELLED;
     if (!g->table || g->outcome != GATE_PASSED) return g->outcome == GATE_PASSED;
 
     if (g->held) g->due = s->used + g->table->gate_steps;

@@ -35,10 +35,17 @@ struct gate {
     enum gate_outcome outcome;
     uint64_t due;  /* the step count at which the next statement is held */
     uint64_t stop; /* db_steps.stop without the gate */
-    bool held, slow_undo, inexact;
+    uint64_t run;  /* as in held_statement */
+    uint64_t timeout_steps,
+        timeout_at; /* gate_set_timeout(), and the count that ends them */
+    bool held, slow_undo, inexact, overdrawn;
 };
 
 void gate_begin_entry(struct gate *g, const struct db_context *ctx);
+/* After so many more steps, the leader may stop the entry by its clock. */
+void gate_set_timeout(struct gate *g, const struct db_steps *s, uint64_t steps);
+/* True if the entry was stopped for that reason. */
+bool gate_timed_out(const struct gate *g);
 /* The next statement begins another client's request, which is counted by itself. */
 void gate_begin_request(struct gate *g, const struct db_steps *s);
 /* After steps_run(). False: the statement must not start, for the reason in g->outcome. */

@@ -20,6 +20,8 @@
 #include "core/base/err.h"
 
 #define VERDICT_WHOLE_ENTRY UINT32_MAX
+/* Added to a stop whose cause is db_timeout; since DB_RULES_CLOCK_TIMEOUT. */
+#define VERDICT_TIMEOUT (UINT32_C(1) << 31)
 
 /* Decides a statement, and allows every undecided statement before it. */
 struct verdict {
@@ -47,6 +49,9 @@ struct held_statement {
     bool foreign;      /* the entry has another meter, and has not started */
     bool slow_undo;    /* undoing the statement would repeat much earlier work */
     uint64_t begun_ms; /* of the entry, by clock_coarse_ms() */
+    uint64_t run;      /* changes whenever an entry starts, also for a second time */
+    uint64_t
+        overdrawn_steps; /* the entry's db_timeout in steps, once it has taken more */
     const void *request;
     char user[256], sql[1024];
 };

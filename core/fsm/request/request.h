@@ -38,8 +38,8 @@ enum {
         240 << 20, /* bytes of a request for the log: with what is around it,
                                    it has to fit into one message to another node */
     REQUEST_STEPS_PER_MS =
-        20000 /* VM steps that stand for a millisecond of db_timeout on the write path:
-                 about what a 2020s core does, so that the limit means what it says */
+        20000 /* VM steps that stand for a millisecond of a time limit on the write path:
+                 the low end of what a 2020s core does */
 };
 
 /* The budget that a db_timeout becomes in a log entry [E1]: 0 for none, never 0

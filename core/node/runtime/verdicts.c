@@ -53,21 +53,31 @@ static void verdicts_propose(struct node *n, struct verdict v)
     vs->proposed = v;
     vs->term = raft_term(n->raft);
     if (v.stop)
-        logger_info(n->o.logger, "store", "cancelling the write at index %" PRIu64,
-                    v.index);
+        logger_info(n->o.logger, "store", "cancelling the write at index %" PRIu64 "%s",
+                    v.index, v.stop & VERDICT_TIMEOUT ? " for its db_timeout" : "");
+}
+
+/* The time counts from the first hold, so a write never gets less than it asked for. */
+static bool verdicts_is_overdue(struct node *n, const struct held_statement *h)
+{
+    struct verdicts *vs = &n->verdicts;
+
+    if (vs->run != h->run) vs->run_since_ms = node_now_ms(n);
+    vs->run = h->run;
+    return h->overdrawn_steps &&
+           node_now_ms(n) - vs->run_since_ms >= h->overdrawn_steps / REQUEST_STEPS_PER_MS;
 }
 
 static void verdicts_decide(struct node *n)
 {
     struct held_statement h;
     /* An entry of another meter may have been short there, and acknowledged. */
-    bool stops = verdicts_look(&n->verdicts, &h) && !h.foreign;
+    bool cancelled = verdicts_look(&n->verdicts, &h) && !h.foreign;
+    bool stops = verdicts_is_overdue(n, &h) || cancelled;
+    uint32_t stop = (h.statement + h.slow_undo) | (cancelled ? 0 : VERDICT_TIMEOUT);
 
-    if (stops && !h.slow_undo)
-        verdicts_propose(n, (struct verdict){h.index, h.statement, h.statement});
-    else if (h.finished)
-        verdicts_propose(
-            n, (struct verdict){h.index, h.statement, stops ? h.statement + 1 : 0});
+    if (h.finished || (stops && !h.slow_undo))
+        verdicts_propose(n, (struct verdict){h.index, h.statement, stops ? stop : 0});
 }
 
 /* One GO releases the follower from every entry that the leader has applied. */

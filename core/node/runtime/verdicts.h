@@ -2,7 +2,8 @@
 /*
  * Verdicts: the leader decides whether a held statement commits [cancellation#protocol].
  *
- * It proposes GO once it has finished the statement itself, or STOP after a cancel.
+ * It proposes GO once it has finished the statement itself, or STOP after a cancel or
+ * a db_timeout.
  *
  * Thread: node thread, unless a function says otherwise.
  */
@@ -21,6 +22,7 @@ struct verdicts {
     uint64_t awaited;           /* an applied entry at which a follower waits; 0: none */
     struct verdict proposed;    /* the latest one, in this term: */
     uint64_t term;
+    uint64_t run, run_since_ms; /* of the held statement, and when it was first seen */
     struct mail wake;
     atomic_bool wakes; /* that mail is in flight */
 };

@@ -256,6 +256,22 @@ def test_recovery_by_hand_obeys_verdicts_and_finishes_an_undecided_write(node, d
     assert "has no outcome in this log" in node.log()
 
 
+def test_db_timeout_is_time_on_the_leader(cluster):
+    leader = cluster.start(2, *CALM).leader()
+    leader.write(TABLE)
+    # Over 20,000 steps per millisecond, but ending before the gate, where the clock would start.
+    assert errors(leader.post("/db/execute?db_timeout=20ms", [insert("fast", 100000)])) == [None]
+    for retry in 0, 1:
+        response = leader.post("/db/execute?db_timeout=300ms", [insert("before"), ENDLESS, insert("after")],
+                               headers={"Idempotency-Key": "late"})
+        assert errors(response) == [None, "execute timeout", "execute timeout"], retry
+    assert "for its db_timeout" in leader.log()
+    for node in cluster.nodes:
+        node.kill()
+        node.start()
+    assert [v for _, v in cluster.wait_same(ROWS)] == ["fast"] * 3 + ["before"]
+
+
 def test_a_new_leader_cancels_an_inherited_write(cluster):
     old = cluster.start(3).leader()
     old.write(TABLE)

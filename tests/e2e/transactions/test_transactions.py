@@ -146,8 +146,8 @@ def test_what_comes_with_commit_runs_once_and_its_error_undoes_all(db):
 
 def test_the_timeout_of_a_commit_is_for_what_comes_with_it(db):
     long = "INSERT INTO t(v) " + COUNT % 50000 + "SELECT count(*) FROM n"
-    begin(db, long).run("DELETE FROM t WHERE id = 1", "COMMIT", params="&db_timeout=10ms")
-    assert begin(db).error(long, "COMMIT", params="&db_timeout=10ms") == "execute timeout"
+    begin(db, long).run("DELETE FROM t WHERE id = 1", "COMMIT", params="&db_timeout=1ms")
+    assert begin(db).error(long, "COMMIT", params="&db_timeout=1ms") == "execute timeout"
     assert db.query("SELECT v FROM t") == [[20], [50000]]
 
 

@@ -55,9 +55,10 @@ static void on_hold(void *arg)
         return;
     if (r == replicas) {
         uint32_t delay = (uint32_t)rand_below(&dice, 5);
+        uint32_t stop = (h.statement + delay) | (h.index % 3 ? 0 : VERDICT_TIMEOUT);
 
         verdicts[n_verdicts++] =
-            (struct verdict){h.index, h.statement, delay < 2 ? h.statement + delay : 0};
+            (struct verdict){h.index, h.statement, delay < 2 ? stop : 0};
         n_stops += delay < 2;
     }
     if (r->n_read == n_verdicts || verdicts[r->n_read].statement != h.statement)
