@@ -38,7 +38,7 @@ struct sim_connection {
     int tries;
     bool doubts;                 /* an attempt may have been executed */
     struct operation *operation; /* NULL while it sets up */
-    char id[12], sql[200];
+    char id[12], sql[256];
 };
 
 struct sim_connections {
@@ -92,7 +92,11 @@ static void reconnect(struct sim_connection *c)
              "CREATE TABLE IF NOT EXISTS chain(op, previous, owner);"
              "CREATE TABLE IF NOT EXISTS me AS SELECT -1 id;"
              "%s%s%s",
-             has_temp(c) ? "CREATE TEMP TABLE me AS SELECT " : "--", c->id, " id");
+             has_temp(c)
+                 ? "CREATE TEMP TABLE pad AS SELECT zeroblob(70000);" /* never logged */
+                   "CREATE TEMP TABLE me AS SELECT "
+                 : "--",
+             c->id, " id");
     start_request(c);
 }
 

@@ -53,7 +53,9 @@ static void send_begin(struct connection *c, enum action action, size_t max_stat
     m->conn_settings = s->settings | (in->conn_settings & CONN_DISCARD_TEMP);
     if (c->legacy) return;
     m->conn_settings |= CONN_STATEFUL | (temp_is_kept(c) ? CONN_DISCARD_TEMP : 0);
-    m->temp_id = s->temp ? s->temp->id : 0;
+    /* Outside a transaction it only detects a loss, which would fail a retry. */
+    if (s->temp && !(action == DO_AUTOCOMMIT && c->options->retry))
+        m->temp_id = s->temp->id;
     m->heartbeat = in->heartbeat;
     m->replay = in->replay;
     m->time_ns = in->time_ns;

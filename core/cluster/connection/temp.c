@@ -55,16 +55,24 @@ static const Rqlite__TempObject *temp_target(struct objects all,
 
 static bool temp_names_catalog(const struct db_token *t)
 {
-    static const char *const names[] = {"temp", "sqlite_temp_master",
-                                        "sqlite_temp_schema", "table_list",
-                                        "pragma_table_list"};
+    static const char *const names[] = {"sqlite_temp_master", "sqlite_temp_schema",
+                                        "table_list", "pragma_table_list"};
 
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (sql_token_names(t, names[i])) return true;
     return false;
 }
 
-static bool temp_is_mentioned(struct objects all, const struct step *s)
+/* Whether "temp", before the text at rest, may be the schema instead of a column or a value. */
+static bool temp_may_be_schema(const struct step *s, const char *rest, const char *end)
+{
+    return sql_take(&rest, end, ".") || s->class->verb >= SQL_ANALYZE ||
+           strcasestr(s->message->sql, "dbstat") ||
+           strcasestr(s->message->sql, "pragma_");
+}
+
+/* A PRAGMA table takes names as values. computed: assume that they may be any. */
+static bool temp_is_mentioned(struct objects all, const struct step *s, bool computed)
 {
     const char *at = s->message->sql, *end = at + strlen(at);
 
@@ -72,9 +80,12 @@ static bool temp_is_mentioned(struct objects all, const struct step *s)
         if (sql_token_names(&t, "main") && sql_take(&at, end, ".") &&
             sql_token(&at, end, &t))
             continue;
-        /* Such a table takes names as values. */
-        if (pragma_names_table(&t)) return true;
-        if (!s->class->temp && temp_names_catalog(&t)) return true;
+        if (pragma_names_table(&t) && (computed || s->message->n_parameters > 0))
+            return true;
+        if (!s->class->temp &&
+            (temp_names_catalog(&t) ||
+             (sql_token_names(&t, "temp") && temp_may_be_schema(s, at, end))))
+            return true;
         for (size_t i = 0; i < all.n; i++)
             if (!all.list[i]->claimed && sql_token_names(&t, all.list[i]->name))
                 return true;
@@ -96,10 +107,8 @@ bool temp_is_needed(const struct connection *c, const struct step *s)
     if (all.n == 0 || verb >= SQL_VACUUM) return false;
     if (s->class->temp || verb == SQL_ALTER)
         return true; /* ALTER rewrites TEMP views too */
-    /* Only a transaction can check for a loss on behalf of a user who cannot query. */
-    if (sql_verb_writes(verb) && (temp_has_trigger(all) || !c->call->may_read))
-        return true;
-    return temp_is_mentioned(all, s);
+    return (sql_verb_writes(verb) && temp_has_trigger(all)) ||
+           temp_is_mentioned(all, s, true);
 }
 
 bool temp_spares_main(const struct connection *c, const struct step *s)
@@ -214,6 +223,7 @@ void temp_lose(struct connection *c)
         if (strncmp(all.list[i]->name, "sqlite_", strlen("sqlite_")) != 0)
             lost[s->n_lost++] = all.list[i];
     s->lost = lost;
+    s->lost_limit = s->temp ? s->temp->exceeded_limit : 0;
     s->temp = NULL;
     s->loss_reported = false;
 }
@@ -252,15 +262,41 @@ void temp_restore_lost(struct connection *c)
     if (lost.n > 0) c->state->lost = lost.list;
 }
 
-/* A program that expects TEMP objects to end with their transaction will never drop them.
- * After one error it may write again, unless the statement looks like a table rebuild. */
-static bool temp_tolerates_loss(const struct connection *c, const struct step *s)
+/* Whether the step would discard rows of which a lost table may have been the only copy: the
+ * connection's own size lost it, or the rest of the script needs it. */
+static bool temp_interrupts_rebuild(const struct connection *c, const struct step *s)
 {
+    struct objects lost = temp_lost_objects(c);
     const char *sql = s->message->sql;
 
-    return c->state->temp_outlived && !c->state->temp_lasts && c->state->loss_reported &&
-           s->class->verb < SQL_DROP && !temp_has_trigger(temp_lost_objects(c)) &&
-           (!sql_has_word(sql, "delete") || sql_has_word(sql, "where"));
+    if (s->class->verb != SQL_DROP &&
+        (s->class->verb != SQL_UPDATE || !sql_has_word(sql, "delete") ||
+         sql_has_word(sql, "where")))
+        return false;
+    if (c->state->lost_limit) return true;
+    while (++s < c->steps + c->n_steps)
+        if (temp_is_mentioned(lost, s, false))
+            return s->class->verb < SQL_CREATE || !temp_target(lost, s->class);
+    return false;
+}
+
+static bool temp_lacks_trigger(struct objects lost)
+{
+    for (size_t i = 0; i < lost.n; i++)
+        if (temp_is_trigger(lost.list[i]) && !lost.list[i]->claimed) return true;
+    return false;
+}
+
+static const char *temp_cause_of_loss(struct connection *c)
+{
+    if (!c->state->lost_limit)
+        return "in a leader change or a restore, or because TEMP objects exceeded their "
+               "share of -tx-max-memory";
+    return arena_printf(
+        c->arena,
+        "at COMMIT, because a connection's TEMP objects may take only %.3g MiB "
+        "between transactions (see -tx-max-memory)",
+        (double)c->state->lost_limit / (1 << 20));
 }
 
 static bool temp_refuse(struct connection *c, const struct step *s)
@@ -269,21 +305,21 @@ static bool temp_refuse(struct connection *c, const struct step *s)
     size_t i = 0;
 
     while (i < lost.n && lost.list[i]->claimed) i++;
-    if (i == lost.n || sql_verb_is_control(s->class->verb) ||
-        ((temp_spares_main(c, s) || temp_tolerates_loss(c, s)) &&
-         !temp_is_mentioned(lost, s)))
+    if (i == lost.n || sql_verb_is_control(s->class->verb)) return false;
+    if (!temp_is_mentioned(lost, s, false) &&
+        (temp_spares_main(c, s) ||
+         !(temp_lacks_trigger(lost) || temp_interrupts_rebuild(c, s))))
         return false;
     for (size_t k = lost.n, first = i;
          k-- > first;) /* prefer one that the statement names */
-        if (temp_is_mentioned((struct objects){&lost.list[k], 1}, s)) i = k;
+        if (temp_is_mentioned((struct objects){&lost.list[k], 1}, s, false)) i = k;
     c->state->loss_reported = true;
     output_error(c, CODE_ABORT,
                  arena_printf(c->arena,
-                              "TEMP %s %s was lost in a leader change or a restore, or "
-                              "because TEMP objects exceeded their share of "
-                              "-tx-max-memory; the statement was not executed; drop "
-                              "the connection's TEMP objects or reconnect",
-                              lost.list[i]->type, lost.list[i]->name));
+                              "TEMP %s %s was lost %s; the statement was not executed; "
+                              "drop the connection's TEMP objects or reconnect",
+                              lost.list[i]->type, lost.list[i]->name,
+                              temp_cause_of_loss(c)));
     return true;
 }
 
@@ -313,6 +349,20 @@ bool temp_handle_lost(struct connection *c, size_t end)
     return false;
 }
 
+static void temp_settle_lost(struct connection *c, bool committed)
+{
+    Rqlite__ConnectionState *s = c->state;
+    struct objects lost = temp_copy(c, temp_lost_objects(c));
+
+    if (!lost.list) return;
+    s->lost = lost.list;
+    s->n_lost = 0;
+    for (size_t i = 0; i < lost.n; i++) {
+        if (!committed) lost.list[i]->claimed = false;
+        if (!lost.list[i]->claimed) s->lost[s->n_lost++] = lost.list[i];
+    }
+}
+
 void temp_end_transaction(struct connection *c, bool committed)
 {
     Rqlite__ConnectionState *s = c->state;
@@ -327,14 +377,6 @@ void temp_end_transaction(struct connection *c, bool committed)
     }
     s->next_temp = NULL;
     s->temp_outlived |= committed && s->temp && !c->group;
-    if (s->n_lost == 0) return;
-
-    struct objects lost = temp_copy(c, temp_lost_objects(c));
-    if (!lost.list) return;
-    s->lost = lost.list;
-    s->n_lost = 0;
-    for (size_t i = 0; i < lost.n; i++) {
-        if (!committed) lost.list[i]->claimed = false;
-        if (!lost.list[i]->claimed) s->lost[s->n_lost++] = lost.list[i];
-    }
+    if (s->n_lost > 0) temp_settle_lost(c, committed);
+    if (s->temp && s->temp->exceeded_limit) temp_lose(c);
 }

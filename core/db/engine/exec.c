@@ -17,6 +17,8 @@
 #include "core/db/engine/exec.h"
 
 #include "core/db/engine/shadow.h"
+#include "core/db/engine/temp_image.h"
+#include "core/db/sql/temp_source.h"
 
 static void exec_begin_queued(struct run *r)
 {
@@ -425,8 +427,10 @@ static enum err exec_apply(struct db *d, const struct db_context *ctx,
     exec_count(d, req);
     if (sink) r.started_ns = clock_mono_ns(d->clock);
     exec_stats_begin(&r, r.sink->received_ns);
+    dbconn_show_busy_timeout(d->w, req->busy_timeout_ns);
     exec_run_request(&r, ctx);
     if (r.lost) exec_run_again(&r, ctx);
+    dbconn_show_busy_timeout(d->w, 0);
     exec_stats_end(&r, r.fatal);
     if (!r.fatal) exec_return_settings(&r);
     if (!r.fatal) exec_entry_end(d);
@@ -452,6 +456,11 @@ enum err db_apply(struct db *d, const struct db_context *ctx,
     struct db_request with = *req;
     struct db_told told = *req->told;
 
+    if (temp_image_is_partial(told.temp_len) && !temp_source_attach)
+        return why_set(why, ERR_UNSUPPORTED,
+                       "entry %" PRIu64 " has part of a TEMP database, which an "
+                       "evaluation build cannot apply; run a production build",
+                       ctx->index);
     for (size_t i = 0; i < told.n && !program_choose_ids; i++)
         if (told.steps[i].n_ids > 0)
             return why_set(why, ERR_UNSUPPORTED,

@@ -79,6 +79,7 @@ static enum db_verdict exec_run_again_as_told(struct run *r, const struct db_stm
     if (mutation_made(NODE_MUT_DIGEST_IGNORED)) s.digest = step->digest;
     bool spent = exec_out_of_steps(r);
     steps->limit = r->tries == tried ? limit : limit / 2;
+    if (r->req->told->temp_len > 0 && temp_image_missed(r->d)) return VERDICT_CONFLICT;
     if (!spent && s.digest == step->digest && !sqlite3_get_autocommit(r->c->sqlite)) {
         exec_stats_validated(r);
         return VERDICT_UNDONE;
@@ -107,7 +108,10 @@ void exec_prepare_replay(struct run *r)
     exec_stand_alone(r);
     if (r->fatal) return;
     r->session = true;
-    int rc = temp_image_load(r->d, told->temp, told->temp_len);
+    int rc =
+        r->d->ctx.rules >= DB_RULES_TEMP_PAGES && temp_image_is_partial(told->temp_len)
+            ? temp_image_map(r->d, told->temp, told->temp_len)
+            : temp_image_load(r->d, told->temp, told->temp_len);
     r->temp_misfits = temp_image_misfits(rc) && !db_whose_fault(r->d, rc);
     if (rc != SQLITE_OK && !r->temp_misfits)
         exec_set_fatal(r, rc, "restore TEMP objects");

@@ -42,6 +42,8 @@ struct db_private {
     bool spoilt;         /* no later transaction should have this connection */
     bool touched;        /* its schema */
     bool shadows;        /* a TEMP object shadows a real one */
+    bool queried;
+    struct blob *temp; /* owned; the image that db has mapped, or NULL */
 };
 
 /* --- connections -------------------------------------------------------------------- */
@@ -61,6 +63,7 @@ static void private_free(struct db_private *p)
     struct db_allowance *before = allowance_enter(&p->allowance);
 
     db_close(p->db);
+    blob_unref(p->temp);
     vfs_image_close(NULL, p->image);
     allowance_leave(before);
     allowance_fini(&p->allowance);
@@ -150,7 +153,7 @@ static enum err private_begin_in(struct db *d, const struct private_start *start
 {
     overlay_apply(d->w, start->conn_settings | CONN_SETTINGS_NEW);
     int rc =
-        start->temp ? temp_image_load(d, start->temp->data, start->temp->len) : SQLITE_OK;
+        start->temp ? temp_image_map(d, start->temp->data, start->temp->len) : SQLITE_OK;
 
     if (temp_image_misfits(rc))
         return why_set(why, ERR_TEMP_LOST, "%s", sqlite3_errmsg(d->w->sqlite));
@@ -260,6 +263,8 @@ enum err private_begin(struct db_private **out, struct db_privates *all,
                        "no transaction can begin while the database is loaded");
     }
     p->pages.n = p->view.pages;
+    p->queried = false;
+    p->temp = start->temp ? blob_ref(start->temp) : NULL;
     allowance_own(&p->allowance, owner);
     e = private_use_reader(p, r, why);
 
@@ -387,6 +392,7 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
     allowance_leave(before);
     p->files.main = NULL;
     p->spoilt |= e != ERR_OK;
+    p->queried |= s.reads && run->sink;
     run->failed = s.failed;
     run->counts &= !run->describes && !s.voided;
     step->digest = s.digest;
@@ -464,6 +470,28 @@ struct blob *private_save_temp(struct db_private *p, struct db_reader *r,
     return NULL;
 }
 
+uint64_t private_temp_bytes(struct db_private *p, struct db_reader *r)
+{
+    if (private_use_reader(p, r, NULL)) return 0;
+    struct db_allowance *before = private_enter(p);
+    uint64_t bytes = temp_image_bytes(p->db);
+
+    (void)private_leave(p, before);
+    return bytes;
+}
+
+struct blob *private_used_temp(struct db_private *p, struct db_reader *r,
+                               bool allow_partial)
+{
+    if (!allow_partial || private_changed_temp(p) || private_use_reader(p, r, NULL))
+        return blob_ref(p->temp);
+    struct db_allowance *before = private_enter(p);
+    struct blob *part = temp_image_used(p->db);
+
+    (void)private_leave(p, before);
+    return part ? part : blob_ref(p->temp);
+}
+
 /* Is the connection as good as new? */
 static bool private_roll_back(struct db_private *p)
 {
@@ -538,6 +566,11 @@ bool private_has_written(const struct db_private *p)
 {
     /* A shadow sends the COMMIT through the log, where it is checked. */
     return p->shadows || sqlite3_txn_state(p->db->w->sqlite, "main") == SQLITE_TXN_WRITE;
+}
+
+bool private_has_queried(const struct db_private *p)
+{
+    return p->queried;
 }
 
 bool private_owes_keys(const struct db_private *p)

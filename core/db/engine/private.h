@@ -37,7 +37,7 @@ void private_all_count(struct db_privates *all, int64_t bytes);
 struct private_start {
     uint64_t conn_settings;
     struct db_counted counters;
-    const struct blob *temp; /* may be NULL; ERR_TEMP_LOST if it no longer fits main */
+    struct blob *temp; /* may be NULL; ERR_TEMP_LOST if it no longer fits main */
     struct view *view; /* an open one, which is taken over; NULL: the newest state */
 };
 
@@ -90,6 +90,11 @@ MUST_USE enum err private_list_temp(struct db_private *p, struct db_reader *r,
                                     temp_visitor *visit, void *arg, struct why *why);
 struct blob *private_save_temp(struct db_private *p, struct db_reader *r,
                                uint64_t max_bytes);
+uint64_t private_temp_bytes(struct db_private *p, struct db_reader *r);
+/* The image with which the statements so far can run again; partial if that is allowed and
+ * saves space. The caller owns a reference. */
+struct blob *private_used_temp(struct db_private *p, struct db_reader *r,
+                               bool allow_partial);
 
 uint64_t private_base(const struct db_private *p); /* the last entry that it sees */
 struct view *private_view(struct db_private *p);
@@ -100,6 +105,7 @@ uint64_t private_conn_settings(const struct db_private *p); /* the client's, as 
 struct db_counted private_counters(const struct db_private *p);
 uint64_t private_bytes(const struct db_private *p);
 bool private_has_written(const struct db_private *p);
+bool private_has_queried(const struct db_private *p); /* for its client */
 bool private_owes_keys(
     const struct db_private *p); /* deferred ones: no COMMIT can succeed */
 /* A number for the table; and the highest id in it if others have inserted since, else 0. */

@@ -1,7 +1,41 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/db/engine/temp_image.h"
 
+#include <endian.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/base/bytes.h"
 #include "core/db/engine/internal.h"
+#include "core/db/sql/temp_source.h"
+
+enum {
+    PARTIAL_VERSION = 1,
+    PARTIAL_MIN_PAGES = 16, /* smaller images are logged whole */
+    NUMBER_BYTES = 4,
+    FOOTER_BYTES = 8,
+    AT_PAGES = 28, /* in SQLite's header, like the next two */
+    AT_COOKIE = 40,
+    AT_AUTO_VACUUM = 52
+};
+
+struct mapping {
+    struct temp_source source; /* first */
+    const uint8_t *image;
+    const uint8_t *numbers; /* of the pages of a partial image; NULL if it is whole */
+    uint32_t n;             /* pages in the image */
+    bool missed;
+    uint8_t first[DB_PAGE];
+    bool loaded[];
+};
+
+/* The TEMP database has been replaced. */
+static int temp_image_read_schema(struct db *d, int rc)
+{
+    stmt_cache_clear(&d->w->cache); /* their names may now resolve to TEMP objects */
+    schema_changed(&d->schema);
+    return rc == SQLITE_OK ? dbconn_exec(d->w, "SELECT 1 FROM temp.sqlite_schema") : rc;
+}
 
 static int temp_image_copy(sqlite3 *to, sqlite3 *from)
 {
@@ -22,13 +56,117 @@ int temp_image_load(struct db *d, const void *image, size_t len)
         rc = sqlite3_deserialize(source, "main", (unsigned char *)image,
                                  (sqlite3_int64)len, (sqlite3_int64)len,
                                  SQLITE_DESERIALIZE_READONLY);
-    stmt_cache_clear(&d->w->cache); /* their names may now resolve to TEMP objects */
     d->room.temp_most = UINT64_MAX;
     if (rc == SQLITE_OK) rc = temp_image_copy(d->w->sqlite, source);
     d->room.temp_most = temp_most;
     sqlite3_close(source);
-    schema_changed(&d->schema);
-    return rc == SQLITE_OK ? dbconn_exec(d->w, "SELECT 1 FROM temp.sqlite_schema") : rc;
+    return temp_image_read_schema(d, rc);
+}
+
+static struct mapping *temp_image_mapping(const struct db *d)
+{
+    return temp_source_of ? (struct mapping *)temp_source_of(d->w->sqlite) : NULL;
+}
+
+static int temp_image_compare_number(const void *number, const void *stored)
+{
+    uint32_t a = *(const uint32_t *)number, b = get_le32(stored);
+
+    return (a > b) - (a < b);
+}
+
+static const void *temp_image_page(struct temp_source *source, uint32_t number)
+{
+    struct mapping *m = (struct mapping *)source;
+
+    if (number == 1) return m->first;
+    if (!m->numbers) return m->image + (size_t)(number - 1) * DB_PAGE;
+    const uint8_t *found =
+        bsearch(&number, m->numbers, m->n, NUMBER_BYTES, temp_image_compare_number);
+
+    m->missed |= !found;
+    return found ? m->image + (size_t)(found - m->numbers) / NUMBER_BYTES * DB_PAGE
+                 : NULL;
+}
+
+static size_t temp_image_partial_bytes(size_t pages)
+{
+    return pages * (DB_PAGE + NUMBER_BYTES) + FOOTER_BYTES;
+}
+
+bool temp_image_is_partial(size_t len)
+{
+    return len % DB_PAGE != 0;
+}
+
+int temp_image_map(struct db *d, const void *image, size_t len)
+{
+    static const uint8_t copied_cookie[] = {0, 0, 0, 1}; /* as after temp_image_load() */
+    const uint8_t *bytes = image;
+    bool partial = temp_image_is_partial(len);
+
+    if (!temp_source_attach || len < DB_PAGE) return temp_image_load(d, image, len);
+    uint32_t n =
+        partial ? get_le32(bytes + len - FOOTER_BYTES) : (uint32_t)(len / DB_PAGE);
+    uint32_t pages = n;
+
+    if (partial) {
+        if (get_le32(bytes + len - NUMBER_BYTES) != PARTIAL_VERSION ||
+            len != temp_image_partial_bytes(n))
+            return SQLITE_CORRUPT;
+        memcpy(&pages, bytes + AT_PAGES, sizeof pages);
+        pages = be32toh(pages);
+    }
+    struct mapping *m = calloc(1, sizeof *m + (size_t)pages + 1);
+
+    if (!m) return weight_lacks(SQLITE_NOMEM);
+    m->source = (struct temp_source){temp_image_page, pages, m->loaded};
+    m->image = bytes;
+    m->numbers = partial ? bytes + (size_t)n * DB_PAGE : NULL;
+    m->n = n;
+    memcpy(m->first, bytes, DB_PAGE);
+    memcpy(m->first + AT_COOKIE, copied_cookie, sizeof copied_cookie);
+    return temp_image_read_schema(d, temp_source_attach(d->w->sqlite, &m->source));
+}
+
+bool temp_image_missed(const struct db *d)
+{
+    const struct mapping *m = temp_image_mapping(d);
+
+    return m && m->missed;
+}
+
+struct blob *temp_image_used(struct db *d)
+{
+    const struct mapping *m = temp_image_mapping(d);
+    uint32_t n = 0;
+
+    if (!m || m->n < PARTIAL_MIN_PAGES) return NULL;
+    /* What a virtual table or a commit with auto_vacuum reads is not part of any statement. */
+    if (get_le32(m->image + AT_AUTO_VACUUM) ||
+        dbconn_int(d->w, "SELECT count(*) FROM temp.sqlite_schema"
+                         " WHERE type = 'table' AND rootpage = 0") != 0)
+        return NULL;
+    for (uint32_t page = 1; page <= m->n; page++) n += m->loaded[page];
+    if (n > m->n / 2) return NULL;
+    /* Its length must tell it from a whole image. */
+    struct blob *part = temp_image_is_partial(temp_image_partial_bytes(n))
+                            ? blob_new(temp_image_partial_bytes(n))
+                            : NULL;
+
+    if (!part) return NULL;
+    uint8_t *content = part->data, *number = content + (size_t)n * DB_PAGE;
+
+    for (uint32_t page = 1; page <= m->n; page++) {
+        if (!m->loaded[page]) continue;
+        content = mempcpy(content, m->image + (size_t)(page - 1) * DB_PAGE, DB_PAGE);
+        put_le32(number, page);
+        number += NUMBER_BYTES;
+    }
+    put_le32(number, n);
+    put_le32(number + NUMBER_BYTES, PARTIAL_VERSION);
+    part->len = (uint32_t)temp_image_partial_bytes(n);
+    return part;
 }
 
 bool temp_image_misfits(int rc)
@@ -36,13 +174,19 @@ bool temp_image_misfits(int rc)
     return rc == SQLITE_ERROR || (rc & 0xff) == SQLITE_CORRUPT;
 }
 
+uint64_t temp_image_bytes(struct db *d)
+{
+    int64_t pages = dbconn_int(d->w, "PRAGMA temp.page_count");
+
+    return pages > 0 ? (uint64_t)pages * DB_PAGE : 0;
+}
+
 struct blob *temp_image_save(struct db *d, uint64_t max_bytes)
 {
-    sqlite3_int64 len = -1;
+    sqlite3_int64 len = (sqlite3_int64)temp_image_bytes(d);
     unsigned char *pages = NULL;
 
     d->w->internal = true;
-    (void)sqlite3_serialize(d->w->sqlite, "temp", &len, SQLITE_SERIALIZE_NOCOPY);
     if (len > 0 && (uint64_t)len <= max_bytes)
         pages = sqlite3_serialize(d->w->sqlite, "temp", &len, 0);
     d->w->internal = false;

@@ -330,6 +330,7 @@ struct request_activity { /* /db/activity; ERR_NOT_FOUND: nothing to cancel */
     struct request base;
     struct arena *arena;
     Rqlite__ActivityRequest in;
+    bool hides_literals;       /* in the SQL of other users */
     Rqlite__ActivityReply out; /* in the arena; items are sorted, the oldest first */
 };
 

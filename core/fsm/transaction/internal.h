@@ -32,7 +32,8 @@ struct owner { /* a user, or else an address; as long as one of his is open */
 /* A connection's TEMP database during one transaction. The blobs are owned, or NULL. */
 struct tx_temp {
     uint64_t id;        /* of the version that it began with; 0: none */
-    struct blob *image; /* that version, until it enters the record */
+    struct blob *image; /* that version */
+    bool used;          /* a statement may depend on it */
     uint64_t next_id;   /* of the version that COMMIT publishes; 0: unchanged */
     struct blob *next_image;
     struct buf queries; /* that read all of its rows, each with a NUL */

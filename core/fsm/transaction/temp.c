@@ -7,6 +7,7 @@
  */
 #include <string.h>
 
+#include "core/db/sql/rules.h"
 #include "core/fsm/transaction/internal.h"
 #include "core/fsm/transaction/record.h"
 
@@ -37,8 +38,21 @@ bool transactions_refuse_lost_temp(struct transactions *ts, struct request_query
     return lost;
 }
 
+static uint64_t temp_max_bytes(const struct transaction *t)
+{
+    uint64_t bytes = t->all->o.max_memory / IMAGE_PARTS;
+
+    return bytes < IMAGE_MAX ? bytes : IMAGE_MAX;
+}
+
+static bool temp_is_oversized(const struct visit *v)
+{
+    return private_temp_bytes(v->t->db, v->run.reader) > temp_max_bytes(v->t);
+}
+
 struct listing {
     struct tx_temp *temp;
+    uint64_t exceeded_limit;
     struct buf schema; /* a packed TempSchema */
 };
 
@@ -52,6 +66,7 @@ static void temp_list_object(void *arg, const struct temp_object *o)
     object.type = (char *)o->type;
     object.owner = (char *)o->owner;
     schema.id = l->temp->next_id;
+    schema.exceeded_limit = l->exceeded_limit;
     schema.objects = &objects;
     schema.n_objects = 1;
     (void)record_append(&l->schema, &schema.base);
@@ -65,6 +80,7 @@ static enum err temp_report(struct visit *v, struct row_sink *sink)
     struct listing l = {.temp = temp};
 
     if (!temp->next_id) temp->next_id = table_draw(v->t->all) | 1;
+    if (temp_is_oversized(v)) l.exceeded_limit = temp_max_bytes(v->t);
     temp->empty = true;
     buf_clear(&temp->queries);
     enum err e = private_list_temp(v->t->db, v->run.reader, temp_list_object, &l, v->why);
@@ -81,30 +97,39 @@ enum err temp_track(struct visit *v, struct row_sink *sink)
 {
     struct transaction *t = v->t;
     bool changed = private_changed_temp(t->db);
-    enum err e = ERR_OK;
 
-    if (t->temp.image && (changed || v->c->request->tx_uses_temp)) {
-        e = private_count(t->db, record_temp(&t->record, t->temp.image), v->why);
-        blob_unref(t->temp.image);
-        t->temp.image = NULL;
-    }
-    return !e && changed && v->c->request->tx_keeps_temp ? temp_report(v, sink) : e;
+    t->temp.used |= changed || v->c->request->tx_uses_temp;
+    return changed && v->c->request->tx_keeps_temp ? temp_report(v, sink) : ERR_OK;
 }
 
-enum err temp_prepare_commit(struct visit *v)
+/* A transaction with other results commits, and its connection reports the loss later. */
+static enum err temp_refuse_oversized(struct visit *v)
+{
+    struct transaction *t = v->t;
+
+    if (!temp_is_oversized(v) || private_has_written(t->db) || private_has_queried(t->db))
+        return ERR_OK;
+    return why_set(
+        v->why, ERR_TOO_BIG,
+        "a connection's TEMP objects may take only %.3g MiB between transactions; "
+        "nothing was applied; use and drop them in one transaction, or raise "
+        "-tx-max-memory",
+        (double)temp_max_bytes(t) / (1 << 20));
+}
+
+static enum err temp_save(struct visit *v)
 {
     struct transaction *t = v->t;
     struct tx_temp *temp = &t->temp;
-    uint64_t max_bytes = t->all->o.max_memory / IMAGE_PARTS;
 
-    if (!temp->next_id || temp->empty || private_owes_keys(t->db)) return ERR_OK;
+    if (!temp->next_id || temp->empty) return ERR_OK;
     /* Virtual tables write their pending changes at a savepoint. */
     enum err e = serve_own_step(v, "SAVEPOINT rqlite_temp", 0);
 
+    if (!e) e = temp_refuse_oversized(v);
     if (e) return e;
     blob_unref(temp->next_image);
-    temp->next_image = private_save_temp(t->db, v->run.reader,
-                                         max_bytes < IMAGE_MAX ? max_bytes : IMAGE_MAX);
+    temp->next_image = private_save_temp(t->db, v->run.reader, temp_max_bytes(t));
     if (!temp->next_image || !private_has_written(t->db)) return ERR_OK;
     /* The rows may derive from main, so COMMIT validates them like any other read. */
     for (size_t at = 0; at < temp->queries.len && !e;) {
@@ -113,6 +138,26 @@ enum err temp_prepare_commit(struct visit *v)
         e = serve_own_step(v, sql, HOW_ROWS);
         at += strlen(sql) + 1;
     }
+    return e;
+}
+
+enum err temp_prepare_commit(struct visit *v)
+{
+    struct transaction *t = v->t;
+    bool has_more = v->o.n > 0; /* statements that have not run yet */
+    enum err e = private_owes_keys(t->db) ? ERR_OK : temp_save(v);
+
+    if (e || !t->temp.image || !t->temp.used || !(has_more || private_has_written(t->db)))
+        return e;
+    /* tells_ids: no member runs plain SQLite. */
+    bool allow_partial = !has_more && !private_owes_keys(t->db) && v->now->tells_ids &&
+                         v->now->rules >= DB_RULES_TEMP_PAGES;
+    struct blob *image = private_used_temp(t->db, v->run.reader, allow_partial);
+
+    e = private_count(t->db, record_temp(&t->record, image), v->why);
+    blob_unref(image);
+    blob_unref(t->temp.image);
+    t->temp.image = NULL;
     return e;
 }
 

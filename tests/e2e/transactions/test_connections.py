@@ -180,8 +180,16 @@ def test_an_oversized_temp_table_stops_a_rebuild_before_the_drop(node):
     db = Connection(node.start("-tx-max-memory", str(32 << 20)))
     db.run("CREATE TABLE t AS SELECT zeroblob(3000000) a")
     db.run("CREATE TEMP TABLE keep AS SELECT * FROM t; DROP TABLE t; CREATE TABLE t AS SELECT * FROM keep; DROP TABLE keep")
-    db.run("CREATE TEMP TABLE keep AS SELECT * FROM t")
-    assert "TEMP table keep was lost" in db.error("DROP TABLE t")
+    for sql in "CREATE TEMP TABLE keep AS SELECT * FROM t", "BEGIN; CREATE TEMP TABLE keep AS SELECT * FROM t; COMMIT":
+        assert "TEMP objects may take only 2 MiB" in db.error(sql)
+        assert db.error("SELECT * FROM keep") == "no such table: keep" and db.info["autocommit"]
+    db.run("CREATE TEMP TABLE keep AS SELECT 1")
+    assert "may take only 2 MiB" in db.error("INSERT INTO keep SELECT * FROM t")
+    assert db.run("SELECT * FROM keep") == [[1]]
+    assert db.run("INSERT INTO keep SELECT * FROM t; SELECT count(*) FROM keep") == [[2]]
+    for sql in "SELECT * FROM keep", "DROP TABLE t", "DELETE FROM t":
+        assert "keep was lost at COMMIT, because a connection's TEMP objects may take only 2 MiB" in db.error(sql)
+    db.run("CREATE TABLE u(a)")
     assert db.run("SELECT length(a) FROM t") == [[3000000]]
 
 
@@ -193,7 +201,7 @@ def test_after_a_leader_change_lost_temp_names_never_reach_main(cluster):
     db.run("INSERT INTO k SELECT a, changes() FROM p")
     other.run("BEGIN CONCURRENT", "DELETE FROM k")
     change_leader(cluster)
-    for sql in "DROP TABLE k", "DELETE FROM p", "SELECT * FROM p", "BEGIN; DROP TABLE p; ROLLBACK; DELETE FROM p":
+    for sql in "DROP TABLE k; CREATE TABLE k AS SELECT * FROM p", "DELETE FROM p", "SELECT * FROM p", "BEGIN; DROP TABLE p; ROLLBACK; DELETE FROM p":
         assert "TEMP table p was lost" in db.error(sql)
     for undone in "CREATE TEMP TABLE p AS SELECT nix", "SAVEPOINT s; DROP TABLE p; ROLLBACK TO s", "CREATE TEMP TABLE p(a); ROLLBACK TO s", "END":
         db.send(undone)
@@ -306,10 +314,25 @@ def test_a_program_that_never_drops_its_temp_tables_recovers_from_their_loss(db)
     work = "BEGIN; CREATE TEMP TABLE t(a); INSERT INTO k VALUES(1, 1); CREATE TEMP TABLE u(a); COMMIT"
     db.run(work)
     db.node.restart()
-    for sql in "INSERT INTO k VALUES(2, 2)", "DELETE FROM k", "DROP TABLE k":
+    db.run("INSERT INTO k VALUES(2, 2)", "DELETE FROM k", "DROP TABLE w", "CREATE TABLE weather(temp)")
+    db.run("BEGIN; INSERT INTO weather(temp) VALUES('temp'); COMMIT", "SELECT name FROM pragma_table_info('weather')")
+    for sql in "INSERT INTO u VALUES(1)", "SELECT * FROM pragma_table_info('u')", "SELECT * FROM temp.sqlite_schema":
         assert "was lost" in db.error(sql)
-    assert "TEMP table u was lost" in db.error("INSERT INTO u VALUES(1)")
-    assert db.run("INSERT INTO k VALUES(2, 2)", work, "SELECT p FROM k") == [[1], [2], [1]]
+    assert db.run("INSERT INTO k VALUES(2, 2)", "DELETE FROM p;" + work, "SELECT p FROM k") == [[2], [1]]
+
+
+def test_a_retry_does_not_depend_on_unused_temp_tables(db):
+    db.run("CREATE TEMP TABLE t(a)")
+    first = db.send("INSERT INTO k VALUES(1, 1)")["results"]
+    db.node.restart()
+    assert db.retry()["results"] == first and db.run("SELECT count(*) FROM k") == [[1]]
+
+
+def test_a_lost_temp_trigger_stops_writes_until_it_is_dropped(db):
+    db.run("CREATE TEMP TABLE t(a)", "CREATE TEMP TRIGGER g AFTER INSERT ON k BEGIN SELECT 1; END")
+    db.node.restart()
+    assert "was lost" in db.error("INSERT INTO k VALUES(1, 1)")
+    assert db.run("DROP TRIGGER g", "INSERT INTO k VALUES(2, 2)", "SELECT p FROM k") == [[2]]
 
 
 def test_counters_are_refused_after_a_missed_response(db):

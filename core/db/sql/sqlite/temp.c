@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * temp: temp.pragma_x is always SQLite's own table.
+ * temp: temp.pragma_x is always SQLite's own table, and pages are loaded on demand
+ * (temp_source.h).
  *
  * A database may have tables and views of any name, also "pragma_index_xinfo".  So our own
  * SQL, which has neither a budget nor an authorizer, asks for SQLite's as "temp.".  Nobody may
@@ -8,6 +9,7 @@
  *
  * The functions stand in the place of SQLite's own, as those of work.c.
  */
+#include "core/db/sql/temp_source.h"
 
 static void temp_refuse_name(Parse *p, const Table *t, const char *name)
 {
@@ -42,4 +44,51 @@ void sqlite3AlterRenameTable(Parse *p, SrcList *table, Token *to)
     else
         plain_sqlite3AlterRenameTable(p, table, to);
     p->db->flags |= defensive;
+}
+
+static const char TEMP_SOURCE_KEY[] = "TEMP source";
+
+struct temp_source *temp_source_of(sqlite3 *db)
+{
+    return sqlite3_get_clientdata(db, TEMP_SOURCE_KEY);
+}
+
+/* A loaded page is dirty, like the committed pages of any TEMP database. So the pager keeps it
+ * in its cache or its file, and journals it before a change. */
+static int temp_get_page(Pager *pager, Pgno number, DbPage **out, int flags)
+{
+    const BtShared *btree = pager->pBusyHandlerArg;
+    struct temp_source *source = temp_source_of(btree->db);
+
+    /* A closing connection frees the source before its rollback, which needs no new page. */
+    if (!source || number == 0 || number > source->pages || source->loaded[number])
+        return getPageNormal(pager, number, out, flags);
+    const void *content = source->page(source, number);
+
+    *out = NULL;
+    int rc = content ? getPageNormal(pager, number, out, flags) : SQLITE_ABORT;
+
+    if (rc != SQLITE_OK) return rc;
+    if (number <= pager->dbSize && !(flags & PAGER_GET_NOCONTENT))
+        memcpy((*out)->pData, content, DB_PAGE);
+    sqlite3PcacheMakeDirty(*out);
+    source->loaded[number] = true;
+    return SQLITE_OK;
+}
+
+int temp_source_attach(sqlite3 *db, struct temp_source *source)
+{
+    Btree *btree = db->aDb[1].pBt;
+    int rc = sqlite3_set_clientdata(db, TEMP_SOURCE_KEY, source, free);
+
+    if (rc != SQLITE_OK) return rc;
+    if (!btree || btree->pBt->pPage1 || sqlite3BtreeGetPageSize(btree) != DB_PAGE)
+        return SQLITE_MISUSE;
+    Pager *pager = sqlite3BtreePager(btree);
+
+    pager_reset(pager);
+    pager->dbSize = source->pages;
+    pager->xGet = temp_get_page;
+    sqlite3ResetAllSchemasOfConnection(db);
+    return SQLITE_OK;
 }
