@@ -200,12 +200,6 @@ static bool query_run_piece(struct query *q, struct db_prep *p,
     return query_run_rows(q, p, last);
 }
 
-/* The connection has been changed by the statement that was prepared just now. */
-static void query_see_settings(struct db_conn *c)
-{
-    if (c->seen.pragma_setting) c->dirty = true;
-}
-
 /* SQLite resets defer_foreign_keys when a statement ends a transaction. */
 static void query_record_settings(struct db_conn *c, bool pragma)
 {
@@ -239,7 +233,7 @@ static void query_run_string(struct query *q, const struct db_stmt *in)
     do {
         struct db_prep *p;
         int rc = stmt_prepare(q->c, at, (size_t)(end - at), at == in->sql, &p, &tail);
-        query_see_settings(q->c);
+        overlay_absorb_pragma(q->c);
         if (rc != SQLITE_OK) {
             query_fail_sqlite(q, NULL, rc, !q->req->rows);
             if (q->collector.stats) collector_record_invalid(&q->collector, at, end);
@@ -519,7 +513,7 @@ static bool query_reads_only(struct db_reader *r, const struct db_stmt *s)
         struct db_prep *p;
         int rc = stmt_prepare(c, at, (size_t)(end - at), at == s->sql, &p, &tail);
 
-        query_see_settings(c);
+        overlay_absorb_pragma(c);
         if (rc != SQLITE_OK) return query_must_read(at, end, rc);
         read = (p->flags & PREP_READ) && !query_may_change_schema(p) &&
                !((p->flags & PREP_PRAGMA) && c->seen.session_pragma &&
@@ -573,7 +567,7 @@ static void query_check_syntax(struct db_reader *r, const char *sql, const char 
 
     do {
         int rc = stmt_prepare(c, sql, (size_t)(end - sql), false, &p, &tail);
-        query_see_settings(c);
+        overlay_absorb_pragma(c);
         if (rc != SQLITE_OK) {
             const char *text = sqlite3_errmsg(c->sqlite);
             if (query_is_syntax_error(text)) snprintf(err, err_size, "%s", text);

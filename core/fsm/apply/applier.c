@@ -21,6 +21,7 @@
 #include "core/db/engine/delivered.h"
 #include "core/db/engine/legacy.h"
 #include "core/db/engine/uploads.h"
+#include "core/db/engine/variant.h"
 #include "core/db/file/dbfile.h"
 #include "core/db/feed/feed.h"
 #include "core/db/sql/verdict_table.h"
@@ -481,6 +482,7 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
     if (db_rules_are_unreleased(cmd.rules))
         return why_set(why, ERR_UNSUPPORTED, "entry %" PRIu64 " has " COMMAND_UNRELEASED,
                        entry->index, cmd.rules);
+    if (variant_check_meter(cmd.meter, why)) return ERR_UNSUPPORTED;
 
     applier_follow_time(a, &cmd);
     ctx.time_ns = a->time.now_ns;

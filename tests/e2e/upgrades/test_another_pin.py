@@ -74,6 +74,16 @@ def test_without_the_engine_file_the_entries_name_their_pin(node, later):
     assert start(node, later).one("SELECT * FROM t") == 7
 
 
+def test_an_entry_of_another_pin_is_not_applied_although_the_engine_file_allows_it(node, later):
+    engine = pathlib.Path(node.start().stop().in_data("engine")).read_bytes()
+    start(node, later).execute("CREATE TABLE t AS SELECT 7")
+    pathlib.Path(node.kill().in_data("engine")).write_bytes(engine)
+    node.program = RQLITED
+    node.launch().wait_log(f"it was logged with SQLite {LATER}")
+    assert "7" not in node.post("/db/query", ["SELECT * FROM t"]).text.partition("values")[2]
+    node.kill()
+
+
 @pytest.mark.parametrize("release, kind", [(SECOND, "memory"), (FOURTH, "disk")])
 def test_a_later_pin_opens_only_the_stopped_directories_of_a_release(node, directory, later, release, kind):
     unpack(f"{release}-{kind}-killed", f"{directory}/killed")
