@@ -10,7 +10,7 @@
 enum { PATIENCE_MS = 1000 }; /* somebody sits there and types */
 
 static const char QUERY[] =
-    "SELECT name FROM sqlite_master WHERE type IN ('table','view') UNION "
+    "/* nostats */ SELECT name FROM sqlite_master WHERE type IN ('table','view') UNION "
     "SELECT c.name FROM sqlite_master t, pragma_table_info(t.name) c "
     "WHERE t.type='table' AND t.sql NOT LIKE 'CREATE VIRTUAL%' ORDER BY 1";
 

@@ -88,9 +88,8 @@ static uint64_t files_guess_bytes(struct session *s, const char *request_path)
 {
     const struct client_request request = {
         .method = "GET",
-        .path = "db/"
-                "query?level=none&q=SELECT+page_count*page_size+FROM+pragma_page_count,"
-                "pragma_page_size",
+        .path = "db/query?level=none&q=" SESSION_UNCOUNTED_URL
+                "SELECT+page_count*page_size+FROM+pragma_page_count,pragma_page_size",
         .timeout_ms = 1000};
     struct client_reply reply;
     json_t *json = NULL;
@@ -284,6 +283,7 @@ static bool files_is_table(struct session *s, const char *name)
     sqltext_quote(&sql, '\'', name, strcspn(name, ",")); /* the first of several */
     buf_append(&sql, "", 1);
     buf_append_str(&path, "db/query?q=");
+    client_append_escaped(&path, session_uncounted(s));
     if (!buf_error(&sql)) client_append_escaped(&path, (const char *)sql.data);
     buf_append(&path, "", 1);
     request.path = (const char *)path.data;
@@ -396,6 +396,7 @@ static bool files_set_output(struct session *s, const char *arg)
         }
         if (!name) return false;
     }
+    if (!s->once) labels_print_all(s); /* those after a .once are for the next output */
     if (s->output != stdout && fclose(s->output) != 0) { /* NFS tells only now */
         session_fail(s, "write %s: %s", s->output_name, words_errno(errno, words));
         session_stop(s);

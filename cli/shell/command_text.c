@@ -7,7 +7,6 @@
 
 #include "cli/shell/commands.h"
 #include "cli/shell/session.h"
-#include "cli/text/shown.h"
 
 /* Split off the next word in place, or return NULL at the end. Backslash escapes are
  * resolved except inside single quotes. */
@@ -41,12 +40,18 @@ void command_print(struct session *s, const char *arg)
         session_fail(s, "out of memory");
         return;
     }
-    for (const char *word = command_text_word(&rest); word;) {
-        shown_put(s->output, word, strlen(word));
-        word = command_text_word(&rest);
-        if (word) putc(' ', s->output);
+    /* The words are joined in place: none grows, and each had a byte that ended it. */
+    size_t len = 0;
+    bool first = true;
+
+    for (const char *word; (word = command_text_word(&rest)); first = false) {
+        size_t n = strlen(word);
+
+        if (!first) copy[len++] = ' ';
+        memmove(copy + len, word, n);
+        len += n;
     }
-    putc('\n', s->output);
+    labels_put(s, LABEL_RESULTS, copy, len);
     free(copy);
 }
 

@@ -284,6 +284,7 @@ static bool live_step_gathered(struct session *s, size_t i)
     const char *sql = s->transaction.statements[i];
     struct buf text;
 
+    labels_print_before(s, i);
     buf_init(&text, 0);
     buf_append_str(&text, transaction_mark(&s->transaction, i));
     buf_append(&text, sql, strlen(sql) + 1);
@@ -303,6 +304,7 @@ bool live_run_gathered(struct session *s)
     bool ok = live_step(s, "BEGIN IMMEDIATE", TX_OPEN);
 
     for (size_t i = 0; ok && i < t->n; i++) ok = live_step_gathered(s, i);
+    labels_print_all(s);
     ok = ok && live_step(s, "COMMIT", TX_OVER);
     if (!ok && s->live.state != LIVE_DOUBTFUL) session_abandon(s);
     if (ok)

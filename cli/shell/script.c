@@ -366,11 +366,9 @@ static enum session_sql script_end_transaction(struct script *sc, bool commits)
     struct transaction *t = &s->transaction;
     bool stays = script_stays_set(sc) || (commits && script_may_be_needed(sc));
     enum session_sql outcome;
-    struct why why;
 
     if (stays && sc->typed) return script_tell_of_temporary(s);
-    if (stays && !commits && transaction_undo_at_end(t, &why))
-        session_fail(s, "%s", why.text);
+    if (stays && !commits) (void)session_undo_at_end(s);
     if (stays && !t->doomed) {
         transaction_go_on(t);
         return SESSION_SQL_DONE;
@@ -1265,6 +1263,8 @@ static void script_answer_reads(struct script *sc)
 {
     enum { QUIET_MS = 250 }; /* who writes a statement line by line is faster */
 
+    if (labels_are_waiting(&sc->session->labels) && !streams_has_more(QUIET_MS))
+        labels_print_all(sc->session);
     if (sc->held.len > 0 || sqltext_state(&sc->state) != SQLTEXT_MAYBE ||
         (sc->state.kind != SQLTEXT_READS && !sc->by_hand) || streams_has_more(QUIET_MS))
         return;

@@ -56,11 +56,14 @@ void session_init(struct session *s, struct client *client)
                           .output = stdout,
                           .errors = stdout};
     buf_init(&s->headers, 0);
+    buf_init(&s->labels.queue, 0);
     s->colour = isatty(STDOUT_FILENO) && (!no_colour || *no_colour == '\0');
 }
 
 void session_fini(struct session *s)
 {
+    labels_print_all(s);
+    buf_fini(&s->labels.queue);
     buf_fini(&s->headers);
     if (s->output && s->output != stdout) fclose(s->output);
     free(s->output_name);
@@ -91,6 +94,7 @@ void session_fail(struct session *s, const char *fmt, ...)
 {
     va_list args;
 
+    labels_print_all(s);
     s->failed = true;
     if (s->transaction.open && !session_is_watched(s)) s->transaction.doomed = true;
     if (!session_is_watched(s)) live_doom(&s->live);
@@ -114,13 +118,12 @@ void session_warn(const char *fmt, ...)
     va_end(args);
 }
 
-void session_echo(const struct session *s, const char *text)
+void session_echo(struct session *s, const char *text)
 {
     size_t len = s->echo ? strlen(text) : 0;
 
     if (len == 0) return;
-    shown_put(stdout, text, len);
-    if (text[len - 1] != '\n') putchar('\n');
+    labels_put(s, LABEL_STDOUT, text, len - (text[len - 1] == '\n'));
 }
 
 /* What was to be shown is lost: a script may be about to delete it. */
@@ -386,6 +389,7 @@ void session_show_error(struct session *s, const json_t *error)
 {
     const char *text = json_is_string(error) ? json_string_value(error) : "";
 
+    labels_print_all(s);
     s->failed = true;
     s->misread = strstr(text, "syntax error") || strstr(text, "unrecognized token") ||
                  strstr(text, "incomplete input");
@@ -924,6 +928,7 @@ static enum committed session_show_committed(struct session *s,
     } else if (results) {
         json_array_foreach(results, i, result)
         {
+            labels_print_before(s, i);
             (void)session_show_result(
                 s, result, i < t->n ? sqltext_kind(t->statements[i]) : SQLTEXT_OTHER);
             if (json_object_get(result, "columns") && s->once_owed > 0 &&
@@ -1055,6 +1060,7 @@ static enum committed session_send_transaction(struct session *s,
         return session_send_statements(s, t->statements, t->n, true, reply)
                    ? session_show_committed(s, reply)
                    : session_refused_or_not(reply);
+    labels_print_all(s);
     if (!session_send_dump(s, t, reply)) return session_refused_or_not(reply);
     if (session_show_reply(s, reply, SQLTEXT_OTHER, false) == SESSION_SQL_DONE)
         return COMMITTED;
@@ -1085,6 +1091,7 @@ static enum session_sql session_commit_at_once(struct session *s)
         return SESSION_SQL_FAILED;
     }
     if (n > 0) outcome = session_send_transaction(s, &reply);
+    labels_print_all(s);
     client_reply_fini(&reply);
     if (outcome == COMMITTED_PERHAPS) session_advise_to_look(s);
     if (outcome == COMMITTED_NEVER && session_is_watched(s))
@@ -1136,19 +1143,29 @@ static bool session_only_selects(const struct transaction *t)
     return true;
 }
 
+bool session_undo_at_end(struct session *s)
+{
+    struct why why;
+
+    if (transaction_undo_at_end(&s->transaction, &why)) {
+        session_fail(s, "%s", why.text);
+        return false;
+    }
+    labels_shift(&s->labels);
+    return true;
+}
+
 enum session_sql session_rollback(struct session *s, bool typed)
 {
     struct transaction *t = &s->transaction;
-    struct why why;
 
     if (typed && !s->quiet)
         printf("Dropped: none of it was run (%zu statement%s).\n", t->n,
                t->n == 1 ? "" : "s");
     if (!typed && !t->doomed && t->n > 0) {
-        if (session_only_selects(t) || !transaction_undo_at_end(t, &why))
-            return session_commit(s);
-        session_fail(s, "%s", why.text);
+        if (session_only_selects(t) || session_undo_at_end(s)) return session_commit(s);
     }
+    labels_print_all(s);
     transaction_clear(t);
     return SESSION_SQL_DONE;
 }
@@ -1203,27 +1220,40 @@ static bool session_send_query(struct session *s, const char *sql,
     return ok;
 }
 
+/* The caller frees the result. NULL: out of memory, which was reported. */
+static char *session_own_sql(struct session *s, const char *sql)
+{
+    char *marked;
+
+    if (asprintf(&marked, "%s%s", session_uncounted(s), sql) >= 0) return marked;
+    session_fail(s, "out of memory");
+    return NULL;
+}
+
 void session_query(struct session *s, const char *sql)
 {
-    struct client_reply reply;
+    struct client_reply reply = {0};
+    char *own = session_own_sql(s, sql);
 
-    if (s->live.state != LIVE_NONE) {
-        (void)live_sql(s, sql, false);
-        return;
-    }
-    if (session_send_query(s, sql, &reply))
+    if (!own) return;
+    if (s->live.state != LIVE_NONE)
+        (void)live_sql(s, own, false);
+    else if (session_send_query(s, own, &reply))
         (void)session_show_reply(s, &reply, SQLTEXT_READS, false);
     client_reply_fini(&reply);
+    free(own);
 }
 
 json_t *session_ask(struct session *s, const char *sql)
 {
     json_t *json = NULL, *rows = NULL;
     const json_t *results = NULL, *error;
-    struct client_reply reply;
+    struct client_reply reply = {0};
+    char *own = session_own_sql(s, sql);
 
-    if (session_send_query(s, sql, &reply))
+    if (own && session_send_query(s, own, &reply))
         results = session_results_of(s, &reply, &json);
+    free(own);
     error = session_last_error(results);
     if (error) session_fail(s, "%s", json_string_value(error));
     if (results && !error) {
@@ -1244,7 +1274,7 @@ static json_t *session_probe_rows(struct session *s, const char *sql)
 
     buf_init(&path, 0);
     buf_append_str(&path, "db/query?q=");
-    if (session_has_connection(s)) client_append_escaped(&path, "/* nostats */ ");
+    client_append_escaped(&path, session_uncounted(s));
     client_append_escaped(&path, sql);
     buf_append_u8(&path, 0);
     const struct client_request request = {.method = "GET",
@@ -1367,15 +1397,17 @@ static bool session_read_status(struct session *s, const struct client_reply *re
  * says in the head what it can, and in the body whether the switch is on. */
 bool session_ask_switch(struct session *s, const char *name, bool *on)
 {
-    char path[80];
+    char path[120];
     const struct client_request request = {.method = "GET", .path = path};
+    const char *mark = session_has_connection(s) ? SESSION_UNCOUNTED_URL : "";
     struct client_reply reply;
     json_t *json = NULL;
 
     if (strcmp(name, "case_sensitive_like") == 0) /* which tells nothing */
-        snprintf(path, sizeof path, "%s", "db/query?q=SELECT%20'a'%20NOT%20LIKE%20'A'");
+        snprintf(path, sizeof path, "db/query?q=%sSELECT%%20'a'%%20NOT%%20LIKE%%20'A'",
+                 mark);
     else
-        snprintf(path, sizeof path, "db/query?q=PRAGMA%%20%s", name);
+        snprintf(path, sizeof path, "db/query?q=%sPRAGMA%%20%s", mark, name);
     if (!client_send(s->client, &request, &reply, NULL)) {
         if (!s->knows_nofk) session_read_features(s, &reply);
         (void)!json_read(&json, (const char *)reply.body.data, reply.body.len, NULL);

@@ -12,6 +12,7 @@
 
 #include "cli/client/client.h"
 #include "cli/shell/keys.h"
+#include "cli/shell/labels.h"
 #include "cli/shell/live.h"
 #include "cli/shell/settings.h"
 #include "cli/text/past.h"
@@ -61,6 +62,7 @@ struct session {
     bool gathers;              /* typed transactions, too */
     bool unbuffered;           /* .gather never */
     struct transaction transaction;
+    struct labels labels;
     struct connection connection;
     bool closing;       /* the transaction being sent is the last of the session */
     bool enforces_keys; /* the server, foreign keys, when the session began */
@@ -99,6 +101,14 @@ static inline bool session_has_connection(const struct session *s)
     return s->connection.state != NULL;
 }
 
+/* The prefix that keeps the shell's own SQL out of the statement statistics, if the server
+ * has them. */
+static inline const char *session_uncounted(const struct session *s)
+{
+    return session_has_connection(s) ? "/* nostats */ " : "";
+}
+#define SESSION_UNCOUNTED_URL "/*+nostats+*/+" /* the same in a query string */
+
 const char *session_consistency_name(enum consistency c);
 bool session_consistency_find(enum consistency *out, const char *name);
 
@@ -129,7 +139,7 @@ void session_fail(struct session *s, const char *fmt, ...) PRINTF_LIKE(2, 3);
 void session_warn(const char *fmt, ...) PRINTF_LIKE(1, 2);
 
 /* Print input that is about to run, if .echo is on. */
-void session_echo(const struct session *s, const char *text);
+void session_echo(struct session *s, const char *text);
 
 /* "Error: ...", as the server words it. */
 void session_show_error(struct session *s, const json_t *error);
@@ -229,6 +239,9 @@ enum session_sql session_commit(struct session *s);
 /* ... or nothing.  A script is told first what it would have done: that may be all it is
  * for. */
 enum session_sql session_rollback(struct session *s, bool typed);
+
+/* Have the gathered statements run without an effect. False: that failed, and was reported. */
+bool session_undo_at_end(struct session *s);
 
 /* No transaction has followed PRAGMA encoding: have an empty database take it by itself.  False:
  * that failed, and was reported. */

@@ -35,6 +35,14 @@ def test_top_sorts_limits_and_resets(node, server):
     assert "CREATE TABLE" not in commands(server, ".top reset", ".top")
 
 
+def test_top_leaves_out_the_shells_own_sql(server, tmp_path):
+    (tmp_path / "rows.csv").write_text("a\n1\n")
+    lines = [".top reset", ".backup copy.db", ".import --skip 1 rows.csv t", ".tables", ".schema", ".parameter set :a 1"]
+    assert "ERR" not in commands(server, *lines, cwd=tmp_path)
+    counted = [row["sql"] for row in json.loads(commands(server, ".mode json", ".top"))]
+    assert counted and not [sql for sql in counted if "SELECT" in sql]
+
+
 def test_listed_statement_can_be_cancelled(node, server):
     with ThreadPoolExecutor() as pool:
         read = pool.submit(node.post, "/db/query", [ENDLESS])
