@@ -79,6 +79,6 @@ const Charts = {
     const count = n => n.toLocaleString('en', {notation: 'compact'}), time = s => duration(s).replace(/\.0+ /, ' ');
     return [this.card('SQL requests to this node', {rate: 'per second'}, count, 2),
       this.card('Latency', {median: 'median', p99: 'p99'}, time, 0.001),
-      this.card('Replica lag, in log entries', {unapplied: 'to apply here', ...this.previous.peers.length && {replica: 'slowest replica'}}, count, 10)];
+      this.card('Replica lag, in log entries', {unapplied: 'behind', ...this.previous.peers.length && {replica: 'slowest replica'}}, count, 10)];
   },
 };

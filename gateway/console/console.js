@@ -703,7 +703,7 @@ async function loadStatus() {
     figureCard('Database', [['Where', db.path === ':memory:' ? 'in memory' : db.path], ['Size', db.db_size === undefined ? '' : size(db.db_size)],
       ['SQLite WAL', db.wal_size === undefined ? '' : size(db.wal_size)], ['SQLite', db.version], ['Foreign keys', keys],
       ['Foreign keys on this page', own && ['disabled', 'enabled'][own[1]]],
-      ['Readers', pool.open_connections === undefined ? '' : pool.in_use + ' of ' + pool.open_connections + ' at work']]),
+      ['Readers', pool.open_connections === undefined ? '' : pool.in_use + ' of ' + pool.open_connections + ' busy']]),
     figureCard('On disk', [['Data directory', store.dir], ['Size', store.dir_size === undefined ? '' : size(store.dir_size)],
       ['Raft log', raft.log_size === undefined ? '' : size(raft.log_size)],
       ['Last snapshot at', raft.last_snapshot_index === 0 ? 'none yet' : number(raft.last_snapshot_index)]]));
@@ -732,7 +732,7 @@ async function loadHead() {
   $('raft-state').className = 'badge ' + kind;
   $('leader-id').textContent = (store.leader || {}).node_id || 'none';
   $('version').textContent = build.version || '–';
-  document.title = (store.node_id ? store.node_id + ' · ' : '') + 'rqlite console';
+  document.title = (store.node_id ? store.node_id + ' · ' : '') + 'rqlited console';
 }
 
 /* --- backup and restore --------------------------------------------------------------------- */
