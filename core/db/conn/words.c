@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/db/conn/conn.h"
+#include "core/db/sql/message.h"
 #include "core/db/sql/rules.h"
 #include "core/db/sql/text.h"
 
@@ -54,14 +55,14 @@ static void words_list_indexes(struct db_conn *c, sqlite3_stmt *of, char *names,
 static bool words_name_owner(struct db_conn *c, const char *words,
                              char text[DB_WORDS_MAX])
 {
-    static const char reserved[] = "object name reserved for internal use: ",
-                      modified[] = "table ";
-    bool makes = strncmp(words, reserved, sizeof reserved - 1) == 0;
-    const char *name = words + (makes ? sizeof reserved : sizeof modified) - 1;
+    const char *made = message_after(words, MESSAGE_RESERVED_NAME);
+    const char *name = made ? made : words + strlen("table ");
     const char *last = strrchr(words, '_');
+    bool makes = made;
     char said[250], owner[100], ask[400];
 
-    if (!last || last <= name || (!makes && !strstr(last, " may not be "))) return false;
+    if (!last || last <= name || (!makes && !message_is(last, MESSAGE_TABLE_PROTECTED)))
+        return false;
     snprintf(said, sizeof said, "%s", words); /* they do not last */
     snprintf(owner, sizeof owner, "%.*s", (int)(last - name), name);
     sqlite3_snprintf(sizeof ask, ask,
@@ -156,7 +157,7 @@ void words_of_drop(struct db_conn *c, int rc, const char *sql, const char *end,
                      "SELECT count(*) FROM main.sqlite_schema WHERE type='table' AND"
                      " rootpage=0 AND name=%Q COLLATE NOCASE",
                      table);
-    if (schema_ask(c, ask) > 0 && !strstr(said, "syntax error"))
+    if (schema_ask(c, ask) > 0 && !message_is(said, MESSAGE_SYNTAX_ERROR))
         sqlite3_snprintf(
             DB_WORDS_MAX, text,
             "%s; to drop this virtual table without opening it, send to /db/load: "
@@ -189,23 +190,21 @@ const char *words_of_sqlite(struct db_conn *c, const struct db_prep *p, int rc,
         return text;
     }
     if (kind == SQLITE_AUTH && c->seen.refused) return c->seen.refused;
-    if (kind == SQLITE_ERROR && strcmp(words, "not authorized") == 0)
+    if (kind == SQLITE_ERROR && message_is(words, MESSAGE_NOT_AUTHORIZED))
         return "not authorized: load_extension(), as every node loads the same when it "
                "starts (-extensions-path)";
-    if (kind == SQLITE_ERROR &&
-        sqlite3_stricmp(words, "not authorized to use function: optimize") == 0)
+    if (kind == SQLITE_ERROR && message_is(words, MESSAGE_OPTIMIZE_DENIED))
         return "not authorized to use function: optimize, as it writes from within a "
                "SELECT: INSERT INTO f(f) VALUES('optimize') does the same for a table f";
-    if (kind == SQLITE_ERROR &&
-        strcmp(words, "table sqlite_master may not be modified") == 0)
+    if (kind == SQLITE_ERROR && message_is(words, MESSAGE_SCHEMA_NOT_MODIFIABLE))
         return "table sqlite_master may not be modified, as a damaged schema would stop "
                "every node: make a new table, copy the rows, drop the old one and rename "
                "the new";
-    if (kind == SQLITE_ERROR && strcmp(words, "no query solution") == 0 &&
+    if (kind == SQLITE_ERROR && message_is(words, MESSAGE_NO_QUERY_SOLUTION) &&
         (!c->writer || c->ctx->rules >= DB_RULES_WRITES_TOLD_MORE))
         return words_name_collations(c, text);
     if (kind == SQLITE_ERROR && !c->writer &&
-        strstr(words, "unsafe use of virtual table") == words) {
+        message_is(words, MESSAGE_UNSAFE_VIRTUAL_TABLE)) {
         snprintf(text, DB_WORDS_MAX,
                  "%s, as no view may read it: name it in the query itself", words);
         return text;

@@ -4,6 +4,7 @@
 
 #include "core/base/remarks.h"
 #include "core/db/sql/many_rows.h"
+#include "core/db/sql/message.h"
 
 /* A dump holds the planner's figures as the SQLite that wrote it keeps them, and ours may
  * have no table for them (sqlite_stat4).  An entry of an older version was refused. */
@@ -14,7 +15,7 @@ static int exec_prepare_figures(struct run *r, int rc, const char *sql, size_t l
 
     if (rc != SQLITE_ERROR || d->ctx.max_steps == 0 ||
         sql_first_word(sql, len) != WORD_INSERT ||
-        !strstr(sqlite3_errmsg(r->c->sqlite), "no such table: sqlite_"))
+        !message_is(sqlite3_errmsg(r->c->sqlite), MESSAGE_NO_INTERNAL_TABLE))
         return rc;
     exec_share_no_longer(r);
     if (exec_over(r)) return rc;
@@ -38,7 +39,7 @@ static int exec_prepare_infinite(struct run *r, int rc, const char *sql, const c
 
     if (rc != SQLITE_ERROR || r->d->ctx.max_steps == 0 ||
         sql_first_word(sql, (size_t)(end - sql)) != WORD_INSERT ||
-        strcmp(sqlite3_errmsg(r->c->sqlite), "no such column: Inf") != 0)
+        !message_is(sqlite3_errmsg(r->c->sqlite), MESSAGE_NO_COLUMN_INF))
         return rc;
     const char *stop =
         sql + sql_statement_by(r->d->ctx.rules, sql, (size_t)(end - sql), &closing);
@@ -99,7 +100,7 @@ static bool exec_adopt_row(struct run *r, struct adopt *a, int *rc, const char *
     struct db_prep *p;
 
     if (*rc != SQLITE_ERROR || r->d->ctx.rules < DB_RULES_SCRIPT_OWN_TABLES ||
-        !strstr(sqlite3_errmsg(r->c->sqlite), " may not be modified"))
+        !message_is(sqlite3_errmsg(r->c->sqlite), MESSAGE_NOT_MODIFIABLE))
         return false;
     exec_share_no_longer(r);
     if (exec_over(r)) return false;

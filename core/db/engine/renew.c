@@ -19,6 +19,7 @@
 #include "core/base/logger.h"
 #include "core/db/engine/indexes.h"
 #include "core/db/engine/internal.h"
+#include "core/db/sql/message.h"
 
 /* Of a database that is in use: there is nobody who could be told no. */
 static int renew(struct db *d, struct index *i)
@@ -67,7 +68,7 @@ static bool renew_is_about(const char *said, const struct index *i)
 {
     size_t len = strlen(said), name = strlen(i->name);
 
-    if (i->finds && strstr(said, " PRIMARY KEY order ")) return true;
+    if (i->finds && message_is(said, MESSAGE_KEY_ORDER)) return true;
     return len > name && said[len - name - 1] == ' ' &&
            strcmp(said + len - name, i->name) == 0;
 }

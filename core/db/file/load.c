@@ -25,6 +25,7 @@
 #include "core/db/file/internal.h"
 #include "core/db/sql/cost.h"
 #include "core/db/sql/figures.h"
+#include "core/db/sql/message.h"
 
 enum {
     MAGIC_WORDS = 15 /* letters, and a zero behind them */,
@@ -163,15 +164,16 @@ static void load_stand_in_call(sqlite3_context *ctx, int argc, sqlite3_value **a
 /* After a failed prepare: is it for a function, which now has a stand-in? */
 static bool load_stand_in_function(sqlite3 *sqlite)
 {
-    static const char *const texts[] = {"no such function: ", "unknown function: "};
+    static const enum message texts[] = {MESSAGE_NO_SUCH_FUNCTION,
+                                         MESSAGE_UNKNOWN_FUNCTION};
     const char *why = sqlite3_errmsg(sqlite);
     char name[256];
 
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
-        const char *at = strstr(why, texts[i]);
+        const char *at = message_after(why, texts[i]);
 
         if (!at) continue;
-        snprintf(name, sizeof name, "%s", at + strlen(texts[i]));
+        snprintf(name, sizeof name, "%s", at);
         size_t n = strlen(name);
         if (n > 2 && strcmp(name + n - 2, "()") == 0) name[n - 2] = '\0';
         return sqlite3_create_function_v2(
@@ -187,32 +189,29 @@ static bool load_stand_in_function(sqlite3 *sqlite)
  * it. */
 static bool load_is_taste(const char *text, bool indexes, bool stand_ins)
 {
-    return strstr(text, " value in ") || strstr(text, "non-") == text ||
-           strstr(text, "CHECK constraint failed") == text ||
-           (!indexes &&
-            strstr(text, "wrong # of entries in index ") == text) || /* reindex.c */
-           (stand_ins && strstr(text, "not in PRIMARY KEY order"));
+    return message_is(text, MESSAGE_BAD_VALUE) || message_is(text, MESSAGE_BAD_TYPE) ||
+           message_is(text, MESSAGE_CHECK_FAILED) ||
+           (!indexes && message_is(text, MESSAGE_INDEX_COUNT)) || /* reindex.c */
+           (stand_ins && message_is(text, MESSAGE_KEY_ORDER));
 }
 
 /* Is that about pages which hold nothing?  It does not matter where all are written anew. */
 static bool load_is_of_empty_pages(const char *line)
 {
-    static const char *const texts[] = {
-        "Freelist: ",   ": never used",  "ptr map entry ",
-        " ptrmap key=", "max rootpage ", "incremental_vacuum enabled "};
-    size_t n = strcspn(line, "\n");
+    char text[256];
 
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
-        if (memmem(line, n, texts[i], strlen(texts[i]))) return true;
+    snprintf(text, sizeof text, "%.*s", (int)strcspn(line, "\n"), line);
+    for (enum message i = MESSAGE_FREELIST; i < MESSAGE_COUNT; i++)
+        if (message_is(text, i)) return true;
     return false;
 }
 
 /* Of what the check says of all pages, the first line that tells of a loss, or NULL. */
 static const char *load_lossy_line(const char *text)
 {
-    const char *line = strstr(text, "***\n");
+    const char *line = message_after(text, MESSAGE_PAGE_LIST);
 
-    for (line = line ? line + 4 : text; line && *line;) {
+    for (line = line ? line : text; line && *line;) {
         if (!load_is_of_empty_pages(line)) return line;
         line = strchr(line, '\n');
         if (line) line++;
@@ -223,8 +222,9 @@ static const char *load_lossy_line(const char *text)
 /* What is wrong, with the name of the table or index whose tree it speaks of. */
 static enum err load_damaged(sqlite3 *sqlite, const char *text, struct why *why)
 {
-    const char *line = load_lossy_line(text), *tree = strstr(line ? line : text, "ree ");
-    int root = tree ? atoi(tree + 4) : 0;
+    const char *line = load_lossy_line(text),
+               *tree = message_after(line ? line : text, MESSAGE_TREE);
+    int root = tree ? atoi(tree) : 0;
     char *words;
     sqlite3_stmt *s = NULL;
 
@@ -261,7 +261,8 @@ static enum err load_read_check(sqlite3 *sqlite, sqlite3_stmt *s, const struct c
     while (!e && (rc = sqlite3_step(s)) == SQLITE_ROW) {
         const char *text = (const char *)sqlite3_column_text(s, 0);
 
-        if (c->untidy && text && strncmp(text, "***", 3) == 0 && !load_lossy_line(text))
+        if (c->untidy && text && message_is(text, MESSAGE_ABOUT_PAGES) &&
+            !load_lossy_line(text))
             *c->untidy = true;
         else if (!text || (strcmp(text, "ok") != 0 &&
                            !load_is_taste(text, c->indexes, c->stand_ins)))
@@ -427,7 +428,8 @@ static enum err load_check_schema(sqlite3 *sqlite, struct why *why)
     int rc = sqlite3_exec(sqlite, "SELECT 1 FROM main.sqlite_master", NULL, NULL, NULL);
     sqlite3_limit(sqlite, SQLITE_LIMIT_LENGTH, length); /* rows may be larger */
     if (rc == SQLITE_OK) return ERR_OK;
-    if (!strstr(sqlite3_errmsg(sqlite), "schema (") && rc != SQLITE_TOOBIG)
+    if (!message_is(sqlite3_errmsg(sqlite), MESSAGE_MALFORMED_SCHEMA) &&
+        rc != SQLITE_TOOBIG)
         return load_invalid(why);
     return dbfile_invalid(why, sqlite3_errmsg(sqlite));
 }
@@ -530,7 +532,7 @@ static void load_part_from_triggers(const char *path, const char *scratch_dir)
     sqlite3_vfs *vfs = NULL;
     bool any = vfs_image_open(&sqlite, &vfs, path) == SQLITE_OK &&
                sqlite3_exec(sqlite, ask, NULL, NULL, NULL) != SQLITE_OK &&
-               strstr(sqlite3_errmsg(sqlite), "triggers on shadow tables");
+               message_is(sqlite3_errmsg(sqlite), MESSAGE_SHADOW_TRIGGER);
 
     vfs_image_close(sqlite, vfs);
     if (!any) return;

@@ -58,6 +58,7 @@
 #include "core/base/list.h"
 #include "core/db/conn/limits.h"
 #include "core/db/import/proof.h"
+#include "core/db/sql/message.h"
 #include "core/db/sql/own_tables.h"
 #include "core/db/sql/rules.h"
 #include "core/db/sql/text.h"
@@ -615,12 +616,12 @@ static enum adopt_result adopt_leave_out(struct adopt *a, struct db_conn *c,
         "virtual tables that lack something were left out, and what they kept is in "
         "ordinary tables now: ";
     size_t len = strlen(a->left_out);
-    char *advice = strstr(text, " - run 'rebuild'"); /* which nobody can */
+    const char *advice = message_find(text, MESSAGE_RUN_REBUILD); /* which nobody can */
     char *sql = sqlite3_mprintf("DELETE FROM main.sqlite_schema WHERE type='table' AND"
                                 " rootpage=0 AND name=%Q COLLATE NOCASE",
                                 name);
 
-    if (advice) *advice = '\0';
+    if (advice) text[advice - text] = '\0';
     sqlite3_snprintf((int)(sizeof a->left_out - len), a->left_out + len, "%s%s (%s)",
                      len ? ", " : begin, name, text);
     schema_pay_for_look(c);
@@ -690,7 +691,7 @@ static enum adopt_result adopt_look_if_whole(struct db_conn *c, const struct ado
         weight_begin_plan(c->weight);
         int got = sqlite3_prepare_v2(c->sqlite, ask, -1, &s, NULL);
         const char *said = sqlite3_errmsg(c->sqlite);
-        if (got == SQLITE_ERROR && strstr(said, "file format")) {
+        if (got == SQLITE_ERROR && message_is(said, MESSAGE_FILE_FORMAT)) {
             result = adopt_refuse(text, "%s", said);
             if (spare) result = ADOPT_NOTHING;
         } else if (got == SQLITE_NOMEM) {
@@ -838,11 +839,10 @@ static struct adopted *adopt_find_made(const struct adopt *a, const char *name,
 /* Does SQLite refuse to drop what is behind such a table?  It is as new as that. */
 static bool adopt_passes_drop(struct adopt *a, const char *said)
 {
-    static const char before[] = "table ";
-    const char *name = said + sizeof before - 1, *last = strrchr(said, '_');
+    const char *name = message_after(said, MESSAGE_ABOUT_TABLE),
+               *last = strrchr(said, '_');
 
-    if (strncmp(said, before, sizeof before - 1) != 0 || !last || last <= name ||
-        !strstr(last, " may not be dropped"))
+    if (!name || !last || last <= name || !message_is(last, MESSAGE_NOT_DROPPABLE))
         return false;
     struct adopted *t = adopt_find_made(a, name, (size_t)(last - name));
 
@@ -963,11 +963,10 @@ static void adopt_fail_again(struct db_conn *c, const char *sql, size_t len)
  * tools drop it before. */
 bool adopt_is_needless(struct adopt *a, struct db_conn *c, const char *sql, size_t len)
 {
-    static const char reserved[] = "object name reserved for internal use: ";
     const char *said = sqlite3_errmsg(c->sqlite), *end = sql + len, *begin = sql;
     struct db_token name;
 
-    if (strcmp(said, "table sqlite_sequence may not be dropped") == 0) {
+    if (message_is(said, MESSAGE_SEQUENCE_NOT_DROPPABLE)) {
         if (c->ctx->rules < DB_RULES_SCRIPT_MORE_FORMS) return false;
         /* Navicat and Adminer drop and recreate it, but some of their dumps then only
          * update it. So its rows stay until the dump inserts others. */
@@ -976,7 +975,7 @@ bool adopt_is_needless(struct adopt *a, struct db_conn *c, const char *sql, size
     }
     if (c->ctx->rules >= DB_RULES_SCRIPT_DROPS_BEHIND && adopt_passes_drop(a, said))
         return true;
-    if (strncmp(said, reserved, sizeof reserved - 1) != 0 ||
+    if (!message_is(said, MESSAGE_RESERVED_NAME) ||
         !sql_token_by(c->ctx->rules, &sql, end, &name) ||
         !sql_token_is(&name, "create") ||
         !adopt_named(c->ctx->rules, &sql, end, create_words, &name) ||
@@ -984,7 +983,8 @@ bool adopt_is_needless(struct adopt *a, struct db_conn *c, const char *sql, size
         return false;
     for (size_t i = 0; i < adopt_count_own_tables(c); i++)
         if (adopt_token_equals(&name, own_tables[i].name)) return true;
-    if (sqlite3_strnicmp(said + sizeof reserved - 1, "sqlite_", 7) == 0) return false;
+    if (sqlite3_strnicmp(message_after(said, MESSAGE_RESERVED_NAME), "sqlite_", 7) == 0)
+        return false;
     /* Any other name is of a table behind a virtual one.  Before DB_RULES 16 what the
      * statement makes was always taken for what the module has made. */
     if (c->ctx->rules < DB_RULES_SCRIPT_LISTS ||
@@ -1416,7 +1416,7 @@ static enum adopt_result adopt_end_filling(struct adopt *a, struct db_conn *c,
     int got = adopt_ask_row(c, t->name, NULL, said);
 
     t->filled = false;
-    if (got == SQLITE_ERROR && strstr(said, "file format")) {
+    if (got == SQLITE_ERROR && message_is(said, MESSAGE_FILE_FORMAT)) {
         sqlite3_snprintf(ADOPT_TEXT, text, "%s: %s", t->name, said);
         return ADOPT_REFUSED;
     }
