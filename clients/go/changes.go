@@ -124,7 +124,7 @@ func (s *ChangeStream) receive() error {
 	s.position = s.request.GetSince()
 	for tried := 1; ; tried++ {
 		err := s.transport.retry(s.ctx, func() bool { return false }, s.read)
-		if !errors.Is(err, ErrPositionUnavailable) || tried >= len(s.transport.Hosts) {
+		if !errors.Is(err, ErrPositionUnavailable) || tried >= int(s.transport.hosts.count.Load()) {
 			return err
 		}
 		s.transport.nextHost()

@@ -49,7 +49,7 @@ func NewConnector(config Config) driver.Connector {
 	if config.RetryTimeout == 0 {
 		config.RetryTimeout = defaultRetryTimeout
 	}
-	return &connector{Config: config, hosts: newHostList(config.Hosts), options: encodeOptions(config)}
+	return &connector{Config: config, hosts: newHostList(config.Hosts, config.ConnectTimeout), options: encodeOptions(config)}
 }
 
 type connector struct {

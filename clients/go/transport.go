@@ -26,7 +26,7 @@ const (
 // A transport is a channel to one node at a time.
 type transport struct {
 	*connector
-	host       int
+	host       *host
 	channel    *rpc.Conn // nil after a failure
 	maxSilence time.Duration
 	leader     string // as named by the current node
@@ -34,7 +34,7 @@ type transport struct {
 }
 
 func newTransport(c *connector) *transport {
-	return &transport{connector: c, host: int(c.hosts.last.Load()), maxSilence: shortSilence}
+	return &transport{connector: c, host: c.hosts.last.Load(), maxSilence: shortSilence}
 }
 
 // connect finds a node that responds.
@@ -42,61 +42,74 @@ func (t *transport) connect(ctx context.Context) error {
 	if t.leader != "" {
 		t.moveToLeader(ctx)
 	}
-	if t.channel != nil && !t.hosts.avoided(t.host) && t.channel.Usable(ctx) {
+	if t.channel != nil && !t.host.avoided() && t.channel.Usable(ctx) {
 		return nil
 	}
 	t.disconnect()
 	var failures []string
-	for _, host := range t.hosts.from(t.host) {
-		err := t.moveTo(ctx, host)
+	t.hosts.each(ctx, t.host, func(h *host, err error) bool {
 		if err == nil {
-			return nil
+			err = t.moveTo(ctx, h)
+		} else if h.name == t.host.name {
+			t.startAt(&host{name: (h.name + 1) % len(t.Hosts)})
 		}
-		failures = append(failures, t.Hosts[host]+": "+err.Error())
-		if rpc.ContextError(ctx) != nil {
-			break
+		if err != nil {
+			failures = append(failures, t.Hosts[h.name]+": "+err.Error())
 		}
+		return err == nil || rpc.ContextError(ctx) != nil
+	})
+	if t.channel != nil {
+		return nil
 	}
 	message := "cannot connect to a node's HTTP port: " + strings.Join(failures, "; ")
 	return &Error{Message: message, kind: ErrUnavailable, cause: rpc.ContextError(ctx)}
 }
 
+// startAt makes this connection and new ones try a host first.
+func (t *transport) startAt(h *host) {
+	t.host = h
+	t.hosts.last.Store(h)
+}
+
 // moveTo replaces the channel if the host passes a health check. Without the
 // check, a proxy whose node is down would make the outcome of a write unknown.
-func (t *transport) moveTo(parent context.Context, host int) error {
+func (t *transport) moveTo(parent context.Context, h *host) error {
 	ctx, cancel := context.WithTimeout(parent, t.ConnectTimeout)
 	defer cancel()
 	started, authorization := time.Now(), ""
 	if t.User != "" {
 		authorization = "Basic " + base64.StdEncoding.EncodeToString([]byte(t.User+":"+t.Password))
 	}
-	channel, err := rpc.Dial(ctx, t.Hosts[host], t.TLS, authorization)
+	channel, err := rpc.Dial(ctx, t.Hosts[h.name], h.address, t.TLS, authorization)
 	if err == nil {
 		check := channel.Start(ctx, "/grpc.health.v1.Health/Check", appendString(nil, 1, "liveness"), t.ConnectTimeout)
 		if err = check.Finish(ctx); err != nil {
 			channel.Release()
 		}
 	}
-	if err != nil {
+	if h.unreachable.Store(err != nil); err != nil {
 		// A caller's short deadline is too little evidence to move established connections.
 		if waited := time.Since(started); waited > moveTime/2 || waited >= t.ConnectTimeout {
-			t.hosts.avoid(host)
+			h.avoid()
 		}
-		if host == t.host {
-			t.host = (host + 1) % len(t.Hosts)
-			t.hosts.last.Store(int32(t.host))
+		if t.channel == nil {
+			t.startAt(t.hosts.after(h))
 		}
 		return err
 	}
 	t.disconnect()
-	t.host, t.channel = host, channel
-	t.hosts.markResponsive(host)
+	t.channel = channel
+	h.failedAt.Store(nil)
+	t.startAt(h)
+	if t.Level == None || t.Level == Auto { // the name server may spread such reads over the nodes
+		t.hosts.last.Store(&host{name: h.name})
+	}
 	return nil
 }
 
 // noteLeader makes the next request go to the leader, unless the read level shows that the node was chosen on purpose.
 func (t *transport) noteLeader(call *rpc.Call, level Level) {
-	if len(t.Hosts) > 1 && level != None && level != Auto && t.Level != None && t.Level != Auto {
+	if t.hosts.count.Load() > 1 && level != None && level != Auto && t.Level != None && t.Level != Auto {
 		t.leader = call.Trailer(leaderTrailer)
 	}
 }
@@ -113,8 +126,12 @@ func (t *transport) moveToLeader(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	if host := t.hosts.find(ctx, leader); host != noHost && host != t.host && !t.hosts.avoided(host) {
-		_ = t.moveTo(ctx, host)
+	if hosts := t.hosts.find(ctx, leader); indexOf(hosts, t.host.address) < 0 {
+		for _, h := range hosts {
+			if !h.avoided() && t.moveTo(ctx, h) == nil {
+				break
+			}
+		}
 	}
 	t.movedAt = time.Now()
 }
@@ -128,16 +145,16 @@ func (t *transport) disconnect() {
 
 func (t *transport) nextHost() {
 	t.disconnect()
-	t.host = (t.host + 1) % len(t.Hosts)
+	t.host = t.hosts.after(t.host)
 }
 
 // leave moves on from a node where a call failed.
 func (t *transport) leave(e *Error) {
 	if errors.Is(e.network, rpc.ErrSilent) {
-		t.hosts.avoid(t.host)
+		t.host.avoid()
 		t.maxSilence *= 2 // on a slow link, a ping waits behind the request
 	} else if e.status == codes.Unimplemented {
-		t.hosts.avoid(t.host)
+		t.host.avoid()
 	}
 	t.nextHost()
 }
@@ -157,7 +174,7 @@ func (t *transport) retry(ctx context.Context, commits func() bool, attempt func
 	}
 	var deadline time.Time
 	outcome := ErrUnavailable
-	var tooOld map[int]bool
+	var tooOld map[*host]bool
 	for failures := 0; ; failures++ {
 		err := attempt()
 		e, ok := err.(*Error)
@@ -173,7 +190,7 @@ func (t *transport) retry(ctx context.Context, commits func() bool, attempt func
 			return err
 		}
 		if failures == 0 {
-			deadline, tooOld = time.Now().Add(t.RetryTimeout), map[int]bool{}
+			deadline, tooOld = time.Now().Add(t.RetryTimeout), map[*host]bool{}
 			if e.network == rpc.ErrRefused { // routine, for example after the server's idle timeout
 				t.disconnect()
 				continue
@@ -184,7 +201,7 @@ func (t *transport) retry(ctx context.Context, commits func() bool, attempt func
 		}
 		t.leave(e)
 		backoff(ctx, failures)
-		futile := !transient || e.final || len(tooOld) == len(t.Hosts)
+		futile := !transient || e.final || t.hosts.covers(tooOld)
 		if cause := rpc.ContextError(ctx); cause != nil || futile || time.Now().After(deadline) {
 			return &Error{Message: outcome.Error() + ": " + e.Message, kind: outcome, cause: cause}
 		}

@@ -11,7 +11,7 @@ from run_fixtures import PYTHON
 from test_restarts_and_proxies import DRIVER_WRITERS, HERE, go_writer, writing  # noqa: F401
 
 
-@pytest.fixture(params=["run"])
+@pytest.fixture(params=["go", "python", "run"])
 def writers(request, one_name, tmp_path):
     """A command without its last argument, and the names of its writers."""
     url, file = f"{one_name.address}?tls_ca={one_name.ca.cert}", tmp_path / "app.db"

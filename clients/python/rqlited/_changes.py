@@ -67,12 +67,14 @@ class BaseChangeStream:
         return message
 
     async def _read_from_any_node(self) -> pb.ChangesResponse:
-        for _ in self._transport.options.hosts[1:]:
+        tried = 0
+        while True:
             try:
                 return await self._transport.retry(self._read)
             except errors.PositionUnavailable:
+                if (tried := tried + 1) >= self._transport.host_count:
+                    raise
                 await self._transport.next_host()
-        return await self._transport.retry(self._read)
 
     async def _receive(self) -> None:
         message = await self._read_from_any_node()

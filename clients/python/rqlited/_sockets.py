@@ -8,11 +8,18 @@ import socket
 import ssl
 from collections import deque
 from contextlib import suppress
-from typing import Any
+from typing import Any, Awaitable
 
 #: The longest wait of send() and receive(), in seconds.
 TICK = 1.0
 _READ_BYTES = 65536
+
+
+async def _within(timeout: float | None, operation: Awaitable[Any]) -> Any:
+    try:
+        return await asyncio.wait_for(operation, timeout)
+    except asyncio.TimeoutError:
+        raise socket.timeout("timed out") from None
 
 
 class BlockingSocket:
@@ -38,8 +45,9 @@ class BlockingSocket:
         return self
 
     @staticmethod
-    async def resolve(name: str) -> list[Any]:
-        return socket.getaddrinfo(name, None)
+    async def resolve(name: str, timeout: float) -> list[Any]:
+        """Only the system's resolver limits the wait."""
+        return socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)
 
     def send(self, data: bytes) -> int:
         """Return how many bytes were accepted."""
@@ -95,14 +103,11 @@ class AsyncSocket(asyncio.Protocol):
     @classmethod
     async def open(cls, address: tuple[str, int], tls: ssl.SSLContext | None, name: str, timeout: float | None) -> AsyncSocket:
         opening = asyncio.get_running_loop().create_connection(cls, *address, ssl=tls, server_hostname=name if tls else None)
-        try:
-            return (await asyncio.wait_for(opening, timeout))[1]
-        except asyncio.TimeoutError:
-            raise socket.timeout("timed out") from None
+        return (await _within(timeout, opening))[1]
 
     @staticmethod
-    async def resolve(name: str) -> list[Any]:
-        return await asyncio.get_running_loop().getaddrinfo(name, None)
+    async def resolve(name: str, timeout: float) -> list[Any]:
+        return await _within(timeout or None, asyncio.get_running_loop().getaddrinfo(name, None, type=socket.SOCK_STREAM))
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = transport

@@ -19,7 +19,8 @@ import time
 import weakref
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any, Awaitable, Callable, Coroutine, TypeVar
+from functools import partial
+from typing import Any, Awaitable, Callable, Coroutine, TypeVar, cast
 from urllib.parse import unquote
 
 from google.protobuf.message import DecodeError
@@ -124,7 +125,7 @@ class Transport:
         self.greeting: pb.Connection | None = None
         #: Within retry(): an earlier attempt may have been executed.
         self.in_doubt = False
-        self._hosts = _hosts.Hosts(options.hosts, options.level in ("NONE", "AUTO"))
+        self._hosts = self._new_hosts(options.level in ("NONE", "AUTO"))
         self._channel: Channel | None = None
         self._channels: weakref.WeakSet[Channel] = weakref.WeakSet()  # includes those that cursors still read
         self.lock = self._lock_type()
@@ -134,6 +135,15 @@ class Transport:
         self._next_move = 0.0
         self._level = options.level  # for which the host was chosen
         self._parked: tuple[_hosts.Hosts, Channel | None] | None = None  # for the other kind of read level
+
+    def _new_hosts(self, local: bool) -> _hosts.Hosts:
+        resolve = partial(self._socket_type.resolve, timeout=self.options.connect_timeout)
+        return _hosts.Hosts(self.options.hosts, local, resolve)
+
+    @property
+    def host_count(self) -> int:
+        """As far as their names have been resolved."""
+        return len(self._hosts)
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
@@ -166,16 +176,16 @@ class Transport:
         for channel in list(self._channels):
             channel.close()
 
-    async def _open(self, host: str, timeout: float) -> Channel:
+    async def _open(self, host: _hosts.Host, timeout: float) -> None:
         """Connect and send an empty request, which detects a node that is frozen, too old, or down behind a proxy."""
-        options, (name, port) = self.options, _hosts.split(host)
-        headers = [(":scheme", "https" if self._tls else "http"), (":authority", options.tls_server_name or host)]
+        options, (name, port) = self.options, _hosts.split(host.listed)
+        headers = [(":scheme", "https" if self._tls else "http"), (":authority", options.tls_server_name or host.listed)]
         if options.user:
             headers.append(("authorization", "Basic " + base64.b64encode(f"{options.user}:{options.password or ''}".encode()).decode()))
         timeout = timeout or math.inf
         try:
             channel = Channel(await self._socket_type.open(
-                (name, int(port)), self._tls, options.tls_server_name or name, None if timeout == math.inf else timeout), headers)
+                (host.address, int(port)), self._tls, options.tls_server_name or name, None if timeout == math.inf else timeout), headers)
             self._channels.add(channel)
             self.check_open()
             channel.deadline = time.monotonic() + timeout
@@ -200,7 +210,6 @@ class Transport:
         self._hosts.responded(host)
         await self._settle()
         self._channel = channel
-        return channel
 
     async def _settle(self) -> None:
         channel = self._channel
@@ -215,31 +224,26 @@ class Transport:
         if self._hosts.local or time.monotonic() < self._next_move:
             return
         self._next_move = time.monotonic() + _LEADER_RETRY_SECONDS
-        host = await self._hosts.find(leader, self._socket_type.resolve)
-        if host and not _hosts.is_avoided(host):
-            with suppress(OSError):
-                await self._open(host, _LEADER_CONNECT_SECONDS)
+        for host in await self._hosts.find(leader):
+            if not _hosts.is_avoided(host):
+                with suppress(OSError):
+                    return await self._open(host, _LEADER_CONNECT_SECONDS)
 
     async def connect(self) -> Channel:
         """Return a channel that accepts a call."""
         self.check_open()
         self._level = self.options.level
         local = self._level in ("NONE", "AUTO")
-        if local != self._hosts.local and len(self._hosts.listed) > 1:
+        if local != self._hosts.local and self.host_count > 1:
             await self._settle()
-            resumed = self._parked or (_hosts.Hosts(self.options.hosts, local), None)
+            resumed = self._parked or (self._new_hosts(local), None)
             self._parked, (self._hosts, self._channel) = (self._hosts, self._channel), resumed
         if self._leader:
             await self._move_to_leader()
-        if self._channel and self._channel.ready:
-            return self._channel
-        failures = []
-        for host in self._hosts.candidates():
-            try:
-                return await self._open(host, self.options.connect_timeout)
-            except OSError as error:
-                failures.append(f"{host}: {error}")
-        raise errors.Unavailable("cannot connect to a node's HTTP port: " + "; ".join(failures))
+        if not (self._channel and self._channel.ready):
+            if failures := await self._hosts.try_each(partial(self._open, timeout=self.options.connect_timeout)):
+                raise errors.Unavailable("cannot connect to a node's HTTP port: " + "; ".join(failures))
+        return cast(Channel, self._channel)
 
     async def next_host(self) -> None:
         await self._settle()

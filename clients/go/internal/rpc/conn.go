@@ -58,8 +58,9 @@ type Conn struct {
 	writeErr      error
 }
 
-// Dial connects to a server. security is nil for clear text, and authorization may be empty.
-func Dial(ctx context.Context, address string, security *tls.Config, authorization string) (*Conn, error) {
+// Dial connects to one address of the server name, both host:port. TLS verifies the name.
+// security is nil for clear text, and authorization may be empty.
+func Dial(ctx context.Context, name, address string, security *tls.Config, authorization string) (*Conn, error) {
 	stream, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
@@ -68,7 +69,7 @@ func Dial(ctx context.Context, address string, security *tls.Config, authorizati
 	scheme := "http"
 	if err == nil && security != nil {
 		scheme = "https"
-		stream, err = handshake(ctx, stream, address, security.Clone())
+		stream, err = handshake(ctx, stream, name, security.Clone())
 	}
 	if err != nil {
 		stream.Close()
@@ -83,7 +84,7 @@ func Dial(ctx context.Context, address string, security *tls.Config, authorizati
 	c.framer = http2.NewFramer(&c.out, c.in)
 	c.framer.SetReuseFrames()
 	c.encoder.common = []hpack.HeaderField{
-		{Name: ":method", Value: "POST"}, {Name: ":scheme", Value: scheme}, {Name: ":authority", Value: address},
+		{Name: ":method", Value: "POST"}, {Name: ":scheme", Value: scheme}, {Name: ":authority", Value: name},
 		{Name: "content-type", Value: "application/grpc"}, {Name: "te", Value: "trailers"},
 	}
 	if security != nil && security.ServerName != "" {
@@ -98,10 +99,10 @@ func Dial(ctx context.Context, address string, security *tls.Config, authorizati
 	return c, nil
 }
 
-func handshake(ctx context.Context, stream net.Conn, address string, config *tls.Config) (net.Conn, error) {
+func handshake(ctx context.Context, stream net.Conn, name string, config *tls.Config) (net.Conn, error) {
 	config.NextProtos = []string{http2.NextProtoTLS}
 	if config.ServerName == "" {
-		config.ServerName, _, _ = net.SplitHostPort(address)
+		config.ServerName, _, _ = net.SplitHostPort(name)
 	}
 	client := tls.Client(stream, config)
 	return client, client.HandshakeContext(ctx)
