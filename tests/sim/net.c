@@ -629,6 +629,12 @@ void net_channel_retry(struct net_channel *ch)
     dial_soon(ch, 0);
 }
 
+/* Simulated addresses are not names, so they are never stale. */
+void net_channel_note_source(struct net_channel *ch, const char *remote)
+{
+    (void)ch, (void)remote;
+}
+
 enum err net_channel_set_address(struct net_channel *ch, const char *address,
                                  struct why *why)
 {

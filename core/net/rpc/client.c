@@ -33,6 +33,9 @@ struct net_channel {
     struct net_channel_options o; /* texts below */
     char address[RESOLVE_HOST_MAX + 16], host[RESOLVE_HOST_MAX + 1];
     char expect_id[FRAME_ID_MAX + 1];
+    char ip[RESOLVE_IP_MAX];     /* "" = any of the host's */
+    char source[RESOLVE_IP_MAX]; /* from which the node last called; "" = not known */
+    bool hinted;                 /* the first of found is not from DNS (hints.h) */
     uint16_t port;
     enum channel_state state;
     bool keep;      /* stay connected without requests */
@@ -526,6 +529,11 @@ static void client_fail_streams(struct conn *c, enum err code, const char *text)
 
 static void client_try_next_address(struct net_channel *ch, const struct why *last);
 
+static bool client_dials_hint(const struct net_channel *ch)
+{
+    return ch->hinted && ch->next_address == 1;
+}
+
 static void client_conn_on_closed(struct conn *c, const struct why *why)
 {
     struct net_channel *ch = c->owner;
@@ -534,8 +542,13 @@ static void client_conn_on_closed(struct conn *c, const struct why *why)
     if (!c->was_open) { /* it was dialing */
         ch->conn = NULL;
         ch->untrusted = c->untrusted;
-        ch->attempts++;
-        ch->refusals += c->port_closed;
+        if (client_dials_hint(
+                ch)) { /* a wrong guess does not show that the node exited */
+            hints_forget(&ch->net->hints, ch->address);
+        } else {
+            ch->attempts++;
+            ch->refusals += c->port_closed;
+        }
         client_try_next_address(ch, why);
         return;
     }
@@ -576,6 +589,8 @@ static void client_try_next_address(struct net_channel *ch, const struct why *la
             break;
         }
         share = (ch->dial_until_ms - now + left - 1) / left;
+        if (ch->hinted && ch->next_address == 0 && share > HINTS_CONNECT_MS)
+            share = HINTS_CONNECT_MS;
         if (conn_dial(&ch->conn, ch->net, &ch->found.a[ch->next_address++], ch->host,
                       ch->o.class, share, &conn_ops, ch, &why) == ERR_OK) {
             ch->conn->address = ch->address;
@@ -595,13 +610,24 @@ static bool client_is_connecting(const struct net_channel *ch)
     return ch->state == CHANNEL_DIALING && ch->conn && ch->conn->state == CONN_CONNECTING;
 }
 
-static bool client_has_address(const struct net_addresses *all,
-                               const struct net_address *one)
+static void client_try_addresses(struct net_channel *ch,
+                                 const struct net_addresses *found, const struct why *why)
 {
-    for (size_t i = 0; i < all->n; i++)
-        if (all->a[i].len == one->len && memcmp(&all->a[i].sa, &one->sa, one->len) == 0)
-            return true;
-    return false;
+    ch->found = *found;
+    ch->hinted = hints_prepend(&ch->net->hints, ch->address, net_now_ms(), &ch->found);
+    ch->next_address = 0;
+    client_try_next_address(ch, why);
+}
+
+/* Is the address being dialled no longer the best guess? */
+static bool client_dials_in_vain(const struct net_channel *ch,
+                                 const struct net_addresses *found)
+{
+    struct net_addresses tried = ch->found;
+
+    if (hints_prepend(&ch->net->hints, ch->address, net_now_ms(), &tried)) return true;
+    if (client_dials_hint(ch)) return false;
+    return found->n > 0 && !resolve_contains(found, &ch->found.a[ch->next_address - 1]);
 }
 
 static void client_on_resolved_again(void *arg, const struct net_addresses *found,
@@ -612,13 +638,10 @@ static void client_on_resolved_again(void *arg, const struct net_addresses *foun
     ch->second = NULL;
     if (!client_is_connecting(ch)) return;
     (void)net_arm(&ch->timer, LOOK_AGAIN_MS);
-    if (found->n == 0 || client_has_address(found, &ch->found.a[ch->next_address - 1]))
-        return;
+    if (!client_dials_in_vain(ch, found)) return;
     conn_close(ch->conn, ERR_OK, NULL);
     ch->conn = NULL;
-    ch->found = *found;
-    ch->next_address = 0;
-    client_try_next_address(ch, why);
+    client_try_addresses(ch, found, why);
 }
 
 /* Where that cannot be done, the dial has its time-out. */
@@ -638,9 +661,7 @@ static void client_on_resolved(void *arg, const struct net_addresses *found,
 
     ch->lookup = NULL;
     (void)net_arm(&ch->timer, LOOK_AGAIN_MS); /* in the place of the lookup's limit */
-    ch->found = *found;
-    ch->next_address = 0;
-    client_try_next_address(ch, why);
+    client_try_addresses(ch, found, why);
 }
 
 static void client_dial(struct net_channel *ch)
@@ -655,7 +676,9 @@ static void client_dial(struct net_channel *ch)
     ch->net->stats.dialed++;
     ch->dial_until_ms = net_now_ms() + limit;
     ch->next_address = 0;
-    if (resolve_now(&ch->found, ch->host, ch->port, true, false, &why) == ERR_OK) {
+    ch->hinted = false;
+    if (resolve_now(&ch->found, *ch->ip ? ch->ip : ch->host, ch->port, true, false,
+                    &why) == ERR_OK) {
         client_try_next_address(ch, &why);
         return;
     }
@@ -719,7 +742,8 @@ enum err net_channel_new(struct net_channel **out, struct net *n,
     if (ch == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     ch->net = n;
     ch->o = *o;
-    ch->o.address = ch->o.expect_id = NULL; /* copied below */
+    ch->o.address = ch->o.expect_id = ch->o.ip = NULL; /* copied below */
+    if (o->ip) snprintf(ch->ip, sizeof ch->ip, "%s", o->ip);
     list_init(&ch->waiting);
     event_assign(&ch->timer, n->base, -1, 0, client_on_timer, ch);
     e = client_set_address(ch, o->address, why);
@@ -783,6 +807,30 @@ void net_channel_retry(struct net_channel *ch)
     if (ch->state == CHANNEL_BACKOFF) (void)net_arm(&ch->timer, 0);
 }
 
+static void client_follow_move(struct net_channel *ch)
+{
+    client_disconnect(ch, ERR_UNREACHABLE, "the node has another address now");
+    ch->backoff_ms = 0;
+    ch->failed = false;
+    if (ch->keep || !list_empty(&ch->waiting)) client_dial_soon(ch);
+}
+
+void net_channel_note_source(struct net_channel *ch, const char *remote)
+{
+    char ip[RESOLVE_HOST_MAX + 1], dialled[RESOLVE_HOST_MAX + 1];
+    uint16_t port;
+
+    if (resolve_is_numeric(ch->host) || resolve_split(remote, ip, &port, NULL)) return;
+    /* A machine that vanished has not closed the connection to its former address. */
+    bool stale = net_channel_up(ch) && strcmp(ip, ch->source) != 0 &&
+                 !resolve_split(ch->conn->peer->remote, dialled, &port, NULL) &&
+                 strcmp(dialled, ch->source) == 0;
+
+    snprintf(ch->source, sizeof ch->source, "%.*s", (int)sizeof ch->source - 1, ip);
+    hints_add(&ch->net->hints, ch->address, ip, ch->port, net_now_ms());
+    if (stale) client_follow_move(ch);
+}
+
 enum err net_channel_set_address(struct net_channel *ch, const char *address,
                                  struct why *why)
 {
@@ -790,12 +838,8 @@ enum err net_channel_set_address(struct net_channel *ch, const char *address,
 
     if (strcmp(ch->address, address) == 0) return ERR_OK;
     e = client_set_address(ch, address, why);
-    if (e) return e;
-    client_disconnect(ch, ERR_UNREACHABLE, "the node has another address now");
-    ch->backoff_ms = 0;
-    ch->failed = false;
-    if (ch->keep || !list_empty(&ch->waiting)) client_dial_soon(ch);
-    return ERR_OK;
+    if (!e) client_follow_move(ch);
+    return e;
 }
 
 const char *net_channel_address(const struct net_channel *ch)

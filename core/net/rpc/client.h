@@ -24,6 +24,7 @@ struct net_request; /* opaque: a call, as its caller sees it */
 
 struct net_channel_options {
     const char *address; /* host:port; copied */
+    const char *ip;      /* dial only this address of the host; NULL = any.  Copied */
     enum net_class class;
     const char *expect_id; /* node id that must answer; NULL = any.  Copied */
     bool member;           /* who answers must prove that it is one */
@@ -48,6 +49,11 @@ void net_channel_connect(struct net_channel *ch);
 
 /* The peer has probably started or exited: reset the back-off, and end a current wait. */
 void net_channel_retry(struct net_channel *ch);
+
+/* The node at this channel's address has proved its identity on a connection from remote
+ * (ip:port). The endpoint's channels to the node then try that IP address briefly
+ * before those of its name, which DNS caches may keep stale after a pod has restarted. */
+void net_channel_note_source(struct net_channel *ch, const char *remote);
 
 /* Dial another address from now on; an open connection to the old one is given up, and
  * its requests fail.  The same address changes nothing. */

@@ -15,6 +15,7 @@
 #include "core/base/clock.h"
 #include "core/base/list.h"
 #include "core/base/repeats.h"
+#include "core/net/rpc/hints.h"
 #include "core/net/rpc/net.h"
 
 struct resolver;
@@ -35,7 +36,8 @@ struct net {
     struct net_hello hello;      /* ours, but for the class and what keys has to say */
     const struct net_keys *keys; /* borrowed; may be NULL */
     struct resolver *resolver;   /* owned; NULL until a name is looked up */
-    struct list conns;           /* all, also those that linger */
+    struct hints hints;
+    struct list conns; /* all, also those that linger */
     struct later *later, **later_end;
     struct event *later_event; /* owned */
     unsigned users;            /* servers, channels, calls: must be gone before the net */

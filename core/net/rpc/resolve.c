@@ -70,6 +70,21 @@ enum err resolve_now(struct net_addresses *out, const char *host, uint16_t port,
     return ERR_OK;
 }
 
+bool resolve_is_numeric(const char *host)
+{
+    struct net_addresses found;
+
+    return resolve_now(&found, host, 0, true, false, NULL) == ERR_OK;
+}
+
+bool resolve_contains(const struct net_addresses *all, const struct net_address *one)
+{
+    for (size_t i = 0; i < all->n; i++)
+        if (all->a[i].len == one->len && memcmp(&all->a[i].sa, &one->sa, one->len) == 0)
+            return true;
+    return false;
+}
+
 static bool resolve_is_loopback(const struct net_address *a)
 {
     const struct sockaddr_in *v4 = (const void *)&a->sa;

@@ -19,7 +19,7 @@
 
 #include "core/base/err.h"
 
-enum { RESOLVE_HOST_MAX = 255, RESOLVE_ADDRESSES_MAX = 8 };
+enum { RESOLVE_HOST_MAX = 255, RESOLVE_IP_MAX = 64, RESOLVE_ADDRESSES_MAX = 8 };
 
 struct net_address {
     struct sockaddr_storage sa;
@@ -43,6 +43,8 @@ MUST_USE enum err resolve_now(struct net_addresses *out, const char *host, uint1
 /* "10.1.0.2:4002", "[::1]:4002". */
 void resolve_print(const struct sockaddr *sa, char *out, size_t cap);
 
+bool resolve_is_numeric(const char *host);
+bool resolve_contains(const struct net_addresses *all, const struct net_address *one);
 /* Does each of them mean the machine itself, whoever asks? */
 bool resolve_loopback(const struct net_addresses *a);
 /* Is this "ip:port" one of this machine? */

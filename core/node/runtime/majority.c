@@ -128,6 +128,21 @@ static bool node_is_leaderless(struct node *n)
     return n->leaderless_ms && now - n->leaderless_ms >= LEADERLESS_MS;
 }
 
+/* A voter that accepts this node's connection but sends nothing may be a healthy leader. */
+static const char *node_unheard_voter(const struct node *n)
+{
+    const struct raft_config *c = raft_config(n->raft);
+
+    for (size_t i = 0; i < c->n; i++) {
+        const struct raft_member *m = &c->members[i];
+
+        if (m->voter && peers_up(n->peers, m->id) && !node_is_silent(n, m) &&
+            !peers_stranger(n->peers, m->id) && !peers_heard(n->peers, m->id))
+            return m->id;
+    }
+    return NULL;
+}
+
 /* Enough voters answer, and there is no leader.  After a recovery they wait for all. */
 static void node_say_unelected(const struct node *n, char *out, size_t size)
 {
@@ -147,7 +162,16 @@ static void node_say_unelected(const struct node *n, char *out, size_t size)
             "them.%s If the others have a leader, move its data directory aside and "
             "start it with -join. Else start all voters; if they elect nobody, " NAME_ALL,
             n->o.id, which);
-    else if (me && me->voter && !(c->old_last && c->index == raft_last_index(n->raft)))
+    else if (!me || !me->voter || (c->old_last && c->index == raft_last_index(n->raft)))
+        return;
+    else if (node_unheard_voter(n))
+        snprintf(
+            out, size,
+            "node %s is running but has not reached this node at %s yet, so the "
+            "cluster may have a leader. DNS caches can keep a former IP address for a "
+            "while. If this lasts, check -raft-adv-addr, DNS and the firewall",
+            node_unheard_voter(n), n->o.raft_addr);
+    else
         snprintf(
             out, size,
             "enough voters answer, but elect nobody. Start all voters, and ask their "

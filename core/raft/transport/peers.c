@@ -355,6 +355,13 @@ bool peers_up(const struct peers *ps, const char *id)
     return p && net_channel_up(p->channel);
 }
 
+bool peers_heard(const struct peers *ps, const char *id)
+{
+    const struct peer *p = peers_find(ps, id);
+
+    return p && p->from;
+}
+
 const char *peers_refusal(const struct peers *ps, const char *id)
 {
     const struct peer *p = peers_find(ps, id);
@@ -505,11 +512,17 @@ static const struct net_call_events step_events = {.on_message = peers_step_mess
 
 /* A node opens a stream to each member when it starts.  Rejected streams are reopened with
  * every response, so only the first one counts. */
-static void peers_on_announced(struct peers *ps, const char *id)
+static void peers_on_announced(struct peers *ps, const struct net_peer *from)
 {
+    const char *id = from->hello.node_id;
     struct peer *p = peers_find(ps, id);
 
-    if (p == NULL || p->announced) return;
+    if (p == NULL) return;
+    /* A member can speak only for the address that the configuration gives it. */
+    if (strcmp(from->hello.address, p->addr) == 0 &&
+        strcmp(net_channel_address(p->channel), p->addr) == 0)
+        net_channel_note_source(p->channel, from->remote);
+    if (p->announced) return;
     p->announced = true;
     if (net_channel_up(p->channel))
         ps->o.events->on_connected(ps->o.arg, id);
@@ -531,5 +544,5 @@ void peers_on_step(struct peers *ps, struct net_call *c)
     }
     s->peers = ps;
     net_call_listen(c, &step_events, s);
-    peers_on_announced(ps, net_call_peer(c)->hello.node_id);
+    peers_on_announced(ps, net_call_peer(c));
 }

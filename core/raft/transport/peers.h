@@ -94,6 +94,8 @@ bool peers_reads_only(const struct peers *p, const char *id);
 /* Connect to all anew: this node can prove more than it could. */
 void peers_redial(struct peers *p);
 
+/* Has this member sent a message on a connection to us that is still open? */
+bool peers_heard(const struct peers *p, const char *id);
 /* Is the connection to this member up? */
 bool peers_up(const struct peers *p, const char *id);
 /* If not: why one of the two does not want the other; NULL if nobody answers. */

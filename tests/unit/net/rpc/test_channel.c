@@ -460,6 +460,35 @@ static void names_are_looked_up(void **state)
     assert_int_equal(got.why.code, ERR_CLOSED);
 }
 
+static void a_call_from_a_new_ip_address_ends_the_connection_to_the_old(void **state)
+{
+    struct net_channel_options o = {.class = NET_CALL};
+    char address[40];
+    struct outcome got;
+    struct world w;
+
+    (void)state;
+    world_open(&w);
+    serve(&w);
+    snprintf(address, sizeof address, "localhost:%u", net_server_port(w.server));
+    net_channel_free(w.channel);
+    o.address = address;
+    assert_int_equal(net_channel_new(&w.channel, w.here.net, &o, NULL), ERR_OK);
+    start_info(&w, &got, false, 0);
+    WAIT(&w, got.done);
+    net_channel_note_source(w.channel, "127.0.1.8:1"); /* as behind NAT */
+    net_channel_note_source(w.channel, "127.0.0.1:2");
+    net_channel_note_source(w.channel, "127.0.0.1:3");
+    assert_true(net_channel_up(w.channel));
+    net_channel_note_source(w.channel, "127.0.1.9:4");
+    assert_false(net_channel_up(w.channel));
+
+    start_info(&w, &got, false, 0); /* the hint is wrong, and the name still works */
+    WAIT(&w, got.done);
+    assert_int_equal(got.why.code, ERR_OK);
+    world_close(&w);
+}
+
 static void an_address_must_be_one(void **state)
 {
     static const char *const bad[] = {"localhost", ":4002", "a:b:c", "x:99999"};
@@ -620,6 +649,7 @@ int main(void)
         CLEAR_TEXT_TEST(a_slow_reader_is_not_dead),
         cmocka_unit_test(connecting_has_a_time_limit),
         cmocka_unit_test(names_are_looked_up),
+        cmocka_unit_test(a_call_from_a_new_ip_address_ends_the_connection_to_the_old),
         cmocka_unit_test(an_address_must_be_one),
         CLEAR_TEXT_TEST(a_channel_follows_its_node_to_a_new_address),
         cmocka_unit_test(listening_on_every_address_and_on_a_name),

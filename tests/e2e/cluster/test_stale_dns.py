@@ -1,0 +1,57 @@
+"""A member restarts at a new IP address, while the others still resolve its name to the old one."""
+import socket
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+from conftest import wait_until
+from one_name import one_name  # noqa: F401
+
+TIMEOUTS = [word for name in ("heartbeat", "election", "leader-lease") for word in (f"-raft-{name}-timeout", "500ms")]
+OLD, NEW = "127.0.1.16", "127.0.0.1"  # loopback connections come from the latter
+
+
+@pytest.fixture
+def restart_at(one_name, cluster):
+    """Starts three nodes. Returns the third, and a function that restarts it with its Raft port on an IP address."""
+    def start(node, *flags):
+        node.launch(command=one_name.command(*node.command(*TIMEOUTS, *flags)))
+        return node
+
+    def start_member(ip):
+        return start(member, "-join", f"127.0.0.1:{cluster[1].raft},127.0.0.1:{cluster[2].raft}",
+                     "-raft-addr", f"{ip}:{member.raft}", "-raft-adv-addr", f"pod.test:{member.raft}")
+
+    Path(one_name.hosts_file).write_text(f"{OLD} pod.test\n", encoding="ascii")
+    cluster.nodes = [cluster.make_node(name) for name in "123"]
+    start(cluster[1]).wait_ready()
+    start(cluster[2], "-join", f"127.0.0.1:{cluster[1].raft}").wait_ready()
+    member = cluster[3]
+    start_member(OLD).wait_ready()
+    cluster.wait_voters(3)
+    cluster[1].write("CREATE TABLE t(v)")
+    return member, start_member
+
+
+@pytest.mark.parametrize("old_address", ["refuses", "is silent"])
+def test_leader_reaches_a_member_at_the_address_from_which_it_called(cluster, restart_at, old_address):
+    member, start = restart_at
+    member.stop()
+    with ExitStack() as stack:
+        if old_address == "is silent":  # a listener with a full queue drops connection attempts
+            stack.enter_context(socket.create_server((OLD, member.raft), backlog=0))
+            filler = stack.enter_context(socket.socket())
+            filler.setblocking(False)
+            filler.connect_ex((OLD, member.raft))
+        cluster[1].write("INSERT INTO t VALUES (1)")
+        start(NEW).wait_ready().wait_rows("SELECT v FROM t", [[1]])
+        cluster.wait_voters(3)  # other connections than Raft's reach it too
+
+
+def test_unreached_member_of_a_healthy_cluster_does_not_advise_recovery(restart_at):
+    member, start = restart_at
+    member.stop()
+    start("127.0.1.17")  # as behind NAT: neither its name nor its source address leads there
+    wait_until(lambda: "peers.json" in member.log() or "has not reached" in member.log(), "a diagnosis")
+    assert "peers.json" not in member.log()
+    member.wait_readyz(f"has not reached this node at pod.test:{member.raft} yet")
