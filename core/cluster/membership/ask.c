@@ -213,6 +213,9 @@ enum err ask_join(const struct asker *a, const char *addr, const Rqlite__JoinReq
 
     (void)!ask(a, addr, NET_CLUSTER_JOIN, JOIN_S, &m->base, &q);
     memcpy(leader_addr, q.leader_addr, ASK_ADDR_MAX);
+    /* Released nodes send one status for both, with its default text if there is no cause. */
+    if (q.why.code == ERR_NO_LEADER && strcmp(q.why.text, err_name(ERR_NO_LEADER)) != 0)
+        (void)err_wrap(&q.why, ERR_NO_MAJORITY, "no leader");
     return ask_give(why, &q);
 }
 

@@ -27,7 +27,8 @@ struct asker { /* who asks, and how long it waits */
     bool until_led;      /* the same once this node has a leader */
 };
 
-/* ERR_NOT_LEADER with the leader's address in leader_addr, ERR_NO_LEADER, and so on. */
+/* ERR_NOT_LEADER with the leader's address in leader_addr, ERR_NO_LEADER, and so on.
+ * ERR_NO_MAJORITY: the node has no leader for a lasting cause, which is in why. */
 MUST_USE enum err ask_join(const struct asker *a, const char *addr,
                            const Rqlite__JoinRequest *q, char leader_addr[ASK_ADDR_MAX],
                            struct why *why);

@@ -92,8 +92,6 @@ static enum err join_through(const struct join_options *o, const struct address 
     for (int i = 0; i <= REDIRECTS_MAX; i++) {
         enum err e = ask_join(&asker, at, &q, next, why);
 
-        if (e == ERR_NO_LEADER && strcmp(why->text, "leader not found") != 0)
-            return err_wrap(why, e, "no leader");
         if (e == ERR_NO_LEADER) return why_set(why, e, "no leader");
         if (e != ERR_NOT_LEADER) return e;
         memcpy(at, next, sizeof at);
@@ -143,13 +141,6 @@ struct join_options join_in_round(const struct join_options *o, unsigned round)
     return now;
 }
 
-/* "no leader: ...": a target that has lost its majority says so, while those who only wait
- * as we do have nothing to add. */
-static bool join_knows_why(const struct why *cause)
-{
-    return cause->code == ERR_NO_LEADER && strchr(cause->text, ':');
-}
-
 enum err join_round(const struct join_options *o, char via[ADDRESS_URL_MAX],
                     struct why *why)
 {
@@ -172,7 +163,9 @@ enum err join_round(const struct join_options *o, char via[ADDRESS_URL_MAX],
         join_say(o, LOGGER_INFO, "cluster-join", "failed to join via node at %s: %s%s",
                  via, cause.text, hint);
         if (told.code == ERR_NO_LEADER) continue;
-        (void)why_set(&told, join_knows_why(&cause) ? ERR_NO_LEADER : ERR_UNREACHABLE,
+        /* Prefer a target that has lost its quorum to those that only wait as we do. */
+        (void)why_set(&told,
+                      cause.code == ERR_NO_MAJORITY ? ERR_NO_LEADER : ERR_UNREACHABLE,
                       "failed to join via node at %s: %s%s", via, cause.text, hint);
     }
     return why_set(why, told.code, "%s", told.text);

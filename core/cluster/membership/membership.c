@@ -218,7 +218,7 @@ static void membership_joining_elsewhere(struct joining *j)
     node_why_no_leader(j->m->o.node, hopeless, sizeof hopeless);
     if (!known) {
         membership_joining_end(j, ERR_NO_LEADER,
-                               hopeless[0] ? hopeless : "leader not found");
+                               hopeless[0] ? hopeless : err_name(ERR_NO_LEADER));
     } else if (j->http) {
         j->m->o.redirect(&j->http->base);
         membership_joining_free(j);
