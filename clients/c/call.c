@@ -39,6 +39,8 @@ static void call_detach(struct rqlite_call *c)
     c->answer.message = NULL;
     event_del(&c->timer);
     list_remove(&c->waiting);
+    list_remove(&c->pipelined.held);
+    counters_release(c->db);
     call_forget_id(c);
     blob_unref(c->packed);
     c->packed = NULL;
@@ -254,6 +256,7 @@ static void call_on_message(struct net_request *r, const ProtobufCMessage *messa
         c->db->conn_settings = m->conn_settings & ~(uint64_t)CONN_COUNTERS;
     if (c->sets_counters) counters_on_message(c, m);
     answer_feed(&c->answer, m);
+    if (c->answer.done) counters_release(c->db);
     if (m->n_events == 0) { /* the end, or a sign of life */
         c->answer.message = NULL;
         return;
@@ -308,7 +311,7 @@ static enum err call_start(struct rqlite_call *c, struct node *n, uint64_t left_
     if (e) return e;
     o.packed = evbuffer_new();
     if (o.packed == NULL || !net_add_blob(o.packed, c->packed, 0) ||
-        (c->conn && !conn_attempt(c, o.packed)) ||
+        !counters_attempt(c, o.packed) || (c->conn && !conn_attempt(c, o.packed)) ||
         (c->follow && !follow_attempt(c->follow, &o))) {
         e = why_set(why, ERR_NOMEM, "out of memory");
     } else {
@@ -331,7 +334,8 @@ static struct node *call_next_node(struct rqlite_call *c)
 void call_place(struct rqlite_call *c)
 {
     uint64_t now = client_now_ns(), left = 0;
-    struct node *n = call_next_node(c);
+    bool admitted = counters_admit(c);
+    struct node *n = admitted ? call_next_node(c) : NULL;
     struct why why = {0};
     enum err e;
 
@@ -345,7 +349,7 @@ void call_place(struct rqlite_call *c)
         left = c->deadline_ns - now;
     }
     if (n == NULL) {
-        list_push_back(&c->db->waiting, &c->waiting);
+        if (admitted) list_push_back(&c->db->waiting, &c->waiting);
         if (left) call_arm(c, left);
         return;
     }
@@ -380,6 +384,8 @@ enum rqlite_code call_take(struct rqlite_call *c, void *event)
 
             if (code == RQLITE_OK && out->kind == RQLITE_ERROR && c->tx)
                 transaction_on_error(c->tx, out->text);
+            if (code == RQLITE_OK && out->kind == RQLITE_WRITTEN)
+                counters_complete(c, out);
             if (code == RQLITE_OK) return code;
             if (code != RQLITE_AGAIN)
                 call_fail_answer(c, code);
@@ -414,6 +420,7 @@ struct rqlite_call *call_new(struct rqlite *db, enum call_kind kind, struct blob
     c->db = db;
     list_push_back(&db->calls, &c->all);
     list_init(&c->waiting);
+    list_init(&c->pipelined.held);
     list_init(&c->ready);
     list_init(&c->writes);
     event_assign(&c->timer, db->base, -1, 0, call_on_timer, c);

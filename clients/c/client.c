@@ -180,6 +180,7 @@ enum rqlite_code rqlite_open(struct rqlite **out, const struct rqlite_options *o
     list_init(&db->nodes);
     list_init(&db->calls);
     list_init(&db->waiting);
+    list_init(&db->held);
     list_init(&db->ready);
     list_init(&db->transactions);
     list_init(&db->connections);
@@ -244,7 +245,7 @@ static enum rqlite_code client_start(struct rqlite_call **out, struct rqlite *db
     enum rqlite_code code = client_new_call(out, db, kind, packed, r, error);
 
     if (code) return code;
-    call_place(*out);
+    counters_place(*out, kind == CALL_EXECUTE ? r : NULL);
     loop_changed(db);
     return RQLITE_OK;
 }

@@ -76,7 +76,10 @@ static void follow_on_done(struct net_request *r, const struct net_result *resul
                                       : "the node has ended the stream");
     if (e == ERR_NOT_FOUND || (e == ERR_UNSUPPORTED && !f->refusal.code))
         f->refusal = c->last;
-    f->refusals = e == ERR_NOT_FOUND || e == ERR_UNSUPPORTED ? f->refusals + 1 : 0;
+    /* A name may have addresses, such as ::1, at which no node listens. */
+    f->refusals = e == ERR_NOT_FOUND || e == ERR_UNSUPPORTED || (lost && c->node->ip[0])
+                      ? f->refusals + 1
+                      : 0;
     if (!lost && (e == ERR_INVALID || e == ERR_CONFLICT || e == ERR_UNAUTHORIZED ||
                   e == ERR_TOO_BIG)) {
         call_end(c, c->last.code, false, c->last.text);

@@ -9,6 +9,7 @@
  *   counters.c  last_insert_rowid() and the like, outside connections
  *   follow.c    a call that follows changes
  *   nodes.c     the nodes, and which of them calls go to
+ *   names.c     a node for each address of a listed name
  *   loop.c      the private event loop, and the descriptor that stands for it
  *   request.c   statements -> messages (pure)
  *   answer.c    messages -> events (pure)
@@ -42,6 +43,7 @@
 #include "core/base/conn_settings.h"
 #include "core/base/list.h"
 #include "core/net/rpc/client.h"
+#include "core/net/rpc/resolve.h"
 #include "core/net/tls/tls.h"
 #include "proto/command.pb-c.h"
 
@@ -114,6 +116,8 @@ enum rqlite_code request_pack_script(struct blob **out, const struct rqlite *db,
 bool request_has_begin(const struct rqlite_request *r);
 /* False only if r, which has been checked, has no INSERT, UPDATE, DELETE or REPLACE. */
 bool request_may_change_rows(const struct rqlite_request *r);
+/* Whether r, which has been checked, names last_insert_rowid() or another counter. */
+bool request_mentions_counters(const struct rqlite_request *r);
 
 /* --- nodes (nodes.c) -------------------------------------------------------------- */
 
@@ -121,6 +125,11 @@ struct node {
     struct list link; /* db->nodes; those that failed last are behind */
     struct rqlite *db;
     char address[NODE_ADDRESS_MAX + 1];
+    char ip[RESOLVE_IP_MAX]; /* the one address of that name that it stands for; or "" */
+    bool is_listed;          /* in options.nodes */
+    bool has_several_ips;    /* at the latest lookup */
+    struct lookup *lookup;   /* under way, or NULL */
+    uint64_t next_lookup_ns;
     struct net_channel *channel; /* owned; NULL until needed */
     struct net_request *probe;   /* Cluster.Info under way */
     bool asked;                  /* in this round */
@@ -137,6 +146,13 @@ enum rqlite_code nodes_init(struct rqlite *db, const char *list,
 /* Every call is gone. */
 void nodes_fini(struct rqlite *db);
 
+/* The node of this address and ip, known or added. NULL if there is no room. */
+struct node *nodes_node_for(struct rqlite *db, const char *address, const char *ip);
+/* Frees the node unless something refers to it. */
+void nodes_remove_unused(struct node *n);
+/* Nodes were added or removed: continue any search for the leader. */
+void nodes_on_changed(struct rqlite *db);
+
 /* Where a call should go now, or NULL: the leader is being looked for, and call_place()
  * will be called for db->waiting when a node is found. */
 struct node *nodes_pick(struct rqlite *db, bool any);
@@ -149,6 +165,11 @@ enum err nodes_channel(struct node *n, struct why *why);
 bool nodes_takes(struct node *n, size_t len);
 /* It could not be reached, or does not lead: look again. */
 void nodes_failed(struct node *n);
+
+/* --- names (names.c) -------------------------------------------------------------- */
+
+/* Resolve the listed names again in the background, and update their nodes. */
+void names_refresh(struct rqlite *db);
 
 /* --- calls (call.c) --------------------------------------------------------------- */
 
@@ -164,6 +185,14 @@ struct rqlite_call {
     enum call_kind kind;
     bool writes_data, any_node;
     bool sets_counters, got_counters;
+    struct pipelined {
+        struct list held;          /* db->held, or nowhere */
+        bool reads_counters;       /* so it waits for all earlier writes */
+        bool appends;              /* the counters are not in the packed request */
+        uint64_t settings;         /* as in the packed request */
+        Rqlite__Counters sent;     /* with every attempt */
+        Rqlite__Counters previous; /* the client's, when its response began */
+    } pipelined;
     struct blob *packed;  /* one reference */
     uint64_t deadline_ns; /* UINT64_MAX: none */
     struct event timer;   /* while it waits or pauses */
@@ -207,6 +236,17 @@ bool call_transient(enum err e);
 
 /* Whether db->counters reflect every write that the client has started. */
 bool counters_are_current(const struct rqlite *db);
+/* Place a new call of the client's own, now or once the counters that it needs are known.
+ * r is the request of a CALL_EXECUTE, or NULL. */
+void counters_place(struct rqlite_call *c, const struct rqlite_request *r);
+/* A call has ended or has its last message: held calls may be due. */
+void counters_release(struct rqlite *db);
+/* False if the call is held, and has to keep waiting. */
+bool counters_admit(struct rqlite_call *c);
+/* Append a pipelined write's counters to the packed request. False: out of memory. */
+bool counters_attempt(const struct rqlite_call *c, struct evbuffer *packed);
+/* Fill in what the server could not know. */
+void counters_complete(const struct rqlite_call *c, struct rqlite_event *written);
 void counters_on_message(struct rqlite_call *c, const Rqlite__Results *m);
 
 /* --- connections (connection.c) ---------------------------------------------------- */
@@ -257,7 +297,8 @@ struct rqlite {
     bool interrupt_set_up;
 
     struct list nodes;
-    struct node *target; /* where calls go; NULL: being looked for, or not yet */
+    struct resolver *resolver; /* owned; NULL until a name is looked up */
+    struct node *target;       /* where calls go; NULL: being looked for, or not yet */
     bool target_leads;
     uint64_t found_ns; /* when target was last confirmed */
     struct find {
@@ -270,7 +311,7 @@ struct rqlite {
         char text[256]; /* how the last probe failed */
     } find;
 
-    struct list calls, waiting, ready, transactions, connections;
+    struct list calls, waiting, held, ready, transactions, connections;
     uint64_t interrupts; /* seen so far */
     bool telling;        /* within on_ready() */
     struct loop_fd *fd;  /* loop.c; NULL until rqlite_fd() */

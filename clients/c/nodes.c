@@ -34,7 +34,7 @@ static bool nodes_shunned(const struct node *n)
 
 /* --- the list --------------------------------------------------------------------- */
 
-static struct node *nodes_node_new(struct rqlite *db, const char *address)
+static struct node *nodes_node_new(struct rqlite *db, const char *address, const char *ip)
 {
     struct node *n = calloc(1, sizeof *n);
 
@@ -43,6 +43,7 @@ static struct node *nodes_node_new(struct rqlite *db, const char *address)
     n->session = rand_entropy();
     list_init(&n->writes);
     memcpy(n->address, address, strlen(address) + 1);
+    snprintf(n->ip, sizeof n->ip, "%s", ip);
     list_push_back(&db->nodes, &n->link);
     return n;
 }
@@ -50,20 +51,31 @@ static struct node *nodes_node_new(struct rqlite *db, const char *address)
 static void nodes_node_free(struct node *n)
 {
     if (n->probe) net_request_cancel(n->probe);
+    if (n->lookup) resolver_cancel(n->lookup);
     net_channel_free(n->channel);
     list_remove(&n->link);
     free(n);
 }
 
-/* Known, or made; NULL: no room, or no address. */
-static struct node *nodes_node_for(struct rqlite *db, const char *address)
+void nodes_remove_unused(struct node *n)
+{
+    struct rqlite *db = n->db;
+
+    for (struct list *l = db->calls.next; l != &db->calls; l = l->next)
+        if (LIST_ITEM(l, struct rqlite_call, all)->node == n) return;
+    if (n != db->target && n != db->find.via) nodes_node_free(n);
+}
+
+struct node *nodes_node_for(struct rqlite *db, const char *address, const char *ip)
 {
     size_t n = 0;
 
     for (struct list *l = db->nodes.next; l != &db->nodes; l = l->next, n++)
-        if (strcmp(nodes_node_at(l)->address, address) == 0) return nodes_node_at(l);
+        if (strcmp(nodes_node_at(l)->address, address) == 0 &&
+            strcmp(nodes_node_at(l)->ip, ip) == 0)
+            return nodes_node_at(l);
     if (n >= NODES_MAX || strlen(address) > NODE_ADDRESS_MAX) return NULL;
-    return nodes_node_new(db, address);
+    return nodes_node_new(db, address, ip);
 }
 
 static void nodes_on_state(void *arg, bool up, const struct why *why)
@@ -77,8 +89,11 @@ static void nodes_on_state(void *arg, bool up, const struct why *why)
 
 enum err nodes_channel(struct node *n, struct why *why)
 {
-    struct net_channel_options o = {
-        .address = n->address, .class = NET_CALL, .on_state = nodes_on_state, .arg = n};
+    struct net_channel_options o = {.address = n->address,
+                                    .ip = n->ip,
+                                    .class = NET_CALL,
+                                    .on_state = nodes_on_state,
+                                    .arg = n};
 
     if (n->channel) return ERR_OK;
     return net_channel_new(&n->channel, n->db->net, &o, why);
@@ -103,11 +118,12 @@ enum rqlite_code nodes_init(struct rqlite *db, const char *list,
                                     (int)(len > 300 ? 300 : len), list);
         memcpy(address, list, len);
         address[len] = '\0';
-        n = nodes_node_for(db, address);
+        n = nodes_node_for(db, address, "");
         if (n == NULL)
             return client_set_error(error, RQLITE_NOMEM, "no room for node %s", address);
         if (nodes_channel(n, &why)) /* it checks the address's form */
             return client_set_error(error, code_of(why.code), "%s", why.text);
+        n->is_listed = true;
         list += len;
         if (*list == ',') list++;
     }
@@ -120,6 +136,7 @@ void nodes_fini(struct rqlite *db)
 {
     if (db->find.set_up) event_del(&db->find.timer);
     while (!list_empty(&db->nodes)) nodes_node_free(nodes_node_at(db->nodes.next));
+    resolver_free(db->resolver);
 }
 
 /* --- looking for the leader ------------------------------------------------------- */
@@ -140,7 +157,14 @@ static void nodes_begin_round(struct rqlite *db)
     db->find.via = NULL;
     for (struct list *l = db->nodes.next; l != &db->nodes; l = l->next)
         nodes_node_at(l)->asked = false;
+    names_refresh(db);
     nodes_arm_find(db, 0);
+}
+
+void nodes_on_changed(struct rqlite *db)
+{
+    if (db->find.going && !event_pending(&db->find.timer, EV_TIMEOUT, NULL))
+        nodes_arm_find(db, 0);
 }
 
 static bool nodes_probes_under_way(const struct rqlite *db)
@@ -220,7 +244,7 @@ static void nodes_on_info(struct node *n, const Rqlite__NodeInfo *info)
     struct rqlite *db = n->db;
     struct node *leader = NULL;
 
-    if (info->leader_addr[0]) leader = nodes_node_for(db, info->leader_addr);
+    if (info->leader_addr[0]) leader = nodes_node_for(db, info->leader_addr, "");
     if (leader && (leader == n || !nodes_shunned(leader))) {
         if (db->find.going || leader != db->target)
             nodes_found(db, leader, true);
@@ -229,10 +253,10 @@ static void nodes_on_info(struct node *n, const Rqlite__NodeInfo *info)
         return;
     }
     db->find.heard = true;
-    if (info->leader_addr[0])
-        db->find.via = n; /* it may reach what we do not */
-    else
+    if (!info->leader_addr[0])
         db->find.no_leader = true;
+    else if (!n->has_several_ips) /* or a repeated write could reach another node */
+        db->find.via = n;         /* it may reach what we do not */
 }
 
 static void nodes_on_probe_done(struct net_request *r, const struct net_result *result)
@@ -246,7 +270,8 @@ static void nodes_on_probe_done(struct net_request *r, const struct net_result *
         n->failed_ns = 0;
         nodes_on_info(n, (const Rqlite__NodeInfo *)(const void *)result->reply);
     } else {
-        snprintf(db->find.text, sizeof db->find.text, "%.255s", result->why.text);
+        if (!n->ip[0]) /* the name's own node reports for all its addresses */
+            snprintf(db->find.text, sizeof db->find.text, "%.255s", result->why.text);
         if (net_channel_up(n->channel)) { /* it is there, and forwards */
             db->find.heard = true;
             if (result->why.code == ERR_UNSUPPORTED) db->find.via = n;

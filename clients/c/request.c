@@ -274,6 +274,20 @@ bool request_may_change_rows(const struct rqlite_request *r)
     return false;
 }
 
+bool request_mentions_counters(const struct rqlite_request *r)
+{
+    for (size_t i = 0; i < r->n_statements; i++)
+        for (const char *at = r->statements[i].sql; *at; at++) {
+            size_t len = request_begins_with(at, "changes") ? strlen("changes")
+                         : request_begins_with(at, "rowid") ? strlen("rowid")
+                                                            : 0;
+
+            if (len && *request_first_word(at + len + strspn(at + len, "\"`]")) == '(')
+                return true;
+        }
+    return false;
+}
+
 bool request_has_begin(const struct rqlite_request *r)
 {
     return r && r->n_statements > 0 &&

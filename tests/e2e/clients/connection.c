@@ -9,6 +9,7 @@
  *     .exec SQL      use rqlite_conn_exec(), with the parameter 7
  *     .empty         the same, with an empty string and no parameter
  *     .write SQL     use rqlite_write(), outside the connection
+ *     .pipeline A|B  rqlite_execute() of each before any response; prints each rowid,changes
  *     .twice SQL     the same, pipelined behind a rqlite_execute() of it
  */
 #include <inttypes.h>
@@ -71,6 +72,27 @@ static void write_twice(struct rqlite *db, const char *sql, struct rqlite_error 
     rqlite_free(call);
 }
 
+static void pipeline(struct rqlite *db, char *list, struct rqlite_error *error)
+{
+    struct rqlite_call *calls[16];
+    struct rqlite_event e;
+    size_t n = 0;
+
+    for (char *sql = strtok(list, "|"); sql && n < 16; sql = strtok(NULL, "|")) {
+        struct rqlite_statement s = {.sql = sql};
+        struct rqlite_request r = {.statements = &s, .n_statements = 1};
+
+        if (!rqlite_execute(&calls[n], db, &r, error)) n++;
+    }
+    for (size_t i = 0; i < n; rqlite_free(calls[i++]))
+        while (rqlite_next(calls[i], &e) == RQLITE_OK) {
+            if (e.kind == RQLITE_WRITTEN)
+                printf("%" PRId64 ",%" PRId64 "\n", e.last_insert_id, e.rows_affected);
+            if (e.kind == RQLITE_ERROR)
+                snprintf(error->text, sizeof error->text, "%s", e.text);
+        }
+}
+
 static struct rqlite_conn *interruptible;
 
 static void interrupt(int number)
@@ -110,6 +132,8 @@ int main(int argc, char **argv)
             rqlite_conn_exec(conn, "", NULL, 0, &error);
         else if (strncmp(line, ".write", 6) == 0)
             rqlite_write(db, NULL, sql, NULL, 0, &error);
+        else if (strncmp(line, ".pipeline", 9) == 0)
+            pipeline(db, line + 9, &error);
         else if (strncmp(line, ".twice", 6) == 0)
             write_twice(db, sql, &error);
         else

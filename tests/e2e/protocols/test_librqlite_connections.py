@@ -88,6 +88,19 @@ def test_a_clients_own_calls_see_its_last_rowid(node, connect):
     assert node.query("SELECT k, v FROM t ORDER BY k") == [[i + 1, i] for i in range(5)]
 
 
+def test_pipelined_writes_never_see_another_clients_counters(node, connect):
+    node.start().write(TABLE, "CREATE TABLE k(v)", "CREATE VIEW w AS SELECT last_insert_rowid() AS v")
+    db, update = connect(node), "UPDATE t SET v = -k"
+    assert not db.run(".write INSERT INTO t VALUES (9, 9)").error
+    node.write("INSERT INTO t VALUES (502, 502)")
+    done = db.run(f".pipeline {update}|{update}|CREATE TABLE u(v)|INSERT INTO k VALUES (last_insert_rowid ())|INSERT INTO k VALUES ('next')"
+                  "|INSERT INTO k VALUES (total_changes())")
+    assert (done.rows, done.error) == (["9,2", "9,2", "9,2", "1,1", "2,1", "3,1"], "")
+    assert "last_insert_rowid() is unknown" in db.run(f".pipeline {update}|INSERT INTO k SELECT v FROM w").error
+    assert not db.run(".write INSERT INTO k SELECT v FROM w").error
+    assert node.query("SELECT v FROM k") == [[9], ["next"], [7], [3]]
+
+
 def test_large_requests_and_results_arrive_whole(node, connect):
     node.start().write(TABLE)
     db = connect(node)
