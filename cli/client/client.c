@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "cli/client/addresses.h"
 #include "cli/terminal/cancel.h"
 #include "cli/text/progress.h"
 #include "cli/text/shown.h"
@@ -24,7 +25,8 @@ enum { MOST_REDIRECTS = 21, PROGRESS_EVERY_MS = 250, CANCEL_TIMEOUT_MS = 5000 };
 struct client {
     char *scheme, *prefix, *ca_cert, *client_cert, *client_key, *credentials; /* owned */
     char **hosts;                                                             /* owned */
-    size_t n_hosts, current; /* current < n_hosts */
+    struct addresses_pin *pins; /* owned; one for each host */
+    size_t n_hosts, current;    /* current < n_hosts */
     bool insecure;
     bool knows_keys; /* the servers */
     char key[40];    /* of this client's writes, which have numbers */
@@ -82,7 +84,7 @@ static bool client_add_hosts(struct client *c, const struct client_config *confi
         if (len > 0 && !client_add_host(c, strndup(p, len))) return false;
         p = next;
     }
-    return true;
+    return (c->pins = calloc(c->n_hosts, sizeof *c->pins)) != NULL;
 }
 
 /* A proxy is never asked for what is on this machine. */
@@ -156,6 +158,7 @@ void client_close(struct client *c)
     if (c->multi) curl_multi_cleanup(c->multi);
     for (size_t i = 0; i < c->n_hosts; i++) free(c->hosts[i]);
     free(c->hosts);
+    free(c->pins);
     free(c->scheme);
     free(c->prefix);
     free(c->ca_cert);
@@ -415,6 +418,7 @@ static void client_set_common(struct exchange *x)
     uint64_t timeout_ms = client_timeout_of(c, x->request);
 
     curl_easy_setopt(c->easy, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(c->easy, CURLOPT_DNS_CACHE_TIMEOUT, 0L);
     curl_easy_setopt(c->easy, CURLOPT_ERRORBUFFER, c->error);
     curl_easy_setopt(c->easy, CURLOPT_USERAGENT, "rqlite/" RQ_VERSION);
     curl_easy_setopt(c->easy, CURLOPT_WRITEFUNCTION, client_on_body);
@@ -613,6 +617,21 @@ static void client_copy_header(const struct client *c, const char *name, char *o
         snprintf(out, size, "%s", header->value);
 }
 
+/* The URL keeps the host's name, which TLS verifies. The caller frees *route. */
+static enum err client_set_route(const struct client *c, struct curl_slist **route,
+                                 struct why *why)
+{
+    const char *ip = c->pins[c->target].ip;
+    char rule[512];
+
+    if (!*ip) return ERR_OK;
+    snprintf(rule, sizeof rule,
+             strchr(ip, ':') ? "%s:[%s]:" : "%s:%s:", c->hosts[c->target], ip);
+    *route = curl_slist_append(NULL, rule);
+    curl_easy_setopt(c->easy, CURLOPT_CONNECT_TO, *route);
+    return *route ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
+}
+
 /* *fate is set with every error. */
 static enum err client_send_to(struct client *c, const char *url,
                                const struct client_request *request,
@@ -620,7 +639,7 @@ static enum err client_send_to(struct client *c, const char *url,
                                struct why *why)
 {
     struct exchange x = {.client = c, .request = request, .reply = reply};
-    struct curl_slist *headers = NULL;
+    struct curl_slist *headers = NULL, *route = NULL;
     CURLcode code = CURLE_OK;
     long status = 0, sent = 0;
     curl_off_t come = 0;
@@ -629,10 +648,12 @@ static enum err client_send_to(struct client *c, const char *url,
 
     if (e) return e;
     buf_clear(&reply->body);
+    reply->failure[0] = '\0';
     c->error[0] = '\0';
     curl_easy_reset(c->easy);
     client_set_common(&x);
     e = client_set_request(&x, url, &headers, why);
+    if (!e) e = client_set_route(c, &route, why);
     if (!e) e = client_perform(c, request, &code, why);
     if (!e && code) e = client_explain(&x, code, why);
     if (e) {
@@ -656,6 +677,7 @@ static enum err client_send_to(struct client *c, const char *url,
             buf_truncate(&reply->body, reply->body.len - 1);
     }
     curl_slist_free_all(headers);
+    curl_slist_free_all(route);
     return e;
 }
 
@@ -676,35 +698,90 @@ static enum err client_unknown_outcome(const struct client *c,
                    "%.400s: nobody knows whether it was carried out", cause);
 }
 
+/* Send to the target host's current address. */
+static enum err client_send_to_target(struct client *c,
+                                      const struct client_request *request,
+                                      struct client_reply *reply, enum fate *worst,
+                                      struct why *why)
+{
+    const char *tag_key = strchr(request->path, '?') ? "&tag=" : "?tag=";
+    enum fate fate = FATE_NONE;
+    char *url = NULL;
+
+    if (asprintf(&url, "%s://%s%s%s%s%s%s", c->scheme, c->hosts[c->target], c->prefix,
+                 request->path,
+                 *worst && request->retry_suffix ? request->retry_suffix : "",
+                 *c->tag ? tag_key : "", c->tag) < 0)
+        return why_set(why, ERR_NOMEM, "out of memory");
+    enum err e = client_send_to(c, url, request, reply, &fate, why);
+
+    free(url);
+    /* A cancelled request must not start again on another host. */
+    if (e && *c->tag) c->cancelling = false;
+    if (fate > *worst) *worst = fate;
+    return e;
+}
+
+/* Has the node executed nothing, for a reason that another node may not have? A connection's
+ * response says so in its body, and the one that rqlite has too only in its text. */
+static bool client_is_declined(const struct client_reply *reply)
+{
+    const char *body = (const char *)reply->body.data, *text = err_name(ERR_NO_LEADER);
+
+    return reply->status == 503 && (strcmp(reply->failure, "NOT_EXECUTED") == 0 ||
+                                    strstr(body, "\"failure\":\"NOT_EXECUTED\"") ||
+                                    strncmp(body, text, strlen(text)) == 0);
+}
+
+/* Returns how many other addresses the target host has. */
+static size_t client_leave_address(struct client *c)
+{
+    char *peer = NULL;
+    long port = 0; /* only an established connection has a local one */
+
+    curl_easy_getinfo(c->easy, CURLINFO_PRIMARY_IP, &peer);
+    curl_easy_getinfo(c->easy, CURLINFO_LOCAL_PORT, &port);
+    return addresses_advance(&c->pins[c->target], c->hosts[c->target],
+                             peer && port > 0 ? peer : "");
+}
+
+/* Send to one address of the target host after the other. The first failure is reported. */
+static enum err client_send_to_each_address(struct client *c,
+                                            const struct client_request *request,
+                                            struct client_reply *reply, enum fate *worst,
+                                            struct why *why)
+{
+    bool responded = false;
+
+    for (size_t attempts = 1;; attempts++) {
+        struct why cause = {0};
+        enum err e = client_send_to_target(c, request, reply, worst, &cause);
+        bool declined = !e && !c->cancelling && client_is_declined(reply);
+
+        if (e && (!why->code || e != ERR_UNREACHABLE)) *why = cause;
+        if (e != ERR_UNREACHABLE && !declined) return e;
+        responded |= declined;
+        /* A node's own error is worth one more attempt than "connection refused". */
+        if (attempts > client_leave_address(c) + (e && responded) ||
+            (*worst && !client_may_repeat(c, request)))
+            return e;
+    }
+}
+
 /* Ask one host after the other.  *worst: what may have become of it at any of them. */
 static enum err client_send_to_any(struct client *c, const struct client_request *request,
                                    struct client_reply *reply, enum fate *worst,
                                    struct why *why)
 {
-    const char *tag_key = strchr(request->path, '?') ? "&tag=" : "?tag=";
-
     for (size_t i = 0; i < c->n_hosts; i++) {
-        size_t host = (c->current + i) % c->n_hosts;
+        size_t host = c->target = (c->current + i) % c->n_hosts;
         struct why cause = {0};
-        enum fate fate = FATE_NONE;
-        char *url = NULL;
-        enum err e;
+        enum err e = client_send_to_each_address(c, request, reply, worst, &cause);
 
-        if (asprintf(&url, "%s://%s%s%s%s%s%s", c->scheme, c->hosts[host], c->prefix,
-                     request->path,
-                     *worst && request->retry_suffix ? request->retry_suffix : "",
-                     *c->tag ? tag_key : "", c->tag) < 0)
-            return why_set(why, ERR_NOMEM, "out of memory");
-        c->target = host;
-        e = client_send_to(c, url, request, reply, &fate, &cause);
-        free(url);
-        /* A cancelled request must not start again on another host. */
-        if (e && *c->tag) c->cancelling = false;
         if (!e) c->current = host;
-        if (fate > *worst) *worst = fate;
         if (e != ERR_UNREACHABLE) return e ? why_set(why, e, "%s", cause.text) : ERR_OK;
-        if (fate && !client_may_repeat(c, request))
-            return client_unknown_outcome(c, request, fate, cause.text, why);
+        if (*worst && !client_may_repeat(c, request))
+            return client_unknown_outcome(c, request, *worst, cause.text, why);
         if (c->n_hosts == 1)
             return why_set(why, e, "no answer from %s: %s", c->hosts[0], cause.text);
         logger_warn(c->logger, "client",

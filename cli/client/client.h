@@ -5,7 +5,8 @@
  *
  * There is a current host.  A request that fails to be carried there (not one that is
  * refused) goes to the next of the hosts, once round; the one that answers is the current
- * host from then on.  Each host that failed is reported on stderr.  Redirects are
+ * host from then on.  Each host that failed is reported on stderr.  The addresses of one
+ * host take turns first, also if one responds that it executed nothing.  Redirects are
  * followed, keeping method and body. Ctrl-C (cancel.h) ends a request with ERR_CANCELLED;
  * but see client_enable_cancel().
  *
