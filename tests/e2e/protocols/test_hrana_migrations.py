@@ -64,6 +64,7 @@ def test_a_pool_that_discards_the_pragma_loses_no_child_rows(s):
         stream.headers["x-libsql-client-version"] = "libsql-remote-go-1"
         return stream(*requests)
 
+    assert pooled("DROP TABLE t") + pooled(OFF) + pooled("PRAGMA foreign_keys=ON") + pooled("DROP TABLE t") == [MISUSE, "ok", "ok", MISUSE]
     assert pooled(OFF) + pooled("DROP TABLE t") + pooled(TABLE, INSERT) == ["ok"] * 4
     assert pooled("BEGIN", "DROP TABLE t", "COMMIT", transaction("DROP TABLE t")) == ["ok", MISUSE, "ok", ["ok", MISUSE, None, "ok"]]
     assert s.values("SELECT * FROM c") == ["1"]
