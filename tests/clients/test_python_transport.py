@@ -256,3 +256,9 @@ def test_child_process_shares_neither_socket_nor_transaction(node):
     db.commit()
     insert()
     assert node.one("SELECT count(*) FROM t") == 101
+
+
+def test_a_proxys_404_is_reported_as_such(serve, fetch, monkeypatch):
+    monkeypatch.setattr(Server, "greeting", [(HEADERS, END_HEADERS | END_STREAM, block({":status": "404"}))])
+    with pytest.raises(rqlited.Unavailable, match="HTTP status 404"):
+        fetch(serve().address)

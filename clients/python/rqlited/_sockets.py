@@ -2,6 +2,7 @@
 """A blocking socket and an asyncio socket. Failures raise OSError."""
 from __future__ import annotations
 
+import _socket
 import asyncio
 import os
 import socket
@@ -9,6 +10,9 @@ import ssl
 from collections import deque
 from contextlib import suppress
 from typing import Any, Awaitable
+
+if os.name == "posix":
+    import posix  # eventlet replaces os.read() and os.write() with functions that wait
 
 #: The longest wait of send() and receive(), in seconds.
 TICK = 1.0
@@ -53,7 +57,7 @@ class BlockingSocket:
         """Return how many bytes were accepted."""
         if self._descriptor >= 0:
             try:
-                return os.write(self._descriptor, data)
+                return posix.write(self._descriptor, data)
             except BlockingIOError:
                 pass
         try:
@@ -66,7 +70,7 @@ class BlockingSocket:
         if self._descriptor < 0:
             return self.receive(0)
         try:
-            return os.read(self._descriptor, _READ_BYTES)
+            return posix.read(self._descriptor, _READ_BYTES)
         except BlockingIOError:
             return None
 
@@ -85,8 +89,12 @@ class BlockingSocket:
     def close(self) -> None:
         """Wake any thread in receive(). The descriptor stays reserved while that thread can still use it."""
         if self._pid == os.getpid():  # after fork(), the connection is the parent's
-            with suppress(OSError):
-                socket.socket.shutdown(self._socket, socket.SHUT_RDWR)
+            with suppress(OSError, ValueError):  # through the descriptor, which leaves a TLS or green wrapper intact
+                borrowed = _socket.socket(fileno=self._socket.fileno())
+                try:
+                    borrowed.shutdown(socket.SHUT_RDWR)
+                finally:
+                    borrowed.detach()
 
 
 class AsyncSocket(asyncio.Protocol):

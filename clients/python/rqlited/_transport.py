@@ -77,7 +77,9 @@ def _translate(trailers: dict[str, str]) -> sqlite3.Error:
     if http == "413":
         return sqlite3.OperationalError("a proxy rejected the request as too large (HTTP 413); nothing was applied; "
                                         "raise the proxy's limit or send less")
-    if status == _UNIMPLEMENTED or http == "404":
+    if http == "404":
+        return errors.Unavailable("HTTP status 404: the peer does not serve gRPC at this path; check the address and any proxy's routes")
+    if status == _UNIMPLEMENTED:
         return errors.Unavailable("the node is too old for this client; upgrade the servers first")
     if http in ("401", "403"):
         return errors.AccessDenied(message)
