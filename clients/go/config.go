@@ -54,6 +54,26 @@ type Config struct {
 	TransactionTemp  bool          // TEMP objects end with their transaction instead of the connection
 	ConvertIntegers  bool          // return integers in BOOLEAN columns as bool, and in date columns as time.Time
 	Interrupt        bool          // a context that ends also cancels a running write on the server
+	// A failed script's transaction is rolled back, and BEGIN takes the snapshot. SQLite does neither.
+	LegacyTransactions bool
+}
+
+// applyEnvironment turns options on for programs that cannot be changed.
+func (c *Config) applyEnvironment() error {
+	for variable, option := range map[string]*bool{
+		"RQLITE_CONCURRENT":          &c.Concurrent,
+		"RQLITE_TRANSACTION_TEMP":    &c.TransactionTemp,
+		"RQLITE_LEGACY_TRANSACTIONS": &c.LegacyTransactions,
+	} {
+		switch strings.ToLower(os.Getenv(variable)) {
+		case "1", "true", "on":
+			*option = true
+		case "", "0", "false", "off":
+		default:
+			return fmt.Errorf("rqlited: invalid %s: expected true or false", variable)
+		}
+	}
+	return nil
 }
 
 type (
@@ -136,6 +156,8 @@ func (c *Config) set(name string, options url.Values) (err error) {
 		c.Concurrent, err = strconv.ParseBool(value)
 	case "transaction_temp":
 		c.TransactionTemp, err = strconv.ParseBool(value)
+	case "legacy_transactions":
+		c.LegacyTransactions, err = strconv.ParseBool(value)
 	case "interrupt":
 		c.Interrupt, err = strconv.ParseBool(value)
 	case "convert_integers":

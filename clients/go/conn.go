@@ -25,6 +25,7 @@ type conn struct {
 	streaming *rows // a result whose end brings the next state
 	unawaited unawaitedRollback
 	tx        txState
+	script    failedScript
 	checkout  checkout
 	columns   columnCache
 }
@@ -37,6 +38,7 @@ func (c *conn) adopt(r *rows) {
 		return
 	}
 	wasOpen := c.inTransaction() || r.began
+	c.noteScript(r, wasOpen)
 	c.state, c.abort, c.detach = *r.state, false, false
 	if r.began || c.inTransaction() {
 		c.tx.begin = ""
@@ -131,6 +133,7 @@ func (c *conn) run(ctx context.Context, query string, args []driver.NamedValue) 
 	if c.settle(ctx); c.tx.done || c.leftTx() && !betweenTransactions.MatchString(query) {
 		return nil, sql.ErrTxDone
 	}
+	c.undoFailedScript()
 	if c.state.opaque == nil { // the server needs a state of its own to recognise a retry
 		if _, err := c.send(ctx, c.request(ctx, 0), "", false); err != nil {
 			return nil, err
@@ -159,16 +162,27 @@ func (c *conn) run(ctx context.Context, query string, args []driver.NamedValue) 
 // execute runs the application's SQL.
 func (c *conn) execute(ctx context.Context, query string, args []driver.NamedValue) (*rows, error) {
 	c.checkout.statements++
+	wasOpen := c.inTransaction() || c.tx.managed
 	r, err := c.run(ctx, query, args)
+	if err == nil && !wasOpen && c.inTransaction() && !c.script.open {
+		if err = c.takeSnapshot(ctx); err != nil {
+			r.Close()
+		}
+	}
 	if err != nil {
+		c.undoFailedScript()
 		ends := c.inTransaction() && endsTransaction.MatchString(query)
 		c.checkout.failed = true
 		c.checkout.triedToEnd = c.checkout.triedToEnd || ends
 		if ends && (c.lost || ctx.Err() != nil) && !c.tx.managed {
 			c.rollback()
 		}
+		return nil, err
 	}
-	return r, err
+	if wasOpen {
+		c.noteWrite(query)
+	}
+	return r, nil
 }
 
 func (c *conn) QueryContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
@@ -189,6 +203,7 @@ func (c *conn) ExecContext(ctx context.Context, query string, args []driver.Name
 	defer r.Close()
 	if err := r.discard(); err != io.EOF {
 		c.cancelStream() // a failed Exec must not be committed
+		c.undoFailedScript()
 		return nil, err
 	}
 	if c.state.totalChanges == before { // changes() may be that of an earlier statement
@@ -212,6 +227,7 @@ func (c *conn) Ping(ctx context.Context) error {
 func (c *conn) Close() error {
 	defer c.disconnect()
 	c.cancelStream()
+	c.reportDiscardedWrites()
 	c.finishRollback()
 	if c.inTransaction() || c.state.hasTemp {
 		c.cleanUp(appendFlag(c.request(context.Background(), 0), fieldClose, true))

@@ -49,18 +49,23 @@ func NewConnector(config Config) driver.Connector {
 	if config.RetryTimeout == 0 {
 		config.RetryTimeout = defaultRetryTimeout
 	}
-	return &connector{Config: config, hosts: newHostList(config.Hosts, config.ConnectTimeout), options: encodeOptions(config)}
+	err := config.applyEnvironment()
+	return &connector{Config: config, invalid: err, hosts: newHostList(config.Hosts, config.ConnectTimeout), options: encodeOptions(config)}
 }
 
 type connector struct {
 	Config
 	hosts   *hostList
 	options []byte
+	invalid error // why no connection can be made
 }
 
 func (c *connector) Driver() driver.Driver { return Driver{c} }
 
 func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
+	if c.invalid != nil {
+		return nil, c.invalid
+	}
 	if len(c.Hosts) == 0 {
 		return nil, errors.New("rqlited: Config.Hosts is empty")
 	}

@@ -22,6 +22,7 @@ type checkout struct {
 // it: with one connection, it may send BEGIN, statements and COMMIT through sql.DB.
 func (c *conn) IsValid() bool {
 	if use := c.checkout; use.triedToEnd || !use.inherited && (use.statements > 1 || use.failed) {
+		c.reportDiscardedWrites()
 		c.rollback()
 	}
 	// On a new connection the name of a lost TEMP table could mean a real one, so an error must come first.

@@ -38,7 +38,8 @@ func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	if c.settle(ctx); c.inTransaction() || c.tx.managed {
+	c.settle(ctx)
+	if c.undoFailedScript(); c.inTransaction() || c.tx.managed {
 		return nil, sqliteError(1, "cannot start a transaction within a transaction")
 	}
 	if sql.IsolationLevel(options.Isolation) == sql.LevelLinearizable {
@@ -58,6 +59,10 @@ func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx
 		state.begin = "BEGIN"
 	}
 	c.tx = state
+	if err := c.takeSnapshot(ctx); err != nil {
+		c.tx = txState{}
+		return nil, err
+	}
 	return tx{c, ctx}, nil
 }
 
@@ -104,7 +109,7 @@ func (c *conn) rollback() {
 		c.adopt(r)
 	}
 	c.detach, c.abort, c.lost = !c.state.autocommit, false, false
-	c.checkout.inherited = false
+	c.checkout.inherited, c.script = false, failedScript{}
 }
 
 // finishRollback repeats an unawaited ROLLBACK that failed. Its response has normally arrived by now.

@@ -9,6 +9,7 @@ import contextvars
 import http.client
 import itertools
 import json
+import os
 import random
 import re
 import secrets
@@ -22,6 +23,7 @@ from pyrqlite.exceptions import IntegrityError, OperationalError
 from pyrqlite.row import Row
 
 from . import values
+from ._addresses import Addresses
 from .values import register_converter  # instead of pyrqlite's
 
 _REPEATS = 9
@@ -167,6 +169,15 @@ def _encode(statements: list) -> bytes:
     return json.dumps(statements, ensure_ascii=False).encode("utf-8")
 
 
+def _flag(name: str, given: "bool | None") -> list:
+    """A connection option as the server takes it. Its default comes from the environment."""
+    variable = "RQLITE_" + name.upper()
+    default = os.environ.get(variable, "").lower()
+    if default not in ("1", "true", "on", "", "0", "false", "off"):
+        raise ValueError("invalid %s: expected true or false" % variable)
+    return [name] if (default in ("1", "true", "on") if given is None else given) else []
+
+
 def _bare(sql):
     return values.COMMENT.sub(" ", sql).replace("\ufeff", " ")
 
@@ -286,9 +297,10 @@ class Connection(connections.Connection):
     _pending_defer = None  # a PRAGMA defer_foreign_keys that only PRAGMAs have followed
 
     def __init__(self, *args, autocommit=False, commit_timeout=30.0, isolation_level="", busy_timeout=None,
-                 concurrent=False, transaction_temp=False, implicit_commit=True, **more):
+                 concurrent=None, transaction_temp=None, implicit_commit=True, **more):
+        self._addresses = Addresses()
         super().__init__(*args, **more)
-        self._flags = ["concurrent"] * bool(concurrent) + ["transaction_temp"] * bool(transaction_temp)
+        self._flags = _flag("concurrent", concurrent) + _flag("transaction_temp", transaction_temp)
         self.autocommit, self.commit_timeout = autocommit, commit_timeout
         self.isolation_level, self.busy_timeout = isolation_level, busy_timeout
         self._implicit_commit = implicit_commit
@@ -419,6 +431,15 @@ class Connection(connections.Connection):
         """Opens no transaction, and does not disturb one."""
         self._ask("GET", "/db/query?q=SELECT+1", None, {})
 
+    def _init_connection(self) -> http.client.HTTPConnection:
+        connection = super()._init_connection()
+        connection._create_connection = self._addresses.connect  # TLS still verifies the name
+        return connection
+
+    def _leave_address(self) -> None:
+        self._addresses.avoid_current()
+        self._connection.close()
+
     def _retry_request(self, method, uri, body=None, headers=()):
         """In place of pyrqlite's, which sends anything ten times, and so may have it done ten times."""
         headers = {**self._headers, **dict(headers)}
@@ -433,14 +454,28 @@ class Connection(connections.Connection):
                 if repeats == 0:
                     raise
             repeats, uri = repeats - 1, self._repeat_uri
-            self._connection.close()
+            self._leave_address()
 
     def _ask(self, method, uri, body, headers):
+        """If the host has several addresses, a request that has applied nothing goes to each in turn."""
+        attempts = 0
+        while True:
+            before = self._remote
+            try:
+                return self._ask_once(method, uri, body, headers)
+            except _NoAnswer:
+                self._leave_address()
+                not_executed = self._remote is not before and self._remote.get("failure") == "NOT_EXECUTED"
+                harmless = method == "GET" or body == b"[]" or not_executed
+                attempts += 1
+                if not harmless or attempts > self._addresses.alternatives:
+                    raise
+
+    def _ask_once(self, method: str, uri: str, body: "bytes | None", headers: dict) -> dict:
         try:
             response = self._fetch_response(method, uri, body=body, headers=headers)
             text = response.read().decode("utf-8")
         except (OSError, http.client.HTTPException) as e:
-            self._connection.close()
             raise _NoAnswer("no answer from %s:%s: %s" % (self.host, self.port, e)) from e
         if response.status != 200 and not (text.startswith("{") and '"connection"' in text):
             raise _refusal(response.status, text.strip())

@@ -17,7 +17,8 @@ from ._options import LEGACY_TRANSACTION_CONTROL, Options
 from ._values import Row
 from .dbapi import ChangeStream, Connection, Cursor, connect
 from .errors import (
-    AccessDenied, DatabaseLocked, OutcomeUnknown, PositionUnavailable, ResultsLost, TransactionConflict, Unavailable,
+    AccessDenied, DatabaseLocked, FailedScriptWarning, OutcomeUnknown, PositionUnavailable, ResultsLost,
+    TransactionConflict, Unavailable,
 )
 
 apilevel = "2.0"
@@ -33,8 +34,8 @@ STRING, BINARY, NUMBER, DATETIME, ROWID = str, bytes, float, Timestamp, int
 
 __all__ = [
     "AccessDenied", "BINARY", "Binary", "Change", "ChangeStream", "Connection", "Cursor", "DATETIME", "DataError",
-    "DatabaseError", "DatabaseLocked", "Date", "DateFromTicks", "Error", "IntegrityError", "InterfaceError",
-    "InternalError", "LEGACY_TRANSACTION_CONTROL", "NUMBER", "NotSupportedError", "OperationalError", "Options",
+    "DatabaseError", "DatabaseLocked", "Date", "DateFromTicks", "Error", "FailedScriptWarning", "IntegrityError",
+    "InterfaceError", "InternalError", "LEGACY_TRANSACTION_CONTROL", "NUMBER", "NotSupportedError", "OperationalError", "Options",
     "OutcomeUnknown", "PARSE_COLNAMES", "PARSE_DECLTYPES", "PositionUnavailable", "PrepareProtocol",
     "ProgrammingError", "ROWID", "ResultsLost", "Row", "STRING", "Time", "TimeFromTicks", "Timestamp",
     "TimestampFromTicks", "TransactionConflict", "Unavailable", "Warning", "aio", "apilevel", "complete_statement",

@@ -93,7 +93,7 @@ class BaseConnection:
         if self.closed:
             return
         try:
-            await self._remote.close()
+            await self._session.close()
         finally:
             for transport in (self._transport, *self._subscriptions):
                 await transport.close()

@@ -2,6 +2,7 @@
 """Connection options, from a URL and keyword arguments."""
 from __future__ import annotations
 
+import os
 from dataclasses import dataclass, field, fields
 from sqlite3 import ProgrammingError
 from typing import Any, Callable, Sequence
@@ -11,6 +12,7 @@ from . import database_pb2 as pb
 
 DEFAULT_PORT = 4001
 LEGACY_TRANSACTION_CONTROL = -1
+_FROM_ENVIRONMENT = "concurrent", "transaction_temp", "legacy_transactions"
 
 
 @dataclass
@@ -42,6 +44,7 @@ class Options:
 
     concurrent: bool = False
     transaction_temp: bool = False
+    legacy_transactions: bool = False
 
     def settings(self) -> str:
         """The initial connection settings, in the server's format."""
@@ -86,6 +89,18 @@ def _option(name: str, value: Any) -> Any:
     return value
 
 
+def _environment() -> dict[str, bool]:
+    """Defaults for programs that cannot be changed."""
+    defaults = {}
+    for name in _FROM_ENVIRONMENT:
+        variable = "RQLITE_" + name.upper()
+        try:
+            defaults[name] = _boolean(os.environ.get(variable) or "false")
+        except ValueError as error:
+            raise ProgrammingError(f"invalid {variable}: {error}") from None
+    return defaults
+
+
 def _address(host: str) -> str:
     try:
         url = urlsplit("//" + host)
@@ -108,7 +123,7 @@ def parse(hosts: str | Sequence[str], keywords: dict[str, Any]) -> Options:
         user, _, password = login.partition(":")
         given.update(user=unquote(user), password=unquote(password))
     options = Options([_address(host.strip()) for host in addresses.split(",")],
-                      **{name: _option(name, value) for name, value in {**given, **keywords}.items()})
+                      **{name: _option(name, value) for name, value in {**_environment(), **given, **keywords}.items()})
     options.level = read_level(options.level)
     options.isolation_level = isolation_level(options.isolation_level)
     if bool(options.tls_cert) != bool(options.tls_key):

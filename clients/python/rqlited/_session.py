@@ -3,16 +3,23 @@
 from __future__ import annotations
 
 import sqlite3
+import warnings
 from contextlib import suppress
 
-from . import _bulk, _encode, _remote, _sql, _trace, _values
+from . import _bulk, _encode, _remote, _sql, _trace, _values, errors
 from ._functions import Functions
 from ._options import LEGACY_TRANSACTION_CONTROL
 from ._reply import Reply
 
 _SAVEPOINT, _UNDO, _RELEASE = (_encode.statement(verb + " rqlited_executemany") for verb in ("SAVEPOINT", "ROLLBACK TO", "RELEASE"))
 _USE_TEMP = _encode.statement(_encode.UNCOUNTED + "SELECT count(*) FROM sqlite_temp_master")
+_TAKE_SNAPSHOT = _encode.statement(_encode.UNCOUNTED + "SELECT 1 FROM sqlite_master LIMIT 1")
 _SQLITE_SCHEMA = 17
+
+
+def _warn_of_failed_script(consequence: str) -> None:
+    warnings.warn(f"a failed script left its transaction open, and {consequence}; call rollback() after the error, "
+                  "or set RQLITE_LEGACY_TRANSACTIONS=1", errors.FailedScriptWarning, stacklevel=2)
 
 
 def _rows_changed(reply: Reply) -> int:
@@ -28,6 +35,8 @@ class Session:
         self._provisional = False  # the transaction is open where sqlite3's default mode would have none
         self._held_temp: set[str] = set()  # TEMP objects for whose sake alone the transaction is open
         self._savepoints: list[str] | None = None  # set if SAVEPOINT has taken over such a transaction
+        self._failed_script = False  # one has opened the current transaction, or the latest if none is open
+        self._joined = False  # a later write is part of that transaction
 
     def _report(self, sql: str) -> None:
         if self.trace:
@@ -36,6 +45,26 @@ class Session:
     def _begin(self, sql: str) -> None:
         self._report(sql)
         self.remote.begin(sql)
+
+    def _in_failed_script(self) -> bool:
+        self._failed_script = self._failed_script and self.remote.in_transaction
+        return self._failed_script
+
+    def _check_failed_script(self, verb: str) -> None:
+        """Warn once, before a statement that would have stored other data if the script had been rolled back."""
+        if not self._in_failed_script() or self._joined or verb in (*_sql.READS, "", "PRAGMA", "BEGIN", "SAVEPOINT"):
+            return
+        if verb.startswith("ROLLBACK"):  # the program knows of the transaction
+            self._failed_script = False
+        elif verb in ("COMMIT", "RELEASE"):
+            _warn_of_failed_script("this commits the statements before its error")
+        else:
+            _warn_of_failed_script("this write joins it")
+            self._joined = True
+
+    async def _take_snapshot(self) -> None:
+        with suppress(errors.AccessDenied):  # a user who may only write
+            await self.remote.run(_TAKE_SNAPSHOT, commits=False)
 
     def uses_functions(self, statement: _sql.Statement) -> bool:
         return self.functions is not None and self.functions.used_by(statement)
@@ -74,7 +103,12 @@ class Session:
         if remote.is_behind():
             await remote.catch_up()
         remote.check_interrupt()
+        if self._failed_script:
+            self._check_failed_script("" if statement.plain_control else verb)
+        pins = self.options.legacy_transactions and verb in ("BEGIN", "SAVEPOINT") and not remote.in_transaction
         if not verb or (statement.plain_control and await self._control(verb, statement.sql)):
+            if pins:
+                await self._take_snapshot()
             return Reply(remote.transport)
         # A transaction would ignore foreign_keys=OFF, and a table rebuild would then cascade.
         if self._provisional and statement.sets_foreign_keys:
@@ -96,7 +130,10 @@ class Session:
                     self._provisional = False
             if self.functions and self.functions.used_by(statement):
                 return await self.functions.run(statement, request, commits)
-            return await remote.run(request, commits, streams)
+            reply = await remote.run(request, commits, streams)
+            if pins:
+                await self._take_snapshot()
+            return reply
         except BaseException:
             if implicit:
                 remote.retract_begin()
@@ -225,8 +262,32 @@ class Session:
         if self.options.autocommit == LEGACY_TRANSACTION_CONTROL:
             await self.end(commit=True)
         if not self.options.autocommit:
-            await self._execute_each(script)
-        elif self.trace or (self.functions and self.functions.named_in(script)):
+            return await self._execute_each(script)
+        if self._in_failed_script():
+            for statement in map(_sql.scan, _sql.split(script)):
+                self._check_failed_script(statement.verb)
+        enclosed = self.remote.in_transaction
+        try:
+            await self._execute_as_written(script)
+        except sqlite3.Error as error:
+            if not enclosed and self.remote.in_transaction:
+                await self._after_failed_script(error)
+            raise
+        if self.options.legacy_transactions and not enclosed and self.remote.in_transaction:
+            await self._take_snapshot()
+
+    async def _after_failed_script(self, error: sqlite3.Error) -> None:
+        if not self.options.legacy_transactions:
+            self._failed_script, self._joined = True, False
+            return
+        await self.remote.rollback()
+        if isinstance(error, sqlite3.IntegrityError):
+            both = errors.ScriptIntegrityError(*error.args)
+            vars(both).update(vars(error))
+            raise both from None
+
+    async def _execute_as_written(self, script: str) -> None:
+        if self.trace or (self.functions and self.functions.named_in(script)):
             for statement in map(_sql.scan, _sql.split(script)):
                 request = _values.bind(statement, [None] * statement.parameter_count)
                 await (await self.execute(statement, request, may_begin=False)).discard()
@@ -248,11 +309,20 @@ class Session:
         remote = self.remote
         if remote.is_behind():
             await remote.catch_up()
+        if self._failed_script:
+            self._check_failed_script("COMMIT" if commit else "ROLLBACK")
         self._held_temp.clear()
         self._savepoints = None
         if self.trace and remote.in_transaction:
             self._report(sql or ("COMMIT" if commit else "ROLLBACK"))
         await (remote.commit() if commit else remote.rollback())
+        self._failed_script = False
         # In sqlite3's default mode DDL runs outside a transaction, so there TEMP objects last until now.
         if self.options.transaction_temp and (remote.connection.has_temp or remote.connection.temp_lost):
             await remote.release()
+
+    async def close(self) -> None:
+        discards = self._in_failed_script() and self._joined
+        await self.remote.close()
+        if discards:
+            _warn_of_failed_script("close() has discarded the later writes that joined it")

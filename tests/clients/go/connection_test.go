@@ -4,6 +4,9 @@ package app
 import (
 	"context"
 	"database/sql"
+	"log"
+	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -231,4 +234,55 @@ func TestIntegersAreConvertedOnRequest(t *testing.T) {
 	row := func(options string) []any { return must(open(options).QueryRowx("SELECT * FROM e").SliceScan()) }
 	equal(t, row(""), []any{int64(1700000000), int64(1700000000005), int64(1), int64(1)})
 	equal(t, row("?convert_integers=true"), []any{time.Unix(1700000000, 0).UTC(), time.Unix(1700000000, 5e6).UTC(), true, int64(1)})
+}
+
+// writeAfterFailedScript returns the table's contents, and what the driver logged.
+func writeAfterFailedScript(t *testing.T, options string) (any, string) {
+	var logged strings.Builder
+	log.SetOutput(&logged)
+	defer log.SetOutput(os.Stderr)
+	db := open(options)
+	conn := must(db.Connx(ctx))
+	is(t, errorOf(conn.ExecContext(ctx, "BEGIN; INSERT INTO t VALUES (1, 'a'); INSERT INTO t VALUES (1, 'b'); COMMIT")), rqlited.ErrConstraint)
+	each(conn, "INSERT INTO t(v) VALUES ('later')")
+	is(t, conn.Close(), nil)
+	return one(db, contents), logged.String()
+}
+
+func TestWritesLostAfterAFailedScriptAreLogged(t *testing.T) {
+	rows, logged := writeAfterFailedScript(t, "")
+	equal(t, []any{rows, strings.Count(logged, "discarded the later writes")}, []any{"", 1})
+}
+
+func TestLegacyTransactionsRollBackAFailedScript(t *testing.T) {
+	rows, logged := writeAfterFailedScript(t, "?legacy_transactions=true")
+	equal(t, []any{rows, logged}, []any{"later", ""})
+}
+
+func TestLegacyTransactionsTakeTheSnapshotAtBegin(t *testing.T) {
+	other := open("")
+	t.Setenv("RQLITE_LEGACY_TRANSACTIONS", "1")
+	db := openSingle("")
+	tx := db.MustBegin()
+	each(other, "INSERT INTO t(v) VALUES ('a')")
+	equal(t, one(tx, contents), "")
+	is(t, tx.Commit(), nil)
+	each(db, "BEGIN")
+	each(other, "INSERT INTO t(v) VALUES ('b')")
+	equal(t, one(db, contents), "a")
+}
+
+func TestEnvironmentSetsTransactionTempAndConcurrent(t *testing.T) {
+	t.Setenv("RQLITE_TRANSACTION_TEMP", "1")
+	t.Setenv("RQLITE_CONCURRENT", "1")
+	db, other := openSingle("?busy_timeout=0"), open("?busy_timeout=0").MustBegin()
+	each(other, "INSERT INTO t VALUES (100, 'holds no lease')")
+	for _, v := range []string{"1", "2", "3"} {
+		tx := db.MustBegin()
+		each(tx, "UPDATE t SET v = v", "CREATE TEMP TABLE IF NOT EXISTS s(v)", "INSERT INTO s VALUES ("+v+")", "INSERT INTO t(v) SELECT v FROM s")
+		is(t, tx.Commit(), nil)
+	}
+	equal(t, one(db, contents), "1,2,3")
+	t.Setenv("RQLITE_CONCURRENT", "perhaps")
+	fails(t, errorOf(sqlx.Connect("rqlited", "rqlited://"+*address)), "invalid RQLITE_CONCURRENT")
 }

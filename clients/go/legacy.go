@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: MIT
+
+package rqlited
+
+import (
+	"context"
+	"errors"
+	"log"
+)
+
+// This file implements Config.LegacyTransactions, and reports where a program may need it.
+
+const snapshotQuery = "/* nostats */ SELECT 1 FROM sqlite_master LIMIT 1"
+
+// A failedScript describes a transaction that a script began before its error.
+type failedScript struct {
+	open   bool
+	joined bool // a later statement has written in it
+}
+
+// noteScript follows such a transaction, given a response whose state has yet to be adopted.
+func (c *conn) noteScript(r *rows, wasOpen bool) {
+	switch {
+	case r.state.autocommit:
+		c.script = failedScript{}
+	case !wasOpen:
+		c.script = failedScript{open: r.failed && !c.tx.managed}
+	}
+}
+
+// noteWrite is called after a statement has succeeded.
+func (c *conn) noteWrite(query string) {
+	c.script.joined = c.script.joined || c.script.open && mayCommit(query, false)
+}
+
+func (c *conn) undoFailedScript() {
+	if c.LegacyTransactions && c.script.open {
+		c.rollback()
+	}
+}
+
+// reportDiscardedWrites logs, because database/sql drops errors from a connection that returns to its pool.
+func (c *conn) reportDiscardedWrites() {
+	if c.script.joined {
+		log.Print("rqlited: a failed script left its transaction open, and closing the connection has discarded the later " +
+			"writes that joined it; run ROLLBACK after the error, or set RQLITE_LEGACY_TRANSACTIONS=1")
+	}
+}
+
+// takeSnapshot reads in a transaction that has just begun. It rolls back if that fails.
+func (c *conn) takeSnapshot(ctx context.Context) error {
+	if !c.LegacyTransactions {
+		return nil
+	}
+	r, err := c.run(ctx, snapshotQuery, nil)
+	if err == nil {
+		return r.Close()
+	}
+	if errors.Is(err, ErrAccessDenied) { // a user who may only write
+		return nil
+	}
+	c.rollback()
+	return err
+}

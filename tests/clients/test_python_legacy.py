@@ -1,0 +1,108 @@
+"""Options, environment variables and warnings for Python programs that were written against release bd2b8d2c."""
+import warnings
+
+import pytest
+import rqlite_tx
+import rqlited
+from driver_fixtures import hosts
+
+SCRIPT = "BEGIN; INSERT INTO t VALUES (1); INSERT INTO t VALUES (1); COMMIT;"
+LATER = "INSERT INTO u VALUES ('later')"
+pytestmark = pytest.mark.filterwarnings("error::rqlited.FailedScriptWarning")
+
+
+@pytest.fixture
+def connect(node):
+    node.start().write("CREATE TABLE t(v UNIQUE)", "CREATE TABLE u(v)")
+    return lambda **options: rqlited.connect(hosts(node), **options)
+
+
+def fail_script(db, error=rqlited.IntegrityError):
+    with pytest.raises(error) as raised:
+        db.executescript(SCRIPT)
+    assert raised.value.sqlite_errorname == "SQLITE_CONSTRAINT_UNIQUE"
+    return db
+
+
+@pytest.mark.parametrize("autocommit", [True, rqlited.LEGACY_TRANSACTION_CONTROL])
+@pytest.mark.parametrize("error", [rqlited.IntegrityError, rqlited.OperationalError])
+def test_legacy_transactions_roll_back_a_failed_script(node, connect, monkeypatch, autocommit, error):
+    monkeypatch.setenv("RQLITE_LEGACY_TRANSACTIONS", "1")
+    db = fail_script(connect(autocommit=autocommit), error)
+    db.execute(LATER)
+    db.commit()
+    db.close()
+    assert (node.query("SELECT * FROM t"), node.query("SELECT * FROM u")) == ([], [["later"]])
+
+
+def test_legacy_transactions_keep_a_transaction_that_encloses_the_script(connect):
+    db = connect(autocommit=True, legacy_transactions=True)
+    db.execute("BEGIN").execute(LATER)
+    with pytest.raises(rqlited.IntegrityError):
+        db.executescript("INSERT INTO t VALUES (1); INSERT INTO t VALUES (1)")
+    assert db.execute("SELECT * FROM u").fetchall() == [("later",)]
+
+
+@pytest.mark.parametrize("write", [lambda db: db.execute(LATER), lambda db: db.executescript(LATER),
+                                   lambda db: db.executemany("INSERT INTO u VALUES (?)", [[1], [2]])])
+def test_write_that_joins_a_failed_script_warns_and_so_does_close(connect, write):
+    db = fail_script(connect(autocommit=True))
+    assert db.execute("SELECT * FROM t").fetchall() == [(1,)]
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        write(db)
+        write(db)
+        db.close()
+    assert [str(w.message).split(", and ")[1].split(";")[0] for w in caught] == [
+        "this write joins it", "close() has discarded the later writes that joined it"]
+
+
+def test_commit_of_half_a_script_warns(node, connect):
+    with pytest.warns(rqlited.FailedScriptWarning, match="commits the statements before"):
+        fail_script(connect()).commit()
+    assert node.query("SELECT * FROM t") == [[1]]
+
+
+def test_program_that_rolls_back_or_only_closes_gets_no_warning(node, connect):
+    db = fail_script(connect())
+    db.rollback()
+    db.execute(LATER)
+    db.close()
+    fail_script(connect()).close()
+    assert node.query("SELECT * FROM t") == []
+
+
+@pytest.mark.parametrize("begin", ["BEGIN", "SAVEPOINT s", "BEGIN CONCURRENT"])
+def test_legacy_transactions_take_the_snapshot_at_begin(node, connect, begin):
+    legacy, plain = connect(legacy_transactions=True).execute(begin), connect().execute(begin)
+    node.write(LATER)
+    assert [cursor.execute("SELECT count(*) FROM u").fetchone() for cursor in (legacy, plain)] == [(0,), (1,)]
+
+
+@pytest.fixture(params=["rqlited", "rqlite_tx"])
+def connect_either(request, node, connect):
+    if request.param == "rqlited":
+        return lambda: connect(timeout=0)
+    return lambda: rqlite_tx.connect(host=node.host, port=node.http, busy_timeout=0)
+
+
+def test_environment_sets_transaction_temp(node, connect_either, monkeypatch):
+    monkeypatch.setenv("RQLITE_TRANSACTION_TEMP", "1")
+    db = connect_either()
+    for i in 1, 2, 3:
+        for sql in "CREATE TEMP TABLE IF NOT EXISTS s(v)", f"INSERT INTO s VALUES ({i})", "INSERT INTO u SELECT v FROM s":
+            db.execute(sql)
+        db.commit()
+    assert node.query("SELECT v FROM u") == [[1], [2], [3]]
+
+
+def test_environment_sets_concurrent(node, connect_either, monkeypatch):
+    monkeypatch.setenv("RQLITE_CONCURRENT", "true")
+    first, second = connect_either(), connect_either()
+    first.execute("INSERT INTO t VALUES (1)")
+    second.execute(LATER)
+    second.commit()
+    assert node.query("SELECT v FROM u") == [["later"]]
+    monkeypatch.setenv("RQLITE_CONCURRENT", "perhaps")
+    with pytest.raises((rqlited.ProgrammingError, ValueError), match="invalid RQLITE_CONCURRENT"):
+        connect_either()
