@@ -55,7 +55,8 @@ unsigned limits_use_dialect(struct db_conn *c)
 
     sqlite3_limit(c->sqlite, SQLITE_LIMIT_VARIABLE_NUMBER,
                   dialect & CONN_MANY_PARAMETERS ? MANY_PARAMETERS : PARAMETERS);
-    if (like_skip_blobs) like_skip_blobs(c->sqlite, dialect & CONN_LIKE_SKIPS_BLOBS);
+    if (work_like_skip_blobs)
+        work_like_skip_blobs(c->sqlite, dialect & CONN_LIKE_SKIPS_BLOBS);
     return dialect;
 }
 

@@ -19,7 +19,7 @@ void limits_set(sqlite3 *sqlite, bool writer);
  * them. A prepared statement is valid only under the same ones. */
 unsigned limits_use_dialect(struct db_conn *c);
 /* sqlite/work.c. Not there with SQLite as a library of the system. */
-void like_skip_blobs(sqlite3 *sqlite, bool on) __attribute__((weak));
+void work_like_skip_blobs(sqlite3 *sqlite, bool on) __attribute__((weak));
 /* How many triggers and cascades, each started by the one before, s may have. */
 void limits_levels(const struct db_conn *c, sqlite3_stmt *s);
 /* Why the first statement of sql is not even read; NULL: it is. */

@@ -1,4 +1,5 @@
 """Each scenario prints what it observes, which must be the same on a file and on a cluster."""
+import contextlib
 import os
 import sqlite3
 import sys
@@ -230,9 +231,81 @@ def threads_and_forks(db):
     print(os.waitpid(child, 0)[1], db.execute("SELECT count(*), total(v) FROM t").fetchall())
 
 
+def unfinished_statements(db):
+    other = connect()
+    db.create_function("twice", 1, lambda v: v * 2, deterministic=True)
+    db.create_function("n", 1, lambda v: v)
+    show(db, "PRAGMA journal_mode=WAL", "PRAGMA foreign_keys=1", "CREATE TEMP TABLE x(v)",
+         "CREATE TABLE c(p REFERENCES t DEFERRABLE INITIALLY DEFERRED)")
+    for query in "SELECT v FROM t", "SELECT twice(v) FROM t", "SELECT n(v) FROM t", "SELECT v, random() FROM t":
+        cursor = db.execute(query)
+        show(other, "UPDATE t SET v = v || 1")
+        show(db, "SELECT * FROM t", "SELECT twice(v), n(v) FROM t", "INSERT INTO x SELECT v FROM t", "SELECT * FROM x",
+             "DELETE FROM t", "DELETE FROM t WHERE n(1)", "BEGIN IMMEDIATE")
+        cursor.close()
+        cursor = db.execute(query)
+        show(db, "CREATE TABLE IF NOT EXISTS u(a)", "UPDATE t SET v = n(v)", "INSERT INTO c VALUES(9)", "INSERT INTO u VALUES(twice(1))",
+             "SELECT * FROM t, u", "SELECT * FROM c")
+        cursor.close()
+    cursor = db.execute("INSERT INTO t(v) VALUES(1), (2) RETURNING v")
+    show(other, "SELECT count(*) FROM t")
+    show(db, "BEGIN", "ROLLBACK")
+    cursor.close()
+    show(db, "INSERT INTO c VALUES(9) RETURNING p", "SELECT * FROM c", "SELECT * FROM t")
+
+
+def signs_of_change(db):
+    other, versions = connect(), []
+    for who, sql in ((db, "SELECT 1"), (db, "UPDATE t SET v = 1"), (other, "UPDATE t SET v = 2"), (other, "SELECT * FROM t"),
+                     (db, "BEGIN; DELETE FROM t WHERE id = 1; COMMIT; CREATE TABLE u(a)"), (other, "PRAGMA user_version=3"),
+                     (other, "DELETE FROM t")):
+        before = db.execute("PRAGMA data_version").fetchall()
+        who.executescript(sql)
+        versions.append(db.execute("PRAGMA data_version").fetchall() != before)
+    os.utime("app.db", (0, 0))
+    db.execute("INSERT INTO t(v) VALUES(1)")
+    print(versions, os.stat("app.db").st_mtime > 0)
+
+
+def read_only_connections(db):
+    show(connect("file:app.db?mode=ro"), "CREATE TEMP TABLE x AS SELECT * FROM t", "CREATE TEMP VIEW w AS SELECT * FROM x", "BEGIN",
+         "DELETE FROM x WHERE id = 1", "PRAGMA user_version=1", "DELETE FROM t", "COMMIT", "SELECT * FROM w")
+    for option in "immutable=true", "immutable=2", "immutable=no", "mode=r%6f", "m%6fde=ro", "x=1&mode=ro#y":
+        show(connect("file:app.db?" + option), "INSERT INTO t(v) VALUES(1)")
+    db.set_authorizer(lambda action, *_: sqlite3.SQLITE_DENY if action == sqlite3.SQLITE_PRAGMA else sqlite3.SQLITE_OK)
+    show(db, "SELECT * FROM pragma_table_info('t')", "CREATE TABLE pragma_mine(a)", "SELECT * FROM pragma_mine")
+
+
+def full_text_functions(db):
+    for deterministic in True, False:
+        for name, arguments in ("rank", 1), ("bm25", -1), ("same", 1):
+            db.create_function(name, arguments, lambda v: v, deterministic=deterministic)
+        show(db, "CREATE VIRTUAL TABLE IF NOT EXISTS f USING fts4(a)", "CREATE VIRTUAL TABLE IF NOT EXISTS g USING fts5(a)",
+             "INSERT INTO f VALUES('a b')", "INSERT INTO g VALUES(same('a b'))", "SELECT total_changes()", "BEGIN",
+             "SELECT rank(matchinfo(f)), bm25(matchinfo(f)) FROM f WHERE f MATCH 'b'", "SELECT rank() OVER (ORDER BY v) FROM t",
+             "INSERT INTO t(v) VALUES(1)", "COMMIT")
+
+
+def vacuum_into(db):
+    show(db, "VACUUM INTO 'b.db'", "VACUUM INTO 'b.db'", "BEGIN", "VACUUM INTO 'd.db'", "COMMIT", "VACUUM INTO 'missing/b.db'")
+    show(connect("file:app.db?mode=ro"), "VACUUM main INTO ?", values=["c.db"])
+    for name in "b.db", "c.db":
+        show(connect(name), "SELECT * FROM t")
+
+
+def closed_standard_error(db):
+    os.close(2)
+    rows = db.execute("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 30000) SELECT i, zeroblob(100) FROM n")
+    for _ in range(3000):
+        with contextlib.suppress(OSError):
+            os.write(2, b"x" * 500)
+    print(sum(i for i, _ in rows))
+
+
 SCENARIOS = [values, transactions, pragmas, schema_changes, temp_tables, call_tables, local_functions, aggregates_and_collations,
              volatile_functions, application_code_in_ddl, limits_and_expiry, paths,
-             local_time, attached_files, copies, blobs, callbacks, threads_and_forks]
+             local_time, attached_files, copies, blobs, callbacks, threads_and_forks, unfinished_statements, signs_of_change,
+             read_only_connections, full_text_functions, vacuum_into, closed_standard_error]
 
 if __name__ == "__main__":
     first = connect()

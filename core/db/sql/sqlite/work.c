@@ -584,14 +584,14 @@ static int patternCompare(const u8 *pattern, const u8 *text,
 /* SQLITE_LIKE_DOESNT_MATCH_BLOBS as a flag of the connection, in a bit that SQLite leaves free. */
 static const u64 LIKE_SKIPS_BLOBS = HI(0x80000000);
 
-void like_skip_blobs(sqlite3 *db, bool on);
-void like_skip_blobs(sqlite3 *db, bool on)
+void work_like_skip_blobs(sqlite3 *db, bool on);
+void work_like_skip_blobs(sqlite3 *db, bool on)
 {
     db->flags = on ? db->flags | LIKE_SKIPS_BLOBS : db->flags & ~LIKE_SKIPS_BLOBS;
 }
 
 /* An index or a constraint, which uses OP_PureFunc, must mean the same to every client. */
-static bool like_skips(sqlite3_context *c, sqlite3_value **argv)
+static bool work_like_skips(sqlite3_context *c, sqlite3_value **argv)
 {
     return (sqlite3_context_db_handle(c)->flags & LIKE_SKIPS_BLOBS) &&
            (sqlite3_value_type(argv[0]) == SQLITE_BLOB ||
@@ -600,7 +600,7 @@ static bool like_skips(sqlite3_context *c, sqlite3_value **argv)
 }
 
 /* A range of an index may replace the function. TERM_LIKE keeps it for the range's BLOBs. */
-static void like_keep_for_blobs(WhereClause *where)
+static void work_like_keep_for_blobs(WhereClause *where)
 {
     for (const WhereTerm *t = where->a; t < where->a + where->nTerm; t++)
         if ((t->wtFlags & TERM_LIKEOPT) && t->iParent >= 0)
@@ -611,7 +611,7 @@ static void likeFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 {
     enum { OLD_FREE = 65536 };
 
-    if (like_skips(c, argv)) {
+    if (work_like_skips(c, argv)) {
         sqlite3_result_int(c, 0);
         return;
     }
@@ -664,7 +664,7 @@ static int wherePathSolver(WhereInfo *w, LogEst rows)
 
     for (const WhereLoop *l = w->pLoops; l; l = l->pNextLoop) ways++;
     if (work_is_bound()) work_on(w->nLevel * plans * ways * PAIR);
-    if (w->pParse->db->flags & LIKE_SKIPS_BLOBS) like_keep_for_blobs(&w->sWC);
+    if (w->pParse->db->flags & LIKE_SKIPS_BLOBS) work_like_keep_for_blobs(&w->sWC);
     return plain_wherePathSolver(w, rows);
 }
 

@@ -124,6 +124,20 @@ static void test_grants_are_fifo_and_alternate_with_writes(void **state)
     assert_string_equal(tick(8), "B");
 }
 
+static void
+test_a_lease_that_outlasts_its_commit_defers_writes_until_released(void **state)
+{
+    (void)state;
+    lease_submit(f.lease, &f.writes[1], 1);
+    assert_false(lease_outlast_commit(f.lease, f.ids[B]));
+    assert_true(lease_outlast_commit(f.lease, f.ids[A]));
+    lease_expect_commit(f.lease, f.ids[A], &f.writes[0]);
+    lease_submit(f.lease, &f.writes[0], 2);
+    assert_string_equal(tick(100000), "0");
+    lease_release(f.lease, f.ids[A]);
+    assert_string_equal(tick(100001), "1");
+}
+
 static void test_an_idle_holder_yields_only_under_contention(void **state)
 {
     (void)state;
@@ -208,6 +222,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_grants_are_fifo_and_alternate_with_writes),
+        TEST(test_a_lease_that_outlasts_its_commit_defers_writes_until_released),
         TEST(test_an_idle_holder_yields_only_under_contention),
         TEST(test_an_active_holder_outlasts_waiters_but_not_writes),
         TEST(test_without_a_timeout_only_writes_in_flight_are_awaited),

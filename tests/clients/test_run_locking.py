@@ -1,0 +1,127 @@
+"""rqlite-run locks as SQLite does: an unfinished statement holds its snapshot, and rowids appear in order."""
+import os
+import signal
+from pathlib import Path
+
+import pytest
+from conftest import PATIENCE, wait_until
+from run_fixtures import PROGRAMS, PYTHON, app, launcher  # noqa: F401 (fixtures)
+
+TABLES = ("CREATE TABLE t(id INTEGER PRIMARY KEY, x)", "INSERT INTO t(x) VALUES(10), (20), (30)",
+          "CREATE TABLE q(id INTEGER PRIMARY KEY AUTOINCREMENT, v)")
+STALE = "SQLITE_BUSY_SNAPSHOT: database is locked"
+
+
+def start(db, sql="SELECT id, x FROM t"):
+    assert db.evaluate(f"globals().update(cursor=db.execute({sql!r}))") is None
+
+
+def finish(db):
+    assert db.evaluate("cursor.close()") is None
+
+
+def freeze(db):
+    """Stops the application, and returns a function that lets it go on."""
+    child = int(Path(f"/proc/{db.process.pid}/task/{db.process.pid}/children").read_text())
+    os.kill(child, signal.SIGSTOP)
+    return lambda: os.kill(child, signal.SIGCONT)
+
+
+def test_interleaved_calls_equal_those_on_a_wal_file(app):
+    first, count = os.environ.get("SEED", "1"), int(os.environ.get("ROUNDS", "40"))
+    output = app.run(PYTHON, PROGRAMS / "interleave.py", first, str(count), timeout=PATIENCE + count).stdout
+    complete, busy, stale = map(int, output.split())
+    assert count < 40 or (complete > count * 0.7 and busy and stale)
+
+
+def test_a_select_that_is_read_to_its_end_is_one_request(app, node):
+    def requests():
+        status = node.get("/status").json["store"]["transactions"]
+        return node.get("/debug/vars").json["http"]["query_stmts_rx"], status["begun"]
+
+    db = app.connect()
+    db(*TABLES, "SELECT * FROM t")
+    statements, transactions = requests()
+    assert db(*["SELECT * FROM t"] * 20) == [(1, 10), (2, 20), (3, 30)]
+    assert requests() == (statements + 20, transactions)
+
+
+@pytest.mark.parametrize("query", ["SELECT id, x FROM t", "SELECT id, x, random(), strftime('%f') FROM t"])
+def test_a_loop_writes_until_another_client_changes_its_rows(app, node, query):
+    db = app.connect()
+    db(*TABLES)
+    start(db, query)
+    for row in 1, 3:
+        node.execute("INSERT INTO q(v) VALUES(1)")
+        assert db(f"UPDATE t SET x = 0 WHERE id = {row}") == []
+    node.execute("UPDATE t SET x = x + 100 WHERE id = 2")
+    assert db("UPDATE t SET x = 21 WHERE id = 2") == STALE
+    assert db("SELECT x FROM t") == [(0,), (20,), (0,)]
+    finish(db)
+    assert db("SELECT x FROM t") == [(0,), (120,), (0,)]
+
+
+def test_heartbeats_keep_the_snapshot_longer_than_that_of_a_frozen_client(app, node):
+    live, frozen = app.connect(), app.connect()
+    live(*TABLES)
+    start(live)
+    node.execute("UPDATE t SET x = 1")
+    start(frozen, "SELECT id, x FROM t, (SELECT count(*) FROM q)")
+    thaw = freeze(frozen)
+    node.execute("UPDATE t SET x = 2")
+    node.post("/snapshot")  # its checkpoint copies the pages that the snapshots need
+    memory = node.get("/status").json["store"]["transactions"]["memory"]
+    wait_until(lambda: node.get("/status").json["store"]["transactions"]["memory"] < memory, "the expiry")
+    thaw()
+    assert live("SELECT sum(x) FROM t") == [(60,)]
+    assert "lost the snapshot" in frozen("SELECT sum(x) FROM t")
+    finish(frozen)
+    assert frozen("SELECT sum(x) FROM t") == [(6,)]
+
+
+def test_a_loop_survives_leader_changes(brisk, cluster, launcher):
+    cluster.start()
+    launcher.nodes = cluster.alive()
+    db = launcher.connect()
+    db(*TABLES)
+    start(db)
+    old = cluster.leader().kill()
+    cluster.leader().write("INSERT INTO q(v) VALUES(1)")
+    assert db("SELECT sum(x) FROM t") == [(60,)]
+    assert db("UPDATE t SET x = 11 WHERE id = 1") == []
+    old.start()
+    cluster.leader().kill()
+    assert db("UPDATE t SET x = 21 WHERE id = 2", "SELECT sum(x) FROM t") == [(62,)]
+
+
+def test_a_transaction_that_began_with_a_savepoint_takes_the_lease(app, node):
+    db, other = app.connect(), app.connect()
+    assert db(*TABLES, "SAVEPOINT s", "SELECT * FROM t", "INSERT INTO q(v) VALUES('a')") == []
+    for sql in "BEGIN IMMEDIATE", "INSERT INTO q(v) VALUES('b')":
+        assert other("PRAGMA busy_timeout=0", sql) == "SQLITE_BUSY: database is locked"
+    assert db("RELEASE s") == other("INSERT INTO q(v) VALUES('b')") == []
+    assert node.query("SELECT * FROM q") == [[1, "a"], [2, "b"]]
+
+
+@pytest.mark.parametrize("then", ["SELECT 1", "DELETE FROM q WHERE v = 'b'"])
+def test_a_transaction_that_lost_the_lease_commits_no_lower_id(app, node, then):
+    db, other = app.connect(), app.connect()
+    assert db(*TABLES, "BEGIN IMMEDIATE", "INSERT INTO q(v) VALUES('a')") == []
+    thaw = freeze(db)
+    other("BEGIN IMMEDIATE", "INSERT INTO q(v) VALUES('b'), ('c')", "COMMIT", then)
+    thaw()
+    assert db("COMMIT") == STALE
+    assert db("ROLLBACK", "INSERT INTO q(v) VALUES('d')", "SELECT * FROM q WHERE v <> 'b'") == [(2, "c"), (3, "d")]
+
+
+def test_a_loop_that_lost_the_lease_overwrites_nothing(app, node):
+    db = app.connect()
+    db(*TABLES)
+    start(db)
+    assert db("BEGIN", "UPDATE t SET x = 21 WHERE id = 2") == []
+    finish(db)
+    thaw = freeze(db)
+    node.execute("UPDATE t SET x = x + 100 WHERE id = 2")
+    thaw()
+    assert db("COMMIT") == STALE
+    assert node.one("SELECT x FROM t WHERE id = 2") == 120
