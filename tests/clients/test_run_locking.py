@@ -66,12 +66,10 @@ def test_heartbeats_keep_the_snapshot_longer_than_that_of_a_frozen_client(app, n
     live(*TABLES)
     start(live)
     node.execute("UPDATE t SET x = 1")
-    start(frozen, "SELECT id, x FROM t, (SELECT count(*) FROM q)")
+    start(frozen)
     thaw = freeze(frozen)
     node.execute("UPDATE t SET x = 2")
-    node.post("/snapshot")  # its checkpoint copies the pages that the snapshots need
-    memory = node.get("/status").json["store"]["transactions"]["memory"]
-    wait_until(lambda: node.get("/status").json["store"]["transactions"]["memory"] < memory, "the expiry")
+    wait_until(lambda: node.get("/status").json["store"]["transactions"]["kept_snapshots"] == 1, "the expiry")
     thaw()
     assert live("SELECT sum(x) FROM t") == [(60,)]
     assert "lost the snapshot" in frozen("SELECT sum(x) FROM t")

@@ -116,12 +116,12 @@ void kept_views_sweep(struct kept_views *kept, uint64_t now_ms)
     pthread_mutex_unlock(&kept->lock);
 }
 
-bool kept_views_any(struct kept_views *kept)
+size_t kept_views_count(struct kept_views *kept)
 {
     pthread_mutex_lock(&kept->lock);
-    bool any = kept->by_key.count > 0;
+    size_t count = kept->by_key.count;
     pthread_mutex_unlock(&kept->lock);
-    return any;
+    return count;
 }
 
 /* The transaction's state lies between the views that are opened before and after it

@@ -32,7 +32,7 @@ bool kept_views_get(struct kept_views *kept, uint64_t key, uint64_t index,
 void kept_views_remove(struct kept_views *kept, uint64_t key);
 /* Close the views that have expired. */
 void kept_views_sweep(struct kept_views *kept, uint64_t now_ms);
-bool kept_views_any(struct kept_views *kept);
+size_t kept_views_count(struct kept_views *kept);
 
 /* A read that keeps its snapshot. */
 struct kept_read {

@@ -453,7 +453,7 @@ void transactions_free(struct transactions *ts)
 bool transactions_keep_memory(const struct transactions *ts)
 {
     return private_all_bytes(ts->privates) > 0 || ts->backlog.n > 0 ||
-           kept_views_any(ts->kept);
+           kept_views_count(ts->kept) > 0;
 }
 
 void transactions_status(struct transactions *ts, struct doc *store)
@@ -466,6 +466,7 @@ void transactions_status(struct transactions *ts, struct doc *store)
     doc_add_uint(d, "open", ts->n_open);
     pthread_mutex_unlock(&ts->lock);
     doc_add_uint(d, "max_open", ts->o.max_open);
+    doc_add_uint(d, "kept_snapshots", kept_views_count(ts->kept));
     doc_add_uint(d, "memory", private_all_bytes(ts->privates));
     doc_add_uint(d, "max_memory", ts->o.max_memory);
     doc_add_uint(d, "disk", private_all_disk(ts->privates));
