@@ -3,7 +3,8 @@
 RUN_OUT     := $(CLIENT_OUT)/rqlite-run
 RUN_GEN     := $(GEN)/proto/run/database.pb-c.c
 RUN_OBJ      = $(patsubst %.c,$(PIC)/%.o,$(wildcard $(1:%=clients/run/%/*.c)))
-RUN_COMMON  := $(call RUN_OBJ,common) $(RUN_GEN:$(GEN)/%.c=$(PIC)/gen/%.o) $(PIC)/run-base.a
+RUN_COMMON  := $(PIC)/run-common.a
+RUN_LAUNCHER := $(call RUN_OBJ,launcher pages hook commit) $(PIC)/cli/man.o
 RUN_PC      := libprotobuf-c libnghttp2 libssl libcrypto
 RUN_SQLITE   = $(shell pkg-config --variable=libdir sqlite3)/libsqlite3.so.0
 GENERATED   += $(RUN_GEN)
@@ -21,7 +22,7 @@ $(call RUN_OBJ,*): $(RUN_GEN)
 # These use the system's SQLite, not the server's.
 $(call RUN_OBJ,*): FLAGS := $(filter-out -Ibuild/sqlite,$(FLAGS))
 
-$(PIC)/run-base.a: $(patsubst %.c,$(PIC)/%.o,$(wildcard core/base/*.c))
+$(RUN_COMMON): $(call RUN_OBJ,common) $(RUN_GEN:$(GEN)/%.c=$(PIC)/gen/%.o) $(patsubst %.c,$(PIC)/%.o,$(wildcard core/base/*.c))
 	@rm -f $@; $(AR) rcs $@ $^
 
 # The library takes SQLite's soname, because RTLD_DEEPBIND (PHP) bypasses an ordinary preload.
@@ -36,7 +37,15 @@ $(RUN_OUT)/preload.so.0: $(call RUN_OBJ,api session) $(RUN_COMMON) $(PIC)/run-al
 	    -Wl,-soname,libsqlite3.so.0,-rpath,'$$ORIGIN',-z,nodelete,--no-as-needed \
 	    $^ $(call PKG_LIBS,$(RUN_PC))
 
-$(BIN)/rqlite-run: $(call RUN_OBJ,launcher) $(PIC)/cli/man.o $(RUN_COMMON)
+$(BIN)/rqlite-run: $(RUN_LAUNCHER) $(RUN_COMMON)
+	$(LINK) $(call PKG_LIBS,$(RUN_PC) sqlite3)
+
+# The same with a deliberate mistake that PAGES_MUTATION names (commit/rules.h).
+RUN_MUTABLE := $(shell grep -l rules_hold clients/run/*/*.c 2>/dev/null)
+$(PIC)/mutants/%.o: %.c | $(GENERATED)
+	@mkdir -p $(@D)
+	$(call say,CC,$<)$(CC) $(filter-out -Ibuild/sqlite,$(FLAGS)) -DPAGES_MUTATIONS $(WARN) $(PKG_CFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
+$(BUILD)/tests/rqlite-run-mutants: $(RUN_MUTABLE:%.c=$(PIC)/mutants/%.o) $(filter-out $(RUN_MUTABLE:%.c=$(PIC)/%.o),$(RUN_LAUNCHER)) $(RUN_COMMON)
 	$(LINK) $(call PKG_LIBS,$(RUN_PC) sqlite3)
 
 install: install-run

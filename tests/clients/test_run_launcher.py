@@ -54,6 +54,11 @@ def test_a_path_that_is_never_opened_gets_a_warning(app):
     assert app.run("/usr/bin/sqlite3", "app.db", "SELECT 1").stderr == ""
 
 
+def test_copying_the_placeholder_is_reported(app):
+    assert app.run("/usr/bin/sqlite3", "app.db", "CREATE TABLE t(a)").stderr == ""
+    assert "a copy of it holds no data" in app.run("cp", "app.db", "copy.db").stderr
+
+
 def test_the_file_exists_once_the_cluster_has_a_schema(app, node):
     app.run("test", "-e", "app.db", status=1)
     node.execute("CREATE TABLE t AS SELECT 5")
@@ -84,6 +89,12 @@ def test_credentials_and_mutual_tls(node, launcher, tmp_path):
     launcher.env |= {"RQLITE_RUN_CA_CERT": ca.cert, "RQLITE_RUN_CLIENT_CERT": client.cert, "RQLITE_RUN_CLIENT_KEY": client.key}
     launcher.run("true", flags=["--user", "all:wrong"], status=125)
     assert launcher.connect("--user-file", "login")("CREATE TABLE t AS SELECT 5") == []
+    for content in "all:p".encode("utf-8-sig"), "all:p\r\n".encode("utf-16"), b"\r\n\nall:p":
+        (tmp_path / "login").write_bytes(content)
+        launcher.run("true", flags=["--user-file", "login"])
+    for content, hint in (b"all:p \n", "with a space"), ("all:p".encode("utf-16-le"), "save it as UTF-8"), (b"\n", "is empty"):
+        (tmp_path / "login").write_bytes(content)
+        assert hint in launcher.run("true", flags=["--user-file", "login"], status=125).stderr
     reader = launcher.connect("--user", "query:p")
     assert reader("DELETE FROM t").startswith("SQLITE_AUTH")
     assert reader("BEGIN", "SELECT * FROM t") == [(5,)]

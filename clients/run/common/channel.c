@@ -11,13 +11,7 @@
 #include "core/base/pb.h"
 #include "core/base/percent.h"
 
-enum {
-    PREFIX_BYTES = 5,
-    CHUNK_BYTES = 1 << 16,
-    WINDOW_BYTES = 4 << 20,
-    POLL_MS = 50,
-    PING_MS = 1000
-};
+enum { PREFIX_BYTES = 5, CHUNK_BYTES = 1 << 16, WINDOW_BYTES = 4 << 20, POLL_MS = 50 };
 
 struct channel {
     const char *address;
@@ -260,10 +254,10 @@ static void channel_await(struct channel *ch, struct call *call)
         if (n > 0) {
             since_ms = now_ms;
             pinged = false;
-        } else if (!pinged && now_ms - since_ms > PING_MS) {
+        } else if (!pinged && now_ms - since_ms > (uint64_t)config.patience_ms / 4) {
             since_ms = now_ms;
             pinged = !nghttp2_submit_ping(ch->http, 0, NULL);
-        } else if (now_ms - since_ms > SOCKET_TIMEOUT_MS) {
+        } else if (now_ms - since_ms > (uint64_t)config.patience_ms) {
             return;
         }
         if (call->is_cancelled && call->is_cancelled(call->context))

@@ -7,13 +7,13 @@
 #include "core/base/hostport.h"
 #include "core/base/text.h"
 
-struct config config;
+struct config config = {.patience_ms = 4000};
 
 const struct config_option config_options[CONFIG_KEYS] = {
     [CONFIG_NODES] = {"nodes", "RQLITE_RUN_NODES", "HOST:PORT,...",
                       "HTTP addresses of the cluster's nodes. Required."},
     [CONFIG_DB] = {"db", "RQLITE_RUN_DB", "FILE",
-                   "The database file that the cluster replaces. Required."},
+                   "The application's database file. Required. Repeatable with --pages."},
     [CONFIG_USER] = {"user", "RQLITE_RUN_USER", "NAME:PASSWORD",
                      "Credentials. Other local users can see a flag."},
     [CONFIG_USER_FILE] = {"user-file", "RQLITE_RUN_USER_FILE", "FILE",
@@ -31,6 +31,15 @@ const struct config_option config_options[CONFIG_KEYS] = {
     [CONFIG_LOCAL_LIMIT] =
         {"local-limit", "RQLITE_RUN_LOCAL_LIMIT", "MIB",
          "Most data fetched to run one statement locally. Default 64."},
+    [CONFIG_PAGES] =
+        {"pages", "RQLITE_RUN_PAGES", NULL,
+         "Replicate the pages of local files, for any program, on one host at a time."},
+    [CONFIG_APP] = {"app", "RQLITE_RUN_APP", "NAME",
+                    "With --pages: the application's name in the cluster. Default: that "
+                    "of its first file."},
+    [CONFIG_LEASE] =
+        {"lease", "RQLITE_RUN_LEASE", "DURATION",
+         "With --pages: how long a standby waits for a silent owner. Default 5s."},
 };
 
 static enum err config_parse_nodes(struct why *why)
@@ -68,15 +77,20 @@ static enum err config_parse_limits(struct why *why)
     return ERR_OK;
 }
 
+bool config_is_on(enum config_key key)
+{
+    return config.text[key] && strcmp(config.text[key], "0") != 0;
+}
+
 static enum err config_parse_security(struct why *why)
 {
-    const char *user = config.text[CONFIG_USER], *tls = config.text[CONFIG_TLS];
+    const char *user = config.text[CONFIG_USER];
     struct buf header = {0};
 
     if (!config.text[CONFIG_CLIENT_CERT] != !config.text[CONFIG_CLIENT_KEY])
         return why_set(why, ERR_INVALID,
                        "--client-cert and --client-key need each other");
-    config.tls = (tls && strcmp(tls, "0") != 0) || config.text[CONFIG_CA_CERT] ||
+    config.tls = config_is_on(CONFIG_TLS) || config.text[CONFIG_CA_CERT] ||
                  config.text[CONFIG_CLIENT_CERT];
     if (!user) return ERR_OK;
     if (!strchr(user, ':'))
@@ -88,7 +102,7 @@ static enum err config_parse_security(struct why *why)
     return header.error ? why_set(why, ERR_NOMEM, "out of memory") : ERR_OK;
 }
 
-enum err config_load(struct why *why)
+enum err config_read(struct why *why)
 {
     for (int key = 0; key < CONFIG_KEYS; key++) {
         const char *value = getenv(config_options[key].variable);
@@ -97,8 +111,14 @@ enum err config_load(struct why *why)
         if (value && *value && !(config.text[key] = strdup(value)))
             return why_set(why, ERR_NOMEM, "out of memory");
     }
-    if (!config.text[CONFIG_NODES] || !config.text[CONFIG_DB])
-        return why_set(why, ERR_INVALID, "--nodes and --db are required");
     if (config_parse_nodes(why) || config_parse_limits(why)) return why->code;
     return config_parse_security(why);
+}
+
+enum err config_load(struct why *why)
+{
+    if (config_read(why)) return why->code;
+    return config.text[CONFIG_NODES] && config.text[CONFIG_DB]
+               ? ERR_OK
+               : why_set(why, ERR_INVALID, CONFIG_REQUIRED);
 }

@@ -21,9 +21,14 @@ enum config_key {
     CONFIG_CLIENT_KEY,
     CONFIG_TIMEOUT,
     CONFIG_LOCAL_LIMIT,
+    CONFIG_PAGES,
+    CONFIG_APP,
+    CONFIG_LEASE,
     CONFIG_KEYS
 };
 enum { CONFIG_NODES_MAX = 64 };
+
+#define CONFIG_REQUIRED "--nodes and --db are required"
 
 struct config_option {
     const char *flag, *variable;
@@ -39,9 +44,15 @@ struct config {
     char *authorization; /* header value, or NULL */
     bool tls;
     uint64_t timeout_ms, local_limit_bytes;
+    int patience_ms; /* a node that ignores a ping for this long counts as failed */
 };
 extern struct config config;
 
+/* Is a switch set? */
+bool config_is_on(enum config_key key);
+/* Requires no option. */
+MUST_USE enum err config_read(struct why *why);
+/* Requires --nodes and --db. */
 MUST_USE enum err config_load(struct why *why);
 
 #endif

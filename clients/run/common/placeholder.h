@@ -16,7 +16,8 @@
 #define PLACEHOLDER_WITNESS_VARIABLE "RQLITE_RUN_WITNESS"
 #define PLACEHOLDER_REMEDY                                                               \
     "rebuild the SQLite driver against the system's shared libsqlite3, or use a "        \
-    "client library (see docs/guides/sqlite-applications.md)"
+    "client library (see docs/guides/sqlite-applications.md); with --pages, the "        \
+    "program keeps its own SQLite"
 
 enum placeholder_state {
     PLACEHOLDER_ABSENT,

@@ -34,7 +34,7 @@ static bool socket_send(int fd, const char *data, size_t len)
         if (n >= 0) {
             data += n;
             len -= (size_t)n;
-        } else if (errno != EAGAIN || !socket_wait(fd, POLLOUT, SOCKET_TIMEOUT_MS)) {
+        } else if (errno != EAGAIN || !socket_wait(fd, POLLOUT, config.patience_ms)) {
             return false;
         }
     }
@@ -90,7 +90,7 @@ static enum err socket_handshake(struct socket *s, const char *host, struct why 
         if (!socket_flush_tls(s)) break;
         if (status == SSL_ERROR_NONE) return ERR_OK;
         if (status != SSL_ERROR_WANT_READ ||
-            !socket_wait(s->fd, POLLIN, SOCKET_TIMEOUT_MS))
+            !socket_wait(s->fd, POLLIN, config.patience_ms))
             break;
     }
     long verdict = SSL_get_verify_result(s->tls);
@@ -124,7 +124,7 @@ static int socket_connect(struct socket *s, const union socket_address *to)
     if (fd < 0) return errno;
     if (fstat(fd, &info) || (connect(fd, &to->any, len) && errno != EINPROGRESS))
         error = errno;
-    else if (socket_wait(fd, POLLOUT, SOCKET_TIMEOUT_MS / 2))
+    else if (socket_wait(fd, POLLOUT, config.patience_ms / 2))
         getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof error});
     if (error) {
         close(fd);

@@ -11,9 +11,6 @@
 
 #include "core/base/err.h"
 
-/* A node that is silent for this long, even to pings, counts as failed. */
-enum { SOCKET_TIMEOUT_MS = 4000 };
-
 enum { SOCKET_ADDRESSES_MAX = 32 };
 
 union socket_address { /* unused bytes are zero */

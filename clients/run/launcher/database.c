@@ -3,12 +3,14 @@
 #include <fcntl.h>
 #include <sqlite3.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "clients/run/common/nodes.h"
 #include "clients/run/launcher/launcher.h"
+#include "clients/run/pages/store.h"
 
 enum { CHUNK_BYTES = 256 << 10 };
 
@@ -17,39 +19,22 @@ struct database_upload {
     size_t left;
 };
 
-static bool database_on_schema(void *context, const void *message)
+static enum err database_check_mode(const char *path, const struct store_catalog *catalog,
+                                    struct why *why)
 {
-    const Pb__Response *response = message;
-    bool *has_schema = context;
+    struct store_names apps = {0};
 
-    for (size_t i = 0; i < response->n_results; i++)
-        *has_schema |= response->results[i]->n_rows || response->results[i]->error;
-    return true;
-}
+    if (!catalog->has_pages || catalog->has_tables) return ERR_OK;
+    enum err e =
+        store_list(&(struct batch_source){0}, strrchr(path, '/') + 1, &apps, why);
 
-static enum err database_probe(bool *has_schema, struct why *why)
-{
-    Pb__Statement statement = PB__STATEMENT__INIT, *list = &statement;
-    Pb__RunRequest request = PB__RUN_REQUEST__INIT;
-    struct call call = {.method = CHANNEL_METHOD("Run"),
-                        .request = &request.base,
-                        .response_type = &pb__response__descriptor,
-                        .context = has_schema,
-                        .on_response = database_on_schema};
-    struct nodes_retry retry = {0};
-
-    statement.sql = (char *)UNCOUNTED
-        "SELECT 1 FROM sqlite_master WHERE name NOT GLOB 'sqlite_*' LIMIT 1";
-    request.statements = &list;
-    request.n_statements = 1;
-    request.level = PB__LEVEL__LINEARIZABLE;
-    while (!nodes_call(&call))
-        if (!nodes_should_retry(&retry, &call))
-            return why_set(
-                why, ERR_UNREACHABLE,
-                "cannot use the cluster: %s; check --nodes, --user and the TLS options",
-                call.outcome.why.text);
-    return ERR_OK;
+    free(apps.list);
+    if (e || apps.n == 0) return e;
+    return why_set(why, ERR_EXISTS,
+                   "the cluster stores %s as pages; nothing was changed; add --pages, or "
+                   "change modes "
+                   "with --pages --export, --pages --reset and --import",
+                   path);
 }
 
 static const ProtobufCMessage *database_next_chunk(void *context)
@@ -118,7 +103,7 @@ static enum err database_check_schema(sqlite3 *db, struct why *why)
             sqlite3_step(create) != SQLITE_DONE)
             e = why_set(why, ERR_INVALID,
                         "the %s %s cannot work without the application: %s; nothing was "
-                        "imported; change or drop it",
+                        "imported; change or drop it, or use --pages",
                         sqlite3_column_text(list, 0), sqlite3_column_text(list, 1),
                         sqlite3_errmsg(scratch));
         sqlite3_finalize(create);
@@ -181,19 +166,24 @@ static enum err database_import(const char *path, struct why *why)
 enum err database_prepare(const char *path, bool import, struct why *why)
 {
     enum placeholder_state state = placeholder_inspect(path);
-    bool has_schema = false;
+    struct store_catalog catalog = {0};
 
     if (state == PLACEHOLDER_OTHER)
         return why_set(
             why, ERR_EXISTS,
             "%s is unreadable or not a database; it was not changed; check --db", path);
     if (state == PLACEHOLDER_DATABASE && !import)
-        return why_set(why, ERR_EXISTS,
-                       "%s is a local database; it was not changed; add --import to load "
-                       "it into the cluster, or move it away",
-                       path);
-    if (database_probe(&has_schema, why)) return why->code;
-    if (state == PLACEHOLDER_DATABASE && has_schema)
+        return why_set(
+            why, ERR_EXISTS,
+            "%s is a local database; it was not changed; add --import to load "
+            "it into the cluster, or move it away; --pages replicates it in place",
+            path);
+    if (store_probe(&(struct batch_source){0}, &catalog, why) ||
+        database_check_mode(path, &catalog, why))
+        return why->code;
+    bool has_schema = catalog.has_tables;
+
+    if (state == PLACEHOLDER_DATABASE && (has_schema || catalog.has_pages))
         return why_set(why, ERR_EXISTS,
                        "the cluster is not empty; nothing was imported; to use the "
                        "cluster's data, move %s away",

@@ -1,22 +1,23 @@
 /* SPDX-License-Identifier: MIT */
-/* The steps of rqlite-run. Single-threaded. */
+/* The options of rqlite-run, and the steps of statement forwarding. Single-threaded. */
 #ifndef CLIENTS_RUN_LAUNCHER_LAUNCHER_H
 #define CLIENTS_RUN_LAUNCHER_LAUNCHER_H
 
+#include "clients/run/common/child.h"
 #include "clients/run/common/config.h"
 #include "clients/run/common/placeholder.h"
-
-/* As env(1) and timeout(1). */
-enum { EXIT_LAUNCHER = 125, EXIT_CANNOT_RUN = 126, EXIT_NOT_FOUND = 127 };
+#include "clients/run/pages/pages.h"
 
 struct options {
-    bool import;
-    char **command; /* may be empty with import */
+    bool uses_pages;
+    struct pages_options pages; /* forwarding also uses its import and command */
 };
 
-/* Export the flags to the environment and load the config. Exits after --help. */
+/* Load the config. For forwarding, the flags stay in the environment. Exits after --help. */
 MUST_USE enum err options_parse(struct options *out, int argc, char **argv,
                                 struct why *why);
+/* Replace the variable of --user-file with that of --user. */
+MUST_USE enum err user_file_export(const char *path, struct why *why);
 /* Check the cluster and the path, import the file if requested, and add the placeholder. */
 MUST_USE enum err database_prepare(const char *path, bool import, struct why *why);
 /* Run the command and return its exit status, or die of the signal that killed it. */

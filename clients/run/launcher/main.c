@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+#include <ctype.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,15 +31,39 @@ static enum err main_set_preload(struct why *why)
     return failed ? why_errno(why, "cannot set LD_PRELOAD") : ERR_OK;
 }
 
+static enum err main_forward(const struct pages_options *options, int *status,
+                             struct why *why)
+{
+    const char *path = config.text[CONFIG_DB];
+
+    if (main_set_preload(why) || database_prepare(path, options->import, why))
+        return why->code;
+    if (*options->command) *status = supervisor_run(options->command, path);
+    return ERR_OK;
+}
+
+static const char *main_hint(enum err e)
+{
+    const char *user = config.text[CONFIG_USER];
+
+    return e == ERR_UNAUTHORIZED && user &&
+                   (isblank((unsigned char)*user) ||
+                    isblank((unsigned char)user[strlen(user) - 1]))
+               ? "; note that the credentials begin or end with a space"
+               : "";
+}
+
 int main(int argc, char **argv)
 {
-    struct options options = {0};
+    static struct options options;
     struct why why;
+    int status = 0;
+    enum err e = options_parse(&options, argc, argv, &why);
 
-    if (options_parse(&options, argc, argv, &why) || main_set_preload(&why) ||
-        database_prepare(config.text[CONFIG_DB], options.import, &why)) {
-        fprintf(stderr, "rqlite-run: %s\n", why.text);
-        return EXIT_LAUNCHER;
-    }
-    return *options.command ? supervisor_run(options.command, config.text[CONFIG_DB]) : 0;
+    if (!e)
+        e = (options.uses_pages ? pages_main : main_forward)(&options.pages, &status,
+                                                             &why);
+    if (!e) return status;
+    fprintf(stderr, "rqlite-run: %s%s\n", why.text, main_hint(e));
+    return EXIT_LAUNCHER;
 }

@@ -6,9 +6,20 @@
 
 #include "cli/man.h"
 #include "clients/run/launcher/launcher.h"
+#include "core/base/text.h"
 #include "version.h"
 
-enum { OPTION_IMPORT = CONFIG_KEYS, OPTION_HELP, OPTION_MAN, OPTION_VERSION, OPTIONS };
+enum {
+    OPTION_IMPORT = CONFIG_KEYS,
+    OPTION_EXPORT,
+    OPTION_FROM,
+    OPTION_STATUS,
+    OPTION_RESET,
+    OPTION_HELP,
+    OPTION_MAN,
+    OPTION_VERSION,
+    OPTIONS
+};
 
 static const char PURPOSE[] =
     "run an unmodified SQLite application on an rqlited cluster";
@@ -19,7 +30,22 @@ static const struct config_option *options_get(int index)
 {
     static const struct config_option actions[] = {
         {.flag = "import",
-         .help = "Load FILE into an empty cluster, and keep it as FILE.imported."},
+         .help = "Load FILE into an empty cluster, and keep it as FILE.imported. With "
+                 "--pages: upload FILE, or else wait for the host that does."},
+        {.flag = "export",
+         .argument = "PATH",
+         .help = "With --pages: write the database to a new file, or several to a "
+                 "directory."},
+        {.flag = "from",
+         .argument = "BACKUP",
+         .help = "With --export or --status: read a backup of the cluster instead of "
+                 "--nodes."},
+        {.flag = "status",
+         .help = "With --pages: print the owner and the files of this application, or of "
+                 "all."},
+        {.flag = "reset",
+         .help = "With --pages: remove a stopped application from the cluster, and keep "
+                 "its data as FILE.reset-N."},
         {.flag = "help", .help = "Print this list."},
         {.flag = "man", .help = "Print the manual page."},
         {.flag = "version", .help = "Print the version."},
@@ -80,50 +106,118 @@ static enum err options_resolve_files(struct why *why)
     return ERR_OK;
 }
 
-/* Read here, because the application may drop the privileges that the file requires. */
-static enum err options_read_user(struct why *why)
+static enum err options_add_path(struct pages_options *pages, const char *path,
+                                 struct why *why)
 {
-    const char *path = getenv(config_options[CONFIG_USER_FILE].variable);
-    char line[4096];
+    char resolved[PATH_MAX];
+    char **paths = reallocarray(pages->paths, pages->n_paths + 1, sizeof *paths);
 
-    if (!path || !*path) return ERR_OK;
-    FILE *file = fopen(path, "re");
+    if (paths) pages->paths = paths;
+    if (!paths || !placeholder_resolve(path, resolved) ||
+        !(paths[pages->n_paths++] = strdup(resolved)))
+        return why_errno(why, "--db %s", path);
+    return ERR_OK;
+}
 
-    if (!file) return why_errno(why, "--user-file %s", path);
-    if (!fgets(line, sizeof line, file)) *line = 0;
-    fclose(file);
-    line[strcspn(line, "\r\n")] = 0;
-    if (!*line) return why_set(why, ERR_INVALID, "--user-file %s is empty", path);
-    unsetenv(config_options[CONFIG_USER_FILE].variable);
-    return setenv(config_options[CONFIG_USER].variable, line, 1)
-               ? why_errno(why, "--user-file")
-               : ERR_OK;
+static enum err options_set_action(struct pages_options *pages, int key, struct why *why)
+{
+    if (pages->action != PAGES_RUN)
+        return why_set(why, ERR_INVALID,
+                       "give only one of --export, --status and --reset");
+    pages->action = key == OPTION_EXPORT   ? PAGES_EXPORT
+                    : key == OPTION_STATUS ? PAGES_STATUS
+                                           : PAGES_RESET;
+    pages->export_path = optarg;
+    return ERR_OK;
+}
+
+static enum err options_take(struct pages_options *pages, int key, struct why *why)
+{
+    switch (key) {
+    case '?': return why_set(why, ERR_INVALID, "see rqlite-run --help");
+    case 'h':
+    case OPTION_HELP: options_print_help(); exit(0);
+    case OPTION_MAN: options_print_man(); exit(0);
+    case OPTION_VERSION: puts("rqlite-run " RQ_VERSION); exit(0);
+    case OPTION_IMPORT: pages->import = true; return ERR_OK;
+    case OPTION_FROM: pages->backup_path = optarg; return ERR_OK;
+    case OPTION_EXPORT:
+    case OPTION_STATUS:
+    case OPTION_RESET: return options_set_action(pages, key, why);
+    }
+    if (key == CONFIG_USER) unsetenv(config_options[CONFIG_USER_FILE].variable);
+    if (setenv(config_options[key].variable, optarg ? optarg : "1", 1))
+        return why_errno(why, "--%s", config_options[key].flag);
+    return key == CONFIG_DB && optarg && *optarg ? options_add_path(pages, optarg, why)
+                                                 : ERR_OK;
+}
+
+static enum err options_check_forwarding(const struct pages_options *pages,
+                                         struct why *why)
+{
+    if (pages->action != PAGES_RUN || pages->backup_path || config.text[CONFIG_APP] ||
+        config.text[CONFIG_LEASE])
+        return why_set(
+            why, ERR_INVALID,
+            "--app, --lease, --export, --from, --status and --reset need --pages");
+    if (!config.text[CONFIG_NODES] || !config.text[CONFIG_DB])
+        return why_set(why, ERR_INVALID, CONFIG_REQUIRED);
+    if (pages->n_paths > 1)
+        fprintf(stderr, "rqlite-run: warning: only the last --db is replicated; --pages "
+                        "takes several\n");
+    return ERR_OK;
+}
+
+static enum err options_check_pages(struct pages_options *pages, struct why *why)
+{
+    const char *lease = config.text[CONFIG_LEASE];
+    bool only_reads = pages->action == PAGES_EXPORT || pages->action == PAGES_STATUS;
+    int64_t lease_ns = 5000000000;
+
+    if (lease &&
+        (!text_parse_duration(lease, strlen(lease), &lease_ns) || lease_ns < 1000000000))
+        return why_set(why, ERR_INVALID, "--lease must be a duration of at least 1s");
+    pages->lease_ms = lease_ns / 1000000;
+    pages->app = config.text[CONFIG_APP];
+    if (!pages->n_paths && config.text[CONFIG_DB] &&
+        options_add_path(pages, config.text[CONFIG_DB], why))
+        return why->code;
+    if (pages->action != PAGES_RUN && (*pages->command || pages->import))
+        return why_set(why, ERR_INVALID,
+                       "--export, --status and --reset take no command, and no --import");
+    if (pages->backup_path && !only_reads)
+        return why_set(why, ERR_INVALID, "--from needs --export or --status");
+    if (pages->action == PAGES_RUN && !(config.text[CONFIG_NODES] && pages->n_paths))
+        return why_set(why, ERR_INVALID, CONFIG_REQUIRED);
+    if (!config.text[CONFIG_NODES] && !pages->backup_path)
+        return why_set(why, ERR_INVALID, "--nodes is required");
+    if (pages->action != PAGES_STATUS && !pages->n_paths && !pages->app)
+        return why_set(why, ERR_INVALID, "--db or --app is required");
+    /* The program has no use for the credentials. */
+    for (int key = 0; key < CONFIG_KEYS; key++) unsetenv(config_options[key].variable);
+    return ERR_OK;
 }
 
 enum err options_parse(struct options *out, int argc, char **argv, struct why *why)
 {
     struct option known[OPTIONS + 1] = {0};
+    struct pages_options *pages = &out->pages;
 
     for (int i = 0; i < OPTIONS; i++)
         known[i] = (struct option){options_get(i)->flag, options_get(i)->argument != NULL,
                                    NULL, i};
-    for (int key; (key = getopt_long(argc, argv, "+h", known, NULL)) >= 0;) {
-        switch (key) {
-        case '?': return why_set(why, ERR_INVALID, "see rqlite-run --help");
-        case 'h':
-        case OPTION_HELP: options_print_help(); exit(0);
-        case OPTION_MAN: options_print_man(); exit(0);
-        case OPTION_VERSION: puts("rqlite-run " RQ_VERSION); exit(0);
-        case OPTION_IMPORT: out->import = true; break;
-        default:
-            if (key == CONFIG_USER) unsetenv(config_options[CONFIG_USER_FILE].variable);
-            if (setenv(config_options[key].variable, optarg ? optarg : "1", 1))
-                return why_errno(why, "--%s", config_options[key].flag);
-        }
-    }
-    out->command = argv + optind;
-    if (!*out->command && !out->import)
+    for (int key; (key = getopt_long(argc, argv, "+h", known, NULL)) >= 0;)
+        if (options_take(pages, key, why)) return why->code;
+    pages->command = argv + optind;
+    if (!*pages->command && !pages->import && pages->action == PAGES_RUN)
         return why_set(why, ERR_INVALID, "no command; usage: %s", USAGE);
-    if (options_read_user(why) || options_resolve_files(why)) return why->code;
-    return config_load(why);
+    const char *user_file = getenv(config_options[CONFIG_USER_FILE].variable);
+
+    /* Read here, because the application may drop the privileges that the file requires. */
+    if ((user_file && *user_file && user_file_export(user_file, why)) ||
+        options_resolve_files(why) || config_read(why))
+        return why->code;
+    out->uses_pages = config_is_on(CONFIG_PAGES);
+    return out->uses_pages ? options_check_pages(pages, why)
+                           : options_check_forwarding(pages, why);
 }

@@ -1,18 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /* Runs the command, forwards signals, and ends the run if a driver bypasses the library. */
-#include <errno.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/inotify.h>
-#include <sys/prctl.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "clients/run/launcher/copy_watch.h"
 #include "clients/run/launcher/launcher.h"
 #include "core/base/clock.h"
 
@@ -23,25 +20,11 @@ struct supervisor {
     char marker[PATH_MAX + 32];
     char witness[32];
     struct pollfd witness_opens; /* fd is -1 if it cannot be watched */
+    int reads;                   /* of the placeholder */
     sigset_t signals;
     pid_t child;
     uint64_t bypassed_at_ms; /* 0 if not */
 };
-
-static pid_t supervisor_spawn(char **command, const sigset_t *mask)
-{
-    pid_t parent = getpid(), child = fork();
-
-    if (child != 0) return child;
-    prctl(PR_SET_PDEATHSIG, SIGKILL); /* which cannot be forwarded */
-    if (getppid() != parent) _exit(EXIT_LAUNCHER);
-    sigprocmask(SIG_SETMASK, mask, NULL);
-    execvp(*command, command);
-    int error = errno;
-
-    fprintf(stderr, "rqlite-run: %s: %s\n", *command, strerror(error));
-    _exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_RUN);
-}
 
 static bool supervisor_detect_bypass(struct supervisor *s)
 {
@@ -62,14 +45,6 @@ static bool supervisor_detect_bypass(struct supervisor *s)
     return true;
 }
 
-/* The terminal signals the whole process group, except for a hangup of its leader. */
-static bool supervisor_should_forward(const siginfo_t *info)
-{
-    if (info->si_signo == SIGCHLD) return false;
-    return info->si_code != SI_KERNEL ||
-           (info->si_signo == SIGHUP && getsid(0) == getpid());
-}
-
 static int supervisor_wait(struct supervisor *s)
 {
     for (;;) {
@@ -77,8 +52,9 @@ static int supervisor_wait(struct supervisor *s)
         int status;
 
         if (sigtimedwait(&s->signals, &info, &(struct timespec){0, CHECK_NS}) > 0 &&
-            supervisor_should_forward(&info))
+            child_should_forward(&info))
             kill(s->child, info.si_signo);
+        copy_watch_check(s->reads, s->path);
         /* As process 1 of a container, it also inherits orphans. */
         for (pid_t ended; (ended = waitpid(-1, &status, WNOHANG)) > 0;)
             if (ended == s->child) return status;
@@ -86,19 +62,6 @@ static int supervisor_wait(struct supervisor *s)
         if (s->bypassed_at_ms && clock_real_ms() - s->bypassed_at_ms > GRACE_MS)
             kill(s->child, SIGKILL);
     }
-}
-
-static int supervisor_die_of(int number)
-{
-    sigset_t only;
-
-    setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
-    signal(number, SIG_DFL);
-    sigemptyset(&only);
-    sigaddset(&only, number);
-    sigprocmask(SIG_UNBLOCK, &only, NULL);
-    raise(number);
-    return 128 + number;
 }
 
 static void supervisor_create_witness(struct supervisor *s)
@@ -140,18 +103,16 @@ int supervisor_run(char **command, const char *path)
     setenv(PLACEHOLDER_MARKER_VARIABLE, s.marker, 1);
     unlink(s.marker);
     supervisor_create_witness(&s);
-    signal(SIGCHLD, SIG_DFL);
-    sigfillset(&s.signals);
-    sigdelset(&s.signals, SIGTSTP);
-    sigdelset(&s.signals, SIGTTIN);
-    sigdelset(&s.signals, SIGTTOU);
-    sigprocmask(SIG_BLOCK, &s.signals, &original);
-    if ((s.child = supervisor_spawn(command, &original)) < 0) {
+    s.reads = copy_watch_start(path);
+    child_block_signals(&s.signals, &original);
+    if ((s.child = child_fork()) == 0) child_exec(command, &original);
+    if (s.child < 0) {
         perror("rqlite-run: fork");
         return EXIT_LAUNCHER;
     }
     int status = supervisor_wait(&s);
 
+    copy_watch_check(s.reads, path);
     supervisor_detect_bypass(&s);
     supervisor_check_witness(&s);
     unlink(s.marker);
@@ -162,6 +123,5 @@ int supervisor_run(char **command, const char *path)
                 "file nor cleared its environment, and reported \"file is not "
                 "a database\", " PLACEHOLDER_REMEDY "\n",
                 path);
-    return WIFSIGNALED(status) ? supervisor_die_of(WTERMSIG(status))
-                               : WEXITSTATUS(status);
+    return child_exit_status(status);
 }

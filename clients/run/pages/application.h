@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: MIT */
+/* What a launcher in --pages mode knows, whether it is the owner or a standby. */
+#ifndef CLIENTS_RUN_PAGES_APPLICATION_H
+#define CLIENTS_RUN_PAGES_APPLICATION_H
+
+#include "clients/run/pages/local.h"
+#include "clients/run/pages/pages.h"
+
+struct application {
+    const struct pages_options *options;
+    struct store store;
+    /* By --db, as the store's first files. */
+    struct local *locals;
+    struct replica *replicas;
+    size_t n_files;
+    int64_t last_token; /* 0 until this launcher has been the owner */
+};
+
+#endif

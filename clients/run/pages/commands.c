@@ -1,0 +1,252 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/pages/commands.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "clients/run/pages/local.h"
+#include "clients/run/pages/upload.h"
+#include "core/base/io.h"
+
+enum { POLL_MS = 100, PATH_BYTES = PATH_MAX + STORE_NAME_MAX + 64 };
+
+static void commands_print_status(const struct store *store)
+{
+    const struct store_app *app = &store->app;
+
+    printf("%s: ", store->name);
+    if (!app->lease_ms || store->source.backup)
+        printf("no owner; last on %s\n", app->host);
+    else if (app->idle_s * 1000 > app->lease_ms + 1000)
+        printf("no owner; the lease of %s was last renewed %" PRId64 " s ago\n",
+               app->host, app->idle_s);
+    else
+        printf("owned by %s\n", app->host);
+    for (const struct store_file *f = store->files; f < store->files + store->n_files;
+         f++)
+        if (f->version)
+            printf("  %s: %" PRIu64 " bytes, version %" PRId64 ", checksum %016" PRIx64
+                   "%016" PRIx64 "\n",
+                   f->name, (uint64_t)f->content.pages * f->content.page_size, f->version,
+                   f->content.checksum.words[0], f->content.checksum.words[1]);
+        else
+            printf("  %s: %s\n", f->name,
+                   f->importing ? "import not finished" : "no data");
+}
+
+enum err commands_list(const struct batch_source *source, struct why *why)
+{
+    struct store_catalog catalog = {0};
+    struct store_names names = {0};
+    enum err e = store_read_catalog(source, &catalog, why);
+
+    if (!e && catalog.has_pages) e = store_list(source, NULL, &names, why);
+    for (size_t i = 0; !e && i < names.n; i++) {
+        struct store store = {.source = *source};
+
+        memcpy(store.name, names.list[i], sizeof store.name);
+        if (!(e = store_read(&store, why))) commands_print_status(&store);
+        free(store.files);
+    }
+    if (!e && names.n == 0) puts("no applications");
+    free(names.list);
+    return e;
+}
+
+struct commands_export {
+    struct store *store;
+    size_t n; /* of the store's first files */
+    struct replica *replicas;
+    char (*paths)[PATH_BYTES];
+};
+
+static const char *commands_partial(char out[PATH_BYTES + 32], const char *path)
+{
+    snprintf(out, PATH_BYTES + 32, "%s.partial-%d", path, getpid());
+    return out;
+}
+
+static enum err commands_download(struct commands_export *x, struct why *why)
+{
+    for (size_t current = 0; current < x->n;) {
+        if (replica_fetch(x->store, x->replicas, x->n, why)) return why->code;
+        current = 0;
+        for (size_t i = 0; i < x->n; i++) {
+            if (x->replicas[i].state == REPLICA_DIVERGED || !x->store->app.exists)
+                return why_set(why, ERR_STALE,
+                               "the cluster was restored or reset meanwhile");
+            current += x->replicas[i].state == REPLICA_CURRENT;
+        }
+    }
+    return ERR_OK;
+}
+
+/* The files appear complete and of one moment, or not at all. */
+static enum err commands_write(struct commands_export *x, struct why *why)
+{
+    char partial[PATH_BYTES + 32];
+    enum err e = ERR_OK;
+    size_t opened = 0;
+
+    for (; !e && opened < x->n; opened++) {
+        const char *path = x->paths[opened];
+        int fd = open(commands_partial(partial, path),
+                      O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+
+        replica_start(&x->replicas[opened], fd, (struct position){0});
+        if (fd < 0)
+            e = why_errno(why, "cannot create %s", path);
+        else if (local_has_data(path) || local_has_log(path))
+            e = why_set(why, ERR_EXISTS,
+                        "%s or its WAL or journal exists; nothing was exported; "
+                        "move it away, or export to another name",
+                        path);
+    }
+    if (!e) e = commands_download(x, why);
+    for (size_t i = 0; i < opened; i++) {
+        const struct store_file *file = &x->store->files[i];
+        int fd = x->replicas[i].fd;
+
+        commands_partial(partial, x->paths[i]);
+        if (!e && file->version) {
+            if (fchmod(fd, (mode_t)file->mode) || fsync(fd) ||
+                rename(partial, x->paths[i]))
+                e = why_errno(why, "cannot write %s", x->paths[i]);
+            else if (!(e = io_sync_parent(io_real(), x->paths[i], why)))
+                report("exported %s to %s", file->name, x->paths[i]);
+        }
+        if (fd >= 0) close(fd);
+        unlink(partial);
+        page_map_clear(&x->replicas[i].map);
+    }
+    return e;
+}
+
+/* A file's name in the cluster may include directories. */
+static void commands_path_in(char out[PATH_BYTES], const char *directory,
+                             const char *name)
+{
+    size_t start = (size_t)snprintf(out, PATH_BYTES, "%s/", directory);
+
+    snprintf(out + start, PATH_BYTES - start, "%s", name);
+    for (char *slash = out + start; (slash = strchr(slash, '/'));) *slash = '_';
+}
+
+/* To the destination, or else to free names beside the files of --db. */
+static enum err commands_export(struct store *store, const struct pages_options *options,
+                                size_t n, const char *destination, struct why *why)
+{
+    struct commands_export x = {store, n, calloc(n, sizeof *x.replicas),
+                                calloc(n, sizeof *x.paths)};
+    enum err e =
+        x.replicas && x.paths ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
+    struct stat info;
+
+    if (destination && n > 1) mkdir(destination, 0777);
+    for (size_t i = 0; !e && i < n; i++) {
+        char here[PATH_BYTES];
+
+        commands_path_in(here, destination ? destination : ".", store->files[i].name);
+        if (!destination)
+            local_free_name(i < options->n_paths ? options->paths[i] : here, "reset",
+                            x.paths[i]);
+        else if (n > 1 || (!stat(destination, &info) && S_ISDIR(info.st_mode)))
+            memcpy(x.paths[i], here, sizeof here);
+        else
+            snprintf(x.paths[i], PATH_BYTES, "%s", destination);
+    }
+    if (!e) e = commands_write(&x, why);
+    free(x.replicas);
+    free(x.paths);
+    return e;
+}
+
+static enum err commands_claim_idle(struct store *store, int64_t lease_ms,
+                                    struct why *why)
+{
+    struct store_app seen = store->app;
+    uint64_t since_ms = lease_now_ms();
+    int64_t token = lease_new_token();
+
+    for (;;) {
+        bool has_expired = lease_now_ms() >= since_ms + (uint64_t)seen.lease_ms;
+        enum err e = has_expired ? store_claim(store, token, lease_ms, why) : ERR_OK;
+
+        if ((e && e != ERR_CONFLICT) || store_read(store, why)) return why->code;
+        if (store->app.token == token) return ERR_OK;
+        if (store->app.token != seen.token || store->app.beat != seen.beat)
+            return why_set(why, ERR_BUSY,
+                           "%s is running on %s; nothing was reset; stop its standbys "
+                           "and its owner first",
+                           store->name, store->app.host);
+        poll(NULL, 0, POLL_MS);
+    }
+}
+
+/* Commits empty files, so that their pages can be deleted in steps. */
+static enum err commands_delete_pages(struct lease *lease, struct why *why)
+{
+    struct upload upload;
+    struct commit_sink sink = upload_sink(&upload);
+    enum err e = upload_init(&upload, lease, why);
+
+    if (!e) {
+        sink.begin(sink.context);
+        for (size_t i = 0; i < lease->store->n_files; i++)
+            sink.add_file(sink.context, i, &(struct content){0}, 0600);
+        e = sink.end(sink.context, why);
+    }
+    while (!e) e = upload_sweep(&upload, why);
+    upload_fini(&upload);
+    return e == ERR_NOTHING ? ERR_OK : e;
+}
+
+static enum err commands_reset(struct store *store, const struct pages_options *options,
+                               struct why *why)
+{
+    struct lease lease;
+
+    if (commands_claim_idle(store, options->lease_ms, why)) return why->code;
+    lease_start(&lease, store);
+    enum err e = commands_export(store, options, store->n_files, NULL, why);
+
+    if (e == ERR_CORRUPT)
+        report("warning: no copy was kept, because the cluster's is corrupt");
+    if (!e || e == ERR_CORRUPT) e = commands_delete_pages(&lease, why);
+    if (!e) e = store_remove(store, why);
+    if (!e) report("removed %s from the cluster", store->name);
+    lease_stop(&lease, e != ERR_OK);
+    return e;
+}
+
+enum err commands_run(struct store *store, const struct pages_options *options,
+                      struct why *why)
+{
+    size_t n = options->n_paths ? options->n_paths : store->n_files;
+    const char *source = store->source.backup ? "the backup" : "the cluster";
+    bool has_data = false;
+
+    if (!store->app.exists)
+        return why_set(
+            why, ERR_NOT_FOUND,
+            "%s has no application %s; --status without --db and --app lists them",
+            source, store->name);
+    for (size_t i = 0; i < n; i++) {
+        if (!store->files[i].id)
+            return why_set(why, ERR_NOT_FOUND, "the application %s has no file %s",
+                           store->name, store->files[i].name);
+        has_data |= store->files[i].version > 0;
+    }
+    if (options->action == PAGES_RESET) return commands_reset(store, options, why);
+    if (options->action == PAGES_STATUS) {
+        commands_print_status(store);
+        return ERR_OK;
+    }
+    return has_data ? commands_export(store, options, n, options->export_path, why)
+                    : why_set(why, ERR_NOT_FOUND, "%s has no data of %s yet", source,
+                              store->name);
+}

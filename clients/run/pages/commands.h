@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: MIT */
+/* --status, --export and --reset. They start no program, and leave the local files alone. */
+#ifndef CLIENTS_RUN_PAGES_COMMANDS_H
+#define CLIENTS_RUN_PAGES_COMMANDS_H
+
+#include "clients/run/pages/pages.h"
+#include "clients/run/pages/store.h"
+
+/* The store has been read, and has the files of --db first. */
+MUST_USE enum err commands_run(struct store *store, const struct pages_options *options,
+                               struct why *why);
+/* Prints the status of every application. */
+MUST_USE enum err commands_list(const struct batch_source *source, struct why *why);
+
+#endif

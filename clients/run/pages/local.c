@@ -1,0 +1,336 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/pages/local.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <sqlite3.h>
+#include <stdio.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "clients/run/commit/tracker.h"
+#include "core/base/bytes.h"
+#include "core/base/io.h"
+
+/* The state file is this line and two positions. It is never synced: a file is reused only
+ * if it has a recorded checksum. */
+#define STATE_HEADER "rqlite-run pages 1\n"
+enum {
+    HEADER_BYTES = sizeof STATE_HEADER - 1,
+    POSITION_BYTES = 48,
+    STATE_BYTES = HEADER_BYTES + 2 * POSITION_BYTES,
+    NAME_BYTES = PATH_MAX + 80
+};
+
+struct local_check {
+    const char *path;
+    struct progress progress;
+};
+
+static void local_encode(uint8_t *out, const struct position *p)
+{
+    put_le64(out, (uint64_t)p->token);
+    put_le64(out + 8, (uint64_t)p->serial);
+    put_le64(out + 16, (uint64_t)p->version);
+    put_le32(out + 24, p->content.page_size);
+    put_le32(out + 28, p->content.pages);
+    put_le64(out + 32, p->content.checksum.words[0]);
+    put_le64(out + 40, p->content.checksum.words[1]);
+}
+
+static struct position local_decode(const uint8_t *in)
+{
+    struct position p = {
+        (int64_t)get_le64(in),
+        (int64_t)get_le64(in + 8),
+        (int64_t)get_le64(in + 16),
+        {get_le32(in + 24), get_le32(in + 28), {{get_le64(in + 32), get_le64(in + 40)}}}};
+
+    return p.content.page_size <= PAGE_SIZE_MAX ? p : (struct position){0};
+}
+
+void local_record(struct local *local, struct position position, bool keep_previous)
+{
+    uint8_t state[STATE_BYTES] = STATE_HEADER;
+
+    local->previous = keep_previous ? local->latest : position;
+    local->latest = position;
+    local_encode(state + HEADER_BYTES, &local->latest);
+    local_encode(state + HEADER_BYTES + POSITION_BYTES, &local->previous);
+    if (!io_write_all(local->state_fd, 0, state, sizeof state))
+        report_warning("cannot write %s-rqlite: %s", local->path, strerror(errno));
+}
+
+static enum err local_read_state(struct local *local, const char *name, struct why *why)
+{
+    uint8_t state[STATE_BYTES] = {0};
+
+    if (io_read_all(local->state_fd, 0, state, sizeof state) < 0)
+        return why_errno(why, "cannot read %s", name);
+    if (state[0] && memcmp(state, STATE_HEADER, HEADER_BYTES) != 0)
+        return why_set(why, ERR_UNSUPPORTED,
+                       "%s is of a later rqlite-run, or of another program; move it away",
+                       name);
+    local->latest = local_decode(state + HEADER_BYTES);
+    local->previous = local_decode(state + HEADER_BYTES + POSITION_BYTES);
+    return ERR_OK;
+}
+
+/* A launcher that runs as root leaves files to the user whose directory this is. */
+static int local_create(const char *path, mode_t mode)
+{
+    int fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+    struct stat directory;
+
+    if (fd < 0) return errno == EEXIST ? open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW) : -1;
+    if (geteuid() == 0 && !stat(dirname(strdupa(path)), &directory) &&
+        fchown(fd, directory.st_uid, directory.st_gid))
+        report_warning("cannot change the owner of %s: %s", path, strerror(errno));
+    return fd;
+}
+
+static void local_make_directory(const char *path)
+{
+    if (!mkdir(path, 0777) || errno != ENOENT) return;
+    local_make_directory(dirname(strdupa(path)));
+    mkdir(path, 0777);
+}
+
+enum err local_open(struct local *local, const char *path, struct why *why)
+{
+    char name[NAME_BYTES];
+
+    *local = (struct local){.path = path};
+    snprintf(local->standby_path, sizeof local->standby_path, "%s-standby", path);
+    snprintf(name, sizeof name, "%s-rqlite", path);
+    local_make_directory(dirname(strdupa(path)));
+    if ((local->state_fd = local_create(name, 0644)) < 0)
+        return why_errno(why, "--pages needs a writable directory: cannot create %s",
+                         name);
+    if (flock(local->state_fd, LOCK_EX | LOCK_NB)) {
+        if (errno == EWOULDBLOCK)
+            report("waiting for another rqlite-run that uses %s", path);
+        if (flock(local->state_fd, LOCK_EX))
+            return why_errno(why, "cannot lock %s", name);
+    }
+    return local_read_state(local, name, why);
+}
+
+static const char *local_name(char out[NAME_BYTES], const char *path, enum file_kind kind)
+{
+    snprintf(out, NAME_BYTES, "%s%s", path, file_suffixes[kind]);
+    return out;
+}
+
+static off_t local_size(const char *path, enum file_kind kind)
+{
+    char name[NAME_BYTES];
+    struct stat info;
+
+    return lstat(local_name(name, path, kind), &info) ? -1 : info.st_size;
+}
+
+bool local_has_data(const char *path)
+{
+    return local_size(path, FILE_DB) > 0;
+}
+
+bool local_has_log(const char *path)
+{
+    char name[NAME_BYTES];
+    struct journal_header header;
+    int fd = open(local_name(name, path, FILE_JOURNAL), O_RDONLY | O_CLOEXEC);
+    bool is_hot = format_journal_header(format_reader(&fd), &header);
+
+    if (fd >= 0) close(fd);
+    return is_hot || local_size(path, FILE_WAL) > WAL_HEADER_BYTES;
+}
+
+/* Removes companions that hold nothing. */
+static void local_remove_logs(const char *path)
+{
+    char name[NAME_BYTES];
+
+    for (enum file_kind kind = FILE_WAL; kind < FILE_KINDS; kind++)
+        unlink(local_name(name, path, kind));
+}
+
+static enum err local_inspect(const char *path, struct why *why)
+{
+    struct flock lock = {
+        .l_type = F_WRLCK, .l_start = DB_LOCK_OFFSET, .l_len = DB_LOCK_BYTES};
+    int fd = open(path, O_RDWR | O_CLOEXEC);
+    struct stat info;
+    enum err e = ERR_OK;
+
+    if (fd < 0) return why_errno(why, "cannot open %s", path);
+    if (fstat(fd, &info) || fcntl(fd, F_GETLK, &lock))
+        e = why_errno(why, "cannot inspect %s", path);
+    else if (lock.l_type != F_UNLCK)
+        e = why_set(why, ERR_BUSY, "process %d has it open", lock.l_pid);
+    else if (!local_has_log(path) &&
+             !format_db_size(format_reader(&fd), (uint64_t)info.st_size, 0).is_complete)
+        e = why_set(why, ERR_CORRUPT, "it is not a complete database");
+    close(fd);
+    return e;
+}
+
+enum err local_recover(const struct local *local, struct why *why)
+{
+    const char *path = local->path;
+    sqlite3 *db;
+
+    if (local_inspect(path, why)) return why->code;
+    if (local_has_log(path)) {
+        /* This needs no schema, which may be of a later SQLite. Closing checkpoints. */
+        if (!sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL))
+            sqlite3_exec(db, "PRAGMA schema_version", NULL, NULL, NULL);
+        sqlite3_close(db);
+        if (local_inspect(path, why)) return why->code;
+    }
+    if (local_has_log(path))
+        return why_set(why, ERR_CORRUPT, "its WAL or journal cannot be recovered");
+    local_remove_logs(path);
+    return ERR_OK;
+}
+
+void local_free_name(const char *path, const char *label, char out[PATH_MAX + 64])
+{
+    for (unsigned n = 1;; n++) {
+        snprintf(out, PATH_MAX + 64, "%s.%s-%u", path, label, n);
+        if (local_size(out, FILE_DB) < 0 && !local_has_log(out)) return;
+    }
+}
+
+enum err local_set_aside(const struct local *local, const char *path, const char *reason,
+                         struct why *why)
+{
+    char aside[PATH_MAX + 64], from[NAME_BYTES], to[NAME_BYTES];
+
+    local_free_name(local->path, "set-aside", aside);
+    for (enum file_kind kind = FILE_DB; kind < FILE_KINDS; kind++)
+        if (rename(local_name(from, path, kind), local_name(to, aside, kind)) &&
+            errno != ENOENT)
+            return why_errno(why, "cannot set %s aside", from);
+    report("warning: moved %s to %s, because %s; using the cluster's copy", path, aside,
+           reason);
+    return ERR_OK;
+}
+
+static enum err local_on_page(void *context, const struct page_view *view, uint32_t page,
+                              const uint8_t *data, struct why *why)
+{
+    struct local_check *check = context;
+
+    (void)data, (void)why;
+    report_progress(&check->progress, "checking", check->path,
+                    (uint64_t)page * view->page_size,
+                    (uint64_t)view->pages * view->page_size);
+    return ERR_OK;
+}
+
+static enum err local_load(struct page_map *map, const char *path, struct page_view view,
+                           struct why *why)
+{
+    struct local_check check = {.path = path};
+
+    page_map_clear(map);
+    if (page_map_compare(map, &view, local_on_page, &check, why))
+        return err_wrap(why, why->code, "%s", path);
+    page_map_accept(map);
+    return ERR_OK;
+}
+
+/* Finds the database's position. ERR_CORRUPT: it has none. */
+static enum err local_identify(struct local *local, struct page_map *map,
+                               const struct store_file *file, struct position *out,
+                               struct why *why)
+{
+    int fd = open(local->path, O_RDONLY | O_CLOEXEC);
+    uint32_t page_size =
+        (local->latest.version ? &local->latest.content : &file->content)->page_size;
+
+    if (fd < 0) return why_errno(why, "cannot open %s", local->path);
+    struct db_size size =
+        format_db_size(format_reader(&fd), (uint64_t)lseek(fd, 0, SEEK_END), page_size);
+    enum err e =
+        local_load(map, local->path,
+                   (struct page_view){size.page_size, size.pages, .db_fd = fd}, why);
+
+    close(fd);
+    if (e) return e;
+    if (page_content_equal(&map->content, &file->content))
+        *out = (struct position){.version = file->version, .content = file->content};
+    else if (page_content_equal(&map->content, &local->latest.content))
+        *out = local->latest;
+    else if (page_content_equal(&map->content, &local->previous.content))
+        *out = local->previous;
+    else
+        return why_set(why, ERR_CORRUPT, "the cluster does not know its content");
+    return ERR_OK;
+}
+
+/* Makes the database the standby copy if the cluster has had its content. */
+static enum err local_demote(struct local *local, struct page_map *map,
+                             const struct store_file *file, bool *reused, struct why *why)
+{
+    struct position position = {0};
+    enum err e = local_recover(local, why);
+
+    if (!e) e = local_identify(local, map, file, &position, why);
+    if (e == ERR_BUSY || e == ERR_CORRUPT) {
+        struct why reason = *why;
+
+        return local_set_aside(local, local->path, reason.text, why);
+    }
+    if (e) return e;
+    local_record(local, position, false);
+    *reused = true;
+    return rename(local->path, local->standby_path)
+               ? why_errno(why, "cannot rename %s", local->path)
+               : ERR_OK;
+}
+
+enum err local_follow(struct local *local, struct replica *replica,
+                      const struct store_file *file, struct why *why)
+{
+    bool reused = false;
+
+    if (local_has_data(local->path) &&
+        local_demote(local, &replica->map, file, &reused, why))
+        return why->code;
+    int fd = local_create(local->standby_path, 0600);
+
+    if (fd < 0) return why_errno(why, "cannot create %s", local->standby_path);
+    if (lseek(fd, 0, SEEK_END) == 0) local_record(local, (struct position){0}, false);
+    const struct content *content = &local->latest.content;
+
+    replica_start(replica, fd, local->latest);
+    return reused ? ERR_OK
+                  : local_load(&replica->map, local->standby_path,
+                               (struct page_view){content->page_size, content->pages,
+                                                  .db_fd = fd},
+                               why);
+}
+
+enum err local_promote(struct local *local, struct replica *replica,
+                       const struct store_file *file, struct why *why)
+{
+    const struct content *content = &file->content;
+
+    if ((local_has_data(local->path) || local_has_log(local->path)) &&
+        local_set_aside(local, local->path, "it appeared while this host was a standby",
+                        why))
+        return why->code;
+    local_remove_logs(local->path);
+    /* Installers take a missing file to mean that they must create the schema. */
+    if (content->pages == 0)
+        unlink(local->standby_path);
+    else if (fchmod(replica->fd, (mode_t)file->mode) ||
+             rename(local->standby_path, local->path))
+        return why_errno(why, "cannot create %s", local->path);
+    close(replica->fd);
+    replica->fd = -1;
+    return ERR_OK;
+}

@@ -1,0 +1,169 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/pages/owner.h"
+
+#include <stdlib.h>
+#include <sys/wait.h>
+
+#include "clients/run/common/child.h"
+#include "clients/run/pages/intercept.h"
+#include "clients/run/pages/program.h"
+#include "clients/run/pages/upload.h"
+
+enum { POLLS_PER_LEASE = 20, POLL_MS_MAX = 500, SWEEP_PAUSE_MS = 10 };
+
+struct owner {
+    struct application *app;
+    struct lease lease;
+    struct upload upload;
+    struct intercept intercept;
+    struct program program;
+    bool stops_maintenance;
+};
+
+static void owner_on_commit(void *context, size_t file)
+{
+    struct application *app = context;
+
+    local_record(&app->locals[file], replica_position_of(&app->store, file), true);
+}
+
+/* Locked. */
+static void owner_poll_files(struct owner *o)
+{
+    for (size_t i = 0; i < o->app->n_files && !lease_is_lost(&o->lease); i++) {
+        const char *path = o->app->locals[i].path;
+        enum commit_outside found;
+        struct why why;
+
+        intercept_report(&o->intercept, i,
+                         commit_poll(&o->intercept.group, i, &found, &why), &why);
+        if (found == OUTSIDE_PUBLISHED)
+            report_warning(
+                "warning: a process outside rqlite-run wrote to %s; its changes are "
+                "now replicated, but a failover could have lost them",
+                path);
+        if (found == OUTSIDE_WAITING)
+            report_warning(
+                "warning: a process outside rqlite-run has changed %s; that is not "
+                "replicated until the database is complete and idle, or the "
+                "program next commits",
+                path);
+    }
+}
+
+/* Locked. Returns true if there is more to delete. */
+static bool owner_sweep(struct owner *o)
+{
+    struct why why;
+    enum err e = upload_sweep(&o->upload, &why);
+
+    if (e && e != ERR_NOTHING && e != ERR_CLOSED)
+        report_warning("cannot delete superseded pages: %s", why.text);
+    return !e;
+}
+
+static void *owner_maintain(void *context)
+{
+    struct owner *o = context;
+    uint64_t poll_ms = (uint64_t)o->lease.period_ms / POLLS_PER_LEASE, next_poll_ms = 0;
+    bool sweeps = false;
+
+    if (poll_ms > POLL_MS_MAX) poll_ms = POLL_MS_MAX;
+    while (lease_pause(&o->lease, sweeps ? SWEEP_PAUSE_MS : poll_ms,
+                       &o->stops_maintenance)) {
+        pthread_mutex_lock(&o->intercept.mutex);
+        if (!sweeps || lease_now_ms() >= next_poll_ms) {
+            owner_poll_files(o);
+            next_poll_ms = lease_now_ms() + poll_ms;
+        }
+        sweeps = owner_sweep(o);
+        pthread_mutex_unlock(&o->intercept.mutex);
+    }
+    return NULL;
+}
+
+static enum err owner_import(struct owner *o, struct why *why)
+{
+    struct application *app = o->app;
+
+    if (commit_import(&o->intercept.group, why) != VERDICT_PASS)
+        return err_wrap(why, why->code, "nothing was imported");
+    for (size_t i = 0; i < app->n_files; i++)
+        if (app->store.files[i].importing && app->store.files[i].version)
+            report("imported %s", app->locals[i].path);
+    return ERR_OK;
+}
+
+static enum err owner_run_program(struct owner *o, struct why *why)
+{
+    struct hook *hook = &o->intercept.hook;
+    pthread_t maintenance;
+
+    *hook = (struct hook){.handle = intercept_handle, .context = &o->intercept};
+    if (program_start(&o->program, o->app->options->command, o->intercept.range,
+                      &hook->listener, why))
+        return why->code;
+    enum err e = hook_start(hook, why);
+
+    if (!e && !child_start_thread(&maintenance, owner_maintain, o))
+        e = why_set(why, ERR_NOMEM, "cannot start a thread");
+    if (e) lease_give_up(&o->lease, "%s", why->text);
+    program_supervise(&o->program, &o->lease);
+    hook_stop(hook);
+    lease_wake(&o->lease, &o->stops_maintenance);
+    if (!e) pthread_join(maintenance, NULL);
+    /* The first poll only notes that the program has stopped writing. */
+    owner_poll_files(o);
+    owner_poll_files(o);
+    return e;
+}
+
+static enum err owner_serve(struct owner *o, struct why *why)
+{
+    struct application *app = o->app;
+    struct commit_group *group = &o->intercept.group;
+    enum err e = ERR_OK;
+
+    for (size_t i = 0; i < app->n_files; i++) {
+        if (app->replicas[i].fd >= 0 &&
+            local_promote(&app->locals[i], &app->replicas[i], &app->store.files[i], why))
+            return why->code;
+        if (!app->store.files[i].version) page_map_clear(&app->replicas[i].map);
+    }
+    if (!(group->files = calloc(app->n_files, sizeof *group->files)))
+        return why_set(why, ERR_NOMEM, "out of memory");
+    for (size_t i = 0; i < app->n_files; i++)
+        tracker_init(&group->files[group->n_files++].tracker, app->locals[i].path,
+                     &app->replicas[i].map);
+    group->sink = upload_sink(&o->upload);
+    e = owner_import(o, why);
+    if (!e && *app->options->command && !lease_is_lost(&o->lease))
+        e = owner_run_program(o, why);
+    /* A handover must not wait, and the next owner goes on with this. */
+    while (!e && !o->program.stop_signal && owner_sweep(o)) continue;
+    for (size_t i = 0; i < group->n_files; i++) tracker_fini(&group->files[i].tracker);
+    free(group->files);
+    return e;
+}
+
+enum err owner_run(struct application *app, struct fd_range range, int *status,
+                   struct why *why)
+{
+    struct owner o = {.app = app};
+    const struct program *program = &o.program;
+
+    o.intercept = (struct intercept){
+        .range = range, .lease = &o.lease, .mutex = PTHREAD_MUTEX_INITIALIZER};
+    lease_start(&o.lease, &app->store);
+    enum err e = upload_init(&o.upload, &o.lease, why);
+
+    o.upload.on_commit = owner_on_commit;
+    o.upload.context = app;
+    if (!e) e = owner_serve(&o, why);
+    upload_fini(&o.upload);
+    lease_stop(&o.lease, true);
+    *status = program->has_exited ? program->status : W_EXITCODE(0, program->stop_signal);
+    if (e || !*app->options->command || program->has_exited || program->stop_signal)
+        return e;
+    return why_set(why, ERR_CLOSED, "%s", o.lease.loss.text);
+}

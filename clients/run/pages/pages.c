@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/pages/pages.h"
+
+#include <sqlite3.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "clients/run/common/child.h"
+#include "clients/run/common/config.h"
+#include "clients/run/common/placeholder.h"
+#include "clients/run/hook/hook.h"
+#include "clients/run/pages/commands.h"
+#include "clients/run/pages/owner.h"
+#include "clients/run/pages/program.h"
+#include "clients/run/pages/standby.h"
+
+static bool pages_ends_with(const char *path, const char *end)
+{
+    return strlen(path) >= strlen(end) && !strcmp(path + strlen(path) - strlen(end), end);
+}
+
+/* Hosts may keep a file in different places, so its name is the shortest unique ending. */
+static enum err pages_name_files(struct store *store, const struct pages_options *options,
+                                 struct why *why)
+{
+    for (size_t i = 0; i < options->n_paths; i++) {
+        const char *path = options->paths[i], *end = strrchr(path, '/');
+
+        for (size_t other = 0; other < options->n_paths; other++) {
+            if (other == i) continue;
+            while (end > path && pages_ends_with(options->paths[other], end))
+                end = memrchr(path, '/', (size_t)(end - path));
+            if (!strcmp(options->paths[other], path))
+                return why_set(why, ERR_INVALID, "--db %s is given twice", path);
+        }
+        if (store_add_file(store, end + 1, why)) return why->code;
+    }
+    return ERR_OK;
+}
+
+/* By default an application is named after its first file, or was after another one. */
+static enum err pages_find_application(struct store *store,
+                                       const struct pages_options *options,
+                                       struct why *why)
+{
+    if (options->app && strlen(options->app) >= sizeof store->name)
+        return why_set(why, ERR_INVALID, "--app is too long");
+    if (options->app) {
+        snprintf(store->name, sizeof store->name, "%s", options->app);
+        return store_read(store, why);
+    }
+    for (size_t i = 0; i < options->n_paths; i++) {
+        memcpy(store->name, store->files[i].name, sizeof store->name);
+        if (store_read(store, why)) return why->code;
+        if (store->app.exists) return ERR_OK;
+    }
+    memcpy(store->name, store->files[0].name, sizeof store->name);
+    return ERR_OK;
+}
+
+static enum err pages_check_mode(const struct store *store,
+                                 const struct pages_options *options, struct why *why)
+{
+    struct store_catalog catalog = {0};
+    bool has_data = false;
+    struct stat info;
+
+    for (size_t i = 0; i < options->n_paths; i++) {
+        const char *path = options->paths[i];
+
+        if (placeholder_inspect(path) == PLACEHOLDER_PRESENT)
+            return why_set(
+                why, ERR_EXISTS,
+                "%s is the placeholder of statement forwarding; nothing was changed; "
+                "omit "
+                "--pages, or replace it with a backup of the cluster to change modes",
+                path);
+        if (!stat(path, &info) && !S_ISREG(info.st_mode))
+            return why_set(why, ERR_INVALID, "--db %s is not a regular file", path);
+        has_data |= local_has_data(path);
+    }
+    if (store->app.exists || has_data || options->app || options->import) return ERR_OK;
+    if (store_read_catalog(&store->source, &catalog, why)) return why->code;
+    return catalog.has_tables ? why_set(why, ERR_EXISTS,
+                                        "the cluster has tables, as with statement "
+                                        "forwarding, but no pages of %s; "
+                                        "omit --pages to use those tables, or start an "
+                                        "empty database beside them "
+                                        "with --app NAME",
+                                        store->name)
+                              : ERR_OK;
+}
+
+static enum err pages_run(struct application *app, struct fd_range range, int *status,
+                          struct why *why)
+{
+    enum err e = pages_check_mode(&app->store, app->options, why);
+
+    app->locals = calloc(app->n_files, sizeof *app->locals);
+    app->replicas = calloc(app->n_files, sizeof *app->replicas);
+    if (!e && (!app->locals || !app->replicas))
+        e = why_set(why, ERR_NOMEM, "out of memory");
+    for (size_t i = 0; !e && i < app->n_files; i++)
+        e = local_open(&app->locals[i], app->options->paths[i], why);
+    while (!e && !(e = standby_run(app, why)) &&
+           (e = owner_run(app, range, status, why)) == ERR_CLOSED) {
+        report("stopped the program, and standing by: %s", why->text);
+        program_resume_signals();
+        e = ERR_OK;
+    }
+    for (size_t i = 0; app->replicas && i < app->n_files; i++)
+        page_map_clear(&app->replicas[i].map);
+    free(app->locals);
+    free(app->replicas);
+    if (!e) *status = child_exit_status(*status);
+    return e == ERR_NOTHING ? ERR_OK : e;
+}
+
+static enum err pages_open_backup(struct batch_source *source, const char *path,
+                                  struct why *why)
+{
+    /* A backup is in WAL mode, and its directory may be read-only. */
+    char *uri = sqlite3_mprintf("file:%s?immutable=%d", path, !local_has_log(path));
+    bool is_plain = uri && !strpbrk(path, "?#%");
+    int failed = sqlite3_open_v2(is_plain ? uri : path, &source->backup,
+                                 SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, NULL);
+
+    sqlite3_free(uri);
+    if (!failed && !sqlite3_exec(source->backup,
+                                 "PRAGMA writable_schema=ON; SELECT 1 FROM sqlite_master",
+                                 NULL, NULL, NULL))
+        return ERR_OK;
+    return why_set(
+        why, ERR_INVALID,
+        "--from %s: %s; it must be an uncompressed SQLite backup of the cluster", path,
+        sqlite3_errmsg(source->backup));
+}
+
+static enum err pages_start(struct application *app, int *status, struct why *why)
+{
+    const struct pages_options *options = app->options;
+    struct store *store = &app->store;
+    struct fd_range range = {0};
+    struct store_catalog catalog;
+
+    if (options->action == PAGES_RUN && *options->command &&
+        (filter_reserve(&range, why) || hook_probe(range, why)))
+        return err_wrap(why, why->code, "the program was not started");
+    if (pages_name_files(store, options, why) ||
+        (options->backup_path &&
+         pages_open_backup(&store->source, options->backup_path, why)))
+        return why->code;
+    if (store_probe(&store->source, &catalog, why)) return why->code;
+    if (!options->app && !options->n_paths) return commands_list(&store->source, why);
+    if (pages_find_application(store, options, why)) return why->code;
+    return options->action == PAGES_RUN ? pages_run(app, range, status, why)
+                                        : commands_run(store, options, why);
+}
+
+enum err pages_main(const struct pages_options *options, int *status, struct why *why)
+{
+    struct application app = {.options = options, .n_files = options->n_paths};
+
+    /* A frozen node must be left in time to renew the lease at another. */
+    if (config.patience_ms > options->lease_ms / 5)
+        config.patience_ms = (int)(options->lease_ms / 5);
+    program_init_signals();
+    enum err e = pages_start(&app, status, why);
+
+    sqlite3_close(app.store.source.backup);
+    free(app.store.files);
+    return e;
+}

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: MIT */
+/* rqlite-run --pages: the program keeps its SQLite and its files [pages]. */
+#ifndef CLIENTS_RUN_PAGES_PAGES_H
+#define CLIENTS_RUN_PAGES_PAGES_H
+
+#include <stdint.h>
+
+#include "core/base/err.h"
+
+struct pages_options {
+    enum { PAGES_RUN, PAGES_STATUS, PAGES_EXPORT, PAGES_RESET } action;
+    char **paths; /* absolute, without links */
+    size_t n_paths;
+    const char *app; /* NULL for the default */
+    int64_t lease_ms;
+    bool import;
+    char **command; /* empty to import only */
+    const char *export_path, *backup_path;
+};
+
+/* Sets the exit status, or dies of the signal that killed the command. */
+MUST_USE enum err pages_main(const struct pages_options *options, int *status,
+                             struct why *why);
+
+#endif

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The owner's command and all its descendants. The launcher adopts orphans, so none can
+ * outlive the lease. Thread: the main one, whose end kills the command.
+ */
+#ifndef CLIENTS_RUN_PAGES_PROGRAM_H
+#define CLIENTS_RUN_PAGES_PROGRAM_H
+
+#include <signal.h>
+
+#include "clients/run/hook/filter.h"
+#include "clients/run/pages/lease.h"
+
+struct program {
+    pid_t pid;
+    bool has_exited;
+    int status;      /* as wait() gives it */
+    int stop_signal; /* one that was forwarded to end it, or 0 */
+    sigset_t signals;
+};
+
+/* Until a program starts, and after it has ended: signals that end a process end the
+ * launcher, also as process 1, and others are discarded. */
+void program_init_signals(void);
+void program_resume_signals(void);
+
+/* Starts the command under the filter. */
+MUST_USE enum err program_start(struct program *program, char **command,
+                                struct fd_range range, int *listener, struct why *why);
+/* Forwards signals until the program ends or the lease is lost. Then kills what is left. */
+void program_supervise(struct program *program, struct lease *lease);
+
+#endif

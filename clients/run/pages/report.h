@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: MIT */
+/* Messages on standard error. Any thread. */
+#ifndef CLIENTS_RUN_PAGES_REPORT_H
+#define CLIENTS_RUN_PAGES_REPORT_H
+
+#include <stdint.h>
+
+#include "core/base/err.h"
+
+void report(const char *format, ...) PRINTF_LIKE(1, 2);
+/* For what may recur: the same text appears at most once in ten seconds. */
+void report_warning(const char *format, ...) PRINTF_LIKE(1, 2);
+
+struct progress { /* zero at the start of an operation */
+    uint64_t next_ms;
+};
+
+/* Prints a line every second, from the end of the first. */
+void report_progress(struct progress *progress, const char *verb, const char *name,
+                     uint64_t done_bytes, uint64_t total_bytes);
+
+#endif

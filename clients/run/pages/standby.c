@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/pages/standby.h"
+
+#include <poll.h>
+#include <unistd.h>
+
+#include "clients/run/pages/lease.h"
+
+enum { POLL_MS = 100 };
+
+struct standby {
+    struct application *app;
+    int64_t token; /* with which it claims */
+    bool has_checked_history;
+    /* The owner's last sign of life, and when it was first read. */
+    int64_t seen_token, seen_beat;
+    uint64_t seen_at_ms;
+    int64_t announced_token;
+    bool announced_import;
+};
+
+/* A standby could follow a restored cluster, but its program's users expect their commits. */
+static enum err standby_check_history(struct standby *s, struct why *why)
+{
+    struct application *app = s->app;
+
+    for (size_t i = 0; app->last_token && !s->has_checked_history && i < app->n_files;
+         i++) {
+        const struct position *last = &app->locals[i].latest;
+        const struct store_file *file = &app->store.files[i];
+        bool is_included =
+            !last->version || page_content_equal(&last->content, &file->content);
+
+        if (!is_included && app->store.app.exists &&
+            store_includes(&app->store, last->token, last->serial, &is_included, why))
+            return why->code;
+        if (!is_included)
+            return why_set(
+                why, ERR_STALE,
+                "the cluster was restored to an earlier state, and lacks commits of "
+                "%s; the file is unchanged; start again to set it aside and use the "
+                "cluster's copy, or --reset and then --import it",
+                app->locals[i].path);
+    }
+    s->has_checked_history = true;
+    return ERR_OK;
+}
+
+static enum err standby_check_files(const struct application *app, struct why *why)
+{
+    for (size_t i = app->n_files; i < app->store.n_files; i++)
+        if (app->store.files[i].version || app->store.files[i].importing)
+            return why_set(
+                why, ERR_INVALID,
+                "the application %s also has the file %s; add it with --db, or "
+                "choose another application with --app",
+                app->store.name, app->store.files[i].name);
+    return ERR_OK;
+}
+
+/* For a file that the cluster has never had. */
+static enum err standby_check_import(struct application *app, size_t i, struct why *why)
+{
+    const struct local *local = &app->locals[i];
+
+    if (local_has_data(local->standby_path) && !local_has_data(local->path))
+        return why_set(
+            why, ERR_EXISTS,
+            "the cluster has no copy of %s, but this host was a standby for one; "
+            "check --nodes and --app, or move %s away to start without it",
+            local->path, local->standby_path);
+    if (!local_has_data(local->path)) return ERR_OK;
+    if (local->latest.version && !app->options->import)
+        return why_set(
+            why, ERR_EXISTS,
+            "the cluster has no copy of %s, which was replicated before; check "
+            "--nodes and --app, add --import to upload it, or move it away",
+            local->path);
+    return local_recover(local, why)
+               ? err_wrap(why, why->code, "cannot import %s", local->path)
+               : ERR_OK;
+}
+
+static enum err standby_update_file(struct application *app, size_t i, struct why *why)
+{
+    struct local *local = &app->locals[i];
+    struct replica *replica = &app->replicas[i];
+    const struct store_file *file = &app->store.files[i];
+
+    if (replica->fd >= 0 && (replica->state == REPLICA_DIVERGED || !file->version)) {
+        close(replica->fd);
+        replica->fd = -1;
+        if (file->version &&
+            local_set_aside(local, local->standby_path,
+                            "it has commits that the cluster lacks", why))
+            return why->code;
+    }
+    if (!file->version) return standby_check_import(app, i, why);
+    if (replica->fd < 0) return local_follow(local, replica, file, why);
+    if (replica->position.version != local->latest.version ||
+        replica->position.token != local->latest.token)
+        local_record(local, replica->position, false);
+    return ERR_OK;
+}
+
+/* With --import, a database that was never replicated must not be set aside. */
+static enum err standby_check_already_imported(const struct application *app,
+                                               struct why *why)
+{
+    for (size_t i = 0; app->options->import && i < app->n_files; i++)
+        if (app->store.files[i].version && !app->locals[i].latest.version &&
+            local_has_data(app->locals[i].path))
+            return why_set(
+                why, ERR_EXISTS,
+                "the cluster already has %s; nothing was imported; to use the "
+                "cluster's copy, move %s away; to replace it, use --reset first",
+                app->store.files[i].name, app->locals[i].path);
+    return ERR_OK;
+}
+
+struct standby_plan {
+    bool imports;       /* this host has data that the cluster lacks */
+    bool awaits_import; /* another host does, or may */
+    bool is_new;        /* the cluster has no data at all */
+};
+
+static struct standby_plan standby_plan(const struct application *app)
+{
+    struct standby_plan plan = {.is_new = true};
+
+    for (size_t i = 0; i < app->n_files; i++) {
+        const struct store_file *file = &app->store.files[i];
+
+        if (file->version)
+            plan.is_new = false;
+        else if (local_has_data(app->locals[i].path))
+            plan.imports = true;
+        else
+            plan.awaits_import |= file->importing;
+    }
+    plan.awaits_import |= plan.is_new && !plan.imports && app->options->import;
+    return plan;
+}
+
+static bool standby_may_claim(struct standby *s, struct standby_plan plan)
+{
+    const struct application *app = s->app;
+    const struct store_app *now = &app->store.app;
+    /* A host that starts at the same time, and has the data, goes first. */
+    bool defers = !now->exists && !plan.imports;
+    int64_t wait_ms = defers ? app->options->lease_ms : now->lease_ms;
+
+    if (!s->seen_at_ms || now->token != s->seen_token || now->beat != s->seen_beat) {
+        s->seen_token = now->token;
+        s->seen_beat = now->beat;
+        s->seen_at_ms = lease_now_ms();
+    }
+    if (now->token && now->token == app->last_token) wait_ms = 0;
+    if (wait_ms && now->token != s->announced_token && now->token != s->token)
+        report("standing by for %s, whose owner is %s", app->store.name, now->host);
+    s->announced_token = now->token;
+    if ((plan.awaits_import || defers) && !s->announced_import)
+        report(plan.awaits_import ? "waiting for another host to import %s"
+                                  : "%s is new; it starts empty after one lease, unless "
+                                    "another host imports it",
+               app->store.name);
+    s->announced_import |= plan.awaits_import || defers;
+    return !plan.awaits_import && lease_now_ms() >= s->seen_at_ms + (uint64_t)wait_ms;
+}
+
+static enum err standby_claim(struct standby *s, struct why *why)
+{
+    struct application *app = s->app;
+
+    for (size_t i = 0; i < app->n_files; i++)
+        app->store.files[i].importing =
+            !app->store.files[i].version && local_has_data(app->locals[i].path);
+    enum err e = store_claim(&app->store, s->token, app->options->lease_ms, why);
+
+    return e == ERR_CONFLICT ? ERR_OK : e; /* another host was first */
+}
+
+static bool standby_is_current(const struct application *app)
+{
+    for (size_t i = 0; i < app->n_files; i++)
+        if (app->store.files[i].version && app->replicas[i].state != REPLICA_CURRENT)
+            return false;
+    return true;
+}
+
+static enum err standby_step(struct standby *s, bool *is_owner, struct why *why)
+{
+    struct application *app = s->app;
+
+    if (replica_fetch(&app->store, app->replicas, app->n_files, why) ||
+        standby_check_history(s, why) || standby_check_files(app, why) ||
+        standby_check_already_imported(app, why))
+        return why->code;
+    struct standby_plan plan = standby_plan(app);
+
+    if (!*app->options->command && !plan.imports)
+        return plan.is_new
+                   ? why_set(why, ERR_NOT_FOUND, "there is no database to import at %s",
+                             app->locals[0].path)
+                   : why_set(why, ERR_NOTHING, "already imported");
+    for (size_t i = 0; i < app->n_files; i++)
+        if (standby_update_file(app, i, why)) return why->code;
+    bool may_claim = standby_may_claim(s, plan);
+
+    if (!standby_is_current(app)) return ERR_OK;
+    if ((*is_owner = app->store.app.token == s->token)) return ERR_OK;
+    if (may_claim) return standby_claim(s, why);
+    poll(NULL, 0, POLL_MS);
+    return ERR_OK;
+}
+
+enum err standby_run(struct application *app, struct why *why)
+{
+    struct standby s = {.app = app, .token = lease_new_token()};
+
+    for (size_t i = 0; i < app->n_files; i++) {
+        page_map_clear(&app->replicas[i].map);
+        replica_start(&app->replicas[i], -1, (struct position){0});
+    }
+    for (bool is_owner = false; !is_owner;) {
+        enum err e = standby_step(&s, &is_owner, why);
+
+        if (e && e != ERR_UNREACHABLE) return e;
+        if (!e) continue;
+        report_warning("waiting for the cluster: %s", why->text);
+        poll(NULL, 0, POLL_MS);
+    }
+    app->last_token = s.token;
+    return ERR_OK;
+}

@@ -1,0 +1,317 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/pages/store.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "clients/run/commit/array.h"
+
+enum { STORE_FORMAT = 1 };
+
+#define STORE_TABLES "'_rqlite_apps', '_rqlite_terms', '_rqlite_files', '_rqlite_pages'"
+
+/* A write that must not happen stores NULL in a column that forbids it. */
+static const char *const SCHEMA[] = {
+    "CREATE TABLE IF NOT EXISTS _rqlite_apps(name TEXT NOT NULL PRIMARY KEY, format, "
+    "token NOT NULL, serial DEFAULT 0, beat DEFAULT 0, lease_ms, host, renewed) WITHOUT "
+    "ROWID",
+    "CREATE TABLE IF NOT EXISTS _rqlite_terms(token INTEGER PRIMARY KEY, app, serial)",
+    "CREATE TABLE IF NOT EXISTS _rqlite_files(id INTEGER PRIMARY KEY CHECK(id < 32768), "
+    "app, name, page_size, pages, checksum_0, checksum_1, mode, version DEFAULT 0, "
+    "staged, swept, importing, UNIQUE(app, name))",
+    "CREATE TABLE IF NOT EXISTS _rqlite_pages(id INTEGER PRIMARY KEY, page, data)",
+    "CREATE INDEX IF NOT EXISTS _rqlite_pages_by_number ON _rqlite_pages(page)",
+};
+
+enum err store_add_file(struct store *store, const char *name, struct why *why)
+{
+    if (strlen(name) >= STORE_NAME_MAX)
+        return why_set(why, ERR_TOO_BIG, "the name %s is too long", name);
+    if (!array_reserve(&store->files, &store->capacity, store->n_files + 1,
+                       sizeof *store->files))
+        return why_set(why, ERR_NOMEM, "out of memory");
+    store->files[store->n_files] = (struct store_file){0};
+    memcpy(store->files[store->n_files++].name, name, strlen(name));
+    return ERR_OK;
+}
+
+static enum err store_on_catalog(void *context, const struct batch_row *row,
+                                 struct why *why)
+{
+    (void)why;
+    *(struct store_catalog *)context =
+        (struct store_catalog){batch_integer(row, 0), batch_integer(row, 1)};
+    return ERR_OK;
+}
+
+static enum err store_query_once(struct batch *batch, struct why *why)
+{
+    enum err e = batch_query(batch, why);
+
+    batch_fini(batch);
+    return e;
+}
+
+static enum err store_execute_once(struct batch *batch, struct why *why)
+{
+    enum err e = batch_execute(batch, why);
+
+    batch_fini(batch);
+    return e;
+}
+
+enum err store_read_catalog(const struct batch_source *source, struct store_catalog *out,
+                            struct why *why)
+{
+    struct batch batch = {source, .on_row = store_on_catalog, .context = out};
+
+    batch_add(&batch,
+              UNCOUNTED "SELECT max(tbl_name IN (" STORE_TABLES
+                        ")), max(tbl_name NOT IN (" STORE_TABLES
+                        ")) FROM sqlite_master WHERE name NOT GLOB 'sqlite_*'",
+              "");
+    return store_query_once(&batch, why);
+}
+
+enum err store_probe(const struct batch_source *source, struct store_catalog *out,
+                     struct why *why)
+{
+    struct why cause;
+
+    return store_read_catalog(source, out, &cause)
+               ? why_set(why, cause.code,
+                         "cannot use the cluster: %s; check --nodes, --user and the TLS "
+                         "options",
+                         cause.text)
+               : ERR_OK;
+}
+
+static void store_clear_names(void *names)
+{
+    ((struct store_names *)names)->n = 0;
+}
+
+static enum err store_on_name(void *context, const struct batch_row *row, struct why *why)
+{
+    struct store_names *names = context;
+
+    if (!array_reserve(&names->list, &names->capacity, names->n + 1, sizeof *names->list))
+        return why_set(why, ERR_NOMEM, "out of memory");
+    batch_text(row, 0, names->list[names->n++], STORE_NAME_MAX);
+    return ERR_OK;
+}
+
+enum err store_list(const struct batch_source *source, const char *file,
+                    struct store_names *out, struct why *why)
+{
+    struct batch batch = {source, store_clear_names, store_on_name, .context = out};
+
+    batch_add(&batch,
+              UNCOUNTED
+              "SELECT DISTINCT app FROM _rqlite_files WHERE ?1 IN ('', name) ORDER BY 1",
+              "t", file ? file : "");
+    return store_query_once(&batch, why);
+}
+
+void store_add_reads(const struct store *store, struct batch *batch)
+{
+    CHECK(batch->n_statements == 0);
+    batch_add(batch,
+              UNCOUNTED
+              "SELECT format, token, serial, beat, lease_ms, unixepoch() - renewed, "
+              "host FROM _rqlite_apps WHERE name = ?",
+              "t", store->name);
+    batch_add(batch,
+              UNCOUNTED
+              "SELECT name, id, page_size, pages, checksum_0, checksum_1, mode, "
+              "version, staged, swept, importing FROM _rqlite_files WHERE app = ? "
+              "ORDER BY id",
+              "t", store->name);
+}
+
+void store_on_attempt(void *context)
+{
+    struct store *store = context;
+
+    store->app = (struct store_app){0};
+    for (struct store_file *file = store->files; file < store->files + store->n_files;
+         file++)
+        memset(&file->id, 0, sizeof *file - offsetof(struct store_file, id));
+}
+
+static enum err store_on_app(struct store *store, const struct batch_row *row,
+                             struct why *why)
+{
+    if (batch_integer(row, 0) != STORE_FORMAT)
+        return why_set(why, ERR_UNSUPPORTED,
+                       "%s is stored in format %" PRId64
+                       ", which needs a later rqlite-run",
+                       store->name, batch_integer(row, 0));
+    store->app = (struct store_app){.exists = true,
+                                    .token = batch_integer(row, 1),
+                                    .serial = batch_integer(row, 2),
+                                    .beat = batch_integer(row, 3),
+                                    .lease_ms = batch_integer(row, 4),
+                                    .idle_s = batch_integer(row, 5)};
+    batch_text(row, 6, store->app.host, sizeof store->app.host);
+    return ERR_OK;
+}
+
+static enum err store_on_file(struct store *store, const struct batch_row *row,
+                              struct why *why)
+{
+    struct store_file file = {
+        .id = batch_integer(row, 1),
+        .content = {(uint32_t)batch_integer(row, 2),
+                    (uint32_t)batch_integer(row, 3),
+                    {{(uint64_t)batch_integer(row, 4), (uint64_t)batch_integer(row, 5)}}},
+        .mode = batch_integer(row, 6) & 0777,
+        .version = batch_integer(row, 7),
+        .staged = batch_integer(row, 8),
+        .swept = batch_integer(row, 9),
+        .importing = batch_integer(row, 10)};
+    size_t i = 0;
+
+    batch_text(row, 0, file.name, sizeof file.name);
+    if (file.content.page_size > PAGE_SIZE_MAX ||
+        (file.content.pages && !file.content.page_size))
+        return why_set(why, ERR_CORRUPT, "the cluster's row for %s is corrupt",
+                       file.name);
+    while (i < store->n_files && strcmp(store->files[i].name, file.name) != 0) i++;
+    if (i == store->n_files && store_add_file(store, file.name, why)) return why->code;
+    store->files[i] = file;
+    return ERR_OK;
+}
+
+enum err store_on_row(void *store, const struct batch_row *row, struct why *why)
+{
+    return row->statement == 0 ? store_on_app(store, row, why)
+                               : store_on_file(store, row, why);
+}
+
+enum err store_query(struct store *store, struct batch *batch, struct why *why)
+{
+    struct store_catalog catalog = {0};
+    enum err e = batch_query(batch, why);
+
+    if (e != ERR_SQL) return e;
+    if (store_read_catalog(&store->source, &catalog, why)) return why->code;
+    /* The first application may have created them just now, and the next read sees it. */
+    return catalog.has_pages && store->app.exists ? e : ERR_OK;
+}
+
+enum err store_read(struct store *store, struct why *why)
+{
+    struct batch batch = {&store->source, store_on_attempt, store_on_row,
+                          .context = store};
+
+    store_add_reads(store, &batch);
+    enum err e = store_query(store, &batch, why);
+
+    batch_fini(&batch);
+    return e;
+}
+
+static enum err store_on_included(void *context, const struct batch_row *row,
+                                  struct why *why)
+{
+    (void)why;
+    *(bool *)context = batch_integer(row, 0);
+    return ERR_OK;
+}
+
+enum err store_includes(const struct store *store, int64_t token, int64_t serial,
+                        bool *out, struct why *why)
+{
+    struct batch batch = {&store->source, .on_row = store_on_included, .context = out};
+
+    batch_add(&batch, STORE_INCLUDES_SQL, "tii", store->name, token, serial);
+    return store_query_once(&batch, why);
+}
+
+enum err store_claim(const struct store *store, int64_t token, int64_t lease_ms,
+                     struct why *why)
+{
+    const struct store_app *seen = &store->app;
+    struct batch batch = {.source = &store->source};
+    char host[STORE_NAME_MAX / 2] = "", owner[STORE_NAME_MAX];
+
+    (void)gethostname(host, sizeof host - 1);
+    snprintf(owner, sizeof owner, "%s, process %d", host, getpid());
+    for (size_t i = 0; !seen->exists && i < sizeof SCHEMA / sizeof *SCHEMA; i++)
+        batch_add(&batch, SCHEMA[i], "");
+    batch_add(&batch,
+              UNCOUNTED
+              "INSERT OR IGNORE INTO _rqlite_apps(name, format, token) VALUES(?, ?, 0)",
+              "ti", store->name, (int64_t)STORE_FORMAT);
+    batch_add(&batch,
+              UNCOUNTED
+              "UPDATE _rqlite_apps SET token = CASE WHEN (token, serial, beat) = "
+              "(?2, ?3, ?4) THEN ?5 END, beat = beat + 1, lease_ms = ?6, host = ?7, "
+              "renewed = unixepoch() WHERE name = ?1",
+              "tiiiiit", store->name, seen->token, seen->serial, seen->beat, token,
+              lease_ms, owner);
+    if (seen->exists)
+        batch_add(&batch, UNCOUNTED "REPLACE INTO _rqlite_terms VALUES(?, ?, ?)", "iti",
+                  seen->token, store->name, seen->serial);
+    for (const struct store_file *file = store->files;
+         file < store->files + store->n_files; file++)
+        batch_add(&batch,
+                  UNCOUNTED
+                  "INSERT INTO _rqlite_files(app, name, importing) VALUES(?, ?, ?3) "
+                  "ON CONFLICT DO UPDATE SET importing = ?3",
+                  "tti", store->name, file->name, (int64_t)file->importing);
+    return store_execute_once(&batch, why);
+}
+
+void store_add_renewal(const struct store *store, struct batch *batch, int64_t token,
+                       int64_t serial)
+{
+    batch_add(batch,
+              UNCOUNTED
+              "UPDATE _rqlite_apps SET beat = beat + 1, renewed = unixepoch() WHERE "
+              "name = ? AND token = ? AND serial >= ? AND lease_ms > 0",
+              "tii", store->name, token, serial);
+}
+
+enum err store_release(const struct store *store, int64_t token, struct why *why)
+{
+    struct batch batch = {.source = &store->source};
+
+    batch_add(&batch,
+              UNCOUNTED
+              "UPDATE _rqlite_apps SET beat = beat + 1, lease_ms = 0 WHERE name = ? "
+              "AND token = ?",
+              "ti", store->name, token);
+    return store_execute_once(&batch, why);
+}
+
+enum err store_remove(const struct store *store, struct why *why)
+{
+    static const char *const DROP[] = {
+        "INSERT INTO _rqlite_apps(name) SELECT NULL FROM "
+        "_rqlite_apps", /* fails if any is left */
+        "DROP TABLE _rqlite_apps", "DROP TABLE _rqlite_terms", "DROP TABLE _rqlite_files",
+        "DROP TABLE _rqlite_pages"};
+    struct batch batch = {.source = &store->source};
+    struct why ignored;
+
+    batch_add(&batch, "DELETE FROM _rqlite_apps WHERE name = ? AND token = ?", "ti",
+              store->name, store->app.token);
+    batch_add(&batch,
+              "DELETE FROM _rqlite_files WHERE app = ? AND app NOT IN (SELECT name FROM "
+              "_rqlite_apps)",
+              "t", store->name);
+    batch_add(&batch,
+              "DELETE FROM _rqlite_terms WHERE app = ? AND app NOT IN (SELECT name FROM "
+              "_rqlite_apps)",
+              "t", store->name);
+    enum err e = batch_execute(&batch, why);
+
+    for (size_t i = 0; i < sizeof DROP / sizeof *DROP; i++)
+        batch_add(&batch, DROP[i], "");
+    if (!e && batch_execute(&batch, &ignored)) e = ERR_OK;
+    batch_fini(&batch);
+    return e;
+}

@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * An application's rows in the cluster: its owner and its files [pages#storage].
+ * The pages themselves are written by upload.c and read by replica.c.
+ *
+ * One owner, except where noted. Errors are those of batch.h.
+ */
+#ifndef CLIENTS_RUN_PAGES_STORE_H
+#define CLIENTS_RUN_PAGES_STORE_H
+
+#include "clients/run/commit/page_map.h"
+#include "clients/run/pages/batch.h"
+
+/* A page's row ID is its file's ID in the upper bits, and a version in these. */
+#define STORE_VERSION_BITS 48
+
+/* Does the cluster's history of the application ?1 include a token ?2 at a serial ?3? */
+#define STORE_INCLUDES_SQL                                                               \
+    UNCOUNTED "SELECT EXISTS(SELECT 1 FROM _rqlite_apps WHERE name = ?1 AND token = ?2 " \
+              "AND serial >= ?3) OR EXISTS(SELECT 1 FROM _rqlite_terms WHERE token = "   \
+              "?2 AND app = ?1 AND serial >= ?3)"
+
+enum { STORE_NAME_MAX = 256 };
+
+struct store_file {
+    char name[STORE_NAME_MAX];
+    int64_t id; /* 0 if the cluster has no such row */
+    struct content content;
+    int64_t mode;
+    /* swept <= version <= staged. Version 0 has never been committed to. */
+    int64_t version, staged, swept;
+    bool importing; /* a host has data for version 0 */
+};
+
+struct store_app {
+    bool exists;
+    int64_t token;    /* random, for each time that a launcher becomes the owner */
+    int64_t serial;   /* counts writes to files and pages */
+    int64_t beat;     /* counts those, renewals and releases */
+    int64_t lease_ms; /* 0 once it is released */
+    int64_t idle_s;   /* since the last renewal; only for display */
+    char host[STORE_NAME_MAX];
+};
+
+struct store {
+    struct batch_source source;
+    char name[STORE_NAME_MAX];
+    struct store_app app;
+    /* Those that the caller added, then any others that the cluster has. */
+    struct store_file *files;
+    size_t n_files, capacity;
+};
+
+MUST_USE enum err store_add_file(struct store *store, const char *name, struct why *why);
+
+struct store_catalog {
+    bool has_pages, has_tables; /* tables of --pages; any others */
+};
+
+MUST_USE enum err store_read_catalog(const struct batch_source *source,
+                                     struct store_catalog *out, struct why *why);
+/* The same, as a launcher's first request: an error says what to check. */
+MUST_USE enum err store_probe(const struct batch_source *source,
+                              struct store_catalog *out, struct why *why);
+
+struct store_names {
+    char (*list)[STORE_NAME_MAX]; /* the caller frees it */
+    size_t n, capacity;
+};
+
+/* The applications that have a file of this name, or all if it is NULL. The catalog must
+ * have pages. */
+MUST_USE enum err store_list(const struct batch_source *source, const char *file,
+                             struct store_names *out, struct why *why);
+
+/* Updates `app` and `files`. */
+MUST_USE enum err store_read(struct store *store, struct why *why);
+/* The same in steps, to read more in one snapshot. The batch starts with these statements. */
+enum { STORE_READS = 2 };
+void store_add_reads(const struct store *store, struct batch *batch);
+void store_on_attempt(void *store);
+enum err store_on_row(void *store, const struct batch_row *row, struct why *why);
+/* Also succeeds if the tables do not exist. */
+MUST_USE enum err store_query(struct store *store, struct batch *batch, struct why *why);
+MUST_USE enum err store_includes(const struct store *store, int64_t token, int64_t serial,
+                                 bool *out, struct why *why);
+
+/*
+ * Becomes the owner, unless the application has changed since it was read: ERR_CONFLICT.
+ * Creates the rows that are missing, with each file's `importing`. After a failure, only
+ * a later read shows whether the token is the owner's.
+ */
+MUST_USE enum err store_claim(const struct store *store, int64_t token, int64_t lease_ms,
+                              struct why *why);
+/* Any thread. It changes no row if the cluster has another owner or an earlier serial. */
+void store_add_renewal(const struct store *store, struct batch *batch, int64_t token,
+                       int64_t serial);
+MUST_USE enum err store_release(const struct store *store, int64_t token,
+                                struct why *why);
+/* Deletes an application whose pages are gone, and the tables if it was the last. */
+MUST_USE enum err store_remove(const struct store *store, struct why *why);
+
+#endif

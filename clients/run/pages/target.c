@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/pages/target.h"
+
+#include <string.h>
+
+#include "clients/run/commit/outside.h"
+
+static const char *target_path(const struct commit_group *group, size_t file,
+                               enum file_kind kind)
+{
+    return group->files[file].tracker.files[kind].path;
+}
+
+static bool target_is_at(const struct stat *info, const char *path, size_t len)
+{
+    struct stat other;
+
+    return !stat(strndupa(path, len), &other) && outside_is_same_file(info, &other);
+}
+
+struct target target_of_name(const struct commit_group *group, const char *path)
+{
+    const char *name = basename(path);
+    struct stat directory;
+
+    for (size_t file = 0; file < group->n_files; file++)
+        for (enum file_kind kind = FILE_DB; kind < FILE_SHM; kind++) {
+            const char *ours = target_path(group, file, kind), *our_name = basename(ours);
+
+            if (!strcmp(name, our_name) &&
+                !stat(strndupa(path, (size_t)(name - path)), &directory) &&
+                target_is_at(&directory, ours, (size_t)(our_name - ours)))
+                return (struct target){TARGET_FILE, file, kind};
+        }
+    return (struct target){TARGET_UNRELATED};
+}
+
+struct target target_of_path(const struct commit_group *group, const char *path)
+{
+    struct target target = target_of_name(group, path);
+    struct stat info;
+
+    if (target.relation || stat(path, &info) || !S_ISREG(info.st_mode)) return target;
+    for (size_t file = 0; file < group->n_files; file++)
+        if (target_is_at(&info, target_path(group, file, FILE_DB), PATH_MAX))
+            return (struct target){TARGET_FILE, file, FILE_DB};
+    return target;
+}
+
+struct target target_of_tree(const struct commit_group *group, const char *path)
+{
+    struct target target = target_of_name(group, path);
+    struct stat info;
+
+    if (target.relation || lstat(path, &info) || !S_ISDIR(info.st_mode)) return target;
+    for (size_t file = 0; file < group->n_files; file++) {
+        const char *ours = target_path(group, file, FILE_DB);
+
+        for (const char *slash = ours; (slash = strchr(slash + 1, '/'));)
+            if (target_is_at(&info, ours, (size_t)(slash - ours)))
+                return (struct target){TARGET_PARENT, file, FILE_DB};
+    }
+    return target;
+}
+
+struct target target_of_link_text(const struct commit_group *group, const char *text)
+{
+    for (size_t file = 0; file < group->n_files; file++)
+        for (enum file_kind kind = FILE_DB; kind < FILE_SHM; kind++) {
+            const char *ours = target_path(group, file, kind);
+            size_t len = strlen(ours);
+
+            if (strncmp(text, ours, len) != 0) continue;
+            if (!text[len]) return (struct target){TARGET_FILE, file, kind};
+            if (!strcmp(text + len, " (deleted)"))
+                return (struct target){TARGET_DELETED, file, kind};
+        }
+    return (struct target){TARGET_UNRELATED};
+}
+
+struct target target_of_inode(const struct commit_group *group, const struct stat *info)
+{
+    for (size_t file = 0; file < group->n_files; file++)
+        for (enum file_kind kind = FILE_DB; kind < FILE_SHM; kind++)
+            if (outside_is_same_file(info, &group->files[file].tracker.files[kind].info))
+                return (struct target){TARGET_FILE, file, kind};
+    return (struct target){TARGET_UNRELATED};
+}
+
+/* The main database's name, "-mj" and nine hexadecimal digits. It may not be replicated. */
+bool target_is_super_journal(const char *name)
+{
+    size_t len = strlen(name);
+
+    return len >= 12 && !strncmp(name + len - 12, "-mj", 3) &&
+           strspn(name + len - 9, "0123456789ABCDEF") == 9;
+}

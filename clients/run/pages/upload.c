@@ -1,0 +1,254 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/pages/upload.h"
+
+#include "clients/run/commit/rules.h"
+
+/* No request delays renewals and other applications for long. */
+enum { REQUEST_BYTES = 4 << 20, REQUEST_ROWS = 1024 };
+
+static int64_t upload_row_id(const struct store_file *file, int64_t version)
+{
+    return (file->id << STORE_VERSION_BITS) + version;
+}
+
+enum err upload_init(struct upload *upload, struct lease *lease, struct why *why)
+{
+    struct store *store = lease->store;
+
+    *upload = (struct upload){lease, store, .batch = {.source = &store->source},
+                              .files = calloc(store->n_files, sizeof *upload->files)};
+    if (!upload->files) return why_set(why, ERR_NOMEM, "out of memory");
+    for (size_t i = 0; i < store->n_files; i++) upload->files[i].may_have_excess = true;
+    return ERR_OK;
+}
+
+void upload_fini(struct upload *upload)
+{
+    free(upload->files);
+    batch_fini(&upload->batch);
+}
+
+static void upload_begin_request(struct upload *upload)
+{
+    struct store *store = upload->store;
+
+    for (size_t i = 0; i < store->n_files; i++) {
+        upload->files[i].next = store->files[i];
+        upload->files[i].is_changed = false;
+    }
+    batch_clear(&upload->batch);
+    /* An UPDATE would not fail if the row were missing. */
+    batch_add(&upload->batch,
+              rules_hold("fence")
+                  ? UNCOUNTED
+                  "INSERT INTO _rqlite_apps(name, token) VALUES(?1, (SELECT token "
+                  "FROM _rqlite_apps WHERE name = ?1 AND token = ?2 AND serial = ?3)) "
+                  "ON CONFLICT DO UPDATE SET serial = serial + 1, beat = beat + 1"
+                  : "UPDATE _rqlite_apps SET serial = ?3 + 1 WHERE name = ?1 AND ?2",
+              "tii", store->name, store->app.token, store->app.serial);
+}
+
+/* After a failed fence: had an earlier attempt of the request been applied? */
+static bool upload_was_applied(struct upload *upload)
+{
+    const struct store *store = upload->store;
+    struct store now = {.source = store->source};
+    struct why why;
+
+    memcpy(now.name, store->name, sizeof now.name);
+    bool applied = upload->batch.may_be_applied && !store_read(&now, &why) &&
+                   now.app.token == store->app.token &&
+                   now.app.serial == store->app.serial + 1;
+
+    free(now.files);
+    return applied;
+}
+
+static enum err upload_send(struct upload *upload, struct why *why)
+{
+    struct store *store = upload->store;
+
+    for (size_t i = 0; i < store->n_files; i++) {
+        const struct store_file *f = &upload->files[i].next;
+
+        if (!upload->files[i].is_changed) continue;
+        batch_add(&upload->batch,
+                  UNCOUNTED
+                  "UPDATE _rqlite_files SET page_size = ?, pages = ?, checksum_0 = ?, "
+                  "checksum_1 = ?, mode = ?, version = ?, staged = ?, swept = ? "
+                  "WHERE id = ?",
+                  "iiiiiiiii", (int64_t)f->content.page_size, (int64_t)f->content.pages,
+                  (int64_t)f->content.checksum.words[0],
+                  (int64_t)f->content.checksum.words[1], f->mode, f->version, f->staged,
+                  f->swept, f->id);
+    }
+    enum err e = batch_execute(&upload->batch, why);
+
+    if (e == ERR_CONFLICT && upload_was_applied(upload)) e = ERR_OK;
+    lease_check_write(upload->lease, e);
+    if (e && upload->batch.may_be_applied)
+        lease_give_up(upload->lease, "the outcome of a commit is unknown: %s", why->text);
+    if (e && upload->lease->is_lost)
+        return why_set(why, ERR_CLOSED, "%s", upload->lease->loss.text);
+    if (e) return err_wrap(why, e, "the cluster did not store it");
+    upload->lease->serial = ++store->app.serial;
+    for (size_t i = 0; i < store->n_files; i++) {
+        bool is_commit = upload->files[i].next.version != store->files[i].version;
+
+        store->files[i] = upload->files[i].next;
+        if (is_commit && upload->on_commit) upload->on_commit(upload->context, i);
+    }
+    upload_begin_request(upload);
+    return ERR_OK;
+}
+
+/* Adds a step of deleting the rows of a commit that was never completed. */
+static void upload_discard(struct upload *upload, struct upload_file *file)
+{
+    struct store_file *f = &file->next;
+    int64_t keep =
+        f->staged - REQUEST_ROWS > f->version ? f->staged - REQUEST_ROWS : f->version;
+
+    batch_add(&upload->batch,
+              UNCOUNTED "DELETE FROM _rqlite_pages WHERE id > ? AND id <= ?", "ii",
+              upload_row_id(f, keep), upload_row_id(f, f->staged));
+    f->staged = keep;
+    file->is_changed = true;
+}
+
+/* Adds a step of deleting the rows that committed ones have superseded. */
+static void upload_supersede(struct upload *upload, struct upload_file *file)
+{
+    struct store_file *f = &file->next;
+    int64_t last =
+        f->swept + REQUEST_ROWS < f->version ? f->swept + REQUEST_ROWS : f->version;
+
+    batch_add(&upload->batch,
+              UNCOUNTED "DELETE FROM _rqlite_pages WHERE id IN (SELECT old.id FROM "
+                        "_rqlite_pages new CROSS JOIN _rqlite_pages old INDEXED BY "
+                        "_rqlite_pages_by_number WHERE new.id > ? AND new.id <= ? AND "
+                        "old.page = new.page AND old.id > ? AND old.id < new.id)",
+              "iii", upload_row_id(f, f->swept), upload_row_id(f, last),
+              upload_row_id(f, 0));
+    f->swept = last;
+    file->is_changed = true;
+}
+
+static enum err upload_open(struct upload *upload, struct why *why)
+{
+    for (size_t i = 0; !upload->is_open && i < upload->store->n_files; i++)
+        while (upload->files[i].next.staged > upload->files[i].next.version &&
+               rules_hold("discard-staged")) {
+            upload_discard(upload, &upload->files[i]);
+            if (upload_send(upload, why)) return why->code;
+        }
+    upload->is_open = true;
+    return ERR_OK;
+}
+
+static void upload_begin(void *context)
+{
+    struct upload *upload = context;
+
+    for (size_t i = 0; i < upload->store->n_files; i++) upload->files[i].commits = false;
+    upload->is_open = false;
+    upload->progress = (struct progress){0};
+    upload_begin_request(upload);
+}
+
+static enum err upload_add_page(void *context, size_t i, const struct page_view *view,
+                                uint32_t page, const uint8_t *data, struct why *why)
+{
+    struct upload *upload = context;
+    struct store_file *f = &upload->files[i].next;
+
+    if (upload->lease->is_lost)
+        return why_set(why, ERR_CLOSED, "%s", upload->lease->loss.text);
+    report_progress(&upload->progress, "replicating", f->name,
+                    (uint64_t)page * view->page_size,
+                    (uint64_t)view->pages * view->page_size);
+    if (!data) return ERR_OK;
+    if (upload_open(upload, why)) return why->code;
+    if (upload->batch.bytes >= REQUEST_BYTES ||
+        upload->batch.n_statements > REQUEST_ROWS) {
+        if (!rules_hold("staging")) f->version = f->staged;
+        if (upload_send(upload, why)) return why->code;
+    }
+    batch_add(&upload->batch, UNCOUNTED "INSERT INTO _rqlite_pages VALUES(?, ?, ?)",
+              "iib", upload_row_id(f, ++f->staged), (int64_t)page, data,
+              (size_t)view->page_size);
+    upload->files[i].is_changed = true;
+    return ERR_OK;
+}
+
+static void upload_add_file(void *context, size_t i, const struct content *content,
+                            mode_t mode)
+{
+    struct upload_file *file = &((struct upload *)context)->files[i];
+
+    file->commits = true;
+    file->content = *content;
+    file->mode = mode;
+}
+
+static enum err upload_end(void *context, struct why *why)
+{
+    struct upload *upload = context;
+
+    if (upload_open(upload, why)) return why->code;
+    for (struct upload_file *file = upload->files;
+         file < upload->files + upload->store->n_files; file++) {
+        struct store_file *f = &file->next;
+
+        if (!file->commits) continue;
+        file->may_have_excess |= file->content.pages < f->content.pages;
+        /* A file can shrink without a changed page. */
+        if (f->staged == f->version) f->staged++;
+        f->version = f->staged;
+        f->content = file->content;
+        f->mode = file->mode;
+        upload_supersede(upload, file);
+    }
+    return upload_send(upload, why);
+}
+
+struct commit_sink upload_sink(struct upload *upload)
+{
+    return (struct commit_sink){upload_begin, upload_add_page, upload_add_file,
+                                upload_end, upload};
+}
+
+static enum err upload_trim(struct upload *upload, struct upload_file *file,
+                            struct why *why)
+{
+    const struct store_file *f = &file->next;
+
+    batch_add(&upload->batch,
+              UNCOUNTED
+              "DELETE FROM _rqlite_pages WHERE id IN (SELECT id FROM _rqlite_pages "
+              "INDEXED BY _rqlite_pages_by_number WHERE page > ? AND id > ? AND "
+              "id <= ? LIMIT ?)",
+              "iiii", (int64_t)f->content.pages, upload_row_id(f, 0),
+              upload_row_id(f, f->version), (int64_t)REQUEST_ROWS);
+    if (upload_send(upload, why)) return why->code;
+    file->may_have_excess =
+        upload->batch.rows_affected == REQUEST_ROWS || upload->batch.may_be_applied;
+    return ERR_OK;
+}
+
+enum err upload_sweep(struct upload *upload, struct why *why)
+{
+    upload_begin(upload);
+    for (struct upload_file *file = upload->files;
+         file < upload->files + upload->store->n_files; file++) {
+        const struct store_file *f = &file->next;
+
+        if (f->staged > f->version && rules_hold("discard-staged"))
+            upload_discard(upload, file);
+        else if (f->swept < f->version)
+            upload_supersede(upload, file);
+        if (file->is_changed) return upload_send(upload, why);
+        if (file->may_have_excess) return upload_trim(upload, file, why);
+    }
+    return ERR_NOTHING;
+}

@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The owner's writes to the store: it is the sink of the commit logic [pages#storage].
+ *
+ * Every request first checks the owner's token and the serial, and raises the serial. So
+ * a request applies at most once, and never after a later one or a change of owner.
+ *
+ * One thread at a time. ERR_CLOSED means that the lease is lost and the outcome unknown.
+ * After any other error, the cluster's files are unchanged.
+ */
+#ifndef CLIENTS_RUN_PAGES_UPLOAD_H
+#define CLIENTS_RUN_PAGES_UPLOAD_H
+
+#include "clients/run/commit/commit.h"
+#include "clients/run/pages/lease.h"
+#include "clients/run/pages/report.h"
+
+struct upload_file {
+    struct store_file next; /* once the current request is applied */
+    bool is_changed;
+    /* What the last request of the current commit makes visible. */
+    bool commits;
+    struct content content;
+    mode_t mode;
+    bool may_have_excess; /* rows of pages beyond its end */
+};
+
+struct upload {
+    struct lease *lease;
+    struct store *store;
+    /* Called after each commit of a file. */
+    void (*on_commit)(void *context, size_t file);
+    void *context;
+
+    struct upload_file *files;
+    struct batch batch;
+    bool is_open; /* rows of earlier, failed commits are deleted */
+    struct progress progress;
+};
+
+MUST_USE enum err upload_init(struct upload *upload, struct lease *lease,
+                              struct why *why);
+void upload_fini(struct upload *upload);
+struct commit_sink upload_sink(struct upload *upload);
+
+/* Deletes some rows that no reader needs. ERR_NOTHING once there are none. */
+MUST_USE enum err upload_sweep(struct upload *upload, struct why *why);
+
+#endif
