@@ -169,9 +169,7 @@ static uint64_t exec_limit_of(const struct db_context *ctx, const struct db_requ
 {
     uint64_t most = ctx->max_steps ? ctx->max_steps : DB_MAX_STEPS;
     /* Of a COMMIT the client's is for what comes with it. */
-    uint64_t clients = req->told ? 0 : exec_client_steps(ctx, req);
-
-    return clients && clients < most ? clients : most;
+    return req->max_steps && req->max_steps < most && !req->told ? req->max_steps : most;
 }
 
 /*
@@ -306,7 +304,7 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     d->effect.tables = DB_TABLES_ANY | (r->req->script ? DB_TABLES_OTHER : 0);
     steps_begin(&d->steps, exec_limit_of(ctx, r->req), ctx->rules);
     gate_begin_entry(&d->gate, ctx);
-    if (!r->req->told) exec_begin_timeout(r);
+    if (!r->req->told) gate_set_timeout(&d->gate, &d->steps, r->req->max_steps);
     /* A statement's program, and so its step count, depends on the version. */
     if ((d->weight.rules < DB_RULES_TRUNCATE) != (ctx->rules < DB_RULES_TRUNCATE))
         stmt_cache_clear(&r->c->cache);

@@ -143,10 +143,6 @@ bool exec_gate_leave(struct run *r, const struct db_prep *p, int rc,
 int exec_gate_refuse(struct run *r, struct db_prep *p, bool started,
                      const struct exec_mark *before);
 bool exec_is_cancelled(const struct run *r);
-/* The budget that the request's db_timeout gives it; 0 for none. */
-uint64_t exec_client_steps(const struct db_context *ctx, const struct db_request *req);
-/* The request's db_timeout counts from here. */
-void exec_begin_timeout(struct run *r);
 
 /* exec_batch.c */
 void exec_batch_end(struct run *r);

@@ -81,22 +81,3 @@ bool exec_is_cancelled(const struct run *r)
 {
     return r->d->gate.outcome == GATE_CANCELLED;
 }
-
-uint64_t exec_client_steps(const struct db_context *ctx, const struct db_request *req)
-{
-    enum {
-        BACKSTOP = 16
-    }; /* no machine is this much faster than db_timeout's steps assume */
-
-    if (ctx->rules < DB_RULES_CLOCK_TIMEOUT) return req->max_steps;
-    return req->max_steps < UINT64_MAX / BACKSTOP ? req->max_steps * BACKSTOP
-                                                  : UINT64_MAX;
-}
-
-void exec_begin_timeout(struct run *r)
-{
-    struct db *d = r->d;
-
-    if (exec_client_steps(&d->ctx, r->req) > r->req->max_steps)
-        gate_set_timeout(&d->gate, &d->steps, r->req->max_steps);
-}

@@ -139,8 +139,8 @@ bool exec_run_told(struct run *r, const struct db_told *told)
     if (exec_is_cancelled(r) && !exec_over(r))
         exec_tell_coded(r, SQLITE_INTERRUPT, false, DB_CANCELLED);
     if (r->failed || exec_over(r)) return false;
-    if (r->req->max_steps) exec_limit_to(&d->steps, exec_client_steps(&d->ctx, r->req));
-    exec_begin_timeout(r);
+    if (r->req->max_steps) exec_limit_to(&d->steps, r->req->max_steps);
+    gate_set_timeout(&d->gate, &d->steps, r->req->max_steps);
     if (told->begins) exec_tell_written(r, 0, 0);
     return true;
 }

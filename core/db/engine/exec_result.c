@@ -201,8 +201,8 @@ void exec_tell_coded(struct run *r, int rc, bool read_side, const char *text)
 
 const char *exec_why_out_of_steps(const struct run *r)
 {
-    uint64_t budget = exec_client_steps(&r->d->ctx, r->req);
-    bool clients = r->req->told ? budget > 0 : r->d->steps.limit == budget;
+    bool clients =
+        r->req->told ? r->req->max_steps > 0 : r->d->steps.limit == r->req->max_steps;
 
     if (gate_timed_out(&r->d->gate)) return TIMED_OUT;
     if (exec_is_cancelled(r)) return DB_CANCELLED;

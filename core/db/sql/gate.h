@@ -42,8 +42,11 @@ struct gate {
 };
 
 void gate_begin_entry(struct gate *g, const struct db_context *ctx);
-/* After so many more steps, the leader may stop the entry by its clock. */
-void gate_set_timeout(struct gate *g, const struct db_steps *s, uint64_t steps);
+/* The step budget of an entry whose db_timeout stands for so many steps; 0 for none. */
+uint64_t gate_timeout_budget(uint64_t steps, uint32_t rules);
+/* The db_timeout with this budget counts from here. Once its steps are taken, the leader may
+ * stop the entry by its clock. */
+void gate_set_timeout(struct gate *g, const struct db_steps *s, uint64_t budget);
 /* True if the entry was stopped for that reason. */
 bool gate_timed_out(const struct gate *g);
 /* The next statement begins another client's request, which is counted by itself. */

@@ -24,6 +24,7 @@
 #include "core/db/engine/variant.h"
 #include "core/db/file/dbfile.h"
 #include "core/db/feed/feed.h"
+#include "core/db/sql/gate.h"
 #include "core/db/sql/verdict_table.h"
 #include "core/fsm/apply/blame.h"
 #include "core/fsm/apply/clocks.h"
@@ -272,7 +273,7 @@ static enum err applier_load_script(struct applier *a, struct db_context ctx,
 
     if (e) return e;
     if (ctx.max_steps < INT64_MAX / times) ctx.max_steps *= times;
-    ctx.script_steps = options->max_steps;
+    ctx.script_steps = gate_timeout_budget(options->max_steps, ctx.rules);
     if (crc32c(0, text.data, l->size) == l->crc)
         e = db_apply_script(a->db, &ctx, text.data, l->size, sink, why);
     else
@@ -362,7 +363,7 @@ static enum err apply_transaction(struct applier *a, const struct db_context *ct
     req.told = &cmd->told;
     req.conn_settings = m->conn_settings;
     req.counters = command_counters(m->counters, m->conn_settings);
-    req.max_steps = m->max_steps;
+    req.max_steps = gate_timeout_budget(m->max_steps, ctx->rules);
     e = once_commit(a->once, a->db, ctx, a->time.age_ns, &req, m, sink, &out, why);
     if (e || request == NULL) return e;
     request->raft_index = out.index;
@@ -506,19 +507,19 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
     switch (cmd.type) {
     case COMMAND_EXECUTE: {
         const Rqlite__ExecuteRequest *m = cmd.u.execute;
-        struct db_request req = {.stmts = cmd.statements.stmts,
-                                 .n = cmd.statements.n,
-                                 .transaction = m->transaction,
-                                 .noparse = m->noparse,
-                                 .rows = m->rows,
-                                 .qualify_columns = m->qualify_columns,
-                                 .no_keys = m->no_keys,
-                                 .conn_settings = m->conn_settings,
-                                 .counters =
-                                     command_counters(m->counters, m->conn_settings),
-                                 .limited = m->max_steps > 0,
-                                 .busy_timeout_ns = m->busy_timeout_ns,
-                                 .max_steps = m->max_steps};
+        struct db_request req = {
+            .stmts = cmd.statements.stmts,
+            .n = cmd.statements.n,
+            .transaction = m->transaction,
+            .noparse = m->noparse,
+            .rows = m->rows,
+            .qualify_columns = m->qualify_columns,
+            .no_keys = m->no_keys,
+            .conn_settings = m->conn_settings,
+            .counters = command_counters(m->counters, m->conn_settings),
+            .limited = m->max_steps > 0,
+            .busy_timeout_ns = m->busy_timeout_ns,
+            .max_steps = gate_timeout_budget(m->max_steps, cmd.rules)};
 
         if (m->once_key.len > 0) return apply_once(a, &ctx, &req, m, sink, request, why);
         return db_apply(a->db, &ctx, &req, sink, why);
@@ -531,7 +532,7 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
 
         if (sql == NULL) return why_set(why, ERR_NOMEM, "out of memory");
         if (cmd.rules >= DB_RULES_SCRIPT_OPTIONS)
-            ctx.script_steps = cmd.u.script->max_steps;
+            ctx.script_steps = gate_timeout_budget(cmd.u.script->max_steps, cmd.rules);
         return db_apply_script(a->db, &ctx, sql, text->len, sink, why);
     }
     case COMMAND_LOAD: {
