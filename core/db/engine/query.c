@@ -15,6 +15,7 @@
 #include "core/db/engine/kept_views.h"
 #include "core/db/engine/overlay.h"
 #include "core/db/engine/step.h"
+#include "core/db/sql/message.h"
 
 enum { PROGRESS_OPS = 1000 };
 
@@ -554,8 +555,9 @@ enum err db_reader_is_read_only(struct db_reader *r, const struct db_request *re
  * accepted the statement, so an error that speaks of them means that the text is SQL. */
 static bool query_is_syntax_error(const char *text)
 {
-    return strstr(text, "syntax error") || strcmp(text, "incomplete input") == 0 ||
-           strncmp(text, "unrecognized token", 18) == 0;
+    return message_is(text, MESSAGE_SYNTAX_ERROR) ||
+           message_is(text, MESSAGE_INCOMPLETE_INPUT) ||
+           message_is(text, MESSAGE_UNRECOGNIZED_TOKEN);
 }
 
 static void query_check_syntax(struct db_reader *r, const char *sql, const char *end,
