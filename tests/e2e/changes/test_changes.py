@@ -653,7 +653,7 @@ def test_nodes_with_and_without_a_tap_end_writes_at_the_same_place(cluster):
         low, high = 1, 3000
         while high - low > 1:  # the most rows that there are steps for
             n = (low + high) // 2
-            low, high = (low, n) if "error" in cluster[1].post("/db/execute?db_timeout=1ms", [sql.format(n=n)]).text else (n, high)
+            low, high = (low, n) if "error" in cluster[1].post("/db/execute?db_timeout=62us", [sql.format(n=n)]).text else (n, high)
         assert 1 < low < 2999
     cluster.wait_same("SELECT sum(a), (SELECT group_concat(name) FROM sqlite_schema) FROM t")
 

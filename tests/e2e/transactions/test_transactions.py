@@ -76,7 +76,7 @@ def test_nobody_sees_it_before_commit_and_rollback_leaves_nothing(db):
     tx.commit()
     assert db.one("SELECT sum(v) FROM t") == 32
     assert {k: v for k, v in figures(db).items() if "m" != k[0]} == dict(
-        open=0, disk=0, begun=2, committed=1, conflicts=0, rolled_back=1, lost=0)
+        open=0, kept_snapshots=0, disk=0, begun=2, committed=1, conflicts=0, rolled_back=1, lost=0)
     assert "rqlite_transactions_committed_total 1" in db.get("/metrics").text
 
 
