@@ -1,20 +1,26 @@
-"""pytest hooks that deselect the tests of other tiers (tests/tiers.txt)."""
+"""pytest hooks that deselect the tests of other tiers (tests/tiers.txt), and skip what an evaluation build cannot run."""
 import functools
 import os
 import re
 from pathlib import Path
 
+import pytest
+
 TESTS = Path(__file__).resolve().parents[1]
 
 
 @functools.cache
-def rules():
-    lines = (line.split(None, 1) for line in (TESTS / "tiers.txt").read_text().splitlines() if line and line[0] != "#")
+def rules(file="tiers.txt"):
+    lines = (line.split(None, 1) for line in (TESTS / file).read_text().splitlines() if line and line[0] != "#")
     return [(tier, re.compile(".*".join(map(re.escape, pattern.split("*"))))) for tier, pattern in lines]
 
 
+def look_up(file, test_id, default):
+    return next((word for word, pattern in reversed(rules(file)) if pattern.fullmatch(test_id)), default)
+
+
 def tier_of(test_id):
-    return next((tier for tier, pattern in reversed(rules()) if pattern.fullmatch(test_id)), "quick")
+    return look_up("tiers.txt", test_id, "quick")
 
 
 def tier_id(item):
@@ -36,3 +42,6 @@ def pytest_configure(config):
 def pytest_collection_modifyitems(config, items):
     config.hook.pytest_deselected(items=[item for item in items if not is_selected(item)])
     items[:] = filter(is_selected, items)
+    for item in items:
+        if os.environ.get("EVALUATION") and look_up("evaluation.txt", tier_id(item), "skip") == "skip":
+            item.add_marker(pytest.mark.skip(reason="needs the pinned SQLite"))

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Wraps cmocka's runner in every unit test program. It deselects the tests of other
- * tiers (tests/tiers.txt) and appends the cost of each test to the file TEST_COSTS.
+ * tiers (tests/tiers.txt), skips those that an evaluation build cannot run
+ * (tests/evaluation.txt), and appends the cost of each test to the file TEST_COSTS.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -41,29 +42,54 @@ static void tiers_locate(void)
     setenv("RQ_ROOT", root, 0);
 }
 
-static bool tiers_select(const char *name)
+enum { WORD_MAX = 16 };
+
+/* Replaces found with the first word of the last line of tests/<file> that matches the test. */
+static void tiers_look_up(char found[WORD_MAX], const char *file, const char *name)
 {
-    char path[PATH_MAX + 32], id[512], line[512], tier[512] = "quick";
-    const char *wanted = getenv("TIER");
+    char path[PATH_MAX + 32], id[512], line[512];
     FILE *rules;
 
     snprintf(id, sizeof id, "%s::%s", program, name);
-    snprintf(path, sizeof path, "%s/tests/tiers.txt", root);
+    snprintf(path, sizeof path, "%s/tests/%s", root, file);
     rules = fopen(path, "re");
     if (rules == NULL) {
         perror(path);
         exit(1);
     }
     while (fgets(line, sizeof line, rules)) {
-        char word[16], pattern[512];
+        char word[WORD_MAX], pattern[512];
 
         if (sscanf(line, "%15[a-z] %511s", word, pattern) == 2 &&
             fnmatch(pattern, id, 0) == 0)
-            snprintf(tier, sizeof tier, "%s", word);
+            memcpy(found, word, WORD_MAX);
     }
     fclose(rules);
+}
+
+static bool tiers_select(const char *name)
+{
+    const char *wanted = getenv("TIER");
+    char tier[WORD_MAX] = "quick";
+
+    tiers_look_up(tier, "tiers.txt", name);
     if (strcmp(tier, "soak") == 0) return getenv("SOAK") != NULL;
     return wanted == NULL || *wanted == '\0' || strcmp(tier, wanted) == 0;
+}
+
+static bool tiers_lacks_sqlite(const char *name)
+{
+    char action[WORD_MAX] = "skip";
+
+    if (getenv("EVALUATION") == NULL) return false;
+    tiers_look_up(action, "evaluation.txt", name);
+    return strcmp(action, "skip") == 0;
+}
+
+static void tiers_skip(void **state)
+{
+    (void)state;
+    skip();
 }
 
 /* Each test's initial state is its original entry. */
@@ -109,8 +135,11 @@ int tiers_run(const char *group, const struct CMUnitTest *tests, size_t count,
     for (size_t i = 0; i < count; i++) {
         if (tests[i].name == NULL || !tiers_select(tests[i].name)) continue;
         selected[n] = tests[i];
-        /* A group's state would replace the initial state, so those are not measured. */
-        if (setup == NULL) {
+        if (tiers_lacks_sqlite(tests[i].name)) {
+            selected[n] =
+                (struct CMUnitTest){.name = tests[i].name, .test_func = tiers_skip};
+        } else if (setup == NULL) {
+            /* A group's state would replace the initial state, so those are not measured. */
             selected[n].initial_state = (void *)&tests[i];
             selected[n].setup_func = tiers_setup;
             selected[n].test_func = tiers_measure;
