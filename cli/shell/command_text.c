@@ -48,7 +48,7 @@ void command_print(struct session *s, const char *arg)
         size_t n = strlen(word);
 
         if (!first) copy[len++] = ' ';
-        memmove(copy + len, word, n);
+        memmove(copy + len, word, n + 1);
         len += n;
     }
     labels_put(s, LABEL_RESULTS, copy, len);
