@@ -40,7 +40,7 @@ CLI_LIBS   = $(call PKG_LIBS,libcurl jansson libedit zlib) -lm
 # The packages of [architecture#dependencies] by their Debian names; `make deps` installs what is missing.
 PACKAGES := build-essential pkg-config libsqlite3-dev libprotobuf-c-dev protobuf-c-compiler libevent-dev \
             libnghttp2-dev 'libllhttp-dev|node-llhttp' libcurl4-openssl-dev libjansson-dev libssl-dev libcrypt-dev zlib1g-dev libedit-dev \
-            libarchive-dev libpcre2-dev
+            libarchive-dev libpcre2-dev libzstd-dev
 
 # Goals that run without the build dependencies.
 NO_BUILD  := run test test-exhaustive test-released-clients lint deps deps-test deps-fuzz deps-console deps-packaging image asan tsan soak bench fuzz clean help format check-includes check-shape check-docs
@@ -87,7 +87,7 @@ BINARIES := $(addprefix $(BIN)/,rqlited rqlite rqbench)
 .DELETE_ON_ERROR:
 
 # SQLite first: all else is compiled meanwhile.
-all: $(SQLITE_LIB) $(BINARIES) ## build build/bin/rqlited, rqlite and rqbench
+all: $(SQLITE_LIB) $(BINARIES) ## build build/bin/rqlited, rqlite, rqbench and rqlite-run, and rqlite-run's tarball
 
 run: deps ## install dependencies, build, start a node (ARGS="flags and data dir", default ./data)
 	@$(MAKE) --no-print-directory $(if $(findstring j,$(filter-out --%,$(MFLAGS))),,-j$(shell nproc)) all

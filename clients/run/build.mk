@@ -7,10 +7,12 @@ RUN_COMMON  := $(PIC)/run-common.a
 RUN_LAUNCHER := $(call RUN_OBJ,launcher pages hook commit) $(PIC)/cli/man.o
 RUN_PC      := libprotobuf-c libnghttp2 libssl libcrypto
 RUN_SQLITE   = $(shell pkg-config --variable=libdir sqlite3)/libsqlite3.so.0
+RUN_STATIC   = $(filter -l%,$(filter-out -ldl -lm -lpthread,$(shell pkg-config --static --libs $(1))))
 GENERATED   += $(RUN_GEN)
 
 all: rqlite-run
-rqlite-run: $(BIN)/rqlite-run $(RUN_OUT)/preload.so.0
+RUN_LIBS := $(RUN_OUT)/preload.so.0 $(RUN_OUT)/loader.so
+rqlite-run: $(BIN)/rqlite-run $(RUN_LIBS)
 
 # protobuf-c truncates a string at NUL, so text values are decoded as bytes.
 $(RUN_GEN): proto/rqlite/v1/database.proto
@@ -25,22 +27,49 @@ $(call RUN_OBJ,*): FLAGS := $(filter-out -Ibuild/sqlite,$(FLAGS))
 $(RUN_COMMON): $(call RUN_OBJ,common) $(RUN_GEN:$(GEN)/%.c=$(PIC)/gen/%.o) $(patsubst %.c,$(PIC)/%.o,$(wildcard core/base/*.c))
 	@rm -f $@; $(AR) rcs $@ $^
 
+# Every process loads this, partly before a sanitizer has started, and so it is never instrumented.
+RUN_LOADER := $(wildcard clients/run/loader/*.c)
+$(RUN_OUT)/loader.so: $(RUN_LOADER) $(wildcard clients/run/loader/*.h clients/run/common/*.h)
+	@mkdir -p $(@D)
+	$(call say,LD,$@)$(CC) $(filter-out -fsanitize%,$(FLAGS)) -fPIC -fvisibility=hidden $(WARN) $(CFLAGS) $(LINK_$(VARIANT)) $(LDFLAGS) \
+	    -shared -o $@ $(RUN_LOADER)
+
 # The library takes SQLite's soname, because RTLD_DEEPBIND (PHP) bypasses an ordinary preload.
-# It therefore needs the system's library under a second name, which this empty one records.
+# It therefore needs the real library under a second name, which this empty one records.
+# Its other libraries are linked in and hidden, since the application may have its own.
 $(PIC)/run-alias.so:
 	@mkdir -p $(@D)
 	@$(CC) -shared -x c /dev/null -Wl,-soname,libsqlite3-system.so -o $@
-$(RUN_OUT)/preload.so.0: $(call RUN_OBJ,api session) $(RUN_COMMON) $(PIC)/run-alias.so
+$(RUN_OUT)/preload.so.0: $(filter-out %/audit.o,$(call RUN_OBJ,api session loader)) $(RUN_COMMON) $(PIC)/run-alias.so
 	@mkdir -p $(@D)
 	@ln -sf $(RUN_SQLITE) $(@D)/libsqlite3-system.so
-	$(call say,LD,$@)$(CC) $(FLAGS) $(CFLAGS) $(LINK_$(VARIANT)) $(LDFLAGS) -shared -o $@ \
-	    -Wl,-soname,libsqlite3.so.0,-rpath,'$$ORIGIN',-z,nodelete,--no-as-needed \
-	    $^ $(call PKG_LIBS,$(RUN_PC))
+	$(call say,LD,$@)$(CC) $(FLAGS) $(CFLAGS) $(LINK_$(VARIANT)) $(LDFLAGS) -shared -static-libgcc -o $@ \
+	    -Wl,-soname,libsqlite3.so.0,-rpath,'$$ORIGIN',-z,nodelete,-z,lazy,--exclude-libs,ALL,--wrap=stderr,--no-as-needed \
+	    $^ -Wl,-Bstatic $(call RUN_STATIC,$(RUN_PC)) -Wl,-Bdynamic
 
 $(BIN)/rqlite-run: $(RUN_LAUNCHER) $(RUN_COMMON)
 	$(LINK) $(call PKG_LIBS,$(RUN_PC) sqlite3)
 
-# The same with a deliberate mistake that PAGES_MUTATION names (commit/rules.h).
+# A directory that works wherever it is copied. Its launcher needs no shared library.
+RUN_BUNDLE  := build/bundle/rqlite-run
+RUN_TARBALL := build/rqlite-run-$(VERSION)-linux-$(shell uname -m).tar.gz
+all: $(if $(filter release,$(VARIANT)),rqlite-run-bundle)
+rqlite-run-bundle: $(RUN_TARBALL)
+# The linker's warnings are about dlopen() and getaddrinfo(), for which static/standalone.c provides.
+$(RUN_BUNDLE)/bin/rqlite-run: $(RUN_LAUNCHER) $(call RUN_OBJ,static) $(RUN_COMMON)
+	$(call say,LD,$@)mkdir -p $(@D); $(CC) $(FLAGS) $(CFLAGS) $(LINK_$(VARIANT)) $(LDFLAGS) -static-pie -s -o $@ \
+	    -Wl,--gc-sections $^ $(call RUN_STATIC,$(RUN_PC) sqlite3) -lm 2>$(PIC)/run-static.log || \
+	    { cat $(PIC)/run-static.log >&2; false; }
+$(RUN_TARBALL): $(RUN_BUNDLE)/bin/rqlite-run $(RUN_LIBS) LICENSE
+	@install -D -s -t $(RUN_BUNDLE)/lib/rqlite-run $(RUN_LIBS)
+	@ln -sf $(RUN_SQLITE) $(RUN_BUNDLE)/lib/rqlite-run/libsqlite3-system.so
+	@cp LICENSE $(RUN_BUNDLE)
+	@for library in libc6 libssl-dev libnghttp2-14 libprotobuf-c1; do \
+	    install -D -m 644 /usr/share/doc/$$library/copyright $(RUN_BUNDLE)/licenses/$$library 2>/dev/null || true; \
+	done
+	$(call say,TAR,$@)tar -C $(dir $(RUN_BUNDLE)) --owner=0 --group=0 --mode=a+rX --sort=name -I 'gzip -1n' -cf $@ rqlite-run
+
+# The launcher with a deliberate mistake that PAGES_MUTATION names (commit/rules.h).
 RUN_MUTABLE := $(shell grep -l rules_hold clients/run/*/*.c 2>/dev/null)
 $(PIC)/mutants/%.o: %.c | $(GENERATED)
 	@mkdir -p $(@D)
@@ -51,8 +80,8 @@ $(BUILD)/tests/rqlite-run-mutants: $(RUN_MUTABLE:%.c=$(PIC)/mutants/%.o) $(filte
 install: install-run
 install-run: rqlite-run
 	install -D -m 755 -t $(DESTDIR)$(PREFIX)/bin $(BIN)/rqlite-run
-	install -D -m 644 -t $(DESTDIR)$(PREFIX)/lib/rqlite-run $(RUN_OUT)/preload.so.0
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/lib/rqlite-run $(RUN_LIBS)
 	ln -sf $(RUN_SQLITE) $(DESTDIR)$(PREFIX)/lib/rqlite-run/libsqlite3-system.so
 	install -d $(DESTDIR)$(PREFIX)/share/man/man1
 	$(BIN)/rqlite-run --man > $(DESTDIR)$(PREFIX)/share/man/man1/rqlite-run.1
-.PHONY: rqlite-run install-run
+.PHONY: rqlite-run rqlite-run-bundle install-run

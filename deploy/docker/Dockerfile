@@ -28,14 +28,16 @@ RUN make sqlite SQLITE_SRC="$(find /sqlite -mindepth 1 -maxdepth 1)"
 COPY deploy/docker/make-extensions deploy/docker/
 RUN bash deploy/docker/make-extensions build/sqlite /extensions
 
+COPY LICENSE ./
 COPY cli cli
+COPY clients/run clients/run
 COPY core core
 COPY gateway gateway
 COPY proto proto
 # -o: the files of a new checkout are younger than a layer from the cache.
-RUN make -j"$(nproc)" -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a build/bin/rqlited build/bin/rqlite build/bin/rqbench
+RUN make -j"$(nproc)" -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a build/bin/rqlited build/bin/rqlite build/bin/rqbench rqlite-run-bundle
 COPY --from=given /commit /commit
-RUN make -j"$(nproc)" -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a build/bin/rqlited build/bin/rqlite build/bin/rqbench COMMIT="$(cat /commit)"
+RUN make -j"$(nproc)" -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a build/bin/rqlited build/bin/rqlite build/bin/rqbench rqlite-run-bundle COMMIT="$(cat /commit)"
 
 FROM debian:12-slim
 # What the binaries are linked with, and libarchive, which the node loads to unpack extensions; wget is for health checks.
@@ -56,6 +58,9 @@ COPY LICENSE /usr/share/doc/rqlited/copyright
 COPY deploy/docker/docker-entrypoint.sh /usr/bin/
 COPY --from=build /extensions /opt/extensions
 COPY --from=build /src/build/bin/ /usr/bin/
+# For COPY --from and init containers.
+COPY --from=build /src/build/bundle/rqlite-run /opt/rqlite-run
+RUN ln -s /opt/rqlite-run/bin/rqlite-run /usr/bin/
 ARG VERSION=
 ARG COMMIT=
 LABEL org.opencontainers.image.title=rqlited org.opencontainers.image.licenses=MIT \

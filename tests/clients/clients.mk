@@ -3,13 +3,14 @@
 CLIENTS_ENV := $(CURDIR)/build/clients
 
 RUN_TEST_PACKAGES := sqlite3 php-cli php-sqlite3 php-intl php-mbstring php-xml ruby-activerecord ruby-sqlite3 libdbd-sqlite3-perl \
-    libxerial-sqlite-jdbc-java $$(command -v javac >/dev/null || echo default-jdk-headless)
+    fossil musl-tools libxerial-sqlite-jdbc-java $$(command -v javac >/dev/null || echo default-jdk-headless)
 RUN_TEST_SOURCES  := build/clients/django/unpacked build/clients/mediawiki/unpacked
+PAGES_PROGRAMS    := $(addprefix build/clients/pages/,modernc musl better-sqlite3/installed)
 
 test-clients: ## install dependencies, build, test the drivers and third-party clients (T=name)
 	@bash deploy/build/install-packages $(PACKAGES) python3-venv git openssl ca-certificates nginx haproxy $(RUN_TEST_PACKAGES) \
 	    $$(command -v go >/dev/null || echo golang-go) $$(command -v npm >/dev/null || echo npm)
-	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl $(RUN_TEST_SOURCES)
+	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl $(RUN_TEST_SOURCES) $(PAGES_PROGRAMS)
 	@PATH="$(CLIENTS_ENV)/bin:$$PATH" PYTHON="$(CLIENTS_ENV)/bin/python" SUITE=clients REQUIRE_TOOLS=1 \
 	    VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-e2e
 
@@ -41,12 +42,23 @@ build/clients/mediawiki/unpacked:
 	find $(@D) -lname '/*' -delete
 	touch $@
 
+# Programs with a SQLite of their own, unoptimised to compile quickly.
+build/clients/pages/modernc: $(wildcard tests/clients/pages/modernc/*)
+	cd $(<D) && CGO_ENABLED=0 go build -buildvcs=false -gcflags='all=-N -l' -o $(CURDIR)/$@
+build/clients/pages/musl: tests/clients/pages/counter.c
+	@mkdir -p $(@D)
+	musl-gcc -static -w -Ibuild/sqlite -o $@ $< build/sqlite/sqlite3.c
+build/clients/pages/better-sqlite3/installed: $(wildcard tests/clients/pages/better-sqlite3/*)
+	rm -rf $(@D) && mkdir -p $(@D) && cp $^ $(@D)
+	cd $(@D) && MAKEFLAGS= CFLAGS=-O0 CXXFLAGS=-O0 npm install --no-audit --no-fund --silent
+	touch $@
+
 test-rqlite-run: ## test rqlite-run with twelve modules of Django's tests, then under ASan and TSan
 	@DJANGO_FULL=1 $(MAKE) --no-print-directory test-clients T=test_run_
 	@for variant in asan tsan; do \
 	    $(MAKE) --no-print-directory -j$$(nproc) VARIANT=$$variant rqlite-run && \
 	    RQLITED=$${RQLITED:-$(CURDIR)/build/bin/rqlited} PYTHON="$(CLIENTS_ENV)/bin/python" SUITE=clients VARIANT=$$variant \
-	        bash tests/lib/run-e2e $(CURDIR)/tests/clients/test_run_{library,transactions}.py || exit; \
+	        bash tests/lib/run-e2e $(CURDIR)/tests/clients/test_run_{library,locking,transactions}.py || exit; \
 	done
 
 .PHONY: test-clients test-rqlite-run

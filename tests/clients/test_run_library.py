@@ -50,7 +50,8 @@ def test_every_symbol_is_classified():
     replaced, refused, safe = (set(section.partition("\n")[2].split()) for section in sections)
     system = exports("libsqlite3-system.so")
     assert system - replaced - refused - safe == set()
-    assert exports("preload.so.0") == (replaced | refused) & system == system - safe
+    assert exports("preload.so.0") == replaced | refused
+    assert (replaced | refused) & system == system - safe
 
 
 def test_call_tables_fetch_no_table_and_local_execution_is_bounded(app, node):
@@ -83,3 +84,15 @@ def test_a_million_rows_take_little_memory(app):
     assert db.evaluate(f"sum(row[0] for row in db.execute({sql!r}))") == 500000500000
     peak_kb = db.evaluate("int(open('/proc/self/status').read().split('VmHWM:')[1].split()[0])")
     assert SANITIZED or peak_kb < 32000
+
+
+def test_a_statement_that_could_not_be_explained_does_not_run(app, node):
+    node.execute("CREATE TABLE t(v)")
+    program = """if 1:
+        import ctypes
+        sqlite, db, insert = ctypes.CDLL("libsqlite3.so.0"), ctypes.c_void_p(), ctypes.c_void_p()
+        sqlite.sqlite3_open(b"app.db", ctypes.byref(db))
+        sqlite.sqlite3_prepare_v2(db, b"INSERT INTO t VALUES(1)", -1, ctypes.byref(insert), None)
+        print(sqlite.sqlite3_stmt_explain(insert, 2), sqlite.sqlite3_step(insert))"""
+    assert app.run(PYTHON, "-c", program).stdout == "1 1\n"
+    assert node.query("SELECT * FROM t") == []

@@ -21,9 +21,7 @@ GETTER(sqlite3_int64, changes64, s->counters.changes)
 GETTER(int, total_changes, s->counters.total_changes)
 GETTER(sqlite3_int64, total_changes64, s->counters.total_changes)
 GETTER(sqlite3_int64, last_insert_rowid, s->counters.last_insert_rowid)
-#if SQLITE_VERSION_NUMBER >= 3041000
 GETTER(int, is_interrupted, s->interrupted)
-#endif
 
 const char *sqlite3_errmsg(sqlite3 *db)
 {

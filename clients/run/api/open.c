@@ -10,6 +10,7 @@
 #include "clients/run/api/auto_extension.h"
 #include "clients/run/common/config.h"
 #include "clients/run/common/placeholder.h"
+#include "clients/run/loader/environment.h"
 #include "core/base/percent.h"
 
 static struct why config_error;
@@ -17,10 +18,11 @@ static char witness[PATH_MAX];
 
 __attribute__((constructor)) static void open_init(void)
 {
-    const char *path = getenv(PLACEHOLDER_WITNESS_VARIABLE);
+    const char *path = environment_of_rqlite_run(PLACEHOLDER_WITNESS_VARIABLE);
 
     if (path) snprintf(witness, sizeof witness, "%s", path);
-    if (!config_load(&config_error)) config_error.code = ERR_OK;
+    if (!config_load(environment_of_rqlite_run, &config_error))
+        config_error.code = ERR_OK;
 }
 
 /* Decodes up to one of the delimiters, and returns its position. */
@@ -134,6 +136,14 @@ static void open_notify_launcher(void)
 
 static int open_session(sqlite3 **out, int flags)
 {
+    if (sqlite3_libversion_number() < 3040000) {
+        dprintf(STDERR_FILENO,
+                "rqlite-run: statement forwarding needs SQLite 3.40 or later, but the "
+                "program has %s" SESSION_REMEDY "\n",
+                sqlite3_libversion());
+        *out = NULL;
+        return SQLITE_CANTOPEN;
+    }
     struct session *s = auto_extension_new_session(config.text[CONFIG_DB], flags);
 
     *out = NULL;

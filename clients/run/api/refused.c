@@ -64,13 +64,12 @@ int sqlite3session_create(sqlite3 *db, const char *schema, sqlite3_session **out
              : REAL_SYMBOL(sqlite3session_create)(db, schema, out);
 }
 
-#if SQLITE_VERSION_NUMBER >= 3043000
 int sqlite3_stmt_explain(sqlite3_stmt *handle, int mode)
 {
     struct statement *t = api_find(handle);
 
-    if (t && mode != sqlite3_stmt_isexplain(handle))
+    /* The sqlite3 shell ignores the error, and would run the statement twice. */
+    if (t && (t->is_unexplained = mode != sqlite3_stmt_isexplain(handle)))
         return refused_call(t->session, __func__);
     return REAL(stmt_explain)(handle, mode);
 }
-#endif

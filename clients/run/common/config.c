@@ -12,7 +12,7 @@ struct config config = {.patience_ms = 4000};
 const struct config_option config_options[CONFIG_KEYS] = {
     [CONFIG_NODES] = {"nodes", "RQLITE_RUN_NODES", "HOST:PORT,...",
                       "HTTP addresses of the cluster's nodes. Required."},
-    [CONFIG_DB] = {"db", "RQLITE_RUN_DB", "FILE",
+    [CONFIG_DB] = {"db", CONFIG_DB_VARIABLE, "FILE",
                    "The application's database file. Required. Repeatable with --pages."},
     [CONFIG_USER] = {"user", "RQLITE_RUN_USER", "NAME:PASSWORD",
                      "Credentials. Other local users can see a flag."},
@@ -102,10 +102,10 @@ static enum err config_parse_security(struct why *why)
     return header.error ? why_set(why, ERR_NOMEM, "out of memory") : ERR_OK;
 }
 
-enum err config_read(struct why *why)
+enum err config_read(char *(*get)(const char *variable), struct why *why)
 {
     for (int key = 0; key < CONFIG_KEYS; key++) {
-        const char *value = getenv(config_options[key].variable);
+        const char *value = get(config_options[key].variable);
 
         /* Copied, because servers clear or overwrite their environment. */
         if (value && *value && !(config.text[key] = strdup(value)))
@@ -115,9 +115,9 @@ enum err config_read(struct why *why)
     return config_parse_security(why);
 }
 
-enum err config_load(struct why *why)
+enum err config_load(char *(*get)(const char *variable), struct why *why)
 {
-    if (config_read(why)) return why->code;
+    if (config_read(get, why)) return why->code;
     return config.text[CONFIG_NODES] && config.text[CONFIG_DB]
                ? ERR_OK
                : why_set(why, ERR_INVALID, CONFIG_REQUIRED);

@@ -28,7 +28,8 @@ enum config_key {
 };
 enum { CONFIG_NODES_MAX = 64 };
 
-#define CONFIG_REQUIRED "--nodes and --db are required"
+#define CONFIG_DB_VARIABLE "RQLITE_RUN_DB"
+#define CONFIG_REQUIRED    "--nodes and --db are required"
 
 struct config_option {
     const char *flag, *variable;
@@ -51,8 +52,8 @@ extern struct config config;
 /* Is a switch set? */
 bool config_is_on(enum config_key key);
 /* Requires no option. */
-MUST_USE enum err config_read(struct why *why);
+MUST_USE enum err config_read(char *(*get)(const char *variable), struct why *why);
 /* Requires --nodes and --db. */
-MUST_USE enum err config_load(struct why *why);
+MUST_USE enum err config_load(char *(*get)(const char *variable), struct why *why);
 
 #endif

@@ -52,13 +52,23 @@ static bool socket_flush_tls(struct socket *s)
     return sent;
 }
 
+/* OpenSSL knows only where the system that built it keeps its authorities. */
+static bool socket_trust_system(SSL_CTX *context)
+{
+    if (!getenv(X509_get_default_cert_file_env()) &&
+        !getenv(X509_get_default_cert_dir_env()) &&
+        access(X509_get_default_cert_dir(), F_OK) &&
+        !SSL_CTX_load_verify_file(context, "/etc/ssl/certs/ca-certificates.crt"))
+        SSL_CTX_load_verify_file(context, "/etc/pki/tls/certs/ca-bundle.crt");
+    return SSL_CTX_set_default_verify_paths(context);
+}
+
 static SSL *socket_new_tls(const char *host)
 {
     const char *ca = config.text[CONFIG_CA_CERT], *cert = config.text[CONFIG_CLIENT_CERT];
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
     bool ok = context && SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) &&
-              (ca ? SSL_CTX_load_verify_file(context, ca)
-                  : SSL_CTX_set_default_verify_paths(context));
+              (ca ? SSL_CTX_load_verify_file(context, ca) : socket_trust_system(context));
 
     if (ok && cert)
         ok = SSL_CTX_use_certificate_chain_file(context, cert) &&

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include <ctype.h>
+#include <glob.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,28 +8,46 @@
 #include <unistd.h>
 
 #include "clients/run/launcher/launcher.h"
+#include "clients/run/loader/files.h"
 
-static enum err main_set_preload(struct why *why)
+/* Appends a file of lib/rqlite-run to one of the dynamic linker's lists. */
+static enum err main_add_library(const char *variable, const char *name, struct why *why)
 {
     char self[PATH_MAX], library[PATH_MAX + 32], *list;
-    const char *others = getenv("LD_PRELOAD");
+    const char *others = getenv(variable);
 
     if (!realpath("/proc/self/exe", self))
         return why_errno(why, "cannot locate rqlite-run");
-    snprintf(library, sizeof library, "%s/lib/rqlite-run/preload.so.0",
-             dirname(dirname(self)));
+    snprintf(library, sizeof library, "%s/lib/rqlite-run/%s", dirname(dirname(self)),
+             name);
     /* The dynamic linker would only warn about these, and run without the library. */
     if (access(library, R_OK)) return why_errno(why, "cannot read %s", library);
     if (strpbrk(library, " :"))
         return why_set(why, ERR_INVALID,
                        "cannot preload %s: install it at a path without spaces or colons",
                        library);
+    /* A launcher may run under another, and two auditors would redirect each other. */
+    if (others && strstr(others, library)) return ERR_OK;
     if (asprintf(&list, "%s%s%s", others ? others : "", others ? ":" : "", library) < 0)
         return why_set(why, ERR_NOMEM, "out of memory");
-    int failed = setenv("LD_PRELOAD", list, 1);
+    int failed = setenv(variable, list, 1);
 
     free(list);
-    return failed ? why_errno(why, "cannot set LD_PRELOAD") : ERR_OK;
+    return failed ? why_errno(why, "cannot set %s", variable) : ERR_OK;
+}
+
+/* The static launcher also runs where its libraries cannot. */
+static enum err main_check_glibc(struct why *why)
+{
+    glob_t found;
+    bool has_glibc =
+        !glob("/lib{,64}/ld{-linux*,64,}.so.[0-9]", GLOB_BRACE, NULL, &found);
+
+    globfree(&found);
+    return has_glibc ? ERR_OK
+                     : why_set(why, ERR_UNSUPPORTED,
+                               "statement forwarding needs glibc, which this system "
+                               "lacks; use --pages");
 }
 
 static enum err main_forward(const struct pages_options *options, int *status,
@@ -36,7 +55,9 @@ static enum err main_forward(const struct pages_options *options, int *status,
 {
     const char *path = config.text[CONFIG_DB];
 
-    if (main_set_preload(why) || database_prepare(path, options->import, why))
+    if (main_check_glibc(why) || main_add_library("LD_PRELOAD", FILE_LIBRARY, why) ||
+        main_add_library("LD_AUDIT", FILE_LOADER, why) ||
+        database_prepare(path, options->import, why))
         return why->code;
     if (*options->command) *status = supervisor_run(options->command, path);
     return ERR_OK;

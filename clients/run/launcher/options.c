@@ -215,7 +215,7 @@ enum err options_parse(struct options *out, int argc, char **argv, struct why *w
 
     /* Read here, because the application may drop the privileges that the file requires. */
     if ((user_file && *user_file && user_file_export(user_file, why)) ||
-        options_resolve_files(why) || config_read(why))
+        options_resolve_files(why) || config_read(getenv, why))
         return why->code;
     out->uses_pages = config_is_on(CONFIG_PAGES);
     return out->uses_pages ? options_check_pages(pages, why)

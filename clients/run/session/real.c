@@ -3,12 +3,13 @@
 
 #include <dlfcn.h>
 
+#include "clients/run/loader/files.h"
 #include "core/base/err.h"
 
 void *real_find(const char *name, void *_Atomic *cached)
 {
     if (*cached) return *cached;
-    void *library = dlopen("libsqlite3-system.so", RTLD_LAZY | RTLD_NOLOAD);
+    void *library = dlopen(FILE_SQLITE, RTLD_LAZY | RTLD_NOLOAD);
     void *symbol = library ? dlsym(library, name) : NULL;
 
     CHECK(symbol);

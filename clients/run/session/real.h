@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The system's SQLite. Our exports shadow its symbols, so every call that must reach it
+ * The application's SQLite. Our exports shadow its symbols, so every call that must reach it
  * goes through REAL(). Functions that we do not replace are called by name. Any thread.
  */
 #ifndef CLIENTS_RUN_SESSION_REAL_H
@@ -11,6 +11,14 @@
 #define SQLITE_API __attribute__((visibility("default")))
 #include <sqlite3.h>
 #include <stdbool.h>
+
+/* It may be newer than the one that this was built with. */
+#if SQLITE_VERSION_NUMBER < 3041000
+SQLITE_API int sqlite3_is_interrupted(sqlite3 *db);
+#endif
+#if SQLITE_VERSION_NUMBER < 3043000
+SQLITE_API int sqlite3_stmt_explain(sqlite3_stmt *statement, int mode);
+#endif
 
 #define REAL_SYMBOL(name)                                                                \
     (__extension__({                                                                     \

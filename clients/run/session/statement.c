@@ -191,6 +191,7 @@ int statement_step(struct statement *t)
 {
     struct session *s = t->session;
 
+    if (t->is_unexplained) return session_refuse(s, "sqlite3_stmt_explain");
     if (!t->active)
         statement_start(t);
     else if (s->interrupted && !t->plan.writes)

@@ -14,7 +14,8 @@ struct statement {
     struct value *parameters; /* their bytes are the application's, or in copies */
     char **copies;            /* owned, or NULL, for each parameter */
     int n_parameters;
-    bool has_pointer; /* sqlite3_bind_pointer() was used */
+    bool has_pointer;    /* sqlite3_bind_pointer() was used */
+    bool is_unexplained; /* sqlite3_stmt_explain() was refused, so it must not run */
     struct spool rows;
     struct cell {
         struct value value;

@@ -256,6 +256,7 @@ def test_the_image_has_the_names_that_scripts_use(builder, image):
     assert image.config["Labels"]["org.opencontainers.image.revision"] == builder.id
     for name in ("docker-entrypoint.sh", "rqlited", "rqlite", "rqbench", "wget", "hostname", "sleep"):
         assert os.access(image.root + "/bin/" + name, os.X_OK), name
+    assert check(image.root + "/opt/rqlite-run/bin/rqlite-run", "--version").startswith("rqlite-run v")
     assert os.stat(image.root + "/rqlite/file").st_uid == 1000
     assert os.path.getsize(image.root + "/etc/ssl/certs/ca-certificates.crt") > 0
     assert not os.path.exists(image.root + "/usr/bin/cc")

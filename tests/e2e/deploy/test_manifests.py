@@ -39,7 +39,8 @@ def objects(request):
 @pytest.mark.parametrize("variants", [["base"], manifests.OVERLAYS, [v for v in VARIANTS if v.startswith("chart")]],
                          ids=["base", "overlays", "chart"])
 def test_they_fit_the_schemas(variants):
-    each_once = {json.dumps(o, sort_keys=True): o for variant in variants for o in made(variant)}.values()
+    example = manifests.kustomized("application") if "base" in variants else []
+    each_once = {json.dumps(o, sort_keys=True): o for objects in [example, *map(made, variants)] for o in objects}.values()
     manifests.output(manifests.python(), "-c", VALIDATE,
                      text=json.dumps([o for o in each_once if o["kind"] != "ServiceMonitor"]))  # that is not of Kubernetes
     assert all(len(o["metadata"]["name"]) <= (52 if o["kind"] == "StatefulSet" else 63) for o in each_once)

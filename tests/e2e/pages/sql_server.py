@@ -17,9 +17,9 @@ def serve(client):
         return [names["db"].execute(each).fetchall() for each in statements][-1]
 
     names |= {"connect": connect, "sql": sql}
-    stream = client.makefile("rw")
+    stream = client.makefile("w")
     print(os.getpid(), file=stream, flush=True)
-    for line in stream:
+    for line in client.makefile("r"):
         try:
             result = True, eval(ast.literal_eval(line), names)
         except (sqlite3.Error, OSError) as error:

@@ -7,31 +7,28 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "clients/run/common/config.h"
 #include "clients/run/common/placeholder.h"
-#include "clients/run/session/session.h"
+#include "clients/run/loader/environment.h"
+#include "clients/run/loader/files.h"
 
 enum {
     PENDING_BYTE = 0x40000000
 }; /* https://sqlite.org/fileformat.html#the_lock_byte_page */
 
-static char marker[PATH_MAX];
+static const char *path, *marker;
 
 __attribute__((constructor)) static void bypass_init(void)
 {
-    const char *path = getenv(PLACEHOLDER_MARKER_VARIABLE);
-
-    if (path) snprintf(marker, sizeof marker, "%s", path);
+    path = environment_of_rqlite_run(CONFIG_DB_VARIABLE);
+    marker = environment_of_rqlite_run(PLACEHOLDER_MARKER_VARIABLE);
 }
 
 static bool bypass_is_database_lock(int fd, int command, const struct flock64 *lock)
 {
-    const char *path = config.text[CONFIG_DB];
     struct stat locked, ours;
 
     return command == F_SETLK64 && lock && lock->l_start == PENDING_BYTE && path &&
@@ -39,21 +36,24 @@ static bool bypass_is_database_lock(int fd, int command, const struct flock64 *l
            locked.st_dev == ours.st_dev;
 }
 
-static void bypass_report(const void *caller)
+/* Is this code of the SQLite on which the library runs? */
+static bool bypass_is_known_sqlite(void *address)
 {
-    if (real_is_library_code(caller)) {
-        dprintf(STDERR_FILENO,
-                "rqlite-run: %s cannot be attached; open it as the main "
-                "database" SESSION_REMEDY "\n",
-                config.text[CONFIG_DB]);
-        return;
-    }
-    spool_reserve_standard_descriptors();
-    int fd = open(marker, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    void *sqlite = dlopen(FILE_SQLITE, RTLD_LAZY | RTLD_NOLOAD), *object = NULL;
+    struct dl_find_object found;
 
-    if (fd >= 0)
-        close(fd);
-    else if (errno != EEXIST)
+    return sqlite && !dlinfo(sqlite, RTLD_DI_LINKMAP, &object) &&
+           !_dl_find_object(address, &found) && found.dlfo_link_map == object;
+}
+
+static void bypass_report(void *caller)
+{
+    if (bypass_is_known_sqlite(caller))
+        dprintf(STDERR_FILENO,
+                "rqlite-run: %s cannot be attached; open it as the main database; "
+                "rqlite-run --pages supports this\n",
+                path);
+    else if (!marker || (mknod(marker, S_IFREG | 0600, 0) && errno != EEXIST))
         dprintf(STDERR_FILENO,
                 "rqlite-run: a driver has its own SQLite; " PLACEHOLDER_REMEDY "\n");
 }
@@ -76,5 +76,5 @@ static int bypass_fcntl(int fd, int command, ...)
     return (__extension__(int (*)(int, int, ...)) next)(fd, command, argument);
 }
 
-SQLITE_API int fcntl(int fd, int command, ...) __attribute__((alias("bypass_fcntl")));
-SQLITE_API int fcntl64(int fd, int command, ...) __attribute__((alias("bypass_fcntl")));
+EXPORTED_AS(bypass_fcntl) int fcntl(int fd, int command, ...);
+EXPORTED_AS(bypass_fcntl) int fcntl64(int fd, int command, ...);
