@@ -1,0 +1,123 @@
+"""rqlite-run --pages on three nodes, beside a plain file and statement forwarding. A part of bench.py."""
+import os
+import re
+import signal
+import statistics
+import subprocess
+import time
+from pathlib import Path
+from typing import Any
+
+from nodes import BIN, ROOT, Cluster
+
+ROUNDS = 9
+LEASE_S = 5
+SCHEMA = ("PRAGMA journal_mode=WAL; CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT);"
+          "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d) INSERT INTO t(name) SELECT printf('%%.%dc', 'x') FROM n;")
+
+
+class Program:
+    """application/timed_calls.c in a directory of its own."""
+
+    def __init__(self, directory: Path, *command: Any) -> None:
+        directory.mkdir(exist_ok=True)
+        self.directory = directory
+        self.process = subprocess.Popen(command, cwd=directory, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                                        start_new_session=True)
+
+    def read(self) -> str:
+        assert self.process.stdout
+        return self.process.stdout.readline()
+
+    def wait_ready(self) -> "Program":
+        if self.read() != "ready\n":
+            raise RuntimeError("the program did not start")
+        return self
+
+    def time(self, line: str) -> float:
+        print(line, file=self.process.stdin, flush=True)
+        return float(self.read())
+
+    def peak_mb(self) -> float:
+        return int(re.findall(r"VmHWM:\s*(\d+)", Path(f"/proc/{self.process.pid}/status").read_text())[0]) / 1000
+
+    def stop(self) -> None:
+        self.process.terminate()
+        self.process.wait()
+
+
+def compare(ours: Program, theirs: Program, line: str) -> tuple[str, str]:
+    """Alternates between the programs, so that noise affects both."""
+    rounds = [(ours.time(line), theirs.time(line)) for _ in range(ROUNDS)]
+    ratios = sorted(a / b for a, b in rounds)
+    times = " and ".join(f"{statistics.median(each):.2f} us" for each in zip(*rounds, strict=True))
+    return f"{statistics.median(ratios):.2f} x", f"{times}; {ratios[0]:.2f} to {ratios[-1]:.2f} x"
+
+
+def measure_calls(base: Path, launcher: list[Any], calls: Path, seconds: float, report: Any) -> None:
+    plain = Program(base / "plain", calls).wait_ready()
+    forwarded = Program(base / "forwarded", *launcher, "--", calls).wait_ready()
+    forwarded.time(SCHEMA % (1000, 10))
+    pages = Program(base / "pages", *launcher, "--pages", "--app", "small", "--", calls).wait_ready()
+    for program in plain, pages:
+        program.time(SCHEMA % (1000, 10) + "PRAGMA synchronous=NORMAL")
+    for name, title, target in (("point", "point read", "<= 1.1 x"), ("read", "unrelated read", "<= 1.1 x"),
+                                ("write", "unrelated write", "<= 1.1 x"), ("open", "unrelated writable open and close", "")):
+        ratio, note = compare(pages, plain, f"{name} {seconds / ROUNDS}")
+        report.add(f"{title}, x a plain file's time", ratio, target, note)
+    for other, title, target in (forwarded, "an INSERT by forwarding", "<= 1.3 x"), (plain, "a plain file's time", ""):
+        ratio, note = compare(pages, other, f"commit {seconds / ROUNDS}")
+        report.add(f"WAL commit, x {title}", ratio, target, note)
+    for program in plain, forwarded, pages:
+        program.stop()
+
+
+def wait_until_warm(standby: Program, owner: Program) -> None:
+    """A standby's recorded position is then its owner's, except for the counter of requests."""
+    def position(program: Program) -> bytes:
+        path = program.directory / "app.db-rqlite"
+        return path.read_bytes()[35:67] if path.exists() else b""
+
+    while position(standby) != position(owner):
+        time.sleep(0.1)
+
+
+def measure_large(base: Path, launcher: list[Any], calls: Path, megabytes: int, report: Any) -> None:
+    def start(name: str) -> Program:
+        return Program(base / name, *launcher, "--pages", "--app", "large", "--lease", f"{LEASE_S}s", "--", calls)
+
+    creator = Program(base / "one", calls).wait_ready()
+    creator.time(SCHEMA % (megabytes * 1000, 980) + "PRAGMA wal_checkpoint(TRUNCATE)")
+    creator.stop()
+    began = time.monotonic()
+    owner = start("one").wait_ready()
+    report.add(f"launcher's memory in an import of {megabytes} MB", f"{owner.peak_mb():.0f} MB", "< 100 MB", f"{time.monotonic() - began:.1f} s")
+    owner.time("DELETE FROM t WHERE id < 100")  # so that VACUUM changes every page
+    seconds = owner.time("VACUUM") / 1e6
+    report.add("the same, and in a VACUUM", f"{owner.peak_mb():.0f} MB", "< 100 MB", f"{seconds:.1f} s")
+    owner.time("PRAGMA wal_checkpoint(TRUNCATE)")
+    for name, number, title, target in ("two", signal.SIGTERM, "SIGTERM", "<= 1 s"), ("one", signal.SIGKILL, "a crash", f"<= {LEASE_S + 1} s"):
+        standby = start(name)
+        owner.time("commit 0.2")
+        wait_until_warm(standby, owner)
+        owner.time("commit 0.2")
+        began = time.monotonic()
+        os.kill(owner.process.pid, number)
+        standby.wait_ready().time("INSERT INTO t(name) VALUES('first')")
+        report.add(f"warm standby's first commit after {title}", f"{time.monotonic() - began:.2f} s", target, f"lease {LEASE_S} s")
+        owner.process.wait()
+        owner = standby
+    owner.stop()
+
+
+def run_pages(base: str, seconds: float, megabytes: int, where: str, report: Any) -> None:
+    calls = Path(base, "timed_calls")
+    subprocess.run(["cc", "-O2", Path(ROOT, "tests/bench/application/timed_calls.c"), "-lsqlite3", "-o", calls], check=True)
+    cluster = Cluster(base, ["-on-disk"] if where == "disk" else [])
+    nodes = ",".join(f"127.0.0.1:{node.http}" for node in cluster.nodes)
+    launcher = [Path(BIN, "rqlite-run"), "--nodes", nodes, "--db", "app.db"]
+    measure_calls(Path(base), launcher, calls, seconds, report)
+    if megabytes:
+        measure_large(Path(base), launcher, calls, megabytes, report)
+    for node in cluster.nodes:
+        node.stop()
