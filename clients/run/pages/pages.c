@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/pages/pages.h"
 
+#include <malloc.h>
 #include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -165,6 +166,8 @@ enum err pages_main(const struct pages_options *options, int *status, struct why
     /* A frozen node must be left in time to renew the lease at another. */
     if (config.patience_ms > options->lease_ms / 5)
         config.patience_ms = (int)(options->lease_ms / 5);
+    /* Otherwise each thread that has committed keeps its own copy of the large buffers. */
+    mallopt(M_ARENA_MAX, 1);
     program_init_signals();
     enum err e = pages_start(&app, status, why);
 
