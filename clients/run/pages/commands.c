@@ -142,12 +142,11 @@ static enum err commands_export(struct store *store, const struct pages_options 
 {
     struct commands_export x = {store, n, calloc(n, sizeof *x.replicas),
                                 calloc(n, sizeof *x.paths)};
-    enum err e =
-        x.replicas && x.paths ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
+    bool has_memory = x.replicas && x.paths;
     struct stat info;
 
     if (destination && n > 1) mkdir(destination, 0777);
-    for (size_t i = 0; !e && i < n; i++) {
+    for (size_t i = 0; has_memory && i < n; i++) {
         char here[PATH_BYTES];
 
         commands_path_in(here, destination ? destination : ".", store->files[i].name);
@@ -159,7 +158,9 @@ static enum err commands_export(struct store *store, const struct pages_options 
         else
             snprintf(x.paths[i], PATH_BYTES, "%s", destination);
     }
-    if (!e) e = commands_write(&x, why);
+    enum err e =
+        has_memory ? commands_write(&x, why) : why_set(why, ERR_NOMEM, "out of memory");
+
     free(x.replicas);
     free(x.paths);
     return e;

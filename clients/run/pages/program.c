@@ -19,7 +19,7 @@ static sigset_t original_mask, stop_signals;
 
 static void program_on_stop(int number)
 {
-    _exit(child_die_of(number));
+    _exit(child_die_of(number)); /* NOLINT(bugprone-signal-handler): only system calls */
 }
 
 void program_init_signals(void)

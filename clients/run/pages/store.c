@@ -289,9 +289,9 @@ enum err store_release(const struct store *store, int64_t token, struct why *why
 
 enum err store_remove(const struct store *store, struct why *why)
 {
+    /* The first fails if any application is left. */
     static const char *const DROP[] = {
-        "INSERT INTO _rqlite_apps(name) SELECT NULL FROM "
-        "_rqlite_apps", /* fails if any is left */
+        "INSERT INTO _rqlite_apps(name) SELECT NULL FROM _rqlite_apps",
         "DROP TABLE _rqlite_apps", "DROP TABLE _rqlite_terms", "DROP TABLE _rqlite_files",
         "DROP TABLE _rqlite_pages"};
     struct batch batch = {.source = &store->source};

@@ -54,7 +54,8 @@ int main(void)
     char line[512];
 
     other = open("other", O_RDWR | O_CREAT, 0600);
-    check(!sqlite3_open("app.db", &db) && !sqlite3_exec(db, "SELECT 1 FROM sqlite_master", NULL, NULL, NULL));
+    check(!sqlite3_open("app.db", &db) &&
+          !sqlite3_exec(db, "SELECT 1 FROM sqlite_master", NULL, NULL, NULL));
     for (puts("ready"); !fflush(stdout) && fgets(line, sizeof line, stdin);) {
         const char *space = strchr(line, ' ');
         double start = now(), seconds = space ? strtod(space, NULL) : 0;
