@@ -11,7 +11,6 @@
 #define GATEWAY_HRANA_CALL_H
 
 #include "gateway/common/sql_call.h"
-#include "gateway/hrana/keys_off.h"
 #include "gateway/hrana/encode.h"
 #include "gateway/http/aside.h"
 
@@ -60,8 +59,7 @@ struct hrana_call {
     bool running, looping;
     struct hrana_results results;
 
-    struct keys_off *keys_off; /* of this node */
-    struct buf script;         /* SQL that migration.c has generated */
+    struct buf script; /* SQL that migration.c has generated */
     bool shadows;    /* temp_guard.c has found a hidden table, whose name is in script */
     bool referenced; /* see alter_column_script() */
     bool wraps_rebuild; /* in a transaction of its own, to be followed by: */

@@ -307,6 +307,16 @@ static void decode_request(struct decoder *d, const struct doc *in,
     }
 }
 
+static uint64_t decode_replication_index(const struct doc *request)
+{
+    const struct doc *body = decode_member(request, "stmt");
+
+    if (!body) body = decode_member(request, "batch");
+    const struct doc *index = decode_member(body, "replication_index");
+
+    return index && index->type == DOC_INT && index->v.i > 0 ? (uint64_t)index->v.i : 0;
+}
+
 static void decode_pipeline(struct decoder *d, const struct doc *root,
                             struct hrana_pipeline *out)
 {
@@ -317,6 +327,8 @@ static void decode_pipeline(struct decoder *d, const struct doc *root,
         struct hrana_request *r = &out->requests[out->n_requests++];
 
         decode_request(d, in, r);
+        if (!out->replication_index)
+            out->replication_index = decode_replication_index(in);
         out->n_steps += r->n_steps;
         out->closes = r->type == HRANA_CLOSE;
     }

@@ -58,6 +58,7 @@ struct hrana_pipeline {
     size_t n_requests;
     size_t n_steps; /* of all requests; 0 for a cursor */
     bool closes;
+    uint64_t replication_index; /* see pooled.h; 0 if there is none */
 };
 
 /* The result points into the arena and into body, which is overwritten. Fails with

@@ -152,7 +152,8 @@ static void encode_outcome(struct hrana_encoder *e, const struct hrana_outcome *
         buf_append_str(out, ",\"query_duration_ms\":");
         (void)json_put_real(out, (double)o->elapsed_ns / NS_PER_MS);
     }
-    buf_append_u8(out, '}');
+    /* encode_request_end() closes the only result. */
+    if (e->request->type != HRANA_EXECUTE) buf_append_u8(out, '}');
 }
 
 void encode_success(struct hrana_encoder *e, struct hrana_outcome outcome)
@@ -222,7 +223,18 @@ void encode_request_begin(struct hrana_encoder *e, struct hrana_request *r)
     encode_start_step(e, 0);
 }
 
-void encode_request_end(struct hrana_encoder *e, bool autocommit)
+static void encode_result_end(struct buf *out, uint64_t replication_index)
+{
+    if (replication_index) {
+        buf_append_str(out, ",\"replication_index\":\"");
+        json_put_uint(out, replication_index);
+        buf_append_u8(out, '"');
+    }
+    buf_append_str(out, "}}}");
+}
+
+void encode_request_end(struct hrana_encoder *e, bool autocommit,
+                        uint64_t replication_index)
 {
     enum hrana_type type = e->request->type;
     struct buf *out = &e->out;
@@ -233,12 +245,15 @@ void encode_request_end(struct hrana_encoder *e, bool autocommit)
     } else if (type == HRANA_BATCH) {
         buf_append_str(out, "],\"step_errors\":[");
         buf_append(out, e->errors.data, e->errors.len);
-        buf_append_str(out, "]}}}");
+        buf_append_u8(out, ']');
+        encode_result_end(out, replication_index);
     } else if (e->errors.len > 0) {
         buf_truncate(out, e->request_start);
         buf_append_str(out, "{\"type\":\"error\",\"error\":");
         buf_append(out, e->errors.data, e->errors.len);
         buf_append_u8(out, '}');
+    } else if (type == HRANA_EXECUTE) {
+        encode_result_end(out, replication_index);
     } else if (type == HRANA_GET_AUTOCOMMIT) {
         buf_printf(out, ",\"is_autocommit\":%s}}", autocommit ? "true" : "false");
     } else {

@@ -32,7 +32,9 @@ struct hrana_encoder {
 };
 
 void encode_request_begin(struct hrana_encoder *e, struct hrana_request *r);
-void encode_request_end(struct hrana_encoder *e, bool autocommit);
+/* A replication_index other than 0 is added to the result of a statement or a batch. */
+void encode_request_end(struct hrana_encoder *e, bool autocommit,
+                        uint64_t replication_index);
 
 void encode_columns(struct hrana_encoder *e, const struct row_column *cols, size_t n);
 void encode_row(struct hrana_encoder *e, const struct db_value *values, size_t n);

@@ -5,11 +5,11 @@
  */
 #include <stdio.h>
 
-#include "core/base/clock.h"
 #include "core/base/conn_settings.h"
 #include "core/cluster/connection/pragma.h"
 #include "gateway/hrana/call.h"
 #include "gateway/hrana/cascade.h"
+#include "gateway/hrana/pooled.h"
 #include "core/db/stats/stats.h"
 
 static bool migration_has_keys(const struct hrana_call *c)
@@ -22,29 +22,12 @@ static bool migration_drops_table(const struct hrana_statement *s)
     return s->class.verb == SQL_DROP && sql_token_names(&s->class.type, "table");
 }
 
-/* This driver starts a new stream whenever its pool reuses a connection, which discards an
- * earlier PRAGMA foreign_keys=OFF. */
-static bool migration_discards_pragmas(const struct hrana_call *c)
-{
-    static const char go[] = "libsql-remote-go";
-    const char *client = http_header(&c->x->request, "x-libsql-client-version");
-
-    return client && strncmp(client, go, strlen(go)) == 0;
-}
-
-static bool migration_may_have_lost_pragma(const struct hrana_call *c)
-{
-    return !c->pipeline.stream.keys_chosen && migration_discards_pragmas(c);
-}
-
 static void migration_note_pragma(struct hrana_call *c, const struct hrana_statement *s,
                                   bool in_transaction)
 {
     int keys = pragma_foreign_keys(&s->class);
 
     if (keys < 0) return;
-    if (migration_discards_pragmas(c))
-        keys_off_note(c->keys_off, c->user, keys == 0, clock_real_ms());
     c->pipeline.stream.keys_chosen = true;
     c->pipeline.stream.keys_off_ignored =
         in_transaction && keys == 0 && migration_has_keys(c);
@@ -75,11 +58,9 @@ static void migration_report_lone_pragma(struct hrana_call *c, bool ok)
 static void migration_drop(struct hrana_call *c, bool ok)
 {
     bool at_risk = c->results.rows > 0;
-    bool wants_keys_off = c->pipeline.stream.keys_off_ignored ||
-                          keys_off_is_recent(c->keys_off, c->user, clock_real_ms());
 
     if (!ok) return;
-    if (!at_risk || (wants_keys_off && state_is_autocommit(&c->pipeline.stream.state))) {
+    if (!at_risk || state_is_autocommit(&c->pipeline.stream.state)) {
         hrana_call_steps(c, 1);
         c->message.no_keys = at_risk || c->pipeline.stream.keys_off_ignored;
     } else if (c->pipeline.stream.keys_off_ignored) {
@@ -181,7 +162,8 @@ bool migration_concerns(const struct hrana_call *c, const struct hrana_statement
 {
     if (migration_drops_table(s))
         return c->pipeline.stream.keys_off_ignored ||
-               (migration_has_keys(c) && migration_may_have_lost_pragma(c));
+               (migration_has_keys(c) && !c->pipeline.stream.keys_chosen &&
+                pooled_loses_setting(c));
     return s->alter_column || pragma_foreign_keys(&s->class) >= 0;
 }
 

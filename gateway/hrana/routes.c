@@ -16,7 +16,6 @@ enum { PERMISSIONS = AUTH_QUERY | AUTH_EXECUTE };
 
 struct hrana_state {
     uint8_t endpoints[N_ROUTES];
-    struct keys_off keys_off;
     unsigned n_threads;
     struct buf idle_senders[]; /* for each thread */
 };
@@ -143,7 +142,6 @@ static void hrana_serve(struct http_exchange *x, struct hrana_state *state)
     }
     c->x = x;
     c->cursor = hrana_route_of(&x->request) == V3_CURSOR;
-    c->keys_off = &state->keys_off;
     c->idle_senders = &state->idle_senders[x->thread->index];
     c->aside = (struct aside){.x = x, .work = hrana_parse, .then = hrana_on_parsed};
     auth_credentials(x, &c->user, &password);

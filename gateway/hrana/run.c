@@ -9,6 +9,7 @@
 #include "gateway/hrana/batch.h"
 #include "gateway/hrana/call.h"
 #include "gateway/hrana/errors.h"
+#include "gateway/hrana/pooled.h"
 #include "core/db/stats/stats.h"
 
 void hrana_succeed(struct hrana_call *c)
@@ -214,7 +215,7 @@ static bool run_prepare_next(struct hrana_call *c)
             encode_request_begin(e, &p->requests[c->n_done]);
         } else if (e->at.step == e->request->n_steps) {
             if (e->request->type == HRANA_GET_AUTOCOMMIT) p->stream.rolled_back = false;
-            encode_request_end(e, state_is_autocommit(&p->stream.state));
+            encode_request_end(e, state_is_autocommit(&p->stream.state), pooled_save(c));
             c->n_done++;
         } else {
             run_step(c);
@@ -341,6 +342,7 @@ void hrana_run(struct hrana_call *c)
     http_hold(c->x);
     c->x->handler_state = c;
     c->x->on_gone = run_cancel;
+    pooled_restore(c);
     hrana_response_begin(c);
     run_continue(c);
 }

@@ -66,6 +66,28 @@ def test_go_client(cluster, items):
     assert_only_the_committed_row(cluster)
 
 
+def test_go_client_keeps_foreign_keys_for_a_pooled_connection(follower):
+    program = toolbox.go_program("libsql-go", SOURCES / "go")
+    off, on, drop, read = "PRAGMA foreign_keys=OFF", "PRAGMA foreign_keys=ON", "DROP TABLE p", "SELECT 1"
+    parent = "CREATE TABLE p(id INTEGER PRIMARY KEY); INSERT INTO p VALUES(1)"
+    family = f"{parent}; CREATE TABLE c(a REFERENCES p ON DELETE CASCADE); INSERT INTO c VALUES(1)"
+    for statements, children in (
+        ([drop, parent], 0),
+        ([off, read, drop, parent], 1),
+        ([drop], 0),  # another connection's PRAGMA has no effect
+        ([off, on, drop, parent], 0),
+        ([off, on, f"{read}; {off}", f"{drop}; {parent}"], 1),
+        ([off, f"BEGIN; {drop}; {parent}; COMMIT"], 1),
+        ([f"BEGIN; {off}; COMMIT", drop, parent], 1),
+        ([off, "DELETE FROM p"], 1),
+        ([f"BEGIN; {drop}; COMMIT"], 0),
+    ):
+        run(program, family)
+        run(program, *statements)
+        assert follower.one("SELECT count(*) FROM c") == children, statements
+        run(program, "DROP TABLE IF EXISTS p", "DROP TABLE c")
+
+
 @pytest.mark.parametrize("script", ["drizzle.js", "kysely.js"])
 def test_query_builder(js, cluster, items, script):
     run("node", script)

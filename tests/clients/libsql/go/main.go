@@ -1,5 +1,5 @@
 // Tests libsql-client-go against the URL in DATABASE_URL. Prints "kill" and reads a line
-// when the leader is to be killed.
+// when the leader is to be killed. With arguments, it executes those statements instead.
 package main
 
 import (
@@ -41,6 +41,12 @@ func expectError(err error, text string) {
 func main() {
 	const insert = "INSERT INTO items(name) VALUES (?)"
 	db := must(sql.Open("libsql", os.Getenv("DATABASE_URL")))
+	if len(os.Args) > 1 {
+		for _, statement := range os.Args[1:] {
+			must(db.Exec(statement))
+		}
+		return
+	}
 	blob := []byte{0, 255, 255, 254}
 
 	tx := must(db.Begin())
