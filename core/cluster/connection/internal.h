@@ -167,6 +167,8 @@ bool temp_fits_entry(const struct connection *c, size_t end);
 /* Statements were undone: lost objects that do not exist now count as lost again. */
 void temp_restore_lost(struct connection *c);
 void temp_lose(struct connection *c);
+/* Whether a call that names no TEMP object may be refused or grouped otherwise after a loss. */
+bool temp_loss_changes_plan(const struct connection *c);
 /* True: a step before end has failed, or the current one has succeeded, due to lost objects. */
 bool temp_handle_lost(struct connection *c, size_t end);
 void temp_end_transaction(struct connection *c, bool committed);

@@ -53,8 +53,10 @@ static void send_begin(struct connection *c, enum action action, size_t max_stat
     m->conn_settings = s->settings | (in->conn_settings & CONN_DISCARD_TEMP);
     if (c->legacy) return;
     m->conn_settings |= CONN_STATEFUL | (temp_is_kept(c) ? CONN_DISCARD_TEMP : 0);
-    /* Outside a transaction it only detects a loss, which would fail a retry. */
-    if (s->temp && !(action == DO_AUTOCOMMIT && c->options->retry))
+    /* Outside a transaction it only detects a loss, which would fail a retry. But an earlier
+     * attempt that saw the loss must have sent the same entry, with the same key. */
+    if (s->temp &&
+        (action != DO_AUTOCOMMIT || !c->options->retry || temp_loss_changes_plan(c)))
         m->temp_id = s->temp->id;
     m->heartbeat = in->heartbeat;
     m->replay = in->replay;

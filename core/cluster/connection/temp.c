@@ -262,18 +262,32 @@ void temp_restore_lost(struct connection *c)
     if (lost.n > 0) c->state->lost = lost.list;
 }
 
+static bool temp_discards_rows(const struct step *s)
+{
+    const char *sql = s->message->sql;
+
+    return s->class->verb == SQL_DROP ||
+           (s->class->verb == SQL_UPDATE && sql_has_word(sql, "delete") &&
+            !sql_has_word(sql, "where"));
+}
+
+bool temp_loss_changes_plan(const struct connection *c)
+{
+    for (size_t i = 0; i < c->n_steps; i++)
+        if (temp_discards_rows(&c->steps[i])) return true;
+    return c->n_steps > 1 && !c->call->in->transaction;
+}
+
 /* Whether the step would discard rows of which a lost table may have been the only copy: the
- * connection's own size lost it, or the rest of the script needs it. */
+ * program relies on it between requests, the connection's own size lost it, or the rest of the
+ * script needs it. */
 static bool temp_interrupts_rebuild(const struct connection *c, const struct step *s)
 {
     struct objects lost = temp_lost_objects(c);
-    const char *sql = s->message->sql;
 
-    if (s->class->verb != SQL_DROP &&
-        (s->class->verb != SQL_UPDATE || !sql_has_word(sql, "delete") ||
-         sql_has_word(sql, "where")))
-        return false;
-    if (c->state->lost_limit) return true;
+    if (!temp_discards_rows(s)) return false;
+    if (!c->state->temp_outlived || c->state->temp_lasts || c->state->lost_limit)
+        return true;
     while (++s < c->steps + c->n_steps)
         if (temp_is_mentioned(lost, s, false))
             return s->class->verb < SQL_CREATE || !temp_target(lost, s->class);

@@ -201,7 +201,7 @@ def test_after_a_leader_change_lost_temp_names_never_reach_main(cluster):
     db.run("INSERT INTO k SELECT a, changes() FROM p")
     other.run("BEGIN CONCURRENT", "DELETE FROM k")
     change_leader(cluster)
-    for sql in "DROP TABLE k; CREATE TABLE k AS SELECT * FROM p", "DELETE FROM p", "SELECT * FROM p", "BEGIN; DROP TABLE p; ROLLBACK; DELETE FROM p":
+    for sql in "DROP TABLE k", "DELETE FROM k", "DROP TABLE k; CREATE TABLE k AS SELECT * FROM p", "DELETE FROM p", "SELECT * FROM p", "BEGIN; DROP TABLE p; ROLLBACK; DELETE FROM p":
         assert "TEMP table p was lost" in db.error(sql)
     for undone in "CREATE TEMP TABLE p AS SELECT nix", "SAVEPOINT s; DROP TABLE p; ROLLBACK TO s", "CREATE TEMP TABLE p(a); ROLLBACK TO s", "END":
         db.send(undone)
@@ -326,6 +326,16 @@ def test_a_retry_does_not_depend_on_unused_temp_tables(db):
     first = db.send("INSERT INTO k VALUES(1, 1)")["results"]
     db.node.restart()
     assert db.retry()["results"] == first and db.run("SELECT count(*) FROM k") == [[1]]
+
+
+@pytest.mark.parametrize("sql, rows", [("BEGIN; INSERT INTO n VALUES(1); COMMIT", 2), ("INSERT INTO n VALUES(1); INSERT INTO n VALUES(2)", 3),
+                                       ("DELETE FROM n", 1)])
+def test_a_retry_of_a_request_that_found_a_loss_changes_nothing(db, sql, rows):
+    db.run("CREATE TABLE n AS SELECT 0", "CREATE TEMP TABLE t(a)")
+    db.node.restart()
+    db.send(sql)
+    db.retry()
+    assert db.node.one("SELECT count(*) FROM n") == rows
 
 
 def test_a_lost_temp_trigger_stops_writes_until_it_is_dropped(db):
