@@ -3,9 +3,9 @@
  * last_insert_rowid(), changes() and total_changes() for a client's own calls.
  *
  * A request carries the values of the last response. A pipelined write cannot, because that
- * response has not arrived. If its SQL names a counter, it is held until then, and so are the
- * writes after it. Otherwise it declares the counters unknown, so that a trigger that reads
- * one fails rather than sees another client's.
+ * response has not arrived. If it is a script, or its SQL names a counter, it is held until
+ * then, and so are the writes after it. Otherwise it declares the counters unknown, so that a
+ * trigger that reads one fails rather than sees another client's.
  */
 #include <event2/buffer.h>
 
@@ -33,8 +33,9 @@ void counters_place(struct rqlite_call *c, const struct rqlite_request *r)
     struct rqlite *db = c->db;
     struct pipelined *p = &c->pipelined;
 
-    p->appends = r && !db->cluster_pragmas && counters_are_pending(db, &c->all);
-    p->reads_counters = p->appends && request_mentions_counters(r);
+    p->appends = (r || c->kind == CALL_SCRIPT) && !db->cluster_pragmas &&
+                 counters_are_pending(db, &c->all);
+    p->reads_counters = p->appends && (!r || request_mentions_counters(r));
     p->settings = db->conn_settings;
     rqlite__counters__init(&p->sent);
     p->sent.rowid = p->sent.changes = COUNTER_UNKNOWN;
@@ -74,8 +75,9 @@ bool counters_attempt(const struct rqlite_call *c, struct evbuffer *packed)
     uint8_t bytes[64]; /* four integers and their tags */
 
     if (!c->pipelined.appends) return true;
-    m.conn_settings = c->pipelined.settings | CONN_SETTINGS_NEW | CONN_COUNTERS;
-    m.counters = &sent;
+    if (c->kind != CALL_SCRIPT)
+        m.conn_settings = c->pipelined.settings | CONN_SETTINGS_NEW | CONN_COUNTERS;
+    m.counters = &sent; /* ScriptRequest has the same field number */
     return evbuffer_add(packed, bytes, protobuf_c_message_pack(&m.base, bytes)) == 0;
 }
 

@@ -328,5 +328,6 @@ enum rqlite_code request_pack_script(struct blob **out, const struct rqlite *db,
     m.sql.data = (uint8_t *)(uintptr_t)sql;
     m.sql.len = len;
     m.conn_settings = db->conn_settings;
+    (void)request_settings(db, counters_are_current(db), &m.counters);
     return request_pack_message(out, &m.base, error);
 }

@@ -176,6 +176,10 @@ enum err grpc_statements_convert_run(Rqlite__QueryRequest *out,
     out->ordered_rowids = in->ordered_rowids;
     if (in->many_parameters) out->conn_settings |= CONN_MANY_PARAMETERS;
     if (in->like_skips_blobs) out->conn_settings |= CONN_LIKE_SKIPS_BLOBS;
+    for (size_t i = 0; !e && i < out->n_statements; i++) {
+        out->statements[i]->like_pattern_limit = in->like_pattern_limit;
+        out->statements[i]->trigger_depth_limit = in->trigger_depth_limit;
+    }
     for (size_t i = 1; !e && i < out->n_statements; i++)
         if (!*out->statements[i]->sql && out->statements[i]->n_parameters > 0)
             out->statements[i]->sql = out->statements[i - 1]->sql;

@@ -217,6 +217,8 @@ static void script_add_steps(struct connection *c, struct piece *pieces,
         if (!m) return;
         if (binds) rqlite__statement__init(m);
         m->sql = p->sql;
+        m->like_pattern_limit = in->like_pattern_limit;
+        m->trigger_depth_limit = in->trigger_depth_limit;
         c->steps[c->n_steps++] = (struct step){m, &p->class, !p->next};
     }
     if (binds) script_bind(c, first, pieces, in);

@@ -852,10 +852,18 @@ static void serve_script(struct net_call *c, const ProtobufCMessage *message,
         net_call_refuse(c, why.code, why.text);
         return;
     }
-    serve_start_load(router, c, fd, q->sql.len,
-                     &(struct script_options){.max_steps = q->max_steps,
-                                              .conn_settings = q->conn_settings},
-                     &(struct share){0}, hold, has_id ? &id : NULL);
+    struct script_options options = {.max_steps = q->max_steps,
+                                     .conn_settings = q->conn_settings,
+                                     .has_counters = q->counters != NULL,
+                                     .counters = RQLITE__COUNTERS__INIT};
+
+    if (q->counters) {
+        options.counters.rowid = q->counters->rowid;
+        options.counters.changes = q->counters->changes;
+        options.counters.total = q->counters->total;
+    }
+    serve_start_load(router, c, fd, q->sql.len, &options, &(struct share){0}, hold,
+                     has_id ? &id : NULL);
 }
 
 static void serve_on_script(struct net_call *c, const ProtobufCMessage *message)

@@ -67,6 +67,7 @@ struct db_conn {
     struct db_value *values; /* owned scratch: one row */
     size_t values_cap;
 
+    struct db_lowered lowered;        /* by the running string of a writer */
     struct db_entropy entropy;        /* of a reader: for its random() */
     bool lacks_counters, lacks_total; /* COUNTER_UNKNOWN is installed */
     sqlite3_stmt *count_nothing;      /* owned; of the writer (counters.c) */

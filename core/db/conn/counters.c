@@ -178,7 +178,7 @@ int counters_next(struct db_conn *c, const struct db_prep *p)
     enum { FIRST_ATTACHED = 2 }; /* whose schema we do not look through */
     sqlite3 *sqlite = c->sqlite;
 
-    if (c->overlay & CONN_HAS_COUNTERS) return SQLITE_OK;
+    if ((c->overlay & CONN_HAS_COUNTERS) || c->ctx->has_script_counters) return SQLITE_OK;
     if (!(p->flags & PREP_COUNTS) && !c->schema->counts &&
         !(c->ctx->rules >= DB_RULES_NO_HISTORY &&
           sqlite3_db_name(sqlite, FIRST_ATTACHED)))

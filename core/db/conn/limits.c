@@ -57,7 +57,17 @@ unsigned limits_use_dialect(struct db_conn *c)
                   dialect & CONN_MANY_PARAMETERS ? MANY_PARAMETERS : PARAMETERS);
     if (work_like_skip_blobs)
         work_like_skip_blobs(c->sqlite, dialect & CONN_LIKE_SKIPS_BLOBS);
-    return dialect;
+    return dialect |
+           (c->lowered.trigger_depth <= LEVELS_MOST ? c->lowered.trigger_depth : 0);
+}
+
+int limits_lower(const struct db_conn *c, int id, uint32_t lowered)
+{
+    int limit = sqlite3_limit(c->sqlite, id, -1);
+
+    if (lowered && lowered <= (uint32_t)limit)
+        sqlite3_limit(c->sqlite, id, (int)lowered - 1);
+    return limit;
 }
 
 void limits_levels(const struct db_conn *c, sqlite3_stmt *s)
@@ -69,6 +79,7 @@ void limits_levels(const struct db_conn *c, sqlite3_stmt *s)
         most = REGISTERS / registers;
     sqlite3_limit(c->sqlite, SQLITE_LIMIT_TRIGGER_DEPTH,
                   most < LEVELS_MOST ? most : LEVELS_MOST);
+    (void)limits_lower(c, SQLITE_LIMIT_TRIGGER_DEPTH, c->lowered.trigger_depth);
 }
 
 /*

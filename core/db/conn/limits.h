@@ -15,9 +15,12 @@ struct db_conn;
 enum { DB_ATTACHED_MOST = 3 };   /* databases; VACUUM needs one */
 enum { DB_ROW_MOST = 64 << 20 }; /* bytes of a row that is written, or of a value */
 void limits_set(sqlite3 *sqlite, bool writer);
-/* Before a statement is prepared or run: apply the client's CONN_DIALECT bits, and return
- * them. A prepared statement is valid only under the same ones. */
+/* Before a statement is prepared or run: apply the client's CONN_DIALECT bits. Returns them
+ * with its trigger depth: a prepared statement is valid only under the same ones. */
 unsigned limits_use_dialect(struct db_conn *c);
+/* Apply a member of struct db_lowered to that SQLITE_LIMIT_*. Returns the previous limit, for
+ * the caller to restore. */
+int limits_lower(const struct db_conn *c, int id, uint32_t lowered);
 /* sqlite/work.c. Not there with SQLite as a library of the system. */
 void work_like_skip_blobs(sqlite3 *sqlite, bool on) __attribute__((weak));
 /* How many triggers and cascades, each started by the one before, s may have. */

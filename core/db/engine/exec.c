@@ -289,6 +289,7 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     struct db *d = r->d;
 
     exec_apply_settings(r, ctx->rules);
+    r->stateful |= ctx->has_script_counters;
     bool by_itself = r->req->script && ctx->rules >= DB_RULES_SCRIPT_SETS_ALONE;
     bool keys = (r->req->script || r->req->no_keys) && !by_itself && ctx->max_steps &&
                 dbconn_enforces_keys(r->c);
@@ -475,8 +476,11 @@ enum err db_apply_script(struct db *d, const struct db_context *ctx, const char 
                          size_t len, struct row_sink *sink, struct why *why)
 {
     struct db_stmt stmt = {.sql = sql, .sql_len = len};
-    struct db_request req = {
-        .stmts = &stmt, .n = 1, .script = true, .max_steps = ctx->script_steps};
+    struct db_request req = {.stmts = &stmt,
+                             .n = 1,
+                             .script = true,
+                             .max_steps = ctx->script_steps,
+                             .counters = ctx->script_counters};
 
     views_lose(d->views, VIEW_REPLACED);
     return db_apply(d, ctx, &req, sink, why);

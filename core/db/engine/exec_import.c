@@ -196,7 +196,8 @@ static void exec_run_parts(struct run *r, struct many_rows *m, struct buf *part,
     sqlite3 *sqlite = r->c->sqlite;
     int64_t rows = 0, total = sqlite3_total_changes64(sqlite);
     /* What others did does not count (counters.c). */
-    int64_t before = total == r->d->fn.base_changes ? 0 : sqlite3_changes64(sqlite);
+    int64_t before =
+        total == r->d->fn.base_changes && !r->stateful ? 0 : sqlite3_changes64(sqlite);
     bool stays;
 
     do {

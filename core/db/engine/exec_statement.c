@@ -287,7 +287,11 @@ static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, boo
     if (makes) schema_limit(r->c);
     extensions_begin_statement(d);
     bool started = exec_gate_enter(r, p);
+    /* Only now, because the engine's own queries use LIKE too. */
+    int pattern =
+        limits_lower(r->c, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, r->c->lowered.like_pattern);
     if (started) rc = wants_rows ? exec_step_rows(r, p, last) : exec_step_once(r, p);
+    sqlite3_limit(r->c->sqlite, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, pattern);
     extensions_end_statement(d);
     weight_end();
     if (makes) r->c->too_long = schema_unlimit(r->c);
@@ -862,7 +866,16 @@ void exec_run_string(struct run *r, const struct db_stmt *in)
     struct db_setting were[DB_SETTINGS_MAX];
     size_t n_were = db_settings_copy(r->d, were);
 
-    if (in->sql_len > 0 && !exec_run_pieces(r, in)) exec_set_back(r, were, n_were);
+    if (r->d->ctx.rules >= DB_RULES_STATEMENT_LIMITS) r->c->lowered = in->lowered;
+    /* SQLite also checks this limit when it prepares, and any step may prepare again. */
+    int depth =
+        limits_lower(r->c, SQLITE_LIMIT_TRIGGER_DEPTH, r->c->lowered.trigger_depth);
+    bool ok = in->sql_len == 0 || exec_run_pieces(r, in);
+
+    if (r->c->lowered.trigger_depth)
+        sqlite3_limit(r->c->sqlite, SQLITE_LIMIT_TRIGGER_DEPTH, depth);
+    r->c->lowered = (struct db_lowered){0};
+    if (!ok) exec_set_back(r, were, n_were);
 }
 
 /* A transaction that the request left open. */

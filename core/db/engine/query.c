@@ -11,6 +11,7 @@
 #include "core/base/clock.h"
 #include "core/base/metrics.h"
 #include "core/base/process.h"
+#include "core/db/conn/limits.h"
 #include "core/db/engine/internal.h"
 #include "core/db/engine/kept_views.h"
 #include "core/db/engine/overlay.h"
@@ -241,7 +242,10 @@ static void query_run_string(struct query *q, const struct db_stmt *in)
             return;
         }
         last = sql_blank(tail, end);
+        int pattern = limits_lower(q->c, SQLITE_LIMIT_LIKE_PATTERN_LENGTH,
+                                   in->lowered.like_pattern);
         ok = query_run_piece(q, p, &b, &used, last);
+        sqlite3_limit(q->c->sqlite, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, pattern);
         now_ns = clock_mono_ns(clock_real());
         if (q->collector.stats)
             collector_record(&q->collector, stmt_shape(&q->c->cache, p, at, tail), now_ns,

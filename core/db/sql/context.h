@@ -5,7 +5,10 @@
 #ifndef CORE_SQL_CONTEXT_H
 #define CORE_SQL_CONTEXT_H
 
+#include <stdbool.h>
 #include <stdint.h>
+
+#include "core/db/sql/counted.h"
 
 struct verdict_table;
 
@@ -20,7 +23,9 @@ struct db_context {
     /* So many VM steps may the entry take, whatever its client says; 0: it was made by an
      * older version, and DB_MAX_STEPS counts. */
     uint64_t max_steps;
-    uint64_t script_steps; /* the client's limit for a script (db_timeout); 0 = none */
+    uint64_t script_steps;    /* the client's limit for a script (db_timeout); 0 = none */
+    bool has_script_counters; /* a script starts from its client's: */
+    struct db_counted script_counters;
     /* And the database may grow by so many pages, with as much in temporary files, and twice
      * as much in values (weight_most()); 0: as above, and there is no limit. */
     uint32_t max_pages;

@@ -254,6 +254,10 @@ enum {
     DB_RULES_DIALECT = 19,
     /* An application function may be named like a window function or one of FTS5. */
     DB_RULES_CALL_NAMESAKES = 19,
+    /* A script may start from its client's counters. */
+    DB_RULES_SCRIPT_COUNTERS = 19,
+    /* A statement may lower the limits on LIKE patterns and on trigger depth. */
+    DB_RULES_STATEMENT_LIMITS = 19,
 };
 
 static inline bool db_rules_are_unreleased(uint32_t rules)

@@ -33,12 +33,18 @@ struct db_param {
     struct db_value value;
 };
 
+/* Each is one more than a lowered SQLITE_LIMIT_*, or 0. */
+struct db_lowered {
+    uint32_t like_pattern, trigger_depth;
+};
+
 struct db_stmt {
     const char *sql; /* sql_len bytes followed by a NUL */
     size_t sql_len;
     const struct db_param *params;
     size_t n_params;
     bool first; /* of one of the requests that a write queue has put together */
+    struct db_lowered lowered;
 };
 
 #endif

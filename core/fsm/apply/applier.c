@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "core/base/conn_settings.h"
 #include "core/base/buf.h"
 #include "core/base/crc32c.h"
 #include "core/base/file_map.h"
@@ -260,6 +261,15 @@ static void applier_load_add(struct applier *a, const uint8_t *data, size_t len)
     l->age_ns = a->time.age_ns;
 }
 
+static void applier_use_script_options(struct db_context *ctx,
+                                       const Rqlite__ScriptRequest *m)
+{
+    if (ctx->rules >= DB_RULES_SCRIPT_OPTIONS)
+        ctx->script_steps = gate_timeout_budget(m->max_steps, ctx->rules);
+    ctx->has_script_counters = m->counters && ctx->rules >= DB_RULES_SCRIPT_COUNTERS;
+    ctx->script_counters = command_counters(m->counters, CONN_COUNTERS);
+}
+
 /* The write time limit is granted again for each BYTES_PER_LIMIT of text. */
 static enum err applier_load_script(struct applier *a, struct db_context ctx,
                                     const Rqlite__ScriptRequest *options,
@@ -273,7 +283,7 @@ static enum err applier_load_script(struct applier *a, struct db_context ctx,
 
     if (e) return e;
     if (ctx.max_steps < INT64_MAX / times) ctx.max_steps *= times;
-    ctx.script_steps = gate_timeout_budget(options->max_steps, ctx.rules);
+    applier_use_script_options(&ctx, options);
     if (crc32c(0, text.data, l->size) == l->crc)
         e = db_apply_script(a->db, &ctx, text.data, l->size, sink, why);
     else
@@ -531,8 +541,7 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
             arena_strndup(&a->arena, (const char *)text->data, text->len); /* ends it */
 
         if (sql == NULL) return why_set(why, ERR_NOMEM, "out of memory");
-        if (cmd.rules >= DB_RULES_SCRIPT_OPTIONS)
-            ctx.script_steps = gate_timeout_budget(cmd.u.script->max_steps, cmd.rules);
+        applier_use_script_options(&ctx, cmd.u.script);
         return db_apply_script(a->db, &ctx, sql, text->len, sink, why);
     }
     case COMMAND_LOAD: {

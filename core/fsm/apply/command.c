@@ -303,6 +303,8 @@ const struct db_stmt *command_statements(struct arena *a,
         out[i].params = params;
         out[i].n_params = s->n_parameters;
         out[i].first = s->first;
+        out[i].lowered =
+            (struct db_lowered){s->like_pattern_limit, s->trigger_depth_limit};
         if (statements_blocks(s) && !statements_read_blocks(&out[i], a, s)) return NULL;
     }
     return out;

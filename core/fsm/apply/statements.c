@@ -141,7 +141,10 @@ static bool statements_read_statement(struct walk *w, const struct field *in)
         if ((f.id == 1 || f.id == 2) && f.wire != WIRE_BYTES) return false;
         if (f.id == 1) out.sql = statements_take_text(w, &f);
         if (f.id == 2 && !statements_read_parameter(w, &f)) return false;
-        if (f.id == 3 && f.wire == WIRE_VARINT) out.first = f.number != 0;
+        if (f.wire != WIRE_VARINT) continue;
+        if (f.id == 3) out.first = f.number != 0;
+        if (f.id == 4) out.lowered.like_pattern = (uint32_t)f.number;
+        if (f.id == 5) out.lowered.trigger_depth = (uint32_t)f.number;
     }
     if (w->n_stmts < w->max_stmts && w->n_params <= w->max_params) {
         out.sql_len = strlen(out.sql);

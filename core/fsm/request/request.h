@@ -207,6 +207,8 @@ struct script_options {
     bool needs_rewrite; /* for that, as far as the gateway has read it; not forwarded */
     uint64_t max_steps; /* db_timeout; 0 = none */
     uint64_t conn_settings; /* with which the script starts */
+    bool has_counters;      /* and the client's counters; not forwarded */
+    Rqlite__Counters counters;
 };
 
 struct request_load { /* POST /db/load */

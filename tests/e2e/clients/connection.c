@@ -9,8 +9,9 @@
  *     .exec SQL      use rqlite_conn_exec(), with the parameter 7
  *     .empty         the same, with an empty string and no parameter
  *     .write SQL     use rqlite_write(), outside the connection
- *     .pipeline A|B  rqlite_execute() of each before any response; prints each rowid,changes
  *     .twice SQL     the same, pipelined behind a rqlite_execute() of it
+ *     .pipeline A|B  rqlite_execute() of each before any response; prints each rowid,changes.
+ *                    A leading ! selects rqlite_script()
  */
 #include <inttypes.h>
 #include <rqlite.h>
@@ -82,7 +83,9 @@ static void pipeline(struct rqlite *db, char *list, struct rqlite_error *error)
         struct rqlite_statement s = {.sql = sql};
         struct rqlite_request r = {.statements = &s, .n_statements = 1};
 
-        if (!rqlite_execute(&calls[n], db, &r, error)) n++;
+        n += !(*sql == '!'
+                   ? rqlite_script(&calls[n], db, sql + 1, strlen(sql + 1), NULL, error)
+                   : rqlite_execute(&calls[n], db, &r, error));
     }
     for (size_t i = 0; i < n; rqlite_free(calls[i++]))
         while (rqlite_next(calls[i], &e) == RQLITE_OK) {
@@ -132,8 +135,8 @@ int main(int argc, char **argv)
             rqlite_conn_exec(conn, "", NULL, 0, &error);
         else if (strncmp(line, ".write", 6) == 0)
             rqlite_write(db, NULL, sql, NULL, 0, &error);
-        else if (strncmp(line, ".pipeline", 9) == 0)
-            pipeline(db, line + 9, &error);
+        else if (strncmp(line, ".pipeline ", 10) == 0)
+            pipeline(db, line + 10, &error);
         else if (strncmp(line, ".twice", 6) == 0)
             write_twice(db, sql, &error);
         else
