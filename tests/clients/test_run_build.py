@@ -35,3 +35,49 @@ def test_refusals_name_their_cause_and_the_remedy(app, extensions):
     for line, cause in zip(lines, causes, strict=True):
         assert cause in line
         assert line.endswith("rqlite-run --pages supports this")
+
+
+LOWERED = """
+import sqlite3
+db = sqlite3.connect("app.db", isolation_level=None)
+db.executescript('''CREATE TABLE t(v NOT NULL); CREATE TABLE p(v); INSERT INTO p VALUES('abcd'); PRAGMA recursive_triggers=1;
+    CREATE TRIGGER r AFTER INSERT ON t WHEN new.v > 1 BEGIN INSERT INTO t VALUES(new.v - 1); END''')
+for begin, end in ("SELECT 1", "SELECT 1"), ("BEGIN", "COMMIT"):
+    db.execute(begin)
+    for limit in 3, 4, 0, 1000:
+        db.setlimit(sqlite3.SQLITE_LIMIT_TRIGGER_DEPTH, limit)
+        db.setlimit(sqlite3.SQLITE_LIMIT_LIKE_PATTERN_LENGTH, limit)
+        for sql in "INSERT INTO t VALUES(4)", "SELECT 'abcd' LIKE v FROM p", "UPDATE p SET v = v WHERE 'x' GLOB v":
+            try:
+                print(limit, sql, db.execute(sql).fetchall())
+            except sqlite3.OperationalError as error:
+                print(limit, sql, str(error).replace("triggers nested too deep", "too many levels of trigger recursion"))
+    db.execute(end)
+print(db.execute("SELECT count(*) FROM t").fetchall())
+db.setlimit(sqlite3.SQLITE_LIMIT_TRIGGER_DEPTH, 1)
+db.setlimit(sqlite3.SQLITE_LIMIT_LIKE_PATTERN_LENGTH, 1)
+db.execute("INSERT INTO t VALUES(1)")
+"""
+
+
+def test_lowered_limits_hold_for_their_connection_only(app, node):
+    expected = app.plain(PYTHON, "-c", LOWERED)
+    assert "too many levels" in expected and "too complex" in expected
+    assert app.run(PYTHON, "-c", LOWERED).stdout == expected
+    node.write("INSERT INTO t SELECT 1 WHERE 'abcd' LIKE 'abcd'")
+    assert node.kill().start().query("SELECT count(*) FROM t WHERE 'abcd' LIKE 'abcd'") == [[18]]
+
+
+def test_the_data_version_table_equals_the_pragma(app, node):
+    db, table = app.connect(), "SELECT * FROM pragma_data_version"
+    db("CREATE TABLE t(v)", "CREATE VIEW w AS " + table)
+    first = db(table)
+    assert db("INSERT INTO t VALUES(1)", table) == db("PRAGMA data_version") == first
+    node.execute("UPDATE t SET v = 2")
+    assert first != db("SELECT data_version FROM w, t") == db("PRAGMA data_version")
+
+
+def test_a_trace_that_omits_triggers_says_so_once(app):
+    program = ("import sqlite3; db = sqlite3.connect('app.db'); db.set_trace_callback(print); db.executescript('{}')").format
+    assert not app.run(PYTHON, "-c", program("CREATE TABLE t(v); INSERT INTO t VALUES(1); CREATE TRIGGER g DELETE ON t BEGIN SELECT 1; END")).stderr
+    assert app.run(PYTHON, "-c", program("DELETE FROM t; DELETE FROM t")).stderr.count("omits the statements of triggers") == 1

@@ -123,3 +123,30 @@ def test_a_loop_that_lost_the_lease_overwrites_nothing(app, node):
     thaw()
     assert db("COMMIT") == STALE
     assert node.one("SELECT x FROM t WHERE id = 2") == 120
+
+
+def test_an_insert_with_returning_is_two_requests(app, node):
+    def requests():
+        counts = node.get("/debug/vars").json["http"]
+        return counts["executions"] + counts["queries"]
+
+    db = app.connect()
+    db(*TABLES, "INSERT INTO t(x) VALUES(0) RETURNING id")
+    before = requests()
+    assert db(*["INSERT INTO t(x) VALUES(0) RETURNING id"] * 20) == [(24,)]
+    assert 40 <= requests() - before < 50  # some may be heartbeats
+    assert db("INSERT OR FAIL INTO t VALUES(30, 0), (1, 0) RETURNING id").startswith("SQLITE_CONSTRAINT")
+    assert db("INSERT OR ROLLBACK INTO t VALUES(31, 0), (1, 0) RETURNING id").startswith("SQLITE_CONSTRAINT")
+    assert node.one("SELECT max(id) FROM t") == 30
+
+
+def test_an_unfinished_insert_with_returning_survives_a_leader_change(brisk, cluster, launcher):
+    cluster.start()
+    launcher.nodes = cluster.alive()
+    db = launcher.connect()
+    db(*TABLES)
+    start(db, "INSERT INTO q(v) VALUES(random()), (strftime('%f')), (3) RETURNING id, v")
+    assert cluster.leader().one("SELECT count(*) FROM q") == 0
+    cluster.leader().kill()
+    rows = db.evaluate("[list(row) for row in cursor]")
+    assert len(rows) == 3 and cluster.leader().query("SELECT * FROM q") == rows

@@ -80,6 +80,19 @@ void dialect_add(Pb__RunRequest *request)
     request->like_skips_blobs = build.like_skips_blobs;
 }
 
+static uint32_t dialect_lowered(sqlite3 *db, int id)
+{
+    int limit = REAL(limit)(db, id, -1);
+
+    return limit < LIMITS[id].most ? (uint32_t)limit + 1 : 0;
+}
+
+void dialect_add_limits(Pb__RunRequest *request, sqlite3 *db)
+{
+    request->like_pattern_limit = dialect_lowered(db, SQLITE_LIMIT_LIKE_PATTERN_LENGTH);
+    request->trigger_depth_limit = dialect_lowered(db, SQLITE_LIMIT_TRIGGER_DEPTH);
+}
+
 int dialect_limit(int id)
 {
     return id >= 0 && id < N_LIMITS && LIMITS[id].most ? LIMITS[id].most : INT_MAX;

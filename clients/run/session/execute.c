@@ -35,6 +35,7 @@ static struct query execute_make_query(struct statement *t)
         .is_control = kind >= PLAN_BEGIN,
         .is_begin = kind == PLAN_BEGIN,
         .checks_schema = kind != PLAN_PRAGMA || t->session->transaction.open,
+        .has_limits = kind <= PLAN_DDL,
         .rows = &t->rows,
     };
 }
@@ -148,6 +149,7 @@ static int execute_data_version(struct statement *t)
                            s->remote.own_to < query.read_index;
         s->seen_index = query.read_index;
     }
+    if (t->plan.kind != PLAN_PRAGMA) return SQLITE_OK; /* it reads the mirror's table */
     t->rows.width = 1;
     spool_append(&t->rows, VALUE_INTEGER(s->data_version));
     return SQLITE_OK;
@@ -201,14 +203,21 @@ static int execute_explain_failure(struct statement *t)
         session_message(s));
 }
 
+static bool execute_has_calls(struct statement *t)
+{
+    return t->plan.kind <= PLAN_DML && (t->plan.scalars.len || time_zone_is_needed(t));
+}
+
 static int execute_remote(struct statement *t)
 {
     struct session *s = t->session;
     struct query query = execute_make_query(t);
-    bool calls =
-        t->plan.kind <= PLAN_DML && (t->plan.scalars.len || time_zone_is_needed(t));
+    bool calls = execute_has_calls(t);
+
+    query.opens = query.is_begin = t->holds_commit && !s->transaction.open;
     int code = calls ? call_table_run(t, &query) : transaction_run(s, &query);
 
+    if (query.opens) s->transaction.implicit = s->transaction.open;
     if (calls && code == SQLITE_NOTFOUND) {
         spool_clear(&t->rows);
         if (t->called_application)
@@ -345,10 +354,11 @@ static int execute_once(struct statement *t)
     if (t->plan.kind >= PLAN_BEGIN) return execute_control(t);
     if (t->plan.is_vacuum_into) return download_vacuum_into(t);
     execute_hold(t);
-    if (t->plan.kind == PLAN_PRAGMA && t->plan.is_data_version) {
+    if (t->plan.is_data_version) {
         int code = execute_data_version(t);
 
-        if (code != SQLITE_NOTFOUND) return code;
+        if (code == SQLITE_NOTFOUND) return execute_remote(t);
+        if (code || t->plan.kind == PLAN_PRAGMA) return code;
     }
     if (t->plan.kind == PLAN_PRAGMA && t->plan.sets_busy_timeout)
         return execute_set_busy_timeout(t);
@@ -365,12 +375,14 @@ static int execute_once(struct statement *t)
     if (t->plan.kind == PLAN_DML && t->plan.inserts && !execute_local_cause(t) &&
         execute_send_rowid(s))
         return s->code;
-    if (t->holds_commit && !s->transaction.open) {
+    const char *cause = execute_local_cause(t);
+
+    /* A statement that is one request opens its transaction itself. */
+    if (t->holds_commit && !s->transaction.open &&
+        (cause || execute_has_calls(t) || execute_spares_main(t) || s->snapshot.index)) {
         if (transaction_begin(s, !execute_spares_main(t))) return s->code;
         s->transaction.implicit = true;
     }
-    const char *cause = execute_local_cause(t);
-
     t->called_application = false;
     /* Local execution sends single rows, which foreign keys may reject. */
     if (!cause && t->plan.prefers_local &&

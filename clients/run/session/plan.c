@@ -74,6 +74,10 @@ static void plan_note_read(struct session *s, const char *table, const char *col
     s->plan->reads_catalog |= plan_is_one_of(table, "sqlite_master sqlite_schema ");
     if (plan_is_one_of(table, "pragma_database_list ")) {
         s->plan->local_cause = "pragma_database_list";
+    } else if (plan_is_one_of(table, "pragma_data_version ")) {
+        s->plan->local_cause = "pragma_data_version";
+        s->plan->is_data_version = true;
+        buf_append(&s->plan->pragma_tables, table, strlen(table) + 1);
     } else if (plan_is_one_of(table, "pragma_compile_options ")) {
         s->plan->describes_build = true;
     } else if (!sqlite3_strnicmp(table, "pragma_", 7)) {
@@ -145,6 +149,7 @@ int plan_authorize(void *session, int action, const char *first, const char *sec
     if (!plan) return verdict;
     plan->ignores |= verdict == SQLITE_IGNORE;
     if (verdict != SQLITE_OK && verdict != SQLITE_IGNORE) return verdict;
+    plan->may_fire_triggers |= trigger && plan->target.len;
     time_zone_note(plan, action, action == SQLITE_FUNCTION ? second : first, trigger);
     switch (action) {
     case SQLITE_TRANSACTION:
@@ -424,6 +429,8 @@ int plan_prepare(struct session *s, struct plan *plan, const char *sql, int len,
     plan->writes = !sqlite3_stmt_readonly(*out) && !sqlite3_stmt_isexplain(*out);
     plan->kind = plan_find_kind(plan, sql);
     plan->creates_table &= plan->kind == PLAN_DDL;
+    plan->is_data_version &=
+        plan->kind != PLAN_EXPLAIN && (plan->kind != PLAN_DDL || plan->creates_table);
     if ((code = plan_place(s, plan, sql))) {
         REAL(finalize)(*out);
         *out = NULL;

@@ -28,6 +28,7 @@ struct plan {
     bool reads_main, writes_main;
     bool creates_table, selects; /* both: CREATE TABLE AS, on the cluster */
     bool creates_trigger;        /* in main; the target is its table */
+    bool may_fire_triggers;
     bool reads_catalog, describes_build;
     bool is_vacuum_into;
     bool needs_file;    /* a PRAGMA that the cluster may refuse */

@@ -55,6 +55,7 @@ int remote_build(struct session *s, struct query *q, struct arena *arena,
     out->n_statements = 1;
     out->seed = q->seed;
     out->time_ns = q->time_ns;
+    if (q->has_limits) dialect_add_limits(out, s->db);
     if (q->calls) call_table_attach(q->calls, out);
     return SQLITE_OK;
 }

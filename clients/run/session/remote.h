@@ -23,6 +23,8 @@ struct query {
     bool writes;      /* or takes the write lease */
     bool spares_main; /* it writes only TEMP objects, without the lease */
     bool may_commit, is_control, is_begin, checks_schema;
+    bool has_limits;          /* the application's, because it is its statement */
+    bool opens;               /* BEGIN IMMEDIATE precedes it in the same request */
     bool needs_lease;         /* although it only reads */
     bool ignores_snapshot;    /* outside a transaction, it runs on the newest state */
     uint64_t time_ns, seed;   /* chosen at the first run */

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "clients/run/session/database_list.h"
+#include "clients/run/session/pragma_tables.h"
 #include "clients/run/session/time_zone.h"
 
 static void session_read_counter(sqlite3_context *context, int n,
@@ -30,7 +30,7 @@ struct session *session_new(const char *path, int open_flags)
                           SQLITE_OPEN_EXRESCODE,
                       NULL) ||
         !(s->filename = sqlite3_create_filename(path, "", "", 0, NULL)) ||
-        database_list_register(s) ||
+        pragma_tables_register(s) ||
         REAL(create_function)(s->db, TIME_ZONE_FUNCTION, 2, SQLITE_UTF8, NULL,
                               time_zone_offset, NULL, NULL) ||
         REAL(create_function)(s->db, "changes", 0, SQLITE_UTF8,

@@ -2,7 +2,10 @@
 #include "clients/run/session/statement.h"
 
 #include <math.h>
+#include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "clients/run/session/dialect.h"
 #include "clients/run/session/execute.h"
@@ -159,6 +162,21 @@ static void statement_trace(struct statement *t, unsigned event, const void *det
     if (c->trace_mask & event) c->trace(event, c->trace_arg, t->handle, (void *)detail);
 }
 
+/* An error would stop programs that only log their SQL. */
+static void statement_warn_of_untraced_triggers(const struct statement *t)
+{
+    static atomic_flag warned = ATOMIC_FLAG_INIT;
+    const struct callbacks *c = &t->session->callbacks;
+
+    if (t->plan.kind == PLAN_DML && t->plan.may_fire_triggers &&
+        (c->trace_text || (c->trace_mask & SQLITE_TRACE_STMT)) &&
+        !atomic_flag_test_and_set(&warned))
+        dprintf(
+            STDERR_FILENO,
+            "rqlite-run: the SQL trace omits the statements of triggers" SESSION_REMEDY
+            "\n");
+}
+
 static void statement_start(struct statement *t)
 {
     struct session *s = t->session;
@@ -176,6 +194,7 @@ static void statement_start(struct statement *t)
         sqlite3_free(text);
     }
     if (execute_statement(t)) t->error = session_save_error(s);
+    statement_warn_of_untraced_triggers(t);
     /* Only a query returns the rows that precede its error. */
     if (t->error.code &&
         (t->plan.kind != PLAN_QUERY || t->rows.width != REAL(column_count)(t->current)))

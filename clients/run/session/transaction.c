@@ -293,18 +293,39 @@ static void transaction_follow_snapshot(struct session *s, const struct query *q
         snapshot->index = q->write_index;
 }
 
+static int transaction_send_after_begin(struct session *s, struct query *q,
+                                        Pb__RunRequest request)
+{
+    static const struct query BEGIN = {
+        .writes = true, .is_control = true, .is_begin = true};
+    Pb__Statement begin = PB__STATEMENT__INIT,
+                  *statements[] = {&begin, request.statements[0]};
+
+    begin.sql = (char *)"BEGIN IMMEDIATE";
+    request.statements = statements;
+    request.n_statements = 2;
+    int code = transaction_send(s, q, &request);
+
+    /* The journal has them apart, as a replay sends them. */
+    request.n_statements = 1;
+    if (q->executed && s->remote.in_transaction) transaction_record(s, &BEGIN, &request);
+    return code;
+}
+
 static int transaction_run_statement(struct session *s, struct query *q)
 {
     struct transaction *tx = &s->transaction;
     struct arena arena = {0};
     Pb__RunRequest request;
 
-    if (!tx->open && q->is_control) transaction_save_state(s);
+    if (!tx->open && (q->is_control || q->opens)) transaction_save_state(s);
     int code = remote_build(s, q, &arena, &request);
 
     if (q->checks_schema && s->has_schema && !s->snapshot.index)
         request.schema_version = (uint64_t)s->schema_version + 1;
-    if (!code) code = transaction_send(s, q, &request);
+    if (!code)
+        code = q->opens ? transaction_send_after_begin(s, q, request)
+                        : transaction_send(s, q, &request);
     bool is_void = code == SQLITE_SCHEMA || code == SQLITE_INTERRUPT ||
                    (q->calls && code == SQLITE_NOTFOUND);
 
