@@ -5,6 +5,10 @@
  * Each operation inserts one row, with the connection's last_insert_rowid() and possibly a
  * value from its TEMP table or a call table. Responses get lost, and clients retry at any node. In the end,
  * an acknowledged row exists once with those values, a refused one does not, and none twice.
+ *
+ * Other clients lock as rqlite-run does. Two increment a counter by what they read on a kept
+ * snapshot, and two append to a queue with ordered rowids. Every read checks that no increment
+ * was lost, and that the rowids have no gap, which a later commit could fill.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -15,14 +19,23 @@
 #include "tests/sim/sim.h"
 
 enum {
-    CONNECTIONS = 4,
+    CHAINERS = 4,
+    COUNTERS = 2,
+    CONNECTIONS = CHAINERS + COUNTERS + 2,
     OPERATIONS = 4000,
     TRIES = 20,
     PAUSE_US = 8 * MS,
+    FREEZE_US = 600 * MS, /* long enough to lose the write lease */
     STATE_MAX = 512
 };
 enum { NOTFOUND = 12 }; /* SQLite's result code */
 enum outcome { UNKNOWN, APPLIED, REFUSED };
+enum stage { CHAIN, SETUP, READ, READ_AGAIN, LOCK, READ_LOCKED, WRITE, COMMIT };
+
+/* The counter as clients computed it and as the server did, and the gaps in the queue. */
+#define READ_SQL                                                                         \
+    "SELECT n, writes, (SELECT coalesce(max(rowid), 0) - count(*) FROM queue) FROM "     \
+    "counter"
 
 struct operation {
     enum outcome outcome;
@@ -39,6 +52,10 @@ struct sim_connection {
     bool doubts;                 /* an attempt may have been executed */
     struct operation *operation; /* NULL while it sets up */
     char id[12], sql[256];
+    enum stage stage;
+    uint64_t snapshot; /* its index, or 0 */
+    int64_t counter;   /* on that snapshot */
+    bool blind; /* the transaction has not read it, so only the lease protects it */
 };
 
 struct sim_connections {
@@ -55,6 +72,7 @@ struct attempt {
     struct arena arena;
     struct row_sink sink;
     bool results_lost;
+    int64_t counter; /* that it read, or -1 */
     Rqlite__QueryRequest message;
     Rqlite__ConnectionOptions options;
     Rqlite__Statement statement, *list;
@@ -66,7 +84,12 @@ static void attempt_begin(struct sim *w, struct event *e);
 
 static void schedule(struct sim_connection *c)
 {
-    sim_post(c->w, 1 + rand_below(&c->w->transacts, PAUSE_US * (1 + (uint64_t)c->tries)),
+    bool freezes =
+        c->stage == COMMIT && c->blind && !c->tries && rand_below(&c->w->transacts, 2);
+
+    sim_post(c->w,
+             (freezes ? FREEZE_US : 1) +
+                 rand_below(&c->w->transacts, PAUSE_US * (1 + (uint64_t)c->tries)),
              (struct event){.run = attempt_begin, .arg = c});
 }
 
@@ -83,11 +106,77 @@ static bool has_temp(const struct sim_connection *c)
     return *c->id % 2;
 }
 
+static bool is_counter(const struct sim_connection *c)
+{
+    return c->stage != CHAIN && *c->id - '0' < CHAINERS + COUNTERS;
+}
+
+static void start_stage(struct sim_connection *c, enum stage stage, const char *sql)
+{
+    c->stage = stage;
+    if (stage <= READ) c->snapshot = 0;
+    snprintf(c->sql, sizeof c->sql, "%s", sql);
+    start_request(c);
+}
+
+static void start_increment(struct sim_connection *c)
+{
+    char sql[80];
+
+    snprintf(sql, sizeof sql, "UPDATE counter SET n = %" PRId64 ", writes = writes + 1",
+             c->counter + 1);
+    start_stage(c, WRITE, sql);
+}
+
+static void continue_locking(struct sim_connection *c, const struct attempt *a)
+{
+    uint64_t index = a->call.read_index;
+    bool on_snapshot = index && index <= c->snapshot;
+
+    if (c->stage == READ_AGAIN && on_snapshot && a->counter != c->counter)
+        sim_violated(c->w, "the snapshot at %" PRIu64 " has changed", c->snapshot);
+    if (a->counter >= 0) {
+        c->counter = a->counter;
+        c->snapshot = index;
+    }
+    switch (c->stage) {
+    case READ:
+        if (is_counter(c))
+            start_stage(c, READ_AGAIN, READ_SQL);
+        else
+            start_stage(c, WRITE, "BEGIN CONCURRENT; INSERT INTO queue VALUES(0)");
+        break;
+    case READ_AGAIN: start_stage(c, LOCK, "BEGIN IMMEDIATE"); break;
+    case LOCK:
+        c->blind = on_snapshot;
+        if (on_snapshot)
+            start_increment(c);
+        else
+            start_stage(c, READ_LOCKED, READ_SQL);
+        break;
+    case READ_LOCKED: start_increment(c); break;
+    case WRITE: start_stage(c, COMMIT, "COMMIT"); break;
+    case COMMIT:
+        c->w->stats.connection_writes++;
+        c->counter++;
+        c->snapshot = a->call.write_index;
+        start_stage(c, is_counter(c) ? READ_AGAIN : READ, READ_SQL);
+        break;
+    default: start_stage(c, READ, READ_SQL);
+    }
+}
+
 /* The table in main would take the place of a lost TEMP table. */
 static void reconnect(struct sim_connection *c)
 {
     c->state_len = 0;
     c->operation = NULL;
+    if (c->stage != CHAIN) {
+        start_stage(c, SETUP,
+                    "CREATE TABLE IF NOT EXISTS queue(v);"
+                    "CREATE TABLE IF NOT EXISTS counter AS SELECT 0 n, 0 writes");
+        return;
+    }
     snprintf(c->sql, sizeof c->sql,
              "CREATE TABLE IF NOT EXISTS chain(op, previous, owner);"
              "CREATE TABLE IF NOT EXISTS me AS SELECT -1 id;"
@@ -126,6 +215,10 @@ static void attempt_succeeded(struct sim_connection *c, struct attempt *a)
 
     CHECK(state.data && state.len <= STATE_MAX);
     memcpy(c->state, state.data, c->state_len = state.len);
+    if (c->stage != CHAIN) {
+        continue_locking(c, a);
+        return;
+    }
     if (!state_is_autocommit(s)) {
         snprintf(c->sql, sizeof c->sql, "COMMIT");
         start_request(c);
@@ -192,6 +285,36 @@ static void lose_results(struct row_sink *s, bool undone, const char *text, size
     LIST_ITEM(s, struct attempt, sink)->results_lost = true;
 }
 
+static void check_counter(struct sim *w, const struct db_value *v)
+{
+    if (v[0].u.i != v[1].u.i)
+        sim_violated(w, "a lost update: %" PRId64 " increments gave %" PRId64, v[1].u.i,
+                     v[0].u.i);
+    if (v[2].u.i) sim_violated(w, "a rowid is visible before a lower one");
+}
+
+static bool take_row(struct row_sink *s, const struct db_value *v, size_t n)
+{
+    struct attempt *a = LIST_ITEM(s, struct attempt, sink);
+
+    CHECK(n == 3);
+    check_counter(a->client->w, v);
+    a->counter = v[0].u.i;
+    return true;
+}
+
+static void attempt_add_locking(struct attempt *a)
+{
+    const struct sim_connection *c = a->client;
+
+    a->message.ordered_rowids = true;
+    if (!is_counter(c) || c->stage == SETUP) return;
+    /* Without heartbeats, so that the lease expires within the short terms of these leaders. */
+    a->message.keep_snapshot = true;
+    a->message.snapshot_index = c->snapshot;
+    a->message.needs_lease = c->stage == COMMIT;
+}
+
 /* f() gives the client's number. */
 static void attempt_add_calls(struct attempt *a)
 {
@@ -216,7 +339,7 @@ static void attempt_add_calls(struct attempt *a)
 static void attempt_begin(struct sim *w, struct event *e)
 {
     static const struct row_sink_ops ops = {.columns = null_columns,
-                                            .row = null_row,
+                                            .row = take_row,
                                             .rows_end = null_rows_end,
                                             .written = null_written,
                                             .failed = ignore_failure,
@@ -236,6 +359,7 @@ static void attempt_begin(struct sim *w, struct event *e)
         .client = c,
         .host = h,
         .sink.ops = &ops,
+        .counter = -1,
         .message = {.n_statements = 1, .statements = &a->list, .connection = &a->options},
         .options = {.id = c->id, .serial = c->serial, .retry = c->doubts},
         .statement = RQLITE__STATEMENT__INIT,
@@ -250,6 +374,7 @@ static void attempt_begin(struct sim *w, struct event *e)
     arena_init(&a->arena, 0);
     a->statement.sql = c->sql;
     if (strstr(c->sql, "f()")) attempt_add_calls(a);
+    if (c->stage != CHAIN) attempt_add_locking(a);
     CHECK(!state_decode(&a->call.state, (ProtobufCBinaryData){c->state_len, c->state}, 0,
                         NULL, &a->arena, NULL));
     CHECK(!connection_start(&a->call));
@@ -265,6 +390,7 @@ void connections_chaos(struct sim *w)
         struct sim_connection *c = &w->connections->clients[i];
 
         c->w = w;
+        c->stage = i < CHAINERS ? CHAIN : SETUP;
         snprintf(c->id, sizeof c->id, "%d", i);
         reconnect(c);
     }
@@ -274,6 +400,10 @@ static bool check_row(struct row_sink *s, const struct db_value *v, size_t n)
 {
     struct sim_connections *all = LIST_ITEM(s, struct sim_connections, check);
 
+    if (n == 3) {
+        check_counter(all->clients->w, v);
+        return true;
+    }
     CHECK(n == 4 && (uint64_t)v[0].u.i < all->n);
     struct operation *o = &all->operations[v[0].u.i];
 
@@ -292,12 +422,13 @@ void connections_check_end(struct host *h)
                                             .rows_end = null_rows_end,
                                             .failed = ignore_failure};
     static const char sql[] = "SELECT *, rowid FROM chain";
-    const struct db_stmt stmt = {.sql = sql, .sql_len = sizeof sql - 1};
+    const struct db_stmt stmts[] = {{.sql = sql, .sql_len = sizeof sql - 1},
+                                    {.sql = READ_SQL, .sql_len = sizeof READ_SQL - 1}};
     struct sim_connections *all = h->w->connections;
 
     if (!all || h->w->violation[0]) return;
     all->check.ops = &ops;
-    CHECK(!db_reader_query(h->reader, &(struct db_request){.stmts = &stmt, .n = 1}, NULL,
+    CHECK(!db_reader_query(h->reader, &(struct db_request){.stmts = stmts, .n = 2}, NULL,
                            &all->check, NULL));
     for (size_t i = 0; i < all->n; i++) {
         struct operation *o = &all->operations[i];
