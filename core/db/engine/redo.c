@@ -50,11 +50,9 @@ static void redo_copy_statement(struct arena *a, struct db_stmt *out,
         params[i].name = name && *name ? arena_strdup(a, name) : NULL;
         params[i].value = redo_copy_value(a, in->params[i].value);
     }
+    *out = *in;
     out->sql = arena_strndup(a, in->sql, in->sql_len);
-    out->sql_len = in->sql_len;
     out->params = params;
-    out->n_params = in->n_params;
-    out->first = in->first;
 }
 
 static const struct db_told *redo_copy_told(struct arena *a, const struct db_told *in)
