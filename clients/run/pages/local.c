@@ -244,12 +244,12 @@ static enum err local_load(struct page_map *map, const char *path, struct page_v
 
 /* Finds the database's position. ERR_CORRUPT: it has none. */
 static enum err local_identify(struct local *local, struct page_map *map,
-                               const struct store_file *file, struct position *out,
+                               struct position current, struct position *out,
                                struct why *why)
 {
     int fd = open(local->path, O_RDONLY | O_CLOEXEC);
     uint32_t page_size =
-        (local->latest.version ? &local->latest.content : &file->content)->page_size;
+        (local->latest.version ? &local->latest.content : &current.content)->page_size;
 
     if (fd < 0) return why_errno(why, "cannot open %s", local->path);
     struct db_size size =
@@ -260,8 +260,8 @@ static enum err local_identify(struct local *local, struct page_map *map,
 
     close(fd);
     if (e) return e;
-    if (page_content_equal(&map->content, &file->content))
-        *out = (struct position){.version = file->version, .content = file->content};
+    if (page_content_equal(&map->content, &current.content))
+        *out = current;
     else if (page_content_equal(&map->content, &local->latest.content))
         *out = local->latest;
     else if (page_content_equal(&map->content, &local->previous.content))
@@ -273,12 +273,12 @@ static enum err local_identify(struct local *local, struct page_map *map,
 
 /* Makes the database the standby copy if the cluster has had its content. */
 static enum err local_demote(struct local *local, struct page_map *map,
-                             const struct store_file *file, bool *reused, struct why *why)
+                             struct position current, bool *reused, struct why *why)
 {
     struct position position = {0};
     enum err e = local_recover(local, why);
 
-    if (!e) e = local_identify(local, map, file, &position, why);
+    if (!e) e = local_identify(local, map, current, &position, why);
     if (e == ERR_BUSY || e == ERR_CORRUPT) {
         struct why reason = *why;
 
@@ -293,12 +293,12 @@ static enum err local_demote(struct local *local, struct page_map *map,
 }
 
 enum err local_follow(struct local *local, struct replica *replica,
-                      const struct store_file *file, struct why *why)
+                      struct position current, struct why *why)
 {
     bool reused = false;
 
     if (local_has_data(local->path) &&
-        local_demote(local, &replica->map, file, &reused, why))
+        local_demote(local, &replica->map, current, &reused, why))
         return why->code;
     int fd = local_create(local->standby_path, 0600);
 

@@ -41,9 +41,9 @@ MUST_USE enum err local_set_aside(const struct local *local, const char *path,
 /* The first such name, for a reason such as "set-aside". */
 void local_free_name(const char *path, const char *label, char out[PATH_MAX + 64]);
 
-/* Makes the replica follow the store's file, from whatever this host can reuse. */
+/* Makes the replica follow the file at that position, from whatever this host can reuse. */
 MUST_USE enum err local_follow(struct local *local, struct replica *replica,
-                               const struct store_file *file, struct why *why);
+                               struct position current, struct why *why);
 /* Turns the replica, which is current, into the database. Its map stays. */
 MUST_USE enum err local_promote(struct local *local, struct replica *replica,
                                 const struct store_file *file, struct why *why);

@@ -99,10 +99,10 @@ static enum err owner_run_program(struct owner *o, struct why *why)
     struct hook *hook = &o->intercept.hook;
     pthread_t maintenance;
 
-    *hook = (struct hook){.handle = intercept_handle, .context = &o->intercept};
-    if (program_start(&o->program, o->app->options->command, o->intercept.range,
-                      &hook->listener, why))
+    if (program_start(&o->program, o->app->options->command, o->intercept.range, why))
         return why->code;
+    *hook =
+        (struct hook){o->program.listener, intercept_handle, .context = &o->intercept};
     enum err e = hook_start(hook, why);
 
     if (!e && !child_start_thread(&maintenance, owner_maintain, o))

@@ -2,7 +2,7 @@
 #include "clients/run/pages/program.h"
 
 #include <dirent.h>
-#include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
@@ -44,7 +44,7 @@ void program_resume_signals(void)
 }
 
 enum err program_start(struct program *program, char **command, struct fd_range range,
-                       int *listener, struct why *why)
+                       struct why *why)
 {
     sigset_t earlier;
 
@@ -54,54 +54,57 @@ enum err program_start(struct program *program, char **command, struct fd_range 
     while (sigtimedwait(&earlier, NULL, &(struct timespec){0, 0}) > 0) continue;
     if (prctl(PR_SET_CHILD_SUBREAPER, 1))
         return why_errno(why, "cannot become a subreaper");
-    if ((program->pid = filter_fork(range, listener, why)) == 0)
+    if ((program->pid = filter_fork(range, &program->listener, why)) == 0)
         child_exec(command, &original_mask);
     return program->pid < 0 ? why->code : ERR_OK;
 }
 
-static pid_t program_parent_of(pid_t process)
+/* A number in /proc/PID/status, or 0. */
+static long program_read_status(const char *process, const char *label)
 {
-    char path[64], text[512] = "";
+    char path[NAME_MAX + 16], line[256];
+    long value = 0;
 
-    snprintf(path, sizeof path, "/proc/%d/stat", process);
+    snprintf(path, sizeof path, "/proc/%s/status", process);
     FILE *file = fopen(path, "re");
 
-    if (!file) return 0;
-    text[fread(text, 1, sizeof text - 1, file)] = 0;
-    fclose(file);
-    const char *end_of_name = strrchr(text, ')'); /* the state and the parent follow */
-
-    return end_of_name && strlen(end_of_name) > 4
-               ? (pid_t)strtol(end_of_name + 4, NULL, 10)
-               : 0;
+    while (file && !value && fgets(line, sizeof line, file))
+        if (!strncmp(line, label, strlen(label)))
+            value = strtol(line + strlen(label), NULL, 10);
+    if (file) fclose(file);
+    return value;
 }
 
-/* Children cannot lose their IDs before they are reaped. */
+/* Children keep their IDs until they are reaped. Those without the filter are the shell's. */
 static void program_signal_children(int number)
 {
+    static const char FILTERS[] = "Seccomp_filters:";
     DIR *processes = opendir("/proc");
-    pid_t self = getpid();
+    long self = getpid(), own_filters = program_read_status("self", FILTERS);
 
     for (struct dirent *entry; processes && (entry = readdir(processes));) {
         pid_t process = (pid_t)strtol(entry->d_name, NULL, 10);
 
-        if (process > 0 && program_parent_of(process) == self) kill(process, number);
+        if (process > 0 && program_read_status(entry->d_name, "PPid:") == self &&
+            program_read_status(entry->d_name, FILTERS) > own_filters)
+            kill(process, number);
     }
     if (processes) closedir(processes);
 }
 
-/* Returns false once no descendant is left. */
+/* Returns false once the command is reaped, and no process has the filter. */
 static bool program_reap(struct program *program)
 {
+    struct pollfd filter = {.fd = program->listener};
     int status;
-    pid_t ended;
 
-    while ((ended = waitpid(-1, &status, WNOHANG)) > 0) {
+    for (pid_t ended; (ended = waitpid(-1, &status, WNOHANG)) > 0;) {
         if (ended != program->pid || program->has_exited) continue;
         program->has_exited = true;
         program->status = status;
     }
-    return ended == 0;
+    return !program->has_exited || poll(&filter, 1, 0) != 1 ||
+           !(filter.revents & POLLHUP);
 }
 
 static void program_forward(struct program *program, int number)
@@ -115,11 +118,11 @@ static void program_forward(struct program *program, int number)
 /* Each death makes the next generation children. */
 static void program_kill(struct program *program)
 {
-    struct program ignored = {.has_exited = true};
+    struct program killed = *program; /* its status is not the program's own */
     uint64_t deadline_ms = lease_now_ms() + KILL_WAIT_MS;
 
     if (!program->has_exited) kill(program->pid, SIGKILL);
-    while (program_reap(&ignored) && lease_now_ms() < deadline_ms) {
+    while (program_reap(&killed) && lease_now_ms() < deadline_ms) {
         program_signal_children(SIGKILL);
         usleep(1000);
     }

@@ -13,6 +13,7 @@
 
 struct program {
     pid_t pid;
+    int listener; /* of its filter; the caller closes it */
     bool has_exited;
     int status;      /* as wait() gives it */
     int stop_signal; /* one that was forwarded to end it, or 0 */
@@ -26,7 +27,7 @@ void program_resume_signals(void);
 
 /* Starts the command under the filter. */
 MUST_USE enum err program_start(struct program *program, char **command,
-                                struct fd_range range, int *listener, struct why *why);
+                                struct fd_range range, struct why *why);
 /* Forwards signals until the program ends or the lease is lost. Then kills what is left. */
 void program_supervise(struct program *program, struct lease *lease);
 

@@ -96,7 +96,8 @@ static enum err standby_update_file(struct application *app, size_t i, struct wh
             return why->code;
     }
     if (!file->version) return standby_check_import(app, i, why);
-    if (replica->fd < 0) return local_follow(local, replica, file, why);
+    if (replica->fd < 0)
+        return local_follow(local, replica, replica_position_of(&app->store, i), why);
     if (replica->position.version != local->latest.version ||
         replica->position.token != local->latest.token)
         local_record(local, replica->position, false);

@@ -197,18 +197,20 @@ enum err store_query(struct store *store, struct batch *batch, struct why *why)
 
     if (e != ERR_SQL) return e;
     if (store_read_catalog(&store->source, &catalog, why)) return why->code;
-    /* The first application may have created them just now, and the next read sees it. */
-    return catalog.has_pages && store->app.exists ? e : ERR_OK;
+    /* It is worth a retry: the first application may have created them just now. */
+    return catalog.has_pages ? why->code = ERR_UNREACHABLE : ERR_OK;
 }
 
 enum err store_read(struct store *store, struct why *why)
 {
     struct batch batch = {&store->source, store_on_attempt, store_on_row,
                           .context = store};
+    enum err e = ERR_UNREACHABLE;
 
-    store_add_reads(store, &batch);
-    enum err e = store_query(store, &batch, why);
-
+    for (int attempt = 0; attempt < 2 && e == ERR_UNREACHABLE; attempt++) {
+        store_add_reads(store, &batch);
+        e = store_query(store, &batch, why);
+    }
     batch_fini(&batch);
     return e;
 }

@@ -152,6 +152,13 @@ def test_descendants_end_with_a_command_that_fails(site):
     assert not os.path.exists(f"/proc/{int(done.stdout)}")
 
 
+def test_children_that_the_launcher_inherits_are_left_alone(site):
+    host = site.create()
+    for status in 0, 3:
+        command = host.command(["sh", "-c", f"sleep 0.1 & echo logged; exit {status}"], [])
+        assert host.outside("bash", "-c", 'exec "$@" > >(sort)', "bash", *command, status=status).stdout == "logged\n"
+
+
 def test_an_unsupported_sandbox_is_reported_before_the_program_starts(site):
     def forbid(number):
         steps = [(0x20, 0, 0, 0), (0x15, 0, 1, number), (0x06, 0, 0, 0x50001), (0x06, 0, 0, 0x7fff0000)]
