@@ -1,11 +1,14 @@
 """Programs that statement forwarding cannot reach fail over under rqlite-run --pages, and keep every commit."""
+import os
 import shutil
 import subprocess
 from pathlib import Path
 
+import apsw
 import pytest
 from conftest import ROOT, wait_until
 from pages_hosts import PYTHON, SHORT_LEASE, SQLITE3, Stopped, empty_site, site  # noqa: F401 (fixtures)
+from test_pages_random import play  # noqa: F401 (fixture)
 
 BUILT = Path(ROOT, "build/clients/pages")
 # Each prints the number of rows, and then inserts one for each line of input.
@@ -67,6 +70,13 @@ def test_concurrent_python_processes_lose_no_commit_in_a_crash(site, mode):
                 acknowledged.add(worker.receive())
     rows = [row for row, in standby.connect()("SELECT v FROM t")]
     assert acknowledged <= set(rows) and len(set(rows)) == len(rows) <= len(acknowledged) + 4
+
+
+def test_the_random_test_passes_with_a_sqlite_that_writes_a_frames_page_first(play, empty_site):
+    assert apsw.SQLITE_VERSION_NUMBER >= 3055000
+    shutil.copytree(Path(apsw.__file__).parent, empty_site.directory / "apsw")
+    empty_site.env |= {"SQLITE_MODULE": "apsw", "PYTHONPATH": str(empty_site.directory)}
+    play(int(os.environ.get("SEED") or 1), int(os.environ.get("ROUNDS") or 48), ["WAL", "WAL", "DELETE"])
 
 
 def test_everything_that_a_file_can_do_gives_the_files_result(site):

@@ -208,7 +208,7 @@ static enum err commit_check_replacement(struct tracker *t, int fd,
     struct db_size size = format_db_size(format_reader(&fd), (uint64_t)info.st_size, 0);
 
     if (!S_ISREG(info.st_mode) || !size.is_complete ||
-        (t->had_header && !size.has_header))
+        (!size.pages && t->map->content.pages))
         return why_set(why, ERR_INVALID, "its replacement is not a complete database");
     *view = (struct page_view){size.page_size, size.pages, .db_fd = fd};
     return ERR_OK;

@@ -76,6 +76,37 @@ uint32_t format_wal_page_size(const uint8_t header[WAL_HEADER_BYTES])
                : 0;
 }
 
+static void format_wal_checksum(uint32_t sums[2], const uint8_t *data, size_t len,
+                                bool is_big_endian)
+{
+    for (size_t at = 0; at < len; at += 4) {
+        size_t which = at / 4 % 2;
+
+        sums[which] +=
+            (is_big_endian ? get_be32(data + at) : get_le32(data + at)) + sums[!which];
+    }
+}
+
+bool format_wal_frame_is_valid(struct file_reader wal,
+                               const uint8_t header[WAL_HEADER_BYTES], uint64_t offset)
+{
+    uint32_t page_size = format_wal_page_size(header);
+    uint8_t frame[WAL_FRAME_HEADER_BYTES + PAGE_SIZE_MAX], before[8];
+    /* The log's header and a frame's both end with their checksum. */
+    uint64_t previous =
+        offset - sizeof before - (offset > WAL_HEADER_BYTES ? page_size : 0);
+
+    if (!wal.read(wal.context, frame, WAL_FRAME_HEADER_BYTES + page_size, offset) ||
+        memcmp(frame + 8, header + 16, 8) != 0 ||
+        !wal.read(wal.context, before, sizeof before, previous))
+        return false;
+    uint32_t sums[2] = {get_be32(before), get_be32(before + 4)};
+
+    format_wal_checksum(sums, frame, 8, header[3] & 1);
+    format_wal_checksum(sums, frame + WAL_FRAME_HEADER_BYTES, page_size, header[3] & 1);
+    return sums[0] == get_be32(frame + 16) && sums[1] == get_be32(frame + 20);
+}
+
 /* https://sqlite.org/walformat.html#the_wal_index_header, in the host's byte order. */
 bool format_wal_end(struct file_reader shm, const uint8_t header[WAL_HEADER_BYTES],
                     struct wal_end *out)

@@ -47,6 +47,10 @@ struct db_size format_db_size(struct file_reader db, uint64_t file_bytes,
 /* Returns 0 unless this is the header of a WAL. */
 uint32_t format_wal_page_size(const uint8_t header[WAL_HEADER_BYTES]);
 
+/* Does the frame at this offset continue the checksum of what precedes it? */
+bool format_wal_frame_is_valid(struct file_reader wal,
+                               const uint8_t header[WAL_HEADER_BYTES], uint64_t offset);
+
 /* The end of the last transaction, as the -shm file has it. */
 struct wal_end {
     uint32_t frames, commits;

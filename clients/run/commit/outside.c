@@ -173,6 +173,8 @@ enum verdict outside_check(struct tracker *t, struct why *why)
     for (enum file_kind kind = FILE_DB; kind <= FILE_JOURNAL && !verdict; kind++) {
         enum outside_change change = outside_reopen(&t->files[kind]);
 
+        if (change == UNREADABLE && errno == ELOOP)
+            return outside_displace(why, "made it a symbolic link");
         if (change == UNREADABLE) {
             why_errno(why, "cannot read %s", t->files[kind].path);
             return VERDICT_REFUSE;
@@ -203,16 +205,15 @@ static bool outside_follow_wal(struct tracker *t)
 enum verdict outside_poll(struct tracker *t, struct why *why)
 {
     struct stat before = t->stamp;
+    bool may_be_writing = t->active, has_committed = t->has_committed;
 
-    /* The program's own commits notice changes, and its last write may be under way. */
-    if (t->active) {
-        t->active = false;
-        return VERDICT_PASS;
-    }
+    /* The program's own commits notice changes. */
+    t->active = t->has_committed = false;
+    if (has_committed) return VERDICT_PASS;
     enum verdict verdict = outside_check(t, why);
 
     if (verdict != VERDICT_PASS || t->journal_is_hot) return verdict;
-    if (t->stamp_is_old) outside_stamp(t);
+    if (t->stamp_is_old && !may_be_writing) outside_stamp(t);
     if (outside_has_writer(t) || (t->wal.page_size && !outside_follow_wal(t)) ||
         !t->unpublished)
         return VERDICT_PASS;

@@ -169,9 +169,10 @@ static enum verdict tracker_observe_db(struct tracker *t, const struct file_op *
     case OP_WRITE:
         if (t->journal_is_hot || tracker_is_checkpoint(t, op))
             return tracker_allow_change(t, op->offset, op->offset + op->len);
-        return tracker_refuse(why,
-                              "a write without a journal has no commit to replicate; "
-                              "use a journal_mode other than OFF and MEMORY");
+        return tracker_refuse(
+            why,
+            "a write without a journal or checkpoint has no commit to replicate; only "
+            "SQLite can write to it, with a journal_mode other than OFF and MEMORY");
     case OP_TRUNCATE: return tracker_truncate_db(t, op->offset, why);
     case OP_ALLOCATE:
         return t->journal_is_hot || t->wal.page_size ? tracker_allow_change(t, 0, 0)
@@ -263,6 +264,7 @@ void tracker_finish(struct tracker *t, bool published)
     t->pending = NULL;
     if (published) {
         t->unpublished = false;
+        t->has_committed = true;
         t->had_header = tracker_db_size(t).has_header;
     }
     if (t->undo == UNDO_NONE) return;

@@ -62,9 +62,9 @@ struct tracker {
     uint32_t undo_nonce;
 
     /* For outside.c. */
-    bool unpublished;  /* the database may have changed without a commit that we saw */
-    bool active;       /* the program has written since the last poll */
-    bool stamp_is_old; /* because the program has written to the database file */
+    bool unpublished; /* the database may have changed without a commit that we saw */
+    bool active, has_committed; /* what the program has done since the last poll */
+    bool stamp_is_old;          /* because the program has written to the database file */
     struct stat stamp;
     struct wal_end wal_end;
     bool had_header;

@@ -117,16 +117,47 @@ static bool wal_update_checksum(struct wal_index *index, uint64_t offset, size_t
     return true;
 }
 
+/* Returns the offset from which the latest writes have replaced every byte up to *end. */
+static uint64_t wal_note_write(struct wal_index *index, uint64_t offset, uint64_t *end)
+{
+    uint64_t frame = wal_frame_at(index, offset), start = wal_frame_offset(index, frame);
+    uint64_t next = wal_frame_offset(index, frame + 1);
+
+    if (offset == start && *end == index->run_from && index->run_to == next) {
+        /* Where headers come first, that page was an overwrite which a savepoint undid. */
+        bool completes = !index->header_came_first;
+
+        index->header_came_first = false;
+        if (completes) {
+            index->run_from = index->run_to = 0;
+            *end = next;
+            return start;
+        }
+    }
+    if (offset != index->run_to) index->run_from = offset;
+    index->run_to = *end;
+    if (index->run_from <= start && *end >= next) index->header_came_first = true;
+    return index->run_from;
+}
+
 uint32_t wal_index_on_write(struct wal_index *index, uint64_t offset, size_t len)
 {
-    CHECK(index->page_size && offset >= WAL_HEADER_BYTES);
-    if (wal_update_checksum(index, offset, len)) return 0;
+    CHECK(index->page_size && offset >= WAL_HEADER_BYTES && len > 0);
+    uint64_t end = offset + len, from = wal_note_write(index, offset, &end);
     uint32_t first = wal_frame_at(index, offset);
     struct wal_frame frame;
 
+    if (wal_update_checksum(index, offset, len)) return 0;
     wal_rewind(index, first - 1);
-    for (uint32_t n = wal_frame_at(index, offset + len) - 1; n >= first; n--)
-        if (wal_read_frame(index, n, &frame) && frame.db_pages) return n;
+    for (uint32_t n = wal_frame_at(index, end - 1); n >= first; n--) {
+        uint64_t start = wal_frame_offset(index, n);
+        bool is_written =
+            from <= start && end >= wal_frame_offset(index, (uint64_t)n + 1);
+
+        if (wal_read_frame(index, n, &frame) && frame.db_pages &&
+            (is_written || format_wal_frame_is_valid(index->wal, index->header, start)))
+            return n;
+    }
     return 0;
 }
 

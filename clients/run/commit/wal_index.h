@@ -2,10 +2,11 @@
 /*
  * Where a write-ahead log has the latest version of each page.
  *
- * The caller says how many frames are committed. Checksums cannot decide that: SQLite
- * before 3.50.2 commits frames with wrong ones after a rollback to a savepoint.
+ * A frame is complete once its header and its page are both written, in either order, or
+ * else once its checksum is right. Checksums alone cannot decide that: SQLite before
+ * 3.50.2 commits frames with wrong ones after a rollback to a savepoint.
  *
- * One owner. Reads frame headers through the given reader, and does no other I/O.
+ * One owner. Reads the log through the given reader, and does no other I/O.
  */
 #ifndef CLIENTS_RUN_COMMIT_WAL_INDEX_H
 #define CLIENTS_RUN_COMMIT_WAL_INDEX_H
@@ -25,6 +26,8 @@ struct wal_index {
     size_t frames_capacity;
     struct wal_slot *slots; /* a hash table by page */
     size_t n_slots, used_slots;
+    uint64_t run_from, run_to; /* the latest writes, each after the one before */
+    bool header_came_first;    /* in the last frame; from SQLite 3.55 its page does */
 };
 
 /* Drops all frames. The header is NULL for a log that is empty or missing. */

@@ -48,6 +48,7 @@ static const struct filter_call CALLS[] = {
     {SYS_renameat2,
      TRAP_RENAME,
      {ARG_DIRECTORY, ARG_PATH, ARG_DIRECTORY, ARG_PATH, ARG_FLAGS}},
+    {SYS_symlinkat, TRAP_SYMLINK, {[1] = ARG_DIRECTORY, ARG_PATH}},
     {SYS_dup, TRAP_DUPLICATE, {ARG_FD}},
     {SYS_dup3, TRAP_DUPLICATE, {ARG_FD}},
     {SYS_sendfile, TRAP_BYPASS, {ARG_FD}},
@@ -61,6 +62,7 @@ static const struct filter_call CALLS[] = {
     {SYS_creat, TRAP_OPEN, {ARG_PATH, ARG_MODE}},
     {SYS_unlink, TRAP_UNLINK, {ARG_PATH}},
     {SYS_rename, TRAP_RENAME, {ARG_PATH, ARG_PATH}},
+    {SYS_symlink, TRAP_SYMLINK, {[1] = ARG_PATH}},
     {SYS_dup2, TRAP_DUPLICATE, {ARG_FD}},
 #endif
 };

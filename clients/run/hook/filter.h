@@ -19,6 +19,7 @@ enum trap_type {
     TRAP_OPEN,
     TRAP_UNLINK,
     TRAP_RENAME,
+    TRAP_SYMLINK,
     TRAP_WRITE,
     TRAP_TRUNCATE,
     TRAP_ALLOCATE,

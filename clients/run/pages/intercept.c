@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "clients/run/pages/local.h"
 #include "clients/run/pages/report.h"
 #include "clients/run/pages/target.h"
 
@@ -120,6 +121,10 @@ static int intercept_open(struct intercept *in, struct trap *trap, const char *p
     struct target target = target_of_path(&in->group, path);
 
     if (!target.relation || !(flags & (O_ACCMODE | O_TRUNC))) return CONTINUE;
+    if (target.relation == TARGET_ALIAS)
+        return intercept_refuse(in, target, EPERM,
+                                "it cannot be written through a hard link or another "
+                                "mount; use the path of --db");
     /* SQLite never opens so. A first copy is safe: after a failover it is made again. */
     if ((flags & (O_ACCMODE | O_TRUNC)) != O_RDWR && target.kind == FILE_DB &&
         intercept_is_empty(in, trap, target.file))
@@ -221,9 +226,12 @@ static int intercept_rename(struct intercept *in, struct trap *trap, const char 
                                 "it cannot be exchanged with another file");
     if (intercept_is_empty(in, trap, ours.file) && source.relation) return CONTINUE;
     if (destination.relation == TARGET_PARENT) return CONTINUE; /* which is not empty */
-    if (destination.relation && destination.kind == FILE_DB)
-        return intercept_replace(in, trap, ours.file, from);
-    return intercept_refuse(in, ours, EPERM, TRACKER_STAYS);
+    if (source.relation) return intercept_refuse(in, ours, EPERM, TRACKER_STAYS);
+    if (destination.kind != FILE_DB || local_has_log(from))
+        return intercept_refuse(in, ours, EPERM,
+                                "its replacement must be one file; open and close that "
+                                "database to checkpoint its WAL, and then rename it");
+    return intercept_replace(in, trap, ours.file, from);
 }
 
 static int intercept_by_name(struct intercept *in, struct trap *trap)
@@ -236,6 +244,10 @@ static int intercept_by_name(struct intercept *in, struct trap *trap)
     if (trap->type == TRAP_RENAME) return intercept_rename(in, trap, path);
     struct target target = target_of_path(&in->group, path);
 
+    if (trap->type == TRAP_SYMLINK)
+        return target.relation == TARGET_FILE && access(path, F_OK)
+                   ? intercept_refuse(in, target, EPERM, LOCAL_IS_NO_LINK)
+                   : CONTINUE;
     return target.relation
                ? intercept_observe(
                      in, trap, target,
@@ -293,7 +305,7 @@ static int intercept_by_descriptor(struct intercept *in, struct trap *trap)
     text[len < 0 ? 0 : len] = 0;
     struct target target = target_of_link_text(&in->group, text);
 
-    /* It may have been renamed from outside. */
+    /* It may have been renamed from outside, or its directory replaced by a link. */
     if (!target.relation && !stat(link, &info) && S_ISREG(info.st_mode)) {
         bool locked = intercept_lock(in, trap);
 

@@ -160,10 +160,11 @@ static enum err local_inspect(const char *path, struct why *why)
 {
     struct flock lock = {
         .l_type = F_WRLCK, .l_start = DB_LOCK_OFFSET, .l_len = DB_LOCK_BYTES};
-    int fd = open(path, O_RDWR | O_CLOEXEC);
+    int fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
     struct stat info;
     enum err e = ERR_OK;
 
+    if (fd < 0 && errno == ELOOP) return why_set(why, ERR_CORRUPT, LOCAL_IS_NO_LINK);
     if (fd < 0) return why_errno(why, "cannot open %s", path);
     if (fstat(fd, &info) || fcntl(fd, F_GETLK, &lock))
         e = why_errno(why, "cannot inspect %s", path);

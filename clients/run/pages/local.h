@@ -16,6 +16,9 @@
 
 #include "clients/run/pages/replica.h"
 
+#define LOCAL_IS_NO_LINK                                                                 \
+    "it cannot become a symbolic link; give the link's target to --db"
+
 struct local {
     const char *path; /* absolute, without links */
     char standby_path[PATH_MAX + 16];

@@ -112,7 +112,7 @@ static enum err owner_run_program(struct owner *o, struct why *why)
     hook_stop(hook);
     lease_wake(&o->lease, &o->stops_maintenance);
     if (!e) pthread_join(maintenance, NULL);
-    /* The first poll only notes that the program has stopped writing. */
+    /* The first poll may only note that the program has committed. */
     owner_poll_files(o);
     owner_poll_files(o);
     return e;

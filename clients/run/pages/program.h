@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * The owner's command and all its descendants. The launcher adopts orphans, so none can
- * outlive the lease. Thread: the main one, whose end kills the command.
- */
+/* The launcher's side of the program: signals, and its end. Thread: the main one. */
 #ifndef CLIENTS_RUN_PAGES_PROGRAM_H
 #define CLIENTS_RUN_PAGES_PROGRAM_H
 
@@ -12,9 +9,9 @@
 #include "clients/run/pages/lease.h"
 
 struct program {
-    pid_t pid;
-    int listener; /* of its filter; the caller closes it */
-    bool has_exited;
+    pid_t guard;
+    int listener;    /* of its filter; the caller closes it */
+    bool has_exited; /* and was not killed for the lease */
     int status;      /* as wait() gives it */
     int stop_signal; /* one that was forwarded to end it, or 0 */
     sigset_t signals;
@@ -28,7 +25,7 @@ void program_resume_signals(void);
 /* Starts the command under the filter. */
 MUST_USE enum err program_start(struct program *program, char **command,
                                 struct fd_range range, struct why *why);
-/* Forwards signals until the program ends or the lease is lost. Then kills what is left. */
+/* Forwards signals until the program ends. Has it killed if the lease is lost. */
 void program_supervise(struct program *program, struct lease *lease);
 
 #endif

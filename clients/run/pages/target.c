@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/pages/target.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "clients/run/commit/outside.h"
@@ -41,9 +42,13 @@ struct target target_of_path(const struct commit_group *group, const char *path)
     struct stat info;
 
     if (target.relation || stat(path, &info) || !S_ISREG(info.st_mode)) return target;
-    for (size_t file = 0; file < group->n_files; file++)
-        if (target_is_at(&info, target_path(group, file, FILE_DB), PATH_MAX))
-            return (struct target){TARGET_FILE, file, FILE_DB};
+    for (size_t file = 0; file < group->n_files; file++) {
+        char real[PATH_MAX];
+
+        if (!target_is_at(&info, target_path(group, file, FILE_DB), PATH_MAX)) continue;
+        if (realpath(path, real)) target = target_of_name(group, real);
+        return target.relation ? target : (struct target){TARGET_ALIAS, file, FILE_DB};
+    }
     return target;
 }
 
@@ -82,7 +87,9 @@ struct target target_of_inode(const struct commit_group *group, const struct sta
 {
     for (size_t file = 0; file < group->n_files; file++)
         for (enum file_kind kind = FILE_DB; kind < FILE_SHM; kind++)
-            if (outside_is_same_file(info, &group->files[file].tracker.files[kind].info))
+            if (outside_is_same_file(info,
+                                     &group->files[file].tracker.files[kind].info) ||
+                target_is_at(info, target_path(group, file, kind), PATH_MAX))
                 return (struct target){TARGET_FILE, file, kind};
     return (struct target){TARGET_UNRELATED};
 }

@@ -9,6 +9,7 @@ struct target {
     enum {
         TARGET_UNRELATED,
         TARGET_FILE,
+        TARGET_ALIAS,   /* a hard link, which would have a WAL or journal of its own */
         TARGET_DELETED, /* a descriptor of what used to be the file */
         TARGET_PARENT   /* a directory above the file */
     } relation;
@@ -24,7 +25,7 @@ struct target target_of_path(const struct commit_group *group, const char *path)
 struct target target_of_tree(const struct commit_group *group, const char *path);
 /* What /proc shows for a descriptor. */
 struct target target_of_link_text(const struct commit_group *group, const char *text);
-/* A file that the trackers still have open. Needs the group's lock. */
+/* A file that has one of their paths, or had it at the last check. Needs the group's lock. */
 struct target target_of_inode(const struct commit_group *group, const struct stat *info);
 
 bool target_is_super_journal(const char *name);

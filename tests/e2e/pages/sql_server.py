@@ -3,15 +3,19 @@ import ast
 import os
 import signal
 import socket
-import sqlite3
 import sys
+
+sqlite3 = __import__(os.environ.get("SQLITE_MODULE", "sqlite3"))
 
 
 def serve(client):
     names = {"os": os, "sqlite3": sqlite3}
 
     def connect(path):
-        names["db"] = sqlite3.connect(path, isolation_level=None, timeout=120)
+        names["db"] = sqlite3.Connection(path)
+        if sqlite3.__name__ == "sqlite3":
+            names["db"].isolation_level = None
+        sql("PRAGMA busy_timeout=120000")
 
     def sql(*statements):
         return [names["db"].execute(each).fetchall() for each in statements][-1]

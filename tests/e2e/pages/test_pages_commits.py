@@ -48,7 +48,8 @@ def test_a_commit_whose_frames_have_wrong_checksums_is_replicated(site):
     ("cp other.db app.db", "rename it"), ("truncate -s 512 app.db", "rename it"), ("echo x >> app.db", "only SQLite"),
     ("dd if=other.db of=app.db conv=notrunc", "only SQLite"), ("cat other.db 1<> app.db", "only SQLite"),
     ("echo x > bad.db && mv bad.db app.db", "not a complete database"),
-    ("ln app.db link.db && sqlite3 link.db 'INSERT INTO t VALUES(2)'", "without a journal"),
+    ("ln app.db link.db && sqlite3 link.db 'INSERT INTO t VALUES(2)'", "hard link"),
+    ("cp other.db new.db && head -c 99 app.db > new.db-wal && mv new.db app.db", "checkpoint its WAL"),
     ("sqlite3 app.db 'PRAGMA journal_mode=OFF; INSERT INTO t VALUES(2)'", "other than OFF and MEMORY"),
     ("sqlite3 app.db 'PRAGMA journal_mode=MEMORY; INSERT INTO t VALUES(2)'", "other than OFF and MEMORY"),
     ("""python3 -c "import ctypes, os; exit(ctypes.CDLL(None).mmap(0, 4096, 3, 1, os.open('app.db', 2), 0) == -1)" """, "mapping")])
@@ -70,6 +71,20 @@ def test_a_wal_with_commits_cannot_be_deleted(site):
             db.evaluate(expression)
     db("INSERT INTO t VALUES(2)")
     assert site.stored() == [1, 2]
+
+
+def test_a_wal_commit_through_a_hard_link_fails(site):
+    host = site.create("PRAGMA journal_mode=WAL", "CREATE TABLE t(v)")
+    assert "hard link" in host.run("sh", "-c", "ln app.db h.db; sqlite3 h.db 'INSERT INTO t VALUES(1)'", status=8).stderr
+
+
+def test_links_that_an_entrypoint_creates_lose_nothing(site):
+    site.files = ["data/app.db"]
+    host, flags = site.host(), ["--lease", "3s"]
+    assert "link's target" in host.run("ln", "-s", "../real.db", "data/app.db", flags=flags, status=1).stderr
+    script = """rm -r data; mkdir volume; ln -s volume data; sqlite3 data/app.db 'CREATE TABLE t AS SELECT 1 v'
+                ln -s data/app.db link.db; /usr/bin/python3 -c "open('link.db', 'r+b')"; sqlite3 link.db 'INSERT INTO t VALUES(2)'"""
+    assert "outside" not in host.run("sh", "-ec", script).stderr and site.stored() == [1, 2]
 
 
 def test_harmless_uses_of_the_file_work(site):
@@ -110,7 +125,7 @@ def test_a_file_without_a_readable_header_is_replicated(site):
         os.writev(db, [os.urandom(4096), os.urandom(4096)])
         os.unlink('app.db-journal')"""
     host, other = site.host(), site.host()
-    host.outside("sh", "-c", "head -c 8192 /dev/urandom > app.db")
+    site.create().run("sh", "-ec", "head -c 8192 /dev/urandom > encrypted; mv encrypted app.db")
     host.run(PYTHON, "-c", program)
     other.run("true")
     assert (other / "app.db").read_bytes() == (host / "app.db").read_bytes() and (other / "app.db").stat().st_size == 3 * 4096

@@ -124,7 +124,7 @@ class Run:
         self.disconnect()
 
     def kill_launcher(self):
-        self.owner.process.kill()  # the worker survives
+        self.owner.process.kill()
         self.owner.process.wait()
         self.check_cluster()
         self.owner.gate.open()
@@ -201,11 +201,11 @@ class Run:
         self.check_cluster()
         return self.settle() if fault in (self.kill_launcher, self.kill_host, self.partition, self.pause) else None
 
-    def run(self, rounds):
+    def run(self, rounds, all_modes):
         modes = []
         for number in range(rounds):
             if number % 8 == 0:
-                modes = modes or self.rng.sample(["WAL", "DELETE", "TRUNCATE", "PERSIST"], 4)
+                modes = modes or self.rng.sample(all_modes, len(all_modes))
                 self.mode = modes.pop()
                 self.settle()
             self.step()
@@ -213,10 +213,10 @@ class Run:
 
 @pytest.fixture
 def play(brisk, cluster, empty_site):
-    def run(seed, rounds):
+    def run(seed, rounds, modes=("WAL", "DELETE", "TRUNCATE", "PERSIST")):
         print(f"SEED={seed}")
         runs.append(Run(empty_site, cluster, random.Random(seed)))
-        runs[-1].run(rounds)
+        runs[-1].run(rounds, modes)
 
     runs = []
     cluster.start(3)

@@ -81,9 +81,20 @@ def test_the_program_survives_a_frozen_leader(brisk, cluster, empty_site):
     assert empty_site.stored() == [1, 2] and host.log() == ""
 
 
-def test_the_workers_of_a_killed_launcher_cannot_commit(site, node):
+def test_the_whole_program_ends_with_a_killed_launcher(site):
+    host = site.create().start()
+    db = host.connect()
+    db.evaluate("os.setsid()")
+    host.process.kill()
+    with pytest.raises(Stopped):
+        db.receive()
+
+
+def test_workers_that_outlive_the_launcher_and_its_guard_cannot_commit(site, node):
     host = site.create().start()
     db = host.connect("PRAGMA journal_mode=WAL", "INSERT INTO t VALUES(1)")
+    host.process.send_signal(signal.SIGSTOP)
+    os.kill(int(db.evaluate("open(f'/proc/{os.getppid()}/stat').read().split()[3]")), signal.SIGKILL)
     host.process.kill()
     host.process.wait()
     node.execute("UPDATE _rqlite_apps SET lease_ms = 0")

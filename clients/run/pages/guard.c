@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/pages/guard.h"
+
+#include <dirent.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "clients/run/common/child.h"
+#include "clients/run/pages/report.h"
+
+/* A process that waits for a disk cannot be killed. */
+enum { KILL_ROUNDS = 1000 };
+
+struct guard {
+    pid_t command;
+    bool has_exited;
+    int status;
+};
+
+bool guard_is_stop_signal(int number)
+{
+    return number == SIGTERM || number == SIGINT || number == SIGQUIT;
+}
+
+static pid_t guard_parent_of(pid_t process)
+{
+    char path[64], text[512] = "";
+
+    snprintf(path, sizeof path, "/proc/%d/stat", process);
+    FILE *file = fopen(path, "re");
+
+    if (!file) return 0;
+    text[fread(text, 1, sizeof text - 1, file)] = 0;
+    fclose(file);
+    const char *after_name = strrchr(text, ')'); /* the state and the parent follow */
+
+    return after_name && strlen(after_name) > 4 ? (pid_t)strtol(after_name + 4, NULL, 10)
+                                                : 0;
+}
+
+/* Children keep their IDs until they are reaped. */
+static void guard_signal_children(int number)
+{
+    DIR *processes = opendir("/proc");
+    pid_t self = getpid();
+
+    for (struct dirent *entry; processes && (entry = readdir(processes));) {
+        pid_t process = (pid_t)strtol(entry->d_name, NULL, 10);
+
+        if (process > 0 && guard_parent_of(process) == self) kill(process, number);
+    }
+    if (processes) closedir(processes);
+}
+
+/* Returns false once no descendant is left. */
+static bool guard_reap(struct guard *guard)
+{
+    int status;
+    pid_t ended;
+
+    while ((ended = waitpid(-1, &status, WNOHANG)) > 0) {
+        if (ended != guard->command || guard->has_exited) continue;
+        guard->has_exited = true;
+        guard->status = status;
+    }
+    return ended == 0;
+}
+
+/* Each death makes the next generation children. */
+static void guard_kill_all(struct guard *guard)
+{
+    if (!guard->has_exited) kill(guard->command, SIGKILL);
+    for (int round = 0; round < KILL_ROUNDS && guard_reap(guard); round++) {
+        guard_signal_children(SIGKILL);
+        usleep(1000);
+    }
+}
+
+/* Returns false if the program is to be killed before its end. */
+static bool guard_supervise(struct guard *guard, pid_t launcher, const sigset_t *signals)
+{
+    bool is_stopping = false, is_daemon = false;
+
+    while (guard_reap(guard)) {
+        siginfo_t info;
+
+        if (guard->has_exited && !is_daemon) {
+            if (guard->status != 0 || is_stopping) break;
+            report("the command has exited; waiting for the processes that it started");
+            is_daemon = true;
+        }
+        if (sigwaitinfo(signals, &info) <= 0) continue;
+        if (info.si_signo == GUARD_KILL_SIGNAL) return false;
+        is_stopping |= guard_is_stop_signal(info.si_signo);
+        if (info.si_code != SI_USER || info.si_pid != launcher) continue;
+        if (is_daemon)
+            guard_signal_children(info.si_signo);
+        else
+            kill(guard->command, info.si_signo);
+    }
+    return true;
+}
+
+void guard_run(char **command, const sigset_t *signals, const sigset_t *command_mask)
+{
+    pid_t launcher = getppid();
+    struct guard guard = {0};
+
+    prctl(PR_SET_PDEATHSIG, GUARD_KILL_SIGNAL);
+    if (prctl(PR_SET_CHILD_SUBREAPER, 1) || (guard.command = child_fork()) < 0) {
+        perror("rqlite-run: cannot start the command");
+        _exit(EXIT_LAUNCHER);
+    }
+    if (guard.command == 0) child_exec(command, command_mask);
+    prctl(PR_SET_NAME, "rqlite-guard"); /* to survive `killall -9 rqlite-run` */
+    closefrom(STDERR_FILENO + 1);       /* with the launcher's locks and sockets */
+    bool has_ended = guard_supervise(&guard, launcher, signals);
+
+    guard_kill_all(&guard);
+    _exit(has_ended ? child_exit_status(guard.status) : child_die_of(SIGKILL));
+}
