@@ -55,7 +55,7 @@ unit: unit-build ## run the unit tests (T=name)
 # --- the simulator -----------------------------------------------------------------------------
 SIM_SRC := $(wildcard tests/sim/*.c) tests/lib/faulty_io.c
 # What passes between the parts of a node is looked at on its way.
-SIM_WRAP := -Wl,--wrap=raft_step,--wrap=walworker_run,--wrap=applier_run,--wrap=node_propose,--wrap=lease_submit,--wrap=views_new,--wrap=transactions_new
+SIM_WRAP := -Wl,--wrap=raft_step,--wrap=walworker_run,--wrap=applier_run,--wrap=serve_propose,--wrap=lease_submit,--wrap=views_new,--wrap=transactions_new
 SIM_WRAP += -Wl,--wrap=sem_wait,--wrap=verdict_table_poll,--wrap=verdict_table_init
 $(BUILD)/tests/sim/sim: $(SIM_SRC:%.c=$(BUILD)/%.o) $(NODE_ARCHIVES)
 	$(LINK) $(SIM_WRAP) $(NODE_LIBS)
@@ -99,7 +99,8 @@ build/asan/core/base/crc32c.o build/tsan/core/base/crc32c.o: WARN += -O2
 asan tsan: deps-test ## the tests of `make test` under sanitizers (TIER=exhaustive for the others)
 	@TIER=$(or $(TIER),quick) VARIANT=$@ T="$(T)" bash tests/lib/run-tests
 check: export TIER := quick
-check: unit check-includes check-shape check-docs ## before a commit: quick unit tests, format, layering, naming, links
+check: unit check-shape check-docs ## before a commit: quick unit tests, format, layering, call cycles, naming, links
+	@python3 tests/lib/check-includes $(BUILD)
 	@git ls-files '*.c' '*.h' | xargs -r clang-format --dry-run -Werror
 lint: ## run clang-tidy, ruff, shellcheck, go vet and mypy on files that are not exempt (FILES=paths)
 	@bash deploy/build/install-packages $(PACKAGES) libcmocka-dev clang-tidy shellcheck git python3-venv \

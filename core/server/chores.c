@@ -5,7 +5,7 @@
 
 #include "core/backup/jobs/restorer.h"
 #include "core/backup/jobs/uploader.h"
-#include "core/node/runtime/restoring.h"
+#include "core/node/runtime/node.h"
 #include "core/server/options.h"
 #include "core/server/restore.h"
 #include "core/server/server.h"

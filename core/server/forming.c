@@ -80,7 +80,7 @@ static bool forming_alone_in_cluster(struct server *s, bool *founded)
     bool alone;
 
     if (founded) *founded = false;
-    if (node_members(s->node, &c) != ERR_OK) return false;
+    if (state_members(node_state(s->node), &c) != ERR_OK) return false;
     alone = c.n == 1 && raft_config_find(&c, s->dir.node_id);
     if (founded) *founded = alone && c.index <= 1;
     raft_config_fini(&c);
@@ -94,7 +94,7 @@ static enum err forming_found_alone(struct server *s, struct why *why)
                        "cannot create a new non-voting node without joining it to an "
                        "existing cluster");
     logger_info(s->logger, "rqlited", "bootstrapping single new node");
-    return node_bootstrap(s->node, why);
+    return standing_bootstrap(node_standing(s->node), why);
 }
 
 static enum err forming_join(struct server *s, const struct join_options *o, bool member,
@@ -102,7 +102,8 @@ static enum err forming_join(struct server *s, const struct join_options *o, boo
 {
     enum err e = join_cluster(o, why);
 
-    if (e && node_has_leader(s->node)) return ERR_OK; /* that is what it was for */
+    if (e && state_has_leader(node_state(s->node)))
+        return ERR_OK; /* that is what it was for */
     if (e == ERR_CANCELLED && member)
         return ERR_OK; /* ends as it would at any other time */
     if (e == ERR_UNREACHABLE && member) {
@@ -123,7 +124,8 @@ static bool forming_settled(struct server *s, bool *member)
 
     node_progress(s->node, &mine);
     *member = mine.member;
-    return mine.filled && mine.member && (mine.voter || !node_wants_to_vote(s->node));
+    return mine.filled && mine.member &&
+           (mine.voter || !state_wants_to_vote(node_state(s->node)));
 }
 
 /* As the user of -join-as, if its password is known; else anonymously. */
@@ -149,7 +151,8 @@ static enum err forming_add_members(struct server *s, struct joiner *j, struct w
     struct raft_config c;
     struct address *more;
 
-    if (node_members(s->node, &c)) return why_set(why, ERR_NOMEM, "out of memory");
+    if (state_members(node_state(s->node), &c))
+        return why_set(why, ERR_NOMEM, "out of memory");
     more = realloc(j->targets, (j->o.n + c.n + 1) * sizeof *more);
     if (more) j->targets = more;
     for (size_t i = 0; more && i < c.n; i++) {
@@ -173,7 +176,7 @@ static enum err forming_joiner_init(struct joiner *j, struct server *s, struct w
     *j = (struct joiner){
         .o = {.id = s->dir.node_id,
               .raft_addr = opt->raft_adv_addr,
-              .voter = node_wants_to_vote(s->node),
+              .voter = state_wants_to_vote(node_state(s->node)),
               .attempts = opt->join_attempts > 0 ? (unsigned)opt->join_attempts : 0,
               .interval_ns =
                   opt->join_interval_ns > 0 ? (uint64_t)opt->join_interval_ns : 0,
@@ -246,7 +249,7 @@ static enum err forming_add_discovered(struct server *s, struct joiner *j,
 
 static bool forming_leads(void *node)
 {
-    return node_is_leader(node);
+    return state_is_leader(node_state(node));
 }
 
 static struct discover_self forming_self(struct server *s, char *url, size_t cap)
@@ -441,12 +444,12 @@ enum err server_form_cluster(struct server *s, struct why *why)
     }
     if (joins) signals_set_failure(s->signals, forming_canceled(s, member));
     if (left)
-        node_has_left(s->node);
+        standing_has_left(node_standing(s->node));
     else
         forming_forget_left(s);
     e = original_look(s->node, s->dir.node_id, s->opt->raft_adv_addr, s->node_tls, why);
     if (e) return e;
-    node_set_joining(s->node, joins && !member);
+    if (joins && !member) state_set(node_state(s->node), NODE_JOINING, NULL);
     e = node_start(s->node, why);
     if (e) return err_wrap(why, e, "failed to open store");
     router_start(s->router);
@@ -456,19 +459,22 @@ enum err server_form_cluster(struct server *s, struct why *why)
     if (store && forming_report(s, member, why)) return why->code;
     if (joins || s->discover) {
         s->comeback.wanted = !s->opt->raft_remove_shutdown;
-        node_set_returning(s->node, s->comeback.wanted);
+        standing_set_returning(node_standing(s->node), s->comeback.wanted);
         s->comeback.left = left;
         s->comeback.told_ms = clock_real_ms();
     }
     if (joins) {
         e = forming_form(s, member, why);
-        node_set_joining(s->node, false);
+        state_clear(node_state(s->node), NODE_JOINING);
+        state_set_waiting_for(node_state(s->node), "");
     } else if (!member)
         e = forming_found_alone(s, why);
     if (e == ERR_CANCELLED) e = ERR_CLOSED; /* told, unlike a signal at any other time */
     if (e) return err_wrap(why, e, "clustering failure");
     /* A member that serves already ends as at any other time: it hands over, or leaves. */
-    return member && node_has_leader(s->node) ? ERR_OK : server_step_end(s, ERR_OK, why);
+    return member && state_has_leader(node_state(s->node))
+               ? ERR_OK
+               : server_step_end(s, ERR_OK, why);
 }
 
 /* --- coming back ------------------------------------------------------------------ */
@@ -504,7 +510,7 @@ static void forming_ask_back_now(struct server *s)
     if (b->refused) logger_warn(s->logger, "rqlited", "%s", why.text);
     snprintf(text, sizeof text, "%s%.450s",
              b->refused ? "" : "this node looks for a leader: ", why.text);
-    node_waits_for(s->node, text);
+    state_set_waiting_for(node_state(s->node), text);
 }
 
 int server_come_back(struct server *s)
@@ -512,11 +518,11 @@ int server_come_back(struct server *s)
     int64_t first_ms = s->opt->join_interval_ns / 1000000;
     struct comeback *b = &s->comeback;
     uint64_t now = clock_real_ms();
-    bool led = node_has_leader(s->node), asks;
+    bool led = state_has_leader(node_state(s->node)), asks;
 
     if (!b->wanted) return -1;
     if (led) {
-        if (b->pause_ms) node_waits_for(s->node, "");
+        if (b->pause_ms) state_set_waiting_for(node_state(s->node), "");
         (void)repeats_forget(&b->said, 0);
         if (b->left) forming_forget_left(s);
         b->left = false;
@@ -524,8 +530,8 @@ int server_come_back(struct server *s)
         b->refused = false;
         b->pause_ms = 0;
     }
-    asks = !b->refused && !node_is_dismissed(s->node);
-    node_set_returning(s->node, asks);
+    asks = !b->refused && !standing_is_dismissed(node_standing(s->node));
+    standing_set_returning(node_standing(s->node), asks);
     if (led || !asks) return COMEBACK_LOOK_MS;
     if (b->pause_ms == 0) { /* the next leader may be elected any moment */
         b->pause_ms = first_ms < 1                 ? 1
@@ -589,17 +595,18 @@ static void forming_step_down(struct server *s)
     struct awaited_step_down step = {.c.base.settled = forming_on_stepped_down,
                                      .c.wait = true};
 
-    if (!node_is_leader(s->node) || forming_alone_in_cluster(s, NULL)) return;
+    if (!state_is_leader(node_state(s->node)) || forming_alone_in_cluster(s, NULL))
+        return;
     logger_info(s->logger, "rqlited", "stepping down as Leader before shutdown");
     forming_awaited_init(&step.w);
-    node_step_down(s->node, &step.c.base);
+    serve_transfer_leadership(node_serve(s->node), &step.c.base);
     forming_awaited_wait(&step.w);
     if (step.c.base.why.code)
         logger_warn(s->logger, "rqlited", "failed to step down: %s",
                     step.c.base.why.text);
     else /* the new leader may need our vote */
         for (uint64_t end = clock_real_ms() + NEW_LEADER_MS;
-             !node_has_leader(s->node) && clock_real_ms() < end;)
+             !state_has_leader(node_state(s->node)) && clock_real_ms() < end;)
             (void)poll(NULL, 0, 5);
 }
 
@@ -619,7 +626,7 @@ static enum err forming_remove_here(struct server *s, struct why *why)
         .c.base.settled = forming_on_removed, .c.id = s->dir.node_id, .c.leaves = true};
 
     forming_awaited_init(&r.w);
-    node_remove(s->node, &r.c.base);
+    serve_remove(node_serve(s->node), &r.c.base);
     forming_awaited_wait(&r.w);
     *why = r.c.base.why;
     return why->code;
@@ -629,7 +636,8 @@ static bool forming_wait_for_leader(struct server *s, char *id, char *addr)
 {
     uint64_t end = clock_real_ms() + LEADER_MS;
 
-    while (!node_leader(s->node, id, RAFT_ID_MAX + 1, addr, RAFT_ADDR_MAX + 1)) {
+    while (!state_leader(node_state(s->node), id, RAFT_ID_MAX + 1, addr,
+                         RAFT_ADDR_MAX + 1)) {
         if (clock_real_ms() >= end) return false;
         (void)poll(NULL, 0, 20);
     }

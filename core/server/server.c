@@ -772,7 +772,7 @@ enum err server_run(struct server *s, struct why *why)
     bool ended = false;
 
     for (int ms = 0; ms < READY_WAIT_MS && !ended; ms += 50) {
-        if (node_wait_ready(s->node, 50)) break;
+        if (state_wait_ready(node_state(s->node), 50)) break;
         ended = server_wait_for_end(s, 0);
     }
     if (!ended) {

@@ -24,7 +24,7 @@
 #include "core/db/engine/delivered.h"
 #include "core/db/feed/feed.h"
 #include "core/node/runtime/node.h"
-#include "core/node/runtime/past.h"
+#include "core/node/duties/past.h"
 #include "core/cluster/router/borrow.h"
 #include "core/node/startup/options.h"
 #include "gateway/cdc/batch.h"
@@ -109,7 +109,8 @@ static uint64_t cdc_term_led(struct cdc *c)
 
 static void cdc_look_who_leads(struct cdc *c)
 {
-    const uint64_t term = cdc_term_led(c), mark = past_delivered(c->chore.node);
+    const uint64_t term = cdc_term_led(c),
+                   mark = past_delivered(node_past(c->chore.node));
     struct feed_state feed;
 
     feed_delivered(c->feed, mark);
@@ -137,14 +138,15 @@ static void cdc_mark_if_due(struct cdc *c)
     struct chore_request q = {.query = {.request = NULL}};
     uint8_t bytes[DELIVERED_BYTES];
 
-    if (index <= past_delivered(c->chore.node) ||
+    if (index <= past_delivered(node_past(c->chore.node)) ||
         (c->marked_ns &&
          chore_now_ns() - c->marked_ns < (uint64_t)c->config.mark_interval_ns))
         return;
     c->marked_ns = chore_now_ns();
     delivered_encode(bytes, index);
     q.query.write.request = blob_copy(bytes, sizeof bytes);
-    if (q.query.write.request) (void)!chore_ask(&c->chore, past_tell, &q, NULL);
+    if (q.query.write.request)
+        (void)!chore_ask(&c->chore, serve_propose_marker, &q, NULL);
     blob_unref(q.query.write.request);
 }
 
@@ -408,11 +410,11 @@ uint64_t cdc_queue_bytes(const struct cdc *c)
 
 enum err cdc_start(struct cdc *c, struct node *n, struct router *r, struct why *why)
 {
-    const char *id = past_options(n)->id, *service = c->config.service_id;
+    const char *id = past_options(node_past(n))->id, *service = c->config.service_id;
 
     c->chore.node = n;
     c->router = r;
-    c->feed = past_feed(n);
+    c->feed = past_feed(node_past(n));
     batch_init(&c->batch, &c->config, id, node_scratch_dir(n));
     logger_info(c->chore.logger, "cdc-service", "service started with %s%s%snode ID %s",
                 *service ? "ID " : "", service, *service ? ", " : "", id);
@@ -449,10 +451,10 @@ void cdc_status(struct cdc *c, struct doc *root)
     uint64_t mark = c->taken;
     pthread_mutex_unlock(&c->chore.lock);
     if (!started) return;
-    const struct node_options *node = past_options(c->chore.node);
+    const struct node_options *node = past_options(node_past(c->chore.node));
     struct doc *d = doc_add_object(root, "cdc"), *fifo = doc_add_object(d, "fifo");
 
-    if (!leads) mark = past_delivered(c->chore.node);
+    if (!leads) mark = past_delivered(node_past(c->chore.node));
     feed_state(c->feed, &feed);
     const uint64_t waiting =
         feed.moved_at > mark ? (feed.moved_at - mark - 1) / c->config.batch_size + 1 : 0;

@@ -13,6 +13,7 @@
 #include "core/cluster/router/router.h"
 #include "core/fsm/request/key.h"
 #include "tests/sim/coroutine.h"
+#include "core/node/duties/verdicts.h"
 #include "tests/sim/sim.h"
 
 enum { GATE_STEPS = 3000, WRITES = 600, OPEN_MAX = 2, STATEMENTS = 4, ROWS = 4 };
@@ -203,9 +204,9 @@ void cancels_chaos(struct sim *w)
     struct host *h = transactions_host(w);
 
     if (!h->up || faulty_dead(h->disk) || h->paused_until > w->now) return;
-    if (verdicts_running(h->node, &running) && strstr(running.sql, "INTO held") &&
-        sim_chance(w, 100))
-        CHECK(verdicts_cancel(h->node, running.index));
+    if (verdicts_running(node_verdicts(h->node), &running) &&
+        strstr(running.sql, "INTO held") && sim_chance(w, 100))
+        CHECK(verdicts_cancel(node_verdicts(h->node), running.index));
     if (w->cancels->open < OPEN_MAX && w->cancels->n < WRITES && sim_chance(w, 200))
         begin_write(w, h);
 }

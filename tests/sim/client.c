@@ -427,12 +427,12 @@ static void add_key(struct asked *a, Rqlite__ExecuteRequest *x, const struct op 
  * Raft alone, ask the node itself. */
 static void submit(struct asked *a, struct request *q, enum request_kind kind,
                    void (*ended)(struct request *q),
-                   void (*directly)(struct node *n, struct request *q))
+                   void (*directly)(struct serve *s, struct request *q))
 {
     q->sink = &a->sink;
     if (a->w->story || a->w->plain) {
         q->settled = ended;
-        directly(a->host->node, q);
+        directly(a->host->node->serve, q);
         return;
     }
     q->kind = kind;
@@ -473,7 +473,7 @@ static void ask_write(struct asked *a, struct op *o)
     a->x.request = pb_pack(&x.base, REQUEST_SPARE);
     CHECK(a->x.request != NULL);
     a->x.base.once = o->repeated;
-    submit(a, &a->x.base, REQUEST_EXECUTE, execute_done, node_execute);
+    submit(a, &a->x.base, REQUEST_EXECUTE, execute_done, serve_write);
 }
 
 static void ask_read(struct asked *a, struct op *o)
@@ -491,7 +491,7 @@ static void ask_read(struct asked *a, struct op *o)
         a->query.linearizable_timeout_ns = (int64_t)(1 + sim_below(a->w, 20)) * 1000000;
     a->q.request = &a->query;
     a->q.arena = &a->arena;
-    submit(a, &a->q.base, REQUEST_QUERY, query_done, node_query);
+    submit(a, &a->q.base, REQUEST_QUERY, query_done, serve_read);
 }
 
 static void arrive(struct sim *w, struct event *e)

@@ -56,9 +56,9 @@ void host_look(struct host *h)
     bool sound;
 
     if (!h->up || n == NULL) return;
-    h->cluster = n->cluster_id;
-    h->directory = n->directory;
-    h->is_leader = n->is_leader;
+    h->cluster = state_identity(n->state)->cluster_id;
+    h->directory = state_identity(n->state)->directory;
+    h->is_leader = state_is_leader(n->state);
     sound = heal_is_sound(h->heal);
     if (sound != h->seen.sound)
         sim_say(h->w, 0, h, "%s", sound ? "is sound again" : heal_why(h->heal));
@@ -178,7 +178,7 @@ static enum err open_node(struct host *h, struct why *why)
     uint64_t index, hash;
     enum err e = node_open(&h->node, &o, why);
 
-    if (!e) e = node_move(h->node, why);
+    if (!e) e = standing_move(node_standing(h->node), why);
     if (e) return e;
     h->raft = h->node->raft;
     h->db = h->node->db;
@@ -190,7 +190,7 @@ static enum err open_node(struct host *h, struct why *why)
     h->durable = (struct durable){
         .last = raft_last_index(h->raft), .term = h->term, .held = h->commit, .vote = -1};
     h->n_writes = 0;
-    h->directory = h->node->directory;
+    h->directory = state_identity(h->node->state)->directory;
     sim_say(w, 0, h,
             "starts with entries %" PRIu64 " to %" PRIu64 ", snapshot at %" PRIu64,
             wal_first(h->node->wal), wal_last(h->node->wal), h->commit);
@@ -209,7 +209,7 @@ static enum err open_node(struct host *h, struct why *why)
 
 static void close_node(struct host *h)
 {
-    if (h->node) atomic_store(&h->node->failed, true); /* it does nothing more */
+    if (h->node) state_set(h->node->state, NODE_FAILED, NULL); /* it does nothing more */
     db_reader_close(h->reader);
     h->reader = NULL;
     if (h->node) (void)node_stop(h->node);

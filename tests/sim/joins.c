@@ -74,8 +74,8 @@ static void look_for_leader(struct sim *w, struct event *e)
     struct host *h = e->host;
 
     (void)w;
-    if (h->joined && !node_is_dismissed(h->node) &&
-        (!node_has_leader(h->node) || waits_in_vain(h)))
+    if (h->joined && !standing_is_dismissed(node_standing(h->node)) &&
+        (!state_has_leader(node_state(h->node)) || waits_in_vain(h)))
         joins_ask(h, AGAIN_MS);
     host_post(h, LOOK_MS * MS, look_for_leader, NULL, NULL);
 }
@@ -103,7 +103,8 @@ static void on_answer(struct net_request *r, const struct net_result *result)
         leader = net_host_at(h->w, reply->leader_addr); /* NULL: it has moved since */
         (void)why_set(&why, ERR_NOT_LEADER, "%s leads", reply->leader_addr);
     } else if (!why.code) {
-        why.code = node_take_secret(h->node, reply->secret.data, reply->secret.len, &why);
+        why.code = standing_take_secret(node_standing(h->node), reply->secret.data,
+                                        reply->secret.len, &why);
         h->joined = !why.code;
         h->joined_at = h->w->now;
     }
@@ -128,13 +129,13 @@ static void ask(struct host *h, const struct host *whom)
 
     q.id = h->id;
     q.addr = h->addr;
-    q.voter = node_wants_to_vote(h->node);
+    q.voter = state_wants_to_vote(node_state(h->node));
     q.last_index = raft_last_index(h->raft);
-    q.cluster_id = h->node->cluster_id;
-    q.directory = h->node->directory;
+    q.cluster_id = state_identity(h->node->state)->cluster_id;
+    q.directory = state_identity(h->node->state)->directory;
     q.again = h->again;
     q.told_ms = h->again ? (h->w->now - h->started_at) / MS + 1 : 0;
-    q.key.data = (uint8_t *)node_public_key(h->node);
+    q.key.data = (uint8_t *)standing_public_key(node_standing(h->node));
     q.key.len = NODE_KEY_BYTES;
     ro.message = &q.base;
     net_channel_free(h->to_ask);

@@ -528,7 +528,8 @@ static void run_job(struct readers *r, struct reader_job *j)
         (void)!db_reader_open(r->db, &r->conn, NULL);
     else if (j->kind == READER_READ && db_reader_is_old(r->conn))
         db_reader_renew(r->conn);
-    if (j->kind == READER_READ && !r->stopped && !r->h->node->unsound)
+    if (j->kind == READER_READ && !r->stopped &&
+        !state_obstacle(r->h->node->state, ACCESS_DATABASE))
         client_check_read(r->h, LIST_ITEM(j, struct request_query, base.job));
     j->run(j, r->conn);
 }

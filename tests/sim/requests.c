@@ -9,7 +9,7 @@
 
 #include "core/base/doc.h"
 #include "core/db/engine/content_check.h"
-#include "core/node/runtime/past.h"
+#include "core/node/duties/past.h"
 #include "tests/sim/sim.h"
 
 struct errand {
@@ -60,7 +60,7 @@ static void ready(struct host *h)
     struct errand *e = begin(h, "are you ready?");
 
     e->u.ready.sync = sim_chance(h->w, 500);
-    node_ready(h->node, &e->u.base);
+    serve_ready(node_serve(h->node), &e->u.base);
 }
 
 static void status(struct host *h)
@@ -77,12 +77,12 @@ static void snapshot(struct host *h)
     struct errand *e = begin(h, "take a snapshot");
 
     e->u.snapshot.trailing = sim_below(h->w, 12);
-    node_snapshot(h->node, &e->u.base);
+    serve_snapshot(node_serve(h->node), &e->u.base);
 }
 
 static void reap(struct host *h)
 {
-    node_reap(h->node, &begin(h, "fold your snapshots")->u.base);
+    serve_reap(node_serve(h->node), &begin(h, "fold your snapshots")->u.base);
 }
 
 static void step_down(struct host *h)
@@ -91,7 +91,7 @@ static void step_down(struct host *h)
 
     if (sim_chance(h->w, 500)) e->u.step_down.id = h->w->hosts[sim_below(h->w, HOSTS)].id;
     e->u.step_down.wait = sim_chance(h->w, 500);
-    node_step_down(h->node, &e->u.base);
+    serve_transfer_leadership(node_serve(h->node), &e->u.base);
 }
 
 static void content_check_settled(struct request *c)
@@ -111,7 +111,7 @@ static void content_check(struct host *h)
     e->u.base.settled = content_check_settled;
     e->u.query.write.request = content_check_payload();
     CHECK(e->u.query.write.request != NULL);
-    past_tell(h->node, &e->u.base);
+    serve_propose_marker(node_serve(h->node), &e->u.base);
 }
 
 void requests_hand_over(struct host *h, const struct host *to)
@@ -119,7 +119,7 @@ void requests_hand_over(struct host *h, const struct host *to)
     struct errand *e = begin(h, "let another lead");
 
     e->u.step_down.id = to ? to->id : NULL;
-    node_step_down(h->node, &e->u.base);
+    serve_transfer_leadership(node_serve(h->node), &e->u.base);
     lanes_look(h->node->loop);
 }
 
@@ -130,7 +130,7 @@ void requests_remove(struct host *h, const struct host *member)
     h->w->removals++;
     e->removes = true;
     e->u.remove.id = member->id;
-    node_remove(h->node, &e->u.base);
+    serve_remove(node_serve(h->node), &e->u.base);
 }
 
 void requests_chaos(struct host *h)

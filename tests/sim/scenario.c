@@ -421,7 +421,7 @@ static void verb_dismiss(struct story *s)
     CHECK(q != NULL);
     q->id = h->id;
     q->base.settled = dismissed;
-    node_remove(leader->node, &q->base);
+    serve_remove(node_serve(leader->node), &q->base);
     pass(s, 3);
 }
 

@@ -23,6 +23,7 @@
 #include "core/fsm/apply/command.h"
 #include "core/cluster/router/router.h"
 #include "core/fsm/transaction/lease.h"
+#include "core/node/serve/internal.h"
 #include "tests/sim/sim.h"
 
 enum {
@@ -349,15 +350,15 @@ void transactions_chaos(struct sim *w)
  * and before it proposes the entry.  The worst moment to go on is when its node leads again:
  * another leader may have said "lost" in between. */
 
-void __real_node_propose(struct node *n, struct request_execute *c, uint8_t type);
-void __wrap_node_propose(struct node *n, struct request_execute *c, uint8_t type);
+void __real_serve_propose(struct serve *s, struct request_execute *c, uint8_t type);
+void __wrap_serve_propose(struct serve *s, struct request_execute *c, uint8_t type);
 
 void transactions_release(struct host *h)
 {
     struct request_execute *c = h->held.commit;
 
     h->held.commit = NULL;
-    if (c) __real_node_propose(h->node, c, COMMAND_TRANSACTION);
+    if (c) __real_serve_propose(h->node->serve, c, COMMAND_TRANSACTION);
 }
 
 static void look_at_held(struct sim *w, struct event *e)
@@ -380,13 +381,13 @@ static void hand_over(struct sim *w, struct event *e)
         requests_hand_over(leader, e->arg);
 }
 
-void __wrap_node_propose(struct node *n, struct request_execute *c, uint8_t type)
+void __wrap_serve_propose(struct serve *s, struct request_execute *c, uint8_t type)
 {
     struct host *h =
-        type == COMMAND_TRANSACTION ? host_running(n->raft, NULL, NULL) : NULL;
+        type == COMMAND_TRANSACTION ? host_running(s->o.raft, NULL, NULL) : NULL;
 
     if (!h || h->w->calm || h->held.commit || below(h->w, 5)) {
-        __real_node_propose(n, c, type);
+        __real_serve_propose(s, c, type);
         return;
     }
     sim_say(h->w, 1, h, "is held up before it proposes a COMMIT");
@@ -413,7 +414,8 @@ void __wrap_lease_submit(struct lease *lease, struct request_execute *c, uint64_
 
     /* A holder has entered already, so lease_enter() changes nothing. */
     if (q && q->transaction && lease_enter(lease, q->request->tx)) {
-        struct sim *w = host_running(((struct node *)c->base.owner)->raft, NULL, NULL)->w;
+        struct sim *w =
+            host_running(((struct serve *)c->base.owner)->o.raft, NULL, NULL)->w;
 
         if (w->c.transactions)
             w->txs[strtoull(q->request->tx, NULL, 16) - 1]->leased = true;

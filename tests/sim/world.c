@@ -259,7 +259,8 @@ static void found(struct sim *w, struct event *e)
     const struct raft_member *me = raft_config_find(&w->founders, h->id);
 
     if (me && me->voter && me->directory == h->directory && raft_config(h->raft)->n == 0)
-        (void)!node_bootstrap_as(h->node, &w->founders, w->cluster, NULL);
+        (void)!standing_bootstrap_as(node_standing(h->node), &w->founders, w->cluster,
+                                     NULL);
 }
 
 void sim_found(struct host *h, uint64_t within_us)

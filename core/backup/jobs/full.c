@@ -17,8 +17,7 @@
 #include "core/backup/jobs/uploader.h"
 #include "core/db/engine/uploads.h"
 #include "core/node/runtime/node.h"
-#include "core/node/runtime/past.h"
-#include "core/node/runtime/restoring.h"
+#include "core/node/duties/past.h"
 
 enum { COPY_RETRIES = 10, COPY_PAUSE_NS = 500000000, APPLIED_LOOK_NS = 5000000 };
 
@@ -63,7 +62,7 @@ static enum err full_copy(struct uploader_round *r, struct store_put *copy,
             .backup = {.format = r->config->vacuum ? DB_BACKUP_VACUUM : DB_BACKUP_WAL,
                        .fd = -1}};
 
-        e = chore_ask(r->chore, node_backup, &q, why);
+        e = chore_ask(r->chore, serve_backup, &q, why);
         copy->fd = q.backup.fd;
         copy->size = q.backup.size;
         if (e == ERR_NOT_LEADER || e == ERR_NO_LEADER) return ERR_NOTHING;
@@ -202,7 +201,7 @@ static bool full_is_ours(struct uploader_round *r, const struct full *f, uint64_
 {
     struct uploads known;
 
-    past_uploads(r->chore->node, &known);
+    past_uploads(node_past(r->chore->node), &known);
     return sum == f->last.sum || sum == restorer_loaded_sum(r->restorer) ||
            uploads_has(&known, sum);
 }
@@ -216,13 +215,13 @@ static enum err full_announce(struct uploader_round *r, uint64_t there, uint64_t
     struct uploads known;
     enum err e;
 
-    past_uploads(r->chore->node, &known);
+    past_uploads(node_past(r->chore->node), &known);
     uploads_add(&known, there);
     uploads_add(&known, next);
     uploads_encode(bytes, &known);
     q.query.write.request = blob_copy(bytes, sizeof bytes);
     if (!q.query.write.request) return why_set(why, ERR_NOMEM, "out of memory");
-    e = chore_ask(r->chore, past_tell, &q, why);
+    e = chore_ask(r->chore, serve_propose_marker, &q, why);
     blob_unref(q.query.write.request);
     /* A log that does not get on is no reason to have no backup. */
     return !e || e == ERR_TIMEOUT ? ERR_OK : ERR_NOTHING;
@@ -332,7 +331,7 @@ static enum err full_name(struct uploader_round *r, const struct full *f,
         logger_warn(r->chore->logger, "uploader",
                     "cannot see whether %s has a backup with a later time: %s", r->where,
                     listing.text);
-    for (int retries = 0; past_look(r->chore->node, &mark); retries++)
+    for (int retries = 0; past_look(node_past(r->chore->node), &mark); retries++)
         if (retries == COPY_RETRIES || !chore_sleep(r->chore, COPY_PAUSE_NS))
             return why_set(why, ERR_NOTHING, "not leader");
     return names_now(r->config, mark.time_ns,
@@ -399,7 +398,7 @@ static enum err full_probe(struct uploader_round *r, struct why *why)
 
 static enum err full_round(struct uploader_round *r, struct why *why)
 {
-    uint64_t index = node_changed_index(r->chore->node);
+    uint64_t index = past_changed_index(node_past(r->chore->node));
     enum err e = ERR_OK;
 
     metrics_add(r->chore->metrics, METRIC_store_num_provider_checks, 1);

@@ -28,7 +28,7 @@
 #include "core/backup/incremental/replay.h"
 #include "core/net/rpc/frame.h"
 #include "core/node/runtime/node.h"
-#include "core/node/runtime/past.h"
+#include "core/node/duties/past.h"
 
 enum {
     CONFIRM_LOOK_NS = 10000000,
@@ -94,7 +94,7 @@ static uint32_t incremental_print(struct incremental *k, uint64_t index)
     const struct past_reader reader = {incremental_take_print, &print,
                                        &k->r->chore->stop};
 
-    return past_read(k->node, index, index, &reader, NULL) ? 0 : print;
+    return past_read(node_past(k->node), index, index, &reader, NULL) ? 0 : print;
 }
 
 static uint64_t incremental_cluster(const struct incremental *k)
@@ -106,7 +106,7 @@ static uint64_t incremental_cluster(const struct incremental *k)
  * where its end is known to be ours. */
 static bool incremental_is_foreign(struct incremental *k, const struct link *end)
 {
-    uint64_t hash = past_hash_at(k->node, end->to);
+    uint64_t hash = past_hash_at(node_past(k->node), end->to);
     uint32_t print;
 
     if (end->to > k->mark.index || (hash && end->hash && hash != end->hash)) return true;
@@ -154,8 +154,8 @@ static enum err incremental_begin(struct incremental *k, struct why *why)
     if (p.term != k->mark.term) k->history = 0;
     if (k->listed_term != p.term || ++k->rounds > k->catalog.n / LISTED_A_ROUND)
         e = incremental_list(k, why);
-    k->log_bytes = past_log_bytes(k->node);
-    if (!e) e = past_look(k->node, &k->mark);
+    k->log_bytes = past_log_bytes(node_past(k->node));
+    if (!e) e = past_look(node_past(k->node), &k->mark);
     if (e) return e;
     if (k->mark.term != p.term) return ERR_NOT_LEADER;
     k->listed_term = p.term;
@@ -226,7 +226,7 @@ static enum err incremental_write_log(struct incremental *k, struct object_write
         return why_set(why, ERR_NOT_FOUND, "the log begins later");
     l = incremental_next(k, end, to, hash, time_ns);
     e = incremental_open(k, w, &l, &k->head, why);
-    if (!e) e = past_read(k->node, l.from + 1, to, &reader, why);
+    if (!e) e = past_read(node_past(k->node), l.from + 1, to, &reader, why);
     return e ? e : object_end(w, why);
 }
 
@@ -234,7 +234,7 @@ static enum err incremental_confirm(struct incremental *k, struct why *why)
 {
     enum err e;
 
-    while ((e = past_confirm(k->node, &k->mark)) == ERR_BUSY)
+    while ((e = past_confirm(node_past(k->node), &k->mark)) == ERR_BUSY)
         if (!chore_sleep(k->r->chore, CONFIRM_LOOK_NS))
             return why_set(why, ERR_CANCELLED, "stopped");
     return e;
@@ -389,12 +389,12 @@ static enum err incremental_open_snapshot(struct incremental *k,
 {
     struct chore_request q = {.snapshot = {.trailing = 0}};
     uint64_t term = k->mark.term;
-    enum err e = past_look(k->node, &k->mark);
+    enum err e = past_look(node_past(k->node), &k->mark);
 
     if (e || k->mark.term != term) return ERR_NOT_LEADER;
-    e = chore_ask(k->r->chore, node_snapshot, &q, why);
+    e = chore_ask(k->r->chore, serve_snapshot, &q, why);
     if (!e || e == ERR_NOTHING)
-        e = snapshot_reader_open(past_snapshots(k->node), out, why);
+        e = snapshot_reader_open(past_snapshots(node_past(k->node)), out, why);
     return e ? err_wrap(why, e, "taking a snapshot") : ERR_OK;
 }
 
@@ -558,13 +558,13 @@ static bool incremental_is_urgent(struct uploader_round *r)
     node_progress(k->node, &p);
     return p.leader && p.caught_up &&
            (p.term != k->mark.term ||
-            past_log_bytes(k->node) - k->log_bytes >= URGENT_BYTES);
+            past_log_bytes(node_past(k->node)) - k->log_bytes >= URGENT_BYTES);
 }
 
 static enum err incremental_start(struct uploader_round *r, struct why *why)
 {
     struct incremental *k = r->own = calloc(1, sizeof *k);
-    const struct net_settings *settings = past_settings(r->chore->node);
+    const struct net_settings *settings = past_settings(node_past(r->chore->node));
     uint8_t rest[9] = {settings->foreign_keys};
 
     if (k == NULL) return why_set(why, ERR_NOMEM, "out of memory");
@@ -576,7 +576,7 @@ static enum err incremental_start(struct uploader_round *r, struct why *why)
     put_le64(rest + 1, settings->extensions);
     k->made =
         crc32c(crc32c(0, rest, sizeof rest), k->head.sqlite, strlen(k->head.sqlite));
-    past_keep_log(k->node); /* on all nodes: any may lead next */
+    past_keep_log(node_past(k->node)); /* on all nodes: any may lead next */
     return ERR_OK;
 }
 
@@ -598,7 +598,7 @@ const struct uploader_mode incremental_backups = {.start = incremental_start,
 
 enum err incremental_fetch(struct restorer_fetch *f, struct why *why)
 {
-    const struct node_options *node = past_options(f->chore->node);
+    const struct node_options *node = past_options(node_past(f->chore->node));
     const struct archive_config *c = f->config;
     struct replay_options o = {.from = {f->store, c->name, (uint64_t)c->timeout_ns},
                                .listed = &f->listed,
@@ -606,7 +606,8 @@ enum err incremental_fetch(struct restorer_fetch *f, struct why *why)
                                .path = f->path,
                                .extensions = node->extensions,
                                .n_extensions = node->n_extensions,
-                               .extensions_id = past_settings(f->chore->node)->extensions,
+                               .extensions_id =
+                                   past_settings(node_past(f->chore->node))->extensions,
                                .stop = &f->chore->stop,
                                .logger = f->chore->logger};
     struct replay_result result = {0};

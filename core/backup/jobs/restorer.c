@@ -19,8 +19,8 @@
 #include "core/base/text.h"
 #include "core/backup/incremental/kinds.h"
 #include "core/backup/incremental/link.h"
+#include "core/node/duties/past.h"
 #include "core/node/runtime/node.h"
-#include "core/node/runtime/restoring.h"
 
 enum {
     LOOK_NS = 10000000,
@@ -187,7 +187,7 @@ static enum err restorer_preload(struct restorer *r, struct why *why)
     enum err e = restorer_check(r, why);
 
     if (!e) {
-        node_set_restoring(r->chore.node, true);
+        state_set(node_state(r->chore.node), NODE_RESTORING, NULL);
         return ERR_OK;
     }
     metrics_add(r->chore.metrics, METRIC_store_num_auto_restores_failed, 1);
@@ -204,7 +204,7 @@ static enum err restorer_put_off(struct restorer *r, const struct why *failure)
         r->chore.logger, "rqlited",
         "%s; this node looks for its cluster, and ends if it is to lead an empty one",
         failure->text);
-    node_set_restoring(r->chore.node, true);
+    state_set(node_state(r->chore.node), NODE_RESTORING, NULL);
     return ERR_OK;
 }
 
@@ -263,7 +263,7 @@ static void restorer_finish(struct restorer *r, enum restorer_state state,
     if (state == FAILED && (!r->config.continue_on_failure || r->fetch.mistaken))
         r->on_fatal(r->on_fatal_arg, failure); /* and it never was ready */
     else
-        node_set_restoring(r->chore.node, false);
+        state_clear(node_state(r->chore.node), NODE_RESTORING);
 }
 
 /* Whether the load has come about shows in the database, whoever leads next. */
@@ -284,7 +284,7 @@ static void restorer_load(struct restorer *r, bool last_try)
 
     logger_info(c->logger, "store", "this node is now leader, auto-restoring from %s",
                 where);
-    e = chore_ask(c, node_restore, &q, &why);
+    e = chore_ask(c, serve_restore, &q, &why);
     if (!e) {
         logger_info(c->logger, "store", "node auto-restored successfully from %s", where);
         restorer_finish(r, RESTORED, NULL);
@@ -327,7 +327,7 @@ static void restorer_stay_empty(struct restorer *r)
     logger_error(r->chore.logger, "store", "%s", why.text);
     metrics_add(r->chore.metrics, METRIC_store_num_auto_restores_failed, 1);
     restorer_end(r, FAILED, &why);
-    node_set_restoring(r->chore.node, false);
+    state_clear(node_state(r->chore.node), NODE_RESTORING);
 }
 
 /* Also if it was skipped at the start: what the log holds shows only once that is applied. */
@@ -344,9 +344,10 @@ static void restorer_run(void *arg)
         struct node_progress p;
 
         node_progress(n, &p);
-        changed = node_changed_index(n);
+        changed = past_changed_index(node_past(n));
         if (p.last_index != seen_index || p.applied_index < p.last_index || !p.filled ||
-            !node_has_leader(n) || node_leader_restores(n))
+            !state_has_leader(node_state(n)) ||
+            standing_leader_restores(node_standing(n)))
             seen_ns = chore_now_ns();
         seen_index = p.last_index;
         if (changed > 0) {

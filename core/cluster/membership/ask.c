@@ -81,8 +81,8 @@ static void ask_on_done(struct net_request *r, const struct net_result *result)
         snprintf(q->leader_addr, sizeof q->leader_addr, "%s", reply->leader_addr);
         (void)why_set(&q->why, ERR_NOT_LEADER, "not leader");
     } else if (q->method == NET_CLUSTER_JOIN) {
-        (void)!node_take_secret(q->a->node, reply->secret.data, reply->secret.len,
-                                &q->why);
+        (void)!standing_take_secret(node_standing(q->a->node), reply->secret.data,
+                                    reply->secret.len, &q->why);
     }
     ask_end(q);
 }
@@ -172,7 +172,7 @@ static void ask_wait_for_end(struct question *q)
         if (poll(fds, due == 1 ? 2 : 1, a->until_led ? LOOK_MS : -1) < 0) continue;
         if (fds[0].revents && read(q->fd, &n, sizeof n) == sizeof n) seen += n;
         if (seen == 0 && due == 1 &&
-            (fds[1].revents || (a->until_led && node_has_leader(a->node))) &&
+            (fds[1].revents || (a->until_led && state_has_leader(node_state(a->node)))) &&
             node_post(a->node, &q->give_up, ask_deliver_give_up))
             due = 2;
     }

@@ -66,7 +66,7 @@ static bool bootstrap_pause_until_pass(struct group *g, uint64_t ms)
         (void)poll(fds, 3, end - now < LOOK_MS ? (int)(end - now) : LOOK_MS);
         if (fds[0].revents || fds[2].revents) return false;
         if (fds[1].revents) g->woken = true;
-        if (fds[1].revents || node_has_leader(g->join->asker.node)) break;
+        if (fds[1].revents || state_has_leader(node_state(g->join->asker.node))) break;
     }
     return true;
 }
@@ -100,7 +100,7 @@ static enum err bootstrap_set_targets(struct group *g, struct why *why)
 
 static bool bootstrap_has_leader(void *node)
 {
-    return node_has_leader(node);
+    return state_has_leader(node_state(node));
 }
 
 /* That DNS fails is no error: it may be starting, too. */
@@ -178,7 +178,7 @@ static void bootstrap_tell_missing(struct group *g, bool last)
     snprintf(text, sizeof text,
              "waiting to found a cluster: %zu of %u nodes are here: [%s]%s%s%s", here,
              expect, found, hint, g->missing[0] ? "; not reached: " : "", g->missing);
-    node_waits_for(g->join->asker.node, text);
+    state_set_waiting_for(node_state(g->join->asker.node), text);
     if (last)
         logger_warn(g->join->logger, "cluster-bootstrap", "%s", text);
     else if (clock_real_ms() - g->begun_ms >= TELL_MS)
@@ -270,7 +270,8 @@ static void bootstrap_found(struct group *g, const struct raft_config *c)
     logger_info(g->join->logger, "store",
                 "reached expected bootstrap count of %zu, starting cluster bootstrap",
                 c->n);
-    e = node_bootstrap_as(g->join->asker.node, c, gathering_cluster_id(c), &why);
+    e = standing_bootstrap_as(node_standing(g->join->asker.node), c,
+                              gathering_cluster_id(c), &why);
     if (e) {
         bootstrap_log_refused(g, &why);
         g->founds = 0;
@@ -307,7 +308,7 @@ static void bootstrap_consider_founding(struct group *g)
 
 static bool bootstrap_led(struct group *g)
 {
-    if (!node_has_leader(g->join->asker.node)) return false;
+    if (!state_has_leader(node_state(g->join->asker.node))) return false;
     logger_info(g->join->logger, "cluster-bootstrap", "boot operation marked done");
     return true;
 }
@@ -344,7 +345,7 @@ static enum err bootstrap_one_pass(struct group *g, struct why *why)
     if (e == ERR_CANCELLED) return e;
     /* What is known of a cluster that there was says more than who is missing. */
     if (!g->founded && (e == ERR_NO_LEADER || !gathers))
-        node_waits_for(g->join->asker.node, why->text);
+        state_set_waiting_for(node_state(g->join->asker.node), why->text);
     if (!gathers) return e;
     bootstrap_notify_all(g);
     bootstrap_consider_founding(g); /* right away: what they have just said still holds */
@@ -390,7 +391,7 @@ static enum err bootstrap_run_passes(struct group *g, struct why *why)
 
     for (;;) {
         if (!bootstrap_pause_until_pass(g, pause) &&
-            !node_has_leader(g->o->join->asker.node))
+            !state_has_leader(node_state(g->o->join->asker.node)))
             return poll(&failed, 1, 0) == 1
                        ? why_set(why, ERR_CLOSED, "the node has failed")
                        : why_set(why, ERR_CANCELLED, "boot canceled");

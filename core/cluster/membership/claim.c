@@ -37,7 +37,7 @@ static void claimed(struct claim *c, const Rqlite__NodeInfo *by)
         "stop it, empty its data directory, and start it with -join %.100s. To have it "
         "go on alone, remove it there, and then the file " DISOWNED " here",
         by->leader_id, by->leader_addr, mine.last_index, by->leader_addr);
-    node_disown(c->o.node, why);
+    standing_disown(node_standing(c->o.node), why);
     logger_error(c->o.logger, "cluster", "this node %s; until then it takes no requests",
                  why);
     c->told = true;
@@ -91,13 +91,15 @@ static void claim_on_done(struct net_request *r, const struct net_result *result
     const Rqlite__NodeInfo *info = (const void *)result->reply;
 
     c->request = NULL;
-    if (result->why.code || !info->lists_member || !node_has_founded(c->o.node)) return;
+    if (result->why.code || !info->lists_member ||
+        !standing_has_founded(node_standing(c->o.node)))
+        return;
     if (info->leader_id[0] == '\0') {
         claim_warn(c, info);
         return;
     }
     if (strcmp(info->leader_id, c->o.id) == 0) return; /* soon they know better */
-    if (node_has_just_founded(c->o.node))
+    if (standing_has_just_founded(node_standing(c->o.node)))
         claimed(c, info);
     else
         claim_warn_used(c, info);
@@ -135,7 +137,7 @@ static void claim_on_foreign(void *arg, const struct net_hello *from)
 {
     struct claim *c = arg;
 
-    if (c->told || c->request || !node_has_founded(c->o.node)) return;
+    if (c->told || c->request || !standing_has_founded(node_standing(c->o.node))) return;
     if (from->class != NET_RAFT || from->address[0] == '\0') return;
     if (c->o.users) {
         claim_warn_unproved(c);
@@ -152,7 +154,7 @@ enum err claim_new(struct claim **out, const struct claim_options *o, struct why
 
     if (c == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     c->o = *o;
-    node_on_foreign(o->node, claim_on_foreign, c);
+    standing_observe_foreign(node_standing(o->node), claim_on_foreign, c);
     *out = c;
     return ERR_OK;
 }
@@ -160,7 +162,7 @@ enum err claim_new(struct claim **out, const struct claim_options *o, struct why
 void claim_free(struct claim *c)
 {
     if (c == NULL) return;
-    node_on_foreign(c->o.node, NULL, NULL);
+    standing_observe_foreign(node_standing(c->o.node), NULL, NULL);
     if (c->request) net_request_cancel(c->request);
     net_channel_free(c->channel);
     net_free(c->net);

@@ -81,10 +81,11 @@ enum err enroll_node(const struct join_options *o, struct discover *d,
     if (o->asker.connect_ms == 0 || o->asker.connect_ms > CONNECT_MS)
         n.o.asker.connect_ms = CONNECT_MS;
     while ((e = enroll_try(&n, &cause)) != ERR_OK) {
-        if (node_has_leader(o->asker.node)) break; /* only the answer was lost */
+        if (state_has_leader(node_state(o->asker.node)))
+            break; /* only the answer was lost */
         if (e != ERR_CANCELLED) {
             join_say(o, LOGGER_INFO, "disco", "%s", cause.text);
-            node_waits_for(o->asker.node, cause.text);
+            state_set_waiting_for(node_state(o->asker.node), cause.text);
         }
         if (!join_pause(&o->asker, pause))
             return why_set(why, ERR_CANCELLED, "join operation canceled");

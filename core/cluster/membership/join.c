@@ -86,7 +86,7 @@ static enum err join_through(const struct join_options *o, const struct address 
     q.again = o->told_ms > 0;
     q.told_ms = o->told_ms;
     q.served = o->served;
-    q.key.data = (uint8_t *)node_public_key(o->asker.node);
+    q.key.data = (uint8_t *)standing_public_key(node_standing(o->asker.node));
     q.key.len = q.key.data ? NODE_KEY_BYTES : 0;
     snprintf(at, sizeof at, "%s", addr);
     for (int i = 0; i <= REDIRECTS_MAX; i++) {
@@ -181,7 +181,7 @@ static enum err join_between_attempts(const struct join_options *o, bool was_led
     const uint64_t end = now + o->interval_ns / 1000000;
 
     for (; now < end; now = clock_real_ms()) {
-        if (now >= retry && node_has_leader(o->asker.node)) {
+        if (now >= retry && state_has_leader(node_state(o->asker.node))) {
             enum err e = join_round(o, via, NULL);
 
             if (!e || e == ERR_CANCELLED) return e;
@@ -202,13 +202,13 @@ enum err join_cluster(const struct join_options *o, struct why *why)
     text_duration(pause, (int64_t)o->interval_ns);
     for (unsigned i = 1; i <= o->attempts; i++) {
         struct join_options now = join_in_round(o, i - 1);
-        const bool was_led = node_has_leader(o->asker.node);
+        const bool was_led = state_has_leader(node_state(o->asker.node));
         enum err e;
 
         told = (struct why){0};
         e = join_round(&now, via, &told);
         if (e && e != ERR_CANCELLED) {
-            node_waits_for(o->asker.node, told.text);
+            state_set_waiting_for(node_state(o->asker.node), told.text);
             if (i == o->attempts) break;
             join_say(o, LOGGER_INFO, "cluster-join",
                      "failed to join cluster at %s, sleeping %s before retry", list,

@@ -117,7 +117,7 @@ static enum err join_http_take_secret(struct exchange *x, struct why *why)
     if (!e) len = strlen(text) / 2;
     if (!e && !text_unhex(sealed, len, text))
         e = why_set(why, ERR_INVALID, "the secret in the answer is not hex");
-    if (!e) e = node_learn_secret(x->o->asker.node, sealed, len, why);
+    if (!e) e = standing_learn_secret(node_standing(x->o->asker.node), sealed, len, why);
     free(text);
     free(sealed);
     return e;
@@ -127,7 +127,7 @@ static enum err join_http_post_to(const struct join_options *o, const struct add
                                   const char *path, bool joins, struct why *why)
 {
     struct exchange x = {.o = o, .t = t, .path = path, .timeout_ms = ANSWER_MS};
-    const uint8_t *key = node_public_key(o->asker.node);
+    const uint8_t *key = standing_public_key(node_standing(o->asker.node));
     char hex[2 * NODE_KEY_BYTES + 1] = "", *body;
     struct node_progress mine;
     enum err e = ERR_OK;

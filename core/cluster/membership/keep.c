@@ -45,9 +45,10 @@ static void keep_on_answer(struct net_request *r, const struct net_result *resul
 
     k->request = NULL;
     if (!why.code && reply->leader_addr[0] == '\0')
-        (void)!node_take_secret(k->o.node, reply->secret.data, reply->secret.len, &why);
+        (void)!standing_take_secret(node_standing(k->o.node), reply->secret.data,
+                                    reply->secret.len, &why);
     if (!why.code) return;
-    node_waits_for(k->o.node, why.text);
+    state_set_waiting_for(node_state(k->o.node), why.text);
     logger_log(k->o.logger, k->told ? LOGGER_DEBUG : LOGGER_WARN, "cluster-join",
                "the leader does not take this node back as the member that it was: %s",
                why.text);
@@ -86,7 +87,7 @@ static void keep_ask(struct keeper *k, const char *leader_addr)
     q.cluster_id = mine.cluster_id;
     q.directory = mine.directory;
     q.again = true;
-    q.key.data = (uint8_t *)node_public_key(k->o.node);
+    q.key.data = (uint8_t *)standing_public_key(node_standing(k->o.node));
     q.key.len = NODE_KEY_BYTES;
     ro.message = &q.base;
     net_channel_free(k->channel);
@@ -132,7 +133,7 @@ static void keep_change_own(struct keeper *k)
     k->change.directory = mine.directory;
     k->change.base.settled = keep_on_changed;
     k->changing = true;
-    node_change(k->o.node, &k->change);
+    serve_change(node_serve(k->o.node), &k->change);
 }
 
 static void keep_on_timer(evutil_socket_t fd, short what, void *arg)
@@ -148,12 +149,12 @@ static void keep_on_timer(evutil_socket_t fd, short what, void *arg)
     k->looks = needed ? k->looks + 1 : 0;
     if (k->looks == 0 && k->told) {
         k->told = false;
-        node_waits_for(k->o.node, "");
+        state_set_waiting_for(node_state(k->o.node), "");
     }
     if (k->looks < needed || k->looks == 0 ||
-        !node_leader(k->o.node, id, sizeof id, addr, sizeof addr))
+        !state_leader(node_state(k->o.node), id, sizeof id, addr, sizeof addr))
         return;
-    if (node_is_leader(k->o.node))
+    if (state_is_leader(node_state(k->o.node)))
         keep_change_own(k);
     else if (addr[0] != '\0')
         keep_ask(k, addr);

@@ -68,7 +68,7 @@ enum err membership_new(struct membership **out, const struct membership_options
         struct keeper_options ko = {.node = o->node,
                                     .id = m->o.id,
                                     .raft_addr = m->o.raft_addr,
-                                    .voter = node_wants_to_vote(o->node),
+                                    .voter = state_wants_to_vote(node_state(o->node)),
                                     .auth = o->auth,
                                     .join_as = o->join_as,
                                     .logger = o->logger};
@@ -192,8 +192,8 @@ static void membership_joining_joined(struct joining *j)
         return;
     }
     if (j->key_len > 0)
-        e = node_give_secret(j->m->o.node, j->id, j->q.voter, bound, j->key, j->key_len,
-                             &secret, &len);
+        e = standing_give_secret(node_standing(j->m->o.node), j->id, j->q.voter, bound,
+                                 j->key, j->key_len, &secret, &len);
     if (e == ERR_NOT_READY) { /* a leader that was elected a moment ago */
         membership_joining_retry(j);
     } else if (e) {
@@ -210,12 +210,13 @@ static void membership_joining_elsewhere(struct joining *j)
 {
     Rqlite__JoinReply reply = RQLITE__JOIN_REPLY__INIT;
     char id[RAFT_ID_MAX + 1], addr[RAFT_ADDR_MAX + 1];
-    bool known = node_leader(j->m->o.node, id, sizeof id, addr, sizeof addr) &&
-                 strcmp(id, j->m->o.id) != 0;
+    bool known =
+        state_leader(node_state(j->m->o.node), id, sizeof id, addr, sizeof addr) &&
+        strcmp(id, j->m->o.id) != 0;
 
     char hopeless[400];
 
-    node_why_no_leader(j->m->o.node, hopeless, sizeof hopeless);
+    state_diagnosis(node_state(j->m->o.node), hopeless, sizeof hopeless);
     if (!known) {
         membership_joining_end(j, ERR_NO_LEADER,
                                hopeless[0] ? hopeless : err_name(ERR_NO_LEADER));
@@ -353,7 +354,7 @@ static void membership_joining_change(struct joining *j, const struct raft_confi
     j->change.decided_on = c->index;
     j->change.base.settled = membership_on_changed;
     j->changing = true;
-    node_change(j->m->o.node, &j->change);
+    serve_change(node_serve(j->m->o.node), &j->change);
 }
 
 /* It is in the configuration, which may not be committed yet. */
@@ -415,17 +416,17 @@ static void membership_joining_step(struct joining *j)
         membership_joining_retry(j);
         return;
     }
-    if (!node_is_leader(j->m->o.node)) {
+    if (!state_is_leader(node_state(j->m->o.node))) {
         membership_joining_elsewhere(j);
         return;
     }
-    if (node_members(j->m->o.node, &c) != ERR_OK) {
+    if (state_members(node_state(j->m->o.node), &c) != ERR_OK) {
         membership_joining_end(j, ERR_NOMEM, "out of memory");
         return;
     }
     j->q.proved = membership_has_proved(j, &c);
     j->q.heard = false;
-    node_each_peer(j->m->o.node, membership_look_if_up, j);
+    standing_each_peer(node_standing(j->m->o.node), membership_look_if_up, j);
     j->step = admission_next(&c, j->m->o.id, &j->q);
     switch (j->step.what) {
     case ADMISSION_DONE: membership_joining_done(j, &c); break;
@@ -536,7 +537,8 @@ static enum err membership_check_names(const struct membership *m, const char *i
     if (!text_is_plain(addr))
         return why_set(why, ERR_INVALID, "an address has no control characters");
     if (text_is_plain(id)) return ERR_OK;
-    if (node_members(m->o.node, &c)) return why_set(why, ERR_NOMEM, "out of memory");
+    if (state_members(node_state(m->o.node), &c))
+        return why_set(why, ERR_NOMEM, "out of memory");
     known = raft_config_find(&c, id) != NULL;
     raft_config_fini(&c);
     return known ? ERR_OK
@@ -582,7 +584,7 @@ static void membership_begin_joining(struct membership *m, struct net_call *call
     snprintf(j->addr, sizeof j->addr, "%s", q->addr);
     j->q.id = j->id;
     j->q.addr = j->addr;
-    if (!e && !node_is_leader(m->o.node)) {
+    if (!e && !state_is_leader(node_state(m->o.node))) {
         membership_joining_elsewhere(j);
         return;
     }
@@ -601,25 +603,25 @@ static bool membership_is_dismissed(const struct membership *m, struct net_call 
 {
     /* A member's key lets in a member; who is none needs a user, as at his start. */
     if (q->told_ms == 0 || net_call_meta(call)->node_authority) return true;
-    return node_has_dismissed(m->o.node, q->id, q->told_ms) ||
+    return standing_has_dismissed(node_standing(m->o.node), q->id, q->told_ms) ||
            (q->served && m->reaper == NULL);
 }
 
 void membership_on_join(struct membership *m, struct net_call *call,
                         const Rqlite__JoinRequest *request, bool may_remove)
 {
-    struct admission_request q = {
-        .id = request->id,
-        .addr = request->addr,
-        .voter = request->voter,
-        .directory = request->directory,
-        .config_index = request->config_index,
-        .forked =
-            node_is_leader(m->o.node) &&
-            node_lacks_entry(m->o.node, request->commit_index, request->commit_term),
-        .again = request->again,
-        .dismissed = membership_is_dismissed(m, call, request),
-        .may_remove = may_remove};
+    struct admission_request q = {.id = request->id,
+                                  .addr = request->addr,
+                                  .voter = request->voter,
+                                  .directory = request->directory,
+                                  .config_index = request->config_index,
+                                  .forked = state_is_leader(node_state(m->o.node)) &&
+                                            standing_lacks_entry(node_standing(m->o.node),
+                                                                 request->commit_index,
+                                                                 request->commit_term),
+                                  .again = request->again,
+                                  .dismissed = membership_is_dismissed(m, call, request),
+                                  .may_remove = may_remove};
 
     membership_begin_joining(m, call, NULL, &q, request->key.data, request->key.len);
 }
@@ -782,7 +784,8 @@ static void membership_on_notify_resolved(void *arg, const struct net_addresses 
 
 static bool membership_gathers(struct membership *m)
 {
-    return m->gathering && !node_has_leader(m->o.node) && gathering_open(m->gathering);
+    return m->gathering && !state_has_leader(node_state(m->o.node)) &&
+           gathering_open(m->gathering);
 }
 
 static void membership_begin_notify(struct membership *m, struct net_call *call,

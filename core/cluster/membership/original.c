@@ -59,7 +59,7 @@ enum err original_look(struct node *n, const char *id, const char *raft_addr,
     struct node_progress mine;
     struct raft_config c;
 
-    if (node_members(n, &c) != ERR_OK) return ERR_OK;
+    if (state_members(node_state(n), &c) != ERR_OK) return ERR_OK;
     me = raft_config_find(&c, id);
     if (me) {
         snprintf(addr, sizeof addr, "%s", me->addr);
@@ -70,7 +70,8 @@ enum err original_look(struct node *n, const char *id, const char *raft_addr,
     if (!raft_same_directory(directory, mine.directory) || directory == 0)
         directory = mine.directory;
     if (addr[0] == '\0' || directory == 0 || strcmp(addr, raft_addr) == 0) return ERR_OK;
-    if (!original_is_there(id, addr, directory, tls)) return node_move(n, why);
+    if (!original_is_there(id, addr, directory, tls))
+        return standing_move(node_standing(n), why);
     return why_set(
         why, ERR_CONFLICT,
         "this data directory is a copy of the one that node %.60s uses at %.100s. "

@@ -5,7 +5,7 @@
  * Two nodes that are the same member would take each other's place, or, alone, each take
  * writes that the other never gets.  Whoever starts under another address than the one
  * that is listed therefore asks first whether somebody is still there.  If not, it takes a
- * number of its own (node_move()), in case that one comes back.
+ * number of its own (standing_move()), in case that one comes back.
  *
  * Threads: the one that starts the node, before node_start().
  */

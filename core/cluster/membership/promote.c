@@ -79,7 +79,7 @@ static void promote(struct wanted *w, const struct raft_config *c,
     w->change.decided_on = c->index;
     w->change.base.settled = promote_changed;
     w->changing = true;
-    node_change(w->p->node, &w->change);
+    serve_change(node_serve(w->p->node), &w->change);
 }
 
 struct look {
@@ -117,7 +117,7 @@ static void promote_look_at(void *arg, const struct node_peer *peer)
         promote_drop(w);
     else if (promote_knows_of_itself(peer, k->config) &&
              peer->match + NEAR_ENTRIES >= k->last_index &&
-             node_may_vote(k->p->node, m->id))
+             standing_may_vote(node_standing(k->p->node), m->id))
         promote(w, k->config, m);
 }
 
@@ -151,10 +151,10 @@ static void promote_on_timer(evutil_socket_t fd, short what, void *arg)
     node_progress(p->node, &now);
     if (!now.leader || now.term != p->term) {
         promote_drop_all(p);
-    } else if (node_members(p->node, &c) == ERR_OK) {
+    } else if (state_members(node_state(p->node), &c) == ERR_OK) {
         k.last_index = now.last_index;
         promote_drop_strangers(p, &c);
-        node_each_peer(p->node, promote_look_at, &k);
+        standing_each_peer(node_standing(p->node), promote_look_at, &k);
         raft_config_fini(&c);
     }
     if (!list_empty(&p->wanted)) promote_look_again(p);

@@ -55,7 +55,7 @@ static void reap(struct reaper *r, const struct node_peer *p)
     r->changing = true;
     for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++) /* it may come back at once */
         if (strcmp(r->unheard[i].id, p->id) == 0) r->unheard[i].looked_ms = 0;
-    node_change(r->o.node, &r->change);
+    serve_change(node_serve(r->o.node), &r->change);
 }
 
 /* Who has just joined has not been silent for as long as this leader leads. */
@@ -122,7 +122,7 @@ static void reap_on_timer(evutil_socket_t fd, short what, void *arg)
     } else {
         if (now.term != r->term) memset(r->unheard, 0, sizeof r->unheard);
         r->term = now.term;
-        node_each_peer(r->o.node, reap_look_at, r);
+        standing_each_peer(node_standing(r->o.node), reap_look_at, r);
     }
     reap_look_again(r);
 }

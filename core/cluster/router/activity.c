@@ -194,7 +194,8 @@ static void activity_probe_all(struct survey *s, const struct raft_config *membe
     struct router *router = c->base.router;
     const struct raft_member *self = raft_config_find(members, router->o.id);
     char leader[RAFT_ID_MAX + 1], addr[RAFT_ADDR_MAX + 1];
-    bool known = node_leader(router->node, leader, sizeof leader, addr, sizeof addr);
+    bool known =
+        state_leader(node_state(router->node), leader, sizeof leader, addr, sizeof addr);
     bool voter = self && self->voter;
 
     if (!known) activity_warn(c, "leader not found");
@@ -217,7 +218,7 @@ static void activity_finish_alone(struct request *q, void *node)
     struct request_activity *c = LIST_ITEM(q, struct request_activity, base);
 
     activity_warn(c, "this node cannot contact other members now");
-    activity_finish(c, !node_is_leader(node));
+    activity_finish(c, !state_is_leader(node_state(node)));
 }
 
 static void activity_deliver(struct mail *m, void *node)
@@ -226,7 +227,7 @@ static void activity_deliver(struct mail *m, void *node)
     struct raft_config members;
 
     if (atomic_load(&c->base.router->stopping) ||
-        node_members(node, &members) != ERR_OK) {
+        state_members(node_state(node), &members) != ERR_OK) {
         activity_finish_alone(&c->base, node);
         return;
     }
@@ -244,10 +245,12 @@ static void activity_deliver(struct mail *m, void *node)
     raft_config_fini(&members);
 }
 
-void activity_serve(struct node *n, struct request *q)
+void activity_serve(struct serve *serve, struct request *q)
 {
+    struct node *n = q->router->node;
     struct request_activity *c = LIST_ITEM(q, struct request_activity, base);
 
+    (void)serve;
     if (*c->in.id && *c->in.tag) {
         router_fail(q, ERR_INVALID, "a cancel takes an ID or a tag, not both");
         return;

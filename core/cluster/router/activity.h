@@ -14,9 +14,9 @@
 #include "core/fsm/request/activity.h"
 
 struct net_call;
-struct node;
+struct serve;
 
-void activity_serve(struct node *n, struct request *q); /* any thread */
+void activity_serve(struct serve *serve, struct request *q); /* any thread */
 void activity_on_call(struct net_call *call, const ProtobufCMessage *message);
 
 /* Any thread. Both write to c->out. */

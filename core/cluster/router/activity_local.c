@@ -9,8 +9,7 @@
 #include "core/cluster/router/internal.h"
 #include "core/fsm/apply/statements.h"
 #include "core/fsm/transaction/transactions.h"
-#include "core/node/runtime/verdicts.h"
-#include "core/node/runtime/withdraw.h"
+#include "core/node/duties/verdicts.h"
 
 enum { SQL_MAX = 1024, UTF8_MAX = 4, SHARD_ITEMS_MAX = 256, ID_DIGITS = 16 };
 
@@ -224,7 +223,8 @@ static void activity_list_write(struct request_activity *c, const struct long_wr
 /* Followers apply the same write, but leave it to their leader. */
 static bool activity_find_write(struct node *n, struct long_write *out)
 {
-    return (node_is_leader(n) || !node_has_leader(n)) && verdicts_running(n, out);
+    return (state_is_leader(node_state(n)) || !state_has_leader(node_state(n))) &&
+           verdicts_running(node_verdicts(n), out);
 }
 
 void activity_list_local(struct request_activity *c)
@@ -241,8 +241,8 @@ void activity_list_local(struct request_activity *c)
                                       router->o.id));
     if (l.has_write && !l.write_listed && activity_owns_write(&l.write, user))
         activity_list_write(c, &l.write);
-    if (node_is_leader(router->node))
-        transactions_visit(node_transactions(router->node), user,
+    if (state_is_leader(node_state(router->node)))
+        transactions_visit(serve_transactions(node_serve(router->node)), user,
                            activity_list_transaction, c);
 }
 
@@ -253,12 +253,12 @@ static bool activity_cancel_write(struct node *n, const char *user, uint64_t id)
     struct long_write w;
 
     return activity_find_write(n, &w) && activity_id_of_write(&w) == id &&
-           activity_owns_write(&w, user) && verdicts_cancel(n, w.index);
+           activity_owns_write(&w, user) && verdicts_cancel(node_verdicts(n), w.index);
 }
 
 static void activity_cancel_first_attempt(void *node, const struct request *q)
 {
-    withdraw_first_attempt(node, q);
+    verdicts_cancel_first_attempt(node_verdicts(node), q);
 }
 
 void activity_cancel_local(struct request_activity *c)
@@ -273,9 +273,10 @@ void activity_cancel_local(struct request_activity *c)
     if (match != REGISTRY_NONE)
         (void)registry_visit(&router->registry, user, SIZE_MAX,
                              activity_cancel_first_attempt, router->node);
-    if (match == REGISTRY_CANCELLED) withdraw_cancelled(router->node);
+    if (match == REGISTRY_CANCELLED) serve_withdraw_cancelled(node_serve(router->node));
     c->out.forwarded = match == REGISTRY_FORWARDED;
     c->out.cancelled =
         match == REGISTRY_CANCELLED || activity_cancel_write(router->node, user, id) ||
-        (id && transactions_cancel(node_transactions(router->node), user, id));
+        (id &&
+         transactions_cancel(serve_transactions(node_serve(router->node)), user, id));
 }

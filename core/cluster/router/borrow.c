@@ -210,7 +210,7 @@ static enum err borrow_from_any(struct borrow *b, const struct raft_config *all,
 static enum err borrow_piece(struct borrow *b, struct why *why)
 {
     struct raft_config all;
-    enum err e = node_members(b->router->node, &all);
+    enum err e = state_members(node_state(b->router->node), &all);
 
     if (e) return why_set(why, e, "out of memory");
     pthread_mutex_init(&b->lock, NULL);

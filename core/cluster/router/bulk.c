@@ -11,7 +11,7 @@
 #include "core/base/io.h"
 #include "core/cluster/router/forward.h"
 #include "core/net/rpc/client.h"
-#include "core/node/runtime/elder.h"
+#include "core/node/runtime/node.h"
 
 static struct forward *bulk_forward_of(struct spool_job *j)
 {
@@ -68,13 +68,14 @@ static void bulk_send_piece(struct forward *f)
         m.max_steps = c->options.max_steps;
     }
     if (conn_settings_any(m.conn_settings) &&
-        elder_is_older(f->router->node, f->leader.id, DB_RULES_CONN_SETTINGS)) {
+        versions_is_older(node_versions(f->router->node), f->leader.id,
+                          DB_RULES_CONN_SETTINGS)) {
         forward_finish(f, ERR_UNSUPPORTED, CONN_SETTINGS_UNSUPPORTED);
         return;
     }
     /* An older leader would ignore the option. */
     if (m.transaction && c->options.needs_rewrite &&
-        elder_rules(f->router->node) < DB_RULES_SCRIPT_OPTIONS) {
+        versions_current(node_versions(f->router->node)) < DB_RULES_SCRIPT_OPTIONS) {
         forward_finish(f, ERR_UNSUPPORTED,
                        "a load with transaction needs all nodes upgraded; nothing was "
                        "applied; put the text between BEGIN; and COMMIT; instead");

@@ -319,7 +319,7 @@ static void changes_look(struct follower *f, uint64_t now)
 {
     struct router *router = f->hub->router;
 
-    if (node_has_leader(router->node)) f->led_ms = now;
+    if (state_has_leader(node_state(router->node))) f->led_ms = now;
     if (now - f->sent_ms >= ROUTER_LIFE_MS) changes_beat(f, now);
     if (f->busy) return;
     if (!changes_are_allowed(f))

@@ -9,7 +9,7 @@
 
 #include "core/base/conn_settings.h"
 #include "core/fsm/apply/statements.h"
-#include "core/node/runtime/elder.h"
+#include "core/node/runtime/node.h"
 #include "core/net/rpc/client.h"
 #include "core/cluster/router/next.h"
 
@@ -199,7 +199,8 @@ static bool forward_leader_moved(const struct forward *f)
 {
     char id[RAFT_ID_MAX + 1], addr[RAFT_ADDR_MAX + 1];
 
-    if (!node_leader(f->router->node, id, sizeof id, addr, sizeof addr)) return false;
+    if (!state_leader(node_state(f->router->node), id, sizeof id, addr, sizeof addr))
+        return false;
     return strcmp(id, f->leader.id) != 0 || strcmp(addr, f->leader.addr) != 0;
 }
 
@@ -219,17 +220,17 @@ static struct next_facts forward_facts_of(const struct forward *f, enum next_ste
                            .told = f->results.begun,
                            .is_read = forward_reads_only(f),
                            .repeat = f->repeat,
-                           .heard = node_hears_leader(n),
+                           .heard = state_hears_leader(node_state(n)),
                            .now_ms = router_now_ms(f->router),
                            .patience_ms = f->patience_ms,
                            .until_ms = f->until_ms};
 
-    s.known =
-        node_leader(n, leader->id, sizeof leader->id, leader->addr, sizeof leader->addr);
+    s.known = state_leader(node_state(n), leader->id, sizeof leader->id, leader->addr,
+                           sizeof leader->addr);
     s.is_here = s.known && strcmp(leader->id, f->router->o.id) == 0;
     s.moved = s.known && (strcmp(leader->id, f->leader.id) != 0 ||
                           strcmp(leader->addr, f->leader.addr) != 0);
-    s.led_lately = !s.known && node_had_leader(n);
+    s.led_lately = !s.known && state_had_leader(node_state(n));
     return s;
 }
 
@@ -519,7 +520,7 @@ static enum err forward_give_id(struct forward *f, uint64_t out[2], struct why *
 
 static bool forward_leader_is_old(const struct forward *f, uint32_t rules)
 {
-    return elder_is_older(f->router->node, f->leader.id, rules);
+    return versions_is_older(node_versions(f->router->node), f->leader.id, rules);
 }
 
 /* An older leader would ignore them. */
@@ -529,7 +530,7 @@ static enum err forward_check_settings(const struct forward *f, uint64_t setting
     if ((settings & CONN_STATEFUL) && forward_leader_is_old(f, DB_RULES_CONNECTIONS))
         return why_set(why, ERR_UNSUPPORTED, CONN_STATE_UNSUPPORTED);
     if (forward_leader_is_old(f, DB_RULES_CONN_SETTINGS) &&
-        node_differs_from_settings(f->router->node, settings))
+        serve_differs_from_settings(node_serve(f->router->node), settings))
         return why_set(why, ERR_UNSUPPORTED, CONN_SETTINGS_UNSUPPORTED);
     return ERR_OK;
 }
@@ -561,7 +562,7 @@ enum err forward_query(struct forward *f, struct net_request_options *o, struct 
 
     if (forward_check_settings(f, q->conn_settings, why)) return why->code;
     if (f->request->kind == REQUEST_MIXED &&
-        forward_leader_is_old(f, DB_RULES_CONN_SETTINGS) && node_sets_conn_settings(q))
+        forward_leader_is_old(f, DB_RULES_CONN_SETTINGS) && serve_sets_conn_settings(q))
         return why_set(why, ERR_UNSUPPORTED, CONN_SETTINGS_UNSUPPORTED);
     o->events = &call_events;
     o->raw = true;
@@ -762,7 +763,7 @@ void forwards_leader_changed(struct router *router)
         struct forward *f = LIST_ITEM(l, struct forward, link);
 
         if (f->exchange == NULL ||
-            (node_has_leader(router->node) && !forward_leader_moved(f)))
+            (state_has_leader(node_state(router->node)) && !forward_leader_moved(f)))
             continue;
         f->patience_ms = router_now_ms(router) + PATIENCE_MS;
         net_request_doubt(f->exchange, DOUBT_MS);

@@ -30,7 +30,7 @@ void infos_answer(struct net_call *c, const ProtobufCMessage *message, uint32_t 
 
     (void)granted; /* anybody may know */
     metrics_add(router->o.metrics, METRIC_cluster_num_get_node_api_req, 1);
-    (void)node_leader(router->node, id, sizeof id, addr, sizeof addr);
+    (void)state_leader(node_state(router->node), id, sizeof id, addr, sizeof addr);
     node_progress(router->node, &p);
     m.id = (char *)router->o.id;
     m.api_url = (char *)router->o.api_url;
@@ -44,7 +44,7 @@ void infos_answer(struct net_call *c, const ProtobufCMessage *message, uint32_t 
     m.same_directory =
         q->directory != 0 && raft_same_directory(q->directory, p.directory);
     m.sqlite_version = (char *)db_sqlite_version();
-    if (q->member_id[0] && node_members(router->node, &members) == ERR_OK) {
+    if (q->member_id[0] && state_members(node_state(router->node), &members) == ERR_OK) {
         const struct raft_member *asked = raft_config_find(&members, q->member_id);
 
         m.lists_member = asked && strcmp(asked->addr, q->member_addr) == 0;
@@ -220,7 +220,7 @@ static void infos_node_told(struct ask *a, const Rqlite__NodeInfo *info,
     char id[RAFT_ID_MAX + 1], addr[RAFT_ADDR_MAX + 1];
 
     if (info) {
-        (void)node_leader(a->router->node, id, sizeof id, addr, sizeof addr);
+        (void)state_leader(node_state(a->router->node), id, sizeof id, addr, sizeof addr);
         v->reachable = true;
         v->leader = strcmp(v->id, id) == 0;
         v->time_ns = clock_mono_ns(a->router->o.clock) - a->begun_ns;
@@ -266,9 +266,11 @@ static void infos_nodes_meanwhile(struct request *c, void *node)
 }
 
 /* The members as this node knows them, then what each says. */
-void infos_nodes(struct node *n, struct request *q)
+void infos_nodes(struct serve *serve, struct request *q)
 {
-    if (node_nodes(n, infos_nodes_of(q)) != ERR_OK || q->router->net == NULL ||
+    struct node *n = q->router->node;
+
+    if (serve_nodes(serve, infos_nodes_of(q)) != ERR_OK || q->router->net == NULL ||
         !node_ask(n, q, infos_deliver_nodes, infos_nodes_meanwhile))
         router_end(q);
 }
@@ -287,7 +289,7 @@ static void infos_ready_told(struct ask *a, const Rqlite__NodeInfo *info,
         return;
     }
     c->sync_index = info->commit_index;
-    node_ready(a->router->node, &c->base);
+    serve_ready(node_serve(a->router->node), &c->base);
 }
 
 static void infos_deliver_ready(struct mail *m, void *node)
@@ -296,9 +298,9 @@ static void infos_deliver_ready(struct mail *m, void *node)
     struct router *router = c->router;
     char id[RAFT_ID_MAX + 1], addr[RAFT_ADDR_MAX + 1];
 
-    if (!node_leader(node, id, sizeof id, addr, sizeof addr) ||
+    if (!state_leader(node_state(node), id, sizeof id, addr, sizeof addr) ||
         strcmp(id, router->o.id) == 0) {
-        node_ready(node, c);
+        serve_ready(node_serve(node), c);
         return;
     }
     infos_ask(router, (struct whom){id, addr, 0},
@@ -307,17 +309,20 @@ static void infos_deliver_ready(struct mail *m, void *node)
 
 static void infos_ready_meanwhile(struct request *c, void *node)
 {
-    node_ready(node, c);
+    serve_ready(node_serve(node), c);
 }
 
 /* How far the leader is, if another node leads, then how far this one is. */
-void infos_ready(struct node *n, struct request *q)
+void infos_ready(struct serve *serve, struct request *q)
 {
+    struct node *n = q->router->node;
+
     LIST_ITEM(q, struct request_ready, base)->sync_index = 0;
-    if (!q->no_leader && q->router->net && node_has_leader(n) && !node_is_leader(n) &&
+    if (!q->no_leader && q->router->net && state_has_leader(node_state(n)) &&
+        !state_is_leader(node_state(n)) &&
         node_ask(n, q, infos_deliver_ready, infos_ready_meanwhile))
         return;
-    node_ready(n, q);
+    serve_ready(serve, q);
 }
 
 /* --- was this node removed? ------------------------------------------------------- */
@@ -330,8 +335,9 @@ static void infos_member_told(struct ask *a, const Rqlite__NodeInfo *info,
 {
     (void)why;
     if (info == NULL || strcmp(info->leader_id, info->id) != 0) return;
-    if (info->no_such_member) node_was_removed(a->router->node);
-    if (info->other_addr[0]) node_was_replaced(a->router->node, info->other_addr);
+    if (info->no_such_member) standing_was_removed(node_standing(a->router->node));
+    if (info->other_addr[0])
+        standing_was_replaced(node_standing(a->router->node), info->other_addr);
 }
 
 static void infos_on_removed_timer(evutil_socket_t fd, short what, void *arg)
@@ -341,11 +347,12 @@ static void infos_on_removed_timer(evutil_socket_t fd, short what, void *arg)
 
     (void)fd;
     (void)what;
-    if (node_has_leader(router->node) || atomic_load(&router->stopping)) return;
+    if (state_has_leader(node_state(router->node)) || atomic_load(&router->stopping))
+        return;
     infos_leaderless(router);
-    if (node_members(router->node, &c) != ERR_OK) return;
+    if (state_members(node_state(router->node), &c) != ERR_OK) return;
     if (c.n > 0 && raft_config_find(&c, router->o.id) == NULL) {
-        node_was_removed(router->node);
+        standing_was_removed(node_standing(router->node));
     } else if (c.n > 1) { /* one after the other: one of them leads, perhaps */
         const struct raft_member *m = &c.members[router->looks++ % c.n];
 
@@ -409,7 +416,7 @@ void infos_redirect(struct request *c)
     struct node_progress p;
 
     c->served_by[0] = '\0';
-    if (!node_leader(router->node, id, sizeof id, addr, sizeof addr)) {
+    if (!state_leader(node_state(router->node), id, sizeof id, addr, sizeof addr)) {
         infos_no_leader(c);
         return;
     }
@@ -456,7 +463,8 @@ static void infos_deliver_hint(struct mail *m, void *node)
     struct router *router = LIST_ITEM(m, struct router, hint.mail);
     char id[RAFT_ID_MAX + 1], addr[RAFT_ADDR_MAX + 1];
 
-    if (node_leader(node, id, sizeof id, addr, sizeof addr) && !node_is_leader(node))
+    if (state_leader(node_state(node), id, sizeof id, addr, sizeof addr) &&
+        !state_is_leader(node_state(node)))
         infos_ask(router, (struct whom){id, addr, 0}, ABSENT_MS, NULL, NULL,
                   infos_on_hint);
     else
@@ -467,10 +475,11 @@ bool router_leader_address(struct router *router, char out[REQUEST_ADDR_MAX])
 {
     struct leader_hint *hint = &router->hint;
 
-    if (!atomic_load(&router->open) || !router->net || node_is_leader(router->node) ||
-        !node_has_leader(router->node))
+    if (!atomic_load(&router->open) || !router->net ||
+        state_is_leader(node_state(router->node)) ||
+        !state_has_leader(node_state(router->node)))
         return false;
-    uint64_t term = node_term(router->node);
+    uint64_t term = state_term(node_state(router->node));
 
     pthread_mutex_lock(&hint->lock);
     bool current = hint->term >= term, known = current && hint->address[0];

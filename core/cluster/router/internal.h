@@ -152,7 +152,7 @@ void router_fail(struct request *q, enum err code, const char *text);
 /* It failed, or was not told its end; and it may have been carried out. */
 void router_unknown(struct why *why);
 /* What the node says, and what there is to say of the channels to others. */
-void router_status(struct node *n, struct request *q);
+void router_status(struct serve *serve, struct request *q);
 
 /* --- forward.c: node thread ------------------------------------------------------- */
 void forward_start(struct request *c);     /* to the leader; any thread */
@@ -168,8 +168,8 @@ MUST_USE enum err infos_new(struct router *router); /* before node_start(); ERR_
 void infos_leaderless(struct router *router);
 /* Fill c->leader_url, then end c as ERR_NOT_LEADER; or as ERR_NO_LEADER. */
 void infos_redirect(struct request *c);
-void infos_nodes(struct node *n, struct request *q); /* any thread, as the next */
-void infos_ready(struct node *n, struct request *q);
+void infos_nodes(struct serve *serve, struct request *q); /* any thread, as the next */
+void infos_ready(struct serve *serve, struct request *q);
 
 /* --- serve.c, serve_cluster.c, transfer.c: node thread ---------------------------- */
 extern const struct net_method serve_methods[NET_DATABASE_METHODS];

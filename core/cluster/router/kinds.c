@@ -32,9 +32,10 @@ static void kinds_closed_status(struct request *q)
 
 /* --- the table -------------------------------------------------------------------- */
 
-static void kinds_join(struct node *n, struct request *q)
+static void kinds_join(struct serve *serve, struct request *q)
 {
-    (void)n;
+    (void)serve;
+
     membership_join(q->router->membership, LIST_ITEM(q, struct request_join, base));
 }
 
@@ -42,7 +43,7 @@ static void kinds_join(struct node *n, struct request *q)
 #define CLUSTER(name)  .service = &net_service_cluster, .method = NET_CLUSTER_##name
 
 const struct request_row request_kinds[REQUEST_KINDS] = {
-    [REQUEST_EXECUTE] = {.here = node_execute,
+    [REQUEST_EXECUTE] = {.here = serve_write,
                          .there = forward_execute,
                          DATABASE(EXECUTE),
                          .class = NET_CALL,
@@ -52,7 +53,7 @@ const struct request_row request_kinds[REQUEST_KINDS] = {
                          .sent = METRIC_proxy_remote_executions,
                          .failed = METRIC_proxy_remote_executions_failed,
                          .retries = METRIC_cluster_num_client_execute_retries},
-    [REQUEST_QUERY] = {.here = node_query,
+    [REQUEST_QUERY] = {.here = serve_read,
                        .there = forward_query,
                        DATABASE(QUERY),
                        .class = NET_CALL,
@@ -61,7 +62,7 @@ const struct request_row request_kinds[REQUEST_KINDS] = {
                        .sent = METRIC_proxy_remote_queries,
                        .failed = METRIC_proxy_remote_queries_failed,
                        .retries = METRIC_cluster_num_client_query_retries},
-    [REQUEST_MIXED] = {.here = node_request,
+    [REQUEST_MIXED] = {.here = serve_request,
                        .there = forward_query,
                        DATABASE(QUERY),
                        .class = NET_CALL,
@@ -72,7 +73,7 @@ const struct request_row request_kinds[REQUEST_KINDS] = {
                        .sent = METRIC_proxy_remote_requests,
                        .failed = METRIC_proxy_remote_requests_failed,
                        .retries = METRIC_cluster_num_client_request_retries},
-    [REQUEST_TRANSACT] = {.here = node_transact,
+    [REQUEST_TRANSACT] = {.here = serve_transaction,
                           .there = forward_query,
                           DATABASE(TRANSACT),
                           .class = NET_CALL,
@@ -83,7 +84,7 @@ const struct request_row request_kinds[REQUEST_KINDS] = {
                           .sent = METRIC_proxy_remote_requests,
                           .failed = METRIC_proxy_remote_requests_failed,
                           .retries = METRIC_cluster_num_client_request_retries},
-    [REQUEST_LOAD] = {.here = node_load,
+    [REQUEST_LOAD] = {.here = serve_load_database,
                       .there = forward_load,
                       DATABASE(LOAD),
                       .class = NET_BULK,
@@ -92,7 +93,7 @@ const struct request_row request_kinds[REQUEST_KINDS] = {
                       .sent = METRIC_proxy_remote_loads,
                       .failed = METRIC_COUNT,
                       .retries = METRIC_cluster_num_client_load_retries},
-    [REQUEST_BACKUP] = {.here = node_backup,
+    [REQUEST_BACKUP] = {.here = serve_backup,
                         .there = forward_backup,
                         DATABASE(BACKUP),
                         .class = NET_BULK,
@@ -100,7 +101,7 @@ const struct request_row request_kinds[REQUEST_KINDS] = {
                         .sent = METRIC_proxy_remote_backups,
                         .failed = METRIC_COUNT,
                         .retries = METRIC_COUNT},
-    [REQUEST_REMOVE] = {.here = node_remove,
+    [REQUEST_REMOVE] = {.here = serve_remove,
                         .there = forward_remove,
                         CLUSTER(REMOVE),
                         .class = NET_CALL,
@@ -109,7 +110,7 @@ const struct request_row request_kinds[REQUEST_KINDS] = {
                         .sent = METRIC_proxy_remote_remove_node,
                         .failed = METRIC_COUNT,
                         .retries = METRIC_COUNT},
-    [REQUEST_STEP_DOWN] = {.here = node_step_down,
+    [REQUEST_STEP_DOWN] = {.here = serve_transfer_leadership,
                            .there = forward_step_down,
                            CLUSTER(STEP_DOWN),
                            .class = NET_CALL,
@@ -118,12 +119,12 @@ const struct request_row request_kinds[REQUEST_KINDS] = {
                            .sent = METRIC_proxy_remote_stepdowns,
                            .failed = METRIC_COUNT,
                            .retries = METRIC_COUNT},
-    [REQUEST_ANALYZE] = {.here = node_analyze},
-    [REQUEST_BOOT] = {.here = node_boot},
+    [REQUEST_ANALYZE] = {.here = serve_analyze},
+    [REQUEST_BOOT] = {.here = serve_boot},
     [REQUEST_NODES] = {.here = infos_nodes, .closed = kinds_closed_nodes},
     [REQUEST_READY] = {.here = infos_ready, .closed = kinds_closed_ready},
-    [REQUEST_SNAPSHOT] = {.here = node_snapshot},
-    [REQUEST_REAP] = {.here = node_reap},
+    [REQUEST_SNAPSHOT] = {.here = serve_snapshot},
+    [REQUEST_REAP] = {.here = serve_reap},
     [REQUEST_STATUS] = {.here = router_status, .closed = kinds_closed_status},
     [REQUEST_ACTIVITY] = {.here = activity_serve},
     [REQUEST_JOIN] = {.here = kinds_join},

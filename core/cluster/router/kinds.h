@@ -14,12 +14,12 @@
 #include "core/net/rpc/client.h"
 
 struct forward;
-struct node;
+struct serve;
 
 struct request_row {
     /* Does it on this node, or refuses it, and ends in settled(): ERR_NOT_LEADER if only the
      * leader can. */
-    void (*here)(struct node *n, struct request *q);
+    void (*here)(struct serve *serve, struct request *q);
     /* Until there is a node: what is said instead of "store not open"; may be NULL. */
     void (*closed)(struct request *q);
 

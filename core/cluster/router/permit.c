@@ -183,8 +183,8 @@ static bool permit_is_listed(struct router *router, const struct net_call *c)
     const struct raft_member *m;
     struct raft_config members;
 
-    if (!any_node && !node_is_leader(router->node)) return true;
-    if (node_members(router->node, &members) != ERR_OK) return false;
+    if (!any_node && !state_is_leader(node_state(router->node))) return true;
+    if (state_members(node_state(router->node), &members) != ERR_OK) return false;
     m = raft_config_find(&members, net_call_peer(c)->hello.node_id);
     listed = m && (m->voter || !any_node);
     raft_config_fini(&members);

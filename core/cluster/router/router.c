@@ -8,13 +8,13 @@
 
 #include "core/base/fnv.h"
 #include "core/base/rand.h"
-#include "core/node/runtime/past.h"
+#include "core/node/duties/past.h"
 #include "core/cluster/router/internal.h"
 #include "core/cluster/router/next.h"
 #include "core/cluster/router/permit.h"
 #include "core/cluster/router/spool.h"
 #include "core/cluster/router/targets.h"
-#include "core/node/runtime/withdraw.h"
+#include "core/node/duties/verdicts.h"
 
 /* --- mail ------------------------------------------------------------------------- */
 
@@ -90,7 +90,8 @@ void router_end(struct request *q)
 {
     registry_leave(q);
     if (q->why.code == ERR_CANCELLED) router_report_withdrawn(q);
-    if (q->why.code == ERR_NO_LEADER) node_explain_no_leader(q->router->node, &q->why);
+    if (q->why.code == ERR_NO_LEADER)
+        state_explain_no_leader(node_state(q->router->node), &q->why);
     if (q->doubt && q->why.code && q->why.code != ERR_LEADERSHIP_LOST &&
         q->why.code != ERR_CONFLICT && q->why.code != ERR_ABORTED &&
         (q->why.code != ERR_LOCKED || q->kind != REQUEST_TRANSACT))
@@ -119,7 +120,8 @@ static void router_settled(struct request *q)
                            .stays = router_stays(q),
                            .code = q->why.code};
 
-    if (s.code == ERR_NO_LEADER) s.led_lately = node_had_leader(q->router->node);
+    if (s.code == ERR_NO_LEADER)
+        s.led_lately = state_had_leader(node_state(q->router->node));
     if (router_next(&s) == NEXT_LEADER)
         forward_start(q);
     else
@@ -129,7 +131,7 @@ static void router_settled(struct request *q)
 void router_here(struct request *q)
 {
     q->why = (struct why){0};
-    request_kinds[q->kind].here(q->router->node, q);
+    request_kinds[q->kind].here(node_serve(q->router->node), q);
 }
 
 /* Reads at these levels are for the node that was asked. */
@@ -149,8 +151,8 @@ static void router_begin(struct request *q)
                            .kind = &request_kinds[q->kind],
                            .stays = router_stays(q),
                            .anywhere = router_is_for_any_node(q),
-                           .known = node_has_leader(n),
-                           .is_here = node_is_leader(n)};
+                           .known = state_has_leader(node_state(n)),
+                           .is_here = state_is_leader(node_state(n))};
 
     if (router_next(&s) == NEXT_LEADER)
         forward_start(q);
@@ -169,7 +171,7 @@ void router_submit(struct router *router, struct request *q)
     if (q->user && *q->user) q->job.who = fnv_text(FNV_BEGIN, q->user);
     if (atomic_load_explicit(&router->open, memory_order_acquire)) {
         registry_enter(&router->registry, q);
-        withdraw_first_attempt(router->node, q);
+        verdicts_cancel_first_attempt(node_verdicts(router->node), q);
         router_begin(q);
     } else if (request_kinds[q->kind].closed) {
         request_kinds[q->kind].closed(q);
@@ -183,30 +185,31 @@ bool router_has_leader(struct router *router, struct why *why)
 {
     bool open = atomic_load(&router->open);
 
-    if (open && node_has_leader(router->node)) return true;
+    if (open && state_has_leader(node_state(router->node))) return true;
     (void)why_set(why, ERR_NO_LEADER, "leader not found");
-    if (open) node_explain_no_leader(router->node, why);
+    if (open) state_explain_no_leader(node_state(router->node), why);
     return false;
 }
 
 bool router_is_leader(struct router *router)
 {
-    return atomic_load(&router->open) && node_is_leader(router->node);
+    return atomic_load(&router->open) && state_is_leader(node_state(router->node));
 }
 
 bool router_has_older_nodes(struct router *router, uint32_t rules)
 {
-    return atomic_load(&router->open) && node_known_rules(router->node) < rules;
+    return atomic_load(&router->open) &&
+           versions_agreed(node_versions(router->node)) < rules;
 }
 
 uint64_t router_commit_index(struct router *router)
 {
-    return atomic_load(&router->open) ? node_commit_index(router->node) : 0;
+    return atomic_load(&router->open) ? state_commit_index(node_state(router->node)) : 0;
 }
 
 struct feed *router_feed(struct router *router)
 {
-    return atomic_load(&router->open) ? past_feed(router->node) : NULL;
+    return atomic_load(&router->open) ? past_feed(node_past(router->node)) : NULL;
 }
 
 /* --- opening and closing ---------------------------------------------------------- */
@@ -232,7 +235,7 @@ static void router_on_leader(void *arg)
     struct router *router = arg;
 
     forwards_leader_changed(router);
-    if (!node_has_leader(router->node)) infos_leaderless(router);
+    if (!state_has_leader(node_state(router->node))) infos_leaderless(router);
 }
 
 static enum err router_add_services(struct router *router, struct why *why)
@@ -332,8 +335,11 @@ static void router_status_meanwhile(struct request *q, void *node)
     node_status(node, q);
 }
 
-void router_status(struct node *n, struct request *q)
+void router_status(struct serve *serve, struct request *q)
 {
+    struct node *n = q->router->node;
+
+    (void)serve;
     if (!node_ask(n, q, router_deliver_status, router_status_meanwhile))
         node_status(n, q);
 }

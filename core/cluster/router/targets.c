@@ -32,7 +32,7 @@ static void targets_forget_strangers(struct router *router)
 {
     struct raft_config c;
 
-    if (node_members(router->node, &c) != ERR_OK) return;
+    if (state_members(node_state(router->node), &c) != ERR_OK) return;
     for (struct list *l = router->targets.next, *next; l != &router->targets; l = next) {
         struct target *t = LIST_ITEM(l, struct target, link);
 

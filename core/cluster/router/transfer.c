@@ -238,7 +238,7 @@ static bool transfer_leads(struct router *router, struct net_call *c)
 {
     if (atomic_load(&router->stopping))
         net_call_refuse(c, ERR_CLOSED, "the node is shutting down");
-    else if (!node_is_leader(router->node))
+    else if (!state_is_leader(node_state(router->node)))
         net_call_refuse(c, ERR_NOT_LEADER, "not leader");
     else
         return true;

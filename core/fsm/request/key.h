@@ -8,7 +8,7 @@
  *     user, two zero bytes, the key       a sender of many
  *     eight zero bytes, 16 of chance      a node's queue of writes (gateway/rqlite/queue.c)
  *     0xff, user, a zero byte, name, 0xff a transaction (core/fsm/transaction/record.c)
- *     one byte, which no client may name  a node's upkeep (core/node/runtime/maintenance.c)
+ *     one byte, which no client may name  a node's upkeep (core/node/duties/maintenance.c)
  */
 #ifndef CORE_ASK_KEY_H
 #define CORE_ASK_KEY_H

@@ -19,6 +19,7 @@
 #include "core/base/logger.h"
 #include "core/base/mailbox.h"
 #include "core/node/replica/readers.h"
+#include "core/node/state/state.h"
 #include "core/net/rpc/client.h"
 #include "core/net/rpc/loop.h"
 #include "core/raft/consensus/raft.h"
@@ -325,7 +326,7 @@ static void salvage_wait(struct salvage *s, uint64_t until_ms)
 static void salvage_go_on(struct salvage *s, uint64_t now_ms)
 {
     if (s->complete) {
-        if (!atomic_load(s->o.open)) return;
+        if (state_holds(s->o.state, NODE_CLOSED)) return;
         logger_warn(
             s->o.logger, "store",
             "entries %" PRIu64 " to %" PRIu64

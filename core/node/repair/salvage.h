@@ -25,6 +25,7 @@
 struct io;
 struct logger;
 struct loop;
+struct node_state;
 struct peers;
 struct raft;
 struct readers;
@@ -44,7 +45,7 @@ struct salvage_options { /* all borrowed */
     uint64_t patience_ms;           /* without a leader, before it asks, and asks again */
     void (*start_anew)(void *arg);  /* the process, at once.  NULL: it only answers */
     void *arg;
-    const atomic_bool *open; /* false: the node is to end, and not to start anew */
+    struct node_state *state; /* a closed node must not restart */
 };
 
 MUST_USE enum err salvage_new(struct salvage **out, const struct salvage_options *o,

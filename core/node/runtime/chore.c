@@ -129,7 +129,7 @@ static void chore_on_settled(struct request *q)
     pthread_mutex_unlock(&c->lock);
 }
 
-enum err chore_ask(struct chore *c, void (*how)(struct node *, struct request *),
+enum err chore_ask(struct chore *c, void (*how)(struct serve *, struct request *),
                    struct chore_request *r, struct why *why)
 {
     struct request *q = &r->base;
@@ -142,7 +142,7 @@ enum err chore_ask(struct chore *c, void (*how)(struct node *, struct request *)
     if (!stop) c->asked = q;
     pthread_mutex_unlock(&c->lock);
     if (stop) return why_set(why, ERR_CANCELLED, "stopped");
-    how(c->node, q);
+    how(node_serve(c->node), q);
     pthread_mutex_lock(&c->lock);
     while (c->asked) pthread_cond_wait(&c->changed, &c->lock);
     pthread_mutex_unlock(&c->lock);

@@ -17,6 +17,7 @@
 struct logger;
 struct metrics;
 struct node;
+struct serve;
 
 struct chore {
     struct node *node; /* borrowed, as the next two */
@@ -67,7 +68,8 @@ void chore_doze(struct chore *c, uint64_t ns);
 void chore_wake(struct chore *c);
 
 /* Give r to the node by how(), and wait until it is settled; chore_stop() cancels it. */
-MUST_USE enum err chore_ask(struct chore *c, void (*how)(struct node *, struct request *),
+MUST_USE enum err chore_ask(struct chore *c,
+                            void (*how)(struct serve *, struct request *),
                             struct chore_request *r, struct why *why);
 
 #endif

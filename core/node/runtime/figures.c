@@ -41,15 +41,6 @@ static void figures_add_net(struct node *n, struct doc *into)
     doc_add_uint(into, "queued_bytes", s.queued_bytes);
 }
 
-/* Of the newest entry applied; or of one that takes longer than that. */
-static uint64_t figures_lag_ns(const struct node *n)
-{
-    uint64_t lag = atomic_load(&n->lag_ns), since = atomic_load(&n->applying_ns);
-    uint64_t now = clock_mono_ns(n->o.clock);
-
-    return since && now > since && now - since > lag ? now - since : lag;
-}
-
 struct peer_list {
     struct node *node;
     struct doc *into;
@@ -70,14 +61,14 @@ void figures_from_node(struct node *n, struct doc *store)
     struct peer_list peers = {n, doc_add_array(d, "peers")};
     struct readers_stats rs;
 
-    if (leader) node_each_peer(n, figures_each_peer, &peers);
+    if (leader) standing_each_peer(n->standing, figures_each_peer, &peers);
     doc_add_bool(d, "leader_known", raft_leader(n->raft)[0] != '\0');
     if (leader)
         doc_add_real(d, "last_contact_seconds", 0);
     else if (heard_ms != 0)
         doc_add_real(d, "last_contact_seconds",
                      now_ms > heard_ms ? (double)(now_ms - heard_ms) / 1e3 : 0);
-    doc_add_real(d, "apply_lag_seconds", (double)figures_lag_ns(n) / 1e9);
+    doc_add_real(d, "apply_lag_seconds", (double)apply_lane_lag_ns(n->apply_lane) / 1e9);
     figures_add_net(n, doc_add_object(d, "net"));
     heal_figures(n->heal, d);
     room_figures(&n->room, d);

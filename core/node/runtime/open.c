@@ -19,10 +19,11 @@
 #include "core/node/repair/salvage.h"
 #include "core/node/repair/scrub.h"
 #include "core/net/rpc/server.h"
-#include "core/node/runtime/elder.h"
-#include "core/node/runtime/maintenance.h"
-#include "core/node/runtime/parts.h"
-#include "core/node/runtime/past.h"
+#include "core/base/lane.h"
+#include "core/node/duties/maintenance.h"
+#include "core/node/duties/past.h"
+#include "core/node/duties/verdicts.h"
+#include "core/node/runtime/internal.h"
 #include "core/node/replica/sharing.h"
 #include "core/node/startup/identity.h"
 #include "core/node/startup/keyring.h"
@@ -30,7 +31,6 @@
 #include "core/node/startup/settings.h"
 #include "core/db/feed/tap.h"
 #include "core/raft/transport/peers.h"
-#include "core/fsm/transaction/transactions.h"
 
 enum {
     PATIENCE = 10,      /* heartbeat timeouts to wait for a voter's opinion */
@@ -151,18 +151,6 @@ static enum err node_restart(struct node *n, struct restarted *r, struct why *wh
     if (!e) e = restart_keep_lost(r, &n->o, why);
     if (e) return e;
     node_settle_role(n, r, was_read_only);
-    atomic_store(&n->directory, r->directory);
-    if (r->fresh) atomic_store(&n->cluster_id, 0); /* of what was in here before */
-    node_recall_recovered(n);
-    if (r->snapshot.cluster_id && r->snapshot.cluster_id != n->cluster_id &&
-        !node_has_gone_over(n, &r->snapshot.config)) {
-        /* It was recovered by hand since (recover.c), which is complete only now. */
-        e = node_set_cluster_id(n, r->snapshot.cluster_id, why);
-    } else if (n->cluster_id == 0 && !r->fresh && raft_config(r->raft)->n == 1) {
-        /* The file is lost, and there is nobody to learn the number from. */
-        e = node_set_cluster_id(n, rand_entropy() | 1, why);
-    }
-    if (e) return e;
     n->wal = r->wal;
     wal_time_syncs(n->wal, n->o.metrics, n->o.clock);
     n->raft = r->raft;
@@ -173,14 +161,62 @@ static enum err node_restart(struct node *n, struct restarted *r, struct why *wh
     return ERR_OK;
 }
 
+static uint64_t node_applied_index(void *host)
+{
+    return applier_index(((struct node *)host)->applier);
+}
+
+static bool node_disk_is_full(void *host, struct why *why)
+{
+    const struct room *room = &((struct node *)host)->room;
+
+    if (!room_awaited(room)) return false;
+    room_explain(room, why);
+    return true;
+}
+
+static enum err node_open_standing(struct node *n, const struct restarted *found,
+                                   uint64_t cluster_id, struct why *why)
+{
+    const struct state_options state = {.id = n->o.id,
+                                        .clock = n->o.clock,
+                                        .wants_vote = !n->o.non_voter,
+                                        .heartbeat_ms = n->o.heartbeat_ms,
+                                        .applied_index = node_applied_index,
+                                        .disk_is_full = node_disk_is_full,
+                                        .host = n};
+    enum err e = state_new(&n->state, &state, why);
+
+    if (e) return e;
+    n->schedule = schedule_new(0);
+    if (!n->schedule) return why_set(why, ERR_NOMEM, "out of memory");
+    const struct standing_options o = {.node = &n->o,
+                                       .state = n->state,
+                                       .schedule = n->schedule,
+                                       .raft = n->raft,
+                                       .store = n->store,
+                                       .rand = &n->rand};
+
+    return standing_open(&n->standing, &o, found, cluster_id, why);
+}
+
+/* Any thread. */
+static void node_on_damaged(void *node, const char *what)
+{
+    struct node *n = node;
+
+    atomic_fetch_add(&n->corruptions, 1);
+    if (n->apply_lane) apply_lane_report_corruption(n->apply_lane, what);
+}
+
 /* Rows are to be deleted, or a log replayed: only the apply thread waits, until the node
  * stops. */
 static bool node_make_room(void *node)
 {
     struct node *n = node;
+    struct lane *apply = n->apply_lane ? apply_lane_queue(n->apply_lane) : NULL;
 
-    return room_for_database(&n->room,
-                             lane_is_here(n->apply_lane) && !lane_stops(n->apply_lane));
+    return room_for_database(&n->room, lane_is_here(apply) && !lane_stops(apply));
 }
 
 static enum err node_open_database(struct node *n, const struct snapshot_meta *m,
@@ -218,7 +254,7 @@ static enum err node_open_database(struct node *n, const struct snapshot_meta *m
     n->db = d.db;
     n->applier = d.applier;
     if (n->applier) applier_skip(n->applier, &n->skips);
-    if (n->applier) applier_verdicts(n->applier, &n->verdicts.table);
+    if (n->applier) applier_verdicts(n->applier, &n->verdict_table);
     if (n->applier) applier_blame(n->applier, n->blame);
     n->no_snapshot = d.lost;
     n->damaged_snapshot = d.damaged;
@@ -286,8 +322,8 @@ static enum err node_new_snapshots(struct node *n, uint64_t last_changed, struct
                                   .net = n->net,
                                   .peers = n->peers,
                                   .rand = &n->rand,
-                                  .cluster_id = &n->cluster_id,
-                                  .rules = &n->rules.known,
+                                  .cluster_id = &state_identity(n->state)->cluster_id,
+                                  .rules = versions_agreed_ref(n->versions),
                                   .last_changed = last_changed,
                                   .damaged = n->damaged_snapshot};
 
@@ -337,8 +373,8 @@ static void node_begin_watch(struct node *n)
     n->watch = (struct watch){.raft = n->raft,
                               .db = n->db,
                               .applier = n->applier,
-                              .lane = n->apply_lane,
-                              .applying_ns = &n->applying_ns,
+                              .lane = apply_lane_queue(n->apply_lane),
+                              .applying_ns = apply_lane_busy_since_ns(n->apply_lane),
                               .write_time_ns = n->o.write_time_ns,
                               .logger = n->o.logger,
                               .on_endless = n->o.on_endless,
@@ -361,7 +397,7 @@ static enum err node_new_salvage(struct node *n, struct why *why)
                                 .readers = &n->readers,
                                 .start_anew = n->o.on_endless,
                                 .arg = n->o.on_fatal_arg,
-                                .open = &n->open};
+                                .state = n->state};
 
     return salvage_new(&n->salvage, &o, why);
 }
@@ -395,90 +431,251 @@ static void node_open_blame(struct node *n)
     raft_restore_committed(n->raft, index, term);
 }
 
-/* *unreadable: it could not, because of the newest snapshot, which the log does without. */
-static enum err node_open_once(struct node **out, const struct node_options *o,
-                               bool *unreadable, struct why *why)
+/* Everything on disk but the database. *withheld_to is as in past_options. */
+static enum err node_open_log(struct node *n, struct restarted *found,
+                              uint64_t *withheld_to, struct why *why)
 {
-    struct node *n = calloc(1, sizeof *n);
-    struct member_options mo = {.ports = &node_member_ports};
-    struct restarted found = {0};
+    const struct node_options *o = &n->o;
     uint64_t cluster_id = 0;
-    enum err e;
+    enum err e = o->io->ops->mkdir(o->io, n->scratch_dir, why);
 
-    if (n == NULL) return why_set(why, ERR_NOMEM, "out of memory");
-    pthread_mutex_init(&n->lock, NULL);
-    turns_init(&n->backups);
-    turns_init(&n->loads);
-    clock_cond_init(&n->lock_changed);
-    e = node_copy_options(n, o, why);
-    if (e) goto fail;
-    rand_init(&n->rand, rand_entropy());
-    n->secret = rand_entropy();
-    space_init(&n->room.space, n->o.data_dir, n->o.on_disk ? n->db_path : NULL);
-    n->timer_ms = UINT64_MAX;
-    n->own_jobs_end = &n->own_jobs;
-    n->start_wall_ns = clock_wall_ns(o->clock);
-    e = o->io->ops->mkdir(o->io, n->scratch_dir, why);
     if (!e) e = identity_load(o->io, o->data_dir, CLUSTER_ID, &cluster_id, why);
     if (e == ERR_CORRUPT) { /* other members tell it again, or a snapshot does */
         logger_warn(o->logger, "store", "%s/" CLUSTER_ID " is damaged", o->data_dir);
         cluster_id = 0;
         e = ERR_OK;
     }
-    n->cluster_id = cluster_id;
     if (!e) e = skips_load(&n->skips, o->io, o->data_dir, why);
-    if (!e) e = settings_read(&n->settings, &n->o, why);
-    if (!e) e = node_restart(n, &found, why);
-    elder_recall_rules(n);
-    if (!e) node_recall_place(n);
-    if (!e) e = node_recall_disowned(n, found.fresh, why);
-    if (!e) node_recall_founded(n);
-    if (!e && !found.fresh) node_recall_has_more(n);
+    if (!e) e = settings_read(&n->settings, o, why);
+    if (!e) e = node_restart(n, found, why);
+    if (!e) e = node_open_standing(n, found, cluster_id, why);
     if (!e)
-        e = settings_keep(&n->settings, &n->o, n->wal, found.snapshot.index,
-                          &n->withheld_to, why);
-    if (!e) e = settings_know_log(&n->o, n->wal, found.snapshot.index, why);
-    if (e) goto fail;
-    raft_restore_withheld(n->raft, n->withheld_to);
-    atomic_store(&n->lost_entries, raft_owes(n->raft));
+        e = settings_keep(&n->settings, o, n->wal, found->snapshot.index, withheld_to,
+                          why);
+    if (!e) e = settings_know_log(o, n->wal, found->snapshot.index, why);
+    if (e) return e;
+    raft_restore_withheld(n->raft, *withheld_to);
+    if (raft_owes(n->raft)) state_set(n->state, NODE_LOST_ENTRIES, NULL);
     node_open_blame(n);
-    compare_init(n);
-    verdicts_init(n);
-    e = node_open_database(n, &found.snapshot, why);
-    if (!e) e = node_open_feed(n, why);
-    if (!e && found.snapshot.index == 0)
-        atomic_store(&n->unfilled_to, raft_commit(n->raft) ? raft_commit(n->raft)
-                                                           : raft_last_index(n->raft));
-    mo.host = n;
-    mo.verdicts = &n->verdicts.table;
-    mo.apply_timeout_ms = o->apply_timeout_ms ? o->apply_timeout_ms : 10000;
-    mo.limit_steps = request_max_steps(o->write_time_ns);
-    mo.foreign_keys = o->foreign_keys;
-    mo.metrics = o->metrics;
-    if (!e) e = transact_open(n, why);
-    if (!e) e = member_new(&n->member, n->raft, &mo, why);
-    node_begin_room(n);
-    if (!e) e = node_new_heal(n, why);
-    if (!e) e = node_new_lanes(n, why);
-    node_begin_watch(n);
-    if (!e) e = maintenance_new(&n->maintenance, n, why);
-    if (!e) e = node_new_loop(n, why);
-    if (e) goto fail;
-    if (n->o.raft_bind) {
-        e = node_open_net(n, why);
-        if (!e) e = node_new_salvage(n, why);
-        if (e) goto fail;
-    }
-    e = node_new_snapshots(n, found.snapshot.changed_index, why);
-    if (e) goto fail;
-    node_publish_view(n);
-    restart_close(&found);
-    *out = n;
     return ERR_OK;
-fail:
-    *unreadable = e == ERR_CORRUPT && n->damaged_snapshot && wal_first(n->wal) == 1;
+}
+
+static enum err node_open_replica(struct node *n, const struct snapshot_meta *snapshot,
+                                  struct why *why)
+{
+    const struct member_options o = {
+        .ports = &node_member_ports,
+        .host = n,
+        .verdicts = &n->verdict_table,
+        .apply_timeout_ms = n->o.apply_timeout_ms ? n->o.apply_timeout_ms : 10000,
+        .limit_steps = request_max_steps(n->o.write_time_ns),
+        .foreign_keys = n->o.foreign_keys,
+        .metrics = n->o.metrics};
+
+    verdict_table_init(&n->verdict_table, raft_snapshot_index(n->raft));
+    n->verdict_table.arg = n; /* marks it as initialized, until verdicts_new() */
+    enum err e = node_open_database(n, snapshot, why);
+    if (!e) e = node_open_feed(n, why);
+    if (!e) e = member_new(&n->member, n->raft, &o, why);
+    if (e) return e;
+    if (snapshot->index == 0)
+        state_set_unfilled(n->state, raft_commit(n->raft) ? raft_commit(n->raft)
+                                                          : raft_last_index(n->raft));
+    node_begin_room(n);
+    return node_new_heal(n, why);
+}
+
+static void node_deliver_wal_done(struct mail *m, void *node)
+{
+    struct node *n = node;
+
+    wal_lane_returned(n->wal_lane);
+    member_wal_done(n->member, LIST_ITEM(m, struct wal_job, mail), node_now_ms(n));
+}
+
+static enum err node_new_lanes(struct node *n, struct why *why)
+{
+    const struct wal_lane_options wal = {.wal = n->wal,
+                                         .raft = n->raft,
+                                         .member = n->member,
+                                         .room = &n->room,
+                                         .loop = n->loop,
+                                         .clock = n->o.clock,
+                                         .questions = n->questions,
+                                         .deliver = node_deliver_wal_done,
+                                         .host = n};
+    const struct apply_lane_options apply = {.node = &n->o,
+                                             .state = n->state,
+                                             .raft = n->raft,
+                                             .member = n->member,
+                                             .applier = n->applier,
+                                             .blame = n->blame,
+                                             .heal = n->heal,
+                                             .room = &n->room,
+                                             .loop = n->loop};
+    enum err e = wal_lane_new(&n->wal_lane, &wal, why);
+
+    if (!e) e = apply_lane_new(&n->apply_lane, &apply, why);
+    if (!e) node_begin_watch(n);
+    return e;
+}
+
+static void node_attach_standing(struct node *n)
+{
+    const struct standing_parts parts = {.member = n->member,
+                                         .db = n->db,
+                                         .heal = n->heal,
+                                         .loop = n->loop,
+                                         .blame = n->blame,
+                                         .readers = &n->readers,
+                                         .net = n->net,
+                                         .peers = n->peers,
+                                         .keyring = n->keyring,
+                                         .sharing = n->sharing,
+                                         .salvage = n->salvage};
+
+    standing_attach(n->standing, &parts);
+}
+
+static enum err node_new_versions(struct node *n, struct why *why)
+{
+    const struct versions_options o = {.node = &n->o,
+                                       .raft = n->raft,
+                                       .member = n->member,
+                                       .peers = n->peers,
+                                       .room = &n->room};
+
+    n->versions = versions_new(&o);
+    return n->versions ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
+}
+
+static bool node_port_ask(void *host, struct request *c,
+                          void (*deliver)(struct mail *m, void *host),
+                          void (*meanwhile)(struct request *c, void *host))
+{
+    return node_ask(host, c, deliver, meanwhile);
+}
+
+static enum err node_open_serve(struct node *n, struct why *why)
+{
+    const struct serve_options o = {.node = &n->o,
+                                    .scratch_dir = n->scratch_dir,
+                                    .state = n->state,
+                                    .schedule = n->schedule,
+                                    .versions = n->versions,
+                                    .standing = n->standing,
+                                    .raft = n->raft,
+                                    .member = n->member,
+                                    .applier = n->applier,
+                                    .db = n->db,
+                                    .loop = n->loop,
+                                    .readers = &n->readers,
+                                    .room = &n->room,
+                                    .watch = &n->watch,
+                                    .skips = &n->skips,
+                                    .snapshots = n->snapshots,
+                                    .ask = node_port_ask,
+                                    .host = n};
+
+    return serve_open(&n->serve, &o, why);
+}
+
+static void node_deliver_fetched(struct mail *m, void *node)
+{
+    struct node *n = node;
+
+    wal_lane_returned(n->wal_lane);
+    past_fetched(n->past, LIST_ITEM(m, struct wal_job, mail));
+}
+
+static void node_deliver_fetch(struct mail *m, void *node)
+{
+    m->deliver = node_deliver_fetched;
+    wal_lane_submit(((struct node *)node)->wal_lane, LIST_ITEM(m, struct wal_job, mail));
+}
+
+static bool node_port_fetch(void *host, struct wal_job *job)
+{
+    return node_post(host, &job->mail, node_deliver_fetch);
+}
+
+/* The duties that other code refers to. The schedule owns the rest. */
+static enum err node_new_duties(struct node *n, uint64_t withheld_to, struct why *why)
+{
+    const struct verdicts_options verdicts = {.table = &n->verdict_table,
+                                              .schedule = n->schedule,
+                                              .raft = n->raft,
+                                              .member = n->member,
+                                              .applier = n->applier,
+                                              .loop = n->loop,
+                                              .logger = n->o.logger};
+    const struct maintenance_options maintenance = {.node = &n->o,
+                                                    .state = n->state,
+                                                    .serve = n->serve,
+                                                    .member = n->member,
+                                                    .db = n->db,
+                                                    .loop = n->loop};
+    const struct past_options past = {.node = &n->o,
+                                      .settings = &n->settings,
+                                      .state = n->state,
+                                      .raft = n->raft,
+                                      .member = n->member,
+                                      .applier = n->applier,
+                                      .db = n->db,
+                                      .feed = n->feed,
+                                      .wal = n->wal,
+                                      .heal = n->heal,
+                                      .store = n->store,
+                                      .snapshots = n->snapshots,
+                                      .skips = &n->skips,
+                                      .verdicts = &n->verdict_table,
+                                      .loop = n->loop,
+                                      .withheld_to = withheld_to,
+                                      .fetch = node_port_fetch,
+                                      .host = n};
+
+    n->verdicts = verdicts_new(&verdicts);
+    n->maintenance = maintenance_new(&maintenance);
+    n->past = past_new(&past);
+    if (!n->verdicts || !n->maintenance || !n->past)
+        return why_set(why, ERR_NOMEM, "out of memory");
+    return node_schedule_duties(n, why);
+}
+
+/* *unreadable: it could not, because of the newest snapshot, which the log does without. */
+static enum err node_open_once(struct node **out, const struct node_options *o,
+                               bool *unreadable, struct why *why)
+{
+    struct node *n = calloc(1, sizeof *n);
+    struct restarted found = {0};
+    uint64_t withheld_to = 0;
+    enum err e;
+
+    if (n == NULL) return why_set(why, ERR_NOMEM, "out of memory");
+    e = node_copy_options(n, o, why);
+    if (!e) {
+        rand_init(&n->rand, rand_entropy());
+        n->secret = rand_entropy();
+        space_init(&n->room.space, n->o.data_dir, n->o.on_disk ? n->db_path : NULL);
+        e = node_open_log(n, &found, &withheld_to, why);
+    }
+    if (!e) e = node_open_replica(n, &found.snapshot, why);
+    if (!e) e = node_new_loop(n, why);
+    if (!e) e = node_new_lanes(n, why);
+    if (!e && n->o.raft_bind) e = node_open_net(n, why);
+    if (!e && n->o.raft_bind) e = node_new_salvage(n, why);
+    if (!e) node_attach_standing(n);
+    if (!e) e = node_new_versions(n, why);
+    if (!e) e = node_new_snapshots(n, found.snapshot.changed_index, why);
+    if (!e) e = node_open_serve(n, why);
+    if (!e) e = node_new_duties(n, withheld_to, why);
+    if (e)
+        *unreadable = e == ERR_CORRUPT && n->damaged_snapshot && wal_first(n->wal) == 1;
     restart_close(&found);
-    node_free(n);
+    if (e)
+        node_free(n);
+    else
+        *out = n;
     return e;
 }
 
@@ -503,11 +700,6 @@ enum err node_open(struct node **out, const struct node_options *o, struct why *
     return e ? cause.code : ERR_OK;
 }
 
-bool node_has_peers(const struct node *n)
-{
-    return raft_config(n->raft)->n > 0; /* before node_start(): nobody else looks */
-}
-
 static void node_scrub_replace(void *host, bool snapshot)
 {
     snapshots_replace(((struct node *)host)->snapshots, snapshot);
@@ -515,7 +707,7 @@ static void node_scrub_replace(void *host, bool snapshot)
 
 static bool node_scrub_lacks_entries(void *host)
 {
-    return node_lacks_entries(host);
+    return state_holds(node_state(host), NODE_LOST_ENTRIES);
 }
 
 static const struct scrub_ports scrub_ports = {.back = node_port_back,
@@ -528,7 +720,7 @@ static enum err node_start_scrub(struct node *n, struct why *why)
                               .data_dir = n->o.data_dir,
                               .store = n->store,
                               .db = n->o.on_disk ? n->db : NULL,
-                              .faults = &n->damaged.times,
+                              .faults = &n->corruptions,
                               .io = n->o.io,
                               .clock = n->o.clock,
                               .logger = n->o.logger,
@@ -547,8 +739,8 @@ enum err node_start(struct node *n, struct why *why)
     if (e) return e;
     snapshots_start(n->snapshots, n->readers);
     n->started = true;
-    e = lane_start(n->wal_lane, why);
-    if (!e) e = lane_start(n->apply_lane, why);
+    e = wal_lane_start(n->wal_lane, why);
+    if (!e) e = apply_lane_start(n->apply_lane, serve_write_lease(n->serve), why);
     if (e) return e;
     if (n->no_snapshot.code) member_hold(n->member); /* there is nothing to add to */
     member_tick(n->member,
@@ -556,7 +748,7 @@ enum err node_start(struct node *n, struct why *why)
     heal_begin_trial(n->heal);
     if (n->no_snapshot.code) heal_begin_without(n->heal, &n->no_snapshot, node_now_ms(n));
     node_after_turn(n);
-    atomic_store(&n->open, true);
+    if (!state_holds(n->state, NODE_FAILED)) state_clear(n->state, NODE_CLOSED);
     e = node_start_scrub(n, why);
     if (e) return e;
     return loop_start(n->loop, why);
@@ -567,13 +759,9 @@ static void node_deliver_stop(struct mail *m, void *node)
     struct node *n = node;
 
     (void)m;
-    lease_close(n->tx.lease);
-    transactions_close(n->tx.all);
+    serve_close_transactions(n->serve);
     member_stop(n->member, ERR_CLOSED, "store not open");
-    calls_handed_over(n, ERR_CLOSED, "store not open");
-    room_handed_over(&n->room, true);
-    calls_changes_fail(n);
-    calls_readies(n, true);
+    serve_fail_waiting(n->serve);
 }
 
 /* The order matters.  The node thread feeds the others, so it ends first.  A reader may
@@ -586,25 +774,25 @@ bool node_stop(struct node *n)
 
     if (!n->started) return !n->reads_on;
     n->started = false;
-    atomic_store(&n->open, false);
+    state_set(n->state, NODE_CLOSED, NULL);
     scrub_stop(n->scrub);
     snapshots_hurry(n->snapshots);
     ran = loop_end(n->loop, &stop);
-    node_stop_wal(n); /* what it has been given is still written and synced */
+    wal_lane_stop(n->wal_lane); /* what it has been given is still written and synced */
     db_give_up(n->db);
-    verdict_table_suspend(&n->verdicts.table);
-    lane_stop(n->apply_lane);
+    verdict_table_suspend(&n->verdict_table);
+    lane_stop(apply_lane_queue(n->apply_lane));
     mailbox_close(n->questions);
     node_deliver_all(n, mailbox_take(n->questions));
     /* Frees what came back; calls that came too late are refused. */
     node_deliver_all(n, loop_close(n->loop));
     member_flush(n->member, node_now_ms(n));
-    node_run_own_jobs(n);
+    wal_lane_run_own_jobs(n->wal_lane);
     n->reads_on = !readers_stop(n->readers);
     if (n->reads_on) db_end_reads(n->db); /* they would be in the snapshot's way */
     snapshots_stop(n->snapshots);
     if (!room_awaited(&n->room)) snapshots_look_for_files(n->snapshots);
-    if (ran && !atomic_load(&n->failed)) snapshots_take_last(n->snapshots);
+    if (ran && !state_holds(n->state, NODE_FAILED)) snapshots_take_last(n->snapshots);
     return !n->reads_on;
 }
 
@@ -613,16 +801,13 @@ void node_free(struct node *n)
     if (n == NULL || !node_stop(n)) return; /* rather lose the memory */
     scrub_free(n->scrub);
     readers_free(n->readers);
-    turns_fini(&n->backups);
-    turns_fini(&n->loads);
     peers_stop(n->peers);
     net_server_free(n->server); /* tells snapshots that what it receives is gone */
     snapshots_free(n->snapshots);
     snapshot_store_close(n->store);
     heal_free(n->heal);
     salvage_free(n->salvage);
-    maintenance_free(n->maintenance);
-    node_close_recovered(n);
+    standing_free(n->standing);
     peers_free(n->peers);
     sharing_free(n->sharing);
     net_free(n->net);
@@ -630,21 +815,22 @@ void node_free(struct node *n)
     member_free(n->member);
     raft_free(n->raft);
     applier_free(n->applier);
-    if (n->verdicts.table.arg) verdict_table_fini(&n->verdicts.table);
-    transactions_free(n->tx.all);
-    lease_free(n->tx.lease);
+    if (n->verdict_table.arg) verdict_table_fini(&n->verdict_table);
+    serve_destroy(n->serve);
     db_close(n->db);
     feed_close(n->feed);
     blame_close(n->blame);
     wal_close(n->wal);
     loop_free(n->loop);
     mailbox_free(n->questions);
-    past_free(n);
-    lane_free(n->wal_lane);
-    lane_free(n->apply_lane);
-    free(n->view.members);
+    past_free(n->past);
+    wal_lane_free(n->wal_lane);
+    apply_lane_free(n->apply_lane);
+    free(n->maintenance);
+    free(n->verdicts);
+    versions_free(n->versions);
+    schedule_free(n->schedule);
+    state_free(n->state);
     arena_fini(&n->names);
-    pthread_cond_destroy(&n->lock_changed);
-    pthread_mutex_destroy(&n->lock);
     free(n);
 }

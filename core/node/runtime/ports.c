@@ -1,20 +1,30 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * ports: what the member, and healing, ask of their host.
- */
+/* The callbacks through which the member and heal reach the other components. */
+#include "core/node/runtime/internal.h"
+
 #include <inttypes.h>
-#include <string.h>
 
 #include "core/base/sip.h"
 #include "core/base/text.h"
-#include "core/node/snapshotter/snapshots.h"
-#include "core/node/repair/heal.h"
 #include "core/net/rpc/server.h"
-#include "core/node/runtime/elder.h"
-#include "core/node/runtime/parts.h"
-#include "core/node/runtime/restoring.h"
 #include "core/node/replica/sharing.h"
+#include "core/node/snapshotter/snapshots.h"
 #include "core/raft/transport/peers.h"
+
+static void node_port_to_wal(void *host, struct wal_job *job)
+{
+    wal_lane_submit(((struct node *)host)->wal_lane, job);
+}
+
+static void node_port_to_apply(void *host, struct apply_job *job)
+{
+    apply_lane_submit(((struct node *)host)->apply_lane, job);
+}
+
+static void node_port_forgotten(void *host)
+{
+    standing_on_forgotten(node_standing(host));
+}
 
 static void node_port_send(void *host, const struct raft_message *messages, size_t count)
 {
@@ -22,43 +32,15 @@ static void node_port_send(void *host, const struct raft_message *messages, size
 
     /* Readers must see the lease end before a successor can be elected. */
     for (size_t i = 0; i < count; i++)
-        if (messages[i].type == RAFT_MSG_TIMEOUT_NOW) atomic_store(&n->lease_end_ms, 0);
+        if (messages[i].type == RAFT_MSG_TIMEOUT_NOW) state_end_lease(n->state);
     if (n->peers) peers_send(n->peers, messages, count);
-}
-
-static void node_log_leader(struct node *n)
-{
-    const char *id = raft_leader(n->raft);
-
-    metrics_add(n->o.metrics, METRIC_store_leader_changes_observed, 1);
-    if (id[0] == '\0')
-        logger_info(n->o.logger, "store", "Leader is now unknown");
-    else if (strcmp(id, n->o.id) == 0)
-        logger_info(n->o.logger, "store", "this node (ID=%s, addr=%s) is now Leader", id,
-                    n->o.raft_addr);
-    else
-        logger_info(n->o.logger, "store", "node %s at %s is now Leader", id,
-                    node_address_of(n, id));
 }
 
 static void node_port_changed(void *host, const struct raft_effects *fx)
 {
     struct node *n = host;
 
-    if (fx->leader_changed) node_log_leader(n);
-    if (fx->truncate_from)
-        logger_info(n->o.logger, "raft",
-                    "this node gives up entries from %llu on: the leader has others, and "
-                    "they were not known to be committed",
-                    (unsigned long long)fx->truncate_from);
-    n->succeeds |= fx->proven;
-    if (raft_leader(n->raft)[0]) node_take_place(n);
-    if (fx->config_changed) dismissed_forget(n);
-    node_publish(n);
-    if (fx->leader_changed || fx->config_changed) {
-        node_publish_view(n);
-        node_look_for_majority(n);
-    }
+    standing_on_raft_change(n->standing, fx);
     if (fx->leader_changed && n->on_leader) n->on_leader(n->on_leader_arg);
     if ((fx->leader_changed || fx->config_changed) && n->sharing)
         sharing_consider(n->sharing);
@@ -67,11 +49,8 @@ static void node_port_changed(void *host, const struct raft_effects *fx)
             ERR_OK)
         logger_error(n->o.logger, "store", "not every member can be contacted");
     if (fx->config_changed && n->server) net_server_members_changed(n->server);
-    if (fx->transfer != RAFT_TRANSFER_NONE) room_handed_over(&n->room, false);
-    if (fx->transfer == RAFT_TRANSFER_DONE)
-        calls_handed_over(n, ERR_OK, NULL);
-    else if (fx->transfer == RAFT_TRANSFER_FAILED)
-        calls_handed_over(n, ERR_TIMEOUT, "leadership transfer timeout");
+    if (fx->transfer != RAFT_TRANSFER_NONE)
+        serve_on_transfer(n->serve, fx->transfer == RAFT_TRANSFER_DONE);
 }
 
 static void node_port_send_snapshot(void *host, const char *peer, uint64_t min_index)
@@ -103,14 +82,11 @@ static void node_port_fatal(void *host, const struct why *why)
 {
     struct node *n = host;
 
-    atomic_store(&n->failed, true);
-    atomic_store(&n->open, false);
+    state_set(n->state, NODE_FAILED, NULL);
+    state_set(n->state, NODE_CLOSED, NULL);
     logger_error(n->o.logger, "store", "node stops serving: %s", why->text);
     if (n->raft) node_log_trace(n);
-    calls_handed_over(n, ERR_CLOSED, "store not open");
-    room_handed_over(&n->room, true);
-    calls_changes_fail(n);
-    calls_readies(n, true);
+    serve_fail_waiting(n->serve);
     if (n->o.on_fatal) n->o.on_fatal(n->o.on_fatal_arg, why);
 }
 
@@ -159,7 +135,7 @@ static void node_port_room(void *host, struct db_context *c)
 
 static uint32_t node_port_rules(void *host)
 {
-    return elder_rules(host);
+    return versions_current(((struct node *)host)->versions);
 }
 
 /* random() shows anybody who can write the seed of his entry.  It must not tell those to come:
@@ -174,14 +150,7 @@ static uint64_t node_port_random(void *host)
 
 static void node_port_seal(void *host, struct raft_message *messages, size_t count)
 {
-    struct node *n = host;
-
-    heal_seal(n->heal, messages, count, node_now_ms(n));
-    room_tell(&n->room, messages, count);
-    dismissed_tell(n, messages, count);
-    elder_tell_rules(n, messages, count);
-    restoring_tell(n, messages, count);
-    verdicts_send(n, messages, count);
+    schedule_seal(((struct node *)host)->schedule, messages, count);
 }
 
 static void node_port_unreadable(void *host, const struct why *why)
@@ -218,10 +187,7 @@ const struct member_ports node_member_ports = {
 
 static void node_soundness_changed(void *host)
 {
-    struct node *n = host;
-
-    if (!atomic_load(&n->disowned))
-        node_set_unsound(n, !heal_is_sound(n->heal), heal_why(n->heal));
+    standing_on_soundness_change(node_standing(host));
 }
 
 static void node_cannot_heal(void *host, const struct why *why)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * status: the "store" object of /status [http-api#status].
- */
+/* The "store" object of /status [http-api#status]. */
+#include "core/node/runtime/internal.h"
+
 #include <dirent.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,14 +10,11 @@
 
 #include "core/base/buf.h"
 #include "core/base/doc.h"
-#include "core/node/repair/heal.h"
-#include "core/node/runtime/elder.h"
-#include "core/node/runtime/internal.h"
-#include "core/node/runtime/maintenance.h"
-#include "core/node/startup/restart.h"
+#include "core/fsm/transaction/transactions.h"
+#include "core/node/duties/maintenance.h"
 #include "core/node/repair/scrub.h"
 #include "core/node/snapshotter/snapshots.h"
-#include "core/fsm/transaction/transactions.h"
+#include "core/node/startup/restart.h"
 
 static uint64_t status_dir_size(const char *path, int depth)
 {
@@ -70,7 +67,9 @@ static void status_add_raft(struct node *n, struct doc *store)
     struct wal_stats ws;
     uint64_t said_ms;
 
-    doc_add_text(r, "state", n->halted ? "Shutdown" : raft_role_name(raft_role(n->raft)));
+    doc_add_text(r, "state",
+                 standing_is_halted(n->standing) ? "Shutdown"
+                                                 : raft_role_name(raft_role(n->raft)));
     doc_add_uint(r, "term", raft_term(n->raft));
     doc_add_bool(r, "voter", voter);
     doc_add_uint(r, "applied_index", member_applied_index(n->member));
@@ -124,7 +123,7 @@ static void status_add_raft(struct node *n, struct doc *store)
     doc_add_bool(config, "NoSnapshotRestoreOnStart", true);
 }
 
-void status_from_node(struct node *n, struct doc *store)
+static void status_from_node(struct node *n, struct doc *store)
 {
     const struct raft_config *c = raft_config(n->raft);
     const char *leader = raft_leader(n->raft);
@@ -135,8 +134,8 @@ void status_from_node(struct node *n, struct doc *store)
     applier_progress(n->applier, &index, &hash);
     doc_add_bool(store, "open", true);
     room_status(&n->room, store);
-    elder_status(n, store);
-    transactions_status(n->tx.all, store);
+    versions_status(n->versions, store);
+    transactions_status(serve_transactions(n->serve), store);
     doc_add_bool(store, "ready",
                  heal_is_sound(n->heal) && leader[0] != '\0' &&
                      (raft_role(n->raft) != RAFT_LEADER || member_caught_up(n->member)));
@@ -195,7 +194,7 @@ void status_from_node(struct node *n, struct doc *store)
     status_add_raft(n, store);
 }
 
-void status_from_reader(struct node *n, struct doc *store, struct db_reader *r)
+static void status_from_reader(struct node *n, struct doc *store, struct db_reader *r)
 {
     struct doc *d;
     struct readers_stats rs;
@@ -223,8 +222,52 @@ void status_from_reader(struct node *n, struct doc *store, struct db_reader *r)
                               .in_use = rs.busy - (rs.busy > 0), /* but for this one */
                               .waits = rs.waits,
                               .waited_ns = rs.waited_ns};
-        rw.in_use = atomic_load_explicit(&n->applying_ns, memory_order_relaxed) != 0;
+        rw.in_use = atomic_load_explicit(apply_lane_busy_since_ns(n->apply_lane),
+                                         memory_order_relaxed) != 0;
         db_reader_status(r, &ro, &rw, d);
     }
     snapshots_status(n->snapshots, store);
+}
+
+static void status_on_reader(struct reader_job *j, struct db_reader *r)
+{
+    struct request_status *c = LIST_ITEM(j, struct request_status, base.job);
+
+    status_from_reader(c->base.owner, doc_get(c->into, "store"), r);
+    c->base.settled(&c->base);
+}
+
+static void status_deliver(struct mail *m, void *arg)
+{
+    struct node *n = arg;
+    struct request_status *c = LIST_ITEM(m, struct request_status, base.mail);
+
+    status_from_node(n, doc_add_object(c->into, "store"));
+    if (c->figures) figures_from_node(n, doc_get(c->into, "store"));
+    if (room_hangs(&n->room)) /* a reader would look at files */
+        c->base.settled(&c->base);
+    else
+        serve_submit(n->serve, &c->base, READER_FIRST, status_on_reader);
+}
+
+/* The node thread knows the rest. */
+static void status_while_hanging(struct request *request, void *owner)
+{
+    struct request_status *c = LIST_ITEM(request, struct request_status, base);
+    struct doc *store = doc_add_object(c->into, "store");
+
+    doc_add_bool(store, "open", true);
+    room_status(&((struct node *)owner)->room, store);
+    request->settled(request);
+}
+
+void node_status(struct node *n, struct request *q)
+{
+    struct request_status *c = LIST_ITEM(q, struct request_status, base);
+    c->base.owner = n;
+    if (!state_obstacle(n->state, ACCESS_STATUS) &&
+        node_ask(n, &c->base, status_deliver, status_while_hanging))
+        return;
+    doc_add_bool(doc_add_object(c->into, "store"), "open", false);
+    c->base.settled(&c->base);
 }

@@ -86,7 +86,7 @@ static uint64_t send_delta_bytes(const struct snapshots *s)
     return st.delta_bytes;
 }
 
-/* The node may have gone over to another cluster since it was taken (core/node/runtime/recovered.c). */
+/* The node may have gone over to another cluster since it was taken (core/node/standing/recovered.c). */
 static struct blob *send_describe(const struct source *o)
 {
     struct snapshot_meta m = *snapshot_reader_meta(o->reader); /* borrows all of it */

@@ -35,7 +35,7 @@ struct io;
  * recovered again: who has seen one goes on from there. */
 #define RECOVERED_AFTER "recovered-after"
 /* The cluster that this node has founded by itself, until it turns out that it belongs to
- * another (node_disown()). */
+ * another (standing_disown()). */
 #define FOUNDED_ID "founded-id"
 /* The origin of a leader's data, after a recovery by hand, which lack what this node has. */
 #define HAS_MORE_THAN "has-more-than"
@@ -43,13 +43,13 @@ struct io;
 #define KEPT_FOR "kept-for"
 /* Not 0: the node has joined, or was recovered, as a read-only one, and has not been a voter since. */
 #define READ_ONLY "read-only"
-/* No number, but a sentence: why this node takes no more requests (node_disown()). */
+/* No number, but a sentence: why this node takes no more requests (standing_disown()). */
 #define DISOWNED "disowned"
 /* The settings that the log's entries are applied with, as one number, also beside the log,
  * and the last entry that was applied with others (settings.h). */
 #define SETTINGS_ID    "settings-id"
 #define SETTINGS_SINCE "settings-since"
-/* The newest rules for entries that all members knew when they were last reached (elder.h). */
+/* The newest rules for entries that all members knew when they were last reached (versions.h). */
 #define RULES_KNOWN "rules-known"
 /* Beside the log: the index of the newest snapshot that it need not lead to (belong.h). */
 #define ANNOUNCED "announced"

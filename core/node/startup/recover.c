@@ -175,7 +175,7 @@ static enum err recover_open_all(struct recovery *r, struct why *why)
 }
 
 /* Whether anything was written since the last recovery a node cannot know by itself.  So it
- * notes from which cluster those go on who have decided otherwise (core/node/runtime/recovered.c).
+ * notes from which cluster those go on who have decided otherwise (core/node/standing/recovered.c).
  * Only who had a leader there is sure to have no more than they. */
 static enum err recover_note_other_way(struct recovery *r, struct why *why)
 {

@@ -14,7 +14,7 @@
  *
  * Until something is written, or the members change, another file makes the same recovery
  * anew: so those who had been given a wrong one, or none, come to one cluster.  A node that
- * has only missed the writes finds that out from the others (core/node/runtime/recovered.c).
+ * has only missed the writes finds that out from the others (core/node/standing/recovered.c).
  *
  * For a cluster that has lost its quorum for good, or all of whose addresses changed:
  * nobody can commit the change, so each node makes it by itself.  Snapshot and whole log

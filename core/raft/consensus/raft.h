@@ -179,7 +179,7 @@ struct raft_message {
     uint32_t
         full; /* the sender has no room (core/node/repair/room.h); opaque, as the next */
     uint64_t room, room_to_change, room_to_load, room_to_copy;
-    bool restoring;  /* core/node/runtime/restoring.h; opaque, too */
+    bool restoring;  /* core/node/standing/gossip.c; opaque, too */
     uint64_t origin; /* of the sender's data, see struct raft_config */
     /* From a leader: the end of the log that they were recovered from; 0 = it does not know
      * any more. */
@@ -225,9 +225,9 @@ struct raft_message {
     uint64_t stopped, skip;
     uint64_t skipped[RAFT_SKIPPED_MAX];
     size_t n_skipped;
-    uint64_t dismissed, dismissed_ms; /* the same, for core/node/runtime/dismissed.c */
-    uint32_t rules;                   /* and for core/node/runtime/elder.h */
-    uint64_t awaited, cancelled;      /* and for core/node/runtime/verdicts.h */
+    uint64_t dismissed, dismissed_ms; /* the same, for core/node/standing/gossip.c */
+    uint32_t rules;                   /* and for core/node/versions/versions.h */
+    uint64_t awaited, cancelled;      /* and for core/node/duties/verdicts.h */
 };
 
 /* --- events ------------------------------------------------------------------------- */

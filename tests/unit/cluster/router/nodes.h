@@ -203,7 +203,8 @@ static inline void bootstrap_all(struct nodes *s)
         assert_true(raft_config_set_directory(&c, s->n[i].id, p.directory));
     }
     for (size_t i = 0; i < s->count; i++)
-        if (node_bootstrap_as(s->n[i].node, &c, 4711, &why)) fail_msg("%s", why.text);
+        if (standing_bootstrap_as(node_standing(s->n[i].node), &c, 4711, &why))
+            fail_msg("%s", why.text);
     raft_config_fini(&c);
 }
 
@@ -264,7 +265,8 @@ static inline bool settled(struct nodes *s)
     if (leader == NULL) return false;
     for (size_t i = 0; i < s->count; i++) {
         if (s->n[i].node == NULL) continue;
-        if (!node_leader(s->n[i].node, id, sizeof id, addr, sizeof addr)) return false;
+        if (!state_leader(node_state(s->n[i].node), id, sizeof id, addr, sizeof addr))
+            return false;
         if (strcmp(id, leader->id) != 0) return false;
     }
     return true;

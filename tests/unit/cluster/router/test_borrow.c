@@ -127,7 +127,7 @@ static bool lists(struct member_node *m, const struct member_node *other)
 {
     struct raft_config c;
 
-    assert_int_equal(node_members(m->node, &c), ERR_OK);
+    assert_int_equal(state_members(node_state(m->node), &c), ERR_OK);
     bool listed = raft_config_find(&c, other->id) != NULL;
     raft_config_fini(&c);
     return listed;

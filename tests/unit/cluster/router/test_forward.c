@@ -532,7 +532,7 @@ static void without_a_majority_there_is_no_leader(void **state)
     (void)state;
     for (size_t i = 0; i < 3; i++)
         if (&s->n[i] != f) node_down(&s->n[i]);
-    WAIT_FOR(!node_has_leader(f->node));
+    WAIT_FOR(!state_has_leader(node_state(f->node)));
     a = execute_on(f, "CREATE TABLE t(x)");
     assert_int_equal(a->u.base.why.code, ERR_NO_LEADER);
     assert_string_equal(a->u.base.why.text, "leader not found");

@@ -57,7 +57,7 @@ static const char *members_of(struct member_node *m)
     struct raft_config c;
     size_t n = 0;
 
-    assert_int_equal(node_members(m->node, &c), ERR_OK);
+    assert_int_equal(state_members(node_state(m->node), &c), ERR_OK);
     text[0] = '\0';
     for (size_t i = 0; i < c.n; i++)
         n += (size_t)snprintf(text + n, sizeof text - n, "%s%s%s", i ? " " : "",
@@ -80,7 +80,7 @@ static struct nodes *one_and_others(size_t n)
     struct why why = {0};
 
     for (size_t i = 0; i < n; i++) node_up(&s->n[i]);
-    if (node_bootstrap(s->n[0].node, &why)) fail_msg("%s", why.text);
+    if (standing_bootstrap(node_standing(s->n[0].node), &why)) fail_msg("%s", why.text);
     WAIT_FOR(leader_of(s) == &s->n[0]);
     return s;
 }
@@ -136,7 +136,7 @@ static void a_follower_names_the_leader(void **state)
 
     (void)state;
     must_join(&s->n[1], &s->n[0]);
-    WAIT_FOR(node_has_leader(s->n[1].node));
+    WAIT_FOR(state_has_leader(node_state(s->n[1].node)));
     must_join(&s->n[2], &s->n[1]);
     WAIT_MEMBERS(&s->n[2], "n1 n2 n3");
     nodes_free(s);
@@ -148,9 +148,9 @@ static void joining_again_changes_nothing(void **state)
     struct raft_config before, after;
 
     (void)state;
-    assert_int_equal(node_members(s->n[0].node, &before), ERR_OK);
+    assert_int_equal(state_members(node_state(s->n[0].node), &before), ERR_OK);
     must_join(&s->n[2], &s->n[1]);
-    assert_int_equal(node_members(s->n[0].node, &after), ERR_OK);
+    assert_int_equal(state_members(node_state(s->n[0].node), &after), ERR_OK);
     assert_int_equal(before.index, after.index);
     assert_int_equal(count(&s->n[0], METRIC_store_num_ignored_joins), 1);
     assert_int_equal(count(&s->n[0], METRIC_store_num_joins), 2);
@@ -355,7 +355,7 @@ static enum err step_down(struct member_node *m, const char *to, bool wait, char
 
     a->u.step_down.id = to;
     a->u.step_down.wait = wait;
-    node_step_down(m->node, &a->u.base);
+    serve_transfer_leadership(node_serve(m->node), &a->u.base);
     asked_wait(a);
     e = a->u.base.why.code;
     if (text) strcpy(text, a->u.base.why.text);
@@ -370,7 +370,7 @@ static void a_step_down_waits_for_its_outcome(void **state)
 
     (void)state;
     assert_int_equal(step_down(&s->n[0], "n3", true, NULL), ERR_OK);
-    assert_false(node_is_leader(s->n[0].node));
+    assert_false(state_is_leader(node_state(s->n[0].node)));
     WAIT_FOR(settled(s));
     assert_ptr_equal(leader_of(s), &s->n[2]);
     assert_int_equal(step_down(&s->n[2], "n3", true, text), ERR_INVALID);
@@ -391,7 +391,7 @@ static void remove_member(struct nodes *s, const char *id, bool leaves)
 
     a->u.remove.id = id;
     a->u.remove.leaves = leaves;
-    node_remove(s->n[0].node, &a->u.remove.base);
+    serve_remove(node_serve(s->n[0].node), &a->u.remove.base);
     asked_wait(a);
     assert_int_equal(a->u.base.why.code, ERR_OK);
     asked_free(a);
@@ -435,7 +435,7 @@ static void a_removed_leader_is_followed_by_another(void **state)
 
     (void)state;
     a->u.remove.id = "n1";
-    node_remove(s->n[0].node, &a->u.base);
+    serve_remove(node_serve(s->n[0].node), &a->u.base);
     asked_wait(a);
     assert_int_equal(a->u.base.why.code, ERR_OK);
     asked_free(a);

@@ -35,7 +35,7 @@ static void past_begin(struct past *p)
     p->s = nodes_new(3);
     m = &p->s->n[0];
     node_up(m);
-    if (node_bootstrap(m->node, &why)) fail_msg("%s", why.text);
+    if (standing_bootstrap(node_standing(m->node), &why)) fail_msg("%s", why.text);
     WAIT_FOR(leader_of(p->s) == m);
     snprintf(secret, sizeof secret, "%s/cluster-secret", m->dir);
     WAIT_FOR(access(secret, F_OK) == 0); /* the last that a leader writes by itself */

@@ -102,8 +102,9 @@ static inline void one_up(struct one *o)
     struct why why = {0};
 
     one_open(o);
-    if (!o->again && node_bootstrap(o->node, &why)) fail_msg("bootstrap: %s", why.text);
-    assert_true(node_wait_ready(o->node, WAIT_MS));
+    if (!o->again && standing_bootstrap(node_standing(o->node), &why))
+        fail_msg("bootstrap: %s", why.text);
+    assert_true(state_wait_ready(node_state(o->node), WAIT_MS));
 }
 
 static inline void one_down(struct one *o)
@@ -349,7 +350,7 @@ static inline void must_execute(struct one *o, const char *sql)
 {
     struct asked *a = execute_asked(sql);
 
-    node_execute(o->node, &a->u.base);
+    serve_write(node_serve(o->node), &a->u.base);
     if (asked_wait(a)) fail_msg("%s: %s", sql, a->u.base.why.text);
     if (a->sink.failed) fail_msg("%s: %s", sql, a->sink.text);
     asked_free(a);
@@ -360,7 +361,7 @@ static inline void must_query(struct one *o, const char *sql, const char *expect
 {
     struct asked *a = query_asked(sql, RQLITE__LEVEL__LINEARIZABLE, false);
 
-    node_query(o->node, &a->u.base);
+    serve_read(node_serve(o->node), &a->u.base);
     if (asked_wait(a)) fail_msg("%s: %s", sql, a->u.base.why.text);
     assert_string_equal(a->sink.text, expect);
     asked_free(a);

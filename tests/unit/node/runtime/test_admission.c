@@ -7,7 +7,6 @@
 
 #include <sys/mman.h>
 
-#include "core/node/runtime/restoring.h"
 #include "tests/unit/node/runtime/admission.h"
 
 #define COUNT(array) (sizeof(array) / sizeof *(array))
@@ -22,17 +21,21 @@ static const char *const condition_names[] = {
 
 static void force(struct node *n, unsigned set)
 {
-    pthread_mutex_lock(&n->lock);
-    strcpy(n->unsound_why,
-           set >> DISOWNED & 1 ? "this node is disowned" : "this node heals");
-    pthread_mutex_unlock(&n->lock);
-    n->open = !(set >> CLOSED & 1);
-    n->disowned = set >> DISOWNED & 1;
-    n->unsound = (set >> UNSOUND & 1) || n->disowned;
-    n->joining = set >> JOINING & 1;
-    n->lost_entries = set >> LOST & 1;
-    n->unfilled_to = set >> UNFILLED & 1 ? 1000 : 0;
-    n->restoring = set >> RESTORING & 1;
+    static const enum node_condition conditions[] = {
+        [CLOSED] = NODE_CLOSED,      [DISOWNED] = NODE_DISOWNED,
+        [UNSOUND] = NODE_UNSOUND,    [JOINING] = NODE_JOINING,
+        [LOST] = NODE_LOST_ENTRIES,  [UNFILLED] = NODE_UNFILLED,
+        [RESTORING] = NODE_RESTORING};
+
+    for (unsigned c = CLOSED; c < CONDITIONS; c++) {
+        if (set >> c & 1)
+            state_set(n->state, conditions[c],
+                      c == DISOWNED ? "this node is disowned" : "this node heals");
+        else
+            state_clear(n->state, conditions[c]);
+    }
+    if (set >> UNFILLED & 1) state_set_unfilled(n->state, 1000);
+    if (set >> DISOWNED & 1) state_clear(n->state, NODE_UNSOUND); /* as standing does */
 }
 
 struct heartbeat {
@@ -84,13 +87,13 @@ static void begin_follower(struct one *o, enum role role)
     assert_true(raft_config_set_directory(&c, "1", progress(o).directory));
     assert_true(raft_config_set_directory(&c, "2", OTHER_DIRECTORY));
     assert_true(raft_config_set_directory(&c, "3", OTHER_DIRECTORY));
-    assert_int_equal(node_bootstrap_as(o->node, &c, 7, NULL), ERR_OK);
+    assert_int_equal(standing_bootstrap_as(node_standing(o->node), &c, 7, NULL), ERR_OK);
     raft_config_fini(&c);
     if (role == LEADERLESS) return;
     if (role == TURNED_AWAY) beat.message.listed = OTHER_DIRECTORY;
     /* The second is delivered after the turn of the first has ended. */
     for (int i = 0; i < 2; i++) assert_true(loop_call(o->node->loop, &beat.mail));
-    assert_true(node_has_leader(o->node));
+    assert_true(state_has_leader(node_state(o->node)));
 }
 
 static const char *seen[52];
@@ -113,14 +116,15 @@ static char letter_of(struct asked *a, int stage)
     return letters[i];
 }
 
-#define SUBMIT(function, o, a) (function((o)->node, &(a)->u.base), (void)asked_wait(a))
+#define SUBMIT(function, o, a)                                                           \
+    (function((o)->node->serve, &(a)->u.base), (void)asked_wait(a))
 
 static char try_ready(struct one *o)
 {
     struct asked *a = asked_new();
 
     a->u.base.timeout_ns = 1000000;
-    SUBMIT(node_ready, o, a);
+    SUBMIT(serve_ready, o, a);
     return letter_of(a, (int)a->u.ready.stage);
 }
 
@@ -129,9 +133,9 @@ static char try_read(struct one *o, Rqlite__Level level, bool unclassified)
     struct asked *a = query_asked("SELECT 1", level, false);
 
     if (unclassified)
-        SUBMIT(node_request, o, a);
+        SUBMIT(serve_request, o, a);
     else
-        SUBMIT(node_query, o, a);
+        SUBMIT(serve_read, o, a);
     return letter_of(a, -1);
 }
 
@@ -139,7 +143,7 @@ static char try_write(struct one *o)
 {
     struct asked *a = execute_asked("DROP TABLE IF EXISTS t");
 
-    SUBMIT(node_execute, o, a);
+    SUBMIT(serve_write, o, a);
     return letter_of(a, -1);
 }
 
@@ -148,7 +152,7 @@ static char try_backup(struct one *o, bool local)
     struct asked *a = asked_new();
 
     a->u.base.no_leader = local;
-    SUBMIT(node_backup, o, a);
+    SUBMIT(serve_backup, o, a);
     if (a->u.backup.fd >= 0) close(a->u.backup.fd);
     return letter_of(a, -1);
 }
@@ -163,9 +167,9 @@ static char try_load(struct one *o, bool restore)
     a->u.load.fd = fd;
     a->u.load.size = 4;
     if (restore)
-        SUBMIT(node_restore, o, a);
+        SUBMIT(serve_restore, o, a);
     else
-        SUBMIT(node_load, o, a);
+        SUBMIT(serve_load_database, o, a);
     close(fd);
     return letter_of(a, -1);
 }
@@ -175,7 +179,7 @@ static char try_step_down(struct one *o)
     struct asked *a = asked_new();
 
     a->u.step_down.id = "1";
-    SUBMIT(node_step_down, o, a);
+    SUBMIT(serve_transfer_leadership, o, a);
     return letter_of(a, -1);
 }
 
@@ -183,7 +187,7 @@ static char try_analyze(struct one *o)
 {
     struct asked *a = asked_new();
 
-    SUBMIT(node_analyze, o, a);
+    SUBMIT(serve_analyze, o, a);
     return letter_of(a, -1);
 }
 

@@ -42,7 +42,7 @@ static int64_t count(const struct one *o, enum metric which)
 static void an_hour_passes(struct one *o, const char *sql)
 {
     atomic_fetch_add(&ahead_ns, HOUR_NS + HOUR_NS / 60);
-    WAIT_FOR(node_wait_ready(o->node, 1000));
+    WAIT_FOR(state_wait_ready(node_state(o->node), 1000));
     must_query(o, "SELECT 1", "1;");
     must_query(o, "SELECT 1", "1;");
     must_execute(o, sql);

@@ -55,7 +55,7 @@ static void *writer(void *arg)
             id[i] = atomic_fetch_add(&c->next_id, 1) % IDS_MAX;
             snprintf(sql, sizeof sql, "INSERT INTO t(id) VALUES(%u)", id[i]);
             a[i] = execute_asked(sql);
-            node_execute(c->o->node, &a[i]->u.base);
+            serve_write(node_serve(c->o->node), &a[i]->u.base);
         }
         for (size_t i = 0; i < BATCH; i++) {
             if (ended(c, a[i]) != ERR_OK) continue;
@@ -78,7 +78,7 @@ static void *asker(void *arg)
             query_asked("SELECT count(*), max(id) FROM t", levels[i % 5], false);
 
         if (i % 7 == 0) a->u.query.request->linearizable_timeout_ns = 2000000;
-        node_query(c->o->node, &a->u.base);
+        serve_read(node_serve(c->o->node), &a->u.base);
         (void)ended(c, a);
     }
     return NULL;
@@ -99,7 +99,7 @@ static void *requester(void *arg)
                  id);
         a = query_asked(sql, i % 3 ? RQLITE__LEVEL__WEAK : RQLITE__LEVEL__LINEARIZABLE,
                         true);
-        node_request(c->o->node, &a->u.base);
+        serve_request(node_serve(c->o->node), &a->u.base);
         if (ended(c, a) == ERR_OK && i % 2) atomic_store(&c->written[id], 1);
     }
     return NULL;
@@ -128,7 +128,7 @@ static void *loader(void *arg)
         a->u.load.fd = fd;
         a->u.load.size = strlen(sql);
         a->u.base.sink = &a->sink.sink;
-        node_load(c->o->node, &a->u.base);
+        serve_load_database(node_serve(c->o->node), &a->u.base);
         if (ended(c, a) == ERR_OK) c->loads++;
         close(fd);
     }
@@ -144,7 +144,7 @@ static void *backer(void *arg)
 
         a->u.backup.format = i % 2 ? DB_BACKUP_SQL : DB_BACKUP_DELETE;
         a->u.base.no_leader = i % 3 == 0;
-        node_backup(c->o->node, &a->u.base);
+        serve_backup(node_serve(c->o->node), &a->u.base);
         if (asked_wait(a) == ERR_OK) close(a->u.backup.fd);
         (void)ended(c, a);
     }
@@ -159,10 +159,10 @@ static void *snapshotter(void *arg)
         struct asked *a = asked_new();
 
         a->u.snapshot.trailing = 10;
-        node_snapshot(c->o->node, &a->u.base);
+        serve_snapshot(node_serve(c->o->node), &a->u.base);
         (void)ended(c, a);
         a = asked_new();
-        node_reap(c->o->node, &a->u.base);
+        serve_reap(node_serve(c->o->node), &a->u.base);
         (void)ended(c, a);
     }
     return NULL;
@@ -182,18 +182,18 @@ static void *looker(void *arg)
         (void)ended(c, a);
         a = asked_new();
         a->u.nodes.arena = &a->arena;
-        (void)!node_nodes(c->o->node, &a->u.nodes);
+        (void)!serve_nodes(node_serve(c->o->node), &a->u.nodes);
         a->u.base.settled(&a->u.base);
         (void)ended(c, a);
         a = asked_new();
         a->u.ready.sync = true;
-        node_ready(c->o->node, &a->u.base);
+        serve_ready(node_serve(c->o->node), &a->u.base);
         (void)ended(c, a);
         a = asked_new();
         a->u.analyze.sql = sql;
         a->u.analyze.n = 2;
         a->u.analyze.errors = errors;
-        node_analyze(c->o->node, &a->u.base);
+        serve_analyze(node_serve(c->o->node), &a->u.base);
         (void)ended(c, a);
     }
     return NULL;
@@ -232,7 +232,7 @@ static void crowd_check(struct crowd *c)
         snprintf(sql, sizeof sql, "SELECT id FROM t WHERE id = %u", i);
         snprintf(expect, sizeof expect, "%u;", i);
         a = query_asked(sql, RQLITE__LEVEL__NONE, false);
-        node_query(c->o->node, &a->u.base);
+        serve_read(node_serve(c->o->node), &a->u.base);
         assert_int_equal(asked_wait(a), ERR_OK);
         assert_string_equal(a->sink.text, expect);
         asked_free(a);
@@ -306,10 +306,10 @@ static void fail_when_busy(bool on_disk, int in)
     atomic_store(&disk.sync_in, in);
     WAIT_FOR(atomic_load(&o.fatal) > 0);
     a = execute_asked("INSERT INTO t(id) VALUES(-1)");
-    node_execute(o.node, &a->u.base);
+    serve_write(node_serve(o.node), &a->u.base);
     assert_int_equal(asked_wait(a), ERR_NOT_OPEN);
     asked_free(a);
-    assert_false(node_has_leader(o.node));
+    assert_false(state_has_leader(node_state(o.node)));
     crowd_end(c);
     node_stop(o.node);
     assert_int_equal(atomic_load(&o.fatal), 1);
@@ -333,7 +333,7 @@ static bool waits_for_room(struct one *o)
     struct asked *a = asked_new();
     bool told;
 
-    node_ready(o->node, &a->u.base);
+    serve_ready(node_serve(o->node), &a->u.base);
     told = asked_wait(a) == ERR_NO_SPACE;
     asked_free(a);
     return told;
@@ -432,12 +432,19 @@ static void turn_over(struct node *n, void *arg)
     (void)arg;
 }
 
+static uint64_t last_index(struct one *o)
+{
+    struct node_facts f;
+
+    state_read(o->node->state, &f);
+    return f.last_index;
+}
+
 static void from(struct one *o, const char *id, struct raft_message m)
 {
     on_node(o, turn_over, NULL); /* what was asked before is in the log */
     /* A follower cannot acknowledge an entry that the leader has yet to append. */
-    if (m.type == RAFT_MSG_APPEND_REPLY && m.accepted)
-        WAIT_FOR(atomic_load(&o->node->last_index) >= m.match);
+    if (m.type == RAFT_MSG_APPEND_REPLY && m.accepted) WAIT_FOR(last_index(o) >= m.match);
     strcpy(m.from, id);
     on_node(o, give_message, &m);
 }
@@ -466,7 +473,7 @@ static void three_begin_on(struct one *o, struct io *io)
         node_progress(o->node, &p);
         assert_true(raft_config_set_directory(&c, id, i == 1 ? p.directory : OTHERS));
     }
-    assert_int_equal(node_bootstrap_as(o->node, &c, 7, &why), ERR_OK);
+    assert_int_equal(standing_bootstrap_as(node_standing(o->node), &c, 7, &why), ERR_OK);
     raft_config_fini(&c);
 }
 
@@ -495,7 +502,7 @@ static void three_lead(struct one *o)
     from(o, "2", (struct raft_message){.type = RAFT_MSG_TIMEOUT_NOW, .term = 2});
     from(o, "3",
          (struct raft_message){.type = RAFT_MSG_VOTE_REPLY, .term = 3, .granted = true});
-    WAIT_FOR(node_is_leader(o->node));
+    WAIT_FOR(state_is_leader(node_state(o->node)));
     from(o, "3",
          (struct raft_message){
              .type = RAFT_MSG_APPEND_REPLY, .term = 3, .accepted = true, .match = 2});
@@ -512,7 +519,7 @@ static void a_read_is_not_confirmed_by_what_an_earlier_one_asked(void **state)
     three_lead(&o);
     a = query_asked("SELECT 1", RQLITE__LEVEL__LINEARIZABLE, false);
     a->u.query.request->linearizable_timeout_ns = 100000000000;
-    node_query(o.node, &a->u.base); /* the first goes through the log */
+    serve_read(node_serve(o.node), &a->u.base); /* the first goes through the log */
     from(&o, "3",
          (struct raft_message){
              .type = RAFT_MSG_APPEND_REPLY, .term = 3, .accepted = true, .match = 3});
@@ -521,7 +528,7 @@ static void a_read_is_not_confirmed_by_what_an_earlier_one_asked(void **state)
 
     a = query_asked("SELECT 1", RQLITE__LEVEL__LINEARIZABLE, false);
     a->u.query.request->linearizable_timeout_ns = 1000000;
-    node_query(o.node, &a->u.base);
+    serve_read(node_serve(o.node), &a->u.base);
     assert_int_equal(asked_wait(a), ERR_TIMEOUT);
 
     /* Another call in the same memory; then the answer to the first one's round. */
@@ -529,7 +536,7 @@ static void a_read_is_not_confirmed_by_what_an_earlier_one_asked(void **state)
     b->done = 0;
     memset(&b->u.base.why, 0, sizeof b->u.base.why);
     b->u.query.request->linearizable_timeout_ns = 100000000000;
-    node_query(o.node, &b->u.base);
+    serve_read(node_serve(o.node), &b->u.base);
     from(&o, "3",
          (struct raft_message){.type = RAFT_MSG_APPEND_REPLY,
                                .term = 3,
@@ -551,9 +558,12 @@ static void a_read_is_not_confirmed_by_what_an_earlier_one_asked(void **state)
 static void read_while_stuck(struct node *n, void *arg)
 {
     struct asked *a = arg;
+    struct node_facts f;
 
-    atomic_store(&n->lease_end_ms, 1);
-    node_query(n, &a->u.base);
+    state_read(n->state, &f);
+    f.lease_end_ms = 1;
+    state_publish(n->state, &f);
+    serve_read(node_serve(n), &a->u.base);
     usleep(100000);
 }
 
@@ -565,7 +575,7 @@ static void who_may_have_been_deposed_answers_no_weak_read(void **state)
     (void)state;
     three_begin(&o);
     three_lead(&o);
-    WAIT_FOR(atomic_load(&o.node->caught_up)); /* before that it only waits to be */
+    WAIT_FOR(state_is_caught_up(o.node->state)); /* before that it only waits to be */
     on_node(&o, read_while_stuck, a);
     pthread_mutex_lock(&a->lock);
     assert_int_equal(a->done, 0);
@@ -592,7 +602,7 @@ static void the_first_linearizable_read_waits_no_longer_than_it_may(void **state
             false);
 
         a->u.query.request->linearizable_timeout_ns = 1000000;
-        node_query(o.node, &a->u.base);
+        serve_read(node_serve(o.node), &a->u.base);
         assert_int_equal(asked_wait(a), ERR_TIMEOUT);
         asked_free(a);
     }
@@ -612,7 +622,7 @@ static void a_change_that_another_leader_overwrote_is_not_told_as_made(void **st
          (struct raft_message){
              .type = RAFT_MSG_APPEND_REPLY, .term = 3, .accepted = true, .match = 2});
     a->u.remove.id = "3";
-    node_remove(o.node, &a->u.base);
+    serve_remove(node_serve(o.node), &a->u.base);
     WAIT_FOR(progress(&o).last_index == 3); /* of term 3 */
     from(&o, "2",
          (struct raft_message){.type = RAFT_MSG_APPEND,
@@ -672,7 +682,7 @@ static enum err read_fresh(struct one *o, int64_t freshness_ms, bool strict)
 
     a->u.query.request->freshness_ns = freshness_ms * 1000000;
     a->u.query.request->freshness_strict = strict;
-    node_query(o->node, &a->u.base);
+    serve_read(node_serve(o->node), &a->u.base);
     e = asked_wait(a);
     asked_free(a);
     return e;
@@ -726,13 +736,14 @@ static void a_request_that_comes_again_is_not_told_how_it_went_before(void **sta
     (void)state;
     one_begin(&o);
     one_open(&o);
-    node_request(o.node, &a->u.base); /* nobody leads yet */
+    serve_request(node_serve(o.node), &a->u.base); /* nobody leads yet */
     assert_int_equal(asked_wait(a), ERR_NO_LEADER);
-    if (node_bootstrap(o.node, &why)) fail_msg("bootstrap: %s", why.text);
-    assert_true(node_wait_ready(o.node, WAIT_MS));
+    if (standing_bootstrap(node_standing(o.node), &why))
+        fail_msg("bootstrap: %s", why.text);
+    assert_true(state_wait_ready(node_state(o.node), WAIT_MS));
     a->done = 0;
     a->u.base.why = (struct why){0};
-    node_request(o.node, &a->u.base);
+    serve_request(node_serve(o.node), &a->u.base);
     assert_int_equal(asked_wait(a), ERR_OK);
     asked_free(a);
     must_query(&o, "SELECT count(*) FROM t", "0;");
@@ -753,7 +764,7 @@ static void what_fits_no_message_to_another_node_stays_out_of_the_log(void **sta
     assert_non_null(a->u.execute.request);
     a->u.execute.request->len = (uint32_t)size;
     a->u.base.sink = &a->sink.sink;
-    node_execute(o.node, &a->u.base);
+    serve_write(node_serve(o.node), &a->u.base);
     assert_int_equal(asked_wait(a), ERR_TOO_BIG);
     asked_free(a);
     one_end(&o);
@@ -764,7 +775,7 @@ static void propose_as(struct one *o, struct asked *a, const ProtobufCMessage *m
 {
     a->u.execute.request = a->packed = pb_pack(m, REQUEST_SPARE);
     assert_non_null(a->u.execute.request);
-    node_propose(o->node, &a->u.execute, type);
+    serve_propose(node_serve(o->node), &a->u.execute, type);
 }
 
 /* Its own snapshot and log do not help, and there is nobody else. */
@@ -785,7 +796,7 @@ static void an_entry_that_cannot_be_applied_stops_a_node_alone(void **state)
     asked_free(a);
     WAIT_FOR(atomic_load(&o.fatal) == 1);
     a = execute_asked("INSERT INTO t VALUES(1)");
-    node_execute(o.node, &a->u.base);
+    serve_write(node_serve(o.node), &a->u.base);
     assert_int_equal(asked_wait(a), ERR_NOT_OPEN);
     asked_free(a);
     one_down(&o);
@@ -812,14 +823,14 @@ static void a_leader_that_cannot_apply_hands_over(void **state)
              .type = RAFT_MSG_APPEND_REPLY, .term = 3, .accepted = true, .match = 3});
     assert_int_equal(asked_wait(a), ERR_LEADERSHIP_LOST);
     asked_free(a);
-    WAIT_FOR(atomic_load(&o.node->unsound));
+    WAIT_FOR(state_holds(o.node->state, NODE_UNSOUND));
     a = asked_new();
     a->u.step_down.wait = true;
-    node_step_down(o.node, &a->u.base);
+    serve_transfer_leadership(node_serve(o.node), &a->u.base);
     assert_int_equal(asked_wait(a), ERR_TRANSFER); /* it is at it */
     asked_free(a);
     a = query_asked("SELECT 1", RQLITE__LEVEL__NONE, false);
-    node_query(o.node, &a->u.base);
+    serve_read(node_serve(o.node), &a->u.base);
     assert_int_equal(asked_wait(a), ERR_NOT_READY);
     assert_non_null(strstr(a->u.base.why.text, "could not apply entry 3"));
     asked_free(a);

@@ -238,18 +238,18 @@ static void a_lone_client_runs_the_turns_of_its_writes_and_reads(void **state)
     one_up(&o);
     must_execute(&o, "CREATE TABLE t(x)");
     node = o.node->loop->lane->mine;
-    wal = o.node->wal_lane->mine;
-    apply = o.node->apply_lane->mine;
+    wal = wal_lane_queue(o.node->wal_lane)->mine;
+    apply = apply_lane_queue(o.node->apply_lane)->mine;
 
     a = execute_asked(sql);
-    node_execute(o.node, &a->u.base);
+    serve_write(node_serve(o.node), &a->u.base);
     assert_true(asked_is_done(a)); /* nobody else had to do anything */
     assert_int_equal(asked_wait(a), ERR_OK);
     assert_string_equal(a->sink.text, "+1");
     asked_free(a);
     assert_true(o.node->loop->lane->mine > node);
-    assert_true(o.node->wal_lane->mine > wal);
-    assert_true(o.node->apply_lane->mine > apply);
+    assert_true(wal_lane_queue(o.node->wal_lane)->mine > wal);
+    assert_true(apply_lane_queue(o.node->apply_lane)->mine > apply);
 
     node = o.node->loop->lane->mine;
     must_query(&o, "SELECT length(x) FROM t", "100000;");

@@ -24,7 +24,7 @@ static enum err ask_snapshot(struct one *o)
     struct asked *a = asked_new();
     enum err e;
 
-    node_snapshot(o->node, &a->u.base);
+    serve_snapshot(node_serve(o->node), &a->u.base);
     e = asked_wait(a);
     asked_free(a);
     return e;
@@ -426,7 +426,7 @@ static void load_other(struct one *o)
     a->u.load.fd = fd;
     a->u.load.size = (uint64_t)st.st_size;
     a->u.base.sink = &a->sink.sink;
-    node_load(o->node, &a->u.base);
+    serve_load_database(node_serve(o->node), &a->u.base);
     if (asked_wait(a)) fail_msg("load: %s", a->u.base.why.text);
     asked_free(a);
     close(fd);
@@ -642,7 +642,7 @@ static void only_what_changed_is_written(void **state)
     assert_int_equal(figure(&o, METRIC_store_num_snapshots_full), 1);
     assert_int_equal(figure(&o, METRIC_store_num_snapshots_incremental), 2);
     assert_true(figure(&o, METRIC_snapshot_persist_size) < 20000);
-    node_reap(o.node, &a->u.base);
+    serve_reap(node_serve(o.node), &a->u.base);
     assert_int_equal(asked_wait(a), ERR_OK);
     assert_int_equal(a->u.reap.snapshots_reaped, 2);
     assert_int_equal(a->u.reap.wals_checkpointed, 2);
@@ -668,7 +668,7 @@ static void reaping_waits_for_who_reads_for_a_moment(void **state)
     must_execute(&o, "UPDATE t SET x = 1 WHERE id = 5");
     must_snapshot(&o);
     assert_int_equal(snapshot_reader_open(o.node->store, &r, NULL), ERR_OK);
-    node_reap(o.node, &a->u.base);
+    serve_reap(node_serve(o.node), &a->u.base);
     must_execute(&o, "UPDATE t SET x = 2 WHERE id = 5");
     must_snapshot(&o); /* begins when the first attempt to reap has ended */
     snapshot_reader_close(r);
@@ -787,7 +787,7 @@ static void write_past_the_log(struct one *o)
     write_much(o);
     write_much(o);
     a->u.snapshot.trailing = 1;
-    node_snapshot(o->node, &a->u.base);
+    serve_snapshot(node_serve(o->node), &a->u.base);
     assert_int_equal(asked_wait(a), ERR_OK);
     asked_free(a);
 }

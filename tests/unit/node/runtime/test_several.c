@@ -27,7 +27,7 @@ static void *write_on(void *arg)
         snprintf(sql, sizeof sql, "INSERT INTO t%d(x) VALUES(randomblob(%d))", d->number,
                  100 * (d->number + 1));
         a = execute_asked(sql);
-        node_execute(d->o.node, &a->u.base);
+        serve_write(node_serve(d->o.node), &a->u.base);
         if (asked_wait(a) != ERR_OK)
             d->refused = a->u.base.why;
         else if (a->sink.failed)

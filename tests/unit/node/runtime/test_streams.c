@@ -53,7 +53,7 @@ static void sender_open(struct sender *s)
     must_execute(&s->from,
                  "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE "
                  "i < 100) INSERT INTO t SELECT i, randomblob(3000) FROM n");
-    node_snapshot(s->from.node, &a->u.base);
+    serve_snapshot(node_serve(s->from.node), &a->u.base);
     assert_int_equal(asked_wait(a), ERR_OK);
     asked_free(a);
     node_progress(s->from.node, &p);
@@ -161,7 +161,7 @@ static void admit(struct mail *m, void *node)
 {
     uint64_t id = LIST_ITEM(m, struct admission, mail)->cluster_id;
 
-    assert_int_equal(node_set_cluster_id(node, id, NULL), ERR_OK);
+    assert_int_equal(standing_set_cluster_id(node_standing(node), id, NULL), ERR_OK);
 }
 
 /* All here belong to one cluster, which knows them by this. */
@@ -260,7 +260,7 @@ static bool holds(struct one *o, const char *text)
         query_asked("SELECT count(*), sum(length(x)) FROM t", RQLITE__LEVEL__NONE, false);
     bool same;
 
-    node_query(o->node, &a->u.base);
+    serve_read(node_serve(o->node), &a->u.base);
     same = asked_wait(a) == ERR_OK && strcmp(a->sink.text, text) == 0;
     asked_free(a);
     return same;

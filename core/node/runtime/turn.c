@@ -1,0 +1,205 @@
+/* SPDX-License-Identifier: MIT */
+/* The turns of the node loop, and the table of duties that follow each [architecture#duties]. */
+#include "core/node/runtime/internal.h"
+
+#include <stdlib.h>
+
+#include "core/node/duties/compare.h"
+#include "core/node/duties/maintenance.h"
+#include "core/node/duties/verdicts.h"
+#include "core/node/repair/salvage.h"
+#include "core/node/replica/sharing.h"
+#include "core/node/snapshotter/snapshots.h"
+
+/* --- adapters for the modules that do not know the schedule ------------------------- */
+
+static uint64_t turn_run_heal(void *heal, uint64_t now_ms)
+{
+    heal_tick(heal, now_ms);
+    return heal_deadline_ms(heal);
+}
+
+static void turn_seal_health(void *node, struct raft_message *messages, size_t count)
+{
+    struct node *n = node;
+
+    heal_seal(n->heal, messages, count, node_now_ms(n));
+    room_tell(&n->room, messages, count);
+}
+
+static void turn_receive_health(void *node, const struct raft_message *m)
+{
+    struct node *n = node;
+
+    heal_heard(n->heal, m, node_now_ms(n));
+    room_heard(&n->room, m);
+}
+
+static uint64_t turn_run_hand_over(void *room, uint64_t now_ms)
+{
+    (void)now_ms;
+    room_hand_over(room);
+    return SCHEDULE_NEVER;
+}
+
+static uint64_t turn_run_disk_watch(void *node, uint64_t now_ms)
+{
+    struct node *n = node;
+
+    if (wal_lane_is_idle(n->wal_lane) && room_look_for_log(&n->room) &&
+        !room_hangs(&n->room))
+        snapshots_look_for_files(n->snapshots);
+    room_watch_database(&n->room, now_ms);
+    room_tell_hanging(&n->room);
+    return room_deadline_ms(&n->room);
+}
+
+static uint64_t turn_run_entry_watch(void *node, uint64_t now_ms)
+{
+    struct node *n = node;
+
+    watch_entry(&n->watch, room_awaited(&n->room) || n->room.tells_hanging, now_ms);
+    return watch_deadline_ms(&n->watch);
+}
+
+static uint64_t turn_run_salvage(void *node, uint64_t now_ms)
+{
+    struct node *n = node;
+
+    salvage_tick(n->salvage, now_ms);
+    return salvage_deadline_ms(n->salvage);
+}
+
+static uint64_t turn_run_snapshots(void *snapshots, uint64_t now_ms)
+{
+    snapshots_tick(snapshots, now_ms);
+    return snapshots_deadline_ms(snapshots);
+}
+
+static uint64_t turn_run_sharing(void *node, uint64_t now_ms)
+{
+    struct node *n = node;
+
+    if (!n->sharing) return SCHEDULE_NEVER;
+    sharing_tick(n->sharing, now_ms);
+    return sharing_deadline_ms(n->sharing);
+}
+
+/* It runs last, because any duty may step Raft or submit a log job. */
+static uint64_t turn_run_timers(void *node, uint64_t now_ms)
+{
+    struct node *n = node;
+    uint64_t at_ms = member_deadline_ms(n->member);
+
+    (void)now_ms;
+    return wal_lane_is_idle(n->wal_lane) && n->room.files_ms < at_ms ? n->room.files_ms
+                                                                     : at_ms;
+}
+
+/* --- the duties --------------------------------------------------------------------- */
+
+enum err node_schedule_duties(struct node *n, struct why *why)
+{
+    const struct compare_options compare = {.node = &n->o,
+                                            .state = n->state,
+                                            .versions = n->versions,
+                                            .serve = n->serve,
+                                            .db = n->db};
+    /* clang-format off */
+    const struct duty table[] = {
+        {"write lease", n->serve, BEFORE_PUBLISH, ON_TURN, .run = serve_run_write_lease},
+        {"verdicts", n->verdicts, BEFORE_PUBLISH, ON_TURN, .run = verdicts_run,
+         .seal = verdicts_seal, .receive = verdicts_receive},
+        {"membership changes", n->serve, BEFORE_PUBLISH, ON_TURN, .run = serve_run_changes},
+        {"readiness", n->serve, BEFORE_PUBLISH, ON_TURN, .run = serve_run_readiness},
+        {"heal", n->heal, BEFORE_PUBLISH, ON_TURN, .run = turn_run_heal},
+        {"health reports", n, .seal = turn_seal_health, .receive = turn_receive_health},
+        {"full disk handover", &n->room, BEFORE_PUBLISH, ON_TURN, .run = turn_run_hand_over},
+        {"gossip", n->standing, .seal = standing_seal, .receive = standing_receive},
+        {"versions", n->versions, BEFORE_PUBLISH, ON_TURN, .run = versions_run,
+         .seal = versions_seal, .receive = versions_receive},
+        {"content check", compare_new(&compare), AFTER_PUBLISH, ON_TURN, .run = compare_run,
+         .destroy = free},
+        {"halt after removal", n->standing, AFTER_PUBLISH, ON_TURN, .run = standing_run_halt},
+        {"disk watch", n, AFTER_PUBLISH, ON_TURN, .run = turn_run_disk_watch},
+        {"entry watch", n, AFTER_PUBLISH, ON_TURN, .run = turn_run_entry_watch},
+        {"salvage", n, AFTER_PUBLISH, ON_TURN, .run = turn_run_salvage},
+        {"diagnosis", n->standing, AFTER_PUBLISH, ON_TURN, .run = standing_run_diagnosis},
+        {"snapshots", n->snapshots, AFTER_PUBLISH, ON_TURN, .run = turn_run_snapshots},
+        {"maintenance", n->maintenance, AFTER_PUBLISH, ON_TURN, .run = maintenance_run},
+        {"transactions", n->serve, AFTER_PUBLISH, ON_TURN, .run = serve_run_transactions},
+        {"secret sharing", n, AFTER_PUBLISH, ON_TURN, .run = turn_run_sharing},
+        {"timers", n, AFTER_PUBLISH, ON_TURN, .run = turn_run_timers},
+    };
+    /* clang-format on */
+
+    return schedule_set_duties(n->schedule, table, sizeof table / sizeof *table, why);
+}
+
+/* --- turns -------------------------------------------------------------------------- */
+
+void node_after_turn(struct node *n)
+{
+    do {
+        wal_lane_run_own_jobs(n->wal_lane);
+        apply_lane_watch_progress(n->apply_lane);
+        schedule_run(n->schedule, BEFORE_PUBLISH, node_now_ms(n));
+    } while (wal_lane_has_own_jobs(n->wal_lane));
+    standing_publish(n->standing);
+    schedule_run(n->schedule, AFTER_PUBLISH, node_now_ms(n));
+
+    uint64_t at_ms = schedule_arm_timer(n->schedule);
+    if (at_ms == SCHEDULE_NEVER) return;
+    uint64_t now_ms = node_now_ms(n);
+    loop_wake_in(n->loop, at_ms > now_ms ? at_ms - now_ms : 0);
+}
+
+static void node_on_settled(void *node)
+{
+    node_after_turn(node);
+}
+
+static void node_on_time(void *node)
+{
+    struct node *n = node;
+    uint64_t now = node_now_ms(n);
+
+    schedule_timer_fired(n->schedule);
+    if (now >= member_deadline_ms(n->member)) member_tick(n->member, now);
+    /* Expire the reads that wait behind a long write. */
+    if (applier_at(n->applier)) member_flush(n->member, now);
+    node_after_turn(n);
+}
+
+void node_deliver_all(struct node *n, struct mail *m)
+{
+    for (struct mail *next; m; m = next) {
+        next = m->next;
+        m->deliver(m, n);
+    }
+}
+
+static void node_on_mail(void *node, struct mail *m)
+{
+    struct node *n = node;
+
+    apply_lane_note_progress(n->apply_lane);
+    node_deliver_all(n, m);
+    member_flush(n->member, node_now_ms(n));
+    (void)standing_run_own_address(n->standing, node_now_ms(n));
+    node_after_turn(n);
+}
+
+enum err node_new_loop(struct node *n, struct why *why)
+{
+    struct loop_options o = {.name = "node",
+                             .stack_bytes = DB_STACK_BYTES,
+                             .on_mail = node_on_mail,
+                             .on_time = node_on_time,
+                             .on_settled = node_on_settled,
+                             .owner = n};
+    enum err e = mailbox_new(&n->questions, 0, true, why);
+
+    o.shared = n->questions;
+    return e ? e : loop_new(&n->loop, &o, why);
+}

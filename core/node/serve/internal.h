@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: MIT */
+/* The fields of struct serve, and the steps that its requests share. Private to core/node/serve. */
+#ifndef CORE_NODE_SERVE_INTERNAL_H
+#define CORE_NODE_SERVE_INTERNAL_H
+
+#include <string.h>
+
+#include "core/base/clock.h"
+#include "core/base/list.h"
+#include "core/base/logger.h"
+#include "core/base/metrics.h"
+#include "core/fsm/apply/command.h"
+#include "core/fsm/transaction/lease.h"
+#include "core/net/rpc/loop.h"
+#include "core/node/replica/member.h"
+#include "core/node/replica/readers.h"
+#include "core/node/schedule/schedule.h"
+#include "core/node/serve/serve.h"
+#include "core/node/serve/turns.h"
+#include "core/node/startup/options.h"
+#include "core/node/state/state.h"
+#include "core/node/versions/versions.h"
+
+enum { DEFAULT_WAIT_MS = 10000 };
+
+struct transact {
+    struct transactions *all; /* owned; any thread */
+    struct lease *lease;      /* owned; any thread */
+
+    /* Written by the node loop, for readers. */
+    atomic_uint rules;
+    atomic_bool known, tells_ids, stateful;
+    _Atomic uint64_t clock_ns;         /* the cluster's time minus the monotonic clock */
+    _Atomic uint64_t replays_until_ms; /* see transact_yield_to_replays() */
+
+    uint64_t look_ms; /* node loop: the next refresh of those */
+    bool proposed;    /* node loop: the lease has passed a write to the member */
+    struct reader_job sweep;
+    struct mail wake;
+    atomic_bool sweeps, wakes; /* the job or the mail is in flight */
+};
+
+struct serve {
+    struct serve_options o;
+    struct transact tx;
+    struct turns backups, loads;
+
+    /* Waiting requests; node loop. */
+    struct request *changes; /* of membership, oldest first */
+    bool trying_changes;
+    struct request *handing_over; /* step-downs */
+    struct request *readies;      /* /readyz */
+};
+
+static inline uint64_t serve_now_ms(const struct serve *s)
+{
+    return state_now_ms(s->o.state);
+}
+
+/* True if the request has been failed. */
+static inline bool serve_refuse(struct serve *s, struct request *c, enum node_access a)
+{
+    if (state_admit(s->o.state, a, &c->why) == ERR_OK) return false;
+    c->settled(c);
+    return true;
+}
+
+static inline void serve_fail_not_leader(struct serve *s, struct request *c)
+{
+    (void)state_explain(s->o.state, NODE_NOT_LEADER, ACCESS_WRITE, &c->why);
+    c->settled(c);
+}
+
+/* Callbacks find the component in request.owner, and ignore the loop's host argument. */
+static inline void serve_begin(struct serve *s, struct request *c)
+{
+    c->owner = s;
+    if (!memccpy(c->served_by, s->o.node->http_addr, '\0', sizeof c->served_by))
+        c->served_by[0] = '\0';
+}
+
+static inline struct serve *serve_of(struct mail *m)
+{
+    return LIST_ITEM(m, struct request, mail)->owner;
+}
+
+/* Pass a request to the node loop, or fail it if the loop is closed. */
+static inline void serve_post(struct serve *s, struct request *c,
+                              void (*deliver)(struct mail *m, void *host))
+{
+    c->owner = s;
+    c->mail.deliver = deliver;
+    if (!loop_post(s->o.loop, &c->mail)) request_fail(c, ERR_NOT_OPEN, "store not open");
+}
+
+/* job.c, on a reader thread */
+/* Fail the request of a job that has waited too long for the stated resource. */
+void job_refuse_late(struct reader_job *j, const char *why);
+struct db_stop job_stop_of(const struct request *c);
+MUST_USE enum err job_check_schema(const Rqlite__QueryRequest *q, struct db_reader *r,
+                                   struct why *why);
+/* Decode the request for the database. False if it has been failed. */
+bool job_view_query(struct db_request *out, struct request_query *c, struct db_reader *r);
+
+/* transact.c */
+MUST_USE enum err transact_open(struct serve *s, struct why *why);
+void transact_on_reader(struct reader_job *j, struct db_reader *r);
+/* True if the request has been failed, for both. */
+bool transact_refuse(struct serve *s, struct request *c);
+bool transact_yield_to_replays(struct serve *s, struct request_query *c);
+
+/* members.c and ready.c, on the node loop */
+void members_end_step_downs(struct serve *s, enum err code, const char *text);
+void members_fail_changes(struct serve *s);
+/* Check the held requests again. closing: settle all of them. */
+void ready_recheck(struct serve *s, bool closing);
+
+#endif

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: MIT */
+/* Writes a load to the Raft log in chunks, with flow control. These functions block. */
+#ifndef CORE_NODE_SERVE_LOAD_LOG_H
+#define CORE_NODE_SERVE_LOAD_LOG_H
+
+#include <pthread.h>
+
+#include "core/node/serve/load_input.h"
+
+struct serve;
+
+/* The result of the check, for chunks that are logged while it runs. */
+enum load_verdict { LOAD_ACCEPTED, LOAD_PENDING, LOAD_DISCARDED };
+
+/* A load in progress: the reader thread proposes chunk after chunk and waits here for
+ * room. */
+struct loading {
+    struct request_load *request;
+    struct serve *serve;
+    struct load_input input;
+    pthread_mutex_t lock; /* chunks end on other threads */
+    pthread_cond_t room;
+    unsigned under_way, allowed;
+    enum load_verdict verdict;
+    struct why why; /* of the first chunk that failed */
+    uint64_t raft_index;
+    uint64_t bytes; /* of the whole, if it becomes the database, until the first chunk */
+    bool begun;     /* a chunk has been applied */
+    bool given_up;  /* the next one tells the nodes so */
+};
+
+void load_log_init(struct loading *l, struct request_load *c);
+
+/* Propose one message, after waiting if too many are in flight. False: the load failed. */
+bool load_log_propose(struct loading *l, const ProtobufCMessage *m, uint8_t type,
+                      struct row_sink *sink);
+
+/* script: the options of SQL text; NULL for a SQLite file. */
+void load_log_chunks(struct loading *l, int fd, uint64_t size,
+                     Rqlite__ScriptRequest *script);
+
+/* A large boot writes all chunks but the last to the log during the check.  Only the last
+ * changes the database.  Other loads do not, as they would replicate files that are then
+ * rejected.  The disk must have space for a second attempt after a repair. */
+bool load_log_start_early(struct loading *l, const char *path, pthread_t *thread);
+
+/* False: the early chunks were discarded, and l is ready for another attempt. */
+bool load_log_finish_early(struct loading *l, const char *path, pthread_t thread,
+                           bool valid);
+
+/* Wait for the entries in flight, then settle the request. */
+void load_log_finish(struct loading *l);
+
+#endif

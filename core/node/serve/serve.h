@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Serve: takes a request from admission to the Raft member or a reader [architecture#write-path].
+ *
+ * A write goes gateway -> node loop -> log -> node loop -> apply -> gateway. A read at none or weak
+ * goes straight to a reader. A linearizable read first confirms leadership on the node loop, and a
+ * strong read first sends an empty entry through the log.
+ *
+ * The state decides admission by the node's condition. Checks that depend on the request are made
+ * here: size, disk space, skipped statements and versions.
+ *
+ * Owner: the runtime. Requests may come from any thread, and are settled exactly once, with any
+ * failure in request.why (request.h).
+ */
+#ifndef CORE_NODE_SERVE_SERVE_H
+#define CORE_NODE_SERVE_SERVE_H
+
+#include "core/fsm/request/request.h"
+
+struct serve; /* opaque */
+
+struct serve_options { /* all borrowed */
+    const struct node_options *node;
+    const char *scratch_dir;
+    struct node_state *state;
+    struct schedule *schedule;
+    struct versions *versions;
+    struct standing *standing;
+    struct raft *raft;
+    struct member *member;
+    struct applier *applier;
+    struct db *db;
+    struct loop *loop;
+    struct readers *const *readers; /* set before the first request */
+    struct room *room;
+    const struct watch *watch;
+    struct skips *skips;
+    struct snapshots *snapshots;
+    /* As node_ask(). */
+    bool (*ask)(void *host, struct request *c,
+                void (*deliver)(struct mail *m, void *host),
+                void (*meanwhile)(struct request *c, void *host));
+    void *host;
+};
+
+/* Fails with ERR_NOMEM. The caller destroys *out, also after an error. */
+MUST_USE enum err serve_open(struct serve **out, const struct serve_options *o,
+                             struct why *why);
+/* Node loop: accept no more transactions. */
+void serve_close_transactions(struct serve *s);
+/* Node loop: fail the requests that wait here, because the node is stopping. */
+void serve_fail_waiting(struct serve *s);
+void serve_destroy(struct serve *s); /* after the threads have ended; NULL is allowed */
+
+/* --- requests --------------------------------------------------------------------- */
+
+void serve_write(struct serve *s, struct request *q);
+void serve_read(struct serve *s, struct request *q);
+void serve_request(struct serve *s, struct request *q);
+void serve_transaction(struct serve *s, struct request *q);
+void serve_analyze(struct serve *s, struct request *q);
+void serve_backup(struct serve *s, struct request *q);
+void serve_load_database(struct serve *s, struct request *q);
+/* The load that NODE_RESTORING waits for. ERR_EXISTS: the database is no longer empty. */
+void serve_restore(struct serve *s, struct request *q);
+/* Load a file into a single-node cluster, then take a snapshot. ERR_STALE: not the leader.
+ * ERR_EXISTS: there are other members. */
+void serve_boot(struct serve *s, struct request *q);
+void serve_ready(struct serve *s, struct request *q);
+void serve_remove(struct serve *s, struct request *q);
+void serve_transfer_leadership(struct serve *s, struct request *q);
+void serve_snapshot(struct serve *s, struct request *q);
+void serve_reap(struct serve *s, struct request *q);
+/* Change the membership, after earlier changes. Settled once applied here. Fails with
+ * ERR_NOT_LEADER, ERR_NOT_FOUND, ERR_EXISTS, ERR_INVALID (no voter left), ERR_TOO_BIG or
+ * ERR_TIMEOUT. */
+void serve_change(struct serve *s, struct request_change *c);
+/* List the members at once, without settling c. An error is also in c->base.why. */
+MUST_USE enum err serve_nodes(struct serve *s, struct request_nodes *c);
+
+/* --- for the node's own work; any thread ------------------------------------------ */
+
+/* Propose an entry without the checks on arrival. */
+void serve_propose(struct serve *s, struct request_execute *c, uint8_t type);
+/* Replicate a marker, such as backup progress. q is a request_query with the payload in
+ * write.request, and no other input. It ends as a strong read does. */
+void serve_propose_marker(struct serve *s, struct request *q);
+/* Run a request's job on a reader thread. It fails with ERR_BUSY if it waits too long. */
+void serve_submit(struct serve *s, struct request *c, enum reader_kind kind,
+                  void (*run)(struct reader_job *j, struct db_reader *r));
+/* After setting request.interrupted: end its wait, even if the node loop is idle. Out of memory,
+ * the next tick ends it. */
+void serve_withdraw_cancelled(struct serve *s);
+
+struct transactions *serve_transactions(struct serve *s);
+struct lease *serve_write_lease(struct serve *s);
+
+/* Versions below DB_RULES_CONN_SETTINGS ignore a connection's settings, and apply its PRAGMAs to
+ * the cluster. These two return whether that would matter. */
+bool serve_differs_from_settings(struct serve *s, uint64_t conn_settings);
+bool serve_sets_conn_settings(const Rqlite__QueryRequest *q);
+
+/* --- node loop -------------------------------------------------------------------- */
+
+/* A leadership transfer has ended. */
+void serve_on_transfer(struct serve *s, bool succeeded);
+
+/* Duties (schedule.h). */
+uint64_t serve_run_write_lease(void *serve, uint64_t now_ms);
+uint64_t serve_run_transactions(void *serve, uint64_t now_ms);
+uint64_t serve_run_changes(void *serve, uint64_t now_ms);
+uint64_t serve_run_readiness(void *serve, uint64_t now_ms);
+
+#endif

@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: MIT */
+/* Proposes writes to Raft. */
+#include "core/node/serve/internal.h"
+
+#include "core/base/conn_settings.h"
+#include "core/db/sql/classify.h"
+#include "core/fsm/apply/skip.h"
+#include "core/fsm/apply/statements.h"
+#include "core/node/repair/room.h"
+
+bool serve_differs_from_settings(struct serve *s, uint64_t conn_settings)
+{
+    for (enum conn_setting i = 0; i < CONN_SETTINGS_COUNT; i++) {
+        int value = conn_settings_get(conn_settings, i);
+        bool initial =
+            i == CONN_FOREIGN_KEYS ? s->o.node->foreign_keys : i == CONN_AUTOMATIC_INDEX;
+
+        if (value != CONN_UNSET &&
+            value != db_setting_is_on(s->o.db, conn_settings_name(i), initial))
+            return true;
+    }
+    return false;
+}
+
+static bool write_sets_setting(const char *sql)
+{
+    const char *end = sql + strlen(sql);
+
+    for (size_t len; (len = sql_next_statement(&sql, end)); sql += len) {
+        struct sql_class c = sql_classify(sql, sql + len);
+
+        for (enum conn_setting i = 0; c.value.len > 0 && i < CONN_SETTINGS_COUNT; i++)
+            if (i != CONN_DEFER_FOREIGN_KEYS &&
+                sql_token_names(&c.name, conn_settings_name(i)))
+                return true;
+    }
+    return false;
+}
+
+bool serve_sets_conn_settings(const Rqlite__QueryRequest *q)
+{
+    for (size_t i = 0; q->conn_settings && i < q->n_statements; i++)
+        if (write_sets_setting(q->statements[i]->sql)) return true;
+    return false;
+}
+
+/* An older entry would be applied without them. */
+static bool write_refuse_settings(struct serve *s, struct request_execute *c)
+{
+    if (versions_supports_connections(s->o.versions)) return false;
+    uint64_t settings = statements_conn_settings(c->request);
+
+    if (settings & CONN_STATEFUL)
+        request_fail(&c->base, ERR_UNSUPPORTED, CONN_STATE_UNSUPPORTED);
+    else if (versions_current(s->o.versions) < DB_RULES_CONN_SETTINGS &&
+             serve_differs_from_settings(s, settings))
+        request_fail(&c->base, ERR_UNSUPPORTED, CONN_SETTINGS_UNSUPPORTED);
+    else
+        return false;
+    return true;
+}
+
+static void write_deliver_execute(struct mail *m, void *host)
+{
+    struct serve *s = serve_of(m);
+    struct request_execute *c = LIST_ITEM(m, struct request_execute, base.mail);
+    struct why why;
+
+    (void)host;
+
+    if (raft_role(s->o.raft) == RAFT_LEADER && serve_refuse(s, &c->base, ACCESS_PROPOSE))
+        return;
+    if (write_refuse_settings(s, c)) return;
+    if (room_refuse(s->o.room, &c->base)) return;
+    if (c->base.entry_type != COMMAND_LOAD && serve_refuse(s, &c->base, ACCESS_APPEND))
+        return;
+    if (c->base.entry_type == COMMAND_TRANSACTION && transact_refuse(s, &c->base)) return;
+    if ((c->base.entry_type == COMMAND_EXECUTE ||
+         c->base.entry_type == COMMAND_TRANSACTION) &&
+        skips_refuse(s->o.skips, c->request, &why) != ERR_OK)
+        request_fail(&c->base, why.code, why.text);
+    else
+        lease_submit(s->tx.lease, c, serve_now_ms(s));
+}
+
+void serve_propose(struct serve *s, struct request_execute *c, uint8_t type)
+{
+    struct why why = {0};
+
+    c->base.owner = s;
+    c->base.entry_type = type;
+    request_set_stage(&c->base, STAGE_WRITING);
+    if (request_is_withdrawn(&c->base))
+        (void)why_set(&why, ERR_CANCELLED, DB_CANCELLED);
+    else if (c->request->len > REQUEST_ENTRY_MAX)
+        (void)why_set(&why, ERR_TOO_BIG, "the request is too large for the Raft log");
+    else if (type == COMMAND_EXECUTE && !c->looked_at)
+        (void)!statements_refuse(c->request, &why);
+    c->base.mail.deliver = write_deliver_execute;
+    if (!why.code && loop_post_in_turn(s->o.loop, &c->base.mail)) return;
+    if (!why.code) (void)why_set(&why, ERR_NOT_OPEN, "store not open");
+    request_fail(&c->base, why.code, why.text);
+}
+
+void serve_write(struct serve *s, struct request *q)
+{
+    struct request_execute *c = LIST_ITEM(q, struct request_execute, base);
+
+    if (serve_refuse(s, q, ACCESS_WRITE)) return;
+    serve_begin(s, &c->base);
+    serve_propose(s, c, COMMAND_EXECUTE);
+}
+
+static void write_on_marker_applied(struct request *q, void *host)
+{
+    (void)host;
+    q->settled(q);
+}
+
+static void write_deliver_marker(struct mail *m, void *host)
+{
+    struct serve *s = serve_of(m);
+
+    (void)host;
+    member_propose_query(s->o.member, LIST_ITEM(m, struct request_query, base.mail),
+                         DEFAULT_WAIT_MS, serve_now_ms(s));
+}
+
+void serve_propose_marker(struct serve *s, struct request *q)
+{
+    q->resume = write_on_marker_applied;
+    serve_post(s, q, write_deliver_marker);
+}

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Versions: keeps a cluster working while its members run different releases [E7].
+ *
+ * Each entry carries the state machine version (DB_RULES) that applies it: the newest that all
+ * members report in their handshake. A member that has not been reached since startup counts at
+ * the last agreed version, which is stored on disk, so neither a restart nor an outage lowers it.
+ * A non-voter, which any reader may run, can keep the version from rising but cannot lower it.
+ * The leader sends the agreed version to all, since any voter may lead next.
+ *
+ * Members share one pinned SQLite (variant.h), except in the release without a pin and in
+ * evaluation builds. A leader hands over to the voter with the oldest SQLite, so that every
+ * member can apply every acknowledged write. In a rolling upgrade the last old node leads.
+ *
+ * Owner: the runtime. Thread: node loop, unless a function says otherwise.
+ */
+#ifndef CORE_NODE_VERSIONS_VERSIONS_H
+#define CORE_NODE_VERSIONS_VERSIONS_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct doc;
+struct raft_message;
+struct versions; /* opaque */
+
+struct versions_options { /* all borrowed */
+    const struct node_options *node;
+    struct raft *raft;
+    struct member *member;
+    struct peers *peers; /* NULL without a Raft port */
+    struct room *room;
+};
+
+/* Loads the last agreed version. Returns NULL when out of memory. */
+struct versions *versions_new(const struct versions_options *o);
+void versions_free(struct versions *v); /* NULL is allowed */
+
+/* The state machine version for the next entry. */
+uint32_t versions_current(const struct versions *v);
+/* Any thread: the version that all members supported when last reached. */
+uint32_t versions_agreed(const struct versions *v);
+const _Atomic uint32_t *versions_agreed_ref(const struct versions *v);
+/* Whether that member has reported a version below this one. */
+bool versions_is_older(const struct versions *v, const char *id, uint32_t rules);
+/* Whether every member can apply an entry with CONN_STATEFUL. */
+bool versions_supports_connections(const struct versions *v);
+/* Add "rules" to "store". */
+void versions_status(const struct versions *v, struct doc *store);
+/* Any thread: "3.53.3" gives 3053003, and a malformed text 0. */
+uint32_t versions_sqlite_number(const char *sqlite);
+
+/* The duty (schedule.h): records the agreed version, and hands over to an older SQLite. */
+uint64_t versions_run(void *versions, uint64_t now_ms);
+void versions_seal(void *versions, struct raft_message *messages, size_t count);
+void versions_receive(void *versions, const struct raft_message *m);
+
+#endif
