@@ -32,7 +32,7 @@ static void respond(struct hrana_request *r, struct arena *arena)
             encode_success(&e, (struct hrana_outcome){0});
         }
     }
-    encode_request_end(&e, true);
+    encode_request_end(&e, true, 0);
     CHECK(r->type == HRANA_CURSOR ||
           !json_read_doc(&doc, (char *)e.out.data, e.out.len, arena, NULL));
     buf_fini(&e.out);

@@ -170,6 +170,25 @@ static void large_requests_end_the_shared_transaction(void **state)
     fixture_close(&f);
 }
 
+static void a_statement_runs_again_with_its_lowered_limits(void **state)
+{
+    static const char sql[] = "INSERT INTO t(x) VALUES('abc' LIKE 'abc')";
+    const struct db_stmt s = {
+        .sql = sql, .sql_len = sizeof sql - 1, .lowered.like_pattern = 3};
+    struct fixture f;
+
+    (void)state;
+    fixture_open(&f, false, false);
+    prepare(&f);
+    f.commit_late = true;
+    assert_text(apply_request(&f, &(struct db_request){.stmts = &s, .n = 1}),
+                "error: LIKE or GLOB pattern too complex");
+    execute(&f, sql, enders[4].sql, NULL);
+    assert_int_equal(db_commit(f.db, NULL), ERR_OK);
+    assert_text(query(&f, "SELECT count(*) FROM t", NULL), "(count(*)) [1]");
+    fixture_close(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -177,6 +196,7 @@ int main(void)
         cmocka_unit_test(e5_nothing_stays_of_a_delete_whose_cascade_fails),
         cmocka_unit_test(a_row_that_is_refused_leaves_the_shared_transaction_open),
         cmocka_unit_test(large_requests_end_the_shared_transaction),
+        cmocka_unit_test(a_statement_runs_again_with_its_lowered_limits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
