@@ -19,6 +19,7 @@ static void loads_propose_script(struct loading *l, struct load_text *text)
     Rqlite__ScriptRequest m = RQLITE__SCRIPT_REQUEST__INIT;
 
     m.max_steps = l->request->options.max_steps;
+    if (l->request->options.has_counters) m.counters = &l->request->options.counters;
     if (text->len > REQUEST_SCRIPT_INLINE_MAX &&
         versions_agreed(l->serve->o.versions) >= DB_RULES_CHUNKED_SCRIPTS) {
         /* The applier maps the text, beside a database that may grow in memory. */

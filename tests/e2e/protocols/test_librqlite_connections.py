@@ -101,6 +101,18 @@ def test_pipelined_writes_never_see_another_clients_counters(node, connect):
     assert node.query("SELECT v FROM k") == [[9], ["next"], [7], [3]]
 
 
+def test_a_script_continues_from_its_clients_counters(node, connect):
+    node.start().write(TABLE, "CREATE TABLE k(a, b, c)")
+    db, note = connect(node), "INSERT INTO k VALUES (last_insert_rowid(), changes(), total_changes())"
+    assert not db.run(".write INSERT INTO t VALUES (8, 8), (9, 9)").error
+    for other, calls in enumerate([f"!{note}; INSERT INTO t VALUES (20, 20)", f"UPDATE t SET v = -k|!{note}", note], start=502):
+        node.write(f"INSERT INTO t VALUES ({other}, {other})")
+        assert not db.run(".pipeline " + calls).error
+    rows = [[9, 2, 2], [20, 5, 9], [2, 1, 10]]
+    assert node.query("SELECT * FROM k") == rows
+    assert node.kill().start().query("SELECT * FROM k") == rows
+
+
 def test_large_requests_and_results_arrive_whole(node, connect):
     node.start().write(TABLE)
     db = connect(node)
