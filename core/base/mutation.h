@@ -35,7 +35,9 @@ enum node_mutations {
     NODE_MUT_VERDICT_NOT_AWAITED, /* a held statement commits without a verdict */
     NODE_MUT_LATE_STOP_WINS,      /* a STOP overrides an earlier GO */
     NODE_MUT_METER_IGNORED, /* a node trusts its own count for an entry of another meter */
-    NODE_MUT_LOST_NOT_STORED /* "transaction lost" is said, and forgotten */
+    NODE_MUT_WAKE_UP_MISSED, /* a held statement does not wake the verdicts duty */
+    NODE_MUT_LEASE_OUTLIVES_TRANSFER, /* readers keep the lease after TIMEOUT_NOW */
+    NODE_MUT_LOST_NOT_STORED          /* "transaction lost" is said, and forgotten */
 };
 
 #ifdef RAFT_MUTATIONS

@@ -40,6 +40,9 @@ static const struct mutant mutants[] = {
     {"verdict-not-awaited", RAFT_MUT_NONE, NODE_MUT_VERDICT_NOT_AWAITED, 3, false},
     {"late-stop-wins", RAFT_MUT_NONE, NODE_MUT_LATE_STOP_WINS, 13, false},
     {"meter-ignored", RAFT_MUT_NONE, NODE_MUT_METER_IGNORED, 173, false},
+    {"wake-up-missed", RAFT_MUT_NONE, NODE_MUT_WAKE_UP_MISSED, 3, false},
+    {"lease-outlives-transfer", RAFT_MUT_NONE, NODE_MUT_LEASE_OUTLIVES_TRANSFER, 2,
+     false},
 };
 
 const struct mutant *mutant_at(size_t i)

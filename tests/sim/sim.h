@@ -18,6 +18,7 @@
  *     transactions.c  the same of those with transactions of several requests
  *     cancels.c    long writes, and their verdicts
  *     check.c      what must hold after every step
+ *     duties.c     missed wake-ups, and the lease during a transfer
  *     losses.c     disks that are lost, or set back
  *     disks.c      disks that lose what was on them, or are full
  *     settings.c   nodes that are started with other settings

@@ -258,7 +258,7 @@ static bool activity_cancel_write(struct node *n, const char *user, uint64_t id)
 
 static void activity_cancel_first_attempt(void *node, const struct request *q)
 {
-    verdicts_cancel_first_attempt(node_verdicts(node), q);
+    if (request_is_interrupted(q)) verdicts_cancel_first_attempt(node_verdicts(node), q);
 }
 
 void activity_cancel_local(struct request_activity *c)

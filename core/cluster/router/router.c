@@ -171,7 +171,8 @@ void router_submit(struct router *router, struct request *q)
     if (q->user && *q->user) q->job.who = fnv_text(FNV_BEGIN, q->user);
     if (atomic_load_explicit(&router->open, memory_order_acquire)) {
         registry_enter(&router->registry, q);
-        verdicts_cancel_first_attempt(node_verdicts(router->node), q);
+        if (request_is_interrupted(q))
+            verdicts_cancel_first_attempt(node_verdicts(router->node), q);
         router_begin(q);
     } else if (request_kinds[q->kind].closed) {
         request_kinds[q->kind].closed(q);

@@ -15,6 +15,8 @@
 
 #define CONTENT_CHECKED "content-checked"
 
+enum { LOOK_MS = 1000 };
+
 struct compare {
     struct compare_options o;
     bool due;
@@ -85,7 +87,8 @@ static void compare_consider(struct compare *c)
 
 uint64_t compare_run(void *compare, uint64_t now_ms)
 {
-    (void)now_ms;
-    compare_consider(compare);
-    return SCHEDULE_NEVER;
+    struct compare *c = compare;
+
+    compare_consider(c);
+    return c->due ? now_ms + LOOK_MS : SCHEDULE_NEVER;
 }

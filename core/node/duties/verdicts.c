@@ -8,6 +8,7 @@
 #include "core/base/clock.h"
 #include "core/base/list.h"
 #include "core/base/logger.h"
+#include "core/base/mutation.h"
 #include "core/fsm/apply/statements.h"
 #include "core/fsm/request/key.h"
 #include "core/fsm/transaction/record.h"
@@ -34,6 +35,8 @@ static void verdicts_deliver_wake(struct mail *m, void *host)
 
     (void)host;
     atomic_store(&vs->wakes, false);
+    if (!mutation_made(NODE_MUT_WAKE_UP_MISSED))
+        schedule_wake(vs->o.schedule, verdicts_run);
 }
 
 /* Apply thread. */
@@ -155,8 +158,10 @@ void verdicts_receive(void *verdicts, const struct raft_message *m)
         return;
     const struct raft_member *from = raft_config_find(raft_config(vs->o.raft), m->from);
 
-    if (m->awaited > vs->awaited && m->awaited <= applier_index(vs->o.applier))
+    if (m->awaited > vs->awaited && m->awaited <= applier_index(vs->o.applier)) {
         vs->awaited = m->awaited;
+        schedule_wake(vs->o.schedule, verdicts_run);
+    }
     if (m->cancelled && from && from->voter) (void)verdicts_cancel(vs, m->cancelled);
 }
 
@@ -199,7 +204,7 @@ void verdicts_cancel_first_attempt(struct verdicts *vs, const struct request *q)
 {
     struct long_write w;
 
-    if (!request_is_interrupted(q) || !verdicts_running(vs, &w)) return;
+    if (!verdicts_running(vs, &w)) return;
     uint64_t running = applier_key_hash(vs->o.applier);
 
     if (running && running == verdicts_key_hash_of(q)) (void)verdicts_cancel(vs, w.index);

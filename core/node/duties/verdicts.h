@@ -48,8 +48,8 @@ void verdicts_receive(void *verdicts, const struct raft_message *m);
 bool verdicts_running(struct verdicts *vs, struct long_write *out);
 /* Any thread: stop that entry at its next undecided statement. False if it is not running. */
 bool verdicts_cancel(struct verdicts *vs, uint64_t index);
-/* Any thread, for a request in the activity list. If it is cancelled, and is a retry of the
- * running write, cancel that write too. */
+/* Any thread, for a cancelled request in the activity list. If it is a retry of the running
+ * write, cancel that write too. */
 void verdicts_cancel_first_attempt(struct verdicts *vs, const struct request *q);
 
 #endif

@@ -350,9 +350,14 @@ static void salvage_go_on(struct salvage *s, uint64_t now_ms)
     salvage_wait(s, now_ms + s->o.patience_ms);
 }
 
+bool salvage_is_needed(const struct salvage *s)
+{
+    return s && s->span.last_index != 0;
+}
+
 void salvage_tick(struct salvage *s, uint64_t now_ms)
 {
-    if (s == NULL || s->span.last_index == 0 || s->state == SALVAGE_WORKING) return;
+    if (!salvage_is_needed(s) || s->state == SALVAGE_WORKING) return;
     if (!salvage_is_wanted(s) || (s->pile && !salvage_pile_fits(s))) {
         salvage_wait(s, UINT64_MAX);
         s->missing = 0;

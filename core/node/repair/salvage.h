@@ -50,10 +50,11 @@ struct salvage_options { /* all borrowed */
 
 MUST_USE enum err salvage_new(struct salvage **out, const struct salvage_options *o,
                               struct why *why);
-/* Once no job runs and the loop is closed.  NULL is allowed, as for the next three. */
+/* Once no job runs and the loop is closed.  NULL is allowed, as for the next four. */
 void salvage_free(struct salvage *s);
 
-/* After each turn, and at the deadline. */
+/* Whether the log had a gap at startup. If so, call the next after each turn, and at the deadline. */
+bool salvage_is_needed(const struct salvage *s);
 void salvage_tick(struct salvage *s, uint64_t now_ms);
 uint64_t salvage_deadline_ms(const struct salvage *s);
 

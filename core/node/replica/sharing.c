@@ -11,6 +11,7 @@
 #include "core/net/rpc/client.h"
 #include "core/net/rpc/loop.h"
 #include "core/net/rpc/server.h"
+#include "core/node/schedule/schedule.h"
 #include "core/node/startup/keyring.h"
 #include "core/raft/transport/peers.h"
 #include "proto/raft.pb-c.h"
@@ -39,12 +40,14 @@ static void sharing_look_again(struct sharing *s)
 {
     s->at_ms = clock_mono_ns(s->o.clock) / 1000000 + s->look_ms;
     if (s->look_ms < LOOK_MAX_MS) s->look_ms *= 2;
+    schedule_wake(s->o.schedule, sharing_run);
 }
 
 /* When this turn is over. */
 static void sharing_look_soon(struct sharing *s)
 {
     s->at_ms = 0;
+    schedule_wake(s->o.schedule, sharing_run);
     loop_settle(s->o.loop);
 }
 
@@ -75,7 +78,7 @@ static void sharing_on_answer(struct net_request *r, const struct net_result *re
                     s->asked);
     if (!why.code && strcmp(s->asked, raft_leader(s->o.raft)) == 0) s->asks = false;
     if (why.code && raft_role(s->o.raft) == RAFT_LEADER)
-        s->at_ms = 0; /* there may be others */
+        sharing_look_soon(s); /* there may be others */
     else if (s->at_ms == UINT64_MAX)
         sharing_look_again(s);
     loop_settle(s->o.loop);
@@ -174,7 +177,7 @@ static bool sharing_lacks(const struct sharing *s)
     return keyring_may_change(o->keyring) && leader && s->asks;
 }
 
-void sharing_tick(struct sharing *s, uint64_t now_ms)
+static void sharing_tick(struct sharing *s, uint64_t now_ms)
 {
     const char *leader = raft_leader(s->o.raft);
 
@@ -195,8 +198,11 @@ void sharing_tick(struct sharing *s, uint64_t now_ms)
         sharing_look_again(s);
 }
 
-uint64_t sharing_deadline_ms(const struct sharing *s)
+uint64_t sharing_run(void *sharing, uint64_t now_ms)
 {
+    struct sharing *s = sharing;
+
+    sharing_tick(s, now_ms);
     return s->at_ms;
 }
 

@@ -29,6 +29,7 @@ struct sharing_options { /* all borrowed */
     struct loop *loop;
     const struct clock *clock;
     struct logger *logger;
+    struct schedule *schedule;
 };
 
 MUST_USE enum err sharing_new(struct sharing **out, const struct sharing_options *o,
@@ -37,9 +38,8 @@ void sharing_free(struct sharing *s); /* NULL is allowed */
 
 /* The leader or the configuration is another one: is there something to be done? */
 void sharing_consider(struct sharing *s);
-/* Do it; after each turn, and at the deadline. */
-void sharing_tick(struct sharing *s, uint64_t now_ms);
-uint64_t sharing_deadline_ms(const struct sharing *s);
+/* The duty (schedule.h) that does it. */
+uint64_t sharing_run(void *sharing, uint64_t now_ms);
 
 /* Take what another node has given (keyring_take()), and let all know it. */
 MUST_USE enum err sharing_take(struct sharing *s, const void *sealed, size_t len,

@@ -33,6 +33,7 @@
 #include "core/raft/transport/peers.h"
 
 enum {
+    SWEEP_MS = 1000,    /* every duty runs at least this often */
     PATIENCE = 10,      /* heartbeat timeouts to wait for a voter's opinion */
     DATA_DIR_MAX = 3800 /* bytes: the longest name below it still fits a path */
 };
@@ -188,7 +189,7 @@ static enum err node_open_standing(struct node *n, const struct restarted *found
     enum err e = state_new(&n->state, &state, why);
 
     if (e) return e;
-    n->schedule = schedule_new(0);
+    n->schedule = schedule_new(SWEEP_MS);
     if (!n->schedule) return why_set(why, ERR_NOMEM, "out of memory");
     const struct standing_options o = {.node = &n->o,
                                        .state = n->state,

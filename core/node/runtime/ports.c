@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "core/base/mutation.h"
 #include "core/base/sip.h"
 #include "core/base/text.h"
 #include "core/net/rpc/server.h"
@@ -32,7 +33,9 @@ static void node_port_send(void *host, const struct raft_message *messages, size
 
     /* Readers must see the lease end before a successor can be elected. */
     for (size_t i = 0; i < count; i++)
-        if (messages[i].type == RAFT_MSG_TIMEOUT_NOW) state_end_lease(n->state);
+        if (messages[i].type == RAFT_MSG_TIMEOUT_NOW &&
+            !mutation_made(NODE_MUT_LEASE_OUTLIVES_TRANSFER))
+            state_end_lease(n->state);
     if (n->peers) peers_send(n->peers, messages, count);
 }
 
@@ -41,6 +44,8 @@ static void node_port_changed(void *host, const struct raft_effects *fx)
     struct node *n = host;
 
     standing_on_raft_change(n->standing, fx);
+    schedule_raise(n->schedule, (fx->leader_changed ? ON_LEADER : 0) |
+                                    (fx->config_changed ? ON_CONFIG : 0));
     if (fx->leader_changed && n->on_leader) n->on_leader(n->on_leader_arg);
     if ((fx->leader_changed || fx->config_changed) && n->sharing)
         sharing_consider(n->sharing);

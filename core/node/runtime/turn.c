@@ -51,7 +51,9 @@ static uint64_t turn_run_disk_watch(void *node, uint64_t now_ms)
         snapshots_look_for_files(n->snapshots);
     room_watch_database(&n->room, now_ms);
     room_tell_hanging(&n->room);
-    return room_deadline_ms(&n->room);
+    uint64_t at_ms = room_deadline_ms(&n->room);
+    return wal_lane_is_idle(n->wal_lane) && n->room.files_ms < at_ms ? n->room.files_ms
+                                                                     : at_ms;
 }
 
 static uint64_t turn_run_entry_watch(void *node, uint64_t now_ms)
@@ -62,12 +64,10 @@ static uint64_t turn_run_entry_watch(void *node, uint64_t now_ms)
     return watch_deadline_ms(&n->watch);
 }
 
-static uint64_t turn_run_salvage(void *node, uint64_t now_ms)
+static uint64_t turn_run_salvage(void *salvage, uint64_t now_ms)
 {
-    struct node *n = node;
-
-    salvage_tick(n->salvage, now_ms);
-    return salvage_deadline_ms(n->salvage);
+    salvage_tick(salvage, now_ms);
+    return salvage_deadline_ms(salvage);
 }
 
 static uint64_t turn_run_snapshots(void *snapshots, uint64_t now_ms)
@@ -76,24 +76,11 @@ static uint64_t turn_run_snapshots(void *snapshots, uint64_t now_ms)
     return snapshots_deadline_ms(snapshots);
 }
 
-static uint64_t turn_run_sharing(void *node, uint64_t now_ms)
+/* It runs last, because any duty may step Raft. */
+static uint64_t turn_run_raft_timer(void *member, uint64_t now_ms)
 {
-    struct node *n = node;
-
-    if (!n->sharing) return SCHEDULE_NEVER;
-    sharing_tick(n->sharing, now_ms);
-    return sharing_deadline_ms(n->sharing);
-}
-
-/* It runs last, because any duty may step Raft or submit a log job. */
-static uint64_t turn_run_timers(void *node, uint64_t now_ms)
-{
-    struct node *n = node;
-    uint64_t at_ms = member_deadline_ms(n->member);
-
     (void)now_ms;
-    return wal_lane_is_idle(n->wal_lane) && n->room.files_ms < at_ms ? n->room.files_ms
-                                                                     : at_ms;
+    return member_deadline_ms(member);
 }
 
 /* --- the duties --------------------------------------------------------------------- */
@@ -105,31 +92,39 @@ enum err node_schedule_duties(struct node *n, struct why *why)
                                             .versions = n->versions,
                                             .serve = n->serve,
                                             .db = n->db};
+    const unsigned halt_events = n->o.shutdown_on_remove ? ON_TURN : 0;
+    struct salvage *salvage = salvage_is_needed(n->salvage) ? n->salvage : NULL;
     /* clang-format off */
     const struct duty table[] = {
+        {"own address", n->standing, BEFORE_PUBLISH,
+         ON_LEADER | ON_CONFIG | ON_TURN_WHILE_PENDING, .run = standing_run_own_address},
         {"write lease", n->serve, BEFORE_PUBLISH, ON_TURN, .run = serve_run_write_lease},
-        {"verdicts", n->verdicts, BEFORE_PUBLISH, ON_TURN, .run = verdicts_run,
-         .seal = verdicts_seal, .receive = verdicts_receive},
-        {"membership changes", n->serve, BEFORE_PUBLISH, ON_TURN, .run = serve_run_changes},
-        {"readiness", n->serve, BEFORE_PUBLISH, ON_TURN, .run = serve_run_readiness},
+        {"verdicts", n->verdicts, BEFORE_PUBLISH, ON_TURN_WHILE_PENDING,
+         .run = verdicts_run, .seal = verdicts_seal, .receive = verdicts_receive},
+        {"membership changes", n->serve, BEFORE_PUBLISH, ON_TURN_WHILE_PENDING,
+         .run = serve_run_changes},
+        {"readiness", n->serve, BEFORE_PUBLISH, ON_TURN_WHILE_PENDING,
+         .run = serve_run_readiness},
         {"heal", n->heal, BEFORE_PUBLISH, ON_TURN, .run = turn_run_heal},
         {"health reports", n, .seal = turn_seal_health, .receive = turn_receive_health},
-        {"full disk handover", &n->room, BEFORE_PUBLISH, ON_TURN, .run = turn_run_hand_over},
+        {"disk handover", &n->room, BEFORE_PUBLISH, ON_TURN, .run = turn_run_hand_over},
         {"gossip", n->standing, .seal = standing_seal, .receive = standing_receive},
-        {"versions", n->versions, BEFORE_PUBLISH, ON_TURN, .run = versions_run,
-         .seal = versions_seal, .receive = versions_receive},
-        {"content check", compare_new(&compare), AFTER_PUBLISH, ON_TURN, .run = compare_run,
-         .destroy = free},
-        {"halt after removal", n->standing, AFTER_PUBLISH, ON_TURN, .run = standing_run_halt},
+        {"versions", n->versions, BEFORE_PUBLISH, ON_TURN,
+         .run = versions_run, .seal = versions_seal, .receive = versions_receive},
+
+        {"content check", compare_new(&compare), AFTER_PUBLISH, ON_TURN_WHILE_PENDING,
+         .run = compare_run, .destroy = free},
+        {"halt", n->standing, AFTER_PUBLISH, halt_events, .run = standing_run_halt},
         {"disk watch", n, AFTER_PUBLISH, ON_TURN, .run = turn_run_disk_watch},
         {"entry watch", n, AFTER_PUBLISH, ON_TURN, .run = turn_run_entry_watch},
-        {"salvage", n, AFTER_PUBLISH, ON_TURN, .run = turn_run_salvage},
-        {"diagnosis", n->standing, AFTER_PUBLISH, ON_TURN, .run = standing_run_diagnosis},
+        {"salvage", salvage, AFTER_PUBLISH, ON_TURN, .run = turn_run_salvage},
+        {"diagnosis", n->standing, AFTER_PUBLISH, ON_LEADER | ON_TURN_WHILE_PENDING,
+         .run = standing_run_diagnosis},
         {"snapshots", n->snapshots, AFTER_PUBLISH, ON_TURN, .run = turn_run_snapshots},
-        {"maintenance", n->maintenance, AFTER_PUBLISH, ON_TURN, .run = maintenance_run},
+        {"maintenance", n->maintenance, AFTER_PUBLISH, .run = maintenance_run},
         {"transactions", n->serve, AFTER_PUBLISH, ON_TURN, .run = serve_run_transactions},
-        {"secret sharing", n, AFTER_PUBLISH, ON_TURN, .run = turn_run_sharing},
-        {"timers", n, AFTER_PUBLISH, ON_TURN, .run = turn_run_timers},
+        {"secret sharing", n->sharing, AFTER_PUBLISH, .run = sharing_run},
+        {"Raft timer", n->member, AFTER_PUBLISH, ON_TURN, .run = turn_run_raft_timer},
     };
     /* clang-format on */
 
@@ -186,7 +181,6 @@ static void node_on_mail(void *node, struct mail *m)
     apply_lane_note_progress(n->apply_lane);
     node_deliver_all(n, m);
     member_flush(n->member, node_now_ms(n));
-    (void)standing_run_own_address(n->standing, node_now_ms(n));
     node_after_turn(n);
 }
 

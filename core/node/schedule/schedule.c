@@ -25,8 +25,7 @@ struct schedule *schedule_new(uint64_t sweep_ms)
 void schedule_free(struct schedule *s)
 {
     for (size_t i = 0; s && i < s->count; i++)
-        if (s->duties[i].destroy && s->duties[i].self)
-            s->duties[i].destroy(s->duties[i].self);
+        if (s->duties[i].destroy) s->duties[i].destroy(s->duties[i].self);
     free(s);
 }
 
@@ -36,11 +35,11 @@ enum err schedule_set_duties(struct schedule *s, const struct duty *table, size_
     enum err e = ERR_OK;
 
     CHECK(s->count == 0 && count <= SCHEDULE_DUTIES_MAX);
-    s->count = count;
-    for (size_t i = 0; i < count; i++) {
-        s->duties[i] = table[i];
-        if (table[i].run) s->runnable[table[i].phase] |= 1u << i;
-        if (!table[i].self) e = why_set(why, ERR_NOMEM, "out of memory");
+    for (const struct duty *d = table; d < table + count; d++) {
+        if (!d->self && d->destroy) e = why_set(why, ERR_NOMEM, "out of memory");
+        if (!d->self) continue;
+        if (d->run) s->runnable[d->phase] |= 1u << s->count;
+        s->duties[s->count++] = *d;
     }
     return e;
 }

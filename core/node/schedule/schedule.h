@@ -54,8 +54,8 @@ struct duty {
 struct schedule *schedule_new(uint64_t sweep_ms);
 void schedule_free(struct schedule *s); /* NULL is allowed */
 
-/* Copy the table, in running order. Call once. A NULL self stands for a failed constructor, and
- * gives ERR_NOMEM; the schedule still destroys the others. */
+/* Copy the table, in running order. Call once. A row whose self is NULL is skipped. If it also has
+ * destroy, its constructor has failed, and the result is ERR_NOMEM. */
 MUST_USE enum err schedule_set_duties(struct schedule *s, const struct duty *table,
                                       size_t count, struct why *why);
 

@@ -117,6 +117,7 @@ static void members_deliver_change(struct mail *m, void *host)
     c->since_ms = serve_now_ms(s);
     *end = c;
     members_try_changes(s, c->since_ms);
+    schedule_wake(s->o.schedule, serve_run_changes);
 }
 
 void serve_change(struct serve *s, struct request_change *c)

@@ -72,6 +72,7 @@ static void ready_check(struct serve *s, struct request *c, bool closing)
     if (obstacle == NODE_CATCHING_UP && !closing && ready_may_hold(s, c)) {
         c->next = s->readies;
         s->readies = c;
+        schedule_wake(s->o.schedule, serve_run_readiness);
     } else if (obstacle) {
         r->stage = READY_STORE;
         /* A long write is the better explanation for the lag. */

@@ -140,7 +140,10 @@ void snapshots_folded(struct snapshots *s, size_t n, const struct why *why);
 /* --- taking (snapshot_take.c) ------------------------------------------------------ */
 
 /* Would the next one be a whole one? */
-bool snapshots_need_whole(const struct snapshots *s);
+static inline bool snapshots_need_whole(const struct snapshots *s)
+{
+    return s->need_whole || atomic_load(&s->damaged);
+}
 /* What was captured and waits: may it be the newest snapshot by now? */
 void snapshots_judge_captured(struct snapshots *s, uint64_t now_ms);
 uint64_t snapshots_judge_ms(const struct snapshots *s); /* when to ask that again */

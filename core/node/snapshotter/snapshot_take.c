@@ -246,11 +246,6 @@ void snapshots_free_taking(struct snapshots *s)
     s->taking = NULL;
 }
 
-bool snapshots_need_whole(const struct snapshots *s)
-{
-    return s->need_whole || atomic_load(&s->damaged);
-}
-
 static void take_settle(struct take *t)
 {
     struct snapshots *s = t->way.s;

@@ -456,29 +456,41 @@ static void when_consider(struct snapshots *s, uint64_t now_ms)
         when_fold(s); /* it was in use until now */
 }
 
+/* Whether a snapshot is being taken, sent or received, or is kept for another attempt. */
+static bool when_in_transit(const struct snapshots *s)
+{
+    return s->taking || s->receiving || s->kept || !list_empty(&s->sendings);
+}
+
 void snapshots_tick(struct snapshots *s, uint64_t now_ms)
 {
     when_consider(s, now_ms);
     if (!snapshots_busy(s)) when_stop_lending(s); /* it was not tried again after all */
     when_reap_again(s, now_ms);
-    snapshots_tick_sending(s, now_ms);
-    snapshots_judge_captured(s, now_ms);
+    if (when_in_transit(s)) {
+        snapshots_tick_sending(s, now_ms);
+        snapshots_judge_captured(s, now_ms);
+    }
     if (now_ms >= s->wants_ms) snapshots_send_wanted(s);
-    snapshots_tick_receiving(s, now_ms);
+    if (s->receiving) snapshots_tick_receiving(s, now_ms);
     /* Who has asked while one was received. */
     if (!snapshots_busy(s) && s->when.asked) when_take_asked(s);
 }
 
+static uint64_t when_earlier(uint64_t a_ms, uint64_t b_ms)
+{
+    return a_ms < b_ms ? a_ms : b_ms;
+}
+
 uint64_t snapshots_deadline_ms(const struct snapshots *s)
 {
-    uint64_t at = s->when.check_ms,
-             other[] = {s->when.reaps ? s->when.reap_ms : UINT64_MAX, s->wants_ms,
-                        snapshots_judge_ms(s), snapshots_sending_deadline_ms(s),
-                        snapshots_receiving_deadline_ms(s)};
+    uint64_t at = when_earlier(s->when.check_ms, s->wants_ms);
 
-    for (size_t i = 0; i < sizeof other / sizeof other[0]; i++)
-        if (other[i] < at) at = other[i];
-    return at;
+    if (s->when.reaps) at = when_earlier(at, s->when.reap_ms);
+    if (!when_in_transit(s)) return at;
+    at = when_earlier(at, snapshots_judge_ms(s));
+    at = when_earlier(at, snapshots_sending_deadline_ms(s));
+    return when_earlier(at, snapshots_receiving_deadline_ms(s));
 }
 
 void snapshots_take_for(struct snapshots *s, struct request_snapshot *c)

@@ -269,21 +269,21 @@ void standing_diagnose(struct standing *s)
     if (strcmp(why, s->diagnosis.text) == 0) return;
     memcpy(s->diagnosis.text, why, sizeof why);
     state_set_diagnosis(s->o.state, why);
-    if (why[0])
-        logger_log(s->o.node->logger,
-                   missing || s->has_more_than ? LOGGER_ERROR : LOGGER_WARN, "store",
-                   "%s", why);
+    if (!why[0]) return;
+    schedule_wake(s->o.schedule, standing_run_diagnosis); /* to notice its end */
+    logger_log(s->o.node->logger,
+               missing || s->has_more_than ? LOGGER_ERROR : LOGGER_WARN, "store", "%s",
+               why);
 }
 
 /* Voters that may not campaign send nothing, and have no other timer. */
 uint64_t standing_run_diagnosis(void *standing, uint64_t now_ms)
 {
     struct standing *s = standing;
-    const struct diagnosis *d = &s->diagnosis;
 
-    if (!raft_leader(s->o.raft)[0] || d->text[0] || d->leaderless_ms)
-        standing_diagnose(s);
-    return d->leaderless_ms && !d->text[0] ? now_ms + LOOK_MS : SCHEDULE_NEVER;
+    standing_diagnose(s);
+    return !raft_leader(s->o.raft)[0] || s->diagnosis.text[0] ? now_ms + LOOK_MS
+                                                              : SCHEDULE_NEVER;
 }
 
 void standing_was_removed(struct standing *s)

@@ -13,6 +13,8 @@
 #include "core/node/startup/belong.h"
 #include "core/node/startup/identity.h"
 
+enum { RETRY_MS = 1000 };
+
 /* A sole voter whose address changed corrects it in the configuration: nobody else can
  * [data-directory]. */
 uint64_t standing_run_own_address(void *standing, uint64_t now_ms)
@@ -33,7 +35,7 @@ uint64_t standing_run_own_address(void *standing, uint64_t now_ms)
         member_change_config(s->parts.member, &to, &index, now_ms) == ERR_OK)
         logger_info(s->o.node->logger, "store", "own Raft address is now %s",
                     s->o.node->raft_addr);
-    return SCHEDULE_NEVER;
+    return now_ms + RETRY_MS;
 }
 
 static enum err directory_take_directory(struct standing *s, uint64_t id, struct why *why)
