@@ -110,7 +110,7 @@ class Host:
         """Starts the launcher, by default with sql_server.py."""
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(self.command(words or (PYTHON, "-S", self.site.server), flags), cwd=self.directory, stderr=log,
-                                            env=self.site.env, start_new_session=True, preexec_fn=spare_the_disk, **USER | options)
+                                            env=self.site.env, start_new_session=True, preexec_fn=spare_the_disk, **{"stdin": subprocess.DEVNULL} | USER | options)
         self.site.processes.append(self.process)
         return self
 

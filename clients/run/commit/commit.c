@@ -255,15 +255,17 @@ enum verdict commit_poll(struct commit_group *group, size_t i, enum commit_outsi
     struct tracker *t = &file->tracker;
     struct content before = t->map->content;
     enum verdict verdict = outside_poll(t, why);
+    bool is_outside = before.pages > 0 && !t->undoes_own_commit;
 
     if (verdict == VERDICT_COMMIT) {
         commit_select(file);
         verdict = commit_publish(group, false, why);
         if (verdict == VERDICT_REFUSE && why->code == ERR_BUSY) verdict = VERDICT_PASS;
     }
-    file->polls_unpublished = t->unpublished ? file->polls_unpublished + 1 : 0;
+    file->polls_unpublished =
+        t->unpublished && !t->undoes_own_commit ? file->polls_unpublished + 1 : 0;
     *out = file->polls_unpublished == PATIENCE ? OUTSIDE_WAITING : OUTSIDE_NOTHING;
-    if (before.pages > 0 && !page_content_equal(&before, &t->map->content))
+    if (is_outside && !page_content_equal(&before, &t->map->content))
         *out = OUTSIDE_PUBLISHED;
     return verdict;
 }

@@ -114,12 +114,12 @@ bool format_wal_end(struct file_reader shm, const uint8_t header[WAL_HEADER_BYTE
     uint8_t copies[2][SHM_HEADER_BYTES];
 
     if (!shm.read(shm.context, copies, sizeof copies, 0) || !copies[0][12] ||
-        memcmp(copies[0], copies[1], SHM_HEADER_BYTES) != 0 ||
-        memcmp(copies[0] + 32, header + 16, 8) != 0)
+        memcmp(copies[0], copies[1], SHM_HEADER_BYTES) != 0)
         return false;
     memcpy(&out->commits, copies[0] + 8, 4);
     memcpy(&out->frames, copies[0] + 16, 4);
-    return true;
+    /* A new WAL's salt arrives with its first commit. */
+    return out->frames == 0 || !memcmp(copies[0] + 32, header + 16, 8);
 }
 
 static bool format_journal_segment(struct file_reader journal, uint64_t offset,

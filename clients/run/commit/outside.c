@@ -11,11 +11,11 @@ bool outside_is_same_file(const struct stat *a, const struct stat *b)
     return a->st_ino == b->st_ino && a->st_dev == b->st_dev;
 }
 
-static bool outside_matches_stamp(const struct tracker *t, const struct stat *info)
+bool outside_is_same_version(const struct stat *a, const struct stat *b)
 {
-    return outside_is_same_file(info, &t->stamp) && info->st_size == t->stamp.st_size &&
-           info->st_mtim.tv_sec == t->stamp.st_mtim.tv_sec &&
-           info->st_mtim.tv_nsec == t->stamp.st_mtim.tv_nsec;
+    return outside_is_same_file(a, b) && a->st_size == b->st_size &&
+           a->st_mtim.tv_sec == b->st_mtim.tv_sec &&
+           a->st_mtim.tv_nsec == b->st_mtim.tv_nsec;
 }
 
 enum outside_change { SAME_FILE, OTHER_FILE, MOVED_AWAY, UNREADABLE };
@@ -49,7 +49,8 @@ void outside_stamp(struct tracker *t)
     struct tracked_file *db = &t->files[FILE_DB];
 
     t->stamp_is_old = false;
-    if (db->fd < 0 || fstat(db->fd, &db->info) || outside_matches_stamp(t, &db->info))
+    if (db->fd < 0 || fstat(db->fd, &db->info) ||
+        outside_is_same_version(&t->stamp, &db->info))
         return;
     /* File times advance every few milliseconds. From a nanosecond earlier, the next
      * write changes them even within that period. */
@@ -114,7 +115,7 @@ static enum verdict outside_check_db(struct tracker *t, enum outside_change chan
     if (change != SAME_FILE && has_data)
         return outside_displace(why, "removed or replaced it");
     if (change != SAME_FILE && info->st_size == 0) outside_stamp(t);
-    if (t->stamp_is_old || !info->st_ino || outside_matches_stamp(t, info))
+    if (t->stamp_is_old || !info->st_ino || outside_is_same_version(&t->stamp, info))
         return VERDICT_PASS;
     if (info->st_size == 0 && has_data) return outside_displace(why, "emptied it");
     outside_note_change(t);
@@ -194,6 +195,9 @@ static bool outside_follow_wal(struct tracker *t)
 
     if (!format_wal_end(format_reader(&t->files[FILE_SHM].fd), t->wal.header, &end))
         return false;
+    /* The write of a published commit frame has failed, as on a full disk. */
+    if (end.frames < t->wal.n_frames && wal_index_drop_unwritten(&t->wal, end.frames))
+        t->unpublished = t->undoes_own_commit = true;
     if (end.frames != t->wal_end.frames || end.commits != t->wal_end.commits ||
         end.frames > t->wal.n_frames) {
         if (wal_index_extend(&t->wal, end.frames, &why)) return false;
@@ -222,7 +226,7 @@ enum verdict outside_poll(struct tracker *t, struct why *why)
     if (t->wal.n_frames || (size.is_complete && (size.has_header || !t->had_header)))
         return VERDICT_COMMIT;
     /* A copy may still be in progress. */
-    if (t->map->content.pages == 0 || !outside_matches_stamp(t, &before))
+    if (t->map->content.pages == 0 || !outside_is_same_version(&t->stamp, &before))
         return VERDICT_PASS;
     return outside_displace(why, "overwritten it with something that is not a database");
 }
@@ -232,6 +236,6 @@ bool outside_is_unchanged(struct tracker *t)
     uint8_t header[WAL_HEADER_BYTES];
     struct stat now;
 
-    return !lstat(t->files[FILE_DB].path, &now) && outside_matches_stamp(t, &now) &&
-           outside_wal_is_known(t, header);
+    return !lstat(t->files[FILE_DB].path, &now) &&
+           outside_is_same_version(&t->stamp, &now) && outside_wal_is_known(t, header);
 }

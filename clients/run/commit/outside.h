@@ -20,6 +20,8 @@ enum verdict outside_poll(struct tracker *t, struct why *why);
 bool outside_is_unchanged(struct tracker *t);
 
 bool outside_is_same_file(const struct stat *a, const struct stat *b);
+/* Also of the same size and modification time. */
+bool outside_is_same_version(const struct stat *a, const struct stat *b);
 /* Does any process hold one of SQLite's locks for changing these files? */
 bool outside_has_writer(struct tracker *t);
 /* Does the database file without its WAL agree with the map, in all touched pages? */

@@ -263,7 +263,7 @@ void tracker_finish(struct tracker *t, bool published)
 {
     t->pending = NULL;
     if (published) {
-        t->unpublished = false;
+        t->unpublished = t->undoes_own_commit = false;
         t->has_committed = true;
         t->had_header = tracker_db_size(t).has_header;
     }

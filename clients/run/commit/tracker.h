@@ -68,6 +68,7 @@ struct tracker {
     struct stat stamp;
     struct wal_end wal_end;
     bool had_header;
+    bool undoes_own_commit; /* is the reason for `unpublished` */
 };
 
 /* The map must describe the file, which has no WAL or journal, or else be empty. */

@@ -161,6 +161,16 @@ uint32_t wal_index_on_write(struct wal_index *index, uint64_t offset, size_t len
     return 0;
 }
 
+bool wal_index_drop_unwritten(struct wal_index *index, uint32_t keep)
+{
+    CHECK(keep < index->n_frames);
+    if (format_wal_frame_is_valid(index->wal, index->header,
+                                  wal_frame_offset(index, index->n_frames)))
+        return false;
+    wal_rewind(index, keep);
+    return true;
+}
+
 /* Only the last transaction can have been abandoned, and then overwritten unseen. */
 static bool wal_has_last_transaction(const struct wal_index *index)
 {

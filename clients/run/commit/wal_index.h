@@ -37,6 +37,8 @@ void wal_index_report_all(const struct wal_index *index);
 /* Drops frames that a write to the log replaces. Returns the commit frame that the write
  * completes, or 0. The reader must already return the written bytes. */
 uint32_t wal_index_on_write(struct wal_index *index, uint64_t offset, size_t len);
+/* Keeps only so many frames, unless the log has the last one whole. True if it drops any. */
+bool wal_index_drop_unwritten(struct wal_index *index, uint32_t keep);
 /* Adds frames up to a commit frame, after dropping any that the log no longer has. */
 MUST_USE enum err wal_index_extend(struct wal_index *index, uint32_t commit_frame,
                                    struct why *why);

@@ -210,11 +210,16 @@ static enum err batch_call(struct batch *batch, const char *method, struct why *
         if (batch->on_attempt) batch->on_attempt(batch->context);
         run.error = ERR_OK;
         if (nodes_call(&call)) return run.error;
+        if (out->status != GRPC_CANCELLED) batch->failure = out->why;
         batch->may_be_applied |= out->failure == PB__FAILURE__OUTCOME_UNKNOWN ||
                                  out->failure == PB__FAILURE__EXECUTED;
     } while (out->status == GRPC_CANCELLED || nodes_should_retry(&retry, &call));
     if (out->status == GRPC_UNAUTHENTICATED)
         return why_set(why, ERR_UNAUTHORIZED, "%s", out->why.text);
+    if (out->status == GRPC_PERMISSION_DENIED)
+        return why_set(why, ERR_INVALID,
+                       "%s; rqlite-run needs the permissions query and execute",
+                       out->why.text);
     bool is_rejected =
         out->failure > PB__FAILURE__NOT_EXECUTED || out->why.code == ERR_INVALID;
 

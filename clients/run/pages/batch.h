@@ -32,6 +32,7 @@ struct batch {
     size_t n_statements, bytes;
     /* Of the last request. */
     int64_t rows_affected; /* by its last statement */
+    struct why failure;    /* of its latest attempt that failed */
     bool may_be_applied;   /* an attempt got no response */
 
     Pb__Statement **statements;

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "clients/run/pages/local.h"
+#include "clients/run/pages/program.h"
 #include "clients/run/pages/upload.h"
 #include "core/base/io.h"
 
@@ -73,6 +74,7 @@ static const char *commands_partial(char out[PATH_BYTES + 32], const char *path)
 static enum err commands_download(struct commands_export *x, struct why *why)
 {
     for (size_t current = 0; current < x->n;) {
+        if (program_is_told_to_stop()) return why_set(why, ERR_CANCELLED, "interrupted");
         if (replica_fetch(x->store, x->replicas, x->n, why)) return why->code;
         current = 0;
         for (size_t i = 0; i < x->n; i++) {
@@ -158,9 +160,11 @@ static enum err commands_export(struct store *store, const struct pages_options 
         else
             snprintf(x.paths[i], PATH_BYTES, "%s", destination);
     }
+    program_hold_signals();
     enum err e =
         has_memory ? commands_write(&x, why) : why_set(why, ERR_NOMEM, "out of memory");
 
+    program_resume_signals();
     free(x.replicas);
     free(x.paths);
     return e;
@@ -224,6 +228,22 @@ static enum err commands_reset(struct store *store, const struct pages_options *
     return e;
 }
 
+static enum err commands_explain_missing(const struct store *store, const char *source,
+                                         struct why *why)
+{
+    struct store_names apps = {0};
+
+    if (!store_list(&store->source, store->name, &apps, why) && apps.n > 0)
+        why_set(why, ERR_NOT_FOUND, "%s is a file of the application %s; add --app %s",
+                store->name, apps.list[0], apps.list[0]);
+    else
+        why_set(why, ERR_NOT_FOUND,
+                "%s has no application %s; --status without --db and --app lists them",
+                source, store->name);
+    free(apps.list);
+    return ERR_NOT_FOUND;
+}
+
 enum err commands_run(struct store *store, const struct pages_options *options,
                       struct why *why)
 {
@@ -231,11 +251,7 @@ enum err commands_run(struct store *store, const struct pages_options *options,
     const char *source = store->source.backup ? "the backup" : "the cluster";
     bool has_data = false;
 
-    if (!store->app.exists)
-        return why_set(
-            why, ERR_NOT_FOUND,
-            "%s has no application %s; --status without --db and --app lists them",
-            source, store->name);
+    if (!store->app.exists) return commands_explain_missing(store, source, why);
     for (size_t i = 0; i < n; i++) {
         if (!store->files[i].id)
             return why_set(why, ERR_NOT_FOUND, "the application %s has no file %s",

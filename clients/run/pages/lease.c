@@ -44,9 +44,14 @@ void lease_give_up(struct lease *lease, const char *format, ...)
 
 bool lease_is_lost(struct lease *lease)
 {
-    if (!lease->is_lost && lease_now_ms() > lease->deadline_ms)
-        lease_give_up(lease, "the lease could not be renewed in time");
-    return lease->is_lost;
+    if (lease->is_lost || lease_now_ms() <= lease->deadline_ms) return lease->is_lost;
+    pthread_mutex_lock(&lease->mutex);
+    struct why failure = lease->failure;
+
+    pthread_mutex_unlock(&lease->mutex);
+    lease_give_up(lease, "the lease could not be renewed in time%s%s",
+                  *failure.text ? ": " : "", failure.text);
+    return true;
 }
 
 void lease_check_write(struct lease *lease, enum err e)
@@ -93,24 +98,36 @@ static uint64_t lease_held_until(const struct lease *lease, uint64_t sent_ms)
     return sent_ms + (uint64_t)lease->period_ms * TENTHS_HELD / 10;
 }
 
-static void lease_note_time(void *sent_ms)
+struct lease_renewal {
+    struct lease *lease;
+    struct batch batch;
+    uint64_t sent_ms;
+};
+
+static void lease_on_attempt(void *context)
 {
-    *(uint64_t *)sent_ms = lease_now_ms();
+    struct lease_renewal *renewal = context;
+
+    pthread_mutex_lock(&renewal->lease->mutex);
+    renewal->lease->failure = renewal->batch.failure;
+    pthread_mutex_unlock(&renewal->lease->mutex);
+    renewal->sent_ms = lease_now_ms();
 }
 
 static bool lease_renew(struct lease *lease)
 {
-    uint64_t sent_ms = 0;
-    struct batch batch = {&lease->store->source, lease_note_time, .context = &sent_ms};
+    struct lease_renewal renewal = {
+        lease, .batch = {&lease->store->source, lease_on_attempt, .context = &renewal}};
+    struct batch *batch = &renewal.batch;
     struct why why;
 
-    store_add_renewal(lease->store, &batch, lease->token, lease->serial);
-    enum err e = batch_execute(&batch, &why);
+    store_add_renewal(lease->store, batch, lease->token, lease->serial);
+    enum err e = batch_execute(batch, &why);
 
     if (e && e != ERR_CLOSED) report_warning("cannot renew the lease: %s", why.text);
-    lease_check_write(lease, !e && batch.rows_affected == 0 ? ERR_CONFLICT : e);
-    if (!e) lease->deadline_ms = lease_held_until(lease, sent_ms);
-    batch_fini(&batch);
+    lease_check_write(lease, !e && batch->rows_affected == 0 ? ERR_CONFLICT : e);
+    if (!e) lease->deadline_ms = lease_held_until(lease, renewal.sent_ms);
+    batch_fini(batch);
     return !e;
 }
 

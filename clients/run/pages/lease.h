@@ -25,6 +25,7 @@ struct lease {
     pthread_t thread;
     pthread_mutex_t mutex;
     pthread_cond_t changed;
+    struct why failure; /* of the current renewal's last attempt */
     bool stopping, has_thread;
 };
 

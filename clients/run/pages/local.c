@@ -9,7 +9,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "clients/run/commit/tracker.h"
+#include "clients/run/commit/outside.h"
 #include "core/base/bytes.h"
 #include "core/base/io.h"
 
@@ -177,17 +177,24 @@ static enum err local_inspect(const char *path, struct why *why)
     return e;
 }
 
+static void local_checkpoint(const char *path)
+{
+    sqlite3 *db;
+
+    /* These need no schema, which may be of a later SQLite. */
+    if (!sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL) &&
+        !sqlite3_exec(db, "PRAGMA schema_version", NULL, NULL, NULL))
+        sqlite3_wal_checkpoint_v2(db, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+    sqlite3_close(db);
+}
+
 enum err local_recover(const struct local *local, struct why *why)
 {
     const char *path = local->path;
-    sqlite3 *db;
 
     if (local_inspect(path, why)) return why->code;
     if (local_has_log(path)) {
-        /* This needs no schema, which may be of a later SQLite. Closing checkpoints. */
-        if (!sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL))
-            sqlite3_exec(db, "PRAGMA schema_version", NULL, NULL, NULL);
-        sqlite3_close(db);
+        local_checkpoint(path);
         if (local_inspect(path, why)) return why->code;
     }
     if (local_has_log(path))
@@ -204,8 +211,9 @@ void local_free_name(const char *path, const char *label, char out[PATH_MAX + 64
     }
 }
 
-enum err local_set_aside(const struct local *local, const char *path, const char *reason,
-                         struct why *why)
+/* Renames a database, with its WAL and journal, and reports the reason. */
+static enum err local_set_aside(const struct local *local, const char *path,
+                                const char *reason, struct why *why)
 {
     char aside[PATH_MAX + 64], from[NAME_BYTES], to[NAME_BYTES];
 
@@ -272,14 +280,44 @@ static enum err local_identify(struct local *local, struct page_map *map,
     return ERR_OK;
 }
 
+bool local_is_known(struct local *local, struct position current)
+{
+    struct page_map map = {0};
+    struct why why;
+    enum err e = local_recover(local, &why);
+
+    if (!e) e = local_identify(local, &map, current, &current, &why);
+    page_map_clear(&map);
+    return e != ERR_CORRUPT;
+}
+
+/* A database that a reader has open can stay in its place, while it is current. */
+static bool local_pin(struct local *local, struct replica *replica,
+                      struct position current)
+{
+    struct position found;
+    struct why why;
+
+    if (local_has_log(local->path)) local_checkpoint(local->path);
+    if (local_has_log(local->path) ||
+        local_identify(local, &replica->map, current, &found, &why) ||
+        !page_content_equal(&found.content, &current.content))
+        return false;
+    replica_start(replica, open(local->path, O_RDONLY | O_CLOEXEC), current);
+    replica->is_read_only = replica->fd >= 0;
+    local_record(local, current, false);
+    return replica->is_read_only;
+}
+
 /* Makes the database the standby copy if the cluster has had its content. */
-static enum err local_demote(struct local *local, struct page_map *map,
+static enum err local_demote(struct local *local, struct replica *replica,
                              struct position current, bool *reused, struct why *why)
 {
     struct position position = {0};
     enum err e = local_recover(local, why);
 
-    if (!e) e = local_identify(local, map, current, &position, why);
+    if (e == ERR_BUSY && local_pin(local, replica, current)) return ERR_OK;
+    if (!e) e = local_identify(local, &replica->map, current, &position, why);
     if (e == ERR_BUSY || e == ERR_CORRUPT) {
         struct why reason = *why;
 
@@ -299,8 +337,9 @@ enum err local_follow(struct local *local, struct replica *replica,
     bool reused = false;
 
     if (local_has_data(local->path) &&
-        local_demote(local, &replica->map, current, &reused, why))
+        local_demote(local, replica, current, &reused, why))
         return why->code;
+    if (replica->fd >= 0) return ERR_OK;
     int fd = local_create(local->standby_path, 0600);
 
     if (fd < 0) return why_errno(why, "cannot create %s", local->standby_path);
@@ -315,11 +354,37 @@ enum err local_follow(struct local *local, struct replica *replica,
                                why);
 }
 
+void local_stamp(struct local *local, const struct replica *replica)
+{
+    if (replica->fd >= 0) (void)fstat(replica->fd, &local->stamp);
+}
+
+bool local_is_intact(const struct local *local, const struct replica *replica)
+{
+    struct stat now;
+
+    return replica->fd < 0 ||
+           (!lstat(replica->is_read_only ? local->path : local->standby_path, &now) &&
+            outside_is_same_version(&now, &local->stamp));
+}
+
+enum err local_unfollow(const struct local *local, struct replica *replica,
+                        const char *reason, struct why *why)
+{
+    bool is_copy = !replica->is_read_only && local_has_data(local->standby_path);
+
+    close(replica->fd);
+    replica_start(replica, -1, (struct position){0});
+    return reason && is_copy ? local_set_aside(local, local->standby_path, reason, why)
+                             : ERR_OK;
+}
+
 enum err local_promote(struct local *local, struct replica *replica,
                        const struct store_file *file, struct why *why)
 {
     const struct content *content = &file->content;
 
+    if (replica->is_read_only) return local_unfollow(local, replica, NULL, why);
     if ((local_has_data(local->path) || local_has_log(local->path)) &&
         local_set_aside(local, local->path, "it appeared while this host was a standby",
                         why))
@@ -331,7 +396,5 @@ enum err local_promote(struct local *local, struct replica *replica,
     else if (fchmod(replica->fd, (mode_t)file->mode) ||
              rename(local->standby_path, local->path))
         return why_errno(why, "cannot create %s", local->path);
-    close(replica->fd);
-    replica->fd = -1;
-    return ERR_OK;
+    return local_unfollow(local, replica, NULL, why);
 }

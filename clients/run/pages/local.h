@@ -13,6 +13,7 @@
 #define CLIENTS_RUN_PAGES_LOCAL_H
 
 #include <limits.h>
+#include <sys/stat.h>
 
 #include "clients/run/pages/replica.h"
 
@@ -25,6 +26,7 @@ struct local {
     int state_fd;
     /* The file can lack its last commit, which is published before it is written. */
     struct position latest, previous;
+    struct stat stamp; /* of the replica's file, as the launcher left it */
 };
 
 /* Waits while another launcher uses the path. */
@@ -37,16 +39,22 @@ bool local_has_data(const char *path);
 bool local_has_log(const char *path);
 /* Has SQLite finish what a crash left, so that the database is one file.
  * ERR_BUSY: a process has it open. ERR_CORRUPT: that failed, or it is no database. */
-MUST_USE enum err local_recover(const struct local *local, struct why *why);
-/* Renames a database, with its WAL and journal, to a free name, and reports the reason. */
-MUST_USE enum err local_set_aside(const struct local *local, const char *path,
-                                  const char *reason, struct why *why);
-/* The first such name, for a reason such as "set-aside". */
+enum err local_recover(const struct local *local, struct why *why);
+/* PATH.LABEL-N, for the first N that is free. */
 void local_free_name(const char *path, const char *label, char out[PATH_MAX + 64]);
 
 /* Makes the replica follow the file at that position, from whatever this host can reuse. */
 MUST_USE enum err local_follow(struct local *local, struct replica *replica,
                                struct position current, struct why *why);
+/* Call after the replica may have been written. */
+void local_stamp(struct local *local, const struct replica *replica);
+/* Has no other process changed or removed the replica's file since? */
+bool local_is_intact(const struct local *local, const struct replica *replica);
+/* Stops following. Unless `reason` is NULL, a standby copy is set aside for it. */
+MUST_USE enum err local_unfollow(const struct local *local, struct replica *replica,
+                                 const char *reason, struct why *why);
+/* Has the database the content of `current`, or of a recorded position? */
+bool local_is_known(struct local *local, struct position current);
 /* Turns the replica, which is current, into the database. Its map stays. */
 MUST_USE enum err local_promote(struct local *local, struct replica *replica,
                                 const struct store_file *file, struct why *why);

@@ -52,11 +52,11 @@ static enum err pages_find_application(struct store *store,
         return store_read(store, why);
     }
     for (size_t i = 0; i < options->n_paths; i++) {
-        memcpy(store->name, store->files[i].name, sizeof store->name);
+        snprintf(store->name, sizeof store->name, "%s", basename(store->files[i].name));
         if (store_read(store, why)) return why->code;
         if (store->app.exists) return ERR_OK;
     }
-    memcpy(store->name, store->files[0].name, sizeof store->name);
+    snprintf(store->name, sizeof store->name, "%s", basename(store->files[0].name));
     return ERR_OK;
 }
 
@@ -110,6 +110,9 @@ static enum err pages_run(struct application *app, struct fd_range range, int *s
         program_resume_signals();
         e = ERR_OK;
     }
+    /* A WAL that the program has left would be applied to any file that replaced this one. */
+    for (size_t i = 0; !e && i < app->n_files; i++)
+        if (local_has_log(app->locals[i].path)) (void)local_recover(&app->locals[i], why);
     for (size_t i = 0; app->replicas && i < app->n_files; i++)
         page_map_clear(&app->replicas[i].map);
     free(app->locals);

@@ -24,6 +24,9 @@ void program_init_signals(void)
     child_block_signals(&blocked, &original_mask);
     sigemptyset(&stop_signals);
     for (size_t i = 0; i < sizeof STOP_SIGNALS / sizeof *STOP_SIGNALS; i++) {
+        /* Without a terminal it means to reload, which a standby need not do. */
+        if (STOP_SIGNALS[i] == SIGHUP && !isatty(STDIN_FILENO) && !isatty(STDERR_FILENO))
+            continue;
         /* What the launcher inherits as ignored, so does the program. */
         if (signal(STOP_SIGNALS[i], program_on_stop) == SIG_IGN)
             signal(STOP_SIGNALS[i], SIG_IGN);
@@ -36,6 +39,19 @@ void program_init_signals(void)
 void program_resume_signals(void)
 {
     pthread_sigmask(SIG_UNBLOCK, &stop_signals, NULL);
+}
+
+void program_hold_signals(void)
+{
+    pthread_sigmask(SIG_BLOCK, &stop_signals, NULL);
+}
+
+bool program_is_told_to_stop(void)
+{
+    sigset_t pending;
+
+    return !sigpending(&pending) && !sigandset(&pending, &pending, &stop_signals) &&
+           !sigisemptyset(&pending);
 }
 
 enum err program_start(struct program *program, char **command, struct fd_range range,

@@ -21,6 +21,9 @@ struct program {
  * launcher, also as process 1, and others are discarded. */
 void program_init_signals(void);
 void program_resume_signals(void);
+/* Defers them until they are resumed, for work that must clean up. */
+void program_hold_signals(void);
+bool program_is_told_to_stop(void);
 
 /* Starts the command under the filter. */
 MUST_USE enum err program_start(struct program *program, char **command,

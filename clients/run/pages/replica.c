@@ -47,12 +47,13 @@ static enum err replica_begin(struct replica *r, const struct store_file *file,
         r->state = REPLICA_CURRENT;
         return ERR_OK;
     }
-    if (r->position.version && !is_included) {
+    if (r->is_read_only || (r->position.version && !is_included)) {
         r->state = REPLICA_DIVERGED;
         return ERR_OK;
     }
+    r->was_written = true;
     if (ftruncate(r->fd, (off_t)bytes))
-        return why_errno(why, "cannot resize %s", file->name);
+        return why_errno(why, "cannot resize this host's copy of %s", file->name);
     return page_map_resize(&r->map, content->page_size, content->pages, why);
 }
 
@@ -69,7 +70,7 @@ static enum err replica_apply(struct replica *r, const struct store_file *file,
     if (page < 1 || page > content->pages || data.len != content->page_size)
         return ERR_OK;
     if (!io_write_all(r->fd, (page - 1) * (int64_t)data.len, data.data, data.len))
-        return why_errno(why, "cannot write %s", file->name);
+        return why_errno(why, "cannot write this host's copy of %s", file->name);
     report_progress(&r->progress, "downloading", file->name, r->fetched_bytes += data.len,
                     (uint64_t)content->pages * content->page_size);
     return page_map_set(&r->map, (uint32_t)page, data.data, why);
@@ -116,7 +117,9 @@ static enum err replica_end(struct replica *r, const struct store *store, size_t
                          store->files[i].name)
                    : ERR_OK;
     }
-    replica_start(r, r->fd, now);
+    r->position = now;
+    r->is_from_scratch = !now.version;
+    r->fetched_bytes = r->progress.next_ms = 0;
     r->state = REPLICA_CURRENT;
     return ERR_OK;
 }
@@ -132,6 +135,7 @@ enum err replica_fetch(struct store *store, struct replica *replicas, size_t n,
     for (size_t i = 0; i < n; i++) {
         const struct position *at = &replicas[i].position;
 
+        replicas[i].was_written = false;
         batch_add(&batch, STORE_INCLUDES_SQL, "tii", store->name, at->token, at->serial);
         batch_add(&batch,
                   UNCOUNTED

@@ -27,6 +27,8 @@ struct replica {
         REPLICA_DIVERGED /* it has what the cluster lacks, and cannot catch up */
     } state;
 
+    bool is_read_only; /* it diverges at the cluster's next commit */
+    bool was_written;  /* by the last fetch, even if that failed */
     bool is_from_scratch;
     int64_t fetched_version; /* in the current request */
     uint64_t fetched_rows, fetched_bytes;

@@ -13,8 +13,8 @@ struct standby {
     int64_t token; /* with which it claims */
     bool has_checked_history;
     /* The owner's last sign of life, and when it was first read. */
-    int64_t seen_token, seen_beat;
-    uint64_t seen_at_ms;
+    int64_t seen_token, seen_beat, seen_lease_ms;
+    uint64_t seen_at_ms, not_before_ms;
     int64_t announced_token;
     bool announced_import;
 };
@@ -38,9 +38,11 @@ static enum err standby_check_history(struct standby *s, struct why *why)
             return why_set(
                 why, ERR_STALE,
                 "the cluster was restored to an earlier state, and lacks commits of "
-                "%s; the file is unchanged; start again to set it aside and use the "
-                "cluster's copy, or --reset and then --import it",
-                app->locals[i].path);
+                "%s; the file is unchanged; %s",
+                app->locals[i].path,
+                file->version ? "start again to set it aside and use the cluster's copy, "
+                                "or --reset and then --import it"
+                              : "add --import to upload it");
     }
     s->has_checked_history = true;
     return ERR_OK;
@@ -76,6 +78,13 @@ static enum err standby_check_import(struct application *app, size_t i, struct w
             "the cluster has no copy of %s, which was replicated before; check "
             "--nodes and --app, add --import to upload it, or move it away",
             local->path);
+    /* SQLite would apply the old database's log to a file that has replaced it. */
+    if (local->latest.version && local_has_log(local->path))
+        return why_set(why, ERR_EXISTS,
+                       "%s has a WAL or journal from when it was replicated; nothing was "
+                       "imported; if you have replaced the file, delete that log; "
+                       "otherwise open and close the database once",
+                       local->path);
     return local_recover(local, why)
                ? err_wrap(why, why->code, "cannot import %s", local->path)
                : ERR_OK;
@@ -87,30 +96,31 @@ static enum err standby_update_file(struct application *app, size_t i, struct wh
     struct replica *replica = &app->replicas[i];
     const struct store_file *file = &app->store.files[i];
 
-    if (replica->fd >= 0 && (replica->state == REPLICA_DIVERGED || !file->version)) {
-        close(replica->fd);
-        replica->fd = -1;
-        if (file->version &&
-            local_set_aside(local, local->standby_path,
-                            "it has commits that the cluster lacks", why))
-            return why->code;
-    }
+    if (replica->fd >= 0 && (replica->state == REPLICA_DIVERGED || !file->version) &&
+        local_unfollow(local, replica,
+                       file->version ? "it has commits that the cluster lacks" : NULL,
+                       why))
+        return why->code;
     if (!file->version) return standby_check_import(app, i, why);
-    if (replica->fd < 0)
-        return local_follow(local, replica, replica_position_of(&app->store, i), why);
+    if (replica->fd < 0) {
+        if (local_follow(local, replica, replica_position_of(&app->store, i), why))
+            return why->code;
+        local_stamp(local, replica);
+    }
     if (replica->position.version != local->latest.version ||
         replica->position.token != local->latest.token)
         local_record(local, replica->position, false);
     return ERR_OK;
 }
 
-/* With --import, a database that was never replicated must not be set aside. */
-static enum err standby_check_already_imported(const struct application *app,
-                                               struct why *why)
+/* An import must not end with its file set aside, or left as it is. */
+static enum err standby_check_already_imported(struct application *app, struct why *why)
 {
     for (size_t i = 0; app->options->import && i < app->n_files; i++)
-        if (app->store.files[i].version && !app->locals[i].latest.version &&
-            local_has_data(app->locals[i].path))
+        if (app->store.files[i].version && local_has_data(app->locals[i].path) &&
+            (!app->locals[i].latest.version ||
+             (!*app->options->command &&
+              !local_is_known(&app->locals[i], replica_position_of(&app->store, i)))))
             return why_set(
                 why, ERR_EXISTS,
                 "the cluster already has %s; nothing was imported; to use the "
@@ -128,18 +138,20 @@ struct standby_plan {
 static struct standby_plan standby_plan(const struct application *app)
 {
     struct standby_plan plan = {.is_new = true};
+    bool is_unseen = false; /* no owner has had one of the files yet */
 
     for (size_t i = 0; i < app->n_files; i++) {
         const struct store_file *file = &app->store.files[i];
 
-        if (file->version)
-            plan.is_new = false;
-        else if (local_has_data(app->locals[i].path))
+        plan.is_new &= !file->version;
+        is_unseen |= !file->id;
+        if (!file->version && local_has_data(app->locals[i].path))
             plan.imports = true;
-        else
+        else if (!file->version)
             plan.awaits_import |= file->importing;
     }
-    plan.awaits_import |= plan.is_new && !plan.imports && app->options->import;
+    plan.awaits_import |=
+        (plan.is_new || is_unseen) && !plan.imports && app->options->import;
     return plan;
 }
 
@@ -151,6 +163,10 @@ static bool standby_may_claim(struct standby *s, struct standby_plan plan)
     bool defers = !now->exists && !plan.imports;
     int64_t wait_ms = defers ? app->options->lease_ms : now->lease_ms;
 
+    /* After a restore, the row no longer shows an owner that may still be running. */
+    if (now->beat < s->seen_beat)
+        s->not_before_ms = lease_now_ms() + (uint64_t)s->seen_lease_ms;
+    s->seen_lease_ms = now->lease_ms;
     if (!s->seen_at_ms || now->token != s->seen_token || now->beat != s->seen_beat) {
         s->seen_token = now->token;
         s->seen_beat = now->beat;
@@ -166,7 +182,8 @@ static bool standby_may_claim(struct standby *s, struct standby_plan plan)
                                     "another host imports it",
                app->store.name);
     s->announced_import |= plan.awaits_import || defers;
-    return !plan.awaits_import && lease_now_ms() >= s->seen_at_ms + (uint64_t)wait_ms;
+    return !plan.awaits_import && lease_now_ms() >= s->not_before_ms &&
+           lease_now_ms() >= s->seen_at_ms + (uint64_t)wait_ms;
 }
 
 static enum err standby_claim(struct standby *s, struct why *why)
@@ -189,13 +206,26 @@ static bool standby_is_current(const struct application *app)
     return true;
 }
 
+static enum err standby_fetch(struct application *app, struct why *why)
+{
+    for (size_t i = 0; i < app->n_files; i++)
+        if (!local_is_intact(&app->locals[i], &app->replicas[i]) &&
+            local_unfollow(&app->locals[i], &app->replicas[i],
+                           "a process outside rqlite-run has changed it", why))
+            return why->code;
+    enum err e = replica_fetch(&app->store, app->replicas, app->n_files, why);
+
+    for (size_t i = 0; i < app->n_files; i++)
+        if (app->replicas[i].was_written) local_stamp(&app->locals[i], &app->replicas[i]);
+    return e;
+}
+
 static enum err standby_step(struct standby *s, bool *is_owner, struct why *why)
 {
     struct application *app = s->app;
 
-    if (replica_fetch(&app->store, app->replicas, app->n_files, why) ||
-        standby_check_history(s, why) || standby_check_files(app, why) ||
-        standby_check_already_imported(app, why))
+    if (standby_fetch(app, why) || standby_check_history(s, why) ||
+        standby_check_files(app, why) || standby_check_already_imported(app, why))
         return why->code;
     struct standby_plan plan = standby_plan(app);
 

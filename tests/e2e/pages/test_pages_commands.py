@@ -54,6 +54,40 @@ def test_an_import_that_is_not_possible_changes_nothing(site):
     assert query(host / "app.db", "SELECT name FROM sqlite_master") == [("mine",)]
 
 
+def test_a_restored_file_never_gets_the_wal_of_the_one_that_it_replaces(site, node):
+    host = site.create("PRAGMA journal_mode=WAL", "CREATE TABLE t AS SELECT 1 v")
+    for ends in host.stop, host.crash:
+        host.run(flags=["--export", "good.db"])
+        host.start().connect("DELETE FROM t")
+        ends()
+        node.execute("UPDATE _rqlite_apps SET lease_ms = 0")
+        site.operator.run(flags=["--reset"])
+        (host / "good.db").rename(host / "app.db")
+        if ends == host.crash:
+            assert "delete that log" in host.run(flags=["--import"], status=125).stderr
+            (host / "app.db-wal").unlink()
+        host.run(flags=["--import"])
+        assert site.stored() == [1]
+
+
+def test_importing_a_changed_file_again_is_refused(site):
+    host = site.create()
+    host.outside(SQLITE3, "app.db", "INSERT INTO t VALUES(1)")
+    assert "use --reset first" in host.run(flags=["--import"], status=125).stderr
+
+
+def test_an_added_file_does_not_start_the_application_empty(site):
+    full, empty = site.create(), site.host()
+    assert "also has the file app.db" in empty.run("true", flags=["--db", "more/app.db"], status=125).stderr
+    site.files.append("more.db")
+    empty.start(flags=["--import"]).wait_log("waiting for another host to import")
+    full.outside(SQLITE3, "more.db", "CREATE TABLE m AS SELECT 5 v")
+    full.run(flags=["--import"])
+    assert empty.connect("ATTACH 'more.db' AS more")("SELECT v FROM m") == [(5,)]
+    site.files = ["more.db"]
+    assert "add --app app.db" in full.run(flags=["--status"], status=125).stderr
+
+
 def test_files_and_applications_share_a_cluster(site):
     def run(host, app, *files, sql, **options):
         flags = [word for name in files for word in ("--db", name)]

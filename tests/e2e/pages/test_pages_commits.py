@@ -147,6 +147,17 @@ def test_a_commit_that_the_cluster_refuses_is_rolled_back(site, node, mode):
     assert (site.export() / "app.db").read_bytes() == (host / "app.db").read_bytes()
 
 
+@pytest.mark.parametrize("commits_before", [0, 1])
+def test_a_commit_whose_local_write_fails_is_taken_back(site, commits_before):
+    host = site.create("PRAGMA journal_mode=WAL", "CREATE TABLE t(v)").start()
+    db = host.connect("SELECT * FROM t", *["INSERT INTO t VALUES(1)"] * commits_before)
+    db.evaluate(f"__import__('resource').setrlimit(1, (100 + 4120 * {commits_before}, -1))")  # as a full disk does
+    with pytest.raises(Failed, match="I/O error"):
+        db("INSERT INTO t VALUES(2)")
+    wait_until(lambda: site.stored() == [1] * commits_before, "the commit to be taken back")
+    assert host.log() == ""
+
+
 def test_other_calls_do_not_wait_for_a_commit(site):
     host = site.create("PRAGMA journal_mode=WAL", "CREATE TABLE t(v)")
     with contextlib.closing(Gate(site.nodes)) as gate:

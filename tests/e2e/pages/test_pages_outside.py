@@ -76,6 +76,29 @@ def test_an_unknown_local_file_is_set_aside_with_its_wal(site, was_owner):
     assert [query(host / f"app.db.set-aside-{n}", "SELECT * FROM mine") for n in (1, 2)] == [[(1,)], [(2,)]]
 
 
+def test_a_standby_does_not_take_over_with_a_copy_that_was_changed(site):
+    owner = site.create("CREATE TABLE t AS SELECT 1 v").start()
+    owner.connect()
+    standby = site.host().start()
+    wait_until(lambda: (standby / "app.db-rqlite").exists() and any((standby / "app.db-rqlite").read_bytes()[19:]), "a warm standby")
+    standby.outside(SQLITE3, "app.db-standby", "INSERT INTO t VALUES(zeroblob(9000))", status=None)
+    owner.stop()
+    assert standby.connect()("SELECT v FROM t") == [(1,)]
+    assert "has changed it" in standby.log()
+
+
+def test_an_outside_reader_keeps_the_file_across_a_restart(site):
+    host = site.create("PRAGMA journal_mode=WAL", "CREATE TABLE t(v)")
+    program = """if 1:
+        import sqlite3, subprocess, sys
+        db = sqlite3.connect('app.db')
+        for _ in range(3):
+            print(db.execute('SELECT count(*) FROM t').fetchall()[0][0])
+            subprocess.run(sys.argv[1:], check=True)"""
+    done = host.outside(PYTHON, "-c", program, *host.command([SQLITE3, "app.db", "INSERT INTO t VALUES(1)"], []))
+    assert (done.stdout, done.stderr) == ("0\n1\n2\n", "") and site.stored() == [1, 1, 1]
+
+
 def test_a_file_that_appears_on_a_standby_is_set_aside(site):
     owner = site.create("CREATE TABLE t AS SELECT 1 v").start()
     owner.connect()

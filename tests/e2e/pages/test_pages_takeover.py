@@ -65,6 +65,7 @@ def test_the_program_stops_while_the_cluster_is_unavailable(site, node):
     node.kill()
     with pytest.raises(Stopped):
         db("INSERT INTO t VALUES(2)")
+    host.wait_log(f"renewed in time: 127.0.0.1:{node.http}")
     node.start()
     assert host.connect()("SELECT v FROM t") == [(1,)]
     assert "set-aside" not in host.log()
@@ -125,6 +126,19 @@ def test_an_owner_whose_cluster_was_restored_stops_and_keeps_its_file(site, node
     assert query(owner / "app.db.set-aside-1", "SELECT v FROM t") == [(1,), (2,)]
 
 
+def test_a_standby_waits_for_the_owner_that_a_restore_has_hidden(site, node):
+    owner = site.create()
+    backup = node.get("/db/backup").body
+    owner.start(flags=["--lease", "1h"]).connect("INSERT INTO t VALUES(1)")
+    standby = site.host().start()
+    wait_until(lambda: (standby / "app.db-rqlite").exists() and any((standby / "app.db-rqlite").read_bytes()[19:]), "a warm standby")
+    assert node.post("/db/load", backup, headers={"Content-Type": "application/octet-stream"}).status == 200
+    standby.wait_log("it has commits that the cluster lacks")
+    wait_until(lambda: (standby / "app.db").exists() or (standby / "app.db-standby").exists(), "a new copy")
+    assert [site.stored() for _ in range(5)] == [[]] * 5
+    assert node.one("SELECT lease_ms FROM _rqlite_apps") == 0
+
+
 def test_a_second_launcher_on_the_same_file_waits(site):
     host = site.create().start()
     db, first = host.connect(), host.process
@@ -145,6 +159,7 @@ def test_exit_status_and_signals_pass_through(site):
     standby = site.host().start()
     standby.wait_log("standing by")
     standby.process.send_signal(signal.SIGUSR1)
+    standby.process.send_signal(signal.SIGHUP)
     assert standby.stop() == -signal.SIGTERM
     host.process.send_signal(signal.SIGHUP)
     assert host.process.wait(PATIENCE) == 9
