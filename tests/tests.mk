@@ -12,7 +12,7 @@ test-exhaustive: deps-fuzz ## what `make test` leaves out: exhaustive and mixed-
 include tests/clients/clients.mk
 
 test-released-clients: ## run the latest release's client tests, with its clients and the current ones (T=name)
-	@bash deploy/build/install-packages $(PACKAGES) python3-venv git openssl ca-certificates nginx $(RUN_TEST_PACKAGES) \
+	@bash deploy/build/install-packages $(PACKAGES) python3-venv git openssl ca-certificates nginx haproxy $(RUN_TEST_PACKAGES) \
 	    $$(command -v go >/dev/null || echo golang-go) $$(command -v npm >/dev/null || echo npm)
 	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl $(RUN_TEST_SOURCES)
 	@T="$(T)" bash tests/released_clients/run
