@@ -77,6 +77,8 @@ static inline uint64_t now_ms(void)
         }                                                                                \
     } while (0)
 
+/* The socket stays bound, so that the kernel gives the port to no other process. A node
+ * can still listen on it, because both reuse the address. */
 static inline uint16_t free_port(void)
 {
     struct sockaddr_in a = {.sin_family = AF_INET};
@@ -84,9 +86,9 @@ static inline uint16_t free_port(void)
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
     a.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)), 0);
     assert_int_equal(bind(fd, (struct sockaddr *)&a, sizeof a), 0);
     assert_int_equal(getsockname(fd, (struct sockaddr *)&a, &len), 0);
-    close(fd);
     return ntohs(a.sin_port);
 }
 
