@@ -3,6 +3,7 @@
 #include "core/node/runtime/internal.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "core/node/duties/compare.h"
 #include "core/node/duties/maintenance.h"
@@ -13,10 +14,13 @@
 
 /* --- adapters for the modules that do not know the schedule ------------------------- */
 
-static uint64_t turn_run_heal(void *heal, uint64_t now_ms)
+static uint64_t turn_run_health(void *node, uint64_t now_ms)
 {
-    heal_tick(heal, now_ms);
-    return heal_deadline_ms(heal);
+    struct node *n = node;
+
+    heal_tick(n->heal, now_ms);
+    room_hand_over(&n->room);
+    return heal_deadline_ms(n->heal);
 }
 
 static void turn_seal_health(void *node, struct raft_message *messages, size_t count)
@@ -35,33 +39,22 @@ static void turn_receive_health(void *node, const struct raft_message *m)
     room_heard(&n->room, m);
 }
 
-static uint64_t turn_run_hand_over(void *room, uint64_t now_ms)
-{
-    (void)now_ms;
-    room_hand_over(room);
-    return SCHEDULE_NEVER;
-}
-
-static uint64_t turn_run_disk_watch(void *node, uint64_t now_ms)
+/* Notices missing files, hanging disks and entries that take too long. */
+static uint64_t turn_run_watchdog(void *node, uint64_t now_ms)
 {
     struct node *n = node;
+    bool may_use_log = wal_lane_is_idle(n->wal_lane);
 
-    if (wal_lane_is_idle(n->wal_lane) && room_look_for_log(&n->room) &&
-        !room_hangs(&n->room))
+    if (may_use_log && room_look_for_log(&n->room) && !room_hangs(&n->room))
         snapshots_look_for_files(n->snapshots);
     room_watch_database(&n->room, now_ms);
     room_tell_hanging(&n->room);
-    uint64_t at_ms = room_deadline_ms(&n->room);
-    return wal_lane_is_idle(n->wal_lane) && n->room.files_ms < at_ms ? n->room.files_ms
-                                                                     : at_ms;
-}
-
-static uint64_t turn_run_entry_watch(void *node, uint64_t now_ms)
-{
-    struct node *n = node;
-
     watch_entry(&n->watch, room_awaited(&n->room) || n->room.tells_hanging, now_ms);
-    return watch_deadline_ms(&n->watch);
+
+    uint64_t disk_ms = room_deadline_ms(&n->room),
+             entry_ms = watch_deadline_ms(&n->watch);
+    uint64_t at_ms = MIN(disk_ms, entry_ms);
+    return may_use_log ? MIN(at_ms, n->room.files_ms) : at_ms;
 }
 
 static uint64_t turn_run_salvage(void *salvage, uint64_t now_ms)
@@ -105,9 +98,8 @@ enum err node_schedule_duties(struct node *n, struct why *why)
          .run = serve_run_changes},
         {"readiness", n->serve, BEFORE_PUBLISH, ON_TURN_WHILE_PENDING,
          .run = serve_run_readiness},
-        {"heal", n->heal, BEFORE_PUBLISH, ON_TURN, .run = turn_run_heal},
-        {"health reports", n, .seal = turn_seal_health, .receive = turn_receive_health},
-        {"disk handover", &n->room, BEFORE_PUBLISH, ON_TURN, .run = turn_run_hand_over},
+        {"health", n, BEFORE_PUBLISH, ON_TURN,
+         .run = turn_run_health, .seal = turn_seal_health, .receive = turn_receive_health},
         {"gossip", n->standing, .seal = standing_seal, .receive = standing_receive},
         {"versions", n->versions, BEFORE_PUBLISH, ON_TURN,
          .run = versions_run, .seal = versions_seal, .receive = versions_receive},
@@ -115,8 +107,7 @@ enum err node_schedule_duties(struct node *n, struct why *why)
         {"content check", compare_new(&compare), AFTER_PUBLISH, ON_TURN_WHILE_PENDING,
          .run = compare_run, .destroy = free},
         {"halt", n->standing, AFTER_PUBLISH, halt_events, .run = standing_run_halt},
-        {"disk watch", n, AFTER_PUBLISH, ON_TURN, .run = turn_run_disk_watch},
-        {"entry watch", n, AFTER_PUBLISH, ON_TURN, .run = turn_run_entry_watch},
+        {"watchdog", n, AFTER_PUBLISH, ON_TURN, .run = turn_run_watchdog},
         {"salvage", salvage, AFTER_PUBLISH, ON_TURN, .run = turn_run_salvage},
         {"diagnosis", n->standing, AFTER_PUBLISH, ON_LEADER | ON_TURN_WHILE_PENDING,
          .run = standing_run_diagnosis},
@@ -138,10 +129,10 @@ void node_after_turn(struct node *n)
     do {
         wal_lane_run_own_jobs(n->wal_lane);
         apply_lane_watch_progress(n->apply_lane);
-        schedule_run(n->schedule, BEFORE_PUBLISH, node_now_ms(n));
+        schedule_run(n->schedule, BEFORE_PUBLISH, n->o.clock);
     } while (wal_lane_has_own_jobs(n->wal_lane));
     standing_publish(n->standing);
-    schedule_run(n->schedule, AFTER_PUBLISH, node_now_ms(n));
+    schedule_run(n->schedule, AFTER_PUBLISH, n->o.clock);
 
     uint64_t at_ms = schedule_arm_timer(n->schedule);
     if (at_ms == SCHEDULE_NEVER) return;

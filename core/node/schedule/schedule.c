@@ -3,12 +3,15 @@
 
 #include <stdlib.h>
 
+#include "core/base/clock.h"
+
 struct schedule {
     struct duty duties[SCHEDULE_DUTIES_MAX];
     uint64_t deadline_ms[SCHEDULE_DUTIES_MAX];
     size_t count;
     /* One bit per duty. */
-    uint32_t runnable[AFTER_PUBLISH + 1], triggered, pending;
+    uint32_t runnable[AFTER_PUBLISH + 1], every_turn, while_pending;
+    uint32_t triggered, pending; /* pending: has a deadline */
     uint64_t sweep_ms, next_sweep_ms, timer_ms;
 };
 
@@ -39,6 +42,8 @@ enum err schedule_set_duties(struct schedule *s, const struct duty *table, size_
         if (!d->self && d->destroy) e = why_set(why, ERR_NOMEM, "out of memory");
         if (!d->self) continue;
         if (d->run) s->runnable[d->phase] |= 1u << s->count;
+        if (d->events & ON_TURN) s->every_turn |= 1u << s->count;
+        if (d->events & ON_TURN_WHILE_PENDING) s->while_pending |= 1u << s->count;
         s->duties[s->count++] = *d;
     }
     return e;
@@ -56,29 +61,30 @@ void schedule_wake(struct schedule *s, duty_run *run)
         if (s->duties[i].run == run) s->triggered |= 1u << i;
 }
 
-static bool schedule_is_due(const struct schedule *s, unsigned i, uint64_t now_ms)
+void schedule_run(struct schedule *s, enum duty_phase phase, const struct clock *clock)
 {
-    unsigned events = s->duties[i].events;
+    uint64_t now_ms = clock_mono_ns(clock) / 1000000;
 
-    if (events & ON_TURN || s->triggered >> i & 1) return true;
-    return s->pending >> i & 1 &&
-           (events & ON_TURN_WHILE_PENDING || now_ms >= s->deadline_ms[i]);
-}
-
-void schedule_run(struct schedule *s, enum duty_phase phase, uint64_t now_ms)
-{
     if (phase == BEFORE_PUBLISH && now_ms >= s->next_sweep_ms) { /* also the first turn */
         s->triggered = s->runnable[BEFORE_PUBLISH] | s->runnable[AFTER_PUBLISH];
         s->next_sweep_ms = s->sweep_ms ? now_ms + s->sweep_ms : SCHEDULE_NEVER;
     }
-    for (uint32_t left = s->runnable[phase]; left; left &= left - 1) {
-        unsigned i = (unsigned)__builtin_ctz(left);
+    for (uint32_t left = s->runnable[phase]; left;) {
+        /* A duty may trigger a later one. */
+        uint32_t due = s->every_turn | s->triggered | (s->pending & s->while_pending);
+        uint32_t candidates = left & (due | s->pending);
 
-        if (!schedule_is_due(s, i, now_ms)) continue;
+        if (!candidates) return;
+        int i = __builtin_ctz(candidates);
+        uint32_t bit = 1u << i;
+
+        left &= ~(bit | (bit - 1));
+        if (!(due & bit) && now_ms < s->deadline_ms[i]) continue;
         s->deadline_ms[i] = s->duties[i].run(s->duties[i].self, now_ms);
-        s->triggered &= ~(1u << i);
-        s->pending &= ~(1u << i);
-        if (s->deadline_ms[i] != SCHEDULE_NEVER) s->pending |= 1u << i;
+        s->triggered &= ~bit;
+        s->pending =
+            s->deadline_ms[i] == SCHEDULE_NEVER ? s->pending & ~bit : s->pending | bit;
+        if (left) now_ms = clock_mono_ns(clock) / 1000000;
     }
 }
 

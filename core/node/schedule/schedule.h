@@ -4,7 +4,7 @@
  * turn is due [architecture#duties].
  *
  * A duty runs once at startup, and then after one of its events, a wake-up or its deadline. It
- * must tolerate running at any other time too. The schedule reads no clock and does no I/O.
+ * must tolerate running at any other time too.
  *
  * Owner: the runtime. Thread: node loop only.
  */
@@ -16,6 +16,7 @@
 
 #include "core/base/err.h"
 
+struct clock;
 struct raft_message;
 struct schedule; /* opaque */
 
@@ -64,7 +65,8 @@ MUST_USE enum err schedule_set_duties(struct schedule *s, const struct duty *tab
 void schedule_raise(struct schedule *s, unsigned events);
 void schedule_wake(struct schedule *s, duty_run *run);
 
-void schedule_run(struct schedule *s, enum duty_phase phase, uint64_t now_ms);
+/* Each duty gets a fresh time, which is never behind one that an earlier duty has stored. */
+void schedule_run(struct schedule *s, enum duty_phase phase, const struct clock *clock);
 void schedule_seal(struct schedule *s, struct raft_message *messages, size_t count);
 void schedule_receive(struct schedule *s, const struct raft_message *m);
 

@@ -72,7 +72,6 @@ static void transact_again(void *host, struct request_query *c)
 
 static void transact_propose(void *host, struct request_execute *c)
 {
-
     serve_propose(host, c, COMMAND_TRANSACTION);
 }
 

@@ -67,7 +67,6 @@ static void write_deliver_execute(struct mail *m, void *host)
     struct why why;
 
     (void)host;
-
     if (raft_role(s->o.raft) == RAFT_LEADER && serve_refuse(s, &c->base, ACCESS_PROPOSE))
         return;
     if (write_refuse_settings(s, c)) return;

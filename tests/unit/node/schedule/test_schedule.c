@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "core/base/clock.h"
 #include "core/node/schedule/schedule.h"
 
 struct probe {
@@ -31,11 +32,22 @@ static uint64_t run_b(void *self, uint64_t now_ms)
     return run(self, now_ms);
 }
 
+static uint64_t clock_ms;
+
+static uint64_t read_clock(const struct clock *clock)
+{
+    (void)clock;
+    return clock_ms * 1000000;
+}
+
+static const struct clock fake_clock = {.mono_ns = read_clock};
+
 static const char *turn(struct schedule *s, uint64_t now_ms)
 {
+    clock_ms = now_ms;
     n_ran = 0;
-    schedule_run(s, BEFORE_PUBLISH, now_ms);
-    schedule_run(s, AFTER_PUBLISH, now_ms);
+    schedule_run(s, BEFORE_PUBLISH, &fake_clock);
+    schedule_run(s, AFTER_PUBLISH, &fake_clock);
     ran[n_ran] = '\0';
     return ran;
 }
@@ -106,6 +118,26 @@ static void the_sweep_runs_every_duty(void **state)
     schedule_free(s);
 }
 
+static uint64_t run_slowly(void *self, uint64_t now_ms)
+{
+    (void)self;
+    assert_int_equal(now_ms, clock_ms);
+    clock_ms += 10;
+    return SCHEDULE_NEVER;
+}
+
+static void a_duty_sees_the_time_that_earlier_ones_took(void **state)
+{
+    const struct duty slow = {"slow", &a, .run = run_slowly}, table[] = {slow, slow};
+    struct schedule *s = schedule_new(0);
+
+    (void)state;
+    assert_int_equal(schedule_set_duties(s, table, 2, NULL), ERR_OK);
+    (void)turn(s, 1);
+    assert_int_equal(clock_ms, 21);
+    schedule_free(s);
+}
+
 static void destroy(void *self)
 {
     ((struct probe *)self)->destroyed++;
@@ -130,6 +162,7 @@ int main(void)
         cmocka_unit_test(a_duty_runs_once_for_its_event_or_wake_up),
         cmocka_unit_test(the_earliest_deadline_sets_the_timer),
         cmocka_unit_test(the_sweep_runs_every_duty),
+        cmocka_unit_test(a_duty_sees_the_time_that_earlier_ones_took),
         cmocka_unit_test(a_failed_constructor_is_an_error_and_leaks_no_other_duty),
     };
 
