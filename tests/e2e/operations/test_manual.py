@@ -7,6 +7,7 @@ import subprocess
 import textwrap
 from pathlib import Path
 
+import pages_hosts
 import pytest
 import toolbox
 from conftest import BIN, CALM, ROOT, SANITIZER_SPOKE, free_ports, spare_the_disk, wait_until
@@ -48,6 +49,8 @@ def test_the_examples_succeed_and_print_what_the_page_shows(page, node, tmp_path
     endless = "# Ctrl-C" in commands[-1]
     if endless:
         expected = (*expected[:-1], f"...{expected[-1]}...")
+    if "--pages" in script and pages_hosts.missing_support():
+        pytest.skip(pages_hosts.missing_support())
     if "vec/sqlite_vec" in script:
         environment = Path(toolbox.python_with("sqlite-vec", "sqlite-vec==0.1.9")).parents[1]
         (tmp_path / "vec").symlink_to(next(environment.glob("lib/*/site-packages")))
