@@ -19,6 +19,17 @@ def test_other_clients_keep_the_servers_defaults(app, node):
     assert node.restart().query("SELECT * FROM t") == [[0, 1], [1, 1]]
 
 
+@pytest.mark.parametrize("index", ["INDEX i ON t(v) WHERE v LIKE 'a%'", "INDEX i ON t(v) WHERE v NOT LIKE 'a%'",
+                                   "INDEX i ON t(v GLOB 'a*')", "UNIQUE INDEX i ON t(n, v LIKE 'a%')", "INDEX i ON t(g)"])
+def test_an_index_does_not_change_what_like_matches(app, index):
+    script = f"""CREATE TABLE t(n, v, g AS (v LIKE 'a%')); INSERT INTO t VALUES(1, x'6162'), (2, 'ab'), (3, 'c'); CREATE {index};
+        SELECT count(*) FROM t WHERE v LIKE 'a%'; SELECT count(*) FROM t WHERE v NOT LIKE 'a%';
+        SELECT count(*) FROM t WHERE (v GLOB 'a*') = 1; SELECT n FROM t WHERE n = 1 AND (v LIKE 'a%') = 0;
+        SELECT v LIKE 'a%' FROM t WHERE g = 1 AND n = 1 AND v LIKE 'a%';
+        DELETE FROM t WHERE v LIKE 'a%'; SELECT n FROM t ORDER BY +n; PRAGMA integrity_check"""
+    assert app.run("/usr/bin/sqlite3", "app.db", script).stdout == app.plain("/usr/bin/sqlite3", "app.db", script)
+
+
 @pytest.fixture
 def extensions(app):
     subprocess.check_call(["cc", PROGRAMS / "extensions.c", "-lsqlite3", "-o", app.directory / "extensions"])

@@ -607,6 +607,65 @@ static void work_like_keep_for_blobs(WhereClause *where)
             where->a[t->iParent].wtFlags |= TERM_LIKE;
 }
 
+static bool work_is_like(const Expr *e)
+{
+    return e->op == TK_FUNCTION &&
+           (!sqlite3StrICmp(e->u.zToken, "like") || !sqlite3StrICmp(e->u.zToken, "glob"));
+}
+
+static int work_stop_at_like(Walker *w, Expr *e)
+{
+    (void)w;
+    return work_is_like(e) ? WRC_Abort : WRC_Continue;
+}
+
+static bool work_has_like(Expr *e)
+{
+    return sqlite3WalkExpr(&(Walker){.xExprCallback = work_stop_at_like}, e);
+}
+
+/* Can skipping BLOBs make this condition true? */
+static bool work_like_adds_rows(Expr *e)
+{
+    if (e->op == TK_AND || e->op == TK_OR)
+        return work_like_adds_rows(e->pLeft) || work_like_adds_rows(e->pRight);
+    if (!work_is_like(e)) return work_has_like(e);
+    return sqlite3WalkExprList(&(Walker){.xExprCallback = work_stop_at_like}, e->x.pList);
+}
+
+/* An index was built with a LIKE that matches BLOBs. For a connection that skips them, it may
+ * lack rows or hold other values. */
+static bool work_like_rules_out(const sqlite3 *db, const Index *index)
+{
+    if (!(db->flags & LIKE_SKIPS_BLOBS) || !index) return false;
+    if (index->pPartIdxWhere && work_like_adds_rows(index->pPartIdxWhere)) return true;
+    for (int i = 0; index->bHasExpr && i < index->nKeyCol; i++) {
+        Table *t = index->pTable;
+        int column = index->aiColumn[i];
+
+        if (column == XN_EXPR && work_has_like(index->aColExpr->a[i].pExpr)) return true;
+        if (column >= 0 && (t->aCol[column].colFlags & COLFLAG_VIRTUAL) &&
+            work_has_like(sqlite3ColumnExpr(t, &t->aCol[column])))
+            return true;
+    }
+    return false;
+}
+
+/* A partial index may also have extra rows, so the query must still test its condition. */
+static void whereApplyPartialIndexConstraints(Expr *truth, int cursor, WhereClause *where)
+{
+    if (!(where->pWInfo->pParse->db->flags & LIKE_SKIPS_BLOBS) || !work_has_like(truth))
+        plain_whereApplyPartialIndexConstraints(truth, cursor, where);
+}
+
+/* It chooses a unique index without whereLoopInsert(). */
+static int whereShortCut(WhereLoopBuilder *b)
+{
+    for (const Index *i = b->pWInfo->pTabList->a[0].pSTab->pIndex; i; i = i->pNext)
+        if (work_like_rules_out(b->pWInfo->pParse->db, i)) return 0;
+    return plain_whereShortCut(b);
+}
+
 static void likeFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 {
     enum { OLD_FREE = 65536 };
@@ -653,6 +712,9 @@ static int whereLoopInsert(WhereLoopBuilder *b, WhereLoop *way)
                SQLITE_QUERY_PLANNER_LIMIT_INCR * ((u64)way->iTab + 1);
 
     if (most > b->iPlanLimit) work_on((most - b->iPlanLimit) * WAY);
+    if (!(way->wsFlags & WHERE_VIRTUALTABLE) &&
+        work_like_rules_out(b->pWInfo->pParse->db, way->u.btree.pIndex))
+        return SQLITE_OK;
     return plain_whereLoopInsert(b, way);
 }
 

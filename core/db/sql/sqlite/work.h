@@ -67,6 +67,7 @@ struct UnpackedRecord;
 struct Walker;
 struct WhereConst;
 struct compareInfo;
+struct WhereClause;
 struct WhereInfo;
 struct WhereLoop;
 struct WhereLoopBuilder;
@@ -105,6 +106,8 @@ static void setResultStrOrError(struct sqlite3_context *, const char *, int,
                                 unsigned char, void (*)(void *));
 static int sqlite3BtreeInsert(struct BtCursor *, const struct BtreePayload *, int, int);
 static int whereLoopInsert(struct WhereLoopBuilder *, struct WhereLoop *);
+static int whereShortCut(struct WhereLoopBuilder *);
+static void whereApplyPartialIndexConstraints(struct Expr *, int, struct WhereClause *);
 static int wherePathSolver(struct WhereInfo *, short);
 static int sqlite3Fts3OpenTokenizer(struct sqlite3_tokenizer *, int, const char *, int,
                                     struct sqlite3_tokenizer_cursor **);
