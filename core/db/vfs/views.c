@@ -46,6 +46,7 @@ struct views {
     uint64_t base,
         last; /* the writer's: time before the WAL's first frame, and its last */
     uint32_t salt[2];
+    uint64_t published_clock, published_change; /* of the last views_publish() */
     uint64_t most;
     _Atomic uint64_t *used;
 };
@@ -248,6 +249,10 @@ static void views_set_now(struct views *vs, const struct db_wal *w,
 {
     views_set_clock(vs, w);
     if (!vs->has_now || vs->now.clock != vs->last) vs->now.serial++;
+    /* Entries that wrote no page have changed nothing. */
+    if (!vs->has_now) vs->published_change = 0;
+    if (vs->published_change && vs->published_clock == vs->last)
+        label.changed = vs->published_change;
     vs->now.label = label;
     vs->now.clock = vs->last;
     vs->now.pages = w->pages;
@@ -259,6 +264,8 @@ void views_publish(struct views *vs, const struct db_wal *w, struct view_label l
 {
     pthread_mutex_lock(&vs->lock);
     views_set_now(vs, w, label);
+    vs->published_clock = vs->last;
+    vs->published_change = vs->now.label.changed;
     pthread_mutex_unlock(&vs->lock);
 }
 
