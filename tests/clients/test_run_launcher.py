@@ -56,7 +56,9 @@ def test_a_path_that_is_never_opened_gets_a_warning(app):
 
 def test_copying_the_placeholder_is_reported(app):
     assert app.run("/usr/bin/sqlite3", "app.db", "CREATE TABLE t(a)").stderr == ""
-    assert "a copy of it holds no data" in app.run("cp", "app.db", "copy.db").stderr
+    assert app.run("/usr/bin/sqlite3", "app.db", "SELECT 1", ".open app.db", "SELECT 1").stderr == ""
+    for then in "true", "/usr/bin/sqlite3 app.db 'SELECT 1'", f"{PYTHON} -c 'import sqlite3; sqlite3.connect(\"app.db\")'":
+        assert "a copy of it holds no data" in app.run("sh", "-c", f"cp app.db copy.db; {then}").stderr
 
 
 def test_the_file_exists_once_the_cluster_has_a_schema(app, node):

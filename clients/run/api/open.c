@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Opening and closing: decides which connections go to the cluster. */
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -128,10 +129,14 @@ static int open_check_file(struct session *s, int flags)
 static void open_notify_launcher(void)
 {
     static _Atomic bool done;
-    int fd = done ? -1 : open(witness, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    bool has_sniffed = !strcmp(program_invocation_short_name, "sqlite3");
+    int fd = done && !has_sniffed ? -1 : open(witness, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    char byte;
 
     done = true;
-    if (fd >= 0) close(fd);
+    if (fd < 0) return;
+    if (has_sniffed) (void)!read(fd, &byte, 1);
+    close(fd);
 }
 
 static int open_session(sqlite3 **out, int flags)

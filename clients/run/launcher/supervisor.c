@@ -20,7 +20,7 @@ struct supervisor {
     char marker[PATH_MAX + 32];
     char witness[32];
     struct pollfd witness_opens; /* fd is -1 if it cannot be watched */
-    int reads;                   /* of the placeholder */
+    struct copy_watch copies;
     sigset_t signals;
     pid_t child;
     uint64_t bypassed_at_ms; /* 0 if not */
@@ -54,7 +54,7 @@ static int supervisor_wait(struct supervisor *s)
         if (sigtimedwait(&s->signals, &info, &(struct timespec){0, CHECK_NS}) > 0 &&
             child_should_forward(&info))
             kill(s->child, info.si_signo);
-        copy_watch_check(s->reads, s->path);
+        copy_watch_check(&s->copies, false);
         /* As process 1 of a container, it also inherits orphans. */
         for (pid_t ended; (ended = waitpid(-1, &status, WNOHANG)) > 0;)
             if (ended == s->child) return status;
@@ -69,7 +69,8 @@ static void supervisor_create_witness(struct supervisor *s)
     int fd = mkstemp(s->witness);
 
     if (fd < 0) return;
-    fchmod(fd, 0444); /* the command may change its user */
+    fchmod(fd, 0444);        /* the command may change its user */
+    (void)!ftruncate(fd, 1); /* so that inotify reports a read */
     close(fd);
     setenv(PLACEHOLDER_WITNESS_VARIABLE, s->witness, 1);
     fd = inotify_init1(IN_CLOEXEC);
@@ -103,7 +104,7 @@ int supervisor_run(char **command, const char *path)
     setenv(PLACEHOLDER_MARKER_VARIABLE, s.marker, 1);
     unlink(s.marker);
     supervisor_create_witness(&s);
-    s.reads = copy_watch_start(path);
+    copy_watch_start(&s.copies, path, s.witness);
     child_block_signals(&s.signals, &original);
     if ((s.child = child_fork()) == 0) child_exec(command, &original);
     if (s.child < 0) {
@@ -112,7 +113,7 @@ int supervisor_run(char **command, const char *path)
     }
     int status = supervisor_wait(&s);
 
-    copy_watch_check(s.reads, path);
+    copy_watch_check(&s.copies, true);
     supervisor_detect_bypass(&s);
     supervisor_check_witness(&s);
     unlink(s.marker);
