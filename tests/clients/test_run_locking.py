@@ -31,7 +31,7 @@ def test_interleaved_calls_equal_those_on_a_wal_file(app):
     first, count = os.environ.get("SEED", "1"), int(os.environ.get("ROUNDS", "40"))
     output = app.run(PYTHON, PROGRAMS / "interleave.py", first, str(count), timeout=PATIENCE + count).stdout
     complete, busy, stale = map(int, output.split())
-    assert count < 40 or (complete > count * 0.7 and busy and stale)
+    assert count < 40 or (complete > count * 0.5 and busy and stale)
 
 
 def test_a_select_that_is_read_to_its_end_is_one_request(app, node):
@@ -59,6 +59,94 @@ def test_a_loop_writes_until_another_client_changes_its_rows(app, node, query):
     assert db("SELECT x FROM t") == [(0,), (20,), (0,)]
     finish(db)
     assert db("SELECT x FROM t") == [(0,), (120,), (0,)]
+
+
+@pytest.mark.parametrize("query", ["SELECT id, x FROM t WHERE x < 25", "SELECT id, x FROM t ORDER BY x LIMIT 2"])
+def test_a_loop_checks_the_rows_that_its_own_write_took_out_of_the_result(app, node, query):
+    db = app.connect()
+    db(*TABLES)
+    start(db, query)
+    assert db("UPDATE t SET x = 50 WHERE id = 1") == []
+    node.execute("INSERT INTO q(v) VALUES(1)")
+    assert db("UPDATE t SET x = 60 WHERE id = 1") == []
+    node.execute("UPDATE t SET x = x + 100 WHERE id = 1")
+    assert db("UPDATE t SET x = 11 WHERE id = 1") == STALE
+    assert node.one("SELECT x FROM t WHERE id = 1") == 160
+
+
+def test_a_loop_with_many_reads_survives_commits_to_other_tables(app, node):
+    db = app.connect()
+    db(*TABLES)
+    start(db)
+    db(*["SELECT x FROM t WHERE id = 3"] * 300)
+    node.execute("INSERT INTO q(v) VALUES(1)")
+    assert db("DELETE FROM t WHERE id = 1") == []
+    node.execute("UPDATE t SET x = 0 WHERE id = 3")
+    assert db("DELETE FROM t WHERE id = 2") == STALE
+
+
+@pytest.mark.parametrize("sql", ["DELETE FROM t WHERE x = 99", "CREATE TABLE IF NOT EXISTS t(a)", "INSERT OR IGNORE INTO t VALUES(1, 0)"])
+def test_a_write_that_changes_nothing_makes_a_loop_repeat_no_read(app, node, sql):
+    def transactions_of_a_write():
+        before = node.get("/status").json["store"]["transactions"]["begun"]
+        assert db("UPDATE t SET x = x + 1") == []
+        return node.get("/status").json["store"]["transactions"]["begun"] - before
+
+    db = app.connect()
+    db(*TABLES)
+    start(db)
+    alone = transactions_of_a_write()
+    node.execute(sql)
+    assert transactions_of_a_write() == alone
+
+
+@pytest.mark.parametrize("begin, end", [(["BEGIN", "SAVEPOINT s"], ["RELEASE s", "COMMIT"]), (["SAVEPOINT s"], ["RELEASE s"])])
+def test_only_the_write_fails_on_a_stale_snapshot(app, node, begin, end):
+    db = app.connect()
+    db(*TABLES)
+    start(db)
+    node.execute("UPDATE t SET x = 1")
+    assert db(*begin, "DELETE FROM t") == STALE
+    finish(db)
+    assert db("ROLLBACK TO s", "SELECT sum(x) FROM t") == [(60,)]
+    assert db(*end, "SELECT sum(x) FROM t") == [(3,)]
+
+
+@pytest.mark.parametrize("name", ["user_version", "main.application_id"])
+def test_header_pragmas_use_the_snapshot(app, node, name):
+    db = app.connect()
+    db(*TABLES)
+    start(db)
+    assert db(f"PRAGMA {name} = 1") == []
+    node.execute(f"PRAGMA {name} = 5")
+    assert db(f"PRAGMA {name}") == [(1,)]
+    assert db(f"PRAGMA {name} = 2") == STALE
+    finish(db)
+    assert db(f"PRAGMA {name}") == [(5,)]
+
+
+def test_a_blob_handle_holds_its_snapshot(app, node):
+    db = app.connect()
+    db(*TABLES, "INSERT INTO q(v) VALUES(x'00')")
+    db.evaluate("globals().update(cursor=db.blobopen('q', 'v', 1, readonly=True))")
+    node.execute("UPDATE q SET v = x'05'")
+    assert db("SELECT v FROM q") == [(b"\0",)]
+    assert db("UPDATE q SET v = x'01'") == STALE
+    finish(db)
+    assert db("SELECT v FROM q") == [(b"\5",)]
+
+
+@pytest.mark.parametrize("begin", [[], ["BEGIN"], ["BEGIN", "SELECT * FROM t"], ["SAVEPOINT s"]])
+def test_a_writable_blob_handle_holds_the_lease(app, node, begin):
+    db, other = app.connect(), app.connect()
+    db(*TABLES, "INSERT INTO q(v) VALUES(x'0000')", *begin)
+    assert db.evaluate("globals().update(cursor=db.blobopen('q', 'v', 1))") is None
+    assert other("PRAGMA busy_timeout=0", "UPDATE q SET v = x'0505'") == "SQLITE_BUSY: database is locked"
+    assert db.evaluate("cursor.write(b'a')") is None
+    assert other("SELECT v FROM q") == [(b"\0\0",)]
+    finish(db)
+    assert db.evaluate("db.commit()") is None
+    assert other("UPDATE t SET x = 0", "SELECT v FROM q") == [(b"a\0",)]
 
 
 def test_heartbeats_keep_the_snapshot_longer_than_that_of_a_frozen_client(app, node):

@@ -42,8 +42,9 @@ def test_a_write_after_a_read_fails_only_if_that_read_is_stale(app, node):
     node.execute("INSERT INTO t(v) VALUES(3)")
     assert db("INSERT INTO t(v) VALUES(4)", "COMMIT", "BEGIN", "SELECT max(id) FROM t") == [(4,)]
     node.execute("INSERT INTO t(v) VALUES(5)")
-    assert db("DELETE FROM t") == db("COMMIT") == STALE
-    assert db("ROLLBACK", "SELECT count(*) FROM t") == [(5,)]
+    assert db("DELETE FROM t") == db("DELETE FROM t") == STALE
+    assert db("SELECT count(*) FROM t") == [(4,)]
+    assert db("COMMIT", "SELECT count(*) FROM t") == [(5,)]
 
 
 def test_a_write_after_a_read_can_be_repeated_when_the_lease_is_free(app, node):

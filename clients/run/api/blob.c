@@ -2,6 +2,7 @@
 /*
  * Incremental blob I/O. The value is fetched when the handle is opened, into a private
  * database on which SQLite's own blob functions then work. Each write is also an UPDATE.
+ * As in SQLite, a handle holds its snapshot or the write lease until it is closed or expires.
  */
 #include <stdlib.h>
 
@@ -13,6 +14,7 @@ struct blob {
     sqlite3_blob *handle;
     sqlite3 *copy;
     struct statement *select;
+    struct statement lock;
     char *update; /* NULL if it is read-only */
     bool has_triggers, expired;
     int64_t total_changes; /* the connection's, when the copy was last compared */
@@ -40,6 +42,9 @@ static int blob_fetch(struct blob *b, sqlite3_int64 rowid)
     struct statement *t = b->select;
     int code = statement_bind(t, 1, VALUE_INTEGER(rowid));
 
+    if (!code && t->plan.reads_main)
+        code = execute_lock(&b->lock, b->update && !t->session->read_only &&
+                                          !t->session->evaluating);
     b->total_changes = t->session->counters.total_changes;
     b->expired = false;
     if (!code) code = statement_step(t);
@@ -47,6 +52,10 @@ static int blob_fetch(struct blob *b, sqlite3_int64 rowid)
     if (code == SQLITE_DONE)
         code = session_fail(t->session, SQLITE_ERROR, "no such rowid: %lld", rowid);
     statement_reset(t);
+    if (code) {
+        b->expired = true;
+        statement_reset(&b->lock);
+    }
     return api_code(t->session, code);
 }
 
@@ -73,18 +82,23 @@ static int blob_check(struct blob *b)
 
         if (statement_reset(t)) return s->code;
         b->expired = !equal;
+        if (b->expired && statement_reset(&b->lock)) return s->code;
         b->total_changes = s->counters.total_changes;
     }
     return session_status(s, b->expired ? SQLITE_ABORT : SQLITE_OK);
 }
 
-static void blob_free(struct blob *b)
+/* Returns the outcome of the commit. */
+static int blob_free(struct blob *b)
 {
+    int code = statement_reset(&b->lock);
+
     REAL(blob_close)(b->handle);
     REAL(close)(b->copy);
     if (b->select) statement_finalize(b->select);
     sqlite3_free(b->update);
     free(b);
+    return code;
 }
 
 /* Parameters: rowid, offset, data, size. It matches no row if the size has changed, or in
@@ -145,6 +159,7 @@ int sqlite3_blob_open(sqlite3 *db, const char *schema, const char *table,
     struct blob *b = calloc(1, sizeof *b);
 
     if (!b) return session_status(s, SQLITE_NOMEM);
+    b->lock.session = s;
     char *sql = sqlite3_mprintf("SELECT t.\"%w\" FROM \"%w\".\"%w\" t WHERE _rowid_ = ?",
                                 column, schema, table);
     int code = statement_prepare(s, sql, -1, 0, &b->select, NULL);
@@ -204,6 +219,5 @@ int sqlite3_blob_close(sqlite3_blob *handle)
     if (!b) return REAL(blob_close)(handle);
     API_ENTER(b->select->session);
     api_unregister(handle);
-    blob_free(b);
-    return SQLITE_OK;
+    return api_code(scope.session, blob_free(b));
 }

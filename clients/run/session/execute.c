@@ -29,7 +29,8 @@ static struct query execute_make_query(struct statement *t)
         .n_parameters = t->n_parameters,
         .writes = t->plan.writes,
         .spares_main = execute_spares_main(t),
-        .ignores_snapshot = kind == PLAN_PRAGMA || kind == PLAN_OTHER,
+        .ignores_snapshot =
+            (kind == PLAN_PRAGMA && !t->plan.uses_header) || kind == PLAN_OTHER,
         .may_commit = kind == PLAN_COMMIT ||
                       (kind == PLAN_RELEASE && !t->session->transaction.began),
         .is_control = kind >= PLAN_BEGIN,
@@ -329,6 +330,35 @@ static void execute_hold(struct statement *t)
                         (t->plan.kind == PLAN_QUERY && t->plan.reads_main);
     s->writers += t->holds_commit;
     s->snapshot.readers += t->holds_snapshot;
+}
+
+static int execute_take_lease(struct session *s)
+{
+    if (s->transaction.has_lease) return SQLITE_OK;
+    if (s->transaction.open)
+        return transaction_run(s, &(struct query){.sql = UNCOUNTED MIRROR_PROBE,
+                                                  .writes = true,
+                                                  .needs_lease = true});
+    int code = transaction_begin(s, true);
+
+    for (int i = 0; code == SQLITE_SCHEMA && i < SCHEMA_RETRIES; i++)
+        if (!(code = schema_verify(s))) code = transaction_begin(s, true);
+    s->transaction.implicit = !code;
+    return code;
+}
+
+int execute_lock(struct statement *t, bool writes)
+{
+    struct session *s = t->session;
+
+    if (t->active) return SQLITE_OK;
+    if (writes && execute_take_lease(s)) return s->code;
+    t->active = t->holds_snapshot = true;
+    t->holds_commit = writes;
+    s->active++;
+    s->snapshot.readers++;
+    s->writers += writes;
+    return SQLITE_OK;
 }
 
 /* Only queries, DML and BEGIN join the transaction of an unfinished write. Others commit it. */

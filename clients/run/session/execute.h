@@ -15,5 +15,8 @@ int execute_check_write(struct session *s);
 
 /* Clean up after a statement that a callback left by longjmp(). */
 void execute_recover(struct session *s);
+/* Until statement_reset(), make an empty statement hold what an unfinished read or write of
+ * the main database would. */
+int execute_lock(struct statement *t, bool writes);
 
 #endif

@@ -9,6 +9,7 @@ struct journal_entry {
     struct journal_entry *next;
     uint64_t digest;
     bool writes, spares_main, is_control;
+    bool differs; /* a snapshot's read that is checked by its tables instead */
     size_t len;
     uint8_t request[];
 };

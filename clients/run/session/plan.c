@@ -108,6 +108,9 @@ static int plan_note_pragma(struct session *s, const char *name, const char *arg
         argument && plan_is_one_of(name, "writable_schema max_page_count ");
     plan->is_data_version = plan_is_one_of(name, "data_version ") &&
                             (!schema || plan_is_one_of(schema, "main "));
+    plan->uses_header =
+        plan_is_one_of(name, "user_version application_id schema_version ") &&
+        (!schema || plan_is_one_of(schema, "main "));
     plan->sets_busy_timeout = argument && plan_is_one_of(name, "busy_timeout ");
     plan->is_setting =
         argument &&

@@ -36,7 +36,8 @@ struct plan {
     bool prefers_local; /* to a call table */
     bool ignores;       /* the application's authorizer returned SQLITE_IGNORE */
     bool reads_rowid, reads_changes, reads_total, reads_version, reads_storage;
-    bool is_setting; /* a PRAGMA that also affects the mirror */
+    bool is_setting;  /* a PRAGMA that also affects the mirror */
+    bool uses_header; /* a PRAGMA for a value in the main database's header */
     bool is_database_list, is_data_version, sets_busy_timeout;
     const char *local_cause; /* why it must run here, or NULL */
     struct buf scalars;      /* pointers to the names of its scalar functions */

@@ -1,57 +1,155 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/session/snapshot.h"
 
-#include "clients/run/session/session.h"
+#include "clients/run/common/channel.h"
+#include "clients/run/session/mirror.h"
+#include "clients/run/session/plan.h"
+#include "core/base/pb.h"
+#include "core/base/sip.h"
 
-/* Each write of a loop may repeat them all. Beyond this, it fails as it would in SQLite. */
-enum { READS_PER_WRITE_MAX = 256 };
+/* Each write of a loop may repeat these reads and fetch these rows. */
+enum { READS_PER_WRITE_MAX = 256, TABLE_ROWS_MAX = 100000 };
 
-/* Either record the results, or fail if one differs. */
-static int snapshot_repeat_reads(struct session *s, struct query *next, bool record)
+static const char READ_CATALOG[] =
+    UNCOUNTED "SELECT * FROM pragma_user_version, pragma_application_id LEFT JOIN "
+              "main.sqlite_master";
+
+/* Repeat at most limit reads, and mark those that differ or are left over. */
+static int snapshot_repeat_reads(struct session *s, struct query *next, size_t limit,
+                                 bool *any_marked)
 {
+    size_t n = 0;
+
     for (struct journal_entry *entry = s->snapshot.reads.first; entry;
          entry = entry->next) {
         struct query q;
 
-        journal_resend(s, entry, &q);
-        if (!transaction_continues(s, &q, next)) return s->code;
-        if (record) entry->digest = q.digest;
-        if (entry->digest != q.digest) return session_status(s, SQLITE_BUSY_SNAPSHOT);
+        entry->differs |= ++n > limit;
+        if (!entry->differs) {
+            journal_resend(s, entry, &q);
+            if (!transaction_continues(s, &q, next)) return s->code;
+            entry->differs = entry->digest != q.digest;
+        }
+        *any_marked |= entry->differs;
     }
-    s->snapshot.outdated = false;
     return session_status(s, SQLITE_OK);
 }
 
-/* Find what the reads return on the snapshot now: after the connection's own writes, and
- * with the time and the random numbers that a repetition gets. */
-static int snapshot_refresh(struct session *s, struct query *next)
+/* Append the root pages that the read uses. False if they are not all that it depends on. */
+static bool snapshot_add_roots(struct session *s, const struct journal_entry *entry,
+                               struct buf *roots)
 {
-    uint64_t index;
+    struct arena arena = {0};
+    struct footprint f = {0};
+    Pb__RunRequest *request;
+    bool complete = !pb_unpack(&request, &pb__run_request__descriptor, &arena,
+                               entry->request, entry->len, NULL) &&
+                    !plan_find_footprint(s, request->statements[0]->sql, &f) &&
+                    !f.uses_virtual;
 
-    if (transaction_reopen(s, next, false, &index)) return s->code;
-    return snapshot_is_at(&s->snapshot, index) ? snapshot_repeat_reads(s, next, true)
-                                               : SQLITE_OK;
+    if (complete) buf_printf(roots, "%s", (const char *)f.roots[0].data);
+    plan_fini_footprint(&f);
+    arena_fini(&arena);
+    return complete;
+}
+
+/* For each table of a marked read: a query for a row beyond the limit, and one for all. */
+static int snapshot_list_tables(struct session *s, struct spool *out)
+{
+    struct buf roots = {0};
+    bool complete = true;
+
+    for (const struct journal_entry *entry = s->snapshot.reads.first; entry && complete;
+         entry = entry->next)
+        complete = !entry->differs || snapshot_add_roots(s, entry, &roots);
+    buf_append_u8(&roots, 0);
+    int code =
+        !complete || roots.error
+            ? session_status(s, SQLITE_BUSY_SNAPSHOT)
+            : mirror_query(
+                  s, out,
+                  "SELECT format('%%sSELECT 1 FROM main.\"%%w\" LIMIT 1 OFFSET %d', %Q, "
+                  "name), format('%%sSELECT %%s* FROM main.\"%%w\"', %Q, iif(wr, '', "
+                  "'_rowid_, '), name) FROM pragma_table_list WHERE schema = 'main' AND "
+                  "name IN (SELECT tbl_name FROM main.sqlite_master WHERE rootpage IN "
+                  "(-1%s)) ORDER BY name",
+                  TABLE_ROWS_MAX, UNCOUNTED, UNCOUNTED, (const char *)roots.data);
+
+    buf_fini(&roots);
+    return code;
+}
+
+static int snapshot_add_digest(struct session *s, struct query *next, const char *sql,
+                               uint64_t *digest)
+{
+    struct query q = {.sql = sql};
+    int code = remote_command(s, &q, s->transaction.wrote);
+
+    if (!transaction_continues(s, &q, next)) return code;
+    if (q.digest) *digest = sip_hash(*digest, &q.digest, sizeof q.digest);
+    return code ? session_status(s, SQLITE_BUSY_SNAPSHOT) : SQLITE_OK;
+}
+
+/* Of everything on which the marked reads depend, in the server's open transaction. */
+static int snapshot_digest_tables(struct session *s, struct query *next, uint64_t *digest)
+{
+    struct spool tables = {0};
+    int code = snapshot_list_tables(s, &tables);
+
+    if (!code) code = snapshot_add_digest(s, next, READ_CATALOG, digest);
+    while (!code && spool_next_row(&tables)) {
+        uint64_t excess = 0;
+
+        code = snapshot_add_digest(s, next, spool_take(&tables).data, &excess);
+        if (!code)
+            code = excess
+                       ? session_status(s, SQLITE_BUSY_SNAPSHOT)
+                       : snapshot_add_digest(s, next, spool_take(&tables).data, digest);
+    }
+    if (!code) code = session_status(s, tables.error);
+    spool_clear(&tables);
+    return code;
+}
+
+/* The connection's own writes may have changed a read's result, even so that it omits rows
+ * that the application still holds. The snapshot includes those writes, so any difference
+ * between its tables and the newest is another client's. */
+static int snapshot_compare_tables(struct session *s, struct query *next, uint64_t *index)
+{
+    uint64_t before = 0, after = 0;
+    bool marked = false;
+
+    if (transaction_reopen(s, next, false, index)) return s->code;
+    if (!snapshot_is_at(&s->snapshot, *index))
+        return session_status(s, SQLITE_BUSY_SNAPSHOT);
+    /* Other clients can write until the lease is taken again. */
+    if (snapshot_digest_tables(s, next, &before) ||
+        transaction_reopen(s, next, true, index) ||
+        snapshot_repeat_reads(s, next, READS_PER_WRITE_MAX, &marked) ||
+        snapshot_digest_tables(s, next, &after))
+        return s->code;
+    return session_status(s, before == after ? SQLITE_OK : SQLITE_BUSY_SNAPSHOT);
 }
 
 int snapshot_enter(struct session *s, struct query *next, bool lease, uint64_t *index)
 {
     struct snapshot *snapshot = &s->snapshot;
+    bool marked = false;
 
     if (transaction_reopen(s, next, lease, index)) return s->code;
     if (!snapshot->reads.n || snapshot_is_at(snapshot, *index)) return SQLITE_OK;
-    if (snapshot->reads.incomplete || (lease && snapshot->reads.n > READS_PER_WRITE_MAX))
-        return session_status(s, SQLITE_BUSY_SNAPSHOT);
-    if (lease && (snapshot_refresh(s, next) || transaction_reopen(s, next, true, index)))
+    if (snapshot->reads.incomplete) return session_status(s, SQLITE_BUSY_SNAPSHOT);
+    if (snapshot_repeat_reads(s, next, lease ? READS_PER_WRITE_MAX : SIZE_MAX, &marked) ||
+        !marked)
         return s->code;
-    if (snapshot->outdated) return session_status(s, SQLITE_BUSY_SNAPSHOT);
-    return snapshot_repeat_reads(s, next, false);
+    return lease ? snapshot_compare_tables(s, next, index)
+                 : session_status(s, SQLITE_BUSY_SNAPSHOT);
 }
 
 void snapshot_inherit(struct session *s)
 {
-    if (!s->snapshot.readers || !s->snapshot.index) return;
-    journal_add_reads(&s->snapshot.reads, &s->transaction.journal);
-    s->snapshot.outdated |= s->transaction.wrote;
+    if (s->snapshot.readers && s->snapshot.index)
+        journal_add_reads(&s->snapshot.reads, &s->transaction.journal);
 }
 
 void snapshot_release(struct session *s)

@@ -6,8 +6,9 @@
  * The leader keeps the snapshot of each SELECT for a few seconds, so a SELECT that is read
  * to its end needs no second request. While one is unfinished, heartbeats renew the
  * snapshot, and other statements start on it. A write needs the newest state instead. It may
- * proceed if the reads so far give the same results there, and otherwise fails with
- * SQLITE_BUSY_SNAPSHOT. The same check replaces a snapshot that the leader has lost.
+ * proceed if each read so far gives its original result there, or uses only tables that no
+ * other client has changed. Otherwise it fails with SQLITE_BUSY_SNAPSHOT. A snapshot that the
+ * leader has lost is replaced if all reads give their original results.
  */
 #ifndef CLIENTS_RUN_SESSION_SNAPSHOT_H
 #define CLIENTS_RUN_SESSION_SNAPSHOT_H
@@ -18,7 +19,6 @@ struct snapshot {
     int readers;          /* unfinished statements that use the main database */
     uint64_t index;       /* in the log; 0: there is none, or the server is too old */
     struct journal reads; /* on it, except those of the open transaction */
-    bool outdated;        /* the connection's own writes may have changed their results */
 };
 
 /* Does a reported index belong to this snapshot? */

@@ -200,14 +200,18 @@ static int transaction_replay(struct session *s, struct query *next)
         tx->failed = !s->remote.in_transaction || q.digest != entry->digest;
         if (q.read_index) index = q.read_index;
     }
-    tx->needs_replay = false;
-    if (tx->failed) {
-        transaction_abandon(s);
-    } else {
+    if (!tx->failed) {
+        tx->needs_replay = false;
         tx->has_lease = lease;
         s->snapshot.index = index;
+        return SQLITE_OK;
     }
-    return SQLITE_OK;
+    transaction_abandon(s);
+    /* Only the write fails. The next statement returns to the transaction's snapshot. */
+    tx->needs_replay = lease && !tx->has_lease;
+    tx->failed = !tx->needs_replay;
+    next->conflict = next->locked = false;
+    return session_status(s, SQLITE_BUSY_SNAPSHOT);
 }
 
 /* Outside a transaction: BEGIN IMMEDIATE, or a read whose snapshot the leader has lost. */
@@ -249,13 +253,13 @@ static int transaction_attempt(struct session *s, struct query *q,
     q->executed = q->conflict = q->locked = false;
     if (!tx->open && s->snapshot.index)
         return transaction_send_on_snapshot(s, q, request);
+    if (tx->failed) return session_status(s, SQLITE_BUSY_SNAPSHOT);
     tx->needs_replay |= upgrades && (!tx->began || s->snapshot.reads.n);
     if ((upgrades && !tx->needs_replay && !transaction_upgrade(s, q)) ||
         (tx->needs_replay && transaction_replay(s, q))) {
         if (s->code == SQLITE_INTERRUPT) transaction_rollback(s);
         return s->code;
     }
-    if (tx->failed) return session_status(s, SQLITE_BUSY_SNAPSHOT);
     int code = remote_send(s, q, *request);
 
     if (!tx->open || q->executed) return code;

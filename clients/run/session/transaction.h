@@ -5,7 +5,8 @@
  * A journal holds the open transaction's requests and digests of their results. If the
  * server loses the transaction, or it needs the write lease after reading, the journal is
  * replayed. Equal results mean that the application would have acted the same. Otherwise
- * every statement fails with SQLITE_BUSY_SNAPSHOT until ROLLBACK.
+ * SQLITE_BUSY_SNAPSHOT is the result of the write that needed the lease, or, if the
+ * transaction was lost, of every statement until ROLLBACK.
  */
 #ifndef CLIENTS_RUN_SESSION_TRANSACTION_H
 #define CLIENTS_RUN_SESSION_TRANSACTION_H

@@ -11,15 +11,15 @@ from dataclasses import dataclass
 from capi import BUSY, BUSY_SNAPSHOT, DONE, OK, ROW, Connection, lib, row
 
 # Differences that the scripts avoid or accept. None loses a write.
-READS_STILL_HOLD = "a write on an old snapshot succeeds if every read on it has the same result on the newest state"
-STALE_UNTIL_ROLLBACK = "after SQLITE_BUSY_SNAPSHOT a transaction cannot read or commit, so that a replay that fails is never ignored"
+READS_STILL_HOLD = "a write on an old snapshot succeeds if each read has its original result on the newest state, or its table is unchanged"
 WRITE_IS_COMPLETE = "COMMIT and savepoints succeed while a RETURNING statement is unfinished, because its first step did all its work"
 NO_LOCK_FROM_ERROR = "BEGIN IMMEDIATE inside a transaction fails in both, but only SQLite takes the write lock first"
 BIND_NEEDS_NO_RESET = "binding after SQLITE_DONE needs no reset, which is SQLITE_MISUSE in SQLite; released programs may rely on it"
 ROLLBACK_ENDS_WRITE = "a RETURNING statement that was rolled back no longer delays the commit of later writes"
 # SQLite leaves open whether an unfinished query sees its own connection's changes, so these sort their rows first.
 QUERIES = ["SELECT id, x FROM t ORDER BY +id", "SELECT id, x FROM t WHERE id % 2 = ? % 2 ORDER BY +id", "SELECT sum(x) FROM t",
-           "SELECT id, v FROM q ORDER BY +id", "SELECT count(*) FROM q WHERE v >= ?", "SELECT 1 UNION ALL SELECT ?"]
+           "SELECT id, v FROM q ORDER BY +id", "SELECT count(*) FROM q WHERE v >= ?", "SELECT 1 UNION ALL SELECT ?",
+           "SELECT id, x FROM t WHERE x % 10 = 0 ORDER BY +id", "SELECT id, x FROM t ORDER BY +x, +id LIMIT 2"]
 WRITES = ["UPDATE t SET x = x + 1 WHERE id = ?", "UPDATE t SET x = ? * 7", "INSERT INTO t(x) VALUES(?)", "DELETE FROM t WHERE id = ?",
           "INSERT INTO q(v) VALUES(?)", "INSERT INTO q(v) SELECT sum(x) FROM t", "DELETE FROM q WHERE v = ?", "INSERT INTO t VALUES(?, 0)",
           "INSERT OR ROLLBACK INTO t VALUES(?, 0)", "INSERT INTO q(v) VALUES(?), (9) RETURNING id", "UPDATE t SET x = x + ? RETURNING x"]
@@ -50,28 +50,26 @@ class Pair:
         self.name, self.script = name, script
         self.file, self.cluster = self.both = [Connection(path) for path in PATHS]
         self.statements: list[Statement] = []
-        self.reads: set[tuple[str, int]] = set()  # on the file's current snapshot
+        self.reads: list[tuple[str, int, tuple]] = []  # on the file's current snapshot, with their results
 
     def call(self, function: str, statement: Statement, *arguments: int) -> None:
         if function == "step" and not self.may_step(statement.sql):
             return
         if lib.sqlite3_txn_state(self.file.handle, b"main") == 0:
             self.reads.clear()
+        starts = function == "step" and statement.sql in QUERIES and not lib.sqlite3_stmt_busy(statement.handles[0])
         file, cluster = (self.observe(db, function, handle, arguments) for db, handle in zip(self.both, statement.handles))
         self.script.log.append(f"{self.name} {function}{arguments or ''} {statement.sql}: {file}")
         if function == "bind_int" and file[0] == OK:
             statement.parameter = arguments[1]
-        if function == "step" and statement.sql in QUERIES:
-            self.reads.add((statement.sql, statement.parameter))
+        if starts:
+            self.reads.append((statement.sql, statement.parameter, self.file.run(statement.sql, statement.parameter)))
         if file[0] == BUSY_SNAPSHOT != cluster[0] and self.reads_still_hold():
             raise DivergedError(READS_STILL_HOLD)
         assert file == cluster, f"the cluster gives {cluster}: {lib.sqlite3_errmsg(self.cluster.handle)}"
         self.script.counts[file[0]] += 1
         if function == "step" and file[0] not in (ROW, DONE):
             self.call("reset", statement)
-            if file[0] == BUSY_SNAPSHOT and not lib.sqlite3_get_autocommit(self.file.handle):
-                self.script.counts[STALE_UNTIL_ROLLBACK] += 1
-                self.execute("ROLLBACK")
         if function == "step" and "ROLLBACK" in statement.sql and lib.sqlite3_get_autocommit(self.file.handle):
             for write in self.unfinished_writes():
                 self.script.counts[ROLLBACK_ENDS_WRITE] += 1
@@ -95,7 +93,10 @@ class Pair:
         return False
 
     def reads_still_hold(self) -> bool:
-        return all(self.file.run(*read) == self.script.observers[0].run(*read) for read in self.reads)
+        newest = self.script.observers[0]
+        unchanged = [sql.removeprefix("SELECT *") for sql in CONTENTS if self.file.run(sql) == newest.run(sql)]
+        return all(newest.run(sql, parameter) == result or any(table in sql for table in unchanged)
+                   for sql, parameter, result in self.reads)
 
     def prepare(self, sql: str) -> Statement:
         codes, handles = zip(*(db.prepare(sql) for db in self.both))
@@ -122,9 +123,17 @@ class Pair:
             self.call("step", statement)
         self.finalize(statement)
 
+    def loop(self, chance: random.Random) -> None:
+        """Writes twice during a query, around another connection's write."""
+        self.call("step", self.prepare(chance.choice(QUERIES)))
+        for pair in self, chance.choice(self.script.pairs), self:
+            pair.execute(chance.choice([sql for sql in WRITES if sql.startswith("UPDATE")]))
+
     def act(self, chance: random.Random) -> None:
-        action = chance.choices(["control", "execute", "start", "step", "reset", "bind", "finalize"], [5, 5, 2, 5, 1, 1, 2])[0]
-        if action == "control":
+        action = chance.choices(["control", "execute", "start", "step", "reset", "bind", "finalize", "loop"], [5, 5, 2, 5, 1, 1, 3, 1])[0]
+        if action == "loop":
+            self.loop(chance)
+        elif action == "control":
             self.execute(chance.choice(CONTROL))
         elif action == "execute" or not self.statements and action != "start":
             self.execute(chance.choice(QUERIES + WRITES))
