@@ -162,7 +162,7 @@ func (c *conn) run(ctx context.Context, query string, args []driver.NamedValue) 
 // execute runs the application's SQL.
 func (c *conn) execute(ctx context.Context, query string, args []driver.NamedValue) (*rows, error) {
 	c.checkout.statements++
-	wasOpen := c.inTransaction() || c.tx.managed
+	wasOpen, script := c.inTransaction() || c.tx.managed, c.script
 	r, err := c.run(ctx, query, args)
 	if err == nil && !wasOpen && c.inTransaction() && !c.script.open {
 		if err = c.takeSnapshot(ctx); err != nil {
@@ -180,7 +180,7 @@ func (c *conn) execute(ctx context.Context, query string, args []driver.NamedVal
 		return nil, err
 	}
 	if wasOpen {
-		c.noteWrite(query)
+		c.noteWrite(query, script)
 	}
 	return r, nil
 }

@@ -6,11 +6,17 @@ import (
 	"context"
 	"errors"
 	"log"
+	"regexp"
 )
 
 // This file implements Config.LegacyTransactions, and reports where a program may need it.
 
-const snapshotQuery = "/* nostats */ SELECT 1 FROM sqlite_master LIMIT 1"
+const (
+	snapshotQuery = "/* nostats */ SELECT 1 FROM sqlite_master LIMIT 1"
+	scriptRemedy  = "run ROLLBACK after the error, or set RQLITE_LEGACY_TRANSACTIONS=1"
+)
+
+var commits = regexp.MustCompile(`(?i)(^|;)` + blank + `(COMMIT|END|RELEASE)\b`)
 
 // A failedScript describes a transaction that a script began before its error.
 type failedScript struct {
@@ -28,8 +34,12 @@ func (c *conn) noteScript(r *rows, wasOpen bool) {
 	}
 }
 
-// noteWrite is called after a statement has succeeded.
-func (c *conn) noteWrite(query string) {
+// noteWrite is called after a statement has succeeded, with the script as it was before.
+func (c *conn) noteWrite(query string, before failedScript) {
+	if before.open && !c.script.open && commits.MatchString(query) {
+		log.Print("rqlited: a failed script left its transaction open, and COMMIT has stored the statements before its error; " +
+			scriptRemedy)
+	}
 	c.script.joined = c.script.joined || c.script.open && mayCommit(query, false)
 }
 
@@ -43,7 +53,7 @@ func (c *conn) undoFailedScript() {
 func (c *conn) reportDiscardedWrites() {
 	if c.script.joined {
 		log.Print("rqlited: a failed script left its transaction open, and closing the connection has discarded the later " +
-			"writes that joined it; run ROLLBACK after the error, or set RQLITE_LEGACY_TRANSACTIONS=1")
+			"writes that joined it; " + scriptRemedy)
 	}
 }
 

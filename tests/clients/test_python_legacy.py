@@ -44,10 +44,13 @@ def test_legacy_transactions_keep_a_transaction_that_encloses_the_script(connect
 
 
 @pytest.mark.parametrize("write", [lambda db: db.execute(LATER), lambda db: db.executescript(LATER),
+                                   lambda db: db.execute("PRAGMA user_version=9"),
+                                   lambda db: db.executescript("PRAGMA main.application_id(9)"),
                                    lambda db: db.executemany("INSERT INTO u VALUES (?)", [[1], [2]])])
 def test_write_that_joins_a_failed_script_warns_and_so_does_close(connect, write):
     db = fail_script(connect(autocommit=True))
     assert db.execute("SELECT * FROM t").fetchall() == [(1,)]
+    assert db.execute("PRAGMA user_version").fetchall() == [(0,)]
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         write(db)

@@ -2,9 +2,11 @@
 """The implicit transactions of DB-API. Callers hold the transport's lock."""
 from __future__ import annotations
 
+import re
 import sqlite3
 import warnings
 from contextlib import suppress
+from typing import Sequence
 
 from . import _bulk, _encode, _remote, _sql, _trace, _values, errors
 from ._functions import Functions
@@ -15,6 +17,7 @@ _SAVEPOINT, _UNDO, _RELEASE = (_encode.statement(verb + " rqlited_executemany") 
 _USE_TEMP = _encode.statement(_encode.UNCOUNTED + "SELECT count(*) FROM sqlite_temp_master")
 _TAKE_SNAPSHOT = _encode.statement(_encode.UNCOUNTED + "SELECT 1 FROM sqlite_master LIMIT 1")
 _SQLITE_SCHEMA = 17
+_WRITES_HEADER = re.compile(r"PRAGMA (\w+ \. )?(USER_VERSION|APPLICATION_ID) [=(]")
 
 
 def _warn_of_failed_script(consequence: str) -> None:
@@ -50,9 +53,11 @@ class Session:
         self._failed_script = self._failed_script and self.remote.in_transaction
         return self._failed_script
 
-    def _check_failed_script(self, verb: str) -> None:
+    def _check_failed_script(self, verb: str, words: Sequence[str] = ()) -> None:
         """Warn once, before a statement that would have stored other data if the script had been rolled back."""
-        if not self._in_failed_script() or self._joined or verb in (*_sql.READS, "", "PRAGMA", "BEGIN", "SAVEPOINT"):
+        if not self._in_failed_script() or self._joined or verb in (*_sql.READS, "", "BEGIN", "SAVEPOINT"):
+            return
+        if verb == "PRAGMA" and not _WRITES_HEADER.match(" ".join(words)):
             return
         if verb.startswith("ROLLBACK"):  # the program knows of the transaction
             self._failed_script = False
@@ -104,7 +109,7 @@ class Session:
             await remote.catch_up()
         remote.check_interrupt()
         if self._failed_script:
-            self._check_failed_script("" if statement.plain_control else verb)
+            self._check_failed_script("" if statement.plain_control else verb, statement.words)
         pins = self.options.legacy_transactions and verb in ("BEGIN", "SAVEPOINT") and not remote.in_transaction
         if not verb or (statement.plain_control and await self._control(verb, statement.sql)):
             if pins:
@@ -265,7 +270,7 @@ class Session:
             return await self._execute_each(script)
         if self._in_failed_script():
             for statement in map(_sql.scan, _sql.split(script)):
-                self._check_failed_script(statement.verb)
+                self._check_failed_script(statement.verb, statement.words)
         enclosed = self.remote.in_transaction
         try:
             await self._execute_as_written(script)

@@ -237,14 +237,14 @@ func TestIntegersAreConvertedOnRequest(t *testing.T) {
 }
 
 // writeAfterFailedScript returns the table's contents, and what the driver logged.
-func writeAfterFailedScript(t *testing.T, options string) (any, string) {
+func writeAfterFailedScript(t *testing.T, options string, then ...string) (any, string) {
 	var logged strings.Builder
 	log.SetOutput(&logged)
 	defer log.SetOutput(os.Stderr)
 	db := open(options)
 	conn := must(db.Connx(ctx))
 	is(t, errorOf(conn.ExecContext(ctx, "BEGIN; INSERT INTO t VALUES (1, 'a'); INSERT INTO t VALUES (1, 'b'); COMMIT")), rqlited.ErrConstraint)
-	each(conn, "INSERT INTO t(v) VALUES ('later')")
+	each(conn, append([]string{"INSERT INTO t(v) VALUES ('later')"}, then...)...)
 	is(t, conn.Close(), nil)
 	return one(db, contents), logged.String()
 }
@@ -252,6 +252,13 @@ func writeAfterFailedScript(t *testing.T, options string) (any, string) {
 func TestWritesLostAfterAFailedScriptAreLogged(t *testing.T) {
 	rows, logged := writeAfterFailedScript(t, "")
 	equal(t, []any{rows, strings.Count(logged, "discarded the later writes")}, []any{"", 1})
+}
+
+func TestCommitOfHalfAScriptIsLogged(t *testing.T) {
+	_, logged := writeAfterFailedScript(t, "", "COMMIT")
+	equal(t, strings.Count(logged, "stored the statements before its error"), 1)
+	_, logged = writeAfterFailedScript(t, "", "ROLLBACK")
+	equal(t, logged, "")
 }
 
 func TestLegacyTransactionsRollBackAFailedScript(t *testing.T) {
