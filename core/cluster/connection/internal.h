@@ -162,6 +162,8 @@ const Rqlite__TempObject *temp_replaced_by(const struct connection *c,
 const char *temp_replace(struct connection *c, const struct step *s);
 /* Before a step is sent: a table that it writes to is no longer replaced. */
 void temp_note_write(struct connection *c, const struct step *s);
+/* Before a step is sent: record the tables from which TEMP tables may be filled. */
+void temp_note_sources(struct connection *c, const struct step *s);
 /* Whether the steps are right in a log entry, whose TEMP objects end with it. */
 bool temp_fits_entry(const struct connection *c, size_t end);
 /* Statements were undone: lost objects that do not exist now count as lost again. */

@@ -115,6 +115,7 @@ static void send_add_step(struct connection *c, const struct step *s)
     if (c->state->busy_timeout_ms != c->batch.before.busy_timeout_ms &&
         pragma_may_read_busy_timeout(s->message->sql))
         c->batch.message.busy_timeout_ns = (int64_t)c->state->busy_timeout_ms * NS_PER_MS;
+    if (temp_is_kept(c) && !in->describe) temp_note_sources(c, s);
     if (c->state->temp && !in->describe) {
         c->batch.message.tx_uses_temp |= temp_is_needed(c, s);
         send_add(c, ROLE_HIDDEN, NULL, temp_replace(c, s));

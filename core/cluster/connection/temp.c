@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "core/cluster/connection/internal.h"
+#include "core/cluster/connection/table_set.h"
 
 struct objects {
     Rqlite__TempObject **list;
@@ -211,6 +212,23 @@ void temp_note_write(struct connection *c, const struct step *s)
     temp_set_objects(c, temp_claim(c, all, o));
 }
 
+void temp_note_sources(struct connection *c, const struct step *s)
+{
+    Rqlite__ConnectionState *state = c->state;
+    enum sql_verb verb = s->class->verb;
+
+    if (verb == SQL_SELECT) state->tables_read |= table_set_read_by(s->message->sql);
+    if (!sql_verb_writes(verb)) return;
+    /* The state does not list the tables that this request creates yet. */
+    if (!c->creates_temp && !temp_spares_main(c, s)) {
+        state->tables_read = 0;
+        return;
+    }
+    state->temp_sources |= table_set_read_by(s->message->sql);
+    /* The values may come from the client's own queries. */
+    if (verb < SQL_CREATE) state->temp_sources |= state->tables_read;
+}
+
 void temp_lose(struct connection *c)
 {
     Rqlite__ConnectionState *s = c->state;
@@ -271,33 +289,53 @@ static bool temp_discards_rows(const struct step *s)
             !sql_has_word(sql, "where"));
 }
 
+/* Whether the step may remove or overwrite rows that were copied to TEMP. */
+static bool temp_changes_source(const struct connection *c, const struct step *s)
+{
+    const char *sql = s->message->sql;
+    enum sql_verb verb = s->class->verb;
+
+    return table_set_has(c->state->temp_sources, &s->class->name) &&
+           (verb == SQL_UPDATE || verb == SQL_DROP || verb == SQL_ALTER ||
+            (verb == SQL_INSERT &&
+             (sql_has_word(sql, "replace") || sql_has_word(sql, "update"))));
+}
+
 bool temp_loss_changes_plan(const struct connection *c)
 {
     for (size_t i = 0; i < c->n_steps; i++)
-        if (temp_discards_rows(&c->steps[i])) return true;
+        if (temp_discards_rows(&c->steps[i]) || temp_changes_source(c, &c->steps[i]))
+            return true;
     return c->n_steps > 1 && !c->call->in->transaction;
 }
 
-/* Whether the step would discard rows of which a lost table may have been the only copy: the
- * program relies on it between requests, the connection's own size lost it, or the rest of the
- * script needs it. */
-static bool temp_interrupts_rebuild(const struct connection *c, const struct step *s)
+static bool temp_lacks(struct objects lost, const char *type)
 {
-    struct objects lost = temp_lost_objects(c);
-
-    if (!temp_discards_rows(s)) return false;
-    if (!c->state->temp_outlived || c->state->temp_lasts || c->state->lost_limit)
-        return true;
-    while (++s < c->steps + c->n_steps)
-        if (temp_is_mentioned(lost, s, false))
-            return s->class->verb < SQL_CREATE || !temp_target(lost, s->class);
+    for (size_t i = 0; i < lost.n; i++)
+        if (strcmp(lost.list[i]->type, type) == 0 && !lost.list[i]->claimed) return true;
     return false;
 }
 
-static bool temp_lacks_trigger(struct objects lost)
+/* Whether the step would destroy rows of which a lost table may have been the only copy: it was
+ * filled from them, the program relies on it between requests, the connection's own size lost
+ * it, or the rest of the script needs it. */
+static bool temp_interrupts_rebuild(const struct connection *c, const struct step *s)
 {
-    for (size_t i = 0; i < lost.n; i++)
-        if (temp_is_trigger(lost.list[i]) && !lost.list[i]->claimed) return true;
+    struct objects lost = temp_lost_objects(c);
+    bool relied_on = !c->state->temp_outlived || c->state->temp_lasts;
+    bool discards = temp_discards_rows(s);
+
+    /* A program that expects TEMP objects to end with their transaction never drops them, so
+     * it may change rows again after one error. */
+    if (temp_lacks(lost, "table") && temp_changes_source(c, s) &&
+        (relied_on || !c->state->loss_reported || discards ||
+         s->class->verb == SQL_ALTER))
+        return true;
+    if (!discards) return false;
+    if (relied_on || c->state->lost_limit) return true;
+    while (++s < c->steps + c->n_steps)
+        if (temp_is_mentioned(lost, s, false))
+            return s->class->verb < SQL_CREATE || !temp_target(lost, s->class);
     return false;
 }
 
@@ -322,7 +360,7 @@ static bool temp_refuse(struct connection *c, const struct step *s)
     if (i == lost.n || sql_verb_is_control(s->class->verb)) return false;
     if (!temp_is_mentioned(lost, s, false) &&
         (temp_spares_main(c, s) ||
-         !(temp_lacks_trigger(lost) || temp_interrupts_rebuild(c, s))))
+         !(temp_lacks(lost, "trigger") || temp_interrupts_rebuild(c, s))))
         return false;
     for (size_t k = lost.n, first = i;
          k-- > first;) /* prefer one that the statement names */
@@ -393,4 +431,5 @@ void temp_end_transaction(struct connection *c, bool committed)
     s->temp_outlived |= committed && s->temp && !c->group;
     if (s->n_lost > 0) temp_settle_lost(c, committed);
     if (s->temp && s->temp->exceeded_limit) temp_lose(c);
+    if (!s->temp && s->n_lost == 0) s->temp_sources = 0;
 }
