@@ -27,13 +27,12 @@ def test_a_write_logs_only_the_temp_pages_that_it_read(db):
     assert db.node.start().query("SELECT v FROM u") == [[f"{i:060}"] for i in range(1, 50000, 5000)]
 
 
-def test_a_commit_that_needs_other_temp_pages_conflicts(db):
+def test_an_optimistic_commit_may_need_other_temp_pages(db):
     db.run(FILL % 5000, "INSERT INTO wanted VALUES(1)")
     copy = "INSERT INTO u SELECT v FROM s WHERE rowid = (SELECT i FROM wanted)"
     db.run("BEGIN CONCURRENT", copy)
     db.node.execute("UPDATE wanted SET i = 4000")
-    assert "conflict" in db.error("COMMIT")
-    db.run(copy)
+    db.run("COMMIT")
     db.node.kill()
     assert db.node.start().query("SELECT v FROM u") == [[f"{4000:060}"]]
 
