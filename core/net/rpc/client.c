@@ -831,6 +831,18 @@ void net_channel_note_source(struct net_channel *ch, const char *remote)
     if (stale) client_follow_move(ch);
 }
 
+void net_channel_suggest(struct net_channel *ch, const char *remote)
+{
+    char ip[RESOLVE_HOST_MAX + 1];
+    uint16_t port;
+
+    if (net_channel_up(ch) || resolve_is_numeric(ch->host) ||
+        resolve_split(remote, ip, &port, NULL))
+        return;
+    hints_add(&ch->net->hints, ch->address, ip, ch->port, net_now_ms());
+    net_channel_retry(ch);
+}
+
 enum err net_channel_set_address(struct net_channel *ch, const char *address,
                                  struct why *why)
 {

@@ -55,6 +55,9 @@ void net_channel_retry(struct net_channel *ch);
  * before those of its name, which DNS caches may keep stale after a pod has restarted. */
 void net_channel_note_source(struct net_channel *ch, const char *remote);
 
+/* Another member reaches the node at remote (ip:port). A channel that is down tries it likewise. */
+void net_channel_suggest(struct net_channel *ch, const char *remote);
+
 /* Dial another address from now on; an open connection to the old one is given up, and
  * its requests fail.  The same address changes nothing. */
 MUST_USE enum err net_channel_set_address(struct net_channel *ch, const char *address,

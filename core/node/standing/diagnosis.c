@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/net/rpc/resolve.h"
 #include "core/node/repair/heal.h"
 #include "core/node/repair/salvage.h"
 #include "core/node/startup/identity.h"
@@ -13,6 +14,7 @@
 
 enum {
     LEADERLESS_MS = 5000, /* until it is said who is missing */
+    DNS_CACHE_MS = 60000, /* twice what cluster DNS usually keeps a former address */
     LOOK_MS = 1000,
     ELECTIONS = 5 /* that may fail for no lasting reason */
 };
@@ -100,16 +102,70 @@ static const char *diagnosis_first_refusal(const struct standing *s)
     return why;
 }
 
+/* Whether a voter may be unreachable only because DNS still returns its former IP address. */
+static bool diagnosis_awaits_dns(const struct standing *s)
+{
+    const struct raft_config *c = raft_config(s->o.raft);
+
+    if (state_now_ms(s->o.state) - s->diagnosis.leaderless_ms >= DNS_CACHE_MS)
+        return false;
+    for (size_t i = 0; i < c->n; i++) {
+        const struct raft_member *m = &c->members[i];
+        char host[RESOLVE_HOST_MAX + 1];
+        uint16_t port;
+
+        if (m->voter && diagnosis_is_silent(s, m) &&
+            !resolve_split(m->addr, host, &port, NULL) && !resolve_is_numeric(host) &&
+            strcmp(host, "localhost") != 0)
+            return true;
+    }
+    return false;
+}
+
+/* A voter that reports another node than this one as its leader; NULL if there is none. */
+static const char *diagnosis_voter_with_leader(const struct standing *s)
+{
+    const struct raft_config *c = raft_config(s->o.raft);
+
+    for (size_t i = 0; i < c->n; i++) {
+        const char *leader = peers_leader(s->parts.peers, c->members[i].id);
+
+        if (c->members[i].voter && leader[0] && strcmp(leader, s->o.node->id) != 0)
+            return c->members[i].id;
+    }
+    return NULL;
+}
+
+static void diagnosis_say_unreached(const struct standing *s, const char *id, char *out,
+                                    size_t size)
+{
+    snprintf(out, size,
+             "node %s is running but has not reached this node at %s yet, so the "
+             "cluster may have a leader. DNS caches can keep a former IP address for a "
+             "while. If this lasts, check -raft-adv-addr, DNS and the firewall",
+             id, s->o.node->raft_addr);
+}
+
 static void diagnosis_say_out_of_reach(const struct standing *s, const char *names,
                                        char *out, size_t size)
 {
-    const char *refusal = diagnosis_first_refusal(s);
+    const char *refusal = diagnosis_first_refusal(s),
+               *voter = diagnosis_voter_with_leader(s);
 
     if (refusal)
         snprintf(out, size,
                  "there is no connection to node %s, and the other voters are no "
                  "majority. %s",
                  names, refusal);
+    else if (voter)
+        diagnosis_say_unreached(s, peers_leader(s->parts.peers, voter), out, size);
+    else if (diagnosis_awaits_dns(s))
+        snprintf(
+            out, size,
+            "nobody answers for node %s, and the other voters are no majority. Start "
+            "them again. If they are running, wait a minute: DNS caches can keep a "
+            "former IP address",
+            names);
     else
         snprintf(
             out, size,
@@ -129,6 +185,11 @@ static bool diagnosis_is_leaderless(struct standing *s)
         s->diagnosis.leaderless_ms = 0;
     else if (s->diagnosis.leaderless_ms == 0)
         s->diagnosis.leaderless_ms = now;
+    /* Elections get their time from the moment at which they can succeed. */
+    if (!s->diagnosis.leaderless_ms || diagnosis_missing_voters(s, true, NULL, 0))
+        s->diagnosis.quorum_ms = 0;
+    else if (s->diagnosis.quorum_ms == 0)
+        s->diagnosis.quorum_ms = now;
     return s->diagnosis.leaderless_ms &&
            now - s->diagnosis.leaderless_ms >= LEADERLESS_MS;
 }
@@ -155,28 +216,26 @@ static void diagnosis_say_unelected(const struct standing *s, char *out, size_t 
     const struct raft_member *me = raft_config_find(c, s->o.node->id);
     uint64_t patience_ms =
         ELECTIONS * ((uint64_t)s->o.node->heartbeat_ms + s->o.node->election_ms);
+    const char *voter = diagnosis_voter_with_leader(s);
     char which[80] = "";
 
-    if (state_now_ms(s->o.state) - s->diagnosis.leaderless_ms < patience_ms) return;
+    if (state_now_ms(s->o.state) - s->diagnosis.quorum_ms < patience_ms) return;
     if (salvage_missing(s->parts.salvage))
         snprintf(which, sizeof which, " No voter that answers has entry %" PRIu64 ".",
                  salvage_missing(s->parts.salvage));
     if (raft_owes(s->o.raft))
-        snprintf(
-            out, size,
-            "node %s has lost entries of its log, and votes for nobody who may lack "
-            "them.%s If the others have a leader, move its data directory aside and "
-            "start it with -join. Else start all voters; if they elect nobody, " NAME_ALL,
-            s->o.node->id, which);
+        snprintf(out, size,
+                 "node %s has lost entries of its log, and votes for nobody who may lack "
+                 "them.%s If the others have a leader, move its data directory aside and "
+                 "start it with -join.%s",
+                 s->o.node->id, which,
+                 voter ? "" : " Else start all voters; if they elect nobody, " NAME_ALL);
     else if (!me || !me->voter || (c->old_last && c->index == raft_last_index(s->o.raft)))
         return;
+    else if (voter)
+        diagnosis_say_unreached(s, peers_leader(s->parts.peers, voter), out, size);
     else if (diagnosis_unheard_voter(s))
-        snprintf(
-            out, size,
-            "node %s is running but has not reached this node at %s yet, so the "
-            "cluster may have a leader. DNS caches can keep a former IP address for a "
-            "while. If this lasts, check -raft-adv-addr, DNS and the firewall",
-            diagnosis_unheard_voter(s), s->o.node->raft_addr);
+        diagnosis_say_unreached(s, diagnosis_unheard_voter(s), out, size);
     else
         snprintf(
             out, size,
@@ -281,6 +340,7 @@ uint64_t standing_run_diagnosis(void *standing, uint64_t now_ms)
 {
     struct standing *s = standing;
 
+    if (s->parts.peers) peers_set_leader(s->parts.peers, raft_leader(s->o.raft));
     standing_diagnose(s);
     return !raft_leader(s->o.raft)[0] || s->diagnosis.text[0] ? now_ms + LOOK_MS
                                                               : SCHEDULE_NEVER;

@@ -26,6 +26,8 @@ struct recovery {
 
 struct diagnosis {
     uint64_t leaderless_ms; /* since when; 0 = there is a leader, or no cluster */
+    uint64_t
+        quorum_ms; /* since when enough voters respond without one; 0 = they do not */
     char other_history[RAFT_ID_MAX + 1]; /* a leader with a diverged log; "" = none */
     char other_addr[RAFT_ADDR_MAX + 1];  /* standing_was_replaced(); "" = none */
     bool removed;

@@ -35,6 +35,8 @@ struct peer {
     bool reads_only;              /* it last spoke to us by a reader's key */
     bool other_sqlite;            /* it has another version, which was logged */
     char sqlite[FRAME_SOFTWARE_MAX + 1]; /* its version, when it last spoke to us */
+    struct net_call *reporter;    /* the open stream of its last report; NULL = none */
+    char leader[RAFT_ID_MAX + 1]; /* in that report */
     uint64_t directory; /* its number, as it last said; 0 = it has said nothing yet */
     uint32_t rules;     /* that it knows, as it last said; 0 = it has said nothing yet */
 };
@@ -42,6 +44,7 @@ struct peer {
 struct peers {
     struct peers_options o;
     char id[RAFT_ID_MAX + 1];
+    char leader[RAFT_ID_MAX + 1];
     struct list list;
     struct repeats repeats;
     bool stopped; /* peers_stop() */
@@ -90,6 +93,41 @@ static void peers_open_stream(struct peer *p)
     if (net_request_start(&p->stream, p->channel, &o, &why) != ERR_OK) p->stream = NULL;
 }
 
+enum { ROUTES_MAX = 16 };
+
+static void peers_send_reports(struct peers *ps)
+{
+    Rqlite__RaftMessage message = RQLITE__RAFT_MESSAGE__INIT;
+    Rqlite__PeerReport report = RQLITE__PEER_REPORT__INIT;
+    Rqlite__PeerReport__Route routes[ROUTES_MAX], *list[ROUTES_MAX];
+
+    message.type = RAFT_MSG_PRE_VOTE;
+    message.from = message.to = ps->id; /* so that no version passes it to Raft */
+    message.report = &report;
+    report.leader = ps->leader;
+    report.routes = list;
+    for (struct list *l = ps->list.next; l != &ps->list; l = l->next) {
+        struct peer *p = LIST_ITEM(l, struct peer, link);
+
+        if (!net_channel_up(p->channel)) continue;
+        if (report.n_routes == ROUTES_MAX && strcmp(p->id, ps->leader) != 0) continue;
+        if (report.n_routes < ROUTES_MAX) report.n_routes++;
+        Rqlite__PeerReport__Route *route = &routes[report.n_routes - 1];
+
+        rqlite__peer_report__route__init(route);
+        route->id = p->id;
+        route->address = (char *)net_channel_address(p->channel);
+        route->remote = (char *)net_channel_peer(p->channel)->remote;
+        list[report.n_routes - 1] = route;
+    }
+    for (struct list *l = ps->list.next; l != &ps->list; l = l->next) {
+        struct peer *p = LIST_ITEM(l, struct peer, link);
+
+        if (p->stream && net_channel_up(p->channel))
+            (void)!net_request_send(p->stream, &message.base);
+    }
+}
+
 static void peers_note_rules(struct peer *p, const struct net_hello *hello)
 {
     uint32_t lowest = p->peers->o.default_rules;
@@ -122,6 +160,7 @@ static void peers_channel_state(void *arg, bool up, const struct why *why)
                      net_channel_address(p->channel));
         peers_note_rules(p, &net_channel_peer(p->channel)->hello);
         peers_open_stream(p);
+        peers_send_reports(p->peers);
         o->events->on_connected(o->arg, p->id);
     } else {
         logger_debug(p->peers->o.logger, "raft", "connection to node %s at %s: %s", p->id,
@@ -355,6 +394,20 @@ bool peers_up(const struct peers *ps, const char *id)
     return p && net_channel_up(p->channel);
 }
 
+void peers_set_leader(struct peers *ps, const char *leader)
+{
+    if (strcmp(ps->leader, leader) == 0) return;
+    snprintf(ps->leader, sizeof ps->leader, "%s", leader);
+    peers_send_reports(ps);
+}
+
+const char *peers_leader(const struct peers *ps, const char *id)
+{
+    const struct peer *p = peers_find(ps, id);
+
+    return p && p->reporter ? p->leader : "";
+}
+
 bool peers_heard(const struct peers *ps, const char *id)
 {
     const struct peer *p = peers_find(ps, id);
@@ -445,6 +498,26 @@ static enum err peers_take_message(struct step *s, struct net_call *c,
     return ERR_OK;
 }
 
+static void peers_take_report(struct peers *ps, struct net_call *c,
+                              const Rqlite__PeerReport *report)
+{
+    const struct net_peer *from = net_call_peer(c);
+    struct peer *sender = peers_find(ps, from->hello.node_id);
+
+    if (!sender || peers_is_reader(from) ||
+        strcmp(from->hello.address, sender->addr) != 0)
+        return;
+    sender->reporter = c;
+    snprintf(sender->leader, sizeof sender->leader, "%s", report->leader);
+    for (size_t i = 0; i < report->n_routes; i++) {
+        const Rqlite__PeerReport__Route *route = report->routes[i];
+        struct peer *p = peers_find(ps, route->id);
+
+        if (p && strcmp(net_channel_address(p->channel), route->address) == 0)
+            net_channel_suggest(p->channel, route->remote);
+    }
+}
+
 static void peers_step_end(struct net_call *c, enum err e, const char *text)
 {
     struct peers *ps = ((struct step *)net_call_user(c))->peers;
@@ -452,6 +525,7 @@ static void peers_step_end(struct net_call *c, enum err e, const char *text)
     bool eof = net_call_peer(c)->eof;
 
     net_call_end(c, e, text);
+    if (p && p->reporter == c) p->reporter = NULL;
     if (p == NULL || p->from != c) return;
     p->from = NULL;
     if (ps->stopped) return;
@@ -482,6 +556,7 @@ static void peers_step_message(struct net_call *c, const ProtobufCMessage *messa
     e = raft_wire_unpack(&packed, &a, bytes, len, &why);
     if (!e) e = raft_wire_decode(&m, &a, packed, &why);
     if (e == ERR_OK) {
+        if (packed->report) peers_take_report(s->peers, c, packed->report);
         e = peers_take_message(s, c, &m, &why);
         raft_wire_release(&m);
     } else {

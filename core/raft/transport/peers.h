@@ -94,6 +94,13 @@ bool peers_reads_only(const struct peers *p, const char *id);
 /* Connect to all anew: this node can prove more than it could. */
 void peers_redial(struct peers *p);
 
+/* Each peer receives a report of this node's leader ("" = none) and of the IP addresses at which
+ * it reaches the others, whenever either changes. Reports give address hints and improve
+ * diagnoses; Raft never sees them. */
+void peers_set_leader(struct peers *p, const char *leader);
+/* The leader that this member has last reported on a connection that is still open; "" = none. */
+const char *peers_leader(const struct peers *p, const char *id);
+
 /* Has this member sent a message on a connection to us that is still open? */
 bool peers_heard(const struct peers *p, const char *id);
 /* Is the connection to this member up? */
