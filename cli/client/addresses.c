@@ -2,14 +2,15 @@
 #include "cli/client/addresses.h"
 
 #include <netdb.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "core/base/hostport.h"
 
 /* In the order of their text, which a name server that shuffles them cannot disturb. */
 struct addresses_scan {
-    struct addresses_pin lowest, next;
-    size_t n, n_others;
+    struct addresses_pin first, lowest, next;
+    size_t n, n_others, n_ipv6;
 };
 
 static void addresses_scan(struct addresses_scan *scan, const char *host,
@@ -30,7 +31,8 @@ static void addresses_scan(struct addresses_scan *scan, const char *host,
             continue;
         int order = strcmp(at.ip, failed);
 
-        scan->n++;
+        if (scan->n++ == 0) scan->first = at;
+        scan->n_ipv6 += i->ai_family == AF_INET6;
         scan->n_others += order != 0;
         if (!*scan->lowest.ip || strcmp(at.ip, scan->lowest.ip) < 0) scan->lowest = at;
         if (order > 0 && (!*scan->next.ip || strcmp(at.ip, scan->next.ip) < 0))
@@ -52,4 +54,17 @@ size_t addresses_advance(struct addresses_pin *pin, const char *host, const char
            : *scan.next.ip ? scan.next
                            : scan.lowest;
     return scan.n_others;
+}
+
+bool addresses_pin_current(struct addresses_pin *pin, const char *host, const char *peer)
+{
+    struct addresses_scan scan = {0};
+
+    addresses_scan(&scan, host, peer);
+    if (scan.n_ipv6 < 2 && scan.n - scan.n_ipv6 < 2)
+        return false; /* one dual-stack node */
+    if (*pin->ip) return true;
+    if (!*peer) *pin = scan.first;
+    if (scan.n_others < scan.n) snprintf(pin->ip, sizeof pin->ip, "%s", peer);
+    return true;
 }

@@ -6,6 +6,7 @@
 #ifndef CLI_CLIENT_ADDRESSES_H
 #define CLI_CLIENT_ADDRESSES_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 struct addresses_pin {
@@ -18,5 +19,11 @@ struct addresses_pin {
  * the next address. Returns how many other addresses are worth an attempt.
  */
 size_t addresses_advance(struct addresses_pin *pin, const char *host, const char *peer);
+
+/*
+ * Returns whether the host's name leads to several nodes. If so, an empty pin is set to the
+ * address that a request is waiting for: `peer`, or without one the first, unless it uses a proxy.
+ */
+bool addresses_pin_current(struct addresses_pin *pin, const char *host, const char *peer);
 
 #endif

@@ -21,6 +21,7 @@
 #include "version.h"
 
 enum { MOST_REDIRECTS = 21, PROGRESS_EVERY_MS = 250, CANCEL_TIMEOUT_MS = 5000 };
+enum { PING_AFTER_MS = 1000, PING_TIMEOUT_MS = 3000 };
 
 struct client {
     char *scheme, *prefix, *ca_cert, *client_cert, *client_key, *credentials; /* owned */
@@ -35,6 +36,8 @@ struct client {
     char tag[24];    /* by which the current request is cancelled; "" = none */
     size_t target;   /* the host that it was last sent to */
     bool cancelling; /* only a second Ctrl-C ends the wait for it */
+    bool pings;      /* while it waits, to leave a frozen node */
+    bool left_frozen;
     uint64_t timeout_ms;
     char *no_proxy; /* owned */
     CURLM *multi;   /* owned; keeps the connections */
@@ -489,7 +492,65 @@ static bool client_has_sent_body(const struct client *c)
     return head > 0 && sent == size;
 }
 
-/* Cancel the current request over a second connection. True if the server accepted that. */
+/* Send a request over a second connection, while the current one waits. side is a copy of the
+ * client, and borrows its configuration. Returns the status; 0 if there was no response. */
+static int client_send_aside(struct client *side, const struct client_request *request)
+{
+    struct client_reply reply = {0};
+
+    side->multi = curl_multi_init();
+    side->easy = curl_easy_init();
+    int status = side->multi && side->easy && !client_send(side, request, &reply, NULL)
+                     ? reply.status
+                     : 0;
+
+    client_reply_fini(&reply);
+    curl_easy_cleanup(side->easy);
+    curl_multi_cleanup(side->multi);
+    return status;
+}
+
+/* The IP address that the request is connected to; "" if there is none. */
+static const char *client_peer(const struct client *c)
+{
+    char *peer = NULL;
+    long port = 0; /* only an established connection has a local one */
+
+    curl_easy_getinfo(c->easy, CURLINFO_PRIMARY_IP, &peer);
+    curl_easy_getinfo(c->easy, CURLINFO_LOCAL_PORT, &port);
+    return peer && port > 0 ? peer : "";
+}
+
+/* Whether another node could take the request, and this one ignores a ping. A slow statement
+ * does not delay pings. If so, the host is pinned to the frozen address. */
+static bool client_detect_frozen(struct client *c)
+{
+    struct addresses_pin pin = c->pins[c->target];
+    char url[1024];
+    const struct client_request ping = {
+        .method = "GET", .url = url, .timeout_ms = PING_TIMEOUT_MS};
+    struct client side = *c;
+    long redirects = 0;
+
+    curl_easy_getinfo(c->easy, CURLINFO_REDIRECT_COUNT, &redirects);
+    bool several = addresses_pin_current(&pin, c->hosts[c->target], client_peer(c));
+    uint64_t began_ms = clock_coarse_ms();
+
+    if (redirects > 0 || (!several && c->n_hosts == 1)) return false;
+    snprintf(url, sizeof url, "%s://%s%sreadyz?noleader", c->scheme, c->hosts[c->target],
+             c->prefix);
+    side.pins = &pin;
+    side.hosts += c->target;
+    side.target = 0;
+    /* A node that is shutting down refuses the ping at once, but still responds to requests. */
+    if (client_send_aside(&side, &ping) ||
+        clock_coarse_ms() - began_ms < PING_TIMEOUT_MS / 2)
+        return false;
+    c->pins[c->target] = pin;
+    return true;
+}
+
+/* Cancel the current request. True if the server accepted that. */
 static bool client_send_cancel(const struct client *c)
 {
     char path[64];
@@ -497,21 +558,12 @@ static bool client_send_cancel(const struct client *c)
                                            .effect = CLIENT_NAMED,
                                            .path = path,
                                            .timeout_ms = CANCEL_TIMEOUT_MS};
-    struct client_reply reply = {0};
-    struct client side = *c; /* borrows the configuration */
+    struct client side = *c;
 
     snprintf(path, sizeof path, "db/activity?tag=%s", c->tag);
     side.current = c->target;
     side.cancelling = true;
-    side.multi = curl_multi_init();
-    side.easy = curl_easy_init();
-    bool accepted = side.multi && side.easy &&
-                    !client_send(&side, &request, &reply, NULL) && reply.status == 202;
-
-    client_reply_fini(&reply);
-    curl_easy_cleanup(side.easy);
-    curl_multi_cleanup(side.multi);
-    return accepted;
+    return client_send_aside(&side, &request) == 202;
 }
 
 static bool client_keeps_waiting(struct client *c)
@@ -533,13 +585,20 @@ static enum err client_perform(struct client *c, const struct client_request *re
     CURLMcode code = curl_multi_add_handle(c->multi, c->easy);
     int running = 1, queued;
     bool shows = client_shows_progress(request);
-    uint64_t began_ms = clock_coarse_ms(), shown_ms = began_ms;
+    uint64_t began_ms = clock_coarse_ms(), shown_ms = began_ms, pinged_ms = began_ms;
+    bool frozen = false;
 
     while (!code && client_keeps_waiting(c)) {
         unsigned n_cancel = cancel.fd >= 0 && !c->cancelling; /* it stays readable */
 
         code = curl_multi_perform(c->multi, &running);
-        if (code || running == 0) break;
+        if (code || running == 0 || frozen) break;
+        if (c->pings && !c->cancelling &&
+            clock_coarse_ms() - pinged_ms >= PING_AFTER_MS) {
+            frozen = client_detect_frozen(c);
+            pinged_ms = clock_coarse_ms();
+            continue; /* the response may have arrived meanwhile */
+        }
         code = curl_multi_poll(c->multi, n_cancel ? &cancel : NULL, n_cancel,
                                PROGRESS_EVERY_MS, NULL);
         if (!shows || clock_coarse_ms() - shown_ms < PROGRESS_EVERY_MS) continue;
@@ -553,6 +612,11 @@ static enum err client_perform(struct client *c, const struct client_request *re
     }
     curl_multi_remove_handle(c->multi, c->easy);
     if (code) return why_set(why, ERR_IO, "%s", curl_multi_strerror(code));
+    if (running && frozen && !cancel_wished()) {
+        c->left_frozen = true;
+        *result = CURLE_OPERATION_TIMEDOUT;
+        return ERR_OK;
+    }
     return running ? why_set(why, ERR_CANCELLED, "request canceled") : ERR_OK;
 }
 
@@ -736,13 +800,7 @@ static bool client_is_declined(const struct client_reply *reply)
 /* Returns how many other addresses the target host has. */
 static size_t client_leave_address(struct client *c)
 {
-    char *peer = NULL;
-    long port = 0; /* only an established connection has a local one */
-
-    curl_easy_getinfo(c->easy, CURLINFO_PRIMARY_IP, &peer);
-    curl_easy_getinfo(c->easy, CURLINFO_LOCAL_PORT, &port);
-    return addresses_advance(&c->pins[c->target], c->hosts[c->target],
-                             peer && port > 0 ? peer : "");
+    return addresses_advance(&c->pins[c->target], c->hosts[c->target], client_peer(c));
 }
 
 /* Send to one address of the target host after the other. The first failure is reported. */
@@ -815,8 +873,15 @@ enum err client_send(struct client *c, const struct client_request *request,
     c->tag[0] = '\0';
     if (c->can_cancel && client_runs_sql(request))
         snprintf(c->tag, sizeof c->tag, "%016" PRIx64, rand_entropy());
+    c->left_frozen = false;
+    c->pings = !request->url && !request->streams && !c->cancelling &&
+               client_may_repeat(c, request);
     if (request->url) return client_send_to(c, request->url, request, reply, &fate, why);
     e = client_send_to_any(c, request, reply, &fate, why);
+    c->pings = false;
+    /* No other node responds either, so one that is only paused gets the whole timeout. */
+    if (e == ERR_UNREACHABLE && c->left_frozen)
+        e = client_send_to_any(c, request, reply, &fate, why);
     /* A write ends when its time is up: then this gets the answer that was just missed. */
     if (e == ERR_UNREACHABLE && fate == FATE_RUNS &&
         request->effect == CLIENT_WRITES_ONCE && client_may_repeat(c, request))

@@ -6,7 +6,8 @@
  * There is a current host.  A request that fails to be carried there (not one that is
  * refused) goes to the next of the hosts, once round; the one that answers is the current
  * host from then on.  Each host that failed is reported on stderr.  The addresses of one
- * host take turns first, also if one responds that it executed nothing.  Redirects are
+ * host take turns first, also if one responds that it executed nothing. A node that
+ * ignores a ping is left early, if the request may be repeated.  Redirects are
  * followed, keeping method and body. Ctrl-C (cancel.h) ends a request with ERR_CANCELLED;
  * but see client_enable_cancel().
  *

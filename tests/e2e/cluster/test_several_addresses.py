@@ -11,9 +11,18 @@ def test_shell_passes_addresses_that_are_frozen_or_have_no_leader(one_name):
     leaderless, (healthy,) = one_name.start_without_leader(), one_name.start_cluster(1)
     one_name.publish(frozen, leaderless, healthy)
     freeze(frozen)
-    shell = [RQLITE, "-s", "https", "-c", one_name.ca.cert, "-H", NAME, "-p", str(one_name.http), "-t", "5s", "CREATE TABLE t(v)"]
+    shell = [RQLITE, "-s", "https", "-c", one_name.ca.cert, "-H", NAME, "-p", str(one_name.http), "-t", "1h", "CREATE TABLE t(v)"]
     subprocess.run(one_name.command(*shell), timeout=PATIENCE, check=True)
     assert healthy.one("SELECT count(*) FROM t") == 0
+
+
+def test_shell_leaves_a_frozen_host_but_waits_for_a_slow_statement(make_node):
+    frozen, healthy = make_node("1").start(), make_node("2").start("-db-max-read-time", "5s")
+    freeze(frozen)
+    endless = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c) SELECT count(*) FROM c"
+    shell = [RQLITE, "-H", "127.0.0.1", "-p", str(frozen.http), "-a", f"127.0.0.1:{healthy.http}", "-t", "1h", endless]
+    done = subprocess.run(shell, timeout=PATIENCE, capture_output=True, text=True, check=False)
+    assert "query timeout" in done.stderr and f":{healthy.http}' is unavailable" not in done.stderr
 
 
 def test_c_library_passes_an_address_without_a_leader_and_resolves_again(one_name, tmp_path):
