@@ -635,6 +635,11 @@ void net_channel_note_source(struct net_channel *ch, const char *remote)
     (void)ch, (void)remote;
 }
 
+void net_channel_suggest(struct net_channel *ch, const char *remote)
+{
+    (void)ch, (void)remote;
+}
+
 enum err net_channel_set_address(struct net_channel *ch, const char *address,
                                  struct why *why)
 {
@@ -1516,6 +1521,12 @@ enum err resolve_split(const char *address, char host[RESOLVE_HOST_MAX + 1],
     snprintf(host, RESOLVE_HOST_MAX + 1, "%s", address);
     *port = 0;
     return ERR_OK;
+}
+
+bool resolve_is_numeric(const char *host)
+{
+    (void)host;
+    return true;
 }
 
 bool resolve_loopback(const struct net_addresses *a)
