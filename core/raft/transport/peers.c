@@ -599,6 +599,8 @@ static void peers_on_announced(struct peers *ps, const struct net_peer *from)
         net_channel_note_source(p->channel, from->remote);
     if (p->announced) return;
     p->announced = true;
+    peers_send_reports(
+        ps); /* a new member has discarded those before its configuration */
     if (net_channel_up(p->channel))
         ps->o.events->on_connected(ps->o.arg, id);
     else
