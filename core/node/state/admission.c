@@ -6,8 +6,6 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-enum { RULES_MAX = 7 };
-
 struct admission_rule {
     enum node_condition refuses;
     enum node_condition only_while; /* NODE_OK: always */
@@ -16,7 +14,7 @@ struct admission_rule {
 /* The first rule that matches gives the error. Clients match its text, so the order is part of
  * the API. [architecture#admission] shows this table. */
 /* clang-format off */
-static const struct admission_rule admission_table[NODE_ACCESSES][RULES_MAX + 1] = {
+static const struct admission_rule admission_table[NODE_ACCESSES][NODE_CONDITIONS] = {
 #define IF(condition) {NODE_##condition, NODE_OK}
 #define IF_BOTH(condition, other) {NODE_##condition, NODE_##other}
     [ACCESS_STATUS]        = {IF(CLOSED)},
@@ -111,8 +109,15 @@ bool state_is_filled(struct node_state *s)
             !admission_holds_until(s, NODE_UNFILLED, admission_has_replayed));
 }
 
-bool state_holds(struct node_state *s, enum node_condition c)
+static bool admission_may_hold(unsigned stored, enum node_condition c)
 {
+    return (int)c >= STORED_CONDITIONS || stored >> c & 1;
+}
+
+/* `stored` is one reading of the stored conditions, of which one may replace another. */
+static bool admission_holds(struct node_state *s, unsigned stored, enum node_condition c)
+{
+    if (!admission_may_hold(stored, c)) return false;
     switch (c) {
     case NODE_LOST_ENTRIES: return admission_holds_until(s, c, admission_has_caught_up);
     case NODE_UNFILLED: return admission_holds_until(s, c, admission_has_replayed);
@@ -122,8 +127,13 @@ bool state_holds(struct node_state *s, enum node_condition c)
     case NODE_CATCHING_UP: return state_is_set(s, NODE_JOINING) || !state_is_filled(s);
     /* A rolling restart must not proceed to the next node yet. */
     case NODE_AWAITING_VOTE: return s->o.wants_vote && !state_is_voter(s);
-    default: return state_is_set(s, c);
+    default: return (int)c < STORED_CONDITIONS;
     }
+}
+
+bool state_holds(struct node_state *s, enum node_condition c)
+{
+    return admission_holds(s, atomic_load(&s->conditions), c);
 }
 
 /* --- errors ----------------------------------------------------------------------- */
@@ -218,14 +228,14 @@ enum err state_explain(struct node_state *s, enum node_condition c, enum node_ac
 
 enum node_condition state_obstacle(struct node_state *s, enum node_access a)
 {
-    /* Skipping the stored conditions that are clear keeps the usual case short. */
-    unsigned possible = atomic_load(&s->conditions) | ~0u << STORED_CONDITIONS;
+    const struct admission_rule *rules = admission_table[a];
+    unsigned stored = atomic_load(&s->conditions);
 
-    for (const struct admission_rule *r = admission_table[a]; r->refuses; r++)
-        if (possible >> r->refuses & 1 &&
-            (!r->only_while || state_holds(s, r->only_while)) &&
-            state_holds(s, r->refuses))
-            return r->refuses;
+    for (size_t i = 0; i < NODE_CONDITIONS && rules[i].refuses; i++)
+        if (admission_may_hold(stored, rules[i].refuses) &&
+            (!rules[i].only_while || admission_holds(s, stored, rules[i].only_while)) &&
+            admission_holds(s, stored, rules[i].refuses))
+            return rules[i].refuses;
     return NODE_OK;
 }
 

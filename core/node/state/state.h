@@ -151,13 +151,13 @@ bool state_holds(struct node_state *s, enum node_condition c);
 
 /* A request is checked at each stage of its path, since conditions change while it waits. */
 enum node_access {
-    ACCESS_STATUS,        /* /status, /nodes */
+    ACCESS_STATUS,        /* /status, /nodes, membership changes, maintenance */
     ACCESS_LOCAL,         /* on arrival: reads, transactions, snapshots, /db/sql */
     ACCESS_WRITE,         /* on arrival: writes, membership changes, step-down */
     ACCESS_CLASSIFY,      /* /db/request above level none, before its SQL is classified */
     ACCESS_READ_NONE,     /* a read at level none */
     ACCESS_READ_LEADER,   /* a read at any other level */
-    ACCESS_DATABASE,      /* on the reader thread, just before the SQL runs */
+    ACCESS_DATABASE,      /* just before SQL runs, or an automatic restore is decided */
     ACCESS_PROPOSE,       /* on the leader's loop: any write */
     ACCESS_APPEND,        /* the same, after the request's own checks: all but a load */
     ACCESS_BACKUP_LOCAL,  /* on arrival, with noleader */
