@@ -46,9 +46,9 @@ class Program:
         self.process.wait()
 
 
-def compare(ours: Program, theirs: Program, line: str) -> tuple[str, str]:
+def compare(ours: Program, theirs: Program, line: str, their_line: str = "") -> tuple[str, str]:
     """Alternates between the programs, so that noise affects both."""
-    rounds = [(ours.time(line), theirs.time(line)) for _ in range(ROUNDS)]
+    rounds = [(ours.time(line), theirs.time(their_line or line)) for _ in range(ROUNDS)]
     ratios = sorted(a / b for a, b in rounds)
     times = " and ".join(f"{statistics.median(each):.2f} us" for each in zip(*rounds, strict=True))
     return f"{statistics.median(ratios):.2f} x", f"{times}; {ratios[0]:.2f} to {ratios[-1]:.2f} x"
@@ -68,6 +68,8 @@ def measure_calls(base: Path, launcher: list[Any], calls: Path, seconds: float, 
     for other, title, target in (forwarded, "an INSERT by forwarding", "<= 1.3 x"), (plain, "a plain file's time", ""):
         ratio, note = compare(pages, other, f"commit {seconds / ROUNDS}")
         report.add(f"WAL commit, x {title}", ratio, target, note)
+    ratio, note = compare(pages, forwarded, f"commit {seconds / ROUNDS}", f"large {seconds / ROUNDS}")
+    report.add("WAL commit, x one row of 4 KiB by forwarding", ratio, "", note)
     for program in plain, forwarded, pages:
         program.stop()
 

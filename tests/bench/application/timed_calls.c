@@ -13,6 +13,7 @@
 
 static sqlite3 *db;
 static int other;
+static char page[4096];
 
 static double now(void)
 {
@@ -33,17 +34,20 @@ static void run(sqlite3_stmt **statement, const char *sql, long n)
 {
     if (!*statement) check(!sqlite3_prepare_v2(db, sql, -1, statement, NULL));
     sqlite3_bind_int64(*statement, 1, n % 1000 + 1);
+    sqlite3_bind_blob(*statement, 2, page, sizeof page,
+                      SQLITE_STATIC); /* if it has two */
     while (sqlite3_step(*statement) == SQLITE_ROW) continue;
     check(!sqlite3_reset(*statement));
 }
 
 static void call(char name, long n)
 {
-    static sqlite3_stmt *select, *insert;
+    static sqlite3_stmt *select, *insert, *large;
     static char bytes[100];
 
     if (name == 'p') run(&select, "SELECT name FROM t WHERE id = ?", n);
     if (name == 'c') run(&insert, "INSERT INTO t(name) VALUES('name ' || ?)", n);
+    if (name == 'l') run(&large, "REPLACE INTO t VALUES(?, ?)", n);
     if (name == 'r') check(pread(other, bytes, sizeof bytes, 0) >= 0);
     if (name == 'w') check(pwrite(other, bytes, sizeof bytes, 0) >= 0);
     if (name == 'o') check(!close(open("other", O_RDWR)));
