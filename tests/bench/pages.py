@@ -105,8 +105,11 @@ def measure_large(base: Path, launcher: list[Any], calls: Path, megabytes: int, 
         owner.time("commit 0.2")
         began = time.monotonic()
         os.kill(owner.process.pid, number)
-        standby.wait_ready().time("INSERT INTO t(name) VALUES('first')")
-        report.add(f"warm standby's first commit after {title}", f"{time.monotonic() - began:.2f} s", target, f"lease {LEASE_S} s")
+        standby.wait_ready()
+        started = time.monotonic() - began
+        standby.time("INSERT INTO t(name) VALUES('first')")
+        report.add(f"warm standby's first commit after {title}", f"{time.monotonic() - began:.2f} s", target,
+                   f"the program had read the file after {started:.2f} s; lease {LEASE_S} s")
         owner.process.wait()
         owner = standby
     owner.stop()
