@@ -17,7 +17,7 @@ SCHEMA = ("PRAGMA journal_mode=WAL; CREATE TABLE t(id INTEGER PRIMARY KEY, name 
 
 
 class Program:
-    """application/timed_calls.c in a directory of its own."""
+    """timed_calls.c in a directory of its own."""
 
     def __init__(self, directory: Path, *command: Any) -> None:
         directory.mkdir(exist_ok=True)
@@ -117,7 +117,7 @@ def measure_large(base: Path, launcher: list[Any], calls: Path, megabytes: int, 
 
 def run_pages(base: str, seconds: float, megabytes: int, where: str, report: Any) -> None:
     calls = Path(base, "timed_calls")
-    subprocess.run(["cc", "-O2", Path(ROOT, "tests/bench/application/timed_calls.c"), "-lsqlite3", "-o", calls], check=True)
+    subprocess.run(["cc", "-O2", Path(ROOT, "tests/bench/timed_calls.c"), "-lsqlite3", "-o", calls], check=True)
     cluster = Cluster(base, ["-on-disk"] if where == "disk" else [])
     nodes = ",".join(f"127.0.0.1:{node.http}" for node in cluster.nodes)
     launcher = [Path(BIN, "rqlite-run"), "--nodes", nodes, "--db", "app.db"]

@@ -99,8 +99,8 @@ static void e1_results_and_steps_equal_those_of_a_node_that_restarts(void **stat
         "INSERT INTO r SELECT NULL, count(*), 1e6 FROM r",
         "INSERT INTO f VALUES('a' LIKE 'A')",
         "SELECT count(*) FROM f('1')",
-        "PRAGMA case_sensitive_like=1; " LIKE,
-        "PRAGMA case_sensitive_like=0; " LIKE,
+        ("PRAGMA case_sensitive_like=1; " LIKE),
+        ("PRAGMA case_sensitive_like=0; " LIKE),
         "ANALYZE"};
     struct fixture *f = *state, restarted;
 

@@ -145,8 +145,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_transaction_that_begins_during_a_commit_sees_it,
                                         setup, teardown),
         cmocka_unit_test_prestate_setup_teardown(
-            a_transaction_that_begins_during_a_commit_sees_it, setup, teardown,
-            &f),
+            a_transaction_that_begins_during_a_commit_sees_it, setup, teardown, &f),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
