@@ -17,6 +17,7 @@ enum {
     FULL_MAX_MS = 60000, /* for a sink that is full */
     PATIENCE_MS = 3000,  /* to learn who leads, after a node that did not, or is gone */
     DOUBT_MS = 1000,     /* for a node that leads no more to show that it is there */
+    CANCEL_GRACE_MS = 1000, /* for the leader to end a cancelled read */
     REFERENCE_ABOVE = 2048, /* bytes; what is smaller is quicker copied */
     ASIDE_BYTES = 1 << 20   /* of results: more are not told on this thread */
 };
@@ -699,6 +700,15 @@ static void forward_wake_waiting(struct router *router)
     }
 }
 
+/* The leader's response proves that the read has ended, but the leader may be silent. */
+static bool forward_cancel_is_due(struct forward *f, uint64_t now)
+{
+    if (f->k->writes || f->results.begun || !request_is_interrupted(f->request))
+        return false;
+    if (!f->cancel_ms) f->cancel_ms = now;
+    return !f->exchange || now - f->cancel_ms >= CANCEL_GRACE_MS;
+}
+
 /* Reads and files that nobody waits for any more, and answers that have begun and do not go
  * on. */
 static void forward_look_after_reads(struct router *router)
@@ -713,8 +723,8 @@ static void forward_look_after_reads(struct router *router)
         if (f->bulk.busy) continue; /* it is looked after when that is back */
         if ((f->k->reads || forward_in_pieces(f)) && atomic_load(&f->request->cancelled))
             forward_finish(f, ERR_CANCELLED, "the caller left");
-        else if (!f->k->writes && !f->results.begun && request_is_interrupted(f->request))
-            forward_finish(f, ERR_CANCELLED, DB_CANCELLED); /* the leader may be silent */
+        else if (forward_cancel_is_due(f, now))
+            forward_finish(f, ERR_CANCELLED, DB_CANCELLED);
         else if (!forward_reads_only(f))
             continue;
         else if (f->room && now - f->full_ms > FULL_MAX_MS)

@@ -35,6 +35,7 @@ struct forward {
     uint64_t serial;      /* 0: no id */
     bool repeat;          /* the last exchange may have had an effect */
     uint64_t again_ms;    /* waiting: until then */
+    uint64_t cancel_ms;   /* when the request was first seen to be cancelled, or 0 */
     uint64_t until_ms;    /* of this exchange; bulk: unless something moves */
     uint64_t patience_ms; /* until then look for who leads now */
     struct why last;      /* how the last exchange failed */

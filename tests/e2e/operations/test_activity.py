@@ -2,6 +2,7 @@
 import contextlib
 import json
 import signal
+import time
 
 import peer
 import pytest
@@ -225,6 +226,19 @@ def test_silent_leader_is_reported(cluster):
     leader.process.send_signal(signal.SIGSTOP)
     check_without_leader(follower, f" {leader.id}: ")
     leader.wake()
+
+
+def test_cancelled_read_waits_for_the_leader_to_end_it(cluster):
+    follower, leader = cluster.start(2, *CALM).follower(), cluster.leader()
+    response = background(follower.post, "/db/query?tag=a", [ENDLESS])
+    wait_listed(leader)
+    leader.process.send_signal(signal.SIGSTOP)
+    start = time.monotonic()
+    cancelled = background(follower.ask, "DELETE", "/db/activity?tag=a")
+    assert response().results == FAILED
+    assert time.monotonic() - start > 0.9
+    leader.wake()
+    cancelled()
 
 
 def test_older_leader_is_reported(cluster):
