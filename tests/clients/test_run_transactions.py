@@ -44,7 +44,16 @@ def test_a_write_after_a_read_fails_only_if_that_read_is_stale(app, node):
     node.execute("INSERT INTO t(v) VALUES(5)")
     assert db("DELETE FROM t") == db("DELETE FROM t") == STALE
     assert db("SELECT count(*) FROM t") == [(4,)]
-    assert db("COMMIT", "SELECT count(*) FROM t") == [(5,)]
+    assert db("COMMIT") == STALE
+    assert db("ROLLBACK", "SELECT count(*) FROM t") == [(5,)]
+
+
+def test_rollback_to_a_savepoint_recovers_from_a_stale_write(app, node):
+    db = app.connect()
+    assert db(*TABLE, "BEGIN", "SELECT max(id) FROM t") == [(2,)]
+    node.execute("INSERT INTO t(v) VALUES(3)")
+    assert db("SAVEPOINT a", "DELETE FROM t") == STALE
+    assert db("ROLLBACK TO a", "RELEASE a", "COMMIT", "SELECT count(*) FROM t") == [(3,)]
 
 
 def test_a_write_after_a_read_can_be_repeated_when_the_lease_is_free(app, node):

@@ -59,6 +59,7 @@ static int execute_control(struct statement *t)
         return session_status(s, SQLITE_OK);
     }
     if (transaction_run(s, &query)) return s->code;
+    if (t->plan.kind == PLAN_ROLLBACK_TO) s->transaction.lost_write = false;
     if (!statement_run_on_mirror(t)) {
         if (t->plan.kind == PLAN_ROLLBACK_TO) schema_after_rollback(s);
     } else if (was_open && !s->transaction.open) {

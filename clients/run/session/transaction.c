@@ -203,6 +203,7 @@ static int transaction_replay(struct session *s, struct query *next)
     if (!tx->failed) {
         tx->needs_replay = false;
         tx->has_lease = lease;
+        tx->lost_write &= !lease;
         s->snapshot.index = index;
         return SQLITE_OK;
     }
@@ -210,6 +211,7 @@ static int transaction_replay(struct session *s, struct query *next)
     /* Only the write fails. The next statement returns to the transaction's snapshot. */
     tx->needs_replay = lease && !tx->has_lease;
     tx->failed = !tx->needs_replay;
+    tx->lost_write = tx->began && !tx->wrote && !s->snapshot.reads.n;
     next->conflict = next->locked = false;
     return session_status(s, SQLITE_BUSY_SNAPSHOT);
 }
@@ -253,7 +255,8 @@ static int transaction_attempt(struct session *s, struct query *q,
     q->executed = q->conflict = q->locked = false;
     if (!tx->open && s->snapshot.index)
         return transaction_send_on_snapshot(s, q, request);
-    if (tx->failed) return session_status(s, SQLITE_BUSY_SNAPSHOT);
+    if (tx->failed || (tx->lost_write && q->may_commit))
+        return session_status(s, SQLITE_BUSY_SNAPSHOT);
     tx->needs_replay |= upgrades && (!tx->began || s->snapshot.reads.n);
     if ((upgrades && !tx->needs_replay && !transaction_upgrade(s, q)) ||
         (tx->needs_replay && transaction_replay(s, q))) {

@@ -19,6 +19,8 @@ struct transaction {
     bool implicit; /* it commits when the last unfinished write ends */
     bool has_read, has_lease, wrote;
     bool needs_replay, failed;
+    /* Its first write was stale. Released programs expect COMMIT to fail too. */
+    bool lost_write;
     struct journal journal;
     struct buf state_before;
     struct counters counters_before;

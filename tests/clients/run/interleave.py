@@ -16,6 +16,7 @@ WRITE_IS_COMPLETE = "COMMIT and savepoints succeed while a RETURNING statement i
 NO_LOCK_FROM_ERROR = "BEGIN IMMEDIATE inside a transaction fails in both, but only SQLite takes the write lock first"
 BIND_NEEDS_NO_RESET = "binding after SQLITE_DONE needs no reset, which is SQLITE_MISUSE in SQLite; released programs may rely on it"
 ROLLBACK_ENDS_WRITE = "a RETURNING statement that was rolled back no longer delays the commit of later writes"
+LOST_WRITE = "COMMIT fails after a stale write, where SQLite commits nothing; released programs then roll back"
 # SQLite leaves open whether an unfinished query sees its own connection's changes, so these sort their rows first.
 QUERIES = ["SELECT id, x FROM t ORDER BY +id", "SELECT id, x FROM t WHERE id % 2 = ? % 2 ORDER BY +id", "SELECT sum(x) FROM t",
            "SELECT id, v FROM q ORDER BY +id", "SELECT count(*) FROM q WHERE v >= ?", "SELECT 1 UNION ALL SELECT ?",
@@ -50,6 +51,7 @@ class Pair:
         self.name, self.script = name, script
         self.file, self.cluster = self.both = [Connection(path) for path in PATHS]
         self.statements: list[Statement] = []
+        self.lost_write = False
         self.reads: list[tuple[str, int, tuple]] = []  # on the file's current snapshot, with their results
 
     def call(self, function: str, statement: Statement, *arguments: int) -> None:
@@ -57,6 +59,7 @@ class Pair:
             return
         if lib.sqlite3_txn_state(self.file.handle, b"main") == 0:
             self.reads.clear()
+            self.lost_write = False
         starts = function == "step" and statement.sql in QUERIES and not lib.sqlite3_stmt_busy(statement.handles[0])
         file, cluster = (self.observe(db, function, handle, arguments) for db, handle in zip(self.both, statement.handles))
         self.script.log.append(f"{self.name} {function}{arguments or ''} {statement.sql}: {file}")
@@ -66,6 +69,9 @@ class Pair:
             self.reads.append((statement.sql, statement.parameter, self.file.run(statement.sql, statement.parameter)))
         if file[0] == BUSY_SNAPSHOT != cluster[0] and self.reads_still_hold():
             raise DivergedError(READS_STILL_HOLD)
+        if self.lost_write and statement.sql == "COMMIT" and (file[0], cluster[0]) == (DONE, BUSY_SNAPSHOT):
+            raise DivergedError(LOST_WRITE)
+        self.lost_write |= file[0] == BUSY_SNAPSHOT
         assert file == cluster, f"the cluster gives {cluster}: {lib.sqlite3_errmsg(self.cluster.handle)}"
         self.script.counts[file[0]] += 1
         if function == "step" and file[0] not in (ROW, DONE):
