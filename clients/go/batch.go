@@ -42,9 +42,6 @@ func (b *batch) parse(message []byte, known columnCache) (ok bool) {
 		case 1<<3 | varint:
 			b.statement = f.number
 		case 2<<3 | delimited:
-			if b.columns == nil {
-				b.columns = make(columns, 0, 8)
-			}
 			c := known.parse(f.bytes)
 			b.columns, f.bad = append(b.columns, c), c == nil
 		case 3<<3 | delimited: // rows, although packed ones were requested

@@ -28,18 +28,20 @@ type conn struct {
 	script    failedScript
 	checkout  checkout
 	columns   columnCache
+	scratch   [1024]byte // holds the latest request, unless that is larger
 }
 
 func (c *conn) inTransaction() bool { return !c.state.autocommit && !c.detach }
 
 // adopt takes over the state that a call returned.
 func (c *conn) adopt(r *rows) {
-	if r.state == nil || r.stateless {
+	if !r.state.known() || r.stateless {
 		return
 	}
 	wasOpen := c.inTransaction() || r.began
 	c.noteScript(r, wasOpen)
-	c.state, c.abort, c.detach = *r.state, false, false
+	c.state.copyFrom(&r.state)
+	c.abort, c.detach = false, false
 	if r.began || c.inTransaction() {
 		c.tx.begin = ""
 	}
@@ -62,7 +64,8 @@ func (c *conn) attempt(ctx context.Context, message []byte, lazyBegin bool) (*ro
 		return nil, err
 	}
 	call := c.start(ctx, pb.Database_Run_FullMethodName, message)
-	r := &rows{ctx: ctx, conn: c, call: call, lazyBegin: lazyBegin}
+	r := &rows{ctx: ctx, conn: c, call: call, reusable: call, lazyBegin: lazyBegin}
+	r.batches = r.batchStorage[:0]
 	if err := r.prefetch(lazyBegin || c.inTransaction()); err != nil {
 		return r, err
 	}
@@ -77,7 +80,7 @@ func (c *conn) send(ctx context.Context, message []byte, query string, lazyBegin
 	open := lazyBegin || c.inTransaction()
 	err := c.retry(ctx, func() bool { return mayCommit(query, open) }, func() error {
 		latest, err := c.attempt(ctx, message, lazyBegin)
-		if err == nil || latest != nil && latest.state != nil {
+		if err == nil || latest != nil && latest.state.known() {
 			r = latest
 		}
 		if err != nil && errors.Is(err, ErrOutcomeUnknown) {
@@ -134,8 +137,8 @@ func (c *conn) run(ctx context.Context, query string, args []driver.NamedValue) 
 		return nil, sql.ErrTxDone
 	}
 	c.undoFailedScript()
-	if c.state.opaque == nil { // the server needs a state of its own to recognise a retry
-		if _, err := c.send(ctx, c.request(ctx, 0), "", false); err != nil {
+	if !c.state.known() { // the server needs a state of its own to recognise a retry
+		if _, err := c.send(ctx, c.request(ctx), "", false); err != nil {
 			return nil, err
 		}
 	}
@@ -157,6 +160,15 @@ func (c *conn) run(ctx context.Context, query string, args []driver.NamedValue) 
 		return nil, err
 	}
 	return r, nil
+}
+
+// control runs one of the driver's own statements, and ignores its rows.
+func (c *conn) control(ctx context.Context, query string) error {
+	r, err := c.run(ctx, query, nil)
+	if err == nil {
+		r.Close()
+	}
+	return err
 }
 
 // execute runs the application's SQL.
@@ -218,7 +230,7 @@ func (c *conn) Prepare(query string) (driver.Stmt, error) { return stmt{c, query
 // Ping checks that the cluster serves this user at the configured read level.
 func (c *conn) Ping(ctx context.Context) error {
 	_, err := c.ExecContext(ctx, pingQuery, nil)
-	if e, ok := err.(*Error); ok && e.status == codes.PermissionDenied && c.state.opaque != nil {
+	if e, ok := err.(*Error); ok && e.status == codes.PermissionDenied && c.state.known() {
 		return nil // a user who may only write
 	}
 	return err
@@ -230,7 +242,7 @@ func (c *conn) Close() error {
 	c.reportDiscardedWrites()
 	c.finishRollback()
 	if c.inTransaction() || c.state.hasTemp {
-		c.cleanUp(appendFlag(c.request(context.Background(), 0), fieldClose, true))
+		c.cleanUp(appendFlag(c.request(context.Background()), fieldClose, true))
 	}
 	return nil
 }

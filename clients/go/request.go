@@ -69,14 +69,14 @@ func (c *conn) level(ctx context.Context) Level {
 	return c.Level
 }
 
-// request starts the next request, with capacity for that much SQL and a few arguments.
-func (c *conn) request(ctx context.Context, sqlBytes int) []byte {
+// request starts the next request, which overwrites the previous one.
+func (c *conn) request(ctx context.Context) []byte {
 	c.serial++
-	b := append(make([]byte, 0, 128+len(c.state.opaque)+sqlBytes), c.options...)
-	if c.state.opaque == nil {
-		b = appendString(b, fieldSettings, c.Settings)
-	} else {
+	b := append(c.scratch[:0], c.options...)
+	if c.state.known() {
 		b = appendString(b, fieldState, c.state.opaque)
+	} else {
+		b = appendString(b, fieldSettings, c.Settings)
 	}
 	b = appendString(b, fieldConnectionID, c.id)
 	b = appendVarint(b, fieldSerial, c.serial)
@@ -90,7 +90,7 @@ func (c *conn) statementRequest(ctx context.Context, query string, args []driver
 	if mayBeScript(query) { // may have unused arguments
 		binding = pb.RunRequest_COMPLETE
 	}
-	b := appendVarint(c.request(ctx, len(query)), fieldBinding, uint64(binding))
+	b := appendVarint(c.request(ctx), fieldBinding, uint64(binding))
 	b = appendFlag(b, fieldQueryOnly, c.tx.readOnly)
 	if c.tx.begin != "" {
 		b, _ = appendStatement(b, c.tx.begin, nil)

@@ -26,12 +26,18 @@ type rows struct {
 	conn      *conn
 	call      *rpc.Call // nil after its end
 	batches   []batch
-	received  int        // bytes
-	state     *connState // from the last message
+	received  int       // bytes
+	state     connState // from the last message
 	stateless bool
 	lazyBegin bool // the request's first statement is the driver's BEGIN
 	began     bool // which succeeded
 	failed    bool
+
+	// reusable is the call whose buffer the batches point into, until the application gets a blob from it.
+	reusable *rpc.Call
+	// What a short result needs is allocated with the rows.
+	batchStorage  [1]batch
+	columnStorage [8]*column
 }
 
 // receive buffers one message. The status is read with the last message, so a complete call is not cancelled.
@@ -41,20 +47,20 @@ func (r *rows) receive(ctx context.Context) *Error {
 		if err == rpc.ErrInterrupted {
 			return errInterrupted
 		}
-		if err == io.EOF && r.state != nil {
+		if err == io.EOF && r.state.known() {
 			r.call = nil
 			return nil
 		}
-		if err == io.EOF || err == nil && (r.state != nil || !r.parse(message)) {
+		if err == io.EOF || err == nil && (r.state.known() || !r.parse(message)) {
 			err = errMalformed
 		}
 		if err != nil {
 			call.Cancel()
 			e := callError(err, call)
-			r.call, r.failed, e.final = nil, true, r.state != nil && r.state.final
+			r.call, r.failed, e.final = nil, true, r.state.final
 			return e
 		}
-		if r.received += len(message); r.state == nil {
+		if r.received += len(message); !r.state.known() {
 			return nil
 		}
 	}
@@ -103,10 +109,12 @@ func (r *rows) parse(message []byte) (ok bool) {
 		switch f.tag {
 		case 1<<3 | delimited:
 			var b batch
+			if r.columns == nil {
+				b.columns = r.columnStorage[:0]
+			}
 			f.bad = !b.parse(f.bytes, r.conn.columns) || !r.add(b)
 		case 3<<3 | delimited:
-			r.state = parseState(f.bytes)
-			f.bad = r.state == nil
+			f.bad = !r.state.parse(f.bytes)
 		case 5<<3 | varint:
 			r.stateless = r.stateless || f.number != 0
 		}
@@ -119,7 +127,7 @@ func (r *rows) add(b batch) (ok bool) {
 		r.began = true
 		return len(b.kinds) == 0
 	}
-	if r.columns == nil {
+	if r.columns == nil && len(b.columns) > 0 {
 		r.columns = b.columns
 	}
 	if len(b.kinds) > 0 && (len(r.columns) == 0 || len(b.kinds)%len(r.columns) != 0) {
@@ -173,6 +181,9 @@ func (r *rows) Next(dest []driver.Value) error {
 	if err := r.advance(); err != nil {
 		return err
 	}
+	if r.batches[0].lists[kindBlob] != nil {
+		r.reusable = nil
+	}
 	for i := range dest {
 		if dest[i] = r.batches[0].shift(); r.columns[i].isTime {
 			dest[i] = parseTime(dest[i])
@@ -197,6 +208,8 @@ func (r *rows) Close() (err error) {
 	}
 	if r.call != nil {
 		r.call.Cancel()
+	} else if r.reusable != nil {
+		r.conn.spare, r.reusable, r.batches = r.reusable, nil, nil
 	}
 	return err
 }

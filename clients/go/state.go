@@ -9,14 +9,14 @@ type connState struct {
 	autocommit, readOnly, hasTemp, tempLost, final bool
 }
 
-// parseState returns nil for a malformed message.
-func parseState(message []byte) *connState {
-	s := &connState{}
+// parse leaves opaque pointing into the message. A malformed message leaves the state empty.
+func (s *connState) parse(message []byte) (ok bool) {
+	*s = connState{}
 	f := fields{rest: message}
 	for f.next() {
 		switch f.tag {
 		case 1<<3 | delimited:
-			s.opaque = append(s.opaque[:0], f.bytes...) // a slice would keep the rows in memory
+			s.opaque = f.bytes
 		case 2<<3 | varint:
 			s.autocommit = f.number != 0
 		case 3<<3 | varint:
@@ -35,8 +35,18 @@ func parseState(message []byte) *connState {
 			s.final = f.number != 0
 		}
 	}
-	if f.bad || s.opaque == nil {
-		return nil
+	if f.bad || len(s.opaque) == 0 {
+		*s = connState{}
 	}
-	return s
+	return s.known()
+}
+
+// known reports whether the server has issued this state.
+func (s *connState) known() bool { return s.opaque != nil }
+
+// copyFrom copies the bytes too, since a slice of the response would keep its rows in memory.
+func (s *connState) copyFrom(other *connState) {
+	opaque := append(s.opaque[:0], other.opaque...)
+	*s = *other
+	s.opaque = opaque
 }

@@ -28,6 +28,7 @@ type transport struct {
 	*connector
 	host       *host
 	channel    *rpc.Conn // nil after a failure
+	spare      *rpc.Call // has ended, and the next call may reuse its memory
 	maxSilence time.Duration
 	leader     string // as named by the current node
 	movedAt    time.Time
@@ -82,7 +83,7 @@ func (t *transport) moveTo(parent context.Context, h *host) error {
 	}
 	channel, err := rpc.Dial(ctx, t.Hosts[h.name], h.address, t.TLS, authorization)
 	if err == nil {
-		check := channel.Start(ctx, "/grpc.health.v1.Health/Check", appendString(nil, 1, "liveness"), t.ConnectTimeout)
+		check := channel.Start(ctx, nil, "/grpc.health.v1.Health/Check", appendString(nil, 1, "liveness"), t.ConnectTimeout)
 		if err = check.Finish(ctx); err != nil {
 			channel.Release()
 		}
@@ -160,7 +161,9 @@ func (t *transport) leave(e *Error) {
 }
 
 func (t *transport) start(ctx context.Context, method string, request []byte) *rpc.Call {
-	return t.channel.Start(ctx, method, request, t.maxSilence)
+	spare := t.spare
+	t.spare = nil
+	return t.channel.Start(ctx, spare, method, request, t.maxSilence)
 }
 
 // retry runs attempt, which must connect and be safe to repeat, on one node after another

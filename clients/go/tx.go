@@ -23,7 +23,7 @@ type txState struct {
 
 type unawaitedRollback struct {
 	call    *rpc.Call
-	message []byte
+	message []byte // a copy, since it outlives the next request
 }
 
 // leftTx reports whether SQL has ended the transaction of the open sql.Tx.
@@ -48,7 +48,7 @@ func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx
 	state := txState{managed: true, level: c.level(ctx), readOnly: options.ReadOnly}
 	switch {
 	case !options.ReadOnly && (c.Immediate || ctx.Value(immediateKey{}) != nil):
-		if _, err := c.run(ctx, "BEGIN IMMEDIATE", nil); err != nil {
+		if err := c.control(ctx, "BEGIN IMMEDIATE"); err != nil {
 			c.rollback()
 			return nil, err
 		}
@@ -83,7 +83,7 @@ func (t tx) Commit() error {
 	case c.state.readOnly && !c.lost:
 		return nil
 	}
-	_, err := c.run(t.ctx, "COMMIT", nil)
+	err := c.control(t.ctx, "COMMIT")
 	c.checkout.failed = c.checkout.failed || err != nil
 	return err
 }
@@ -101,10 +101,10 @@ func (c *conn) rollback() {
 	}
 	c.finishRollback()
 	ctx := context.Background()
-	message, _ := appendStatement(c.request(ctx, 0), "ROLLBACK", nil)
+	message, _ := appendStatement(c.request(ctx), "ROLLBACK", nil)
 	// The end of a transaction that only read has no effect that a later request could miss.
 	if c.state.readOnly && c.tx.managed && !c.tx.immediate && !c.lost && c.channel != nil && c.channel.Usable(ctx) {
-		c.unawaited = unawaitedRollback{c.start(ctx, pb.Database_Run_FullMethodName, message), message}
+		c.unawaited = unawaitedRollback{c.start(ctx, pb.Database_Run_FullMethodName, message), append([]byte(nil), message...)}
 	} else if r := c.cleanUp(message); r != nil {
 		c.adopt(r)
 	}

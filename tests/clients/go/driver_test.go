@@ -2,8 +2,10 @@
 package app
 
 import (
+	"bytes"
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"flag"
 	"io"
@@ -245,4 +247,49 @@ func TestInterruptOptionStopsAnAbandonedWrite(t *testing.T) {
 	is(t, errorOf(db.ExecContext(short, "INSERT INTO t(v) SELECT count(*) FROM ("+endless+")")), context.Canceled)
 	db.MustExec("INSERT INTO t(v) VALUES ('next')")
 	equal(t, one(db, "SELECT group_concat(v) FROM t"), "next")
+}
+
+// The driver's own interface is used, because database/sql copies blobs.
+func TestKeptValuesSurviveLaterStatements(t *testing.T) {
+	must(open("").Conn(ctx)).Raw(func(conn any) error {
+		query := func(text string, arg any) driver.Rows {
+			return must(conn.(driver.QueryerContext).QueryContext(ctx, text, []driver.NamedValue{{Ordinal: 1, Value: arg}}))
+		}
+		next := func(rows driver.Rows) any {
+			row := make([]driver.Value, 1)
+			is(t, rows.Next(row), nil)
+			return row[0]
+		}
+		var kept, want []any
+		var closed driver.Rows
+		for _, size := range []int{9000, 3000, 100, 20, 20} {
+			for _, v := range []any{strings.Repeat("a", size), bytes.Repeat([]byte("b"), size), strings.Repeat("\xff", size)} {
+				first := query("SELECT ?", v)
+				if closed != nil {
+					closed.Close() // a second time
+				}
+				second := query("SELECT ?", strings.Repeat("x", size))
+				second.Close()
+				kept, want = append(kept, next(first)), append(want, v)
+				first.Close()
+				closed = first
+				query("SELECT ?", strings.Repeat("y", size)).Close()
+			}
+		}
+		equal(t, reflect.DeepEqual(kept, want), true)
+		return nil
+	})
+}
+
+func TestShortStatementsAllocateLittle(t *testing.T) {
+	db := open("")
+	db.MustExec("INSERT INTO t VALUES (1, 2)")
+	var v int
+	fewest := math.Inf(1) // a slow response allocates for its timeouts
+	for i := 0; i < 100; i++ {
+		fewest = math.Min(fewest, testing.AllocsPerRun(1, func() { db.QueryRow("SELECT v FROM t WHERE id = 1").Scan(&v) }))
+	}
+	if equal(t, v, 2); fewest > 12 {
+		t.Errorf("a point read takes %v allocations", fewest)
+	}
 }

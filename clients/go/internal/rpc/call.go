@@ -19,10 +19,11 @@ import (
 )
 
 const (
-	prefixBytes  = 5 // a compression flag and the message's length
-	creditBytes  = 32 << 10
-	flushBytes   = 64 << 10
-	maxTimeoutMs = 99_999_999 // grpc-timeout has eight digits
+	prefixBytes    = 5 // a compression flag and the message's length
+	creditBytes    = 32 << 10
+	flushBytes     = 64 << 10
+	maxReusedBytes = 4 << 10
+	maxTimeoutMs   = 99_999_999 // grpc-timeout has eight digits
 )
 
 var errTruncated = errors.New("the response is truncated")
@@ -55,14 +56,19 @@ type Call struct {
 	windowUsed int64
 	uncredited int
 	responded  bool
-	buffer     []byte
-	trailers   []hpack.HeaderField
-	err        error // set when the call has ended; io.EOF for the status OK
+	buffer     []byte              // unread bytes
+	storage    []byte              // an array that the buffer has used
+	trailers   []hpack.HeaderField // shared with other calls
+	err        error               // set when the call has ended; io.EOF for the status OK
 }
 
 // Start sends a request, normally with one write. Receive reports any failure.
-func (c *Conn) Start(ctx context.Context, method string, message []byte, maxSilence time.Duration) *Call {
-	call := &Call{conn: c, id: c.nextID, MaxSilence: maxSilence}
+// call is nil, or one that has ended. Reusing it overwrites the messages that it returned.
+func (c *Conn) Start(ctx context.Context, call *Call, method string, message []byte, maxSilence time.Duration) *Call {
+	if call == nil {
+		call = new(Call)
+	}
+	*call = Call{conn: c, id: c.nextID, MaxSilence: maxSilence, buffer: call.storage[:0], storage: call.storage}
 	if len(message) > math.MaxInt32 {
 		call.err = HTTPStatus("413")
 		return call
@@ -129,7 +135,7 @@ func (call *Call) wait() {
 	}
 }
 
-// Receive returns the next message, which the caller may keep, or io.EOF after the status OK.
+// Receive returns the next message, which the caller may keep until it reuses the call, or io.EOF after the status OK.
 func (call *Call) Receive(ctx context.Context) ([]byte, error) {
 	call.conn.socket.ctx, call.conn.socket.maxSilence = ctx, call.MaxSilence
 	for {
@@ -244,7 +250,10 @@ func (call *Call) handle(frame http2.Frame) error {
 		if call.uncredited += int(f.Length); !call.responded || call.uncredited > streamWindow {
 			return errors.New("unexpected DATA frame")
 		}
-		if call.buffer = append(call.buffer, f.Data()...); f.StreamEnded() {
+		if call.buffer = append(call.buffer, f.Data()...); cap(call.storage) < cap(call.buffer) && cap(call.buffer) <= maxReusedBytes {
+			call.storage = call.buffer
+		}
+		if f.StreamEnded() {
 			call.end(errTruncated)
 		}
 	case *http2.WindowUpdateFrame:
@@ -275,12 +284,12 @@ func (call *Call) handleHeaders(fields []hpack.HeaderField, last bool) {
 		} else if text, err := url.PathUnescape(s.Message); err == nil {
 			s.Message = text
 		}
-		call.trailers = append(call.trailers, fields...)
+		call.trailers = call.conn.decoder.keep()
 		call.end(s)
 	case first && (status != "200" || !strings.HasPrefix(lookUp(fields, "content-type"), "application/grpc")):
 		call.reset(HTTPStatus(status))
 	case last && code == "0":
-		call.trailers = append(call.trailers, fields...)
+		call.trailers = call.conn.decoder.keep()
 		call.end(io.EOF)
 	case last || !first:
 		call.reset(errTruncated)

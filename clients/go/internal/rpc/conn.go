@@ -76,7 +76,7 @@ func Dial(ctx context.Context, name, address string, security *tls.Config, autho
 		return nil, err
 	}
 	c := &Conn{nextID: 1, maxCalls: math.MaxUint32, initialWindow: defaultWindow, sendWindow: defaultWindow}
-	c.socket = socket{Conn: stream, raw: raw, ping: c.ping}
+	c.socket = socket{Conn: stream, readable: probe(raw), ping: c.ping}
 	c.socket.SetReadDeadline(time.Now())
 	c.in = bufio.NewReaderSize(&c.socket, 2*frameBytes)
 	c.encoder.Encoder = hpack.NewEncoder(&c.encoder.block)
@@ -151,7 +151,7 @@ func (c *Conn) ping() {
 }
 
 func (c *Conn) readAvailable() {
-	for (c.in.Buffered() > 0 || readable(c.socket.raw)) && c.readFrame() {
+	for (c.in.Buffered() > 0 || c.socket.readable()) && c.readFrame() {
 	}
 }
 

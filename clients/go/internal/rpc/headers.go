@@ -40,6 +40,7 @@ func (w *headerWriter) begin(method string) {
 type headerReader struct {
 	*hpack.Decoder
 	fields     []hpack.HeaderField
+	kept       []hpack.HeaderField
 	size       int
 	endsStream bool
 }
@@ -52,6 +53,18 @@ type headerFrame interface {
 
 func (r *headerReader) add(field hpack.HeaderField) {
 	r.fields, r.size = append(r.fields, field), r.size+int(field.Size())
+}
+
+// keep returns a read-only copy of the fields. Trailers rarely change, so equal ones share a copy.
+func (r *headerReader) keep() []hpack.HeaderField {
+	same := len(r.kept) == len(r.fields)
+	for i := 0; same && i < len(r.fields); i++ {
+		same = r.kept[i] == r.fields[i]
+	}
+	if !same {
+		r.kept = append([]hpack.HeaderField(nil), r.fields...)
+	}
+	return r.kept
 }
 
 func (r *headerReader) read(frame headerFrame) error {

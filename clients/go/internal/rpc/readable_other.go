@@ -6,5 +6,5 @@ package rpc
 
 import "syscall"
 
-// readable cannot peek on this system, so a closed socket is noticed by the next call, which the driver retries.
-func readable(syscall.RawConn) bool { return false }
+// probe cannot peek on this system, so a closed socket is noticed by the next call, which the driver retries.
+func probe(syscall.RawConn) func() bool { return func() bool { return false } }

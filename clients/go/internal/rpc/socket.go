@@ -7,7 +7,6 @@ import (
 	"errors"
 	"net"
 	"os"
-	"syscall"
 	"time"
 )
 
@@ -25,7 +24,7 @@ var ErrSilent = errors.New("the node does not respond")
 // A socket ends a read or write when the context ends or the server is silent for too long.
 type socket struct {
 	net.Conn
-	raw           syscall.RawConn
+	readable      func() bool
 	ping          func()
 	ctx           context.Context
 	maxSilence    time.Duration
@@ -74,7 +73,7 @@ func (s *socket) Read(p []byte) (int, error) {
 		s.ping()
 		n, err = s.readWithin(p, s.maxSilence-pingAfter)
 	}
-	if err == ErrSilent && readable(s.raw) { // this process was the one that paused
+	if err == ErrSilent && s.readable() { // this process was the one that paused
 		return s.readWithin(p, pingAfter)
 	}
 	return n, err
