@@ -173,7 +173,7 @@ class BaseCursor:
         finally:
             transport.lock.release()
         self.lastrowid = counters.last_insert_rowid
-        if statement.verb in _sql.DML:
+        if statement.dml:
             self.rowcount = counters.changes
         if reply.call:
             self._reader = Reader(reply)
@@ -186,7 +186,7 @@ class BaseCursor:
 
     async def _executemany(self, sql: str, rows: Iterable[_values.Parameters]) -> None:
         statement = _sql.scan(sql)
-        if statement.verb not in _sql.DML:
+        if not statement.dml:
             raise sqlite3.ProgrammingError("executemany() takes only INSERT, UPDATE, DELETE or REPLACE")
         self._reset()
         if self.connection._session.uses_functions(statement):
@@ -219,7 +219,8 @@ class BaseCursor:
                 self._reply = None
                 break
             result = reply.results.popleft()
-            check(result)
+            if reply.serial:  # Remote.run() has checked a reply that it read to its end
+                check(result)
             rows = _values.unpack(result.packed_rows, len(self.description or ()), self.connection.text_factory)
             if self._converters and any(self._converters):
                 rows = [tuple(map(_values.convert, self._converters, row)) for row in rows]

@@ -86,11 +86,13 @@ def parameters(values: Sequence[Any]) -> bytes:
         key = _ADAPTER_KEYS.get(type(value))
         if not key or key in sqlite3.adapters:
             value = sqlite3.adapt(value, sqlite3.PrepareProtocol, value)
-        if isinstance(value, int):
-            value = int(value)
-            if not -2**63 <= value < 2**63:
+            if isinstance(value, int):
+                value = int(value)
+        if type(value) is int:
+            zigzag = value + value if value >= 0 else ~(value + value)
+            if zigzag >= 2**64:
                 raise OverflowError(f"parameter {len(fields) + 1} does not fit a 64-bit INTEGER")
-            encoded = _varint(value << 1 ^ value >> 63)  # ZigZag
+            encoded = _varint(zigzag)
             fields.append(_INTEGER_HEADS[len(encoded)] + encoded)
             continue
         if isinstance(value, str):

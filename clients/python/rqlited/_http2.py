@@ -29,7 +29,6 @@ _IDLE = 0.002
 
 _FRAME = struct.Struct(">IBI")  # length and type, flags, stream
 _PREFIX = struct.Struct(">BI")  # of a gRPC message: compressed, length
-_FRAME_AND_PREFIX = struct.Struct(">IBIxI")
 _SETTING = struct.Struct(">HI")
 _WORD = struct.Struct(">I")
 
@@ -78,28 +77,38 @@ class Call:
             self.channel.close()
 
 
+class _Head:
+    """What precedes the message in a request of one DATA frame."""
+
+    def __init__(self, block: bytes) -> None:
+        self.block, self.room = block, _FRAME_BYTES - len(block)
+        self.opening = _frame(_HEADERS, _END_HEADERS, 0, block[:_FRAME_BYTES])[:5]
+        self.pack = struct.Struct(f">5sI{len(block)}s xHxBI xI").pack
+
+
 class _Envelope:
     """The header frames around a response of one DATA frame. They repeat, so a comparison can replace parsing them."""
 
     def __init__(self, headers: bytes, trailers: bytes) -> None:
-        self.blocks = headers, trailers
+        self.header_block, self.trailer_block = headers, trailers
         self.headers, self.trailers = _decode_headers(headers), _decode_headers(trailers)
         self._opening = _frame(_HEADERS, _END_HEADERS, 0, headers)[:5]
         self._closing = _frame(_HEADERS, _END_HEADERS | _END_STREAM, 0, trailers)[:5]
         self._start, self._tail = 2 * _FRAME.size + len(headers) + _PREFIX.size, _FRAME.size + len(trailers)
-        self._pack = struct.Struct(f">5sI{len(headers)}s IxI xI 5sI{len(trailers)}s").pack
+        self._pack = struct.Struct(f">5sI{len(headers)}s xHxxI xI 5sI{len(trailers)}s").pack
 
     def open(self, stream: int, data: bytes) -> tuple[bytes, bytes] | None:
         """If the data starts with such a response, return its message and the remaining data."""
-        start, (headers, trailers) = self._start, self.blocks
+        start = self._start
         if len(data) < start:
             return None
-        size = data[start - 2] << 8 | data[start - 1]
-        end = start + size
-        if size + 5 > _FRAME_BYTES or data[:start] + data[end:end + self._tail] != self._pack(
-                self._opening, stream, headers, size + 5 << 8, stream, size, self._closing, stream, trailers):
+        size = data[start - 2] * 256 + data[start - 1]
+        end, frame_size = start + size, size + 5
+        rest = end + self._tail
+        if frame_size > _FRAME_BYTES or data[:start] + data[end:rest] != self._pack(
+                self._opening, stream, self.header_block, frame_size, stream, size, self._closing, stream, self.trailer_block):
             return None
-        return data[start:end], data[end + self._tail:]
+        return data[start:end], data[rest:]
 
 
 class Channel:
@@ -109,7 +118,7 @@ class Channel:
         #: Seconds for which the peer may ignore a ping, and the monotonic time at which any wait fails.
         self.patience = self.deadline = math.inf
         self._socket, self._headers = connected, headers
-        self._blocks: dict[str, bytes] = {}  # request headers by path
+        self._heads: dict[str, _Head] = {}  # by path
         self._input, self._output = b"", _PREFACE
         self._closed = self._draining = self._pinged = False
         self._stream, self.detached, self._max_streams = -1, 0, _MAX_31_BITS
@@ -129,15 +138,15 @@ class Channel:
 
     def try_start(self, path: str, message: bytes) -> Call | None:
         """Send a request in one write, unless that needs a wait."""
-        block, size, stream = self._blocks.get(path), len(message) + 5, self._stream + 2
-        if (not block or size + len(block) > _FRAME_BYTES or size > self._window or size > self._initial_window
+        head, length, stream = self._heads.get(path), len(message), self._stream + 2
+        size = length + 5
+        if (not head or size > head.room or size > self._window or size > self._initial_window
                 or self._max_streams < 2 or monotonic() - self._used > _IDLE or stream == _MAX_31_BITS):
             return None
         try:
             self.ready, self._stream, self._stream_consumed = False, stream, 0
             self._window -= size
-            self._flush(b"".join((_FRAME.pack(len(block) << 8 | _HEADERS, _END_HEADERS, stream), block,
-                                  _FRAME_AND_PREFIX.pack(size << 8 | _DATA, _END_STREAM, stream, size - 5), message)))
+            self._flush(head.pack(head.opening, stream, head.block, size, _END_STREAM, stream, length) + message)
             return Call(self)
         except BaseException:
             self.close()
@@ -152,7 +161,8 @@ class Channel:
             self._stream += 2
             self._draining = self._stream == _MAX_31_BITS
             self._stream_window, self._stream_consumed = self._initial_window, 0
-            await self._upload(call, self._blocks.get(path) or self._encode_headers(path), _PREFIX.pack(0, len(message)) + message)
+            head = self._heads.get(path) or self._encode_headers(path)
+            await self._upload(call, head.block, _PREFIX.pack(0, len(message)) + message)
             return call
         except BaseException:
             self.close()
@@ -200,12 +210,12 @@ class Channel:
         if self._draining:
             raise Refused("the peer is closing the connection")
 
-    def _encode_headers(self, path: str) -> bytes:
+    def _encode_headers(self, path: str) -> _Head:
         headers = [(":method", "POST"), (":path", path), *self._headers, ("content-type", "application/grpc"), ("te", "trailers")]
         encoder = hpack.Encoder()
         encoder.header_table_size = 0
-        block = self._blocks[path] = encoder.encode([hpack.NeverIndexedHeaderTuple(*pair) for pair in headers], huffman=False)
-        return block
+        head = self._heads[path] = _Head(encoder.encode([hpack.NeverIndexedHeaderTuple(*pair) for pair in headers], huffman=False))
+        return head
 
     def _flush(self, frames: bytes = b"") -> None:
         data, self._output, silence = self._output + frames, b"", 0.0
@@ -316,7 +326,8 @@ class Channel:
             if self._partial and headers.get("grpc-status") == "0":
                 raise _malformed("truncated message")
             call.trailers, self.ready = headers, not (self._draining or self._partial)
-            if call.headers and not (self._envelope and self._envelope.blocks == (self._header_block, block)):
+            known = self._envelope
+            if call.headers and not (known and known.header_block == self._header_block and known.trailer_block == block):
                 self._envelope = _Envelope(self._header_block, block)
             return True
         status = headers.get(":status")

@@ -39,6 +39,7 @@ class Reply:
         self.call = call
         self.results: deque[Any] = deque()
         self.connection: pb.Connection | None = None
+        #: Set if Remote.run() returned before the end of the call.
         self.serial = 0
         self.last: Any = None  # message
         #: The call does not change the connection, so it may be cancelled or overlap others.

@@ -78,7 +78,7 @@ class Session:
         options = self.options
         if options.autocommit:
             return statement.words[0] in _sql.DML and options.begins_like_sqlite3()
-        if statement.verb in _sql.READS:
+        if statement.reads:
             return not stream and options.level not in ("NONE", "AUTO")
         if statement.verb == "PRAGMA":
             return "DEFER_FOREIGN_KEYS" in statement.words
@@ -126,12 +126,12 @@ class Session:
         try:
             if self.trace:
                 _trace.report(self.trace, request)
-            if verb in _sql.READS:
+            if statement.reads:
                 commits, streams = False, _remote.ALWAYS if stream else _remote.IF_STATELESS
             else:
                 commits = verb in ("COMMIT", "RELEASE") if remote.in_transaction else verb not in ("BEGIN", "SAVEPOINT")
                 streams, remote.without_lease = _remote.NEVER, False
-                if statement.words[0] in _sql.DML or verb == "SAVEPOINT":
+                if self._provisional and (statement.words[0] in _sql.DML or verb == "SAVEPOINT"):
                     self._provisional = False
             if self.functions and self.functions.used_by(statement):
                 return await self.functions.run(statement, request, commits)
@@ -175,7 +175,7 @@ class Session:
         elif (opens or held) and self._provisional:
             if target is not None:
                 (held.discard if verb == "DROP" or "RENAME" in statement.words else held.add)(target)
-            writes_main = target is None and verb not in _sql.READS and (verb in _sql.DML or any(not r.columns for r in reply.results))
+            writes_main = target is None and not statement.reads and (statement.dml or any(not r.columns for r in reply.results))
             if writes_main or not held:
                 await self._commit_held_temp()  # as sqlite3 has done by now
         return reply

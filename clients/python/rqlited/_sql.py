@@ -29,6 +29,8 @@ _SETS_FOREIGN_KEYS = re.compile(r"PRAGMA (\w+ \. )?FOREIGN_KEYS [=(]")
 class Statement:
     sql: str
     verb: str  # the main keyword, after any WITH clause
+    reads: bool  # the verb is one of READS
+    dml: bool  # the verb is one of DML
     words: list[str]  # the first tokens, unquoted and in upper case
     parameter_count: int
     parameter_names: dict[str, int]  # name with its prefix -> index, from 1
@@ -152,6 +154,7 @@ def scan(sql: str) -> Statement:
         elif token[0] in ":@$" and len(token) > 1 and token not in names:
             names[token] = count = count + 1
     words = [token.strip("'\"`[]").upper() for token in tokens[:8]]
-    return Statement(sql, _verb(iter(tokens)), words, count, names, _is_plain_insert(sql, tokens, count),
+    verb = _verb(iter(tokens))
+    return Statement(sql, verb, verb in READS, verb in DML, words, count, names, _is_plain_insert(sql, tokens, count),
                      bool(_PLAIN_CONTROL.fullmatch(" ".join(tokens[:4]))), bool(_SETS_FOREIGN_KEYS.match(" ".join(words))),
                      _encode.text(sql))

@@ -26,8 +26,10 @@ def connect(hosts: str | Sequence[str] = "localhost:4001", **options: Any) -> Co
 class Connection(BaseConnection):
     """Like sqlite3.Connection. A `with` block commits or rolls back, and does not close."""
 
-    def _run(self, coroutine: Coroutine[Any, Any, T]) -> T:
-        return run_blocking(coroutine)
+    def _run(self, coroutine: Coroutine[Any, Any, None]) -> None:
+        """Unlike run_blocking(), this creates no StopIteration, which only a result needs."""
+        for _ in coroutine.__await__():
+            raise RuntimeError("a blocking call was suspended")
 
     @property
     def isolation_level(self) -> str | None:
@@ -101,9 +103,12 @@ class Connection(BaseConnection):
 
     def transact(self, work: Callable[[Connection], T], attempts: int = 10) -> T:
         """Run work(connection) in a transaction and commit. After a conflict, run it again under the write lease."""
-        async def attempt() -> T:
-            return work(self)
-        return self._run(self._transact(attempt, attempts))
+        results: list[T] = []
+
+        async def attempt() -> None:
+            results[:] = [work(self)]
+        self._run(self._transact(attempt, attempts))
+        return results[0]
 
     def changes(self, *, since: int | None = None, snapshot: bool = False, tables: Sequence[str] = (),
                 ddl: bool = False) -> ChangeStream:

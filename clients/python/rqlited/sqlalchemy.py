@@ -11,7 +11,7 @@ from sqlalchemy.dialects.sqlite.base import SQLiteDialect, SQLiteExecutionContex
 import rqlited
 
 from . import _options
-from ._transport import T, Transport
+from ._transport import Transport
 from ._values import Parameters
 
 
@@ -105,8 +105,8 @@ class _GreenletCursor(rqlited.Cursor):
 class _GreenletConnection(rqlited.Connection):
     """The blocking interface on an asyncio transport, as SQLAlchemy's asyncio layer expects."""
 
-    def _run(self, coroutine: Coroutine[Any, Any, T]) -> T:
-        return util.await_only(coroutine)
+    def _run(self, coroutine: Coroutine[Any, Any, None]) -> None:
+        util.await_only(coroutine)
 
     def cursor(self, factory: Any = None) -> rqlited.Cursor:
         return super().cursor(factory or _GreenletCursor)
