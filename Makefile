@@ -62,7 +62,7 @@ MODULES := core/base \
     core/node/state core/node/schedule core/node/startup core/node/replica core/node/repair core/node/snapshotter \
     core/node/versions core/node/standing core/node/serve core/node/duties core/node/runtime \
     core/cluster/discovery core/cluster/membership core/cluster/connection core/cluster/router \
-    core/backup/store core/backup/incremental core/backup/jobs \
+    core/backup/age core/backup/store core/backup/incremental core/backup/jobs \
     gateway/json gateway/http gateway/common gateway/rqlite gateway/grpc gateway/hrana gateway/cdc \
     core/server \
     cli cli/text cli/terminal cli/client cli/shell cli/bench

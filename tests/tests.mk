@@ -2,7 +2,7 @@
 
 PACKAGES_BROWSER := chromium chromium-headless-shell chromium-driver python3-selenium $(shell command -v node >/dev/null || echo nodejs)
 PACKAGES_TEST := $(PACKAGES) libcmocka-dev clang-format python3 python3-pytest python3-venv sqlite3 \
-            nghttp2-client curl git zip openssl python3-yaml python3-jsonschema dnsmasq-base iproute2 mold valgrind $(PACKAGES_BROWSER)
+            nghttp2-client curl git zip openssl age python3-yaml python3-jsonschema dnsmasq-base iproute2 mold valgrind $(PACKAGES_BROWSER)
 
 test: deps-test ## install dependencies, build, test every mechanism (T=name filters by name)
 	@TIER=quick VARIANT=$(VARIANT) T="$(T)" UPDATE="$(UPDATE)" bash tests/lib/run-tests

@@ -58,8 +58,8 @@ static enum err restore_open_store(struct restore *r, struct why *why)
             why, ERR_INVALID,
             "%s does not say \"mode\": \"incremental\". A full backup is a SQLite "
             "file in gzip: give it to -auto-restore, or unpack it with gunzip for "
-            "/db/load",
-            r->from);
+            "/db/load%s",
+            r->from, c->store.keys ? ", after decrypting it with age -d" : "");
     return e ? e : store_open(&r->store, &c->store, NULL, why);
 }
 

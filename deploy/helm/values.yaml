@@ -163,6 +163,11 @@ config:
       bucket: rqlite-bucket
       region: us-east-1
       path: backups/rqlite.sqlite.gz
+    encryption: # docs/guides/encrypted-backups.md
+      recipients: [] # public keys (age1...)
+      identity: "" # the text of the identity file, or
+      secretName: "" # a Secret with the key identity.txt; restart the voters after changing its contents
+      allowPlaintext: false # also restore unencrypted backups
     # Set timestamp: true, or extra: {mode: incremental}.  Else each backup replaces the only one, also after a mistake.
     autoBackup:
       enabled: false

@@ -3,6 +3,17 @@
 
 #include <inttypes.h>
 
+#include "core/backup/store/encryption.h"
+
+enum err images_note_download(const struct images_source *from, struct link *l,
+                              enum err e, struct why *why)
+{
+    enum encryption_fault fault = encryption_last_fault(from->store);
+
+    l->damaged = e == ERR_NOT_FOUND || fault == ENCRYPTION_CORRUPT;
+    return fault ? err_wrap(why, e, "object %" PRIu64, l->number) : e;
+}
+
 static enum err images_fetch_one(const struct images_source *from, struct link *l,
                                  const struct link *below, const struct object_sink *sink,
                                  struct why *why)
@@ -14,9 +25,11 @@ static enum err images_fetch_one(const struct images_source *from, struct link *
     catalog_path(path, from->name, l);
     object_reader_init(&r, l, sink);
     store_set_timeout(from->store, from->timeout_ns);
-    e = store_get(from->store, path, &(struct store_sink){object_read, &r}, why);
+    e = encryption_get(from->store, path, &(struct store_sink){object_read, &r}, NULL,
+                       why);
+    e = images_note_download(from, l, e, why);
     if (!e) e = object_read_end(&r, why);
-    l->damaged = r.damaged || e == ERR_NOT_FOUND;
+    l->damaged = l->damaged || r.damaged;
     if (!e && below && r.head.image_sum != below->sum) {
         l->damaged = true;
         e = why_set(why, ERR_CORRUPT,

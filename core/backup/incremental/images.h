@@ -20,6 +20,11 @@ struct images_fetched { /* all zero at first */
     bool damaged; /* the error was that of an object */
 };
 
+/* Call with the result e of downloading l.  Marks l as damaged if it is missing or its
+ * ciphertext is corrupt, but not for a wrong key.  Returns e. */
+MUST_USE enum err images_note_download(const struct images_source *from, struct link *l,
+                                       enum err e, struct why *why);
+
 /* image is whole.  The sink gets the head of each object, then its pages.  One that cannot be
  * read, and never will, is marked as damaged, for catalog_judge(). */
 MUST_USE enum err images_fetch(struct images_fetched *out,

@@ -34,7 +34,7 @@ struct link {
     uint64_t image;       /* the number of the newest image before it; 0 = none */
     uint64_t hash;        /* of all effects up to its end; 0 = there is none */
     uint32_t print;       /* of the entry at its end; 0 = not known */
-    uint32_t made;        /* tells one SQLite, or set of extensions, from another */
+    uint32_t made;        /* checksum of SQLite, extensions and recipients */
     uint64_t sum, parent; /* the first bytes of its checksum, and of its predecessor's */
     enum link_kind kind;
 

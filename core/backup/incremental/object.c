@@ -23,6 +23,7 @@
 #include <unistd.h>
 #include <zlib.h>
 
+#include "core/backup/age/age.h"
 #include "core/fsm/request/request.h"
 #include "core/base/bytes.h"
 #include "core/base/crc32c.h"
@@ -69,9 +70,9 @@ static void object_own_name(char out[LINK_NAME_MAX], const struct link *l)
 
 /* --- writing ------------------------------------------------------------------------ */
 
-static enum err object_write(struct object_writer *w, const void *data, size_t len,
-                             struct why *why)
+static enum err object_append(void *writer, const void *data, size_t len, struct why *why)
 {
+    struct object_writer *w = writer;
     enum err e = io_ask_room(w->dir, len, why);
 
     if (e) return e;
@@ -79,6 +80,12 @@ static enum err object_write(struct object_writer *w, const void *data, size_t l
         return why_errno(why, "write a file in %s", w->dir);
     w->link.size += len;
     return ERR_OK;
+}
+
+static enum err object_write(struct object_writer *w, const void *data, size_t len,
+                             struct why *why)
+{
+    return w->age ? age_write(w->age, data, len, why) : object_append(w, data, len, why);
 }
 
 /* Into w->packed.  False: that saves less than a sixteenth. */
@@ -160,7 +167,7 @@ static enum err object_put_head(struct object_writer *w, const struct object_hea
 
 enum err object_begin(struct object_writer *w, const struct link *l,
                       const struct object_head *head, const char *dir, bool compress,
-                      struct why *why)
+                      const struct age_keys *keys, struct why *why)
 {
     enum err e;
 
@@ -169,6 +176,8 @@ enum err object_begin(struct object_writer *w, const struct link *l,
     buf_init(&w->block, BLOCK_MAX);
     buf_init(&w->packed, 0);
     e = io_scratch_file(&w->fd, dir, why);
+    if (!e && keys)
+        e = age_encrypt(&w->age, keys, (struct age_sink){object_append, w}, why);
     if (!e) e = object_write(w, magic, sizeof magic, why);
     return e ? e : object_put_head(w, head, why);
 }
@@ -208,7 +217,8 @@ enum err object_end(struct object_writer *w, struct why *why)
     w->link.sum = get_le64(w->sum);
     buf_fini(&w->block);
     buf_fini(&w->packed);
-    return e ? e : object_write(w, end, sizeof end, why);
+    if (!e) e = object_write(w, end, sizeof end, why);
+    return e || !w->age ? e : age_finish(w->age, why);
 }
 
 void object_writer_fini(struct object_writer *w)
@@ -216,6 +226,8 @@ void object_writer_fini(struct object_writer *w)
     if (w->dir && w->fd >= 0) close(w->fd);
     buf_fini(&w->block);
     buf_fini(&w->packed);
+    age_free(w->age);
+    w->age = NULL;
     w->dir = NULL;
 }
 

@@ -13,6 +13,9 @@
 #include "core/backup/incremental/link.h"
 #include "core/raft/snapshot/snapshot.h"
 
+struct age_keys;
+struct age_stream;
+
 enum { OBJECT_PAGES_MAX = 256, OBJECT_SQLITE_MAX = 40 };
 
 struct object_head {    /* what an object says of itself, beyond its name */
@@ -37,17 +40,20 @@ struct object_writer {
     int fd;           /* owned; a file without a name */
     const char *dir;
     bool compress;
+    struct age_stream *age; /* owned; NULL without encryption */
     struct buf block, packed;
     uint32_t numbers[OBJECT_PAGES_MAX]; /* of the pages in block */
     size_t n_pages;
     uint8_t sum[DIGEST_BYTES];
 };
 
-/* In dir, which is borrowed.  Whatever comes of these, object_writer_fini() ends w.
+/* In dir, which is borrowed, and encrypted unless keys is NULL.  w must not move.
+ * Whatever comes of these, object_writer_fini() ends w.
  * ERR_NO_SPACE while the disk still has room for the node itself. */
 MUST_USE enum err object_begin(struct object_writer *w, const struct link *l,
                                const struct object_head *head, const char *dir,
-                               bool compress, struct why *why);
+                               bool compress, const struct age_keys *keys,
+                               struct why *why);
 MUST_USE enum err object_put_page(struct object_writer *w, uint32_t number,
                                   const void *data, struct why *why);
 MUST_USE enum err object_put_entry(struct object_writer *w, const struct object_entry *e,

@@ -389,7 +389,7 @@ static enum err replay_log(struct replay *r, struct link *l, struct why *why)
     object_reader_init(&reader, l, &sink);
     store_set_timeout(from->store, from->timeout_ns);
     e = store_get_file(from->store, path, fd, NULL, why);
-    l->damaged = e == ERR_NOT_FOUND;
+    e = images_note_download(from, l, e, why);
     if (!e) r->out->bytes += l->size;
     if (!e) e = replay_read_file(&reader, fd, why);
     if (!e && replay_seeks_time(r)) e = replay_end_times(r, why);

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "core/backup/age/keys.h"
 #include "core/backup/store/names.h"
 #include "core/backup/store/packing.h"
 #include "core/base/crc32c.h"
@@ -85,12 +86,15 @@ static enum err full_pack(struct uploader_round *r, struct store_put *copy, uint
     enum err e = io_scratch_file(&packed.fd, packed.dir, why);
 
     if (e) return e;
-    e = packing_pack(&packed, copy->fd, copy->size, why);
+    e = packing_pack(&packed, copy->fd, copy->size, !r->config->no_compress,
+                     r->config->store.keys, why);
     close(copy->fd);
     copy->fd = packed.fd;
     copy->size = packed.size;
     *sum = full_sum(packed.size, packed.crc32c);
-    return e ? err_wrap(why, e, "compressing the copy") : ERR_OK;
+    return e ? err_wrap(why, e, "%s the copy",
+                        r->config->no_compress ? "encrypting" : "compressing")
+             : ERR_OK;
 }
 
 /* Of one that is not packed. */
@@ -164,8 +168,10 @@ static bool full_is_there(struct uploader_round *r, struct full *f,
     if (!e)
         e = packing_get(r->store, name, &(struct store_sink){full_compare, &l}, &got,
                         &why);
-    if (e || l.at != copy->size || got.packed == r->config->no_compress) return false;
-    there.sum = full_sum(got.bytes, got.crc32c);
+    if (e || l.at != copy->size || got.packed == r->config->no_compress ||
+        got.stored.encrypted != (r->config->store.keys != NULL))
+        return false;
+    there.sum = full_sum(got.stored.bytes, got.stored.crc32c);
     memcpy(f->name, name, sizeof name);
     f->last = there;
     return true;
@@ -344,11 +350,12 @@ static enum err full_upload(struct uploader_round *r, struct full *f,
     struct full_object there = {.sum = 0}, made = {.sum = 0};
     char name[STORE_NAME_MAX + 1];
     const char *version = NULL;
-    enum err e = r->config->no_compress ? ERR_OK : full_pack(r, copy, &made.sum, why);
+    bool as_is = r->config->no_compress && !r->config->store.keys;
+    enum err e = as_is ? ERR_OK : full_pack(r, copy, &made.sum, why);
 
     if (!e) e = full_make_way(r, f, &there, &version, why);
     if (!e && full_replaces(r)) {
-        if (r->config->no_compress) e = full_sum_copy(r, copy, &made.sum, why);
+        if (as_is) e = full_sum_copy(r, copy, &made.sum, why);
         if (!e) e = full_announce(r, there.sum, made.sum, why);
     }
     if (!e) e = full_name(r, f, name, why);
@@ -364,6 +371,17 @@ static enum err full_upload(struct uploader_round *r, struct full *f,
     return ERR_OK;
 }
 
+/* An age file does not name its recipients. The ID does, so a rotation uploads again. */
+static void full_id(char id[STORE_ID_MAX + 1], uint64_t index,
+                    const struct age_keys *keys)
+{
+    if (keys)
+        snprintf(id, STORE_ID_MAX + 1, "%" PRIu64 "age%08" PRIx32, index,
+                 age_recipients_checksum(keys));
+    else
+        snprintf(id, STORE_ID_MAX + 1, "%" PRIu64, index);
+}
+
 static enum err full_back_up(struct uploader_round *r, struct full *f, uint64_t index,
                              struct why *why)
 {
@@ -371,7 +389,7 @@ static enum err full_back_up(struct uploader_round *r, struct full *f, uint64_t 
     struct store_put copy = {.fd = -1, .id = id};
     enum err e = full_wait_applied(r->chore, index, why);
 
-    snprintf(id, sizeof id, "%" PRIu64, index);
+    full_id(id, index, r->config->store.keys);
     if (!e) e = full_copy(r, &copy, why);
     if (e) return e;
     if (!f->tried && full_is_there(r, f, &copy))
@@ -435,7 +453,7 @@ enum err full_fetch(struct restorer_fetch *f, struct why *why)
     store_where(f->store, name, f->where);
     e = packing_get(f->store, name, &(struct store_sink){packing_write, &file}, &got,
                     why);
-    f->bytes = got.bytes;
-    f->sum = full_sum(got.bytes, got.crc32c);
+    f->bytes = got.stored.bytes;
+    f->sum = full_sum(got.stored.bytes, got.stored.crc32c);
     return e;
 }

@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "core/backup/age/keys.h"
 #include "core/base/bytes.h"
 #include "core/base/crc32c.h"
 #include "core/base/logger.h"
@@ -202,7 +203,7 @@ static enum err incremental_open(struct incremental *k, struct object_writer *w,
                                  struct why *why)
 {
     return object_begin(w, l, head, node_scratch_dir(k->node), !k->r->config->no_compress,
-                        why);
+                        k->r->config->store.keys, why);
 }
 
 static enum err incremental_put_entry(void *w, const struct raft_entry *e, uint64_t hash,
@@ -576,6 +577,8 @@ static enum err incremental_start(struct uploader_round *r, struct why *why)
     put_le64(rest + 1, settings->extensions);
     k->made =
         crc32c(crc32c(0, rest, sizeof rest), k->head.sqlite, strlen(k->head.sqlite));
+    /* New recipients get a new base, so that restoring from there on needs no old key. */
+    if (r->config->store.keys) k->made ^= age_recipients_checksum(r->config->store.keys);
     past_keep_log(node_past(k->node)); /* on all nodes: any may lead next */
     return ERR_OK;
 }

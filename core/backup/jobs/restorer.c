@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "core/backup/store/encryption.h"
 #include "core/base/bytes.h"
 #include "core/base/doc.h"
 #include "core/base/io.h"
@@ -128,6 +129,7 @@ static enum err restorer_fetch(struct restorer *r, struct why *why)
     }
     store_set_timeout(f->store, (uint64_t)r->config.timeout_ns);
     e = r->config.mode == ARCHIVE_FULL ? full_fetch(f, why) : incremental_fetch(f, why);
+    if (e && encryption_last_fault(f->store)) f->mistaken = true;
     text_duration(timeout, r->config.timeout_ns);
     if (e == ERR_TIMEOUT && chore_now_ns() - began_ns >= (uint64_t)r->config.timeout_ns)
         (void)err_wrap(why, e, "not done within the \"timeout\" of %s", timeout);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/backup/store/config_keys.h"
 #include "core/base/fields.h"
 #include "core/base/logger.h"
 
@@ -188,7 +189,7 @@ static enum err config_find_unknown(struct archive_config *c, const struct doc *
     static const char top[] =
         "version type sub mode timestamp interval vacuum no_compress no_read_back "
         "timeout continue_on_failure delta_interval base_interval keep_for keep_bases "
-        "until history";
+        "until history recipients identity_file allow_plaintext";
     static const char sub[] =
         "bucket path name endpoint ca_cert_file region access_key_id secret_access_key "
         "force_path_style part_size credentials_path project_id dir";
@@ -205,7 +206,8 @@ static enum err config_read_all(struct archive_config *c, const struct doc *d,
     uint64_t version = 0;
     enum err e = fields_count(&version, d, "version", why);
 
-    if (e || version > 1) return why_set(why, ERR_INVALID, "invalid version");
+    if (e || version > CONFIG_KEYS_VERSION)
+        return why_set(why, ERR_INVALID, "invalid version");
     e = fields_text(&mode, d, "mode", why);
     if (!e && strcmp(mode, "incremental") == 0)
         c->mode = ARCHIVE_INCREMENTAL;
@@ -217,6 +219,7 @@ static enum err config_read_all(struct archive_config *c, const struct doc *d,
     if (e) return e;
     e = use == ARCHIVE_BACKUP ? config_read_backup(c, d, why)
                               : config_read_restore(c, d, why);
+    if (!e) e = config_read_keys(c, version, use, why);
     return e || c->mode == ARCHIVE_FULL ? e : config_read_incremental(c, d, use, why);
 }
 

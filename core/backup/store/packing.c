@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "core/backup/age/age.h"
 #include "core/backup/store/store_kind.h"
 #include "core/base/crc32c.h"
 #include "core/base/gunzip.h"
@@ -24,20 +25,49 @@ enum err packing_write(void *file, const void *data, size_t len, struct why *why
     return ERR_OK;
 }
 
-enum err packing_pack(struct packing_file *to, int fd, uint64_t size, struct why *why)
+static enum err packing_append(void *file, const void *data, size_t len, struct why *why)
 {
-    struct gzip *g = gzip_new(fd, size, true);
-    enum err e = g ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
+    struct packing_file *f = file;
+
+    f->crc32c = crc32c(f->crc32c, data, len);
+    return packing_write(f, data, len, why);
+}
+
+/* As gzip_read(), without compression. *at is the offset of the next byte. */
+static ssize_t packing_read_plain(int fd, uint64_t *at, uint64_t size, void *out,
+                                  size_t len)
+{
+    if (len > size - *at) len = (size_t)(size - *at);
+    errno = 0;
+    if (io_read_all(fd, (int64_t)*at, out, len) != (int64_t)len) return -1;
+    *at += len;
+    return (ssize_t)len;
+}
+
+enum err packing_pack(struct packing_file *to, int fd, uint64_t size, bool compress,
+                      const struct age_keys *keys, struct why *why)
+{
+    struct gzip *g = compress ? gzip_new(fd, size, true) : NULL;
+    enum err e = g || !compress ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
+    struct age_stream *age = NULL;
     uint8_t piece[32 << 10];
+    uint64_t at = 0;
     ssize_t n = 0;
 
-    while (!e && (n = gzip_read(g, piece, sizeof piece)) > 0) {
-        to->crc32c = crc32c(to->crc32c, piece, (size_t)n);
-        e = packing_write(to, piece, (size_t)n, why);
+    if (!e && keys)
+        e = age_encrypt(&age, keys, (struct age_sink){packing_append, to}, why);
+    while (!e) {
+        n = g ? gzip_read(g, piece, sizeof piece)
+              : packing_read_plain(fd, &at, size, piece, sizeof piece);
+        if (n <= 0) break;
+        e = age ? age_write(age, piece, (size_t)n, why)
+                : packing_append(to, piece, (size_t)n, why);
     }
     if (n < 0)
         e = errno ? why_errno(why, "read what is to be uploaded")
                   : why_set(why, ERR_IO, "what is to be uploaded has become shorter");
+    if (!e && age) e = age_finish(age, why);
+    age_free(age);
     gzip_free(g);
     return e;
 }
@@ -46,7 +76,6 @@ struct unpacking {
     const struct store *store;
     const struct store_sink *sink;
     uint64_t bytes;
-    uint32_t crc;
     uint8_t first[3];
     bool packed;
     struct gunzip gunzip;
@@ -73,7 +102,6 @@ static enum err packing_take(void *arg, const void *data, size_t len, struct why
     const uint8_t *p = data;
     enum err e = ERR_OK;
 
-    u->crc = crc32c(u->crc, data, len);
     for (; len > 0 && u->bytes < sizeof u->first; len--) {
         u->first[u->bytes++] = *p++;
         if (u->bytes < sizeof u->first) continue;
@@ -90,13 +118,14 @@ enum err packing_get(struct store *s, const char *name, const struct store_sink 
     struct unpacking u = {
         s, sink,
         .gunzip = {packing_deliver, &u, ERR_CORRUPT, .prefix = "it is damaged: gzip"}};
-    enum err e = store_get(s, name, &(struct store_sink){packing_take, &u}, why);
+    enum err e = encryption_get(s, name, &(struct store_sink){packing_take, &u},
+                                out ? &out->stored : NULL, why);
 
     if (!e && u.bytes < sizeof u.first)
         e = sink->take(sink->arg, u.first, (size_t)u.bytes, why);
     if (!e && u.packed && !u.gunzip.complete)
         e = why_set(why, ERR_CORRUPT, "it is cut off: gzip: unexpected end of file");
-    if (out) *out = (struct packing_object){u.bytes, u.crc, u.packed};
+    if (out) out->packed = u.packed;
     inflateEnd(&u.gunzip.z);
     return e;
 }

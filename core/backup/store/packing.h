@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* packing: backups in gzip (RFC 1952), piece by piece.  Blocks, as a store does. */
+/* packing: backups in gzip (RFC 1952) and then age, piece by piece.  Blocks, as a store
+ * does. */
 #ifndef CORE_ARCHIVE_PACKING_H
 #define CORE_ARCHIVE_PACKING_H
 
-#include "core/backup/store/store.h"
+#include "core/backup/store/encryption.h"
 
 struct
     packing_file { /* a scratch file that grows, but leaves the node room on its disk */
@@ -18,17 +19,18 @@ struct
 MUST_USE enum err packing_write(void *file, const void *data, size_t len,
                                 struct why *why);
 
-/* size bytes of fd, at the fastest level. */
+/* size bytes of fd: compressed at the fastest level if compress, then encrypted unless
+ * keys is NULL. */
 MUST_USE enum err packing_pack(struct packing_file *to, int fd, uint64_t size,
+                               bool compress, const struct age_keys *keys,
                                struct why *why);
 
-struct packing_object { /* as it is in the store */
-    uint64_t bytes;
-    uint32_t crc32c;
+struct packing_object {
+    struct encryption_object stored;
     bool packed;
 };
 
-/* As store_get(); an object in gzip is unpacked, and must be whole and have the right checksum
+/* As encryption_get(); an object in gzip is unpacked, and must be whole and have the right checksum
  * (ERR_CORRUPT).  out may be NULL. */
 MUST_USE enum err packing_get(struct store *s, const char *name,
                               const struct store_sink *sink, struct packing_object *out,

@@ -246,7 +246,8 @@ enum err store_get_file(struct store *s, const char *name, int fd, uint64_t *siz
                         struct why *why)
 {
     struct filling f = {.fd = fd};
-    enum err e = store_get(s, name, &(struct store_sink){store_take_file, &f}, why);
+    enum err e =
+        encryption_get(s, name, &(struct store_sink){store_take_file, &f}, NULL, why);
 
     if (size) *size = f.size;
     return e;

@@ -24,6 +24,7 @@
 
 #include "core/base/err.h"
 
+struct age_keys;
 struct buf;
 struct store; /* opaque */
 
@@ -43,6 +44,8 @@ struct store_options { /* "sub" of a configuration file; no text is NULL */
     const char *dir;              /* a directory */
     bool no_read_back;            /* its keys may only write */
     bool writes;                  /* it is made, and tried */
+    const struct age_keys *keys;  /* NULL: no encryption */
+    bool allow_plaintext;         /* read unencrypted objects despite keys */
 };
 
 /* Asks nobody over the network.  o and stop (may be NULL) are borrowed until store_close(). */
@@ -93,7 +96,7 @@ struct store_sink {
 /* ERR_OK only if all of it has come, and of one version.  ERR_NOT_FOUND. */
 MUST_USE enum err store_get(struct store *s, const char *name,
                             const struct store_sink *sink, struct why *why);
-/* The same into fd, from its beginning; size may be NULL. */
+/* As encryption_get(), into fd from its beginning; size may be NULL. */
 MUST_USE enum err store_get_file(struct store *s, const char *name, int fd,
                                  uint64_t *size, struct why *why);
 

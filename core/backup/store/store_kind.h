@@ -4,6 +4,7 @@
 #ifndef CORE_ARCHIVE_STORE_KIND_H
 #define CORE_ARCHIVE_STORE_KIND_H
 
+#include "core/backup/store/encryption.h"
 #include "core/backup/store/store.h"
 
 enum { STORE_PIECE_BYTES = 256 << 10 };
@@ -28,11 +29,12 @@ struct store_kind { /* each as in store.h */
 struct store {
     const struct store_kind *kind;
     const struct store_options *o;
-    const atomic_bool *stop; /* may be NULL */
-    uint64_t until_ns;       /* 0 = no end */
-    uint64_t timeout_ns;     /* from which until_ns was computed */
-    bool no_conditions;      /* it has refused one that was met */
-    void *own;               /* the kind's */
+    const atomic_bool *stop;     /* may be NULL */
+    uint64_t until_ns;           /* 0 = no end */
+    uint64_t timeout_ns;         /* from which until_ns was computed */
+    bool no_conditions;          /* it has refused one that was met */
+    enum encryption_fault fault; /* of the latest encryption_get() */
+    void *own;                   /* the kind's */
 };
 
 extern const struct store_kind store_directory, store_gcs, store_s3;

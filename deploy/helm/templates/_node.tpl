@@ -8,6 +8,18 @@
   {{- $_ := set $sub $key (include "rqlite.render" (list $ $value)) }}
 {{- end }}
 {{- $common := dict "version" 1 "type" "s3" "sub" $sub }}
+{{- with .Values.config.backup.encryption }}
+  {{- if and .identity .secretName }}
+    {{- fail "config.backup.encryption takes identity or secretName, not both" }}
+  {{- end }}
+  {{- with .recipients }}
+    {{- $_ := mergeOverwrite $common (dict "version" 2 "recipients" .) }}
+  {{- end }}
+  {{- if or .identity .secretName }}
+    {{- $path := printf "/config/%s/identity.txt" (.secretName | empty | ternary "sensitive" "backup-identity") }}
+    {{- $_ := mergeOverwrite $common (dict "version" 2 "identity_file" $path "allow_plaintext" (.allowPlaintext | default false)) }}
+  {{- end }}
+{{- end }}
 {{- $kind := dict }}{{/* a restore looks for what a backup makes, also while that is off */}}
 {{- with .Values.config.backup.autoBackup }}
   {{- $kind = mergeOverwrite (dict "timestamp" .timestamp) (deepCopy (pick (.extra | default dict) "timestamp" "mode" "type" "sub")) }}
@@ -56,8 +68,9 @@
 {{- $unknown := dict
   "config" (omit . "users" "systemPasswords" "tls" "backup")
   "config.systemPasswords" (omit (.systemPasswords | default dict) "rqlite" "metrics")
-  "config.backup" (omit .backup "storage" "autoBackup" "autoRestore")
+  "config.backup" (omit .backup "storage" "encryption" "autoBackup" "autoRestore")
   "config.backup.storage" (omit .backup.storage "type" "accessKeyId" "secretAccessKey" "endpoint" "forcePathStyle" "bucket" "region" "path")
+  "config.backup.encryption" (omit (.backup.encryption | default dict) "recipients" "identity" "secretName" "allowPlaintext")
   "config.backup.autoBackup" (omit .backup.autoBackup "enabled" "interval" "vacuum" "noCompress" "timestamp" "extra")
   "config.backup.autoRestore" (omit .backup.autoRestore "enabled" "timeout" "continueOnFailure" "extra") }}
 {{- range $place, $values := $unknown }}

@@ -77,6 +77,9 @@ data:
   {{- $_ := set $files $file $text }}
   {{- $_ := set $files "s3-key-id" (include "rqlite.render" (list $ ($config.backup.storage.accessKeyId | default ""))) }}
   {{- $_ := set $files "s3-key" (include "rqlite.render" (list $ ($config.backup.storage.secretAccessKey | default ""))) }}
+  {{- with get ($config.backup.encryption | default dict) "identity" }}
+    {{- $_ := set $files "identity.txt" . }}
+  {{- end }}
 {{- end }}
 apiVersion: v1
 kind: Secret

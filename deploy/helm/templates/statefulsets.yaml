@@ -126,6 +126,9 @@ spec:
           {{- if $.Values.extraFiles }}
             {{- $_ := set $secrets "extra" (printf "%s-extra" $name) }}
           {{- end }}
+          {{- with and $backsUp (get ($config.backup.encryption | default dict) "secretName") }}
+            {{- $_ := set $secrets "backup-identity" . }}
+          {{- end }}
           {{- range $side, $tls := pick $config.tls "node" "client" }}
             {{- if and $tls.enabled $tls.secretName }}
               {{- $_ := set $secrets (printf "%s-tls" $side) $tls.secretName }}

@@ -111,6 +111,8 @@ def test_more_voters_restart_no_pod():
     ("config.backup.autobackup.enabled=true", "there is no config.backup.autobackup"),
     ("config.backup.autoBackup.enable=true", "there is no config.backup.autoBackup.enable"),
     ("config.backup.storage.endPoint=x", "there is no config.backup.storage.endPoint"),
+    ("config.backup.encryption.recipient=x", "there is no config.backup.encryption.recipient"),
+    ("config.backup.encryption.identity=x,config.backup.encryption.secretName=s", "identity or secretName, not both"),
     ("config.backups.autoBackup.enabled=true", "there is no config.backups"),
     ("replicaCount=3,useStaticPeers={7}", "names pod 7"),
     ("replicaCount=3,useStaticPeers={db-rqlite-2}", "names pod db-rqlite-2"),
@@ -132,6 +134,21 @@ def chart_file(name, values):
 def test_the_chart_restores_the_kind_that_it_backs_up(values, kind):
     restore = chart_file("restore.json", "config.backup.autoRestore.enabled=true,config.backup." + values)
     assert (restore["timestamp"], restore.get("mode")) == kind
+
+
+@pytest.mark.parametrize("source,secret", [("identity=private", "db-rqlite"), ("secretName=keys", "keys")])
+def test_the_chart_gives_the_backup_keys_to_the_voters(source, secret):
+    values = ["autoBackup.enabled=true", "autoRestore.enabled=true", "encryption.recipients={age1a,age1b}", "encryption." + source]
+    objects = manifests.chart("--set", "readonly.replicaCount=1", *(f"--set=config.backup.{v}" for v in values))
+    files = {name: base64.b64decode(text) for name, text in named(objects, "Secret", "db-rqlite")["data"].items()}
+    pod = named(objects, "StatefulSet", "db-rqlite")["spec"]["template"]["spec"]
+    secrets = {v["name"]: v["secret"]["secretName"] for v in pod["volumes"] if "secret" in v}
+    mounted = {m["mountPath"] + "/identity.txt": secrets.get(m["name"]) for m in pod["containers"][0]["volumeMounts"]}
+    for config in (json.loads(files["backup.json"]), json.loads(files["restore.json"])):
+        assert (config["version"], config["recipients"], config["allow_plaintext"]) == (2, ["age1a", "age1b"], False)
+        assert mounted[config["identity_file"]] == secret
+    assert files.get("identity.txt") == (None if secret == "keys" else b"private")
+    assert json.dumps(objects).count('"secretName": "keys"') == (secret == "keys")  # not on the read replicas
 
 
 def test_the_component_keeps_more_than_one_backup():

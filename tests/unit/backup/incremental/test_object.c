@@ -87,7 +87,8 @@ static void begin(struct object_writer *w, enum link_kind kind)
     const struct object_head head = {.sqlite = "3.x", .meta = {.index = 7, .pages = 9}};
     const char *dir = getenv("TMPDIR");
 
-    assert_int_equal(object_begin(w, &l, &head, dir ? dir : "/tmp", true, &why), ERR_OK);
+    assert_int_equal(object_begin(w, &l, &head, dir ? dir : "/tmp", true, NULL, &why),
+                     ERR_OK);
 }
 
 static void pages_come_back_and_any_damage_is_noticed(void **state)

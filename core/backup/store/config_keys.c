@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/backup/store/config_keys.h"
+
+#include <string.h>
+
+#include "core/backup/age/keys.h"
+#include "core/base/fields.h"
+
+static enum err config_read_recipients(struct age_keys *keys, const struct doc *list,
+                                       struct why *why)
+{
+    if (list->type != DOC_ARRAY || list->v.kids.n == 0)
+        return why_set(why, ERR_INVALID,
+                       "\"recipients\" must be a list of one or more public keys");
+    for (const struct doc *d = list->v.kids.first; d; d = d->next) {
+        enum err e = age_add_recipient(keys, d->type == DOC_TEXT ? d->v.text.s : "", why);
+
+        if (e)
+            return err_wrap(why, e, "\"recipients\", item %zu", keys->n_recipients + 1);
+    }
+    return ERR_OK;
+}
+
+static enum err config_read_identities(struct age_keys *keys, const char *path,
+                                       struct why *why)
+{
+    struct arena arena;
+    char *text;
+    enum err e;
+
+    /* A key in place of the path must not reach the log. */
+    if (!*path || strstr(path, AGE_IDENTITY_PREFIX))
+        return why_set(why, ERR_INVALID, "\"identity_file\" must be the path of a file");
+    arena_init(&arena, 0);
+    e = fields_read_file(&text, &arena, path, why);
+    if (!e) {
+        e = age_add_identities(keys, text, why);
+        if (e) (void)err_wrap(why, e, "%s", path);
+        explicit_bzero(text, strlen(text));
+    }
+    arena_fini(&arena);
+    return e ? err_wrap(why, e, "\"identity_file\"") : ERR_OK;
+}
+
+/* What the keys lack for this use, or NULL. */
+static const char *config_keys_problem(const struct archive_config *c,
+                                       enum archive_use use)
+{
+    const struct age_keys *keys = c->store.keys;
+
+    if (use == ARCHIVE_RESTORE)
+        return keys->n_identities ? NULL : "an encrypted restore needs \"identity_file\"";
+    if (keys->n_recipients == 0) return "an encrypted backup needs \"recipients\"";
+    if (keys->n_identities > 0)
+        return age_can_decrypt_own(keys)
+                   ? NULL
+                   : "no key in \"identity_file\" belongs to one of the \"recipients\"";
+    if (c->mode == ARCHIVE_FULL && c->store.no_read_back) return NULL;
+    return "\"recipients\" needs \"identity_file\", except for full backups with "
+           "\"no_read_back\"";
+}
+
+enum err config_read_keys(struct archive_config *c, uint64_t version,
+                          enum archive_use use, struct why *why)
+{
+    const struct doc *recipients = fields_get(c->root, "recipients");
+    bool has_identity = fields_get(c->root, "identity_file") != NULL;
+    struct age_keys *keys;
+    const char *problem;
+    enum err e;
+
+    /* Otherwise a misspelt setting would silently upload plaintext. */
+    if (version == CONFIG_KEYS_VERSION && !recipients && !has_identity)
+        return why_set(why, ERR_INVALID,
+                       "invalid version: 2 needs \"recipients\" or \"identity_file\"");
+    if (!recipients && !has_identity) return ERR_OK;
+    if (version != CONFIG_KEYS_VERSION)
+        return why_set(why, ERR_INVALID,
+                       "\"recipients\" and \"identity_file\" need \"version\": 2");
+    c->store.keys = keys = arena_calloc(&c->arena, 1, sizeof *keys);
+    if (!keys) return why_set(why, ERR_NOMEM, "out of memory");
+    e = fields_bool(&c->store.allow_plaintext, c->root, "allow_plaintext", why);
+    if (!e && recipients) e = config_read_recipients(keys, recipients, why);
+    if (!e && has_identity)
+        e = config_read_identities(keys, fields_text_of(c->root, "identity_file"), why);
+    if (e) return e;
+    problem = config_keys_problem(c, use);
+    return problem ? why_set(why, ERR_INVALID, "%s", problem) : ERR_OK;
+}

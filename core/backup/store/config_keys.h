@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: MIT */
+/* The encryption settings of a backup configuration [encrypted-backups]. Private to
+ * config.c. */
+#ifndef CORE_BACKUP_STORE_CONFIG_KEYS_H
+#define CORE_BACKUP_STORE_CONFIG_KEYS_H
+
+#include "core/backup/store/config.h"
+
+/* Releases without encryption ignore unknown keys and would upload plaintext, but they
+ * refuse this version. */
+enum { CONFIG_KEYS_VERSION = 2 };
+
+/* Set c->store.keys from c->root and the identity file, once the other settings are read. */
+MUST_USE enum err config_read_keys(struct archive_config *c, uint64_t version,
+                                   enum archive_use use, struct why *why);
+
+#endif
