@@ -81,7 +81,6 @@ class Swallower:
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.port = self.listener.getsockname()[1]
         self.lost = 0
-        self.gone = threading.Event()  # the client has given up
         threading.Thread(target=self.serve, daemon=True).start()
 
     def serve(self):
@@ -94,21 +93,21 @@ class Swallower:
 
     def relay(self, client):
         with client, socket.create_connection(("127.0.0.1", self.node.http)) as server:
-            wrote = threading.Event()
-            threading.Thread(target=self.forward, args=(client, server, wrote), daemon=True).start()
+            wrote, gone = threading.Event(), threading.Event()  # gone: the client has closed this connection
+            threading.Thread(target=self.forward, args=(client, server, wrote, gone), daemon=True).start()
             try:
                 while answer := server.recv(65536):
                     if wrote.is_set() and self.lost == 0:
                         self.lost += 1
                         if self.how == "late":
-                            self.gone.wait(PATIENCE)
+                            gone.wait(PATIENCE)
                         break
                     client.sendall(answer)
                 client.shutdown(socket.SHUT_RDWR)
             except OSError:
                 pass
 
-    def forward(self, client, server, wrote):
+    def forward(self, client, server, wrote, gone):
         try:
             while request := client.recv(65536):
                 if b"INSERT" in request:
@@ -116,7 +115,7 @@ class Swallower:
                 server.sendall(request)
         except OSError:
             pass
-        self.gone.set()
+        gone.set()
 
     def close(self):
         self.listener.close()
