@@ -61,13 +61,15 @@ def test_writers_move_to_the_address_of_the_leader(one_name, writers):
     leader, follower = one_name.start_cluster(2)
     one_name.publish(follower, leader)
 
-    def forwarded():
-        return sum(float(line.split()[-1]) for line in follower.get("/metrics").text.splitlines() if re.match(r"\w+_remote_", line))
+    def follower_calls():
+        """Not forwarded writes: a client can learn the leader before its first write."""
+        counts = re.findall(r'^rqlite_http_requests_total\{endpoint="/rqlite\.v1\..* (\d+)$', follower.get("/metrics").text, re.MULTILINE)
+        return sum(map(int, counts))
 
     def writes_directly():
-        before = forwarded()
+        before = follower_calls()
         wait_for_progress()
-        return 0 < before == forwarded()
+        return 0 < before == follower_calls()
 
     with writing(leader, *writers) as wait_for_progress:
         wait_until(writes_directly, "writes that are not forwarded")
