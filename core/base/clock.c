@@ -24,10 +24,17 @@ static uint64_t clock_real_wall_ns(const struct clock *c)
     return clock_now_ns(CLOCK_REALTIME);
 }
 
+static uint64_t clock_real_boot_ns(const struct clock *c)
+{
+    (void)c;
+    return clock_now_ns(CLOCK_BOOTTIME);
+}
+
 const struct clock *clock_real(void)
 {
     static const struct clock real = {.mono_ns = clock_real_mono_ns,
-                                      .wall_ns = clock_real_wall_ns};
+                                      .wall_ns = clock_real_wall_ns,
+                                      .boot_ns = clock_real_boot_ns};
     return &real;
 }
 

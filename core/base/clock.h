@@ -12,6 +12,8 @@
 struct clock {
     uint64_t (*mono_ns)(const struct clock *c); /* never runs backwards, any origin */
     uint64_t (*wall_ns)(const struct clock *c); /* since 1970 UTC; may jump */
+    /* As mono_ns, but it also runs while the machine is suspended. Only for read leases. */
+    uint64_t (*boot_ns)(const struct clock *c);
 };
 
 /* The machine's clocks.  Static, any thread. */
@@ -28,6 +30,10 @@ static inline uint64_t clock_mono_ns(const struct clock *c)
 static inline uint64_t clock_wall_ns(const struct clock *c)
 {
     return c->wall_ns(c);
+}
+static inline uint64_t clock_boot_ns(const struct clock *c)
+{
+    return c->boot_ns(c);
 }
 
 /* Of clock_real(), for who needs no other. */
