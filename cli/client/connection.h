@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The client's side of a SQL connection [connections#over-json]: it sends the opaque state
+ * The client's side of a SQL connection [http-api#connections]: it sends the opaque state
  * with each request, and keeps the one in the response.
  */
 #ifndef CLI_CLIENT_CONNECTION_H

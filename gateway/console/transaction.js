@@ -8,7 +8,7 @@
  * Only its author's COMMIT or ROLLBACK leads back to none: what was meant for the transaction never runs outside it. */
 'use strict';
 
-/* The page's SQL connection [connections#over-json]. */
+/* The page's SQL connection [http-api#connections]. */
 const Connection = {
   // Browsers repeat a request when a socket breaks. The node recognises it by its ID and serial.
   id: Array.from(crypto.getRandomValues(new Uint32Array(4)), n => n.toString(16)).join('-'),

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The parameter connection [connections#over-json]: an adapter to the connection layer. */
+/* The parameter connection [http-api#connections]: an adapter to the connection layer. */
 #include "core/base/base64.h"
 #include "core/base/conn_settings.h"
 #include "core/base/metrics.h"

@@ -1,6 +1,6 @@
 """Clients with transactions of several requests on a Cluster (chaos.py), and the judgement of what they were told.
 
-They do as [transactions] says: a request without an answer is sent again, to any node, until there is one.  So
+They do as [http-api#transaction-tokens] says: a request without an answer is sent again, to any node, until there is one.  So
 in the end every transaction is known to have committed or not, and the database has to agree with each.
 """
 import collections

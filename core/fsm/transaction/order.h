@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * order: what a request with ?tx asks for [transactions]: which transaction it means, and
+ * order: what a request with ?tx asks for [http-api#transaction-tokens]: which transaction it means, and
  * whether it begins or ends it.  Pure; any thread.
  *
  * A name is ID-BASE-CLUSTER.NUMBER: 32 hex digits of chance, the last entry that the transaction sees,
