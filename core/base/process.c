@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <malloc.h>
+#include <pthread.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -135,7 +136,13 @@ void process_return_memory(void)
 
 void process_trim_memory(void)
 {
+    /* If another allocator such as ASan's replaces malloc(), the first trim initializes
+     * glibc's, and that is not thread-safe. */
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+
+    pthread_mutex_lock(&lock);
     (void)malloc_trim(0);
+    pthread_mutex_unlock(&lock);
 }
 
 void process_join_memory(void)
