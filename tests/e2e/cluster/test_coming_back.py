@@ -164,8 +164,10 @@ def test_a_voter_without_a_majority_does_not_say_that_it_is_out(cluster):
 def test_a_member_with_a_leader_retries_its_join_within_the_interval(cluster, brisk):
     cluster.start(3, "-join-interval", "1h").wait_voters(3)
     cluster[1].kill()
+    cluster[2].kill()  # without a quorum, the first attempt must fail
     cluster[3].kill().launch()
     cluster[3].wait_log("sleeping")
+    cluster[2].start()
     cluster[3].wait_log("is now Leader")
     cluster[2].write("CREATE TABLE t(a)")
     cluster[1].start()
