@@ -81,6 +81,11 @@ def test_the_readme_and_every_getting_started_page_have_examples():
     assert {"README.md", *(page for page in TEXTS if "getting-started" in page)} <= set(PAGES)
 
 
+def test_only_the_build_commands_of_the_readme_are_left_to_fresh_debian():
+    untested = "".join(re.findall(r"^```sh\n(.*?)^```", TEXTS["README.md"], re.MULTILINE | re.DOTALL))
+    assert [line.split()[:2] for line in untested.splitlines()] == [["sudo", "apt-get"], ["make", "run"], ["make", "test"]]
+
+
 def test_no_example_listens_on_a_host_name():
     """Debian resolves a machine's own name to 127.0.1.1, which other nodes cannot reach."""
     assert [page for page, text in TEXTS.items() if re.search(r"-(http|raft)-addr[ =](?!localhost)[a-z][\w.-]*:", text)] == []
