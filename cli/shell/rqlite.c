@@ -35,12 +35,17 @@ static void rqlite_print_man(void)
         "arguments, the terminal or standard input. A statement ends with a "
         "semicolon, or with go or / on a line of its own. Input without semicolons "
         "runs line by line if every line is a complete statement. Between statements,"
-        " # starts a comment line. At a terminal, queries, PRAGMAs, transaction "
-        "statements, and one-line CREATE TABLE and INSERT ... VALUES run at Enter. "
-        "Other schema changes, and those writes once you have typed an optional "
-        "semicolon, run when a command or another statement "
-        "follows. UPDATE, DELETE and INSERT ... SELECT always wait for a semicolon, "
-        "as does ROLLBACK while a savepoint is open. An error skips the rest of its "
+        " # starts a comment line.");
+    man_text(out,
+             "At a terminal, queries, PRAGMAs, transaction "
+             "statements, and one-line CREATE TABLE and INSERT ... VALUES run at Enter. "
+             "Other schema changes, and those writes once you have typed an optional "
+             "semicolon, run when a command or another statement "
+             "follows. UPDATE, DELETE and INSERT ... SELECT always wait for a semicolon, "
+             "as does ROLLBACK while a savepoint is open.");
+    man_text(
+        out,
+        "An error skips the rest of its "
         "line or paste. A script continues unless -bail is given, but always stops at"
         " a failed command, a failed transaction, or a statement that only rqlited "
         "rejects.");

@@ -12,7 +12,7 @@ struct admission_rule {
 };
 
 /* The first rule that matches gives the error. Clients match its text, so the order is part of
- * the API. [architecture#admission] shows this table. */
+ * the API [architecture#admission]. */
 /* clang-format off */
 static const struct admission_rule admission_table[NODE_ACCESSES][NODE_CONDITIONS] = {
 #define IF(condition) {NODE_##condition, NODE_OK}
