@@ -51,6 +51,5 @@ void freshness_set_applied(struct freshness *f, uint64_t index)
 void freshness_withdraw(struct freshness *f)
 {
     f->until_ms = 0;
-    f->applied = 0;
     f->generation++;
 }

@@ -13,6 +13,7 @@
 #include "core/base/text.h"
 #include "core/cluster/discovery/discover.h"
 #include "core/cluster/membership/address.h"
+#include "core/raft/consensus/raft.h"
 #include "core/server/about.h"
 #include "core/server/flags.h"
 
@@ -129,6 +130,7 @@ TEXT("raft-log-level", raft_log_level, "WARN", WORKS, "Level of Raft's log lines
 TIME("raft-heartbeat-timeout", raft_heartbeat_timeout_ns, "1s", WORKS, "Time without leader contact after which a follower starts an election. The leader's value applies if it is lower"),
 TIME("raft-election-timeout", raft_election_timeout_ns, "1s", WORKS, "Time after which a candidate starts a new election"),
 TIME("raft-leader-lease-timeout", raft_leader_lease_timeout_ns, "", WORKS, "Time without a quorum after which a leader steps down. 0 means 500ms"),
+TIME("read-lease", read_lease_ns, "", WORKS, "Serve weak reads on this node under a lease of this period, such as 250ms. Every write then waits for this node, for up to one period if it fails"),
 TIME("raft-commit-timeout", raft_commit_timeout_ns, "50ms", WORKS, "Time after which an idle leader sends the commit index to followers"),
 TIME("raft-apply-timeout", raft_apply_timeout_ns, "10s", WORKS, "Timeout for a write to be accepted into the log"),
 UINT("raft-snap", raft_snap, "8192", WORKS, "Number of outstanding log entries which triggers Raft snapshot"),
@@ -561,6 +563,10 @@ static enum err options_check_limits(const struct options *o, struct options_end
         return options_refuse(end, "-tx-idle-timeout must be at least 1ms");
     if (o->tx_busy_timeout_ns < MS || o->tx_busy_timeout_ns > (int64_t)600000 * MS)
         return options_refuse(end, "-tx-busy-timeout must be from 1ms to 10m");
+    if (o->read_lease_ns && (o->read_lease_ns < (int64_t)RAFT_READ_LEASE_MIN_MS * MS ||
+                             o->read_lease_ns > (int64_t)RAFT_READ_LEASE_MAX_MS * MS))
+        return options_refuse(end,
+                              "-read-lease must be between 50ms and 10s, or 0 for none");
     if (o->tx_lease_timeout_ns < MS)
         return options_refuse(end, "-tx-lease-timeout must be at least 1ms");
     if (o->tx_lease_idle_timeout_ns < MS)

@@ -71,6 +71,7 @@ struct options {
     const char *raft_log_level;
     int64_t raft_heartbeat_timeout_ns, raft_election_timeout_ns;
     int64_t raft_leader_lease_timeout_ns, raft_commit_timeout_ns, raft_apply_timeout_ns;
+    int64_t read_lease_ns;
     int64_t raft_timeout_ns; /* legacy name of the heartbeat's */
     uint64_t raft_snap, raft_snap_wal_size;
     int64_t raft_snap_int_ns;

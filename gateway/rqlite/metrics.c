@@ -73,6 +73,11 @@ static const struct figure figures[] = {
     {"store.write_lease.timeouts", "rqlite_transactions_lease_timeouts_total", PROM_COUNTER, "Requests for the write lease that failed as busy."},
     {"store.write_lease.expiries", "rqlite_transactions_lease_expiries_total", PROM_COUNTER, "Write leases revoked because the holder was idle or exceeded -tx-lease-timeout."},
     {"store.write_lease.deferred_writes", "rqlite_transactions_lease_deferred_writes_total", PROM_COUNTER, "Other writes that the write lease delayed."},
+    {"store.read_lease.period_seconds", "rqlite_read_lease_period_seconds", PROM_GAUGE, "This node's -read-lease; 0 without one."},
+    {"store.read_lease.held", "rqlite_read_lease_held", PROM_GAUGE, "1 while this node holds a read lease."},
+    {"store.read_lease.reads_local", "rqlite_read_lease_local_reads_total", PROM_COUNTER, "Weak reads served as a follower."},
+    {"store.read_lease.reads_forwarded_no_lease", "rqlite_read_lease_lapsed_reads_total", PROM_COUNTER, "Weak reads forwarded because no lease was held."},
+    {"store.read_lease.reads_forwarded_behind", "rqlite_read_lease_behind_reads_total", PROM_COUNTER, "Weak reads forwarded because a write was not applied in time."},
     {"store.sqlite3.db_size", "rqlite_sqlite_db_bytes", PROM_GAUGE, "Size of the SQLite database."},
     {"store.sqlite3.wal_size", "rqlite_sqlite_wal_bytes", PROM_GAUGE, "Size of SQLite's own WAL."},
     {"store.sqlite3.mem_stats.freelist_count", "rqlite_sqlite_free_pages", PROM_GAUGE, "Unused pages in the SQLite database."},
@@ -183,36 +188,39 @@ static void metrics_put_role(struct buf *b, struct doc *root)
     }
 }
 
-/* What a leader knows of the others. */
-static void metrics_put_peers(struct buf *b, struct doc *root)
-{
-    static const struct {
-        const char *key, *name, *help;
-    } rows[] = {
-        {"match_index", "rqlite_raft_peer_match_index",
-         "Last entry that the peer has on its disk, as the leader knows."},
-        {"lag", "rqlite_raft_peer_lag_entries",
-         "Entries that the peer has yet to confirm to the leader."},
-        {"connected", "rqlite_raft_peer_connected",
-         "1 if the leader's connection to the peer is up."},
-        {"silent_seconds", "rqlite_raft_peer_silent_seconds",
-         "Time since the last contact with the peer; absent before the first."},
-    };
-    const struct doc *peers = json_doc_at(root, "store.figures.peers");
+/* What a leader knows of the others.  The paths are below an element of the list. */
+/* clang-format off */
+static const struct figure peer_figures[] = {
+    {"match_index", "rqlite_raft_peer_match_index", PROM_GAUGE, "Last entry that the peer has on its disk, as the leader knows."},
+    {"lag", "rqlite_raft_peer_lag_entries", PROM_GAUGE, "Entries that the peer has yet to confirm to the leader."},
+    {"connected", "rqlite_raft_peer_connected", PROM_GAUGE, "1 if the leader's connection to the peer is up."},
+    {"silent_seconds", "rqlite_raft_peer_silent_seconds", PROM_GAUGE, "Time since the last contact with the peer; absent before the first."},
+    {0},
+};
+static const struct figure holder_figures[] = {
+    {"held", "rqlite_read_lease_holder_active", PROM_GAUGE, "1 while writes wait for the holder."},
+    {"expiries", "rqlite_read_lease_holder_expiries_total", PROM_COUNTER, "Leases that the holder did not renew in time."},
+    {"commits", "rqlite_read_lease_holder_commits_total", PROM_COUNTER, "Commits that needed the holder."},
+    {"delay_seconds", "rqlite_read_lease_holder_delay_seconds_total", PROM_COUNTER, "Time that commits waited for the holder after reaching a quorum."},
+    {0},
+};
+/* clang-format on */
 
+static void metrics_put_peers(struct buf *b, const struct doc *peers,
+                              const struct figure *rows)
+{
     if (!peers || peers->type != DOC_ARRAY || peers->v.kids.n == 0) return;
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        prom_family(b, rows[i].name, PROM_GAUGE, rows[i].help);
+    for (const struct figure *f = rows; f->path; f++) {
+        prom_family(b, f->name, f->type, f->help);
         for (const struct doc *p = peers->v.kids.first; p; p = p->next) {
-            const struct doc *id = doc_get(p, "id"), *v = doc_get(p, rows[i].key);
+            const struct doc *id = doc_get(p, "id"), *v = doc_get(p, f->path);
             const struct prom_label label = {"peer", id ? id->v.text.s : ""};
 
             if (!v) continue;
             if (v->type == DOC_REAL)
-                prom_real(b, rows[i].name, &label, 1, v->v.r);
+                prom_real(b, f->name, &label, 1, v->v.r);
             else
-                prom_uint(b, rows[i].name, &label, 1,
-                          v->type == DOC_BOOL ? v->v.b : v->v.u);
+                prom_uint(b, f->name, &label, 1, v->type == DOC_BOOL ? v->v.b : v->v.u);
         }
     }
 }
@@ -407,7 +415,10 @@ static void metrics_answer(struct api_call *a)
     metrics_put_build(&body, root);
     metrics_put_figures(&body, root);
     metrics_put_role(&body, root);
-    metrics_put_peers(&body, root);
+    metrics_put_peers(&body, json_doc_at(root, "store.figures.peers"), peer_figures);
+    if (metrics_text_is(json_doc_at(root, "store.raft.state"), "Leader"))
+        metrics_put_peers(&body, json_doc_at(root, "store.read_lease.holders"),
+                          holder_figures);
     metrics_put_requests(&body, g);
     metrics_put_counters(&body, g->metrics);
     metrics_put_process(&body);

@@ -27,6 +27,7 @@ struct keeper {
     bool changing;                /* it is under way */
     unsigned looks;               /* in a row that found something to ask for */
     bool told;                    /* the operator, that it was in vain */
+    enum err lease_refusal;       /* the latest that was logged */
 };
 
 static void keep_look_again(struct keeper *k)
@@ -57,19 +58,17 @@ static void keep_on_answer(struct net_request *r, const struct net_result *resul
 
 static const struct net_request_events events = {.on_done = keep_on_answer};
 
-static void keep_ask(struct keeper *k, const char *leader_addr)
+/* ro has the method, the message and the events. */
+static void keep_call(struct keeper *k, const char *leader_addr, bool replaced,
+                      struct net_request_options ro)
 {
     struct net_channel_options co = {.address = leader_addr, .class = NET_CALL};
-    struct net_request_options ro = {.service = &net_service_cluster,
-                                     .method = NET_CLUSTER_JOIN,
-                                     .meta.timeout_ns = ANSWER_S * 1000000000ULL,
-                                     .wait = true,
-                                     .events = &events,
-                                     .user = k};
-    Rqlite__JoinRequest q = RQLITE__JOIN_REQUEST__INIT;
     char password[AUTH_PASSWORD_MAX + 1];
-    struct node_progress mine;
 
+    ro.service = &net_service_cluster;
+    ro.meta.timeout_ns = ANSWER_S * 1000000000ULL;
+    ro.wait = true;
+    ro.user = k;
     if (k->o.auth && k->o.join_as &&
         auth_password(k->o.auth, k->o.join_as, password) == ERR_OK) {
         ro.meta.user = k->o.join_as;
@@ -77,9 +76,22 @@ static void keep_ask(struct keeper *k, const char *leader_addr)
     } else {
         ro.meta.node_authority = k->o.auth != NULL;
     }
-    node_progress(k->o.node, &mine);
     /* Who was replaced may have nothing to know the leader by. */
-    co.member = !mine.replaced || ro.meta.node_authority;
+    co.member = !replaced || ro.meta.node_authority;
+    net_channel_free(k->channel);
+    k->channel = NULL;
+    if (net_channel_new(&k->channel, node_net(k->o.node), &co, NULL) != ERR_OK ||
+        net_request_start(&k->request, k->channel, &ro, NULL) != ERR_OK)
+        k->request = NULL;
+    explicit_bzero(password, sizeof password);
+}
+
+static void keep_ask(struct keeper *k, const char *leader_addr)
+{
+    Rqlite__JoinRequest q = RQLITE__JOIN_REQUEST__INIT;
+    struct node_progress mine;
+
+    node_progress(k->o.node, &mine);
     q.id = (char *)k->o.id; /* packed, not changed */
     q.addr = (char *)k->o.raft_addr;
     q.voter = k->o.voter;
@@ -89,16 +101,9 @@ static void keep_ask(struct keeper *k, const char *leader_addr)
     q.again = true;
     q.key.data = (uint8_t *)standing_public_key(node_standing(k->o.node));
     q.key.len = NODE_KEY_BYTES;
-    ro.message = &q.base;
-    net_channel_free(k->channel);
-    k->channel = NULL;
-    if (net_channel_new(&k->channel, node_net(k->o.node), &co, NULL) != ERR_OK) {
-        explicit_bzero(password, sizeof password);
-        return;
-    }
-    if (net_request_start(&k->request, k->channel, &ro, NULL) != ERR_OK)
-        k->request = NULL;
-    explicit_bzero(password, sizeof password);
+    keep_call(k, leader_addr, mine.replaced,
+              (struct net_request_options){
+                  .method = NET_CLUSTER_JOIN, .message = &q.base, .events = &events});
 }
 
 /* How long to wait before asking; 0 = there is nothing to ask for.  A member that may not
@@ -136,6 +141,60 @@ static void keep_change_own(struct keeper *k)
     serve_change(node_serve(k->o.node), &k->change);
 }
 
+static void keep_on_lease_answer(struct net_request *r, const struct net_result *result)
+{
+    struct keeper *k = net_request_user(r);
+    const enum err e = result->why.code;
+
+    k->request = NULL;
+    if ((e == ERR_UNAUTHORIZED || e == ERR_UNSUPPORTED) && e != k->lease_refusal)
+        logger_warn(k->o.logger, "cluster",
+                    "the leader refuses a read lease, so reads are forwarded: %s",
+                    result->why.text);
+    k->lease_refusal = e;
+}
+
+/* The only member needs no listing, and its first configuration marks it as newly founded. */
+static bool keep_lease_differs(const struct keeper *k, Rqlite__ReadLeaseRequest *out)
+{
+    struct node_progress mine;
+    struct raft_config c;
+
+    node_progress(k->o.node, &mine);
+    if (!mine.member || state_members(node_state(k->o.node), &c)) return false;
+    const struct raft_member *me = raft_config_find(&c, k->o.id);
+    const bool differs = me && c.n > 1 && me->read_lease_ms != mine.read_lease_ms;
+
+    out->period_ms = mine.read_lease_ms;
+    out->directory = me ? me->directory : 0;
+    raft_config_fini(&c);
+    return differs;
+}
+
+static void keep_read_lease(struct keeper *k)
+{
+    static const struct net_request_events answer = {.on_done = keep_on_lease_answer};
+    struct node_state *state = node_state(k->o.node);
+    Rqlite__ReadLeaseRequest q = RQLITE__READ_LEASE_REQUEST__INIT;
+    char id[RAFT_ID_MAX + 1], addr[RAFT_ADDR_MAX + 1];
+
+    if (k->changing || !keep_lease_differs(k, &q)) return;
+    if (state_is_leader(state)) {
+        k->change = (struct request_change){.base.settled = keep_on_changed,
+                                            .id = k->o.id,
+                                            .directory = q.directory,
+                                            .sets_read_lease = true,
+                                            .read_lease_ms = q.period_ms};
+        k->changing = true;
+        serve_change(node_serve(k->o.node), &k->change);
+    } else if (state_leader(state, id, sizeof id, addr, sizeof addr) && addr[0]) {
+        keep_call(k, addr, false,
+                  (struct net_request_options){.method = NET_CLUSTER_READ_LEASE,
+                                               .message = &q.base,
+                                               .events = &answer});
+    }
+}
+
 static void keep_on_timer(evutil_socket_t fd, short what, void *arg)
 {
     struct keeper *k = arg;
@@ -146,6 +205,7 @@ static void keep_on_timer(evutil_socket_t fd, short what, void *arg)
     (void)what;
     keep_look_again(k);
     if (k->request) return;
+    if (!needed) keep_read_lease(k);
     k->looks = needed ? k->looks + 1 : 0;
     if (k->looks == 0 && k->told) {
         k->told = false;

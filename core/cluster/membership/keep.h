@@ -9,6 +9,8 @@
  * as one, or replaced, asks whoever leads now: the same join request, which changes
  * nothing where it is granted already.
  *
+ * Likewise, it has the leader list the period of its -read-lease.
+ *
  * Owner: the node thread.
  */
 #ifndef CORE_MEMBERSHIP_KEEP_H

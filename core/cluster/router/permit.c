@@ -333,6 +333,15 @@ void permit_then(struct router *router, struct net_call *c, uint32_t wanted,
         permit_go_on(c, then, wanted);
 }
 
+void permit_optional(struct router *router, struct net_call *c, uint32_t wanted,
+                     permit_run *then)
+{
+    if (router->o.auth)
+        permit_ask_then(router, c, wanted, true, then);
+    else
+        permit_go_on(c, then, wanted);
+}
+
 void permit_anybody(struct router *router, struct net_call *c, permit_run *then)
 {
     if (router->o.auth && net_call_meta(c)->user)

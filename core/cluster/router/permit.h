@@ -7,6 +7,7 @@
  *     Raft, all of it                      members that have proved it (core/node/runtime)
  *     Raft.Pieces                          of these, those that vote (core/node/repair/salvage.h)
  *     Cluster.Info                         anybody: who is here, who leads, and where
+ *     Cluster.ReadLease                    members; a read replica needs join or execute
  *     everything else                      the user whose password is with the call, or,
  *                                          without, "*", if that has the permission
  *     what own_authority[] of permit.c has members that vote, without a user, too
@@ -41,6 +42,10 @@ void permit_then(struct router *router, struct net_call *c, uint32_t wanted,
 /* For what anybody may call: run() in any case, but after looking whether the user, if
  * one is named, may do anything here.  So a client introduces itself. */
 void permit_anybody(struct router *router, struct net_call *c, permit_run *run);
+
+/* As permit_then(), but run() also if nothing is granted. */
+void permit_optional(struct router *router, struct net_call *c, uint32_t wanted,
+                     permit_run *run);
 
 /* Does a member call for itself, and may it? */
 bool permit_has_own_authority(struct router *router, const struct net_call *c);

@@ -137,10 +137,12 @@ void router_here(struct request *q)
 /* Reads at these levels are for the node that was asked. */
 static bool router_is_for_any_node(struct request *q)
 {
-    Rqlite__Level level;
-
     if (!request_kinds[q->kind].reads) return false;
-    level = LIST_ITEM(q, struct request_query, base)->request->level;
+    const struct request_query *c = LIST_ITEM(q, struct request_query, base);
+    const Rqlite__Level level = c->request->level;
+
+    if (level == RQLITE__LEVEL__WEAK)
+        return serve_suits_read_lease(node_serve(q->router->node), c);
     return level == RQLITE__LEVEL__NONE || level == RQLITE__LEVEL__AUTO;
 }
 

@@ -61,6 +61,7 @@ struct served { /* in the call's arena */
         struct request base;
         struct request_remove remove;
         struct request_step_down step_down;
+        struct request_change change;
     } u;
 };
 
@@ -134,6 +135,50 @@ static void serve_on_step_down(struct net_call *c, const ProtobufCMessage *messa
     permit_then(router, c, request_kinds[REQUEST_STEP_DOWN].needs, serve_step_down);
 }
 
+/* A holder can delay every write, and a read replica may be run by a user who can only read. */
+static void serve_read_lease(struct net_call *c, const ProtobufCMessage *message,
+                             uint32_t granted)
+{
+    const struct router *router = net_call_service_arg(c);
+    const Rqlite__ReadLeaseRequest *m = (const void *)message;
+    const struct net_peer *from = net_call_peer(c);
+
+    if (m->period_ms && from->standing != NET_MEMBER && !granted) {
+        net_call_refuse(c, ERR_UNAUTHORIZED,
+                        "a read replica needs -join-as with a user that has the join or "
+                        "execute permission");
+        return;
+    }
+    if (m->period_ms && (m->period_ms < RAFT_READ_LEASE_MIN_MS ||
+                         m->period_ms > RAFT_READ_LEASE_MAX_MS)) {
+        net_call_refuse(c, ERR_INVALID, "the period is out of range");
+        return;
+    }
+    struct served *s = served_new(c, REQUEST_JOIN);
+
+    if (s == NULL) return;
+    s->u.change = (struct request_change){.base.settled = served_done,
+                                          .id = from->hello.node_id,
+                                          .directory = m->directory,
+                                          .sets_read_lease = true,
+                                          .read_lease_ms = m->period_ms};
+    serve_change(node_serve(router->node), &s->u.change);
+}
+
+static void serve_on_read_lease(struct net_call *c, const ProtobufCMessage *message)
+{
+    struct router *router = net_call_service_arg(c);
+
+    (void)message;
+    switch (net_call_peer(c)->standing) {
+    case NET_STRANGER: permit_refuse(c); break;
+    case NET_READER:
+        permit_optional(router, c, AUTH_JOIN | AUTH_EXECUTE, serve_read_lease);
+        break;
+    case NET_MEMBER: permit_anybody(router, c, serve_read_lease); break;
+    }
+}
+
 static void serve_on_info(struct net_call *c, const ProtobufCMessage *message)
 {
     (void)message;
@@ -146,4 +191,5 @@ const struct net_method serve_cluster_methods[NET_CLUSTER_METHODS] = {
     [NET_CLUSTER_REMOVE] = {.on_call = serve_on_remove, .late = true},
     [NET_CLUSTER_STEP_DOWN] = {.on_call = serve_on_step_down, .late = true},
     [NET_CLUSTER_INFO] = {.on_call = serve_on_info, .late = true},
+    [NET_CLUSTER_READ_LEASE] = {.on_call = serve_on_read_lease, .late = true},
 };

@@ -258,6 +258,8 @@ enum {
     DB_RULES_SCRIPT_COUNTERS = 19,
     /* A statement may lower the limits on LIKE patterns and on trigger depth. */
     DB_RULES_STATEMENT_LIMITS = 19,
+    /* The Raft configuration may list read lease holders. */
+    DB_RULES_READ_LEASES = 19,
 };
 
 static inline bool db_rules_are_unreleased(uint32_t rules)

@@ -13,6 +13,7 @@
 #include "core/base/buf.h"
 #include "core/base/crc32c.h"
 #include "core/base/file_map.h"
+#include "core/base/freshness.h"
 #include "core/base/io.h"
 #include "core/base/list.h"
 #include "core/base/logger.h"
@@ -54,10 +55,11 @@ struct load { /* a SQLite file or SQL text arriving in chunks */
 struct applier {
     struct db *db; /* borrowed */
     struct logger *logger;
-    struct skips *skips; /* borrowed; NULL = none */
-    struct blame *blame; /* borrowed */
-    struct feed *feed;   /* borrowed; NULL = none */
-    struct arena arena;  /* one entry's decoded message */
+    struct skips *skips;         /* borrowed; NULL = none */
+    struct blame *blame;         /* borrowed */
+    struct freshness *freshness; /* borrowed; may be NULL */
+    struct feed *feed;           /* borrowed; NULL = none */
+    struct arena arena;          /* one entry's decoded message */
     char load_path[4096];
     struct verdict_table *verdicts; /* borrowed; may be NULL */
     struct load load;
@@ -155,6 +157,13 @@ static void applier_publish(struct applier *a, uint64_t index, uint64_t term)
     atomic_store(&a->done.hash, hash);
     atomic_fetch_add(&a->done.changes, 1);
     blame_applied(a->blame, index, term);
+    if (a->freshness) freshness_set_applied(a->freshness, index);
+}
+
+void applier_freshness(struct applier *a, struct freshness *f)
+{
+    a->freshness = f;
+    if (f) freshness_set_applied(f, applier_index(a));
 }
 
 void applier_skip(struct applier *a, struct skips *s)

@@ -20,6 +20,7 @@
 
 struct applier;
 struct blame;
+struct freshness;
 struct feed;
 struct logger;
 struct skips;
@@ -95,6 +96,8 @@ void applier_skip(struct applier *a, struct skips *s);
 void applier_verdicts(struct applier *a, struct verdict_table *t);
 /* The same: who is told what is applied, and knows what must not be.  Borrowed. */
 void applier_blame(struct applier *a, struct blame *b);
+/* The same: where lease readers learn the applied index.  Borrowed; may be NULL. */
+void applier_freshness(struct applier *a, struct freshness *f);
 /* The same, after applier_begin_at(): who is told what entries change.  Borrowed; it outlives the
  * database.  ERR_NOMEM. */
 MUST_USE enum err applier_feed(struct applier *a, struct feed *f, struct why *why);

@@ -191,6 +191,8 @@ struct request_query { /* REQUEST_MIXED, too: then rows is set; and REQUEST_TRAN
     uint64_t
         admit_by_ms;    /* callee's: the end of its wait for admission; 0 = none began */
     bool awaited_lease; /* callee's: since_ms and wait_until_ms are of that wait */
+    bool leased;        /* callee's: it relies on a read lease of this generation */
+    uint64_t lease_generation;
 };
 
 struct request_analyze { /* /db/sql */
@@ -297,7 +299,9 @@ struct request_change { /* of membership, on the leader */
     bool put; /* add or replace, else remove */
     const char *id, *addr;
     bool voter;
-    uint64_t directory; /* put: its number; 0 = the one that is listed */
+    uint64_t directory;   /* put: its number; 0 = the one that is listed */
+    bool sets_read_lease; /* instead: only set this period, for that id and directory */
+    uint32_t read_lease_ms;
     /* The index of the configuration that it was decided on; 0 = any.  If the members have
      * changed when its turn comes, it ends with ERR_STALE. */
     uint64_t decided_on;

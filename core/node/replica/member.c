@@ -11,6 +11,7 @@
 #include "core/base/mutation.h"
 #include "core/fsm/apply/clocks.h"
 #include "core/fsm/apply/command.h"
+#include "core/node/replica/holder.h"
 
 enum {
     PROPOSE_MAX = 1024, /* entries taken into the log by one step */
@@ -37,6 +38,7 @@ struct member {
     uint64_t limit_steps;
     enum db_keys keys;
     struct verdict_table *verdicts; /* borrowed */
+    struct holder *holder;          /* borrowed; may be NULL */
 
     struct request *queue, **queue_end; /* proposals not yet in the log */
 
@@ -52,6 +54,7 @@ struct member {
     uint64_t apply_to;   /* committed and durable */
     uint64_t apply_next; /* first entry not yet handed over; <= apply_to + 1 */
     uint64_t applied;
+    uint64_t replay_to;  /* committed when the database was last restored */
     uint64_t last_write; /* index of the last one proposed in this term, or 0 */
     struct { /* what was committed at some time; the next when it is applied */
         uint64_t index, since_ms;
@@ -95,6 +98,7 @@ enum err member_new(struct member **out, struct raft *r, const struct member_opt
     m->host = o->host;
     m->metrics = o->metrics;
     m->verdicts = o->verdicts;
+    m->holder = o->holder;
     m->apply_timeout_ms = o->apply_timeout_ms;
     m->limit_steps = o->limit_steps;
     m->keys = o->foreign_keys ? DB_KEYS_ON : DB_KEYS_OFF;
@@ -515,6 +519,33 @@ int64_t member_clock_error_ns(const struct member *m, uint64_t now_ms)
     return (int64_t)(clocks_now(&m->clocks, wall_ns, now_ms, &ahead_ns) - wall_ns);
 }
 
+static void member_publish_lease(const struct member *m)
+{
+    if (m->holder)
+        holder_publish(m->holder, !m->held && !m->restoring && !m->halted && !m->stopped);
+}
+
+/* A leader serves weak reads once it has applied this: it may have been acknowledged or read. */
+static uint64_t member_catch_up_index(const struct member *m)
+{
+    uint64_t noop = raft_noop_index(m->raft);
+
+    return noop > m->replay_to ? noop : m->replay_to;
+}
+
+static void member_step_raft(struct member *m, struct raft_event event,
+                             struct raft_effects *fx)
+{
+    if (m->holder) event.lease.clock_ms = holder_now_ms(m->holder);
+    /* A leader under repair serves no reads, and may need its followers to apply first. */
+    event.lease.readable = m->held || m->restoring     ? UINT64_MAX
+                           : m->applied > m->replay_to ? m->applied
+                                                       : m->replay_to;
+    if (mutation_made(NODE_MUT_LEASE_PUBLISHED_LATE)) member_publish_lease(m);
+    raft_step(m->raft, &event, fx);
+    if (!mutation_made(NODE_MUT_LEASE_PUBLISHED_LATE)) member_publish_lease(m);
+}
+
 static void member_carry_out(struct member *m, const struct raft_effects *fx)
 {
     m->raft_deadline_ms = m->halted || m->failed ? UINT64_MAX : fx->deadline_ms;
@@ -562,7 +593,7 @@ static void member_carry_out(struct member *m, const struct raft_effects *fx)
 static void member_turn(struct member *m, const struct raft_event *event,
                         struct raft_effects *fx)
 {
-    raft_step(m->raft, event, fx);
+    member_step_raft(m, *event, fx);
     member_carry_out(m, fx);
 }
 
@@ -757,7 +788,7 @@ static bool member_propose_some(struct member *m, uint64_t now_ms)
 
     /* Who waits must be known before the effects are carried out: they may already hand
      * the entries on. */
-    raft_step(m->raft, &ev, &fx);
+    member_step_raft(m, ev, &fx);
     if (fx.refused != ERR_OK) {
         struct request *q = m->queue;
 
@@ -851,13 +882,23 @@ void member_wait_ready(struct member *m, struct request *c, uint64_t timeout_ms,
     if (raft_role(m->raft) != RAFT_LEADER)
         member_fail_not_leader(m, c);
     else
-        member_resume_at(m, c, raft_noop_index(m->raft));
+        member_resume_at(m, c, member_catch_up_index(m));
 }
 
 void member_wait_applied(struct member *m, struct request *c, uint64_t index,
                          uint64_t timeout_ms, uint64_t now_ms)
 {
-    if (member_begin_wait(m, c, timeout_ms, now_ms)) member_resume_at(m, c, index);
+    member_wait_applied_or(m, c, index, NULL, timeout_ms, now_ms);
+}
+
+void member_wait_applied_or(struct member *m, struct request *c, uint64_t index,
+                            void (*timed_out)(struct request *c, void *host,
+                                              bool applied),
+                            uint64_t timeout_ms, uint64_t now_ms)
+{
+    if (!member_begin_wait(m, c, timeout_ms, now_ms)) return;
+    c->verified = timed_out;
+    member_resume_at(m, c, index);
 }
 
 static void member_step(struct member *m, const struct raft_event *ev)
@@ -986,6 +1027,8 @@ static void member_note_applied(struct member *m, uint64_t index, uint64_t now_m
     member_advance_apply(m);
     member_release_waiting(m);
     if (m->queue) member_flush(m, now_ms);
+    if (raft_has_lease_holders(m->raft))
+        member_step(m, &(struct raft_event){.type = RAFT_TICK, .now_ms = now_ms});
 }
 
 void member_applied(struct member *m, uint64_t index, uint64_t now_ms)
@@ -1057,6 +1100,7 @@ void member_hold(struct member *m)
     m->held = true;
     m->restoring = false;
     m->applied = 0;
+    member_publish_lease(m);
 }
 
 /* What was handed over before is behind it, or is dropped. */
@@ -1067,6 +1111,7 @@ static void member_restore_at(struct member *m, uint64_t index, struct apply_job
     m->ahead_n = m->ahead_bytes = 0;
     m->held = false;
     m->restoring = true;
+    member_publish_lease(m);
     m->ports->to_apply(m->host, job);
 }
 
@@ -1080,6 +1125,7 @@ void member_restored(struct member *m, uint64_t index, bool ok, uint64_t now_ms)
 {
     if (!m->restoring) return;
     m->restoring = false;
+    m->replay_to = raft_commit(m->raft);
     if (ok) member_note_applied(m, index, now_ms);
 }
 
@@ -1140,6 +1186,7 @@ void member_fail(struct member *m, const struct why *why)
 void member_halt(struct member *m)
 {
     m->halted = true;
+    member_publish_lease(m);
     m->raft_deadline_ms = UINT64_MAX;
 }
 
@@ -1150,6 +1197,7 @@ void member_stop(struct member *m, enum err code, const char *text)
 
     snprintf(unknown, sizeof unknown, "%.360s: the outcome is unknown", text);
     m->stopped = true;
+    member_publish_lease(m);
     m->queue = m->reads = m->waiting = NULL;
     m->queue_end = &m->queue;
     for (size_t i = 0; i < 3; i++) {
@@ -1182,7 +1230,8 @@ bool member_caught_up(const struct member *m)
 {
     uint64_t noop = raft_noop_index(m->raft);
 
-    return raft_role(m->raft) == RAFT_LEADER && noop > 0 && m->applied >= noop;
+    return raft_role(m->raft) == RAFT_LEADER && noop > 0 &&
+           m->applied >= member_catch_up_index(m);
 }
 
 bool member_writes_applied(const struct member *m)
@@ -1200,8 +1249,8 @@ bool member_wants_applied(const struct member *m)
 
     if (m->held || m->restoring) return false; /* that is told by itself */
     return m->waiting != NULL || m->queue != NULL || becoming ||
-           m->apply_next <= m->apply_to || m->ahead_n > AHEAD_JOBS / 2 ||
-           m->ahead_bytes > APPLY_AHEAD_BYTES / 2;
+           raft_has_lease_holders(m->raft) || m->apply_next <= m->apply_to ||
+           m->ahead_n > AHEAD_JOBS / 2 || m->ahead_bytes > APPLY_AHEAD_BYTES / 2;
 }
 
 uint64_t member_applied_index(const struct member *m)

@@ -18,6 +18,7 @@
 #include "core/node/replica/walworker.h"
 #include "core/raft/consensus/raft.h"
 
+struct holder;
 struct member; /* opaque */
 struct metrics;
 
@@ -68,6 +69,7 @@ struct member_options {
     bool foreign_keys;    /* for db_context.keys */
     struct metrics *metrics;        /* may be NULL */
     struct verdict_table *verdicts; /* borrowed */
+    struct holder *holder;          /* borrowed; NULL without a read lease */
 };
 
 /* r is borrowed and not stepped by anybody else. */
@@ -113,6 +115,11 @@ void member_wait_ready(struct member *m, struct request *c, uint64_t timeout_ms,
 /* Wait until index is applied; needs no leader. */
 void member_wait_applied(struct member *m, struct request *c, uint64_t index,
                          uint64_t timeout_ms, uint64_t now_ms);
+/* The same, but a timeout ends in timed_out(c, host, false). */
+void member_wait_applied_or(struct member *m, struct request *c, uint64_t index,
+                            void (*timed_out)(struct request *c, void *host,
+                                              bool applied),
+                            uint64_t timeout_ms, uint64_t now_ms);
 
 void member_message(struct member *m, const struct raft_message *msg, uint64_t now_ms);
 void member_peer_lost(struct member *m, const char *id, uint64_t now_ms);

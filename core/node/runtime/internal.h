@@ -20,6 +20,7 @@
 #include "core/node/repair/heal.h"
 #include "core/node/repair/room.h"
 #include "core/node/repair/watch.h"
+#include "core/node/replica/holder.h"
 #include "core/node/replica/readers.h"
 #include "core/node/runtime/apply_lane.h"
 #include "core/node/runtime/node.h"
@@ -55,6 +56,7 @@ struct node {
     /* The replica. */
     struct raft *raft;
     struct member *member;
+    struct holder *holder;
     struct wal *wal;
     struct db *db;
     struct applier *applier;

@@ -114,6 +114,7 @@ void node_progress(struct node *n, struct node_progress *out)
                                   .leader = f.leader,
                                   .caught_up = f.caught_up,
                                   .replaced = f.replaced,
+                                  .read_lease_ms = n->o.read_lease_ms,
                                   .disowned = state_holds(n->state, NODE_DISOWNED),
                                   .filled = state_is_filled(n->state)};
     applier_progress(n->applier, &out->applied_index, &out->effect_hash);

@@ -83,11 +83,12 @@ struct node_progress {
     uint64_t config_index; /* of the configuration at commit_index */
     uint64_t commit_term;  /* of the entry there */
     bool leader, caught_up;
-    bool disowned;      /* NODE_DISOWNED */
-    bool filled;        /* state_is_filled() */
-    bool member, voter; /* with this directory */
-    bool moved;         /* listed with another address than it has, or had */
-    bool replaced;      /* listed with another directory */
+    bool disowned;          /* NODE_DISOWNED */
+    bool filled;            /* state_is_filled() */
+    bool member, voter;     /* with this directory */
+    bool moved;             /* listed with another address than it has, or had */
+    bool replaced;          /* listed with another directory */
+    uint32_t read_lease_ms; /* the period that it wants */
 };
 void node_progress(struct node *n, struct node_progress *out);
 

@@ -136,6 +136,7 @@ static enum err node_restart(struct node *n, struct restarted *r, struct why *wh
                  .election_ms = n->o.election_ms,
                  .lease_ms = n->o.lease_ms,
                  .commit_ms = n->o.commit_ms,
+                 .read_lease_ms = n->o.read_lease_ms,
                  .max_append_bytes = n->o.sizes.append_bytes,
                  .max_inflight_bytes = n->o.sizes.inflight_bytes,
                  .max_uncommitted_bytes = n->o.sizes.uncommitted_bytes,
@@ -257,6 +258,7 @@ static enum err node_open_database(struct node *n, const struct snapshot_meta *m
     if (n->applier) applier_skip(n->applier, &n->skips);
     if (n->applier) applier_verdicts(n->applier, &n->verdict_table);
     if (n->applier) applier_blame(n->applier, n->blame);
+    if (n->applier) applier_freshness(n->applier, holder_freshness(n->holder));
     n->no_snapshot = d.lost;
     n->damaged_snapshot = d.damaged;
     n->unchecked = d.unchecked;
@@ -464,10 +466,13 @@ static enum err node_open_log(struct node *n, struct restarted *found,
 static enum err node_open_replica(struct node *n, const struct snapshot_meta *snapshot,
                                   struct why *why)
 {
+    n->holder = holder_new(&n->o, n->state, n->raft);
+    if (!n->holder) return why_set(why, ERR_NOMEM, "out of memory");
     const struct member_options o = {
         .ports = &node_member_ports,
         .host = n,
         .verdicts = &n->verdict_table,
+        .holder = n->o.read_lease_ms ? n->holder : NULL,
         .apply_timeout_ms = n->o.apply_timeout_ms ? n->o.apply_timeout_ms : 10000,
         .limit_steps = request_max_steps(n->o.write_time_ns),
         .foreign_keys = n->o.foreign_keys,
@@ -565,6 +570,7 @@ static enum err node_open_serve(struct node *n, struct why *why)
                                     .schedule = n->schedule,
                                     .versions = n->versions,
                                     .standing = n->standing,
+                                    .holder = n->holder,
                                     .raft = n->raft,
                                     .member = n->member,
                                     .applier = n->applier,
@@ -816,6 +822,7 @@ void node_free(struct node *n)
     member_free(n->member);
     raft_free(n->raft);
     applier_free(n->applier);
+    holder_free(n->holder);
     if (n->verdict_table.arg) verdict_table_fini(&n->verdict_table);
     serve_destroy(n->serve);
     db_close(n->db);

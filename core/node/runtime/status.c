@@ -135,6 +135,7 @@ static void status_from_node(struct node *n, struct doc *store)
     doc_add_bool(store, "open", true);
     room_status(&n->room, store);
     versions_status(n->versions, store);
+    holder_status(n->holder, versions_supports_read_leases(n->versions), store);
     transactions_status(serve_transactions(n->serve), store);
     doc_add_bool(store, "ready",
                  heal_is_sound(n->heal) && leader[0] != '\0' &&

@@ -44,6 +44,8 @@ struct serve {
     struct serve_options o;
     struct transact tx;
     struct turns backups, loads;
+    /* A leased read timed out at this applied index, as behind a long write. Others do not wait. */
+    _Atomic uint64_t stalled_at;
 
     /* Waiting requests; node loop. */
     struct request *changes; /* of membership, oldest first */
@@ -101,6 +103,12 @@ MUST_USE enum err job_check_schema(const Rqlite__QueryRequest *q, struct db_read
                                    struct why *why);
 /* Decode the request for the database. False if it has been failed. */
 bool job_view_query(struct db_request *out, struct request_query *c, struct db_reader *r);
+
+/* leased.c */
+/* True if the read may run now. Otherwise it is refused, or resumed later. */
+bool leased_begin(struct serve *s, struct request_query *c);
+/* On the reader thread. True if the request has been failed. */
+bool leased_refuse(struct serve *s, struct request_query *c);
 
 /* transact.c */
 MUST_USE enum err transact_open(struct serve *s, struct why *why);

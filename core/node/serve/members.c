@@ -2,6 +2,7 @@
 /* Serves requests about the membership: listing it, changing it and transferring leadership. */
 #include "core/node/serve/internal.h"
 
+#include "core/base/mutation.h"
 #include "core/node/standing/standing.h"
 
 /* What has been applied at its index is the change only if it is of the same term. */
@@ -39,17 +40,27 @@ static void members_refuse_change(struct serve *s, struct request_change *x, enu
 static bool members_begin_change(struct serve *s, struct request *c)
 {
     struct request_change *x = LIST_ITEM(c, struct request_change, base);
-    const struct raft_change change = {.op =
-                                           x->put ? RAFT_CHANGE_PUT : RAFT_CHANGE_REMOVE,
+    const struct raft_change change = {.op = x->sets_read_lease ? RAFT_CHANGE_READ_LEASE
+                                             : x->put           ? RAFT_CHANGE_PUT
+                                                                : RAFT_CHANGE_REMOVE,
                                        .id = x->id,
                                        .addr = x->addr,
                                        .voter = x->voter,
-                                       .directory = x->directory};
+                                       .directory = x->directory,
+                                       .read_lease_ms = x->read_lease_ms};
     uint64_t index = 0;
     enum err e;
 
     if (x->decided_on && x->decided_on != raft_config(s->o.raft)->index) {
         request_fail(c, ERR_STALE, "the members have changed meanwhile");
+        return true;
+    }
+    /* A holder would serve the empty database that awaits a backup. */
+    if (x->read_lease_ms && serve_refuse(s, c, ACCESS_APPEND)) return true;
+    if (x->read_lease_ms && !versions_supports_read_leases(s->o.versions) &&
+        !mutation_made(NODE_MUT_LEASE_WITH_OLD_MEMBERS)) {
+        request_fail(c, ERR_UNSUPPORTED,
+                     "a member runs a release without read leases; upgrade it");
         return true;
     }
     e = member_change_config(s->o.member, &change, &index, serve_now_ms(s));

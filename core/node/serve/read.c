@@ -22,6 +22,7 @@ static void read_now(struct reader_job *j, struct db_reader *r)
     struct db_request req;
 
     /* What it has waited for may be gone by now: the node heals from an older snapshot. */
+    if (c->leased && leased_refuse(c->base.owner, c)) return;
     if (serve_refuse(c->base.owner, &c->base, ACCESS_DATABASE)) return;
     if (request_is_interrupted(&c->base)) {
         request_fail(&c->base, ERR_CANCELLED, DB_CANCELLED);
@@ -114,11 +115,11 @@ static bool read_is_recent(struct serve *s, uint64_t as_of_ms, int64_t freshness
            (serve_now_ms(s) - as_of_ms) * 1000000 <= (uint64_t)freshness_ns;
 }
 
-enum freshness { FRESH, STALE, FRESH_IF_LEADER };
+enum read_freshness { FRESH, STALE, FRESH_IF_LEADER };
 
 /* A fast failover can replace a leader during its lease, so only contact with a quorum
  * bounds its staleness. */
-static enum freshness read_freshness(struct serve *s, const Rqlite__QueryRequest *q)
+static enum read_freshness read_freshness(struct serve *s, const Rqlite__QueryRequest *q)
 {
     struct node_facts f;
 
@@ -166,6 +167,8 @@ static void read_at_level(struct serve *s, struct request_query *c, Rqlite__Leve
     void (*deliver)(struct mail * m, void *host) = NULL;
     struct node_facts f;
 
+    c->leased = false;
+    c->base.resume = read_resume_read;
     if (level == RQLITE__LEVEL__NONE) {
         if (serve_refuse(s, &c->base, ACCESS_READ_NONE)) return;
         switch (read_freshness(s, c->request)) {
@@ -173,6 +176,10 @@ static void read_at_level(struct serve *s, struct request_query *c, Rqlite__Leve
         case STALE: request_fail(&c->base, ERR_STALE, "stale read"); break;
         case FRESH_IF_LEADER: read_post(s, &c->base, read_deliver_freshness); break;
         }
+        return;
+    }
+    if (level == RQLITE__LEVEL__WEAK && serve_suits_read_lease(s, c)) {
+        if (leased_begin(s, c)) read_soon(s, c, r);
         return;
     }
     if (serve_refuse(s, &c->base, ACCESS_READ_LEADER)) return;
@@ -188,7 +195,6 @@ static void read_at_level(struct serve *s, struct request_query *c, Rqlite__Leve
         deliver = level == RQLITE__LEVEL__STRONG ? read_deliver_strong
                                                  : read_deliver_linearizable;
     }
-    c->base.resume = read_resume_read;
     read_post(s, &c->base, deliver);
 }
 

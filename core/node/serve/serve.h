@@ -28,6 +28,7 @@ struct serve_options { /* all borrowed */
     struct standing *standing;
     struct raft *raft;
     struct member *member;
+    struct holder *holder;
     struct applier *applier;
     struct db *db;
     struct loop *loop;
@@ -57,6 +58,8 @@ void serve_destroy(struct serve *s); /* after the threads have ended; NULL is al
 void serve_write(struct serve *s, struct request *q);
 void serve_read(struct serve *s, struct request *q);
 void serve_request(struct serve *s, struct request *q);
+/* Whether this follower would try to serve the request itself, if its level is weak. */
+bool serve_suits_read_lease(const struct serve *s, const struct request_query *c);
 void serve_transaction(struct serve *s, struct request *q);
 void serve_analyze(struct serve *s, struct request *q);
 void serve_backup(struct serve *s, struct request *q);

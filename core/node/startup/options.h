@@ -61,6 +61,7 @@ struct node_options {
     uint64_t changes_bytes, owed_bytes; /* as in feed_options, but for small disks */
 
     uint32_t heartbeat_ms, election_ms, lease_ms, commit_ms, apply_timeout_ms;
+    uint32_t read_lease_ms;                   /* 0 = this node holds none */
     uint64_t snapshot_entries;                /* -raft-snap */
     uint64_t snapshot_interval_ns;            /* -raft-snap-int */
     uint64_t snapshot_wal_bytes;              /* -raft-snap-wal-size */

@@ -25,6 +25,8 @@ static const struct admission_rule admission_table[NODE_ACCESSES][NODE_CONDITION
     [ACCESS_READ_NONE]     = {IF(DISOWNED), IF(UNSOUND), IF(JOINING), IF(LOST_ENTRIES),
                               IF(UNFILLED)},
     [ACCESS_READ_LEADER]   = {IF(NOT_LEADER), IF(RESTORING)},
+    [ACCESS_READ_LEASED]   = {IF(CLOSED), IF(DISOWNED), IF(UNSOUND), IF(JOINING),
+                              IF(LOST_ENTRIES), IF(RESTORING)},
     [ACCESS_DATABASE]      = {IF(DISOWNED), IF(UNSOUND)},
     [ACCESS_PROPOSE]       = {IF(ON_TRIAL)},
     [ACCESS_APPEND]        = {IF(RESTORING)},

@@ -157,6 +157,7 @@ enum node_access {
     ACCESS_CLASSIFY,      /* /db/request above level none, before its SQL is classified */
     ACCESS_READ_NONE,     /* a read at level none */
     ACCESS_READ_LEADER,   /* a read at any other level */
+    ACCESS_READ_LEASED,   /* before a read lease is published */
     ACCESS_DATABASE,      /* just before SQL runs, or an automatic restore is decided */
     ACCESS_PROPOSE,       /* on the leader's loop: any write */
     ACCESS_APPEND,        /* the same, after the request's own checks: all but a load */

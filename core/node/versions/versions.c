@@ -85,6 +85,11 @@ bool versions_supports_connections(const struct versions *v)
     return versions_current(v) >= DB_RULES_CONNECTIONS && !db_sqlite_warning();
 }
 
+bool versions_supports_read_leases(const struct versions *v)
+{
+    return versions_current(v) >= DB_RULES_READ_LEASES;
+}
+
 void versions_seal(void *versions, struct raft_message *messages, size_t count)
 {
     const struct versions *v = versions;

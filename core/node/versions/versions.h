@@ -47,6 +47,8 @@ const _Atomic uint32_t *versions_agreed_ref(const struct versions *v);
 bool versions_is_older(const struct versions *v, const char *id, uint32_t rules);
 /* Whether every member can apply an entry with CONN_STATEFUL. */
 bool versions_supports_connections(const struct versions *v);
+/* Whether every member can decode a configuration with read lease holders. */
+bool versions_supports_read_leases(const struct versions *v);
 /* Add "rules" to "store". */
 void versions_status(const struct versions *v, struct doc *store);
 /* Any thread: "3.53.3" gives 3053003, and a malformed text 0. */

@@ -87,6 +87,7 @@ static void append_answer(struct raft *r, struct raft_outbox *box,
     if (!reply) return;
     reply->match = match;
     reply->match_term = entries_term(&r->log, match);
+    read_lease_add_request(r, reply);
 }
 
 /* What is on our disk may be said at once.  So a sync that takes long, of megabytes,
@@ -243,6 +244,7 @@ void append_on_message(struct raft *r, const struct raft_message *m)
     }
     append_entries(r, m);
     if (r->failed) return;
+    read_lease_on_grant(r, m->lease_stamp);
     raft_commit_to(r, m->commit < match ? m->commit : match);
     append_accept(r, m, match > r->commit ? match : r->commit);
     r->followed_term = r->term;

@@ -7,8 +7,9 @@
 #include "core/base/bytes.h"
 #include "core/raft/consensus/internal.h"
 
-/* 1: without directories. */
-enum { CONFIG_VERSION = 2 };
+/* 1: without directories.  3 is written only if a member has a read lease.  Older releases reject
+ * it, so none that would ignore the leases can be elected once it has committed. */
+enum { CONFIG_VERSION = 2, CONFIG_VERSION_READ_LEASES = 3 };
 
 bool raft_same_directory(uint64_t listed, uint64_t own)
 {
@@ -108,6 +109,15 @@ bool raft_config_set_directory(struct raft_config *c, const char *id, uint64_t d
     return found;
 }
 
+bool raft_config_set_read_lease(struct raft_config *c, const char *id, uint32_t period_ms)
+{
+    bool found;
+    size_t at = config_place(c, id, &found);
+
+    if (found) c->members[at].read_lease_ms = period_ms;
+    return found;
+}
+
 bool raft_config_remove(struct raft_config *c, const char *id)
 {
     bool found;
@@ -155,6 +165,7 @@ bool raft_config_counts(const struct raft_config *c, const struct raft_member *m
  *      u8 version   le16 members
  *      { u8 voter   le16 length, id   le16 length, addr   le64 directory } ...
  *      le64 origin   le64 old_last
+ *      { le32 read_lease_ms } ...      in version 3
  */
 static void config_append_text(struct buf *b, const char *s)
 {
@@ -171,9 +182,11 @@ struct blob *raft_config_encode(const struct raft_config *c)
     struct blob *out = NULL;
     struct buf b;
     uint8_t count[2], number[8];
+    bool leases = false;
 
+    for (size_t i = 0; i < c->n; i++) leases |= c->members[i].read_lease_ms > 0;
     buf_init(&b, 0);
-    buf_append_u8(&b, CONFIG_VERSION);
+    buf_append_u8(&b, leases ? CONFIG_VERSION_READ_LEASES : CONFIG_VERSION);
     put_le16(count, (uint16_t)c->n);
     buf_append(&b, count, sizeof count);
     for (size_t i = 0; i < c->n; i++) {
@@ -187,6 +200,10 @@ struct blob *raft_config_encode(const struct raft_config *c)
     buf_append(&b, number, sizeof number);
     put_le64(number, c->old_last);
     buf_append(&b, number, sizeof number);
+    for (size_t i = 0; leases && i < c->n; i++) {
+        put_le32(number, c->members[i].read_lease_ms);
+        buf_append(&b, number, sizeof(uint32_t));
+    }
     if (!buf_error(&b)) out = blob_copy(b.data, b.len);
     buf_fini(&b);
     return out;
@@ -222,7 +239,7 @@ enum err raft_config_decode(struct raft_config *c, const void *data, size_t len,
 
     reader_init(&in, data, len);
     version = read_u8(&in);
-    if (in.failed || version == 0 || version > CONFIG_VERSION)
+    if (in.failed || version == 0 || version > CONFIG_VERSION_READ_LEASES)
         return why_set(why, ERR_CORRUPT, "configuration has an unknown version");
     n = read_le16(&in);
     if (n > RAFT_MEMBERS_MAX)
@@ -251,6 +268,8 @@ enum err raft_config_decode(struct raft_config *c, const void *data, size_t len,
         got.origin = read_le64(&in);
         got.old_last = read_le64(&in);
     }
+    for (size_t i = 0; version >= CONFIG_VERSION_READ_LEASES && i < n; i++)
+        got.members[i].read_lease_ms = read_le32(&in);
     if (in.failed || reader_left(&in) > 0) {
         e = why_set(why, ERR_CORRUPT, "configuration has the wrong length");
         goto fail;

@@ -269,6 +269,7 @@ static void election_lead(struct raft *r)
     r->timer_ms = UINT64_MAX;
     r->peers.n = 0;
     progress_rebuild(r);
+    read_lease_on_elected(r);
     trace(r, TRACE_LEADER, "", r->term, r->noop);
     /* Commits what older terms left behind, by the rule of 3.6.2, and tells us that it
      * did. */

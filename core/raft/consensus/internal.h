@@ -11,6 +11,7 @@
  *     progress.c   what a leader knows of one peer
  *     quorum.c     what a majority has in common
  *     read.c       reads that wait for a confirmation
+ *     read_lease.c commits wait for members that serve reads
  *     transfer.c   handing leadership over
  *     member.c     changing the configuration
  *     config.c     configurations as values
@@ -46,7 +47,19 @@ enum raft_mutations {
     RAFT_MUT_ACK_OVERTAKES_SYNC, /* the same, only when the step itself wrote nothing */
     RAFT_MUT_CHANGE_TOO_EARLY,   /* members change before the own term has committed */
     RAFT_MUT_ANY_DIRECTORY,      /* who lost its disk counts like everybody else */
-    RAFT_MUT_FORGETFUL /* who lacks what it promised goes on as if nothing was */
+    RAFT_MUT_FORGETFUL, /* who lacks what it promised goes on as if nothing was */
+    /* Each breaks one rule of read_lease.c. */
+    RAFT_MUT_LEASE_BEFORE_LISTED,
+    RAFT_MUT_LEASE_BEFORE_FIRST_COMMIT,
+    RAFT_MUT_LEASE_NOT_AWAITED,
+    RAFT_MUT_LEASE_UNCONFIRMED,
+    RAFT_MUT_LEASE_WHILE_BEHIND,
+    RAFT_MUT_LEASE_FROM_GRANT,
+    RAFT_MUT_LEASE_WITHOUT_MARGIN,
+    RAFT_MUT_LEASE_ENDS_AT_ELECTION,
+    RAFT_MUT_LEASE_ENDS_AT_REMOVAL,
+    RAFT_MUT_LEASE_AHEAD_OF_LEADER,
+    RAFT_MUT_LEASE_SEES_COMMIT
 };
 
 #ifdef RAFT_MUTATIONS
@@ -113,6 +126,38 @@ struct raft_history { /* all configurations since the snapshot, oldest first; ne
     size_t n, cap;
 };
 
+/* --- read leases (read_lease.c) ----------------------------------------------------- */
+
+struct lease_request { /* accepted, and waiting for a quorum */
+    uint64_t stamp;    /* 0 = none */
+    uint64_t position; /* as of a read (read.c) */
+};
+
+struct peer_lease {
+    uint32_t period_ms; /* as listed; 0 = no holder */
+    uint64_t until_ms;  /* commits wait for it until then; 0 = they do not */
+    uint64_t match;     /* as reported by the listed directory */
+    uint64_t target,
+        target_ms; /* the entry that it needs for a renewal, and since when */
+    struct lease_request request;
+    uint64_t granted; /* the newest confirmed stamp */
+
+    /* For raft_peer(). */
+    uint64_t expiries, rounds, delay_ms;
+    uint64_t round_index, blocks_since_ms;
+};
+
+struct raft_leases {
+    struct raft_lease_input input;
+    uint64_t held_until_ms; /* of input.clock_ms */
+
+    /* Leader. */
+    bool own_is_listed;
+    struct lease_request own;
+    uint32_t shortest_ms; /* of all periods; 0 = there is no holder */
+    uint64_t barrier_ms;  /* nothing commits before then */
+};
+
 /* --- a leader's view of one peer (progress.c) --------------------------------------- */
 
 /* Appends on their way to one peer; further entries share the next one. */
@@ -156,6 +201,7 @@ struct progress {
     uint64_t retry_ms;    /* not before: offer a snapshot again, read from disk again */
     uint64_t outgrown_ms; /* when the log last grew since it is ahead */
     uint64_t claimed;     /* a reader's first word of how far it is ahead; 0 = none */
+    struct peer_lease lease;
     struct inflight {
         uint64_t last;
         size_t bytes;
@@ -269,6 +315,7 @@ struct raft {
     uint32_t waived;      /* times it has let others campaign first */
 
     struct raft_failover failover;
+    struct raft_leases leases;
 
     /* candidates, of either kind: answers by place in the newest configuration */
     enum raft_grant granted[RAFT_MEMBERS_MAX];
@@ -429,6 +476,28 @@ void read_start_round(struct raft *r);
 /* When a voter that the current round has left out must be asked; UINT64_MAX: never. */
 uint64_t read_due_ms(const struct raft *r, const struct progress *p);
 void read_fail_all(struct raft *r);
+
+/* --- read_lease.c ------------------------------------------------------------------- */
+
+void read_lease_add_request(const struct raft *r, struct raft_message *reply);
+void read_lease_on_grant(struct raft *r, uint64_t stamp); /* 0 = none */
+/* The rest is for the leader. These two run before and after its peers are rebuilt. */
+void read_lease_outlast_dropped(struct raft *r);
+void read_lease_configure(struct raft *r);
+void read_lease_on_elected(struct raft *r);
+void read_lease_on_reply(struct raft *r, struct progress *p,
+                         const struct raft_message *m);
+void read_lease_add_grant(const struct raft *r, const struct progress *p,
+                          struct raft_message *append);
+/* How much may commit, of the entries up to match that a quorum has. */
+uint64_t read_lease_limit_commit(struct raft *r, uint64_t match);
+void read_lease_settle(struct raft *r, const struct quorum *q);
+/* The commit index that the peer may learn. */
+uint64_t read_lease_commit_for(const struct raft *r, const struct progress *p);
+uint32_t read_lease_interval_ms(const struct raft *r,
+                                const struct progress *p); /* between heartbeats */
+uint64_t read_lease_deadline_ms(const struct raft *r,
+                                uint64_t at_ms); /* at_ms at the latest */
 
 /* --- member.c ----------------------------------------------------------------------- */
 

@@ -282,6 +282,10 @@ static enum err member_apply_change(struct raft_config *c, const struct raft_eve
 
     if (e->u.change.op == RAFT_CHANGE_REMOVE) {
         if (!raft_config_remove(c, e->u.change.id)) return ERR_NOT_FOUND;
+    } else if (e->u.change.op == RAFT_CHANGE_READ_LEASE) {
+        if (!m || m->directory != e->u.change.directory) return ERR_NOT_FOUND;
+        if (m->read_lease_ms == e->u.change.read_lease_ms) return ERR_EXISTS;
+        (void)raft_config_set_read_lease(c, m->id, e->u.change.read_lease_ms);
     } else {
         uint64_t directory = e->u.change.directory;
 
@@ -294,6 +298,8 @@ static enum err member_apply_change(struct raft_config *c, const struct raft_eve
         if (m && m->voter == e->u.change.voter && m->directory == directory &&
             strcmp(m->addr, e->u.change.addr) == 0)
             return ERR_EXISTS;
+        /* Another directory requests its own listing. */
+        if (m && m->directory != directory) (void)raft_config_set_read_lease(c, m->id, 0);
         error = raft_config_put(c, e->u.change.id, e->u.change.addr, e->u.change.voter);
         if (!error) (void)raft_config_set_directory(c, e->u.change.id, directory);
     }

@@ -45,9 +45,11 @@ void progress_rebuild(struct raft *r)
         at[n].listed = m->directory;
         at[n++].voter = m->voter;
     }
+    read_lease_outlast_dropped(r);
     free(r->peers.at);
     r->peers.at = at;
     r->peers.n = n;
+    read_lease_configure(r);
 }
 
 static void progress_clear_flight(struct progress *p)
@@ -105,12 +107,17 @@ bool progress_answers(const struct raft *r, const struct progress *p)
 
 uint64_t progress_due_ms(const struct raft *r, const struct progress *p)
 {
-    uint64_t usable = p->next - 1 < r->commit ? p->next - 1 : r->commit;
+    uint64_t commit = read_lease_commit_for(r, p);
+    uint64_t usable = p->next - 1 < commit ? p->next - 1 : commit;
 
     /* A commit index that the peer could already use is not kept back for a whole
      * interval. */
     const bool commits = p->mode != PROGRESS_SNAPSHOT && p->commit_sent < usable;
-    const uint64_t due_ms = p->sent_ms + (commits ? r->o.commit_ms : r->interval_ms);
+    /* Reads at a lease holder wait for it. */
+    const uint32_t commit_ms = p->lease.until_ms ? 0 : r->o.commit_ms;
+    const uint32_t interval_ms = read_lease_interval_ms(r, p);
+    const uint64_t due_ms =
+        p->sent_ms + (commits && commit_ms < interval_ms ? commit_ms : interval_ms);
     const uint64_t read_ms = read_due_ms(r, p);
 
     return read_ms < due_ms ? read_ms : due_ms;
@@ -131,6 +138,8 @@ bool raft_peer(const struct raft *r, size_t i, struct raft_peer_view *out)
                                    .next = p->next,
                                    .last_contact_ms = p->contact_ms,
                                    .answers = progress_answers(r, p),
-                                   .snapshotting = p->mode == PROGRESS_SNAPSHOT};
+                                   .snapshotting = p->mode == PROGRESS_SNAPSHOT,
+                                   .lease = {p->lease.until_ms, p->lease.expiries,
+                                             p->lease.rounds, p->lease.delay_ms}};
     return true;
 }

@@ -252,8 +252,10 @@ static uint32_t raft_lead_lease_ms(const struct raft *r)
 static void raft_lead(struct raft *r)
 {
     struct quorum q = quorum_reached(r);
+    uint64_t match = read_lease_limit_commit(r, q.match);
 
-    if (raft_lead_may_commit(r, q.match)) raft_commit_to(r, q.match);
+    if (raft_lead_may_commit(r, match)) raft_commit_to(r, match);
+    read_lease_settle(r, &q);
     member_list_directories(r);
     read_confirm(r, q.read);
     r->lease_end_ms = member_alone(r) ? UINT64_MAX : q.contact_ms + raft_lead_lease_ms(r);
@@ -275,7 +277,7 @@ static void raft_lead(struct raft *r)
 
 static uint64_t raft_lead_deadline(const struct raft *r)
 {
-    uint64_t at = r->lease_end_ms;
+    uint64_t at = read_lease_deadline_ms(r, r->lease_end_ms);
 
     for (size_t i = 0; i < r->peers.n; i++) {
         uint64_t due = progress_due_ms(r, &r->peers.at[i]);
@@ -293,6 +295,7 @@ static void raft_step_begin(struct raft *r, const struct raft_event *e,
     memset(fx, 0, sizeof *fx);
     r->fx = fx;
     if (e->now_ms > r->now_ms) r->now_ms = e->now_ms;
+    r->leases.input = e->lease;
     for (size_t i = 0; i < r->n_held; i++) blob_unref(r->held[i]);
     r->n_held = r->now.n = r->after.n = 0;
     arena_reset(&r->arena);

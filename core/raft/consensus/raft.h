@@ -43,7 +43,9 @@ enum {
     RAFT_ID_MAX = 255,
     RAFT_ADDR_MAX = 261,
     RAFT_MEMBERS_MAX = 127,
-    RAFT_SKIPPED_MAX = 16
+    RAFT_SKIPPED_MAX = 16,
+    RAFT_READ_LEASE_MIN_MS = 50,
+    RAFT_READ_LEASE_MAX_MS = 10000
 };
 
 enum raft_role { RAFT_FOLLOWER, RAFT_PRE_CANDIDATE, RAFT_CANDIDATE, RAFT_LEADER };
@@ -65,6 +67,7 @@ struct raft_member {
     /* The number of its data directory, without which a voter neither votes nor counts.
      * 0: listed by an older version, or by an operator; the leader fills it in. */
     uint64_t directory;
+    uint32_t read_lease_ms; /* the period of the read leases that it may hold; 0 = none */
 };
 
 /*
@@ -125,6 +128,8 @@ MUST_USE enum err raft_config_put(struct raft_config *c, const char *id, const c
                                   bool voter);
 /* False: there is no such member. */
 bool raft_config_set_directory(struct raft_config *c, const char *id, uint64_t directory);
+bool raft_config_set_read_lease(struct raft_config *c, const char *id,
+                                uint32_t period_ms);
 bool raft_config_remove(struct raft_config *c, const char *id);
 const struct raft_member *raft_config_find(const struct raft_config *c, const char *id);
 const struct raft_member *raft_config_find_addr(const struct raft_config *c,
@@ -211,6 +216,10 @@ struct raft_message {
     uint64_t match, match_term;
     uint64_t conflict_term, conflict_index; /* refused: where to look next (paper, 5.3) */
 
+    /* Read lease: an append reply requests one, and an append grants it by echoing the stamp. */
+    uint64_t lease_stamp;
+    uint32_t lease_period_ms;
+
     /* snapshot */
     uint64_t snap_index, snap_term;
 
@@ -265,15 +274,22 @@ enum raft_event_type {
 };
 
 struct raft_change { /* of one member */
-    enum { RAFT_CHANGE_PUT, RAFT_CHANGE_REMOVE } op;
+    enum { RAFT_CHANGE_PUT, RAFT_CHANGE_REMOVE, RAFT_CHANGE_READ_LEASE } op;
     const char *id, *addr; /* addr for put, as the rest */
     bool voter;
-    uint64_t directory; /* 0: the one that is listed */
+    uint64_t directory;     /* 0: the one that is listed */
+    uint32_t read_lease_ms; /* for RAFT_CHANGE_READ_LEASE */
+};
+
+struct raft_lease_input {
+    uint64_t clock_ms; /* with read_lease_ms: the clock by which this node's lease ends */
+    uint64_t readable; /* a read that this node serves as the leader sees this entry */
 };
 
 struct raft_event {
     enum raft_event_type type;
     uint64_t now_ms; /* monotonic; never less than in the step before */
+    struct raft_lease_input lease;
     union {
         const struct raft_message *message;
         struct { /* payloads: one reference of each passes to raft, also on failure */
@@ -435,6 +451,7 @@ struct raft_options {
     size_t max_uncommitted_bytes; /* proposals beyond are ERR_BUSY.  0 = 64 MiB */
     size_t cache_bytes; /* newest entries kept in memory for followers.  0 = 8 MiB */
     uint32_t term_leap; /* a campaign may leave out fewer terms than this, by chance */
+    uint32_t read_lease_ms; /* request read leases of this period; 0 = none */
 };
 
 /* What was found on disk.  All zero and an empty config for a new node. */
@@ -573,6 +590,12 @@ const struct raft_config *raft_config_at(const struct raft *r, uint64_t index);
 /* The entry if it is in the cache, else NULL (read it from the log then). */
 const struct raft_entry *raft_cached(const struct raft *r, uint64_t index);
 
+/* Until the returned time of raft_lease_input.clock_ms, no entry after *seen is committed
+ * anywhere. Readers must learn of a step's result before its messages leave. */
+uint64_t raft_read_lease(const struct raft *r, uint64_t *seen);
+/* If so, this leader needs a step whenever raft_lease_input.readable grows. */
+bool raft_has_lease_holders(const struct raft *r);
+
 struct raft_peer_view {
     const char *id, *addr;
     bool voter;
@@ -580,6 +603,10 @@ struct raft_peer_view {
     uint64_t last_contact_ms; /* 0 = never in this term */
     bool answers;             /* not longer ago than followers wait for a leader */
     bool snapshotting;
+    struct { /* its read lease, in this term */
+        uint64_t until_ms, expiries;
+        uint64_t rounds, delay_ms; /* quorums reached, and how long they waited for it */
+    } lease;
 };
 /* Leader only: the i-th other member; false when there are no more. */
 bool raft_peer(const struct raft *r, size_t i, struct raft_peer_view *out);

@@ -37,7 +37,8 @@ static void replicate_send(struct raft *r, struct progress *p, struct raft_entry
     }
     m->entries = entries;
     m->n_entries = n;
-    m->commit = r->commit;
+    m->commit = read_lease_commit_for(r, p);
+    read_lease_add_grant(r, p, m);
     m->read = r->read_position;
     m->sent_ms = r->now_ms;
     if (p->voter && entries_term(&r->log, p->match)) {
@@ -47,7 +48,7 @@ static void replicate_send(struct raft *r, struct progress *p, struct raft_entry
 
     p->sent_ms = r->now_ms;
     p->read_sent = r->read_position;
-    p->commit_sent = m->prev_index + n < r->commit ? m->prev_index + n : r->commit;
+    p->commit_sent = m->prev_index + n < m->commit ? m->prev_index + n : m->commit;
     if (p->mode == PROGRESS_PROBE) p->waiting = true;
     if (n > 0) progress_sent(p, entries[n - 1].index, bytes);
 }
@@ -133,6 +134,7 @@ static void replicate_accepted(struct raft *r, struct progress *p,
                                const struct raft_message *m)
 {
     progress_match(p, m->match);
+    read_lease_on_reply(r, p, m);
     if (m->match == p->match && m->sent_ms > p->matched_ms) p->matched_ms = m->sent_ms;
     switch (p->mode) {
     case PROGRESS_PROBE:

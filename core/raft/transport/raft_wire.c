@@ -18,7 +18,7 @@ enum {
     REFERENCE_ABOVE = 2048, /* bytes; what is smaller is quicker copied */
     LEAVE_ABOVE = 64 << 10, /* a received message */
     ENTRY_HEAD_MAX = 64,
-    HEAD_MAX = 1344,  /* two ids and sixty numbers */
+    HEAD_MAX = 1368,  /* two ids and sixty-two numbers */
     ENTRY_FIELDS = 8, /* four, and room for those of later versions */
     FIELDS_MAX = 256 + RAFT_WIRE_ENTRIES_MAX * 5,
     ENTRIES_TAG = 16 << 3 | WIRE_BYTES,
@@ -119,6 +119,8 @@ bool raft_wire_encode(struct evbuffer *out, const struct raft_message *m)
     w.rules = m->rules;
     w.awaited = m->awaited;
     w.cancelled = m->cancelled;
+    w.lease_stamp = m->lease_stamp;
+    w.lease_period_ms = m->lease_period_ms;
     len = rqlite__raft_message__get_packed_size(&w);
     CHECK(len <= sizeof head);
     (void)rqlite__raft_message__pack(&w, head);
@@ -299,6 +301,8 @@ enum err raft_wire_decode(struct raft_message *out, struct arena *a,
     out->rules = in->rules;
     out->awaited = in->awaited;
     out->cancelled = in->cancelled;
+    out->lease_stamp = in->lease_stamp;
+    out->lease_period_ms = in->lease_period_ms;
     return wire_copy_entries(out, a, in, why);
 }
 

@@ -1,0 +1,256 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Read leases: while a member holds one, no entry commits that is not in its log. Its database is
+ * therefore current once it has applied that log. The numbers below are the rules of
+ * [read-lease-protocol], and tests/model/read_lease.pml is their model.
+ */
+#include <string.h>
+#include <sys/param.h>
+
+#include "core/raft/consensus/internal.h"
+
+enum {
+    HEARTBEATS = 8,   /* per period; a renewal takes up to four */
+    DRIFT_SHARE = 16, /* a holder gives up this part of its period, for 6% of drift */
+    ROUNDING_MS = 2,
+    CATCH_UP_SHARE = 4
+};
+
+static bool read_lease_config_is_committed(const struct raft *r)
+{
+    return member_config(r)->index <= r->commit;
+}
+
+/* --- the holder --------------------------------------------------------------------- */
+
+/* A stamp is the holder's clock plus a random number. The clock restarts at a reboot, and a grant
+ * to an earlier process must not look recent. */
+static uint64_t read_lease_stamp(const struct raft *r)
+{
+    return (r->o.seed >> 2) + 1 + r->leases.input.clock_ms;
+}
+
+void read_lease_add_request(const struct raft *r, struct raft_message *reply)
+{
+    if (!r->o.read_lease_ms) return;
+    reply->lease_period_ms = r->o.read_lease_ms;
+    reply->lease_stamp = read_lease_stamp(r);
+}
+
+/* Rule 3: the lease counts from the request. */
+void read_lease_on_grant(struct raft *r, uint64_t stamp)
+{
+    const uint32_t period_ms = r->o.read_lease_ms;
+
+    if (!period_ms || !stamp) return;
+    uint64_t lost_ms = read_lease_stamp(r) - stamp;
+
+    if (lost_ms >= period_ms) return;
+    if (raft_mutated(RAFT_MUT_LEASE_FROM_GRANT)) lost_ms = 0;
+    if (!raft_mutated(RAFT_MUT_LEASE_WITHOUT_MARGIN))
+        lost_ms += period_ms / DRIFT_SHARE + ROUNDING_MS;
+    if (lost_ms >= period_ms) return;
+    r->leases.held_until_ms =
+        MAX(r->leases.held_until_ms, r->leases.input.clock_ms + period_ms - lost_ms);
+}
+
+uint64_t raft_read_lease(const struct raft *r, uint64_t *seen)
+{
+    *seen = r->role == RAFT_LEADER ? MAX(r->commit, r->noop) : r->log.last;
+    if (raft_mutated(RAFT_MUT_LEASE_SEES_COMMIT)) *seen = r->commit;
+    return r->leases.held_until_ms;
+}
+
+/* --- the leader: which members may hold one ----------------------------------------- */
+
+static uint32_t read_lease_period_in(const struct raft_config *c, const char *id)
+{
+    const struct raft_member *m = raft_config_find(c, id);
+
+    return m ? m->read_lease_ms : 0;
+}
+
+/* Rule 4: later leaders will not know of a holder that this configuration drops, so it commits
+ * only after that lease. A new leader has no peers yet, and assumes a whole period. */
+void read_lease_outlast_dropped(struct raft *r)
+{
+    const struct raft_config *c = member_config(r);
+
+    if (r->configs.n < 2 || read_lease_config_is_committed(r)) return;
+    for (size_t i = 0; i < c[-1].n; i++) {
+        const struct raft_member *m = &c[-1].members[i];
+        const struct progress *p = progress_find(r, m->id);
+
+        if (!m->read_lease_ms || read_lease_period_in(c, m->id) == m->read_lease_ms ||
+            strcmp(m->id, r->id) == 0 || raft_mutated(RAFT_MUT_LEASE_ENDS_AT_REMOVAL))
+            continue;
+        r->leases.barrier_ms = MAX(r->leases.barrier_ms,
+                                   p ? p->lease.until_ms : r->now_ms + m->read_lease_ms);
+    }
+}
+
+void read_lease_configure(struct raft *r)
+{
+    const struct raft_config *c = member_config(r);
+    struct raft_leases *all = &r->leases;
+
+    /* No other leader can follow the only member, so it need not be listed. */
+    all->own_is_listed =
+        r->o.read_lease_ms &&
+        (r->peers.n == 0 || read_lease_period_in(c, r->id) == r->o.read_lease_ms);
+    all->own = (struct lease_request){0};
+    if (!all->own_is_listed) all->held_until_ms = 0;
+    all->shortest_ms = all->own_is_listed ? r->o.read_lease_ms : 0;
+    for (size_t i = 0; i < r->peers.n; i++) {
+        struct peer_lease *l = &r->peers.at[i].lease;
+        const uint32_t period_ms = read_lease_period_in(c, r->peers.at[i].id);
+
+        if (period_ms != l->period_ms) *l = (struct peer_lease){.period_ms = period_ms};
+        if (period_ms && (!all->shortest_ms || period_ms < all->shortest_ms))
+            all->shortest_ms = period_ms;
+    }
+}
+
+/* Rule 4. */
+void read_lease_on_elected(struct raft *r)
+{
+    for (size_t i = 0; i < r->peers.n; i++) {
+        struct peer_lease *l = &r->peers.at[i].lease;
+
+        if (l->period_ms && !raft_mutated(RAFT_MUT_LEASE_ENDS_AT_ELECTION))
+            l->until_ms = r->now_ms + l->period_ms;
+    }
+}
+
+/* --- the leader: granting ----------------------------------------------------------- */
+
+/* Rules 2 and 3. Once a quorum has echoed the new read position, every later leader is elected
+ * after this request, and with this configuration. */
+static bool read_lease_accept(struct raft *r, struct lease_request *request,
+                              uint64_t stamp)
+{
+    if (request->stamp) return false;
+    if (r->commit < r->noop && !raft_mutated(RAFT_MUT_LEASE_BEFORE_FIRST_COMMIT))
+        return false;
+    if (!read_lease_config_is_committed(r) && !raft_mutated(RAFT_MUT_LEASE_BEFORE_LISTED))
+        return false;
+    *request = (struct lease_request){stamp, ++r->read_position};
+    return true;
+}
+
+/* Returns the request's stamp if a quorum has confirmed it now, otherwise 0. */
+static uint64_t read_lease_confirm(struct lease_request *request, const struct quorum *q)
+{
+    const uint64_t stamp = request->stamp;
+
+    if (q->read < request->position && !raft_mutated(RAFT_MUT_LEASE_UNCONFIRMED))
+        return 0;
+    request->stamp = 0;
+    return stamp;
+}
+
+void read_lease_on_reply(struct raft *r, struct progress *p, const struct raft_message *m)
+{
+    struct peer_lease *l = &p->lease;
+
+    /* A copy of the holder's directory may respond while the original has the lease. */
+    if (!l->period_ms || (m->directory | 1) != (p->listed | 1)) return;
+    l->match = MAX(l->match, m->match);
+    /* A holder whose disk hangs still responds to heartbeats, but misses its target. */
+    if (m->lease_period_ms != l->period_ms || m->match < l->target) return;
+    /* Under load, a member outside the quorum is always a little behind the commit index. */
+    if (m->match >= r->commit ||
+        r->now_ms - l->target_ms <= l->period_ms / CATCH_UP_SHARE) {
+        if (!read_lease_accept(r, &l->request, m->lease_stamp)) return;
+        l->until_ms = r->now_ms + l->period_ms;
+    }
+    l->target = r->log.last;
+    l->target_ms = r->now_ms;
+}
+
+/* Rule 3: a member that accepts this append has every committed entry. */
+void read_lease_add_grant(const struct raft *r, const struct progress *p,
+                          struct raft_message *append)
+{
+    if (append->prev_index + append->n_entries >= r->commit ||
+        raft_mutated(RAFT_MUT_LEASE_WHILE_BEHIND))
+        append->lease_stamp = p->lease.granted;
+}
+
+void read_lease_settle(struct raft *r, const struct quorum *q)
+{
+    struct raft_leases *all = &r->leases;
+
+    for (size_t i = 0; all->shortest_ms && i < r->peers.n; i++) {
+        struct peer_lease *l = &r->peers.at[i].lease;
+        const uint64_t stamp = read_lease_confirm(&l->request, q);
+
+        if (stamp) l->granted = stamp;
+    }
+    if (!all->own_is_listed) return;
+    read_lease_on_grant(r, read_lease_confirm(&all->own, q));
+    (void)read_lease_accept(r, &all->own, read_lease_stamp(r));
+}
+
+/* --- the leader: committing --------------------------------------------------------- */
+
+/* Rule 2. */
+uint64_t read_lease_limit_commit(struct raft *r, uint64_t match)
+{
+    uint64_t limit = r->now_ms < r->leases.barrier_ms ? 0 : match;
+
+    for (size_t i = 0; r->leases.shortest_ms && i < r->peers.n; i++) {
+        struct peer_lease *l = &r->peers.at[i].lease;
+
+        if (l->blocks_since_ms) l->delay_ms += r->now_ms - l->blocks_since_ms;
+        l->blocks_since_ms = 0;
+        if (l->until_ms && r->now_ms >= l->until_ms) {
+            l->until_ms = 0;
+            l->expiries++;
+        }
+        if (!l->until_ms || match <= r->commit) continue;
+        l->rounds += match > l->round_index;
+        l->round_index = match;
+        if (l->match >= match || raft_mutated(RAFT_MUT_LEASE_NOT_AWAITED)) continue;
+        l->blocks_since_ms = r->now_ms;
+        limit = MIN(limit, l->match);
+    }
+    return limit;
+}
+
+/* Rule 5. The leader serves no read before it has applied its first entry. */
+uint64_t read_lease_commit_for(const struct raft *r, const struct progress *p)
+{
+    if (!p->lease.period_ms || raft_mutated(RAFT_MUT_LEASE_AHEAD_OF_LEADER))
+        return r->commit;
+    return MIN(r->commit, MAX(r->leases.input.readable, r->noop));
+}
+
+bool raft_has_lease_holders(const struct raft *r)
+{
+    for (size_t i = 0; r->leases.shortest_ms && i < r->peers.n; i++)
+        if (r->peers.at[i].lease.period_ms) return true;
+    return false;
+}
+
+/* --- the leader: timers ------------------------------------------------------------- */
+
+uint32_t read_lease_interval_ms(const struct raft *r, const struct progress *p)
+{
+    /* Voters confirm the requests of all holders. */
+    const uint32_t period_ms = p->voter ? r->leases.shortest_ms : p->lease.period_ms;
+
+    return period_ms ? MIN(r->interval_ms, period_ms / HEARTBEATS + 1) : r->interval_ms;
+}
+
+uint64_t read_lease_deadline_ms(const struct raft *r, uint64_t at_ms)
+{
+    if (r->now_ms < r->leases.barrier_ms) at_ms = MIN(at_ms, r->leases.barrier_ms);
+    if (r->leases.own_is_listed)
+        at_ms = MIN(at_ms,
+                    r->now_ms + MIN(r->interval_ms, r->o.read_lease_ms / HEARTBEATS + 1));
+    for (size_t i = 0; r->leases.shortest_ms && i < r->peers.n; i++)
+        if (r->peers.at[i].lease.until_ms)
+            at_ms = MIN(at_ms, r->peers.at[i].lease.until_ms);
+    return at_ms;
+}

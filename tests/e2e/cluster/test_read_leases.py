@@ -1,0 +1,110 @@
+"""Followers with -read-lease serve weak reads themselves. test_read_lease_faults.py breaks things meanwhile."""
+import json
+import os
+
+import hrana
+import pytest
+from conftest import run, wait_until
+from json_connection import Connection
+from peer import statements
+from test_grpc_wire import QUERY, call
+
+LONG = "-read-lease=10s"  # outlasts the pauses of a busy machine
+QUICK_EXIT = "-raft-shutdown-stepdown=false"  # the last of two voters would wait for a successor
+VALUE = "SELECT v FROM t"
+
+
+def lease(node):
+    return node.get("/status?key=store.read_lease").json
+
+
+def holders(node):
+    return {holder["id"]: holder for holder in lease(node)["holders"]}
+
+
+def wait_held(*nodes):
+    wait_until(lambda: all(lease(node)["held"] for node in nodes), "read leases")
+
+
+def is_local(node, read):
+    before = lease(node)["reads_local"]
+    read()
+    return lease(node)["reads_local"] > before
+
+
+def test_a_holder_serves_weak_reads_of_every_protocol(cluster, mode):
+    leader, voter, replica = cluster.add(QUICK_EXIT), cluster.add(LONG, *mode), cluster.add(LONG, "-raft-non-voter", *mode)
+    leader.execute("CREATE TABLE t AS SELECT 'first' AS v")
+    wait_held(voter, replica)
+    for node in voter, replica:
+        for name, read in {
+            "query": lambda node=node: node.query(VALUE),
+            "redirect": lambda node=node: node.query(VALUE, params="?redirect"),
+            "request": lambda node=node: node.post("/db/request", [VALUE]).results,
+            "connection": lambda node=node: Connection(node).run(VALUE),
+            "grpc": lambda node=node: call(node, QUERY, statements(VALUE)),
+            "libsql": lambda node=node: hrana.Stream(node).values(VALUE),
+        }.items():
+            leader.execute(["UPDATE t SET v = ?", "by " + name])
+            if name != "redirect":
+                assert "by " + name in str(read())
+            wait_until(lambda node=node: is_local(node, lambda: node.query(VALUE)), "the write to be applied")
+            assert is_local(node, read), name
+        for level in "linearizable", "strong":
+            assert not is_local(node, lambda node=node, level=level: node.query(VALUE, params="?level=" + level))
+        assert os.path.exists(node.in_data("db.sqlite-fresh")) == bool(mode)
+
+    # On a stale schema, DROP TABLE IF EXISTS would pass for a read.
+    for _ in range(20):
+        leader.execute("CREATE TABLE u(a)")
+        assert "error" not in replica.post("/db/request", ["DROP TABLE IF EXISTS u"]).results[0]
+
+
+def test_a_dead_holder_delays_writes_once_and_is_reported(cluster):
+    leader, replica = cluster.add(), cluster.add("-read-lease=250ms", "-raft-non-voter", "-on-disk")
+    assert lease(leader)["reason"] == "started without -read-lease"
+    wait_held(replica)
+    wait_until(lambda: leader.execute("PRAGMA user_version = 1") and holders(leader)["2"]["commits"], "a commit under the lease")
+    replica.kill()
+    leader.execute("CREATE TABLE t(v)")
+    dead = holders(leader)["2"]
+    assert (dead["held"], dead["period_seconds"]) == (False, 0.25) and dead["expiries"] >= 1
+    leader.execute("INSERT INTO t VALUES(1)")
+    assert holders(leader)["2"] == dead
+    assert f'rqlite_read_lease_holder_expiries_total{{peer="2"}} {dead["expiries"]}\n' in leader.get("/metrics").text
+
+    replica.start(*replica.flags, "-read-lease=0")
+    wait_until(lambda: not holders(leader), "the end of the listing")
+    assert not os.path.exists(replica.in_data("db.sqlite-fresh"))
+
+
+def test_a_single_node_holds_a_lease_and_keeps_it_when_others_join(cluster):
+    first = cluster.add(LONG, QUICK_EXIT)
+    wait_held(first)
+    assert first.get("/status?key=store.raft.latest_configuration_index").json == 1
+    second = cluster.add()
+    wait_until(lambda: list(holders(second)) == ["1"], "the listing")
+    wait_held(first)
+
+
+def test_a_replica_of_a_read_only_user_cannot_delay_writes(cluster, directory):
+    users = os.path.join(directory, "users.json")
+    with open(users, "w", encoding="utf-8") as f:
+        json.dump([{"username": "*", "perms": ["status", "ready"]},
+                   {"username": "reader", "password": "r", "perms": ["join-read-only", "query"]},
+                   {"username": "writer", "password": "w", "perms": ["join-read-only", "execute"]},
+                   {"username": "voter", "password": "v", "perms": ["join"]}], f)
+    leader = cluster.add("-auth", users, QUICK_EXIT)
+    reader, writer = (cluster.add("-auth", users, "-join-as", name, "-raft-non-voter", LONG) for name in ("reader", "writer"))
+    voter = cluster.add("-auth", users, "-join-as", "voter", LONG)
+    assert "join or execute permission" in reader.wait_log("the leader refuses a read lease")
+    wait_held(writer, voter)
+    assert set(holders(leader)) == {writer.id, voter.id}
+    assert "not listed" in lease(reader)["reason"]
+    assert writer.post("/db/query", ["SELECT 1"]).status == 401
+
+
+@pytest.mark.parametrize("period", ["49ms", "11s"])
+def test_a_period_out_of_range_is_refused(directory, period):
+    status, _, error = run("-read-lease", period, directory)
+    assert status != 0 and "between 50ms and 10s" in error
