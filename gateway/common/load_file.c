@@ -25,6 +25,14 @@ static bool load_is_noise(const char *head, size_t n)
            controls > LOAD_HEAD / 64 && !text_is_utf16(head, n);
 }
 
+/* An encrypted backup starts with a text header, so it may not look like noise. */
+static bool load_is_age(const char *head, size_t n)
+{
+    static const char prefix[] = "age-encryption.org/";
+
+    return n >= strlen(prefix) && memcmp(head, prefix, strlen(prefix)) == 0;
+}
+
 /* Neither SQL nor a database, but something that people have beside one, or made of it. */
 bool load_refuse_other(struct http_exchange *x, const char *head, ssize_t n)
 {
@@ -53,7 +61,8 @@ bool load_refuse_other(struct http_exchange *x, const char *head, ssize_t n)
         return true;
     }
     /* The first page of a database may look so, too. */
-    if (n < 0 || load_is_sqlite(head, n) || !load_is_noise(head, (size_t)n)) return false;
+    if (n < 0 || load_is_sqlite(head, n)) return false;
+    if (!load_is_age(head, (size_t)n) && !load_is_noise(head, (size_t)n)) return false;
     http_respond_text(x, 400,
                       "the data is neither a SQLite database nor SQL text: if it is a "
                       "database that is encrypted, load a copy that is not");

@@ -105,6 +105,8 @@ enum err age_add_identities(struct age_keys *keys, const char *text, struct why 
         enum err e;
 
         text = *end ? end + 1 : end;
+        /* An appended key file brings its own byte-order mark. */
+        if (strncmp(start, "\xef\xbb\xbf", 3) == 0) start += 3;
         while (end > start && isspace((unsigned char)end[-1])) end--;
         if (end == start || *start == '#') continue;
         e = keys_add_identity(keys, start, (size_t)(end - start), why);

@@ -55,6 +55,26 @@ static enum err encryption_feed(struct decryption *d, const void *data, size_t l
     return encryption_classify(d, age_write(d->age, data, len, why), why);
 }
 
+static bool encryption_starts_with(const struct decryption *d, const char *magic)
+{
+    return d->n_first >= strlen(magic) && memcmp(d->first, magic, strlen(magic)) == 0;
+}
+
+/* Refuse an object that should be an age file. Only gzip, a database or an incremental
+ * object is plaintext. Anything else is corrupt, so that a restore tries without it. */
+static enum err encryption_refuse(struct decryption *d, struct why *why)
+{
+    if (encryption_starts_with(d, "\x1f\x8b") ||
+        encryption_starts_with(d, "SQLite format 3") ||
+        encryption_starts_with(d, "RQHIST"))
+        return encryption_mismatch(d,
+                                   "it is not encrypted: to restore a plaintext backup, "
+                                   "set \"allow_plaintext\": true",
+                                   why);
+    d->store->fault = ENCRYPTION_CORRUPT;
+    return why_set(why, ERR_CORRUPT, "it is corrupt: the age header is missing");
+}
+
 /* Choose the format by the first bytes. An object that ends within AGE_MAGIC counts as a
  * truncated age file, if one is expected. */
 static enum err encryption_begin(struct decryption *d, struct why *why)
@@ -70,11 +90,12 @@ static enum err encryption_begin(struct decryption *d, struct why *why)
             d, "it is encrypted: set \"identity_file\" and \"version\": 2", why);
     else if (encrypted)
         e = age_decrypt(&d->age, o->keys, (struct age_sink){encryption_deliver, d}, why);
+    else if (encryption_starts_with(d, "-----BEGIN AGE "))
+        e = encryption_mismatch(
+            d, "it is ASCII-armored: decrypt it, and encrypt it again without --armor",
+            why);
     else if (o->keys && !o->allow_plaintext)
-        e = encryption_mismatch(d,
-                                "it is not encrypted in age's binary format: to restore "
-                                "a plaintext backup, set \"allow_plaintext\": true",
-                                why);
+        e = encryption_refuse(d, why);
     return e ? e : encryption_feed(d, d->first, d->n_first, why);
 }
 

@@ -125,6 +125,9 @@ def test_a_failed_decryption_stops_the_node_before_it_has_data(file, config, nod
             (good, other.settings, "encrypted to another key"),
             (good, {}, 'it is encrypted: set "identity_file"'),
             (plain, key.settings, "it is not encrypted"),
+            (gzip.compress(plain), key.settings, "it is not encrypted"),
+            (bytes(512) + good[512:], key.settings, "it is corrupt"),
+            (key.encrypt(plain, "--armor"), key.settings, "it is ASCII-armored"),
             (good[:-1], key.settings, "truncated"),
             (good[:-SEALED_CHUNK], key.settings, "truncated"),
             (good[:50], key.settings, "truncated"),
@@ -154,6 +157,20 @@ def test_unusable_settings_fail_startup_without_quoting_a_key(file, config, node
         assert words in last_words(node, "-auto-backup", config(file, **{**key.settings, **change}))
     assert 'needs "identity_file"' in last_words(node, "-auto-restore", config(file, version=2, recipients=[key.public]))
     assert secret not in node.log()
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_key_files_from_windows_can_be_appended(file, config, node, directory, key, other, encoding):
+    both = Path(directory, "both.txt")
+    both.write_bytes(b"".join(Path(k.path).read_text().replace("\n", "\r\n").encode(encoding) for k in (other, key)))
+    file.put(key.encrypt(database(directory)))
+    node.start("-auto-restore", config(file, version=2, identity_file=str(both)))
+    assert node.query("SELECT v FROM t") == [["old"]]
+
+
+def test_loading_an_encrypted_backup_names_encryption(node, directory, key):
+    response = node.start().post("/db/load", key.encrypt(gzip.compress(database(directory))))
+    assert (response.status, "encrypted" in response.text) == (400, True)
 
 
 def test_the_previous_release_refuses_to_upload_plaintext(file, config, node, key, previous_release):
@@ -228,6 +245,18 @@ def test_a_restarted_leader_adds_deltas_to_an_encrypted_base(node, directory, ke
     model.steps(node.restart(), backup, 1)
     assert (len(backup.links("base")), len(backup.links("delta")) > deltas) == (1, True)
     assert backup.restore() == model.rows
+
+
+def test_a_restore_avoids_a_delta_whose_first_bytes_are_corrupt(node, directory, key):
+    backup = Backup(directory, delta_interval="1ms", **key.settings)
+    model = Model().begin(node.start(*backup.flags), backup, ballast=1_000_000)
+    model.steps(node, backup, 1)
+    node.stop()
+    delta = Path(backup.file(backup.links("delta")[-1]))
+    delta.write_bytes(bytes(16) + delta.read_bytes()[16:])
+    said, rows = backup.try_restore()
+    assert "the age header is missing; trying without it" in said
+    assert rows == model.rows
 
 
 def test_a_chain_that_began_in_plaintext_continues_encrypted(node, directory, key):
