@@ -34,7 +34,23 @@
     {{- $_ := set $files "restore.json" (mergeOverwrite $own (deepCopy $common) $kind (.extra | default dict) | toJson) }}
   {{- end }}
 {{- end }}
+{{- range $file, $text := $files }}
+  {{- include "rqlite.checkEncryption" (list (eq $file "backup.json") (fromJson $text)) }}
+{{- end }}
 {{- toJson $files }}
+{{- end }}
+
+{{/* Refuse keys with which no voter would start: (whether it backs up, the file's settings). */}}
+{{- define "rqlite.checkEncryption" -}}
+{{- $backsUp := index . 0 }}{{ $c := index . 1 }}
+{{- $writeOnly := and $backsUp $c.no_read_back (ne (toString $c.mode) "incremental") }}
+{{- if and $c.recipients (not (kindIs "slice" $c.recipients)) }}
+  {{- fail "config.backup.encryption.recipients must be a list: with --set, write {age1...}" }}
+{{- else if and $backsUp $c.identity_file (not $c.recipients) }}
+  {{- fail "config.backup.encryption needs recipients for autoBackup" }}
+{{- else if and $c.recipients (not $c.identity_file) (not $writeOnly) }}
+  {{- fail "config.backup.encryption needs identity or secretName, except for full backups with no_read_back and no autoRestore" }}
+{{- end }}
 {{- end }}
 
 {{/* YAML has made 1.1 of 1.10, and true of yes, before a template sees it.  A whole number of --set is still as it was given. */}}

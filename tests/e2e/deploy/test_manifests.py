@@ -106,6 +106,13 @@ def test_more_voters_restart_no_pod():
     assert few["spec"]["template"] == many["spec"]["template"]
 
 
+def backup_values(*values):
+    return ",".join("config.backup." + v for v in values)
+
+
+WRITE_ONLY = ("autoBackup.enabled=true", "autoBackup.extra.no_read_back=true", "encryption.recipients={age1a}")
+
+
 @pytest.mark.parametrize("values,words", [
     ("config.tls.node.enabled=true,config.tls.node.secretName=s", "verifyServerName"),
     ("config.backup.autobackup.enabled=true", "there is no config.backup.autobackup"),
@@ -113,6 +120,11 @@ def test_more_voters_restart_no_pod():
     ("config.backup.storage.endPoint=x", "there is no config.backup.storage.endPoint"),
     ("config.backup.encryption.recipient=x", "there is no config.backup.encryption.recipient"),
     ("config.backup.encryption.identity=x,config.backup.encryption.secretName=s", "identity or secretName, not both"),
+    (backup_values("autoBackup.enabled=true", "encryption.secretName=s"), "needs recipients"),
+    (backup_values("autoBackup.enabled=true", "encryption.secretName=s", "encryption.recipients=age1a"), "must be a list"),
+    (backup_values("autoBackup.enabled=true", "encryption.recipients={age1a}"), "needs identity or secretName"),
+    (backup_values(*WRITE_ONLY, "autoBackup.extra.mode=incremental"), "needs identity or secretName"),
+    (backup_values(*WRITE_ONLY, "autoRestore.enabled=true"), "needs identity or secretName"),
     ("config.backups.autoBackup.enabled=true", "there is no config.backups"),
     ("replicaCount=3,useStaticPeers={7}", "names pod 7"),
     ("replicaCount=3,useStaticPeers={db-rqlite-2}", "names pod db-rqlite-2"),
@@ -149,6 +161,11 @@ def test_the_chart_gives_the_backup_keys_to_the_voters(source, secret):
         assert mounted[config["identity_file"]] == secret
     assert files.get("identity.txt") == (None if secret == "keys" else b"private")
     assert json.dumps(objects).count('"secretName": "keys"') == (secret == "keys")  # not on the read replicas
+
+
+def test_the_chart_accepts_one_key_where_that_suffices():
+    assert "identity_file" not in chart_file("backup.json", backup_values(*WRITE_ONLY))
+    assert "recipients" not in chart_file("restore.json", backup_values("autoRestore.enabled=true", "encryption.secretName=s"))
 
 
 def test_the_component_keeps_more_than_one_backup():
