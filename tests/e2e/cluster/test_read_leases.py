@@ -4,6 +4,7 @@ import os
 
 import hrana
 import pytest
+from activity import ENDLESS_WRITE, background, cancel, wait_listed
 from conftest import run, wait_until
 from json_connection import Connection
 from peer import statements
@@ -58,6 +59,18 @@ def test_a_holder_serves_weak_reads_of_every_protocol(cluster, mode):
     for _ in range(20):
         leader.execute("CREATE TABLE u(a)")
         assert "error" not in replica.post("/db/request", ["DROP TABLE IF EXISTS u"]).results[0]
+
+
+def test_reads_are_forwarded_during_a_long_write_and_local_after_it(cluster):
+    leader, replica = cluster.add(), cluster.add(LONG, "-raft-non-voter")
+    leader.execute("CREATE TABLE t AS SELECT 1 AS v")
+    wait_held(replica)
+    write = background(replica.post, "/db/execute", [ENDLESS_WRITE])
+    running = wait_listed(leader)
+    assert replica.one(VALUE) == 1 and lease(replica)["reads_forwarded_behind"] == 1
+    cancel(replica, running)
+    assert "cancelled" in write().text
+    wait_until(lambda: is_local(replica, lambda: replica.query(VALUE)), "a local read")
 
 
 def test_a_dead_holder_delays_writes_once_and_is_reported(cluster):

@@ -222,6 +222,27 @@ static void a_write_is_applied_only_after_it_is_durable(void **state)
     assert_true(c.base.raft_index == raft_last_index(h->raft));
 }
 
+static void a_repaired_leader_catches_up_with_the_writes_of_its_own_term(void **state)
+{
+    struct host *h = *state;
+    struct request_execute c = write_call();
+
+    lead(h);
+    sync_all(h);
+    const uint64_t snapshot = apply_all(h);
+
+    member_propose(h->member, &c, COMMAND_EXECUTE, h->now);
+    member_flush(h->member, h->now);
+    sync_all(h);
+    (void)apply_all(h);
+    member_hold(h->member);
+    member_restore(h->member, snapshot, apply_job_new(0));
+    member_restored(h->member, snapshot, true, h->now);
+    assert_false(member_caught_up(h->member));
+    (void)apply_all(h);
+    assert_true(member_caught_up(h->member));
+}
+
 static void queued_writes_go_into_the_log_in_one_step_and_in_order(void **state)
 {
     struct host *h = *state;
@@ -481,6 +502,9 @@ int main(void)
             teardown),
         cmocka_unit_test_setup_teardown(
             a8_the_log_takes_only_what_has_turned_out_to_be_quick, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            a_repaired_leader_catches_up_with_the_writes_of_its_own_term, setup,
+            teardown),
         cmocka_unit_test_setup_teardown(a_read_that_waits_too_long_is_told_so, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(

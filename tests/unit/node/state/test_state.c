@@ -77,10 +77,10 @@ static void expect_refused(struct node_state *s, const char *expected)
 static void each_stored_condition_refuses_its_accesses(void **state)
 {
     static const char *const refused[] = {
-        [NODE_CLOSED] = "xxx......xx.xxx.",   [NODE_FAILED] = "................",
-        [NODE_DISOWNED] = ".xxxx.x.....xxxx", [NODE_UNSOUND] = "...xx.x..x.x..xx",
-        [NODE_ON_TRIAL] = ".......x........", [NODE_JOINING] = "....x....x.....x",
-        [NODE_RESTORING] = ".....x..x.x.x..x"};
+        [NODE_CLOSED] = "xxx...x...xx.xxx.",   [NODE_FAILED] = ".................",
+        [NODE_DISOWNED] = ".xxxx.xx.....xxxx", [NODE_UNSOUND] = "...xx.xx..x.x..xx",
+        [NODE_ON_TRIAL] = "........x........", [NODE_JOINING] = "....x.x...x.....x",
+        [NODE_RESTORING] = ".....xx..x.x.x..x"};
     struct node_state *s = open_state(&leading);
 
     (void)state;
@@ -88,7 +88,7 @@ static void each_stored_condition_refuses_its_accesses(void **state)
         state_set(s, c, "a reason");
         expect_refused(s, refused[c]);
         state_clear(s, c);
-        expect_refused(s, "................");
+        expect_refused(s, ".................");
     }
     state_free(s);
 }
@@ -99,7 +99,7 @@ static void readiness_reports_the_first_of_its_obstacles(void **state)
     struct node_state *s = open_state(&f);
 
     (void)state;
-    expect_refused(s, "..x..x....x.xx..");
+    expect_refused(s, "..x..x.....x.xx..");
     list_as(s, false);
     assert_int_equal(state_obstacle(s, ACCESS_READY), NODE_AWAITING_VOTE);
     applied = 4;

@@ -60,7 +60,7 @@ static inline void machine_close(struct machine *m)
 
 static inline struct raft_effects *machine_step(struct machine *m, struct raft_event *e)
 {
-    e->now_ms = m->now;
+    e->now_ms = e->lease.clock_ms = m->now;
     raft_step(m->r, e, &m->fx);
     return &m->fx;
 }

@@ -56,6 +56,7 @@ static void *failing_arena_alloc(struct arena *a, size_t n)
 #include "core/raft/consensus/quorum.c"
 #include "core/raft/consensus/raft.c"
 #include "core/raft/consensus/read.c"
+#include "core/raft/consensus/read_lease.c"
 #include "core/raft/consensus/replicate.c"
 #include "core/raft/consensus/restore.c"
 #include "core/raft/consensus/snapshot.c"
@@ -120,7 +121,7 @@ static void change(struct machine *m)
 {
     machine_put(m, "d", true);
 }
-static void read(struct machine *m)
+static void ask_read(struct machine *m)
 {
     for (uint64_t i = 0; i < 9; i++) machine_read(m, i);
 }
@@ -157,9 +158,9 @@ static void installed(struct machine *m)
 
 static void (*const life[])(struct machine *) = {
     bootstrap, sync_disk,    time_out, pre_vote,  sync_disk, vote,
-    sync_disk, ack,          change,   read,      propose,   many,
+    sync_disk, ack,          change,   ask_read,  propose,   many,
     ack,       sync_disk,    transfer, loaded,    time_out,  pre_vote,
-    read,      newer_leader, conflict, sync_disk, installed, sync_disk,
+    ask_read,  newer_leader, conflict, sync_disk, installed, sync_disk,
 };
 
 static void look_around(const struct machine *m)

@@ -15,6 +15,7 @@
 #include "core/raft/consensus/quorum.c"
 #include "core/raft/consensus/raft.c"
 #include "core/raft/consensus/read.c"
+#include "core/raft/consensus/read_lease.c"
 #include "core/raft/consensus/replicate.c"
 #include "core/raft/consensus/restore.c"
 #include "core/raft/consensus/snapshot.c"
