@@ -652,8 +652,18 @@ function parseLags(metrics) {
   return out;
 }
 
+/* A follower knows only its own lease and the others' periods. */
+async function loadReadLeases() {
+  const {holders = []} = await askJson('status?key=store.read_lease').catch(() => ({}));
+  const rows = holders.map(h => [el('strong', {}, h.id), duration(h.period_seconds),
+    h.held === undefined ? 'known to the leader' : h.held ? 'in ' + duration(h.expires_in_seconds) : el('span.badge.bad', {}, 'expired'),
+    h.expiries ?? '–', h.commits ? duration(h.delay_seconds / h.commits) : '–']);
+  $('read-leases').replaceChildren(...rows.length ? [el('h2', {}, 'Read leases'), el('div.card.scroll', {},
+    plainTable('Read leases', ['Holder', 'Period', 'Expires', 'Expiries', 'Mean delay of a write'], rows))] : []);
+}
+
 async function loadNodes() {
-  const [{nodes}, lag] = await Promise.all([askJson('nodes?nonvoters&ver=2'), ask('metrics').then(parseLags).catch(() => new Map())]);
+  const [{nodes}, lag] = await Promise.all([askJson('nodes?nonvoters&ver=2'), ask('metrics').then(parseLags).catch(() => new Map()), loadReadLeases()]);
   const badge = (text, kind) => el('span.badge.' + kind, {}, text), unseen = nodes.some(n => n.leader) ? 'known to the leader' : '–';
   $('nodes').replaceChildren(el('div.card.scroll', {}, plainTable('Nodes of the cluster',
     ['Node', 'Role', 'Reachable', 'HTTP', 'Raft', 'Answers in', 'Behind', 'Version'],
@@ -699,7 +709,8 @@ async function loadStatus() {
       ['Version', s.build.version], ['Host', s.os.hostname], ['Threads', s.runtime.num_goroutine]]),
     figureCard('Raft', [['State', raft.state], ['Term', number(raft.term)], ['Leader', leader || 'none'], ['Why none', why],
       ['Committed', number(raft.commit_index)], ['Applied', number(raft.applied_index)],
-      ['Last contact', raft.state === 'Leader' ? 'leader itself' : raft.last_contact], ['Other voters', raft.num_peers]]),
+      ['Last contact', raft.state === 'Leader' ? 'leader itself' : raft.last_contact], ['Other voters', raft.num_peers],
+      ['Read lease', store.read_lease?.period_seconds ? store.read_lease.reason || 'held' : '']]),
     figureCard('Database', [['Where', db.path === ':memory:' ? 'in memory' : db.path], ['Size', db.db_size === undefined ? '' : size(db.db_size)],
       ['SQLite WAL', db.wal_size === undefined ? '' : size(db.wal_size)], ['SQLite', db.version], ['Foreign keys', keys],
       ['Foreign keys on this page', own && ['disabled', 'enabled'][own[1]]],

@@ -675,6 +675,15 @@ def test_nodes_and_status(cluster, browser):
     browser.expect("readyz", "503")
 
 
+def test_the_nodes_tab_shows_read_lease_holders_and_their_delay(cluster, browser):
+    leader, replica = cluster.add(), cluster.add("-raft-non-voter", "-read-lease=10s")
+    wait_until(lambda: replica.get("/status?key=store.read_lease.held").json, "a read lease")
+    leader.execute("CREATE TABLE t (a)")
+    browser.open(leader, "nodes")
+    holder, period, expires, expiries, delay = (cell.text for cell in browser.wait("#read-leases td", 5))
+    assert (holder, period, expires[:3], expiries, delay[-1]) == ("2", "10.00 s", "in ", "0", "s")
+
+
 def test_a_backup_is_downloaded(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a)", "INSERT INTO t VALUES (42)")
