@@ -11,7 +11,7 @@ import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BIN = os.path.join(ROOT, "build", "bin")
-RQLITED = os.path.join(BIN, "rqlited")
+RQLITED = os.environ.get("RQLITED") or os.path.join(BIN, "rqlited")
 STARTED = []
 
 
@@ -35,7 +35,8 @@ def kill_nodes():
 
 
 class Node:
-    def __init__(self, base, flags, number=1, binary=RQLITED):
+    def __init__(self, base, flags, number=1, binary=RQLITED, wrapper=()):
+        self.wrapper = wrapper
         self.binary = binary
         self.id = str(number)
         self.data = os.path.join(base, "data" + self.id)
@@ -47,7 +48,7 @@ class Node:
     def start(self):
         begun = time.monotonic()
         self.proc = subprocess.Popen(
-            [self.binary, "-node-id", self.id, "-http-addr", "127.0.0.1:%d" % self.http,
+            [*self.wrapper, self.binary, "-node-id", self.id, "-http-addr", "127.0.0.1:%d" % self.http,
              "-raft-addr", "127.0.0.1:%d" % self.raft] + self.flags + [self.data],
             stdout=self.log, stderr=self.log)
         STARTED.append(self.proc)

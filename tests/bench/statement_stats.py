@@ -3,7 +3,6 @@ import argparse
 import http.client
 import json
 import re
-import shlex
 import statistics
 from collections.abc import Callable
 from contextlib import closing
@@ -69,12 +68,8 @@ def measure(node: Any, base: Path, name: str) -> Cost:
 
 def measure_all(base: Path, enabled: str, only: str) -> dict[str, Cost]:
     base.mkdir()
-    wrapper = base / "rqlited"
-    command = shlex.join(["valgrind", "--tool=callgrind", "--dump-before=router_submit", "--dump-line=no",
-                          f"--callgrind-out-file={base}/counts", nodes.RQLITED])
-    wrapper.write_text(f'#!/bin/sh\nexec {command} "$@"\n')
-    wrapper.chmod(0o755)
-    node = nodes.Node(str(base), ["-statement-stats=" + enabled], binary=str(wrapper))
+    callgrind = ["valgrind", "--tool=callgrind", "--dump-before=router_submit", "--dump-line=no", f"--callgrind-out-file={base}/counts"]
+    node = nodes.Node(str(base), ["-statement-stats=" + enabled], wrapper=callgrind)
     node.start()
     try:
         node.post("/db/execute", ["CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT, age INTEGER)",

@@ -27,6 +27,7 @@ type job struct {
 	Ranges   map[string]int64
 	Clients  int
 	Seconds  float64
+	Times    int  // the least number of operations per client
 	Tolerate bool // count failures, instead of retrying conflicts and exiting at any other error
 }
 
@@ -86,7 +87,7 @@ func (j *job) attempt(db pool, values map[string]int64) error {
 
 func (j *job) client(db pool, start time.Time) (r report) {
 	random, values := rand.New(rand.NewSource(rand.Int63())), map[string]int64{}
-	for {
+	for done := 1; ; done++ {
 		for name, limit := range j.Ranges {
 			values[name] = 1 + random.Int63n(limit)
 		}
@@ -101,7 +102,7 @@ func (j *job) client(db pool, start time.Time) (r report) {
 			check(err)
 			r.Latencies = append(r.Latencies, time.Since(before).Microseconds())
 		}
-		if time.Since(start).Seconds() >= j.Seconds {
+		if done >= j.Times && time.Since(start).Seconds() >= j.Seconds {
 			return r
 		}
 	}

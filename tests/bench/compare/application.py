@@ -72,11 +72,15 @@ class Application:
         return {"sql": PARAMETER.sub(lambda _: marker or f"${next(numbers)}", step.sql), "args": PARAMETER.findall(step.sql),
                 "columns": step.columns, "rows": step.rows}
 
-    def run(self, operation: Operation, clients: int, seconds: float, tolerate: bool = False) -> Sample:
+    def repeat(self, operation: Operation, times: int) -> None:
+        """One client performs the operation exactly this often. Go only."""
+        self.run(operation, 1, 0, times=times)
+
+    def run(self, operation: Operation, clients: int, seconds: float, tolerate: bool = False, times: int = 1) -> Sample:
         """Each client performs the operation at least once. With tolerate, Go counts failures and retries nothing."""
         steps, active = [self.translate(step) for step in operation.steps], self.processes[:clients]
         ranges = {name: RANGES[name] for step in steps for name in step["args"]}
-        job = json.dumps({"steps": steps, "ranges": ranges, "clients": clients, "seconds": seconds, "tolerate": tolerate})
+        job = json.dumps({"steps": steps, "ranges": ranges, "clients": clients, "seconds": seconds, "tolerate": tolerate, "times": times})
         cpu = -sum(process_cpu(process.pid) for process in active)
         for process in active:
             print(job, file=process.stdin, flush=True)

@@ -9,7 +9,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any
@@ -87,10 +87,10 @@ class Postgres:
 
 
 @contextmanager
-def postmaster(data: Path, port: str, options: dict[str, Any]) -> Iterator[int]:
+def postmaster(data: Path, port: str, options: dict[str, Any], wrapper: Sequence[str] = ()) -> Iterator[int]:
     log = data.with_suffix(".log")
     with log.open("w") as file:
-        process = subprocess.Popen([program("postgres"), "-D", data, "-h", "127.0.0.1", "-p", port, "-k", ""], stderr=file, **options)
+        process = subprocess.Popen([*wrapper, program("postgres"), "-D", data, "-h", "127.0.0.1", "-p", port, "-k", ""], stderr=file, **options)
     try:
         deadline = time.monotonic() + 60
         while subprocess.call([program("pg_isready"), "-q", "-p", port], env=options["env"]):
@@ -114,7 +114,7 @@ def require_quorum(server: Postgres, standbys: int) -> None:
 
 
 @contextmanager
-def running(parent: Path, standbys: int = 0) -> Iterator[Postgres]:
+def running(parent: Path, standbys: int = 0, wrapper: Sequence[str] = ()) -> Iterator[Postgres]:
     with tempfile.TemporaryDirectory(dir=parent) as name, ExitStack() as stack:
         server = Postgres(Path(name))
         password = Path(name, "password")
@@ -127,7 +127,7 @@ def running(parent: Path, standbys: int = 0) -> Iterator[Postgres]:
                 os.chown(path, user.pw_uid, user.pw_gid)
         # SCRAM would spend the warm-up on logins.
         output(program("initdb"), "-U", "postgres", "--auth=md5", "--pwfile", password, **options)
-        server.postmasters.append(stack.enter_context(postmaster(Path(server.env["PGDATA"]), server.env["PGPORT"], options)))
+        server.postmasters.append(stack.enter_context(postmaster(Path(server.env["PGDATA"]), server.env["PGPORT"], options, wrapper)))
         for data in (Path(name, f"standby{number}") for number in range(standbys)):
             output(program("pg_basebackup"), "-D", data, "--write-recovery-conf", "--checkpoint=fast", "--create-slot", "--slot", data.name,
                    **options)

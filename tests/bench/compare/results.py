@@ -6,7 +6,7 @@ from statistics import geometric_mean, median
 
 SYSTEMS = "rqlited", "concurrent=true", "baseline", "PostgreSQL", "sqlite3", "rqlite"
 OURS, CONCURRENT, BASELINE, POSTGRES, SQLITE, RQLITE = SYSTEMS
-RATE = "requests/s"
+RATE, INSTRUCTIONS = "requests/s", "instructions"
 
 Sample = dict[str, float]
 
