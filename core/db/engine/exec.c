@@ -38,7 +38,7 @@ static void exec_run_strings(struct run *r)
     if (told && !exec_run_told(r, told)) return;
     for (size_t i = told ? told->n : 0; i < r->req->n && !exec_over(r); i++) {
         if (r->req->stmts[i].first) exec_begin_queued(r);
-        (r->req->script ? exec_run_script : exec_run_string)(r, exec_turn_to(r, i));
+        (r->script ? exec_run_script : exec_run_string)(r, exec_turn_to(r, i));
         r->stopped |= r->failed && (r->in_request_tx || (r->c->overlay & CONN_STATEFUL));
         if (r->stopped) return;
     }
@@ -229,9 +229,9 @@ static void exec_enforce_keys_again(struct run *r)
  */
 static bool exec_sets_for_itself(const struct run *r)
 {
-    if (r->req->script)
+    if (r->script)
         return r->d->ctx.rules >= DB_RULES_SCRIPT_SETS_ALONE &&
-               (r->does_more || r->failed);
+               (r->script->does_more || r->failed);
     return r->d->ctx.rules >= DB_RULES_FAILED_SETS_ALONE &&
            (r->stopped || exec_in_own_transaction(r) ||
             (r->failed && exec_out_of_steps(r)));
@@ -284,25 +284,27 @@ static struct db_counted exec_swap_counters(struct run *r, struct db_counted cou
     return before;
 }
 
-static void exec_run_request(struct run *r, const struct db_context *ctx)
+/* What a request changes only for its own duration. */
+struct exec_saved {
+    struct db_setting settings[DB_SETTINGS_MAX];
+    size_t n_settings;
+    bool keys; /* foreign keys are enforced, and it may turn them off */
+};
+
+static void exec_save_settings(struct run *r, const struct db_context *ctx,
+                               struct exec_saved *saved)
+{
+    bool drops_keys =
+        r->script ? ctx->rules < DB_RULES_SCRIPT_SETS_ALONE : r->req->no_keys;
+
+    saved->keys = drops_keys && ctx->max_steps && dbconn_enforces_keys(r->c);
+    saved->n_settings = db_settings_copy(r->d, saved->settings);
+}
+
+static void exec_set_limits(struct run *r, const struct db_context *ctx)
 {
     struct db *d = r->d;
 
-    exec_apply_settings(r, ctx->rules);
-    r->stateful |= ctx->has_script_counters;
-    bool by_itself = r->req->script && ctx->rules >= DB_RULES_SCRIPT_SETS_ALONE;
-    bool keys = (r->req->script || r->req->no_keys) && !by_itself && ctx->max_steps &&
-                dbconn_enforces_keys(r->c);
-    struct db_setting were[DB_SETTINGS_MAX];
-    size_t n_were = db_settings_copy(d, were);
-
-    exec_entry_begin(d, ctx);
-    if (ctx->rules >= DB_RULES_SHARED_CHANGES && !r->client_settings && !r->req->script)
-        d->fn.shared_changes = &d->rows_affected;
-    if (r->stateful) r->shared = exec_swap_counters(r, r->req->counters);
-    tap_entry(d->tap, ctx, r->req->script);
-    r->c->interactive = r->req->told != NULL;
-    d->effect.tables = DB_TABLES_ANY | (r->req->script ? DB_TABLES_OTHER : 0);
     steps_begin(&d->steps, exec_limit_of(ctx, r->req), ctx->rules);
     gate_begin_entry(&d->gate, ctx);
     if (!r->req->told) gate_set_timeout(&d->gate, &d->steps, r->req->max_steps);
@@ -313,10 +315,17 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     d->weight.changed = &d->growth.changed;
     changed_begin(d->weight.changed, ctx->max_changed / 2); /* until it stands alone */
     d->weight.most = weight_most(ctx->max_pages, ctx->rules);
+}
+
+/* Decides whether the entry shares the batch's transaction. */
+static void exec_choose_batch(struct run *r, const struct db_context *ctx)
+{
+    struct db *d = r->d;
     bool connect = r->req->max_steps && (d->schema.stale || d->schema.virtuals.count > 0);
     bool anew =
         ctx->rules >= DB_RULES_KEPT_BOUND && (connect || d->weight.kept > DB_KEPT_USUAL ||
                                               weight_left(&d->weight) > DB_KEPT_USUAL);
+
     if (r->req->told) exec_prepare_replay(r);
     if (r->alone || r->again || r->defers || r->c->dirty || connect || anew ||
         r->req->no_keys ||
@@ -326,36 +335,84 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     /* So small a limit shows what virtual tables have kept in memory (steps.c): have them
      * connected anew. */
     if (connect) r->connected = d->schema.stale = d->schema.reload = true;
+}
+
+/* False: a fatal error. */
+static bool exec_begin_request(struct run *r, const struct db_context *ctx,
+                               const struct exec_saved *saved)
+{
+    struct db *d = r->d;
+
+    exec_entry_begin(d, ctx);
+    if (ctx->rules >= DB_RULES_SHARED_CHANGES && !r->client_settings)
+        d->fn.shared_changes = &d->rows_affected;
+    r->stateful |= ctx->has_script_counters;
+    if (r->stateful) r->shared = exec_swap_counters(r, r->req->counters);
+    tap_entry(d->tap, ctx, r->script != NULL);
+    r->c->interactive = r->req->told != NULL;
+    d->effect.tables = DB_TABLES_ANY;
+    if (r->script) exec_begin_script(r);
+    exec_set_limits(r, ctx);
+    exec_choose_batch(r, ctx);
     r->in_request_tx = r->req->transaction;
-    if (r->fatal) return;
+    if (r->fatal) return false;
     d->schema.owed = 0; /* by others */
-    if (keys && r->req->no_keys) exec_set_keys(r, "PRAGMA foreign_keys=0");
+    if (saved->keys && r->req->no_keys) exec_set_keys(r, "PRAGMA foreign_keys=0");
+    return true;
+}
+
+static void exec_run_statements(struct run *r)
+{
     if (!r->in_request_tx)
         exec_run_strings(r);
     else if (r->alone)
         exec_run_own_transaction(r);
     else
         exec_run_shared_transaction(r);
+}
+
+static void exec_restore_counters(struct run *r)
+{
+    /* The client's next request may be pipelined, and then continues from these. */
+    if (!(r->req->conn_settings & CONN_STATEFUL)) {
+        int64_t rowid = sqlite3_last_insert_rowid(r->c->sqlite);
+
+        if (rowid != r->req->counters.rowid) r->shared.rowid = rowid;
+        r->shared.changes = r->d->rows_affected;
+    }
+    (void)exec_swap_counters(r, r->shared);
+}
+
+static void exec_end_request(struct run *r, const struct exec_saved *saved)
+{
+    struct db *d = r->d;
+
     db_publish_commit(d);
     if (r->req->told) db_effect_mix(d, d->verdict);
     bool back = !exec_over(r) && exec_sets_for_itself(r);
     if (!r->in_request_tx && !exec_in_own_transaction(r)) exec_check_shadows(r);
     if (!exec_over(r)) exec_end_left_open(r);
-    if (!exec_over(r) && r->req->script && r->undone && !r->failed)
-        exec_tell_request_failed(r, TAKEN_BACK);
-    else if (!exec_over(r) && r->req->script && r->damaged && !r->failed)
-        exec_tell_request_failed(r, DAMAGED_PART);
+    if (r->script) exec_report_rollback(r);
     if (!exec_over(r) && r->defer_fk) dbconn_exec(d->w, "PRAGMA defer_foreign_keys=0");
-    if (!exec_over(r) && keys) exec_enforce_keys_again(r);
-    if (!exec_over(r) && back) r->session |= db_settings_back(d, were, n_were);
-    /* The client's next request may be pipelined, and then continues from these. */
-    if (r->stateful && !(r->req->conn_settings & CONN_STATEFUL)) {
-        int64_t rowid = sqlite3_last_insert_rowid(r->c->sqlite);
+    if (!exec_over(r) && saved->keys) exec_enforce_keys_again(r);
+    if (!exec_over(r) && back)
+        r->session |= db_settings_back(d, saved->settings, saved->n_settings);
+    if (r->stateful) exec_restore_counters(r);
+}
 
-        if (rowid != r->req->counters.rowid) r->shared.rowid = rowid;
-        r->shared.changes = d->rows_affected;
+static void exec_run_request(struct run *r, const struct db_context *ctx)
+{
+    struct exec_script script = {0};
+    struct exec_saved saved;
+
+    r->script = r->req->script ? &script : NULL;
+    exec_apply_settings(r, ctx->rules);
+    exec_save_settings(r, ctx, &saved);
+    if (exec_begin_request(r, ctx, &saved)) {
+        exec_run_statements(r);
+        exec_end_request(r, &saved);
     }
-    if (r->stateful) (void)exec_swap_counters(r, r->shared);
+    r->script = NULL;
 }
 
 /*

@@ -20,15 +20,6 @@
 static const char TIMED_OUT[] = DB_TIMED_OUT;
 static const char TOO_MANY_STEPS[] =
     DB_TIMED_OUT ": more steps than -db-max-write-time allows";
-static const char TAKEN_BACK[] =
-    "the last transaction was not loaded: it ends in ROLLBACK, as the dump of a damaged "
-    "database does; sqlite3 FILE .recover may give more";
-static const char DAMAGED_PART[] =
-    "a part of the text was not loaded: it ends in ROLLBACK, as the dump of a damaged "
-    "database does; sqlite3 FILE .recover may give more";
-static const char CASE_HAS_ENDED[] =
-    "PRAGMA case_sensitive_like has ended with the text, but tables or indexes go by it: "
-    "send that PRAGMA by itself before anything else, or REINDEX";
 
 /* Written to the WAL since db_commit(): it is called after so many. */
 enum { COMMIT_FRAMES = 4000 };
@@ -38,10 +29,22 @@ enum { COMMIT_FRAMES = 4000 };
 enum { SCRIPT_SHORT = 1000, PLACED_MAX = DB_WORDS_MAX + TEXT_BRIEF_MAX };
 enum { FAILURE_MAX = SCRIPT_SHORT + PLACED_MAX + ADOPT_TEXT };
 
+/* The state of a request that loads a SQL script, such as a dump. */
+struct exec_script {
+    bool heeded_case; /* case_sensitive_like was on before it */
+    bool turned_case; /* it has changed that setting */
+    bool does_more;   /* than PRAGMAs that set something */
+    bool committed;   /* one of its transactions */
+    bool undone;      /* a ROLLBACK has undone its latest work */
+    bool damaged;     /* a ROLLBACK was marked "due to errors" */
+    char *failure; /* FAILURE_MAX bytes: the first error, reported at the end; or NULL */
+};
+
 struct run {
     struct db *d;
     struct db_conn *c;
     const struct db_request *req;
+    struct exec_script *script; /* NULL for any other request */
     struct row_sink *sink;
     int sqlite_code;         /* of the error that is reported next */
     struct db_stepper *step; /* the running string is one; or NULL */
@@ -57,10 +60,7 @@ struct run {
     bool knew_figures;  /* so has the one before it */
     bool touched;       /* the schema; a rollback touches it again */
     bool said_keys;     /* PRAGMA foreign_keys was there, and everybody heard of it */
-    bool heeded_case;   /* case_sensitive_like was on before the script ... */
-    bool turned_case;   /* ... and otherwise somewhere in it */
     bool keeps_keys;    /* what was run last has set them, for what follows */
-    bool does_more;     /* there was more than PRAGMAs that set something */
     bool in_request_tx; /* req->transaction: COMMIT and ROLLBACK are refused */
     bool shared_tx;     /* that transaction is a savepoint in the batch */
     bool again;         /* the batch in which it ran before was lost */
@@ -75,17 +75,13 @@ struct run {
     bool open_before;   /* an explicit transaction was open before this piece */
     bool tx_wrote;      /* it has changed more than rows */
     int64_t tx_changes; /* total changes when it began */
-    bool committed;     /* the script has ended a transaction so */
-    bool undone;        /* the last that was done was taken back by a ROLLBACK */
-    bool damaged;       /* some ROLLBACK has said that it is due to errors */
     bool stopped;       /* an error undid the transaction: what follows is not run */
     const char *text, *piece, *end; /* the running string, and where in it we are */
     unsigned n_pieces;              /* begun so far */
     unsigned at_fault; /* the first that failed in the open transaction; 0: none */
     char fault[TEXT_BRIEF_MAX]; /* why */
     char said[DB_WORDS_MAX];    /* by SQLite of a failure, before it was asked for more */
-    char *failure; /* FAILURE_MAX bytes: of a script, to be told when it has ended */
-    uint64_t client_settings; /* the connection settings as the client knows them */
+    uint64_t client_settings;   /* the connection settings as the client knows them */
     bool stateful; /* the client's counters are installed (CONN_HAS_COUNTERS) */
     struct db_counted shared; /* then, those that other entries continue from */
     bool temp_misfits;        /* see temp_image_misfits() */
@@ -177,7 +173,9 @@ bool exec_prepare_next(struct run *r, struct exec_cursor *cur, uint64_t overhead
 bool exec_run_next(struct run *r, struct exec_cursor *cur);
 
 /* exec_import.c */
+void exec_begin_script(struct run *r);
 void exec_run_script(struct run *r, const struct db_stmt *in);
+void exec_report_rollback(struct run *r); /* after the last string */
 /* After SQLITE_ERROR: prepares the statement again if it has a form known from dumps. */
 int exec_prepare_dumped(struct run *r, struct exec_cursor *cur);
 

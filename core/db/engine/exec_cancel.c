@@ -17,12 +17,11 @@ bool exec_gate_enter(struct run *r, const struct db_prep *p)
 
     if (p->flags & UNGATED) return true;
     /* A STOP must not move to the next statement if that may be another client's. */
-    return gate_enter(
-        &d->gate, &d->steps,
-        (struct gate_statement){.unmetered = r->req->script ? PARSE_STEPS : 0,
-                                .shared = d->batch && !r->queued,
-                                .local = p->flags & PREP_LOCAL,
-                                .inexact = r->tries});
+    return gate_enter(&d->gate, &d->steps,
+                      (struct gate_statement){.unmetered = r->script ? PARSE_STEPS : 0,
+                                              .shared = d->batch && !r->queued,
+                                              .local = p->flags & PREP_LOCAL,
+                                              .inexact = r->tries});
 }
 
 bool exec_gate_leave(struct run *r, const struct db_prep *p, int rc,

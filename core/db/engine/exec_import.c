@@ -6,6 +6,16 @@
 #include "core/db/sql/many_rows.h"
 #include "core/db/sql/message.h"
 
+static const char TAKEN_BACK[] =
+    "the last transaction was not loaded: it ends in ROLLBACK, as the dump of a damaged "
+    "database does; sqlite3 FILE .recover may give more";
+static const char DAMAGED_PART[] =
+    "a part of the text was not loaded: it ends in ROLLBACK, as the dump of a damaged "
+    "database does; sqlite3 FILE .recover may give more";
+static const char CASE_HAS_ENDED[] =
+    "PRAGMA case_sensitive_like has ended with the text, but tables or indexes go by it: "
+    "send that PRAGMA by itself before anything else, or REINDEX";
+
 /* A dump holds the planner's figures as the SQLite that wrote it keeps them, and ours may
  * have no table for them (sqlite_stat4).  An entry of an older version was refused. */
 static int exec_prepare_figures(struct run *r, int rc, const char *sql, size_t len,
@@ -68,7 +78,7 @@ int exec_prepare_dumped(struct run *r, struct exec_cursor *cur)
     int rc = exec_prepare_figures(r, SQLITE_ERROR, cur->at, (size_t)(r->end - cur->at),
                                   cur->at == r->text, &cur->prep, &cur->tail);
 
-    if (exec_over(r) || !r->req->script) return rc;
+    if (exec_over(r) || !r->script) return rc;
     return exec_prepare_infinite(r, rc, cur->at, r->end, &cur->prep, &cur->tail);
 }
 
@@ -143,7 +153,7 @@ static bool exec_adopt(struct run *r, struct adopt *a, const char **at, const ch
         if (d->growth.set == GROWTH_ANY) db_growth_set(d, true);
         if (result == ADOPT_DONE) db_effect_text(d, was, (size_t)(*at - was));
         r->touched |= result == ADOPT_DONE;
-        r->does_more = true;
+        r->script->does_more = true;
     }
     if (result != ADOPT_REFUSED && sql_blank(*at, end)) {
         r->piece = NULL; /* no statement is wrong, but one is missing */
@@ -245,7 +255,7 @@ static bool exec_run_many_rows(struct run *r, struct adopt *a, struct db_binding
     if (any && !later && exec_begin_savepoint(r)) {
         exec_run_parts(r, &m, &part, b);
         r->open_before = !sqlite3_get_autocommit(r->c->sqlite);
-        r->undone = false;
+        r->script->undone = false;
     }
     buf_fini(&part);
     if (any && !later) *at = sql + len < end ? sql + len + 1 : end;
@@ -274,13 +284,13 @@ static void exec_see_undone(struct run *r, const char *sql, const char *tail,
     if (ends && sql_token(&sql, tail, &t) && sql_token_is(&t, "rollback")) {
         bool errors = exec_says_errors(tail, r->end);
 
-        r->damaged |= errors && r->d->ctx.rules >= DB_RULES_DAMAGE_IS_TOLD;
-        r->undone = errors || (r->tx_wrote && !r->committed) ||
-                    sqlite3_total_changes64(r->c->sqlite) != r->tx_changes;
+        r->script->damaged |= errors && r->d->ctx.rules >= DB_RULES_DAMAGE_IS_TOLD;
+        r->script->undone = errors || (r->tx_wrote && !r->script->committed) ||
+                            sqlite3_total_changes64(r->c->sqlite) != r->tx_changes;
         return;
     }
-    if (!(flags & (PREP_PRAGMA | PREP_READ))) r->undone = false;
-    r->committed |= ends;
+    if (!(flags & (PREP_PRAGMA | PREP_READ))) r->script->undone = false;
+    r->script->committed |= ends;
 }
 
 /* Runs, skips or postpones the statement at the cursor. False: the script has failed. */
@@ -344,13 +354,13 @@ static void exec_clear_up(struct run *r, struct adopt *a, bool undone)
 {
     static const char dropped[] = "filled only in part, and so dropped: ";
     char names[ADOPT_TEXT];
-    size_t len = strlen(r->failure);
+    size_t len = strlen(r->script->failure);
     int rc = adopt_clear(a, r->c, undone ? NULL : r->piece, r->end, names);
 
     if (*names) {
         exec_schema_touched(r);
         db_effect_text(r->d, names, strlen(names));
-        sqlite3_snprintf((int)(FAILURE_MAX - len), r->failure + len, "%s%s%s",
+        sqlite3_snprintf((int)(FAILURE_MAX - len), r->script->failure + len, "%s%s%s",
                          len ? "; " : "", dropped, names);
     }
     if (rc != SQLITE_OK) exec_tell_sqlite_failed(r, NULL, rc, false);
@@ -363,7 +373,7 @@ static void exec_end_script(struct run *r, struct adopt *a)
 
     if (!exec_over(r)) exec_end_left_open(r);
     if (!exec_over(r) && (r->failed || undone)) exec_clear_up(r, a, undone);
-    if (undone || r->undone) adopt_undone(a);
+    if (undone || r->script->undone) adopt_undone(a);
 }
 
 static void exec_add_warning(struct buf *all, const char *text)
@@ -384,17 +394,30 @@ static void exec_tell_warnings(struct run *r, const struct db_stmt *in,
     exec_add_warning(&all, adopt_warning(a));
     if (memmem(in->sql, in->sql_len, row, sizeof row - 1))
         exec_add_warning(&all, REMARK_ROW_WARNING);
-    if (r->turned_case && r->does_more &&
+    if (r->script->turned_case && r->script->does_more &&
         r->d->ctx.rules >= DB_RULES_SCRIPT_TELLS_OF_CASE &&
         schema_ask(r->c, "SELECT EXISTS (" DB_TABLES_WITH_LIKE ")") == 1)
         exec_add_warning(&all, CASE_HAS_ENDED);
-    else if (!r->heeded_case && memmem(in->sql, in->sql_len < head ? in->sql_len : head,
-                                       line, sizeof line - 1))
+    else if (!r->script->heeded_case &&
+             memmem(in->sql, in->sql_len < head ? in->sql_len : head, line,
+                    sizeof line - 1))
         exec_add_warning(&all, REMARK_CASE_WARNING);
     struct row_sink *s = all.len && !exec_over(r) ? exec_hearer(r) : NULL;
     if (s && s->ops->warned && !buf_error(&all))
         s->ops->warned(s, (const char *)all.data, all.len);
     buf_fini(&all);
+}
+
+void exec_begin_script(struct run *r)
+{
+    r->d->fn.shared_changes = NULL;
+    r->d->effect.tables |= DB_TABLES_OTHER;
+}
+
+void exec_report_rollback(struct run *r)
+{
+    if (!exec_over(r) && !r->failed && (r->script->undone || r->script->damaged))
+        exec_tell_request_failed(r, r->script->undone ? TAKEN_BACK : DAMAGED_PART);
 }
 
 void exec_run_script(struct run *r, const struct db_stmt *in)
@@ -407,8 +430,8 @@ void exec_run_script(struct run *r, const struct db_stmt *in)
     char failure[FAILURE_MAX] = "";
 
     adopt_init(&owed, host);
-    r->failure = failure;
-    r->heeded_case = db_heeds_case(r->d);
+    r->script->failure = failure;
+    r->script->heeded_case = db_heeds_case(r->d);
     if (in->sql_len > 0 && !exec_import_all(r, in, &owed)) exec_set_back(r, were, n_were);
     exec_end_script(r, &owed);
     int rc = exec_over(r) ? SQLITE_OK : adopt_close(&owed, r->c);
@@ -417,6 +440,6 @@ void exec_run_script(struct run *r, const struct db_stmt *in)
     const char *left_out = adopt_left_out(&owed);
     exec_tell_warnings(r, in, &owed);
     if (!exec_over(r) && left_out) exec_tell_request_failed(r, left_out);
-    r->failure = NULL;
+    r->script->failure = NULL;
     adopt_fini(&owed, &r->d->schema);
 }

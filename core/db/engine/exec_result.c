@@ -130,7 +130,7 @@ static const char *exec_name_piece(const struct run *r, const char *words,
     enum { SHOWN = 80 };
     const char *sql = r->piece, *lf = r->text;
     unsigned line = 1;
-    size_t len = r->req->script && sql
+    size_t len = r->script && sql
                      ? sql_first_by(r->d->ctx.rules, &sql, (size_t)(r->end - sql))
                      : 0;
     char begin[SHOWN + 1], brief[TEXT_BRIEF_MAX];
@@ -186,8 +186,8 @@ void exec_tell_failed(struct run *r, bool read_side, const char *text)
         text_brief(r->fault, text);
     }
     text = exec_name_piece(r, text, placed);
-    if (r->failure && !*r->failure)
-        sqlite3_snprintf(FAILURE_MAX, r->failure, "%s", text);
+    if (r->script && r->script->failure && !*r->script->failure)
+        sqlite3_snprintf(FAILURE_MAX, r->script->failure, "%s", text);
     else
         exec_tell_error(r, read_side, text);
     exec_count_told(r, len);

@@ -121,7 +121,7 @@ static int exec_step_optimize(struct run *r)
 static int exec_step_unheard(const struct run *r, const struct db_prep *p)
 {
     bool all = r->d->ctx.rules >= DB_RULES_UNHEARD_ROWS &&
-               (r->req->script || !(p->flags & PREP_READ));
+               (r->script || !(p->flags & PREP_READ));
     int rc;
 
     do rc = exec_step_limited(r, p);
@@ -676,7 +676,7 @@ static int exec_connect_for_entry(struct run *r, const char *sql, size_t len, bo
         return SQLITE_OK;
     bool one = r->req->n == 1 && r->n_pieces == 1 && sql_blank(*tail, sql + len);
     if ((one || r->in_request_tx) && (flags & (PREP_DML | PREP_READ)) && !r->again &&
-        !r->req->script && !r->touched && !r->session && d->steps.limit >= STEPS_LONG &&
+        !r->script && !r->touched && !r->session && d->steps.limit >= STEPS_LONG &&
         gate_is_far(&d->gate, d->steps.used + r->req->n * USUAL_STEPS)) {
         r->tries = true;
         d->steps.limit /= 2;
@@ -729,10 +729,11 @@ void exec_see_keys(struct run *r, const struct db_prep *p)
     const struct db_pragma *set = r->c->seen.session_pragma;
     bool said = set && strcmp(set->name, "foreign_keys") == 0;
 
-    r->does_more |= p->handle && !((p->flags & PREP_PRAGMA) && set);
     r->said_keys |= said;
-    r->turned_case |= set && db_heeds_case(r->d) != r->heeded_case;
     r->keeps_keys = said && sqlite3_get_autocommit(r->c->sqlite);
+    if (!r->script) return;
+    r->script->does_more |= p->handle && !((p->flags & PREP_PRAGMA) && set);
+    r->script->turned_case |= set && db_heeds_case(r->d) != r->script->heeded_case;
 }
 
 /* It has run, and was this text. */
@@ -889,7 +890,7 @@ void exec_end_left_open(struct run *r)
         return;
     }
     if (r->touched) exec_schema_touched(r);
-    if (r->req->script && r->failed) return; /* its error says enough */
+    if (r->script && r->failed) return; /* its error says enough */
     /* Silence would let somebody believe that what follows can still be taken back. */
     char text[sizeof DB_LEFT_OPEN + sizeof r->fault + 40] = DB_LEFT_OPEN;
     if (r->at_fault)
