@@ -42,7 +42,8 @@ enum { STALE_ROWID = 1, STALE_CHANGES = 2, STALE_TOTAL = 4, STALE_ALL = 7 };
 struct step { /* one SQL statement */
     Rqlite__Statement *message;
     const struct sql_class *class;
-    bool last; /* of its input string, whose result it gives */
+    uint64_t tables; /* that it reads, if it is a SELECT (table_set.h) */
+    bool last;       /* of its input string, whose result it gives */
 };
 
 enum action {

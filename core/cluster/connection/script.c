@@ -5,6 +5,7 @@
 #include "core/base/pb.h"
 #include "core/base/rand.h"
 #include "core/cluster/connection/internal.h"
+#include "core/cluster/connection/outline.h"
 #include "core/db/stats/stats.h"
 #include "core/fsm/apply/statements.h"
 
@@ -13,10 +14,7 @@
 
 struct piece { /* a statement of an input string */
     struct piece *next;
-    char *sql;
-    struct sql_class class;
-    struct parameters parameters;
-    bool numbered, valid; /* parameters_find() has run, and succeeded */
+    struct outline outline;
 };
 
 struct arguments { /* of an input string */
@@ -55,11 +53,11 @@ static struct piece *script_pieces(char *sql, struct arena *arena)
             at = start;
         }
         /* The engine gives no result for an empty string. */
-        p->sql = len == 0          ? (char *)" "
-                 : at + len == end ? (char *)at
-                                   : arena_strndup(arena, at, len);
-        if (!p->sql) return NULL;
-        p->class = sql_classify(p->sql, p->sql + len);
+        const char *text = len == 0          ? " "
+                           : at + len == end ? at
+                                             : arena_strndup(arena, at, len);
+        if (!text) return NULL;
+        outline_read(&p->outline, text, arena);
         link = &p->next;
     }
     return first;
@@ -166,16 +164,14 @@ static void script_bind(struct connection *c, struct step *step, struct piece *p
 
     script_read_arguments(&a, in, c->arena);
     for (struct piece *p = pieces; p; p = p->next) {
-        if (!p->numbered)
-            p->valid = parameters_find(&p->parameters, p->sql, p->sql + strlen(p->sql),
-                                       c->arena);
-        p->numbered = true;
-        valid &= p->valid &&
-                 p->class.verb != SQL_INVALID; /* else SQLite has the better error */
+        outline_number_parameters(&p->outline, c->arena);
+        valid &=
+            p->outline.valid &&
+            p->outline.class.verb != SQL_INVALID; /* else SQLite has the better error */
         size_t highest = 0;
 
-        for (size_t i = 0; i < p->parameters.n; i++) {
-            const char *name = p->parameters.names[i];
+        for (size_t i = 0; i < p->outline.parameters.n; i++) {
+            const char *name = p->outline.parameters.names[i];
             size_t number = script_dollar_number(c, &a, name);
 
             if (number > highest) highest = number;
@@ -185,8 +181,8 @@ static void script_bind(struct connection *c, struct step *step, struct piece *p
     }
     a.shares_numbers = separately > a.n;
     for (struct piece *p = pieces; p; p = p->next, step++)
-        if (p->valid && p->class.verb != SQL_INVALID)
-            script_bind_piece(c, step->message, &p->parameters, &a);
+        if (p->outline.valid && p->outline.class.verb != SQL_INVALID)
+            script_bind_piece(c, step->message, &p->outline.parameters, &a);
     if (!c->unbound.code &&
         (a.used > a.n || (valid && a.used < a.n && c->options->binding == BIND_EXACT)))
         (void)why_set(&c->unbound, ERR_SQL, "%s args to execute query: want %zu got %zu",
@@ -212,16 +208,19 @@ static void script_add_steps(struct connection *c, struct piece *pieces,
 
     for (struct piece *p = pieces; p; p = p->next) {
         Rqlite__Statement *m =
-            binds || p->sql != in->sql ? arena_dup(c->arena, in, sizeof *in) : in;
+            binds || p->outline.sql != in->sql ? arena_dup(c->arena, in, sizeof *in) : in;
 
         if (!m) return;
         if (binds) rqlite__statement__init(m);
-        m->sql = p->sql;
+        m->sql = (char *)p->outline.sql;
         m->like_pattern_limit = in->like_pattern_limit;
         m->trigger_depth_limit = in->trigger_depth_limit;
-        c->steps[c->n_steps++] = (struct step){m, &p->class, !p->next};
+        c->steps[c->n_steps++] =
+            (struct step){m, &p->outline.class, p->outline.tables, !p->next};
     }
     if (binds) script_bind(c, first, pieces, in);
+    /* Scripts are seldom repeated. */
+    if (!pieces->next && !arena_failed(c->arena)) outline_remember(&pieces->outline);
 }
 
 static enum err script_attach_calls(struct connection *c, struct why *why)

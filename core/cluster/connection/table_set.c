@@ -26,13 +26,13 @@ bool table_set_has(uint64_t set, const struct db_token *name)
     return (table_set_of(name) & ~set) == 0;
 }
 
-/* Whether the token is one of these keywords or symbols. */
-static bool table_set_token_in(const struct db_token *t, const char *words)
+static bool table_set_ends_from(const struct db_token *t)
 {
-    for (size_t len; !t->quoted && *words; words += len + (words[len] != '\0')) {
-        len = strcspn(words, " ");
-        if (len == t->len && strncasecmp(t->at, words, len) == 0) return true;
-    }
+    static const char *const words[] = {"select", "values", "group",    "order",
+                                        "limit",  "set",    "returning"};
+
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        if (sql_token_is(t, words[i])) return true;
     return false;
 }
 
@@ -47,20 +47,19 @@ uint64_t table_set_read_by(const char *sql)
         bool expected = expects_table;
 
         expects_table = false;
-        if (table_set_token_in(&t, "(")) {
+        if (*t.at == '(') {
             in_from = in_from << 1 | expected;
             expects_table = expected;
-        } else if (table_set_token_in(&t, ")")) {
+        } else if (*t.at == ')') {
             in_from >>= 1;
-        } else if (table_set_token_in(&t, "delete")) {
+        } else if (sql_token_is(&t, "delete")) {
             (void)sql_token(&sql, end, &t);
-        } else if (table_set_token_in(&t, "from join")) {
+        } else if (sql_token_is(&t, "from") || sql_token_is(&t, "join")) {
             in_from |= 1;
             expects_table = true;
-        } else if (table_set_token_in(&t,
-                                      "select values group order limit set returning")) {
+        } else if (table_set_ends_from(&t)) {
             in_from &= ~UINT64_C(1);
-        } else if (table_set_token_in(&t, ",")) {
+        } else if (*t.at == ',') {
             expects_table = in_from & 1;
         } else if (expected) {
             expects_table = sql_take(&sql, end, "."); /* after a schema */

@@ -217,7 +217,7 @@ void temp_note_sources(struct connection *c, const struct step *s)
     Rqlite__ConnectionState *state = c->state;
     enum sql_verb verb = s->class->verb;
 
-    if (verb == SQL_SELECT) state->tables_read |= table_set_read_by(s->message->sql);
+    state->tables_read |= s->tables;
     if (!sql_verb_writes(verb)) return;
     /* The state does not list the tables that this request creates yet. */
     if (!c->creates_temp && !temp_spares_main(c, s)) {

@@ -11,18 +11,16 @@
 size_t sql_next_statement(const char **sql, const char *end)
 {
     const char *closing;
-    struct db_token t;
 
-    do {
-        if (!sql_token(sql, end, &t)) return 0;
-    } while (*t.at == ';');
-    *sql = t.at;
-    if (!memchr(t.at, ';', (size_t)(end - t.at))) return (size_t)(end - t.at);
+    if (*sql >= end) return 0;
+    const char *start = *sql = sql_skip_noise(*sql, end);
 
-    const char *at = t.at; /* a trigger contains semicolons, also when it is explained */
+    if (!memchr(start, ';', (size_t)(end - start))) return (size_t)(end - start);
+
+    const char *at = start; /* a trigger contains semicolons, also when it is explained */
     if (sql_take(&at, end, "explain") && sql_take(&at, end, "query"))
         (void)sql_take(&at, end, "plan");
-    return (size_t)(at - t.at) + sql_statement(at, (size_t)(end - at), &closing);
+    return (size_t)(at - start) + sql_statement(at, (size_t)(end - at), &closing);
 }
 
 bool sql_token_names(const struct db_token *t, const char *name)
@@ -74,7 +72,8 @@ static enum sql_verb classify_word(const struct db_token *t)
                  {"attach", SQL_ATTACH},     {"detach", SQL_VACUUM}};
 
     for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
-        if (sql_token_is(t, verbs[i].word)) return verbs[i].verb;
+        if ((*t->at | ('a' - 'A')) == *verbs[i].word && sql_token_is(t, verbs[i].word))
+            return verbs[i].verb;
     return SQL_INVALID;
 }
 
@@ -228,20 +227,40 @@ static void classify_control(struct sql_class *c, const char *at, const char *en
         c->verb = SQL_INVALID;
 }
 
-struct sql_class sql_classify(const char *sql, const char *end)
+/* Leaves *sql after the verb. */
+static struct sql_class classify_verb(const char **sql, const char *end)
 {
     struct sql_class c = {.verb = SQL_EMPTY};
     struct db_token t;
 
-    if (!sql_token(&sql, end, &t)) return c;
-    c.verb = sql_token_is(&t, "with") ? classify_with(&sql, end) : classify_word(&t);
+    if (!sql_token(sql, end, &t)) return c;
+    c.verb = sql_token_is(&t, "with") ? classify_with(sql, end) : classify_word(&t);
+    if (sql_verb_is_control(c.verb)) classify_control(&c, *sql, end);
+    return c;
+}
+
+struct sql_class sql_classify_verb(const char *sql, const char *end)
+{
+    return classify_verb(&sql, end);
+}
+
+struct sql_class sql_classify(const char *sql, const char *end)
+{
+    struct sql_class c = classify_verb(&sql, end);
+
     if (c.verb == SQL_INSERT || c.verb == SQL_UPDATE)
         classify_write(&c, sql, end);
     else if (c.verb >= SQL_CREATE && c.verb <= SQL_ALTER)
         classify_definition(&c, sql, end);
     else if (c.verb == SQL_PRAGMA)
         classify_pragma(&c, sql, end);
-    else if (sql_verb_is_control(c.verb))
-        classify_control(&c, sql, end);
     return c;
+}
+
+void sql_class_move(struct sql_class *c, const char *from, const char *to)
+{
+    struct db_token *tokens[] = {&c->schema, &c->name, &c->type, &c->value};
+
+    for (size_t i = 0; i < sizeof tokens / sizeof *tokens; i++)
+        if (tokens[i]->at) tokens[i]->at = to + (tokens[i]->at - from);
 }

@@ -61,6 +61,12 @@ size_t sql_next_statement(const char **sql, const char *end);
 /* One statement, without its semicolon. */
 struct sql_class sql_classify(const char *sql, const char *end);
 
+/* The same, but only transaction control gets more than its verb. */
+struct sql_class sql_classify_verb(const char *sql, const char *end);
+
+/* Point the tokens into another copy of the text. */
+void sql_class_move(struct sql_class *c, const char *from, const char *to);
+
 /* The value of a PRAGMA that has one, read as SQLite reads a boolean. */
 bool sql_pragma_is_on(const struct sql_class *c);
 

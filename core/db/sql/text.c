@@ -64,6 +64,11 @@ static const char *text_skip_noise(const char *p, const char *end)
     }
 }
 
+const char *sql_skip_noise(const char *sql, const char *end)
+{
+    return text_skip_noise(sql, end);
+}
+
 static bool text_take_letters(const char **p, const char *end, const char *word,
                               bool dollar)
 {

@@ -66,6 +66,8 @@ struct db_token {
 const char *sql_behind_space(const char *sql, const char *end);
 /* Is there U+FEFF in that white space? */
 bool sql_marked(const char *sql, const char *end);
+/* Skips white space, comments and semicolons. */
+const char *sql_skip_noise(const char *sql, const char *end);
 /* The next one of *sql, which then is behind it; white space and comments are none.
  * False: there is no more. */
 bool sql_token(const char **sql, const char *end, struct db_token *t);
