@@ -82,26 +82,32 @@ static bool arena_add_chunk(struct arena *a)
     return true;
 }
 
+static void *arena_take(struct arena *a, size_t size)
+{
+    void *p = a->next;
+
+    a->next += size;
+    a->used += size;
+    return p;
+}
+
+/* Not inlined, so that arena_alloc() needs no stack frame. */
+__attribute__((noinline)) static void *arena_grow(struct arena *a, size_t size)
+{
+    size_t most = a->chunks ? CHUNK_MIN / 4 : arena_first_chunk(a) - sizeof *a->chunks;
+
+    if (size > most) return arena_alloc_large(a, size);
+    return arena_add_chunk(a) ? arena_take(a, size) : arena_fail(a);
+}
+
 void *arena_alloc(struct arena *a, size_t size)
 {
-    void *p;
-
     if (size == 0) size = 1;
     if (size > SIZE_MAX / 2) return arena_fail(a);
     size = (size + ALIGN - 1) / ALIGN * ALIGN;
     if (a->limit > 0 && (a->used > a->limit || size > a->limit - a->used))
         return arena_fail(a);
-    if (size > (size_t)(a->end - a->next)) {
-        size_t most =
-            a->chunks ? CHUNK_MIN / 4 : arena_first_chunk(a) - sizeof *a->chunks;
-
-        if (size > most) return arena_alloc_large(a, size);
-        if (!arena_add_chunk(a)) return arena_fail(a);
-    }
-    p = a->next;
-    a->next += size;
-    a->used += size;
-    return p;
+    return size > (size_t)(a->end - a->next) ? arena_grow(a, size) : arena_take(a, size);
 }
 
 void *arena_calloc(struct arena *a, size_t n, size_t size)

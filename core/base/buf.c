@@ -60,7 +60,7 @@ static void buf_grow(struct buf *b, size_t n)
     b->cap = cap;
 }
 
-uint8_t *buf_reserve(struct buf *b, size_t n)
+uint8_t *buf_reserve_slow(struct buf *b, size_t n)
 {
     if (b->error) return NULL;
     if (n > b->cap - b->len || !b->data) buf_grow(b, n);

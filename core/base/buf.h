@@ -30,7 +30,11 @@ void buf_fini(struct buf *b);               /* frees; leaves an empty buf */
 void buf_clear(struct buf *b);              /* len 0 and no error, memory kept */
 
 /* Room for at least n more bytes; where to write them, or NULL.  Then buf_advance(). */
-uint8_t *buf_reserve(struct buf *b, size_t n);
+uint8_t *buf_reserve_slow(struct buf *b, size_t n);
+static inline uint8_t *buf_reserve(struct buf *b, size_t n)
+{
+    return n < b->cap - b->len && !b->error ? b->data + b->len : buf_reserve_slow(b, n);
+}
 static inline void buf_advance(struct buf *b, size_t n)
 {
     b->len += n;

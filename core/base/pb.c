@@ -18,10 +18,15 @@ static void pb_free_with_arena(void *arena, void *p)
     (void)p;
 }
 
+ProtobufCAllocator pb_allocator(struct arena *a)
+{
+    return (ProtobufCAllocator){pb_alloc_in_arena, pb_free_with_arena, a};
+}
+
 enum err pb_unpack(void *out_message, const ProtobufCMessageDescriptor *type,
                    struct arena *a, const void *data, size_t len, struct why *why)
 {
-    ProtobufCAllocator in_arena = {pb_alloc_in_arena, pb_free_with_arena, a};
+    ProtobufCAllocator in_arena = pb_allocator(a);
     bool failed_before = a->failed, failed_now;
     ProtobufCMessage *message;
 

@@ -11,6 +11,8 @@
 #include "core/base/blob.h"
 #include "core/base/err.h"
 
+ProtobufCAllocator pb_allocator(struct arena *a);
+
 /* Decode a message into the arena: it lives and dies with it, so
  * protobuf_c_message_free_unpacked() is never called.  ERR_CORRUPT when the bytes are no
  * such message, ERR_NOMEM. */

@@ -123,9 +123,13 @@ void grpc_run(struct grpc_call *c)
 {
     const Rqlite__V1__RunRequest *in = c->message;
     struct metrics *metrics = c->x->thread->gateway->metrics;
-    struct run *r = c->state = grpc_alloc(c, sizeof *r);
+    /* Not zeroed: it is large, and each member has its own initializer. */
+    struct run *r = c->state = arena_alloc(&c->x->arena, sizeof *r);
 
-    if (!r) return;
+    if (!r) {
+        http_respond_no_memory(c->x);
+        return;
+    }
     struct connection_call *call = &r->sql.call;
     enum err e = run_start(r, c->x, in);
 

@@ -613,8 +613,9 @@ static bool http2_output(struct hconn *c)
         buf_append(http_conn_out(c), data, (size_t)n);
     }
     /* An idle connection in a client's pool is not read, so lingering would be in vain. */
-    if (!nghttp2_session_want_write(s) &&
-        (!nghttp2_session_want_read(s) || (h->drain == DRAIN_FINAL && h->n_streams == 0)))
+    if ((!nghttp2_session_want_read(s) ||
+         (h->drain == DRAIN_FINAL && h->n_streams == 0)) &&
+        !nghttp2_session_want_write(s))
         http_conn_finish(c, !h->quiet || !http_conn_is_delivered(c));
     return http_conn_unsent(c) > 0;
 }
@@ -688,11 +689,6 @@ static void *http2_counted(struct hconn *c, void *p)
     return p;
 }
 
-static void http2_forget(struct hconn *c, void *p)
-{
-    if (p) c->state_bytes -= malloc_usable_size(p);
-}
-
 static void *http2_mem_malloc(size_t size, void *c)
 {
     return http2_counted(c, malloc(size));
@@ -705,7 +701,8 @@ static void *http2_mem_calloc(size_t n, size_t size, void *c)
 
 static void http2_mem_free(void *p, void *c)
 {
-    http2_forget(c, p);
+    if (!p) return; /* nghttp2 frees many absent fields */
+    ((struct hconn *)c)->state_bytes -= malloc_usable_size(p);
     free(p);
 }
 

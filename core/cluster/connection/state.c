@@ -53,12 +53,20 @@ enum err state_decode(Rqlite__ConnectionState *out, ProtobufCBinaryData bytes,
 ProtobufCBinaryData state_encode(const Rqlite__ConnectionState *s, const char *user,
                                  struct arena *arena)
 {
-    size_t len = 1 + rqlite__connection_state__get_packed_size(s);
-    uint8_t *data = arena_alloc(arena, len + CHECKSUM_BYTES);
+    enum { USUAL_BYTES = 256 };
+    uint8_t first[USUAL_BYTES];
+    ProtobufCAllocator allocator = pb_allocator(arena);
+    /* In one pass: computing the size first would cost as much again. */
+    ProtobufCBufferSimple packed = PROTOBUF_C_BUFFER_SIMPLE_INIT(first);
+
+    packed.allocator = &allocator;
+    size_t len = 1 + rqlite__connection_state__pack_to_buffer(s, &packed.base);
+    uint8_t *data =
+        len == 1 + packed.len ? arena_alloc(arena, len + CHECKSUM_BYTES) : NULL;
 
     if (!data) return (ProtobufCBinaryData){0};
     data[0] = FORMAT;
-    rqlite__connection_state__pack(s, data + 1);
+    memcpy(data + 1, packed.data, packed.len);
     put_le64(data + len, state_checksum(data, len, user));
     return (ProtobufCBinaryData){len + CHECKSUM_BYTES, data};
 }

@@ -148,7 +148,6 @@ static bool spill_reserve_head(struct spill_file *f, size_t bytes)
         (void)allowance_count(allowance_here(), -(int64_t)more);
         return false;
     }
-    memset(head + f->capacity, 0, more);
     f->head = head;
     f->capacity = capacity;
     return true;
@@ -176,6 +175,9 @@ static int spill_write_journal(struct spill_file *f, const uint8_t *data, int n,
     int in_head = spill_bytes_before(split, n, at);
 
     if (!spill_reserve_head(f, (size_t)(at + n))) return SQLITE_IOERR_NOMEM;
+    sqlite3_int64 hole = (at < split ? at : split) - f->size;
+
+    if (hole > 0) memset(f->head + f->size, 0, (size_t)hole);
     if (in_head > 0) memcpy(f->head + at, data, (size_t)in_head);
     if (in_head == n) return SQLITE_OK;
     return spill_write_temp(f, data + in_head, n - in_head, at + in_head - split);

@@ -50,7 +50,8 @@ static sqlite3_file *wal_index_file_of(sqlite3 *sqlite, int which)
 {
     sqlite3_file *f = NULL;
 
-    if (sqlite3_file_control(sqlite, "main", which, &f) != SQLITE_OK) return NULL;
+    /* NULL means main, without a search by name. */
+    if (sqlite3_file_control(sqlite, NULL, which, &f) != SQLITE_OK) return NULL;
     return f && f->pMethods ? f : NULL;
 }
 

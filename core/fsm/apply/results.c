@@ -42,7 +42,8 @@ static void results_stop(struct results_writer *w, enum err error)
 /* Room for len bytes more; the first ones of a message say if it may be passed on. */
 static uint8_t *results_begin_message(struct results_writer *w, size_t len)
 {
-    uint8_t *p = buf_reserve(&w->out, len + 2);
+    enum { FIRST_BYTES = 256 }; /* so that a short response needs one allocation */
+    uint8_t *p = buf_reserve(&w->out, len + (w->out.data ? 2 : FIRST_BYTES));
 
     if (p == NULL)
         results_stop(w, buf_error(&w->out));
