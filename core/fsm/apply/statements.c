@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The fields of command.proto that are read here:
+ * The fields of command.proto that are read and written here:
  *
  *     ExecuteRequest  1 Statement...
- *     Statement       1 sql   2 Parameter...
+ *     Statement       1 sql   2 Parameter...   3 first   4, 5 lowered limits
  *     Parameter       1 Value   2 name
  *     Value           1 integer, zigzag | 2 real | 3 text | 4 blob | none: NULL
  */
@@ -14,6 +14,7 @@
 #include "core/base/bytes.h"
 #include "core/base/fnv.h"
 #include "core/base/wire.h"
+#include "core/db/sql/packed.h"
 #include "core/fsm/request/key.h"
 
 struct field {
@@ -274,10 +275,10 @@ static bool statements_make_room(struct walk *w, struct arena *a,
 enum err statements_read(struct statements *out, struct arena *a, const void *data,
                          size_t len, struct why *why)
 {
-    enum { SMALL = 1024, FEW = 8 };
+    enum { SMALL = 1024, FEW = 8, FEW_PARAMS = 32 };
     /* Texts fit: each has a tag and its length before it, and gets one byte behind it. */
     const struct walk few = {
-        .n_stmts = FEW, .n_params = FEW, .n_texts = len, .n_rest = len};
+        .n_stmts = FEW, .n_params = FEW_PARAMS, .n_texts = len, .n_rest = len};
     struct walk w = {0}, all;
     bool ok = len > SMALL || statements_make_room(&w, a, &few);
 
@@ -291,6 +292,44 @@ enum err statements_read(struct statements *out, struct arena *a, const void *da
         return why_set(why, ERR_NOMEM, "decode rqlite.ExecuteRequest: out of memory");
     *out = (struct statements){w.stmts, w.n_stmts, w.rest, w.n_rest};
     return ERR_OK;
+}
+
+static size_t statements_parameter_size(const struct db_param *p)
+{
+    return (p->value.type != DB_NULL ? wire_bytes_size(packed_size(&p->value)) : 0) +
+           (p->name && *p->name ? wire_bytes_size(strlen(p->name)) : 0);
+}
+
+static uint8_t *statements_put_parameter(uint8_t *to, const struct db_param *p)
+{
+    to = wire_put_number(to, WIRE_TAG(2, WIRE_BYTES), statements_parameter_size(p));
+    if (p->value.type != DB_NULL) to = packed_put(to, 1, &p->value);
+    if (p->name && *p->name)
+        to = wire_put_bytes(to, WIRE_TAG(2, WIRE_BYTES), p->name, strlen(p->name));
+    return to;
+}
+
+void statements_write(struct buf *out, const struct db_stmt *s)
+{
+    const uint32_t numbers[] = {s->first, s->lowered.like_pattern,
+                                s->lowered.trigger_depth};
+    size_t size = wire_bytes_size(s->sql_len);
+
+    for (size_t i = 0; i < s->n_params; i++)
+        size += wire_bytes_size(statements_parameter_size(&s->params[i]));
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        if (numbers[i]) size += 1 + wire_varint_size(numbers[i]);
+
+    uint8_t *to = buf_reserve(out, wire_bytes_size(size));
+    if (!to) return;
+    to = wire_put_number(to, WIRE_TAG(1, WIRE_BYTES), size);
+    to = wire_put_bytes(to, WIRE_TAG(1, WIRE_BYTES), s->sql, s->sql_len);
+    for (size_t i = 0; i < s->n_params; i++)
+        to = statements_put_parameter(to, &s->params[i]);
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        if (numbers[i])
+            to = wire_put_number(to, WIRE_TAG(3 + i, WIRE_VARINT), numbers[i]);
+    buf_advance(out, wire_bytes_size(size));
 }
 
 static void statements_walk_blocks(struct walk *w, const Rqlite__Statement *s)

@@ -14,6 +14,7 @@
 
 #include "core/base/arena.h"
 #include "core/base/blob.h"
+#include "core/base/buf.h"
 #include "core/base/err.h"
 #include "core/db/engine/db.h"
 #include "core/db/sql/request_size.h"
@@ -77,5 +78,8 @@ bool statements_read_blocks(struct db_stmt *out, struct arena *a,
 /* Into the arena; values are borrowed from data.  ERR_CORRUPT, ERR_NOMEM. */
 MUST_USE enum err statements_read(struct statements *out, struct arena *a,
                                   const void *data, size_t len, struct why *why);
+
+/* Append one statement, as statements_read() reads it. Errors are left in out. */
+void statements_write(struct buf *out, const struct db_stmt *s);
 
 #endif

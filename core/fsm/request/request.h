@@ -193,6 +193,7 @@ struct request_query { /* REQUEST_MIXED, too: then rows is set; and REQUEST_TRAN
     bool awaited_lease; /* callee's: since_ms and wait_until_ms are of that wait */
     bool leased;        /* callee's: it relies on a read lease of this generation */
     uint64_t lease_generation;
+    bool holds_lease; /* result: its transaction has this node's write lease */
 };
 
 struct request_analyze { /* /db/sql */

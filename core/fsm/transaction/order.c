@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/fsm/transaction/order.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "core/base/sip.h"
@@ -11,11 +8,24 @@
 
 /* --- names -------------------------------------------------------------------------- */
 
+static char *order_put_number(char *to, char sign, uint64_t number)
+{
+    *to++ = sign;
+    char *end = to + 1;
+
+    for (uint64_t rest = number / 10; rest > 0; rest /= 10) end++;
+    for (char *at = end; at > to; number /= 10) *--at = (char)('0' + number % 10);
+    return end;
+}
+
 void order_name(char out[REQUEST_TX_MAX], const char *id, uint64_t base, uint32_t cluster,
                 uint64_t number)
 {
-    snprintf(out, REQUEST_TX_MAX, "%.32s-%" PRIu64 "-%" PRIu32 ".%" PRIu64, id, base,
-             cluster, number);
+    char *to = mempcpy(out, id, strnlen(id, REQUEST_TX_ID));
+
+    to = order_put_number(to, '-', base);
+    to = order_put_number(to, '-', cluster);
+    *order_put_number(to, '.', number) = '\0';
 }
 
 /* That sign, and a number behind it. */
@@ -24,7 +34,11 @@ static bool order_take_number(const char **at, char sign, uint64_t *out)
     size_t digits = **at == sign ? strspn(*at + 1, "0123456789") : 0;
 
     if (digits == 0 || digits > 19) return false;
-    *out = strtoull(*at + 1, NULL, 10);
+    uint64_t number = 0;
+
+    for (size_t i = 1; i <= digits; i++)
+        number = 10 * number + (uint64_t)((*at)[i] - '0');
+    *out = number;
     *at += 1 + digits;
     return true;
 }
@@ -54,7 +68,7 @@ static struct sql_class order_look(const struct db_stmt *s, bool *alone)
     unsigned pieces = 0;
 
     for (size_t len; (len = sql_next_statement(&at, end)); at += len, pieces++) {
-        struct sql_class c = sql_classify(at, at + len);
+        struct sql_class c = sql_classify_verb(at, at + len);
 
         if (c.verb > found.verb) found = c;
     }

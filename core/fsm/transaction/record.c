@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "core/base/wire.h"
 #include "core/fsm/apply/statements.h"
 #include "core/fsm/request/key.h"
 
@@ -10,6 +11,7 @@ enum { USER_MAX = 255, DECODED_STEP = 200, DECODED_PARAMETER = 40 }; /* bytes */
 /* Only one entry is decoded at a time. With the default limit, this lets it take as much as the
  * largest plain write. */
 enum { DECODED_PARTS = 5 };
+enum { ENTRY_STEPS = 9 }; /* the field of TransactionEntry */
 
 size_t record_append(struct buf *record, const ProtobufCMessage *m)
 {
@@ -22,8 +24,10 @@ size_t record_append(struct buf *record, const ProtobufCMessage *m)
 
 void record_begin(struct buf *record, const Rqlite__QueryRequest *q)
 {
+    enum { USUAL_BYTES = 1000 };
     Rqlite__TransactionEntry m = RQLITE__TRANSACTION_ENTRY__INIT;
 
+    (void)buf_reserve(record, USUAL_BYTES);
     m.conn_settings = q->conn_settings;
     m.counters = q->counters;
     if (q->conn_settings) (void)record_append(record, &m.base);
@@ -37,10 +41,11 @@ size_t record_temp(struct buf *record, struct blob *image)
     return record_append(record, &m.base);
 }
 
-uint64_t record_add(struct buf *record, Rqlite__Statement *s, const struct db_step *step)
+uint64_t record_add(struct buf *record, const struct db_stmt *s,
+                    const struct db_step *step)
 {
-    Rqlite__TransactionEntry m = RQLITE__TRANSACTION_ENTRY__INIT;
-    Rqlite__Step one = RQLITE__STEP__INIT, *steps = &one;
+    Rqlite__Step one = RQLITE__STEP__INIT;
+    size_t before = record->len;
 
     one.how = step->how;
     one.time_ns = step->time_ns;
@@ -51,14 +56,18 @@ uint64_t record_add(struct buf *record, Rqlite__Statement *s, const struct db_st
     one.guarded = step->guarded;
     one.ids = (int64_t *)(uintptr_t)step->ids;
     one.n_ids = step->n_ids;
-    m.statements = &s;
-    m.steps = &steps;
-    m.n_statements = m.n_steps = 1;
+    statements_write(record, s);
 
-    size_t decoded = DECODED_STEP + statements_count_parameters(s) * DECODED_PARAMETER +
-                     step->n_ids * sizeof *step->ids;
+    size_t len = rqlite__step__get_packed_size(&one);
+    uint8_t *to = buf_reserve(record, wire_bytes_size(len));
+    if (!to) return 0;
+    rqlite__step__pack(&one, wire_put_number(to, WIRE_TAG(ENTRY_STEPS, WIRE_BYTES), len));
+    buf_advance(record, wire_bytes_size(len));
 
-    return record_append(record, &m.base) + decoded / DECODED_PARTS;
+    size_t decoded =
+        DECODED_STEP + s->n_params * DECODED_PARAMETER + step->n_ids * sizeof *step->ids;
+
+    return record->len - before + decoded / DECODED_PARTS;
 }
 
 static size_t record_key(uint8_t *key, const char *user, const char *id)

@@ -10,7 +10,8 @@
 #include "core/fsm/transaction/order.h"
 
 /* Returns how many bytes count towards the limit of the transaction. */
-uint64_t record_add(struct buf *record, Rqlite__Statement *s, const struct db_step *step);
+uint64_t record_add(struct buf *record, const struct db_stmt *s,
+                    const struct db_step *step);
 
 /* The payload for o, a COMMIT of that user (NULL: none), with REQUEST_SPARE behind it.  record
  * NULL: it only asks what has become of the transaction.  NULL when out of memory. */

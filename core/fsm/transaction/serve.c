@@ -130,8 +130,7 @@ static void serve_use_inputs(struct visit *v, struct db_step *step)
 }
 
 /* After an error the transaction has to be lost. */
-static enum err serve_step(struct visit *v, Rqlite__Statement *m,
-                           const struct db_stmt *in, unsigned how)
+static enum err serve_step(struct visit *v, const struct db_stmt *in, unsigned how)
 {
     struct transaction *t = v->t;
     struct db_step step = {
@@ -145,7 +144,7 @@ static enum err serve_step(struct visit *v, Rqlite__Statement *m,
     if (e || !v->run.counts) return e;
     step.ids = (const int64_t *)(const void *)t->ids.told.data;
     step.n_ids = t->ids.told.len / sizeof *step.ids;
-    e = private_count(t->db, record_add(&t->record, m, &step), v->why);
+    e = private_count(t->db, record_add(&t->record, in, &step), v->why);
     if (!e && (buf_error(&t->record) || buf_error(&t->ids.told)))
         e = why_set(v->why, ERR_ABORTED, "out of memory");
     return e;
@@ -153,15 +152,13 @@ static enum err serve_step(struct visit *v, Rqlite__Statement *m,
 
 enum err serve_own_step(struct visit *v, const char *sql, unsigned how)
 {
-    Rqlite__Statement m = RQLITE__STATEMENT__INIT;
     const struct db_stmt in = {.sql = sql, .sql_len = strlen(sql)};
     struct row_sink *sink = v->run.sink;
     enum err e;
 
-    m.sql = (char *)(uintptr_t)sql;
     v->run.sink = NULL;
     v->run.began_ns = 0; /* also when the request's time is over */
-    e = serve_step(v, &m, &in, how);
+    e = serve_step(v, &in, how);
     v->run.sink = sink;
     if (!e && v->run.failed) e = why_set(v->why, ERR_ABORTED, "%s has failed", sql);
     return e;
@@ -185,7 +182,7 @@ static enum err serve_client_step(struct visit *v, size_t i, unsigned how,
                     strlen(DB_CANCELLED));
     } else {
         v->run.stop = v->stop;
-        e = serve_step(v, v->c->request->statements[i], in, how);
+        e = serve_step(v, in, how);
         v->run.stop = own_stop;
         *cancelled = request_is_interrupted(&v->c->base) && !v->run.rolled_back &&
                      (e ? e == ERR_ABORTED : v->run.failed && !v->run.counts);
@@ -514,8 +511,10 @@ void transactions_serve(struct transactions *ts, struct request_query *c,
         serve_propose(ts, v.t, c, &v.o);
         return;
     }
-    if (!e && v.t->state == TX_OPEN)
+    if (!e && v.t->state == TX_OPEN) {
         order_name(c->tx, v.t->id, v.t->base, now->cluster, v.t->answers);
+        c->holds_lease = v.t->leased;
+    }
     if (!e) snapshots_report(&v);
     if (e && v.t->answers == 0 && v.t->db)
         table_lose(v.t, v.why->text); /* nobody has its name */
