@@ -6,8 +6,11 @@
 static void sql_call_deliver(struct mail *m, void *thread)
 {
     struct sql_call *s = LIST_ITEM(m, struct sql_call, call.request.base.mail);
+    const struct request_query *q = &s->call.request.query;
 
     (void)thread;
+    /* Every other writer waits for this client's round trips. */
+    if (q->base.kind == REQUEST_TRANSACT && q->holds_lease) http_favor_client(s->x);
     sql_call_run(s, s->on_done);
 }
 

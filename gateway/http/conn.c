@@ -22,6 +22,7 @@ enum {
     IN_STEP = 16 * 1024,    /* read at once into a connection's own buffer */
     SPARE_MAX = 128 * 1024, /* a larger output buffer is not kept */
     TURNS = 16,             /* refills of the output before others get a turn */
+    LONE_STREAK = 4,        /* consecutive reads after which a client counts as alone */
     LINGER_MS = 5000,
     TICK_MIN_MS = 5,
     TICK_MAX_MS = 1000,
@@ -559,9 +560,13 @@ void http_conn_readable(struct hconn *c)
 
 bool http_conn_set_has_one_client(const struct hconn_set *s)
 {
-    enum { STREAK = 4 };
+    return s->count == 1 || s->read_streak >= LONE_STREAK;
+}
 
-    return s->count == 1 || s->read_streak >= STREAK;
+void http_conn_favor(struct hconn *c)
+{
+    c->set->last_read_fd = c->fd;
+    c->set->read_streak = LONE_STREAK;
 }
 
 void http_conn_writable(struct hconn *c)

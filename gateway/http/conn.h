@@ -165,6 +165,8 @@ MUST_USE enum err http_conn_set_new(struct hconn_set **out, struct gateway_threa
 void http_conn_set_free(struct hconn_set *s); /* closes all; NULL is allowed */
 /* True if all recent input came from one connection. */
 bool http_conn_set_has_one_client(const struct hconn_set *s);
+/* Make that true until another connection has input. */
+void http_conn_favor(struct hconn *c);
 void http_conn_set_enter(struct hconn_set *s);
 void http_conn_set_leave(struct hconn_set *s);
 /* Idle ones close now, the others when they are through. */

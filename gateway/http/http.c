@@ -23,7 +23,7 @@
 
 enum {
     POOL_MAX = 256,           /* unused exchanges that a thread keeps */
-    ARENA_FIRST = 8 * 1024,   /* has room for the headers and the call of most requests */
+    ARENA_FIRST = 10 * 1024,  /* has room for the headers and the call of most requests */
     BODY_KEEP = 16 * 1024,    /* a larger body buffer is not kept with them */
     BODY_FIRST = 1024 * 1024, /* room made at once for what Content-Length promises */
     HEADERS_MAX = 100000,
@@ -270,6 +270,13 @@ void http_admitted(struct http_exchange *x)
     x->transport->admitted(http_exchange_of(x));
 }
 
+void http_favor_client(struct http_exchange *x)
+{
+    const struct exchange *e = http_exchange_of(x);
+
+    if (e->conn) http_conn_favor(e->conn);
+}
+
 void http_hold(struct http_exchange *x)
 {
     x->holds++;
@@ -339,14 +346,17 @@ void http_exchange_method(struct exchange *e, const char *method)
     e->x.request.method_text = method;
     e->x.request.method = HTTP_OTHER;
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++)
-        if (strcmp(method, known[i].text) == 0) e->x.request.method = known[i].method;
+        if (*method == *known[i].text && strcmp(method, known[i].text) == 0)
+            e->x.request.method = known[i].method;
 }
 
 static bool http_percent_decode(char *out, size_t *out_len, const char *s, size_t len)
 {
-    size_t n = 0;
+    const char *escape = memchr(s, '%', len);
+    size_t n = escape ? (size_t)(escape - s) : len;
 
-    for (size_t i = 0; i < len;) {
+    memcpy(out, s, n);
+    for (size_t i = n; i < len;) {
         int c = percent_next(s, len, &i);
 
         if (c < 0) return false;

@@ -172,6 +172,10 @@ void http_respond_no_memory(struct http_exchange *x);
 void http_hold(struct http_exchange *x);
 void http_release(struct http_exchange *x);
 
+/* Until another client sends something, serve this one as if it were alone: poll for its
+ * next request, and run its writes inline [architecture#inline-execution]. */
+void http_favor_client(struct http_exchange *x);
+
 /* What is done with the body of a request, once it is known who sends it. */
 struct http_body_rule {
     enum http_body_kind kind;

@@ -1095,6 +1095,23 @@ static void an_idle_connection_holds_no_buffers(void **state)
     close(fd);
 }
 
+static void a_favored_client_counts_as_alone_until_another_sends(void **state)
+{
+    struct rig *r = *state;
+    int favored = rig_connect(r), other = rig_connect(r);
+
+    rig_send(r, favored, "GET /later/0 HTTP/1.1\r\n" HOST "\r\n");
+    assert_false(http_conn_set_has_one_client(r->thread.conns));
+    http_favor_client(seen.later[0]);
+    rig_answer(0);
+    rig_send(r, favored, "GET / HTTP/1.1\r\n" HOST "\r\n");
+    assert_true(http_conn_set_has_one_client(r->thread.conns));
+    rig_send(r, other, "GET / HTTP/1.1\r\n" HOST "\r\n");
+    assert_false(http_conn_set_has_one_client(r->thread.conns));
+    close(favored);
+    close(other);
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -1147,6 +1164,7 @@ int main(void)
         T(t3_a_slow_body_has_less_time_when_memory_is_short),
         T(a_body_that_we_keep_back_is_not_late),
         T(work_has_no_deadline),
+        T(a_favored_client_counts_as_alone_until_another_sends),
         T(draining_finishes_what_was_begun),
         T(an_idle_connection_holds_no_buffers),
     };
