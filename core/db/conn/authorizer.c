@@ -18,6 +18,7 @@
 #include "core/db/conn/emulated_pragma.h"
 #include "core/db/conn/local.h"
 #include "core/db/sql/own_tables.h"
+#include "core/db/sql/program.h"
 #include "core/db/sql/rules.h"
 #include "core/db/sql/text.h"
 
@@ -300,6 +301,10 @@ int authorizer_decide(void *conn, int action, const char *a, const char *b,
     struct db_seen *seen = &c->seen;
 
     if (c->internal) return SQLITE_OK;
+    if (action == PROGRAM_JOINS_BY_NAME) {
+        if (c->writer && c->ctx->rules < DB_RULES_JOINS_BY_NAME) return SQLITE_OK;
+        action = SQLITE_READ;
+    }
     const char *why =
         c->interactive ? authorizer_why_not_interactive(c, action, a, b, schema) : NULL;
     if (why) return authorizer_refuse(c, why);

@@ -185,11 +185,20 @@ static unsigned cache_classify(struct db_conn *c, sqlite3_stmt *s, enum db_word 
     return f;
 }
 
+/* What the program and the flags of a statement depend on, besides its text and the schema. */
+static unsigned cache_use_dialect(struct db_conn *c)
+{
+    enum { OVERLOOKS_JOINS = 1 << 30 };
+    bool older = c->writer && c->ctx->rules < DB_RULES_JOINS_BY_NAME;
+
+    return limits_use_dialect(c) | (older ? OVERLOOKS_JOINS : 0U);
+}
+
 struct db_prep *stmt_cached(struct db_conn *c, const char *sql, size_t len)
 {
     uint64_t hash;
     return len <= STMT_CACHE_SQL_MAX
-               ? cache_find(&c->cache, sql, len, limits_use_dialect(c), &hash)
+               ? cache_find(&c->cache, sql, len, cache_use_dialect(c), &hash)
                : NULL;
 }
 
@@ -332,7 +341,7 @@ int stmt_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
                  struct db_prep **out, const char **tail)
 {
     uint64_t hash = 0;
-    unsigned dialect = limits_use_dialect(c);
+    unsigned dialect = cache_use_dialect(c);
     bool whole = cacheable && len <= STMT_CACHE_SQL_MAX;
     struct db_prep *p;
     sqlite3_stmt *handle = NULL;

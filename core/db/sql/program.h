@@ -13,6 +13,10 @@
 
 struct sqlite3_stmt;
 
+/* An authorizer action with the arguments of SQLITE_READ, for each table of a join with USING or
+ * NATURAL. SQLite reports no read of the columns that such a join compares. */
+enum { PROGRAM_JOINS_BY_NAME = 1000 };
+
 struct program_ids {
     /* For a row of that table, of which SQLite would make own. */
     int64_t (*choose)(struct program_ids *ids, const char *table, int64_t own);

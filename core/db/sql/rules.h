@@ -252,10 +252,14 @@ enum {
     DB_RULES_TEMP_PAGES = 19,
     /* A connection may choose 250,000 parameters, and a LIKE that matches no BLOB (CONN_DIALECT). */
     DB_RULES_DIALECT = 19,
+    /* A table that is only joined with USING or NATURAL counts as read. */
+    DB_RULES_JOINS_BY_NAME = 19,
     /* An application function may be named like a window function or one of FTS5. */
     DB_RULES_CALL_NAMESAKES = 19,
     /* A script may start from its client's counters. */
     DB_RULES_SCRIPT_COUNTERS = 19,
+    /* Every node keeps PRAGMA foreign_keys for a pooled connection of libsql-client-go. */
+    DB_RULES_POOLED_KEYS = 19,
     /* A statement may lower the limits on LIKE patterns and on trigger depth. */
     DB_RULES_STATEMENT_LIMITS = 19,
     /* The Raft configuration may list read lease holders. */

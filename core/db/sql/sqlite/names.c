@@ -7,6 +7,7 @@
  *
  * The functions stand in the place of SQLite's own, as those of work.c.
  */
+#include "core/db/sql/program.h"
 
 /* False: that was too much, and the statement has failed. */
 static bool names_go_on(Parse *parse, bool goes_on)
@@ -48,6 +49,19 @@ static int lookupName(Parse *parse, const char *db, const char *table, const Exp
                : WRC_Abort;
 }
 
+static bool names_authorize_join(Parse *parse, const SrcList *from)
+{
+    for (int i = 0; i < from->nSrc; i++) {
+        const Table *t = from->a[i].pSTab;
+
+        if (t && !(t->tabFlags & TF_Ephemeral) &&
+            sqlite3AuthCheck(parse, PROGRAM_JOINS_BY_NAME, t->zName, "", NULL) ==
+                SQLITE_DENY)
+            return false;
+    }
+    return true;
+}
+
 /* NATURAL and USING: each column among those of all tables before. */
 static int sqlite3ProcessJoin(Parse *parse, Select *s)
 {
@@ -63,6 +77,7 @@ static int sqlite3ProcessJoin(Parse *parse, Select *s)
             n += before * (u64)t->u3.pUsing->nId;
         before += (u64)t->pSTab->nCol;
     }
+    if (n > 0 && !names_authorize_join(parse, s->pSrc)) return 1;
     return !names_work(parse, n) || plain_sqlite3ProcessJoin(parse, s);
 }
 

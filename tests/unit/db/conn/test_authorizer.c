@@ -397,10 +397,36 @@ static void t2_no_pointer_comes_or_goes_as_a_parameter(void **state)
     fixture_close(&f);
 }
 
+static void a_table_that_is_only_joined_by_name_counts_as_read(void **state)
+{
+    static const char *const joins[] = {
+        "INSERT INTO t SELECT 1 FROM t JOIN f USING (a)",
+        "INSERT INTO t SELECT 1 FROM f NATURAL JOIN (SELECT 1 a)"};
+    static const uint32_t versions[] = {DB_RULES_CONNECTIONS, DB_RULES_JOINS_BY_NAME};
+    enum { FLAGS = PREP_VTAB | PREP_LOOKS };
+    struct fixture f;
+
+    (void)state;
+    fixture_open(&f, false, false);
+    execute(&f, "CREATE TABLE t(a)", "CREATE VIRTUAL TABLE f USING rtree(a, x, y)", NULL);
+    for (size_t i = 0; i < 4; i++) {
+        const char *sql = joins[i / 2];
+
+        f.ctx.rules = versions[i % 2];
+        assert_null(strstr(execute(&f, "SELECT * FROM f", sql, NULL), "error"));
+        const struct db_prep *p = stmt_cached(f.db->w, sql, strlen(sql));
+
+        assert_non_null(p);
+        assert_int_equal(p->flags & FLAGS, i % 2 ? FLAGS : 0);
+    }
+    fixture_close(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(t2_no_pointer_comes_or_goes_as_a_parameter),
+        cmocka_unit_test(a_table_that_is_only_joined_by_name_counts_as_read),
         cmocka_unit_test(texts_that_refuse_a_request),
         cmocka_unit_test(settings_without_a_meaning_are_accepted),
         cmocka_unit_test(settings_and_files_are_refused_on_the_write_path),
