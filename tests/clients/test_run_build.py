@@ -30,6 +30,26 @@ def test_an_index_does_not_change_what_like_matches(app, index):
     assert app.run("/usr/bin/sqlite3", "app.db", script).stdout == app.plain("/usr/bin/sqlite3", "app.db", script)
 
 
+def test_like_in_a_check_follows_the_applications_sqlite(app, node):
+    script = """CREATE TABLE t(v CHECK (v LIKE 'a%')); CREATE TABLE u(v CHECK (v NOT GLOB 'a*'));
+        INSERT OR IGNORE INTO t VALUES(x'6162'), ('ab'); BEGIN; INSERT OR IGNORE INTO u VALUES(x'6162'), ('ab'); COMMIT;
+        SELECT typeof(v) FROM t; SELECT typeof(v) FROM u; PRAGMA integrity_check"""
+    assert app.run("/usr/bin/sqlite3", "app.db", script).stdout == app.plain("/usr/bin/sqlite3", "app.db", script)
+    dump = node.kill().start().get("/db/backup?fmt=sql").text
+    node.execute("DROP TABLE t", "DROP TABLE u")
+    assert "error" not in node.post("/db/load", dump, headers={"Content-Type": "text/plain"}).text
+    assert node.query("SELECT typeof(t.v), typeof(u.v) FROM t, u") == [["text", "blob"]]
+
+
+def test_like_that_matches_a_blob_in_a_generated_column_is_logged(app, node):
+    db, warning = app.connect(), "has matched a BLOB"
+    assert db("CREATE TABLE t(v, g AS (v LIKE 'a%') STORED)", "INSERT INTO t VALUES('ab'), (x'63')") == []
+    node.execute("INSERT INTO t VALUES(x'61')")
+    assert warning not in node.log()
+    assert db("INSERT INTO t VALUES(x'61'), (x'6162')") == []
+    assert node.log().count(warning) == 1
+
+
 @pytest.fixture
 def extensions(app):
     subprocess.check_call(["cc", PROGRAMS / "extensions.c", "-lsqlite3", "-o", app.directory / "extensions"])

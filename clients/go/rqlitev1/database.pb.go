@@ -814,7 +814,7 @@ type RunRequest struct {
 	OrderedRowids bool `protobuf:"varint,33,opt,name=ordered_rowids,json=orderedRowids,proto3" json:"ordered_rowids,omitempty"`
 	// Allow 250,000 parameters instead of 32,766, as Debian's SQLite does.
 	ManyParameters bool `protobuf:"varint,34,opt,name=many_parameters,json=manyParameters,proto3" json:"many_parameters,omitempty"`
-	// LIKE and GLOB are false for a BLOB, except in indexes, constraints and
+	// LIKE and GLOB are false for a BLOB, except in indexes and
 	// generated columns. This is SQLITE_LIKE_DOESNT_MATCH_BLOBS.
 	LikeSkipsBlobs bool `protobuf:"varint,35,opt,name=like_skips_blobs,json=likeSkipsBlobs,proto3" json:"like_skips_blobs,omitempty"`
 	// If not 0: one more than the bytes that a LIKE or GLOB pattern may have, and

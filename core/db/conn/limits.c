@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "core/base/conn_settings.h"
+#include "core/base/logger.h"
 #include "core/db/conn/conn.h"
 #include "core/db/conn/limits.h"
 #include "core/db/sql/allowance.h"
@@ -59,6 +60,17 @@ unsigned limits_use_dialect(struct db_conn *c)
         work_like_skip_blobs(c->sqlite, dialect & CONN_LIKE_SKIPS_BLOBS);
     return dialect |
            (c->lowered.trigger_depth <= LEVELS_MOST ? c->lowered.trigger_depth : 0);
+}
+
+void limits_warn_of_blob_match(struct logger *logger)
+{
+    static atomic_bool warned;
+
+    if (!atomic_exchange(&warned, true))
+        logger_warn(logger, "db",
+                    "LIKE or GLOB has matched a BLOB in a generated column or an index, "
+                    "where the client's own SQLite would not; for equal results, store "
+                    "text, or apply the operator to CAST(x AS TEXT)");
 }
 
 int limits_lower(const struct db_conn *c, int id, uint32_t lowered)

@@ -23,6 +23,11 @@ unsigned limits_use_dialect(struct db_conn *c);
 int limits_lower(const struct db_conn *c, int id, uint32_t lowered);
 /* sqlite/work.c. Not there with SQLite as a library of the system. */
 void work_like_skip_blobs(sqlite3 *sqlite, bool on) __attribute__((weak));
+struct logger;
+int work_set_logger(sqlite3 *sqlite, struct logger *logger) __attribute__((weak));
+/* Called by sqlite/work.c when an index or a generated column has overridden that setting. It
+ * logs once per process. */
+void limits_warn_of_blob_match(struct logger *logger);
 /* How many triggers and cascades, each started by the one before, s may have. */
 void limits_levels(const struct db_conn *c, sqlite3_stmt *s);
 /* Why the first statement of sql is not even read; NULL: it is. */

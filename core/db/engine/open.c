@@ -204,6 +204,8 @@ static enum err open_conn(struct db_conn **out, struct db *d, const char *file,
         if (rc == SQLITE_OK) rc = writer ? open_setup_writer(c) : open_setup_reader(c);
         if (rc == SQLITE_OK && !legacy) rc = allowed_list(c);
         if (rc == SQLITE_OK) rc = counters_register(c);
+        if (rc == SQLITE_OK && work_set_logger)
+            rc = work_set_logger(c->sqlite, d->logger);
     }
     if (rc != SQLITE_OK) {
         enum err e = dbconn_why(c, rc, why, "open database");

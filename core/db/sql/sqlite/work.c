@@ -590,13 +590,31 @@ void work_like_skip_blobs(sqlite3 *db, bool on)
     db->flags = on ? db->flags | LIKE_SKIPS_BLOBS : db->flags & ~LIKE_SKIPS_BLOBS;
 }
 
-/* An index or a constraint, which uses OP_PureFunc, must mean the same to every client. */
+static const char LOGGER_KEY[] = "logger";
+struct logger;
+void limits_warn_of_blob_match(struct logger *logger) __attribute__((weak));
+
+int work_set_logger(sqlite3 *db, struct logger *logger);
+int work_set_logger(sqlite3 *db, struct logger *logger)
+{
+    return sqlite3_set_clientdata(db, LOGGER_KEY, logger, NULL);
+}
+
 static bool work_like_skips(sqlite3_context *c, sqlite3_value **argv)
 {
     return (sqlite3_context_db_handle(c)->flags & LIKE_SKIPS_BLOBS) &&
            (sqlite3_value_type(argv[0]) == SQLITE_BLOB ||
             sqlite3_value_type(argv[1]) == SQLITE_BLOB) &&
-           c->pVdbe && c->pVdbe->aOp[c->iOp].opcode != OP_PureFunc;
+           c->pVdbe;
+}
+
+/* An index or a generated column must have the same value for every client. A CHECK stores
+ * nothing, and a dump or a load accepts rows that violate it. */
+static bool work_like_is_stored(sqlite3_context *c)
+{
+    const Op *op = &c->pVdbe->aOp[c->iOp];
+
+    return op->opcode == OP_PureFunc && !(op->p5 & NC_IsCheck);
 }
 
 /* A range of an index may replace the function. TERM_LIKE keeps it for the range's BLOBs. */
@@ -669,8 +687,9 @@ static int whereShortCut(WhereLoopBuilder *b)
 static void likeFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 {
     enum { OLD_FREE = 65536 };
+    bool skips = work_like_skips(c, argv);
 
-    if (work_like_skips(c, argv)) {
+    if (skips && !work_like_is_stored(c)) {
         sqlite3_result_int(c, 0);
         return;
     }
@@ -690,6 +709,9 @@ static void likeFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
     like_is_light = false;
     like_counts = false;
     work_on(like_work);
+    if (skips && limits_warn_of_blob_match && sqlite3VdbeBooleanValue(c->pOut, 1))
+        limits_warn_of_blob_match(
+            sqlite3_get_clientdata(sqlite3_context_db_handle(c), LOGGER_KEY));
 }
 
 /* PRAGMA case_sensitive_like gives a connection others.  As the ones before: a schema may
