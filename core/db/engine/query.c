@@ -124,7 +124,7 @@ static void query_fail_sqlite(struct query *q, const struct db_prep *p, int rc,
     if ((rc & 0xff) == SQLITE_NOMEM) q->c->dirty = true; /* it may hold a lot */
     if (q->sink->basis && (words || !query_is_own_fault(rc)))
         q->sink->basis->unlucky = true;
-    query_fail_text(q, rc, read_side,
+    query_fail_text(q, allowance_code(q->allowance, rc), read_side,
                     words ? words : words_of_sqlite(q->c, p, rc, sqlite));
 }
 

@@ -626,6 +626,12 @@ bool allowance_blocks_too_long(void *arg)
 
 /* --- in words ----------------------------------------------------------------------- */
 
+int allowance_code(const struct db_allowance *a, int rc)
+{
+    return a && a->over != DB_OVER_NOT && a->over < DB_OVER_MEMORY ? SQLITE_INTERRUPT
+                                                                   : rc;
+}
+
 const char *allowance_words(const struct db_allowance *a, char text[DB_ALLOWANCE_TEXT])
 {
     char time[TEXT_DURATION_MAX], size[TEXT_SIZE_MAX];

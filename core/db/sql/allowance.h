@@ -180,5 +180,8 @@ void allowance_give_disk(struct db_allowance *a, uint64_t less);
 /* Why it had to end, in words; NULL: it did not have to. */
 enum { DB_ALLOWANCE_TEXT = 300 };
 const char *allowance_words(const struct db_allowance *a, char text[DB_ALLOWANCE_TEXT]);
+/* The result code to report for rc. The allocator also detects a cancel or a timeout, and SQLite
+ * then returns SQLITE_NOMEM. a may be NULL. */
+int allowance_code(const struct db_allowance *a, int rc);
 
 #endif

@@ -33,6 +33,13 @@ static int on_open(sqlite3 *db, char **error, const sqlite3_api_routines *api)
     return sqlite3_trace_v2(db, SQLITE_TRACE_STMT | SQLITE_TRACE_ROW, on_trace, NULL);
 }
 
+static void fail_as_interrupt(struct row_sink *s, bool read_side, const char *text,
+                              size_t len)
+{
+    assert_int_equal(s->sqlite_code, SQLITE_INTERRUPT);
+    text_failed(s, read_side, text, len);
+}
+
 static const char *check_in_query(struct fixture *f)
 {
     f->reader->conn->dirty = true; /* reconnect, so that the page cache is empty */
@@ -76,6 +83,7 @@ static void expire_everywhere(const char *module, const char *(*run)(struct fixt
     struct fixture f;
     char create[64];
     int timeouts = 0;
+    struct row_sink_ops ops = text_ops;
 
     fixture_open(&f, true, false);
     assert_int_equal(sqlite3_auto_extension((void (*)(void))on_open), SQLITE_OK);
@@ -85,6 +93,8 @@ static void expire_everywhere(const char *module, const char *(*run)(struct fixt
         execute(&f, "INSERT INTO f VALUES(replace(hex(randomblob(900)), 'A', ' '))",
                 NULL);
     assert_text(query(&f, CHECK_SQL, NULL), INTACT);
+    ops.failed = fail_as_interrupt;
+    if (run == check_in_query) f.sink.base.ops = &ops;
     events_left = 0;
     for (int event = 1; events_left <= 0; event++) {
         for (allocations_left = 1; allocations_left <= 8; allocations_left++) {
