@@ -7,7 +7,7 @@
 #include <strings.h>
 
 #include "core/cluster/connection/internal.h"
-#include "core/cluster/connection/table_set.h"
+#include "core/db/sql/table_set.h"
 
 struct objects {
     Rqlite__TempObject **list;
@@ -219,6 +219,11 @@ void temp_note_sources(struct connection *c, const struct step *s)
 
     state->tables_read |= s->tables;
     if (!sql_verb_writes(verb)) return;
+    /* The leader cannot resolve a view that is gone. */
+    if (verb == SQL_DROP && sql_token_names(&s->class->type, "view") &&
+        !temp_spares_main(c, s) &&
+        table_set_has(c->batch.message.temp_sources, &s->class->name))
+        state->temp_sources = TABLE_SET_ALL;
     /* The state does not list the tables that this request creates yet. */
     if (!c->creates_temp && !temp_spares_main(c, s)) {
         state->tables_read = 0;
@@ -227,6 +232,7 @@ void temp_note_sources(struct connection *c, const struct step *s)
     state->temp_sources |= table_set_read_by(s->message->sql);
     /* The values may come from the client's own queries. */
     if (verb < SQL_CREATE) state->temp_sources |= state->tables_read;
+    c->batch.message.temp_sources = state->temp_sources;
 }
 
 void temp_lose(struct connection *c)
@@ -421,6 +427,7 @@ void temp_end_transaction(struct connection *c, bool committed)
 
     if (committed && s->next_temp) {
         s->temp = s->next_temp->id ? s->next_temp : NULL;
+        s->temp_sources |= s->next_temp->sources;
     } else if (s->temp) {
         struct objects all = temp_copy(c, temp_objects_of(s->temp));
 

@@ -458,6 +458,21 @@ enum err private_list_temp(struct db_private *p, struct db_reader *r, temp_visit
               : ERR_OK;
 }
 
+uint64_t private_resolve_views(struct db_private *p, struct db_reader *r, uint64_t tables)
+{
+    if (private_use_reader(p, r, NULL)) return TABLE_SET_ALL;
+    struct db_allowance *before = private_enter(p);
+
+    if (private_has_snapshot(p)) {
+        tables = temp_image_resolve_views(p->db->w, tables);
+    } else { /* a read of its own would fix the snapshot */
+        (void)allowance_enter(&r->allowance);
+        tables = temp_image_resolve_views(r->conn, tables);
+    }
+    (void)private_leave(p, before);
+    return tables;
+}
+
 struct blob *private_save_temp(struct db_private *p, struct db_reader *r,
                                uint64_t max_bytes)
 {

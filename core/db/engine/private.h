@@ -90,6 +90,8 @@ MUST_USE enum err private_list_temp(struct db_private *p, struct db_reader *r,
                                     temp_visitor *visit, void *arg, struct why *why);
 struct blob *private_save_temp(struct db_private *p, struct db_reader *r,
                                uint64_t max_bytes);
+uint64_t private_resolve_views(struct db_private *p, struct db_reader *r,
+                               uint64_t tables);
 uint64_t private_temp_bytes(struct db_private *p, struct db_reader *r);
 /* The image with which the statements so far can run again; partial if that is allowed and
  * saves space. The caller owns a reference. */

@@ -224,3 +224,36 @@ int temp_image_list(struct db *d, temp_visitor *visit, void *arg)
     d->w->internal = false;
     return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
+
+static uint64_t temp_image_add_view_sources(sqlite3_stmt *views, uint64_t tables)
+{
+    while (sqlite3_step(views) == SQLITE_ROW) {
+        const char *name = (const char *)sqlite3_column_text(views, 0);
+        const char *sql = (const char *)sqlite3_column_text(views, 1);
+
+        if (!name || !sql)
+            tables = TABLE_SET_ALL;
+        else if (table_set_has(tables,
+                               &(struct db_token){.at = name, .len = strlen(name)}))
+            tables |= table_set_read_by(sql);
+    }
+    return sqlite3_reset(views) == SQLITE_OK ? tables : TABLE_SET_ALL;
+}
+
+uint64_t temp_image_resolve_views(struct db_conn *c, uint64_t tables)
+{
+    static const char sql[] =
+        "SELECT name, sql FROM main.sqlite_schema WHERE type = 'view'";
+    sqlite3_stmt *views = NULL;
+
+    c->internal = true;
+    if (sqlite3_prepare_v2(c->sqlite, sql, -1, &views, NULL) != SQLITE_OK)
+        tables = TABLE_SET_ALL;
+    for (uint64_t before = 0; tables != before && tables != TABLE_SET_ALL;) {
+        before = tables; /* a view may read another */
+        tables = temp_image_add_view_sources(views, tables);
+    }
+    sqlite3_finalize(views);
+    c->internal = false;
+    return tables;
+}

@@ -16,6 +16,9 @@
 
 #include "core/base/blob.h"
 #include "core/db/engine/db.h"
+#include "core/db/sql/table_set.h"
+
+struct db_conn;
 
 struct temp_object {
     const char *name, *type;
@@ -42,5 +45,7 @@ uint64_t temp_image_bytes(struct db *d);
 /* Includes uncommitted changes. NULL if it exceeds max_bytes, or memory ran out. */
 struct blob *temp_image_save(struct db *d, uint64_t max_bytes);
 int temp_image_list(struct db *d, temp_visitor *visit, void *arg);
+/* Extend a table set by all that its views of main read. TABLE_SET_ALL after an error. */
+uint64_t temp_image_resolve_views(struct db_conn *c, uint64_t tables);
 
 #endif

@@ -38,6 +38,7 @@ struct tx_temp {
     struct blob *next_image;
     struct buf queries; /* that read all of its rows, each with a NUL */
     bool empty;
+    uint64_t sources; /* as in TempSchema */
 };
 
 struct transaction {

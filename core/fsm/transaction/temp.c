@@ -67,6 +67,7 @@ static void temp_list_object(void *arg, const struct temp_object *o)
     object.owner = (char *)o->owner;
     schema.id = l->temp->next_id;
     schema.exceeded_limit = l->exceeded_limit;
+    schema.sources = l->temp->sources;
     schema.objects = &objects;
     schema.n_objects = 1;
     (void)record_append(&l->schema, &schema.base);
@@ -81,6 +82,9 @@ static enum err temp_report(struct visit *v, struct row_sink *sink)
 
     if (!temp->next_id) temp->next_id = table_draw(v->t->all) | 1;
     if (temp_is_oversized(v)) l.exceeded_limit = temp_max_bytes(v->t);
+    if (v->c->request->temp_sources & ~temp->sources)
+        temp->sources = private_resolve_views(
+            v->t->db, v->run.reader, temp->sources | v->c->request->temp_sources);
     temp->empty = true;
     buf_clear(&temp->queries);
     enum err e = private_list_temp(v->t->db, v->run.reader, temp_list_object, &l, v->why);

@@ -6,6 +6,8 @@ DESTRUCTIVE = ["DROP TABLE t", "DELETE FROM main.T", "ALTER TABLE t DROP COLUMN 
 COPIES = [["CREATE TEMP TABLE s AS SELECT * FROM t"],
           ["CREATE TEMP TABLE s AS SELECT k, v FROM (SELECT 1 u, 2 WHERE 1 ORDER BY 1, u) a, (main.[T])"],
           ["CREATE TEMP TABLE s(k, v); INSERT INTO s SELECT k, v FROM (SELECT 1) JOIN t"],
+          ["CREATE TEMP TABLE s AS SELECT * FROM outer_view"],
+          ["SELECT * FROM inner_view", "CREATE TEMP TABLE s(k, v)", "INSERT INTO s VALUES(1, 'kept')"],
           ["SELECT * FROM t", "CREATE TEMP TABLE s(k, v)", "INSERT INTO s VALUES(1, 'kept')"]]
 
 
@@ -16,7 +18,8 @@ def connect(node, *statements):
 
 
 def test_writes_that_destroy_the_source_of_a_lost_copy_fail(node):
-    connect(node.start(), "CREATE TABLE t(k PRIMARY KEY, v); CREATE TABLE u(v); INSERT INTO t VALUES(1, 'kept')")
+    connect(node.start(), "CREATE TABLE t(k PRIMARY KEY, v); CREATE TABLE u(v); INSERT INTO t VALUES(1, 'kept')",
+            "CREATE VIEW inner_view AS SELECT * FROM t; CREATE VIEW outer_view AS SELECT * FROM inner_view; CREATE VIEW other AS SELECT * FROM u")
     cases = [(connect(node, *steps), sql, explicit) for copy in COPIES for sql in DESTRUCTIVE
              for explicit, steps in enumerate((copy, ["BEGIN", *copy, "COMMIT"]))]
     node.restart()
@@ -25,6 +28,21 @@ def test_writes_that_destroy_the_source_of_a_lost_copy_fail(node):
         assert "TEMP table s was lost" in db.error(sql), sql
     assert node.query("SELECT * FROM t") == [[1, "kept"]]
     db.run("DROP TABLE s", "DROP TABLE t")
+
+
+def test_the_source_stays_protected_after_its_view_is_dropped(node):
+    connect(node.start(), "CREATE TABLE t AS SELECT 1 v")
+    steps = ["BEGIN", "CREATE TEMP TABLE s AS SELECT * FROM w", "DROP VIEW w", "COMMIT"]
+    connections = [connect(node, "CREATE VIEW w AS SELECT * FROM t", *requests) for requests in (steps, ["; ".join(steps)])]
+    node.restart()
+    for db in connections:
+        assert "was lost" in db.error("DROP TABLE t")
+
+
+def test_resolving_views_takes_no_snapshot(node):
+    db = connect(node.start(), "CREATE TABLE t AS SELECT 1 v", "CREATE TEMP TABLE s(v)", "SELECT * FROM t", "BEGIN CONCURRENT", "INSERT INTO s VALUES(1)")
+    node.execute("UPDATE t SET v = 2")
+    assert db.run("SELECT v FROM t") == [[2]]
 
 
 def test_a_program_that_never_drops_its_copy_updates_the_source_after_one_error(node):

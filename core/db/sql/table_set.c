@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "core/cluster/connection/table_set.h"
+#include "core/db/sql/table_set.h"
 
 #include <ctype.h>
 #include <string.h>

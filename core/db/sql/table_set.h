@@ -5,12 +5,14 @@
  *
  * Pure; any thread.
  */
-#ifndef CORE_CLUSTER_CONNECTION_TABLE_SET_H
-#define CORE_CLUSTER_CONNECTION_TABLE_SET_H
+#ifndef CORE_DB_SQL_TABLE_SET_H
+#define CORE_DB_SQL_TABLE_SET_H
 
 #include <stdint.h>
 
 #include "core/db/sql/text.h"
+
+#define TABLE_SET_ALL UINT64_MAX
 
 /* The tables in the statement's FROM clauses, without the target of a DELETE. */
 uint64_t table_set_read_by(const char *sql);
