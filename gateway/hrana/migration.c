@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "core/base/conn_settings.h"
+#include "core/base/logger.h"
 #include "core/cluster/connection/pragma.h"
 #include "gateway/hrana/call.h"
 #include "gateway/hrana/cascade.h"
@@ -55,6 +56,14 @@ static void migration_report_lone_pragma(struct hrana_call *c, bool ok)
                    "migrate(), executeMultiple() or drizzle-kit's turso dialect");
 }
 
+static void migration_warn_of_orphans(struct hrana_call *c)
+{
+    logger_warn(c->x->thread->gateway->logger, "http",
+                "DROP TABLE from libsql-client-go skips ON DELETE actions and keeps the "
+                "child rows, because the driver's pool may have discarded PRAGMA "
+                "foreign_keys=OFF; set it to OFF or ON on the same sql.Conn first");
+}
+
 static void migration_drop(struct hrana_call *c, bool ok)
 {
     bool at_risk = c->results.rows > 0;
@@ -62,6 +71,7 @@ static void migration_drop(struct hrana_call *c, bool ok)
     if (!ok) return;
     if (!at_risk || state_is_autocommit(&c->pipeline.stream.state)) {
         hrana_call_steps(c, 1);
+        if (at_risk && !c->pipeline.stream.keys_off_ignored) migration_warn_of_orphans(c);
         c->message.no_keys = at_risk || c->pipeline.stream.keys_off_ignored;
     } else if (c->pipeline.stream.keys_off_ignored) {
         hrana_fail(c, "SQLITE_MISUSE",
@@ -163,7 +173,7 @@ bool migration_concerns(const struct hrana_call *c, const struct hrana_statement
     if (migration_drops_table(s))
         return c->pipeline.stream.keys_off_ignored ||
                (migration_has_keys(c) && !c->pipeline.stream.keys_chosen &&
-                pooled_loses_setting(c));
+                pooled_is_driver(c));
     return s->alter_column || pragma_foreign_keys(&s->class) >= 0;
 }
 

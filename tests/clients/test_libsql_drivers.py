@@ -72,15 +72,16 @@ def test_go_client_keeps_foreign_keys_for_a_pooled_connection(follower):
     parent = "CREATE TABLE p(id INTEGER PRIMARY KEY); INSERT INTO p VALUES(1)"
     family = f"{parent}; CREATE TABLE c(a REFERENCES p ON DELETE CASCADE); INSERT INTO c VALUES(1)"
     for statements, children in (
-        ([drop, parent], 0),
+        ([drop, parent], 1),
         ([off, read, drop, parent], 1),
-        ([drop], 0),  # another connection's PRAGMA has no effect
-        ([off, on, drop, parent], 0),
+        (["DELETE FROM p"], 0),  # another connection's PRAGMA has no effect
+        ([off, on, "DELETE FROM p"], 0),
+        ([on, drop, parent], 1),  # OFF may have gone to another connection of the pool
         ([off, on, f"{read}; {off}", f"{drop}; {parent}"], 1),
         ([off, f"BEGIN; {drop}; {parent}; COMMIT"], 1),
         ([f"BEGIN; {off}; COMMIT", drop, parent], 1),
         ([off, "DELETE FROM p"], 1),
-        ([f"BEGIN; {drop}; COMMIT"], 0),
+        ([f"{on}; {drop}"], 0),
     ):
         run(program, family)
         run(program, *statements)

@@ -58,13 +58,14 @@ def test_alter_column_keeps_keys_in_any_kind_of_request(s):
     assert s.values("SELECT * FROM c") + s.values("PRAGMA foreign_keys") == ["1", "1"]
 
 
-def test_an_old_go_driver_that_discards_the_pragma_loses_no_child_rows(s):
+def test_a_pool_that_discards_the_pragma_loses_no_child_rows(s):
     def pooled(*requests):
         stream = Stream(s.node)
-        stream.headers["x-libsql-client-version"] = "libsql-remote-go-8383a5"
+        stream.headers["x-libsql-client-version"] = "libsql-remote-go-1"
         return stream(*requests)
 
     assert pooled(OFF) + pooled("DROP TABLE t") + pooled(TABLE, INSERT) == ["ok"] * 4
+    assert "skips ON DELETE actions" in s.node.log()
     assert pooled("BEGIN", "DROP TABLE t", "COMMIT", transaction("DROP TABLE t")) == ["ok", MISUSE, "ok", ["ok", MISUSE, None, "ok"]]
     assert s.values("SELECT * FROM c") == ["1"]
     pooled("PRAGMA foreign_keys=ON", "DROP TABLE t")

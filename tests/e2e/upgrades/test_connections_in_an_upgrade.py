@@ -56,3 +56,18 @@ def test_settings_stay_private_beside_nodes_without_them(cluster, leader):
     assert "newer version" in db.error("INSERT INTO c VALUES(2)")
     assert "newer version" in new.post("/db/request?settings", ["PRAGMA foreign_keys=OFF", "DELETE FROM c"]).text
     assert old.execute("INSERT INTO c VALUES(2)", errors=True) == [{"error": "FOREIGN KEY constraint failed"}]
+
+
+def test_a_pooled_libsql_connection_loses_no_child_rows_between_versions(cluster, previous_release):
+    def pooled(node, sql):
+        stream = Stream(node)
+        stream.headers["x-libsql-client-version"] = "libsql-remote-go-1"
+        return stream.result(sql)
+
+    old, new = start(cluster, previous_release, "old")
+    old.execute("CREATE TABLE c(a REFERENCES t ON DELETE CASCADE)", "INSERT INTO c VALUES(1)")
+    for first, second in (old, new), (new, old):
+        old.execute(TABLE, INSERT)
+        assert not pooled(first, "PRAGMA foreign_keys=OFF").get("replication_index")
+        pooled(second, "DROP TABLE t")
+        assert old.query("SELECT * FROM c") == [[1]]
