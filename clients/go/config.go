@@ -56,6 +56,8 @@ type Config struct {
 	Interrupt        bool          // a context that ends also cancels a running write on the server
 	// A failed script's transaction is rolled back, and BEGIN takes the snapshot. SQLite does neither.
 	LegacyTransactions bool
+	// Reads outside transactions go to the first host, and everything else to the leader.
+	LocalReads bool
 }
 
 // applyEnvironment turns options on for programs that cannot be changed.
@@ -158,6 +160,8 @@ func (c *Config) set(name string, options url.Values) (err error) {
 		c.TransactionTemp, err = strconv.ParseBool(value)
 	case "legacy_transactions":
 		c.LegacyTransactions, err = strconv.ParseBool(value)
+	case "local_reads":
+		c.LocalReads, err = strconv.ParseBool(value)
 	case "interrupt":
 		c.Interrupt, err = strconv.ParseBool(value)
 	case "convert_integers":

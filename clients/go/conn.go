@@ -16,6 +16,7 @@ import (
 // A conn never returns driver.ErrBadConn for a statement: database/sql would repeat a write under another connection ID.
 type conn struct {
 	*transport
+	local     *transport // to localNode, if there is one
 	id        string
 	serial    uint64
 	state     connState
@@ -59,27 +60,29 @@ func (c *conn) fail(err error) {
 }
 
 // attempt sends a request once. It returns rows if a call was made, even with an error.
-func (c *conn) attempt(ctx context.Context, message []byte, lazyBegin bool) (*rows, error) {
-	if err := c.connect(ctx); err != nil {
+func (c *conn) attempt(ctx context.Context, t *transport, message []byte, lazyBegin bool) (*rows, error) {
+	if err := t.connect(ctx); err != nil {
 		return nil, err
 	}
-	call := c.start(ctx, pb.Database_Run_FullMethodName, message)
+	call := t.start(ctx, pb.Database_Run_FullMethodName, message)
 	r := &rows{ctx: ctx, conn: c, call: call, reusable: call, lazyBegin: lazyBegin}
 	r.batches = r.batchStorage[:0]
 	if err := r.prefetch(lazyBegin || c.inTransaction()); err != nil {
 		return r, err
 	}
-	c.noteLeader(call, c.level(ctx))
+	if t != c.local {
+		t.noteLeader(call, c.level(ctx))
+	}
 	call.MaxSilence = longSilence
 	return r, nil
 }
 
-// send repeats a request until its outcome is known. query is the SQL in it.
-func (c *conn) send(ctx context.Context, message []byte, query string, lazyBegin bool) (*rows, error) {
+// deliver repeats a request until its outcome is known. query is the SQL in it.
+func (c *conn) deliver(ctx context.Context, t *transport, message []byte, query string, lazyBegin bool) (*rows, error) {
 	var r *rows
 	open := lazyBegin || c.inTransaction()
-	err := c.retry(ctx, func() bool { return mayCommit(query, open) }, func() error {
-		latest, err := c.attempt(ctx, message, lazyBegin)
+	err := t.retry(ctx, func() bool { return mayCommit(query, open) }, func() error {
+		latest, err := c.attempt(ctx, t, message, lazyBegin)
 		if err == nil || latest != nil && latest.state.known() {
 			r = latest
 		}
@@ -88,6 +91,16 @@ func (c *conn) send(ctx context.Context, message []byte, query string, lazyBegin
 		}
 		return err
 	})
+	return r, err
+}
+
+// send delivers a request, and updates the connection's state.
+func (c *conn) send(ctx context.Context, message []byte, query string, lazyBegin bool) (r *rows, err error) {
+	if !lazyBegin && !c.inTransaction() && c.readsLocally(ctx, query) {
+		r, err = c.deliverRead(ctx, message, query)
+	} else {
+		r, err = c.deliver(ctx, c.transport, message, query, lazyBegin)
+	}
 	if r != nil {
 		c.adopt(r)
 	}
@@ -238,6 +251,9 @@ func (c *conn) Ping(ctx context.Context) error {
 
 func (c *conn) Close() error {
 	defer c.disconnect()
+	if c.local != nil {
+		defer c.local.disconnect()
+	}
 	c.cancelStream()
 	c.reportDiscardedWrites()
 	c.finishRollback()
@@ -252,7 +268,7 @@ func (c *conn) cleanUp(message []byte) *rows {
 	ctx, cancel := context.WithTimeout(context.Background(), c.ConnectTimeout)
 	defer cancel()
 	for i := 0; i < 2 && ctx.Err() == nil; i++ {
-		r, err := c.attempt(ctx, message, false)
+		r, err := c.attempt(ctx, c.transport, message, false)
 		if r == nil || err == nil {
 			return r
 		}

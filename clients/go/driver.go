@@ -43,6 +43,14 @@ func (Driver) OpenConnector(dsn string) (driver.Connector, error) {
 
 // NewConnector returns a connector for sql.OpenDB.
 func NewConnector(config Config) driver.Connector {
+	c := newConnector(config)
+	if c.LocalReads && len(c.Hosts) > 0 {
+		c.localNode = newLocalNode(c.Config)
+	}
+	return c
+}
+
+func newConnector(config Config) *connector {
 	if config.ConnectTimeout == 0 {
 		config.ConnectTimeout = defaultConnectTimeout
 	}
@@ -55,9 +63,10 @@ func NewConnector(config Config) driver.Connector {
 
 type connector struct {
 	Config
-	hosts   *hostList
-	options []byte
-	invalid error // why no connection can be made
+	hosts     *hostList
+	options   []byte
+	invalid   error      // why no connection can be made
+	localNode *localNode // nil without LocalReads
 }
 
 func (c *connector) Driver() driver.Driver { return Driver{c} }
@@ -77,7 +86,11 @@ func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
 	if err := t.connect(ctx); err != nil {
 		return nil, err
 	}
-	return &conn{transport: t, id: base64.URLEncoding.EncodeToString(id[:]), state: connState{autocommit: true}, columns: columnCache{}}, nil
+	connection := &conn{transport: t, id: base64.URLEncoding.EncodeToString(id[:]), state: connState{autocommit: true}, columns: columnCache{}}
+	if c.localNode != nil {
+		connection.local = newTransport(c.localNode.connector)
+	}
+	return connection, nil
 }
 
 const transactAttempts = 10

@@ -102,15 +102,20 @@ func (t *transport) moveTo(parent context.Context, h *host) error {
 	t.channel = channel
 	h.failedAt.Store(nil)
 	t.startAt(h)
-	if t.Level == None || t.Level == Auto { // the name server may spread such reads over the nodes
+	if t.staysAtNode(t.Level) { // the name server may spread such reads over the nodes
 		t.hosts.last.Store(&host{name: h.name})
 	}
 	return nil
 }
 
-// noteLeader makes the next request go to the leader, unless the read level shows that the node was chosen on purpose.
+// staysAtNode reports whether a read level shows that the node was chosen on purpose. With LocalReads, another transport has that node.
+func (t *transport) staysAtNode(level Level) bool {
+	return !t.LocalReads && (level == None || level == Auto)
+}
+
+// noteLeader makes the next request go to the leader.
 func (t *transport) noteLeader(call *rpc.Call, level Level) {
-	if t.hosts.count.Load() > 1 && level != None && level != Auto && t.Level != None && t.Level != Auto {
+	if t.hosts.count.Load() > 1 && !t.staysAtNode(level) && !t.staysAtNode(t.Level) {
 		t.leader = call.Trailer(leaderTrailer)
 	}
 }

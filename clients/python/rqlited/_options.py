@@ -45,6 +45,11 @@ class Options:
     concurrent: bool = False
     transaction_temp: bool = False
     legacy_transactions: bool = False
+    local_reads: bool = False
+
+    def stays_at_node(self) -> bool:
+        """Whether the read level shows that the node was chosen on purpose. With local_reads, another transport has that node."""
+        return self.level in ("NONE", "AUTO") and not self.local_reads
 
     def settings(self) -> str:
         """The initial connection settings, in the server's format."""

@@ -2,6 +2,7 @@
 """The client's end of Database.Run: carries a connection's state from request to request. Callers hold the transport's lock."""
 from __future__ import annotations
 
+import asyncio
 import math
 import os
 import secrets
@@ -11,6 +12,7 @@ from functools import partial
 
 from . import _encode, errors
 from . import database_pb2 as pb
+from ._local import LocalNode
 from ._reply import MissingCalls, Reply, check
 from ._transport import RUN, Transport
 
@@ -22,6 +24,7 @@ _READ_AHEAD_MESSAGES = 512
 NEVER, IF_STATELESS, ALWAYS = range(3)
 
 _COMMIT, _ROLLBACK = _encode.statement("COMMIT"), _encode.statement("ROLLBACK")
+_PROBE = _encode.statement(_encode.UNCOUNTED + "PRAGMA user_version")
 
 
 def _milliseconds(seconds: float) -> int:
@@ -32,9 +35,14 @@ def _may_have_run(error: BaseException) -> bool:
     return isinstance(error, (errors.OutcomeUnknown, errors.ResultsLost)) or not isinstance(error, sqlite3.Error)
 
 
+async def _probe(transport: Transport) -> None:
+    await Remote(transport).run(_PROBE, commits=False)
+
+
 class Remote:
     def __init__(self, transport: Transport) -> None:
         self.transport, self.options = transport, transport.options
+        self._local = LocalNode(transport, _probe) if self.options.local_reads else None
         #: As the server last reported it.
         self.connection = transport.greeting or pb.Connection(autocommit=True)
         #: Includes a transaction whose BEGIN has not been sent.
@@ -88,6 +96,8 @@ class Remote:
             raise sqlite3.ProgrammingError("a connection with TEMP objects cannot be used after fork(); open a new one")
         self._pid, self._id, self._unfinished = self.transport.pid, secrets.token_urlsafe(16), None
         self.configure()
+        if self._local:
+            self._local.transport.check_fork()
         if self.in_transaction:
             self._forget_transaction()
             self.begin("BEGIN")
@@ -116,10 +126,10 @@ class Remote:
         """Open a transaction without a round trip."""
         self.in_transaction, self._begin, self.without_lease = True, sql, not sql.endswith(("IMMEDIATE", "EXCLUSIVE"))
 
-    async def _attempt(self, request: bytes, streams: int, replies: list[Reply]) -> Reply:
-        if self.transport.in_doubt:
+    async def _attempt(self, transport: Transport, request: bytes, streams: int, replies: list[Reply]) -> Reply:
+        if transport.in_doubt:
             request += _encode.RETRY
-        reply = Reply(self.transport, self.transport.try_start(RUN, request) or await self.transport.start(RUN, request))
+        reply = Reply(transport, transport.try_start(RUN, request) or await transport.start(RUN, request))
         replies.append(reply)
         try:
             await reply.receive(1)
@@ -132,8 +142,21 @@ class Remote:
             raise
         return reply
 
+    async def _read_locally(self, local: LocalNode, request: bytes, streams: int) -> Reply | None:
+        """None if the read must go to the leader. This is only a hint: every node forwards what it cannot serve."""
+        if self.in_transaction or self.connection.has_temp or self.options.level in ("LINEARIZABLE", "STRONG") or not local.is_available():
+            return None
+        try:
+            return await local.transport.retry(partial(self._attempt, local.transport, request, streams, []), once=True)
+        except errors.Unavailable:
+            local.mark_failed()
+            return None
+        except asyncio.CancelledError:  # the caller's timeout may be too short to detect a frozen node
+            local.mark_failed()
+            raise
+
     async def run(self, request: bytes, commits: bool, streams: int = NEVER) -> Reply:
-        """Send statements, and raise their first error. `commits`: they may have a lasting effect."""
+        """Send statements, and raise their first error. `commits`: they may have a lasting effect. Only a read sets `streams`."""
         if self._lost:
             raise errors.TransactionConflict("the transaction was aborted; call rollback() and retry it")
         begin, encoded = self._begin, self._complete(request)
@@ -142,11 +165,12 @@ class Remote:
             encoded = _encode.cached_statement(begin) + encoded
         replies: list[Reply] = []
         try:
+            reply = await self._read_locally(self._local, encoded, streams) if self._local and streams else None
             self.transport.first_attempt(len(encoded))
             try:
-                reply = await self._attempt(encoded, streams, replies)
+                reply = reply or await self._attempt(self.transport, encoded, streams, replies)
             except (errors.Unavailable, errors.OutcomeUnknown) as error:
-                reply = await self.transport.retry(partial(self._attempt, encoded, streams, replies), commits, failed=error)
+                reply = await self.transport.retry(partial(self._attempt, self.transport, encoded, streams, replies), commits, failed=error)
         except BaseException as error:
             self._after_failure(error, [r.connection for r in replies if r.connection is not None])
             if commits and request != _COMMIT and _may_have_run(error) and not (replies and replies[-1].connection):
@@ -230,6 +254,8 @@ class Remote:
 
     async def close(self) -> None:
         self.transport.check_fork()
+        if self._local:
+            await self._local.transport.close()
         if self._pid == self.transport.pid:
             if self._unfinished:
                 self._unfinished.cancel()
@@ -238,5 +264,5 @@ class Remote:
     async def _try_once(self, request: bytes) -> None:
         request, self._begin = self._complete(request + _encode.ABORT * self._lost), ""
         with suppress(sqlite3.OperationalError):
-            reply = await self.transport.retry(partial(self._attempt, request, NEVER, []), once=True)
+            reply = await self.transport.retry(partial(self._attempt, self.transport, request, NEVER, []), once=True)
             self._adopt(reply.connection or self.connection)

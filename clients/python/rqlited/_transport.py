@@ -127,7 +127,7 @@ class Transport:
         self.greeting: pb.Connection | None = None
         #: Within retry(): an earlier attempt may have been executed.
         self.in_doubt = False
-        self._hosts = self._new_hosts(options.level in ("NONE", "AUTO"))
+        self._hosts = self._new_hosts(options.stays_at_node())
         self._channel: Channel | None = None
         self._channels: weakref.WeakSet[Channel] = weakref.WeakSet()  # includes those that cursors still read
         self.lock = self._lock_type()
@@ -235,7 +235,7 @@ class Transport:
         """Return a channel that accepts a call."""
         self.check_open()
         self._level = self.options.level
-        local = self._level in ("NONE", "AUTO")
+        local = self.options.stays_at_node()
         if local != self._hosts.local and self.host_count > 1:
             await self._settle()
             resumed = self._parked or (self._new_hosts(local), None)
