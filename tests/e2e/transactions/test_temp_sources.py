@@ -33,10 +33,13 @@ def test_writes_that_destroy_the_source_of_a_lost_copy_fail(node):
 def test_the_source_stays_protected_after_its_view_is_dropped(node):
     connect(node.start(), "CREATE TABLE t AS SELECT 1 v")
     steps = ["BEGIN", "CREATE TEMP TABLE s AS SELECT * FROM w", "DROP VIEW w", "COMMIT"]
-    connections = [connect(node, "CREATE VIEW w AS SELECT * FROM t", *requests) for requests in (steps, ["; ".join(steps)])]
+    connections = []
+    for requests in steps, ["; ".join(steps)]:
+        node.execute("CREATE VIEW w AS SELECT * FROM t")
+        connections.append(connect(node, *requests))
     node.restart()
     for db in connections:
-        assert "was lost" in db.error("DROP TABLE t")
+        assert "was lost" in db.error("UPDATE t SET v = NULL")
 
 
 def test_resolving_views_takes_no_snapshot(node):
