@@ -96,6 +96,22 @@ def test_only_reads_that_need_no_leader_go_to_the_first_node(cluster, connect):
         assert receivers(nodes, connect(nodes, options), "SELECT 1") == [expected], options
 
 
+def test_first_node_with_a_read_lease_serves_fresh_reads_itself(cluster, connect):
+    first, _ = nodes = replica_and_leader(cluster, "-read-lease=5s")
+    run = connect(nodes)
+
+    def executed():
+        return first.get("/debug/vars").json["db"]["queries"]
+
+    def reads_its_write_locally():
+        written, before = run(WRITE + " RETURNING rowid"), executed()
+        assert run("SELECT max(rowid) FROM t") == written
+        return executed() > before
+
+    for _ in range(10):
+        wait_until(reads_its_write_locally, "a read that the first node executes")
+
+
 @pytest.mark.parametrize("connect", ["go", "python", "asyncio"], indirect=True)
 def test_reads_leave_a_failed_first_node_and_return_to_it(cluster, connect):
     first, leader = nodes = replica_and_leader(cluster)
