@@ -6,7 +6,7 @@
 
 #include "core/base/map.h"
 #include "core/base/rand.h"
-#include "core/cluster/connection/table_set.h"
+#include "core/db/sql/table_set.h"
 
 enum { CACHE_BYTES = 256 << 10, CACHED_SQL_MAX = 8 << 10, CACHED_PARAMETERS_MAX = 1000 };
 

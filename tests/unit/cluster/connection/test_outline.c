@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "core/cluster/connection/outline.h"
-#include "core/cluster/connection/table_set.h"
+#include "core/db/sql/table_set.h"
 
 static struct arena arena;
 
