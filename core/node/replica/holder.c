@@ -109,7 +109,8 @@ static const char *holder_why_not(const struct holder *h, bool supported)
     const struct raft_member *me = raft_config_find(c, h->o->id);
 
     if (!h->published) return "started without -read-lease";
-    if (!h->usable) return "the database is not ready; see /readyz";
+    if (state_obstacle(h->state, ACCESS_READ_LEASED))
+        return "the database is not ready; see /readyz";
     if (!me) return "not a member of a cluster";
     if (!raft_leader(h->raft)[0]) return "no leader";
     if (!supported) return "a member runs an older release; see store.rules";
