@@ -376,6 +376,7 @@ static void on_chaos(struct sim *w, struct event *e)
     transactions_chaos(w);
     connections_chaos(w);
     cancels_chaos(w);
+    read_leases_chaos(w);
     sim_post(w, 500 + sim_below(w, 8 * MS), *e);
 }
 
@@ -411,6 +412,7 @@ void chaos_calm(struct sim *w)
         faulty_make_room(w->hosts[i].disk);
     }
     settings_calm(w);
+    read_leases_upgrade(w);
     start_missing(w);
     if (!w->violation[0] && is_blank(w)) sim_bootstrap(w, true);
 }
@@ -585,6 +587,7 @@ bool chaos_run(struct sim *w, const char *root, uint64_t seed, uint32_t nodes,
         w->c.voters = nodes;
         w->c.non_voters = 0;
     }
+    read_leases_init(w);
     for (uint32_t i = 0; i < w->c.voters + w->c.non_voters; i++) {
         w->hosts[i].member_of_story = true;
         w->hosts[i].non_voter = i >= w->c.voters;
@@ -596,6 +599,7 @@ bool chaos_run(struct sim *w, const char *root, uint64_t seed, uint32_t nodes,
     if (!w->violation[0]) chaos_calm(w);
     if (!w->violation[0] && chaos_converge(w, CALM_MS)) {
         demand_stability(w);
+        read_leases_demand_grants(w);
         if (!w->violation[0] && sim_chance(w, 500)) {
             power_cycle(w);
             if (!w->violation[0]) (void)chaos_converge(w, CALM_MS);

@@ -152,7 +152,8 @@ static void see(struct sim *w, const struct op *read, int key, const uint64_t *i
 
 static bool is_fresh(const struct op *o)
 {
-    return o->level == RQLITE__LEVEL__LINEARIZABLE || o->level == RQLITE__LEVEL__STRONG;
+    return o->leased || o->level == RQLITE__LEVEL__LINEARIZABLE ||
+           o->level == RQLITE__LEVEL__STRONG;
 }
 
 static void check_fresh(struct sim *w, const struct op *o, size_t n)
@@ -182,6 +183,8 @@ static void read_ends(struct sim *w, struct op *o, const struct answer *a)
     w->stats.reads++;
     see(w, o, o->key, a->ids, a->n);
     if (is_fresh(o) && !w->forked) check_fresh(w, o, a->n);
+    w->stats.leased_reads += o->leased;
+    if (w->c.read_leases && a->n > w->seen[o->key].floor) w->seen[o->key].floor = a->n;
     op_end(w, o, OP_DONE);
 }
 
@@ -293,6 +296,7 @@ static void call_ended(struct asked *a, const struct request *c)
     struct sim *w = a->w;
     struct answer *r;
 
+    op_of(w, a->op)->leased = a->q.leased;
     if (a->host->up && !faulty_dead(a->host->disk) &&
         (w->calm || w->story || !sim_chance(w, 10))) {
         r = calloc(1, sizeof *r);

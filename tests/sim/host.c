@@ -157,6 +157,7 @@ static enum err open_node(struct host *h, struct why *why)
         .election_ms = HEARTBEAT_MS,
         .lease_ms = LEASE_MS,
         .commit_ms = 10,
+        .read_lease_ms = read_leases_period_ms(h),
         .apply_timeout_ms = 1000,
         .snapshot_entries = c.trailing + 1,
         .snapshot_interval_ns =

@@ -37,9 +37,23 @@ static uint64_t clock_mono(const struct clock *c)
     return mono_us(LIST_ITEM(c, struct host, clock)) * 1000;
 }
 
+/* As after a suspension, so that the two cannot be confused. */
+static uint64_t clock_boot(const struct clock *c)
+{
+    return clock_mono(c) + UINT64_C(7000000000);
+}
+
 static uint64_t clock_wall(const struct clock *c)
 {
     return host_wall_ns(LIST_ITEM(c, struct host, clock));
+}
+
+uint64_t __wrap_clock_coarse_ms(void);
+
+/* On a busy machine, the real clock would split forwarded results at random. */
+uint64_t __wrap_clock_coarse_ms(void)
+{
+    return host_world()->now / MS;
 }
 
 void host_pace(struct host *h, int64_t ppm)
@@ -61,5 +75,6 @@ void host_hurry(struct host *h, uint64_t ms)
 
 void host_clock_init(struct host *h)
 {
-    h->clock = (struct clock){.mono_ns = clock_mono, .wall_ns = clock_wall};
+    h->clock = (struct clock){
+        .mono_ns = clock_mono, .wall_ns = clock_wall, .boot_ns = clock_boot};
 }

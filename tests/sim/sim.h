@@ -17,6 +17,7 @@
  *     client.c     what clients ask, and what they may believe afterwards
  *     transactions.c  the same of those with transactions of several requests
  *     cancels.c    long writes, and their verdicts
+ *     read_leases.c  followers that serve reads
  *     check.c      what must hold after every step
  *     duties.c     missed wake-ups, and the lease during a transfer
  *     losses.c     disks that are lost, or set back
@@ -118,8 +119,9 @@ struct host {
     bool unproven;  /* it runs on a copy of its files, and has had no leader since */
     int hears_only; /* a leader's number, of hears_term: losses.c; 0 = everybody */
     uint64_t hears_term;
-    bool non_voter; /* it is started as one */
-    bool otherwise; /* it is started with another -fk than the others */
+    bool non_voter;         /* it is started as one */
+    uint32_t read_lease_ms; /* likewise */
+    bool otherwise;         /* it is started with another -fk than the others */
     bool up, failed, member_of_story;
     bool to_hurt; /* with the next entry that is applied */
     bool noted;   /* it is down, but had power: how far its log is synced is noted */
@@ -262,6 +264,7 @@ struct op {
     Rqlite__Level level;
     uint64_t begun, ended;
     size_t floor, floor_acks; /* read: what it must see, of struct seen as it began */
+    bool leased;              /* read: a follower has served it */
     bool repeated;  /* write: under its key, maybe by somebody who has its answer */
     size_t pad;     /* write: its length, + 1 */
     size_t place;   /* write: in the order of its key, from 1; 0 = not seen */
@@ -309,6 +312,15 @@ bool cancels_run(const struct sim *w);
 uint32_t cancels_announced_rules(struct sim *w); /* by a node that starts */
 void cancels_chaos(struct sim *w);
 void cancels_check_end(struct host *h);
+
+/* --- read_leases.c ------------------------------------------------------------- */
+
+void read_leases_init(struct sim *w);           /* once the run has its character */
+uint32_t read_leases_period_ms(struct host *h); /* for a node that starts */
+void read_leases_chaos(struct sim *w);
+void read_leases_upgrade(struct sim *w); /* sim.outdated, if there is one */
+void read_leases_check(struct sim *w);
+void read_leases_demand_grants(struct sim *w); /* in calm, to all members that want one */
 
 /* --- check.c ------------------------------------------------------------------- */
 
@@ -363,6 +375,7 @@ struct character { /* of a run */
     uint32_t repeat;   /* per mille: of writes that are sent twice */
     bool transactions; /* some clients have them */
     bool leases;       /* most of those start with BEGIN IMMEDIATE */
+    bool read_leases;
 };
 
 struct sim_stats {
@@ -370,7 +383,7 @@ struct sim_stats {
         resumed, installs, changes, transfers, crashes, kills, disk_deaths, disk_errors,
         restarts, torn, messages, hurts, losses, set_back, rotten, full, wrong, recovered,
         repeated, otherwise, tx_commits, tx_aborts, tx_repeats, tx_leased, tx_silent,
-        connection_writes, tx_locked, content_checks, cancelled, abandoned;
+        connection_writes, tx_locked, content_checks, cancelled, abandoned, leased_reads;
 };
 
 struct sim {
@@ -393,8 +406,9 @@ struct sim {
     struct raft_config founders; /* as the cluster began; owned */
     uint64_t cluster;            /* the one that counts: others may still be there */
     struct host *victim;         /* whose database is hurt, in this run */
-    size_t removals;             /* of members, that are not answered yet */
-    struct host *candidate;      /* of a story: nobody else's timer makes it campaign */
+    struct host *outdated;  /* a voter whose release has no read leases; may be NULL */
+    size_t removals;        /* of members, that are not answered yet */
+    struct host *candidate; /* of a story: nobody else's timer makes it campaign */
     struct character c;
     uint64_t max_steps;
 

@@ -198,6 +198,7 @@ void sim_run_until(struct sim *w, uint64_t end)
         w->digest = sim_mix(w->digest, e.at ^ (e.order << 20));
         e.run(w, &e);
         bury(w);
+        read_leases_check(w);
         if (w->n_heap > 60000)
             sim_violated(w, "a storm: %zu events under way", w->n_heap);
     }

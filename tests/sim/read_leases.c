@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Read leases, in every second million of seeds. After every event, each lease is checked as a process
+ * that reads the node's file would see it, so also while the node is paused. client.c checks the
+ * results of the reads that holders serve.
+ */
+#include <sys/param.h>
+
+#include "core/base/freshness.h"
+#include "tests/sim/sim.h"
+
+enum {
+    SEED_BLOCK = 1000000,
+    DRIFT_PPM =
+        30900, /* in both directions: the slowest clock loses 6% against the fastest */
+    GRANT_WITHIN_MS = 20000
+};
+
+static uint32_t draw_period_ms(struct sim *w)
+{
+    static const uint32_t periods_ms[] = {0, 100, 250, 250, 600, 2000};
+
+    return periods_ms[sim_below(w, sizeof periods_ms / sizeof *periods_ms)];
+}
+
+void read_leases_init(struct sim *w)
+{
+    struct character *c = &w->c;
+
+    c->read_leases = w->seed / SEED_BLOCK % 2;
+    if (!c->read_leases) return;
+    c->skew_ppm = 0;
+    c->chaos_ms = 10000;
+    /* A listing takes a second, and most characters leave no node running for so long. */
+    if (sim_chance(w, 800)) {
+        c->propose = 200;
+        c->crash = c->crash > 1;
+        c->disk = c->disk > 1;
+        c->change = MIN(c->change, 4);
+        c->loss = MIN(c->loss, 50);
+        c->delay_us = MIN(c->delay_us, 10000);
+    }
+    for (int i = 0; i < HOSTS; i++) w->hosts[i].read_lease_ms = draw_period_ms(w);
+    if (!c->change && !c->losses && c->voters > 1 && sim_chance(w, 300))
+        w->outdated = &w->hosts[sim_below(w, c->voters)];
+}
+
+uint32_t read_leases_period_ms(struct host *h)
+{
+    if (!h->w->c.read_leases || h == h->w->outdated) return 0;
+    if (sim_chance(h->w, 100)) h->read_lease_ms = draw_period_ms(h->w);
+    return h->read_lease_ms;
+}
+
+void read_leases_upgrade(struct sim *w)
+{
+    struct host *h = w->outdated;
+
+    w->outdated = NULL;
+    if (!h || !h->up) return;
+    host_end(h, HOST_KILL);
+    (void)host_start(h);
+}
+
+uint32_t __real_peers_rules(const struct peers *ps, const char *id);
+uint32_t __wrap_peers_rules(const struct peers *ps, const char *id);
+
+/* The outdated voter agrees on no newer version than it announces. */
+uint32_t __wrap_peers_rules(const struct peers *ps, const char *id)
+{
+    const struct host *h = host_world()->outdated;
+    const uint32_t rules = __real_peers_rules(ps, id);
+
+    return h && h->node && h->node->peers == ps ? MIN(rules, DB_RULES_READ_LEASES - 1)
+                                                : rules;
+}
+
+static bool has_lease(const struct host *h, uint64_t *index)
+{
+    const struct freshness *f = h->up ? holder_freshness(h->node->holder) : NULL;
+
+    return f && freshness_read_index(f, holder_now_ms(h->node->holder), index);
+}
+
+/* Its client is none of the usual ones, which mostly wait for a timeout during faults. */
+static void read_at(struct sim *w, struct host *h)
+{
+    struct op *usual = w->clients[0];
+
+    (void)client_begin(w, 0, h, OP_READ, (int)sim_below(w, KEYS), RQLITE__LEVEL__WEAK);
+    w->clients[0] = usual;
+}
+
+void read_leases_chaos(struct sim *w)
+{
+    if (!w->c.read_leases) return;
+    struct host *h = &w->hosts[sim_below(w, HOSTS)];
+    uint64_t index;
+
+    if (sim_chance(w, 1)) read_leases_upgrade(w);
+    if (!h->up) return;
+    if (sim_chance(w, 30)) host_pace(h, sim_chance(w, 500) ? DRIFT_PPM : -DRIFT_PPM);
+    if (w->set_up && (has_lease(h, &index) || sim_chance(w, 50))) read_at(w, h);
+}
+
+/* A read that is forwarded next must not go back in time. A deposed leader is exempt.
+ * No read is local before the holder has applied its listing. */
+static void check_order(const struct host *h, const struct host *leader)
+{
+    const uint64_t applied = applier_index(h->applier);
+
+    if (applied < raft_config(h->raft)->index) return;
+    if (leader && state_is_caught_up(leader->node->state) &&
+        heal_is_sound(leader->heal) && applier_index(leader->applier) < applied &&
+        raft_term_of(h->raft, applied) == raft_term(leader->raft))
+        sim_violated(h->w, "holder %s has applied %" PRIu64 " before its leader", h->id,
+                     applied);
+}
+
+/* Any later leader must find the holder in its configuration. */
+static void check_listed(const struct host *h)
+{
+    const struct raft_config *c = raft_config_at(h->raft, h->w->max_commit);
+    const struct raft_member *m = c ? raft_config_find(c, h->id) : NULL;
+
+    if (!m || (c->n > 1 && m->read_lease_ms != h->node->o.read_lease_ms))
+        sim_violated(h->w, "%s holds a read lease without a committed listing", h->id);
+}
+
+void read_leases_check(struct sim *w)
+{
+    for (int i = 0; w->c.read_leases && i < HOSTS; i++) {
+        const struct host *h = &w->hosts[i];
+        uint64_t index;
+
+        if (host_is_outside(h) || !has_lease(h, &index)) continue;
+        if (index < w->max_commit)
+            sim_violated(
+                w, "holder %s would read at %" PRIu64 ", but %" PRIu64 " is committed",
+                h->id, index, w->max_commit);
+        if (state_holds(h->node->state, NODE_UNSOUND))
+            sim_violated(w, "%s holds a read lease during a repair", h->id);
+        if (w->outdated)
+            sim_violated(w, "%s holds a read lease before voter %s is upgraded", h->id,
+                         w->outdated->id);
+        check_listed(h);
+        check_order(h, sim_leader(w));
+    }
+}
+
+static const struct host *find_waiting_member(struct sim *w)
+{
+    const struct host *leader = sim_leader(w);
+    uint64_t index;
+
+    if (!leader || !versions_supports_read_leases(leader->node->versions)) return NULL;
+    for (const struct host *h = w->hosts; h < w->hosts + HOSTS; h++)
+        if (h->up && h->node->o.read_lease_ms && !has_lease(h, &index) &&
+            raft_config_find(raft_config(leader->raft), h->id))
+            return h;
+    return NULL;
+}
+
+void read_leases_demand_grants(struct sim *w)
+{
+    const uint64_t end = w->now + (uint64_t)GRANT_WITHIN_MS * MS;
+
+    for (const struct host *h; !w->violation[0] && (h = find_waiting_member(w));) {
+        if (w->now > end) sim_violated(w, "%s gets no read lease", h->id);
+        sim_run_until(w, w->now + (uint64_t)HEARTBEAT_MS * MS);
+    }
+}
