@@ -255,7 +255,7 @@ void exec_tell_sqlite_failed(struct run *r, const struct db_prep *p, int rc,
         return;
     }
     db_effect_mix(d, (uint64_t)rc);
-    r->sqlite_code = rc;
+    r->sqlite_code = allowance_code(d->steps.also, rc);
     if (r->step) r->step->rc = rc;
     if (r->touched && sqlite3_get_autocommit(r->c->sqlite)) exec_schema_touched(r);
     if ((rc & 0xff) == SQLITE_INTERRUPT && exec_out_of_steps(r))

@@ -94,7 +94,7 @@ static void expire_everywhere(const char *module, const char *(*run)(struct fixt
                 NULL);
     assert_text(query(&f, CHECK_SQL, NULL), INTACT);
     ops.failed = fail_as_interrupt;
-    if (run == check_in_query) f.sink.base.ops = &ops;
+    f.sink.base.ops = &ops;
     events_left = 0;
     for (int event = 1; events_left <= 0; event++) {
         for (allocations_left = 1; allocations_left <= 8; allocations_left++) {
