@@ -1251,7 +1251,7 @@ type Connection struct {
 	ReadOnly bool `protobuf:"varint,6,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
 	// The leader keeps TEMP objects for the connection until RunRequest.close.
 	HasTemp bool `protobuf:"varint,7,opt,name=has_temp,json=hasTemp,proto3" json:"has_temp,omitempty"`
-	// TEMP objects were lost. Writes fail until they are dropped.
+	// TEMP objects were lost. Statements that depend on them fail.
 	TempLost bool `protobuf:"varint,8,opt,name=temp_lost,json=tempLost,proto3" json:"temp_lost,omitempty"`
 	// The call failed with OUTCOME_UNKNOWN, and no retry can resolve that.
 	Final bool `protobuf:"varint,9,opt,name=final,proto3" json:"final,omitempty"`
