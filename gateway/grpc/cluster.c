@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The Cluster service. */
+/* The Cluster service, and Database.Identify. */
 #include "gateway/grpc/encode.h"
 #include "gateway/grpc/methods.h"
 #include "gateway/json/json_doc.h"
@@ -142,4 +142,32 @@ void grpc_step_down(struct grpc_call *c)
     q->id = *in->id ? in->id : NULL;
     q->wait = true;
     grpc_submit(c, &q->base, grpc_membership_done);
+}
+
+static void grpc_put_identity(struct grpc_call *c, struct buf *out)
+{
+    enum { IDENTITY_CLUSTER = 1 };
+    const struct request_ready *q = c->state;
+
+    grpc_put_number(out, IDENTITY_CLUSTER, q->cluster_id);
+}
+
+static void grpc_identify_done(struct grpc_call *c)
+{
+    const struct request_ready *q = c->state;
+
+    if (q->cluster_id)
+        grpc_cluster_respond(c, grpc_put_identity);
+    else
+        grpc_end(c, GRPC_STATUS(UNAVAILABLE, NOT_EXECUTED,
+                                "this node is not in a cluster yet"));
+}
+
+void grpc_identify(struct grpc_call *c)
+{
+    struct request_ready *q = grpc_request_new(c, REQUEST_READY, sizeof *q);
+
+    if (!q) return;
+    q->base.no_leader = true;
+    grpc_submit(c, &q->base, grpc_identify_done);
 }

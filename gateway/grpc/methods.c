@@ -31,6 +31,8 @@ static const struct grpc_method methods[] = {
      grpc_activity, METRIC_COUNT, .wants = ACTIVITY_PERMISSIONS, .needs_any = true},
     {"/rqlite.v1.Database/Cancel", &rqlite__v1__cancel_request__descriptor,
      grpc_cancel_activity, METRIC_COUNT, .wants = ACTIVITY_PERMISSIONS, .needs_any = true},
+    {"/rqlite.v1.Database/Identify", &rqlite__v1__identify_request__descriptor,
+     grpc_identify, METRIC_COUNT, .needs = AUTH_QUERY},
     {"/rqlite.v1.Cluster/Nodes", &rqlite__v1__nodes_request__descriptor,
      grpc_nodes, METRIC_COUNT, .needs = AUTH_STATUS},
     {"/rqlite.v1.Cluster/Status", &rqlite__v1__status_request__descriptor,

@@ -47,7 +47,7 @@ bool grpc_backup_is_ready(struct grpc_call *c);
 grpc_callback grpc_run, grpc_execute, grpc_query, grpc_changes, grpc_backup, grpc_load,
     grpc_nodes, grpc_node_status, grpc_statement_stats, grpc_reset_statement_stats,
     grpc_remove, grpc_step_down, grpc_health_check, grpc_health_watch, grpc_reflect;
-grpc_callback grpc_activity, grpc_cancel_activity;
+grpc_callback grpc_activity, grpc_cancel_activity, grpc_identify;
 grpc_consumer grpc_load_chunk, grpc_reflect_request;
 
 #endif

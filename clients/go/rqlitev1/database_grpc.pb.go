@@ -29,6 +29,7 @@ const (
 	Database_Load_FullMethodName     = "/rqlite.v1.Database/Load"
 	Database_Activity_FullMethodName = "/rqlite.v1.Database/Activity"
 	Database_Cancel_FullMethodName   = "/rqlite.v1.Database/Cancel"
+	Database_Identify_FullMethodName = "/rqlite.v1.Database/Identify"
 )
 
 // DatabaseClient is the client API for Database service.
@@ -61,6 +62,9 @@ type DatabaseClient interface {
 	// the permission "leader-ops". The statement may still finish. Otherwise it
 	// fails with SQLITE_INTERRUPT.
 	Cancel(ctx context.Context, in *CancelRequest, opts ...grpc.CallOption) (*CancelResponse, error)
+	// Names the cluster of the node that receives the call. Needs the permission
+	// "query".
+	Identify(ctx context.Context, in *IdentifyRequest, opts ...grpc.CallOption) (*IdentifyResponse, error)
 }
 
 type databaseClient struct {
@@ -283,6 +287,15 @@ func (c *databaseClient) Cancel(ctx context.Context, in *CancelRequest, opts ...
 	return out, nil
 }
 
+func (c *databaseClient) Identify(ctx context.Context, in *IdentifyRequest, opts ...grpc.CallOption) (*IdentifyResponse, error) {
+	out := new(IdentifyResponse)
+	err := c.cc.Invoke(ctx, Database_Identify_FullMethodName, in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // DatabaseServer is the server API for Database service.
 // All implementations must embed UnimplementedDatabaseServer
 // for forward compatibility
@@ -313,6 +326,9 @@ type DatabaseServer interface {
 	// the permission "leader-ops". The statement may still finish. Otherwise it
 	// fails with SQLITE_INTERRUPT.
 	Cancel(context.Context, *CancelRequest) (*CancelResponse, error)
+	// Names the cluster of the node that receives the call. Needs the permission
+	// "query".
+	Identify(context.Context, *IdentifyRequest) (*IdentifyResponse, error)
 	mustEmbedUnimplementedDatabaseServer()
 }
 
@@ -343,6 +359,9 @@ func (UnimplementedDatabaseServer) Activity(context.Context, *ActivityRequest) (
 }
 func (UnimplementedDatabaseServer) Cancel(context.Context, *CancelRequest) (*CancelResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method Cancel not implemented")
+}
+func (UnimplementedDatabaseServer) Identify(context.Context, *IdentifyRequest) (*IdentifyResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method Identify not implemented")
 }
 func (UnimplementedDatabaseServer) mustEmbedUnimplementedDatabaseServer() {}
 
@@ -524,6 +543,24 @@ func _Database_Cancel_Handler(srv interface{}, ctx context.Context, dec func(int
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Database_Identify_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(IdentifyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DatabaseServer).Identify(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Database_Identify_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DatabaseServer).Identify(ctx, req.(*IdentifyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Database_ServiceDesc is the grpc.ServiceDesc for Database service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -538,6 +575,10 @@ var Database_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Cancel",
 			Handler:    _Database_Cancel_Handler,
+		},
+		{
+			MethodName: "Identify",
+			Handler:    _Database_Identify_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -293,6 +293,7 @@ struct request_ready {   /* GET /readyz */
     enum ready_stage
         stage;        /* result: the first check that failed; the cause is in why.text */
     char writes[100]; /* result: what all writes wait for, though reads may work; "" */
+    uint64_t cluster_id; /* result, with no_leader; 0 = none yet */
 };
 
 struct request_change { /* of membership, on the leader */

@@ -140,6 +140,7 @@ void serve_ready(struct serve *s, struct request *q)
     struct request_ready *c = LIST_ITEM(q, struct request_ready, base);
     c->base.owner = s;
     c->stage = READY_OK;
+    c->cluster_id = state_identity(s->o.state)->cluster_id;
     if (c->base.no_leader) {
         c->base.settled(&c->base);
         return;
