@@ -23,6 +23,10 @@ $(RUN_GEN): proto/rqlite/v1/database.proto
 $(call RUN_OBJ,*): $(RUN_GEN)
 # These use the system's SQLite, not the server's.
 $(call RUN_OBJ,*): FLAGS := $(filter-out -Ibuild/sqlite,$(FLAGS))
+# Every call reads a thread-local variable, which TLS descriptors make cheap. On x86-64, older
+# versions of glibc do not preserve vector registers for them.
+RUN_TLS := -mtls-dialect=gnu2 -mgeneral-regs-only
+$(PIC)/clients/run/api/api.o: FLAGS += $(shell $(CC) $(RUN_TLS) -E -x c /dev/null >/dev/null 2>&1 && echo $(RUN_TLS))
 
 $(RUN_COMMON): $(call RUN_OBJ,common) $(RUN_GEN:$(GEN)/%.c=$(PIC)/gen/%.o) $(patsubst %.c,$(PIC)/%.o,$(wildcard core/base/*.c))
 	@rm -f $@; $(AR) rcs $@ $^

@@ -58,7 +58,7 @@ test-rqlite-run: ## test rqlite-run with twelve modules of Django's tests, then 
 	@for variant in asan tsan; do \
 	    $(MAKE) --no-print-directory -j$$(nproc) VARIANT=$$variant rqlite-run && \
 	    RQLITED=$${RQLITED:-$(CURDIR)/build/bin/rqlited} PYTHON="$(CLIENTS_ENV)/bin/python" SUITE=clients VARIANT=$$variant \
-	        bash tests/lib/run-e2e $(CURDIR)/tests/clients/test_run_{library,locking,transactions}.py || exit; \
+	        bash tests/lib/run-e2e $(CURDIR)/tests/clients/test_run_{library,locking,replica,transactions}.py || exit; \
 	done
 
 .PHONY: test-clients test-rqlite-run

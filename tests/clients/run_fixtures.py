@@ -2,10 +2,11 @@
 import ast
 import os
 import subprocess
+from collections import Counter
 from pathlib import Path
 
 import pytest
-from conftest import BIN, PATIENCE, SANITIZED, VARIANT
+from conftest import BIN, PATIENCE, SANITIZED, VARIANT, Node
 
 PROGRAMS = Path(__file__).with_name("run")
 PYTHON = "/usr/bin/python3"
@@ -14,6 +15,7 @@ PYTHON = "/usr/bin/python3"
 class Launcher:
     def __init__(self, directory):
         self.directory, self.nodes, self.started = directory, [], []
+        self.uses_replica, self.reports = False, []  # the file of the last node
         self.env = os.environ | {"PYTHONPATH": str(PROGRAMS), "PYTHONUTF8": "1"}
         if SANITIZED:
             runtime = subprocess.check_output(["cc", f"-print-file-name=lib{VARIANT}.so"], text=True).strip()
@@ -21,7 +23,15 @@ class Launcher:
 
     def command(self, words, flags):
         nodes = ",".join(f"127.0.0.1:{node.http}" for node in self.nodes)
+        if self.uses_replica:
+            flags = ["--replica", self.nodes[-1].in_data("db.sqlite"), "--replica-report", f"reads-{len(self.reports)}", *flags]
+            self.reports.append(self.directory / flags[3])
         return [Path(BIN, "rqlite-run"), "--nodes", nodes, "--db", "app.db", *flags, "--", *words]
+
+    def reads(self):
+        """The sum of the reports, without zeros. That of a running command lags."""
+        return sum((Counter({name: int(count)}) for path in self.reports if path.exists()
+                    for name, count in map(str.split, path.read_text().splitlines())), Counter())
 
     def run(self, *words, flags=(), status=0, timeout=PATIENCE, input=""):
         done = subprocess.run(self.command(words, flags), cwd=self.directory, env=self.env, capture_output=True, text=True,
@@ -64,6 +74,15 @@ def launcher(tmp_path):
     for process in made.started:
         process.terminate()
         process.communicate(timeout=PATIENCE)
+
+
+@pytest.fixture(params=["network", "replica"])
+def each_route(request, launcher, monkeypatch):
+    """Repeats a test with --replica. The lease outlasts any pause, unless the test waits for the leader's to end."""
+    if request.param == "replica":
+        command, lease = Node.command, "500ms" if "brisk" in request.fixturenames else "10s"
+        monkeypatch.setattr(Node, "command", lambda node, *flags: command(node, "-on-disk", f"-read-lease={lease}", *flags))
+        launcher.uses_replica = True
 
 
 @pytest.fixture

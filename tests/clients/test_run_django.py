@@ -11,7 +11,9 @@ from pathlib import Path
 
 import pytest
 from conftest import PATIENCE, ROOT, wait_until
-from run_fixtures import PROGRAMS, app, launcher  # noqa: F401 (fixtures)
+from run_fixtures import PROGRAMS, app, each_route, launcher  # noqa: F401 (fixtures)
+
+pytestmark = pytest.mark.usefixtures("each_route")
 
 QUICK = "basic aggregation transactions get_or_create"
 OTHERS = "queries lookup expressions db_functions", "schema backends model_fields", "migrations"
@@ -27,6 +29,7 @@ def test_djangos_tests_give_sqlites_results(app, node, modules):
     report = app.run(*command, timeout=10 * PATIENCE).stdout
     print(report)
     assert outcome(report) == outcome(app.plain(*command)) != []
+    assert not app.uses_replica or app.reads()["local"] > 0
     assert node.one("SELECT count(*) FROM sqlite_master WHERE name = 'django_content_type'") == 1
 
 

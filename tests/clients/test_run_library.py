@@ -5,7 +5,9 @@ from pathlib import Path
 
 import pytest
 from conftest import BIN, ROOT, SANITIZED
-from run_fixtures import PROGRAMS, PYTHON, app, launcher  # noqa: F401 (fixtures)
+from run_fixtures import PROGRAMS, PYTHON, app, each_route, launcher  # noqa: F401 (fixtures)
+
+pytestmark = pytest.mark.usefixtures("each_route")
 
 NUMBERS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d) "
 
@@ -75,7 +77,7 @@ def test_local_execution_refuses_what_it_would_get_wrong(app, node):
                        "CREATE INDEX i ON t(pure(v))": "in the schema", "INSERT INTO c VALUES(1)": "in the schema",
                        "CREATE TRIGGER g AFTER UPDATE OF v ON t BEGIN SELECT pure(1); END": "in the schema",
                        "INSERT INTO t VALUES(rows()), (rows())": "raised exception"}.items():
-        assert cause in db(sql)
+        assert db(sql) == [] if app.uses_replica and cause == "virtual table" else cause in db(sql)
 
 
 def test_a_million_rows_take_little_memory(app):

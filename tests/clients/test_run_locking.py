@@ -5,7 +5,9 @@ from pathlib import Path
 
 import pytest
 from conftest import PATIENCE, wait_until
-from run_fixtures import PROGRAMS, PYTHON, app, launcher  # noqa: F401 (fixtures)
+from run_fixtures import PROGRAMS, PYTHON, app, each_route, launcher  # noqa: F401 (fixtures)
+
+pytestmark = pytest.mark.usefixtures("each_route")
 
 TABLES = ("CREATE TABLE t(id INTEGER PRIMARY KEY, x)", "INSERT INTO t(x) VALUES(10), (20), (30)",
           "CREATE TABLE q(id INTEGER PRIMARY KEY AUTOINCREMENT, v)")
@@ -32,6 +34,7 @@ def test_interleaved_calls_equal_those_on_a_wal_file(app):
     output = app.run(PYTHON, PROGRAMS / "interleave.py", first, str(count), timeout=PATIENCE + count).stdout
     complete, busy, stale = map(int, output.split())
     assert count < 40 or (complete > count * 0.5 and busy and stale)
+    assert not app.uses_replica or app.reads()["local"] > count * 5
 
 
 def test_a_select_that_is_read_to_its_end_is_one_request(app, node):
@@ -43,7 +46,7 @@ def test_a_select_that_is_read_to_its_end_is_one_request(app, node):
     db(*TABLES, "SELECT * FROM t")
     statements, transactions = requests()
     assert db(*["SELECT * FROM t"] * 20) == [(1, 10), (2, 20), (3, 30)]
-    assert requests() == (statements + 20, transactions)
+    assert requests() == (statements + (0 if app.uses_replica else 20), transactions)
 
 
 @pytest.mark.parametrize("query", ["SELECT id, x FROM t", "SELECT id, x, random(), strftime('%f') FROM t"])
@@ -157,10 +160,10 @@ def test_heartbeats_keep_the_snapshot_longer_than_that_of_a_frozen_client(app, n
     start(frozen)
     thaw = freeze(frozen)
     node.execute("UPDATE t SET x = 2")
-    wait_until(lambda: node.get("/status").json["store"]["transactions"]["kept_snapshots"] == 1, "the expiry")
+    wait_until(lambda: node.get("/status").json["store"]["transactions"]["kept_snapshots"] == (0 if app.uses_replica else 1), "the expiry")
     thaw()
     assert live("SELECT sum(x) FROM t") == [(60,)]
-    assert "lost the snapshot" in frozen("SELECT sum(x) FROM t")
+    assert ((3,) if app.uses_replica else "lost the snapshot") in frozen("SELECT sum(x) FROM t")
     finish(frozen)
     assert frozen("SELECT sum(x) FROM t") == [(6,)]
 

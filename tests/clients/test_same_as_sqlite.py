@@ -16,6 +16,7 @@ from conftest import ROOT
 from connection_adapters import Hrana, Lines, Python, RqliteTx, Shell
 from connection_scripts import FIXED, RESET, SCHEMA, generate
 from driver_fixtures import hosts
+from run_fixtures import app, each_route, launcher  # noqa: F401 (fixtures)
 from sql_lines import build_c_client
 
 SEED, ROUNDS = int(os.environ.get("SEED", "1")), int(os.environ.get("ROUNDS", "8"))
@@ -47,6 +48,19 @@ def exclusion(client, statements, expected, earlier, before_main):
     if client == "rqlite_tx" and ("no transaction is active" in expected.error or
                                   ("FOREIGN KEY" in expected.error and {"COMMIT", "END"} & set(statements))):
         return "its COMMIT and ROLLBACK are DB-API's methods, which need no transaction and always end one"
+    return None
+
+
+def exclusion_for_run(statements, expected, theirs):
+    """The same for rqlite-run. theirs: what the other connection's transaction has run."""
+    if theirs and any(map(CHANGES_SCHEMA.match, theirs + statements)) and not all(sql.startswith("SELECT") for sql in statements):
+        return "DDL on TEMP, DDL without effect and a PRAGMA in a transaction take the write lease"
+    if any("RETURNING" in sql and "recent" in sql for sql in statements):
+        return "SQLite 3.40 accepts RETURNING on a view without a trigger"
+    if "FOREIGN KEY" in expected.error and any("RETURNING" in sql for sql in statements):
+        return "total_changes() counts a write with RETURNING whose commit fails on a deferred key"
+    if "datatype mismatch" in expected.error and expected.autocommit:
+        return "a write to TEMP or with RETURNING runs in a transaction, where this error keeps the earlier rows"
     return None
 
 
@@ -93,6 +107,8 @@ class Comparison:
             for index, statements in steps:
                 outcome = pair.send(index, statements)
                 if outcome and exclusion(self.client, statements, outcome, earlier[index], before_main[1 - index]):
+                    return
+                if outcome and self.client == "run" and exclusion_for_run(statements, outcome, earlier[1 - index]):
                     return
                 earlier[index] = earlier[index] + statements if outcome and not outcome.autocommit else []
                 pending = earlier[index] and pair.send(index, ["-- has snapshot"]).rows == ["0"]
@@ -160,6 +176,17 @@ def test_results_errors_and_contents_equal_sqlites(comparison, cluster):
         nodes = [follower if seed % 2 else cluster.leader()]
         if found := comparison.difference(nodes, generate(rng, 100)):
             pytest.fail(report(seed, *comparison.minimize(nodes, found)), pytrace=False)
+
+
+@pytest.mark.usefixtures("each_route")
+def test_results_under_rqlite_run_equal_sqlites(app, monkeypatch):
+    monkeypatch.chdir(app.directory)
+    subprocess.check_call(["cc", "-o", "lines", HERE / "sqlite_lines.c", "-lsqlite3"])
+    comparison = Comparison("run", lambda _: Lines(*app.command(["./lines", "app.db"], [])), "./lines")
+    for seed, rng in comparison.seeds(ROUNDS):
+        if found := comparison.difference(app.nodes, generate(rng, 100)):
+            pytest.fail(report(seed, *comparison.minimize(app.nodes, found)), pytrace=False)
+    assert not app.uses_replica or app.reads()["local"] > 0
 
 
 def test_after_a_leader_kill_a_statement_gives_sqlites_result_or_an_error(comparison, brisk, cluster):

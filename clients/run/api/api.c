@@ -13,10 +13,12 @@ static _Atomic uint64_t handles_version;
 static _Thread_local struct {
     struct session *entered;
     volatile bool locking;
-    /* The latest lookup, so that reading columns takes no lock. */
-    const void *handle;
-    void *object;
-    uint64_t version;
+    /* The latest two lookups, so that using a statement and its connection takes no lock. */
+    struct api_lookup {
+        const void *handle;
+        void *object;
+        uint64_t version;
+    } recent[2];
 } thread;
 
 static void api_lock(void)
@@ -31,7 +33,8 @@ static void api_unlock(void)
     thread.locking = false;
 }
 
-__attribute__((constructor)) static void api_init(void)
+/* First, so that fork() takes this lock last: SQLite calls our exports under the others. */
+__attribute__((constructor(101))) static void api_init(void)
 {
     pthread_atfork(api_lock, api_unlock, api_unlock);
 }
@@ -54,16 +57,24 @@ void api_unregister(const void *handle)
     api_unlock();
 }
 
+__attribute__((noinline)) static void *api_look_up(const void *handle)
+{
+    api_lock();
+    void *object = map_get(&handles, &handle, sizeof handle);
+
+    thread.recent[1] = thread.recent[0];
+    thread.recent[0] = (struct api_lookup){handle, object, handles_version};
+    api_unlock();
+    return object;
+}
+
 void *api_find(const void *handle)
 {
-    if (thread.handle != handle || thread.version != handles_version) {
-        api_lock();
-        thread.handle = handle;
-        thread.object = map_get(&handles, &handle, sizeof handle);
-        thread.version = handles_version;
-        api_unlock();
-    }
-    return thread.object;
+    for (int i = 0; i < 2; i++)
+        if (thread.recent[i].handle == handle &&
+            thread.recent[i].version == handles_version)
+            return thread.recent[i].object;
+    return api_look_up(handle);
 }
 
 bool api_interrupt(sqlite3 *db)

@@ -102,6 +102,8 @@ int sqlite3_clear_bindings(sqlite3_stmt *handle)
 {
     struct statement *t = api_find(handle);
 
-    if (t) statement_clear_bindings(t);
+    if (!t) return REAL(clear_bindings)(handle);
+    API_ENTER(t->session);
+    statement_clear_bindings(t);
     return REAL(clear_bindings)(handle);
 }

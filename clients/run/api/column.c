@@ -2,14 +2,19 @@
 /* sqlite3_column_*(). A value of the requested type is read in place; SQLite converts others. */
 #include "clients/run/api/api.h"
 
-static const struct value *column_find(const struct statement *t, int index)
+__attribute__((noinline)) static const struct value *
+column_missing(const struct statement *t)
 {
     static const struct value MISSING = {.type = SQLITE_NULL};
 
-    if (index >= 0 && index < t->n_cells) return &t->row[index].value;
     API_ENTER(t->session);
     session_status(t->session, SQLITE_RANGE);
     return &MISSING;
+}
+
+static const struct value *column_find(const struct statement *t, int index)
+{
+    return index >= 0 && index < t->n_cells ? &t->row[index].value : column_missing(t);
 }
 
 static sqlite3_value *column_convert(struct statement *t, int index)

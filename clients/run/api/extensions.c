@@ -4,9 +4,7 @@
 
 #include "clients/run/api/api.h"
 
-typedef void (*step_callback)(sqlite3_context *, int, sqlite3_value **);
-typedef void (*final_callback)(sqlite3_context *);
-typedef int (*compare_callback)(void *, int, const void *, int, const void *);
+#define CODE(...) ((struct extension_code){__VA_ARGS__})
 
 static enum extension_kind extensions_function_kind(int flags, step_callback scalar)
 {
@@ -17,7 +15,8 @@ static enum extension_kind extensions_function_kind(int flags, step_callback sca
 /* code is the result of the registration. s may be NULL. */
 __attribute__((noinline)) static int extensions_note(struct session *s, int code,
                                                      enum extension_kind kind,
-                                                     const char *name, int arguments)
+                                                     const char *name, int arguments,
+                                                     struct extension_code how)
 {
     struct extension *e;
 
@@ -40,19 +39,21 @@ __attribute__((noinline)) static int extensions_note(struct session *s, int code
         s->extensions = e;
     }
     e->kind = kind;
+    e->code = how;
+    s->replica.is_outdated = true;
     s->generation++;
     return SQLITE_OK;
 }
 
 static int extensions_note16(struct session *s, int code, enum extension_kind kind,
-                             const void *name, int arguments)
+                             const void *name, int arguments, struct extension_code how)
 {
     if (!s) return code;
     API_ENTER(s);
     sqlite3_value *text = session_make_text16(s, name, -1, SQLITE_UTF16);
 
     if (!text) return session_status(s, SQLITE_NOMEM);
-    code = extensions_note(s, code, kind, value_from_sqlite(text).data, arguments);
+    code = extensions_note(s, code, kind, value_from_sqlite(text).data, arguments, how);
     sqlite3_value_free(text);
     return code;
 }
@@ -64,7 +65,7 @@ int sqlite3_create_function(sqlite3 *db, const char *name, int n, int flags,
     int code = REAL(create_function)(db, name, n, flags, context, scalar, step, final);
 
     return extensions_note(API_SESSION(db), code, extensions_function_kind(flags, scalar),
-                           name, n);
+                           name, n, CODE(flags, context, scalar, step, .final = final));
 }
 
 int sqlite3_create_function16(sqlite3 *db, const void *name, int n, int flags,
@@ -74,7 +75,8 @@ int sqlite3_create_function16(sqlite3 *db, const void *name, int n, int flags,
     int code = REAL(create_function16)(db, name, n, flags, context, scalar, step, final);
 
     return extensions_note16(API_SESSION(db), code,
-                             extensions_function_kind(flags, scalar), name, n);
+                             extensions_function_kind(flags, scalar), name, n,
+                             CODE(flags, context, scalar, step, .final = final));
 }
 
 int sqlite3_create_function_v2(sqlite3 *db, const char *name, int n, int flags,
@@ -85,7 +87,7 @@ int sqlite3_create_function_v2(sqlite3 *db, const char *name, int n, int flags,
                                         destroy);
 
     return extensions_note(API_SESSION(db), code, extensions_function_kind(flags, scalar),
-                           name, n);
+                           name, n, CODE(flags, context, scalar, step, .final = final));
 }
 
 int sqlite3_create_window_function(sqlite3 *db, const char *name, int n, int flags,
@@ -96,7 +98,9 @@ int sqlite3_create_window_function(sqlite3 *db, const char *name, int n, int fla
     int code = REAL(create_window_function)(db, name, n, flags, context, step, final,
                                             value, inverse, destroy);
 
-    return extensions_note(API_SESSION(db), code, EXTENSION_FUNCTION, name, n);
+    return extensions_note(API_SESSION(db), code, EXTENSION_FUNCTION, name, n,
+                           CODE(flags, context, .step = step, .inverse = inverse,
+                                .final = final, .value = value));
 }
 
 int sqlite3_create_collation(sqlite3 *db, const char *name, int encoding, void *context,
@@ -110,7 +114,8 @@ int sqlite3_create_collation16(sqlite3 *db, const void *name, int encoding, void
 {
     int code = REAL(create_collation16)(db, name, encoding, context, compare);
 
-    return extensions_note16(api_find(db), code, EXTENSION_COLLATION, name, 0);
+    return extensions_note16(api_find(db), code, EXTENSION_COLLATION, name, 0,
+                             CODE(encoding, context, .compare = compare));
 }
 
 int sqlite3_create_collation_v2(sqlite3 *db, const char *name, int encoding,
@@ -119,7 +124,8 @@ int sqlite3_create_collation_v2(sqlite3 *db, const char *name, int encoding,
 {
     int code = REAL(create_collation_v2)(db, name, encoding, context, compare, destroy);
 
-    return extensions_note(api_find(db), code, EXTENSION_COLLATION, name, 0);
+    return extensions_note(api_find(db), code, EXTENSION_COLLATION, name, 0,
+                           CODE(encoding, context, .compare = compare));
 }
 
 int sqlite3_create_module(sqlite3 *db, const char *name, const sqlite3_module *module,
@@ -127,7 +133,7 @@ int sqlite3_create_module(sqlite3 *db, const char *name, const sqlite3_module *m
 {
     return extensions_note(API_SESSION(db),
                            REAL(create_module)(db, name, module, context),
-                           EXTENSION_MODULE, name, 0);
+                           EXTENSION_MODULE, name, 0, CODE(0));
 }
 
 int sqlite3_create_module_v2(sqlite3 *db, const char *name, const sqlite3_module *module,
@@ -135,7 +141,7 @@ int sqlite3_create_module_v2(sqlite3 *db, const char *name, const sqlite3_module
 {
     return extensions_note(API_SESSION(db),
                            REAL(create_module_v2)(db, name, module, context, destroy),
-                           EXTENSION_MODULE, name, 0);
+                           EXTENSION_MODULE, name, 0, CODE(0));
 }
 
 /* These functions return a pointer, which only a local R*Tree can use. */
@@ -146,7 +152,7 @@ int sqlite3_rtree_geometry_callback(sqlite3 *db, const char *name,
 {
     return extensions_note(API_SESSION(db),
                            REAL(rtree_geometry_callback)(db, name, callback, context),
-                           EXTENSION_FUNCTION, name, -1);
+                           EXTENSION_FUNCTION, name, -1, CODE(0));
 }
 
 int sqlite3_rtree_query_callback(sqlite3 *db, const char *name,
@@ -155,5 +161,5 @@ int sqlite3_rtree_query_callback(sqlite3 *db, const char *name,
 {
     return extensions_note(
         API_SESSION(db), REAL(rtree_query_callback)(db, name, callback, context, destroy),
-        EXTENSION_FUNCTION, name, -1);
+        EXTENSION_FUNCTION, name, -1, CODE(0));
 }

@@ -10,7 +10,10 @@
  * that restores a value it has read therefore restores those. */
 int sqlite3_limit(sqlite3 *db, int id, int value)
 {
-    if (!API_SESSION(db)) return REAL(limit)(db, id, value);
+    struct session *s = API_SESSION(db);
+
+    if (!s) return REAL(limit)(db, id, value);
+    if (value >= 0) s->replica.is_outdated = true;
     int most = dialect_limit(id),
         old = REAL(limit)(db, id, value == most ? INT_MAX : value);
 

@@ -22,6 +22,7 @@ __attribute__((constructor)) static void open_init(void)
     const char *path = environment_of_rqlite_run(PLACEHOLDER_WITNESS_VARIABLE);
 
     if (path) snprintf(witness, sizeof witness, "%s", path);
+    read_counts_attach(environment_of_rqlite_run(READ_COUNTS_VARIABLE));
     if (!config_load(environment_of_rqlite_run, &config_error))
         config_error.code = ERR_OK;
 }

@@ -31,6 +31,12 @@ const struct config_option config_options[CONFIG_KEYS] = {
     [CONFIG_LOCAL_LIMIT] =
         {"local-limit", "RQLITE_RUN_LOCAL_LIMIT", "MIB",
          "Most data fetched to run one statement locally. Default 64."},
+    [CONFIG_REPLICA] =
+        {"replica", "RQLITE_RUN_REPLICA", "FILE",
+         "Run queries on this db.sqlite of a local node with -on-disk and -read-lease."},
+    [CONFIG_REPLICA_REPORT] =
+        {"replica-report", "RQLITE_RUN_REPLICA_REPORT", "FILE",
+         "Write here how many queries were local, and why the others were not."},
     [CONFIG_PAGES] =
         {"pages", "RQLITE_RUN_PAGES", NULL,
          "Replicate the pages of local files, for any program, on one host at a time."},

@@ -250,3 +250,27 @@ bool nodes_should_retry(struct nodes_retry *retry, const struct call *call)
          retry->failures * 10 < PAUSE_MAX_MS ? (int)retry->failures * 10 : PAUSE_MAX_MS);
     return true;
 }
+
+static bool nodes_on_identity(void *cluster, const void *message)
+{
+    *(uint64_t *)cluster = ((const Pb__IdentifyResponse *)message)->cluster_id;
+    return true;
+}
+
+enum err nodes_identify(uint64_t *cluster, struct nodes_retry *retry, struct why *why)
+{
+    Pb__IdentifyRequest request = PB__IDENTIFY_REQUEST__INIT;
+    uint64_t id = 0;
+    struct call call = {.method = CHANNEL_METHOD("Identify"),
+                        .request = &request.base,
+                        .response_type = &pb__identify_response__descriptor,
+                        .context = &id,
+                        .on_response = nodes_on_identity};
+
+    while (!nodes_call(&call))
+        if (!retry || !nodes_should_retry(retry, &call))
+            return why_set(why, ERR_IO, "cannot identify the cluster: %s",
+                           call.outcome.why.text);
+    *cluster = id;
+    return ERR_OK;
+}

@@ -18,5 +18,8 @@ struct nodes_retry { /* zero before the first attempt */
 bool nodes_call(struct call *call);
 /* Could another attempt succeed, and is there time for it? Pauses before returning true. */
 bool nodes_should_retry(struct nodes_retry *retry, const struct call *call);
+/* Fetch the cluster's ID, which needs the permission "query". Without retry: one attempt. */
+MUST_USE enum err nodes_identify(uint64_t *cluster, struct nodes_retry *retry,
+                                 struct why *why);
 
 #endif

@@ -20,6 +20,11 @@ MUST_USE enum err options_parse(struct options *out, int argc, char **argv,
 MUST_USE enum err user_file_export(const char *path, struct why *why);
 /* Check the cluster and the path, import the file if requested, and add the placeholder. */
 MUST_USE enum err database_prepare(const char *path, bool import, struct why *why);
+/* Is this the readable file of a lease holder in the cluster? Waits up to --timeout. */
+MUST_USE enum err replica_check(const char *path, struct why *why);
+MUST_USE enum err read_report_open(const char *path, struct why *why);
+/* Returns false if there is no report, or it cannot be written. */
+bool read_report_update(void);
 /* Run the command and return its exit status, or die of the signal that killed it. */
 int supervisor_run(char **command, const char *path);
 

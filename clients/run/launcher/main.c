@@ -54,9 +54,13 @@ static enum err main_forward(const struct pages_options *options, int *status,
                              struct why *why)
 {
     const char *path = config.text[CONFIG_DB];
+    const char *replica = config.text[CONFIG_REPLICA];
+    const char *report = config.text[CONFIG_REPLICA_REPORT];
 
     if (main_check_glibc(why) || main_add_library("LD_PRELOAD", FILE_LIBRARY, why) ||
         main_add_library("LD_AUDIT", FILE_LOADER, why) ||
+        (replica && replica_check(replica, why)) ||
+        (report && read_report_open(report, why)) ||
         database_prepare(path, options->import, why))
         return why->code;
     if (*options->command) *status = supervisor_run(options->command, path);

@@ -162,6 +162,12 @@ static enum err options_check_forwarding(const struct pages_options *pages,
             "--app, --lease, --export, --from, --status and --reset need --pages");
     if (!config.text[CONFIG_NODES] || !config.text[CONFIG_DB])
         return why_set(why, ERR_INVALID, CONFIG_REQUIRED);
+    if (config.text[CONFIG_REPLICA_REPORT] && !config.text[CONFIG_REPLICA])
+        return why_set(why, ERR_INVALID, "--replica-report needs --replica");
+    if (config.text[CONFIG_REPLICA] &&
+        !strcmp(config.text[CONFIG_REPLICA], config.text[CONFIG_DB]))
+        return why_set(why, ERR_INVALID,
+                       "--db must be the application's file, and --replica the node's");
     if (pages->n_paths > 1)
         fprintf(stderr, "rqlite-run: warning: only the last --db is replicated; --pages "
                         "takes several\n");
@@ -174,6 +180,10 @@ static enum err options_check_pages(struct pages_options *pages, struct why *why
     bool only_reads = pages->action == PAGES_EXPORT || pages->action == PAGES_STATUS;
     int64_t lease_ns = 5000000000;
 
+    if (config.text[CONFIG_REPLICA] || config.text[CONFIG_REPLICA_REPORT])
+        return why_set(
+            why, ERR_INVALID,
+            "--replica cannot be combined with --pages, whose reads are local already");
     if (lease &&
         (!text_parse_duration(lease, strlen(lease), &lease_ns) || lease_ns < 1000000000))
         return why_set(why, ERR_INVALID, "--lease must be a duration of at least 1s");

@@ -55,6 +55,7 @@ static int supervisor_wait(struct supervisor *s)
             child_should_forward(&info))
             kill(s->child, info.si_signo);
         copy_watch_check(&s->copies, false);
+        read_report_update();
         /* As process 1 of a container, it also inherits orphans. */
         for (pid_t ended; (ended = waitpid(-1, &status, WNOHANG)) > 0;)
             if (ended == s->child) return status;
@@ -114,6 +115,7 @@ int supervisor_run(char **command, const char *path)
     int status = supervisor_wait(&s);
 
     copy_watch_check(&s.copies, true);
+    read_report_update();
     supervisor_detect_bypass(&s);
     supervisor_check_witness(&s);
     unlink(s.marker);

@@ -93,6 +93,15 @@ void dialect_add_limits(Pb__RunRequest *request, sqlite3 *db)
     request->trigger_depth_limit = dialect_lowered(db, SQLITE_LIMIT_TRIGGER_DEPTH);
 }
 
+void dialect_copy_limits(sqlite3 *to, sqlite3 *from)
+{
+    int pattern = REAL(limit)(from, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, -1);
+    int most = LIMITS[SQLITE_LIMIT_LIKE_PATTERN_LENGTH].most;
+
+    REAL(limit)(to, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, pattern < most ? pattern : most);
+    REAL(limit)(to, SQLITE_LIMIT_LENGTH, REAL(limit)(from, SQLITE_LIMIT_LENGTH, -1));
+}
+
 int dialect_limit(int id)
 {
     return id >= 0 && id < N_LIMITS && LIMITS[id].most ? LIMITS[id].most : INT_MAX;

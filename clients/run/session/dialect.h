@@ -18,6 +18,8 @@ enum {
 void dialect_add(Pb__RunRequest *request);
 /* The limits that the application has lowered on db, and that only the server can enforce. */
 void dialect_add_limits(Pb__RunRequest *request, sqlite3 *db);
+/* Copy the limits that apply while a query runs. */
+void dialect_copy_limits(sqlite3 *to, sqlite3 *from);
 /* The server's value of a SQLITE_LIMIT_*, or INT_MAX if it has none. */
 int dialect_limit(int id);
 /* As sqlite3_compileoption_get(), but only what holds for the replicated database. */

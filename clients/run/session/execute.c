@@ -19,7 +19,7 @@ static bool execute_spares_main(const struct statement *t)
     return t->plan.target_is_temp && !t->plan.writes_main;
 }
 
-static struct query execute_make_query(struct statement *t)
+struct query execute_make_query(struct statement *t)
 {
     enum plan_kind kind = t->plan.kind;
 
@@ -41,6 +41,33 @@ static struct query execute_make_query(struct statement *t)
     };
 }
 
+/* Until a transaction needs the cluster, the mirror alone checks its control statements. */
+static bool execute_is_local_control(struct session *s, const struct query *query)
+{
+    const struct transaction *tx = &s->transaction;
+
+    return !replica_route(s) &&
+           (tx->open ? !(tx->lost_write && query->may_commit) : !query->writes);
+}
+
+static int execute_local_control(struct statement *t, struct query *query)
+{
+    struct session *s = t->session;
+
+    if (statement_run_on_mirror(t)) return s->code;
+    if (t->plan.kind == PLAN_ROLLBACK_TO) {
+        s->transaction.lost_write = false;
+        schema_after_rollback(s);
+    }
+    if (!sqlite3_get_autocommit(s->db))
+        transaction_record_local(s, query);
+    else if (s->remote.in_transaction) /* left by a replay that failed */
+        transaction_rollback(s);
+    else
+        transaction_forget(s);
+    return s->code;
+}
+
 /* The mirror takes part in every transaction, for its schema and for attached files. */
 static int execute_control(struct statement *t)
 {
@@ -58,6 +85,7 @@ static int execute_control(struct statement *t)
         transaction_rollback(s);
         return session_status(s, SQLITE_OK);
     }
+    if (execute_is_local_control(s, &query)) return execute_local_control(t, &query);
     if (transaction_run(s, &query)) return s->code;
     if (t->plan.kind == PLAN_ROLLBACK_TO) s->transaction.lost_write = false;
     if (!statement_run_on_mirror(t)) {
@@ -124,6 +152,7 @@ static void execute_follow_pragma(struct statement *t)
 {
     struct session *s = t->session;
 
+    replica_follow_setting(t);
     if (t->plan.is_setting) mirror_query(s, NULL, "%s", sqlite3_sql(t->handle));
     if (!REAL(column_count)(t->current)) spool_clear(&t->rows);
 }
@@ -142,7 +171,9 @@ static int execute_set_busy_timeout(struct statement *t)
 static int execute_data_version(struct statement *t)
 {
     struct session *s = t->session;
-    struct query query = {.sql = UNCOUNTED MIRROR_PROBE, .checks_schema = true};
+    struct query query = {.sql = UNCOUNTED MIRROR_PROBE,
+                          .checks_schema = true,
+                          .may_be_local = s->snapshot.is_local};
 
     if (transaction_run(s, &query)) return s->code;
     if (!query.read_index) return SQLITE_NOTFOUND; /* an older server */
@@ -216,6 +247,11 @@ static int execute_remote(struct statement *t)
     struct query query = execute_make_query(t);
     bool calls = execute_has_calls(t);
 
+    /* It needs no snapshot, and moving a local one to the leader could fail. */
+    if (t->plan.kind == PLAN_PRAGMA && t->plan.reads_setting && !query.writes &&
+        REAL(column_count)(t->current) && s->transaction.is_local &&
+        !s->remote.in_transaction)
+        return remote_command(s, &query, false);
     query.opens = query.is_begin = t->holds_commit && !s->transaction.open;
     int code = calls ? call_table_run(t, &query) : transaction_run(s, &query);
 
@@ -380,7 +416,7 @@ static int execute_once(struct statement *t)
 {
     struct session *s = t->session;
 
-    spool_clear(&t->rows);
+    spool_recycle(&t->rows);
     if (statement_refresh(t) || execute_leave_implicit(t)) return s->code;
     if (t->plan.kind >= PLAN_BEGIN) return execute_control(t);
     if (t->plan.is_vacuum_into) return download_vacuum_into(t);
@@ -400,6 +436,7 @@ static int execute_once(struct statement *t)
     }
     if (execute_check_progress(t) || (s->evaluating && execute_check_nested_read(t)))
         return s->code;
+    if (replica_run(t)) return s->code;
     if (t->plan.creates_trigger && s->extensions &&
         schema_check_trigger(s, sqlite3_sql(t->handle), (char *)t->plan.target.data))
         return s->code;
@@ -452,6 +489,7 @@ void execute_end(struct statement *t)
     s->writers -= t->holds_commit;
     s->snapshot.readers -= t->holds_snapshot;
     t->holds_commit = t->holds_snapshot = false;
+    if (s->snapshot.readers) replica_flush(s);
     if (s->transaction.implicit && !s->writers) {
         struct saved_error status = session_save_error(s);
 
@@ -473,6 +511,7 @@ void execute_recover(struct session *s)
 
     s->plan = NULL;
     s->evaluating = 0;
+    node_file_recover(&s->replica.file);
     if (!t) return;
     REAL(finalize)(s->running.evaluator);
     REAL(reset)(t->handle);

@@ -5,6 +5,7 @@
 
 #include "clients/run/session/statement.h"
 
+struct query execute_make_query(struct statement *t);
 /* The rows go to the statement's spool. */
 int execute_statement(struct statement *t);
 /* The statement has ended or is reset: release its snapshot, and commit its write. A failure

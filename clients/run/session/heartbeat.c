@@ -2,10 +2,10 @@
 #include "clients/run/session/heartbeat.h"
 
 #include <poll.h>
-#include <signal.h>
 #include <stdio.h>
 
 #include "clients/run/common/nodes.h"
+#include "clients/run/session/background.h"
 #include "core/base/clock.h"
 
 enum { INTERVAL_MS = 300, TICK_MS = 100, LINGER_MS = 2000 };
@@ -93,21 +93,6 @@ static void *heartbeat_run(void *unused)
     return unused;
 }
 
-/* The thread must not receive the application's signals. */
-static bool heartbeat_spawn(void)
-{
-    sigset_t all, original;
-    pthread_t thread;
-
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &original);
-    bool started = !pthread_create(&thread, NULL, heartbeat_run, NULL);
-
-    pthread_sigmask(SIG_SETMASK, &original, NULL);
-    if (started) pthread_detach(thread);
-    return started;
-}
-
 void heartbeat_start(struct heartbeat *beat, const struct buf *state,
                      const char *connection_id, uint64_t snapshot_index)
 {
@@ -116,7 +101,7 @@ void heartbeat_start(struct heartbeat *beat, const struct buf *state,
     beat->connection_id = connection_id;
     beat->snapshot_index = snapshot_index;
     heartbeat_schedule(beat);
-    if (!running) running = heartbeat_spawn();
+    if (!running) running = background_start(heartbeat_run);
     heartbeat_unlock();
 }
 

@@ -28,6 +28,7 @@ void journal_add(struct journal *journal, const struct query *q,
                                        .writes = q->writes,
                                        .spares_main = q->spares_main,
                                        .is_control = q->is_control,
+                                       .differs = q->is_unrepeatable,
                                        .len = pb__run_request__get_packed_size(request)};
     uint8_t *space = journal_append(journal, &head);
 

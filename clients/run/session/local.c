@@ -214,8 +214,9 @@ static int local_run_on_copy(struct local *l)
 
     if (own && transaction_begin(s, l->writes)) return s->code;
     /* The first read checks the schema, even if no table is fetched. */
-    int code = transaction_run(
-        s, &(struct query){.sql = UNCOUNTED MIRROR_PROBE, .checks_schema = true});
+    int code = transaction_run(s, &(struct query){.sql = UNCOUNTED MIRROR_PROBE,
+                                                  .checks_schema = true,
+                                                  .may_be_local = s->snapshot.is_local});
 
     if (!code && nested) code = transaction_command(s, "SAVEPOINT rqlite_run");
     nested &= !code;

@@ -56,6 +56,11 @@ static void plan_note_function(struct session *s, const char *name)
     plan->reads_rowid |= !sqlite3_stricmp(name, "last_insert_rowid");
     plan->reads_changes |= !sqlite3_stricmp(name, "changes");
     plan->reads_total |= !sqlite3_stricmp(name, "total_changes");
+    plan->varies |=
+        plan->uses_dates ||
+        plan_is_one_of(name,
+                       "random randomblob current_date current_time current_timestamp "
+                       "last_insert_rowid changes total_changes ");
     plan->reads_version |=
         plan_is_one_of(name, "sqlite_version sqlite_source_id load_extension "
                              "sqlite_compileoption_get sqlite_compileoption_used ");
@@ -69,9 +74,19 @@ static void plan_note_function(struct session *s, const char *name)
         buf_append(&plan->scalars, &found, sizeof found);
 }
 
+static bool plan_describes_file(const char *pragma)
+{
+    return plan_is_one_of(
+        pragma, "table_info table_xinfo table_list index_list index_info index_xinfo "
+                "foreign_key_list foreign_key_check integrity_check quick_check "
+                "user_version application_id schema_version page_count freelist_count ");
+}
+
 static void plan_note_read(struct session *s, const char *table, const char *column)
 {
     s->plan->reads_catalog |= plan_is_one_of(table, "sqlite_master sqlite_schema ");
+    s->plan->needs_connection |=
+        !sqlite3_strnicmp(table, "pragma_", 7) && !plan_describes_file(table + 7);
     if (plan_is_one_of(table, "pragma_database_list ")) {
         s->plan->local_cause = "pragma_database_list";
     } else if (plan_is_one_of(table, "pragma_data_version ")) {
@@ -92,8 +107,10 @@ static void plan_note_read(struct session *s, const char *table, const char *col
         s->plan->reads_storage = true;
     }
     for (const struct extension *e = s->extensions; e; e = e->next)
-        if (e->kind == EXTENSION_MODULE && !sqlite3_stricmp(e->name, table))
+        if (e->kind == EXTENSION_MODULE && !sqlite3_stricmp(e->name, table)) {
             s->plan->local_cause = e->name;
+            s->plan->needs_connection = true;
+        }
 }
 
 static int plan_note_pragma(struct session *s, const char *name, const char *argument,
@@ -118,6 +135,12 @@ static int plan_note_pragma(struct session *s, const char *name, const char *arg
             name,
             "foreign_keys recursive_triggers case_sensitive_like legacy_alter_table "
             "ignore_check_constraints reverse_unordered_selects ");
+    plan->reads_setting = !argument && !plan_describes_file(name);
+    plan->describes_file = plan_describes_file(name) && !sqlite3_db_name(s->db, 2);
+    if (argument && plan_is_one_of(name, "case_sensitive_like "))
+        plan->query_setting = SETTING_LIKE;
+    if (argument && plan_is_one_of(name, "reverse_unordered_selects "))
+        plan->query_setting = SETTING_ORDER;
     /* These act while they are prepared, and would break the mirror. */
     if (argument &&
         plan_is_one_of(name,
@@ -170,6 +193,7 @@ int plan_authorize(void *session, int action, const char *first, const char *sec
     case SQLITE_FUNCTION: plan_note_function(s, second); break;
     case SQLITE_READ:
         plan->reads_main |= !schema || !sqlite3_stricmp(schema, "main");
+        plan->needs_connection |= schema && sqlite3_stricmp(schema, "main");
         plan_note_read(s, first, second);
         break;
     case SQLITE_SELECT: plan->selects = true; break;
@@ -364,7 +388,8 @@ static int plan_place_statement(struct session *s, struct plan *plan, const char
     /* Applications choose their syntax by sqlite_version(), and the mirror must parse it. */
     else if (on_rows && !f.uses_main && !f.uses_temp && !f.uses_virtual &&
              (plan->reads_version || plan->scalars.len))
-        plan->local_cause = "a local function";
+        plan->needs_no_database = true;
+    if (plan->needs_no_database) plan->local_cause = "a local function";
     plan_fini_footprint(&f);
     return code;
 }
@@ -431,6 +456,7 @@ int plan_prepare(struct session *s, struct plan *plan, const char *sql, int len,
     sql = sqlite3_sql(*out);
     plan->writes = !sqlite3_stmt_readonly(*out) && !sqlite3_stmt_isexplain(*out);
     plan->kind = plan_find_kind(plan, sql);
+    plan->describes_file &= plan->kind == PLAN_PRAGMA;
     plan->creates_table &= plan->kind == PLAN_DDL;
     plan->is_data_version &=
         plan->kind != PLAN_EXPLAIN && (plan->kind != PLAN_DDL || plan->creates_table);

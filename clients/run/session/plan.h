@@ -39,6 +39,12 @@ struct plan {
     bool is_setting;  /* a PRAGMA that also affects the mirror */
     bool uses_header; /* a PRAGMA for a value in the main database's header */
     bool is_database_list, is_data_version, sets_busy_timeout;
+    bool needs_connection; /* it reads something that the database file lacks */
+    bool needs_no_database;
+    bool describes_file; /* a PRAGMA whose result depends only on the main database */
+    bool reads_setting;  /* any other PRAGMA without an argument */
+    bool varies;         /* with the time, randomness or the connection's counters */
+    enum replica_setting query_setting;
     const char *local_cause; /* why it must run here, or NULL */
     struct buf scalars;      /* pointers to the names of its scalar functions */
     struct buf target;       /* name of the table that it writes; empty if attached */

@@ -8,7 +8,6 @@
 
 void *real_find(const char *name, void *_Atomic *cached)
 {
-    if (*cached) return *cached;
     void *library = dlopen(FILE_SQLITE, RTLD_LAZY | RTLD_NOLOAD);
     void *symbol = library ? dlsym(library, name) : NULL;
 

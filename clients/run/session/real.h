@@ -23,7 +23,8 @@ SQLITE_API int sqlite3_stmt_explain(sqlite3_stmt *statement, int mode);
 #define REAL_SYMBOL(name)                                                                \
     (__extension__({                                                                     \
         static void *_Atomic cached;                                                     \
-        (__typeof__(&(name)))real_find(#name, &cached);                                  \
+        void *real_known = cached;                                                       \
+        (__typeof__(&(name)))(real_known ? real_known : real_find(#name, &cached));      \
     }))
 #define REAL(name) REAL_SYMBOL(sqlite3_##name)
 

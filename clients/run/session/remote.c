@@ -66,8 +66,9 @@ static void remote_add_snapshot(const struct session *s, const struct query *q,
     const struct transaction *tx = &s->transaction;
     const struct snapshot *snapshot = &s->snapshot;
 
-    if (q->ignores_snapshot && !tx->open) return;
-    request->snapshot_index = snapshot->index;
+    if (q->ignores_snapshot && (!tx->open || tx->is_local)) return;
+    /* A local snapshot may be newer than a kept one of the same index. */
+    request->snapshot_index = snapshot->is_local && q->is_begin ? 0 : snapshot->index;
     /* A transaction returns to its snapshot if it is refused the lease. */
     request->keep_snapshot = snapshot->readers || (tx->open && !tx->has_lease);
     /* The server's COMMIT validates no read from outside the transaction. */
@@ -193,7 +194,8 @@ void remote_start_heartbeat(struct session *s)
     struct remote *r = &s->remote;
 
     heartbeat_stop(&r->heartbeat);
-    if ((r->in_transaction || s->snapshot.index) && !r->missed_response)
+    if ((r->in_transaction || (s->snapshot.index && !s->snapshot.is_local)) &&
+        !r->missed_response)
         heartbeat_start(&r->heartbeat, &r->state, r->id, s->snapshot.index);
 }
 

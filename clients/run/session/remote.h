@@ -27,6 +27,9 @@ struct query {
     bool opens;               /* BEGIN IMMEDIATE precedes it in the same request */
     bool needs_lease;         /* although it only reads */
     bool ignores_snapshot;    /* outside a transaction, it runs on the newest state */
+    bool may_be_local;        /* the file of --replica can answer it */
+    bool may_differ;          /* it ran there, and the cluster may give another result */
+    bool is_unrepeatable;     /* it ran there, and the cluster cannot run it */
     uint64_t time_ns, seed;   /* chosen at the first run */
     struct call_table *calls; /* optional */
     struct spool *rows;       /* optional */

@@ -24,9 +24,7 @@ static void response_digest(struct response *response, struct value v)
 
     if (!response->session->transaction.open && !response->session->snapshot.readers)
         return;
-    *digest += (uint64_t)v.type;
-    *digest = value_has_bytes(v) ? sip_hash(*digest, v.data, v.len)
-                                 : sip_hash(*digest, &v.integer, sizeof v.integer);
+    *digest = value_digest(*digest, v);
 }
 
 static bool response_add_rows(struct response *response, const Pb__PackedRows *p)

@@ -92,9 +92,11 @@ static void schema_fini(struct schema *schema)
 static int schema_read(struct session *s, struct schema *out, bool of_cluster)
 {
     struct spool rows = {0};
-    int code = of_cluster
-                   ? transaction_run(s, &(struct query){.sql = OBJECTS, .rows = &rows})
-                   : mirror_query(s, &rows, "%s", OBJECTS);
+    int code =
+        of_cluster
+            ? transaction_run(
+                  s, &(struct query){.sql = OBJECTS, .rows = &rows, .may_be_local = true})
+            : mirror_query(s, &rows, "%s", OBJECTS);
 
     schema_fini(out);
     for (struct schema_object **tail = &out->first; !code && spool_next_row(&rows);) {
@@ -172,8 +174,10 @@ static int schema_reconcile(struct session *s, const struct schema *theirs)
 static int schema_fetch_version(struct session *s, uint32_t *out)
 {
     struct spool rows = {0};
-    int code = transaction_run(
-        s, &(struct query){.sql = UNCOUNTED "PRAGMA main.schema_version", .rows = &rows});
+    int code =
+        transaction_run(s, &(struct query){.sql = UNCOUNTED "PRAGMA main.schema_version",
+                                           .rows = &rows,
+                                           .may_be_local = true});
 
     *out = (uint32_t)spool_take_integer(&rows);
     return code;

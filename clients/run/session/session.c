@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/session/session.h"
 
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -12,6 +13,18 @@ static void session_read_counter(sqlite3_context *context, int n,
 {
     (void)n, (void)arguments;
     sqlite3_result_int64(context, *(_Atomic int64_t *)sqlite3_user_data(context));
+}
+
+int session_register_counters(struct session *s, sqlite3 *db)
+{
+    int code =
+        REAL(create_function)(db, "changes", 0, SQLITE_UTF8, (void *)&s->counters.changes,
+                              session_read_counter, NULL, NULL);
+
+    return code ? code
+                : REAL(create_function)(db, "total_changes", 0, SQLITE_UTF8,
+                                        (void *)&s->counters.total_changes,
+                                        session_read_counter, NULL, NULL);
 }
 
 struct session *session_new(const char *path, int open_flags)
@@ -33,12 +46,7 @@ struct session *session_new(const char *path, int open_flags)
         pragma_tables_register(s) ||
         REAL(create_function)(s->db, TIME_ZONE_FUNCTION, 2, SQLITE_UTF8, NULL,
                               time_zone_offset, NULL, NULL) ||
-        REAL(create_function)(s->db, "changes", 0, SQLITE_UTF8,
-                              (void *)&s->counters.changes, session_read_counter, NULL,
-                              NULL) ||
-        REAL(create_function)(s->db, "total_changes", 0, SQLITE_UTF8,
-                              (void *)&s->counters.total_changes, session_read_counter,
-                              NULL, NULL)) {
+        session_register_counters(s, s->db)) {
         session_free(s);
         return NULL;
     }
@@ -53,6 +61,7 @@ void session_free(struct session *s)
 
     transaction_forget(s);
     remote_close(s);
+    replica_close(s);
     REAL(finalize)(s->echo);
     REAL(close)(scratch);
     REAL(close_v2)(s->db);
@@ -65,10 +74,10 @@ void session_free(struct session *s)
 
 int session_status(struct session *s, int code)
 {
-    free(s->message);
+    if (s->message) free(s->message);
     s->message = NULL;
     s->error_offset = -1;
-    s->code = code;
+    atomic_store_explicit(&s->code, code, memory_order_release);
     return code;
 }
 

@@ -13,6 +13,7 @@
 
 #include "clients/run/session/frame.h"
 #include "clients/run/session/remote.h"
+#include "clients/run/session/replica.h"
 #include "clients/run/session/snapshot.h"
 #include "clients/run/session/transaction.h"
 
@@ -27,11 +28,25 @@ enum extension_kind {
     EXTENSION_MODULE
 };
 
+typedef void (*step_callback)(sqlite3_context *, int, sqlite3_value **);
+typedef void (*final_callback)(sqlite3_context *);
+typedef int (*compare_callback)(void *, int, const void *, int, const void *);
+
+/* What registers a function or a collation with another connection. */
+struct extension_code {
+    int flags;
+    void *context;
+    step_callback scalar, step, inverse;
+    final_callback final, value;
+    compare_callback compare;
+};
+
 /* Application code that is registered with the mirror. */
 struct extension {
     struct extension *next;
     enum extension_kind kind;
     int arguments;
+    struct extension_code code;
     char name[];
 };
 
@@ -77,6 +92,7 @@ struct session {
     struct remote remote;
     struct transaction transaction;
     struct snapshot snapshot;
+    struct replica replica;
     int writers;         /* unfinished statements with RETURNING */
     uint64_t seen_index; /* of the last change that PRAGMA data_version has counted */
     int64_t data_version;
@@ -100,6 +116,8 @@ struct saved_error {
 struct session *session_new(const char *path, int open_flags);
 /* Roll back and free. Closes the mirror, so its mutex must not be held. */
 void session_free(struct session *s);
+/* Make changes() and total_changes() on db return the session's. Stores no error. */
+int session_register_counters(struct session *s, sqlite3 *db);
 
 int session_fail(struct session *s, int code, const char *format, ...) PRINTF_LIKE(3, 4);
 /* Store a code with SQLite's standard message. */

@@ -11,7 +11,8 @@
 enum { READS_PER_WRITE_MAX = 256, TABLE_ROWS_MAX = 100000 };
 
 static const char READ_CATALOG[] =
-    UNCOUNTED "SELECT * FROM pragma_user_version, pragma_application_id LEFT JOIN "
+    UNCOUNTED "SELECT user_version, application_id, name, sql FROM pragma_user_version, "
+              "pragma_application_id LEFT JOIN "
               "main.sqlite_master";
 
 /* Repeat at most limit reads, and mark those that differ or are left over. */
@@ -83,14 +84,16 @@ static int snapshot_add_digest(struct session *s, struct query *next, const char
                                uint64_t *digest)
 {
     struct query q = {.sql = sql};
-    int code = remote_command(s, &q, s->transaction.wrote);
+    int code = next ? remote_command(s, &q, s->transaction.wrote)
+                    : !replica_digest(s, sql, &q.digest);
 
-    if (!transaction_continues(s, &q, next)) return code;
+    if (next && !transaction_continues(s, &q, next)) return code;
     if (q.digest) *digest = sip_hash(*digest, &q.digest, sizeof q.digest);
     return code ? session_status(s, SQLITE_BUSY_SNAPSHOT) : SQLITE_OK;
 }
 
-/* Of everything on which the marked reads depend, in the server's open transaction. */
+/* Of everything on which the marked reads depend, in the server's open transaction.
+ * If next is NULL: on the local snapshot. */
 static int snapshot_digest_tables(struct session *s, struct query *next, uint64_t *digest)
 {
     struct spool tables = {0};
@@ -131,6 +134,16 @@ static int snapshot_compare_tables(struct session *s, struct query *next, uint64
     return session_status(s, before == after ? SQLITE_OK : SQLITE_BUSY_SNAPSHOT);
 }
 
+static int snapshot_compare_local_tables(struct session *s, struct query *next)
+{
+    uint64_t ours = 0, theirs = 0;
+
+    if (snapshot_digest_tables(s, NULL, &ours) ||
+        snapshot_digest_tables(s, next, &theirs))
+        return s->code;
+    return session_status(s, ours == theirs ? SQLITE_OK : SQLITE_BUSY_SNAPSHOT);
+}
+
 int snapshot_enter(struct session *s, struct query *next, bool lease, uint64_t *index)
 {
     struct snapshot *snapshot = &s->snapshot;
@@ -142,8 +155,17 @@ int snapshot_enter(struct session *s, struct query *next, bool lease, uint64_t *
     if (snapshot_repeat_reads(s, next, lease ? READS_PER_WRITE_MAX : SIZE_MAX, &marked) ||
         !marked)
         return s->code;
+    if (snapshot->is_local) return snapshot_compare_local_tables(s, next);
     return lease ? snapshot_compare_tables(s, next, index)
                  : session_status(s, SQLITE_BUSY_SNAPSHOT);
+}
+
+void snapshot_move(struct session *s, uint64_t index)
+{
+    if (s->snapshot.is_local) node_file_unpin(&s->replica.file);
+    s->replica.unjournaled = NULL;
+    s->snapshot.is_local = false;
+    s->snapshot.index = index;
 }
 
 void snapshot_inherit(struct session *s)
@@ -156,6 +178,7 @@ void snapshot_release(struct session *s)
 {
     if (s->snapshot.readers || s->transaction.open) return;
     if (!s->remote.in_transaction) heartbeat_stop(&s->remote.heartbeat);
-    journal_clear(&s->snapshot.reads);
-    s->snapshot = (struct snapshot){0};
+    if (s->snapshot.reads.n || s->snapshot.reads.incomplete)
+        journal_clear(&s->snapshot.reads);
+    snapshot_move(s, 0);
 }

@@ -16,8 +16,9 @@
 #include "clients/run/session/journal.h"
 
 struct snapshot {
-    int readers;          /* unfinished statements that use the main database */
-    uint64_t index;       /* in the log; 0: there is none, or the server is too old */
+    int readers;    /* unfinished statements that use the main database */
+    uint64_t index; /* in the log; 0: there is none, or the server is too old */
+    bool is_local;  /* it was taken on the file of --replica, and the leader lacks it */
     struct journal reads; /* on it, except those of the open transaction */
 };
 
@@ -31,6 +32,8 @@ static inline bool snapshot_is_at(const struct snapshot *snapshot, uint64_t inde
  * is that state's. After SQLITE_BUSY_SNAPSHOT there is none. Other failures are also
  * reported through the query that is to follow. */
 int snapshot_enter(struct session *s, struct query *next, bool lease, uint64_t *index);
+/* Continue on this snapshot of the leader. */
+void snapshot_move(struct session *s, uint64_t index);
 /* Take over the reads of the transaction that is ending. */
 void snapshot_inherit(struct session *s);
 /* End it, unless a statement or a transaction still needs it. */

@@ -8,7 +8,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-enum { BLOCK_BYTES = 1 << 20 };
+enum { BLOCK_BYTES = 1 << 20, RECYCLED_BYTES = 4096 };
 
 void spool_reserve_standard_descriptors(void)
 {
@@ -99,9 +99,25 @@ bool spool_next_row(struct spool *spool)
     return !spool->error && spool->at < spool->block.len;
 }
 
-struct value spool_take(struct spool *spool)
+static uint64_t spool_digest_block(uint64_t digest, const struct buf *block)
 {
-    return value_decode(&spool->block, &spool->at);
+    for (size_t at = 0; at < block->len;)
+        digest = value_digest(digest, value_decode(block, &at));
+    return digest;
+}
+
+bool spool_digest(const struct spool *spool, uint64_t *out)
+{
+    struct spool reader = {.fd = spool->fd, .error = spool->error};
+
+    for (*out = 0; !reader.error && reader.read < spool->written;) {
+        spool_read_block(&reader);
+        *out = spool_digest_block(*out, &reader.block);
+    }
+    if (!reader.error && !(spool->has_file && spool->reading))
+        *out = spool_digest_block(*out, &spool->block);
+    buf_fini(&reader.block);
+    return !reader.error;
 }
 
 void spool_clear(struct spool *spool)
@@ -109,6 +125,15 @@ void spool_clear(struct spool *spool)
     if (spool->has_file) close(spool->fd);
     buf_fini(&spool->block);
     *spool = (struct spool){.limit_bytes = spool->limit_bytes};
+}
+
+void spool_recycle(struct spool *spool)
+{
+    if (spool->has_file || spool->error || spool->block.cap > RECYCLED_BYTES)
+        spool_clear(spool);
+    spool->width = spool->column = 0;
+    spool->bytes = spool->at = spool->block.len = 0;
+    spool->reading = false;
 }
 
 int64_t spool_take_integer(struct spool *spool)

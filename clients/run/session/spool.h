@@ -24,11 +24,18 @@ void spool_append(struct spool *spool, struct value v);
 int spool_fill(struct spool *spool, sqlite3_stmt *statement);
 /* Is there another row? If so, take all its values, which last until the next call. */
 bool spool_next_row(struct spool *spool);
-struct value spool_take(struct spool *spool);
+static inline struct value spool_take(struct spool *spool)
+{
+    return value_decode(&spool->block, &spool->at);
+}
 /* The first value, or 0 if there is none. Clears the spool. */
 int64_t spool_take_integer(struct spool *spool);
+/* Of all rows, including those already taken. False if they cannot be read. */
+bool spool_digest(const struct spool *spool, uint64_t *out);
 /* Frees everything, and keeps the limit. */
 void spool_clear(struct spool *spool);
+/* The same, but a small block stays allocated for the next rows. */
+void spool_recycle(struct spool *spool);
 
 /* Occupy the descriptors 0 to 2 that are closed, as SQLite does. Output that is meant for
  * them must not reach our files. */

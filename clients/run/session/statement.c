@@ -69,6 +69,7 @@ int statement_refresh(struct statement *t)
     if (statement_compile(t, sqlite3_sql(t->handle), -1, 0, &fresh, NULL)) return s->code;
     if (t->current != t->handle) REAL(finalize)(t->current);
     t->current = fresh;
+    node_file_finalize(&s->replica.file, &t->twin);
     t->checked_names = 0;
     return SQLITE_OK;
 }
@@ -135,23 +136,25 @@ int statement_bind_in_place(struct statement *t, int index, struct value v,
 
 void statement_clear_bindings(struct statement *t)
 {
+    if (t->active) replica_flush(t->session);
     for (int i = 0; i < t->n_parameters; i++) statement_unbind(t, i);
     t->has_pointer = false;
 }
 
 static void statement_drop_row(struct statement *t)
 {
-    while (t->n_cells > 0) sqlite3_value_free(t->row[--t->n_cells].converted);
+    while (t->n_cells > 0)
+        if (t->row[--t->n_cells].converted)
+            sqlite3_value_free(t->row[t->n_cells].converted);
 }
 
 static void statement_rewind(struct statement *t)
 {
-    if (t->active) execute_end(t);
+    if (!t->active) return;
+    execute_end(t);
     statement_drop_row(t);
-    spool_clear(&t->rows);
-    free(t->row);
-    t->row = NULL;
-    t->session->active -= t->active;
+    spool_recycle(&t->rows);
+    t->session->active--;
     t->active = false;
 }
 
@@ -177,11 +180,20 @@ static void statement_warn_of_untraced_triggers(const struct statement *t)
             "\n");
 }
 
+static void statement_widen_row(struct statement *t)
+{
+    free(t->row);
+    t->row = calloc((size_t)t->rows.width, sizeof *t->row);
+    t->row_capacity = t->row ? t->rows.width : 0;
+    if (!t->row) t->rows.error = SQLITE_NOMEM;
+}
+
 static void statement_start(struct statement *t)
 {
     struct session *s = t->session;
     const struct callbacks *c = &s->callbacks;
-    uint64_t ns = clock_mono_ns(clock_real());
+    bool is_timed = c->profile || c->trace_mask & SQLITE_TRACE_PROFILE;
+    uint64_t ns = is_timed ? clock_mono_ns(clock_real()) : 0;
 
     statement_reset(t);
     if (s->active++ == 0) s->interrupted = false;
@@ -199,8 +211,8 @@ static void statement_start(struct statement *t)
     if (t->error.code &&
         (t->plan.kind != PLAN_QUERY || t->rows.width != REAL(column_count)(t->current)))
         spool_clear(&t->rows);
-    if (t->rows.bytes && !(t->row = calloc((size_t)t->rows.width, sizeof *t->row)))
-        t->rows.error = SQLITE_NOMEM;
+    if (t->rows.width > t->row_capacity) statement_widen_row(t);
+    if (!is_timed) return;
     ns = clock_mono_ns(clock_real()) - ns;
     statement_trace(t, SQLITE_TRACE_PROFILE, &ns);
     if (c->profile) c->profile(c->profile_arg, sqlite3_sql(t->handle), ns);
@@ -217,8 +229,9 @@ int statement_step(struct statement *t)
         t->rows.error = SQLITE_INTERRUPT;
     statement_drop_row(t);
     if (spool_next_row(&t->rows)) {
-        while (t->n_cells < t->rows.width)
-            t->row[t->n_cells++] = (struct cell){.value = spool_take(&t->rows)};
+        t->n_cells = t->rows.width;
+        for (struct cell *cell = t->row; cell < t->row + t->n_cells; cell++)
+            *cell = (struct cell){.value = spool_take(&t->rows)};
         statement_trace(t, SQLITE_TRACE_ROW, NULL);
         return session_status(s, SQLITE_ROW);
     }
@@ -260,9 +273,12 @@ int statement_finalize(struct statement *t)
 
     if (t->current != t->handle) REAL(finalize)(t->current);
     REAL(finalize)(t->handle);
+    node_file_finalize(&t->session->replica.file, &t->twin);
     statement_clear_bindings(t);
     plan_fini(&t->plan);
     t->session->users--;
+    spool_clear(&t->rows);
+    free(t->row);
     free(t->parameters);
     free(t->copies);
     free(t);

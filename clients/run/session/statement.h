@@ -9,6 +9,8 @@ struct statement {
     struct session *session;
     sqlite3_stmt *handle;  /* the application's; holds the bindings for local execution */
     sqlite3_stmt *current; /* for metadata: the handle, or a copy for a later schema */
+    struct node_statement twin; /* the same SQL on the file of --replica */
+    bool twin_uses_main;
     struct plan plan;
     unsigned generation;
     struct value *parameters; /* their bytes are the application's, or in copies */
@@ -21,6 +23,7 @@ struct statement {
         struct value value;
         sqlite3_value *converted; /* made on demand */
     } * row;
+    int row_capacity;
     int n_cells;            /* 0 without a current row */
     uint64_t checked_names; /* digest of the server's column names */
     bool active, failed, executing;

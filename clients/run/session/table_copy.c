@@ -86,7 +86,10 @@ int table_copy_fetch(struct session *s, const char *schema, const char *name,
                      : sqlite3_mprintf("SELECT %s FROM %s.\"%w\"", copy.columns.data,
                                        schema, name);
 
-    if (!code) code = transaction_run(s, &(struct query){.sql = sql, .rows = &rows});
+    if (!code)
+        code = transaction_run(
+            s, &(struct query){
+                   .sql = sql, .rows = &rows, .may_be_local = !strcmp(schema, "main")});
     if (!code) code = table_copy_insert(&copy, &rows);
     if (!code) *budget_bytes -= rows.bytes;
     sqlite3_free(sql);

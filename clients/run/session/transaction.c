@@ -37,7 +37,7 @@ static void transaction_restore_state(struct session *s)
     r->in_transaction = r->missed_response = false;
 }
 
-static void transaction_check_fork(struct session *s)
+void transaction_check_fork(struct session *s)
 {
     if (!remote_detect_fork(&s->remote) || !s->transaction.open) return;
     transaction_restore_state(s);
@@ -74,12 +74,43 @@ static void transaction_record(struct session *s, const struct query *q,
     if (!tx->open) {
         tx->open = true;
         tx->began = q->is_begin;
+        tx->inherits_reads = s->snapshot.reads.n;
         tx->needs_replay =
             s->snapshot.index && !tx->has_lease; /* to enter the snapshot */
     }
     tx->has_read |= !q->is_control || s->snapshot.index;
     tx->wrote |= q->writes && !q->is_control;
     journal_add(&tx->journal, q, request);
+}
+
+void transaction_record_local(struct session *s, struct query *q)
+{
+    struct transaction *tx = &s->transaction;
+    struct arena arena = {.first = 512};
+    Pb__RunRequest request;
+
+    if (q->is_control && !tx->open) {
+        replica_flush(s);
+        transaction_save_state(s);
+        tx->is_local = true;
+    }
+    /* The snapshot's reads can also be checked by their tables. */
+    bool of_snapshot = !tx->is_local || q->may_differ;
+
+    if (remote_build(s, q, &arena, &request))
+        (of_snapshot ? &s->snapshot.reads : &tx->journal)->incomplete = true;
+    if (of_snapshot)
+        journal_add(&s->snapshot.reads, q, &request);
+    else
+        transaction_record(s, q, &request);
+    tx->has_read |= tx->open && of_snapshot;
+    arena_fini(&arena);
+}
+
+/* On the same data, a result differs only because the server has another version of SQLite. */
+static bool transaction_adopts_results(const struct session *s, uint64_t index)
+{
+    return s->snapshot.is_local && snapshot_is_at(&s->snapshot, index);
 }
 
 /* Returns false if the entries after BEGIN do not fit into one request. */
@@ -112,7 +143,7 @@ static bool transaction_upgrade(struct session *s, struct query *next)
     Pb__Statement *statements[BATCH_MAX] = {&probe, &rollback, &begin};
     uint64_t expected[BATCH_MAX] = {0}, digests[BATCH_MAX] = {0};
     Pb__RunRequest batch = PB__RUN_REQUEST__INIT;
-    struct query q = {.digests = digests, .n_digests = BATCH_MAX};
+    struct query q = {.digests = digests, .n_digests = BATCH_MAX, .is_begin = true};
     struct arena arena = {0};
 
     /* ROLLBACK alone would hide that the transaction was cancelled. */
@@ -120,14 +151,23 @@ static bool transaction_upgrade(struct session *s, struct query *next)
     rollback.sql = (char *)"ROLLBACK";
     begin.sql = (char *)"BEGIN IMMEDIATE";
     batch.statements = statements;
-    batch.n_statements = 3;
+    if (tx->is_local) statements[0] = &begin;
+    batch.n_statements = tx->is_local ? 1 : 3;
     bool fits = transaction_add_reads(tx, &arena, &batch, expected);
 
     if (!fits) batch.n_statements = 1;
-    tx->has_lease = !remote_send(s, &q, batch) && fits && s->remote.in_transaction &&
-                    !memcmp(digests, expected, sizeof digests);
+    tx->has_lease = !remote_send(s, &q, batch) && fits && s->remote.in_transaction;
+    if (tx->has_lease && transaction_adopts_results(s, q.read_index)) {
+        const uint64_t *digest = digests;
+
+        for (struct journal_entry *entry = tx->journal.first; entry; entry = entry->next)
+            entry->digest = *digest++;
+    } else if (memcmp(digests, expected, sizeof digests) != 0) {
+        tx->has_lease = false;
+    }
+    tx->is_local &= !tx->has_lease;
     tx->needs_replay = !tx->has_lease;
-    if (tx->has_lease) s->snapshot.index = q.read_index;
+    if (tx->has_lease) snapshot_move(s, q.read_index);
     next->locked = q.locked;
     arena_fini(&arena);
     return !q.locked && !(q.executed && s->code == SQLITE_INTERRUPT);
@@ -162,7 +202,8 @@ int transaction_reopen(struct session *s, struct query *next, bool lease, uint64
         remote_command(s, &q, tx->wrote);
     if (!transaction_continues(s, &q, next) || s->code) return s->code;
     /* The server starts a deferred transaction at its first read. */
-    if (!q.read_index && (s->snapshot.reads.n || (lease && by_savepoint))) {
+    if (!q.read_index &&
+        (s->snapshot.reads.n || s->snapshot.is_local || (lease && by_savepoint))) {
         q = (struct query){.sql = UNCOUNTED MIRROR_PROBE,
                            .writes = lease,
                            .is_begin = true,
@@ -183,7 +224,9 @@ static bool transaction_needs_lease(const struct query *q)
 static int transaction_replay(struct session *s, struct query *next)
 {
     struct transaction *tx = &s->transaction;
-    bool lease = tx->has_lease || transaction_needs_lease(next);
+    /* A first statement takes the lease itself, after the server has checked its schema. */
+    bool is_first = tx->is_local && !tx->has_read;
+    bool lease = tx->has_lease || (transaction_needs_lease(next) && !is_first);
     uint64_t index = 0;
 
     tx->failed |= tx->journal.incomplete;
@@ -191,27 +234,30 @@ static int transaction_replay(struct session *s, struct query *next)
         if (s->code != SQLITE_BUSY_SNAPSHOT) return s->code;
         tx->failed = true;
     }
-    for (const struct journal_entry *entry = tx->journal.first;
+    for (struct journal_entry *entry = tx->journal.first;
          !tx->failed && (entry = entry->next);) {
         struct query q;
 
         journal_resend(s, entry, &q);
         if (!transaction_continues(s, &q, next)) return s->code;
+        if (transaction_adopts_results(s, index)) entry->digest = q.digest;
         tx->failed = !s->remote.in_transaction || q.digest != entry->digest;
         if (q.read_index) index = q.read_index;
     }
     if (!tx->failed) {
-        tx->needs_replay = false;
+        tx->needs_replay = tx->is_local = false;
         tx->has_lease = lease;
         tx->lost_write &= !lease;
-        s->snapshot.index = index;
+        snapshot_move(s, index);
         return SQLITE_OK;
     }
     transaction_abandon(s);
     /* Only the write fails. The next statement returns to the transaction's snapshot. */
-    tx->needs_replay = lease && !tx->has_lease;
+    tx->needs_replay =
+        (lease && !tx->has_lease) || (tx->is_local && s->replica.file.pinned);
     tx->failed = !tx->needs_replay;
-    tx->lost_write = tx->began && !tx->wrote && !s->snapshot.reads.n;
+    tx->lost_write =
+        tx->began && !tx->wrote && !tx->inherits_reads && (lease || !tx->is_local);
     next->conflict = next->locked = false;
     return session_status(s, SQLITE_BUSY_SNAPSHOT);
 }
@@ -223,7 +269,7 @@ static int transaction_move_snapshot(struct session *s, struct query *q)
 
     transaction_save_state(s);
     q->executed = false;
-    if (!snapshot_enter(s, q, q->writes, &index)) s->snapshot.index = index;
+    if (!snapshot_enter(s, q, q->writes, &index)) snapshot_move(s, index);
     q->executed = q->writes && !s->code;
     if (!q->executed) transaction_abandon(s);
     if (s->code != SQLITE_BUSY_SNAPSHOT || q->writes) return s->code;
@@ -237,6 +283,8 @@ static int transaction_send_on_snapshot(struct session *s, struct query *q,
                                         const Pb__RunRequest *request)
 {
     if (q->is_begin && q->writes) return transaction_move_snapshot(s, q);
+    if (s->snapshot.is_local && !q->ignores_snapshot && transaction_move_snapshot(s, q))
+        return s->code;
     int code = remote_send(s, q, *request);
 
     if (!q->executed || !q->read_index || snapshot_is_at(&s->snapshot, q->read_index))
@@ -257,7 +305,7 @@ static int transaction_attempt(struct session *s, struct query *q,
         return transaction_send_on_snapshot(s, q, request);
     if (tx->failed || (tx->lost_write && q->may_commit))
         return session_status(s, SQLITE_BUSY_SNAPSHOT);
-    tx->needs_replay |= upgrades && (!tx->began || s->snapshot.reads.n);
+    tx->needs_replay |= upgrades ? !tx->began || s->snapshot.reads.n : tx->is_local;
     if ((upgrades && !tx->needs_replay && !transaction_upgrade(s, q)) ||
         (tx->needs_replay && transaction_replay(s, q))) {
         if (s->code == SQLITE_INTERRUPT) transaction_rollback(s);
@@ -297,7 +345,7 @@ static void transaction_follow_snapshot(struct session *s, const struct query *q
     if (!snapshot->index)
         snapshot->index = q->read_index;
     else if (q->write_index && (q->may_commit || q->write_index == snapshot->index + 1))
-        snapshot->index = q->write_index;
+        snapshot_move(s, q->write_index);
 }
 
 static int transaction_send_after_begin(struct session *s, struct query *q,
@@ -358,6 +406,8 @@ static int transaction_run_statement(struct session *s, struct query *q)
 
 int transaction_run(struct session *s, struct query *q)
 {
+    replica_flush(s);
+    if (q->may_be_local && replica_run_query(s, q)) return s->code;
     transaction_check_fork(s);
     if (s->transaction.open || !s->snapshot.index || !q->writes || q->is_control ||
         q->ignores_snapshot)
@@ -378,18 +428,23 @@ int transaction_command(struct session *s, const char *sql)
 
 int transaction_begin(struct session *s, bool writes)
 {
-    return transaction_run(s, &(struct query){.sql = writes ? "BEGIN IMMEDIATE" : "BEGIN",
-                                              .writes = writes,
-                                              .is_control = true,
-                                              .is_begin = true,
-                                              .checks_schema = true});
+    struct query q = {.sql = writes ? "BEGIN IMMEDIATE" : "BEGIN",
+                      .writes = writes,
+                      .is_control = true,
+                      .is_begin = true,
+                      .checks_schema = true};
+
+    if (writes || !s->snapshot.is_local || replica_route(s))
+        return transaction_run(s, &q);
+    transaction_record_local(s, &q);
+    return session_status(s, SQLITE_OK);
 }
 
 int transaction_finish(struct session *s, bool commit)
 {
     struct saved_error error = session_save_error(s);
 
-    if (commit && s->transaction.open)
+    if (commit && s->transaction.open && !s->transaction.is_local)
         transaction_run(
             s, &(struct query){.sql = "COMMIT", .is_control = true, .may_commit = true});
     transaction_rollback(s);

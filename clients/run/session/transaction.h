@@ -14,9 +14,11 @@
 #include "clients/run/session/journal.h"
 
 struct transaction {
-    bool open;     /* as the application sees it */
-    bool began;    /* with BEGIN, not SAVEPOINT */
-    bool implicit; /* it commits when the last unfinished write ends */
+    bool open;           /* as the application sees it */
+    bool began;          /* with BEGIN, not SAVEPOINT */
+    bool implicit;       /* it commits when the last unfinished write ends */
+    bool is_local;       /* with --replica: it has not needed the cluster so far */
+    bool inherits_reads; /* of a statement that was unfinished when it began */
     bool has_read, has_lease, wrote;
     bool needs_replay, failed;
     /* Its first write was stale. Released programs expect COMMIT to fail too. */
@@ -28,6 +30,10 @@ struct transaction {
 
 /* Run any statement on the cluster, in or outside a transaction. */
 int transaction_run(struct session *s, struct query *query);
+/* Journal a read or a control statement that ran without the cluster. */
+void transaction_record_local(struct session *s, struct query *query);
+/* A child process cannot continue its parent's transaction. */
+void transaction_check_fork(struct session *s);
 int transaction_command(struct session *s, const char *sql);
 int transaction_begin(struct session *s, bool writes);
 /* End a transaction of transaction_begin(), also if its commit fails. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/session/value.h"
 
+#include "core/base/sip.h"
 #include "core/base/utf8.h"
 
 struct value value_from_sqlite(sqlite3_value *v)
@@ -62,24 +63,9 @@ int value_bind(sqlite3_stmt *statement, int index, struct value v)
     }
 }
 
-void value_encode(struct buf *out, struct value v)
+uint64_t value_digest(uint64_t digest, struct value v)
 {
-    buf_append_u8(out, (uint8_t)v.type);
-    buf_append(out, &v.integer, sizeof v.integer);
-    if (!value_has_bytes(v)) return;
-    buf_append(out, v.data, v.len);
-    buf_append_u8(out, 0);
-}
-
-struct value value_decode(const struct buf *in, size_t *at)
-{
-    struct value v = {.type = in->data[*at]};
-
-    memcpy(&v.integer, in->data + *at + 1, sizeof v.integer);
-    *at += 1 + sizeof v.integer;
-    if (value_has_bytes(v)) {
-        v.data = (const char *)in->data + *at;
-        *at += v.len + 1;
-    }
-    return v;
+    digest += (uint64_t)v.type;
+    return value_has_bytes(v) ? sip_hash(digest, v.data, v.len)
+                              : sip_hash(digest, &v.integer, sizeof v.integer);
 }
