@@ -15,6 +15,7 @@ The other modes measure this build beside the machine's limits.
     make bench ARGS="--mode big"     a database of 500 MB (--megabytes 2000) beside copying its file, see big.py
     make bench ARGS="--mode cancel"  how soon a cancel takes effect, and what verdicts cost long writes
     make bench ARGS="--mode run"     Django and Python's sqlite3 under rqlite-run, beside PostgreSQL and a file
+    make bench ARGS="--mode leases"  read leases, and rqlite-run --replica beside a file and PostgreSQL
     make bench ARGS="--mode pages --megabytes 1000"  rqlite-run --pages: reads, commits, takeovers and memory
 
 Nothing is asserted: machines are noisy, so look at the ratios.  The load comes from
@@ -40,6 +41,7 @@ import hot_row
 import pages
 import python_client
 import hrana_server
+import read_leases
 import rqlite_run
 import scans
 import statement_stats
@@ -293,7 +295,7 @@ def main():
     ap.add_argument("--seconds", type=float, help="length of one run (default 4; in the comparison 5, and rounded up)")
     ap.add_argument("--only", default="", help="workloads of the comparison, separated by commas, with * as a wildcard: "
                     + ", ".join(compare.WORKLOADS) + ". Any other word selects workloads of --mode all")
-    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "cancel", "stats", "run", "pages", "all", "compare"],
+    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "cancel", "stats", "run", "leases", "pages", "all", "compare"],
                     help="all is the first four")
     ap.add_argument("--megabytes", type=int, default=500, help="size of the database of --mode big and pages")
     ap.add_argument("--where", choices=["disk", "memory", "both"], default="both", help="its nodes keep it there")
@@ -325,6 +327,8 @@ def main():
                 statement_stats.run_stats(base, opts, report)
             elif mode == "run":
                 rqlite_run.run_applications(base, opts.seconds, report)
+            elif mode == "leases":
+                read_leases.run_leases(opts.seconds, report)
             elif mode == "pages":
                 pages.run_pages(base, opts.seconds, opts.megabytes, opts.where, report)
             elif mode == "cluster":

@@ -1,4 +1,4 @@
-"""django_site.py SECONDS DATABASE create|page|save persistent|per-request: prints WSGI requests per second."""
+"""django_site.py SECONDS DATABASE create|page|lazy|save persistent|per-request: prints WSGI requests per second."""
 import sys
 import time
 from typing import Any
@@ -48,12 +48,17 @@ def page(request: HttpRequest, key: int) -> HttpResponse:
     return HttpResponse(PAGE.render(Context({"articles": articles, "count": Article.objects.count()})))
 
 
+def lazy(request: HttpRequest, key: int) -> HttpResponse:
+    """21 queries: one for the articles, and one for the author of each."""
+    return HttpResponse(PAGE.render(Context({"articles": Article.objects.filter(pk__gte=min(key, ARTICLES - 20)).order_by("pk")[:20]})))
+
+
 def save(request: HttpRequest, key: int) -> HttpResponse:
     with transaction.atomic():  # as the admin site does
         return HttpResponse(FORM(request.POST, instance=Article.objects.get(pk=key)).save().pk)
 
 
-urlpatterns = [path("page/<int:key>", page), path("save/<int:key>", save)]
+urlpatterns = [path("page/<int:key>", page), path("lazy/<int:key>", lazy), path("save/<int:key>", save)]
 
 
 def serve(number: int) -> None:

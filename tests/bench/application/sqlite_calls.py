@@ -22,6 +22,26 @@ def open_and_query() -> None:
         connection.execute("SELECT v FROM small WHERE id = 1").fetchall()
 
 
+def read_point() -> None:
+    db.execute("SELECT * FROM small WHERE id = ?", (5000,)).fetchall()
+
+
+def read_range() -> None:
+    db.execute("SELECT * FROM small WHERE id > ? LIMIT 100", (5000,)).fetchall()
+
+
+def read_in_transaction() -> None:
+    db.execute("BEGIN")
+    for _ in range(3):
+        read_point()
+    db.execute("COMMIT")
+
+
+def write() -> None:
+    db.execute("UPDATE small SET v = v + 1 WHERE id = 1")
+
+
+OPERATIONS = {"point": read_point, "range": read_range, "transaction": read_in_transaction, "write": write}
 db = sqlite3.connect(path, isolation_level=None)
 if workload == "create":
     for number in range(98):
@@ -33,6 +53,9 @@ if workload == "create":
 elif workload in ("open", "first"):
     first = measure(open_and_query, 0)
     print(first if workload == "first" else measure(open_and_query, seconds))
+elif workload in OPERATIONS:
+    OPERATIONS[workload]()
+    print(measure(OPERATIONS[workload], seconds))
 elif workload == "iterate":
     assert sum(1 for _ in db.execute("SELECT * FROM large")) == 1_000_000
     print(int(Path("/proc/self/status").read_text().split("VmHWM:")[1].split()[0]) / 1000)
