@@ -1,9 +1,9 @@
-"""A rolling upgrade from the last release that cannot cancel writes, under every kind of write."""
+"""A rolling upgrade from v1.0.0 and from the last release that cannot cancel writes, under every kind of write."""
 import pytest
 
 from activity import CANCELLED, background, cancel, wait_listed
 from conftest import PATIENCE, wait_until
-from releases import MODES, THIRD, released_binary
+from releases import FOURTH, MODES, THIRD, released_binary
 from test_old_build import CALM, NEW, SCHEMA, Writer, add, check_equal, lead, upgrade_under_writes
 
 LONG = 400_000  # rows of over 10 steps each, which passes the gate [cancellation#protocol]
@@ -64,9 +64,11 @@ def cancel_an_endless_write(cluster):
     assert cluster[1].query("SELECT * FROM t WHERE v = 'endless'") == []
 
 
-@pytest.mark.parametrize("kind, order, end", [("memory", (1, 2, 3), "stop"), ("disk", (3, 2, 1), "kill")])
-def test_e7_every_acknowledged_write_is_applied_once_on_every_node(cluster, brisk, kind, order, end):
-    upgrade_under_writes(cluster, released_binary(THIRD), MODES[kind], order, end, writer_type=MixedWriter)
+@pytest.mark.parametrize("release, kind, order, end", [
+    (THIRD, "memory", (1, 2, 3), "stop"), (THIRD, "disk", (3, 2, 1), "kill"),
+    (FOURTH, "memory", (3, 2, 1), "kill"), (FOURTH, "disk", (1, 2, 3), "kill")])
+def test_e7_every_acknowledged_write_is_applied_once_on_every_node(cluster, brisk, release, kind, order, end):
+    upgrade_under_writes(cluster, released_binary(release), MODES[kind], order, end, writer_type=MixedWriter)
     assert cluster[1].query("SELECT v FROM t WHERE v < 0") == [], "a transaction was partly applied"
     cancel_an_endless_write(cluster)
 
