@@ -26,6 +26,19 @@ var (
 // A migration may leave its tool's sql.Tx for statements that do not work in a transaction, and then begin another.
 var betweenTransactions = regexp.MustCompile(`(?i)^(` + blank + `(PRAGMA|VACUUM)\b[^;]*(;|$))*` + blank + `(BEGIN\b|(--.*)?$)`)
 
+var (
+	quotedOrComment = regexp.MustCompile("`[^`]*`" + `|'[^']*'|"[^"]*"|\[[^]]*]|--.*|/\*(?s:.*?)\*/`)
+	tclParameter    = regexp.MustCompile(`[$@:#][\w[:^ascii:]]*\(`) // as in $a('), where a quote opens no string
+)
+
+// bare removes strings, quoted names and comments, unless their boundaries are uncertain.
+func bare(query string) string {
+	if tclParameter.MatchString(query) {
+		return query
+	}
+	return quotedOrComment.ReplaceAllString(query, " ")
+}
+
 func mayBeScript(query string) bool {
 	return strings.Contains(strings.TrimRight(query, "; \t\r\n"), ";")
 }
@@ -34,10 +47,11 @@ func mayCommit(query string, inTransaction bool) bool {
 	switch {
 	case inTransaction:
 		return mayLeave.MatchString(query)
-	case mayBeScript(query):
-		return true
+	case harmless.MatchString(query):
+		return mayBeScript(query) && mayBeScript(bare(query))
 	case commonTable.MatchString(query):
-		return changesRows.MatchString(query)
+		query = bare(query)
+		return mayBeScript(query) || changesRows.MatchString(query)
 	}
-	return query != "" && query != pingQuery && !harmless.MatchString(query)
+	return query != "" && query != pingQuery
 }

@@ -6,13 +6,14 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 from pathlib import Path
+from unittest import mock
 
 import pytest
 import rqlited.sqlalchemy
 import sqlalchemy
 from conftest import PATIENCE, wait_until
 from connection_adapters import literals
-from driver_fixtures import hosts
+from driver_fixtures import hosts, start_secure
 from sql_lines import Program
 
 READ, WRITE = "SELECT count(*) FROM t", "INSERT INTO t VALUES (1)"
@@ -84,6 +85,7 @@ def test_only_reads_that_need_no_leader_go_to_the_first_node(cluster, connect):
     run = connect(nodes)
     for expected, *statements in (
         (first, READ, "/* a */ VALUES (1)", "WITH a AS (SELECT 1) SELECT * FROM a"),
+        (first, "SELECT group_concat(v, ';') FROM t", READ + "; -- a; b", "WITH a AS (SELECT 'update') SELECT * FROM a"),
         (leader, WRITE, WRITE + " RETURNING v", "WITH a AS (SELECT 1) INSERT INTO t SELECT * FROM a"),
         (leader, "BEGIN", READ, WRITE, READ, "COMMIT"),
         (first, READ),
@@ -150,3 +152,11 @@ def test_interrupt_reaches_a_read_at_the_first_node(cluster):
         db.interrupt()
         with pytest.raises(rqlited.OperationalError, match="cancelled"):
             reading.result(PATIENCE)
+
+
+def test_a_connection_loads_its_certificates_once(node, directory):
+    url = start_secure(node, directory)
+    with (mock.patch("rqlited._transport._tls_context", wraps=rqlited._transport._tls_context) as loads,
+          closing(rqlited.connect("all:p%40ss@" + url, local_reads=True)) as db):
+        assert db.execute("SELECT 1").fetchall() == [(1,)]
+    assert loads.call_count == 1

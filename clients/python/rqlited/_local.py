@@ -23,7 +23,7 @@ class LocalNode:
         self._options, self._read = cluster.options, read
         self._host = self._options.hosts[0]
         # At this level a transport stays with its node. Each request carries its own level.
-        self.transport = type(cluster)(replace(self._options, hosts=[self._host], local_reads=False, level="NONE"))
+        self.transport = type(cluster)(replace(self._options, hosts=[self._host], local_reads=False, level="NONE"), cluster)
 
     def mark_failed(self) -> None:
         _failed.add(self._host)
@@ -40,7 +40,7 @@ class LocalNode:
 
     def _probe(self) -> None:
         try:
-            transport = BlockingTransport(replace(self.transport.options, level=self._options.level, retry_timeout=0))
+            transport = BlockingTransport(replace(self.transport.options, level=self._options.level, retry_timeout=0), self.transport)
             try:
                 run_blocking(self._read(transport))
             finally:

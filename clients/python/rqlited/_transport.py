@@ -119,7 +119,8 @@ class Transport:
     _socket_type: type[AsyncSocket] | type[BlockingSocket] = AsyncSocket
     _lock_type: Any = asyncio.Lock
 
-    def __init__(self, options: Options) -> None:
+    def __init__(self, options: Options, parent: Transport | None = None) -> None:
+        """`parent` shares its TLS context, because loading certificates is slow."""
         self.options = options
         self.closed = False
         self.pid = os.getpid()
@@ -131,7 +132,7 @@ class Transport:
         self._channel: Channel | None = None
         self._channels: weakref.WeakSet[Channel] = weakref.WeakSet()  # includes those that cursors still read
         self.lock = self._lock_type()
-        self._tls = _tls_context(options)
+        self._tls: ssl.SSLContext | None = parent._tls if parent else _tls_context(options)
         self._patience = _LONG_PATIENCE
         self._leader = ""  # as a follower reported it
         self._next_move = 0.0

@@ -217,6 +217,11 @@ func TestOutcomeIsUnknownIfTheSQLMayCommit(t *testing.T) {
 		"WITH a AS (SELECT 1) DELETE FROM t":       {unknown, none},
 		"/* SELECT */ INSERT INTO t /**/ SELECT 1": {unknown, none},
 		"SELECT 1; DELETE FROM t":                  {unknown, none},
+		"SELECT ';' [;], 1 `;` /*;*/; -- ;":        {none, none},
+		`WITH "into" AS (SELECT 1) SELECT 2`:       {none, none},
+		`SELECT "'"; DELETE FROM t --'`:            {unknown, none},
+		"SELECT '--', '/*'; DELETE FROM t":         {unknown, none},
+		"SELECT $a('); DELETE FROM t --'":          {unknown, none},
 		"DELETE FROM t; -- a\nend":                 {unknown, unknown},
 	} {
 		is(t, errorOf(db.Exec(query)), want[0])
