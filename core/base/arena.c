@@ -177,7 +177,14 @@ void arena_reset(struct arena *a)
 
     for (; c && c->older; c = older) {
         older = c->older;
-        free(c);
+        /* Large allocations may be listed behind the first chunk, which is the one to keep. */
+        if (c->size == arena_first_chunk(a) - sizeof *c) {
+            c->older = older->older;
+            free(older);
+            older = c;
+        } else {
+            free(c);
+        }
     }
     if (c && c->size > CHUNK_MAX) { /* made for one large thing, not worth keeping */
         free(c);

@@ -220,7 +220,8 @@ static void script_add_steps(struct connection *c, struct piece *pieces,
     }
     if (binds) script_bind(c, first, pieces, in);
     /* Scripts are seldom repeated. */
-    if (!pieces->next && !arena_failed(c->arena)) outline_remember(&pieces->outline);
+    if (pieces && !pieces->next && !arena_failed(c->arena))
+        outline_remember(&pieces->outline);
 }
 
 static enum err script_attach_calls(struct connection *c, struct why *why)

@@ -3,7 +3,7 @@ import resource
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -48,8 +48,8 @@ class Run:
             finally:
                 kill_nodes()
 
-    def node(self, system: str, scratch: str, wrapper: Sequence[str] = ()) -> Node:
-        node = Node(tempfile.mkdtemp(dir=scratch), [], binary=self.binaries[system], wrapper=wrapper)
+    def node(self, system: str, scratch: str) -> Node:
+        node = Node(tempfile.mkdtemp(dir=scratch), [], binary=self.binaries[system])
         node.start()
         return node
 

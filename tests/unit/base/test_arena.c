@@ -251,9 +251,23 @@ static void a_blob_has_a_largest_size(void **state)
     assert_null(blob_new((size_t)UINT32_MAX + 1));
 }
 
+static void reset_keeps_the_first_chunk_after_a_large_allocation(void **state)
+{
+    struct arena a = {0};
+    const void *first = arena_alloc(&a, 3000);
+
+    (void)state;
+    assert_non_null(arena_alloc(&a, 2000));
+    arena_reset(&a);
+    assert_true(a.end - a.next > 3000);
+    assert_ptr_equal(arena_alloc(&a, 1), first);
+    arena_fini(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(reset_keeps_the_first_chunk_after_a_large_allocation),
         cmocka_unit_test(an_empty_arena_holds_nothing),
         cmocka_unit_test(memory_is_aligned_for_any_type),
         cmocka_unit_test(allocations_do_not_overlap),
