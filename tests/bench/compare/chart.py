@@ -1,6 +1,5 @@
-"""Draw saved results: python3 -m compare.chart RESULTS.json CHART.svg (or .png)."""
+"""Draw the first application's rates beside PostgreSQL's: python3 -m compare.chart RESULTS.json CHART.svg (or .png)."""
 import json
-import math
 import sys
 from pathlib import Path
 from statistics import median
@@ -8,41 +7,44 @@ from statistics import median
 from matplotlib import rcParams
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
+from matplotlib.patches import Patch
 
-from .results import RATE, SYSTEMS, Row, number
+from .results import CONCURRENT, OURS, POSTGRES, Row, number
 
-COLORS = dict(zip(SYSTEMS, ("#0072b2", "#56b4e9", "#b0b0b0", "#e69f00", "#009e73", "#cc79a7")))
+COLORS = {OURS: "#0072b2", CONCURRENT: "#8ecbf0", POSTGRES: "#b0b0b0"}
+BAR_HEIGHT = 0.27
 
 
-def panel(axes: Axes, row: Row) -> None:
-    systems = [system for system in SYSTEMS if system in row.samples]
-    for system in systems:
-        values = row.values(system)
-        middle = median(values)
-        bars = axes.barh(system, middle, xerr=[[middle - min(values)], [max(values) - middle]], color=COLORS[system],
-                         error_kw={"linewidth": 0.8})
-        axes.bar_label(bars, [number(middle)], padding=4)
-    title = ": ".join(filter(None, [row.group.partition(", beside")[0], row.title])).replace("`", "")
-    axes.set_title(title, loc="left", fontsize=9, fontweight="bold")
-    axes.set_xlabel(row.unit, loc="left", color="#555555", labelpad=1)
-    axes.invert_yaxis()
-    axes.margins(x=0.2)
+def panel(axes: Axes, rows: list[Row]) -> None:
+    for position, row in enumerate(rows):
+        systems = [system for system in COLORS if system in row.samples]
+        for offset, system in enumerate(systems):
+            rate = median(row.values(system))
+            bar = axes.barh(position + (offset - (len(systems) - 1) / 2) * BAR_HEIGHT, rate / median(row.values(POSTGRES)),
+                            0.9 * BAR_HEIGHT, color=COLORS[system])
+            axes.bar_label(bar, [number(rate)], padding=3, fontsize=9)
+    axes.set_title(rows[0].clients, loc="left", fontsize=10, fontweight="bold")
+    axes.set_yticks(range(len(rows)), [row.operation.replace("`", "") for row in rows])
+    axes.set_ylim(len(rows) - 0.5, -0.5)
+    axes.margins(x=0.18)
     axes.set_xticks([])
-    axes.tick_params(length=0)
+    axes.tick_params(length=0, pad=6)
     axes.spines[["top", "right", "bottom"]].set_visible(False)
 
 
 def draw(rows: list[Row], path: str) -> None:
-    """One panel for each rate of the first table."""
-    rates = [row for row in rows if row.unit == RATE]
-    shown = [row for row in rates if row.group == rates[0].group] or rows
-    lines = math.ceil(len(shown) / 2)
+    group = next(row.group for row in rows if row.group)
+    shown = [row for row in rows if row.group == group]
     # The same results give the same file.
-    rcParams.update({"font.size": 9, "svg.hashsalt": "rqlited"})
-    figure = Figure(figsize=(9, 1.3 * lines + 0.3), constrained_layout={"h_pad": 0.1, "w_pad": 0.1})
-    for position, row in enumerate(shown, 1):
-        panel(figure.add_subplot(lines, 2, position), row)
-    figure.supxlabel("Bars show the median of the rounds, and lines the range.", fontsize=9, color="#555555")
+    rcParams.update({"font.size": 10, "svg.hashsalt": "rqlited"})
+    figure = Figure(figsize=(9, 0.3 * len(shown) + 1.2))
+    margin = 1 / figure.get_figheight()  # one inch
+    figure.subplots_adjust(left=0.23, right=0.99, top=1 - 0.75 * margin, bottom=0.45 * margin, wspace=0.05)
+    for axes, clients in zip(figure.subplots(1, 2, sharex=True, sharey=True), dict.fromkeys(row.clients for row in shown)):
+        panel(axes, [row for row in shown if row.clients == clients])
+    figure.suptitle(f"Operations per second ({group}). Each workload is scaled to PostgreSQL's rate.", fontsize=11)
+    figure.legend([Patch(color=color) for color in COLORS.values()], [OURS, f"{OURS} with {CONCURRENT}", POSTGRES],
+                  loc="lower center", ncol=len(COLORS), frameon=False)
     figure.savefig(path, metadata={"Date": None})
 
 

@@ -48,8 +48,8 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     add = parser.add_argument_group("options of the comparison").add_argument
     add("--rounds", type=int, default=5, help="runs per system (default 5); large operations and load generators get half as many")
     add("--scale", type=float, default=1, help="factor for the size of large operations and the length of observations")
-    add("--slice", type=float, default=0.5, help="seconds of one run of the app-* workloads (default 0.5)")
-    add("--operations", nargs="+", choices=OPERATIONS, default=list(OPERATIONS), help="rows of app-go-* and app-python-* (default all)")
+    add("--slice", type=float, default=1, help="seconds of one run of the app-* workloads (default 1)")
+    add("--operations", nargs="+", choices=OPERATIONS, default=list(OPERATIONS), help="rows of app-go-*, app-python-* and instructions (default all)")
     add("--pgx", choices=["native", "stdlib"], default="native", help="use pgx through pgxpool (default) or database/sql")
     add("--full", "--gigabyte", action="store_true", help="also boot and add a node with 1 GB, to check linearity")
     add("--baseline", type=executable, metavar="BINARY", help="also measure this earlier build of rqlited, except in app-*")
@@ -100,8 +100,9 @@ def describe(run: Run, only: str) -> dict[str, str]:
                  + f" --slice {run.slice:g}" * applications + " --pgx stdlib" * (run.pgx == "stdlib")
                  + f" --operations {' '.join(run.operations)}" * (run.operations != list(OPERATIONS))
                  + " --baseline BINARY" * (BASELINE in run.binaries) + " --rqlite BINARY" * (RQLITE in run.binaries))
+    target = "bench-pgo" if Path(RQLITED) == Path(ROOT, "build/pgo/bin/rqlited") else "bench"
     return {
-        "Command": f'`make bench ARGS="{arguments}"`, on {time.strftime("%Y-%m-%d")}',
+        "Command": f'`make {target} ARGS="{arguments}"`, on {time.strftime("%Y-%m-%d")}',
         "Machine": f"{model[1] if model else platform.machine()}, {memory / 2**30:.0f} GiB, "
                    f"{len(os.sched_getaffinity(0))} cores shared by the servers and the clients",
         "System": f"{platform.freedesktop_os_release()['PRETTY_NAME']}, Linux {platform.release().split('-')[0]}",
@@ -142,8 +143,9 @@ def render(results: Path, out: Path) -> None:
         sys.exit(f"cannot read benchmark results from {results}: {error}")
     print(text, flush=True)
     (out / "benchmarks.md").write_text(text)
-    # Only Debian's interpreter is certain to find Debian's matplotlib.
-    output("/usr/bin/python3", "-m", "compare.chart", results.resolve(), out.resolve() / "benchmarks.svg", cwd=HERE.parent)
+    if any(row["group"] for row in saved["rows"]):
+        # Only Debian's interpreter is certain to find Debian's matplotlib.
+        output("/usr/bin/python3", "-m", "compare.chart", results.resolve(), out.resolve() / "benchmarks.svg", cwd=HERE.parent)
     print(f"The results are in {out}", file=sys.stderr)
 
 

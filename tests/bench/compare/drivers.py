@@ -27,7 +27,7 @@ def start(run: Run, scratch: str, size: int, other_tables: int = 100) -> list[No
 
 def beside_postgres(run: Run, language: str, size: int) -> None:
     many = MANY_CLIENTS[language]
-    group = f"{language}, " + ("one node" if size == 1 else "three nodes, beside PostgreSQL with two standbys (`ANY 1`)")
+    group = f"{language}, " + ("one node" if size == 1 else "three nodes")
     driver = "psycopg" if language == "Python" else "pgxpool" if run.pgx == "native" else "pgx"
     with run.scratch() as scratch, postgres.running(run.directory, standbys=size - 1) as server, ExitStack() as stack:
         for sql in ";".join(bank.schema("SERIAL")), "VACUUM ANALYZE", "CHECKPOINT":

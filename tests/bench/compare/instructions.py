@@ -1,35 +1,50 @@
 """User-space instructions that each server executes per operation, counted by Callgrind."""
 import re
 from collections.abc import Callable
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from functools import partial
+from http.client import HTTPConnection
 from pathlib import Path
 
 from nodes import BIN, Node
 
 from . import bank, postgres
 from .application import PARAMETER, Application, dsn
-from .bank import OPERATIONS, Operation
+from .bank import OPERATIONS, Operation, Step
 from .results import INSTRUCTIONS, POSTGRES, RQLITE, Row
-from .run import Run, output
+from .run import Run, output, verify
 
 COUNTED = "point", "insert", "tpcb"
 STATEMENTS_PER_ROUND = 500
+# Callgrind writes and resets its counts when a server enters one of these functions.
+OUR_MARK = Operation("soundexFunc", [Step("SELECT soundex('')", "t")])
+POSTGRES_MARK = Operation("pg_backend_pid", [Step("SELECT pg_backend_pid()", "i")])
 
 
-def callgrind(directory: Path) -> list[str]:
-    """The command prefix for a server, which runs uninstrumented until count() is called."""
-    return ["valgrind", "--tool=callgrind", "--instr-atstart=no", f"--callgrind-out-file={directory}/%p", f"--vgdb-prefix={directory}/vgdb"]
+def callgrind(directory: Path, mark: Operation) -> list[str]:
+    return ["valgrind", "--tool=callgrind", "--vgdb=no", f"--dump-before={mark.title}", f"--callgrind-out-file={directory}/counts-%p"]
 
 
-def count(directory: Path, pid: int, work: Callable[[], object]) -> int:
-    """The profile of the latest call remains as directory/latest."""
-    control = partial(output, "vgdb", f"--vgdb-prefix={directory}/vgdb", f"--pid={pid}", "--max-invoke-ms=10")
-    control("instrumentation", "on", "-c", "zero")
-    work()
-    control("dump")
-    dump, = directory.glob(f"{pid}.*")
-    return int(re.findall(r"^totals: (\d+)", dump.replace(directory / "latest").read_text(), re.M)[0])
+def take_count(directory: Path, program: Application, mark: Operation) -> int:
+    """The instructions of the program's server since the previous call."""
+    program.repeat(mark, 1)
+    dump, = directory.glob("counts-*.*")
+    total, = re.findall(r"^totals: (\d+)", dump.read_text(), re.M)
+    dump.unlink()
+    return int(total)
+
+
+def counted_node(run: Run, system: str, scratch: str) -> Node:
+    """The data is loaded first, which would be slow under Callgrind."""
+    node = run.node(system, scratch)
+    node.post("/db/execute?transaction", bank.schema())
+    with closing(HTTPConnection("127.0.0.1", node.http)) as http:
+        http.request("POST", "/snapshot")
+        http.getresponse().read()
+    node.stop()
+    node.wrapper = callgrind(Path(scratch), OUR_MARK)
+    node.start()
+    return node
 
 
 def send_json(node: Node, operation: Operation, times: int) -> None:
@@ -42,31 +57,27 @@ def per_operation(run: Run) -> None:
     with run.scratch() as scratch, ExitStack() as stack:
         profiles = Path(scratch)
         profiles.chmod(0o1777)  # PostgreSQL may run as another user
-        server = stack.enter_context(postgres.running(run.directory, wrapper=callgrind(profiles)))
-        for sql in ";".join(bank.schema("SERIAL")), "VACUUM ANALYZE accounts, tellers, branches":
-            server.value(sql)
-        nodes = {system: run.node(system, scratch, callgrind(profiles)) for system in run.binaries if system != RQLITE}
-        for node in nodes.values():
-            node.post("/db/execute?transaction", bank.schema())
+        server = stack.enter_context(postgres.running(run.directory, setup=[*bank.schema("SERIAL"), "VACUUM ANALYZE"],
+                                                      wrapper=callgrind(profiles, POSTGRES_MARK)))
+        nodes = {system: counted_node(run, system, scratch) for system in run.binaries if system != RQLITE}
         programs = {system: stack.enter_context(Application("Go", dsn(node), 1)) for system, node in nodes.items()}
-        programs[POSTGRES] = stack.enter_context(Application("Go", server.dsn + "&application_name=bank", 1, "pgxpool"))
-        programs[POSTGRES].run(OPERATIONS["point"], 1, 0)
-        pids = {system: node.proc.pid for system, node in nodes.items()}
-        pids[POSTGRES] = int(server.value("SELECT pid FROM pg_stat_activity WHERE application_name = 'bank'"))
+        programs[POSTGRES] = stack.enter_context(Application("Go", server.dsn, 1, "pgxpool"))
 
         def measure(title: str, operation: Operation, clients: dict[str, Callable[[Operation, int], object]]) -> None:
             row = run.add(Row(f"{operation.title}, {title}", INSTRUCTIONS, POSTGRES))
             times = run.scaled(STATEMENTS_PER_ROUND // len(operation.steps))
             for system, client in clients.items():
-                _warm_up, *totals = (count(profiles, pids[system], partial(client, operation, times)) for _ in range(1 + run.rounds))
-                for total in totals:
-                    row.record(system, total / times)
+                for turn in range(1 + run.rounds):
+                    client(operation, times)
+                    total = take_count(profiles, programs[system], POSTGRES_MARK if system == POSTGRES else OUR_MARK)
+                    if turn > 0:  # the first warms up
+                        row.record(system, total / times)
 
         operations = [OPERATIONS[name] for name in COUNTED if name in run.operations]
         for operation in operations:
             measure("Go driver", operation, {system: program.repeat for system, program in programs.items()})
         for system, each in {**nodes, POSTGRES: server}.items():
-            bank.audit(system, each.value, programs[system].writes)
+            verify(f"rows of history in {system}", each.value("SELECT count(*) FROM history"), programs[system].writes)
         for operation in operations:
             if len(operation.steps) == 1:
                 measure("JSON", operation, {system: partial(send_json, node) for system, node in nodes.items()})

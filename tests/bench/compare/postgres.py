@@ -114,7 +114,7 @@ def require_quorum(server: Postgres, standbys: int) -> None:
 
 
 @contextmanager
-def running(parent: Path, standbys: int = 0, wrapper: Sequence[str] = ()) -> Iterator[Postgres]:
+def running(parent: Path, standbys: int = 0, setup: Sequence[str] = (), wrapper: Sequence[str] = ()) -> Iterator[Postgres]:
     with tempfile.TemporaryDirectory(dir=parent) as name, ExitStack() as stack:
         server = Postgres(Path(name))
         password = Path(name, "password")
@@ -127,6 +127,8 @@ def running(parent: Path, standbys: int = 0, wrapper: Sequence[str] = ()) -> Ite
                 os.chown(path, user.pw_uid, user.pw_gid)
         # SCRAM would spend the warm-up on logins.
         output(program("initdb"), "-U", "postgres", "--auth=md5", "--pwfile", password, **options)
+        if setup:  # runs without the wrapper
+            output(program("postgres"), "--single", "-c", "exit_on_error=on", "postgres", input="\n".join(setup) + "\n", **options)
         server.postmasters.append(stack.enter_context(postmaster(Path(server.env["PGDATA"]), server.env["PGPORT"], options, wrapper)))
         for data in (Path(name, f"standby{number}") for number in range(standbys)):
             output(program("pg_basebackup"), "-D", data, "--write-recovery-conf", "--checkpoint=fast", "--create-slot", "--slot", data.name,

@@ -20,6 +20,15 @@ class Row:
     group: str = ""  # the heading of a table of application rates
     samples: dict[str, list[Sample]] = field(default_factory=dict)  # by system, one per round
 
+    @property
+    def operation(self) -> str:
+        """An application's row has the title "OPERATION, CLIENTS"."""
+        return self.title.rpartition(", ")[0]
+
+    @property
+    def clients(self) -> str:
+        return self.title.rpartition(", ")[2]
+
     def record(self, system: str, value: float, **details: float) -> None:
         self.samples.setdefault(system, []).append({"value": value, **details})
 
@@ -94,27 +103,55 @@ def table(rows: list[Row]) -> str:
          ratio_cell(row.ratios(), row.reference), cpu_cell(row)] for row in rows])
 
 
+def mean_ratio(rows: list[Row], mode: str) -> float:
+    return geometric_mean(median(row.ratios(mode) or row.ratios()) for row in rows)
+
+
 def application_table(rows: list[Row]) -> str:
     modes = OURS, CONCURRENT
     lines = [[row.title, *(rate_cell(row, system) for system in (*modes, POSTGRES)),
               *(ratio_cell(row.ratios(mode)) for mode in modes), cpu_cell(row)] for row in rows]
-    means = (geometric_mean(median(row.ratios(mode) or row.ratios()) for row in rows) for mode in modes)
+    means = (mean_ratio(rows, mode) for mode in modes)
     lines.append(["**Geometric mean**", "", "", "", *(f"**{mean:.2f} ×**" for mean in means), ""])
     return layout(["Workload", OURS, f"`{CONCURRENT}`", POSTGRES, "Ratio", f"Ratio, `{CONCURRENT}`", "Server CPU (µs)"], lines)
 
 
+def application_summary(groups: dict[str, list[Row]]) -> str:
+    """One column for each group. Single rows are too noisy for a second decimal."""
+    def line(title: str, rows: Iterable[Row], mode: str) -> list[str]:
+        return [title, *(f"{number(median(row.values(mode)))} ({median(row.ratios(mode)):.1f}×)" for row in rows)]
+
+    lines = []
+    for rows in zip(*groups.values()):
+        alone = rows[0].clients == "1 client"
+        lines.append(line(rows[0].title if alone else "… many clients", rows, OURS))
+        if not alone and CONCURRENT in rows[0].samples:
+            lines.append(line(f"… many, `{CONCURRENT}`", rows, CONCURRENT))
+    for title, mode in ("**Geometric mean**", OURS), (f"… with `{CONCURRENT}`", CONCURRENT):
+        lines.append([title, *(f"**{mean_ratio(rows, mode):.2f}×**" for rows in groups.values())])
+    return layout(["Workload", *groups], lines)
+
+
+def median_table(rows: list[Row]) -> str:
+    return layout(["Workload", *SYSTEMS], [
+        [row.title if row.unit in (RATE, INSTRUCTIONS) else f"{row.title} ({row.unit})",
+         *(number(median(row.values(system))) if system in row.samples else "" for system in SYSTEMS)] for row in rows])
+
+
 def markdown(setup: dict[str, str], rows: list[Row]) -> str:
-    parts = ["## Method", "\n".join(f"- {name}: {text}" for name, text in setup.items()),
-             "Each ratio is the median of the per-round ratios, followed by the lowest and the highest. "
-             "Server CPU is per operation, in the order of the columns."]
-    if groups := dict.fromkeys(row.group for row in rows if row.group):
-        parts += ["## Applications", f"Operations per second, as medians of the rounds. `{CONCURRENT}` affects only transactions, "
-                  "so its mean uses the default's ratio for single statements. Server CPU includes followers and standbys."]
-        for group in groups:
-            parts += [f"### {group}", application_table([row for row in rows if row.group == group])]
-    if rates := [row for row in rows if row.unit == RATE and not row.group]:
-        parts += ["## Load generators", "`rqbench` sends JSON over HTTP/1.1, and `pgbench` prepared statements, each with its best "
-                  "number of threads. Requests per second (p50 / p99 latency in µs), as medians of the rounds:", table(rates)]
-    if costs := [row for row in rows if row.unit != RATE]:
-        parts += ["## Other measurements", "The median and the highest of the rounds. A single figure is one run.", table(costs)]
+    """The sections of docs/reference/benchmarks.md, followed by the details that it omits."""
+    groups = {row.group: [each for each in rows if each.group == row.group] for row in rows if row.group}
+    others = [row for row in rows if not row.group]
+    sections = {"Load generators": [row for row in others if row.unit == RATE],
+                "Server instructions": [row for row in others if row.unit == INSTRUCTIONS],
+                "Large statements and failures": [row for row in others if row.unit not in (RATE, INSTRUCTIONS)]}
+    parts = ["## Applications", application_summary(groups)] if groups else []
+    parts += [f"## {title}\n\n{median_table(section)}" for title, section in sections.items() if section]
+    parts += ["## Method", "\n".join(f"- {name}: {text}" for name, text in setup.items()), "## Details",
+              "Each ratio is the median of the per-round ratios, followed by the lowest and the highest. "
+              "Server CPU is per operation, in the order of the columns, and includes followers and standbys."]
+    parts += [f"### {group}\n\n{application_table(section)}" for group, section in groups.items()]
+    if others:
+        parts += ["### Other measurements", "Rates are per second (p50 / p99 latency in µs). "
+                  "Other figures are the median and the highest of the rounds.", table(others)]
     return "\n\n".join(parts) + "\n"

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 sys.path.append(str(Path(__file__).parents[2] / "bench"))
-from compare import command, postgres, rates  # noqa: E402
+from compare import command, postgres, rates, results  # noqa: E402
 from compare.results import BASELINE, CONCURRENT, OURS, POSTGRES, RATE, Row, application_table, growth, percentile, table  # noqa: E402
 from compare.run import interleave  # noqa: E402
 
@@ -63,6 +63,18 @@ def test_the_means_of_both_modes_cover_every_application_row():
     *_, line, means = cells(application_table([statement, transaction]))
     assert line[1:6] == ["25", "100 (25 % retried)", "100", "0.25 ×", "1.00 ×"]
     assert means[4:6] == ["**1.00 ×**", "**2.00 ×**"]
+
+
+def test_the_summary_aligns_applications_with_different_numbers_of_clients():
+    go, python = measured(RATE, [44], [100], POSTGRES), measured(RATE, [60], [100], POSTGRES)
+    go.title, python.title = "TPC-B, 16 clients", "TPC-B, 8 clients"
+    for row in go, python:
+        row.record(CONCURRENT, 120)
+    header, _, default, concurrent, mean, _ = cells(results.application_summary({"Go": [go], "Python": [python]}))
+    assert header[1:] == ["Go", "Python"]
+    assert default == ["… many clients", "44 (0.4×)", "60 (0.6×)"]
+    assert concurrent[1:] == ["120 (1.2×)"] * 2
+    assert mean[1:] == ["**0.44×**", "**0.60×**"]
 
 
 @pytest.mark.parametrize("mode, only, compares", [
