@@ -13,11 +13,13 @@ COMMIT   := $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
 SHELL    := /bin/bash
 # One short line for each file that is made; V=1 shows the whole commands.
 say       = $(if $(V),,@echo '$(1) $(2)';)
+# For a sub-make: all cores, unless the user has given -j.
+PARALLEL  = $(if $(findstring j,$(filter-out --%,$(MFLAGS))),,-j$(shell nproc))
 
 # --- compiler -------------------------------------------------------------------------------
 CC       ?= cc
 WARN     := -Wall -Wextra -Wpedantic -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
-            -Wpointer-arith -Wwrite-strings -Wundef -Wvla -Wformat=2 $(if $(CI),-Werror)
+            -Wpointer-arith -Wwrite-strings -Wundef -Wvla -Wformat=2 $(if $(filter-out pgo,$(VARIANT)),$(if $(CI),-Werror))
 # What Debian builds its packages with.  Some of it depends on the processor.
 takes     = $(shell $(CC) -Werror $(1) -c -x c -o /dev/null /dev/null 2>/dev/null && echo '$(1)')
 HARDENING := -fstack-protector-strong $(call takes,-fstack-clash-protection) $(call takes,-fcf-protection) -fPIE \
@@ -27,6 +29,10 @@ LINK_release := -Wl,-z,relro -Wl,-z,now
 OPT_asan    := -O1 -fsanitize=address,undefined -fno-sanitize-recover=all
 OPT_tsan    := -O1 -fsanitize=thread
 OPT_fuzz    := -O1 -g1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined
+# See deploy/build/pgo.mk. Without partial training, code that the trainer misses would be optimized for size.
+PROFILE     := -fprofile-use -fprofile-partial-training -fprofile-correction -Wno-missing-profile -flto=auto
+OPT_pgo     := $(OPT_release) -fno-plt -ffp-contract=off $(PROFILE)
+LINK_pgo    := $(LINK_release)
 OPT_cov     := -O0 --coverage
 # Our own SQLite, where the build has its sources (see below).
 SQLITE_LIB = $(if $(wildcard build/sqlite/sqlite3.c),build/sqlite/libsqlite3.a)
@@ -43,7 +49,7 @@ PACKAGES := build-essential pkg-config libsqlite3-dev libprotobuf-c-dev protobuf
             libarchive-dev libpcre2-dev libzstd-dev
 
 # Goals that run without the build dependencies.
-NO_BUILD  := run test test-exhaustive test-released-clients lint deps deps-test deps-fuzz deps-console deps-packaging image asan tsan soak bench fuzz clean help format check-includes check-shape check-docs
+NO_BUILD  := run test test-exhaustive test-released-clients lint deps deps-test deps-fuzz deps-console deps-packaging deps-pgo test-pgo bench-pgo image asan tsan soak bench fuzz clean help format check-includes check-shape check-docs
 ifneq ($(filter-out $(NO_BUILD),$(or $(MAKECMDGOALS),all)),)
 MISSING := $(shell for c in $(firstword $(CC)) pkg-config protoc-c; do command -v $$c >/dev/null || echo $$c; done; \
              pkg-config --exists $(LIBS_PC) || for p in $(LIBS_PC); do pkg-config --exists $$p || echo $$p; done; \
@@ -91,7 +97,7 @@ BINARIES := $(addprefix $(BIN)/,rqlited rqlite rqbench)
 all: $(SQLITE_LIB) $(BINARIES) ## build build/bin/rqlited, rqlite, rqbench and rqlite-run, and rqlite-run's tarball
 
 run: deps ## install dependencies, build, start a node (ARGS="flags and data dir", default ./data)
-	@$(MAKE) --no-print-directory $(if $(findstring j,$(filter-out --%,$(MFLAGS))),,-j$(shell nproc)) all
+	@$(MAKE) --no-print-directory $(PARALLEL) all
 	@exec $(BIN)/rqlited $(if $(ARGS),$(ARGS),data)
 
 deps: ; @bash deploy/build/install-packages $(PACKAGES)
@@ -160,6 +166,7 @@ $(BIN)/rqlited: $(BUILD)/core/server/main.o $(NODE_ARCHIVES) ; $(LINK) $(NODE_LI
 $(BIN)/rqlite: $(BUILD)/cli/shell/rqlite.o $(CLI_ARCHIVES) ; $(LINK) $(CLI_LIBS)
 $(BIN)/rqbench: $(BUILD)/cli/bench/rqbench.o $(CLI_ARCHIVES) ; $(LINK) $(CLI_LIBS)
 
+include deploy/build/pgo.mk
 include deploy/build/install.mk
 -include tests/tests.mk
 

@@ -123,9 +123,12 @@ bench: ## run the benchmarks (ARGS=--help lists options)
 	@bash deploy/build/install-packages $(PACKAGES) python3 $(if $(findstring stats,$(ARGS)),valgrind)
 	@$(MAKE) --no-print-directory all
 	@python3 tests/bench/bench.py $(ARGS)
+test-pgo bench-pgo: deps ## `make test` and `make bench` with the profile-guided server
+	@$(MAKE) --no-print-directory pgo
+	@RQLITED=$(CURDIR)/$(PGO_SERVER) $(MAKE) --no-print-directory $(@:-pgo=)
 soak: deps-fuzz ## run the simulator, fuzzers and crash tests until interrupted
 	@$(MAKE) --no-print-directory all
 	@bash tests/lib/soak
 
 .PHONY: lint lint-files test test-exhaustive test-released-clients deps-test deps-fuzz deps-console deps-packaging unit unit-build fuzz fuzz-build fuzz-bin asan tsan check check-includes \
-    check-shape check-docs format docs flags bench soak
+    check-shape check-docs format docs flags bench test-pgo bench-pgo soak

@@ -22,9 +22,11 @@ install: sqlite-pinned all ## install binaries, man pages, documents, bash compl
 	done
 
 DEB_OUT ?= build/deb
-deb: sqlite-pinned all ## pack what is built as Debian packages, in build/deb (DEB_VERSION, DEB_MAINTAINER)
+WITH_PGO := $(filter-out 0,$(or $(PGO),1))
+deb: sqlite-pinned all $(if $(WITH_PGO),pgo) ## build Debian packages in build/deb (DEB_VERSION, DEB_MAINTAINER; PGO=0 skips `make pgo`)
 	@rm -rf $(DEB_OUT)/installed
 	@$(MAKE) -s --no-print-directory -o all install PREFIX=/usr DESTDIR=$(DEB_OUT)/installed
+	@$(if $(WITH_PGO),install -m 755 $(PGO_SERVER) $(DEB_OUT)/installed/usr/bin)
 	@bash deploy/debian/make-packages $(DEB_OUT)/installed $(DEB_OUT) $(VERSION)
 	@rm -rf $(DEB_OUT)/installed
 image: ## build the container image with docker, podman or buildah (IMAGE, BUILDER, IMAGE_FLAGS)

@@ -16,7 +16,7 @@ COPY clients/c/build.mk clients/c/
 COPY clients/run/build.mk clients/run/
 COPY gateway/grpc/build.mk gateway/grpc/
 COPY deploy/build deploy/build
-RUN make deps
+RUN make deps deps-pgo
 
 COPY core/base/bytes.h core/base/sip.h core/base/
 COPY core/db/sql/cost.h core/db/sql/extension.h core/db/sql/figures.h core/db/sql/meter.h core/db/sql/program.h core/db/sql/row_hash.h core/db/sql/rules.h core/db/sql/stmt.h core/db/sql/steps.h core/db/sql/tapped.h core/db/sql/temp_source.h core/db/sql/weight.h core/db/sql/
@@ -30,14 +30,16 @@ RUN bash deploy/docker/make-extensions build/sqlite /extensions
 
 COPY LICENSE ./
 COPY cli cli
+# The driver with which the profile-guided build is trained.
+COPY clients/python/rqlited clients/python/rqlited
 COPY clients/run clients/run
 COPY core core
 COPY gateway gateway
 COPY proto proto
 # -o: the files of a new checkout are younger than a layer from the cache.
-RUN make -j"$(nproc)" -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a build/bin/rqlited build/bin/rqlite build/bin/rqbench rqlite-run-bundle
+RUN make -j"$(nproc)" -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a pgo build/bin/rqlite build/bin/rqbench rqlite-run-bundle
 COPY --from=given /commit /commit
-RUN make -j"$(nproc)" -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a build/bin/rqlited build/bin/rqlite build/bin/rqbench rqlite-run-bundle COMMIT="$(cat /commit)"
+RUN make -j"$(nproc)" -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a pgo build/bin/rqlite build/bin/rqbench rqlite-run-bundle COMMIT="$(cat /commit)"
 
 FROM debian:12-slim
 # What the binaries are linked with, and libarchive, which the node loads to unpack extensions; wget is for health checks.
@@ -57,7 +59,7 @@ COPY LICENSE /usr/share/doc/rqlited/copyright
 # /bin is the same directory.
 COPY deploy/docker/docker-entrypoint.sh /usr/bin/
 COPY --from=build /extensions /opt/extensions
-COPY --from=build /src/build/bin/ /usr/bin/
+COPY --from=build /src/build/bin/ /src/build/pgo/bin/ /usr/bin/
 # For COPY --from and init containers.
 COPY --from=build /src/build/bundle/rqlite-run /opt/rqlite-run
 RUN ln -s /opt/rqlite-run/bin/rqlite-run /usr/bin/

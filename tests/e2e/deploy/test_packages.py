@@ -23,7 +23,7 @@ def make_deb(out, **env):
     """The packages by their names.  What is built is there: nothing is built here."""
     if not os.environ.get("PACKAGING"):
         env["DPKG_DEB_COMPRESSOR_TYPE"] = "none"  # in a third of the time
-    check("make", "-C", ROOT, "-o", "all", "deb", "DEB_OUT=%s" % out, umask=0o077, env={**os.environ, **env})
+    check("make", "-C", ROOT, "-o", "all", "deb", "PGO=0", "DEB_OUT=%s" % out, umask=0o077, env={**os.environ, **env})
     return {path.name.split("_")[0]: path for path in out.iterdir()}
 
 

@@ -1,0 +1,24 @@
+# The profile-guided server, build/pgo/bin/rqlited, which the packages and the image ship. It needs GCC.
+#
+# The server is compiled twice in one directory, because GCC matches a profile to its object's name. SQLite is the ordinary
+# build's object: the size of its stack frames decides how deeply SQL may nest, which must not vary with a profile.
+PGO_SERVER   := build/pgo/bin/rqlited
+PGO_PACKAGES := python3 python3-hpack python3-protobuf
+# The caller has built SQLite.
+PGO_MAKE = $(MAKE) --no-print-directory $(PARALLEL) -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a VARIANT=pgo $(PGO_SERVER)
+
+deps-pgo: ; @bash deploy/build/install-packages $(PGO_PACKAGES)
+
+build/pgo/trained: Makefile deploy/build/pgo.mk deploy/build/train.py \
+    $(wildcard proto/*.proto proto/*/*/*.proto $(addsuffix /*.[ch],$(filter-out cli%,$(MODULES)))) \
+    | deps-pgo $(GENERATED) $(SQLITE_LIB)
+	@rm -rf build/pgo
+	+@$(PGO_MAKE) PROFILE='-fprofile-generate -fprofile-update=atomic -g0'
+	$(call say,TRAIN,$(PGO_SERVER))PYTHONPATH=clients/python /usr/bin/python3 -B deploy/build/train.py $(PGO_SERVER)
+	@find build/pgo -type f ! -name '*.gcda' -delete
+	@touch $@
+
+pgo: build/pgo/trained ## build the profile-guided server that `make deb` and the image ship, in build/pgo/bin
+	+@$(PGO_MAKE)
+
+.PHONY: pgo deps-pgo
