@@ -120,8 +120,10 @@ static void router_settled(struct request *q)
                            .stays = router_stays(q),
                            .code = q->why.code};
 
+    /* A leader that steps down refuses its waiting reads before it publishes that. */
     if (s.code == ERR_NO_LEADER)
-        s.led_lately = state_had_leader(node_state(q->router->node));
+        s.led_lately = state_has_leader(node_state(q->router->node)) ||
+                       state_had_leader(node_state(q->router->node));
     if (router_next(&s) == NEXT_LEADER)
         forward_start(q);
     else
@@ -141,7 +143,7 @@ static bool router_is_for_any_node(struct request *q)
     const struct request_query *c = LIST_ITEM(q, struct request_query, base);
     const Rqlite__Level level = c->request->level;
 
-    if (level == RQLITE__LEVEL__WEAK)
+    if (level == RQLITE__LEVEL__WEAK && q->kind == REQUEST_MIXED)
         return serve_suits_read_lease(node_serve(q->router->node), c);
     return level == RQLITE__LEVEL__NONE || level == RQLITE__LEVEL__AUTO;
 }

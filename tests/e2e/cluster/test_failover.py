@@ -2,9 +2,11 @@
 import contextlib
 import select
 import signal
+import time
 
 import pytest
 
+from activity import background
 from certificates import Authority
 from conftest import wait_until
 from proxy import Network
@@ -118,3 +120,15 @@ def test_deposed_leader_does_not_reject_its_successors_index(cluster, network):
         wait_until(lambda: verifications() > before or select.select([subscriber.sock], [], [], 0)[0], "the request to arrive")
         network.heal()
         assert subscriber.getresponse().status in (200, 503)
+
+
+def test_a_read_that_waits_at_a_deposed_leader_waits_for_the_next(cluster, brisk):
+    leader = cluster.start(2, "-raft-shutdown-stepdown=false").leader()
+    follower = cluster.follower()
+    follower.process.send_signal(signal.SIGSTOP)
+    begun = time.monotonic()
+    response = background(lambda: (leader.post("/db/query?level=linearizable", ["SELECT 1"]), time.monotonic() - begun))
+    wait_until(lambda: cluster.leader_id(leader) == "", "the leader to step down")
+    follower.wake()
+    answer, waited = response()
+    assert answer.outcome or waited >= 3, "it failed before an election could end"
