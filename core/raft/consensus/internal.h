@@ -156,6 +156,7 @@ struct raft_leases {
     struct lease_request own;
     uint32_t shortest_ms; /* of all periods; 0 = there is no holder */
     uint64_t barrier_ms;  /* nothing commits before then */
+    bool blocks;          /* an entry has a quorum, and waits only for a lease */
 };
 
 /* --- a leader's view of one peer (progress.c) --------------------------------------- */

@@ -16,11 +16,6 @@ enum {
     CATCH_UP_SHARE = 4
 };
 
-static bool read_lease_config_is_committed(const struct raft *r)
-{
-    return member_config(r)->index <= r->commit;
-}
-
 /* --- the holder --------------------------------------------------------------------- */
 
 /* A stamp is the holder's clock plus a random number. The clock restarts at a reboot, and a grant
@@ -70,13 +65,22 @@ static uint32_t read_lease_period_in(const struct raft_config *c, const char *id
     return m ? m->read_lease_ms : 0;
 }
 
+/* Rule 1. No other leader can follow the only member, so that needs no listing. */
+static bool read_lease_is_listed(const struct raft_config *c, const char *id,
+                                 uint32_t period_ms)
+{
+    const struct raft_member *m = c ? raft_config_find(c, id) : NULL;
+
+    return m && period_ms && (c->n == 1 || m->read_lease_ms == period_ms);
+}
+
 /* Rule 4: later leaders will not know of a holder that this configuration drops, so it commits
  * only after that lease. A new leader has no peers yet, and assumes a whole period. */
 void read_lease_outlast_dropped(struct raft *r)
 {
     const struct raft_config *c = member_config(r);
 
-    if (r->configs.n < 2 || read_lease_config_is_committed(r)) return;
+    if (r->configs.n < 2 || c->index <= r->commit) return;
     for (size_t i = 0; i < c[-1].n; i++) {
         const struct raft_member *m = &c[-1].members[i];
         const struct progress *p = progress_find(r, m->id);
@@ -94,10 +98,7 @@ void read_lease_configure(struct raft *r)
     const struct raft_config *c = member_config(r);
     struct raft_leases *all = &r->leases;
 
-    /* No other leader can follow the only member, so it need not be listed. */
-    all->own_is_listed =
-        r->o.read_lease_ms &&
-        (r->peers.n == 0 || read_lease_period_in(c, r->id) == r->o.read_lease_ms);
+    all->own_is_listed = read_lease_is_listed(c, r->id, r->o.read_lease_ms);
     all->own = (struct lease_request){0};
     if (!all->own_is_listed) all->held_until_ms = 0;
     all->shortest_ms = all->own_is_listed ? r->o.read_lease_ms : 0;
@@ -125,14 +126,15 @@ void read_lease_on_elected(struct raft *r)
 /* --- the leader: granting ----------------------------------------------------------- */
 
 /* Rules 2 and 3. Once a quorum has echoed the new read position, every later leader is elected
- * after this request, and with this configuration. */
+ * after this request, and knows of the listing. */
 static bool read_lease_accept(struct raft *r, struct lease_request *request,
-                              uint64_t stamp)
+                              const char *id, uint32_t period_ms, uint64_t stamp)
 {
     if (request->stamp) return false;
     if (r->commit < r->noop && !raft_mutated(RAFT_MUT_LEASE_BEFORE_FIRST_COMMIT))
         return false;
-    if (!read_lease_config_is_committed(r) && !raft_mutated(RAFT_MUT_LEASE_BEFORE_LISTED))
+    if (!read_lease_is_listed(raft_config_at(r, r->commit), id, period_ms) &&
+        !raft_mutated(RAFT_MUT_LEASE_BEFORE_LISTED))
         return false;
     *request = (struct lease_request){stamp, ++r->read_position};
     return true;
@@ -161,7 +163,8 @@ void read_lease_on_reply(struct raft *r, struct progress *p, const struct raft_m
     /* Under load, a member outside the quorum is always a little behind the commit index. */
     if (m->match >= r->commit ||
         r->now_ms - l->target_ms <= l->period_ms / CATCH_UP_SHARE) {
-        if (!read_lease_accept(r, &l->request, m->lease_stamp)) return;
+        if (!read_lease_accept(r, &l->request, p->id, l->period_ms, m->lease_stamp))
+            return;
         l->until_ms = r->now_ms + l->period_ms;
     }
     l->target = r->log.last;
@@ -189,7 +192,7 @@ void read_lease_settle(struct raft *r, const struct quorum *q)
     }
     if (!all->own_is_listed) return;
     read_lease_on_grant(r, read_lease_confirm(&all->own, q));
-    (void)read_lease_accept(r, &all->own, read_lease_stamp(r));
+    (void)read_lease_accept(r, &all->own, r->id, r->o.read_lease_ms, read_lease_stamp(r));
 }
 
 /* --- the leader: committing --------------------------------------------------------- */
@@ -215,6 +218,7 @@ uint64_t read_lease_limit_commit(struct raft *r, uint64_t match)
         l->blocks_since_ms = r->now_ms;
         limit = MIN(limit, l->match);
     }
+    r->leases.blocks = match > MAX(limit, r->commit);
     return limit;
 }
 

@@ -63,6 +63,7 @@ void transfer_settle(struct raft *r)
         return;
     }
     if (p->match < r->log.last) return;
+    if (r->leases.blocks) return; /* those writes would get an unknown outcome */
     if (r->transfer.told_ms > 0 && r->now_ms - r->transfer.told_ms < r->interval_ms)
         return;
     raft_post(r, &r->now, RAFT_MSG_TIMEOUT_NOW, p->id);

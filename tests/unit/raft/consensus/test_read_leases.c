@@ -126,6 +126,30 @@ static void a_copy_of_a_holder_does_not_respond_for_it(void **state)
     machine_close(&m);
 }
 
+static void a_transfer_waits_for_the_writes_that_a_holder_delays(void **state)
+{
+    struct machine m;
+
+    (void)state;
+    lead(&m);
+    machine_put(&m, "v", false);
+    machine_sync(&m);
+    machine_ack(&m, "v", raft_last_index(m.r));
+    assert_int_equal(machine_put(&m, "v", true)->refused, ERR_OK);
+    machine_sync(&m);
+    request_lease(&m, raft_last_index(m.r), DIRECTORY);
+    assert_true(holder(&m).lease.until_ms >
+                m.now); /* in spite of the uncommitted change */
+    const uint64_t index = write_entry(&m);
+
+    machine_ack(&m, "v", index);
+    assert_int_equal(machine_transfer(&m, "v")->refused, ERR_OK);
+    assert_null(sent_now(&m, RAFT_MSG_TIMEOUT_NOW, "v"));
+    request_lease(&m, index, DIRECTORY);
+    assert_non_null(sent_now(&m, RAFT_MSG_TIMEOUT_NOW, "v"));
+    machine_close(&m);
+}
+
 static void a_grant_from_before_a_reboot_is_ignored(void **state)
 {
     struct raft_options o = machine_options("a");
@@ -178,6 +202,7 @@ int main(void)
         cmocka_unit_test(a_holder_that_responds_but_stores_nothing_is_not_renewed),
         cmocka_unit_test(only_a_member_that_trails_closely_gets_a_lease),
         cmocka_unit_test(a_copy_of_a_holder_does_not_respond_for_it),
+        cmocka_unit_test(a_transfer_waits_for_the_writes_that_a_holder_delays),
         cmocka_unit_test(a_grant_from_before_a_reboot_is_ignored),
         cmocka_unit_test(only_a_configuration_with_a_holder_has_the_new_format),
     };
