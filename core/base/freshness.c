@@ -41,8 +41,9 @@ void freshness_set_lease(struct freshness *f, uint64_t seen, uint64_t until_ms)
     if (f->until_ms != until_ms) f->until_ms = until_ms;
 }
 
-void freshness_set_applied(struct freshness *f, uint64_t index)
+void freshness_set_applied(struct freshness *f, uint64_t index, uint64_t time_ns)
 {
+    f->time_ns = time_ns;
     f->applied = index;
     f->wake++;
     syscall(SYS_futex, &f->wake, FUTEX_WAKE, INT_MAX, NULL, NULL, 0);

@@ -20,12 +20,16 @@ enum { FRESHNESS_PATIENCE_MS = 5 };
 struct freshness {
     _Atomic uint64_t until_ms; /* of clock_boot_ns(); 0 = no lease */
     _Atomic uint64_t seen, applied;
+    /* Of the newest applied write. Until a reader's time of day has reached it, its 'now' would
+     * lie before the timestamps in the data. */
+    _Atomic uint64_t time_ns;
     /* Changes, with no lease in force, before the database is replaced and when it is found
      * unsound. Load it before the test. If it differs once the read has its snapshot, discard
      * the read and reopen the file. */
     _Atomic uint64_t generation;
-    _Atomic uint64_t cluster; /* its ID, which changes with the generation; 0 = none yet */
-    _Atomic uint32_t wake;    /* a futex that changes with applied */
+    _Atomic uint64_t
+        cluster;           /* its ID, which changes with the generation; 0 = none yet */
+    _Atomic uint32_t wake; /* a futex that changes with applied */
 };
 
 /* Returns false if there is no lease at now_ms, which the caller took after the read began.
@@ -37,7 +41,7 @@ bool freshness_await(const struct freshness *f, uint64_t index, uint32_t timeout
 
 void freshness_set_lease(struct freshness *f, uint64_t seen, uint64_t until_ms);
 /* Wakes freshness_await(). */
-void freshness_set_applied(struct freshness *f, uint64_t index);
+void freshness_set_applied(struct freshness *f, uint64_t index, uint64_t time_ns);
 /* End the lease and begin a generation. */
 void freshness_withdraw(struct freshness *f);
 

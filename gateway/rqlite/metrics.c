@@ -77,7 +77,7 @@ static const struct figure figures[] = {
     {"store.read_lease.held", "rqlite_read_lease_held", PROM_GAUGE, "1 while this node holds a read lease."},
     {"store.read_lease.reads_local", "rqlite_read_lease_local_reads_total", PROM_COUNTER, "Weak reads served as a follower."},
     {"store.read_lease.reads_forwarded_no_lease", "rqlite_read_lease_lapsed_reads_total", PROM_COUNTER, "Weak reads forwarded because no lease was held."},
-    {"store.read_lease.reads_forwarded_behind", "rqlite_read_lease_behind_reads_total", PROM_COUNTER, "Weak reads forwarded because a write was not applied in time."},
+    {"store.read_lease.reads_forwarded_behind", "rqlite_read_lease_behind_reads_total", PROM_COUNTER, "Weak reads forwarded because the data or the clock lagged."},
     {"store.sqlite3.db_size", "rqlite_sqlite_db_bytes", PROM_GAUGE, "Size of the SQLite database."},
     {"store.sqlite3.wal_size", "rqlite_sqlite_wal_bytes", PROM_GAUGE, "Size of SQLite's own WAL."},
     {"store.sqlite3.mem_stats.freelist_count", "rqlite_sqlite_free_pages", PROM_GAUGE, "Unused pages in the SQLite database."},

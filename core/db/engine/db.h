@@ -54,9 +54,10 @@ struct db_request {
     uint64_t conn_settings;     /* core/base/conn_settings.h */
     struct db_counted counters; /* initial values, with CONN_HAS_COUNTERS */
     bool describes;             /* read path: as QueryRequest.describe */
-    uint64_t max_steps;         /* write path: the client's limit of VM steps; 0 = none */
-    uint64_t timeout_ns;        /* read path: real time; 0 = none */
-    int64_t busy_timeout_ns;    /* as in dbconn_show_busy_timeout() */
+    bool may_move; /* read path: a disk fault before the first result is ERR_IO instead */
+    uint64_t max_steps;      /* write path: the client's limit of VM steps; 0 = none */
+    uint64_t timeout_ns;     /* read path: real time; 0 = none */
+    int64_t busy_timeout_ns; /* as in dbconn_show_busy_timeout() */
 };
 
 /* One that says only how (enum db_how) its statements are run. */

@@ -97,6 +97,7 @@ struct query {
     uint64_t started_ns; /* the running string */
     bool stop;           /* the sink takes no more */
     bool failed;
+    bool may_move, moves; /* db_request.may_move, while the sink has nothing */
     struct collector collector;
 };
 
@@ -121,6 +122,11 @@ static void query_fail_sqlite(struct query *q, const struct db_prep *p, int rc,
     char text[DB_ALLOWANCE_TEXT], sqlite[DB_WORDS_MAX];
     const char *words = allowance_words(q->allowance, text);
 
+    if (q->may_move && !words &&
+        ((rc & 0xff) == SQLITE_IOERR || (rc & 0xff) == SQLITE_CORRUPT)) {
+        q->stop = q->moves = true;
+        return;
+    }
     if ((rc & 0xff) == SQLITE_NOMEM) q->c->dirty = true; /* it may hold a lot */
     if (q->sink->basis && (words || !query_is_own_fault(rc)))
         q->sink->basis->unlucky = true;
@@ -147,6 +153,7 @@ static bool query_run_rows(struct query *q, struct db_prep *p, bool last)
         query_fail_sqlite(q, p, rc, true);
         return false;
     }
+    q->may_move = false;
     if (last && !db_sink_columns(p, q->req->qualify_columns, q->sink)) {
         query_fail_text(q, SQLITE_NOMEM, true, sqlite3_errstr(SQLITE_NOMEM));
         return false;
@@ -261,7 +268,8 @@ static void query_run_string(struct query *q, const struct db_stmt *in)
     if (ok) q->sink->ops->rows_end(q->sink, now_ns - q->started_ns);
 }
 
-static void query_run_request(struct db_reader *r, const struct db_request *req,
+/* False if the request has to run on another node. */
+static bool query_run_request(struct db_reader *r, const struct db_request *req,
                               struct row_sink *sink)
 {
     struct db_conn *c = r->conn;
@@ -282,6 +290,7 @@ static void query_run_request(struct db_reader *r, const struct db_request *req,
         q.started_ns = clock_mono_ns(clock_real());
         if (i == 0)
             collector_begin(&q.collector, c->db->stats, sink->received_ns, q.started_ns);
+        q.may_move = req->may_move && i == 0;
         if (req->describes)
             db_describe(c, &req->stmts[i], sink);
         else
@@ -289,13 +298,14 @@ static void query_run_request(struct db_reader *r, const struct db_request *req,
         if (q.failed && (req->conn_settings & CONN_STATEFUL)) break;
     }
     collector_flush(&q.collector);
-    if (sqlite3_get_autocommit(c->sqlite)) return;
+    if (sqlite3_get_autocommit(c->sqlite)) return !q.moves;
     dbconn_exec(c, "ROLLBACK");
     overlay_set_defers(c, false);
     /* As on the write path: who says BEGIN alone would take the next request for a part
      * of the transaction, and ROLLBACK for a way back. */
     if (!req->transaction && !q.stop)
         sink->ops->request_failed(sink, true, DB_BEGUN_ALONE, strlen(DB_BEGUN_ALONE));
+    return !q.moves;
 }
 
 /* --- readers ------------------------------------------------------------------------ */
@@ -474,13 +484,14 @@ enum err db_reader_query_kept(struct db_reader *r, const struct db_request *req,
     sqlite3_stmt *holder = read ? kept_views_begin_read(read, r) : NULL;
 
     dbconn_show_busy_timeout(r->conn, req->busy_timeout_ns);
-    query_run_request(r, req, sink);
+    if (!query_run_request(r, req, sink))
+        e = why_set(why, ERR_IO, "cannot read the database");
     dbconn_show_busy_timeout(r->conn, 0);
     sqlite3_finalize(holder);
     if (r->conn->overlay != req->conn_settings) sink_settings(sink, r->conn->overlay);
     sink->blocks_too_long = NULL;
     query_end(r, before);
-    return ERR_OK;
+    return e;
 }
 
 /* To a reader whose schema is old, what is to be dropped may not be there: then SQLite says

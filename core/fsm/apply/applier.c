@@ -157,13 +157,13 @@ static void applier_publish(struct applier *a, uint64_t index, uint64_t term)
     atomic_store(&a->done.hash, hash);
     atomic_fetch_add(&a->done.changes, 1);
     blame_applied(a->blame, index, term);
-    if (a->freshness) freshness_set_applied(a->freshness, index);
+    if (a->freshness) freshness_set_applied(a->freshness, index, applier_time_ns(a));
 }
 
 void applier_freshness(struct applier *a, struct freshness *f)
 {
     a->freshness = f;
-    if (f) freshness_set_applied(f, applier_index(a));
+    if (f) freshness_set_applied(f, applier_index(a), applier_time_ns(a));
 }
 
 void applier_skip(struct applier *a, struct skips *s)

@@ -109,6 +109,7 @@ bool job_view_query(struct db_request *out, struct request_query *c, struct db_r
 bool leased_begin(struct serve *s, struct request_query *c);
 /* On the reader thread. True if the request has been failed. */
 bool leased_refuse(struct serve *s, struct request_query *c);
+void leased_settle(struct serve *s, struct request_query *c); /* after it has run */
 
 /* transact.c */
 MUST_USE enum err transact_open(struct serve *s, struct why *why);

@@ -31,6 +31,9 @@ bool serve_suits_read_lease(const struct serve *s, const struct request_query *c
     if (c->base.kind == REQUEST_TRANSACT || m->snapshot_key || m->keep_snapshot ||
         m->needs_index)
         return false;
+    /* Its values can be compared only if they come from one node. */
+    for (size_t i = 0; i < m->n_statements; i++)
+        if (strcasestr(m->statements[i]->sql, "data_version")) return false;
     return c->base.kind != REQUEST_MIXED ||
            (!m->schema_version && leased_only_selects(m));
 }
@@ -88,12 +91,23 @@ bool leased_begin(struct serve *s, struct request_query *c)
 
 bool leased_refuse(struct serve *s, struct request_query *c)
 {
-    const bool withdrawn =
-        holder_freshness(s->o.holder)->generation != c->lease_generation;
+    const struct freshness *f = holder_freshness(s->o.holder);
 
-    if (withdrawn)
+    if (f->generation != c->lease_generation)
         leased_forward(&c->base, READ_NO_LEASE);
+    else if (f->time_ns > clock_wall_ns(s->o.node->clock))
+        leased_forward(&c->base, READ_BEHIND);
     else
-        holder_count(s->o.holder, READ_LOCAL);
-    return withdrawn;
+        return false;
+    return true;
+}
+
+void leased_settle(struct serve *s, struct request_query *c)
+{
+    if (c->base.why.code) { /* nothing has reached the sink */
+        leased_forward(&c->base, READ_NO_LEASE);
+        return;
+    }
+    holder_count(s->o.holder, READ_LOCAL);
+    c->base.settled(&c->base);
 }

@@ -31,10 +31,14 @@ static void read_now(struct reader_job *j, struct db_reader *r)
     if (!job_view_query(&req, c, r)) return;
     if (c->base.sink) { /* else it was only about needs_index */
         c->base.sink->pace = SINK_WAITS;
+        req.may_move = c->leased;
         c->base.why.code =
             snapshots_query(serve_transactions(c->base.owner), c, r, &req, &stop);
     }
-    c->base.settled(&c->base);
+    if (c->leased)
+        leased_settle(c->base.owner, c);
+    else
+        c->base.settled(&c->base);
 }
 
 /* Member's resume: what the read had to wait for has been applied. */

@@ -8,6 +8,7 @@ from activity import ENDLESS_WRITE, background, cancel, wait_listed
 from conftest import run, wait_until
 from json_connection import Connection
 from peer import statements
+from test_clocks import Clock, library  # noqa: F401
 from test_grpc_wire import QUERY, call
 
 LONG = "-read-lease=10s"  # outlasts the pauses of a busy machine
@@ -53,6 +54,7 @@ def test_a_holder_serves_weak_reads_of_every_protocol(cluster, mode):
             assert is_local(node, read), name
         for level in "linearizable", "strong":
             assert not is_local(node, lambda node=node, level=level: node.query(VALUE, params="?level=" + level))
+        assert not is_local(node, lambda node=node: node.query("PRAGMA Data_Version"))
         assert os.path.exists(node.in_data("db.sqlite-fresh")) == bool(mode)
 
     # On a stale schema, DROP TABLE IF EXISTS would pass for a read.
@@ -71,6 +73,28 @@ def test_reads_are_forwarded_during_a_long_write_and_local_after_it(cluster):
     cancel(replica, running)
     assert "cancelled" in write().text
     wait_until(lambda: is_local(replica, lambda: replica.query(VALUE)), "a local read")
+
+
+def test_a_read_that_meets_corruption_is_forwarded(cluster):
+    leader, replica = cluster.add(), cluster.add(LONG, "-raft-non-voter", "-on-disk")
+    leader.execute("CREATE TABLE t AS WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1000) SELECT 1 AS v, zeroblob(1000) FROM n")
+    wait_until(lambda: is_local(replica, lambda: replica.query("SELECT 1")), "a local read")
+    assert replica.post("/snapshot").status == 200
+    with open(replica.in_data("db.sqlite"), "r+b") as f:
+        f.seek(4096 * 100)
+        f.write(b"x" * 4096)
+    assert replica.one("SELECT sum(v) FROM t") == 1000
+    replica.wait_log("is in use again")
+    wait_until(lambda: is_local(replica, lambda: replica.query("SELECT sum(v) FROM t")), "a local read after the repair")
+
+
+def test_now_is_not_before_the_last_write_on_a_holder_with_a_late_clock(cluster, directory, library):
+    leader, replica, clock = cluster.add(), cluster.make_node("2"), Clock(library, os.path.join(directory, "clock"))
+    replica.start(LONG, "-raft-non-voter", "-join", f"127.0.0.1:{leader.raft}", env=clock.env())
+    leader.execute("CREATE TABLE t AS SELECT CURRENT_TIMESTAMP AS v")
+    wait_until(lambda: is_local(replica, lambda: replica.query(VALUE)), "a local read")
+    clock.ahead(-3600)
+    assert replica.one("SELECT v <= CURRENT_TIMESTAMP FROM t") == 1
 
 
 def test_a_dead_holder_delays_writes_once_and_is_reported(cluster):
