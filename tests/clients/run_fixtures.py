@@ -20,6 +20,8 @@ class Launcher:
         if SANITIZED:
             runtime = subprocess.check_output(["cc", f"-print-file-name=lib{VARIANT}.so"], text=True).strip()
             self.env |= {"LD_PRELOAD": runtime, "ASAN_OPTIONS": "detect_leaks=0", "TSAN_OPTIONS": "die_after_fork=0 halt_on_error=1"}
+            # With LD_AUDIT, glibc sizes the static TLS block before it has seen the runtime.
+            self.env["GLIBC_TUNABLES"] = "glibc.rtld.optional_static_tls=1000000"
 
     def command(self, words, flags):
         nodes = ",".join(f"127.0.0.1:{node.http}" for node in self.nodes)

@@ -2,7 +2,7 @@
 import pytest
 from activity import ENDLESS, ENDLESS_WRITE, background, cancel, wait_listed
 from conftest import wait_until
-from run_fixtures import app, launcher  # noqa: F401 (fixtures)
+from run_fixtures import app, each_route, launcher  # noqa: F401 (fixtures)
 
 TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, v)", "INSERT INTO t(v) VALUES(1), (2)"
 STALE = "SQLITE_BUSY_SNAPSHOT: database is locked"
@@ -77,6 +77,7 @@ def test_replay_hides_a_leader_change(brisk, cluster, launcher, begin, end):
     assert cluster.leader().query("SELECT * FROM t") == [list(row) for row in rows]
 
 
+@pytest.mark.usefixtures("each_route")
 def test_a_replay_with_other_results_applies_nothing(app, node):
     db = app.connect()
     assert db(*TABLE, "BEGIN", "DELETE FROM t WHERE id = 1", "SELECT v FROM t") == [(2,)]
@@ -101,6 +102,7 @@ def interrupt(db, sql, *listed_as):
     assert (result(), db.evaluate("db.in_transaction")) == ("SQLITE_INTERRUPT: interrupted", False)
 
 
+@pytest.mark.usefixtures("each_route")
 def test_interrupt_stops_a_write_or_its_wait_for_the_lease(app, node):
     holder, db = app.connect(), app.connect()
     assert holder("CREATE TABLE t(a)", "BEGIN", "INSERT INTO t VALUES(1)") == db("BEGIN", "SELECT * FROM t") == []
@@ -133,6 +135,7 @@ def test_cancelled_transaction_that_only_read_is_not_replayed(app, node, reads):
 
 @pytest.mark.parametrize("sql, rows", [("SELECT f(v) FROM t", 3), ("UPDATE t SET v = f(v)", 2)])
 @pytest.mark.parametrize("deterministic", [False, True])
+@pytest.mark.usefixtures("each_route")
 def test_interrupt_during_an_application_function_stops_the_statement(app, sql, rows, deterministic):
     db = app.connect()
     db.evaluate(f"db.create_function('f', 1, lambda _: db.interrupt(), {deterministic=})")
