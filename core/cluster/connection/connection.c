@@ -347,8 +347,8 @@ static void connection_finish_statements(struct connection *c, const char *token
     if (c->at > b->first) control_track_savepoint(c, c->steps[b->first].class);
     c->call->rolled_back = b->rolled_back && !c->group;
     if (b->rolled_back) control_end(c, false);
-    if (c->group &&
-        (b->rolled_back || (b->failed && (c->call->in->transaction || c->speculative))))
+    if (c->group && (b->rolled_back || b->half_done ||
+                     (b->failed && (c->call->in->transaction || c->speculative))))
         connection_fail_implicit(c);
     else if (c->group && s->phase == PHASE_ABORTED)
         control_fail_aborted(c);

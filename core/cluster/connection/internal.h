@@ -30,6 +30,7 @@ enum {
     CODE_ABORT = 4,
     CODE_SCHEMA = 17,
     CODE_TOOBIG = 18,
+    CODE_MISMATCH = 20,
     CODE_RANGE = 25
 };
 
@@ -85,7 +86,9 @@ struct batch { /* one database request */
     size_t n_results;
     int64_t n_rows; /* of the current result */
     bool failed;
-    bool cancelled;   /* that failure is a cancel, so nothing runs again */
+    bool cancelled; /* that failure is a cancel, so nothing runs again */
+    /* SQLite keeps no statement journal for that failure, so only a rollback undoes its rows. */
+    bool half_done;
     bool rolled_back; /* the whole request or transaction was */
     bool incomplete;  /* it took effect, but its results do not show how */
 };

@@ -152,6 +152,8 @@ static void output_on_failed(struct row_sink *sink, bool read_side, const char *
     if (c->batch.failed || c->batch.action == DO_CLEAN_UP) return;
     c->batch.failed = true;
     c->batch.cancelled = output_is_cancel(sink, text, len);
+    c->batch.half_done =
+        sink->sqlite_code == CODE_MISMATCH || sink->sqlite_code == CODE_TOOBIG;
     if (c->batch.action == DO_COMMIT && c->group) { /* it replaces the steps' results */
         output_release(c, false);
         output_hold(c);

@@ -151,6 +151,14 @@ def test_temp_rows_that_derive_from_changed_data_conflict(db):
     assert db.error("SELECT * FROM t") == "no such table: t"
 
 
+def test_a_failed_autocommit_write_to_temp_keeps_none_of_its_rows(db):
+    failing = "INSERT OR REPLACE INTO t VALUES (NULL, 4), ('a', 6)"
+    db.run("CREATE TEMP TABLE t(id INTEGER PRIMARY KEY, n)")
+    assert db.error(failing) == "datatype mismatch"
+    assert db.error("INSERT INTO t VALUES (NULL, 1); " + failing) == "datatype mismatch"
+    assert db.run("SELECT n FROM t") == [[1]]
+
+
 def test_a_temp_virtual_table_lasts_until_close(db):
     db.run("CREATE VIRTUAL TABLE temp.f USING fts5(body)")
     db.run("BEGIN; INSERT INTO f VALUES('red fox'); INSERT INTO k VALUES(1, 1); COMMIT")
