@@ -59,8 +59,6 @@ def exclusion_for_run(statements, expected, theirs):
         return "SQLite 3.40 accepts RETURNING on a view without a trigger"
     if "FOREIGN KEY" in expected.error and any("RETURNING" in sql for sql in statements):
         return "total_changes() counts a write with RETURNING whose commit fails on a deferred key"
-    if "datatype mismatch" in expected.error and expected.autocommit:
-        return "a write to TEMP or with RETURNING runs in a transaction, where this error keeps the earlier rows"
     return None
 
 

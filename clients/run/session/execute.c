@@ -493,7 +493,9 @@ void execute_end(struct statement *t)
     if (s->transaction.implicit && !s->writers) {
         struct saved_error status = session_save_error(s);
 
-        if (transaction_finish(s, !t->rows.error) && !t->failed) {
+        if (transaction_finish(s, !t->rows.error &&
+                                      transaction_commits_after(t->error.code)) &&
+            !t->failed) {
             free(t->error.message);
             t->error = session_save_error(s);
             t->failed = true;

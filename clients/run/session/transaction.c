@@ -416,7 +416,8 @@ int transaction_run(struct session *s, struct query *q)
     if (transaction_begin(s, !q->spares_main)) return s->code;
     int code = transaction_run_statement(s, q);
 
-    if (transaction_finish(s, code != SQLITE_INTERRUPT) != code) q->effect.changes = 0;
+    if (transaction_finish(s, transaction_commits_after(code)) != code)
+        q->effect.changes = 0;
     return s->code;
 }
 
@@ -438,6 +439,12 @@ int transaction_begin(struct session *s, bool writes)
         return transaction_run(s, &q);
     transaction_record_local(s, &q);
     return session_status(s, SQLITE_OK);
+}
+
+/* SQLite keeps no statement journal for the last two, so only a rollback undoes their rows. */
+bool transaction_commits_after(int code)
+{
+    return code != SQLITE_INTERRUPT && code != SQLITE_MISMATCH && code != SQLITE_TOOBIG;
 }
 
 int transaction_finish(struct session *s, bool commit)

@@ -38,6 +38,8 @@ int transaction_command(struct session *s, const char *sql);
 int transaction_begin(struct session *s, bool writes);
 /* End a transaction of transaction_begin(), also if its commit fails. */
 int transaction_finish(struct session *s, bool commit);
+/* Whether an autocommit statement that ends with this code commits what it has left. */
+bool transaction_commits_after(int code);
 /* Keeps the session's error. */
 void transaction_rollback(struct session *s);
 /* Free the journal without a request. */

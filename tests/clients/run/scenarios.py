@@ -252,6 +252,10 @@ def unfinished_statements(db):
     show(db, "BEGIN", "ROLLBACK")
     cursor.close()
     show(db, "INSERT INTO c VALUES(9) RETURNING p", "SELECT * FROM c", "SELECT * FROM t")
+    half_done = "REPLACE INTO t(id, v) VALUES(NULL, 4), ('a', 6)"
+    show(db, "PRAGMA foreign_keys=OFF", half_done + " RETURNING v", "SELECT * FROM t")
+    cursor = db.execute("SELECT * FROM t")
+    show(db, half_done, "SELECT * FROM t")
 
 
 def signs_of_change(db):
