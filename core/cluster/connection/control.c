@@ -6,19 +6,20 @@
  *
  * An aborted transaction rejects every statement, so that none runs outside it by mistake.
  */
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "core/base/rand.h"
+#include "core/base/text.h"
 #include "core/cluster/connection/internal.h"
 
 enum { SAVEPOINTS_MAX = 1000 }; /* in a state */
 
 char *control_new_id(struct connection *c)
 {
-    char *id = arena_printf(c->arena, "%016" PRIx64 "%016" PRIx64, rand_entropy(),
-                            rand_entropy());
+    const uint64_t bits[] = {rand_entropy(), rand_entropy()};
+    char *id = arena_alloc(c->arena, 2 * sizeof bits + 1);
 
+    if (id) text_hex(id, bits, sizeof bits);
     return id ? id : (char *)"";
 }
 

@@ -141,33 +141,46 @@ static struct request_identity send_identity(const struct connection *c)
                                      .owned = true};
 }
 
+/* Zero the request, except for what the front end has set. It is too large to copy. */
+static void send_clear_request(struct connection_call *call)
+{
+    struct request *q = &call->request.base;
+    void (*done)(struct request *) = q->done;
+    const char *user = q->user, *password = q->password;
+    int64_t timeout_ns = q->timeout_ns;
+    int retries = q->retries;
+    bool no_deadline = q->no_deadline, from_node = q->from_node;
+
+    memset(&call->request, 0, sizeof call->request);
+    q->done = done;
+    q->user = user;
+    q->password = password;
+    q->timeout_ns = timeout_ns;
+    q->retries = retries;
+    q->no_deadline = no_deadline;
+    q->from_node = from_node;
+}
+
 static void send_request(struct connection *c, enum request_kind kind)
 {
     struct connection_call *call = c->call;
-    const struct request *was = &call->request.base;
+    struct request *q = &call->request.base;
     Rqlite__QueryRequest *m = &c->batch.message;
-    const struct request base = {.kind = kind,
-                                 .sink = &c->sink,
-                                 .identity = send_identity(c),
-                                 .interrupted =
-                                     c->interrupted && c->batch.action != DO_CLEAN_UP,
-                                 .must_log = c->options->retry && c->batch.may_commit,
-                                 .once = kind == REQUEST_TRANSACT || m->once_key.len > 0,
-                                 .done = was->done,
-                                 .user = was->user,
-                                 .password = was->password,
-                                 .timeout_ns = was->timeout_ns,
-                                 .retries = was->retries,
-                                 .no_deadline = was->no_deadline,
-                                 .from_node = was->from_node};
 
-    if (kind != REQUEST_EXECUTE) {
-        call->request.query =
-            (struct request_query){.base = base, .request = m, .arena = c->arena};
-    } else if (!arena_failed(c->arena)) {
-        call->request.execute =
-            (struct request_execute){.base = base, .request = command_pack_write(m)};
+    if (kind == REQUEST_EXECUTE && arena_failed(c->arena)) return;
+    send_clear_request(call);
+    q->kind = kind;
+    q->sink = &c->sink;
+    q->identity = send_identity(c);
+    atomic_init(&q->interrupted, c->interrupted && c->batch.action != DO_CLEAN_UP);
+    q->must_log = c->options->retry && c->batch.may_commit;
+    q->once = kind == REQUEST_TRANSACT || m->once_key.len > 0;
+    if (kind == REQUEST_EXECUTE) {
+        call->request.execute.request = command_pack_write(m);
         c->arena->failed = !call->request.execute.request;
+    } else {
+        call->request.query.request = m;
+        call->request.query.arena = c->arena;
     }
 }
 
