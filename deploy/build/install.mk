@@ -22,7 +22,7 @@ install: sqlite-pinned all ## install binaries, man pages, documents, bash compl
 	done
 
 DEB_OUT ?= build/deb
-WITH_PGO := $(filter-out 0,$(or $(PGO),1))
+WITH_PGO := $(if $(filter deb,$(MAKECMDGOALS)),$(filter-out 0,$(or $(PGO),$(PGO_SUPPORTED))))
 deb: sqlite-pinned all $(if $(WITH_PGO),pgo) ## build Debian packages in build/deb (DEB_VERSION, DEB_MAINTAINER; PGO=0 skips `make pgo`)
 	@rm -rf $(DEB_OUT)/installed
 	@$(MAKE) -s --no-print-directory -o all install PREFIX=/usr DESTDIR=$(DEB_OUT)/installed

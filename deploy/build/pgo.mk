@@ -4,6 +4,7 @@
 # build's object: the size of its stack frames decides how deeply SQL may nest, which must not vary with a profile.
 PGO_SERVER   := build/pgo/bin/rqlited
 PGO_PACKAGES := python3 python3-hpack python3-protobuf
+PGO_SUPPORTED = $(call takes,-fprofile-partial-training)
 # The caller has built SQLite.
 PGO_MAKE = $(MAKE) --no-print-directory $(PARALLEL) -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a VARIANT=pgo $(PGO_SERVER)
 
@@ -12,6 +13,7 @@ deps-pgo: ; @bash deploy/build/install-packages $(PGO_PACKAGES)
 build/pgo/trained: Makefile deploy/build/pgo.mk deploy/build/train.py \
     $(wildcard proto/*.proto proto/*/*/*.proto $(addsuffix /*.[ch],$(filter-out cli%,$(MODULES)))) \
     | deps-pgo $(GENERATED) $(SQLITE_LIB)
+	$(if $(PGO_SUPPORTED),,$(error the profile-guided build needs GCC 10 or later, but CC is $(CC)))
 	@rm -rf build/pgo
 	+@$(PGO_MAKE) PROFILE='-fprofile-generate -fprofile-update=atomic -g0'
 	$(call say,TRAIN,$(PGO_SERVER))PYTHONPATH=clients/python /usr/bin/python3 -B deploy/build/train.py $(PGO_SERVER)

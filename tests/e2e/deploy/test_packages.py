@@ -53,6 +53,16 @@ def contents(deb):
     return {words[5][1:]: (words[0], words[1]) for words in map(str.split, check("dpkg-deb", "-c", deb).splitlines())}
 
 
+def test_a_compiler_without_gccs_profiles_packs_the_ordinary_server(tmp_path):
+    compiler = tmp_path / "cc"
+    compiler.write_text('#!/bin/sh\ncase "$*" in *-fprofile-partial-training*) exit "$REJECTS";; esac\n')
+    compiler.chmod(0o755)
+    for rejects in 0, 1:
+        plan = check("make", "-C", ROOT, "-n", "-o", "all", "-o", "pgo", "deb", "MAKE=true", "CC=%s" % compiler,
+                     env={**os.environ, "REJECTS": str(rejects)})
+        assert ("build/pgo/bin/rqlited" in plan) == (not rejects)
+
+
 # --- what they hold -------------------------------------------------------------------------------
 
 def test_each_package_holds_its_files(debs):
