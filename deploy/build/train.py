@@ -5,6 +5,7 @@ storage, and failing statements. Code that it does not reach is optimized as usu
 """
 import json
 import random
+import signal
 import socket
 import subprocess
 import sys
@@ -164,4 +165,5 @@ def main(binary: str) -> None:
 
 
 if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("training was interrupted"))  # so that the nodes are stopped
     main(sys.argv[1])
