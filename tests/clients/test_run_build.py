@@ -50,6 +50,16 @@ def test_like_that_matches_a_blob_in_a_generated_column_is_logged(app, node):
     assert node.log().count(warning) == 1
 
 
+@pytest.mark.parametrize("size, by_command", [(3000, True), (100000, False)])
+def test_a_library_with_static_tls_can_be_preloaded(app, size, by_command):
+    library = app.directory / "tls.so"
+    source = f"__thread char block[{size}]; char *address(void) {{ return block; }}"
+    subprocess.run(["cc", "-shared", "-fPIC", "-ftls-model=initial-exec", "-xc", "-", "-o", library], input=source, text=True, check=True)
+    if not by_command:
+        app.env["LD_PRELOAD"] = str(library)
+    assert app.run("sh", "-c", f"LD_PRELOAD=$LD_PRELOAD:{library} /usr/bin/sqlite3 app.db 'SELECT 1'").stdout == "1\n"
+
+
 @pytest.fixture
 def extensions(app):
     subprocess.check_call(["cc", PROGRAMS / "extensions.c", "-lsqlite3", "-o", app.directory / "extensions"])
