@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from conftest import PATIENCE, wait_until
 from run_fixtures import PYTHON, launcher  # noqa: F401 (fixture)
+from test_clocks import Clock, library  # noqa: F401 (fixture)
 
 HOLDER = "-on-disk", "-read-lease=10s"
 STALE = "SQLITE_BUSY_SNAPSHOT: database is locked"
@@ -146,6 +147,53 @@ def test_a_result_that_depends_on_the_version_causes_no_conflict(app, node, begi
     node.kill().start()
     assert db("COMMIT") == node.query("SELECT * FROM t") == []
     assert final_reads(app) == {"local": 1}
+
+
+@pytest.mark.parametrize("index, condition", [("(round(x, 2))", "round(x, 2) = round(2.675, 2)"), ("(g)", "g = (0.1 + 0.2) || ''"),
+                                              ("(x) WHERE x NOT LIKE 'a%'", "x NOT LIKE 'a%' AND x = x'61'")])
+def test_an_index_that_the_server_computed_hides_no_row(app, node, index, condition):
+    db, query = app.connect(), f"SELECT count(*) FROM e WHERE {condition}"
+    node.execute("CREATE TABLE e(x, g AS (x || ''))", "INSERT INTO e VALUES(2.675), (0.1 + 0.2), (x'61')",
+                 "CREATE INDEX portable ON t(lower(x)) WHERE x NOT NULL")
+    assert db(query) == [(1,)]
+    node.execute(f"CREATE INDEX computed ON e{index}")
+    assert db(query) == [(1,)]
+    db("SELECT * FROM t", "BEGIN", "SELECT * FROM t")
+    node.execute("DELETE FROM t", "DELETE FROM e")
+    assert db(query) == [(1,)]
+    db("COMMIT")
+    node.execute("DROP INDEX computed")
+    assert db(query) == [(0,)]
+    assert final_reads(app) == {"local": 3, "index": 2, "transaction": 1}
+
+
+def test_now_is_not_before_the_last_write_on_a_host_with_a_late_clock(app, node, library):
+    clock = Clock(library, str(app.directory / "clock"))
+    app.env |= {"LD_PRELOAD": f"{app.env.get('LD_PRELOAD', '')} {library}", "WRONG_CLOCK": clock.path}
+    node.execute("INSERT INTO q VALUES(CURRENT_TIMESTAMP)", "CREATE VIEW past AS SELECT v <= datetime('now') FROM q")
+    db = app.connect()
+    for seconds in 0, -3600:
+        clock.ahead(seconds)
+        assert db("SELECT count(*) FROM q") == db("SELECT v <= CURRENT_TIMESTAMP FROM q") == db("SELECT * FROM past") == [(1,)]
+    assert final_reads(app) == {"local": 4, "behind": 2}
+
+
+def test_a_read_transaction_keeps_its_snapshot_while_the_node_is_down(app, node):
+    db = app.connect()
+    db("BEGIN", "SELECT * FROM t")
+    node.execute("DELETE FROM t")
+    node.kill()
+    assert db("SELECT sum(x) FROM t") == [(60,)]
+
+
+def test_a_read_transaction_survives_a_restart_unless_its_rows_change(app, node):
+    db, outdated = app.connect(), app.connect()
+    db("BEGIN", "SELECT * FROM t")
+    outdated("BEGIN", "SELECT * FROM q")
+    node.restart().execute("INSERT INTO q VALUES(1)")
+    assert db("SELECT sum(x) FROM t") == [(60,)]
+    assert db("COMMIT") == []
+    assert outdated("SELECT * FROM q") == STALE
 
 
 def test_an_unfinished_select_and_idle_connections_survive_a_restart(app, node):

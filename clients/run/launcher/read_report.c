@@ -12,11 +12,15 @@
 
 enum { REPORT_BYTES = READ_ROUTES * 40 };
 
-static const char *const NAMES[READ_ROUTES] = {
-    [READ_LOCAL] = "local",           [READ_NO_LEASE] = "no_lease",
-    [READ_BEHIND] = "behind",         [READ_TRANSACTION] = "transaction",
-    [READ_CONNECTION] = "connection", [READ_STATEMENT] = "statement",
-    [READ_WAL_SIZE] = "wal_size",     [READ_ERROR] = "error"};
+static const char *const NAMES[READ_ROUTES] = {[READ_LOCAL] = "local",
+                                               [READ_NO_LEASE] = "no_lease",
+                                               [READ_BEHIND] = "behind",
+                                               [READ_TRANSACTION] = "transaction",
+                                               [READ_CONNECTION] = "connection",
+                                               [READ_STATEMENT] = "statement",
+                                               [READ_INDEX] = "index",
+                                               [READ_WAL_SIZE] = "wal_size",
+                                               [READ_ERROR] = "error"};
 
 static int report_fd = -1;
 

@@ -308,8 +308,10 @@ enum read_route node_file_pin(struct node_file *f)
     f->index = f->page->applied;
     f->pinned = true;
     if (REAL(step)(f->pin.handle) == SQLITE_ROW && node_file_load_schema(f) &&
-        node_file_is_current(f))
+        node_file_is_current(f)) {
+        f->time_ns = f->page->time_ns;
         return READ_LOCAL;
+    }
     node_file_unpin(f);
     return READ_ERROR;
 }

@@ -41,7 +41,8 @@ struct node_file { /* starts zeroed */
     bool has_schema;
 
     _Atomic bool pinned, revoked;
-    uint64_t index; /* the snapshot includes the log at least up to here */
+    uint64_t index;   /* the snapshot includes the log at least up to here */
+    uint64_t time_ns; /* of its newest write */
     uint32_t schema_version;
 };
 

@@ -56,11 +56,13 @@ static void plan_note_function(struct session *s, const char *name)
     plan->reads_rowid |= !sqlite3_stricmp(name, "last_insert_rowid");
     plan->reads_changes |= !sqlite3_stricmp(name, "changes");
     plan->reads_total |= !sqlite3_stricmp(name, "total_changes");
+    plan->may_read_clock |=
+        plan_is_one_of(name, "date time datetime julianday unixepoch strftime timediff "
+                             "current_date current_time current_timestamp ");
     plan->varies |=
-        plan->uses_dates ||
+        plan->may_read_clock ||
         plan_is_one_of(name,
-                       "random randomblob current_date current_time current_timestamp "
-                       "last_insert_rowid changes total_changes ");
+                       "random randomblob last_insert_rowid changes total_changes ");
     plan->reads_version |=
         plan_is_one_of(name, "sqlite_version sqlite_source_id load_extension "
                              "sqlite_compileoption_get sqlite_compileoption_used ");
@@ -261,6 +263,8 @@ static void plan_note_operand(struct session *s, struct footprint *f, sqlite3_st
                             : NULL;
     size_t len = arity ? (size_t)(arity - operand) : 0;
 
+    /* The launcher has compared these two with the server's. */
+    f->depends_on_build |= arity && !plan_is_listed(operand, len, "lower upper ");
     for (const struct extension *e = s->extensions; e; e = e->next) {
         if (e->kind == EXTENSION_COLLATION && (!sqlite3_stricmp(e->name, "binary") ||
                                                plan_names_collation(operand, e->name)))
@@ -281,6 +285,7 @@ static void plan_note_opcode(struct footprint *f, sqlite3_stmt *row)
         p3 = REAL(column_int)(row, 4);
 
     f->scans |= plan_is_one_of(opcode, "Rewind Last VFilter InitCoroutine ");
+    f->depends_on_build |= plan_is_one_of(opcode, "Cast Concat "); /* digits of a REAL */
     f->has_side_effects |= plan_is_one_of(opcode, "Program FkCounter FkIfZero MemMax ");
     if (plan_is_one_of(opcode, "Transaction Vacuum ")) {
         f->uses_main |= p1 == 0;

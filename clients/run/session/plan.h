@@ -43,7 +43,8 @@ struct plan {
     bool needs_no_database;
     bool describes_file; /* a PRAGMA whose result depends only on the main database */
     bool reads_setting;  /* any other PRAGMA without an argument */
-    bool varies;         /* with the time, randomness or the connection's counters */
+    bool may_read_clock;
+    bool varies; /* with the time, randomness or the connection's counters */
     enum replica_setting query_setting;
     const char *local_cause; /* why it must run here, or NULL */
     struct buf scalars;      /* pointers to the names of its scalar functions */
@@ -60,6 +61,7 @@ struct plan {
 struct footprint {
     bool uses_main, uses_temp, writes_main, uses_attached, writes_attached, uses_virtual;
     bool scans, copies_main;
+    bool depends_on_build;            /* another SQLite may compute other values */
     bool has_side_effects;            /* triggers, foreign keys or AUTOINCREMENT */
     const char *function, *collation; /* one of the application's, or NULL */
     struct buf functions;             /* pointers to the names of all its functions */

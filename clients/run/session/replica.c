@@ -5,11 +5,12 @@
 #include <stdlib.h>
 
 #include "clients/run/common/config.h"
+#include "clients/run/session/computed_index.h"
 #include "clients/run/session/dialect.h"
 #include "clients/run/session/execute.h"
 #include "core/base/clock.h"
 
-enum { PROGRESS_STEPS = 1000 };
+enum { PROGRESS_STEPS = 1000, CLOCK_PATIENCE_MS = 1000 };
 
 /* --- the connection ------------------------------------------------------------------- */
 
@@ -81,6 +82,7 @@ void replica_follow_setting(struct statement *t)
 void replica_close(struct session *s)
 {
     node_file_close(&s->replica.file);
+    buf_fini(&s->replica.computed_roots);
     for (int i = 0; i < SETTINGS; i++) free(s->replica.settings[i]);
 }
 
@@ -197,13 +199,16 @@ static bool replica_calls_application(const struct plan *plan)
 
 static enum read_route replica_route_statement(const struct statement *t)
 {
-    const struct session *s = t->session;
+    struct session *s = t->session;
     const struct plan *plan = &t->plan;
 
     if (plan->needs_connection || plan->ignores || plan->reads_version || t->has_pointer)
         return READ_STATEMENT;
     if (s->snapshot.is_local) return READ_LOCAL;
     if (plan->kind != PLAN_QUERY || plan->reads_storage) return READ_STATEMENT;
+    /* A later query may need the leader, and moving the snapshot there could fail. */
+    if (s->transaction.open && !plan->local_cause && computed_index_exists(s))
+        return READ_INDEX;
     /* The leader can repeat these exactly, so fewer commits conflict with a later write. */
     return s->transaction.open && !plan->local_cause &&
                    (plan->scalars.len || plan->varies)
@@ -248,9 +253,15 @@ static bool replica_prepare(struct statement *t)
     struct footprint f = {0};
 
     if (t->twin.handle) return true;
-    t->twin_uses_main = t->plan.reads_main ||
-                        plan_find_footprint(s, sqlite3_sql(t->handle), &f) || f.uses_main;
+    if (t->uses_computed_index) return false;
+    bool checks_indexes = t->plan.kind == PLAN_QUERY && computed_index_exists(s);
+    bool failed = (checks_indexes || !t->plan.reads_main) &&
+                  plan_find_footprint(s, sqlite3_sql(t->handle), &f);
+
+    t->twin_uses_main = t->plan.reads_main || failed || f.uses_main;
+    t->uses_computed_index = checks_indexes && (failed || computed_index_affects(s, &f));
     plan_fini_footprint(&f);
+    if (t->uses_computed_index) return false;
     if (node_file_prepare(&s->replica.file, &t->twin, sqlite3_sql(t->handle)) &&
         !replica_has_same_columns(t))
         node_file_finalize(&s->replica.file, &t->twin);
@@ -300,6 +311,18 @@ static bool replica_step(struct statement *t, bool had_snapshot)
     return true;
 }
 
+/* 'now' must not lie before the timestamps in the snapshot. */
+static bool replica_await_clock(const struct node_file *f, bool waits)
+{
+    uint64_t now_ns = clock_wall_ns(clock_real());
+
+    if (now_ns >= f->time_ns) return true;
+    uint64_t lag_ms = (f->time_ns - now_ns) / 1000000 + 1;
+
+    if (waits && lag_ms <= CLOCK_PATIENCE_MS) poll(NULL, 0, (int)lag_ms);
+    return clock_wall_ns(clock_real()) >= f->time_ns;
+}
+
 static enum read_route replica_attempt(struct statement *t)
 {
     struct session *s = t->session;
@@ -309,8 +332,11 @@ static enum read_route replica_attempt(struct statement *t)
 
     if (!route && replica_has_other_schema(s))
         session_status(s, SQLITE_SCHEMA);
+    else if (!route && t->plan.may_read_clock &&
+             !replica_await_clock(&s->replica.file, had_snapshot || t->plan.local_cause))
+        route = READ_BEHIND;
     else if (!route && !(has_read = replica_step(t, had_snapshot)))
-        route = READ_ERROR;
+        route = t->uses_computed_index ? READ_INDEX : READ_ERROR;
     /* A function may have run queries of its own. */
     replica_leave(s, had_snapshot || (has_read && t->twin_uses_main) ||
                          s->snapshot.reads.n || s->transaction.has_read);

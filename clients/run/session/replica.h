@@ -26,6 +26,8 @@ struct replica {
     bool is_outdated;         /* settings, limits or extensions have changed */
     bool lacks_setting;       /* there was no memory for one */
     unsigned forks;
+    struct buf computed_roots; /* in the mirror, as ",2,5"; see computed_index.h */
+    unsigned computed_at;      /* the session's generation then, plus 1 */
     /* An unfinished read. Most end before another statement starts, and need no entry. */
     struct statement *unjournaled;
 };

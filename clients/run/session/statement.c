@@ -70,6 +70,7 @@ int statement_refresh(struct statement *t)
     if (t->current != t->handle) REAL(finalize)(t->current);
     t->current = fresh;
     node_file_finalize(&s->replica.file, &t->twin);
+    t->uses_computed_index = false;
     t->checked_names = 0;
     return SQLITE_OK;
 }

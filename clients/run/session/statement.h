@@ -11,6 +11,7 @@ struct statement {
     sqlite3_stmt *current; /* for metadata: the handle, or a copy for a later schema */
     struct node_statement twin; /* the same SQL on the file of --replica */
     bool twin_uses_main;
+    bool uses_computed_index; /* possibly; see computed_index.h */
     struct plan plan;
     unsigned generation;
     struct value *parameters; /* their bytes are the application's, or in copies */
