@@ -53,11 +53,11 @@ build/clients/pages/better-sqlite3/installed: $(wildcard tests/clients/pages/bet
 	cd $(@D) && MAKEFLAGS= CFLAGS=-O0 CXXFLAGS=-O0 npm install --no-audit --no-fund --silent
 	touch $@
 
-test-rqlite-run: ## test rqlite-run with twelve modules of Django's tests, then under ASan and TSan
-	@DJANGO_FULL=1 $(MAKE) --no-print-directory test-clients T=test_run_
+test-rqlite-run: ## test rqlite-run with twelve modules of Django's tests and all --replica variants, then under ASan and TSan
+	@RUN_FULL=1 $(MAKE) --no-print-directory test-clients T=test_run_
 	@for variant in asan tsan; do \
 	    $(MAKE) --no-print-directory -j$$(nproc) VARIANT=$$variant rqlite-run && \
-	    RQLITED=$${RQLITED:-$(CURDIR)/build/bin/rqlited} PYTHON="$(CLIENTS_ENV)/bin/python" SUITE=clients VARIANT=$$variant \
+	    RUN_FULL=1 RQLITED=$${RQLITED:-$(CURDIR)/build/bin/rqlited} PYTHON="$(CLIENTS_ENV)/bin/python" SUITE=clients VARIANT=$$variant \
 	        bash tests/lib/run-e2e $(CURDIR)/tests/clients/test_run_{library,locking,replica,transactions}.py || exit; \
 	done
 

@@ -20,8 +20,6 @@ class Launcher:
         if SANITIZED:
             runtime = subprocess.check_output(["cc", f"-print-file-name=lib{VARIANT}.so"], text=True).strip()
             self.env |= {"LD_PRELOAD": runtime, "ASAN_OPTIONS": "detect_leaks=0", "TSAN_OPTIONS": "die_after_fork=0 halt_on_error=1"}
-            # With LD_AUDIT, glibc sizes the static TLS block before it has seen the runtime.
-            self.env["GLIBC_TUNABLES"] = "glibc.rtld.optional_static_tls=1000000"
 
     def command(self, words, flags):
         nodes = ",".join(f"127.0.0.1:{node.http}" for node in self.nodes)
@@ -70,7 +68,8 @@ class Client:
 
 
 @pytest.fixture
-def launcher(tmp_path):
+def launcher(tmp_path, make_node):
+    """Ends its programs before the nodes stop, which would wait for their connections."""
     made = Launcher(tmp_path)
     yield made
     for process in made.started:
@@ -85,6 +84,14 @@ def each_route(request, launcher, monkeypatch):
         command, lease = Node.command, "500ms" if "brisk" in request.fixturenames else "10s"
         monkeypatch.setattr(Node, "command", lambda node, *flags: command(node, "-on-disk", f"-read-lease={lease}", *flags))
         launcher.uses_replica = True
+
+
+def costly(value):
+    """A parameter that only make test-rqlite-run uses."""
+    return pytest.param(value, marks=pytest.mark.only_with("RUN_FULL"))
+
+
+costly_with_replica = pytest.mark.parametrize("each_route", ["network", costly("replica")], indirect=True)
 
 
 @pytest.fixture

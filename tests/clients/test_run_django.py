@@ -11,15 +11,15 @@ from pathlib import Path
 
 import pytest
 from conftest import PATIENCE, ROOT, wait_until
-from run_fixtures import PROGRAMS, app, each_route, launcher  # noqa: F401 (fixtures)
+from run_fixtures import PROGRAMS, app, costly, costly_with_replica, each_route, launcher  # noqa: F401 (fixtures)
 
-pytestmark = pytest.mark.usefixtures("each_route")
+pytestmark = [pytest.mark.usefixtures("each_route"), costly_with_replica]
 
 QUICK = "basic aggregation transactions get_or_create"
 OTHERS = "queries lookup expressions db_functions", "schema backends model_fields", "migrations"
 
 
-@pytest.mark.parametrize("modules", [QUICK, *(pytest.param(each, marks=pytest.mark.only_with("DJANGO_FULL")) for each in OTHERS)])
+@pytest.mark.parametrize("modules", [QUICK, *map(costly, OTHERS)])
 def test_djangos_tests_give_sqlites_results(app, node, modules):
     def outcome(report):
         return sorted(re.findall(r"^(?:Ran \d+ tests|OK.*|FAILED.*|ERROR: .*|FAIL: .*)", report, re.M))

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 from conftest import PATIENCE, wait_until
-from run_fixtures import PROGRAMS, PYTHON, app, each_route, launcher  # noqa: F401 (fixtures)
+from run_fixtures import PROGRAMS, PYTHON, app, costly_with_replica, each_route, launcher  # noqa: F401 (fixtures)
 
 pytestmark = pytest.mark.usefixtures("each_route")
 
@@ -152,6 +152,7 @@ def test_a_writable_blob_handle_holds_the_lease(app, node, begin):
     assert other("UPDATE t SET x = 0", "SELECT v FROM q") == [(b"a\0",)]
 
 
+@costly_with_replica
 def test_heartbeats_keep_the_snapshot_longer_than_that_of_a_frozen_client(app, node):
     live, frozen = app.connect(), app.connect()
     live(*TABLES)
@@ -168,6 +169,7 @@ def test_heartbeats_keep_the_snapshot_longer_than_that_of_a_frozen_client(app, n
     assert frozen("SELECT sum(x) FROM t") == [(6,)]
 
 
+@costly_with_replica
 def test_a_loop_survives_leader_changes(brisk, cluster, launcher):
     cluster.start()
     launcher.nodes = cluster.alive()
@@ -193,6 +195,7 @@ def test_a_transaction_that_began_with_a_savepoint_takes_the_lease(app, node):
 
 
 @pytest.mark.parametrize("then", ["SELECT 1", "DELETE FROM q WHERE v = 'b'"])
+@costly_with_replica
 def test_a_transaction_that_lost_the_lease_commits_no_lower_id(app, node, then):
     db, other = app.connect(), app.connect()
     assert db(*TABLES, "BEGIN IMMEDIATE", "INSERT INTO q(v) VALUES('a')") == []
@@ -203,6 +206,7 @@ def test_a_transaction_that_lost_the_lease_commits_no_lower_id(app, node, then):
     assert db("ROLLBACK", "INSERT INTO q(v) VALUES('d')", "SELECT * FROM q WHERE v <> 'b'") == [(2, "c"), (3, "d")]
 
 
+@costly_with_replica
 def test_a_loop_that_lost_the_lease_overwrites_nothing(app, node):
     db = app.connect()
     db(*TABLES)
@@ -231,6 +235,7 @@ def test_an_insert_with_returning_is_two_requests(app, node):
     assert node.one("SELECT max(id) FROM t") == 30
 
 
+@costly_with_replica
 def test_an_unfinished_insert_with_returning_survives_a_leader_change(brisk, cluster, launcher):
     cluster.start()
     launcher.nodes = cluster.alive()

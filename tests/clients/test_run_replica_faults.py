@@ -7,7 +7,7 @@ from contextlib import closing
 import chaos
 import pytest
 from conftest import PATIENCE, wait_until
-from run_fixtures import PROGRAMS, PYTHON, launcher  # noqa: F401 (fixture)
+from run_fixtures import PROGRAMS, PYTHON, costly, launcher  # noqa: F401 (fixture)
 
 
 class Site:
@@ -87,7 +87,7 @@ def load(site):
     site.floors[0] = 1000
 
 
-@pytest.mark.parametrize("fault", [pause, kill, kill_leader, restart, partition, install_snapshot, wipe, load])
+@pytest.mark.parametrize("fault", [partition, *map(costly, [pause, kill, kill_leader, restart, install_snapshot, wipe, load])])
 def test_reads_stay_fresh_and_become_local_again(directory, launcher, fault):
     # A deposed leader may serve a stale read over the network, so no pause may cause an election.
     calm = [f"-raft-{name}-timeout=4s" for name in ("heartbeat", "election", "leader-lease")]
