@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static const char MAGIC[16] = "rqlited fresh 1"; /* ends with the format's version */
@@ -55,6 +56,7 @@ static struct page *freshness_map(char path[PATH_MAX], const char *database, int
     const int fd = open(path, flags | O_CLOEXEC, 0640);
 
     if (fd < 0) return NULL;
+    if (writes) (void)fchmod(fd, 0640); /* like the database, whatever the umask */
     /* An access raises SIGBUS if the file is short, or has a hole on a full disk. */
     int error = writes ? posix_fallocate(fd, 0, sizeof(struct page)) : 0;
 

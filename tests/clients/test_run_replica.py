@@ -178,12 +178,23 @@ def test_now_is_not_before_the_last_write_on_a_host_with_a_late_clock(app, node,
     assert final_reads(app) == {"local": 4, "behind": 2}
 
 
-def test_a_read_transaction_keeps_its_snapshot_while_the_node_is_down(app, node):
+def test_the_group_can_read_the_page_whatever_the_umask(node):
+    before = os.umask(0o077)
+    try:
+        node.start(*HOLDER)
+    finally:
+        os.umask(before)
+    assert os.stat(node.in_data("db.sqlite-fresh")).st_mode & 0o777 == 0o640
+
+
+@pytest.mark.parametrize("end", ["stop", "kill"])
+def test_a_read_transaction_keeps_its_snapshot_while_the_node_is_down(app, node, end):
     db = app.connect()
     db("BEGIN", "SELECT * FROM t")
     node.execute("DELETE FROM t")
-    node.kill()
+    getattr(node, end)()
     assert db("SELECT sum(x) FROM t") == [(60,)]
+    assert node.start().query("SELECT * FROM t") == db("COMMIT", "SELECT * FROM t") == []
 
 
 def test_a_read_transaction_survives_a_restart_unless_its_rows_change(app, node):

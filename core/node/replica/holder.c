@@ -78,7 +78,9 @@ void holder_publish(struct holder *h, bool follows_log)
         f->cluster = cluster;
     }
     h->usable = usable;
-    if (usable) freshness_set_lease(f, seen, until_ms);
+    /* An orderly stop ends the lease, but leaves open snapshots valid. */
+    if (usable)
+        freshness_set_lease(f, seen, state_holds(h->state, NODE_CLOSED) ? 0 : until_ms);
 }
 
 void holder_count(struct holder *h, enum holder_read outcome)

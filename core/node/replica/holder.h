@@ -33,7 +33,7 @@ struct freshness *holder_freshness(const struct holder *h);
 uint64_t holder_now_ms(const struct holder *h);
 
 /* After each Raft step and before its messages leave. follows_log is false while the database is
- * being replaced, or the member has stopped. */
+ * being replaced, or the member has halted or failed. */
 void holder_publish(struct holder *h, bool follows_log);
 
 enum holder_read { READ_LOCAL, READ_NO_LEASE, READ_BEHIND, HOLDER_READS };

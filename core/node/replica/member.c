@@ -522,7 +522,7 @@ int64_t member_clock_error_ns(const struct member *m, uint64_t now_ms)
 static void member_publish_lease(const struct member *m)
 {
     if (m->holder)
-        holder_publish(m->holder, !m->held && !m->restoring && !m->halted && !m->stopped);
+        holder_publish(m->holder, !m->held && !m->restoring && !m->halted && !m->failed);
 }
 
 /* A leader serves weak reads once it has applied this: it may have been acknowledged or read. */

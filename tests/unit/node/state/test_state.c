@@ -77,7 +77,7 @@ static void expect_refused(struct node_state *s, const char *expected)
 static void each_stored_condition_refuses_its_accesses(void **state)
 {
     static const char *const refused[] = {
-        [NODE_CLOSED] = "xxx...x...xx.xxx.",   [NODE_FAILED] = ".................",
+        [NODE_CLOSED] = "xxx.......xx.xxx.",   [NODE_FAILED] = ".................",
         [NODE_DISOWNED] = ".xxxx.xx.....xxxx", [NODE_UNSOUND] = "...xx.xx..x.x..xx",
         [NODE_ON_TRIAL] = "........x........", [NODE_JOINING] = "....x.x...x.....x",
         [NODE_RESTORING] = ".....xx..x.x.x..x"};
