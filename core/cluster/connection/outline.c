@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "core/base/map.h"
-#include "core/base/rand.h"
 #include "core/db/sql/table_set.h"
 
 enum { CACHE_BYTES = 256 << 10, CACHED_SQL_MAX = 8 << 10, CACHED_PARAMETERS_MAX = 1000 };
@@ -39,7 +38,8 @@ static bool outline_cache_open(void)
     if (cache.by_text.count > 0) return true;
     pthread_once(&once, outline_create_key);
     arena_init(&cache.arena, CACHE_BYTES);
-    map_init(&cache.by_text, rand_entropy());
+    /* The address is random too. Drawing entropy would make a simulator run depend on earlier ones. */
+    map_init(&cache.by_text, (uintptr_t)&cache);
     return pthread_setspecific(cache_key, &cache) == 0;
 }
 
