@@ -47,9 +47,6 @@ $(CLIENT_OUT)/librqlite.a: $(PIC)/librqlite.o
 	@mkdir -p $(@D)
 	@rm -f $@; $(AR) rcs $@ $<
 
-# pkg-config sorts 1.0.0 before 1.0.0-dev, which programs may require as their minimum.
-CLIENT_PC_VERSION := $(patsubst 1.0.0,1.0.0.0,$(VERSION:v%=%))
-
 install: install-client
 install-client: $(CLIENT_LIBS)
 	install -d $(addprefix $(DESTDIR)$(PREFIX)/,include lib lib/pkgconfig share/man/man3)
@@ -57,7 +54,7 @@ install-client: $(CLIENT_LIBS)
 	install -m 755 $(CLIENT_OUT)/$(CLIENT_SO) $(DESTDIR)$(PREFIX)/lib
 	ln -sf $(CLIENT_SO) $(DESTDIR)$(PREFIX)/lib/librqlite.so
 	install -m 644 $(CLIENT_OUT)/librqlite.a $(DESTDIR)$(PREFIX)/lib
-	sed 's|@PREFIX@|$(PREFIX)|; s|@VERSION@|$(CLIENT_PC_VERSION)|' clients/c/librqlite.pc.in \
+	sed 's|@PREFIX@|$(PREFIX)|; s|@VERSION@|$(VERSION:v%=%)|' clients/c/librqlite.pc.in \
 	    > $(DESTDIR)$(PREFIX)/lib/pkgconfig/librqlite.pc
 	install -m 644 clients/c/librqlite.3 $(DESTDIR)$(PREFIX)/share/man/man3
 	@[ "$(DESTDIR)" ] || [ "$$(id -u)" != 0 ] || ldconfig # else programs do not find the library

@@ -40,7 +40,6 @@ def test_the_python_package_has_the_version_and_sorts_after_earlier_releases():
 
 def test_the_chart_has_the_version_and_sorts_after_earlier_releases():
     assert setting("deploy/helm/Chart.yaml", "appVersion") == VERSION
-    major, minor, patch = Version(VERSION).release
     chart = tuple(map(int, setting("deploy/helm/Chart.yaml", "version").split(".")))
-    assert chart == (major, minor, patch + 1)
-    assert chart > (1, 0, 0)
+    assert chart == Version(VERSION).release
+    assert chart > (1, 0, 1)
