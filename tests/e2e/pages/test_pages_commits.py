@@ -50,7 +50,7 @@ def test_a_commit_whose_frames_have_wrong_checksums_is_replicated(site):
     ("echo x > bad.db && mv bad.db app.db", "not a complete database"),
     ("ln app.db link.db && sqlite3 link.db 'INSERT INTO t VALUES(2)'", "hard link"),
     ("cp other.db new.db && head -c 99 app.db > new.db-wal && mv new.db app.db", "checkpoint its WAL"),
-    ("sqlite3 app.db 'PRAGMA journal_mode=OFF; INSERT INTO t VALUES(2)'", "other than OFF and MEMORY"),
+    ("sqlite3 app.db '.dbconfig defensive off' 'PRAGMA journal_mode=OFF; INSERT INTO t VALUES(2)'", "other than OFF and MEMORY"),
     ("sqlite3 app.db 'PRAGMA journal_mode=MEMORY; INSERT INTO t VALUES(2)'", "other than OFF and MEMORY"),
     ("""python3 -c "import ctypes, os; exit(ctypes.CDLL(None).mmap(0, 4096, 3, 1, os.open('app.db', 2), 0) == -1)" """, "mapping")])
 def test_a_change_that_cannot_be_replicated_fails_with_a_message(site, command, message):
