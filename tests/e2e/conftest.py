@@ -516,6 +516,14 @@ class Cluster:
     def alive(self):
         return [n for n in self.nodes if n.alive()]
 
+    def kill(self):
+        """Kill all nodes at one moment. Killed one by one, the last ones would have time to elect a leader."""
+        running = self.alive()
+        for node in running:
+            node.process.send_signal(signal.SIGSTOP)
+        for node in running:
+            node.kill()
+
     def members(self, node=None):
         """What a node knows: ID -> its entry of /nodes."""
         return (node or self.alive()[0]).get("/nodes?nonvoters").json

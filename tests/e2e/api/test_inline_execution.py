@@ -42,8 +42,7 @@ def test_others_are_served_when_a_short_statement_becomes_endless(cluster, size,
         assert run(other, "/db/query?level=none", "SELECT 7")["values"] == [[7]]
     assert leader.get("/status").status == 200  # needs the node's loop
     assert not select.select([lone.sock], [], [], 0)[0]
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
 
 
 @pytest.mark.parametrize("size", [1, 3])

@@ -344,5 +344,4 @@ def test_random_cancels_leave_equal_contents_everywhere(cluster, directory):
     for node in cluster.nodes:
         node.wait_ready()
         node.wait_rows(ROWS, rows)
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()

@@ -86,8 +86,7 @@ def test_a6_a_transaction_has_the_time_of_the_others_just_after_a_jump(cluster, 
 
 def test_a6_two_clocks_that_disagree_are_both_told_of(cluster, clocks, brisk):
     """The third voter is down, and has not been heard since the start."""
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     clocks[0].ahead(9 * YEAR)
     for node, clock in zip(cluster.nodes[:2], clocks):
         node.launch(env=clock.env())

@@ -231,8 +231,7 @@ def test_a_replica_needs_a_cluster(node):
 
 def test_a_restarting_member_goes_on_when_nobody_lets_it_in(cluster):
     cluster.start(3)
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     second = cluster[2]
     second.launch("-join", addr(cluster[1]), "-join-attempts", "2", "-join-interval", "50ms")
     second.wait_log("going on as the member that this node is")
@@ -245,8 +244,7 @@ def test_a_restarting_member_goes_on_when_nobody_lets_it_in(cluster):
 
 def test_a_restarting_member_that_is_told_to_end_while_it_asks_to_be_let_in_ends_in_order(cluster):
     cluster.start(3)
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     second = cluster[2]
     second.launch("-join", addr(cluster[1]), "-join-attempts", "1000", "-join-interval", "50ms")
     second.wait_log("failed to join cluster")
@@ -256,8 +254,7 @@ def test_a_restarting_member_that_is_told_to_end_while_it_asks_to_be_let_in_ends
 
 def test_a_restarting_member_that_is_elected_while_it_asks_to_be_let_in_is_a_member(cluster):
     cluster.start(2)
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     for node, other in zip(cluster.nodes, reversed(cluster.nodes)):
         node.launch("-join", addr(other), "-join-attempts", "1000", "-join-interval", "10ms")
     for node in cluster.nodes:
@@ -268,8 +265,7 @@ def test_a_restarting_member_that_is_elected_while_it_asks_to_be_let_in_is_a_mem
 def test_all_nodes_restart_at_once(cluster):
     cluster.start(3)
     make_table(cluster[1])
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     for node in cluster.nodes:
         node.launch()
     for node in cluster.nodes:
@@ -684,8 +680,7 @@ def test_a7_two_copies_of_a_disk_that_are_recovered_alone_are_two_clusters(clust
     second = cluster.add("-raft-non-voter")
     first.execute("INSERT INTO foo(name) VALUES('first')")
     cluster.wait_same("SELECT * FROM foo")
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     shutil.rmtree(first.data)
     shutil.copytree(image, first.data)
     write_peers(first, ("1", addr(first), {}))
@@ -748,8 +743,7 @@ def test_one_of_three_goes_on_alone(cluster, mode):
     make_table(cluster[1])
     cluster[1].execute(*["INSERT INTO foo(name) VALUES('%d')" % i for i in range(100)])
     want = cluster.wait_same("SELECT * FROM foo")
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     node = cluster[2]
     write_peers(node, ("2", addr(node), {"non_voter": False}))
     node.start()  # with the -join that it always had, as units and manifests keep it
@@ -774,8 +768,7 @@ def test_all_addresses_change_at_once(cluster):
     cluster.start(3)
     make_table(cluster[1])
     cluster.wait_same("SELECT * FROM foo")
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     for node in cluster.nodes:
         node.raft = free_ports(1)[0]
     for node in cluster.nodes:
@@ -796,8 +789,7 @@ def lose_all_but_a_write(cluster, behind):
     behind.kill()
     cluster.leader().write("INSERT INTO foo(name) VALUES('b')")
     cluster.wait_same("SELECT * FROM foo")
-    for node in cluster.alive():
-        node.kill()
+    cluster.kill()
     for node in cluster.nodes:
         node.flags = [f for f in node.flags if f == "-raft-non-voter"]
 
@@ -850,8 +842,8 @@ def test_who_missed_all_writes_since_a_recovery_is_only_behind_at_the_next(clust
     first, second, third = cluster.nodes
     make_table(first)
     cluster.wait_same("SELECT * FROM foo")
+    cluster.kill()
     for node in cluster.nodes:
-        node.kill()
         node.flags = ["-raft-timeout", "150ms", "-raft-election-timeout", "150ms", "-raft-leader-lease-timeout", "150ms"]
     members = [(n.id, addr(n), {"non_voter": n is third}) for n in cluster.nodes]
     for node in cluster.nodes:
@@ -881,8 +873,7 @@ def test_who_missed_all_writes_since_a_recovery_is_only_behind_at_the_next(clust
             assert cluster.wait_same("SELECT name FROM foo") == [["a"], ["b"]]
         else:
             second.wait_log("node 2 has what was written since the recovery before this one, and node 3 has none")
-        for node in cluster.nodes:
-            node.kill()
+        cluster.kill()
 
 
 def write_and_snapshot(nodes):
@@ -905,8 +896,7 @@ def test_a_recovered_voter_puts_its_data_aside_if_the_leader_cannot_compare(clus
         node.wait_ready()
     cluster.leader().write("INSERT INTO foo(name) VALUES('b')")
     cluster.wait_same("SELECT * FROM foo")
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     for node in early:
         shutil.rmtree(node.data)
         os.rename(node.data + ".image", node.data)
@@ -955,8 +945,7 @@ def test_a_recovered_voter_that_came_late_keeps_its_data_over_restarts(cluster):
     late, early = cluster[3], [cluster[4].kill(), cluster[5].kill()]
     cluster.leader().write("INSERT INTO foo(name) VALUES('b')")
     cluster.wait_same("SELECT * FROM foo")
-    for node in cluster.alive():
-        node.kill()
+    cluster.kill()
     cluster.nodes = [late, *early]
     for node in cluster.nodes:
         node.flags = ["-raft-timeout", "300ms", "-raft-election-timeout", "300ms", "-raft-leader-lease-timeout", "300ms"]
@@ -979,8 +968,7 @@ def test_a_voter_that_is_only_told_not_to_vote_says_so_and_reads_as_a_voter(clus
     cluster.start(2)
     make_table(cluster[1])
     cluster.wait_same("SELECT * FROM foo")
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     second = cluster[2]
     second.flags = ["-raft-non-voter"]
     second.launch()
@@ -1004,8 +992,7 @@ def test_a_recovery_may_be_done_again(cluster, slip):
     cluster.start(3)
     make_table(cluster[1])
     cluster.wait_same("SELECT * FROM foo")
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     first, second = cluster.nodes = cluster.nodes[:2]
     right = [(n.id, addr(n), {}) for n in cluster.nodes]
     if slip == "a damaged cluster-id":
@@ -1039,8 +1026,7 @@ def test_nodes_that_are_all_elsewhere_say_who_does_not_answer(cluster):
     cluster.start(3)
     make_table(cluster[1])
     old = [addr(node) for node in cluster.nodes]
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     for node in cluster.nodes:
         node.raft = free_ports(1)[0]
         node.flags = []

@@ -128,8 +128,7 @@ def test_all_that_leave_when_they_end_are_one_cluster_when_they_start(cluster):
     for node in cluster.nodes:
         node.wait_ready()
     cluster.wait_voters(3, third)
-    for node in cluster.nodes:
-        node.kill()  # the last one could not leave in order
+    cluster.kill()  # the last one could not leave in order
 
 
 def test_who_has_lost_its_disk_is_ready_when_it_has_all_and_votes(cluster):

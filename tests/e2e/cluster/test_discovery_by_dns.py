@@ -176,8 +176,7 @@ class TestInNamespaces:
         dns.stop()
         with socket.socket(type=socket.SOCK_DGRAM) as silent:
             silent.bind(("127.0.0.53", 53))
-            for node in cluster.nodes:
-                node.kill()
+            cluster.kill()
             for node in cluster.nodes:
                 node.launch()
             new = machine(make_node, 6).launch(*BY_NAME, "-bootstrap-expect", "1")

@@ -182,5 +182,4 @@ def test_seconds_to_a_leader(make_store, make_node, cluster, kind):
         wait_formed(cluster)
         print("%s: %.2f s" % (store.mode, time.monotonic() - begun))
         assert sum(FIRST in n.log() for n in cluster.nodes) == 1
-        for node in cluster.nodes:
-            node.kill()
+        cluster.kill()

@@ -99,8 +99,7 @@ def test_a_node_knows_its_directory_without_the_number(node, how):
 def test_a_whole_cluster_may_lose_the_numbers(cluster):
     cluster.start(3)
     cluster[1].execute("CREATE TABLE t(x)")
-    for n in cluster.nodes:
-        n.kill()
+    cluster.kill()
     for n in cluster.nodes:
         damage_number(n, "missing")
         n.launch()
@@ -177,8 +176,7 @@ def test_a5_two_lost_disks_of_three_are_no_silent_loss(cluster):
     first = cluster[1]
     first.execute("CREATE TABLE t(x)", "INSERT INTO t VALUES(1)")
     cluster.wait_same("SELECT x FROM t")
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     first.launch("-join", addr(cluster[2]))
     for node in cluster.nodes[1:]:
         lose_disk(node)
@@ -189,8 +187,7 @@ def test_a5_two_lost_disks_of_three_are_no_silent_loss(cluster):
         node.wait_log("no leader: 2 of 3 voters are back without their data")
     assert first.post("/db/execute", ["INSERT INTO t VALUES(2)"]).status == 503
     # The way out that docs/operations.md describes.
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     with open(first.in_data("raft", "peers.json"), "w", encoding="ascii") as f:
         json.dump([{"id": "1", "address": addr(first)}], f)
     first.flags = []
@@ -229,16 +226,16 @@ def test_who_has_more_than_a_majority_of_old_copies_keeps_it(cluster):
     *old, last = cluster.start(3).nodes
     last.write("CREATE TABLE t(x)")
     cluster.wait_same("SELECT x FROM t")
+    cluster.kill()
     for n in cluster.nodes:
-        n.kill().flags = []
+        n.flags = []
     for n in old:
         shutil.copytree(n.data, n.data + "-copy")
     for n in cluster.nodes:
         n.launch()
     last.wait_ready().write("INSERT INTO t VALUES('forgotten')")
     last.wait_rows("SELECT x FROM t", [["forgotten"]])
-    for n in cluster.nodes:
-        n.kill()
+    cluster.kill()
     for n in old:
         put_back_image(n)
         n.launch()
@@ -643,8 +640,7 @@ def test_a5_copies_are_as_good_as_their_originals_once_they_have_had_a_leader(cl
     for x in range(2):
         third.wait_ready().write("INSERT INTO t VALUES(%d)" % x)
         cluster.wait_same("SELECT x FROM t")
-    for n in cluster.nodes:
-        n.kill()
+    cluster.kill()
     for n in two:
         n.launch()
     two[0].wait_ready().write("INSERT INTO t VALUES(2)")
@@ -976,8 +972,9 @@ def test_a5_a_copy_with_a_peers_file_in_it_elects_nobody_with_a_voter_that_was_a
     knows, forgets, away = cluster.start(3).nodes
     knows.write("CREATE TABLE t(x)")
     cluster.wait_same("SELECT x FROM t")
+    cluster.kill()
     for n in cluster.nodes:
-        n.kill().flags = ["-raft-timeout", "100ms", "-raft-election-timeout", "100ms", "-raft-leader-lease-timeout", "100ms"]
+        n.flags = ["-raft-timeout", "100ms", "-raft-election-timeout", "100ms", "-raft-leader-lease-timeout", "100ms"]
         write_peers(n, *cluster.nodes)
     shutil.copytree(forgets.data, forgets.data + "-copy")
     for n in knows, forgets:
@@ -1001,8 +998,7 @@ def test_a7_the_old_majority_does_not_take_a_recovered_node_back(cluster):
     first, second, third = cluster.nodes
     first.execute("CREATE TABLE t(x)", "INSERT INTO t VALUES('before')")
     cluster.wait_same("SELECT x FROM t")
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     write_peers(third, third)
     third.flags = []
     third.start()

@@ -103,8 +103,7 @@ def test_no_recovery_is_advised_while_a_voter_reports_a_leader(cluster):
 
 
 def test_no_recovery_is_advised_while_dns_may_be_stale_for_all(cluster, pods):
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     for node in cluster.nodes:
         pods(node, NEW)
     for node in cluster.nodes:

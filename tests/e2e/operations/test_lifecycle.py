@@ -672,8 +672,7 @@ def test_a_node_without_a_leader_shows_all_that_it_had_applied(cluster, mode, sn
         assert cluster[1].post("/snapshot").status == 200
     cluster[1].execute("INSERT INTO t VALUES (2)")
     cluster.wait_same("SELECT * FROM t")
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     node = cluster[2]
     for _ in range(2):
         node.launch()
@@ -686,8 +685,7 @@ def test_a_node_without_a_leader_does_not_pass_off_an_empty_database_as_its_own(
     cluster.start(3, *mode)
     cluster[1].execute("CREATE TABLE t (n)", "INSERT INTO t VALUES (1)")
     cluster.wait_same("SELECT * FROM t")
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     node = cluster[1]
     os.unlink(node.in_data("applied"))  # it tells what of the log is committed
     node.launch()

@@ -149,8 +149,7 @@ def test_any_node_accepts_any_baton(brisk, cluster):
     assert s("COMMIT", CLOSE) == ["ok", "ok"] and s.baton is None
     for s.node in cluster.nodes:
         assert s("BEGIN", "INSERT OR ROLLBACK INTO t(a) VALUES(1)", "DELETE FROM t", "ROLLBACK") == ["ok", "SQLITE_CONSTRAINT", "SQLITE_ABORT", "ok"]
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     for node in cluster.nodes:
         node.launch()
     for s.node in cluster.nodes:

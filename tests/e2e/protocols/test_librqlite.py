@@ -474,8 +474,7 @@ def test_following_finds_the_node_that_has_the_changes(cluster, follow):
     assert follow([small, none, large], a)(502) == ["ready %d" % a, *rows_of(b, 500), "whole %d" % b]
     assert follow([none, small], a)(1)[0].startswith(
         "end the changes are given up: too old: this node keeps the changes behind index %d " % b)
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
 
 
 def test_following_says_why_it_cannot(node, follow, tmp_path):

@@ -159,8 +159,7 @@ def test_t1_the_password_to_join_goes_to_nobody_who_only_has_a_member_s_address(
     cluster.wait_voters(3, second)
     wait_until(lambda: reader.id in cluster.members(second), "node 2 to know them all")
     second.stop()
-    for node in cluster.alive():
-        node.kill()
+    cluster.kill()
     taken = third if whose == "a voter's" else reader
     with socket.create_server((taken.host, taken.raft)) as port:
         port.settimeout(0.05)

@@ -33,8 +33,7 @@ def test_a1_an_endless_write_ends_on_every_node_and_is_not_repeated(cluster):
     wait_until(lambda: all_equal(cluster), "equal nodes")
     for node in cluster.nodes:  # what took so long is behind a snapshot, so a start does not do it again
         wait_until(lambda n=node: n.get("/status?key=store.raft.last_snapshot_index").json >= index, "a snapshot")
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     for node in cluster.nodes:
         node.launch()
     for node in cluster.nodes:

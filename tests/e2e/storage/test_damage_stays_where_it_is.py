@@ -164,8 +164,7 @@ def test_a3_an_empty_log_founds_no_cluster_that_others_follow(cluster):
     cluster[1].execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
     fill(cluster[1], 1, 5)
     cluster.wait_same("SELECT * FROM t")
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     blank(cluster[1])
     cluster[1].launch()
     cluster[1].wait_log("waits for a member that has them")
@@ -647,8 +646,7 @@ def test_a3_a_recovery_can_be_repeated_when_the_logs_are_lost_again(cluster):
 
     cluster.start(2, "-on-disk", *SNAPSHOTS_ONLY_WHEN_ASKED)[1].write("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
     cluster.wait_same("SELECT count(*) FROM t")
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     recover()
     cluster[1].write("INSERT INTO t(n) VALUES(1)")
     cluster.wait_same("SELECT count(*) FROM t")

@@ -208,8 +208,7 @@ def test_a1_what_was_acknowledged_is_never_left_out(cluster, boom):
     cluster.leader().execute("INSERT INTO t VALUES(boom('fault'))")
     cluster.wait_same("SELECT x FROM t")
     boom.arm()
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     supervise(cluster.nodes, stopped(index), "nodes that have stopped")
     assert all(store(n)["skipped_entries"] == [] for n in cluster.nodes)
     for node in cluster.nodes:

@@ -207,8 +207,7 @@ def test_a1_all_nodes_can_be_told_to_skip_an_entry(cluster, mode):
     cluster.wait_same("SELECT x FROM t")
     status, _, err = skip(cluster[1], index)
     assert status == 1 and "in use by another process" in err
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     status, _, err = skip(cluster[1], index + 5)
     assert status == 1 and "there is no entry" in err
     for node in cluster.nodes[:2]:  # one is forgotten
@@ -241,8 +240,9 @@ def end_after_a_write(cluster):
     cluster[1].write("INSERT INTO t VALUES('acknowledged')")
     index = last_index(cluster.leader())
     cluster.wait_same("SELECT x FROM t")
+    cluster.kill()
     for node in cluster.nodes:
-        node.kill().flags = QUICK
+        node.flags = QUICK
     return index
 
 
@@ -369,8 +369,7 @@ def stop_all_at_an_entry(cluster):
 def test_a9_all_nodes_that_stop_at_an_entry_say_how_to_go_past_it(cluster):
     index = stop_all_at_an_entry(cluster)
     advice = [re.search("`rqlited (.*?)`", node.get("/readyz").text).group(1) for node in cluster.nodes]
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     for command in advice:
         status, out, err = run(*command.split())
         assert status == 0 and "Entry %d is a write of 1 statement" % index in out, err

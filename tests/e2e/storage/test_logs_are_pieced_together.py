@@ -46,8 +46,7 @@ def all_have(cluster, rows):
 
 def test_a3_every_log_is_damaged_at_another_entry(cluster):
     begin(cluster, 40)
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     for node, row in zip(cluster.nodes, (10, 20, 30)):
         spoil(node, row)
     launch(*cluster.nodes)
@@ -60,8 +59,7 @@ def test_a3_every_log_has_lost_another_block_and_shows_no_old_data_meanwhile(clu
     for n in range(6, 41):  # a block holds a few
         cluster.leader().execute("INSERT INTO t VALUES (%d, 'row-%04d%s')" % (n, n, "x" * 900))
     cluster.wait_same("SELECT count(*) FROM t")
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     for node, row in zip(cluster.nodes, (12, 25, 40)):
         spoil(node, row, "block")
     launch(cluster[1])

@@ -125,8 +125,7 @@ def parted(cluster, request):
         before = term(start())
         while term(cluster.leader()) <= before + 300:  # more than three nodes leap at their first campaigns
             copied_terms.add(term(cluster.leader()))
-            for node in cluster.nodes:
-                node.kill()
+            cluster.kill()
             start()
         for _ in range(6 if request.param else 0):  # the log is let go by whole files
             cluster.leader().write(["SELECT ?", os.urandom(4000000).hex()])
@@ -141,12 +140,10 @@ def parted(cluster, request):
     copies = fork(cluster.nodes, go_on)
     # Terms leap at random. If both histories draw the same one, their logs match and only the data differs.
     while term(start()) in copied_terms:
-        for node in cluster.nodes:
-            node.kill()
+        cluster.kill()
     write(cluster.leader(), 2)
     cluster.wait_same("SELECT x FROM t")
-    for node in cluster.nodes:
-        node.kill()
+    cluster.kill()
     return copies
 
 
