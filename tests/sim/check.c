@@ -10,6 +10,7 @@
 struct step { /* as Raft was before it */
     enum raft_role role;
     uint64_t commit;
+    uint64_t sender_match;
 };
 
 static uint64_t content_of(const struct raft_entry *e)
@@ -434,6 +435,16 @@ static void check_own_term(struct host *h, const struct raft_event *event,
                      h->id);
 }
 
+/* The match index that a leader has for the sender of the event's message, or 0. */
+static uint64_t sender_match(const struct raft *r, const struct raft_event *event)
+{
+    struct raft_peer_view peer;
+
+    for (size_t i = 0; event->type == RAFT_MESSAGE && raft_peer(r, i, &peer); i++)
+        if (strcmp(peer.id, event->u.message->from) == 0) return peer.match;
+    return 0;
+}
+
 /* Whose disk is not the one that is listed has no vote, and acknowledges nothing. */
 static void check_stranger(struct host *h, const struct raft_event *event,
                            const struct step *before)
@@ -443,7 +454,7 @@ static void check_stranger(struct host *h, const struct raft_event *event,
     const struct raft_member *from = m ? raft_config_find(c, m->from) : NULL;
 
     if (!from || m->directory == 0 || raft_config_counts(c, from, m->directory)) return;
-    if (m->type == RAFT_MSG_APPEND_REPLY && raft_commit(h->raft) > before->commit)
+    if (sender_match(h->raft, event) > before->sender_match)
         sim_violated(h->w, "%s counts what another disk of %s has", h->id, m->from);
     if (m->type == RAFT_MSG_VOTE_REPLY && raft_role(h->raft) == RAFT_LEADER &&
         before->role != RAFT_LEADER)
@@ -477,7 +488,7 @@ enum err __wrap_applier_run(struct applier *a, struct mail *jobs, struct why *wh
 void __wrap_raft_step(struct raft *r, const struct raft_event *event,
                       struct raft_effects *fx)
 {
-    const struct step before = {raft_role(r), raft_commit(r)};
+    const struct step before = {raft_role(r), raft_commit(r), sender_match(r, event)};
     struct host *h = host_running(r, NULL, NULL);
 
     __real_raft_step(r, event, fx);
