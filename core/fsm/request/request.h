@@ -171,9 +171,10 @@ struct request_execute {
     struct request base;
     struct blob *request; /* packed ExecuteRequest with REQUEST_SPARE behind it */
     uint64_t
-        load_bytes; /* of the database that this is the first part of; 0: it is none */
-    bool ends_load; /* it has the nodes drop the parts of one that has failed */
-    bool looked_at; /* statements_refuse() has passed it */
+        load_bytes;   /* of the database that this is the first part of; 0: it is none */
+    bool ends_load;   /* it has the nodes drop the parts of one that has failed */
+    bool looked_at;   /* statements_refuse() has passed it */
+    bool needs_lease; /* a COMMIT that fails unless it still has the write lease */
     uint64_t busy_until_ms;  /* it then fails if the write lease is held; 0: it waits */
     enum db_verdict verdict; /* result, if it is a TransactionEntry instead */
 };

@@ -7,6 +7,7 @@
 
 #include "core/base/doc.h"
 #include "core/base/list.h"
+#include "core/fsm/transaction/order.h"
 
 enum {
     DEFAULT_BUSY_MS = 10000,
@@ -382,6 +383,10 @@ void lease_submit(struct lease *lease, struct request_execute *write, uint64_t n
             lease_end(lease);
             behind = lease_take(&lease->deferred); /* they share the COMMIT's fsync */
         }
+    } else if (write->needs_lease) { /* the term changed on its way to this thread */
+        pthread_mutex_unlock(&lease->lock);
+        request_fail(&write->base, ERR_ABORTED, ORDER_LOST LEASE_LOST);
+        return;
     } else if (lease->held || lease_contended(lease)) {
         if (!lease->deferred.first) lease_start_deferring(lease, now_ms);
         lease_push(&lease->deferred, &write->base);

@@ -7,7 +7,8 @@
  * therefore commits on the state that it read.
  *
  * The lease only prevents conflicts. COMMIT still validates, so an expired lease never
- * costs correctness.
+ * costs correctness. The exception is a client that has read outside the transaction: its
+ * COMMIT sets needs_lease, and is proposed only while it holds the lease.
  *
  * A transaction is identified by the first REQUEST_TX_ID bytes of its token.
  */
@@ -21,6 +22,8 @@ enum {
     LEASE_HEARTBEAT_SILENCE_MS = 1500, /* the same if it sends heartbeats */
     LEASE_MAX_WAITERS = 4096
 };
+
+#define LEASE_LOST "it has lost the write lease"
 
 struct doc;
 struct lease; /* opaque */
@@ -75,7 +78,8 @@ void lease_status(struct lease *lease, struct doc *store); /* adds "write_lease"
 /* --- node thread -------------------------------------------------------------------- */
 
 /* Propose a write now or later, in order. Deferred writes are bounded by the front ends'
- * limits on requests in flight. */
+ * limits on requests in flight. A write that needs the lease and has lost it is settled with
+ * ERR_ABORTED. */
 void lease_submit(struct lease *lease, struct request_execute *write, uint64_t now_ms);
 /* Expire and grant. term is 0 unless this node leads. Returns the time of the next call;
  * also call it after lease_submit() and, while contended, when entries were applied. */

@@ -111,6 +111,7 @@ static void serve_propose(struct transactions *ts, struct transaction *t,
         .base = {.settled = serve_entry_settled, .sink = c->base.sink}, .request = entry};
     c->write.base.parent = &c->base;
     c->write.base.must_log = !t;
+    c->write.needs_lease = t && c->request->needs_lease;
     if (entry)
         ts->o.propose(ts->o.host, &c->write);
     else

@@ -77,7 +77,7 @@ enum err snapshots_prepare_commit(const struct visit *v)
 
     if (!v->c->request->needs_lease) return ERR_OK;
     if (!lease_outlast_commit(ts->o.lease, v->t->id))
-        return why_set(v->why, ERR_ABORTED, "it has lost the write lease");
+        return why_set(v->why, ERR_ABORTED, LEASE_LOST);
     /* If the outcome is not learned here, that view would lack the client's own writes. */
     kept_views_remove(ts->kept, snapshots_key(v->c));
     return ERR_OK;

@@ -138,6 +138,25 @@ test_a_lease_that_outlasts_its_commit_defers_writes_until_released(void **state)
     assert_string_equal(tick(100001), "1");
 }
 
+static void on_write_failed(struct request *r)
+{
+    assert_int_equal(r->why.code, ERR_ABORTED);
+    record('!');
+}
+
+static void test_a_commit_that_needs_the_lease_fails_in_a_later_term(void **state)
+{
+    (void)state;
+    f.writes[0] =
+        (struct request_execute){.base.settled = on_write_failed, .needs_lease = true};
+    assert_true(lease_outlast_commit(f.lease, f.ids[A]));
+    lease_expect_commit(f.lease, f.ids[A], &f.writes[0]);
+    f.term += 2;
+    assert_string_equal(tick(1), "");
+    lease_submit(f.lease, &f.writes[0], 2);
+    assert_string_equal(tick(3), "!");
+}
+
 static void test_an_idle_holder_yields_only_under_contention(void **state)
 {
     (void)state;
@@ -223,6 +242,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_grants_are_fifo_and_alternate_with_writes),
         TEST(test_a_lease_that_outlasts_its_commit_defers_writes_until_released),
+        TEST(test_a_commit_that_needs_the_lease_fails_in_a_later_term),
         TEST(test_an_idle_holder_yields_only_under_contention),
         TEST(test_an_active_holder_outlasts_waiters_but_not_writes),
         TEST(test_without_a_timeout_only_writes_in_flight_are_awaited),
