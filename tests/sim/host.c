@@ -286,7 +286,8 @@ static void stop(struct host *h)
     if (host_newest_snapshot(h) == newest) return;
     h->w->stats.taken++;
     sim_say(h->w, 0, h, "has taken a last snapshot");
-    check_content(h, applier_index(h->applier));
+    /* Stopping may have interrupted a batch; the snapshot was then captured before it. */
+    if (applier_is_trusted(h->applier)) check_content(h, applier_index(h->applier));
 }
 
 void host_end(struct host *h, enum host_end how)
