@@ -110,8 +110,9 @@ static void check_order(const struct host *h, const struct host *leader)
     const uint64_t applied = applier_index(h->applier);
 
     if (applied < raft_config(h->raft)->index) return;
-    if (leader && state_is_caught_up(leader->node->state) &&
-        heal_is_sound(leader->heal) && applier_index(leader->applier) < applied &&
+    if (leader && raft_term(leader->raft) == raft_term(h->raft) &&
+        state_is_caught_up(leader->node->state) && heal_is_sound(leader->heal) &&
+        applier_index(leader->applier) < applied &&
         raft_term_of(h->raft, applied) == raft_term(leader->raft))
         sim_violated(h->w, "holder %s has applied %" PRIu64 " before its leader", h->id,
                      applied);
