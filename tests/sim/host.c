@@ -60,8 +60,12 @@ void host_look(struct host *h)
     h->directory = state_identity(n->state)->directory;
     h->is_leader = state_is_leader(n->state);
     sound = heal_is_sound(h->heal);
-    if (sound != h->seen.sound)
-        sim_say(h->w, 0, h, "%s", sound ? "is sound again" : heal_why(h->heal));
+    if (sound != h->seen.sound) {
+        const char *why = sound ? "is sound again" : heal_why(h->heal);
+        const char *path = strstr(why, ": /"); /* it differs between runs */
+
+        sim_say(h->w, 0, h, "%.*s", path ? (int)(path - why) : -1, why);
+    }
     h->seen.sound = sound;
     check_turn(h);
 }

@@ -19,6 +19,7 @@
  *     hold N, free N      N's log is written and synced no more, or again
  *     slow MS             each sync takes up to so long from now on
  *     small               who starts from now on sends entries one by one
+ *     small cache         the same, and it reads them from its disk
  *     die N COUNT         N's power goes in its COUNT-th disk operation from now
  *     lose N              N's disk is replaced by an empty one
  *     copy N, restore N   a copy of N's disk is kept, and put back later
@@ -459,6 +460,7 @@ static void verb_slow(struct story *s)
 static void verb_small(struct story *s)
 {
     s->w->c.append_bytes = 1;
+    if (strcmp(word(s, 1), "cache") == 0) s->w->c.cache_bytes = 1;
 }
 
 static const struct {

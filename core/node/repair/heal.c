@@ -49,6 +49,7 @@ struct heal {
     bool may_pass;      /* the reason for what begins: all nodes may have it at once */
     uint64_t reread_ms; /* ASKING: when to try again what this node has itself */
     uint64_t hand_over_ms;
+    uint32_t hand_overs; /* attempts in led_term */
     uint32_t attempts;
     uint64_t healed_ms;
     uint64_t differences; /* times that it had other data than the majority */
@@ -431,6 +432,7 @@ static void heal_ask_jury(struct heal *h, uint64_t now_ms)
     if (h->led_term != raft_term(h->o.raft)) {
         memset(j, 0, sizeof *j);
         h->standstill.n = 0;
+        h->hand_overs = 0;
         h->doubted[0] = '\0';
         h->led_term = raft_term(h->o.raft);
         h->led_ms = now_ms;
@@ -819,7 +821,8 @@ static void heal_hand_over(struct heal *h, uint64_t now_ms)
 
     if (now_ms < h->hand_over_ms || h->doubted_only || heal_is_alone(h)) return;
     h->hand_over_ms = now_ms + HAND_OVER_MS;
-    to = jury_successor(&h->jury, c, h->o.id);
+    /* That voter may be unable to catch up, so Raft chooses in every second attempt. */
+    to = h->hand_overs++ % 2 ? NULL : jury_successor(&h->jury, c, h->o.id);
     if (h->stopped) to = standstill_exception(&h->standstill, c);
     if (h->stopped && to == NULL) return; /* nobody is better off */
     (void)!member_transfer(h->o.member, to ? to->id : NULL, now_ms);
