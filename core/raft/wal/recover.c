@@ -317,23 +317,27 @@ static bool recover_is_vote(const uint8_t *p)
     return p[8] == RECORD_HARD && memcmp(p + 9, zeroes, 15) == 0;
 }
 
-/* The record at r->end is bad, and everything up to known was written. */
+/* Skips the corrupt record at r->end, or everything up to known if its size is unreadable.
+ * Adjacent corrupt records are skipped one by one, as in the last batch, so that the next
+ * recovery finds the same entries after more batches have been appended. */
 static void recover_skip(struct scan *s, uint64_t known, const char *what)
 {
     struct recovered *r = s->r;
     uint64_t from = r->end, size = 0;
     struct record rec;
-    bool one;
+    bool sized, vote;
 
     if (known - from >= RECORD_HEADER) size = segment_record_peek_size(s->data + from);
-    one = size > 0 && size <= known - from &&
-          (from + size == known ||
-           segment_record_decode(&rec, s->seed, s->data + from + size,
-                                 known - from - size));
+    sized = size > 0 && size <= known - from;
+    /* A vote hides no entry, if what follows confirms its size. */
+    vote = sized && recover_is_vote(s->data + from) &&
+           (from + size == known ||
+            segment_record_decode(&rec, s->seed, s->data + from + size,
+                                  known - from - size));
 
-    r->end = one ? from + size : known;
-    recover_damaged(r, from, one && recover_is_vote(s->data + from) ? 0 : r->end - from,
-                    one, from < s->bytes->unread_to ? s->bytes->unread : what);
+    r->end = sized ? from + size : known;
+    recover_damaged(r, from, vote ? 0 : r->end - from, sized,
+                    from < s->bytes->unread_to ? s->bytes->unread : what);
 }
 
 /* --- the end of a segment ----------------------------------------------------------- */

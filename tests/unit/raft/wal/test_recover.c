@@ -211,6 +211,42 @@ static void any_bad_byte_is_noticed(void **state)
     corrupt_every_byte(1, 500); /* batches over several sectors */
 }
 
+/* The first recovery appends a batch, so the second finds the corruption in the middle of the log. */
+static void entries_after_adjacent_corrupt_records_survive_every_restart(void **state)
+{
+    struct faulty *written = faulty_new(), *disk;
+    uint8_t *batch, *vote;
+    struct log l;
+
+    (void)state;
+    log_open(&l, faulty_io(written), SMALL);
+    log_hard(&l, 1, "one");
+    entries_append(&l, 1, 3, 20);
+    log_sync(&l);
+    disk = faulty_clone(written);
+    faulty_remove(disk, "d/synced");
+    batch = faulty_bytes(disk, last_name(disk), NULL) + SEGMENT_HEADER;
+    vote = batch + RECORD_HEADER;
+    put_le32(batch, ~get_le32(batch));
+    put_le32(vote, ~get_le32(vote));
+
+    for (int restart = 0; restart < 2; restart++) {
+        struct wal_found found;
+        struct model m;
+        struct why why;
+
+        if (log_inspect(faulty_io(disk), &m, &found, &why))
+            fail_msg("restart %d: %s", restart, why.text);
+        assert_true(m.term > 100); /* the lost vote cannot be cast again */
+        model_hard(&m, 1, "one");
+        assert_true(model_same(&m, &l.model));
+        model_fini(&m);
+    }
+    log_close(&l);
+    faulty_free(written);
+    faulty_free(disk);
+}
+
 static void a_flipped_bit_is_turned_back(void **state)
 {
     struct sample s;
@@ -810,6 +846,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(any_bad_byte_is_noticed),
+        cmocka_unit_test(entries_after_adjacent_corrupt_records_survive_every_restart),
         cmocka_unit_test(a_flipped_bit_is_turned_back),
         cmocka_unit_test(a_file_cut_short_is_corruption_unless_only_zeroes_are_gone),
         cmocka_unit_test(a_torn_last_batch_is_cut_off_wherever_it_is_torn),
