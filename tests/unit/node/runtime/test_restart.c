@@ -86,6 +86,15 @@ static void up_again(struct one *o, int reused, int rebuilt)
     assert_int_equal(figure(o, METRIC_store_num_restores_start), rebuilt);
 }
 
+#ifdef __SANITIZE_THREAD__
+/* A simulated crash joins no thread. TSan would report those that happen to have finished. */
+__attribute__((visibility("default"))) const char *__tsan_default_options(void);
+const char *__tsan_default_options(void)
+{
+    return "report_thread_leaks=0";
+}
+#endif
+
 /* The process ends while it is at it: nothing is closed. */
 static void killed_in(struct one *o, void (*start)(struct one *o),
                       void (*story)(struct one *o))
