@@ -51,14 +51,12 @@ def exclusion(client, statements, expected, earlier, before_main):
     return None
 
 
-def exclusion_for_run(statements, expected, theirs):
+def exclusion_for_run(statements, theirs):
     """The same for rqlite-run. theirs: what the other connection's transaction has run."""
     if theirs and any(map(CHANGES_SCHEMA.match, theirs + statements)) and not all(sql.startswith("SELECT") for sql in statements):
         return "DDL on TEMP, DDL without effect and a PRAGMA in a transaction take the write lease"
     if any("RETURNING" in sql and "recent" in sql for sql in statements):
         return "SQLite 3.40 accepts RETURNING on a view without a trigger"
-    if "FOREIGN KEY" in expected.error and any("RETURNING" in sql for sql in statements):
-        return "total_changes() counts a write with RETURNING whose commit fails on a deferred key"
     return None
 
 
@@ -106,7 +104,7 @@ class Comparison:
                 outcome = pair.send(index, statements)
                 if outcome and exclusion(self.client, statements, outcome, earlier[index], before_main[1 - index]):
                     return
-                if outcome and self.client == "run" and exclusion_for_run(statements, outcome, earlier[1 - index]):
+                if outcome and self.client == "run" and exclusion_for_run(statements, earlier[1 - index]):
                     return
                 earlier[index] = earlier[index] + statements if outcome and not outcome.autocommit else []
                 pending = earlier[index] and pair.send(index, ["-- has snapshot"]).rows == ["0"]

@@ -168,7 +168,7 @@ int call_table_run(struct statement *t, struct query *query)
     arena_fini(&table.arena);
     buf_fini(&table.calls);
     buf_fini(&table.functions);
-    return own ? transaction_finish(s, code != SQLITE_NOTFOUND &&
-                                           transaction_commits_after(code))
-               : code;
+    if (!own) return code;
+    return transaction_finish_query(
+        s, query, code != SQLITE_NOTFOUND && transaction_commits_after(code));
 }

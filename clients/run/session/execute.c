@@ -143,7 +143,8 @@ static void execute_count(struct statement *t, const struct query *query)
     struct session *s = t->session;
 
     s->counters.total_changes += query->effect.total_changes;
-    if (t->plan.kind == PLAN_DML) s->counters.changes = query->effect.changes;
+    if (t->plan.kind == PLAN_DML)
+        s->counters.changes = t->changes = query->effect.changes;
     if (query->effect.sets_rowid)
         s->counters.last_insert_rowid = s->remote.counters.last_insert_rowid;
 }
@@ -495,11 +496,11 @@ void execute_end(struct statement *t)
 
         if (transaction_finish(s, !t->rows.error &&
                                       transaction_commits_after(t->error.code)) &&
-            !t->failed) {
+            (!t->failed || t->changes)) {
             free(t->error.message);
             t->error = session_save_error(s);
             t->failed = true;
-            s->counters.changes = 0;
+            statement_discard_changes(t);
         }
         session_status(s, SQLITE_OK);
         session_restore_error(s, status);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/session/local.h"
 
+#include <stdlib.h>
+
 #include "clients/run/common/config.h"
 #include "clients/run/common/channel.h"
 #include "clients/run/session/mirror.h"
@@ -201,6 +203,7 @@ static int local_write(struct local *l)
             s->counters.changes = 0;
             s->counters.total_changes = total_before;
         }
+        l->t->changes = s->counters.changes;
         code = session_restore_error(s, error);
     }
     table_copy_fini(&copy);
@@ -233,7 +236,11 @@ static int local_run_on_copy(struct local *l)
     if (nested && ((undo && transaction_command(s, "ROLLBACK TO rqlite_run")) ||
                    transaction_command(s, "RELEASE rqlite_run")))
         s->transaction.failed = s->transaction.open;
-    if (own) transaction_finish(s, !undo);
+    if (own && transaction_finish(s, !undo) && l->keeps_changes) {
+        statement_discard_changes(l->t);
+        free(error.message);
+        return s->code;
+    }
     return session_restore_error(s, error);
 }
 

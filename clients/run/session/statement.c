@@ -149,6 +149,12 @@ static void statement_drop_row(struct statement *t)
             sqlite3_value_free(t->row[t->n_cells].converted);
 }
 
+void statement_discard_changes(struct statement *t)
+{
+    t->session->counters.total_changes -= t->changes;
+    t->session->counters.changes = t->changes = 0;
+}
+
 static void statement_rewind(struct statement *t)
 {
     if (!t->active) return;
@@ -199,6 +205,7 @@ static void statement_start(struct statement *t)
     statement_reset(t);
     if (s->active++ == 0) s->interrupted = false;
     t->active = true;
+    t->changes = 0;
     statement_trace(t, SQLITE_TRACE_STMT, sqlite3_sql(t->handle));
     if (c->trace_text) {
         char *text = sqlite3_expanded_sql(t->handle);

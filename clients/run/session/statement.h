@@ -27,6 +27,7 @@ struct statement {
     int row_capacity;
     int n_cells;            /* 0 without a current row */
     uint64_t checked_names; /* digest of the server's column names */
+    int64_t changes;        /* by this execution, without triggers and cascades */
     bool active, failed, executing;
     bool holds_snapshot, holds_commit; /* while it is unfinished */
     bool called_application;  /* in this execution, which therefore cannot start again */
@@ -48,6 +49,8 @@ void statement_clear_bindings(struct statement *t);
 int statement_step(struct statement *t);
 /* Run the handle itself, into the spool. */
 int statement_run_on_mirror(struct statement *t);
+/* After its autocommit fails, SQLite counts only the rows of its triggers and cascades. */
+void statement_discard_changes(struct statement *t);
 int statement_reset(struct statement *t);
 int statement_finalize(struct statement *t);
 /* A column of the current row; NULL if there is none. */

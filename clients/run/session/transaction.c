@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/session/transaction.h"
 
+#include <stdlib.h>
+
 #include "clients/run/common/channel.h"
 #include "clients/run/session/mirror.h"
 #include "core/base/pb.h"
@@ -416,9 +418,7 @@ int transaction_run(struct session *s, struct query *q)
     if (transaction_begin(s, !q->spares_main)) return s->code;
     int code = transaction_run_statement(s, q);
 
-    if (transaction_finish(s, transaction_commits_after(code)) != code)
-        q->effect.changes = 0;
-    return s->code;
+    return transaction_finish_query(s, q, transaction_commits_after(code));
 }
 
 int transaction_command(struct session *s, const char *sql)
@@ -456,4 +456,16 @@ int transaction_finish(struct session *s, bool commit)
             s, &(struct query){.sql = "COMMIT", .is_control = true, .may_commit = true});
     transaction_rollback(s);
     return session_restore_error(s, error);
+}
+
+int transaction_finish_query(struct session *s, struct query *q, bool commit)
+{
+    struct saved_error error = session_save_error(s);
+
+    if (!transaction_finish(s, commit) || !q->effect.changes)
+        return session_restore_error(s, error);
+    free(error.message);
+    q->effect.total_changes -= q->effect.changes;
+    q->effect.changes = 0;
+    return s->code;
 }

@@ -38,6 +38,9 @@ int transaction_command(struct session *s, const char *sql);
 int transaction_begin(struct session *s, bool writes);
 /* End a transaction of transaction_begin(), also if its commit fails. */
 int transaction_finish(struct session *s, bool commit);
+/* The same for the transaction around one query. A failed commit of its rows replaces
+ * its error and corrects its effect. */
+int transaction_finish_query(struct session *s, struct query *query, bool commit);
 /* Whether an autocommit statement that ends with this code commits what it has left. */
 bool transaction_commits_after(int code);
 /* Keeps the session's error. */

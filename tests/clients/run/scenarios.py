@@ -290,6 +290,31 @@ def full_text_functions(db):
              "INSERT INTO t(v) VALUES(1)", "COMMIT")
 
 
+def counters_after_a_failed_commit(db):
+    db.executescript("""CREATE TABLE c(id NOT NULL REFERENCES t DEFERRABLE INITIALLY DEFERRED); CREATE TABLE log(id);
+                        CREATE TABLE d(id REFERENCES t DEFERRABLE INITIALLY DEFERRED);
+                        CREATE TRIGGER logged AFTER INSERT ON d BEGIN INSERT INTO log VALUES(new.id); END; PRAGMA foreign_keys=1""")
+    db.create_function("same", 1, lambda v: v, deterministic=True)
+    db.create_function("volatile", 1, lambda v: v)
+    db.create_collation("ours", lambda a, b: (a > b) - (a < b))
+    counters = "SELECT changes(), total_changes()"
+    writes = [f"INSERT INTO {table} VALUES(1), ({key})" for table in "cd" for key in ("9", "same(9)", "volatile(9)")]
+    writes.append("INSERT INTO c SELECT v FROM t ORDER BY v COLLATE ours")
+    writes += [f"INSERT OR FAIL INTO c SELECT {key} UNION ALL SELECT NULL{order}" for key in (1, 9, "same(1)", "same(9)")
+               for order in ("", " ORDER BY 1 COLLATE ours DESC")]
+    for reading in False, True:
+        for write in writes:
+            for returning in "", " RETURNING id":
+                reader = db.execute("SELECT * FROM t LIMIT ?", [3 * reading])
+                show(db, "UPDATE t SET v = v", write + returning, counters)
+                reader.close()
+    unfinished = db.execute("INSERT INTO c VALUES(7), (8), (9) RETURNING id")
+    db.execute("INSERT INTO log VALUES(1)")
+    with contextlib.suppress(sqlite3.IntegrityError):
+        print(unfinished.fetchall())
+    show(db, counters, "SELECT * FROM c", "SELECT * FROM log")
+
+
 def vacuum_into(db):
     show(db, "VACUUM INTO 'b.db'", "VACUUM INTO 'b.db'", "BEGIN", "VACUUM INTO 'd.db'", "COMMIT", "VACUUM INTO 'missing/b.db'")
     show(connect("file:app.db?mode=ro"), "VACUUM main INTO ?", values=["c.db"])
@@ -309,7 +334,7 @@ def closed_standard_error(db):
 SCENARIOS = [values, transactions, pragmas, schema_changes, temp_tables, call_tables, local_functions, aggregates_and_collations,
              volatile_functions, application_code_in_ddl, limits_and_expiry, paths,
              local_time, attached_files, copies, blobs, callbacks, threads_and_forks, unfinished_statements, signs_of_change,
-             read_only_connections, full_text_functions, vacuum_into, closed_standard_error]
+             read_only_connections, full_text_functions, counters_after_a_failed_commit, vacuum_into, closed_standard_error]
 
 if __name__ == "__main__":
     first = connect()
