@@ -205,6 +205,7 @@ int plan_authorize(void *session, int action, const char *first, const char *sec
         if (session_is_attached(s, schema)) break;
         plan->creates_trigger = action == SQLITE_CREATE_TRIGGER;
         plan->creates_table = !plan->creates_trigger;
+        plan->target_is_temp = !strcmp(schema, "temp");
         buf_clear(&plan->target);
         buf_printf(&plan->target, "%s%c", plan->creates_table ? first : second, 0);
         break;

@@ -315,6 +315,19 @@ def counters_after_a_failed_commit(db):
     show(db, counters, "SELECT * FROM c", "SELECT * FROM log")
 
 
+def qualified_temp_names(db):
+    db.execute("PRAGMA journal_mode=WAL")
+    db.executescript("CREATE TABLE other(a); CREATE TEMP TABLE reads_use_the_leader(a)")
+    db.create_collation("ours", lambda a, b: (a > b) - (a < b))
+    for ddl in ("CREATE TEMP TABLE a(v)", "CREATE TABLE temp.b(v PRIMARY KEY)", "CREATE VIEW TEMP.c AS SELECT 1", "CREATE INDEX temp.d ON a(v)",
+                "CREATE TRIGGER temp.e AFTER INSERT ON a BEGIN SELECT 1; END", "ALTER TABLE temp.a ADD w", "DROP TABLE temp.a"):
+        show(db, "BEGIN", "SELECT * FROM other")
+        show(connect(), "INSERT INTO t(v) VALUES(1)")
+        show(db, ddl, "SELECT count(*) FROM t", "COMMIT")
+    show(db, "CREATE TABLE temp.f AS SELECT v FROM t ORDER BY v COLLATE ours", "SELECT * FROM temp.f", "SELECT name FROM sqlite_master")
+    show(connect("file:app.db?mode=ro"), "CREATE TABLE temp.g AS SELECT * FROM t", "SELECT * FROM g")
+
+
 def vacuum_into(db):
     show(db, "VACUUM INTO 'b.db'", "VACUUM INTO 'b.db'", "BEGIN", "VACUUM INTO 'd.db'", "COMMIT", "VACUUM INTO 'missing/b.db'")
     show(connect("file:app.db?mode=ro"), "VACUUM main INTO ?", values=["c.db"])
@@ -334,7 +347,7 @@ def closed_standard_error(db):
 SCENARIOS = [values, transactions, pragmas, schema_changes, temp_tables, call_tables, local_functions, aggregates_and_collations,
              volatile_functions, application_code_in_ddl, limits_and_expiry, paths,
              local_time, attached_files, copies, blobs, callbacks, threads_and_forks, unfinished_statements, signs_of_change,
-             read_only_connections, full_text_functions, counters_after_a_failed_commit, vacuum_into, closed_standard_error]
+             read_only_connections, full_text_functions, counters_after_a_failed_commit, qualified_temp_names, vacuum_into, closed_standard_error]
 
 if __name__ == "__main__":
     first = connect()
