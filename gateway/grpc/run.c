@@ -108,6 +108,7 @@ static enum err run_start(struct run *r, struct http_exchange *x,
         .transaction_temp = in->transaction_temp,
         .abort = in->abort,
         .detach = in->detach,
+        .discarded_changes = in->discarded_changes,
         .close = in->close};
     r->message.connection = &r->options;
     if (!grpc_statements_convert_calls(&r->options, in, &x->arena)) return ERR_NOMEM;

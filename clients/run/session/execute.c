@@ -497,10 +497,10 @@ void execute_end(struct statement *t)
         if (transaction_finish(s, !t->rows.error &&
                                       transaction_commits_after(t->error.code)) &&
             (!t->failed || t->changes)) {
+            statement_discard_changes(t);
             free(t->error.message);
             t->error = session_save_error(s);
             t->failed = true;
-            statement_discard_changes(t);
         }
         session_status(s, SQLITE_OK);
         session_restore_error(s, status);

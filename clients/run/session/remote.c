@@ -222,6 +222,18 @@ int remote_command(struct session *s, struct query *q, bool replay)
     return code;
 }
 
+void remote_discard_changes(struct session *s, int64_t changes)
+{
+    if (s->code != SQLITE_CONSTRAINT_FOREIGNKEY) return;
+    struct saved_error error = session_save_error(s);
+    Pb__RunRequest request = PB__RUN_REQUEST__INIT;
+
+    request.discarded_changes = (uint64_t)changes;
+    remote_send(s, &(struct query){.ignores_snapshot = true}, request);
+    remote_start_heartbeat(s);
+    session_restore_error(s, error);
+}
+
 void remote_close(struct session *s)
 {
     struct remote *r = &s->remote;

@@ -75,6 +75,8 @@ void remote_start_heartbeat(struct session *s);
 /* Cancel the request in progress. False: no node has accepted that. */
 bool remote_cancel(struct remote *r);
 int remote_command(struct session *s, struct query *query, bool replay);
+/* Correct the server's counters if a deferred key has failed the commit. Keeps the error. */
+void remote_discard_changes(struct session *s, int64_t changes);
 void remote_close(struct session *s);
 
 #endif

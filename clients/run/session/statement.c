@@ -151,6 +151,7 @@ static void statement_drop_row(struct statement *t)
 
 void statement_discard_changes(struct statement *t)
 {
+    remote_discard_changes(t->session, t->changes);
     t->session->counters.total_changes -= t->changes;
     t->session->counters.changes = t->changes = 0;
 }

@@ -465,6 +465,7 @@ int transaction_finish_query(struct session *s, struct query *q, bool commit)
     if (!transaction_finish(s, commit) || !q->effect.changes)
         return session_restore_error(s, error);
     free(error.message);
+    remote_discard_changes(s, q->effect.changes);
     q->effect.total_changes -= q->effect.changes;
     q->effect.changes = 0;
     return s->code;

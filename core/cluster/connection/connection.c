@@ -483,6 +483,11 @@ enum err connection_start(struct connection_call *call)
         .call = call, .state = &call->state, .options = options, .arena = call->arena};
     if (options->abort && state_is_autocommit(c->state))
         c->state->stale_counters = STALE_ALL;
+    if (options->discarded_changes && state_is_autocommit(c->state)) {
+        c->state->total_changes =
+            (int64_t)((uint64_t)c->state->total_changes - options->discarded_changes);
+        c->state->changes = 0;
+    }
     if (options->detach && !state_is_autocommit(c->state)) control_end(c, false);
     if (options->abort && !state_is_autocommit(c->state)) c->state->phase = PHASE_ABORTED;
     c->legacy = c->state->legacy;

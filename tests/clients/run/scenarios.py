@@ -298,6 +298,8 @@ def counters_after_a_failed_commit(db):
     db.create_function("volatile", 1, lambda v: v)
     db.create_collation("ours", lambda a, b: (a > b) - (a < b))
     counters = "SELECT changes(), total_changes()"
+    for write in "INSERT INTO d VALUES(9) RETURNING id", "INSERT INTO d VALUES(same(9))":
+        show(db, write, "INSERT INTO d(rowid) VALUES(100 * total_changes() + changes())")  # a trigger needs the server's counters
     writes = [f"INSERT INTO {table} VALUES(1), ({key})" for table in "cd" for key in ("9", "same(9)", "volatile(9)")]
     writes.append("INSERT INTO c SELECT v FROM t ORDER BY v COLLATE ours")
     writes += [f"INSERT OR FAIL INTO c SELECT {key} UNION ALL SELECT NULL{order}" for key in (1, 9, "same(1)", "same(9)")
