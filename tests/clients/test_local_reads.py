@@ -1,7 +1,6 @@
 """The option local_reads of the Go and Python drivers. Each node's metrics show which requests it received."""
 import asyncio
 import re
-import signal
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
@@ -120,7 +119,7 @@ def test_reads_leave_a_failed_first_node_and_return_to_it(cluster, connect):
     run = connect(nodes)
     for fail, recover in (
         (first.kill, first.start),
-        (lambda: first.process.send_signal(signal.SIGSTOP), lambda: first.process.send_signal(signal.SIGCONT)),
+        (first.freeze, first.wake),
     ):
         fail()
         before = calls(leader)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from conftest import BIN, PATIENCE, wait_until
-from one_name import freeze, one_name  # noqa: F401
+from one_name import one_name  # noqa: F401
 from run_fixtures import PYTHON
 from test_restarts_and_proxies import DRIVER_WRITERS, HERE, go_writer, writing  # noqa: F401
 
@@ -30,14 +30,14 @@ def test_writes_continue_while_the_first_address_is_frozen(one_name, writers):
     one_name.publish(*nodes)
     with writing(observer, *writers) as wait_for_progress:
         wait_for_progress()
-        freeze(first)
+        first.freeze()
         wait_for_progress()
 
 
 def test_writes_start_while_the_first_address_is_frozen(one_name, writers):
     frozen, healthy = one_name.start_cluster(1) + one_name.start_cluster(1)
     one_name.publish(frozen, healthy)
-    freeze(frozen)
+    frozen.freeze()
     with writing(healthy, *writers):
         pass
 
@@ -94,6 +94,6 @@ db.commit()
 def test_rqlite_tx_passes_addresses_that_are_frozen_or_have_no_leader(one_name):
     frozen, healthy = one_name.start_cluster(1) + one_name.start_cluster(1)
     one_name.publish(frozen, one_name.start_without_leader(), healthy)
-    freeze(frozen)
+    frozen.freeze()
     subprocess.run(one_name.command(sys.executable, "-c", RQLITE_TX, str(one_name.http), one_name.ca.cert), timeout=PATIENCE, check=True)
     assert healthy.one("SELECT count(*) FROM t") == 0

@@ -2,7 +2,6 @@
 import asyncio
 import os
 import random
-import signal
 import socket
 import struct
 import threading
@@ -223,7 +222,7 @@ def test_write_continues_when_the_leader_freezes(brisk, cluster):
     frozen = cluster.start().leader()
     db = rqlited.connect(hosts(frozen, cluster.follower()), autocommit=True, retry_timeout=PATIENCE)
     db.execute("CREATE TABLE t(v)")
-    frozen.process.send_signal(signal.SIGSTOP)
+    frozen.freeze()
     db.execute("INSERT INTO t VALUES (1)")
     frozen.wake()
     assert cluster.wait_same("SELECT * FROM t") == [[1]]

@@ -4,7 +4,7 @@ import signal
 from pathlib import Path
 
 import pytest
-from conftest import PATIENCE, wait_until
+from conftest import PATIENCE, freeze_process, wait_until
 from run_fixtures import PROGRAMS, PYTHON, app, costly_with_replica, each_route, launcher  # noqa: F401 (fixtures)
 
 pytestmark = pytest.mark.usefixtures("each_route")
@@ -25,7 +25,7 @@ def finish(db):
 def freeze(db):
     """Stops the application, and returns a function that lets it go on."""
     child = int(Path(f"/proc/{db.process.pid}/task/{db.process.pid}/children").read_text())
-    os.kill(child, signal.SIGSTOP)
+    freeze_process(child)
     return lambda: os.kill(child, signal.SIGCONT)
 
 

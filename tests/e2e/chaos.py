@@ -48,7 +48,7 @@ class Member(Node):
     def pause(self):
         """As when a machine is suspended: the process exists, but does nothing."""
         self.paused = True
-        self.process.send_signal(signal.SIGSTOP)
+        self.freeze()
 
     def go_on(self):
         self.process.send_signal(signal.SIGCONT)

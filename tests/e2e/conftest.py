@@ -68,6 +68,22 @@ def wait_until(test, what, timeout=PATIENCE, pause=None):
         time.sleep(min(0.005 + waited / 8, 0.1) if pause is None else pause)
 
 
+def freeze_process(pid):
+    """Send SIGSTOP and wait until every thread has stopped.
+
+    The signal alone is not enough: until the scheduler runs the thread that receives it, the others still serve requests.
+    """
+    def is_running(thread):
+        try:
+            with open(f"/proc/{pid}/task/{thread}/stat", "rb") as f:
+                return f.read().rpartition(b")")[2].split()[0] not in b"TtZX"
+        except (FileNotFoundError, ProcessLookupError):
+            return False
+
+    os.kill(pid, signal.SIGSTOP)
+    wait_until(lambda: not any(map(is_running, os.listdir(f"/proc/{pid}/task"))), f"process {pid} to stop")
+
+
 def free_ports(n):
     """n ports nobody listens on, below the range the kernel gives to clients."""
     held = []
@@ -284,6 +300,9 @@ class Node:
     def restart(self, *flags):
         self.stop()
         return self.start(*flags)
+
+    def freeze(self):
+        freeze_process(self.process.pid)
 
     def wake(self):
         """End a suspension.  Where there is none, SIGCONT would disturb a search for leaks at the end: it stops
@@ -520,7 +539,7 @@ class Cluster:
         """Kill all nodes at one moment. Killed one by one, the last ones would have time to elect a leader."""
         running = self.alive()
         for node in running:
-            node.process.send_signal(signal.SIGSTOP)
+            node.freeze()
         for node in running:
             node.kill()
 

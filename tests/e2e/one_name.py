@@ -1,5 +1,4 @@
 """Nodes behind one DNS name, as with a headless Service: the same ports on different loopback addresses."""
-import signal
 import subprocess
 from pathlib import Path
 
@@ -58,10 +57,6 @@ class OneName:
         """Restart a node with its HTTP port on a new address."""
         node.stop().host = self.new_host()
         node.start()
-
-
-def freeze(node):
-    node.process.send_signal(signal.SIGSTOP)
 
 
 @pytest.fixture

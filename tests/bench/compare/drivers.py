@@ -1,4 +1,5 @@
 """What an application gets through the Go and Python drivers."""
+import os
 import signal
 from contextlib import ExitStack
 from pathlib import Path
@@ -113,5 +114,6 @@ def frozen_leader(run: Run) -> None:
             with Application(language, dsn(*nodes), 1) as program:
                 program.run(OPERATIONS["insert"], 1, 0)
                 nodes[0].proc.send_signal(signal.SIGSTOP)
+                os.waitid(os.P_PID, nodes[0].proc.pid, os.WSTOPPED)
                 rows[language].record(OURS, program.run(OPERATIONS["insert"], 1, 0)["p50_us"] / 1e6)
                 bank.audit(OURS, nodes[1].value, program.writes)

@@ -14,7 +14,6 @@ import os
 import random
 import re
 import shutil
-import signal
 import socket
 import sqlite3
 import struct
@@ -266,7 +265,7 @@ def test_leaders_go_on_where_the_last_one_stopped(cluster, directory):
         if how == "kill":
             old.kill()
         elif how == "suspend":
-            old.process.send_signal(signal.SIGSTOP)
+            old.freeze()
             wait_until(lambda: cluster.leader_id(other) not in ("", old.id), "another leader")
         else:
             old.post("/leader?wait=true")
@@ -645,7 +644,7 @@ def test_no_moment_is_lost_while_leaders_are_killed_and_suspended_under_load(clu
                 go_on()
                 old.start()
             else:
-                old.process.send_signal(signal.SIGSTOP)
+                old.freeze()
                 n = len(written) + 5
                 wait_until(lambda: len(written) > n, "another leader")
                 old.wake()

@@ -2,7 +2,6 @@
 import json
 import os
 import random
-import signal
 
 import pytest
 
@@ -289,7 +288,7 @@ def test_a_follower_whose_verdict_was_compacted_takes_a_snapshot(cluster):
     index = leader.post("/db/execute?raft_index", [TABLE]).json["raft_index"]
     background(leader.post, "/db/execute", [ENDLESS])
     wait_applying(follower, index + 1)
-    follower.process.send_signal(signal.SIGSTOP)
+    follower.freeze()
     leader.kill()  # so that no verdict waits in the follower's socket
     leader.launch()
     wait_until(lambda: is_listening(leader), "the HTTP port")
@@ -299,7 +298,7 @@ def test_a_follower_whose_verdict_was_compacted_takes_a_snapshot(cluster):
             node.write(insert("after"))
         node.wait_rows(ROWS, node.query(ROWS))
         assert node.post("/snapshot?trailing_logs=1").status == 200
-    follower.process.send_signal(signal.SIGCONT)
+    follower.wake()
     assert [v for _, v in cluster.wait_same(ROWS)] == ["after"] * 6
 
 

@@ -608,7 +608,7 @@ def test_a_node_that_was_paused_does_not_take_its_data_for_fresh(cluster, leads)
     cluster.wait_same("SELECT v FROM t", *cluster.nodes)
     paused = cluster.leader() if leads else cluster.follower()
     others = [n for n in cluster.nodes if n is not paused]
-    paused.process.send_signal(signal.SIGSTOP)
+    paused.freeze()
     wait_until(lambda: "rows_affected" in others[0].post("/db/execute", ["UPDATE t SET v = 'new'"]).text, "the write")
     time.sleep(3)  # in which what the leader says waits in the sockets of the one that is paused
     for node in others:

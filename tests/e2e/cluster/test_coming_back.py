@@ -1,7 +1,6 @@
 """Who was told to join is a member again after the reaper or its own shutdown has taken it out; who was removed on
 purpose is not [membership]."""
 import shutil
-import signal
 import time
 
 import pytest
@@ -38,7 +37,7 @@ def test_a_reaped_node_that_starts_before_the_others_comes_back(cluster):
 
 def test_a_node_that_was_cut_off_until_it_was_reaped_comes_back(cluster):
     first, _, third = cluster.start(3, *reaps("3s")).nodes
-    third.process.send_signal(signal.SIGSTOP)
+    third.freeze()
     wait_ids(cluster, first, "1", "2")
     third.wake()
     cluster.wait_voters(3, first)
@@ -50,7 +49,7 @@ def test_a_leader_that_was_paused_reaps_nobody_for_that(cluster):
     first = cluster.start(1, *reaps("2s"))[1]
     reader = cluster.add("-raft-non-voter", *reaps("2s"))
     for _ in range(2):
-        first.process.send_signal(signal.SIGSTOP)
+        first.freeze()
         time.sleep(3)
         first.wake()
         time.sleep(1)  # it looks several times
@@ -80,7 +79,7 @@ def test_a_new_node_that_nobody_reaches_is_no_member_and_asks_again(cluster):
 @pytest.mark.parametrize("flags", [reaps("1h"), reaps("1h")[-2:]], ids=["reaps", "never reaps"])
 def test_a_node_that_was_removed_on_purpose_stays_out_until_it_is_restarted(cluster, flags):
     first, _, third = cluster.start(3, *flags).nodes
-    third.process.send_signal(signal.SIGSTOP)
+    third.freeze()
     assert first.ask("DELETE", "/remove", {"id": "3"}).status == 200
     third.wake()
     third.wait_log("node 3 at %s is no member any more: restart it with -join" % where(third))
@@ -92,7 +91,7 @@ def test_a_node_that_was_removed_on_purpose_stays_out_until_it_is_restarted(clus
 
 def test_the_next_leader_knows_who_was_removed_on_purpose(cluster):
     first, second, third = cluster.start(3, *reaps("1h")).nodes
-    third.process.send_signal(signal.SIGSTOP)
+    third.freeze()
     assert first.ask("DELETE", "/remove", {"id": "3"}).status == 200
     assert first.post("/leader", {"id": "2"}).status == 200
     wait_until(lambda: cluster.leader_id(second) == "2", "node 2 to lead")

@@ -1,7 +1,6 @@
 """Failover and rejoin after kill -9. Raft timeouts are hours long, so no test here can pass by waiting for one."""
 import contextlib
 import select
-import signal
 import time
 
 import pytest
@@ -58,10 +57,10 @@ def test_killed_leader_is_replaced_and_rejoins(cluster, directory, tls):
 @pytest.mark.parametrize("victim", [1, 2], ids=["leader", "follower"])
 def test_restart_that_the_peer_did_not_notice_restores_the_quorum(cluster, victim):
     create_table(cluster.start(2, *NO_TIMEOUTS, "-raft-shutdown-stepdown=false"))
-    peer = cluster[3 - victim].process
-    peer.send_signal(signal.SIGSTOP)
+    peer = cluster[3 - victim]
+    peer.freeze()
     cluster[victim].kill().launch().wait_log("mux serving")
-    peer.send_signal(signal.SIGCONT)
+    peer.wake()
     cluster[victim].wait_ready().write("INSERT INTO t VALUES(1)")
     assert cluster.wait_same("SELECT a FROM t") == [[1]]
 
@@ -125,7 +124,7 @@ def test_deposed_leader_does_not_reject_its_successors_index(cluster, network):
 def test_a_read_that_waits_at_a_deposed_leader_waits_for_the_next(cluster, brisk):
     leader = cluster.start(2, "-raft-shutdown-stepdown=false").leader()
     follower = cluster.follower()
-    follower.process.send_signal(signal.SIGSTOP)
+    follower.freeze()
     begun = time.monotonic()
     response = background(lambda: (leader.post("/db/query?level=linearizable", ["SELECT 1"]), time.monotonic() - begun))
     wait_until(lambda: cluster.leader_id(leader) == "", "the leader to step down")

@@ -1066,7 +1066,7 @@ def test_who_replaces_a_member_that_hangs_takes_its_place(cluster, make_node):
     leader = cluster.leader()
     leader.execute("CREATE TABLE t(x)")
     gone = cluster.follower()
-    os.kill(gone.process.pid, signal.SIGSTOP)  # its connections stay
+    gone.freeze()  # its connections stay
     other = make_node(gone.id)
     other.launch("-join", addr(leader), "-join-interval", "200ms", "-join-attempts", "100")
     other.wait_ready()

@@ -2,7 +2,7 @@
 import subprocess
 
 from conftest import PATIENCE, RQLITE
-from one_name import NAME, freeze, one_name  # noqa: F401
+from one_name import NAME, one_name  # noqa: F401
 from sql_lines import Program, build_c_client
 
 
@@ -10,7 +10,7 @@ def test_shell_passes_addresses_that_are_frozen_or_have_no_leader(one_name):
     frozen, = one_name.start_cluster(1)
     leaderless, (healthy,) = one_name.start_without_leader(), one_name.start_cluster(1)
     one_name.publish(frozen, leaderless, healthy)
-    freeze(frozen)
+    frozen.freeze()
     shell = [RQLITE, "-s", "https", "-c", one_name.ca.cert, "-H", NAME, "-p", str(one_name.http), "-t", "1h", "CREATE TABLE t(v)"]
     subprocess.run(one_name.command(*shell), timeout=PATIENCE, check=True)
     assert healthy.one("SELECT count(*) FROM t") == 0
@@ -18,7 +18,7 @@ def test_shell_passes_addresses_that_are_frozen_or_have_no_leader(one_name):
 
 def test_shell_leaves_a_frozen_host_but_waits_for_a_slow_statement(make_node):
     frozen, healthy = make_node("1").start(), make_node("2").start("-db-max-read-time", "5s")
-    freeze(frozen)
+    frozen.freeze()
     endless = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c) SELECT count(*) FROM c"
     shell = [RQLITE, "-H", "127.0.0.1", "-p", str(frozen.http), "-a", f"127.0.0.1:{healthy.http}", "-t", "1h", endless]
     done = subprocess.run(shell, timeout=PATIENCE, capture_output=True, text=True, check=False)

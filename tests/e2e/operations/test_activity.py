@@ -1,7 +1,6 @@
 """Listing and cancelling statements and transactions."""
 import contextlib
 import json
-import signal
 import time
 
 import peer
@@ -223,7 +222,7 @@ def check_without_leader(node, warning):
 
 def test_silent_leader_is_reported(cluster):
     follower, leader = cluster.start(2).follower(), cluster.leader()
-    leader.process.send_signal(signal.SIGSTOP)
+    leader.freeze()
     check_without_leader(follower, f" {leader.id}: ")
     leader.wake()
 
@@ -232,7 +231,7 @@ def test_cancelled_read_waits_for_the_leader_to_end_it(cluster):
     follower, leader = cluster.start(2, *CALM).follower(), cluster.leader()
     response = background(follower.post, "/db/query?tag=a", [ENDLESS])
     wait_listed(leader)
-    leader.process.send_signal(signal.SIGSTOP)
+    leader.freeze()
     start = time.monotonic()
     cancelled = background(follower.ask, "DELETE", "/db/activity?tag=a")
     assert response().results == FAILED

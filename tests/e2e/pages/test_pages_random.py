@@ -10,7 +10,7 @@ import sqlite3
 import subprocess
 
 import pytest
-from conftest import ROOT, VARIANT, wait_until
+from conftest import ROOT, VARIANT, freeze_process, wait_until
 from pages_gate import Gate
 from pages_hosts import Failed, Stopped, empty_site, query  # noqa: F401 (fixture)
 
@@ -148,7 +148,7 @@ class Run:
         deposed, worker = self.owner, self.worker
         deposed.gate.cut()
         if pause:
-            deposed.process.send_signal(signal.SIGSTOP)
+            freeze_process(deposed.process.pid)
         self.connect([host for host in self.hosts if host is not deposed])
         out = self.site.export()
         taken_over = [query(out / name, ROWS.format("")) for name in FILES.values()]

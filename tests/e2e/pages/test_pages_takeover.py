@@ -6,7 +6,7 @@ import struct
 import subprocess
 
 import pytest
-from conftest import LIBC, PATIENCE, wait_until
+from conftest import LIBC, PATIENCE, freeze_process, wait_until
 from pages_hosts import SHORT_LEASE, SQLITE3, Failed, Stopped, empty_site, query, site  # noqa: F401 (fixtures)
 
 
@@ -48,7 +48,7 @@ def test_a_paused_owner_is_deposed_and_becomes_a_standby(site):
     db = owner.connect("INSERT INTO t VALUES(1)")
     db.evaluate("os.setsid()")
     standby = site.host().start()
-    owner.process.send_signal(signal.SIGSTOP)
+    freeze_process(owner.process.pid)
     standby.connect("INSERT INTO t VALUES(2)")
     db.send("sql('INSERT INTO t VALUES(3)')")
     owner.process.send_signal(signal.SIGCONT)
@@ -76,7 +76,7 @@ def test_the_program_survives_a_frozen_leader(brisk, cluster, empty_site):
     host = empty_site.create().start()
     db = host.connect("INSERT INTO t VALUES(1)")
     frozen = cluster.leader()
-    frozen.process.send_signal(signal.SIGSTOP)
+    frozen.freeze()
     db("INSERT INTO t VALUES(2)")
     frozen.wake()
     assert empty_site.stored() == [1, 2] and host.log() == ""
@@ -94,7 +94,7 @@ def test_the_whole_program_ends_with_a_killed_launcher(site):
 def test_workers_that_outlive_the_launcher_and_its_guard_cannot_commit(site, node):
     host = site.create().start()
     db = host.connect("PRAGMA journal_mode=WAL", "INSERT INTO t VALUES(1)")
-    host.process.send_signal(signal.SIGSTOP)
+    freeze_process(host.process.pid)
     os.kill(int(db.evaluate("open(f'/proc/{os.getppid()}/stat').read().split()[3]")), signal.SIGKILL)
     host.process.kill()
     host.process.wait()

@@ -1,7 +1,6 @@
 """gRPC byte by byte, with nghttp as the client. tests/clients/test_stock_*.py use real gRPC libraries."""
 import gzip
 import re
-import signal
 import socket
 import struct
 import subprocess
@@ -175,7 +174,7 @@ def test_forwarded_call_without_a_deadline_ends_when_the_leader_freezes(cluster)
         before = leader.get("/debug/vars").json["cluster"]["num_query_req"]
         c.send(call_frames(1, QUERY, ENDLESS + "SELECT count(*) FROM n"))
         wait_until(lambda: leader.get("/debug/vars").json["cluster"]["num_query_req"] > before, "the forwarded read")
-        leader.process.send_signal(signal.SIGSTOP)
+        leader.freeze()
         try:
             assert c.answer(1) == b""
         finally:

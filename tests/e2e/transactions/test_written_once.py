@@ -1,7 +1,6 @@
 """Whoever sends a write a second time, since nobody answered, has it applied once: the queue, the shell, and clients
 that number their requests."""
 import json
-import signal
 import socket
 import subprocess
 import threading
@@ -28,7 +27,7 @@ def test_a10_a_queued_batch_is_applied_once_when_the_quorum_is_lost_for_a_while(
     leader.execute(TABLE)
     others = [n for n in cluster.nodes if n is not leader]
     for node in others:
-        node.process.send_signal(signal.SIGSTOP)
+        node.freeze()
     assert leader.post("/db/execute?queue", ["INSERT INTO t(v) VALUES('once')"]).status == 200
     # It is in the leader's log, nobody confirms it, and the queue does not know what became of it.
     wait_until(lambda: counter(leader, "queued_executions_leadership_lost") > 0, "the batch to fail")
