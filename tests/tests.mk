@@ -72,7 +72,7 @@ $(BUILD)/tests/sim/sim-mutants: $(MUTANT_SRC:%.c=$(BUILD)/mutants/%.o) $(patsubs
 # --- fuzzing (clang's libFuzzer): tests/fuzz/fuzz_*.c -------------------------------------------
 FUZZ_SRC := $(wildcard tests/fuzz/fuzz_*.c)
 FUZZ_BIN := $(FUZZ_SRC:%.c=build/fuzz/%)
-FUZZ_CLIENT := $(addprefix $(BUILD)/clients/run/commit/,format.o wal_index.o)
+FUZZ_CLIENT := $(addprefix $(BUILD)/clients/run/pages/commit/,format.o wal_index.o)
 fuzz-build:
 	@$(MAKE) --no-print-directory VARIANT=release build/fuzz/objects.txt
 	@$(MAKE) --no-print-directory CC=clang VARIANT=fuzz fuzz-bin

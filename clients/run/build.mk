@@ -4,7 +4,7 @@ RUN_OUT     := $(CLIENT_OUT)/rqlite-run
 RUN_GEN     := $(GEN)/proto/run/database.pb-c.c
 RUN_OBJ      = $(patsubst %.c,$(PIC)/%.o,$(wildcard $(1:%=clients/run/%/*.c)))
 RUN_COMMON  := $(PIC)/run-common.a
-RUN_LAUNCHER := $(call RUN_OBJ,launcher pages hook commit) $(PIC)/cli/man.o
+RUN_LAUNCHER := $(call RUN_OBJ,launcher forward/launch pages pages/*) $(PIC)/cli/man.o
 RUN_PC      := libprotobuf-c libnghttp2 libssl libcrypto
 RUN_SQLITE   = $(shell pkg-config --variable=libdir sqlite3)/libsqlite3.so.0
 RUN_STATIC   = $(filter -l%,$(filter-out -ldl -lm -lpthread,$(shell pkg-config --static --libs $(1))))
@@ -20,20 +20,20 @@ $(RUN_GEN): proto/rqlite/v1/database.proto
 	@sed -E 's/string (texts?) =/bytes \1 =/; s/^package .*/package pb;/' $< > $(@D)/database.proto
 	$(call say,GEN,$@)protoc-c --c_out=$(GEN) -I$(GEN) $(@D)/database.proto
 
-$(call RUN_OBJ,*): $(RUN_GEN)
+$(call RUN_OBJ,* */*): $(RUN_GEN)
 # These use the system's SQLite, not the server's.
-$(call RUN_OBJ,*): FLAGS := $(filter-out -Ibuild/sqlite,$(FLAGS))
+$(call RUN_OBJ,* */*): FLAGS := $(filter-out -Ibuild/sqlite,$(FLAGS))
 # Every call reads a thread-local variable, which TLS descriptors make cheap. On x86-64, older
 # versions of glibc do not preserve vector registers for them.
 RUN_TLS := -mtls-dialect=gnu2 -mgeneral-regs-only
-$(PIC)/clients/run/api/api.o: FLAGS += $(shell $(CC) $(RUN_TLS) -E -x c /dev/null >/dev/null 2>&1 && echo $(RUN_TLS))
+$(PIC)/clients/run/forward/api/api.o: FLAGS += $(shell $(CC) $(RUN_TLS) -E -x c /dev/null >/dev/null 2>&1 && echo $(RUN_TLS))
 
 $(RUN_COMMON): $(call RUN_OBJ,common) $(RUN_GEN:$(GEN)/%.c=$(PIC)/gen/%.o) $(patsubst %.c,$(PIC)/%.o,$(wildcard core/base/*.c))
 	@rm -f $@; $(AR) rcs $@ $^
 
 # Every process loads this, partly before a sanitizer has started, and so it is never instrumented.
-RUN_LOADER := $(wildcard clients/run/loader/*.c)
-$(RUN_OUT)/loader.so: $(RUN_LOADER) $(wildcard clients/run/loader/*.h clients/run/common/*.h)
+RUN_LOADER := $(wildcard clients/run/forward/loader/*.c)
+$(RUN_OUT)/loader.so: $(RUN_LOADER) $(wildcard clients/run/forward/loader/*.h clients/run/common/*.h)
 	@mkdir -p $(@D)
 	$(call say,LD,$@)$(CC) $(filter-out -fsanitize%,$(FLAGS)) -fPIC -fvisibility=hidden $(WARN) $(CFLAGS) $(LINK_$(VARIANT)) $(LDFLAGS) \
 	    -shared -o $@ $(RUN_LOADER)
@@ -44,7 +44,7 @@ $(RUN_OUT)/loader.so: $(RUN_LOADER) $(wildcard clients/run/loader/*.h clients/ru
 $(PIC)/run-alias.so:
 	@mkdir -p $(@D)
 	@$(CC) -shared -x c /dev/null -Wl,-soname,libsqlite3-system.so -o $@
-$(RUN_OUT)/preload.so.0: $(filter-out %/audit.o,$(call RUN_OBJ,api session loader)) $(RUN_COMMON) $(PIC)/run-alias.so
+$(RUN_OUT)/preload.so.0: $(filter-out %/audit.o,$(call RUN_OBJ,forward/api forward/session forward/loader)) $(RUN_COMMON) $(PIC)/run-alias.so
 	@mkdir -p $(@D)
 	@ln -sf $(RUN_SQLITE) $(@D)/libsqlite3-system.so
 	$(call say,LD,$@)$(CC) $(FLAGS) $(CFLAGS) $(LINK_$(VARIANT)) $(LDFLAGS) -shared -static-libgcc -o $@ \
@@ -73,8 +73,8 @@ $(RUN_TARBALL): $(RUN_BUNDLE)/bin/rqlite-run $(RUN_LIBS) LICENSE
 	done
 	$(call say,TAR,$@)tar -C $(dir $(RUN_BUNDLE)) --owner=0 --group=0 --mode=a+rX --sort=name -I 'gzip -1n' -cf $@ rqlite-run
 
-# The launcher with a deliberate mistake that PAGES_MUTATION names (commit/rules.h).
-RUN_MUTABLE := $(shell grep -l rules_hold clients/run/*/*.c 2>/dev/null)
+# The launcher with a deliberate mistake that PAGES_MUTATION names (pages/commit/rules.h).
+RUN_MUTABLE := $(shell grep -l rules_hold clients/run/pages/*.c clients/run/pages/*/*.c 2>/dev/null)
 $(PIC)/mutants/%.o: %.c | $(GENERATED)
 	@mkdir -p $(@D)
 	$(call say,CC,$<)$(CC) $(filter-out -Ibuild/sqlite,$(FLAGS)) -DPAGES_MUTATIONS $(WARN) $(PKG_CFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<

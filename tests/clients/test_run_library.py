@@ -48,7 +48,7 @@ def test_every_symbol_is_classified():
         words = subprocess.check_output(["nm", "-Dj", "--defined-only", Path(BIN, "../lib/rqlite-run", name)], text=True).split()
         return {word.removeprefix("sqlite3_") for word in words if word.startswith("sqlite3_")}
 
-    sections = Path(ROOT, "clients/run/symbols.txt").read_text().split("\n[")[1:]
+    sections = Path(ROOT, "clients/run/forward/symbols.txt").read_text().split("\n[")[1:]
     replaced, refused, safe = (set(section.partition("\n")[2].split()) for section in sections)
     system = exports("libsqlite3-system.so")
     assert system - replaced - refused - safe == set()

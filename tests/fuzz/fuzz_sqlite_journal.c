@@ -2,7 +2,7 @@
 /* A rollback journal or a database header. What --pages finds in it lies within the file. */
 #include <stdlib.h>
 
-#include "clients/run/commit/format.h"
+#include "clients/run/pages/commit/format.h"
 #include "tests/fuzz/memory_file.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

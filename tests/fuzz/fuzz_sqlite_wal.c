@@ -3,7 +3,7 @@
  * agree with a plain search of the frames. */
 #include <stdlib.h>
 
-#include "clients/run/commit/wal_index.h"
+#include "clients/run/pages/commit/wal_index.h"
 #include "core/base/bytes.h"
 #include "tests/fuzz/memory_file.h"
 

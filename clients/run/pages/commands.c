@@ -41,11 +41,11 @@ static void commands_print_status(const struct store *store)
 
 enum err commands_list(const struct batch_source *source, struct why *why)
 {
-    struct store_catalog catalog = {0};
-    struct store_names names = {0};
-    enum err e = store_read_catalog(source, &catalog, why);
+    struct catalog catalog = {0};
+    struct catalog_names names = {0};
+    enum err e = catalog_read(source, &catalog, why);
 
-    if (!e && catalog.has_pages) e = store_list(source, NULL, &names, why);
+    if (!e && catalog.has_pages) e = catalog_list_apps(source, NULL, &names, why);
     for (size_t i = 0; !e && i < names.n; i++) {
         struct store store = {.source = *source};
 
@@ -231,9 +231,9 @@ static enum err commands_reset(struct store *store, const struct pages_options *
 static enum err commands_explain_missing(const struct store *store, const char *source,
                                          struct why *why)
 {
-    struct store_names apps = {0};
+    struct catalog_names apps = {0};
 
-    if (!store_list(&store->source, store->name, &apps, why) && apps.n > 0)
+    if (!catalog_list_apps(&store->source, store->name, &apps, why) && apps.n > 0)
         why_set(why, ERR_NOT_FOUND, "%s is a file of the application %s; add --app %s",
                 store->name, apps.list[0], apps.list[0]);
     else

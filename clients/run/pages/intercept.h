@@ -7,8 +7,8 @@
 #ifndef CLIENTS_RUN_PAGES_INTERCEPT_H
 #define CLIENTS_RUN_PAGES_INTERCEPT_H
 
-#include "clients/run/commit/commit.h"
-#include "clients/run/hook/hook.h"
+#include "clients/run/pages/commit/commit.h"
+#include "clients/run/pages/hook/hook.h"
 #include "clients/run/pages/lease.h"
 
 struct intercept {

@@ -56,10 +56,10 @@ bool lease_is_lost(struct lease *lease)
 
 void lease_check_write(struct lease *lease, enum err e)
 {
-    struct store_catalog catalog = {.has_pages = true};
+    struct catalog catalog = {.has_pages = true};
     struct why why;
 
-    if (e == ERR_SQL && store_read_catalog(&lease->store->source, &catalog, &why)) return;
+    if (e == ERR_SQL && catalog_read(&lease->store->source, &catalog, &why)) return;
     if (e == ERR_CONFLICT || !catalog.has_pages)
         lease_give_up(lease, "the cluster has another owner, or was restored");
 }

@@ -9,7 +9,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "clients/run/commit/outside.h"
+#include "clients/run/pages/commit/outside.h"
 #include "core/base/bytes.h"
 #include "core/base/io.h"
 

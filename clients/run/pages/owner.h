@@ -8,8 +8,8 @@
 #ifndef CLIENTS_RUN_PAGES_OWNER_H
 #define CLIENTS_RUN_PAGES_OWNER_H
 
-#include "clients/run/hook/filter.h"
 #include "clients/run/pages/application.h"
+#include "clients/run/pages/hook/filter.h"
 
 /* Follows standby_run(). Sets a wait status. ERR_CLOSED: the lease was lost, and the
  * program is stopped; the launcher should stand by again. */

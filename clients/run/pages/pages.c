@@ -10,8 +10,8 @@
 #include "clients/run/common/child.h"
 #include "clients/run/common/config.h"
 #include "clients/run/common/placeholder.h"
-#include "clients/run/hook/hook.h"
 #include "clients/run/pages/commands.h"
+#include "clients/run/pages/hook/hook.h"
 #include "clients/run/pages/owner.h"
 #include "clients/run/pages/program.h"
 #include "clients/run/pages/standby.h"
@@ -63,7 +63,7 @@ static enum err pages_find_application(struct store *store,
 static enum err pages_check_mode(const struct store *store,
                                  const struct pages_options *options, struct why *why)
 {
-    struct store_catalog catalog = {0};
+    struct catalog catalog = {0};
     bool has_data = false;
     struct stat info;
 
@@ -82,7 +82,7 @@ static enum err pages_check_mode(const struct store *store,
         has_data |= local_has_data(path);
     }
     if (store->app.exists || has_data || options->app || options->import) return ERR_OK;
-    if (store_read_catalog(&store->source, &catalog, why)) return why->code;
+    if (catalog_read(&store->source, &catalog, why)) return why->code;
     return catalog.has_tables ? why_set(why, ERR_EXISTS,
                                         "the cluster has tables, as with statement "
                                         "forwarding, but no pages of %s; "
@@ -146,7 +146,7 @@ static enum err pages_start(struct application *app, int *status, struct why *wh
     const struct pages_options *options = app->options;
     struct store *store = &app->store;
     struct fd_range range = {0};
-    struct store_catalog catalog;
+    struct catalog catalog;
 
     if (options->action == PAGES_RUN && *options->command &&
         (filter_reserve(&range, why) || hook_probe(range, why)))
@@ -155,7 +155,7 @@ static enum err pages_start(struct application *app, int *status, struct why *wh
         (options->backup_path &&
          pages_open_backup(&store->source, options->backup_path, why)))
         return why->code;
-    if (store_probe(&store->source, &catalog, why)) return why->code;
+    if (catalog_probe(&store->source, &catalog, why)) return why->code;
     if (!options->app && !options->n_paths) return commands_list(&store->source, why);
     if (pages_find_application(store, options, why)) return why->code;
     return options->action == PAGES_RUN ? pages_run(app, range, status, why)

@@ -5,7 +5,7 @@
 
 #include <signal.h>
 
-#include "clients/run/hook/filter.h"
+#include "clients/run/pages/hook/filter.h"
 #include "clients/run/pages/lease.h"
 
 struct program {

@@ -5,11 +5,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "clients/run/commit/array.h"
+#include "clients/run/common/array.h"
 
 enum { STORE_FORMAT = 1 };
-
-#define STORE_TABLES "'_rqlite_apps', '_rqlite_terms', '_rqlite_files', '_rqlite_pages'"
 
 /* A write that must not happen stores NULL in a column that forbids it. */
 static const char *const SCHEMA[] = {
@@ -34,84 +32,6 @@ enum err store_add_file(struct store *store, const char *name, struct why *why)
     store->files[store->n_files] = (struct store_file){0};
     memcpy(store->files[store->n_files++].name, name, strlen(name));
     return ERR_OK;
-}
-
-static enum err store_on_catalog(void *context, const struct batch_row *row,
-                                 struct why *why)
-{
-    (void)why;
-    *(struct store_catalog *)context =
-        (struct store_catalog){batch_integer(row, 0), batch_integer(row, 1)};
-    return ERR_OK;
-}
-
-static enum err store_query_once(struct batch *batch, struct why *why)
-{
-    enum err e = batch_query(batch, why);
-
-    batch_fini(batch);
-    return e;
-}
-
-static enum err store_execute_once(struct batch *batch, struct why *why)
-{
-    enum err e = batch_execute(batch, why);
-
-    batch_fini(batch);
-    return e;
-}
-
-enum err store_read_catalog(const struct batch_source *source, struct store_catalog *out,
-                            struct why *why)
-{
-    struct batch batch = {source, .on_row = store_on_catalog, .context = out};
-
-    batch_add(&batch,
-              UNCOUNTED "SELECT max(tbl_name IN (" STORE_TABLES
-                        ")), max(tbl_name NOT IN (" STORE_TABLES
-                        ")) FROM sqlite_master WHERE name NOT GLOB 'sqlite_*'",
-              "");
-    return store_query_once(&batch, why);
-}
-
-enum err store_probe(const struct batch_source *source, struct store_catalog *out,
-                     struct why *why)
-{
-    struct why cause;
-
-    return store_read_catalog(source, out, &cause)
-               ? why_set(why, cause.code,
-                         "cannot use the cluster: %s; check --nodes, --user and the TLS "
-                         "options",
-                         cause.text)
-               : ERR_OK;
-}
-
-static void store_clear_names(void *names)
-{
-    ((struct store_names *)names)->n = 0;
-}
-
-static enum err store_on_name(void *context, const struct batch_row *row, struct why *why)
-{
-    struct store_names *names = context;
-
-    if (!array_reserve(&names->list, &names->capacity, names->n + 1, sizeof *names->list))
-        return why_set(why, ERR_NOMEM, "out of memory");
-    batch_text(row, 0, names->list[names->n++], STORE_NAME_MAX);
-    return ERR_OK;
-}
-
-enum err store_list(const struct batch_source *source, const char *file,
-                    struct store_names *out, struct why *why)
-{
-    struct batch batch = {source, store_clear_names, store_on_name, .context = out};
-
-    batch_add(&batch,
-              UNCOUNTED
-              "SELECT DISTINCT app FROM _rqlite_files WHERE ?1 IN ('', name) ORDER BY 1",
-              "t", file ? file : "");
-    return store_query_once(&batch, why);
 }
 
 void store_add_reads(const struct store *store, struct batch *batch)
@@ -192,11 +112,11 @@ enum err store_on_row(void *store, const struct batch_row *row, struct why *why)
 
 enum err store_query(struct store *store, struct batch *batch, struct why *why)
 {
-    struct store_catalog catalog = {0};
+    struct catalog catalog = {0};
     enum err e = batch_query(batch, why);
 
     if (e != ERR_SQL) return e;
-    if (store_read_catalog(&store->source, &catalog, why)) return why->code;
+    if (catalog_read(&store->source, &catalog, why)) return why->code;
     /* It is worth a retry: the first application may have created them just now. */
     return catalog.has_pages ? why->code = ERR_UNREACHABLE : ERR_OK;
 }
@@ -229,7 +149,7 @@ enum err store_includes(const struct store *store, int64_t token, int64_t serial
     struct batch batch = {&store->source, .on_row = store_on_included, .context = out};
 
     batch_add(&batch, STORE_INCLUDES_SQL, "tii", store->name, token, serial);
-    return store_query_once(&batch, why);
+    return batch_query_once(&batch, why);
 }
 
 enum err store_claim(const struct store *store, int64_t token, int64_t lease_ms,
@@ -264,7 +184,7 @@ enum err store_claim(const struct store *store, int64_t token, int64_t lease_ms,
                   "INSERT INTO _rqlite_files(app, name, importing) VALUES(?, ?, ?3) "
                   "ON CONFLICT DO UPDATE SET importing = ?3",
                   "tti", store->name, file->name, (int64_t)file->importing);
-    return store_execute_once(&batch, why);
+    return batch_execute_once(&batch, why);
 }
 
 void store_add_renewal(const struct store *store, struct batch *batch, int64_t token,
@@ -286,7 +206,7 @@ enum err store_release(const struct store *store, int64_t token, struct why *why
               "UPDATE _rqlite_apps SET beat = beat + 1, lease_ms = 0 WHERE name = ? "
               "AND token = ?",
               "ti", store->name, token);
-    return store_execute_once(&batch, why);
+    return batch_execute_once(&batch, why);
 }
 
 enum err store_remove(const struct store *store, struct why *why)

@@ -8,8 +8,8 @@
 #ifndef CLIENTS_RUN_PAGES_STORE_H
 #define CLIENTS_RUN_PAGES_STORE_H
 
-#include "clients/run/commit/page_map.h"
-#include "clients/run/pages/batch.h"
+#include "clients/run/common/catalog.h"
+#include "clients/run/pages/commit/page_map.h"
 
 /* A page's row ID is its file's ID in the upper bits, and a version in these. */
 #define STORE_VERSION_BITS 48
@@ -20,7 +20,7 @@
               "AND serial >= ?3) OR EXISTS(SELECT 1 FROM _rqlite_terms WHERE token = "   \
               "?2 AND app = ?1 AND serial >= ?3)"
 
-enum { STORE_NAME_MAX = 256 };
+enum { STORE_NAME_MAX = CATALOG_NAME_MAX };
 
 struct store_file {
     char name[STORE_NAME_MAX];
@@ -52,26 +52,6 @@ struct store {
 };
 
 MUST_USE enum err store_add_file(struct store *store, const char *name, struct why *why);
-
-struct store_catalog {
-    bool has_pages, has_tables; /* tables of --pages; any others */
-};
-
-MUST_USE enum err store_read_catalog(const struct batch_source *source,
-                                     struct store_catalog *out, struct why *why);
-/* The same, as a launcher's first request: an error says what to check. */
-MUST_USE enum err store_probe(const struct batch_source *source,
-                              struct store_catalog *out, struct why *why);
-
-struct store_names {
-    char (*list)[STORE_NAME_MAX]; /* the caller frees it */
-    size_t n, capacity;
-};
-
-/* The applications that have a file of this name, or all if it is NULL. The catalog must
- * have pages. */
-MUST_USE enum err store_list(const struct batch_source *source, const char *file,
-                             struct store_names *out, struct why *why);
 
 /* Updates `app` and `files`. */
 MUST_USE enum err store_read(struct store *store, struct why *why);

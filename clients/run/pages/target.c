@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "clients/run/commit/outside.h"
+#include "clients/run/pages/commit/outside.h"
 
 static const char *target_path(const struct commit_group *group, size_t file,
                                enum file_kind kind)

@@ -3,7 +3,7 @@
 #ifndef CLIENTS_RUN_PAGES_TARGET_H
 #define CLIENTS_RUN_PAGES_TARGET_H
 
-#include "clients/run/commit/commit.h"
+#include "clients/run/pages/commit/commit.h"
 
 struct target {
     enum {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/pages/upload.h"
 
-#include "clients/run/commit/rules.h"
+#include "clients/run/pages/commit/rules.h"
 
 /* No request delays renewals and other applications for long. */
 enum { REQUEST_BYTES = 4 << 20, REQUEST_ROWS = 1024 };

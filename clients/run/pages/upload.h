@@ -11,7 +11,7 @@
 #ifndef CLIENTS_RUN_PAGES_UPLOAD_H
 #define CLIENTS_RUN_PAGES_UPLOAD_H
 
-#include "clients/run/commit/commit.h"
+#include "clients/run/pages/commit/commit.h"
 #include "clients/run/pages/lease.h"
 #include "clients/run/pages/report.h"
 

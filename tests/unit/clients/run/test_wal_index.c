@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "clients/run/commit/format.c"    /* NOLINT(bugprone-suspicious-include) */
-#include "clients/run/commit/wal_index.c" /* NOLINT(bugprone-suspicious-include) */
+#include "clients/run/pages/commit/format.c"    /* NOLINT(bugprone-suspicious-include) */
+#include "clients/run/pages/commit/wal_index.c" /* NOLINT(bugprone-suspicious-include) */
 
 enum { PAGE = 512, FRAME = WAL_FRAME_HEADER_BYTES + PAGE, FRAMES = 4 };
 

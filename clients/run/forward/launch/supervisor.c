@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: MIT */
+/* Runs the command, forwards signals, and ends the run if a driver bypasses the library. */
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/inotify.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "clients/run/forward/launch/copy_watch.h"
+#include "clients/run/forward/launch/launch.h"
+#include "core/base/clock.h"
+
+enum { CHECK_NS = 200000000, GRACE_MS = 3000 };
+
+struct supervisor {
+    const char *path;
+    char marker[PATH_MAX + 32];
+    char witness[32];
+    struct pollfd witness_opens; /* fd is -1 if it cannot be watched */
+    struct copy_watch copies;
+    sigset_t signals;
+    pid_t child;
+    uint64_t bypassed_at_ms; /* 0 if not */
+};
+
+static bool supervisor_detect_bypass(struct supervisor *s)
+{
+    if (s->bypassed_at_ms) return false;
+    if (placeholder_inspect(s->path) == PLACEHOLDER_DATABASE)
+        fprintf(stderr,
+                "rqlite-run: a local database has appeared at %s, and its data is not in "
+                "the cluster; " PLACEHOLDER_REMEDY "\n",
+                s->path);
+    else if (!access(s->marker, F_OK))
+        fprintf(stderr,
+                "rqlite-run: ending the run, because %s was opened as a local "
+                "file; " PLACEHOLDER_REMEDY "\n",
+                s->path);
+    else
+        return false;
+    s->bypassed_at_ms = clock_real_ms();
+    return true;
+}
+
+static int supervisor_wait(struct supervisor *s)
+{
+    for (;;) {
+        siginfo_t info;
+        int status;
+
+        if (sigtimedwait(&s->signals, &info, &(struct timespec){0, CHECK_NS}) > 0 &&
+            child_should_forward(&info))
+            kill(s->child, info.si_signo);
+        copy_watch_check(&s->copies, false);
+        read_report_update();
+        /* As process 1 of a container, it also inherits orphans. */
+        for (pid_t ended; (ended = waitpid(-1, &status, WNOHANG)) > 0;)
+            if (ended == s->child) return status;
+        if (supervisor_detect_bypass(s)) kill(s->child, SIGTERM);
+        if (s->bypassed_at_ms && clock_real_ms() - s->bypassed_at_ms > GRACE_MS)
+            kill(s->child, SIGKILL);
+    }
+}
+
+static void supervisor_create_witness(struct supervisor *s)
+{
+    int fd = mkstemp(s->witness);
+
+    if (fd < 0) return;
+    fchmod(fd, 0444);        /* the command may change its user */
+    (void)!ftruncate(fd, 1); /* so that inotify reports a read */
+    close(fd);
+    setenv(PLACEHOLDER_WITNESS_VARIABLE, s->witness, 1);
+    fd = inotify_init1(IN_CLOEXEC);
+    if (inotify_add_watch(fd, s->witness, IN_OPEN) >= 0) s->witness_opens.fd = fd;
+}
+
+static void supervisor_check_witness(struct supervisor *s)
+{
+    if (s->witness_opens.fd >= 0 && !s->bypassed_at_ms &&
+        poll(&s->witness_opens, 1, 0) == 0)
+        fprintf(
+            stderr,
+            "rqlite-run: warning: the command has not opened %s on the cluster; check "
+            "--db, and that it keeps LD_PRELOAD and RQLITE_RUN_* in its environment\n",
+            s->path);
+    unlink(s->witness);
+}
+
+int supervisor_run(char **command, const char *path)
+{
+    struct supervisor s = {.path = path,
+                           .witness = "/tmp/rqlite-run-XXXXXX",
+                           .witness_opens = {.fd = -1, .events = POLLIN}};
+    /* A driver that avoids libc leaves one trace: it opens the placeholder for writing. */
+    struct pollfd writers = {.fd = inotify_init1(IN_CLOEXEC), .events = POLLIN};
+    sigset_t original;
+
+    if (placeholder_inspect(path) == PLACEHOLDER_PRESENT)
+        inotify_add_watch(writers.fd, path, IN_CLOSE_WRITE);
+    snprintf(s.marker, sizeof s.marker, "%s-bypassed-%d", path, getpid());
+    setenv(PLACEHOLDER_MARKER_VARIABLE, s.marker, 1);
+    unlink(s.marker);
+    supervisor_create_witness(&s);
+    copy_watch_start(&s.copies, path, s.witness);
+    child_block_signals(&s.signals, &original);
+    if ((s.child = child_fork()) == 0) child_exec(command, &original);
+    if (s.child < 0) {
+        perror("rqlite-run: fork");
+        return EXIT_LAUNCHER;
+    }
+    int status = supervisor_wait(&s);
+
+    copy_watch_check(&s.copies, true);
+    read_report_update();
+    supervisor_detect_bypass(&s);
+    supervisor_check_witness(&s);
+    unlink(s.marker);
+    if (s.bypassed_at_ms) return EXIT_LAUNCHER;
+    if (status && poll(&writers, 1, 0) > 0)
+        fprintf(stderr,
+                "rqlite-run: a program opened %s directly; if it neither attached the "
+                "file nor cleared its environment, and reported \"file is not "
+                "a database\", " PLACEHOLDER_REMEDY "\n",
+                path);
+    return child_exit_status(status);
+}

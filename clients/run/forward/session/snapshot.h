@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The connection's read transaction. As in SQLite, it lasts while a transaction is open or
+ * a statement is unfinished.
+ *
+ * The leader keeps the snapshot of each SELECT for a few seconds, so a SELECT that is read
+ * to its end needs no second request. While one is unfinished, heartbeats renew the
+ * snapshot, and other statements start on it. A write needs the newest state instead. It may
+ * proceed if each read so far gives its original result there, or uses only tables that no
+ * other client has changed. Otherwise it fails with SQLITE_BUSY_SNAPSHOT. A snapshot that the
+ * leader has lost is replaced if all reads give their original results.
+ */
+#ifndef CLIENTS_RUN_FORWARD_SESSION_SNAPSHOT_H
+#define CLIENTS_RUN_FORWARD_SESSION_SNAPSHOT_H
+
+#include "clients/run/forward/session/journal.h"
+
+struct snapshot {
+    int readers;    /* unfinished statements that use the main database */
+    uint64_t index; /* in the log; 0: there is none, or the server is too old */
+    bool is_local;  /* it was taken on the file of --replica, and the leader lacks it */
+    struct journal reads; /* on it, except those of the open transaction */
+};
+
+/* Does a reported index belong to this snapshot? */
+static inline bool snapshot_is_at(const struct snapshot *snapshot, uint64_t index)
+{
+    return index && index <= snapshot->index;
+}
+
+/* Open the server's transaction again, on a state where the snapshot's reads hold; *index
+ * is that state's. After SQLITE_BUSY_SNAPSHOT there is none. Other failures are also
+ * reported through the query that is to follow. */
+int snapshot_enter(struct session *s, struct query *next, bool lease, uint64_t *index);
+/* Continue on this snapshot of the leader. */
+void snapshot_move(struct session *s, uint64_t index);
+/* Take over the reads of the transaction that is ending. */
+void snapshot_inherit(struct session *s);
+/* End it, unless a statement or a transaction still needs it. */
+void snapshot_release(struct session *s);
+
+#endif

@@ -1,0 +1,271 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/pages/commit/commit.h"
+
+#include <unistd.h>
+
+#include "clients/run/pages/commit/outside.h"
+#include "clients/run/pages/commit/rules.h"
+
+/* The pages that a rollback will restore. */
+struct commit_original {
+    struct page_map *map;
+    uint32_t pages;
+    uint64_t offsets[]; /* in the journal, by page number */
+};
+
+struct commit_target {
+    const struct commit_sink *sink;
+    size_t file;
+};
+
+static enum err commit_on_page(void *context, const struct page_view *view, uint32_t page,
+                               const uint8_t *data, struct why *why)
+{
+    const struct commit_target *to = context;
+
+    return to->sink->add_page(to->sink->context, to->file, view, page, data, why);
+}
+
+static void commit_select(struct commit_file *file)
+{
+    file->selected = true;
+    file->view = tracker_view(&file->tracker);
+}
+
+static enum err commit_compare(struct commit_group *group, size_t i, bool *differs,
+                               struct why *why)
+{
+    struct commit_file *file = &group->files[i];
+    struct page_map *map = file->tracker.map;
+    struct commit_target target = {&group->sink, i};
+    struct stat info;
+
+    if (page_map_compare(map, &file->view, commit_on_page, &target, why))
+        return why->code;
+    if (map->n_changes == 0 && page_content_equal(&map->compared, &map->content))
+        return ERR_OK;
+    if (fstat(file->view.db_fd, &info)) return why_errno(why, "cannot read its mode");
+    group->sink.add_file(group->sink.context, i, &map->compared, info.st_mode & 0777);
+    *differs = true;
+    return ERR_OK;
+}
+
+static void commit_finish(struct commit_group *group, bool published)
+{
+    for (size_t i = 0; i < group->n_files; i++) {
+        struct commit_file *file = &group->files[i];
+
+        if (!file->selected) continue;
+        if (published) page_map_accept(file->tracker.map);
+        tracker_finish(&file->tracker, published);
+        free(file->original);
+        file->original = NULL;
+        file->selected = false;
+    }
+}
+
+/* Publishes the selected files. Unless they are locked, a writer may interfere. */
+static enum verdict commit_publish(struct commit_group *group, bool locked,
+                                   struct why *why)
+{
+    enum err e = ERR_OK;
+    bool differs = false;
+
+    group->sink.begin(group->sink.context);
+    for (size_t i = 0; !e && i < group->n_files; i++)
+        if (group->files[i].selected) e = commit_compare(group, i, &differs, why);
+    for (size_t i = 0; !e && differs && !locked && i < group->n_files; i++)
+        if (group->files[i].selected && !outside_is_unchanged(&group->files[i].tracker))
+            e = why_set(why, ERR_BUSY, "another process wrote to it while it was read");
+    if (!e && differs) e = group->sink.end(group->sink.context, why);
+    commit_finish(group, !e);
+    return e ? VERDICT_REFUSE : VERDICT_PASS;
+}
+
+/* Sets *member if the file takes part in the transaction of that super-journal. */
+static enum verdict commit_check_member(struct tracker *t, const char *name, bool *member,
+                                        struct why *why)
+{
+    char path[SUPER_JOURNAL_NAME_MAX];
+    /* A WAL has no super-journal, and its writer's last write may be under way. */
+    enum verdict verdict = t->wal.page_size ? VERDICT_PASS : outside_check(t, why);
+
+    *member = verdict == VERDICT_PASS && tracker_super_journal(t, path) &&
+              !strcmp(basename(path), name);
+    return verdict;
+}
+
+enum verdict commit_unlink_super_journal(struct commit_group *group, const char *name,
+                                         struct why *why)
+{
+    if (!rules_hold("super-journal")) return VERDICT_PASS;
+    for (size_t i = 0; i < group->n_files; i++) {
+        bool member;
+        enum verdict verdict =
+            commit_check_member(&group->files[i].tracker, name, &member, why);
+
+        if (verdict != VERDICT_PASS) {
+            commit_finish(group, false);
+            return verdict;
+        }
+        if (member) commit_select(&group->files[i]);
+    }
+    return commit_publish(group, true, why);
+}
+
+static void commit_on_original(void *context, uint32_t page, uint64_t offset)
+{
+    struct commit_original *original = context;
+
+    if (page > original->pages || original->offsets[page]) return;
+    original->offsets[page] = offset;
+    page_map_touch(original->map, page);
+}
+
+static uint64_t commit_find_original(const void *index, uint32_t page)
+{
+    return ((const struct commit_original *)index)->offsets[page];
+}
+
+static enum verdict commit_select_original(struct commit_file *file, struct why *why)
+{
+    struct tracker *t = &file->tracker;
+    uint32_t pages = t->journal.db_pages;
+
+    file->original =
+        calloc(1, sizeof *file->original + ((size_t)pages + 1) * sizeof(uint64_t));
+    if (!file->original) {
+        why_set(why, ERR_NOMEM, "out of memory");
+        return VERDICT_REFUSE;
+    }
+    file->original->map = t->map;
+    file->original->pages = pages;
+    file->selected = true;
+    file->view = (struct page_view){
+        t->journal.page_size, pages,
+        t->files[FILE_DB].fd, format_reader(&t->files[FILE_JOURNAL].fd),
+        commit_find_original, file->original};
+    format_journal_pages(file->view.log, commit_on_original, file->original);
+    return VERDICT_PASS;
+}
+
+/*
+ * A journal that ends while its super-journal exists was rolled back. The cluster may
+ * have the transaction, and SQLite rolls the other files back only when they are next
+ * used. So they are published as they will be then.
+ */
+static enum verdict commit_select_rollback(struct commit_group *group, size_t first,
+                                           struct why *why)
+{
+    char path[SUPER_JOURNAL_NAME_MAX];
+    enum verdict verdict = VERDICT_PASS;
+
+    if (!tracker_super_journal(&group->files[first].tracker, path) ||
+        access(path, F_OK) || !rules_hold("super-journal-rollback"))
+        return VERDICT_PASS;
+    for (size_t i = 0; i < group->n_files && verdict == VERDICT_PASS; i++) {
+        bool member = false;
+
+        if (i != first)
+            verdict = commit_check_member(&group->files[i].tracker, basename(path),
+                                          &member, why);
+        if (member) verdict = commit_select_original(&group->files[i], why);
+    }
+    return verdict;
+}
+
+enum verdict commit_observe(struct commit_group *group, size_t file,
+                            const struct file_op *op, struct why *why)
+{
+    struct tracker *t = &group->files[file].tracker;
+    enum verdict verdict = tracker_observe(t, op, why);
+
+    if (verdict != VERDICT_COMMIT) return verdict;
+    bool rolls_back = t->undo == UNDO_ROLLING_BACK;
+
+    commit_select(&group->files[file]);
+    if ((verdict = commit_select_rollback(group, file, why)) != VERDICT_PASS) {
+        commit_finish(group, false);
+        return verdict;
+    }
+    verdict = commit_publish(group, true, why);
+    /* Only unused pages can differ after a refused commit, and reads must go on. */
+    return rolls_back && verdict == VERDICT_REFUSE && why->code != ERR_CLOSED
+               ? VERDICT_PASS
+               : verdict;
+}
+
+static enum err commit_check_replacement(struct tracker *t, int fd,
+                                         struct page_view *view, struct why *why)
+{
+    struct stat info;
+
+    if (t->files[FILE_WAL].fd >= 0 || t->journal_is_hot)
+        return why_set(why, ERR_BUSY,
+                       "it cannot be replaced while it has a WAL or a journal; close all "
+                       "connections first");
+    if (fstat(fd, &info)) return why_errno(why, "cannot read its replacement");
+    struct db_size size = format_db_size(format_reader(&fd), (uint64_t)info.st_size, 0);
+
+    if (!S_ISREG(info.st_mode) || !size.is_complete ||
+        (!size.pages && t->map->content.pages))
+        return why_set(why, ERR_INVALID, "its replacement is not a complete database");
+    *view = (struct page_view){size.page_size, size.pages, .db_fd = fd};
+    return ERR_OK;
+}
+
+enum verdict commit_begin_replace(struct commit_group *group, size_t i, int fd,
+                                  struct why *why)
+{
+    struct commit_file *file = &group->files[i];
+    struct tracker *t = &file->tracker;
+    enum verdict verdict = outside_check(t, why);
+
+    if (verdict != VERDICT_PASS) return verdict;
+    if (commit_check_replacement(t, fd, &file->view, why)) return VERDICT_REFUSE;
+    page_map_touch_all(t->map);
+    file->selected = true;
+    return commit_publish(group, true, why);
+}
+
+void commit_end_replace(struct commit_group *group, size_t file, bool renamed)
+{
+    struct tracker *t = &group->files[file].tracker;
+
+    if (renamed) {
+        outside_init(t);
+    } else {
+        page_map_touch_all(t->map);
+        t->unpublished = true;
+    }
+}
+
+enum verdict commit_import(struct commit_group *group, struct why *why)
+{
+    for (size_t i = 0; i < group->n_files; i++)
+        if (group->files[i].tracker.unpublished) commit_select(&group->files[i]);
+    return commit_publish(group, false, why);
+}
+
+enum verdict commit_poll(struct commit_group *group, size_t i, enum commit_outside *out,
+                         struct why *why)
+{
+    enum { PATIENCE = 4 };
+    struct commit_file *file = &group->files[i];
+    struct tracker *t = &file->tracker;
+    struct content before = t->map->content;
+    enum verdict verdict = outside_poll(t, why);
+    bool is_outside = before.pages > 0 && !t->undoes_own_commit;
+
+    if (verdict == VERDICT_COMMIT) {
+        commit_select(file);
+        verdict = commit_publish(group, false, why);
+        if (verdict == VERDICT_REFUSE && why->code == ERR_BUSY) verdict = VERDICT_PASS;
+    }
+    file->polls_unpublished =
+        t->unpublished && !t->undoes_own_commit ? file->polls_unpublished + 1 : 0;
+    *out = file->polls_unpublished == PATIENCE ? OUTSIDE_WAITING : OUTSIDE_NOTHING;
+    if (is_outside && !page_content_equal(&before, &t->map->content))
+        *out = OUTSIDE_PUBLISHED;
+    return verdict;
+}

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Publishes the commits of an application's databases: it compares their pages and hands
+ * the differences to a sink. Files that commit together are published together.
+ *
+ * One thread at a time. No function returns VERDICT_COMMIT.
+ */
+#ifndef CLIENTS_RUN_PAGES_COMMIT_COMMIT_H
+#define CLIENTS_RUN_PAGES_COMMIT_COMMIT_H
+
+#include "clients/run/pages/commit/tracker.h"
+
+/* A publication is begin(), pages and files in any order, and end(). It may stop early. */
+struct commit_sink {
+    void (*begin)(void *context);
+    /* As page_callback. */
+    enum err (*add_page)(void *context, size_t file, const struct page_view *view,
+                         uint32_t page, const uint8_t *data, struct why *why);
+    void (*add_file)(void *context, size_t file, const struct content *content,
+                     mode_t mode);
+    /* Makes all of it visible at once. */
+    enum err (*end)(void *context, struct why *why);
+    void *context;
+};
+
+struct commit_file {
+    struct tracker tracker;
+    unsigned polls_unpublished;
+    /* The current publication. */
+    bool selected;
+    struct page_view view;
+    struct commit_original *original; /* owned; the view's index if it undoes a journal */
+};
+
+struct commit_group {
+    struct commit_file *files;
+    size_t n_files;
+    struct commit_sink sink;
+};
+
+/* If the sink fails, these return VERDICT_REFUSE with its error. */
+enum verdict commit_observe(struct commit_group *group, size_t file,
+                            const struct file_op *op, struct why *why);
+/* The program removes a file of this name, without its directory. */
+enum verdict commit_unlink_super_journal(struct commit_group *group, const char *name,
+                                         struct why *why);
+/* Publishes another database as the file. If that passes, rename it and end the step. */
+enum verdict commit_begin_replace(struct commit_group *group, size_t file, int fd,
+                                  struct why *why);
+void commit_end_replace(struct commit_group *group, size_t file, bool renamed);
+/* Publishes the files that the maps lack. Call before the program starts. */
+enum verdict commit_import(struct commit_group *group, struct why *why);
+
+enum commit_outside { OUTSIDE_NOTHING, OUTSIDE_PUBLISHED, OUTSIDE_WAITING };
+
+/* Publishes what outside processes wrote. Call a few times a second. */
+enum verdict commit_poll(struct commit_group *group, size_t file,
+                         enum commit_outside *out, struct why *why);
+
+#endif

@@ -1,0 +1,284 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/pages/hook/trap.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/openat2.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/fsuid.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+static void trap_decode(struct trap *trap, const struct seccomp_data *data)
+{
+    const struct filter_call *call = filter_find(data);
+    int n_paths = 0;
+
+    trap->type = call->type;
+    if (call->type == TRAP_OPEN) trap->flags = O_WRONLY | O_CREAT | O_TRUNC; /* creat() */
+    for (int i = 0; i < 6; i++) {
+        uint64_t value = data->args[i];
+
+        switch (call->arguments[i]) {
+        case ARG_FD: trap->fd = (int)value; break;
+        case ARG_DIRECTORY: trap->paths[n_paths].directory = (int)value; break;
+        case ARG_PATH: trap->paths[n_paths++].address = value; break;
+        case ARG_OPEN_HOW: trap->open_how = value; break;
+        case ARG_OPEN_FLAGS:
+        case ARG_FLAGS: trap->flags = (int)value; break;
+        case ARG_MODE: trap->mode = (mode_t)value; break;
+        case ARG_VECTOR:
+        case ARG_BUFFER:
+            trap->buffer = value;
+            trap->is_vector = call->arguments[i] == ARG_VECTOR;
+            break;
+        case ARG_COUNT: trap->count = value; break;
+        case ARG_OFFSET: trap->offset = (int64_t)value; break;
+        default: break;
+        }
+    }
+}
+
+bool trap_receive(struct trap *trap, int listener)
+{
+    struct seccomp_notif call = {0};
+
+    if (ioctl(listener, SECCOMP_IOCTL_NOTIF_RECV, &call)) return false;
+    *trap = (struct trap){.thread = (pid_t)call.pid,
+                          .fd = -1,
+                          .offset = -1,
+                          .listener = listener,
+                          .id = call.id,
+                          .paths = {{.directory = AT_FDCWD}, {.directory = AT_FDCWD}}};
+    trap_decode(trap, &call.data);
+    return true;
+}
+
+bool trap_is_waiting(const struct trap *trap)
+{
+    return !ioctl(trap->listener, SECCOMP_IOCTL_NOTIF_ID_VALID, &trap->id);
+}
+
+void trap_continue(const struct trap *trap)
+{
+    struct seccomp_notif_resp response = {trap->id,
+                                          .flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE};
+
+    (void)ioctl(trap->listener, SECCOMP_IOCTL_NOTIF_SEND, &response);
+}
+
+void trap_return(const struct trap *trap, int error)
+{
+    struct seccomp_notif_resp response = {trap->id, .error = -error};
+
+    (void)ioctl(trap->listener, SECCOMP_IOCTL_NOTIF_SEND, &response);
+}
+
+static bool trap_is_free(const struct trap *trap, int fd)
+{
+    char path[64];
+    struct stat info;
+
+    snprintf(path, sizeof path, "/proc/%d/fd/%d", trap->thread, fd);
+    return lstat(path, &info) && errno == ENOENT;
+}
+
+bool trap_return_fd(const struct trap *trap, int fd, struct fd_range range)
+{
+    /* The kernel would silently replace a descriptor that another thread has just got. */
+    static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+    static int last; /* usually a journal's, and so free again */
+    bool added = false;
+
+    pthread_mutex_lock(&mutex);
+    int number = last;
+
+    /* From the top, because the program's own descriptors grow from the bottom. */
+    if (number < range.low || !trap_is_free(trap, number))
+        for (number = range.high - 1; number >= range.low && !trap_is_free(trap, number);)
+            number--;
+    struct seccomp_notif_addfd add = {trap->id,
+                                      SECCOMP_ADDFD_FLAG_SETFD | SECCOMP_ADDFD_FLAG_SEND,
+                                      (__u32)fd, (__u32)number, trap->flags & O_CLOEXEC};
+
+    errno = EMFILE;
+    if (number >= range.low)
+        added = ioctl(trap->listener, SECCOMP_IOCTL_NOTIF_ADDFD, &add) >= 0;
+    last = number;
+    pthread_mutex_unlock(&mutex);
+    return added;
+}
+
+static ssize_t trap_read(const struct trap *trap, void *out, size_t len, uint64_t address)
+{
+    struct iovec from = {(void *)(uintptr_t)address, len};
+
+    return process_vm_readv(trap->thread, &(struct iovec){out, len}, 1, &from, 1, 0);
+}
+
+/* In pieces that cannot cross into an unmapped page. */
+static bool trap_read_string(const struct trap *trap, char out[PATH_MAX],
+                             uint64_t address)
+{
+    enum { PIECE = 512 };
+
+    for (size_t at = 0; at < PATH_MAX;) {
+        size_t len = PIECE - (address + at) % PIECE;
+
+        if (len > PATH_MAX - at) len = PATH_MAX - at;
+        if (trap_read(trap, out + at, len, address + at) < 0) return false;
+        if (memchr(out + at, 0, len)) return true;
+        at += len;
+    }
+    errno = ENAMETOOLONG;
+    return false;
+}
+
+bool trap_read_path(struct trap *trap, int which, char out[TRAP_PATH_MAX])
+{
+    int directory = trap->paths[which].directory;
+    struct open_how how = {0};
+    char path[PATH_MAX];
+
+    if (!trap_read_string(trap, path, trap->paths[which].address)) return false;
+    if (trap->open_how) {
+        if (trap_read(trap, &how, sizeof how, trap->open_how) < 0) return false;
+        trap->flags = (int)how.flags;
+        trap->mode = (mode_t)how.mode;
+    }
+    if (!strncmp(path, "/proc/self/", 11))
+        snprintf(out, TRAP_PATH_MAX, "/proc/%d/%s", trap->thread, path + 11);
+    else if (!strncmp(path, "/dev/fd/", 8))
+        snprintf(out, TRAP_PATH_MAX, "/proc/%d/%s", trap->thread, path + 5);
+    else if (*path == '/' && !(how.resolve & RESOLVE_IN_ROOT))
+        snprintf(out, TRAP_PATH_MAX, "/proc/%d/root%s", trap->thread, path);
+    else if (directory == AT_FDCWD)
+        snprintf(out, TRAP_PATH_MAX, "/proc/%d/cwd/%s", trap->thread, path);
+    else
+        snprintf(out, TRAP_PATH_MAX, "/proc/%d/fd/%d/%s", trap->thread, directory, path);
+    return true;
+}
+
+void trap_fd_link(const struct trap *trap, char out[TRAP_PATH_MAX])
+{
+    snprintf(out, TRAP_PATH_MAX, "/proc/%d/fd/%d", trap->thread, trap->fd);
+}
+
+static bool trap_read_text(const char *path, char *out, size_t size)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+    if (fd < 0) return false;
+    ssize_t n = read(fd, out, size - 1);
+
+    close(fd);
+    out[n > 0 ? n : 0] = 0;
+    return n > 0;
+}
+
+/* The text after a label of a file in /proc; empty if it is missing. */
+static char *trap_field(char *text, const char *label)
+{
+    char *at = strstr(text, label);
+
+    return at ? at + strlen(label) : strchr(text, 0);
+}
+
+bool trap_read_fd_state(const struct trap *trap, int64_t *position, int *flags)
+{
+    char path[64], text[128];
+
+    snprintf(path, sizeof path, "/proc/%d/fdinfo/%d", trap->thread, trap->fd);
+    if (!trap_read_text(path, text, sizeof text)) return false;
+    *position = strtoll(trap_field(text, "pos:"), NULL, 10);
+    *flags = (int)strtol(trap_field(text, "flags:"), NULL, 8);
+    return true;
+}
+
+ssize_t trap_read_data(const struct trap *trap, void *out, size_t capacity)
+{
+    struct iovec parts[IOV_MAX];
+    size_t n_parts = trap->is_vector ? trap->count : 1, len = 0;
+
+    errno = EINVAL;
+    if (n_parts > IOV_MAX) return -1;
+    parts[0] = (struct iovec){(void *)(uintptr_t)trap->buffer, trap->count};
+    errno = EFAULT;
+    if (trap->is_vector && trap_read(trap, parts, n_parts * sizeof *parts,
+                                     trap->buffer) != (ssize_t)(n_parts * sizeof *parts))
+        return -1;
+    for (size_t i = 0; i < n_parts; i++)
+        len += parts[i].iov_len < INT_MAX ? parts[i].iov_len : INT_MAX;
+    if (len > capacity || len == 0) return (ssize_t)len;
+    ssize_t n =
+        process_vm_readv(trap->thread, &(struct iovec){out, len}, 1, parts, n_parts, 0);
+
+    return n == (ssize_t)len ? n : -1;
+}
+
+static unsigned trap_filesystem_id(char *ids)
+{
+    unsigned long id = 0;
+
+    for (int i = 0; i < 4; i++) id = strtoul(ids, &ids, 10);
+    return (unsigned)id;
+}
+
+enum { GROUPS_MAX = 256 };
+
+static _Thread_local struct {
+    bool is_acting;
+    int n_groups;
+    gid_t groups[GROUPS_MAX];
+} own;
+
+/* Unlike the C library's function, the system call affects only this thread. */
+static bool trap_set_groups(int n, const gid_t *groups)
+{
+    return !syscall(SYS_setgroups, n, groups);
+}
+
+bool trap_act_as_caller(const struct trap *trap, mode_t *umask)
+{
+    char path[64], status[4096];
+    gid_t groups[GROUPS_MAX];
+    int n = 0;
+
+    snprintf(path, sizeof path, "/proc/%d/status", trap->thread);
+    if (!trap_read_text(path, status, sizeof status)) return false;
+    *umask = (mode_t)strtoul(trap_field(status, "\nUmask:"), NULL, 8);
+    uid_t user = trap_filesystem_id(trap_field(status, "\nUid:"));
+    gid_t group = trap_filesystem_id(trap_field(status, "\nGid:"));
+
+    if (geteuid() != 0 || (user == 0 && group == getegid())) return true;
+    for (char *at = trap_field(status, "\nGroups:"), *end; n < GROUPS_MAX; at = end) {
+        groups[n] = (gid_t)strtoul(at, &end, 10);
+        if (end == at) break;
+        n++;
+    }
+    if ((own.n_groups = getgroups(GROUPS_MAX, own.groups)) < 0 ||
+        !trap_set_groups(n, groups))
+        return false;
+    setfsgid(group);
+    setfsuid(user);
+    own.is_acting = true;
+    return true;
+}
+
+void trap_end_acting(void)
+{
+    if (!own.is_acting) return;
+    int error = errno;
+
+    setfsuid(0);
+    setfsgid(getegid());
+    trap_set_groups(own.n_groups, own.groups);
+    own.is_acting = false;
+    errno = error;
+}
