@@ -627,6 +627,13 @@ def previous_release():
     return releases.released_binary(releases.LATEST)
 
 
+@pytest.fixture(scope="session")
+def previous_launcher():
+    """The latest release's rqlite-run, for released_pages.install(). Tests that use it run in the exhaustive tier."""
+    import releases
+    return releases.released_launcher(releases.LATEST)
+
+
 def run(*args, timeout=PATIENCE, **more):
     """rqlited with these arguments, to its end: status, stdout, stderr."""
     p = subprocess.run([RQLITED, *args], stdin=subprocess.DEVNULL, capture_output=True, timeout=timeout,

@@ -15,16 +15,18 @@ import zlib
 
 import pytest
 
-from conftest import BRISK, ROOT, Cluster, Node, wait_until
+from conftest import BRISK, CALM, ROOT, Cluster, Node, wait_until
 import version17  # after conftest, which makes the test files importable
 import version18
+import version19
 
 FIXTURES = pathlib.Path(__file__).parent / "released"
-FIRST, SECOND, THIRD, FOURTH = "71987386", "7fe330a1", "bd2b8d2c", "32af3084"
-LATEST = FOURTH
+FIRST, SECOND, THIRD, FOURTH, FIFTH = "71987386", "7fe330a1", "bd2b8d2c", "32af3084", "8b46ee7d"
+LATEST = FIFTH
 MODES = {"memory": [], "disk": ["-on-disk"]}
 # A cluster's configuration holds its addresses.
 HOSTS = ["127.113.0.1", "127.113.0.2", "127.113.0.3"]
+READ_LEASES = {"1": [], "2": ["-read-lease=2s"], "3": ["-read-lease=3s", "-raft-non-voter"]}
 
 SCHEMA = [
     "CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT, v TEXT, luck DEFAULT (random()), at DEFAULT CURRENT_TIMESTAMP)",
@@ -61,7 +63,16 @@ def released_binary(release):
         return path
     if release == FIRST and subprocess.getoutput("pkg-config --modversion sqlite3") != "3.40.1":
         pytest.skip(f"{FIRST} needs Debian 12's SQLite")
-    done = subprocess.run(["bash", f"{ROOT}/tests/lib/old-build", release], capture_output=True, text=True, check=False)
+    return build(release, "rqlited")
+
+
+def released_launcher(release):
+    """The same for rqlite-run, with LAUNCHER_<release>."""
+    return os.environ.get("LAUNCHER_" + release) or build(release, "rqlite-run")
+
+
+def build(release, program):
+    done = subprocess.run(["bash", f"{ROOT}/tests/lib/old-build", release, program], capture_output=True, text=True, check=False)
     if done.returncode == 77:
         pytest.skip(done.stderr.strip())
     assert done.returncode == 0, done.stderr[-3000:]
@@ -70,7 +81,7 @@ def released_binary(release):
 
 def rows(node):
     names = node.query("SELECT name FROM sqlite_schema", params="?level=none")
-    tables = TABLES + [table for table in version17.TABLES + version18.TABLES if [table] in names]
+    tables = TABLES + [table for table in version17.TABLES + version18.TABLES + version19.TABLES if [table] in names]
     return {table: node.query(f"SELECT rowid, * FROM {table} ORDER BY 1", params="?level=none") for table in tables}
 
 
@@ -91,6 +102,16 @@ def backup_config(directory):
     path = pathlib.Path(directory, "backup.json")
     path.write_text(json.dumps({"type": "file", "mode": "incremental", "interval": "50ms",
                                 "sub": {"dir": f"{directory}/store", "name": "db"}}))
+    return str(path)
+
+
+def encrypted_config(directory, mode):
+    """The key is identity.txt in the directory."""
+    path, identity = pathlib.Path(directory, f"{mode}.json"), pathlib.Path(directory, "identity.txt")
+    recipient = identity.read_text().partition("# public key: ")[2].split()[0]
+    store = {"dir": f"{directory}/store", "name": "db"} if mode == "incremental" else {"dir": f"{directory}/store/full", "name": "db"}
+    path.write_text(json.dumps({"version": 2, "type": "file", "mode": mode, "interval": "50ms", "recipients": [recipient],
+                                "identity_file": str(identity), "sub": store}))
     return str(path)
 
 
@@ -120,7 +141,7 @@ def pack(name, directory, expected, parts):
             archive.add(f"{directory}/{part}", part, filter=keep)
 
 
-def write(node):
+def write(node, release):
     for sql in WRITES:
         node.execute(sql, errors=True)
     version = node.get("/status").json["store"].get("rules", {}).get("in_use", 0)
@@ -128,7 +149,9 @@ def write(node):
         version17.write(node)
     if version >= 18:
         version18.write(node)
-        version18.write_with_functions(node)
+        version18.write_with_functions(node, released_launcher(release))
+    if version >= 19:
+        version19.write(node, released_launcher(release))
 
 
 def single_node(program, directory):
@@ -137,13 +160,13 @@ def single_node(program, directory):
     return node
 
 
-def make_directory(program, name, flags, end):
+def make_directory(release, name, flags, end):
     with tempfile.TemporaryDirectory() as directory:
-        node = single_node(program, directory).start(*flags)
+        node = single_node(released_binary(release), directory).start(*flags)
         node.execute(*SCHEMA)
-        write(node)
+        write(node, release)
         assert node.post("/snapshot").status == 200
-        write(node)
+        write(node, release)
         expected = rows(node)
         end(node)
         pack(name, directory, expected, ["1"])
@@ -154,24 +177,58 @@ def make_converted(program):
     with tempfile.TemporaryDirectory() as directory:
         unpack(f"{FIRST}-memory-killed", directory)
         node = single_node(program, directory).start()
-        write(node)
+        write(node, SECOND)
         expected = rows(node)
         node.kill()
         pack(f"{SECOND}-converted", directory, expected, ["1"])
 
 
-def make_backup(program, release):
+def back_up_incrementally(release, directory, config):
+    """Returns the node, which has stopped, and its rows."""
+    node = single_node(released_binary(release), directory).start("-auto-backup", config)
+    node.execute(*SCHEMA)
+    node.wait_log("has a new base")
+    write(node, release)
+    last = node.post("/db/execute?raft_index", ["INSERT INTO t(v) VALUES('last')"]).json["raft_index"]
+    objects = pathlib.Path(directory, "store", "db.history")
+    wait_until(lambda: any(int(path.name.split("-")[4]) >= last for path in objects.glob("[!.]*")), "the upload")
+    expected = rows(node)
+    return node.stop(), expected
+
+
+def make_backup(release):
     with tempfile.TemporaryDirectory() as directory:
-        node = single_node(program, directory).start("-auto-backup", backup_config(directory))
-        node.execute(*SCHEMA)
-        node.wait_log("has a new base")
-        write(node)
-        last = node.post("/db/execute?raft_index", ["INSERT INTO t(v) VALUES('last')"]).json["raft_index"]
-        objects = pathlib.Path(directory, "store", "db.history")
-        wait_until(lambda: any(int(path.name.split("-")[4]) >= last for path in objects.glob("[!.]*")), "the upload")
-        expected = rows(node)
-        node.stop()
+        _, expected = back_up_incrementally(release, directory, backup_config(directory))
         pack(f"{release}-backup", directory, expected, ["store"])
+
+
+def make_encrypted_backups(release):
+    """An incremental and a full backup of the same rows, with their key."""
+    with tempfile.TemporaryDirectory() as directory:
+        subprocess.run(["age-keygen", "-o", f"{directory}/identity.txt"], capture_output=True, check=True)
+        node, expected = back_up_incrementally(release, directory, encrypted_config(directory, "incremental"))
+        node.start("-auto-backup", encrypted_config(directory, "full"))
+        wait_until(pathlib.Path(directory, "store", "full", "db").exists, "the full backup")
+        node.stop()
+        pack(f"{release}-encrypted", directory, expected, ["store", "identity.txt"])
+
+
+def make_read_leases(release):
+    """A killed cluster. The snapshots list node 2 as a holder, and the log adds node 3."""
+    with tempfile.TemporaryDirectory() as directory:
+        cluster = Cluster(None)
+        for i, flags in READ_LEASES.items():
+            for member in cluster.nodes if i == "3" else ():
+                assert member.post("/snapshot").status == 200
+            node = place(Node(directory, i), directory)
+            node.program, node.timeouts = released_binary(release), CALM
+            cluster.nodes.append(node.start(*flags, *(["-join", f"{HOSTS[0]}:4102"] if i != "1" else [])))
+            if flags:
+                wait_until(lambda node=node: node.get("/status?key=store.read_lease").json["held"], "a read lease")
+            cluster[1].execute(*(SCHEMA if i == "1" else WRITES), errors=True)
+        expected = rows(cluster[1])
+        cluster.kill()
+        pack(f"{release}-read-leases", directory, expected, "123")
 
 
 def make_clusters(first, second):
@@ -187,7 +244,7 @@ def make_clusters(first, second):
         cluster[1].execute(*SCHEMA)
         cluster.wait_same("SELECT name FROM sqlite_schema")
         cluster[3].stop()
-        write(cluster.leader())
+        write(cluster.leader(), FIRST)
         cluster.wait_same("SELECT * FROM gaps")
         expected = rows(cluster[1])
         for node in cluster.alive():
@@ -224,10 +281,16 @@ def main():
     release, = sys.argv[1:]
     program = released_binary(release)
     for mode, flags in MODES.items():
-        make_directory(program, f"{release}-{mode}-clean", flags, Node.stop)
-        make_directory(program, f"{release}-{mode}-killed", flags, Node.kill)
+        make_directory(release, f"{release}-{mode}-clean", flags, Node.stop)
+        make_directory(release, f"{release}-{mode}-killed", flags, Node.kill)
     if release != FIRST:
-        make_backup(program, release)
+        make_backup(release)
+    if release not in (FIRST, SECOND, THIRD, FOURTH):
+        import released_pages  # it imports this module
+        make_encrypted_backups(release)
+        make_read_leases(release)
+        for end in "clean", "killed":
+            released_pages.make(program, released_launcher(release), f"{release}-pages-{end}", end == "killed")
     if release == SECOND:
         make_converted(program)
         make_clusters(released_binary(FIRST), program)

@@ -31,7 +31,7 @@ def tier_id(item):
 def is_selected(item):
     if not all(os.environ.get(mark.args[0]) for mark in item.iter_markers("only_with")):
         return False
-    tier = "exhaustive" if "previous_release" in item.fixturenames else tier_of(tier_id(item))
+    tier = "exhaustive" if {"previous_release", "previous_launcher"} & set(item.fixturenames) else tier_of(tier_id(item))
     return bool(os.environ.get("SOAK")) if tier == "soak" else tier == (os.environ.get("TIER") or tier)
 
 

@@ -3,7 +3,7 @@ import subprocess
 import tempfile
 
 from activity import CANCELLED, ENDLESS, background, cancel, wait_listed
-from conftest import BIN, PATIENCE
+from conftest import PATIENCE
 from json_connection import Connection
 
 TABLES = ["notes", "words3", "words5", "boxes"]
@@ -60,10 +60,10 @@ def write_through_virtual_tables(node):
                  NUMBERS % 60 + "INSERT INTO boxes SELECT NULL, i, i + 1 FROM n", "DELETE FROM boxes WHERE low < 10")
 
 
-def write_with_functions(node):
+def write_with_functions(node, launcher):
     """The log entry carries a call table."""
     with tempfile.TemporaryDirectory() as directory:
-        subprocess.run([f"{BIN}/rqlite-run", "--nodes", f"127.0.0.1:{node.http}", "--db", "app.db", "--", "/usr/bin/python3", "-c", APPLICATION],
+        subprocess.run([launcher, "--nodes", f"127.0.0.1:{node.http}", "--db", "app.db", "--", "/usr/bin/python3", "-c", APPLICATION],
                        cwd=directory, timeout=PATIENCE, check=True)
 
 

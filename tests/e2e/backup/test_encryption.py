@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from conftest import SANITIZED, run, wait_until
+from releases import FOURTH, released_binary
 from test_backups import (  # noqa: F401 (fixtures)
     config,
     counter,
@@ -173,8 +174,8 @@ def test_loading_an_encrypted_backup_names_encryption(node, directory, key):
     assert (response.status, "encrypted" in response.text) == (400, True)
 
 
-def test_the_previous_release_refuses_to_upload_plaintext(file, config, node, key, previous_release):
-    node.program = previous_release
+def test_a_release_without_encryption_refuses_to_upload_plaintext(file, config, node, key):
+    node.program = released_binary(FOURTH)
     assert "invalid version" in last_words(node, "-auto-backup", config(file, **key.settings))
 
 

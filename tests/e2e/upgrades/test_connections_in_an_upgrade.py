@@ -3,7 +3,7 @@ import pytest
 from conftest import RQLITED, wait_until
 from hrana import AUTOCOMMIT, INSERT, TABLE, Stream, describe
 from json_connection import Connection
-from releases import SECOND, THIRD, released_binary
+from releases import FOURTH, SECOND, THIRD, released_binary
 from test_old_build import CALM, add, lead
 
 
@@ -58,13 +58,13 @@ def test_settings_stay_private_beside_nodes_without_them(cluster, leader):
     assert old.execute("INSERT INTO c VALUES(2)", errors=True) == [{"error": "FOREIGN KEY constraint failed"}]
 
 
-def test_a_pooled_libsql_connection_loses_no_child_rows_between_versions(cluster, previous_release):
+def test_a_pooled_libsql_connection_loses_no_child_rows_between_versions(cluster):
     def pooled(node, sql):
         stream = Stream(node)
         stream.headers["x-libsql-client-version"] = "libsql-remote-go-1"
         return stream.result(sql)
 
-    old, new = start(cluster, previous_release, "old")
+    old, new = start(cluster, released_binary(FOURTH), "old")
     old.execute("CREATE TABLE c(a REFERENCES t ON DELETE CASCADE)", "INSERT INTO c VALUES(1)")
     for first, second in (old, new), (new, old):
         old.execute(TABLE, INSERT)

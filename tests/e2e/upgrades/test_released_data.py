@@ -2,14 +2,15 @@
 import itertools
 import os
 import shutil
+from pathlib import Path
 
 import pytest
 
 import releases
 import test_old_data
 import version17
-from conftest import IN_SOAK, run
-from releases import FIRST, FOURTH, MODES, SECOND, THIRD, files, released_binary, rows, unpack
+from conftest import IN_SOAK, run, wait_until
+from releases import FIFTH, FIRST, FOURTH, MODES, SECOND, THIRD, files, released_binary, rows, unpack
 from test_old_build import upgrade_under_writes
 
 addresses = test_old_data.addresses
@@ -34,7 +35,7 @@ def check_survives_restarts(node):
 
 
 @pytest.mark.parametrize("kind", MODES)
-@pytest.mark.parametrize("release, end", [(FIRST, "clean"), *itertools.product([SECOND, THIRD, FOURTH], ["clean", "killed"])])
+@pytest.mark.parametrize("release, end", [(FIRST, "clean"), *itertools.product([SECOND, THIRD, FOURTH, FIFTH], ["clean", "killed"])])
 def test_a_directory_opens_unchanged(node, directory, release, kind, end):
     expected = open_fixture(node, directory, f"{release}-{kind}-{end}")
     assert rows(node.start(*MODES[kind])) == expected
@@ -43,7 +44,7 @@ def test_a_directory_opens_unchanged(node, directory, release, kind, end):
 
 
 @pytest.mark.parametrize("name", ["memory-killed", "disk-clean"])
-@pytest.mark.parametrize("release", [THIRD, FOURTH])
+@pytest.mark.parametrize("release", [THIRD, FOURTH, FIFTH])
 def test_a_retry_from_before_the_upgrade_is_not_executed_again(node, directory, release, name):
     expected = open_fixture(node, directory, f"{release}-{name}")
     node.start(*MODES[name.split("-")[0]])
@@ -105,12 +106,46 @@ def test_a_node_that_joins_gets_the_rows_of_a_killed_first_release(cluster, dire
     assert rows(joiner) == expected and "made anew" not in joiner.log()
 
 
-@pytest.mark.parametrize("release", [SECOND, THIRD, FOURTH])
+@pytest.mark.parametrize("release", [SECOND, THIRD, FOURTH, FIFTH])
 def test_an_incremental_backup_is_restored(node, directory, release):
     expected = unpack(f"{release}-backup", directory)
     status, out, err = run("restore", "-from", releases.backup_config(directory), node.data)
     assert status == 0 and "the effect hash is the cluster's" in out and " 0 entries" not in out, out + err
     assert rows(node.start()) == expected
+
+
+@pytest.mark.parametrize("release", [FIFTH])
+def test_encrypted_backups_are_restored(make_node, directory, release):
+    expected = unpack(f"{release}-encrypted", directory)
+    objects = [path for path in Path(directory, "store").rglob("*") if path.is_file() and path.suffix != ".json"]
+    assert len(objects) > 2 and all(path.read_bytes().startswith(b"age-encryption.org/v1\n") for path in objects)
+    assert rows(make_node().start("-auto-restore", releases.encrypted_config(directory, "full"))) == expected
+    node = make_node()
+    status, out, err = run("restore", "-from", releases.encrypted_config(directory, "incremental"), node.data)
+    assert status == 0 and "the effect hash is the cluster's" in out and " 0 entries" not in out, out + err
+    assert rows(node.start()) == expected
+
+
+@pytest.mark.parametrize("release", [FIFTH])
+def test_a_configuration_keeps_its_read_lease_holders(addresses, cluster, directory, release):
+    def lease(node):
+        return node.get("/status?key=store.read_lease").json
+
+    expected = unpack(f"{release}-read-leases", directory)
+    for i, flags in releases.READ_LEASES.items():
+        cluster.nodes.append(releases.place(cluster.make_node(i), directory))
+        cluster.nodes[-1].flags = flags
+    # Without a quorum, only the stored configuration can name them.
+    cluster[1].launch().wait_log("service listening on " + releases.HOSTS[0] + ":4102")
+    holders = wait_until(lambda: lease(cluster[1]), "the status")["holders"]
+    assert {holder["id"]: holder["period_seconds"] for holder in holders} == {"2": 2, "3": 3}
+    cluster[1].kill()
+    releases.start_all(cluster)
+    wait_until(lambda: lease(cluster[2])["held"] and lease(cluster[3])["held"], "read leases")
+    for node in cluster.nodes:
+        wait_until(lambda node=node: rows(node) == expected, "the rows on node " + node.id)
+    cluster[1].write("INSERT INTO gaps VALUES('upgraded')")
+    assert cluster.wait_same("SELECT count(*) FROM gaps WHERE v = 'upgraded'") != [[0]]
 
 
 @pytest.mark.parametrize("name, repaired", [(f"{FIRST}-lagging-cluster", []), (f"{SECOND}-diverged-cluster", ["3"])])
@@ -139,7 +174,7 @@ def test_a_rolling_upgrade_from_the_first_release_names_the_remedy_and_can_be_un
 
 
 @pytest.mark.parametrize("kind, order, end", [("memory", (1, 2, 3), "stop"), ("disk", (3, 2, 1), "kill")])
-@pytest.mark.parametrize("release", [SECOND, THIRD, FOURTH])
+@pytest.mark.parametrize("release", [SECOND, THIRD, FOURTH, FIFTH])
 def test_e7_a_rolling_upgrade_under_writes_keeps_replicas_equal(cluster, brisk, release, kind, order, end):
     def write_through_each_node():
         for node in cluster.nodes:
