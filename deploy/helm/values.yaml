@@ -20,6 +20,7 @@ useStaticPeers: false
 
 networkPolicy:
   enabled: true # port 4002 only between the pods
+  cClients: false # true also admits pods of this namespace with the label rqlite-c-client: "true"
 
 serviceAccount: # for a store's credentials; no token of the Kubernetes API is mounted
   create: false

@@ -72,6 +72,14 @@ def named(objects, kind, name):
     return next(o for o in of_kind(objects, kind) if o["metadata"]["name"] == name)
 
 
+def admits(objects, source, target, port):
+    """Whether the network policies let a pod with the labels source reach that port of one with target, in one namespace."""
+    policies = [p["spec"] for p in of_kind(objects, "NetworkPolicy") if selects(p["spec"]["podSelector"], target)]
+    return not policies or any(
+        {"port": port} in rule["ports"] and ("from" not in rule or any(selects(peer["podSelector"], source) for peer in rule["from"]))
+        for policy in policies for rule in policy["ingress"])
+
+
 def selects(selector, labels):
     """selector: with matchLabels and matchExpressions, of which we only use In."""
     return (selector.get("matchLabels", {}).items() <= labels.items()

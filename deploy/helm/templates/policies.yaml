@@ -20,7 +20,7 @@ spec: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- if .Values.networkPolicy.enabled }}
 ---
-# Only the pods themselves may reach the port between nodes.
+# Only the pods themselves, and C clients if enabled, may reach the port between nodes.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -37,6 +37,10 @@ spec:
     - from:
         - podSelector:
             matchLabels: {{- include "rqlite.selectorLabels" . | nindent 14 }}
+        {{- if .Values.networkPolicy.cClients }}
+        - podSelector:
+            matchLabels: {rqlite-c-client: "true"}
+        {{- end }}
       ports:
         - port: 4002
 {{- end }}

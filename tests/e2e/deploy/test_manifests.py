@@ -10,11 +10,12 @@ import pytest
 
 import manifests
 from conftest import run
-from manifests import named, of_kind, selects
+from manifests import admits, named, of_kind, selects
 
 VARIANTS = {"base": manifests.base,
             **{name: lambda name=name: manifests.kustomized("overlays/" + name) for name in manifests.OVERLAYS},
             "chart": manifests.chart,
+            "chart-c-clients": lambda: manifests.chart("--set", "networkPolicy.cClients=true,readonly.replicaCount=1"),
             "chart-everything": lambda: manifests.chart("-f", manifests.EVERYTHING),
             "chart-recovering": lambda: manifests.chart(
                 "--set", "replicaCount=5,useStaticPeers=true,config.tls.client.enabled=true,config.tls.client.cert=c",
@@ -72,15 +73,23 @@ def test_their_flags_are_ours_and_their_names_agree(objects):
 
 
 def test_no_stranger_reaches_the_raft_port_and_no_pod_the_api(objects):
-    policy = of_kind(objects, "NetworkPolicy")[0]["spec"]
-    raft, = [rule for rule in policy["ingress"] if {"port": 4002} in rule["ports"]]
-    assert not selects(raft["from"][0]["podSelector"], {})
-    for statefulset in of_kind(objects, "StatefulSet"):
-        template = statefulset["spec"]["template"]
-        assert selects(policy["podSelector"], template["metadata"]["labels"])
-        assert selects(raft["from"][0]["podSelector"], template["metadata"]["labels"])
+    templates = [statefulset["spec"]["template"] for statefulset in of_kind(objects, "StatefulSet")]
+    for template in templates:
+        labels = template["metadata"]["labels"]
+        assert admits(objects, {}, labels, 4001) and not admits(objects, {}, labels, 4002)
+        assert all(admits(objects, peer["metadata"]["labels"], labels, 4002) for peer in templates)
         assert template["spec"]["automountServiceAccountToken"] is False
         assert template["spec"]["securityContext"]["runAsNonRoot"]
+
+
+@pytest.mark.parametrize("variant", VARIANTS)
+def test_labelled_c_clients_reach_the_raft_port_only_where_enabled(variant):
+    objects = made(variant)
+    for statefulset in of_kind(objects, "StatefulSet"):
+        labels = statefulset["spec"]["template"]["metadata"]["labels"]
+        assert admits(objects, {"rqlite-c-client": "true"}, labels, 4002) == variant.endswith("c-clients")
+        assert not admits(objects, {"rqlite-c-client": "false"}, labels, 4002)
+        assert 4002 in [port["port"] for port in named(objects, "Service", statefulset["spec"]["serviceName"])["spec"]["ports"]]
 
 
 def test_the_base_lists_all_its_files():

@@ -1,4 +1,4 @@
-# All components together: a start for an overlay of your own.
+# All components except c-clients: a start for an overlay of your own.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
