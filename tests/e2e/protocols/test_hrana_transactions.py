@@ -173,21 +173,23 @@ def test_the_leaders_death_aborts_a_transaction(brisk, cluster):
 def test_forwarded_writes_apply_once_across_a_failover(brisk, cluster):
     node = cluster.start(3).follower()
     leader = cluster.leader()
-    node.write(TABLE)
-    outcomes = []
+    node.write("CREATE TABLE written(v)")  # without a constraint, which would hide a second execution
+    outcomes = {}
 
-    def write():
-        for _ in range(100):
-            outcomes.extend(Stream(node)("INSERT INTO t DEFAULT VALUES"))
+    def write(first):
+        for value in range(first, first + 100):
+            outcomes[value], = Stream(node)(f"INSERT INTO written VALUES({value})")
 
     with ThreadPoolExecutor(4) as pool:
-        for _ in range(4):
-            pool.submit(write)
+        for first in range(0, 400, 100):
+            pool.submit(write, first)
         wait_until(lambda: len(outcomes) > 20, "the first writes")
         leader.kill()
     cluster.leader()
-    assert len(outcomes) == 400 and set(outcomes) <= {"ok", BUSY, "SQLITE_IOERR"}
-    assert outcomes.count("ok") <= len(keys(node)) <= 400 - outcomes.count(BUSY)
+    assert len(outcomes) == 400 and set(outcomes.values()) <= {"ok", BUSY, "SQLITE_IOERR"}
+    stored = dict(cluster.wait_same("SELECT v, count(*) FROM written GROUP BY v"))
+    allowed = {"ok": {1}, BUSY: {0}, "SQLITE_IOERR": {0, 1}}
+    assert not {value: outcome for value, outcome in outcomes.items() if stored.get(value, 0) not in allowed[outcome]}
 
 
 @pytest.mark.parametrize("before, write", [([], INSERT), pytest.param([], transaction(INSERT), marks=IN_SOAK),

@@ -254,16 +254,36 @@ static void receiver_open(struct one *o)
     one_open(o);
 }
 
-static bool holds(struct one *o, const char *text)
+static bool answers(struct one *o, const char *sql, const char *text)
 {
-    struct asked *a =
-        query_asked("SELECT count(*), sum(length(x)) FROM t", RQLITE__LEVEL__NONE, false);
+    struct asked *a = query_asked(sql, RQLITE__LEVEL__NONE, false);
     bool same;
 
     serve_read(node_serve(o->node), &a->u.base);
     same = asked_wait(a) == ERR_OK && strcmp(a->sink.text, text) == 0;
     asked_free(a);
     return same;
+}
+
+static bool holds(struct one *o, const char *text)
+{
+    return answers(o, "SELECT count(*), sum(length(x)) FROM t", text);
+}
+
+/* The node must be down. */
+static bool has_snapshot(const struct one *o)
+{
+    struct snapshot_store *store;
+    struct snapshot_reader *reader;
+    char dir[100];
+    bool found;
+
+    snprintf(dir, sizeof dir, "%s/snapshots", o->dir);
+    assert_int_equal(snapshot_store_open(&store, io_real(), dir, NULL, NULL), ERR_OK);
+    found = snapshot_reader_open(store, &reader, NULL) == ERR_OK;
+    if (found) snapshot_reader_close(reader);
+    snapshot_store_close(store);
+    return found;
 }
 
 /* --- the tests -------------------------------------------------------------------- */
@@ -402,6 +422,10 @@ static void a_node_stops_in_the_middle_of_a_snapshot(void **state)
         STREAM_UNTIL(&s, i == 0 ? s.header_sent : s.next == i * 20 + 1);
         one_down(&o);
         stream_end(&s);
+        one_open(&o);
+        WAIT_FOR(answers(&o, "SELECT count(*) FROM sqlite_schema", "0;"));
+        one_down(&o);
+        assert_false(has_snapshot(&o));
         one_end(&o);
     }
     sender_close(&s);
@@ -413,6 +437,7 @@ static void a_node_stops_before_the_snapshot_it_received_is_durable(void **state
     struct disk disk;
     struct one o;
     unsigned syncs;
+    bool installed;
 
     (void)state;
     sender_open(&s);
@@ -428,7 +453,10 @@ static void a_node_stops_before_the_snapshot_it_received_is_durable(void **state
     STREAM_UNTIL(&s, s.finished && atomic_load(&disk.syncs) > syncs);
     one_down(&o);
     stream_end(&s);
+    installed = has_snapshot(&o); /* either is right, but nothing in between */
     one_open(&o);
+    WAIT_FOR(installed ? holds(&o, "100,300000;")
+                       : answers(&o, "SELECT count(*) FROM sqlite_schema", "0;"));
     one_end(&o);
     sender_close(&s);
 }
