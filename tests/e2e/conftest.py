@@ -129,10 +129,21 @@ def _candidates():
         yield _candidates.next
 
 
+def give_children_default_signals():
+    """nohup and a shell's & make this process ignore signals. A child would inherit that, but exec resets a handler."""
+    signal.pthread_sigmask(signal.SIG_SETMASK, [])
+    # subprocess resets the first two itself. With a handler, the others would make terminal I/O spin.
+    for number in signal.valid_signals() - {signal.SIGPIPE, signal.SIGXFSZ, signal.SIGTTIN, signal.SIGTTOU}:
+        if signal.getsignal(number) == signal.SIG_IGN:
+            signal.signal(number, lambda *_: None)
+
+
+give_children_default_signals()
+
+
 def die_with_us():
-    """In a child before exec: no node survives a test run that was killed, nor ignores what that ignores (nohup)."""
+    """In a child before exec: no node survives a test run that was killed."""
     LIBC.prctl(1, signal.SIGKILL)  # PR_SET_PDEATHSIG
-    signal.signal(signal.SIGHUP, signal.SIG_DFL)
 
 
 def _sync_filter():
