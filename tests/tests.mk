@@ -1,7 +1,7 @@
 # Tests, checks and benchmarks. The top Makefile includes this file if it exists.
 
 PACKAGES_BROWSER := chromium chromium-headless-shell chromium-driver python3-selenium $(shell command -v node >/dev/null || echo nodejs)
-PACKAGES_TEST := $(PACKAGES) libcmocka-dev clang-format python3 python3-pytest python3-venv sqlite3 \
+PACKAGES_TEST := $(PACKAGES) libcmocka-dev clang-format python3 python3-pytest python3-venv sqlite3 sqlcipher \
             nghttp2-client curl git zip openssl age python3-yaml python3-jsonschema dnsmasq-base iproute2 mold valgrind $(PACKAGES_BROWSER)
 
 test: deps-test ## install dependencies, build, test every mechanism (T=name filters by name)

@@ -7,12 +7,16 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "clients/run/pages/commit/outside.h"
 #include "clients/run/pages/local.h"
 #include "clients/run/pages/report.h"
 #include "clients/run/pages/target.h"
 
 /* SQLite writes at most a page at a time. */
 enum { WRITE_BYTES_MAX = 4 * PAGE_SIZE_MAX };
+
+static const char ONE_FILE[] = "its replacement must be one file; open and close that "
+                               "database to checkpoint its WAL, and then rename it";
 
 /* What to respond: one of these, or an errno value. */
 enum { RETURN_ZERO = 0, CONTINUE = -1, NO_RESPONSE = -2 };
@@ -52,8 +56,8 @@ static int intercept_unreadable(const struct trap *trap)
     if (trap_is_waiting(trap))
         report_warning(
             "cannot inspect process %d, so it cannot write files; it has changed "
-            "its user or is not dumpable; start rqlite-run as that user, or give it "
-            "CAP_SYS_PTRACE",
+            "its user or is not dumpable, like gpg; start rqlite-run as root with "
+            "CAP_SYS_PTRACE, and change the user within the command",
             trap->thread);
     return EPERM;
 }
@@ -115,16 +119,55 @@ static int intercept_open_as_caller(const struct trap *trap, const char *path, i
     return fd;
 }
 
-static int intercept_open(struct intercept *in, struct trap *trap, const char *path)
+/* Sets the response and returns false if the path leads nowhere. */
+static bool intercept_find(struct place *out, const struct trap *trap, int which,
+                           bool follow, int *response)
+{
+    enum place_result result = place_find(out, trap, which, follow);
+
+    if (result != PLACE_FOUND)
+        *response = result == PLACE_INVALID ? errno : intercept_unreadable(trap);
+    return result == PLACE_FOUND;
+}
+
+/* A VFS that does not resolve links puts its journal or WAL beside the link. */
+static int intercept_open_other(struct intercept *in, const struct trap *trap,
+                                const struct place *place)
+{
+    char name[NAME_MAX + 1], path[PATH_MAX];
+    struct place database;
+
+    if (target_split_name(place->name, name) == FILE_DB ||
+        place_find_beside(&database, trap, place, name) != PLACE_FOUND) {
+        unused_on_open(&in->unused, &in->group, place, trap->flags);
+        return CONTINUE;
+    }
+    struct target target = target_of_place(&in->group, &database);
+
+    if (!target.relation && database.exists)
+        unused_on_other_database(&in->unused, &in->group, &database);
+    place_close(&database);
+    if (target.relation != TARGET_FILE) return CONTINUE;
+    place_describe(place, path);
+    report_warning("refused a change to %s: the program keeps its journal or WAL beside "
+                   "the link %.*s; make it open the path of --db instead",
+                   intercept_path(in, target.file, FILE_DB),
+                   (int)(strrchr(path, '-') - path), path);
+    return EPERM;
+}
+
+static int intercept_open(struct intercept *in, const struct trap *trap,
+                          const struct place *place)
 {
     int flags = trap->flags;
-    struct target target = target_of_path(&in->group, path);
+    struct target target = target_of_place(&in->group, place);
 
-    if (!target.relation || !(flags & (O_ACCMODE | O_TRUNC))) return CONTINUE;
+    if (!target.relation) return intercept_open_other(in, trap, place);
     if (target.relation == TARGET_ALIAS)
         return intercept_refuse(in, target, EPERM,
                                 "it cannot be written through a hard link or another "
                                 "mount; use the path of --db");
+    in->unused.has_used_any = true;
     /* SQLite never opens so. A first copy is safe: after a failover it is made again. */
     if ((flags & (O_ACCMODE | O_TRUNC)) != O_RDWR && target.kind == FILE_DB &&
         intercept_is_empty(in, trap, target.file))
@@ -141,111 +184,127 @@ static int intercept_open(struct intercept *in, struct trap *trap, const char *p
                                       flags);
 
     if (fd < 0) return errno;
-    bool sent = trap_return_fd(trap, fd, in->range);
+    bool sent = fd_range_return(in->range, trap, fd);
 
     close(fd);
     if (sent || !trap_is_waiting(trap)) return NO_RESPONSE;
     report_warning(
-        "cannot give the program a descriptor for %s: all from %d to %d are in use, "
-        "or it has lowered ulimit -n below that",
-        intercept_path(in, target.file, target.kind), in->range.low, in->range.high);
+        "cannot give the program a descriptor for %s: it has reached its hard limit, "
+        "or has lowered ulimit -n below %d",
+        intercept_path(in, target.file, target.kind), in->range.low);
     return EMFILE;
 }
 
-static int intercept_unlink(struct intercept *in, struct trap *trap, const char *path)
+static int intercept_unlink(struct intercept *in, const struct trap *trap,
+                            const struct place *place)
 {
-    struct target target = target_of_name(&in->group, path);
+    struct target target = target_of_name(&in->group, place);
     int response = NO_RESPONSE;
     struct why why;
 
     if (target.relation)
         return intercept_observe(in, trap, target,
                                  (struct file_op){OP_UNLINK, .offset = 0});
-    if (!target_is_super_journal(basename(path))) return CONTINUE;
+    if (!target_is_super_journal(place->name)) return CONTINUE;
     if (intercept_lock(in, trap))
         response = intercept_respond(
-            in, 0, commit_unlink_super_journal(&in->group, basename(path), &why), &why);
+            in, 0, commit_unlink_super_journal(&in->group, place->name, &why), &why);
     intercept_unlock(in);
     return response;
 }
 
-/* Locked. The launcher renames, because it must know whether that succeeds. */
-static int intercept_replace_with(struct intercept *in, const struct trap *trap,
-                                  size_t file, const char *from, int fd)
+static bool intercept_move(const struct trap *trap, const struct place *from,
+                           const struct place *to, unsigned flags)
 {
-    struct why why;
     mode_t umask;
+    bool moved = trap_act_as_caller(trap, &umask) &&
+                 !renameat2(from->directory, from->name, to->directory, to->name, flags);
+
+    trap_end_acting();
+    return moved;
+}
+
+/*
+ * Locked. Only the kernel knows whether a rename succeeds, so it comes first. An exchange
+ * keeps the old file until the cluster has the new one.
+ */
+static int intercept_replace_with(struct intercept *in, const struct trap *trap,
+                                  size_t file, const struct place places[2], int fd)
+{
+    const struct place *from = &places[0], *to = &places[1];
+    struct why why;
     int response = intercept_respond(
-        in, file, commit_begin_replace(&in->group, file, fd, &why), &why);
+        in, file, commit_check_replacement(&in->group, file, fd, &why), &why);
 
     if (response != CONTINUE) return response;
-    bool renamed = trap_act_as_caller(trap, &umask) &&
-                   !rename(from, intercept_path(in, file, FILE_DB));
+    bool exchanged = intercept_move(trap, from, to, RENAME_EXCHANGE);
 
-    response = renamed ? RETURN_ZERO : errno;
-    trap_end_acting();
-    commit_end_replace(&in->group, file, renamed);
-    return response;
+    if (!exchanged && !intercept_move(trap, from, to, 0)) return errno;
+    enum verdict verdict = commit_replace(&in->group, file, &why);
+
+    if (verdict == VERDICT_PASS && exchanged) unlinkat(from->directory, from->name, 0);
+    /* If the old file is gone, the next check finds that, and it is rebuilt. */
+    if (verdict != VERDICT_PASS)
+        renameat2(to->directory, to->name, from->directory, from->name,
+                  exchanged ? RENAME_EXCHANGE : 0);
+    in->unused.has_used_any = true;
+    return intercept_respond(in, file, verdict == VERDICT_PASS ? VERDICT_DONE : verdict,
+                             &why);
 }
 
 static int intercept_replace(struct intercept *in, const struct trap *trap, size_t file,
-                             const char *from)
+                             const struct place places[2])
 {
-    const char *to = intercept_path(in, file, FILE_DB);
-    struct stat source, directory;
+    char from[PLACE_PATH_MAX];
 
-    if (trap->flags & RENAME_NOREPLACE && !access(to, F_OK)) return EEXIST;
-    if (lstat(from, &source) ||
-        stat(strndupa(to, (size_t)(basename(to) - to)), &directory))
-        return errno;
-    if (source.st_dev != directory.st_dev) return EXDEV;
-    int fd = intercept_open_as_caller(trap, from, O_RDONLY | O_NONBLOCK);
+    if (trap->flags & RENAME_NOREPLACE && places[1].exists) return EEXIST;
+    if (outside_is_same_file(&places[0].info, &places[1].info)) return CONTINUE;
+    int fd = openat(places[0].directory, places[0].name,
+                    O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
 
     if (fd < 0) return errno;
-    int response = intercept_lock(in, trap)
-                       ? intercept_replace_with(in, trap, file, from, fd)
-                       : NO_RESPONSE;
+    int response = NO_RESPONSE;
 
-    intercept_unlock(in);
+    if (local_has_log(place_path(&places[0], from))) {
+        response = intercept_refuse(in, (struct target){.file = file}, EPERM, ONE_FILE);
+    } else {
+        if (intercept_lock(in, trap))
+            response = intercept_replace_with(in, trap, file, places, fd);
+        intercept_unlock(in);
+    }
     close(fd);
     return response;
 }
 
-static int intercept_rename(struct intercept *in, struct trap *trap, const char *from)
+static int intercept_rename(struct intercept *in, const struct trap *trap,
+                            const struct place places[2])
 {
-    char to[TRAP_PATH_MAX];
-
-    if (!trap_read_path(trap, 1, to)) return intercept_unreadable(trap);
-    struct target source = target_of_tree(&in->group, from);
-    struct target destination = target_of_tree(&in->group, to);
+    struct target source = target_of_tree(&in->group, &places[0]);
+    struct target destination = target_of_tree(&in->group, &places[1]);
     struct target ours = source.relation ? source : destination;
 
-    if (!ours.relation || access(from, F_OK)) return CONTINUE;
+    if (!ours.relation) return CONTINUE;
+    if (!places[0].exists) return ENOENT;
     if (trap->flags & RENAME_EXCHANGE || (source.relation && destination.relation))
         return intercept_refuse(in, ours, EPERM,
                                 "it cannot be exchanged with another file");
     if (intercept_is_empty(in, trap, ours.file) && source.relation) return CONTINUE;
     if (destination.relation == TARGET_PARENT) return CONTINUE; /* which is not empty */
     if (source.relation) return intercept_refuse(in, ours, EPERM, TRACKER_STAYS);
-    if (destination.kind != FILE_DB || local_has_log(from))
-        return intercept_refuse(in, ours, EPERM,
-                                "its replacement must be one file; open and close that "
-                                "database to checkpoint its WAL, and then rename it");
-    return intercept_replace(in, trap, ours.file, from);
+    if (destination.kind != FILE_DB) return intercept_refuse(in, ours, EPERM, ONE_FILE);
+    return intercept_replace(in, trap, ours.file, places);
 }
 
-static int intercept_by_name(struct intercept *in, struct trap *trap)
+static int intercept_at(struct intercept *in, const struct trap *trap,
+                        const struct place places[2])
 {
-    char path[TRAP_PATH_MAX];
-
-    if (!trap_read_path(trap, 0, path)) return intercept_unreadable(trap);
-    if (trap->type == TRAP_OPEN) return intercept_open(in, trap, path);
-    if (trap->type == TRAP_UNLINK) return intercept_unlink(in, trap, path);
-    if (trap->type == TRAP_RENAME) return intercept_rename(in, trap, path);
-    struct target target = target_of_path(&in->group, path);
+    if (trap->type == TRAP_OPEN) return intercept_open(in, trap, places);
+    if (trap->type == TRAP_UNLINK) return intercept_unlink(in, trap, places);
+    if (trap->type == TRAP_RENAME) return intercept_rename(in, trap, places);
+    struct target target = target_of_place(&in->group, places);
 
     if (trap->type == TRAP_SYMLINK)
-        return target.relation == TARGET_FILE && access(path, F_OK)
+        return target.relation == TARGET_FILE && !places->exists
                    ? intercept_refuse(in, target, EPERM, LOCAL_IS_NO_LINK)
                    : CONTINUE;
     return target.relation
@@ -253,6 +312,26 @@ static int intercept_by_name(struct intercept *in, struct trap *trap)
                      in, trap, target,
                      (struct file_op){OP_TRUNCATE, .offset = (uint64_t)trap->offset})
                : CONTINUE;
+}
+
+static int intercept_by_name(struct intercept *in, struct trap *trap)
+{
+    int n = trap->type == TRAP_RENAME ? 2 : 1, found = 0, response = CONTINUE;
+    struct place places[2];
+
+    if (!trap_read_open_how(trap)) return intercept_unreadable(trap);
+    bool is_open = trap->type == TRAP_OPEN;
+    bool follows = is_open ? !(trap->flags & O_NOFOLLOW) &&
+                                 (trap->flags & (O_CREAT | O_EXCL)) != (O_CREAT | O_EXCL)
+                           : trap->type == TRAP_TRUNCATE;
+
+    if (is_open && (!(trap->flags & (O_ACCMODE | O_TRUNC)) || trap->flags & O_PATH))
+        return CONTINUE;
+    while (found < n && intercept_find(&places[found], trap, found, follows, &response))
+        found++;
+    if (found == n) response = intercept_at(in, trap, places);
+    while (found > 0) place_close(&places[--found]);
+    return response;
 }
 
 static int intercept_write(struct intercept *in, const struct trap *trap,
@@ -294,7 +373,7 @@ static int intercept_duplicate(struct intercept *in, const struct trap *trap,
 
 static int intercept_by_descriptor(struct intercept *in, struct trap *trap)
 {
-    char link[TRAP_PATH_MAX], text[TRAP_PATH_MAX];
+    char link[TRAP_LINK_MAX], text[PATH_MAX + 16];
     struct stat info;
 
     trap_fd_link(trap, link);
@@ -306,7 +385,9 @@ static int intercept_by_descriptor(struct intercept *in, struct trap *trap)
     struct target target = target_of_link_text(&in->group, text);
 
     /* It may have been renamed from outside, or its directory replaced by a link. */
-    if (!target.relation && !stat(link, &info) && S_ISREG(info.st_mode)) {
+    if (!target.relation && stat(link, &info))
+        return errno == ENOENT ? EBADF : intercept_unreadable(trap);
+    if (!target.relation && S_ISREG(info.st_mode)) {
         bool locked = intercept_lock(in, trap);
 
         target = target_of_inode(&in->group, &info);
@@ -323,6 +404,9 @@ static int intercept_by_descriptor(struct intercept *in, struct trap *trap)
         return intercept_observe(
             in, trap, target,
             (struct file_op){OP_TRUNCATE, .offset = (uint64_t)trap->offset});
+    if (trap->type == TRAP_ALLOCATE && trap->flags == FALLOC_FL_KEEP_SIZE &&
+        target.kind == FILE_DB && intercept_is_empty(in, trap, target.file))
+        return CONTINUE;
     if (trap->type == TRAP_ALLOCATE && !(trap->flags & ~FALLOC_FL_KEEP_SIZE))
         return intercept_observe(in, trap, target,
                                  (struct file_op){OP_ALLOCATE, .offset = 0});

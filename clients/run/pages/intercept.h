@@ -10,6 +10,7 @@
 #include "clients/run/pages/commit/commit.h"
 #include "clients/run/pages/hook/hook.h"
 #include "clients/run/pages/lease.h"
+#include "clients/run/pages/unused.h"
 
 struct intercept {
     struct hook hook;
@@ -17,6 +18,7 @@ struct intercept {
     struct lease *lease;
     pthread_mutex_t mutex; /* for the group, except its paths */
     struct commit_group group;
+    struct unused unused;
 };
 
 /* The hook's handler. Once the lease is lost, calls on the databases get no response:

@@ -115,6 +115,7 @@ static enum err owner_run_program(struct owner *o, struct why *why)
     /* The first poll may only note that the program has committed. */
     owner_poll_files(o);
     owner_poll_files(o);
+    unused_on_exit(&o->intercept.unused, &o->intercept.group);
     return e;
 }
 

@@ -149,7 +149,7 @@ static enum err pages_start(struct application *app, int *status, struct why *wh
     struct catalog catalog;
 
     if (options->action == PAGES_RUN && *options->command &&
-        (filter_reserve(&range, why) || hook_probe(range, why)))
+        (fd_range_reserve(&range, why) || hook_probe(range, why)))
         return err_wrap(why, why->code, "the program was not started");
     if (pages_name_files(store, options, why) ||
         (options->backup_path &&

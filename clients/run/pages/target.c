@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/pages/target.h"
 
-#include <stdlib.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "clients/run/pages/commit/outside.h"
@@ -19,50 +19,41 @@ static bool target_is_at(const struct stat *info, const char *path, size_t len)
     return !stat(strndupa(path, len), &other) && outside_is_same_file(info, &other);
 }
 
-struct target target_of_name(const struct commit_group *group, const char *path)
+struct target target_of_name(const struct commit_group *group, const struct place *place)
 {
-    const char *name = basename(path);
-    struct stat directory;
-
     for (size_t file = 0; file < group->n_files; file++)
         for (enum file_kind kind = FILE_DB; kind < FILE_SHM; kind++) {
             const char *ours = target_path(group, file, kind), *our_name = basename(ours);
 
-            if (!strcmp(name, our_name) &&
-                !stat(strndupa(path, (size_t)(name - path)), &directory) &&
-                target_is_at(&directory, ours, (size_t)(our_name - ours)))
+            if (!strcmp(place->name, our_name) &&
+                target_is_at(&place->directory_info, ours, (size_t)(our_name - ours)))
                 return (struct target){TARGET_FILE, file, kind};
         }
     return (struct target){TARGET_UNRELATED};
 }
 
-struct target target_of_path(const struct commit_group *group, const char *path)
+struct target target_of_place(const struct commit_group *group, const struct place *place)
 {
-    struct target target = target_of_name(group, path);
-    struct stat info;
+    struct target target = target_of_name(group, place);
 
-    if (target.relation || stat(path, &info) || !S_ISREG(info.st_mode)) return target;
-    for (size_t file = 0; file < group->n_files; file++) {
-        char real[PATH_MAX];
-
-        if (!target_is_at(&info, target_path(group, file, FILE_DB), PATH_MAX)) continue;
-        if (realpath(path, real)) target = target_of_name(group, real);
-        return target.relation ? target : (struct target){TARGET_ALIAS, file, FILE_DB};
-    }
+    if (target.relation || !S_ISREG(place->info.st_mode)) return target;
+    for (size_t file = 0; file < group->n_files; file++)
+        if (target_is_at(&place->info, target_path(group, file, FILE_DB), PATH_MAX))
+            return (struct target){TARGET_ALIAS, file, FILE_DB};
     return target;
 }
 
-struct target target_of_tree(const struct commit_group *group, const char *path)
+struct target target_of_tree(const struct commit_group *group, const struct place *place)
 {
-    struct target target = target_of_name(group, path);
-    struct stat info;
+    struct target target = target_of_name(group, place);
 
-    if (target.relation || lstat(path, &info) || !S_ISDIR(info.st_mode)) return target;
+    if (target.relation || !S_ISDIR(place->info.st_mode) || !strcmp(place->name, "."))
+        return target;
     for (size_t file = 0; file < group->n_files; file++) {
         const char *ours = target_path(group, file, FILE_DB);
 
         for (const char *slash = ours; (slash = strchr(slash + 1, '/'));)
-            if (target_is_at(&info, ours, (size_t)(slash - ours)))
+            if (target_is_at(&place->info, ours, (size_t)(slash - ours)))
                 return (struct target){TARGET_PARENT, file, FILE_DB};
     }
     return target;
@@ -92,6 +83,18 @@ struct target target_of_inode(const struct commit_group *group, const struct sta
                 target_is_at(info, target_path(group, file, kind), PATH_MAX))
                 return (struct target){TARGET_FILE, file, kind};
     return (struct target){TARGET_UNRELATED};
+}
+
+enum file_kind target_split_name(const char *name, char database[NAME_MAX + 1])
+{
+    const char *suffix = strrchr(name, '-');
+
+    for (enum file_kind kind = FILE_WAL; suffix > name && kind < FILE_SHM; kind++)
+        if (!strcmp(suffix, file_suffixes[kind])) {
+            snprintf(database, NAME_MAX + 1, "%.*s", (int)(suffix - name), name);
+            return kind;
+        }
+    return FILE_DB;
 }
 
 /* The main database's name, "-mj" and nine hexadecimal digits. It may not be replicated. */

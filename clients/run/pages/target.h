@@ -4,6 +4,7 @@
 #define CLIENTS_RUN_PAGES_TARGET_H
 
 #include "clients/run/pages/commit/commit.h"
+#include "clients/run/pages/hook/place.h"
 
 struct target {
     enum {
@@ -18,16 +19,19 @@ struct target {
 };
 
 /* A directory entry, which need not exist. */
-struct target target_of_name(const struct commit_group *group, const char *path);
+struct target target_of_name(const struct commit_group *group, const struct place *place);
 /* The same, or another name of a database. */
-struct target target_of_path(const struct commit_group *group, const char *path);
+struct target target_of_place(const struct commit_group *group,
+                              const struct place *place);
 /* The same as by name, or a directory that contains a database. */
-struct target target_of_tree(const struct commit_group *group, const char *path);
+struct target target_of_tree(const struct commit_group *group, const struct place *place);
 /* What /proc shows for a descriptor. */
 struct target target_of_link_text(const struct commit_group *group, const char *text);
 /* A file that has one of their paths, or had it at the last check. Needs the group's lock. */
 struct target target_of_inode(const struct commit_group *group, const struct stat *info);
 
+/* The kind of log that has such a name, and its database's name. Otherwise FILE_DB. */
+enum file_kind target_split_name(const char *name, char database[NAME_MAX + 1]);
 bool target_is_super_journal(const char *name);
 
 #endif

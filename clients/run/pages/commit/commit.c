@@ -32,6 +32,16 @@ static void commit_select(struct commit_file *file)
     file->view = tracker_view(&file->tracker);
 }
 
+/* A copy has whole pages. Only a header shows that what follows them means nothing. */
+static bool commit_is_made_of_pages(struct page_view *view)
+{
+    struct stat info;
+
+    return view->find || fstat(view->db_fd, &info) || info.st_size % PAGE_SIZE_MIN == 0 ||
+           format_db_size(format_reader(&view->db_fd), (uint64_t)info.st_size, 0)
+               .has_header;
+}
+
 static enum err commit_compare(struct commit_group *group, size_t i, bool *differs,
                                struct why *why)
 {
@@ -40,6 +50,9 @@ static enum err commit_compare(struct commit_group *group, size_t i, bool *diffe
     struct commit_target target = {&group->sink, i};
     struct stat info;
 
+    if (!commit_is_made_of_pages(&file->view))
+        return why_set(why, ERR_UNSUPPORTED,
+                       "it is not a sequence of whole pages, as with the append VFS");
     if (page_map_compare(map, &file->view, commit_on_page, &target, why))
         return why->code;
     if (map->n_changes == 0 && page_content_equal(&map->compared, &map->content))
@@ -195,12 +208,14 @@ enum verdict commit_observe(struct commit_group *group, size_t file,
                : verdict;
 }
 
-static enum err commit_check_replacement(struct tracker *t, int fd,
-                                         struct page_view *view, struct why *why)
+static enum err commit_view_replacement(struct tracker *t, int fd, struct page_view *view,
+                                        struct why *why)
 {
     struct stat info;
 
-    if (t->files[FILE_WAL].fd >= 0 || t->journal_is_hot)
+    /* A read-only connection leaves an empty WAL behind. */
+    if (t->journal_is_hot || t->files[FILE_WAL].info.st_size > WAL_HEADER_BYTES ||
+        (t->files[FILE_WAL].fd >= 0 && outside_has_connection(t)))
         return why_set(why, ERR_BUSY,
                        "it cannot be replaced while it has a WAL or a journal; close all "
                        "connections first");
@@ -214,30 +229,27 @@ static enum err commit_check_replacement(struct tracker *t, int fd,
     return ERR_OK;
 }
 
-enum verdict commit_begin_replace(struct commit_group *group, size_t i, int fd,
-                                  struct why *why)
+enum verdict commit_check_replacement(struct commit_group *group, size_t i, int fd,
+                                      struct why *why)
 {
     struct commit_file *file = &group->files[i];
-    struct tracker *t = &file->tracker;
-    enum verdict verdict = outside_check(t, why);
+    enum verdict verdict = outside_check(&file->tracker, why);
 
     if (verdict != VERDICT_PASS) return verdict;
-    if (commit_check_replacement(t, fd, &file->view, why)) return VERDICT_REFUSE;
-    page_map_touch_all(t->map);
-    file->selected = true;
-    return commit_publish(group, true, why);
+    return commit_view_replacement(&file->tracker, fd, &file->view, why) ? VERDICT_REFUSE
+                                                                         : VERDICT_PASS;
 }
 
-void commit_end_replace(struct commit_group *group, size_t file, bool renamed)
+enum verdict commit_replace(struct commit_group *group, size_t i, struct why *why)
 {
-    struct tracker *t = &group->files[file].tracker;
+    struct commit_file *file = &group->files[i];
 
-    if (renamed) {
-        outside_init(t);
-    } else {
-        page_map_touch_all(t->map);
-        t->unpublished = true;
-    }
+    page_map_touch_all(file->tracker.map);
+    file->selected = true;
+    enum verdict verdict = commit_publish(group, true, why);
+
+    if (verdict == VERDICT_PASS) outside_init(&file->tracker);
+    return verdict;
 }
 
 enum verdict commit_import(struct commit_group *group, struct why *why)
@@ -255,7 +267,7 @@ enum verdict commit_poll(struct commit_group *group, size_t i, enum commit_outsi
     struct tracker *t = &file->tracker;
     struct content before = t->map->content;
     enum verdict verdict = outside_poll(t, why);
-    bool is_outside = before.pages > 0 && !t->undoes_own_commit;
+    bool is_outside = before.pages > 0 && !t->is_own_change;
 
     if (verdict == VERDICT_COMMIT) {
         commit_select(file);
@@ -263,7 +275,7 @@ enum verdict commit_poll(struct commit_group *group, size_t i, enum commit_outsi
         if (verdict == VERDICT_REFUSE && why->code == ERR_BUSY) verdict = VERDICT_PASS;
     }
     file->polls_unpublished =
-        t->unpublished && !t->undoes_own_commit ? file->polls_unpublished + 1 : 0;
+        t->unpublished && !t->is_own_change ? file->polls_unpublished + 1 : 0;
     *out = file->polls_unpublished == PATIENCE ? OUTSIDE_WAITING : OUTSIDE_NOTHING;
     if (is_outside && !page_content_equal(&before, &t->map->content))
         *out = OUTSIDE_PUBLISHED;

@@ -44,10 +44,11 @@ enum verdict commit_observe(struct commit_group *group, size_t file,
 /* The program removes a file of this name, without its directory. */
 enum verdict commit_unlink_super_journal(struct commit_group *group, const char *name,
                                          struct why *why);
-/* Publishes another database as the file. If that passes, rename it and end the step. */
-enum verdict commit_begin_replace(struct commit_group *group, size_t file, int fd,
-                                  struct why *why);
-void commit_end_replace(struct commit_group *group, size_t file, bool renamed);
+/* May another database replace the file? If so, rename it, and call commit_replace() while
+ * fd is still open. If that fails, undo the rename. */
+enum verdict commit_check_replacement(struct commit_group *group, size_t file, int fd,
+                                      struct why *why);
+enum verdict commit_replace(struct commit_group *group, size_t file, struct why *why);
 /* Publishes the files that the maps lack. Call before the program starts. */
 enum verdict commit_import(struct commit_group *group, struct why *why);
 

@@ -39,7 +39,8 @@ static bool format_is_size(uint32_t size, uint32_t least)
 struct db_size format_db_size(struct file_reader db, uint64_t file_bytes,
                               uint32_t usual_page_size)
 {
-    struct db_size size = {usual_page_size ? usual_page_size : USUAL_PAGE_SIZE, 0, 0, 0};
+    struct db_size size = {.page_size =
+                               usual_page_size ? usual_page_size : USUAL_PAGE_SIZE};
     uint8_t header[DB_HEADER_BYTES];
 
     if (db.read(db.context, header, sizeof header, 0) &&
@@ -49,8 +50,8 @@ struct db_size format_db_size(struct file_reader db, uint64_t file_bytes,
         size.has_header = format_is_size(page_size, PAGE_SIZE_MIN);
         if (size.has_header) size.page_size = page_size;
         /* Versions before 3.7.0 do not maintain the count, nor the second counter. */
-        if (size.has_header && !memcmp(header + 24, header + 92, 4) &&
-            rules_hold("header-page-count"))
+        size.has_count = size.has_header && !memcmp(header + 24, header + 92, 4);
+        if (size.has_count && rules_hold("header-page-count"))
             size.pages = get_be32(header + 28);
     }
     if (!size.has_header && file_bytes % size.page_size) size.page_size = PAGE_SIZE_MIN;

@@ -34,6 +34,7 @@ struct file_reader format_reader(int *fd);
 struct db_size {
     uint32_t page_size, pages;
     bool has_header;  /* false for an empty or encrypted file */
+    bool has_count;   /* of pages; false if part of the header is encrypted */
     bool is_complete; /* the file has all these pages */
 };
 

@@ -76,9 +76,9 @@ void outside_init(struct tracker *t)
     t->unpublished = t->map->content.pages == 0 && t->stamp.st_size > 0;
 }
 
-static bool outside_is_locked(int fd, off_t start, off_t len)
+static bool outside_is_locked(int fd, short against, off_t start, off_t len)
 {
-    struct flock lock = {.l_type = F_RDLCK, .l_start = start, .l_len = len};
+    struct flock lock = {.l_type = against, .l_start = start, .l_len = len};
 
     return fd >= 0 && !fcntl(fd, F_OFD_GETLK, &lock) && lock.l_type != F_UNLCK;
 }
@@ -86,8 +86,15 @@ static bool outside_is_locked(int fd, off_t start, off_t len)
 bool outside_has_writer(struct tracker *t)
 {
     outside_reopen(&t->files[FILE_SHM]);
-    return outside_is_locked(t->files[FILE_DB].fd, DB_LOCK_OFFSET, DB_LOCK_BYTES) ||
-           outside_is_locked(t->files[FILE_SHM].fd, SHM_WRITE_LOCK_OFFSET, 1);
+    return outside_is_locked(t->files[FILE_DB].fd, F_RDLCK, DB_LOCK_OFFSET,
+                             DB_LOCK_BYTES) ||
+           outside_is_locked(t->files[FILE_SHM].fd, F_RDLCK, SHM_WRITE_LOCK_OFFSET, 1);
+}
+
+bool outside_has_connection(struct tracker *t)
+{
+    return outside_is_locked(t->files[FILE_DB].fd, F_WRLCK, DB_LOCK_OFFSET,
+                             DB_LOCK_BYTES);
 }
 
 bool outside_db_is_published(struct tracker *t)
@@ -197,7 +204,7 @@ static bool outside_follow_wal(struct tracker *t)
         return false;
     /* The write of a published commit frame has failed, as on a full disk. */
     if (end.frames < t->wal.n_frames && wal_index_drop_unwritten(&t->wal, end.frames))
-        t->unpublished = t->undoes_own_commit = true;
+        t->unpublished = t->is_own_change = true;
     if (end.frames != t->wal_end.frames || end.commits != t->wal_end.commits ||
         end.frames > t->wal.n_frames) {
         if (wal_index_extend(&t->wal, end.frames, &why)) return false;

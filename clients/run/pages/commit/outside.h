@@ -24,6 +24,8 @@ bool outside_is_same_file(const struct stat *a, const struct stat *b);
 bool outside_is_same_version(const struct stat *a, const struct stat *b);
 /* Does any process hold one of SQLite's locks for changing these files? */
 bool outside_has_writer(struct tracker *t);
+/* Or any lock on the database, as every connection in WAL mode does? */
+bool outside_has_connection(struct tracker *t);
 /* Does the database file without its WAL agree with the map, in all touched pages? */
 bool outside_db_is_published(struct tracker *t);
 

@@ -140,15 +140,26 @@ static bool tracker_is_checkpoint(struct tracker *t, const struct file_op *op)
     return op->len == page_size && op->offset % page_size == 0;
 }
 
+static enum verdict tracker_refuse_without_journal(struct why *why)
+{
+    return tracker_refuse(
+        why, "a write without a journal or checkpoint has no commit to replicate; only "
+             "SQLite can write to it, with a journal_mode other than OFF and MEMORY");
+}
+
 static enum verdict tracker_truncate_db(struct tracker *t, uint64_t bytes,
                                         struct why *why)
 {
     if (t->journal_is_hot || (t->wal.page_size && bytes > 0))
         return tracker_allow_change(t, bytes, UINT64_MAX);
+    /* SQLite extends a file before its first write, which would be refused. */
+    if (bytes > 0 && t->files[FILE_DB].info.st_size == 0)
+        return tracker_refuse_without_journal(why);
     struct db_size size = tracker_db_size(t);
+    bool knows_end = size.has_count || (size.has_header && !outside_has_writer(t));
 
-    if (size.has_header ? bytes < (uint64_t)size.pages * size.page_size
-                        : bytes == 0 && size.pages > 0)
+    if (knows_end ? bytes < (uint64_t)size.pages * size.page_size
+                  : bytes == 0 && size.pages > 0)
         return tracker_refuse(why,
                               "it cannot be truncated or overwritten in place; write "
                               "a new file and rename it to this name");
@@ -158,7 +169,7 @@ static enum verdict tracker_truncate_db(struct tracker *t, uint64_t bytes,
         return VERDICT_REFUSE;
     }
     outside_stamp(t);
-    t->unpublished |= !size.has_header;
+    if (!size.has_count && !t->unpublished) t->unpublished = t->is_own_change = true;
     return VERDICT_DONE;
 }
 
@@ -169,14 +180,12 @@ static enum verdict tracker_observe_db(struct tracker *t, const struct file_op *
     case OP_WRITE:
         if (t->journal_is_hot || tracker_is_checkpoint(t, op))
             return tracker_allow_change(t, op->offset, op->offset + op->len);
-        return tracker_refuse(
-            why,
-            "a write without a journal or checkpoint has no commit to replicate; only "
-            "SQLite can write to it, with a journal_mode other than OFF and MEMORY");
+        return tracker_refuse_without_journal(why);
     case OP_TRUNCATE: return tracker_truncate_db(t, op->offset, why);
     case OP_ALLOCATE:
-        return t->journal_is_hot || t->wal.page_size ? tracker_allow_change(t, 0, 0)
-                                                     : VERDICT_PASS;
+        if (t->journal_is_hot || t->wal.page_size) return tracker_allow_change(t, 0, 0);
+        return t->files[FILE_DB].info.st_size ? VERDICT_PASS
+                                              : tracker_refuse_without_journal(why);
     case OP_UNLINK: break;
     }
     if (t->map->content.pages == 0) return VERDICT_PASS;
@@ -263,7 +272,7 @@ void tracker_finish(struct tracker *t, bool published)
 {
     t->pending = NULL;
     if (published) {
-        t->unpublished = t->undoes_own_commit = false;
+        t->unpublished = t->is_own_change = false;
         t->has_committed = true;
         t->had_header = tracker_db_size(t).has_header;
     }

@@ -39,7 +39,7 @@ enum verdict {
 
 #define TRACKER_STAYS                                                                    \
     "a replicated database cannot be deleted or moved away; to start with an empty "     \
-    "one, use --reset"
+    "one, use --reset; to restore a copy, rename it to this name in one step"
 
 struct tracked_file {
     char path[PATH_MAX + 16]; /* constant */
@@ -68,7 +68,7 @@ struct tracker {
     struct stat stamp;
     struct wal_end wal_end;
     bool had_header;
-    bool undoes_own_commit; /* is the reason for `unpublished` */
+    bool is_own_change; /* the program, not an outside process, caused `unpublished` */
 };
 
 /* The map must describe the file, which has no WAL or journal, or else be empty. */

@@ -10,7 +10,6 @@
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -113,14 +112,9 @@ static void filter_allow_if(struct filter_program *p, int test, uint32_t operand
     filter_if(p, test, operand, outcome, SECCOMP_RET_ALLOW);
 }
 
-static void filter_test(struct filter_program *p, enum argument argument,
-                        struct fd_range range)
+static void filter_test(struct filter_program *p, enum argument argument)
 {
     switch (argument) {
-    case ARG_FD:
-        filter_allow_if(p, BPF_JGE, (uint32_t)range.low, false);
-        filter_allow_if(p, BPF_JGE, (uint32_t)range.high, true);
-        break;
     case ARG_OPEN_FLAGS:
         filter_allow_if(p, BPF_JSET, O_RDWR | O_WRONLY | O_TRUNC, false);
         filter_allow_if(p, BPF_JSET, O_DIRECTORY | O_PATH, true); /* with O_TMPFILE */
@@ -139,8 +133,35 @@ static void filter_test(struct filter_program *p, enum argument argument,
     }
 }
 
+static void filter_load_argument(struct filter_program *p, size_t i)
+{
+    filter_load(p, offsetof(struct seccomp_data, args) + i * sizeof(__u64));
+}
+
+/* Returns true if it ends with a jump, for which it has loaded the descriptor. */
+static bool filter_compile_call(struct filter_program *p, const struct filter_call *call)
+{
+    size_t fd = 6;
+
+    for (size_t i = 0; i < 6; i++) {
+        if (call->arguments[i] == ARG_FD) fd = i;
+        if (call->arguments[i] <= ARG_FD || call->arguments[i] >= ARG_DIRECTORY) continue;
+        filter_load_argument(p, i);
+        filter_test(p, call->arguments[i]);
+    }
+    if (fd == 6) {
+        filter_return(p, SECCOMP_RET_USER_NOTIF);
+        return false;
+    }
+    filter_load_argument(p, fd);
+    filter_emit(p, BPF_JMP | BPF_JA, 0, 0, 0);
+    return true;
+}
+
 static void filter_compile(struct filter_program *p, struct fd_range range)
 {
+    unsigned short jumps[N_CALLS], n_jumps = 0;
+
     filter_load(p, offsetof(struct seccomp_data, arch));
     filter_if(p, BPF_JEQ, FILTER_ARCH, false, SECCOMP_RET_USER_NOTIF);
     filter_load(p, offsetof(struct seccomp_data, nr));
@@ -148,41 +169,19 @@ static void filter_compile(struct filter_program *p, struct fd_range range)
         unsigned short start = p->n;
 
         filter_emit(p, BPF_JMP | BPF_JEQ | BPF_K, (uint32_t)call->number, 0, 0);
-        for (size_t i = 0; i < 6; i++) {
-            if (call->arguments[i] == ARG_UNUSED || call->arguments[i] >= ARG_DIRECTORY)
-                continue;
-            filter_load(p, offsetof(struct seccomp_data, args) + i * sizeof(__u64));
-            filter_test(p, call->arguments[i], range);
-        }
-        filter_return(p, SECCOMP_RET_USER_NOTIF);
+        if (filter_compile_call(p, call)) jumps[n_jumps++] = p->n - 1;
         p->code[start].jf = (__u8)(p->n - start - 1);
     }
     /* A ring would write unseen. Programs fall back to system calls, as in a container. */
     filter_if(p, BPF_JEQ, SYS_io_uring_setup, true, SECCOMP_RET_ERRNO | ENOSYS);
     filter_if(p, BPF_JGE, X32_CALLS, true, SECCOMP_RET_ERRNO | ENOSYS);
     filter_return(p, SECCOMP_RET_ALLOW);
-}
-
-enum err filter_reserve(struct fd_range *out, struct why *why)
-{
-    /* Beyond what programs use, but a process's table grows to its highest descriptor. */
-    enum { LEAST = 256, USUAL = 16384, MOST = 65536, RANGE_MAX = 4096 };
-    struct rlimit limit;
-
-    if (getrlimit(RLIMIT_NOFILE, &limit)) return why_errno(why, "cannot read ulimit -n");
-    rlim_t high = limit.rlim_cur < USUAL ? USUAL : limit.rlim_cur;
-
-    if (high > MOST) high = MOST;
-    if (high > limit.rlim_max) high = limit.rlim_max;
-    if (high < LEAST)
-        return why_set(why, ERR_UNSUPPORTED, "--pages needs a ulimit -n of at least %d",
-                       LEAST);
-    *out = (struct fd_range){(int)(high - (high / 4 < RANGE_MAX ? high / 4 : RANGE_MAX)),
-                             (int)high};
-    if (limit.rlim_cur >= high) return ERR_OK;
-    limit.rlim_cur = high;
-    return setrlimit(RLIMIT_NOFILE, &limit) ? why_errno(why, "cannot raise ulimit -n")
-                                            : ERR_OK;
+    while (n_jumps-- > 0) p->code[jumps[n_jumps]].k = p->n - jumps[n_jumps] - 1U;
+    do {
+        filter_allow_if(p, BPF_JGE, (uint32_t)range.low, false);
+        filter_if(p, BPF_JGE, (uint32_t)range.high, false, SECCOMP_RET_USER_NOTIF);
+    } while (fd_range_next(&range));
+    filter_return(p, SECCOMP_RET_ALLOW);
 }
 
 static int filter_install(struct filter_program *p)

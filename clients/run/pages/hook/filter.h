@@ -3,7 +3,7 @@
  * The seccomp filter, and the table of system calls that it traps [pages#the-hook].
  *
  * A filter sees only registers. So it traps every call that can change a file by its name,
- * and calls on a descriptor only within a reserved range, where the launcher puts those
+ * and calls on a descriptor only within reserved ranges, where the launcher puts those
  * of the database.
  */
 #ifndef CLIENTS_RUN_PAGES_HOOK_FILTER_H
@@ -12,7 +12,7 @@
 #include <linux/seccomp.h>
 #include <sys/types.h>
 
-#include "core/base/err.h"
+#include "clients/run/pages/hook/fd_range.h"
 
 enum trap_type {
     TRAP_FOREIGN, /* any call of a program for another architecture */
@@ -54,13 +54,7 @@ struct filter_call {
     enum argument arguments[6];
 };
 
-struct fd_range {
-    int low, high; /* high is excluded */
-};
-
 const struct filter_call *filter_find(const struct seccomp_data *call);
-/* Chooses the range, and raises this process's limit on descriptors to its end. */
-MUST_USE enum err filter_reserve(struct fd_range *out, struct why *why);
 /*
  * As child_fork(), but the child is filtered. The parent receives the descriptor for
  * notifications. Once that is closed, trapped calls fail. Returns -1 on failure.

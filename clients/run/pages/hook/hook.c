@@ -5,10 +5,12 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "clients/run/pages/hook/place.h"
 
 /* Every notification wakes all receivers. With two, one writer needs no further thread. */
 enum { RECEIVERS = 2, WAKE_SIGNAL = SIGURG, PROBE_MS = 30000 };
@@ -113,9 +115,9 @@ void hook_stop(struct hook *hook)
 static enum err hook_serve_probe(int listener, struct fd_range range, struct why *why)
 {
     struct pollfd ready = {.fd = listener, .events = POLLIN};
-    char path[TRAP_PATH_MAX];
+    char path[PATH_MAX];
     struct trap trap;
-    struct stat info;
+    struct place place;
 
     if (poll(&ready, 1, PROBE_MS) != 1 || !(ready.revents & POLLIN) ||
         !trap_receive(&trap, listener))
@@ -125,21 +127,42 @@ static enum err hook_serve_probe(int listener, struct fd_range range, struct why
         return why_set(
             why, ERR_UNSUPPORTED,
             "--pages cannot read its child's memory here (%s): the sandbox must "
-            "allow process_vm_readv, and kernel.yama.ptrace_scope be 0 or 1",
+            "allow process_vm_readv or /proc/PID/mem, and kernel.yama.ptrace_scope be 0 "
+            "or 1",
             strerror(errno));
-    if (stat(path, &info))
+    if (place_find(&place, &trap, 0, true) != PLACE_FOUND)
         return why_set(
             why, ERR_UNSUPPORTED,
             "--pages cannot inspect its child here (%s): /proc must be mounted",
             strerror(errno));
-    return trap_return_fd(&trap, listener, range)
+    place_close(&place);
+    return fd_range_return(range, &trap, listener)
                ? ERR_OK
                : why_errno(why, "--pages cannot give its child a descriptor here");
+}
+
+/* NSpid lists a process's IDs from the namespace of /proc down to its own. */
+static bool hook_has_foreign_proc(void)
+{
+    FILE *status = fopen("/proc/self/status", "re");
+    char line[256];
+    bool is_foreign = false;
+
+    if (!status) return !access("/proc/version", F_OK);
+    while (fgets(line, sizeof line, status))
+        if (!strncmp(line, "NSpid:\t", 7)) is_foreign = strchr(line + 7, '\t');
+    fclose(status);
+    return is_foreign;
 }
 
 enum err hook_probe(struct fd_range range, struct why *why)
 {
     int listener = -1;
+
+    if (hook_has_foreign_proc())
+        return why_set(why, ERR_UNSUPPORTED,
+                       "/proc describes another PID namespace; mount one for this "
+                       "namespace, as unshare --mount-proc does");
     pid_t child = filter_fork(range, &listener, why);
 
     if (child < 0) return why->code;

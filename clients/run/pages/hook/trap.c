@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -80,53 +79,68 @@ void trap_return(const struct trap *trap, int error)
     (void)ioctl(trap->listener, SECCOMP_IOCTL_NOTIF_SEND, &response);
 }
 
-static bool trap_is_free(const struct trap *trap, int fd)
+void trap_return_value(const struct trap *trap, int value)
 {
-    char path[64];
-    struct stat info;
+    struct seccomp_notif_resp response = {trap->id, .val = value};
 
-    snprintf(path, sizeof path, "/proc/%d/fd/%d", trap->thread, fd);
-    return lstat(path, &info) && errno == ENOENT;
+    (void)ioctl(trap->listener, SECCOMP_IOCTL_NOTIF_SEND, &response);
 }
 
-bool trap_return_fd(const struct trap *trap, int fd, struct fd_range range)
+bool trap_add_fd(const struct trap *trap, int fd, int number)
 {
-    /* The kernel would silently replace a descriptor that another thread has just got. */
-    static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
-    static int last; /* usually a journal's, and so free again */
-    bool added = false;
+    struct seccomp_notif_addfd add = {trap->id, SECCOMP_ADDFD_FLAG_SETFD, (__u32)fd,
+                                      (__u32)number, trap->flags & O_CLOEXEC};
 
-    pthread_mutex_lock(&mutex);
-    int number = last;
+    return ioctl(trap->listener, SECCOMP_IOCTL_NOTIF_ADDFD, &add) >= 0;
+}
 
-    /* From the top, because the program's own descriptors grow from the bottom. */
-    if (number < range.low || !trap_is_free(trap, number))
-        for (number = range.high - 1; number >= range.low && !trap_is_free(trap, number);)
-            number--;
-    struct seccomp_notif_addfd add = {trap->id,
-                                      SECCOMP_ADDFD_FLAG_SETFD | SECCOMP_ADDFD_FLAG_SEND,
-                                      (__u32)fd, (__u32)number, trap->flags & O_CLOEXEC};
+int trap_open_proc(const struct trap *trap, const char *name, int flags)
+{
+    char path[TRAP_LINK_MAX];
 
-    errno = EMFILE;
-    if (number >= range.low)
-        added = ioctl(trap->listener, SECCOMP_IOCTL_NOTIF_ADDFD, &add) >= 0;
-    last = number;
-    pthread_mutex_unlock(&mutex);
-    return added;
+    snprintf(path, sizeof path, "/proc/%d/%s", trap->thread, name);
+    return open(path, flags | O_CLOEXEC);
+}
+
+static ssize_t trap_read_through_proc(const struct trap *trap, uint8_t *out,
+                                      const struct iovec *parts, size_t n_parts)
+{
+    int memory = trap_open_proc(trap, "mem", O_RDONLY);
+    size_t len = 0, i = 0;
+
+    if (memory < 0) return -1;
+    while (i < n_parts &&
+           pread(memory, out + len, parts[i].iov_len,
+                 (off_t)(uintptr_t)parts[i].iov_base) == (ssize_t)parts[i].iov_len)
+        len += parts[i++].iov_len;
+    close(memory);
+    errno = EFAULT;
+    return i == n_parts ? (ssize_t)len : -1;
+}
+
+static ssize_t trap_gather(const struct trap *trap, void *out, size_t len,
+                           const struct iovec *parts, size_t n_parts)
+{
+    ssize_t n =
+        process_vm_readv(trap->thread, &(struct iovec){out, len}, 1, parts, n_parts, 0);
+
+    /* The default profiles of older container runtimes refuse that call. */
+    return n < 0 && (errno == EPERM || errno == ENOSYS || errno == EACCES)
+               ? trap_read_through_proc(trap, out, parts, n_parts)
+               : n;
 }
 
 static ssize_t trap_read(const struct trap *trap, void *out, size_t len, uint64_t address)
 {
-    struct iovec from = {(void *)(uintptr_t)address, len};
-
-    return process_vm_readv(trap->thread, &(struct iovec){out, len}, 1, &from, 1, 0);
+    return trap_gather(trap, out, len, &(struct iovec){(void *)(uintptr_t)address, len},
+                       1);
 }
 
 /* In pieces that cannot cross into an unmapped page. */
-static bool trap_read_string(const struct trap *trap, char out[PATH_MAX],
-                             uint64_t address)
+bool trap_read_path(const struct trap *trap, int which, char out[PATH_MAX])
 {
     enum { PIECE = 512 };
+    uint64_t address = trap->paths[which].address;
 
     for (size_t at = 0; at < PATH_MAX;) {
         size_t len = PIECE - (address + at) % PIECE;
@@ -140,39 +154,27 @@ static bool trap_read_string(const struct trap *trap, char out[PATH_MAX],
     return false;
 }
 
-bool trap_read_path(struct trap *trap, int which, char out[TRAP_PATH_MAX])
+bool trap_read_open_how(struct trap *trap)
 {
-    int directory = trap->paths[which].directory;
-    struct open_how how = {0};
-    char path[PATH_MAX];
+    struct open_how how;
 
-    if (!trap_read_string(trap, path, trap->paths[which].address)) return false;
-    if (trap->open_how) {
-        if (trap_read(trap, &how, sizeof how, trap->open_how) < 0) return false;
-        trap->flags = (int)how.flags;
-        trap->mode = (mode_t)how.mode;
-    }
-    if (!strncmp(path, "/proc/self/", 11))
-        snprintf(out, TRAP_PATH_MAX, "/proc/%d/%s", trap->thread, path + 11);
-    else if (!strncmp(path, "/dev/fd/", 8))
-        snprintf(out, TRAP_PATH_MAX, "/proc/%d/%s", trap->thread, path + 5);
-    else if (*path == '/' && !(how.resolve & RESOLVE_IN_ROOT))
-        snprintf(out, TRAP_PATH_MAX, "/proc/%d/root%s", trap->thread, path);
-    else if (directory == AT_FDCWD)
-        snprintf(out, TRAP_PATH_MAX, "/proc/%d/cwd/%s", trap->thread, path);
-    else
-        snprintf(out, TRAP_PATH_MAX, "/proc/%d/fd/%d/%s", trap->thread, directory, path);
+    if (!trap->open_how) return true;
+    if (trap_read(trap, &how, sizeof how, trap->open_how) < 0) return false;
+    trap->flags = (int)how.flags;
+    trap->mode = (mode_t)how.mode;
+    trap->is_in_root = how.resolve & RESOLVE_IN_ROOT;
     return true;
 }
 
-void trap_fd_link(const struct trap *trap, char out[TRAP_PATH_MAX])
+void trap_fd_link(const struct trap *trap, char out[TRAP_LINK_MAX])
 {
-    snprintf(out, TRAP_PATH_MAX, "/proc/%d/fd/%d", trap->thread, trap->fd);
+    snprintf(out, TRAP_LINK_MAX, "/proc/%d/fd/%d", trap->thread, trap->fd);
 }
 
-static bool trap_read_text(const char *path, char *out, size_t size)
+static bool trap_read_text(const struct trap *trap, const char *name, char *out,
+                           size_t size)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int fd = trap_open_proc(trap, name, O_RDONLY);
 
     if (fd < 0) return false;
     ssize_t n = read(fd, out, size - 1);
@@ -192,10 +194,10 @@ static char *trap_field(char *text, const char *label)
 
 bool trap_read_fd_state(const struct trap *trap, int64_t *position, int *flags)
 {
-    char path[64], text[128];
+    char name[24], text[128];
 
-    snprintf(path, sizeof path, "/proc/%d/fdinfo/%d", trap->thread, trap->fd);
-    if (!trap_read_text(path, text, sizeof text)) return false;
+    snprintf(name, sizeof name, "fdinfo/%d", trap->fd);
+    if (!trap_read_text(trap, name, text, sizeof text)) return false;
     *position = strtoll(trap_field(text, "pos:"), NULL, 10);
     *flags = (int)strtol(trap_field(text, "flags:"), NULL, 8);
     return true;
@@ -216,10 +218,8 @@ ssize_t trap_read_data(const struct trap *trap, void *out, size_t capacity)
     for (size_t i = 0; i < n_parts; i++)
         len += parts[i].iov_len < INT_MAX ? parts[i].iov_len : INT_MAX;
     if (len > capacity || len == 0) return (ssize_t)len;
-    ssize_t n =
-        process_vm_readv(trap->thread, &(struct iovec){out, len}, 1, parts, n_parts, 0);
-
-    return n == (ssize_t)len ? n : -1;
+    return trap_gather(trap, out, len, parts, n_parts) == (ssize_t)len ? (ssize_t)len
+                                                                       : -1;
 }
 
 static unsigned trap_filesystem_id(char *ids)
@@ -246,12 +246,11 @@ static bool trap_set_groups(int n, const gid_t *groups)
 
 bool trap_act_as_caller(const struct trap *trap, mode_t *umask)
 {
-    char path[64], status[4096];
+    char status[4096];
     gid_t groups[GROUPS_MAX];
     int n = 0;
 
-    snprintf(path, sizeof path, "/proc/%d/status", trap->thread);
-    if (!trap_read_text(path, status, sizeof status)) return false;
+    if (!trap_read_text(trap, "status", status, sizeof status)) return false;
     *umask = (mode_t)strtoul(trap_field(status, "\nUmask:"), NULL, 8);
     uid_t user = trap_filesystem_id(trap_field(status, "\nUid:"));
     gid_t group = trap_filesystem_id(trap_field(status, "\nGid:"));
@@ -281,4 +280,27 @@ void trap_end_acting(void)
     trap_set_groups(own.n_groups, own.groups);
     own.is_acting = false;
     errno = error;
+}
+
+bool trap_exchange_fd_limit(const struct trap *trap, const struct rlimit *next,
+                            struct rlimit *previous)
+{
+    char status[4096];
+
+    if (!prlimit(trap->thread, RLIMIT_NOFILE, next, previous)) return true;
+    if (errno != EPERM || geteuid() != 0 ||
+        !trap_read_text(trap, "status", status, sizeof status))
+        return false;
+    /* Root lacks CAP_SYS_RESOURCE in a container, but the same real IDs are enough. */
+    uid_t user = getuid();
+    gid_t group = getgid();
+    bool done = !syscall(SYS_setresgid, trap_filesystem_id(trap_field(status, "\nGid:")),
+                         -1, -1) &&
+                !syscall(SYS_setresuid, trap_filesystem_id(trap_field(status, "\nUid:")),
+                         -1, -1) &&
+                !prlimit(trap->thread, RLIMIT_NOFILE, next, previous);
+
+    (void)syscall(SYS_setresuid, user, -1, -1);
+    (void)syscall(SYS_setresgid, group, -1, -1);
+    return done;
 }

@@ -10,10 +10,9 @@
 
 #include <limits.h>
 #include <stdint.h>
+#include <sys/resource.h>
 
 #include "clients/run/pages/hook/filter.h"
-
-enum { TRAP_PATH_MAX = PATH_MAX + 48 };
 
 struct trap {
     enum trap_type type;
@@ -31,6 +30,7 @@ struct trap {
     } paths[2];
     uint64_t buffer, count, open_how;
     bool is_vector;
+    bool is_in_root; /* its directory is also the root of its path */
 };
 
 /* Waits for a call. Fails if interrupted, or if the call was withdrawn. */
@@ -40,13 +40,23 @@ bool trap_is_waiting(const struct trap *trap);
 /* Exactly one of these ends the call. */
 void trap_continue(const struct trap *trap);
 void trap_return(const struct trap *trap, int error);
-/* Returns a copy of fd, within the range. If that fails, the call still waits. */
-bool trap_return_fd(const struct trap *trap, int fd, struct fd_range range);
+void trap_return_value(const struct trap *trap, int value);
 
-/* One of its paths, as the launcher can use it. Also completes the flags of openat2(). */
-bool trap_read_path(struct trap *trap, int which, char out[TRAP_PATH_MAX]);
+/* Gives the caller a copy of fd. It replaces a descriptor that has that number. */
+bool trap_add_fd(const struct trap *trap, int fd, int number);
+/* As prlimit() for RLIMIT_NOFILE. */
+bool trap_exchange_fd_limit(const struct trap *trap, const struct rlimit *next,
+                            struct rlimit *previous);
+
+/* Opens an entry of the caller's directory in /proc. */
+int trap_open_proc(const struct trap *trap, const char *name, int flags);
+/* Completes the flags of openat2(). */
+bool trap_read_open_how(struct trap *trap);
+/* One of its paths, as the caller wrote it. */
+bool trap_read_path(const struct trap *trap, int which, char out[PATH_MAX]);
 /* A link to the file of trap->fd. */
-void trap_fd_link(const struct trap *trap, char out[TRAP_PATH_MAX]);
+enum { TRAP_LINK_MAX = 48 };
+void trap_fd_link(const struct trap *trap, char out[TRAP_LINK_MAX]);
 bool trap_read_fd_state(const struct trap *trap, int64_t *position, int *flags);
 /* The bytes of a write. They are copied only if they fit. Returns their number, or -1. */
 ssize_t trap_read_data(const struct trap *trap, void *out, size_t capacity);

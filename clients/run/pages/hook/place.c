@@ -1,0 +1,266 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/pages/hook/place.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <linux/openat2.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+enum { LINKS_MAX = 40, PROC_ROOT_INODE = 1 };
+
+struct place_walk {
+    const struct trap *trap;
+    struct place *place; /* its directory is the current one */
+    int root;            /* -1 until it is needed */
+    int links;
+    bool is_unreadable;
+    char rest[2 * PATH_MAX];
+};
+
+static bool place_enter(struct place *place, int directory)
+{
+    if (directory < 0) return false;
+    if (place->directory >= 0) close(place->directory);
+    place->directory = directory;
+    return true;
+}
+
+static int place_open_proc(struct place_walk *walk, const char *name)
+{
+    int fd = trap_open_proc(walk->trap, name, O_PATH);
+
+    walk->is_unreadable |= fd < 0;
+    return fd;
+}
+
+static int place_root(struct place_walk *walk)
+{
+    if (walk->root < 0) walk->root = place_open_proc(walk, "root");
+    return walk->root;
+}
+
+static bool place_go_up(struct place_walk *walk)
+{
+    struct place *place = walk->place;
+    struct stat here, root;
+
+    if (place_root(walk) < 0 || fstat(walk->root, &root) ||
+        fstat(place->directory, &here))
+        return false;
+    return (here.st_ino == root.st_ino && here.st_dev == root.st_dev) ||
+           place_enter(place, openat(place->directory, "..", O_PATH | O_CLOEXEC));
+}
+
+static bool place_prepend(struct place_walk *walk, const char *text, const char *rest)
+{
+    size_t len = strlen(text), rest_len = strlen(rest);
+
+    errno = ++walk->links > LINKS_MAX ? ELOOP : ENAMETOOLONG;
+    if (walk->links > LINKS_MAX || len + rest_len >= sizeof walk->rest) return false;
+    memmove(walk->rest + len, rest, rest_len + 1);
+    memcpy(walk->rest, text, len);
+    return true;
+}
+
+/* A link such as /proc/PID/fd/3 leads to a file, whatever its text says. */
+static bool place_follow_descriptor(struct place_walk *walk, const char *text,
+                                    const char *rest)
+{
+    struct place *place = walk->place;
+    struct stat named;
+
+    if (fstatat(place->directory, place->name, &place->info, 0)) return false;
+    if (*rest || S_ISDIR(place->info.st_mode))
+        return place_enter(place,
+                           openat(place->directory, place->name, O_PATH | O_CLOEXEC)) &&
+               place_prepend(walk, ".", rest);
+    place->is_nameless = *text != '/' || lstat(text, &named) ||
+                         named.st_ino != place->info.st_ino ||
+                         named.st_dev != place->info.st_dev;
+    return place->is_nameless || (place_enter(place, open("/", O_PATH | O_CLOEXEC)) &&
+                                  place_prepend(walk, text + 1, ""));
+}
+
+static bool place_follow(struct place_walk *walk, const char *rest)
+{
+    struct place *place = walk->place;
+    char text[PATH_MAX];
+    struct statfs system;
+    struct stat here;
+
+    if (fstatfs(place->directory, &system) || fstat(place->directory, &here))
+        return false;
+    bool is_proc = system.f_type == PROC_SUPER_MAGIC;
+
+    if (is_proc && (!strcmp(place->name, "self") || !strcmp(place->name, "thread-self")))
+        return place_enter(place, place_open_proc(walk, ".")) &&
+               place_prepend(walk, ".", rest);
+    ssize_t len = readlinkat(place->directory, place->name, text, sizeof text - 1);
+
+    if (len < 0) return false;
+    text[len] = 0;
+    return is_proc && here.st_ino != PROC_ROOT_INODE
+               ? place_follow_descriptor(walk, text, rest)
+               : place_prepend(walk, text, rest);
+}
+
+/* Most paths have no link and no "..", and their directory takes one call. */
+static const char *place_skip_directories(struct place *place, char *path)
+{
+    struct open_how how = {O_PATH | O_DIRECTORY | O_CLOEXEC,
+                           .resolve = RESOLVE_NO_SYMLINKS};
+    char *slash = strrchr(path, '/');
+
+    if (!slash || !slash[1] || strstr(path, "..")) return path;
+    *slash = 0;
+    long directory = syscall(SYS_openat2, place->directory, path, &how, sizeof how);
+
+    *slash = '/';
+    return place_enter(place, (int)directory) ? slash + 1 : path;
+}
+
+static bool place_walk(struct place_walk *walk, bool follow)
+{
+    struct place *place = walk->place;
+
+    for (const char *at = walk->rest;;) {
+        if (at == walk->rest) {
+            if (*at == '/' &&
+                (place_root(walk) < 0 ||
+                 !place_enter(place, fcntl(walk->root, F_DUPFD_CLOEXEC, 0))))
+                return false;
+            at = place_skip_directories(place, walk->rest + strspn(at, "/"));
+        }
+        size_t len = strcspn(at, "/");
+        const char *rest = at + len, *next = rest + strspn(rest, "/");
+
+        errno = ENAMETOOLONG;
+        if (len > NAME_MAX) return false;
+        memcpy(place->name, at, len);
+        place->name[len] = 0;
+        if (!strcmp(place->name, "..") && !place_go_up(walk)) return false;
+        if (!len || !strcmp(place->name, "..")) memcpy(place->name, ".", 2);
+        place->exists =
+            !fstatat(place->directory, place->name, &place->info, AT_SYMLINK_NOFOLLOW);
+        if (!place->exists) {
+            place->info = (struct stat){0};
+            return errno == ENOENT && !*next;
+        }
+        if (S_ISLNK(place->info.st_mode) && (*next || follow)) {
+            if (!place_follow(walk, rest)) return false;
+            if (place->is_nameless) return true;
+            at = walk->rest;
+        } else if (!*next) {
+            errno = walk->trap->type == TRAP_OPEN && walk->trap->flags & O_CREAT
+                        ? EISDIR
+                        : ENOTDIR;
+            return !*rest || S_ISDIR(place->info.st_mode);
+        } else if (place_enter(place, openat(place->directory, place->name,
+                                             O_PATH | O_DIRECTORY | O_CLOEXEC))) {
+            at = next;
+        } else {
+            return false;
+        }
+    }
+}
+
+static bool place_try(struct place_walk *walk, int start, const char *path, bool follow)
+{
+    struct place *place = walk->place;
+
+    *place = (struct place){.directory = -1};
+    walk->links = 0;
+    if ((*path == '/' || place_enter(place, fcntl(start, F_DUPFD_CLOEXEC, 0))) &&
+        place_prepend(walk, path, "") && place_walk(walk, follow) &&
+        !fstat(place->directory, &place->directory_info))
+        return true;
+    place_close(place);
+    return false;
+}
+
+static enum place_result place_resolve(struct place *out, const struct trap *trap,
+                                       int start, const char *path, bool follow)
+{
+    struct place_walk walk;
+    mode_t umask;
+
+    walk.trap = trap;
+    walk.place = out;
+    walk.root = trap->is_in_root ? fcntl(start, F_DUPFD_CLOEXEC, 0) : -1;
+    walk.is_unreadable = false;
+    bool found = place_try(&walk, start, path, follow);
+
+    /* Some file systems, such as a user's FUSE mount, admit that user but not root. */
+    if (!found && errno == EACCES && !walk.is_unreadable && place_root(&walk) >= 0 &&
+        trap_act_as_caller(trap, &umask)) {
+        found = place_try(&walk, start, path, follow);
+        trap_end_acting();
+    }
+    int error = errno;
+
+    if (walk.root >= 0) close(walk.root);
+    errno = error;
+    return found ? PLACE_FOUND : walk.is_unreadable ? PLACE_UNREADABLE : PLACE_INVALID;
+}
+
+enum place_result place_find(struct place *out, const struct trap *trap, int which,
+                             bool follow)
+{
+    int directory = trap->paths[which].directory, start = -1;
+    char path[PATH_MAX], link[32];
+
+    if (!trap_read_path(trap, which, path))
+        return errno == EFAULT || errno == ENAMETOOLONG ? PLACE_INVALID
+                                                        : PLACE_UNREADABLE;
+    errno = ENOENT;
+    if (!*path) return PLACE_INVALID;
+    snprintf(link, sizeof link, directory == AT_FDCWD ? "cwd" : "fd/%d", directory);
+    if ((*path != '/' || trap->is_in_root) &&
+        (start = trap_open_proc(trap, link, O_PATH)) < 0) {
+        if (errno != ENOENT) return PLACE_UNREADABLE;
+        errno = EBADF;
+        return PLACE_INVALID;
+    }
+    enum place_result result = place_resolve(out, trap, start, path, follow);
+    int error = errno;
+
+    if (start >= 0) close(start);
+    errno = error;
+    return result;
+}
+
+enum place_result place_find_beside(struct place *out, const struct trap *trap,
+                                    const struct place *other, const char *name)
+{
+    return place_resolve(out, trap, other->directory, name, true);
+}
+
+void place_close(struct place *place)
+{
+    int error = errno;
+
+    if (place->directory >= 0) close(place->directory);
+    errno = error;
+}
+
+const char *place_path(const struct place *place, char out[PLACE_PATH_MAX])
+{
+    snprintf(out, PLACE_PATH_MAX, "/proc/self/fd/%d/%s", place->directory, place->name);
+    return out;
+}
+
+const char *place_describe(const struct place *place, char out[PATH_MAX])
+{
+    char link[32];
+
+    snprintf(link, sizeof link, "/proc/self/fd/%d", place->directory);
+    ssize_t len = readlink(link, out, PATH_MAX - sizeof place->name - 1);
+
+    snprintf(out + (len > 1 ? len : 0), sizeof place->name + 1, "/%s", place->name);
+    return out;
+}
