@@ -1,4 +1,4 @@
-"""pytest hooks that deselect the tests of other tiers (tests/tiers.txt), and skip what an evaluation build cannot run."""
+"""pytest hooks that deselect the tests of other tiers (tests/tiers.txt) or outside the list SELECTION, and skip what an evaluation build cannot run."""
 import functools
 import os
 import re
@@ -31,7 +31,11 @@ def tier_id(item):
 def is_selected(item):
     if not all(os.environ.get(mark.args[0]) for mark in item.iter_markers("only_with")):
         return False
-    tier = "exhaustive" if {"previous_release", "previous_launcher"} & set(item.fixturenames) else tier_of(tier_id(item))
+    if os.environ.get("SELECTION") and look_up(os.environ["SELECTION"], tier_id(item), "skip") == "skip":
+        return False
+    tier = tier_of(tier_id(item))
+    if tier == "quick" and {"previous_release", "previous_launcher"} & set(item.fixturenames):
+        tier = "exhaustive"
     return bool(os.environ.get("SOAK")) if tier == "soak" else tier == (os.environ.get("TIER") or tier)
 
 
