@@ -146,10 +146,11 @@ void grpc_step_down(struct grpc_call *c)
 
 static void grpc_put_identity(struct grpc_call *c, struct buf *out)
 {
-    enum { IDENTITY_CLUSTER = 1 };
+    enum { IDENTITY_CLUSTER = 1, IDENTITY_FREE_BYTES };
     const struct request_ready *q = c->state;
 
     grpc_put_number(out, IDENTITY_CLUSTER, q->cluster_id);
+    grpc_put_number(out, IDENTITY_FREE_BYTES, q->free_bytes);
 }
 
 static void grpc_identify_done(struct grpc_call *c)

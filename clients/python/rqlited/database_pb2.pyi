@@ -464,7 +464,9 @@ class IdentifyRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class IdentifyResponse(_message.Message):
-    __slots__ = ("cluster_id",)
+    __slots__ = ("cluster_id", "free_bytes")
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    FREE_BYTES_FIELD_NUMBER: _ClassVar[int]
     cluster_id: int
-    def __init__(self, cluster_id: _Optional[int] = ...) -> None: ...
+    free_bytes: int
+    def __init__(self, cluster_id: _Optional[int] = ..., free_bytes: _Optional[int] = ...) -> None: ...

@@ -5,9 +5,11 @@
 #include <stdio.h>
 
 #include "clients/run/common/array.h"
+#include "clients/run/common/config.h"
 #include "clients/run/common/nodes.h"
+#include "core/base/clock.h"
 
-enum { COLUMNS_MAX = 16, ARENA_BYTES = 64 << 10 };
+enum { COLUMNS_MAX = 16, ARENA_BYTES = 64 << 10, FULL_RETRY_MS = 1000 };
 
 struct batch_run {
     struct batch *batch;
@@ -199,10 +201,11 @@ static enum err batch_call(struct batch *batch, const char *method, struct why *
                         .is_cancelled = batch_is_cancelled};
     const struct call_outcome *out = &call.outcome;
     struct nodes_retry retry = {0};
+    uint64_t full_until_ms = 0;
 
     request.statements = batch->statements;
     request.n_statements = batch->n_statements;
-    request.atomic = true;
+    request.atomic = !batch->is_not_atomic;
     request.level = PB__LEVEL__LINEARIZABLE;
     do {
         if (batch_is_cancelled(&run))
@@ -213,6 +216,12 @@ static enum err batch_call(struct batch *batch, const char *method, struct why *
         if (out->status != GRPC_CANCELLED) batch->failure = out->why;
         batch->may_be_applied |= out->failure == PB__FAILURE__OUTCOME_UNKNOWN ||
                                  out->failure == PB__FAILURE__EXECUTED;
+        if (!batch->stops_when_full || out->status != GRPC_RESOURCE_EXHAUSTED ||
+            out->failure != PB__FAILURE__NOT_EXECUTED)
+            continue;
+        if (!full_until_ms) full_until_ms = clock_real_ms() + FULL_RETRY_MS;
+        if (clock_real_ms() >= full_until_ms || config.timeout_ms <= FULL_RETRY_MS)
+            return why_set(why, ERR_NO_SPACE, "%s", out->why.text);
     } while (out->status == GRPC_CANCELLED || nodes_should_retry(&retry, &call));
     if (out->status == GRPC_UNAUTHENTICATED)
         return why_set(why, ERR_UNAUTHORIZED, "%s", out->why.text);

@@ -28,6 +28,8 @@ struct batch {
     void (*on_attempt)(void *context);
     enum err (*on_row)(void *context, const struct batch_row *row, struct why *why);
     void *context;
+    bool stops_when_full; /* a cluster without free space is retried only briefly */
+    bool is_not_atomic;   /* for VACUUM */
 
     size_t n_statements, bytes;
     /* Of the last request. */
@@ -52,7 +54,7 @@ void batch_fini(struct batch *batch);
  * Both retry for --timeout, and then clear the batch. Writes must be safe to repeat.
  * ERR_CONFLICT: a constraint failed. ERR_SQL: another error of a statement.
  * ERR_UNREACHABLE: the cluster is unavailable. ERR_UNAUTHORIZED, ERR_INVALID: it rejected
- * the credentials, or the request.
+ * the credentials, or the request. ERR_NO_SPACE: only with `stops_when_full`.
  */
 MUST_USE enum err batch_query(struct batch *batch, struct why *why);
 MUST_USE enum err batch_execute(struct batch *batch, struct why *why);

@@ -251,26 +251,44 @@ bool nodes_should_retry(struct nodes_retry *retry, const struct call *call)
     return true;
 }
 
-static bool nodes_on_identity(void *cluster, const void *message)
+static bool nodes_on_identity(void *identity, const void *message)
 {
-    *(uint64_t *)cluster = ((const Pb__IdentifyResponse *)message)->cluster_id;
+    *(Pb__IdentifyResponse *)identity = *(const Pb__IdentifyResponse *)message;
     return true;
 }
 
-enum err nodes_identify(uint64_t *cluster, struct nodes_retry *retry, struct why *why)
+static enum err nodes_fetch_identity(Pb__IdentifyResponse *out, struct nodes_retry *retry,
+                                     struct why *why)
 {
     Pb__IdentifyRequest request = PB__IDENTIFY_REQUEST__INIT;
-    uint64_t id = 0;
     struct call call = {.method = CHANNEL_METHOD("Identify"),
                         .request = &request.base,
                         .response_type = &pb__identify_response__descriptor,
-                        .context = &id,
+                        .context = out,
                         .on_response = nodes_on_identity};
 
     while (!nodes_call(&call))
         if (!retry || !nodes_should_retry(retry, &call))
             return why_set(why, ERR_IO, "cannot identify the cluster: %s",
                            call.outcome.why.text);
-    *cluster = id;
     return ERR_OK;
+}
+
+enum err nodes_identify(uint64_t *cluster, struct nodes_retry *retry, struct why *why)
+{
+    Pb__IdentifyResponse identity = PB__IDENTIFY_RESPONSE__INIT;
+    enum err e = nodes_fetch_identity(&identity, retry, why);
+
+    if (!e) *cluster = identity.cluster_id;
+    return e;
+}
+
+uint64_t nodes_free_bytes(void)
+{
+    Pb__IdentifyResponse identity = PB__IDENTIFY_RESPONSE__INIT;
+    struct why why;
+
+    return nodes_fetch_identity(&identity, NULL, &why) || !identity.free_bytes
+               ? UINT64_MAX
+               : identity.free_bytes - 1;
 }

@@ -21,5 +21,7 @@ bool nodes_should_retry(struct nodes_retry *retry, const struct call *call);
 /* Fetch the cluster's ID, which needs the permission "query". Without retry: one attempt. */
 MUST_USE enum err nodes_identify(uint64_t *cluster, struct nodes_retry *retry,
                                  struct why *why);
+/* How much more data the cluster can store. UINT64_MAX if one attempt does not show it. */
+uint64_t nodes_free_bytes(void);
 
 #endif

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "clients/run/common/child.h"
+#include "clients/run/common/escape.h"
 #include "clients/run/forward/launch/launch.h"
 #include "clients/run/launcher/launcher.h"
 
@@ -22,6 +23,7 @@ int main(int argc, char **argv)
 {
     static struct options options;
     struct why why;
+    char text[4 * sizeof why.text];
     int status = 0;
     enum err e = options_parse(&options, argc, argv, &why);
 
@@ -30,6 +32,7 @@ int main(int argc, char **argv)
                 ? pages_main(&options.pages, &status, &why)
                 : launch_main(options.pages.command, options.pages.import, &status, &why);
     if (!e) return status;
-    fprintf(stderr, "rqlite-run: %s%s\n", why.text, main_hint(e));
+    fprintf(stderr, "rqlite-run: %s%s\n", escape_text(text, sizeof text, why.text),
+            main_hint(e));
     return EXIT_LAUNCHER;
 }

@@ -8,8 +8,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "clients/run/common/escape.h"
 #include "clients/run/pages/local.h"
 #include "clients/run/pages/program.h"
+#include "clients/run/pages/reset.h"
 #include "clients/run/pages/upload.h"
 #include "core/base/io.h"
 
@@ -18,24 +20,27 @@ enum { POLL_MS = 100, PATH_BYTES = PATH_MAX + STORE_NAME_MAX + 64 };
 static void commands_print_status(const struct store *store)
 {
     const struct store_app *app = &store->app;
+    char name[4 * STORE_NAME_MAX + 1], host[sizeof name];
 
-    printf("%s: ", store->name);
+    escape_text(host, sizeof host, app->host);
+    printf("%s: ", escape_text(name, sizeof name, store->name));
     if (!app->lease_ms || store->source.backup)
-        printf("no owner; last on %s\n", app->host);
+        printf("no owner; last on %s\n", host);
     else if (app->idle_s * 1000 > app->lease_ms + 1000)
-        printf("no owner; the lease of %s was last renewed %" PRId64 " s ago\n",
-               app->host, app->idle_s);
+        printf("no owner; the lease of %s was last renewed %" PRId64 " s ago\n", host,
+               app->idle_s);
     else
-        printf("owned by %s\n", app->host);
+        printf("owned by %s\n", host);
     for (const struct store_file *f = store->files; f < store->files + store->n_files;
          f++)
         if (f->version)
             printf("  %s: %" PRIu64 " bytes, version %" PRId64 ", checksum %016" PRIx64
                    "%016" PRIx64 "\n",
-                   f->name, (uint64_t)f->content.pages * f->content.page_size, f->version,
+                   escape_text(name, sizeof name, f->name),
+                   (uint64_t)f->content.pages * f->content.page_size, f->version,
                    f->content.checksum.words[0], f->content.checksum.words[1]);
         else
-            printf("  %s: %s\n", f->name,
+            printf("  %s: %s\n", escape_text(name, sizeof name, f->name),
                    f->importing ? "import not finished" : "no data");
 }
 
@@ -138,6 +143,31 @@ static void commands_path_in(char out[PATH_BYTES], const char *directory,
     for (char *slash = out + start; (slash = strchr(slash, '/'));) *slash = '_';
 }
 
+/* Flat names can coincide. A file without directories keeps its own, or else the first. */
+static void commands_distinct_path(char out[PATH_BYTES], const char *directory,
+                                   const struct store *store, size_t n, size_t file)
+{
+    char flat[PATH_BYTES], other[PATH_BYTES];
+    size_t rank = 1;
+
+    commands_path_in(flat, directory, store->files[file].name);
+    for (size_t i = 0; strchr(store->files[file].name, '/') && i < n; i++) {
+        commands_path_in(other, directory, store->files[i].name);
+        rank += !strcmp(flat, other) && (i < file || !strchr(store->files[i].name, '/'));
+    }
+    memcpy(out, flat, sizeof flat);
+    for (size_t number = 2; rank > 1; number++) {
+        bool is_taken = false;
+
+        snprintf(out + strlen(flat), PATH_BYTES - strlen(flat), ".%zu", number);
+        for (size_t i = 0; !is_taken && i < n; i++) {
+            commands_path_in(other, directory, store->files[i].name);
+            is_taken = !strcmp(out, other);
+        }
+        rank -= !is_taken;
+    }
+}
+
 /* To the destination, or else to free names beside the files of --db. */
 static enum err commands_export(struct store *store, const struct pages_options *options,
                                 size_t n, const char *destination, struct why *why)
@@ -151,7 +181,7 @@ static enum err commands_export(struct store *store, const struct pages_options 
     for (size_t i = 0; has_memory && i < n; i++) {
         char here[PATH_BYTES];
 
-        commands_path_in(here, destination ? destination : ".", store->files[i].name);
+        commands_distinct_path(here, destination ? destination : ".", store, n, i);
         if (!destination)
             local_free_name(i < options->n_paths ? options->paths[i] : here, "reset",
                             x.paths[i]);
@@ -170,6 +200,7 @@ static enum err commands_export(struct store *store, const struct pages_options 
     return e;
 }
 
+/* ERR_NO_SPACE: the application is idle, but the cluster is too full for a claim. */
 static enum err commands_claim_idle(struct store *store, int64_t lease_ms,
                                     struct why *why)
 {
@@ -181,13 +212,15 @@ static enum err commands_claim_idle(struct store *store, int64_t lease_ms,
         bool has_expired = lease_now_ms() >= since_ms + (uint64_t)seen.lease_ms;
         enum err e = has_expired ? store_claim(store, token, lease_ms, why) : ERR_OK;
 
-        if ((e && e != ERR_CONFLICT) || store_read(store, why)) return why->code;
+        if ((e && e != ERR_CONFLICT && e != ERR_NO_SPACE) || store_read(store, why))
+            return why->code;
         if (store->app.token == token) return ERR_OK;
         if (store->app.token != seen.token || store->app.beat != seen.beat)
             return why_set(why, ERR_BUSY,
                            "%s is running on %s; nothing was reset; stop its standbys "
                            "and its owner first",
                            store->name, store->app.host);
+        if (e == ERR_NO_SPACE) return e;
         poll(NULL, 0, POLL_MS);
     }
 }
@@ -210,22 +243,37 @@ static enum err commands_delete_pages(struct lease *lease, struct why *why)
     return e == ERR_NOTHING ? ERR_OK : e;
 }
 
+static enum err commands_keep_copy(struct store *store,
+                                   const struct pages_options *options, struct why *why)
+{
+    enum err e = commands_export(store, options, store->n_files, NULL, why);
+
+    if (e != ERR_CORRUPT) return e;
+    report("warning: no copy was kept, because the cluster's is corrupt");
+    return ERR_OK;
+}
+
 static enum err commands_reset(struct store *store, const struct pages_options *options,
                                struct why *why)
 {
+    enum err e = commands_claim_idle(store, options->lease_ms, why);
+    struct store_app seen = store->app;
     struct lease lease;
 
-    if (commands_claim_idle(store, options->lease_ms, why)) return why->code;
-    lease_start(&lease, store);
-    enum err e = commands_export(store, options, store->n_files, NULL, why);
-
-    if (e == ERR_CORRUPT)
-        report("warning: no copy was kept, because the cluster's is corrupt");
-    if (!e || e == ERR_CORRUPT) e = commands_delete_pages(&lease, why);
-    if (!e) e = store_remove(store, why);
-    if (!e) report("removed %s from the cluster", store->name);
-    lease_stop(&lease, e != ERR_OK);
-    return e;
+    if (e == ERR_NO_SPACE) {
+        e = commands_keep_copy(store, options, why);
+        if (!e) e = reset_unclaimed(store, &seen, why);
+    } else if (!e) {
+        lease_start(&lease, store);
+        e = commands_keep_copy(store, options, why);
+        if (!e) e = commands_delete_pages(&lease, why);
+        if (!e) e = store_delete_rows(store, &store->app, why);
+        lease_stop(&lease, e != ERR_OK);
+    }
+    if (e) return e;
+    store_drop_unused(store);
+    report("removed %s from the cluster", store->name);
+    return ERR_OK;
 }
 
 static enum err commands_explain_missing(const struct store *store, const char *source,
@@ -251,6 +299,11 @@ enum err commands_run(struct store *store, const struct pages_options *options,
     const char *source = store->source.backup ? "the backup" : "the cluster";
     bool has_data = false;
 
+    if (!store->app.exists && options->action == PAGES_RESET &&
+        !reset_delete_orphans(store, why)) {
+        report("deleted the pages that an interrupted --reset had left");
+        return ERR_OK;
+    }
     if (!store->app.exists) return commands_explain_missing(store, source, why);
     for (size_t i = 0; i < n; i++) {
         if (!store->files[i].id)

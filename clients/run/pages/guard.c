@@ -105,6 +105,16 @@ static bool guard_supervise(struct guard *guard, pid_t launcher, const sigset_t 
     return true;
 }
 
+/* sd_listen_fds(3) accepts inherited sockets only in the process that LISTEN_PID names. */
+static void guard_pass_on_sockets(pid_t launcher)
+{
+    const char *named = getenv("LISTEN_PID");
+    char own[16];
+
+    snprintf(own, sizeof own, "%d", getpid());
+    if (named && strtol(named, NULL, 10) == launcher) setenv("LISTEN_PID", own, 1);
+}
+
 void guard_run(char **command, const sigset_t *signals, const sigset_t *command_mask)
 {
     pid_t launcher = getppid();
@@ -115,7 +125,10 @@ void guard_run(char **command, const sigset_t *signals, const sigset_t *command_
         perror("rqlite-run: cannot start the command");
         _exit(EXIT_LAUNCHER);
     }
-    if (guard.command == 0) child_exec(command, command_mask);
+    if (guard.command == 0) {
+        guard_pass_on_sockets(launcher);
+        child_exec(command, command_mask);
+    }
     prctl(PR_SET_NAME, "rqlite-guard"); /* to survive `killall -9 rqlite-run` */
     closefrom(STDERR_FILENO + 1);       /* with the launcher's locks and sockets */
     bool has_ended = guard_supervise(&guard, launcher, signals);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "clients/run/pages/commit/outside.h"
+#include "clients/run/pages/ownership.h"
 #include "core/base/bytes.h"
 #include "core/base/io.h"
 
@@ -179,10 +180,19 @@ static enum err local_inspect(const char *path, struct why *why)
 
 static void local_checkpoint(const char *path)
 {
+    char name[NAME_BYTES], pragma[32];
+    uint8_t header[WAL_HEADER_BYTES] = {0};
+    int fd = open(local_name(name, path, FILE_WAL), O_RDONLY | O_CLOEXEC);
     sqlite3 *db;
 
+    if (fd >= 0 && io_read_all(fd, 0, header, sizeof header) < 0) *header = 0;
+    if (fd >= 0) close(fd);
+    /* An encrypted file does not show its page size. SQLite cannot read it either, but
+     * checkpoints it on closing. */
+    snprintf(pragma, sizeof pragma, "PRAGMA page_size=%u", format_wal_page_size(header));
     /* These need no schema, which may be of a later SQLite. */
     if (!sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL) &&
+        !sqlite3_exec(db, pragma, NULL, NULL, NULL) &&
         !sqlite3_exec(db, "PRAGMA schema_version", NULL, NULL, NULL))
         sqlite3_wal_checkpoint_v2(db, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
     sqlite3_close(db);
@@ -198,7 +208,9 @@ enum err local_recover(const struct local *local, struct why *why)
         if (local_inspect(path, why)) return why->code;
     }
     if (local_has_log(path))
-        return why_set(why, ERR_CORRUPT, "its WAL or journal cannot be recovered");
+        return why_set(why, ERR_CORRUPT,
+                       "its WAL or journal cannot be recovered; open and close the "
+                       "database with the application first");
     local_remove_logs(path);
     return ERR_OK;
 }
@@ -280,7 +292,7 @@ static enum err local_identify(struct local *local, struct page_map *map,
     return ERR_OK;
 }
 
-bool local_is_known(struct local *local, struct position current)
+enum err local_check_known(struct local *local, struct position current)
 {
     struct page_map map = {0};
     struct why why;
@@ -288,7 +300,7 @@ bool local_is_known(struct local *local, struct position current)
 
     if (!e) e = local_identify(local, &map, current, &current, &why);
     page_map_clear(&map);
-    return e != ERR_CORRUPT;
+    return e;
 }
 
 /* A database that a reader has open can stay in its place, while it is current. */
@@ -346,6 +358,7 @@ enum err local_follow(struct local *local, struct replica *replica,
     if (lseek(fd, 0, SEEK_END) == 0) local_record(local, (struct position){0}, false);
     const struct content *content = &local->latest.content;
 
+    *local->owners = 0;
     replica_start(replica, fd, local->latest);
     return reused ? ERR_OK
                   : local_load(&replica->map, local->standby_path,
@@ -366,6 +379,26 @@ bool local_is_intact(const struct local *local, const struct replica *replica)
     return replica->fd < 0 ||
            (!lstat(replica->is_read_only ? local->path : local->standby_path, &now) &&
             outside_is_same_version(&now, &local->stamp));
+}
+
+void local_prepare(struct local *local, const struct replica *replica,
+                   const struct store_file *file)
+{
+    if (replica->fd < 0 || replica->is_read_only) return;
+    if (strcmp(local->owners, file->owners) != 0) {
+        memcpy(local->owners, file->owners, sizeof local->owners);
+        ownership_apply(file->owners, local->path, replica->fd);
+    }
+    bool has_intruder = local_has_data(local->path) || local_has_log(local->path);
+
+    if (has_intruder && !local->has_reported_intruder)
+        report(
+            "warning: another process has created %s, but this host is a standby; "
+            "nothing "
+            "in that file is replicated, and a takeover sets it aside; run such commands "
+            "on the owner",
+            local->path);
+    local->has_reported_intruder = has_intruder;
 }
 
 enum err local_unfollow(const struct local *local, struct replica *replica,

@@ -26,7 +26,9 @@ struct local {
     int state_fd;
     /* The file can lack its last commit, which is published before it is written. */
     struct position latest, previous;
-    struct stat stamp; /* of the replica's file, as the launcher left it */
+    struct stat stamp;             /* of the replica's file, as the launcher left it */
+    char owners[STORE_OWNERS_MAX]; /* that the replica's file was given */
+    bool has_reported_intruder;
 };
 
 /* Waits while another launcher uses the path. */
@@ -53,8 +55,12 @@ bool local_is_intact(const struct local *local, const struct replica *replica);
 /* Stops following. Unless `reason` is NULL, a standby copy is set aside for it. */
 MUST_USE enum err local_unfollow(const struct local *local, struct replica *replica,
                                  const char *reason, struct why *why);
-/* Has the database the content of `current`, or of a recorded position? */
-bool local_is_known(struct local *local, struct position current);
+/* Has the database the content of `current`, or of a recorded position? ERR_CORRUPT: no.
+ * Any other error: that is unknown. */
+MUST_USE enum err local_check_known(struct local *local, struct position current);
+/* Keeps the replica ready for a takeover, and warns of what would go wrong then. */
+void local_prepare(struct local *local, const struct replica *replica,
+                   const struct store_file *file);
 /* Turns the replica, which is current, into the database. Its map stays. */
 MUST_USE enum err local_promote(struct local *local, struct replica *replica,
                                 const struct store_file *file, struct why *why);

@@ -138,6 +138,7 @@ static enum err owner_serve(struct owner *o, struct why *why)
                      &app->replicas[i].map);
     group->sink = upload_sink(&o->upload);
     e = owner_import(o, why);
+    if (e && e != ERR_NO_SPACE) upload_abandon(&o->upload);
     if (!e && *app->options->command && !lease_is_lost(&o->lease))
         e = owner_run_program(o, why);
     /* A handover must not wait, and the next owner goes on with this. */
@@ -160,6 +161,8 @@ enum err owner_run(struct application *app, struct fd_range range, int *status,
 
     o.upload.on_commit = owner_on_commit;
     o.upload.context = app;
+    o.upload.paths = app->options->paths;
+    o.upload.n_paths = app->n_files;
     if (!e) e = owner_serve(&o, why);
     upload_fini(&o.upload);
     lease_stop(&o.lease, true);

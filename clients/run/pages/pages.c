@@ -13,6 +13,7 @@
 #include "clients/run/pages/commands.h"
 #include "clients/run/pages/hook/hook.h"
 #include "clients/run/pages/owner.h"
+#include "clients/run/pages/preflight.h"
 #include "clients/run/pages/program.h"
 #include "clients/run/pages/standby.h"
 
@@ -79,6 +80,7 @@ static enum err pages_check_mode(const struct store *store,
                 path);
         if (!stat(path, &info) && !S_ISREG(info.st_mode))
             return why_set(why, ERR_INVALID, "--db %s is not a regular file", path);
+        if (*options->command && preflight_database(path, why)) return why->code;
         has_data |= local_has_data(path);
     }
     if (store->app.exists || has_data || options->app || options->import) return ERR_OK;
@@ -166,6 +168,8 @@ enum err pages_main(const struct pages_options *options, int *status, struct why
 {
     struct application app = {.options = options, .n_files = options->n_paths};
 
+    if (*options->command && (*status = preflight_command(*options->command)))
+        return ERR_OK;
     /* A frozen node must be left in time to renew the lease at another. */
     if (config.patience_ms > options->lease_ms / 5)
         config.patience_ms = (int)(options->lease_ms / 5);

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/pages/program.h"
 
+#include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "clients/run/common/child.h"
 #include "clients/run/pages/guard.h"
+#include "clients/run/pages/report.h"
 
 enum { CHECK_NS = 50000000 };
 
@@ -52,6 +54,25 @@ bool program_is_told_to_stop(void)
 
     return !sigpending(&pending) && !sigandset(&pending, &pending, &stop_signals) &&
            !sigisemptyset(&pending);
+}
+
+void program_report_ignored_signals(void)
+{
+    enum { SYSTEMD_HALT = 3 };
+    sigset_t unusual;
+    siginfo_t info;
+
+    sigemptyset(&unusual);
+    sigaddset(&unusual, SIGWINCH);
+    sigaddset(&unusual, SIGPWR);
+    sigaddset(&unusual, SIGRTMIN + SYSTEMD_HALT);
+    /* A terminal that changes its size is not worth a message. */
+    if (sigtimedwait(&unusual, &info, &(struct timespec){0, 0}) > 0 &&
+        info.si_code != SI_KERNEL)
+        report_warning(
+            "warning: a standby ignores signal %d (%s), and may still take over; "
+            "stop it with SIGTERM, and make that the container's stop signal",
+            info.si_signo, strsignal(info.si_signo));
 }
 
 enum err program_start(struct program *program, char **command, struct fd_range range,

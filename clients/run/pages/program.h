@@ -24,6 +24,8 @@ void program_resume_signals(void);
 /* Defers them until they are resumed, for work that must clean up. */
 void program_hold_signals(void);
 bool program_is_told_to_stop(void);
+/* For a standby: warns if it was sent what some images use as their stop signal. */
+void program_report_ignored_signals(void);
 
 /* Starts the command under the filter. */
 MUST_USE enum err program_start(struct program *program, char **command,

@@ -5,19 +5,20 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "clients/run/common/escape.h"
 #include "core/base/clock.h"
 
 enum { LINE_BYTES = 2048, REPEAT_MS = 10000, PROGRESS_MS = 1000 };
 
 void report(const char *format, ...)
 {
-    char line[LINE_BYTES];
+    char line[LINE_BYTES], escaped[LINE_BYTES];
     va_list arguments;
 
     va_start(arguments, format);
     vsnprintf(line, sizeof line, format, arguments);
     va_end(arguments);
-    fprintf(stderr, "rqlite-run: %s\n", line);
+    fprintf(stderr, "rqlite-run: %s\n", escape_text(escaped, sizeof escaped, line));
 }
 
 void report_warning(const char *format, ...)

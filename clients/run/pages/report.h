@@ -7,6 +7,7 @@
 
 #include "core/base/err.h"
 
+/* A message is one line, and is escaped. */
 void report(const char *format, ...) PRINTF_LIKE(1, 2);
 /* For what may recur: the same text appears at most once in ten seconds. */
 void report_warning(const char *format, ...) PRINTF_LIKE(1, 2);

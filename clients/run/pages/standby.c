@@ -4,7 +4,10 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "clients/run/pages/first_start.h"
 #include "clients/run/pages/lease.h"
+#include "clients/run/pages/program.h"
+#include "clients/run/pages/space.h"
 
 enum { POLL_MS = 100 };
 
@@ -16,7 +19,7 @@ struct standby {
     int64_t seen_token, seen_beat, seen_lease_ms;
     uint64_t seen_at_ms, not_before_ms;
     int64_t announced_token;
-    bool announced_import;
+    bool announced_import, has_added_owners;
 };
 
 /* A standby could follow a restored cluster, but its program's users expect their commits. */
@@ -110,17 +113,25 @@ static enum err standby_update_file(struct application *app, size_t i, struct wh
     if (replica->position.version != local->latest.version ||
         replica->position.token != local->latest.token)
         local_record(local, replica->position, false);
+    local_prepare(local, replica, file);
     return ERR_OK;
+}
+
+static bool standby_would_import(struct application *app, size_t i)
+{
+    struct local *local = &app->locals[i];
+    struct position current = replica_position_of(&app->store, i);
+
+    if (!local_has_data(local->path)) return false;
+    if (!local->latest.version) return local_check_known(local, current) != ERR_OK;
+    return !*app->options->command && local_check_known(local, current) == ERR_CORRUPT;
 }
 
 /* An import must not end with its file set aside, or left as it is. */
 static enum err standby_check_already_imported(struct application *app, struct why *why)
 {
     for (size_t i = 0; app->options->import && i < app->n_files; i++)
-        if (app->store.files[i].version && local_has_data(app->locals[i].path) &&
-            (!app->locals[i].latest.version ||
-             (!*app->options->command &&
-              !local_is_known(&app->locals[i], replica_position_of(&app->store, i)))))
+        if (app->store.files[i].version && standby_would_import(app, i))
             return why_set(
                 why, ERR_EXISTS,
                 "the cluster already has %s; nothing was imported; to use the "
@@ -193,8 +204,10 @@ static enum err standby_claim(struct standby *s, struct why *why)
     for (size_t i = 0; i < app->n_files; i++)
         app->store.files[i].importing =
             !app->store.files[i].version && local_has_data(app->locals[i].path);
+    if (space_check_import(app, why)) return why->code;
     enum err e = store_claim(&app->store, s->token, app->options->lease_ms, why);
 
+    if (e == ERR_NO_SPACE) return why->code = ERR_UNREACHABLE;
     return e == ERR_CONFLICT ? ERR_OK : e; /* another host was first */
 }
 
@@ -227,6 +240,9 @@ static enum err standby_step(struct standby *s, bool *is_owner, struct why *why)
     if (standby_fetch(app, why) || standby_check_history(s, why) ||
         standby_check_files(app, why) || standby_check_already_imported(app, why))
         return why->code;
+    for (size_t i = 0; i < app->n_files; i++)
+        if (app->store.files[i].version && first_start_check(app, i, why))
+            return why->code;
     struct standby_plan plan = standby_plan(app);
 
     if (!*app->options->command && !plan.imports)
@@ -239,7 +255,13 @@ static enum err standby_step(struct standby *s, bool *is_owner, struct why *why)
     bool may_claim = standby_may_claim(s, plan);
 
     if (!standby_is_current(app)) return ERR_OK;
-    if ((*is_owner = app->store.app.token == s->token)) return ERR_OK;
+    if (app->store.app.token == s->token) {
+        *is_owner = app->store.has_owners || s->has_added_owners;
+        if (!*is_owner) store_add_owners(&app->store);
+        s->has_added_owners = true;
+        return ERR_OK;
+    }
+    program_report_ignored_signals();
     if (may_claim) return standby_claim(s, why);
     poll(NULL, 0, POLL_MS);
     return ERR_OK;

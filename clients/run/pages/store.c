@@ -9,6 +9,23 @@
 
 enum { STORE_FORMAT = 1 };
 
+/* The columns of _rqlite_files. The last may be missing. */
+enum {
+    COLUMN_ID,
+    COLUMN_APP,
+    COLUMN_NAME,
+    COLUMN_PAGE_SIZE,
+    COLUMN_PAGES,
+    COLUMN_CHECKSUM_0,
+    COLUMN_CHECKSUM_1,
+    COLUMN_MODE,
+    COLUMN_VERSION,
+    COLUMN_STAGED,
+    COLUMN_SWEPT,
+    COLUMN_IMPORTING,
+    COLUMN_OWNERS
+};
+
 /* A write that must not happen stores NULL in a column that forbids it. */
 static const char *const SCHEMA[] = {
     "CREATE TABLE IF NOT EXISTS _rqlite_apps(name TEXT NOT NULL PRIMARY KEY, format, "
@@ -17,7 +34,7 @@ static const char *const SCHEMA[] = {
     "CREATE TABLE IF NOT EXISTS _rqlite_terms(token INTEGER PRIMARY KEY, app, serial)",
     "CREATE TABLE IF NOT EXISTS _rqlite_files(id INTEGER PRIMARY KEY CHECK(id < 32768), "
     "app, name, page_size, pages, checksum_0, checksum_1, mode, version DEFAULT 0, "
-    "staged, swept, importing, UNIQUE(app, name))",
+    "staged, swept, importing, owners, UNIQUE(app, name))",
     "CREATE TABLE IF NOT EXISTS _rqlite_pages(id INTEGER PRIMARY KEY, page, data)",
     "CREATE INDEX IF NOT EXISTS _rqlite_pages_by_number ON _rqlite_pages(page)",
 };
@@ -42,11 +59,7 @@ void store_add_reads(const struct store *store, struct batch *batch)
               "SELECT format, token, serial, beat, lease_ms, unixepoch() - renewed, "
               "host FROM _rqlite_apps WHERE name = ?",
               "t", store->name);
-    batch_add(batch,
-              UNCOUNTED
-              "SELECT name, id, page_size, pages, checksum_0, checksum_1, mode, "
-              "version, staged, swept, importing FROM _rqlite_files WHERE app = ? "
-              "ORDER BY id",
+    batch_add(batch, UNCOUNTED "SELECT * FROM _rqlite_files WHERE app = ? ORDER BY id",
               "t", store->name);
 }
 
@@ -82,18 +95,21 @@ static enum err store_on_file(struct store *store, const struct batch_row *row,
                               struct why *why)
 {
     struct store_file file = {
-        .id = batch_integer(row, 1),
-        .content = {(uint32_t)batch_integer(row, 2),
-                    (uint32_t)batch_integer(row, 3),
-                    {{(uint64_t)batch_integer(row, 4), (uint64_t)batch_integer(row, 5)}}},
-        .mode = batch_integer(row, 6) & 0777,
-        .version = batch_integer(row, 7),
-        .staged = batch_integer(row, 8),
-        .swept = batch_integer(row, 9),
-        .importing = batch_integer(row, 10)};
+        .id = batch_integer(row, COLUMN_ID),
+        .content = {(uint32_t)batch_integer(row, COLUMN_PAGE_SIZE),
+                    (uint32_t)batch_integer(row, COLUMN_PAGES),
+                    {{(uint64_t)batch_integer(row, COLUMN_CHECKSUM_0),
+                      (uint64_t)batch_integer(row, COLUMN_CHECKSUM_1)}}},
+        .mode = batch_integer(row, COLUMN_MODE) & 0777,
+        .version = batch_integer(row, COLUMN_VERSION),
+        .staged = batch_integer(row, COLUMN_STAGED),
+        .swept = batch_integer(row, COLUMN_SWEPT),
+        .importing = batch_integer(row, COLUMN_IMPORTING)};
     size_t i = 0;
 
-    batch_text(row, 0, file.name, sizeof file.name);
+    batch_text(row, COLUMN_NAME, file.name, sizeof file.name);
+    batch_text(row, COLUMN_OWNERS, file.owners, sizeof file.owners);
+    store->has_owners = row->n_values > COLUMN_OWNERS;
     if (file.content.page_size > PAGE_SIZE_MAX ||
         (file.content.pages && !file.content.page_size))
         return why_set(why, ERR_CORRUPT, "the cluster's row for %s is corrupt",
@@ -156,7 +172,7 @@ enum err store_claim(const struct store *store, int64_t token, int64_t lease_ms,
                      struct why *why)
 {
     const struct store_app *seen = &store->app;
-    struct batch batch = {.source = &store->source};
+    struct batch batch = {.source = &store->source, .stops_when_full = true};
     char host[STORE_NAME_MAX / 2] = "", owner[STORE_NAME_MAX];
 
     (void)gethostname(host, sizeof host - 1);
@@ -177,6 +193,12 @@ enum err store_claim(const struct store *store, int64_t token, int64_t lease_ms,
     if (seen->exists)
         batch_add(&batch, UNCOUNTED "REPLACE INTO _rqlite_terms VALUES(?, ?, ?)", "iti",
                   seen->token, store->name, seen->serial);
+    /* A new file may get the ID of one whose removal was interrupted (reset.h). */
+    batch_add(&batch,
+              UNCOUNTED
+              "DELETE FROM _rqlite_pages WHERE id > (SELECT (ifnull(max(id), 0) << ?1) + "
+              "((1 << ?1) - 1) FROM _rqlite_files)",
+              "i", (int64_t)STORE_VERSION_BITS);
     for (const struct store_file *file = store->files;
          file < store->files + store->n_files; file++)
         batch_add(&batch,
@@ -185,6 +207,15 @@ enum err store_claim(const struct store *store, int64_t token, int64_t lease_ms,
                   "ON CONFLICT DO UPDATE SET importing = ?3",
                   "tti", store->name, file->name, (int64_t)file->importing);
     return batch_execute_once(&batch, why);
+}
+
+void store_add_owners(const struct store *store)
+{
+    struct batch batch = {.source = &store->source, .stops_when_full = true};
+    struct why why;
+
+    batch_add(&batch, "ALTER TABLE _rqlite_files ADD COLUMN owners", "");
+    if (batch_execute_once(&batch, &why)) return; /* another application may be first */
 }
 
 void store_add_renewal(const struct store *store, struct batch *batch, int64_t token,
@@ -209,18 +240,14 @@ enum err store_release(const struct store *store, int64_t token, struct why *why
     return batch_execute_once(&batch, why);
 }
 
-enum err store_remove(const struct store *store, struct why *why)
+enum err store_delete_rows(const struct store *store, const struct store_app *seen,
+                           struct why *why)
 {
-    /* The first fails if any application is left. */
-    static const char *const DROP[] = {
-        "INSERT INTO _rqlite_apps(name) SELECT NULL FROM _rqlite_apps",
-        "DROP TABLE _rqlite_apps", "DROP TABLE _rqlite_terms", "DROP TABLE _rqlite_files",
-        "DROP TABLE _rqlite_pages"};
     struct batch batch = {.source = &store->source};
-    struct why ignored;
 
-    batch_add(&batch, "DELETE FROM _rqlite_apps WHERE name = ? AND token = ?", "ti",
-              store->name, store->app.token);
+    batch_add(&batch,
+              "DELETE FROM _rqlite_apps WHERE name = ? AND token = ? AND serial = ?",
+              "tii", store->name, seen->token, seen->serial);
     batch_add(&batch,
               "DELETE FROM _rqlite_files WHERE app = ? AND app NOT IN (SELECT name FROM "
               "_rqlite_apps)",
@@ -229,11 +256,20 @@ enum err store_remove(const struct store *store, struct why *why)
               "DELETE FROM _rqlite_terms WHERE app = ? AND app NOT IN (SELECT name FROM "
               "_rqlite_apps)",
               "t", store->name);
-    enum err e = batch_execute(&batch, why);
+    return batch_execute_once(&batch, why);
+}
+
+void store_drop_unused(const struct store *store)
+{
+    /* The first fails if any application is left. */
+    static const char *const DROP[] = {
+        "INSERT INTO _rqlite_apps(name) SELECT NULL FROM _rqlite_apps",
+        "DROP TABLE _rqlite_apps", "DROP TABLE _rqlite_terms", "DROP TABLE _rqlite_files",
+        "DROP TABLE _rqlite_pages"};
+    struct batch batch = {.source = &store->source, .stops_when_full = true};
+    struct why why;
 
     for (size_t i = 0; i < sizeof DROP / sizeof *DROP; i++)
         batch_add(&batch, DROP[i], "");
-    if (!e && batch_execute(&batch, &ignored)) e = ERR_OK;
-    batch_fini(&batch);
-    return e;
+    if (batch_execute_once(&batch, &why)) return;
 }

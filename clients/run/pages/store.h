@@ -20,7 +20,7 @@
               "AND serial >= ?3) OR EXISTS(SELECT 1 FROM _rqlite_terms WHERE token = "   \
               "?2 AND app = ?1 AND serial >= ?3)"
 
-enum { STORE_NAME_MAX = CATALOG_NAME_MAX };
+enum { STORE_NAME_MAX = CATALOG_NAME_MAX, STORE_OWNERS_MAX = 64 };
 
 struct store_file {
     char name[STORE_NAME_MAX];
@@ -29,7 +29,8 @@ struct store_file {
     int64_t mode;
     /* swept <= version <= staged. Version 0 has never been committed to. */
     int64_t version, staged, swept;
-    bool importing; /* a host has data for version 0 */
+    bool importing;                /* a host has data for version 0 */
+    char owners[STORE_OWNERS_MAX]; /* see ownership.h; may be empty */
 };
 
 struct store_app {
@@ -49,6 +50,7 @@ struct store {
     /* Those that the caller added, then any others that the cluster has. */
     struct store_file *files;
     size_t n_files, capacity;
+    bool has_owners; /* the column, which version 1.1 neither creates nor reads */
 };
 
 MUST_USE enum err store_add_file(struct store *store, const char *name, struct why *why);
@@ -68,16 +70,21 @@ MUST_USE enum err store_includes(const struct store *store, int64_t token, int64
 /*
  * Becomes the owner, unless the application has changed since it was read: ERR_CONFLICT.
  * Creates the rows that are missing, with each file's `importing`. After a failure, only
- * a later read shows whether the token is the owner's.
+ * a later read shows whether the token is the owner's. ERR_NO_SPACE: the cluster is full.
  */
 MUST_USE enum err store_claim(const struct store *store, int64_t token, int64_t lease_ms,
                               struct why *why);
+/* Adds the column of `has_owners`. The next read shows whether that succeeded. */
+void store_add_owners(const struct store *store);
 /* Any thread. It changes no row if the cluster has another owner or an earlier serial. */
 void store_add_renewal(const struct store *store, struct batch *batch, int64_t token,
                        int64_t serial);
 MUST_USE enum err store_release(const struct store *store, int64_t token,
                                 struct why *why);
-/* Deletes an application whose pages are gone, and the tables if it was the last. */
-MUST_USE enum err store_remove(const struct store *store, struct why *why);
+/* Deletes the application without its pages, if its token and serial are still those seen. */
+MUST_USE enum err store_delete_rows(const struct store *store,
+                                    const struct store_app *seen, struct why *why);
+/* Drops the tables unless an application is left, or the cluster is full. */
+void store_drop_unused(const struct store *store);
 
 #endif

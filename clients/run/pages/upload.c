@@ -2,6 +2,8 @@
 #include "clients/run/pages/upload.h"
 
 #include "clients/run/pages/commit/rules.h"
+#include "clients/run/pages/ownership.h"
+#include "clients/run/pages/space.h"
 
 /* No request delays renewals and other applications for long. */
 enum { REQUEST_BYTES = 4 << 20, REQUEST_ROWS = 1024 };
@@ -64,6 +66,61 @@ static bool upload_was_applied(struct upload *upload)
     return applied;
 }
 
+static bool upload_has_staged(const struct upload *upload)
+{
+    for (size_t i = 0; i < upload->store->n_files; i++)
+        if (upload->store->files[i].staged > upload->store->files[i].version) return true;
+    return false;
+}
+
+/* A full cluster accepts only requests that delete, so `staged` and the serial stay. Any
+ * later write raises the serial, which turns a delayed request into one without effect. */
+void upload_abandon(struct upload *upload)
+{
+    const struct store *store = upload->store;
+    struct batch batch = {.source = &(struct batch_source){0}, .stops_when_full = true};
+    struct why why;
+    enum err e = ERR_OK;
+
+    if (upload->is_in_doubt || !upload_has_staged(upload) ||
+        !rules_hold("discard-staged"))
+        return;
+    for (const struct store_file *f = store->files; f < store->files + store->n_files;
+         f++)
+        for (int64_t last = f->staged; !e && last > f->version; last -= REQUEST_ROWS) {
+            int64_t keep =
+                last - REQUEST_ROWS > f->version ? last - REQUEST_ROWS : f->version;
+
+            batch_add(
+                &batch,
+                UNCOUNTED
+                "DELETE FROM _rqlite_pages WHERE id > ? AND id <= ? AND EXISTS("
+                "SELECT 1 FROM _rqlite_apps WHERE name = ? AND token = ? AND serial = ?)",
+                "iitii", upload_row_id(f, keep), upload_row_id(f, last), store->name,
+                store->app.token, store->app.serial);
+            e = batch_execute(&batch, &why);
+        }
+    batch_fini(&batch);
+    if (e)
+        report("warning: cannot delete the pages that were uploaded: %s", why.text);
+    else
+        space_release();
+}
+
+/* Adds the file's owners if they have changed. */
+static bool upload_add_owners(struct upload *upload, size_t i)
+{
+    struct store_file *f = &upload->files[i].next;
+
+    if (i >= upload->n_paths || !upload->store->has_owners || !f->version) return false;
+    ownership_describe(upload->paths[i], f->owners);
+    if (!strcmp(f->owners, upload->store->files[i].owners)) return false;
+    batch_add(&upload->batch,
+              UNCOUNTED "UPDATE _rqlite_files SET owners = ? WHERE id = ?", "ti",
+              f->owners, f->id);
+    return true;
+}
+
 static enum err upload_send(struct upload *upload, struct why *why)
 {
     struct store *store = upload->store;
@@ -82,10 +139,14 @@ static enum err upload_send(struct upload *upload, struct why *why)
                   (int64_t)f->content.checksum.words[1], f->mode, f->version, f->staged,
                   f->swept, f->id);
     }
+    /* While its pages fill the cluster, no application can renew its lease. */
+    upload->batch.stops_when_full = upload->is_open && upload_has_staged(upload);
     enum err e = batch_execute(&upload->batch, why);
 
     if (e == ERR_CONFLICT && upload_was_applied(upload)) e = ERR_OK;
     lease_check_write(upload->lease, e);
+    upload->is_in_doubt |= e && upload->batch.may_be_applied;
+    if (e == ERR_NO_SPACE) upload_abandon(upload);
     if (e && upload->batch.may_be_applied)
         lease_give_up(upload->lease, "the outcome of a commit is unknown: %s", why->text);
     if (e && upload->lease->is_lost)
@@ -208,6 +269,7 @@ static enum err upload_end(void *context, struct why *why)
         f->content = file->content;
         f->mode = file->mode;
         upload_supersede(upload, file);
+        upload_add_owners(upload, (size_t)(file - upload->files));
     }
     return upload_send(upload, why);
 }
@@ -247,7 +309,8 @@ enum err upload_sweep(struct upload *upload, struct why *why)
             upload_discard(upload, file);
         else if (f->swept < f->version)
             upload_supersede(upload, file);
-        if (file->is_changed) return upload_send(upload, why);
+        if (file->is_changed || upload_add_owners(upload, (size_t)(file - upload->files)))
+            return upload_send(upload, why);
         if (file->may_have_excess) return upload_trim(upload, file, why);
     }
     return ERR_NOTHING;

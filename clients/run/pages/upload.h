@@ -31,10 +31,13 @@ struct upload {
     /* Called after each commit of a file. */
     void (*on_commit)(void *context, size_t file);
     void *context;
+    char *const *paths; /* optional, by file: their owners are stored too */
+    size_t n_paths;
 
     struct upload_file *files;
     struct batch batch;
-    bool is_open; /* rows of earlier, failed commits are deleted */
+    bool is_open;     /* rows of earlier, failed commits are deleted */
+    bool is_in_doubt; /* a request that failed may still be applied */
     struct progress progress;
 };
 
@@ -43,7 +46,11 @@ MUST_USE enum err upload_init(struct upload *upload, struct lease *lease,
 void upload_fini(struct upload *upload);
 struct commit_sink upload_sink(struct upload *upload);
 
-/* Deletes some rows that no reader needs. ERR_NOTHING once there are none. */
+/* Deletes the pages of a commit that has failed. It also works on a full cluster, and
+ * without the lease. */
+void upload_abandon(struct upload *upload);
+/* Deletes some rows that no reader needs, or stores a change of owners.
+ * ERR_NOTHING once there are none. */
 MUST_USE enum err upload_sweep(struct upload *upload, struct why *why);
 
 #endif

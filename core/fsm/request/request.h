@@ -295,6 +295,7 @@ struct request_ready {   /* GET /readyz */
         stage;        /* result: the first check that failed; the cause is in why.text */
     char writes[100]; /* result: what all writes wait for, though reads may work; "" */
     uint64_t cluster_id; /* result, with no_leader; 0 = none yet */
+    uint64_t free_bytes; /* result: room_free_bytes() */
 };
 
 struct request_change { /* of membership, on the leader */

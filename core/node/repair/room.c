@@ -277,6 +277,20 @@ static uint64_t room_of_majority(const struct room *r, enum room_kind kind,
     return least;
 }
 
+uint64_t room_free_bytes(const struct room *r)
+{
+    const struct space *s = &r->space;
+    const char *whose;
+    uint64_t left = room_of_majority(r, ROOM_LEFT, &whose),
+             load = room_of_majority(r, ROOM_LOAD, &whose);
+
+    if (room_has_no_room(r) || room_awaited(r)) return 1;
+    if (left == UINT64_MAX && load == UINT64_MAX) return 0;
+    left = left > s->database.least ? left - s->database.least : 1;
+    /* A load needs twice the disk space of the same data in ordinary writes. */
+    return (left / 2 < load ? left : 2 * load + 1) + s->database.unused;
+}
+
 void room_for_entry(struct room *r, struct db_context *c)
 {
     enum { LOOK_MS = 100 };

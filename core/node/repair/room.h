@@ -115,6 +115,10 @@ void room_heard(struct room *r, const struct raft_message *m);
 /* Pages that an entry may add to the database, change and copy, for the leader to write into it. */
 void room_for_entry(struct room *r, struct db_context *c);
 
+/* An estimate of the data that a majority can still store, as of the latest check.
+ * At least 1, or 0 if it is unknown. */
+uint64_t room_free_bytes(const struct room *r);
+
 /* "disk" in the "store" object of /status, if one of the two is so.  Any thread. */
 void room_status(const struct room *r, struct doc *store);
 /* Numbers for /metrics, as of the latest look: no disk is asked. */

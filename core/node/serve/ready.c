@@ -141,6 +141,7 @@ void serve_ready(struct serve *s, struct request *q)
     c->base.owner = s;
     c->stage = READY_OK;
     c->cluster_id = state_identity(s->o.state)->cluster_id;
+    c->free_bytes = room_free_bytes(s->o.room);
     if (c->base.no_leader) {
         c->base.settled(&c->base);
         return;

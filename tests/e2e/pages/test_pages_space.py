@@ -1,0 +1,115 @@
+"""--pages on a cluster that is short of memory or disk space."""
+import os
+import resource
+import subprocess
+from pathlib import Path
+
+import pytest
+from conftest import SANITIZED, wait_until
+from pages_hosts import SQLITE3, empty_site, query, site  # noqa: F401 (fixtures)
+
+MIB = 1 << 20
+
+
+def rows_of(mib):
+    return f"INSERT INTO t SELECT randomblob({MIB}) FROM generate_series(1, {mib})"
+
+
+def stored_pages(node):
+    return node.query("SELECT count(*) FROM _rqlite_pages")[0][0]
+
+
+def is_full(node):
+    response = node.post("/db/execute", ["UPDATE _rqlite_apps SET host = host"]).json
+    return "error" in response or "error" in response["results"][0]
+
+
+def wait_for_space(node):
+    node.post("/snapshot")
+    node.post("/reap")
+    wait_until(lambda: not is_full(node), "the cluster to accept writes")
+
+
+def allow_memory(node, mib):
+    used = int(Path(f"/proc/{node.process.pid}/statm").read_text().split()[0]) * resource.getpagesize()
+    resource.prlimit(node.process.pid, resource.RLIMIT_AS, (used + mib * MIB, resource.RLIM_INFINITY))
+
+
+@pytest.fixture(params=["memory", "disk"])
+def small(request, node, empty_site):
+    """A site with the application small.db, on a node with less than 60 MiB of free space."""
+    on_disk = request.param == "disk"
+    if on_disk:
+        os.makedirs(node.data)
+        if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=80m", "tmpfs", node.data], check=False).returncode:
+            pytest.skip("mounting is not allowed here")
+        request.addfinalizer(lambda: subprocess.run(["umount", "-l", node.data], check=True))
+    elif SANITIZED:
+        pytest.skip("a sanitizer reserves memory for itself")
+    empty_site.nodes, empty_site.files = [node.start(*["-on-disk"] * on_disk)], ["small.db"]
+    empty_site.create()
+    empty_site.files = ["app.db"]
+    if not on_disk:
+        allow_memory(node, 20)
+        node.wait_log("is left of the memory: ")
+        allow_memory(node, 150)
+        node.wait_log("writes are taken again")
+    return empty_site
+
+
+def test_an_import_that_does_not_fit_uploads_nothing(small, node):
+    host = small.host()
+    host.outside(SQLITE3, "app.db", "CREATE TABLE t(v)", "PRAGMA user_version=1")
+    with open(host / "app.db", "r+b") as file:  # sparse, with a page count in its header
+        file.truncate(400 * MIB)
+        file.seek(28)
+        file.write((400 * MIB // 4096).to_bytes(4, "big"))
+    assert "needs 472 MB, and the cluster has" in host.run(flags=["--import"], status=125).stderr
+    assert stored_pages(node) == 2 and not is_full(node)
+
+
+def test_a_commit_that_fills_the_cluster_fails_and_deletes_its_pages(small, node):
+    host = small.create()
+    done = host.run(SQLITE3, "app.db", rows_of(70), flags=["--timeout", "5s"], status=None)
+    assert "disk I/O error" in done.stderr
+    assert stored_pages(node) < 10
+
+
+def test_a_failed_import_deletes_its_pages(site, node):
+    site.files = ["other.db"]
+    site.create()
+    node.execute("CREATE TRIGGER refuse AFTER INSERT ON _rqlite_pages WHEN new.page > 1100 BEGIN SELECT json('{'); END")
+    site.files = ["app.db"]
+    host = site.host()
+    host.outside(SQLITE3, "app.db", "CREATE TABLE t(v)", rows_of(5))
+    assert "nothing was imported" in host.run(flags=["--import"], status=125).stderr
+    assert stored_pages(node) == 2
+
+
+def test_reset_works_on_a_full_cluster(small, node):
+    small.create("CREATE TABLE t AS SELECT 5 v")
+    # The rows of an upload whose launcher was killed.
+    for version in range(1000, 1000000, 200):
+        response = node.post("/db/execute", [
+            f"WITH RECURSIVE n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 199) "
+            f"INSERT INTO _rqlite_pages SELECT (2 << 48) + {version} + i, 9, randomblob(4096) FROM n"]).json
+        if "error" in response:
+            break
+    assert is_full(node)
+    small.operator.run(flags=["--reset", "--timeout", "5s"])
+    assert query(small.operator / "app.db.reset-1", "SELECT v FROM t") == [(5,)]
+    assert stored_pages(node) == 2
+    wait_for_space(node)
+
+
+def test_the_pages_of_an_interrupted_reset_are_deleted(site, node):
+    site.files = ["other.db"]
+    site.create()
+    site.files = ["app.db"]
+    orphans = "INSERT INTO _rqlite_pages VALUES((2 << 48) + 1, 1, 'left'), ((2 << 48) + 2, 2, 'left')"
+    node.execute(orphans)
+    assert "interrupted" in site.operator.run(flags=["--reset"]).stderr
+    assert stored_pages(node) == 2
+    node.execute(orphans)
+    site.create("CREATE TABLE t AS SELECT 5 v")
+    assert site.stored() == [5]

@@ -1,0 +1,160 @@
+"""What a launcher in --pages mode finds out when it starts, and what a standby needs for a takeover."""
+import os
+import shutil
+import signal
+import struct
+import subprocess
+
+import pytest
+from pages_hosts import SQLITE3, empty_site, query, site  # noqa: F401 (fixtures)
+
+needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+
+
+@pytest.mark.parametrize(("script", "mode", "status"), [
+    (None, 0, 127), ("#!/bin/sh\n", 0o644, 126), ("#!/no/such/shell\n", 0o755, 127), ("#!/bin/sh\r\n", 0o755, 127),
+    ("#!/usr/bin/env no-such-language\n", 0o755, 127)])
+def test_a_command_that_cannot_run_fails_before_the_cluster_is_used(empty_site, script, mode, status):
+    host = empty_site.host()
+    host.ports = [0]
+    empty_site.env["PATH"] = "/usr/bin:/bin"
+    if script:
+        (host / "program").write_bytes(script.encode())
+        (host / "program").chmod(mode)
+    assert "./program: " in host.run("./program", flags=["--timeout", "0"], status=status).stderr
+
+
+@needs_root
+def test_a_database_that_is_mounted_as_a_single_file_is_refused(site):
+    if subprocess.run(["unshare", "--mount", "true"], check=False).returncode:
+        pytest.skip("mounting is not allowed here")
+    host = site.host()
+    host.outside("sh", "-c", "touch app.db; sqlite3 real.db 'CREATE TABLE t AS SELECT 1 v'")
+    mounted = "unshare", "--mount", "sh", "-c", 'mount --bind real.db app.db && exec "$@"', "sh"
+    assert "mount its directory" in host.outside(*mounted, *host.command(["true"], []), user={}, status=125).stderr
+    host.outside(*mounted, *host.command([], ["--import"]), user={})
+    assert site.stored() == [1]
+
+
+@needs_root
+@pytest.mark.parametrize(("first_directory", "second_directory", "second_user"), [
+    ((0, 0, 0o1777), (0, 0, 0o1777), 1000), ((0, 1000, 0o770), (0, 1000, 0o770), 1000), ((1000, 1000, 0o700), None, 1000),
+    ((0, 1000, 0o770), (0, 0, 0o755), 1000), ((1000, 1000, 0o700), (1001, 1001, 0o700), 1001)])
+def test_a_program_that_drops_root_can_write_after_a_takeover(site, first_directory, second_directory, second_user):
+    site.files = ["data/app.db"]
+    for directory, user, sql in (first_directory, 1000, "CREATE TABLE t(v)"), (second_directory, second_user, "INSERT INTO t VALUES(1)"):
+        host = site.host()
+        if directory:
+            (host / "data").mkdir()
+            os.chown(host / "data", *directory[:2])
+            (host / "data").chmod(directory[2])
+        drop = "setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups"
+        if sql.startswith("CREATE"):
+            host.outside(*drop, SQLITE3, "data/app.db", sql, user={})
+        done = host.run(*drop, SQLITE3, "data/app.db", "INSERT INTO t VALUES(1)", user={})
+        assert "warning" not in done.stderr
+    assert site.stored() == [1, 1]
+
+
+@needs_root
+def test_a_standby_warns_of_a_directory_that_the_program_could_not_write(site, node):
+    first, second = site.create(), site.host()
+    node.execute("ALTER TABLE _rqlite_files DROP COLUMN owners")  # as version 1.1 creates the table
+    first.start().connect("INSERT INTO t VALUES(1)")
+    os.chown(second.directory, 0, 0)
+    (second / "other").touch()
+    second.start(user=0, group=0).wait_log("use chown and chmod")
+    assert second.directory.stat().st_uid == 0
+
+
+@pytest.mark.skipif(not shutil.which("sqlcipher"), reason="needs sqlcipher")
+def test_an_encrypted_database_with_small_pages_and_a_wal_is_imported_and_reused(site):
+    def sqlcipher(*statements):
+        return "sqlcipher", "app.db", "PRAGMA key='k'; PRAGMA cipher_page_size=1024", *statements
+
+    def killed(sql):
+        return "sh", "-c", 'printf "%s\\n" "$0" ".system kill -9 \\$PPID" | sqlcipher app.db', f"{sqlcipher()[2]}; {sql};"
+
+    host = site.host()
+    host.outside(*killed("PRAGMA journal_mode=WAL; CREATE TABLE t AS SELECT 1 v"), status=None)
+    assert (host / "app.db-wal").stat().st_size > 0
+    host.start(*killed("INSERT INTO t VALUES(2)")).process.wait()
+    assert "imported" in host.log()
+    for each in host, site.host():
+        done = each.run(*sqlcipher()[:2], f"{sqlcipher()[2]}; SELECT sum(v) FROM t")
+        assert done.stdout.split()[-1] == "3" and "set-aside" not in done.stderr
+
+
+def test_a_host_with_the_same_file_stands_by_despite_import(site):
+    first, second = site.create("CREATE TABLE t AS SELECT 5 v"), site.host()
+    second.outside("cp", first / "app.db", "app.db")
+    assert second.run(SQLITE3, "app.db", "SELECT v FROM t", flags=["--import"]).stdout == "5\n"
+
+
+def test_real_data_is_not_set_aside_for_an_unused_database(site):
+    unused, real = site.create(), site.host()
+    unused.run(SQLITE3, "app.db", "INSERT INTO t VALUES('started')")
+    real.outside(SQLITE3, "app.db", "CREATE TABLE t(v); INSERT INTO t VALUES(1), (2)")
+    for _ in range(2):
+        assert "never replicated" in real.run("true", status=125).stderr
+    assert sorted(os.listdir(real.directory)) == ["app.db", "app.db-rqlite"]
+    assert query(real / "app.db", "SELECT v FROM t") == [(1,), (2,)]
+
+
+def test_an_unused_database_is_set_aside_for_real_data(site):
+    site.create("CREATE TABLE t AS SELECT 5 v")
+    unused = site.host()
+    unused.outside(SQLITE3, "app.db", "CREATE TABLE t(v)")
+    done = unused.run(SQLITE3, "app.db", "SELECT v FROM t")
+    assert done.stdout == "5\n" and "set-aside" in done.stderr
+
+
+def test_a_standby_warns_of_a_new_database_and_of_a_signal_that_it_ignores(site):
+    site.create().start().connect()
+    standby = site.host().start()
+    standby.wait_log("standing by")
+    standby.outside(SQLITE3, "app.db", "CREATE TABLE u(v)")
+    standby.wait_log("this host is a standby")
+    standby.process.send_signal(signal.SIGWINCH)
+    standby.wait_log("stop signal")
+    assert standby.log().count("this host is a standby") == 1
+
+
+@needs_root
+def test_a_program_that_would_lose_privileges_is_named(empty_site):
+    host = empty_site.host()
+    host.ports = [0]
+    program = shutil.copy("/bin/true", host / "program")
+    os.chmod(program, 0o4755)
+    assert "setuid" in host.run(program, flags=["--timeout", "0"], status=125).stderr
+    revision_2, net_bind_service = 0x2000001, 1 << 10
+    try:
+        os.setxattr(program, "security.capability", struct.pack("<5I", revision_2, net_bind_service, 0, 0, 0))
+    except OSError:
+        pytest.skip("file capabilities cannot be set here")
+    assert "file capabilities" in host.run(program, flags=["--timeout", "0"], status=125).stderr
+
+
+def test_listen_pid_names_the_program(site):
+    host = site.create()
+    host.outside("sh", "-c", 'LISTEN_PID=$$ exec "$@"', "sh", *host.command(["sh", "-c", 'test "$LISTEN_PID" = $$'], []))
+
+
+def test_exported_files_get_distinct_names(site):
+    site.files = ["a/x.db", "b/x.db", "a_x.db", "a_x.db.2"]
+    host = site.host()
+    for name in site.files:
+        host.outside("sh", "-c", f"mkdir -p a b; sqlite3 {name} \"CREATE TABLE t AS SELECT '{name}' v\"")
+    host.run(flags=["--import"])
+    found = {path.name: query(path, "SELECT v FROM t")[0][0] for path in site.export().iterdir()}
+    assert found == {"a_x.db": "a_x.db", "a_x.db.2": "a_x.db.2", "a_x.db.3": "a/x.db", "b_x.db": "b/x.db"}
+
+
+def test_control_characters_in_names_are_escaped(site, node):
+    site.create()
+    node.execute("UPDATE _rqlite_apps SET name = 'a' || char(10, 27, 155) || 'b', host = char(7)")
+    node.execute("UPDATE _rqlite_files SET app = (SELECT name FROM _rqlite_apps), name = 'é' || char(13)")
+    site.files = []
+    lines = site.operator.run(flags=["--status"]).stdout.splitlines()
+    assert lines[0] == r"a\x0a\x1b\xc2\x9bb: no owner; last on \x07" and lines[1].startswith(r"  é\x0d: ")
+    assert r"no application \x1b[2J;" in site.operator.run(flags=["--status", "--app", "\x1b[2J"], status=125).stderr
