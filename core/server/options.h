@@ -38,6 +38,7 @@ struct options {
     int64_t tx_max_open, tx_idle_timeout_ns, tx_busy_timeout_ns, tx_lease_timeout_ns,
         tx_lease_idle_timeout_ns, tx_heartbeat_timeout_ns;
     uint64_t tx_max_memory, tx_max_disk;
+    bool lenient_temp_loss;
     const char *cpu_profile, *mem_profile, *trace_profile;
 
     /* the database file */

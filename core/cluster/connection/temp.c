@@ -295,13 +295,30 @@ static bool temp_discards_rows(const struct step *s)
             !sql_has_word(sql, "where"));
 }
 
+static bool temp_includes(struct objects all, const char *type)
+{
+    for (size_t i = 0; i < all.n; i++)
+        if (strcmp(all.list[i]->type, type) == 0 && !all.list[i]->claimed) return true;
+    return false;
+}
+
+/* A client can fill a TEMP table with rows that it read at any time, on any connection, so
+ * the recorded sources are only a guess. */
+static bool temp_may_be_source(const struct connection *c, const struct step *s)
+{
+    if (table_set_has(c->state->temp_sources, &s->class->name)) return true;
+    return !c->call->lenient_temp_loss &&
+           (temp_includes(temp_lost_objects(c), "table") ||
+            temp_includes(temp_objects_of(c->state->temp), "table"));
+}
+
 /* Whether the step may remove or overwrite rows that were copied to TEMP. */
 static bool temp_changes_source(const struct connection *c, const struct step *s)
 {
     const char *sql = s->message->sql;
     enum sql_verb verb = s->class->verb;
 
-    return table_set_has(c->state->temp_sources, &s->class->name) &&
+    return temp_may_be_source(c, s) &&
            (verb == SQL_UPDATE || verb == SQL_DROP || verb == SQL_ALTER ||
             (verb == SQL_INSERT &&
              (sql_has_word(sql, "replace") || sql_has_word(sql, "update"))));
@@ -315,15 +332,8 @@ bool temp_loss_changes_plan(const struct connection *c)
     return c->n_steps > 1 && !c->call->in->transaction;
 }
 
-static bool temp_lacks(struct objects lost, const char *type)
-{
-    for (size_t i = 0; i < lost.n; i++)
-        if (strcmp(lost.list[i]->type, type) == 0 && !lost.list[i]->claimed) return true;
-    return false;
-}
-
-/* Whether the step would destroy rows of which a lost table may have been the only copy: it was
- * filled from them, the program relies on it between requests, the connection's own size lost
+/* Whether the step would destroy rows of which a lost table may have been the only copy: it may
+ * hold them, the program relies on it between requests, the connection's own size lost
  * it, or the rest of the script needs it. */
 static bool temp_interrupts_rebuild(const struct connection *c, const struct step *s)
 {
@@ -333,7 +343,7 @@ static bool temp_interrupts_rebuild(const struct connection *c, const struct ste
 
     /* A program that expects TEMP objects to end with their transaction never drops them, so
      * it may change rows again after one error. */
-    if (temp_lacks(lost, "table") && temp_changes_source(c, s) &&
+    if (temp_includes(lost, "table") && temp_changes_source(c, s) &&
         (relied_on || !c->state->loss_reported || discards ||
          s->class->verb == SQL_ALTER))
         return true;
@@ -366,7 +376,7 @@ static bool temp_refuse(struct connection *c, const struct step *s)
     if (i == lost.n || sql_verb_is_control(s->class->verb)) return false;
     if (!temp_is_mentioned(lost, s, false) &&
         (temp_spares_main(c, s) ||
-         !(temp_lacks(lost, "trigger") || temp_interrupts_rebuild(c, s))))
+         !(temp_includes(lost, "trigger") || temp_interrupts_rebuild(c, s))))
         return false;
     for (size_t k = lost.n, first = i;
          k-- > first;) /* prefer one that the statement names */

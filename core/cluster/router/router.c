@@ -212,6 +212,11 @@ uint64_t router_commit_index(struct router *router)
     return atomic_load(&router->open) ? state_commit_index(node_state(router->node)) : 0;
 }
 
+bool router_is_lenient_on_temp_loss(struct router *router)
+{
+    return atomic_load(&router->open) && router->o.lenient_temp_loss;
+}
+
 struct feed *router_feed(struct router *router)
 {
     return atomic_load(&router->open) ? past_feed(node_past(router->node)) : NULL;

@@ -49,6 +49,8 @@ struct router_options {
     uint64_t memory_bytes; /* for what other members ask, and as many for results on their
                               way to and from other nodes; 0 = no limit */
 
+    bool lenient_temp_loss; /* [sql#lost-temp-objects] */
+
     const struct clock *clock;
     struct logger *logger;   /* may be NULL */
     struct metrics *metrics; /* may be NULL */
@@ -107,6 +109,9 @@ bool router_has_older_nodes(struct router *router, uint32_t rules);
 
 /* An entry that is known to be committed; 0 if there is none. */
 uint64_t router_commit_index(struct router *router);
+
+/* The option lenient_temp_loss; false until router_start(). */
+bool router_is_lenient_on_temp_loss(struct router *router);
 
 /* What this node has applied, for who follows it; NULL until router_start().  It lives as long as
  * the node. */

@@ -1,6 +1,7 @@
 """After a TEMP table is lost, the tables from which it was filled keep their rows."""
 from json_connection import Connection
 
+LENIENT = "-lenient-temp-loss"
 DESTRUCTIVE = ["DROP TABLE t", "DELETE FROM main.T", "ALTER TABLE t DROP COLUMN v", 'UPDATE "t" SET v = NULL', "DELETE FROM t WHERE k > 0",
                "REPLACE INTO t VALUES(1, NULL)", "INSERT INTO t VALUES(1, 0) ON CONFLICT DO UPDATE SET v = NULL"]
 COPIES = [["CREATE TEMP TABLE s AS SELECT * FROM t"],
@@ -17,12 +18,35 @@ def connect(node, *statements):
     return db
 
 
-def test_writes_that_destroy_the_source_of_a_lost_copy_fail(node):
-    connect(node.start(), "CREATE TABLE t(k PRIMARY KEY, v); CREATE TABLE u(v); INSERT INTO t VALUES(1, 'kept')",
+def test_no_rows_are_destroyed_while_a_table_of_unknown_origin_is_lost(node):
+    connect(node.start(), "CREATE TABLE t(k PRIMARY KEY, v); CREATE TABLE log(v); INSERT INTO t VALUES(1, 'kept')")
+    copy = ["CREATE TEMP TABLE s(k, v)", "INSERT INTO s VALUES(1, 'kept')"]
+    cases = [(connect(node, *steps), sql) for sql in DESTRUCTIVE for steps in (
+        copy, ["BEGIN", *copy, "COMMIT"], ["SELECT * FROM t", "INSERT INTO log VALUES(1)", "; ".join(["BEGIN", *copy, "COMMIT"])])]
+    node.restart()
+    for db, sql in cases:
+        db.run("INSERT INTO log VALUES(2)")
+        assert "TEMP table s was lost" in db.error(sql), sql
+        for again in "DROP TABLE t", "ALTER TABLE t DROP COLUMN v", "DELETE FROM t":
+            assert "TEMP table s was lost" in db.error(again), again
+    assert node.query("SELECT * FROM t") == [[1, "kept"]]
+    db.run("DROP TABLE s", "DROP TABLE t")
+
+
+def test_a_retry_does_not_bypass_the_refusal(node):
+    db = connect(node.start(), "CREATE TABLE t AS SELECT 1 v", "CREATE TEMP TABLE s(v)")
+    node.restart()
+    assert "was lost" in db.error("UPDATE t SET v = NULL")
+    db.retry()
+    assert node.query("SELECT v FROM t") == [[1]]
+
+
+def test_a_lenient_node_protects_the_known_sources_of_a_lost_copy(node):
+    connect(node.start(LENIENT), "CREATE TABLE t(k PRIMARY KEY, v); CREATE TABLE u(v); INSERT INTO t VALUES(1, 'kept')",
             "CREATE VIEW inner_view AS SELECT * FROM t; CREATE VIEW outer_view AS SELECT * FROM inner_view; CREATE VIEW other AS SELECT * FROM u")
     cases = [(connect(node, *steps), sql, explicit) for copy in COPIES for sql in DESTRUCTIVE
              for explicit, steps in enumerate((copy, ["BEGIN", *copy, "COMMIT"]))]
-    node.restart()
+    node.restart(LENIENT)
     for db, sql, explicit in cases:
         db.run("INSERT INTO u VALUES(1)", "UPDATE u SET v = 2", "DELETE FROM u" if explicit else "DELETE FROM u WHERE v")
         assert "TEMP table s was lost" in db.error(sql), sql
@@ -37,7 +61,7 @@ def test_the_source_stays_protected_after_its_view_is_dropped(node):
     for requests in steps, ["; ".join(steps)]:
         node.execute("CREATE VIEW w AS SELECT * FROM t")
         connections.append(connect(node, *requests))
-    node.restart()
+    node.restart(LENIENT)
     for db in connections:
         assert "was lost" in db.error("UPDATE t SET v = NULL")
 
