@@ -176,6 +176,7 @@ static void config_note_unknown(struct archive_config *c, const struct doc *d,
                                 const char *prefix, const char *known)
 {
     for (const struct doc *m = NULL; (m = fields_next_unknown(d, m, known));) {
+        if (config_asks_for_encryption(m)) c->misplaced = m;
         if (c->unknown && strlen(c->unknown) < UNKNOWN_MAX)
             c->unknown = arena_printf(&c->arena, "%s%s\"%s%.40s\"", c->unknown,
                                       *c->unknown ? ", " : "", prefix, m->key);
@@ -207,7 +208,8 @@ static enum err config_read_all(struct archive_config *c, const struct doc *d,
     enum err e = fields_count(&version, d, "version", why);
 
     if (e || version > CONFIG_KEYS_VERSION)
-        return why_set(why, ERR_INVALID, "invalid version");
+        return why_set(why, ERR_INVALID,
+                       "invalid version: \"version\" must be the number 1 or 2");
     e = fields_text(&mode, d, "mode", why);
     if (!e && strcmp(mode, "incremental") == 0)
         c->mode = ARCHIVE_INCREMENTAL;
@@ -276,6 +278,12 @@ void archive_config_warn(const struct archive_config *c, const char *path,
     if (*c->unknown)
         logger_warn(logger, "rqlited", "%s has unknown keys, which are ignored: %s", path,
                     c->unknown);
+    if (!c->store.keys &&
+        (fields_get(c->root, "recipients") || fields_get(c->root, "identity_file")))
+        logger_warn(logger, "rqlited",
+                    "%s has an empty \"recipients\" or \"identity_file\", so backups are "
+                    "not encrypted",
+                    path);
 }
 
 void archive_config_fini(struct archive_config *c)

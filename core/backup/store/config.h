@@ -24,6 +24,7 @@ struct archive_config {     /* no text is NULL */
     enum archive_mode mode;
     bool timestamp;      /* each backup has a name of its own */
     const char *unknown; /* the keys that mean nothing, for a warning; "" = none */
+    const struct doc *misplaced; /* one of them that asks for encryption, or NULL */
 
     /* ARCHIVE_BACKUP */
     int64_t interval_ns;

@@ -2,9 +2,69 @@
 #include "core/backup/store/config_keys.h"
 
 #include <string.h>
+#include <strings.h>
 
 #include "core/backup/age/keys.h"
 #include "core/base/fields.h"
+
+enum { RECIPIENT_LEN = 62 };
+
+static bool config_is_empty(const struct doc *d)
+{
+    return !d || d->type == DOC_NULL || (d->type == DOC_TEXT && d->v.text.n == 0) ||
+           (d->type >= DOC_ARRAY && d->v.kids.n == 0);
+}
+
+static bool config_is_off(const struct doc *d)
+{
+    static const char *const words[] = {"false", "no", "none", "off", "0"};
+
+    for (size_t i = 0; d->type == DOC_TEXT && i < sizeof words / sizeof *words; i++)
+        if (strcasecmp(d->v.text.s, words[i]) == 0) return true;
+    return config_is_empty(d) || (d->type == DOC_BOOL && !d->v.b) ||
+           (d->type == DOC_INT && d->v.i == 0);
+}
+
+/* Prefixes, so that "server_side_encryption" and "web_identity_token_file" do not count. */
+static bool config_names_encryption(const char *key)
+{
+    static const char *const prefixes[] = {"recipient", "identit", "encrypt", "age_"};
+
+    for (size_t i = 0; key && i < sizeof prefixes / sizeof *prefixes; i++)
+        if (strncasecmp(key, prefixes[i], strlen(prefixes[i])) == 0) return true;
+    return false;
+}
+
+static bool config_has_age_key(const char *text)
+{
+    for (const char *at = text; (at = strcasestr(at, "age1")); at++)
+        if (strcspn(at, " ,/.-_") >= RECIPIENT_LEN) return true;
+    return strstr(text, AGE_IDENTITY_PREFIX) != NULL;
+}
+
+bool config_asks_for_encryption(const struct doc *member)
+{
+    if (config_is_off(member)) return false;
+    if (config_names_encryption(member->key)) return true;
+    if (member->type == DOC_TEXT) return config_has_age_key(member->v.text.s);
+    if (member->type < DOC_ARRAY) return false;
+    for (const struct doc *d = member->v.kids.first; d; d = d->next)
+        if (config_asks_for_encryption(d)) return true;
+    return false;
+}
+
+/* The file has no usable encryption setting. */
+static enum err config_check_plaintext(const struct archive_config *c,
+                                       enum archive_use use, struct why *why)
+{
+    if (use != ARCHIVE_BACKUP || !c->misplaced) return ERR_OK;
+    return why_set(
+        why, ERR_INVALID,
+        "\"%.40s\" is misspelt or misplaced, so backups would not be encrypted: put "
+        "\"recipients\" and \"identity_file\" at the top level with \"version\": 2, or "
+        "remove it",
+        c->misplaced->key);
+}
 
 static enum err config_read_recipients(struct age_keys *keys, const struct doc *list,
                                        struct why *why)
@@ -64,16 +124,18 @@ enum err config_read_keys(struct archive_config *c, uint64_t version,
                           enum archive_use use, struct why *why)
 {
     const struct doc *recipients = fields_get(c->root, "recipients");
-    bool has_identity = fields_get(c->root, "identity_file") != NULL;
+    const struct doc *identity = fields_get(c->root, "identity_file");
     struct age_keys *keys;
     const char *problem;
     enum err e;
 
     /* Otherwise a misspelt setting would silently upload plaintext. */
-    if (version == CONFIG_KEYS_VERSION && !recipients && !has_identity)
+    if (version == CONFIG_KEYS_VERSION && !recipients && !identity)
         return why_set(why, ERR_INVALID,
                        "invalid version: 2 needs \"recipients\" or \"identity_file\"");
-    if (!recipients && !has_identity) return ERR_OK;
+    if (version != CONFIG_KEYS_VERSION && config_is_empty(recipients) &&
+        config_is_empty(identity))
+        return config_check_plaintext(c, use, why);
     if (version != CONFIG_KEYS_VERSION)
         return why_set(why, ERR_INVALID,
                        "\"recipients\" and \"identity_file\" need \"version\": 2");
@@ -81,7 +143,7 @@ enum err config_read_keys(struct archive_config *c, uint64_t version,
     if (!keys) return why_set(why, ERR_NOMEM, "out of memory");
     e = fields_bool(&c->store.allow_plaintext, c->root, "allow_plaintext", why);
     if (!e && recipients) e = config_read_recipients(keys, recipients, why);
-    if (!e && has_identity)
+    if (!e && identity)
         e = config_read_identities(keys, fields_text_of(c->root, "identity_file"), why);
     if (e) return e;
     problem = config_keys_problem(c, use);

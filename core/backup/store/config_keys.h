@@ -10,6 +10,10 @@
  * refuse this version. */
 enum { CONFIG_KEYS_VERSION = 2 };
 
+/* Whether an unknown member is evidently an encryption setting: by its name, or because it
+ * holds an age key or such a member. */
+bool config_asks_for_encryption(const struct doc *member);
+
 /* Set c->store.keys from c->root and the identity file, once the other settings are read. */
 MUST_USE enum err config_read_keys(struct archive_config *c, uint64_t version,
                                    enum archive_use use, struct why *why);

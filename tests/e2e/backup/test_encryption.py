@@ -145,6 +145,8 @@ def test_unusable_settings_fail_startup_without_quoting_a_key(file, config, node
     secret = Path(key.path).read_text().split()[-1]
     for change, words in [
             ({"version": 1}, 'need "version": 2'),
+            ({"version": "2"}, "must be the number 1 or 2"),
+            ({"version": 1, "recipients": []}, 'need "version": 2'),
             ({"recipients": None, "identity_file": None, "recipient": [key.public]}, "invalid version"),
             ({"recipients": None}, 'needs "recipients"'),
             ({"recipients": []}, "one or more public keys"),
@@ -158,6 +160,22 @@ def test_unusable_settings_fail_startup_without_quoting_a_key(file, config, node
         assert words in last_words(node, "-auto-backup", config(file, **{**key.settings, **change}))
     assert 'needs "identity_file"' in last_words(node, "-auto-restore", config(file, version=2, recipients=[key.public]))
     assert secret not in node.log()
+
+
+def test_a_misplaced_encryption_setting_fails_startup(file, config, node, key):
+    secret = Path(key.path).read_text().split()[-1]
+    for settings in [{"recipient": key.public, "no_read_back": True}, {"sub": {"recipients": [key.public], "identity_file": key.path}},
+                     {"recipents": [key.public], "recipients": []}, {"age": {"identity_file": key.path}}, {"Encrypt": True}, {"key": secret}]:
+        assert "would not be encrypted" in last_words(node, "-auto-backup", config(file, **settings))
+    assert secret not in node.log()
+
+
+def test_settings_that_ask_for_no_encryption_only_warn(file, config, node, directory):
+    path = config(file, {"server_side_encryption": "AES256"}, recipients=[], identity_file="", encryption="none")
+    fill(node.start("-auto-backup", path), "a")
+    wait_backed_up(node)
+    assert values_in(file.get(), directory) == ["a"]
+    assert "backups are not encrypted" in node.log()
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
