@@ -416,14 +416,14 @@ static enum err full_probe(struct uploader_round *r, struct why *why)
 
 static enum err full_round(struct uploader_round *r, struct why *why)
 {
-    uint64_t index = past_changed_index(node_past(r->chore->node));
+    uint64_t index = past_data_index(node_past(r->chore->node));
     enum err e = ERR_OK;
 
     metrics_add(r->chore->metrics, METRIC_store_num_provider_checks, 1);
     if (index > r->index) return full_back_up(r, r->own, index, why);
-    if (index == 0)
+    if (r->check_is_due && index == 0)
         e = full_probe(r, why);
-    else if (!r->config->store.no_read_back)
+    else if (r->check_is_due && !r->config->store.no_read_back)
         e = full_look(r, r->own, why);
     if (e == ERR_STALE) return full_back_up(r, r->own, index, why);
     if (!e) metrics_add(r->chore->metrics, METRIC_uploader_num_uploads_skipped, 1);

@@ -36,6 +36,7 @@ enum {
     URGENT_BYTES = 16 << 20, /* of the log: more do not wait for the interval */
     LISTED_A_ROUND = 100, /* objects: where there are more, not each round lists them */
     REMOVED_A_ROUND = 1000,
+    DEFERRED_MAX = 1 << 16, /* entries; they are uploaded before the log drops them */
     IMAGE_PAUSES = 10 /* one that has failed waits so many times as long as it took */
 };
 
@@ -145,6 +146,13 @@ static enum err incremental_list(struct incremental *k, struct why *why)
     return e ? err_wrap(why, e, "listing what is there") : ERR_OK;
 }
 
+static bool incremental_listing_is_due(struct incremental *k)
+{
+    return ++k->rounds > k->catalog.n / LISTED_A_ROUND &&
+           (k->r->check_is_due ||
+            past_data_index(node_past(k->node)) != k->mark.data_index);
+}
+
 /* The mark comes after the listing: so nothing there is ahead of a leader. */
 static enum err incremental_begin(struct incremental *k, struct why *why)
 {
@@ -153,7 +161,7 @@ static enum err incremental_begin(struct incremental *k, struct why *why)
 
     node_progress(k->node, &p);
     if (p.term != k->mark.term) k->history = 0;
-    if (k->listed_term != p.term || ++k->rounds > k->catalog.n / LISTED_A_ROUND)
+    if (k->listed_term != p.term || incremental_listing_is_due(k))
         e = incremental_list(k, why);
     k->log_bytes = past_log_bytes(node_past(k->node));
     if (!e) e = past_look(node_past(k->node), &k->mark);
@@ -264,6 +272,16 @@ static enum err incremental_upload(struct incremental *k, const struct object_wr
     return ERR_OK;
 }
 
+/* Lease renewals wait for the next change of data. The last object must hold no such change
+ * itself, because its loss would go unnoticed. */
+static bool incremental_defers_log(const struct incremental *k, const struct link *end)
+{
+    const struct past_mark *m = &k->mark;
+
+    return end->kind == LINK_LOG && m->data_index <= end->from &&
+           m->changed_index > end->from && m->index - end->to < DEFERRED_MAX;
+}
+
 /* When nothing has happened, one more says that its parent was there: else nobody would miss
  * the last one. */
 static enum err incremental_add_log(struct incremental *k, struct why *why)
@@ -274,6 +292,7 @@ static enum err incremental_add_log(struct incremental *k, struct why *why)
     enum err e;
 
     if (end->to > m->index) return ERR_OK; /* an image that was taken since */
+    if (incremental_defers_log(k, end)) return ERR_OK;
     if (end->to == m->index &&
         (k->r->bytes || (end->kind == LINK_LOG && end->from == end->to)))
         return ERR_OK;
@@ -292,7 +311,7 @@ static bool incremental_has_passed(const struct incremental *k, const struct lin
     uint64_t now_ns = k->mark.time_ns;
 
     /* One from the future is of a clock that was wrong. */
-    return k->mark.changed_index > since->to &&
+    return k->mark.data_index > since->to &&
            (now_ns > since->time_ns ? now_ns - since->time_ns
                                     : since->time_ns - now_ns) >= (uint64_t)ns;
 }

@@ -2,6 +2,7 @@
 #include "core/backup/jobs/uploader.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "core/base/clock.h"
 #include "core/base/doc.h"
@@ -16,6 +17,7 @@
 #define RETRY_NS     UINT64_C(60000000000) /* a daily backup that fails waits no day */
 #define FIRST_NS                                                                         \
     UINT64_C(300000000000) /* nor does that of a node that is restarted daily */
+#define CHECK_PAUSE_MAX_NS UINT64_C(240000000000)
 
 struct uploader {
     struct chore chore;
@@ -23,7 +25,10 @@ struct uploader {
     const struct uploader_mode *mode;
     struct uploader_round round; /* the chore's; its store is owned */
     char where[STORE_WHERE_MAX];
-    struct repeats said; /* the chore's */
+    struct repeats said; /* the chore's, as the next two */
+    uint64_t
+        idle_ns; /* since then all rounds have succeeded without an upload; 0: not the last */
+    uint64_t check_ns; /* when such a round next checks the store */
 
     struct { /* under the chore's lock; times since 1970, 0 = never */
         uint64_t upload_ns, took_ns, index;
@@ -100,6 +105,17 @@ static void uploader_succeeded(struct uploader *u, uint64_t began_wall_ns,
     metrics_add(m, METRIC_uploader_num_uploads_ok, 1);
 }
 
+/* Stores bill each request, so the pause between checks doubles while the database is idle. */
+static void uploader_plan_check(struct uploader *u, bool is_idle, uint64_t began_ns)
+{
+    if (!is_idle) {
+        u->idle_ns = u->check_ns = 0;
+    } else if (u->round.check_is_due) {
+        if (!u->idle_ns) u->idle_ns = began_ns;
+        u->check_ns = began_ns + MIN(began_ns - u->idle_ns, CHECK_PAUSE_MAX_NS);
+    }
+}
+
 /* False: it has failed. */
 static bool uploader_tick(struct uploader *u)
 {
@@ -110,9 +126,14 @@ static bool uploader_tick(struct uploader *u)
     node_progress(u->chore.node, &p);
     if (!p.leader || p.disowned)
         uploader_note(u, NULL); /* it is another one's business */
-    if (!p.leader || p.disowned || !p.caught_up) return true;
+    if (!p.leader || p.disowned || !p.caught_up) {
+        uploader_plan_check(u, false, began_ns);
+        return true;
+    }
     u->round.bytes = 0;
+    u->round.check_is_due = began_ns >= u->check_ns;
     why.code = u->mode->round(&u->round, &why);
+    uploader_plan_check(u, !why.code && u->round.bytes == 0, began_ns);
     if (!why.code) uploader_succeeded(u, wall_ns, chore_now_ns() - began_ns);
     if (!why.code || why.code == ERR_NOTHING || atomic_load(&u->chore.stop)) return true;
     uploader_failed(u, &why);

@@ -41,6 +41,8 @@ struct uploader_round {
     const struct archive_config *config;
     const char *where; /* for the log */
     void *own;         /* the mode's, from one round to the next; NULL at first */
+    bool
+        check_is_due; /* otherwise a round with nothing to upload leaves the store alone */
 
     uint64_t index; /* the store has all up to this entry; stays from round to round */
     uint64_t bytes; /* uploaded in this one; 0: there was nothing to do */

@@ -167,6 +167,11 @@ void db_effect_add(struct db *d, const void *data, size_t len);
 uint64_t db_changed_index(
     const struct db *d); /* last entry that may have changed the database; any thread */
 
+/* The same without entries that only update rows of _rqlite_apps, as lease renewals do
+ * [pages#ownership]. It is not replicated: after a snapshot is loaded, it may be higher than
+ * on other nodes. Any thread. */
+uint64_t db_data_index(const struct db *d);
+
 /* The process is about to end: an entry that has taken a second already, or does later,
  * is left half done, as by a crash, and db_apply() says ERR_CLOSED.  Any thread. */
 void db_give_up(struct db *d);
@@ -193,7 +198,7 @@ enum db_upkeep { DB_UPKEEP_VACUUM, DB_UPKEEP_OPTIMIZE, DB_UPKEEPS };
 struct db_upkept {
     uint64_t time_ns; /* the entry's; 0 = none */
     uint64_t index;
-    uint64_t changed_before; /* db_changed_index() as it was then */
+    uint64_t changed_before; /* db_data_index() as it was then */
 };
 void db_upkept(const struct db *d, enum db_upkeep what,
                struct db_upkept *out); /* any thread */

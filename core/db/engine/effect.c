@@ -21,6 +21,8 @@
 
 static const uint64_t K1 = 0xa0761d6478bd642f, K2 = 0xe7037ed1a0b428db;
 
+#define LEASE_TABLE "_rqlite_apps"
+
 /* Bytes; a longer one counts for each row that it is hashed for. */
 enum { SHORT_NAME = 256 };
 
@@ -78,6 +80,11 @@ void db_effect_hook(void *arg, sqlite3 *sqlite, int op, const char *schema,
         tables_note_row(&d->tables, number, op == SQLITE_INSERT, new_rowid, d->ctx.index);
     e->tables |= tables_bit(number);
     e->rows++;
+    if (op == SQLITE_UPDATE && len == strlen(LEASE_TABLE) &&
+        memcmp(table, LEASE_TABLE, len) == 0)
+        e->lease_rows++;
+    else
+        e->data_rows++;
     e->entry = h;
     if (d->n_extensions > 0) extensions_note_change(d, table, len);
     tap_row(d->tap, op, schema, table, old_rowid, new_rowid);
@@ -86,7 +93,7 @@ void db_effect_hook(void *arg, sqlite3 *sqlite, int op, const char *schema,
 void db_effect_begin(struct db *d)
 {
     d->effect.entry = K1;
-    d->effect.tables = 0;
+    d->effect.tables = d->effect.lease_rows = d->effect.data_rows = 0;
     d->effect.rows = d->ctx.index; /* chance.c goes by it, in every entry otherwise */
 }
 

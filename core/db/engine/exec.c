@@ -561,6 +561,17 @@ uint64_t db_tables_since(const struct db *d, uint64_t index)
     return tables_since(&d->tables, index);
 }
 
+void db_set_changed(struct db *d, uint64_t index)
+{
+    atomic_store_explicit(&d->changed_index, index, memory_order_relaxed);
+    atomic_store_explicit(&d->data_index, index, memory_order_relaxed);
+}
+
+uint64_t db_data_index(const struct db *d)
+{
+    return atomic_load_explicit(&d->data_index, memory_order_relaxed);
+}
+
 uint64_t db_changed_index(const struct db *d)
 {
     return atomic_load_explicit(&d->changed_index, memory_order_relaxed);

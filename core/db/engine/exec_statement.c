@@ -153,7 +153,7 @@ static int exec_step_once(struct run *r, struct db_prep *p)
 
 static void exec_note_upkeep(struct db *d, enum db_upkeep what)
 {
-    uint64_t changed = atomic_load_explicit(&d->changed_index, memory_order_relaxed);
+    uint64_t changed = db_data_index(d);
 
     atomic_fetch_add(&d->upkept[what].count, 1);
     atomic_store(&d->upkept[what].time_ns, d->ctx.time_ns);
@@ -207,7 +207,7 @@ static void exec_note_change(struct run *r, const struct db_prep *p, const char 
     d->new_figures |= figures || (p->flags & (PREP_OPTIMIZE | PREP_ALL_TABLES));
     if (!(p->flags & (PREP_READ | PREP_CONTROL))) {
         r->tx_wrote = true;
-        atomic_store_explicit(&d->changed_index, d->ctx.index, memory_order_relaxed);
+        db_set_changed(d, d->ctx.index);
     }
     bool open = !sqlite3_get_autocommit(r->c->sqlite);
     if (open && !r->open_before) {
@@ -910,8 +910,13 @@ void exec_set_back(struct run *r, const struct db_setting *were, size_t n)
 void exec_count_anew(struct db *d)
 {
     int64_t total = sqlite3_total_changes64(d->w->sqlite);
+    uint64_t rows = (uint64_t)(total - d->fn.base_changes);
 
-    if (total != d->fn.base_changes)
+    /* The hook misses some rows that SQLite counts, such as those of a truncated table. */
+    if (rows > 0 && (d->effect.data_rows > 0 || rows != d->effect.lease_rows))
+        db_set_changed(d, d->ctx.index);
+    else if (rows > 0)
         atomic_store_explicit(&d->changed_index, d->ctx.index, memory_order_relaxed);
+    d->effect.lease_rows = 0;
     d->fn.base_changes = total;
 }

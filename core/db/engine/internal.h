@@ -145,6 +145,8 @@ struct db_effect {
     uint64_t entry;  /* of the entry being applied */
     uint64_t rows;   /* changed by the entry; begins at its index */
     uint64_t tables; /* in which they are; DB_TABLES_ANY, DB_TABLES_OTHER */
+    uint64_t lease_rows,
+        data_rows; /* of rows: lease renewals (db_data_index()); others */
 };
 
 struct db {
@@ -220,7 +222,7 @@ struct db {
     atomic_bool content_checked;
     struct db_chance chance;
     struct db_weight weight; /* of the statement that runs, or ran last */
-    _Atomic uint64_t changed_index;
+    _Atomic uint64_t changed_index, data_index;
     atomic_uint replaced; /* how often the whole content was, or a setting */
     struct { /* db_upkept(); the count is odd while the rest is being written */
         _Atomic uint64_t count, time_ns, index, changed_before;
@@ -304,6 +306,9 @@ void db_settings_apply(struct db_conn *c);
 
 void db_effect_hook(void *arg, sqlite3 *sqlite, int op, const char *schema,
                     const char *table, sqlite3_int64 old_rowid, sqlite3_int64 new_rowid);
+/* Set both db_changed_index() and db_data_index(). */
+void db_set_changed(struct db *d, uint64_t index);
+
 void db_effect_begin(struct db *d);
 void db_effect_mix(struct db *d, uint64_t x);
 void db_effect_text(struct db *d, const char *text, size_t len);

@@ -142,7 +142,7 @@ enum err db_state_load(struct db *d, const struct db_state *in, struct why *why)
     d->ctx.index = in->index;
     if (in->index == 0) db_effect_comparable(d, true); /* as in a new database */
     d->effect.index = in->index;
-    atomic_store_explicit(&d->changed_index, in->changed_index, memory_order_relaxed);
+    db_set_changed(d, in->changed_index);
     db_changes_none(d);
     d->replacing = false;
     db_publish(d);

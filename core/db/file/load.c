@@ -745,7 +745,7 @@ enum err dbfile_apply_replace(struct db *d, const struct db_context *ctx,
     d->indexes_with =
         ctx->rules >= DB_RULES_V16 ? d->extensions_id : DB_EXTENSIONS_UNTOLD;
     db_renew_indexes(d);
-    atomic_store_explicit(&d->changed_index, ctx->index, memory_order_relaxed);
+    db_set_changed(d, ctx->index);
     db_effect_end(d);
     return ERR_OK;
 }

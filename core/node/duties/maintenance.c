@@ -234,7 +234,7 @@ static bool maintenance_written_since(const struct maintenance *m, enum db_upkee
 {
     const struct db_upkept *other =
         &m->tasks[what == DB_UPKEEP_VACUUM ? DB_UPKEEP_OPTIMIZE : DB_UPKEEP_VACUUM].last;
-    uint64_t changed = db_changed_index(m->o.db);
+    uint64_t changed = db_data_index(m->o.db);
 
     if (other->index > 0 && changed == other->index) changed = other->changed_before;
     return changed > m->tasks[what].last.index;

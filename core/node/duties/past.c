@@ -54,6 +54,7 @@ static void past_deliver_look(struct mail *mail, void *host)
     m->changed_index = db_changed_index(p->o.db);
     /* An entry counts as a change as soon as it is begun. */
     if (m->changed_index > m->index) m->changed_index = m->index;
+    m->data_index = MIN(db_data_index(p->o.db), m->index);
     m->first = MAX(raft_first_index(p->o.raft), p->o.withheld_to + 1);
     m->term = raft_term(p->o.raft);
     m->cluster_id = state_identity(p->o.state)->cluster_id;
@@ -244,4 +245,9 @@ const struct node_options *past_options(const struct past *p)
 uint64_t past_changed_index(const struct past *p)
 {
     return db_changed_index(p->o.db);
+}
+
+uint64_t past_data_index(const struct past *p)
+{
+    return db_data_index(p->o.db);
 }

@@ -54,6 +54,7 @@ struct past_mark {
         time_ns; /* all that was acknowledged by then is applied, and nothing later */
     uint64_t index, hash;
     uint64_t changed_index; /* as db_changed_index() */
+    uint64_t data_index;    /* as db_data_index() */
     uint64_t first;         /* the first entry in the log that other nodes may apply */
     uint64_t term, cluster_id;
     uint64_t trust, taken_ms; /* for past_confirm() */
@@ -82,6 +83,8 @@ uint64_t past_hash_at(const struct past *p, uint64_t index);
 /* The newest entry that may have changed the database; 0 = none. Readers see it once the applied
  * index has reached it. */
 uint64_t past_changed_index(const struct past *p);
+/* The same without lease renewals, as db_data_index(). */
+uint64_t past_data_index(const struct past *p);
 
 /* The replicated progress of full backups and of CDC. serve_propose_marker() advances it, with a
  * payload from uploads_encode() or delivered_encode(). */
