@@ -41,8 +41,10 @@ enum err server_plan_backups(struct server *s, struct why *why)
 {
     const struct options *opt = s->opt;
     char restored[4096];
-    enum err e = ERR_OK;
+    bool has_source = *opt->auto_restore || (*opt->join && !opt->bootstrap_expect);
+    enum err e = restore_check_finished(opt->data_dir, has_source, s->logger, why);
 
+    if (e) return e;
     if (*opt->auto_backup)
         e = uploader_open(&s->uploader, opt->auto_backup, s->logger, s->metrics, why);
     if (e) return err_wrap(why, e, "failed to start auto-backups");

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/server/restore.h"
 
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +17,8 @@
 #include "core/server/flags.h"
 #include "core/node/startup/options.h"
 #include "core/node/startup/settings.h"
+
+#define RESTORE_WORK RESTORE_FILE REPLAY_WORK_SUFFIX
 
 struct restore {
     const char *from, *until, *history, *extensions_path;
@@ -48,6 +51,30 @@ static const char usage[] = "Usage: rqlited restore -from FILE [-until TIME] DIR
                             "       rqlited restore -from FILE -list\n"
                             "Makes a new data directory from an incremental backup.\n";
 
+static atomic_bool stop;
+static atomic_int stop_signal;
+
+static void restore_on_signal(int number)
+{
+    atomic_store(&stop_signal, number);
+    atomic_store(&stop, true);
+}
+
+/* The first signal stops the restore, which removes its partial, decrypted database. A second
+ * one ends the process. Signals that are ignored, as under nohup, stay so. */
+static void restore_catch_signals(void)
+{
+    static const int numbers[] = {SIGINT, SIGTERM, SIGHUP};
+    const struct sigaction action = {.sa_handler = restore_on_signal,
+                                     .sa_flags = SA_RESETHAND | SA_RESTART};
+    struct sigaction before;
+
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
+            sigaction(numbers[i], &action, NULL);
+    signal(SIGXFSZ, SIG_IGN);
+}
+
 static enum err restore_open_store(struct restore *r, struct why *why)
 {
     struct archive_config *c = &r->config;
@@ -60,7 +87,7 @@ static enum err restore_open_store(struct restore *r, struct why *why)
             "file in gzip: give it to -auto-restore, or unpack it with gunzip for "
             "/db/load%s",
             r->from, c->store.keys ? ", after decrypting it with age -d" : "");
-    return e ? e : store_open(&r->store, &c->store, NULL, why);
+    return e ? e : store_open(&r->store, &c->store, &stop, why);
 }
 
 static enum err restore_list(struct restore *r, struct why *why)
@@ -79,8 +106,33 @@ static enum err restore_list(struct restore *r, struct why *why)
 static void restore_note_file(const char *name, void *used)
 {
     if (strcmp(name, "lost+found") != 0 && strcmp(name, "extensions") != 0 &&
-        strcmp(name, RESTORE_FILE ".work") != 0)
+        strcmp(name, RESTORE_WORK) != 0)
         *(bool *)used = true;
+}
+
+enum err restore_check_finished(const char *dir, bool has_source, struct logger *logger,
+                                struct why *why)
+{
+    struct io *io = io_real();
+    char work[4096];
+    bool used = false;
+
+    snprintf(work, sizeof work, "%.4000s/" RESTORE_WORK, dir);
+    if (access(work, F_OK) != 0) return ERR_OK;
+    if (!has_source && io->ops->list(io, dir, restore_note_file, &used, why))
+        return why->code;
+    if (!has_source && !used)
+        return why_set(why, ERR_INVALID,
+                       "a restore into this directory has not finished, so the database "
+                       "would be empty; "
+                       "nothing was changed; repeat `rqlited restore`, or remove %.200s "
+                       "to start empty",
+                       work);
+    logger_warn(logger, "rqlited",
+                "%s is left from an interrupted restore, and may hold unencrypted data: "
+                "remove it",
+                work);
+    return ERR_OK;
 }
 
 static enum err restore_take_directory(const char *dir, struct why *why)
@@ -106,6 +158,7 @@ static enum err restore_into_directory(struct restore *r, struct logger *logger,
                                .until_is_kept = !*r->until,
                                .path = path,
                                .sync = true,
+                               .stop = &stop,
                                .logger = logger};
     struct node_options node = {.io = io_real()};
     struct extensions extensions = {0};
@@ -124,6 +177,7 @@ static enum err restore_into_directory(struct restore *r, struct logger *logger,
     o.n_extensions = node.n_extensions = extensions.n;
     if (!e) e = settings_read(&settings, &node, why);
     o.extensions_id = settings.extensions;
+    if (!e) restore_catch_signals();
     if (!e) e = replay_restore(&result, &o, why);
     catalog_fini(&listed);
     extensions_close(&extensions);
@@ -156,6 +210,8 @@ static int restore_run(struct restore *r)
     }
     store_close(r->store);
     archive_config_fini(&r->config);
+    if (e && atomic_load(&stop))
+        raise(atomic_load(&stop_signal)); /* so that a calling script stops too */
     return e ? 1 : 0;
 }
 

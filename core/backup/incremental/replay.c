@@ -456,16 +456,16 @@ static void replay_remove_file(const char *name, void *dir)
     unlink(path);
 }
 
-static void replay_remove_work(struct replay *r)
+static void replay_clear_work(char *work)
 {
-    (void)!io_real()->ops->list(io_real(), r->work, replay_remove_file, r->work, NULL);
-    rmdir(r->work);
+    (void)!io_real()->ops->list(io_real(), work, replay_remove_file, work, NULL);
 }
 
 struct restore {
     const struct replay_options *o;
     struct replay_result *out;
     struct catalog catalog;
+    char work[4096];
     struct why why;
 };
 
@@ -510,20 +510,18 @@ static enum err replay_attempt(struct restore *s, bool *again, struct why *why)
     if (r == NULL) return replay_no_memory(why);
     r->o = s->o;
     r->out = s->out;
-    snprintf(r->work, sizeof r->work, "%.4090s.work", s->o->path);
+    snprintf(r->work, sizeof r->work, "%s", s->work);
     snprintf(r->db_path, sizeof r->db_path, "%s/db.sqlite", r->work);
     snprintf(r->copy_path, sizeof r->copy_path, "%s/moment.sqlite", r->work);
     snapshot_meta_init(&r->head.meta);
     arena_init(&r->arena, 0);
-    replay_remove_work(r); /* of one that was killed */
+    replay_clear_work(s->work); /* of an earlier attempt, or one that was killed */
     until.now_ns = clock_wall_ns(clock_real());
     e = catalog_plan(&r->plan, &s->catalog, &until, why);
     if (!e) e = replay_check_until(s, &r->plan, why);
-    if (!e) e = io_real()->ops->mkdir(io_real(), r->work, why);
     if (!e) e = replay_follow_plan(r, why);
     *again = e && r->found_damage;
     replay_close_database(r);
-    replay_remove_work(r);
     snapshot_meta_fini(&r->head.meta);
     arena_fini(&r->arena);
     free(r);
@@ -561,9 +559,14 @@ enum err replay_restore(struct replay_result *out, const struct replay_options *
     enum err e;
 
     *out = (struct replay_result){0};
-    e = lane_thread(&thread, "replay", DB_STACK_BYTES, replay_run, &s, why);
+    snprintf(s.work, sizeof s.work, "%.4090s" REPLAY_WORK_SUFFIX, o->path);
+    e = io_real()->ops->mkdir(io_real(), s.work, why);
+    if (!e && o->sync) e = io_sync_parent(io_real(), s.work, why);
+    if (!e) e = lane_thread(&thread, "replay", DB_STACK_BYTES, replay_run, &s, why);
+    if (!e) pthread_join(thread, NULL);
+    replay_clear_work(s.work);
+    rmdir(s.work);
     if (e) return e;
-    pthread_join(thread, NULL);
     catalog_fini(&s.catalog);
     return s.why.code ? why_set(why, s.why.code, "%s", s.why.text) : ERR_OK;
 }

@@ -12,6 +12,10 @@
 
 struct logger;
 
+/* Of the work directory. It exists from the start of a restore to its end, so one that is
+ * left shows that a restore was killed. */
+#define REPLAY_WORK_SUFFIX ".work"
+
 struct replay_options {
     struct images_source from;
     struct catalog *listed; /* from kinds_check(), and consumed; may be NULL or empty */
