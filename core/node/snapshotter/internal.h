@@ -74,6 +74,8 @@ struct snapshots {
         uint64_t not_before_ms;  /* what cannot wait for check_ms does not ask before */
         uint64_t wal_left;       /* bytes of it that the last one could not free */
         uint64_t begun_ns;       /* when the one being taken, or folding, was begun */
+        uint64_t peak_bytes;     /* of the database, since its space was last released */
+        uint64_t release_ms; /* when a snapshot is to release it; 0: it has not shrunk */
         enum cause cause;
         bool needs_room; /* the last one had none: the feed is to give way to the next */
         uint32_t log_lacks; /* a file: the CRC of what was said of it; 0: none */
@@ -116,6 +118,12 @@ struct snapshots {
     struct incoming *receiving; /* owned; NULL = none */
 };
 
+/* Whether a database has lost enough of its size for a snapshot that releases the space. */
+static inline bool snapshots_has_shrunk(uint64_t peak_bytes, uint64_t bytes)
+{
+    return bytes > 0 && peak_bytes > bytes + bytes / 16 + (1 << 20);
+}
+
 static inline uint64_t snapshots_now_ms(const struct snapshots *s)
 {
     return clock_mono_ns(s->o.node->clock) / 1000000;
@@ -130,6 +138,7 @@ struct snapshot_taken {
     const struct snapshot_meta *meta;
     const struct why *why; /* ERR_NOTHING: it would have held nothing new */
     bool whole;            /* not only what changed */
+    bool written_back;     /* the main file has its size */
     uint64_t bytes;        /* written into the store */
 };
 /* Taking one has ended. */

@@ -39,6 +39,7 @@ struct take {                     /* one being taken */
     uint64_t until_ms;    /* 0 = no matter */
     uint64_t captured_ms; /* waits since then for heal_may_keep(); 0 = it does not */
     uint64_t room;        /* bytes, where it is written */
+    uint64_t peak_bytes;  /* of the database, as in struct snapshots */
     uint64_t bytes;
     size_t marker_len;
     uint8_t marker[DB_FINGERPRINT_MAX];
@@ -161,10 +162,14 @@ static bool take_has_too_many(const struct take *t)
 static bool take_better_whole(const struct take *t)
 {
     const struct apply_capture *c = &t->capture;
+    /* Only a new base frees the old one. After a VACUUM it is no larger than a delta. */
+    bool shrunk =
+        snapshots_has_shrunk(t->peak_bytes, (uint64_t)c->state.pages * SNAPSHOT_PAGE);
 
-    if (c->changed == UINT32_MAX) return true;
+    if (c->changed == UINT32_MAX || (shrunk && c->changed > c->state.pages / 2))
+        return true;
     if (t->room / 2 / SNAPSHOT_PAGE < c->state.pages) return false;
-    return c->replaced || (!t->last && take_has_too_many(t)) ||
+    return shrunk || c->replaced || (!t->last && take_has_too_many(t)) ||
            (c->state.pages >= LARGE_PAGES && c->changed > c->state.pages / 2);
 }
 
@@ -275,8 +280,11 @@ static uint64_t take_trailing(const struct take *t)
 static void take_end(struct take *t)
 {
     struct snapshots *s = t->way.s;
-    const struct snapshot_taken told = {
-        .meta = &t->meta, .why = &t->why, .whole = t->whole, .bytes = t->bytes};
+    const struct snapshot_taken told = {.meta = &t->meta,
+                                        .why = &t->why,
+                                        .whole = t->whole,
+                                        .written_back = t->written_back,
+                                        .bytes = t->bytes};
 
     s->taking = NULL;
     snapshot_abort(t->writer); /* before the next one begins, which may be at once */
@@ -399,6 +407,7 @@ static enum err take_new(struct take **out, struct apply_job **job, struct snaps
     t->capture.lost = s->lost;
     t->needs_room = s->when.needs_room;
     t->room = s->o.room->space.free_bytes;
+    t->peak_bytes = s->when.peak_bytes;
     snapshot_meta_init(&t->meta);
     e = take_describe(t, why);
     if (e) {

@@ -22,6 +22,7 @@ enum {
     AGAIN_MS = 5000,      /* after one that came to nothing */
     RESCUE_MS = 1000,     /* after the log was missed */
     LOG_AGAIN_MS = 60000, /* after one that was to make the log shorter */
+    RELEASE_MS = 2000,    /* after the database has shrunk */
     REAP_AGAIN_MS = 50,   /* while somebody reads the snapshots */
     REAP_WAIT_MS = 10000  /* for that to end */
 };
@@ -284,6 +285,10 @@ void snapshots_taken(struct snapshots *s, const struct snapshot_taken *t)
     if (when_again_with_more_room(s, t->why)) return;
     when_stop_lending(s);
     s->when.wal_left = db_wal_bytes(s->o.db);
+    if (t->why->code == ERR_OK && t->written_back) {
+        s->when.peak_bytes = (uint64_t)t->meta->pages * SNAPSHOT_PAGE;
+        s->when.release_ms = 0;
+    }
     if (t->why->code == ERR_OK)
         when_note_taken(s, t);
     else if (t->why->code != ERR_NOTHING)
@@ -419,6 +424,26 @@ static void when_rescue(struct snapshots *s, uint64_t now_ms)
         (void)!when_take(s, FOR_ENTRIES, when_trailing_that_fits(s), &why);
 }
 
+/* The main file and the snapshots keep their size until a snapshot is taken. A reader can keep
+ * that from truncating the main file, so it is repeated. */
+static void when_release_space(struct snapshots *s, uint64_t now_ms)
+{
+    uint64_t bytes = db_bytes(s->o.db);
+    struct why why = {0};
+
+    if (bytes > s->when.peak_bytes) s->when.peak_bytes = bytes;
+    if (!snapshots_has_shrunk(s->when.peak_bytes, bytes)) {
+        s->when.release_ms = 0;
+    } else if (s->when.release_ms == 0) {
+        s->when.release_ms = now_ms + RELEASE_MS;
+    } else if (now_ms >= s->when.release_ms) {
+        bool may_take = !snapshots_busy(s) && heal_is_sound(s->o.heal);
+
+        s->when.release_ms = now_ms + (may_take ? LOG_AGAIN_MS : RELEASE_MS);
+        if (may_take) (void)!when_take(s, FOR_ENTRIES, when_trailing_that_fits(s), &why);
+    }
+}
+
 static void when_consider(struct snapshots *s, uint64_t now_ms)
 {
     struct why why = {0};
@@ -464,6 +489,7 @@ static bool when_in_transit(const struct snapshots *s)
 
 void snapshots_tick(struct snapshots *s, uint64_t now_ms)
 {
+    when_release_space(s, now_ms);
     when_consider(s, now_ms);
     if (!snapshots_busy(s)) when_stop_lending(s); /* it was not tried again after all */
     when_reap_again(s, now_ms);
@@ -487,6 +513,7 @@ uint64_t snapshots_deadline_ms(const struct snapshots *s)
     uint64_t at = when_earlier(s->when.check_ms, s->wants_ms);
 
     if (s->when.reaps) at = when_earlier(at, s->when.reap_ms);
+    if (s->when.release_ms) at = when_earlier(at, s->when.release_ms);
     if (!when_in_transit(s)) return at;
     at = when_earlier(at, snapshots_judge_ms(s));
     at = when_earlier(at, snapshots_sending_deadline_ms(s));

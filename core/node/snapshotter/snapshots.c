@@ -48,6 +48,7 @@ enum err snapshots_new(struct snapshots **out, const struct snapshots_options *o
 {
     struct snapshots *s = calloc(1, sizeof *s);
     struct snapshot_meta newest;
+    struct snapshot_stats stats;
     enum err e;
 
     if (s == NULL) return why_set(why, ERR_NOMEM, "out of memory");
@@ -67,6 +68,8 @@ enum err snapshots_new(struct snapshots **out, const struct snapshots_options *o
         free(s);
         return why_set(why, e, "cannot read the newest snapshot");
     }
+    snapshot_stats(o->store, &stats);
+    s->when.peak_bytes = stats.bytes - stats.delta_bytes;
     snapshots_plan_check(s, snapshots_now_ms(s));
     *out = s;
     return ERR_OK;
