@@ -5,6 +5,7 @@
  */
 #include <ctype.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -522,11 +523,71 @@ bool files_convert_stdin(struct session *s, const char *name)
     return ok;
 }
 
-/* Opens a file to send, which must be seekable and no directory. */
+/* An unnamed file, in memory if the directory for temporary files is not writable. */
+static FILE *files_open_temporary(void)
+{
+    const char *dir = getenv("TMPDIR");
+    int fd = open(dir && *dir ? dir : "/tmp", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    FILE *f = fd < 0 ? NULL : fdopen(fd, "w+");
+
+    if (fd >= 0 && !f) close(fd);
+    return f ? f : files_open_in_memory();
+}
+
+/* The shell has buffered an unknown part of that input already. */
+static bool files_is_command_input(const struct session *s, FILE *f)
+{
+    struct stat file, input;
+
+    return !s->arguments && fstat(fileno(f), &file) == 0 &&
+           fstat(STDIN_FILENO, &input) == 0 && file.st_dev == input.st_dev &&
+           file.st_ino == input.st_ino;
+}
+
+/* Replaces a pipe with a seekable copy, because an upload is inspected first and may be sent
+ * again. Closes the pipe. NULL after an error. */
+static FILE *files_spool(struct session *s, FILE *pipe, const char *path)
+{
+    char piece[65536], words[WORDS_ERRNO_MAX];
+    FILE *copy = NULL;
+
+    if (files_is_command_input(s, pipe)) {
+        session_fail(s,
+                     "%s also supplies the shell's commands; nothing was sent; pass the "
+                     "command as an argument",
+                     path);
+        session_stop(s);
+        fclose(pipe);
+        return NULL;
+    }
+    copy = files_open_temporary();
+    while (copy && !feof(pipe) && !ferror(pipe) && !ferror(copy) && !cancel_wished())
+        fwrite(piece, 1, fread(piece, 1, sizeof piece, pipe), copy);
+    bool is_whole = copy && feof(pipe) && !cancel_wished() && !ferror(copy) &&
+                    fseeko(copy, 0, SEEK_SET) == 0;
+
+    if (cancel_wished())
+        session_fail(s, "interrupted while reading %s; nothing was sent", path);
+    else if (ferror(pipe))
+        session_fail(s, "read %s: %s", path, words_errno(errno, words));
+    else if (!is_whole)
+        session_fail(s,
+                     "cannot copy %s to a temporary file: %s; nothing was sent; set "
+                     "TMPDIR to a directory with enough space",
+                     path, words_errno(errno, words));
+    fclose(pipe);
+    if (copy && !is_whole) fclose(copy);
+    return is_whole ? copy : NULL;
+}
+
+/* Opens a file or pipe to send. The result is seekable. */
 static FILE *files_open_upload(struct session *s, const char *path)
 {
     char words[WORDS_ERRNO_MAX], mark[2];
     FILE *f = files_open_file(s, path, "re");
+
+    if (f && lseek(fileno(f), 0, SEEK_CUR) < 0 && errno == ESPIPE)
+        f = files_spool(s, f, path);
     size_t n = f ? fread(mark, 1, sizeof(mark), f) : 0;
 
     if (f && !ferror(f) && fseeko(f, 0, SEEK_SET) == 0)
@@ -671,13 +732,16 @@ static const char *files_keys_behind(const struct session *s)
                             : "\n--*/\n;PRAGMA foreign_keys=OFF;";
 }
 
+static void files_read_open(struct session *s, FILE *f);
+
 /* A load neither sees TEMP objects nor leaves any. */
-static void files_restore_on_connection(struct session *s, const char *path)
+static void files_restore_on_connection(struct session *s, FILE *f)
 {
     bool bail = s->bail;
 
     s->bail = true;
-    command_read(s, path);
+    rewind(f);
+    files_read_open(s, f);
     s->bail = bail;
 }
 
@@ -729,7 +793,7 @@ void command_restore(struct session *s, const char *arg)
         files_fail_compressed(s, arg);
     else if (f && what == UPLOAD_TEXT && session_has_connection(s) &&
              (s->connection.has_temp || leftover_in(f)))
-        files_restore_on_connection(s, arg);
+        files_restore_on_connection(s, f);
     else if (f && what == UPLOAD_TEXT && !s->knows_nofk && s->hides_keys)
         session_fail(
             s, "a dump may turn foreign keys off for everybody, and the server does "
@@ -774,16 +838,28 @@ static void files_read_script(struct session *s, FILE *f)
     script_fini(&script);
 }
 
+static void files_read_open(struct session *s, FILE *f)
+{
+    bool failed = s->failed;
+
+    s->advised = s->advised && s->reading > 0;
+    s->reading++;
+    s->line = 0; /* of another script ... */
+    s->failed = false;
+    files_read_script(s, f);
+    s->failed = s->failed || failed;
+    s->reading--;
+}
+
 void command_read(struct session *s, const char *arg)
 {
     enum { DEPTH_MAX = 25 }; /* as in the sqlite3 shell */
-    bool failed = s->failed;
     struct stat st;
     FILE *f = NULL;
 
     if (*arg == '\0')
         session_fail(s, "please specify an input file to read from");
-    else if (s->reading == DEPTH_MAX)
+    else if (s->reading >= DEPTH_MAX)
         session_fail(s, "%d scripts read one another: %s is not read", DEPTH_MAX, arg);
     else if (stat(arg, &st) == 0 && S_ISFIFO(st.st_mode))
         f = files_open_file(s, arg, "re");
@@ -793,13 +869,7 @@ void command_read(struct session *s, const char *arg)
         session_stop(s);
         return;
     }
-    s->advised = s->advised && s->reading > 0;
-    s->reading++;
-    s->line = 0; /* of another script ... */
-    s->failed = false;
-    files_read_script(s, f);
-    s->failed = s->failed || failed;
-    s->reading--;
+    files_read_open(s, f);
     fclose(f);
 }
 
