@@ -384,6 +384,8 @@ enum rqlite_code call_take(struct rqlite_call *c, void *event)
 
             if (code == RQLITE_OK && out->kind == RQLITE_ERROR && c->tx)
                 transaction_on_error(c->tx, out->text);
+            if (code == RQLITE_OK && out->kind == RQLITE_ERROR)
+                counters_on_error(c, out->text);
             if (code == RQLITE_OK && out->kind == RQLITE_WRITTEN)
                 counters_complete(c, out);
             if (code == RQLITE_OK) return code;

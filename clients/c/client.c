@@ -200,6 +200,7 @@ enum rqlite_code rqlite_open(struct rqlite **out, const struct rqlite_options *o
 void rqlite_close(struct rqlite *db)
 {
     if (db == NULL) return;
+    db->schema.probe = NULL; /* it is among the calls */
     while (!list_empty(&db->calls))
         call_free(LIST_ITEM(db->calls.next, struct rqlite_call, all));
     conn_close_all(db);
@@ -245,7 +246,7 @@ static enum rqlite_code client_start(struct rqlite_call **out, struct rqlite *db
     enum rqlite_code code = client_new_call(out, db, kind, packed, r, error);
 
     if (code) return code;
-    counters_place(*out, kind == CALL_EXECUTE ? r : NULL);
+    counters_place(*out, kind == CALL_SCRIPT ? NULL : r);
     loop_changed(db);
     return RQLITE_OK;
 }
@@ -361,6 +362,7 @@ void rqlite_free(struct rqlite_call *call)
     if (call == NULL) return;
     db = call->db;
     call_free(call);
+    counters_drop_probe(db);
     loop_changed(db);
 }
 

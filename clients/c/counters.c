@@ -3,14 +3,20 @@
  * last_insert_rowid(), changes() and total_changes() for a client's own calls.
  *
  * A request carries the values of the last response. A pipelined write cannot, because that
- * response has not arrived. If it is a script, or its SQL names a counter, it is held until
- * then, and so are the writes after it. Otherwise it declares the counters unknown, so that a
- * trigger that reads one fails rather than sees another client's.
+ * response has not arrived. If it is a script, or its SQL or the schema names a counter, it is
+ * held until then, and so are the writes after it. Otherwise it declares the counters unknown,
+ * so that a trigger that was added meanwhile fails rather than sees another client's.
+ *
+ * The schema is queried once for each run of overlapping writes, while the first is in flight.
  */
 #include <event2/buffer.h>
 
 #include "clients/c/internal.h"
 #include "core/db/sql/counted.h"
+
+#define SCHEMA_SQL                                                                       \
+    "/* nostats */ SELECT sql FROM sqlite_master WHERE sql LIKE '%last_insert_rowid%' "  \
+    "OR sql LIKE '%changes%'"
 
 /* Is a write before this position in db->calls still without its response? */
 static bool counters_are_pending(const struct rqlite *db, const struct list *before)
@@ -28,19 +34,85 @@ bool counters_are_current(const struct rqlite *db)
     return !counters_are_pending(db, &db->calls) && !db->counters_unknown;
 }
 
+static void counters_free_probe(struct rqlite *db)
+{
+    struct rqlite_call *probe = db->schema.probe;
+
+    db->schema.probe = NULL;
+    if (probe) call_free(probe);
+}
+
+void counters_drop_probe(struct rqlite *db)
+{
+    if (list_empty(&db->held)) counters_free_probe(db);
+}
+
+static void counters_on_schema(struct rqlite_call *probe, void *arg)
+{
+    struct rqlite *db = arg;
+    struct rqlite_event e;
+    enum rqlite_code code;
+
+    while ((code = rqlite_try_next(probe, &e)) == RQLITE_OK)
+        if (e.kind == RQLITE_ERROR ||
+            (e.kind == RQLITE_ROW && (e.values[0].type != RQLITE_TEXT ||
+                                      request_sql_mentions_counters(e.values[0].data))))
+            db->schema.state = SCHEMA_READS_COUNTERS;
+    if (code == RQLITE_AGAIN) return;
+    if (db->schema.state == SCHEMA_UNKNOWN)
+        db->schema.state = code == RQLITE_DONE ? SCHEMA_PLAIN : SCHEMA_READS_COUNTERS;
+    counters_free_probe(db); /* which releases the held calls */
+}
+
+static void counters_probe_schema(struct rqlite *db)
+{
+    const struct rqlite_statement s = {.sql = SCHEMA_SQL};
+    const struct rqlite_request r = {
+        .statements = &s, .n_statements = 1, .on_ready = counters_on_schema, .arg = db};
+
+    if (db->schema.state == SCHEMA_UNKNOWN && !db->schema.probe &&
+        rqlite_query(&db->schema.probe, db, &r, NULL) != RQLITE_OK)
+        db->schema.state = SCHEMA_READS_COUNTERS;
+}
+
+/* c is a new write. */
+static void counters_track_schema(struct rqlite_call *c, const struct rqlite_request *r)
+{
+    struct rqlite *db = c->db;
+
+    if (!c->pipelined.appends) {
+        counters_free_probe(db);
+        db->schema.state = SCHEMA_UNKNOWN;
+    }
+    if (request_may_define_counters(r, c->packed))
+        db->schema.state = SCHEMA_READS_COUNTERS;
+    if (c->pipelined.appends && !c->pipelined.reads_counters) counters_probe_schema(db);
+}
+
+void counters_on_error(struct rqlite_call *c, const char *text)
+{
+    if (c->pipelined.appends && strstr(text, COUNTER_UNKNOWN_TEXT))
+        c->db->schema.state = SCHEMA_READS_COUNTERS;
+}
+
 void counters_place(struct rqlite_call *c, const struct rqlite_request *r)
 {
     struct rqlite *db = c->db;
     struct pipelined *p = &c->pipelined;
 
-    p->appends = (r || c->kind == CALL_SCRIPT) && !db->cluster_pragmas &&
-                 counters_are_pending(db, &c->all);
+    /* A strong read follows earlier writes through the log, so it must not overtake them. */
+    bool is_logged = c->sets_counters || r->level == RQLITE_STRONG;
+
+    p->appends =
+        c->sets_counters && !db->cluster_pragmas && counters_are_pending(db, &c->all);
     p->reads_counters = p->appends && (!r || request_mentions_counters(r));
     p->settings = db->conn_settings;
     rqlite__counters__init(&p->sent);
     p->sent.rowid = p->sent.changes = COUNTER_UNKNOWN;
     p->sent.total = ~INT64_C(0);
-    if (p->reads_counters || (c->sets_counters && !list_empty(&db->held)))
+    if (c->sets_counters) counters_track_schema(c, r);
+    if (p->reads_counters || (p->appends && db->schema.state != SCHEMA_PLAIN) ||
+        (is_logged && !list_empty(&db->held)))
         list_push_back(&db->held, &p->held);
     call_place(c);
 }
@@ -59,7 +131,7 @@ bool counters_admit(struct rqlite_call *c)
 
     if (list_empty(&p->held)) return true;
     if (db->held.next != &p->held) return false;
-    if (p->reads_counters) {
+    if (p->reads_counters || (p->appends && db->schema.state != SCHEMA_PLAIN)) {
         if (counters_are_pending(db, &c->all)) return false;
         if (!db->counters_unknown) p->sent = db->counters;
     }

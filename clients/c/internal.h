@@ -118,6 +118,11 @@ bool request_has_begin(const struct rqlite_request *r);
 bool request_may_change_rows(const struct rqlite_request *r);
 /* Whether r, which has been checked, names last_insert_rowid() or another counter. */
 bool request_mentions_counters(const struct rqlite_request *r);
+bool request_sql_mentions_counters(const char *sql);
+/* Whether a write may create a trigger, view or default that reads a counter. r is NULL for
+ * a script. */
+bool request_may_define_counters(const struct rqlite_request *r,
+                                 const struct blob *packed);
 
 /* --- nodes (nodes.c) -------------------------------------------------------------- */
 
@@ -237,7 +242,7 @@ bool call_transient(enum err e);
 /* Whether db->counters reflect every write that the client has started. */
 bool counters_are_current(const struct rqlite *db);
 /* Place a new call of the client's own, now or once the counters that it needs are known.
- * r is the request of a CALL_EXECUTE, or NULL. */
+ * r is NULL for a script. */
 void counters_place(struct rqlite_call *c, const struct rqlite_request *r);
 /* A call has ended or has its last message: held calls may be due. */
 void counters_release(struct rqlite *db);
@@ -248,6 +253,9 @@ bool counters_attempt(const struct rqlite_call *c, struct evbuffer *packed);
 /* Fill in what the server could not know. */
 void counters_complete(const struct rqlite_call *c, struct rqlite_event *written);
 void counters_on_message(struct rqlite_call *c, const Rqlite__Results *m);
+void counters_on_error(struct rqlite_call *c, const char *text);
+/* Free the query of the schema, unless a call waits for it. Not within the event loop. */
+void counters_drop_probe(struct rqlite *db);
 
 /* --- connections (connection.c) ---------------------------------------------------- */
 
@@ -290,6 +298,10 @@ struct rqlite {
     int64_t timeout_ms;
     Rqlite__Counters counters;
     bool counters_unknown;
+    struct { /* whether the schema reads a counter; valid until no write is pending */
+        enum { SCHEMA_UNKNOWN, SCHEMA_PLAIN, SCHEMA_READS_COUNTERS } state;
+        struct rqlite_call *probe; /* owned; the query that finds out, or NULL */
+    } schema;
     uint64_t conn_settings; /* as the last response reported them */
     bool cluster_pragmas;   /* RQLITE_CLUSTER_PRAGMAS: requests carry no settings */
     int interrupt_fd;       /* an eventfd */

@@ -274,17 +274,50 @@ bool request_may_change_rows(const struct rqlite_request *r)
     return false;
 }
 
+bool request_sql_mentions_counters(const char *sql)
+{
+    for (const char *at = sql; *at; at++) {
+        size_t len = request_begins_with(at, "changes") ? strlen("changes")
+                     : request_begins_with(at, "rowid") ? strlen("rowid")
+                                                        : 0;
+
+        if (len && *request_first_word(at + len + strspn(at + len, "\"`]")) == '(')
+            return true;
+    }
+    return false;
+}
+
 bool request_mentions_counters(const struct rqlite_request *r)
 {
     for (size_t i = 0; i < r->n_statements; i++)
-        for (const char *at = r->statements[i].sql; *at; at++) {
-            size_t len = request_begins_with(at, "changes") ? strlen("changes")
-                         : request_begins_with(at, "rowid") ? strlen("rowid")
-                                                            : 0;
+        if (request_sql_mentions_counters(r->statements[i].sql)) return true;
+    return false;
+}
 
-            if (len && *request_first_word(at + len + strspn(at + len, "\"`]")) == '(')
-                return true;
-        }
+static bool request_contains(const char *text, size_t len, const char *word)
+{
+    for (size_t i = 0, n = strlen(word); i + n <= len; i++)
+        if (request_begins_with(text + i, word)) return true;
+    return false;
+}
+
+static bool request_may_define(const char *sql, size_t len)
+{
+    return (request_contains(sql, len, "create") ||
+            request_contains(sql, len, "alter")) &&
+           (request_contains(sql, len, "rowid") || request_contains(sql, len, "changes"));
+}
+
+bool request_may_define_counters(const struct rqlite_request *r,
+                                 const struct blob *packed)
+{
+    if (!r) return request_may_define((const char *)packed->data, packed->len);
+    for (size_t i = 0; i < r->n_statements; i++) {
+        const char *sql = r->statements[i].sql;
+
+        if (request_sql_mentions_counters(sql) && request_may_define(sql, strlen(sql)))
+            return true;
+    }
     return false;
 }
 

@@ -11,7 +11,7 @@
  *     .write SQL     use rqlite_write(), outside the connection
  *     .twice SQL     the same, pipelined behind a rqlite_execute() of it
  *     .pipeline A|B  rqlite_execute() of each before any response; prints each rowid,changes.
- *                    A leading ! selects rqlite_script()
+ *                    A leading ! selects rqlite_script(), and ? a strong read of an integer
  */
 #include <inttypes.h>
 #include <rqlite.h>
@@ -83,6 +83,12 @@ static void pipeline(struct rqlite *db, char *list, struct rqlite_error *error)
         struct rqlite_statement s = {.sql = sql};
         struct rqlite_request r = {.statements = &s, .n_statements = 1};
 
+        if (*sql == '?') {
+            s.sql++;
+            r.level = RQLITE_STRONG;
+            n += !rqlite_query(&calls[n], db, &r, error);
+            continue;
+        }
         n += !(*sql == '!'
                    ? rqlite_script(&calls[n], db, sql + 1, strlen(sql + 1), NULL, error)
                    : rqlite_execute(&calls[n], db, &r, error));
@@ -91,6 +97,7 @@ static void pipeline(struct rqlite *db, char *list, struct rqlite_error *error)
         while (rqlite_next(calls[i], &e) == RQLITE_OK) {
             if (e.kind == RQLITE_WRITTEN)
                 printf("%" PRId64 ",%" PRId64 "\n", e.last_insert_id, e.rows_affected);
+            if (e.kind == RQLITE_ROW) printf("%" PRId64 "\n", e.values[0].integer);
             if (e.kind == RQLITE_ERROR)
                 snprintf(error->text, sizeof error->text, "%s", e.text);
         }

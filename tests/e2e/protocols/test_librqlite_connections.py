@@ -96,9 +96,25 @@ def test_pipelined_writes_never_see_another_clients_counters(node, connect):
     done = db.run(f".pipeline {update}|{update}|CREATE TABLE u(v)|INSERT INTO k VALUES (last_insert_rowid ())|INSERT INTO k VALUES ('next')"
                   "|INSERT INTO k VALUES (total_changes())")
     assert (done.rows, done.error) == (["9,2", "9,2", "9,2", "1,1", "2,1", "3,1"], "")
-    assert "last_insert_rowid() is unknown" in db.run(f".pipeline {update}|INSERT INTO k SELECT v FROM w").error
+    assert not db.run(f".pipeline {update}|INSERT INTO k SELECT v FROM w").error
     assert not db.run(".write INSERT INTO k SELECT v FROM w").error
-    assert node.query("SELECT v FROM k") == [[9], ["next"], [7], [3]]
+    assert node.query("SELECT v FROM k") == [[9], ["next"], [7], [3], [4]]
+
+
+@pytest.mark.parametrize("creator", ["other", "write", "script"])
+def test_pipelined_writes_give_the_schema_their_clients_counters(node, connect, creator):
+    node.start().write(TABLE)
+    db = connect(node)
+    for schema, write in [("CREATE TABLE log(v DEFAULT (last_insert_rowid()))", "INSERT INTO log DEFAULT VALUES"),
+                          (("CREATE TABLE log(v); CREATE TRIGGER g BEFORE INSERT ON log WHEN new.v IS NULL BEGIN "
+                            "INSERT INTO log VALUES (last_insert_rowid()); SELECT RAISE(IGNORE); END"), "INSERT INTO log VALUES (NULL)")]:
+        node.write("DROP TABLE IF EXISTS log", *[schema] * (creator == "other"))
+        assert not db.run(".pipeline DELETE FROM t|DELETE FROM t").error
+        create = {"other": "", "write": schema + "|", "script": f"!{schema}|"}[creator]
+        writes = "|".join(f"INSERT INTO t VALUES ({k}, {k})|{write}" for k in (10, 20, 30))
+        done = db.run(f".pipeline DELETE FROM t|{create}{writes}|?SELECT count(*) FROM log")
+        assert (done.rows[-1], done.error) == ("3", "")
+        assert node.query("SELECT v FROM log") == [[10], [20], [30]]
 
 
 def test_a_script_continues_from_its_clients_counters(node, connect):
