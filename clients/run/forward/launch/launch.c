@@ -99,6 +99,8 @@ enum err launch_main(char **command, bool import, int *status, struct why *why)
         (replica && replica_check(replica, why)) ||
         (report && read_report_open(report, why)) || database_prepare(path, import, why))
         return why->code;
-    if (*command) *status = supervisor_run(command, path);
+    if (!*command) return ERR_OK;
+    server_check();
+    *status = supervisor_run(command, path);
     return ERR_OK;
 }
