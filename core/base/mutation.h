@@ -21,6 +21,7 @@ enum node_mutations {
     NODE_MUT_LOST_IS_REFUSED,     /* of a write that may still happen: "not leader" */
     NODE_MUT_OWN_CLOCK,           /* a leader believes its own clock alone */
     NODE_MUT_LEADER_IS_RIGHT,     /* what the leader has is what was agreed */
+    NODE_MUT_COPY_IS_WITNESS,     /* a copy of unconfirmed data counts in a split */
     NODE_MUT_LAST_DECIDES,        /* is there something to sync?  as the last job says */
     NODE_MUT_FULL_IS_DONE,        /* what waits for room on the disk counts as written */
     NODE_MUT_DROPPED_TOO_FAR,     /* the log goes up to what is newer than the snapshot */
@@ -32,8 +33,9 @@ enum node_mutations {
     NODE_MUT_DIGEST_IGNORED,      /* a COMMIT holds whatever its client was told */
     NODE_MUT_FAILED_PASSED_OVER,  /* a read that has failed is not run again at COMMIT */
     NODE_MUT_IDS_NOT_CHECKED, /* rows get other ids there than their client was told */
-    NODE_MUT_VERDICT_NOT_AWAITED, /* a held statement commits without a verdict */
-    NODE_MUT_LATE_STOP_WINS,      /* a STOP overrides an earlier GO */
+    NODE_MUT_TOKEN_OUTLIVES_LEADER, /* the next leader can issue the same token again */
+    NODE_MUT_VERDICT_NOT_AWAITED,   /* a held statement commits without a verdict */
+    NODE_MUT_LATE_STOP_WINS,        /* a STOP overrides an earlier GO */
     NODE_MUT_METER_IGNORED, /* a node trusts its own count for an entry of another meter */
     NODE_MUT_WAKE_UP_MISSED, /* a held statement does not wake the verdicts duty */
     NODE_MUT_LEASE_OUTLIVES_TRANSFER, /* readers keep the lease after TIMEOUT_NOW */

@@ -36,6 +36,7 @@ struct transactions_options {
 
 struct transactions_now {
     uint64_t term;    /* in which this node leads; 0: it does not */
+    uint64_t commit;  /* the commit index, read together with term */
     uint64_t ms;      /* node_now_ms() */
     uint64_t time_ns; /* as an entry would have it */
     uint32_t cluster; /* a part of its number */

@@ -19,6 +19,7 @@ static struct transactions_now transact_now(struct serve *s)
 
     state_read(s->o.state, &f);
     return (struct transactions_now){.term = f.leader ? f.term : 0,
+                                     .commit = f.commit,
                                      .ms = serve_now_ms(s),
                                      .time_ns = time_ns,
                                      .rules = atomic_load(&s->tx.rules),
