@@ -590,13 +590,14 @@ static void forming_on_stepped_down(struct request *c)
     forming_awaited_done(&LIST_ITEM(c, struct awaited_step_down, c.base)->w);
 }
 
-static void forming_step_down(struct server *s)
+/* True if it has handed over the leadership. */
+static bool forming_step_down(struct server *s)
 {
     struct awaited_step_down step = {.c.base.settled = forming_on_stepped_down,
                                      .c.wait = true};
 
     if (!state_is_leader(node_state(s->node)) || forming_alone_in_cluster(s, NULL))
-        return;
+        return false;
     logger_info(s->logger, "rqlited", "stepping down as Leader before shutdown");
     forming_awaited_init(&step.w);
     serve_transfer_leadership(node_serve(s->node), &step.c.base);
@@ -608,6 +609,7 @@ static void forming_step_down(struct server *s)
         for (uint64_t end = clock_real_ms() + NEW_LEADER_MS;
              !state_has_leader(node_state(s->node)) && clock_real_ms() < end;)
             (void)poll(NULL, 0, 5);
+    return step.c.base.why.code == ERR_OK;
 }
 
 struct awaited_remove {
@@ -697,15 +699,35 @@ static enum err forming_remove_self(struct server *s, struct why *why)
     return ERR_OK;
 }
 
+/* A leader of v1.1.0 never confirms, but stops waiting for this node after one period. */
+static void forming_await_lease_release(struct server *s, bool expects_leader)
+{
+    enum { RELEASE_MS = 3000 };
+    const uint64_t period_ms = (uint64_t)s->opt->read_lease_ns / 1000000;
+    const uint64_t end =
+        clock_real_ms() + (period_ms < RELEASE_MS ? period_ms : RELEASE_MS);
+
+    while (!node_read_lease_is_released(s->node) &&
+           (expects_leader || state_has_leader(node_state(s->node))) &&
+           clock_real_ms() < end)
+        (void)poll(NULL, 0, 2);
+}
+
 enum err server_leave(struct server *s, struct why *why)
 {
     enum err e = ERR_OK;
 
+    node_release_read_lease(s->node);
     server_stop_http(s);
     if (s->opt->raft_cluster_remove_shutdown) {
+        /* Or the removal would commit only after the lease. */
+        forming_await_lease_release(s, false);
         e = forming_remove_self(s, why);
         if (e) logger_error(s->logger, "rqlited", "%s", why->text);
     }
-    if (s->opt->raft_shutdown_stepdown) forming_step_down(s);
+    const bool stepped_down = s->opt->raft_shutdown_stepdown && forming_step_down(s);
+
+    /* After the step-down, because a new leader assumes that this node has a lease. */
+    forming_await_lease_release(s, stepped_down);
     return e;
 }

@@ -14,6 +14,7 @@
 #include "core/node/repair/jury.h"
 #include "core/fsm/apply/skip.h"
 #include "core/node/repair/standstill.h"
+#include "core/node/startup/identity.h"
 #include "core/raft/snapshot/snapshot.h"
 
 enum {
@@ -39,11 +40,14 @@ struct heal {
     bool differs;    /* from the majority, since one last agreed with it */
     bool outvoted;   /* what is here may be right all the same ... */
     bool copied;     /* ... and has been written to a file */
+    bool disputed;   /* it was party to a split, and no majority has confirmed it since */
     bool left;       /* heal_has_left() */
     bool may_keep;   /* there may be an old database file */
     uint64_t vouched_to; /* a majority has the same up to here */
-    uint64_t until;      /* what is wrong is not after this entry */
-    uint64_t next_ms;    /* when to go on */
+    uint64_t source; /* of its data, while that is an unconfirmed copy (jury.h); else 0 */
+    uint64_t copied_to; /* hashes before this index are not of that copy */
+    uint64_t until;     /* what is wrong is not after this entry */
+    uint64_t next_ms;   /* when to go on */
     uint64_t
         caught_up_ms;   /* CATCHING_UP: it has all that is to be confirmed; 0 = not yet */
     bool may_pass;      /* the reason for what begins: all nodes may have it at once */
@@ -77,6 +81,7 @@ enum err heal_new(struct heal **out, const struct heal_options *o, struct why *w
     if (h == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     h->o = *o;
     h->may_keep = true; /* from a run that was cut short */
+    (void)!identity_load(o->io, o->data_dir, COPIED_FROM, &h->source, NULL);
     *out = h;
     return ERR_OK;
 }
@@ -106,12 +111,16 @@ static bool heal_leads(const struct heal *h)
     return raft_role(h->o.raft) == RAFT_LEADER;
 }
 
+bool heal_is_split(const struct heal *h)
+{
+    return h->split_told && heal_leads(h) && h->led_term == raft_term(h->o.raft);
+}
+
 void heal_figures(const struct heal *h, struct doc *into)
 {
     doc_add_bool(into, "healing", !heal_is_sound(h));
     doc_add_uint(into, "differences", h->differences);
-    doc_add_bool(into, "split",
-                 h->split_told && heal_leads(h) && h->led_term == raft_term(h->o.raft));
+    doc_add_bool(into, "split", heal_is_split(h));
 }
 
 /* Nobody else can lead, or be asked. */
@@ -151,7 +160,7 @@ static void heal_try_soon(struct heal *h, const struct why *why, uint64_t now_ms
 /* What there is now is good, as far as anybody can tell. */
 static void heal_confirmed(struct heal *h)
 {
-    h->has_reread = h->differs = h->outvoted = h->copied = false;
+    h->has_reread = h->differs = h->outvoted = h->copied = h->disputed = false;
     h->until = 0;
     if (h->may_keep) applier_drop_kept(h->o.applier);
     h->may_keep = false;
@@ -341,6 +350,26 @@ static void heal_tell_skipped(const struct heal *h, struct raft_message *m)
 
 /* --- opinions --------------------------------------------------------------------- */
 
+uint64_t heal_source_of(const struct heal *h, uint64_t index)
+{
+    if (h->vouched_to >= index || mutation_made(NODE_MUT_COPY_IS_WITNESS)) return 0;
+    return h->source ? h->source : jury_source(h->o.id);
+}
+
+void heal_will_copy(struct heal *h, uint64_t index, uint64_t source)
+{
+    if (source == 0) return;
+    h->source = source;
+    h->copied_to = index;
+}
+
+/* If the file cannot be removed, the next start finds it and is confirmed again. */
+static void heal_forget_source(struct heal *h)
+{
+    h->source = 0;
+    (void)!identity_forget(h->o.io, h->o.data_dir, COPIED_FROM, NULL);
+}
+
 /* A majority has that hash at index. */
 static void heal_compare(struct heal *h, uint64_t index, uint64_t hash, uint64_t now_ms)
 {
@@ -349,6 +378,7 @@ static void heal_compare(struct heal *h, uint64_t index, uint64_t hash, uint64_t
 
     if (index == 0 || hash == 0 || mine == 0 || !trusted) return;
     if (mine == hash && index > h->vouched_to) h->vouched_to = index;
+    if (mine == hash && h->source && index >= h->copied_to) heal_forget_source(h);
     if (mine != hash) {
         heal_is_wrong(h, index, now_ms);
     } else if (h->state == SOUND && index >= h->until) {
@@ -359,6 +389,7 @@ static void heal_compare(struct heal *h, uint64_t index, uint64_t hash, uint64_t
 /* Some have other data than this node at index, and no majority can tell who is right. */
 static void heal_look_at_own(struct heal *h, uint64_t index, uint64_t now_ms)
 {
+    h->disputed = true;
     if (h->state != SOUND || h->has_reread) return;
     if (index > h->until) h->until = index;
     snprintf(h->why, sizeof h->why,
@@ -439,13 +470,15 @@ static void heal_ask_jury(struct heal *h, uint64_t now_ms)
         h->split_told = false;
     }
     if (!j->over && heal_opinion(h, j->place, &hash))
-        jury_hear(j, raft_config(h->o.raft), h->o.id, j->place, hash);
+        jury_hear(j, raft_config(h->o.raft), h->o.id, j->place,
+                  (struct jury_opinion){hash, h->source});
     heal_decide(h, now_ms);
     if ((j->place && !j->over) || now_ms - j->since_ms < ROUND_MS) return;
     applier_progress(h->o.applier, &index, &hash);
     if (hash == 0 || index == j->agreed_index) return;
     if (!applier_is_trusted(h->o.applier)) return;
-    jury_ask(j, raft_config(h->o.raft), h->o.id, index, hash, now_ms);
+    jury_ask(j, raft_config(h->o.raft), h->o.id, index,
+             (struct jury_opinion){hash, h->source}, now_ms);
     if (mutation_made(NODE_MUT_LEADER_IS_RIGHT)) {
         j->agreed_index = index;
         j->agreed_hash = hash;
@@ -469,6 +502,7 @@ static void heal_seal_append(struct heal *h, struct raft_message *m)
 static void heal_seal_answer(struct heal *h, struct raft_message *m, uint64_t now_ms)
 {
     if (heal_opinion(h, h->place, &m->hash)) m->hash_index = h->place;
+    m->source = h->source;
     m->stopped = h->stopped;
     if (h->state != ASKING || now_ms < h->next_ms || h->o.ports->copying(h->o.host))
         return;
@@ -521,7 +555,8 @@ void heal_heard(struct heal *h, const struct raft_message *m, uint64_t now_ms)
     } else if (m->type == RAFT_MSG_SNAPSHOT) {
         heal_hear_skipped(h, m, now_ms);
     } else if (m->type == RAFT_MSG_APPEND_REPLY && heal_leads(h)) {
-        jury_hear(&h->jury, raft_config(h->o.raft), m->from, m->hash_index, m->hash);
+        jury_hear(&h->jury, raft_config(h->o.raft), m->from, m->hash_index,
+                  (struct jury_opinion){m->hash, m->source});
         standstill_hear(&h->standstill, raft_config(h->o.raft), m->from, m->stopped);
         if (m->wanted && m->wanted <= applier_index(h->o.applier) && heal_is_sound(h))
             h->o.ports->send_snapshot(h->o.host, m->from, m->wanted);
@@ -746,6 +781,7 @@ static enum heal_copy heal_copy_wanted(const struct heal *h,
     if (h->outvoted || raft_is_forked(h->o.raft)) return HEAL_COPY_SURE;
     /* Mostly by its own fault.  But a majority may have gone back to old copies. */
     if (h->differs) return HEAL_COPY_IN_DOUBT;
+    if (h->disputed && applier_is_trusted(h->o.applier)) return HEAL_COPY_IN_DOUBT;
     if (was == NULL || !applier_is_trusted(h->o.applier)) return HEAL_COPY_NONE;
     if (heal_is_alone(h)) return HEAL_COPY_SURE;
     return !h->left && (is == NULL || (was->voter && !is->voter)) ? HEAL_COPY_IN_DOUBT
@@ -809,6 +845,8 @@ static bool heal_is_confirmed(struct heal *h, uint64_t now_ms)
     if (h->caught_up_ms == 0) h->caught_up_ms = now_ms;
     applier_progress(h->o.applier, &index, &hash);
     if (h->doubted_only || heal_is_alone(h) || hash == 0) return true;
+    /* A copy cannot confirm its source, and the leader serves the same data. */
+    if (h->source && !h->differs) return true;
     return (h->vouched_to && h->vouched_to >= h->until) ||
            now_ms - h->caught_up_ms >= 3 * (uint64_t)h->o.patience_ms;
 }

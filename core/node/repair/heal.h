@@ -39,6 +39,7 @@
 struct blame;
 struct doc;
 struct heal; /* opaque */
+struct io;
 struct logger;
 struct skips;
 struct snapshot_store;
@@ -61,10 +62,11 @@ struct heal_ports {
 };
 
 struct heal_options {
-    const char *id;       /* this node */
-    const char *data_dir; /* for people */
-    bool on_disk;         /* the same */
-    struct raft *raft;    /* borrowed, as all of these */
+    const char *id; /* this node */
+    const char *data_dir;
+    bool on_disk;      /* for messages */
+    struct raft *raft; /* borrowed, as all of these */
+    struct io *io;
     struct member *member;
     struct applier *applier;
     struct snapshot_store *store;
@@ -86,6 +88,8 @@ void heal_free(struct heal *h); /* NULL is allowed */
  * sentence about it, of which the subject is this node. */
 bool heal_is_sound(const struct heal *h);
 const char *heal_why(const struct heal *h);
+/* The leader: the voters differ, and rebuilding has not produced a majority. */
+bool heal_is_split(const struct heal *h);
 /* Numbers for /metrics. */
 void heal_figures(const struct heal *h, struct doc *into);
 
@@ -100,6 +104,12 @@ enum heal_verdict heal_may_keep(const struct heal *h, uint64_t index, uint64_t s
  * majority has agreed with it, if one can be asked: what is wrong would else become a
  * majority. */
 bool heal_may_spread(const struct heal *h, uint64_t index, uint64_t now_ms);
+
+/* The leader: the source (jury.h) of its snapshot at index; 0 if a majority has confirmed it. */
+uint64_t heal_source_of(const struct heal *h, uint64_t index);
+/* A snapshot with this source is about to be installed. The caller records a source other than
+ * 0 in COPIED_FROM first. That file is removed once a majority has the same data. */
+void heal_will_copy(struct heal *h, uint64_t index, uint64_t source);
 
 /* Before messages leave, and before member_message(). */
 void heal_seal(struct heal *h, struct raft_message *messages, size_t n, uint64_t now_ms);

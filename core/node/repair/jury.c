@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "core/base/fnv.h"
+
 enum { SILENCES = 6 }; /* rounds; who looks at its own data is silent for a while, too */
 
 static size_t jury_position(const struct raft_config *c, const char *id)
@@ -17,8 +19,20 @@ static bool jury_same_members(const struct jury *j, const struct raft_config *c)
     return j->config_index == c->index && j->n == c->n;
 }
 
+uint64_t jury_source(const char *id)
+{
+    return fnv_text(FNV_BEGIN, id) | UINT64_C(1) << 63;
+}
+
+static void jury_note(struct jury *j, const struct raft_config *c, size_t at,
+                      struct jury_opinion opinion)
+{
+    j->told[at] = opinion.hash;
+    j->source[at] = opinion.source ? opinion.source : jury_source(c->members[at].id);
+}
+
 void jury_ask(struct jury *j, const struct raft_config *c, const char *self,
-              uint64_t place, uint64_t hash, uint64_t now_ms)
+              uint64_t place, struct jury_opinion own, uint64_t now_ms)
 {
     size_t me = jury_position(c, self);
 
@@ -30,26 +44,44 @@ void jury_ask(struct jury *j, const struct raft_config *c, const char *self,
     j->since_ms = now_ms;
     j->over = false;
     j->news = true;
-    if (me < c->n) j->told[me] = hash;
+    if (me < c->n) jury_note(j, c, me, own);
 }
 
 void jury_hear(struct jury *j, const struct raft_config *c, const char *from,
-               uint64_t place, uint64_t hash)
+               uint64_t place, struct jury_opinion opinion)
 {
     size_t at;
 
     if (j->over || place == 0 || place != j->place || !jury_same_members(j, c)) return;
     at = jury_position(c, from);
-    if (at == c->n || j->told[at] == hash) return;
-    j->told[at] = hash;
+    if (at == c->n || j->told[at] == opinion.hash) return;
+    jury_note(j, c, at, opinion);
     j->news = true;
+}
+
+/* A voter, unless it only repeats what an earlier one has from the same source. */
+static bool jury_is_witness(const struct jury *j, const struct raft_config *c, size_t at)
+{
+    for (size_t i = 0; i < at && j->told[at]; i++)
+        if (c->members[i].voter && j->told[i] == j->told[at] &&
+            j->source[i] == j->source[at])
+            return false;
+    return c->members[at].voter;
+}
+
+static size_t jury_witnesses(const struct jury *j, const struct raft_config *c)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < c->n; i++) n += jury_is_witness(j, c, i);
+    return n;
 }
 
 static size_t jury_count(const struct jury *j, const struct raft_config *c, uint64_t hash)
 {
     size_t n = 0;
 
-    for (size_t i = 0; i < c->n; i++) n += c->members[i].voter && j->told[i] == hash;
+    for (size_t i = 0; i < c->n; i++) n += j->told[i] == hash && jury_is_witness(j, c, i);
     return n;
 }
 
@@ -63,7 +95,6 @@ static void jury_agree(struct jury *j, uint64_t hash)
 enum jury_verdict jury_decide(struct jury *j, const struct raft_config *c,
                               uint64_t patience_ms, uint64_t now_ms)
 {
-    size_t voters = raft_config_voters(c);
     bool waited = now_ms - j->since_ms >= patience_ms;
     uint64_t first = 0;
     bool differ = false;
@@ -73,11 +104,13 @@ enum jury_verdict jury_decide(struct jury *j, const struct raft_config *c,
     if (j->over) return JURY_SILENT;
     if (!j->news && !waited) return JURY_OPEN;
     j->news = false;
+    const size_t witnesses = jury_witnesses(j, c);
+
     for (size_t i = 0; i < c->n; i++) {
         if (!c->members[i].voter || j->told[i] == 0) continue;
         if (first == 0) first = j->told[i];
         differ = differ || j->told[i] != first;
-        if (jury_count(j, c, j->told[i]) <= voters / 2) continue;
+        if (jury_count(j, c, j->told[i]) <= witnesses / 2) continue;
         jury_agree(j, j->told[i]);
         j->over = true;
         j->differ = false;

@@ -7,6 +7,10 @@
  * leader's own hash is one of them, no more.  Where there is no majority, the voters are
  * asked to look at their own data, one after the other.
  *
+ * A copy is no independent witness. A voter that installed a snapshot which no majority had
+ * confirmed reports the node that the data came from, its source. Voters with the same source
+ * and the same hash count once, both for that hash and in the total.
+ *
  * Pure, and the leader's: whoever begins to lead begins with an empty one.
  */
 #ifndef CORE_HEAL_JURY_H
@@ -23,17 +27,26 @@ struct jury {
     uint64_t config_index; /* the voters are those of this configuration, as the next */
     size_t n;              /* members in it */
     uint64_t told[RAFT_MEMBERS_MAX];   /* hash by place in the configuration; 0 = none */
+    uint64_t source[RAFT_MEMBERS_MAX]; /* of the data that has this hash */
     bool has_looked[RAFT_MEMBERS_MAX]; /* at its own data, since there was an agreement */
     uint64_t agreed_index, agreed_hash; /* the newest; 0 = none yet */
 };
 
-/* Begin a round: what has everybody at that place?  hash is this node's, not 0. */
+struct jury_opinion {
+    uint64_t hash;
+    uint64_t source; /* jury_source() of the node whose data it is; 0 = the voter's own */
+};
+
+/* The number that stands for a node as a source. Never 0. */
+uint64_t jury_source(const char *id);
+
+/* Begin a round: what has everybody at that place?  Its own hash is not 0. */
 void jury_ask(struct jury *j, const struct raft_config *c, const char *self,
-              uint64_t place, uint64_t hash, uint64_t now_ms);
+              uint64_t place, struct jury_opinion own, uint64_t now_ms);
 /* A member's answer; whatever does not fit is left out.  hash 0: what it said before is
  * true no more, since its database has been made anew. */
 void jury_hear(struct jury *j, const struct raft_config *c, const char *from,
-               uint64_t place, uint64_t hash);
+               uint64_t place, struct jury_opinion opinion);
 
 enum jury_verdict {
     JURY_OPEN,   /* more may still answer */

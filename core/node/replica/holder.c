@@ -22,6 +22,7 @@ struct holder {
     struct freshness *published; /* the file's, in_memory, or NULL */
     struct freshness in_memory;
     bool usable; /* the database */
+    atomic_bool released;
     _Atomic uint64_t reads[HOLDER_READS];
 };
 
@@ -81,6 +82,13 @@ void holder_publish(struct holder *h, bool follows_log)
     /* An orderly stop ends the lease, but leaves open snapshots valid. */
     if (usable)
         freshness_set_lease(f, seen, state_holds(h->state, NODE_CLOSED) ? 0 : until_ms);
+    atomic_store_explicit(&h->released, raft_read_lease_is_released(h->raft),
+                          memory_order_relaxed);
+}
+
+bool holder_is_released(const struct holder *h)
+{
+    return !h->published || atomic_load_explicit(&h->released, memory_order_relaxed);
 }
 
 void holder_count(struct holder *h, enum holder_read outcome)

@@ -35,6 +35,8 @@ uint64_t holder_now_ms(const struct holder *h);
 /* After each Raft step and before its messages leave. follows_log is false while the database is
  * being replaced, or the member has halted or failed. */
 void holder_publish(struct holder *h, bool follows_log);
+/* Any thread: raft_read_lease_is_released() as of the last step. True without -read-lease. */
+bool holder_is_released(const struct holder *h);
 
 enum holder_read { READ_LOCAL, READ_NO_LEASE, READ_BEHIND, HOLDER_READS };
 /* Any thread: count a weak read at a follower. */

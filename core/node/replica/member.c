@@ -1129,6 +1129,12 @@ void member_restored(struct member *m, uint64_t index, bool ok, uint64_t now_ms)
     if (ok) member_note_applied(m, index, now_ms);
 }
 
+void member_release_read_lease(struct member *m, uint64_t now_ms)
+{
+    member_step(m,
+                &(struct raft_event){.type = RAFT_RELEASE_READ_LEASE, .now_ms = now_ms});
+}
+
 void member_reluctant(struct member *m, bool reluctant, uint64_t now_ms)
 {
     struct raft_event ev = {

@@ -158,6 +158,8 @@ void member_restore(struct member *m, uint64_t index, struct apply_job *job);
 void member_restored(struct member *m, uint64_t index, bool ok, uint64_t now_ms);
 /* This node should (not) lead; raft.h, RAFT_RELUCTANT. */
 void member_reluctant(struct member *m, bool reluctant, uint64_t now_ms);
+/* RAFT_RELEASE_READ_LEASE. */
+void member_release_read_lease(struct member *m, uint64_t now_ms);
 /* Streaming to a peer ended. */
 void member_snapshot_sent(struct member *m, const char *peer, uint64_t index, bool ok,
                           uint64_t now_ms);

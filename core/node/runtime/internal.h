@@ -57,6 +57,7 @@ struct node {
     struct raft *raft;
     struct member *member;
     struct holder *holder;
+    struct mail release; /* node_release_read_lease() */
     struct wal *wal;
     struct db *db;
     struct applier *applier;

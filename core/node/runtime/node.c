@@ -86,6 +86,24 @@ bool node_ask(struct node *n, struct request *c,
     return true;
 }
 
+static void node_deliver_release(struct mail *m, void *node)
+{
+    struct node *n = node;
+
+    (void)m;
+    member_release_read_lease(n->member, node_now_ms(n));
+}
+
+void node_release_read_lease(struct node *n)
+{
+    if (n->o.read_lease_ms) (void)node_post(n, &n->release, node_deliver_release);
+}
+
+bool node_read_lease_is_released(const struct node *n)
+{
+    return holder_is_released(n->holder);
+}
+
 bool node_has_peers(const struct node *n)
 {
     return raft_config(n->raft)->n > 0; /* before node_start(): nobody else looks */

@@ -38,6 +38,11 @@ void node_on_leader(struct node *n, void (*on_leader)(void *arg), void *arg);
 
 /* Start the threads. A sole voter elects itself at once. */
 MUST_USE enum err node_start(struct node *n, struct why *why);
+/* Any thread, at most once, before an orderly stop: give up the read lease, so that writes
+ * do not wait for it to expire. The node keeps replicating. */
+void node_release_read_lease(struct node *n);
+/* Any thread: the leader has confirmed that, or there is no lease to give up. */
+bool node_read_lease_is_released(const struct node *n);
 /* Refuse new requests, end those in flight, sync the log, join the threads, and take a last
  * snapshot if that is quick. Blocks, and may be called twice. False: a read is still running
  * inside SQLite, so nothing may be freed and the process should exit. */

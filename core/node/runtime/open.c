@@ -296,6 +296,7 @@ static enum err node_new_heal(struct node *n, struct why *why)
                              .data_dir = n->o.data_dir,
                              .on_disk = n->o.on_disk,
                              .raft = n->raft,
+                             .io = n->o.io,
                              .member = n->member,
                              .applier = n->applier,
                              .store = n->store,

@@ -15,6 +15,7 @@
 #include "core/node/repair/heal.h"
 #include "core/net/rpc/server.h"
 #include "core/node/startup/belong.h"
+#include "core/node/startup/identity.h"
 #include "core/node/startup/pages.h"
 #include "core/raft/transport/deflate.h"
 #include "proto/raft.pb-c.h"
@@ -42,6 +43,7 @@ struct incoming {
     struct snapshot_writer *writer;       /* owned; NULL until the header is here */
     struct snapshot_reader *reader;       /* owned; of what was received */
     struct snapshot_meta meta;
+    uint64_t source;   /* as in heal_source_of() */
     uint32_t have;     /* pages that are here */
     uint8_t *inflated; /* owned */
     struct apply_copy copy;
@@ -134,6 +136,7 @@ static enum err receive_header(struct incoming *x, const Rqlite__SnapshotHeader 
     if (e) return e;
     if (mine == 0 || x->meta.cluster_id != mine)
         return why_set(why, ERR_INVALID, "the snapshot is of another cluster");
+    x->source = h->source;
     return snapshot_begin_incoming(o->store, &x->writer, &x->meta, &x->have, why);
 }
 
@@ -235,6 +238,12 @@ static void receive_on_message(struct net_call *c, const ProtobufCMessage *messa
     snapshots_way_aside(&x->way, RECEIVE_MESSAGE);
 }
 
+static void receive_accept(struct incoming *x)
+{
+    heal_will_copy(x->way.s->o.heal, x->meta.index, x->source);
+    snapshots_way_aside(&x->way, RECEIVE_COMMIT);
+}
+
 /* Apply thread. */
 static void receive_on_copy(struct apply_copy *c)
 {
@@ -248,7 +257,7 @@ static void receive_copied(struct incoming *x)
         return;
     }
     heal_copied(x->way.s->o.heal);
-    snapshots_way_aside(&x->way, RECEIVE_COMMIT);
+    receive_accept(x);
 }
 
 /* Once it is in the store, the next start knows nothing else.  So what may be the last copy of
@@ -260,7 +269,7 @@ static void receive_make_way(struct incoming *x)
     struct apply_job *job;
 
     if (kind == HEAL_COPY_NONE) {
-        snapshots_way_aside(&x->way, RECEIVE_COMMIT);
+        receive_accept(x);
     } else if (kind == HEAL_COPY_LATER) {
         receive_refuse(x, ERR_BUSY, "this node applies its own log first");
     } else if ((job = apply_job_new(0)) == NULL) {
@@ -321,6 +330,9 @@ static void receive_commit(struct incoming *x)
     struct snapshot_store *store = x->way.s->o.store;
 
     x->why.code = belong_announce(node->io, node->data_dir, x->meta.index, &x->why);
+    if (x->why.code == ERR_OK && x->source)
+        x->why.code =
+            identity_save(node->io, node->data_dir, COPIED_FROM, x->source, &x->why);
     if (x->why.code)
         snapshot_abort(x->writer);
     else

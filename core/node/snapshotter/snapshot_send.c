@@ -165,6 +165,7 @@ static const Rqlite__SnapshotChunk *send_source_header(struct source *o)
     o->header.meta.data = o->description->data;
     o->header.meta.len = o->description->len;
     o->header.deflate = o->may_deflate;
+    o->header.source = heal_source_of(o->s->o.heal, m->index);
     o->chunk.kind_case = RQLITE__SNAPSHOT_CHUNK__KIND_HEADER;
     o->chunk.header = &o->header;
     return &o->chunk;

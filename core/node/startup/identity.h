@@ -41,6 +41,8 @@ struct io;
 #define HAS_MORE_THAN "has-more-than"
 /* The entry, lost from the log, for which the database file has been put aside. */
 #define KEPT_FOR "kept-for"
+/* The node whose unconfirmed snapshot this one has installed (jury.h). */
+#define COPIED_FROM "copied-from"
 /* Not 0: the node has joined, or was recovered, as a read-only one, and has not been a voter since. */
 #define READ_ONLY "read-only"
 /* No number, but a sentence: why this node takes no more requests (standing_disown()). */

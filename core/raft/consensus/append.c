@@ -244,10 +244,20 @@ void append_on_message(struct raft *r, const struct raft_message *m)
     }
     append_entries(r, m);
     if (r->failed) return;
-    read_lease_on_grant(r, m->lease_stamp);
+    read_lease_on_append(r, m);
     raft_commit_to(r, m->commit < match ? m->commit : match);
     append_accept(r, m, match > r->commit ? match : r->commit);
     r->followed_term = r->term;
+}
+
+void append_report(struct raft *r)
+{
+    uint64_t held = r->commit < r->durable ? r->commit : r->durable;
+    struct raft_message last = {.term = r->term, .sent_ms = r->leader_ms};
+
+    if (!append_hard_durable(r) || append_is_superseded(r, r->heard_origin)) return;
+    raft_copy_id(last.from, r->leader);
+    append_answer(r, &r->now, &last, held);
 }
 
 /* Heartbeats wait behind a large append.  So a part of it counts as one that was sent now
@@ -257,15 +267,10 @@ void append_on_message(struct raft *r, const struct raft_message *m)
 void append_on_part(struct raft *r, const char *peer)
 {
     uint64_t passed_ms = r->now_ms - r->contact_ms;
-    uint64_t held = r->commit < r->durable ? r->commit : r->durable;
-    struct raft_message part = {.term = r->term};
 
     if (r->role != RAFT_FOLLOWER || strcmp(r->leader, peer) != 0) return;
     if (passed_ms < r->interval_ms) return;
     /* Both clocks were rounded. */
     election_heard_leader(r, peer, r->leader_ms + passed_ms - 1);
-    if (!append_hard_durable(r) || append_is_superseded(r, r->heard_origin)) return;
-    raft_copy_id(part.from, peer);
-    part.sent_ms = r->leader_ms;
-    append_answer(r, &r->now, &part, held);
+    append_report(r);
 }

@@ -47,6 +47,7 @@ enum raft_mutations {
     RAFT_MUT_ACK_OVERTAKES_SYNC, /* the same, only when the step itself wrote nothing */
     RAFT_MUT_CHANGE_TOO_EARLY,   /* members change before the own term has committed */
     RAFT_MUT_ANY_DIRECTORY,      /* who lost its disk counts like everybody else */
+    RAFT_MUT_LISTING_IGNORED,    /* a replaced node trusts its own configuration */
     RAFT_MUT_FORGETFUL, /* who lacks what it promised goes on as if nothing was */
     /* Each breaks one rule of read_lease.c. */
     RAFT_MUT_LEASE_BEFORE_LISTED,
@@ -59,7 +60,9 @@ enum raft_mutations {
     RAFT_MUT_LEASE_ENDS_AT_ELECTION,
     RAFT_MUT_LEASE_ENDS_AT_REMOVAL,
     RAFT_MUT_LEASE_AHEAD_OF_LEADER,
-    RAFT_MUT_LEASE_SEES_COMMIT
+    RAFT_MUT_LEASE_SEES_COMMIT,
+    RAFT_MUT_LEASE_OUTLIVES_RELEASE,
+    RAFT_MUT_LEASE_GRANTED_AFTER_RELEASE
 };
 
 #ifdef RAFT_MUTATIONS
@@ -140,7 +143,10 @@ struct peer_lease {
     uint64_t target,
         target_ms; /* the entry that it needs for a renewal, and since when */
     struct lease_request request;
-    uint64_t granted; /* the newest confirmed stamp */
+    uint64_t granted;         /* the newest confirmed stamp */
+    uint64_t process;         /* whose request was accepted last; 0 = none in this term */
+    uint64_t others_until_ms; /* the leases accepted for other processes end then */
+    uint64_t released;        /* the last process that gave up its lease */
 
     /* For raft_peer(). */
     uint64_t expiries, rounds, delay_ms;
@@ -150,6 +156,8 @@ struct peer_lease {
 struct raft_leases {
     struct raft_lease_input input;
     uint64_t held_until_ms; /* of input.clock_ms */
+    bool released;          /* for the rest of this process's life */
+    uint64_t released_term; /* whose leader has confirmed that */
 
     /* Leader. */
     bool own_is_listed;
@@ -440,6 +448,8 @@ enum err replicate_propose(struct raft *r, const struct raft_event *e);
 bool append_message_valid(const struct raft_message *m);
 void append_on_message(struct raft *r, const struct raft_message *m);
 void append_refuse_stale(struct raft *r, const struct raft_message *m);
+/* Respond to the leader without waiting for its next append. */
+void append_report(struct raft *r);
 void append_on_part(struct raft *r, const char *peer);
 /* theirs: the term of what the leader has where our commit index is; 0: not known. */
 void append_look_for_fork(struct raft *r, const char *leader, uint64_t theirs);
@@ -481,7 +491,8 @@ void read_fail_all(struct raft *r);
 /* --- read_lease.c ------------------------------------------------------------------- */
 
 void read_lease_add_request(const struct raft *r, struct raft_message *reply);
-void read_lease_on_grant(struct raft *r, uint64_t stamp); /* 0 = none */
+void read_lease_on_append(struct raft *r, const struct raft_message *m);
+void read_lease_release(struct raft *r);
 /* The rest is for the leader. These two run before and after its peers are rebuilt. */
 void read_lease_outlast_dropped(struct raft *r);
 void read_lease_configure(struct raft *r);

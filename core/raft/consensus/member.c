@@ -63,7 +63,7 @@ bool member_alone(const struct raft *r)
 
 void member_told(struct raft *r, const struct raft_message *m)
 {
-    r->listed = m->listed;
+    if (!raft_mutated(RAFT_MUT_LISTING_IGNORED)) r->listed = m->listed;
 }
 
 /* The member that this node is or was, with the directory that is listed now: 0, false =

@@ -213,6 +213,7 @@ static void raft_on_event(struct raft *r, const struct raft_event *e)
     case RAFT_PEER_EXITED: failover_on_peer_exited(r, e->u.peer); break;
     case RAFT_RECEIVING: append_on_part(r, e->u.peer); break;
     case RAFT_RELUCTANT: r->reluctant = e->u.reluctant; break;
+    case RAFT_RELEASE_READ_LEASE: read_lease_release(r); break;
     }
 }
 

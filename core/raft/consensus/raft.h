@@ -219,6 +219,9 @@ struct raft_message {
     /* Read lease: an append reply requests one, and an append grants it by echoing the stamp. */
     uint64_t lease_stamp;
     uint32_t lease_period_ms;
+    uint64_t lease_process; /* identifies the requesting process; 0 = an older version */
+    /* An append reply: this process has given up its lease. An append confirms by echoing it. */
+    uint64_t lease_released;
 
     /* snapshot */
     uint64_t snap_index, snap_term;
@@ -228,7 +231,7 @@ struct raft_message {
     /* What members tell one another about their state machines, with appends and the
      * answers to them.  Opaque here: the caller puts it in before it sends, and looks at
      * it when it has received (core/node/repair/heal.h). */
-    uint64_t hash_index, hash;
+    uint64_t hash_index, hash, source;
     uint64_t agreed_index, agreed_hash;
     uint64_t doubted, wanted;
     uint64_t stopped, skip;
@@ -270,7 +273,8 @@ enum raft_event_type {
      * leader tells it to. */
     RAFT_RELUCTANT,
     RAFT_PEER_CONNECTED, /* u.peer: it is reachable; a leader sends a heartbeat now */
-    RAFT_PEER_EXITED /* u.peer: its process seems to have exited; the hint may be wrong */
+    RAFT_PEER_EXITED, /* u.peer: its process seems to have exited; the hint may be wrong */
+    RAFT_RELEASE_READ_LEASE /* end this node's read lease, and never request another */
 };
 
 struct raft_change { /* of one member */
@@ -593,6 +597,9 @@ const struct raft_entry *raft_cached(const struct raft *r, uint64_t index);
 /* Until the returned time of raft_lease_input.clock_ms, no entry after *seen is committed
  * anywhere. Readers must learn of a step's result before its messages leave. */
 uint64_t raft_read_lease(const struct raft *r, uint64_t *seen);
+/* After RAFT_RELEASE_READ_LEASE: the current leader does not wait for this node. A leader
+ * that is elected later does, until it has received a response. */
+bool raft_read_lease_is_released(const struct raft *r);
 /* If so, this leader needs a step whenever raft_lease_input.readable grows. */
 bool raft_has_lease_holders(const struct raft *r);
 

@@ -13,7 +13,8 @@ enum {
     HEARTBEATS = 8,   /* per period; a renewal takes up to four */
     DRIFT_SHARE = 16, /* a holder gives up this part of its period, for 6% of drift */
     ROUNDING_MS = 2,
-    CATCH_UP_SHARE = 4
+    CATCH_UP_SHARE = 4,
+    UNKNOWN_PROCESS = 1 /* of an older version */
 };
 
 /* --- the holder --------------------------------------------------------------------- */
@@ -25,19 +26,30 @@ static uint64_t read_lease_stamp(const struct raft *r)
     return (r->o.seed >> 2) + 1 + r->leases.input.clock_ms;
 }
 
+static uint64_t read_lease_process(const struct raft *r)
+{
+    return r->o.seed | 2; /* neither 0 nor UNKNOWN_PROCESS */
+}
+
 void read_lease_add_request(const struct raft *r, struct raft_message *reply)
 {
     if (!r->o.read_lease_ms) return;
+    if (r->leases.released) {
+        reply->lease_released = read_lease_process(r);
+        return;
+    }
+    reply->lease_process = read_lease_process(r);
     reply->lease_period_ms = r->o.read_lease_ms;
     reply->lease_stamp = read_lease_stamp(r);
 }
 
 /* Rule 3: the lease counts from the request. */
-void read_lease_on_grant(struct raft *r, uint64_t stamp)
+static void read_lease_on_grant(struct raft *r, uint64_t stamp)
 {
     const uint32_t period_ms = r->o.read_lease_ms;
 
     if (!period_ms || !stamp) return;
+    if (r->leases.released && !raft_mutated(RAFT_MUT_LEASE_GRANTED_AFTER_RELEASE)) return;
     uint64_t lost_ms = read_lease_stamp(r) - stamp;
 
     if (lost_ms >= period_ms) return;
@@ -47,6 +59,22 @@ void read_lease_on_grant(struct raft *r, uint64_t stamp)
     if (lost_ms >= period_ms) return;
     r->leases.held_until_ms =
         MAX(r->leases.held_until_ms, r->leases.input.clock_ms + period_ms - lost_ms);
+}
+
+void read_lease_on_append(struct raft *r, const struct raft_message *m)
+{
+    read_lease_on_grant(r, m->lease_stamp);
+    if (m->lease_released == read_lease_process(r)) r->leases.released_term = r->term;
+}
+
+/* Rule 7. The caller publishes the lease's end before the response leaves (rule 6). */
+void read_lease_release(struct raft *r)
+{
+    if (!r->o.read_lease_ms) return;
+    r->leases.released = true;
+    if (!raft_mutated(RAFT_MUT_LEASE_OUTLIVES_RELEASE)) r->leases.held_until_ms = 0;
+    if (r->role == RAFT_FOLLOWER && r->leader[0] && r->followed_term == r->term)
+        append_report(r);
 }
 
 uint64_t raft_read_lease(const struct raft *r, uint64_t *seen)
@@ -63,6 +91,13 @@ static uint32_t read_lease_period_in(const struct raft_config *c, const char *id
     const struct raft_member *m = raft_config_find(c, id);
 
     return m ? m->read_lease_ms : 0;
+}
+
+bool raft_read_lease_is_released(const struct raft *r)
+{
+    return r->leases.released &&
+           (r->role == RAFT_LEADER || r->leases.released_term == r->term ||
+            !read_lease_period_in(member_config(r), r->id));
 }
 
 /* Rule 1. No other leader can follow the only member, so that needs no listing. */
@@ -151,6 +186,26 @@ static uint64_t read_lease_confirm(struct lease_request *request, const struct q
     return stamp;
 }
 
+/* Rule 7. A delayed release must not end the lease of the holder's next process. It does end
+ * the lease assumed at the election: that can only be of this process or of an earlier one. */
+static void read_lease_on_release(struct raft *r, struct progress *p, uint64_t process)
+{
+    struct peer_lease *l = &p->lease;
+
+    if (l->released == process) return;
+    l->released = process;
+    if (!l->process || l->process == process)
+        l->until_ms = r->now_ms < l->others_until_ms ? l->others_until_ms : 0;
+    replicate_heartbeat(r, p);
+}
+
+static void read_lease_extend(struct peer_lease *l, uint64_t process, uint64_t now_ms)
+{
+    if (l->process && l->process != process) l->others_until_ms = l->until_ms;
+    l->process = process;
+    l->until_ms = now_ms + l->period_ms;
+}
+
 void read_lease_on_reply(struct raft *r, struct progress *p, const struct raft_message *m)
 {
     struct peer_lease *l = &p->lease;
@@ -158,6 +213,10 @@ void read_lease_on_reply(struct raft *r, struct progress *p, const struct raft_m
     /* A copy of the holder's directory may respond while the original has the lease. */
     if (!l->period_ms || (m->directory | 1) != (p->listed | 1)) return;
     l->match = MAX(l->match, m->match);
+    if (m->lease_released) read_lease_on_release(r, p, m->lease_released);
+    const uint64_t process = m->lease_process ? m->lease_process : UNKNOWN_PROCESS;
+
+    if (process == l->released) return; /* its release has overtaken this request */
     /* A holder whose disk hangs still responds to heartbeats, but misses its target. */
     if (m->lease_period_ms != l->period_ms || m->match < l->target) return;
     /* Under load, a member outside the quorum is always a little behind the commit index. */
@@ -165,7 +224,7 @@ void read_lease_on_reply(struct raft *r, struct progress *p, const struct raft_m
         r->now_ms - l->target_ms <= l->period_ms / CATCH_UP_SHARE) {
         if (!read_lease_accept(r, &l->request, p->id, l->period_ms, m->lease_stamp))
             return;
-        l->until_ms = r->now_ms + l->period_ms;
+        read_lease_extend(l, process, r->now_ms);
     }
     l->target = r->log.last;
     l->target_ms = r->now_ms;
@@ -178,6 +237,7 @@ void read_lease_add_grant(const struct raft *r, const struct progress *p,
     if (append->prev_index + append->n_entries >= r->commit ||
         raft_mutated(RAFT_MUT_LEASE_WHILE_BEHIND))
         append->lease_stamp = p->lease.granted;
+    append->lease_released = p->lease.released;
 }
 
 void read_lease_settle(struct raft *r, const struct quorum *q)

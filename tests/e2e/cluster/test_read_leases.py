@@ -115,6 +115,21 @@ def test_a_dead_holder_delays_writes_once_and_is_reported(cluster):
     assert not os.path.exists(replica.in_data("db.sqlite-fresh"))
 
 
+def test_a_rolling_restart_does_not_wait_for_any_lease(cluster):
+    cluster.start(3, LONG, "-on-disk")
+    cluster.leader().execute("CREATE TABLE t(v)")
+    for node in cluster.follower(), cluster.leader():
+        wait_held(*cluster.nodes)
+        node.stop()
+        leader = cluster.leader()
+        leader.execute("INSERT INTO t VALUES(1)")
+        stopped = holders(leader)[node.id]
+        assert (stopped["held"], stopped["expiries"]) == (False, 0)
+        node.start(*node.flags)
+    wait_held(*cluster.nodes)
+    cluster.kill()
+
+
 def test_a_single_node_holds_a_lease_and_keeps_it_when_others_join(cluster):
     first = cluster.add(LONG, QUICK_EXIT)
     wait_held(first)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Who is believed: a majority, whoever asks. */
+#include <ctype.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -43,14 +44,26 @@ static void end(struct fixture *f)
     free(f);
 }
 
+static struct jury_opinion own(char hash)
+{
+    return (struct jury_opinion){.hash = (uint64_t)hash};
+}
+
+/* A capital letter is the same hash, of data that was copied from node 1. */
+static struct jury_opinion opinion(char letter)
+{
+    if (!isupper(letter)) return own(letter);
+    return (struct jury_opinion){(uint64_t)tolower(letter), jury_source("1")};
+}
+
 /* What each of them has at place, from node 1, which asks, on; ' ' is silent. */
 static enum jury_verdict round_of(struct fixture *f, uint64_t place, const char *hashes)
 {
-    jury_ask(&f->jury, &f->c, "1", place, (uint64_t)hashes[0], f->now);
+    jury_ask(&f->jury, &f->c, "1", place, opinion(hashes[0]), f->now);
     for (int i = 1; hashes[i]; i++) {
         char id[2] = {(char)('1' + i), 0};
 
-        if (hashes[i] != ' ') jury_hear(&f->jury, &f->c, id, place, (uint64_t)hashes[i]);
+        if (hashes[i] != ' ') jury_hear(&f->jury, &f->c, id, place, opinion(hashes[i]));
     }
     return jury_decide(&f->jury, &f->c, PATIENCE, f->now);
 }
@@ -93,6 +106,29 @@ static void a2_the_majority_is_right_whoever_asks(void **state)
     }
 }
 
+static void a2_a_copy_counts_once_with_its_source(void **state)
+{
+    static const struct {
+        const char *hashes;
+        enum jury_verdict verdict;
+        char agreed;
+    } cases[] = {{"abA", JURY_SPLIT, 0},      {"a A", JURY_SILENT, 0},
+                 {"aaA", JURY_AGREED, 'a'},   {"aAA", JURY_AGREED, 'a'},
+                 {"abB", JURY_AGREED, 'b'},   {"aBB", JURY_SPLIT, 0},
+                 {"aAAbb", JURY_AGREED, 'b'}, {"aAAb ", JURY_SPLIT, 0},
+                 {"aAAa ", JURY_AGREED, 'a'}, {"aAA  ", JURY_SILENT, 0}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct fixture *f = members((int)strlen(cases[i].hashes));
+        enum jury_verdict v = round_of(f, 7, cases[i].hashes);
+
+        assert_int_equal(v == JURY_OPEN ? later(f) : v, cases[i].verdict);
+        assert_int_equal(f->jury.agreed_hash, cases[i].agreed);
+        end(f);
+    }
+}
+
 static void who_is_silent_is_waited_for_but_not_for_ever(void **state)
 {
     struct fixture *f = members(3);
@@ -114,10 +150,10 @@ static void who_has_healed_does_not_differ_any_more(void **state)
 
     (void)state;
     assert_int_equal(round_of(f, 7, "ab "), JURY_OPEN);
-    jury_hear(&f->jury, &f->c, "2", 7, 0);
+    jury_hear(&f->jury, &f->c, "2", 7, own(0));
     assert_int_equal(later(f), JURY_SILENT);
     assert_int_equal(round_of(f, 8, "ab "), JURY_OPEN);
-    jury_hear(&f->jury, &f->c, "1", 8, 0); /* who asks */
+    jury_hear(&f->jury, &f->c, "1", 8, own(0)); /* who asks */
     assert_int_equal(later(f), JURY_SILENT);
     end(f);
 }
@@ -168,14 +204,14 @@ static void what_does_not_count_is_left_out(void **state)
     struct fixture *f = members(3);
 
     (void)state;
-    jury_ask(&f->jury, &f->c, "1", 7, 'a', f->now);
-    jury_hear(&f->jury, &f->c, "x", 7, 'a'); /* has no vote */
-    jury_hear(&f->jury, &f->c, "9", 7, 'a'); /* is nobody */
-    jury_hear(&f->jury, &f->c, "2", 6, 'a'); /* speaks of something else */
-    jury_hear(&f->jury, &f->c, "2", 7, 0);   /* has nothing to compare */
+    jury_ask(&f->jury, &f->c, "1", 7, own('a'), f->now);
+    jury_hear(&f->jury, &f->c, "x", 7, own('a')); /* has no vote */
+    jury_hear(&f->jury, &f->c, "9", 7, own('a')); /* is nobody */
+    jury_hear(&f->jury, &f->c, "2", 6, own('a')); /* speaks of something else */
+    jury_hear(&f->jury, &f->c, "2", 7, own(0));   /* has nothing to compare */
     assert_int_equal(jury_decide(&f->jury, &f->c, PATIENCE, f->now), JURY_OPEN);
     f->c.index = 12; /* other members: what was told may be of others */
-    jury_hear(&f->jury, &f->c, "2", 7, 'a');
+    jury_hear(&f->jury, &f->c, "2", 7, own('a'));
     assert_int_equal(jury_decide(&f->jury, &f->c, PATIENCE, f->now), JURY_SILENT);
     end(f);
 }
@@ -206,6 +242,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a2_the_majority_is_right_whoever_asks),
+        cmocka_unit_test(a2_a_copy_counts_once_with_its_source),
         cmocka_unit_test(who_is_silent_is_waited_for_but_not_for_ever),
         cmocka_unit_test(who_has_healed_does_not_differ_any_more),
         cmocka_unit_test(who_differed_and_is_gone_is_not_waited_for_either),

@@ -173,6 +173,91 @@ static void a_grant_from_before_a_reboot_is_ignored(void **state)
     machine_close(&m);
 }
 
+enum { FIRST_PROCESS = 10, NEXT_PROCESS = 20 };
+
+static void respond_as(struct machine *m, uint64_t process, bool releases)
+{
+    struct raft_message reply = message(RAFT_MSG_APPEND_REPLY, "h", "a", raft_term(m->r));
+
+    reply.accepted = true;
+    reply.match = raft_last_index(m->r);
+    reply.directory = DIRECTORY;
+    reply.sent_ms = m->now;
+    if (releases) {
+        reply.lease_released = process;
+    } else {
+        reply.lease_process = process;
+        reply.lease_stamp = m->now;
+        reply.lease_period_ms = PERIOD_MS;
+    }
+    machine_receive(m, &reply);
+}
+
+static void writes_do_not_wait_for_a_released_lease(void **state)
+{
+    struct machine m;
+
+    (void)state;
+    lead(&m);
+    respond_as(&m, FIRST_PROCESS, false);
+    assert_int_equal(holder(&m).lease.until_ms, m.now + PERIOD_MS);
+    respond_as(&m, FIRST_PROCESS, true);
+    assert_int_equal(sent_now(&m, RAFT_MSG_APPEND, "h")->lease_released, FIRST_PROCESS);
+    respond_as(&m, FIRST_PROCESS, false); /* delayed */
+    const uint64_t index = write_entry(&m);
+
+    assert_int_equal(raft_commit(m.r), index);
+    assert_int_equal(holder(&m).lease.expiries, 0);
+    respond_as(&m, NEXT_PROCESS, false);
+    assert_int_equal(holder(&m).lease.until_ms, m.now + PERIOD_MS);
+    machine_close(&m);
+}
+
+static void a_delayed_release_does_not_end_the_lease_of_the_next_process(void **state)
+{
+    static const uint64_t next_processes[] = {NEXT_PROCESS, 0 /* an older version */};
+    struct machine m;
+
+    (void)state;
+    for (size_t i = 0; i < 4; i++) {
+        lead(&m);
+        respond_as(&m, next_processes[i / 2], false);
+        const uint64_t until_ms = m.now + PERIOD_MS;
+
+        machine_tick(&m, STEP_MS);
+        if (i % 2) respond_as(&m, FIRST_PROCESS, false); /* delayed, too */
+        respond_as(&m, FIRST_PROCESS, true);
+        assert_int_equal(holder(&m).lease.until_ms, until_ms);
+        machine_close(&m);
+    }
+}
+
+static void a_holder_ends_its_lease_before_it_reports_the_release(void **state)
+{
+    struct raft_options o = machine_options("a");
+    struct raft_message append = message(RAFT_MSG_APPEND, "b", "a", 1);
+    struct machine m;
+    uint64_t seen;
+
+    (void)state;
+    o.read_lease_ms = PERIOD_MS;
+    machine_open_with(&m, &o, NULL);
+    machine_receive(&m, &append);
+    append.lease_stamp = sent_after(&m, RAFT_MSG_APPEND_REPLY, "b")->lease_stamp;
+    const uint64_t process = sent_after(&m, RAFT_MSG_APPEND_REPLY, "b")->lease_process;
+
+    machine_sync(&m);
+    machine_receive(&m, &append);
+    assert_true(raft_read_lease(m.r, &seen) > m.now);
+    machine_step(&m, &(struct raft_event){.type = RAFT_RELEASE_READ_LEASE});
+    assert_int_equal(raft_read_lease(m.r, &seen), 0);
+    assert_int_equal(sent_now(&m, RAFT_MSG_APPEND_REPLY, "b")->lease_released, process);
+    machine_receive(&m, &append); /* a grant that was under way */
+    assert_int_equal(raft_read_lease(m.r, &seen), 0);
+    assert_int_equal(sent_now(&m, RAFT_MSG_APPEND_REPLY, "b")->lease_stamp, 0);
+    machine_close(&m);
+}
+
 static void only_a_configuration_with_a_holder_has_the_new_format(void **state)
 {
     struct raft_config c, decoded = {0};
@@ -204,6 +289,9 @@ int main(void)
         cmocka_unit_test(a_copy_of_a_holder_does_not_respond_for_it),
         cmocka_unit_test(a_transfer_waits_for_the_writes_that_a_holder_delays),
         cmocka_unit_test(a_grant_from_before_a_reboot_is_ignored),
+        cmocka_unit_test(writes_do_not_wait_for_a_released_lease),
+        cmocka_unit_test(a_delayed_release_does_not_end_the_lease_of_the_next_process),
+        cmocka_unit_test(a_holder_ends_its_lease_before_it_reports_the_release),
         cmocka_unit_test(only_a_configuration_with_a_holder_has_the_new_format),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
