@@ -8,7 +8,8 @@
 #include "tests/sim/sim.h"
 
 enum {
-    CALM_MS = 60000, /* a database that was hurt often pauses before it heals */
+    CALM_MS = 60000,     /* a database that was hurt often pauses before it heals */
+    OPERATOR_MS = 20000, /* of calm, after which a split is resolved by hand */
     STABLE_MS = 1500,
     MEMBERS_MOST = 7,
     CLOCK_S = 60
@@ -412,7 +413,7 @@ void chaos_calm(struct sim *w)
         faulty_make_room(w->hosts[i].disk);
     }
     settings_calm(w);
-    read_leases_upgrade(w);
+    read_leases_calm(w);
     start_missing(w);
     if (!w->violation[0] && is_blank(w)) sim_bootstrap(w, true);
 }
@@ -487,10 +488,14 @@ static void say_where_it_is(const struct host *h)
 
 bool chaos_converge(struct sim *w, uint64_t within_ms)
 {
-    uint64_t end = w->now + within_ms * MS;
+    uint64_t end = w->now + within_ms * MS, operator_at = w->now + OPERATOR_MS * MS;
     struct op *o = NULL;
 
     for (; !w->violation[0]; sim_run_until(w, w->now + 20 * MS)) {
+        if (w->now > operator_at && splits_resolve(w)) {
+            operator_at = UINT64_MAX;
+            end = w->now + within_ms * MS;
+        }
         struct host *leader = sim_leader(w);
 
         start_missing(w);

@@ -256,7 +256,7 @@ bool host_start(struct host *h)
     h->n_grants = 0;
     h->role = RAFT_FOLLOWER;
     h->leader[0] = '\0';
-    h->paused_until = 0;
+    h->paused_until = h->stops_by = 0;
     memset(&h->seen, 0, sizeof h->seen);
     h->seen.sound = true;
     w->stats.restarts++;

@@ -261,8 +261,12 @@ static void check_that_it_knows(const struct host *leader, const struct host *h,
                                 const struct raft_member *m)
 {
     if (m->directory == 0 || raft_same_directory(m->directory, h->directory)) return;
+    const uint64_t index = raft_config(leader->raft)->index;
+
     /* The change may still be on its way to that node. */
-    if (raft_config(leader->raft)->index > raft_commit(leader->raft)) return;
+    if (index > raft_commit(leader->raft) &&
+        raft_term_of(h->raft, index) != raft_term_of(leader->raft, index))
+        return;
     if (raft_term(h->raft) != raft_term(leader->raft) ||
         strcmp(raft_leader(h->raft), leader->id) != 0 || raft_is_replaced(h->raft))
         return;

@@ -13,7 +13,9 @@ enum {
     SEED_BLOCK = 1000000,
     DRIFT_PPM =
         30900, /* in both directions: the slowest clock loses 6% against the fastest */
-    GRANT_WITHIN_MS = 20000
+    GRANT_WITHIN_MS = 20000,
+    RELEASE_MS = 1000, /* a stopping node waits so long for the leader */
+    LOOK_MS = 2
 };
 
 static uint32_t draw_period_ms(struct sim *w)
@@ -48,11 +50,11 @@ void read_leases_init(struct sim *w)
 uint32_t read_leases_period_ms(struct host *h)
 {
     if (!h->w->c.read_leases || h == h->w->outdated) return 0;
-    if (sim_chance(h->w, 100)) h->read_lease_ms = draw_period_ms(h->w);
+    if (!h->w->story && sim_chance(h->w, 100)) h->read_lease_ms = draw_period_ms(h->w);
     return h->read_lease_ms;
 }
 
-void read_leases_upgrade(struct sim *w)
+static void read_leases_upgrade(struct sim *w)
 {
     struct host *h = w->outdated;
 
@@ -60,6 +62,36 @@ void read_leases_upgrade(struct sim *w)
     if (!h || !h->up) return;
     host_end(h, HOST_KILL);
     (void)host_start(h);
+}
+
+void read_leases_calm(struct sim *w)
+{
+    for (struct host *h = w->hosts; h < w->hosts + HOSTS; h++)
+        if (h->up && h->stops_by) host_end(h, HOST_STOP);
+    read_leases_upgrade(w);
+}
+
+/* A random run restarts the node at once, so that its release may arrive after the requests of
+ * its next process. */
+static void exit_if_released(struct sim *w, struct event *e)
+{
+    struct host *h = e->host;
+
+    if (w->now < h->stops_by && (h->is_leader || !node_read_lease_is_released(h->node))) {
+        host_post(h, (uint64_t)LOOK_MS * MS, exit_if_released, NULL, NULL);
+        return;
+    }
+    host_end(h, HOST_STOP);
+    if (!w->story && !w->violation[0]) (void)host_start(h);
+}
+
+void read_leases_terminate(struct host *h)
+{
+    sim_say(h->w, 0, h, "gives up its read lease");
+    h->stops_by = h->w->now + (uint64_t)RELEASE_MS * MS;
+    node_release_read_lease(h->node);
+    if (h->is_leader) requests_hand_over(h, NULL);
+    host_post(h, (uint64_t)LOOK_MS * MS, exit_if_released, NULL, NULL);
 }
 
 uint32_t __real_peers_rules(const struct peers *ps, const char *id);
@@ -101,6 +133,9 @@ void read_leases_chaos(struct sim *w)
     if (!h->up) return;
     if (sim_chance(w, 30)) host_pace(h, sim_chance(w, 500) ? DRIFT_PPM : -DRIFT_PPM);
     if (w->set_up && (has_lease(h, &index) || sim_chance(w, 50))) read_at(w, h);
+    if (!h->stops_by && h->paused_until <= w->now && has_lease(h, &index) &&
+        sim_chance(w, 3))
+        read_leases_terminate(h);
 }
 
 /* A read that is forwarded next must not go back in time. A deposed leader is exempt.

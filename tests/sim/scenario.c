@@ -4,10 +4,14 @@
  * of dashes.  Verbs are separated by commas or ends of lines:
  *
  *     cluster N           of N voters
+ *     leases MS           nodes that start from now on hold read leases of this period
+ *     transactions        before the first election: create the tables for tx
  *     elect N [only]      N's clock hurries until it leads; only: look no further
  *     write N [KEY]       a client writes at N, and waits; KEY is x, y, z or w
  *     read N LEVEL [KEY]  a client reads at N, and waits
+ *     fill N COUNT        so many writes at N, left out of the transcript
  *     begin write ... , begin read ...    the same without waiting
+ *     tx N ID REQUEST     request 0, 1 or 2 (COMMIT) of transaction ID reaches N
  *     cut A B | C         nothing passes between the two sides; cut A > B: one way
  *     disconnect          connections across the cut are closed, as by a proxy
  *     hangup N            the same, unnoticed by N; new ones are accepted and closed
@@ -15,11 +19,13 @@
  *     heal
  *     crash N, kill N, stop N, start N    power, process, SIGTERM; N or all
  *     start N non-voter
+ *     terminate N         SIGTERM, with the release of its read lease and the step-down
  *     pause N MS          SIGSTOP
  *     hold N, free N      N's log is written and synced no more, or again
  *     slow MS             each sync takes up to so long from now on
  *     small               who starts from now on sends entries one by one
  *     small cache         the same, and it reads them from its disk
+ *     small segments      the same, and its log has segments of 4 KiB
  *     die N COUNT         N's power goes in its COUNT-th disk operation from now
  *     lose N              N's disk is replaced by an empty one
  *     copy N, restore N   a copy of N's disk is kept, and put back later
@@ -28,6 +34,7 @@
  *     recover N M ...     those, which are down, go on by hand without the others
  *     forget              from now on a majority may lack what was acknowledged
  *     hurt N              N's database is not what was agreed any more
+ *     resolve             if the leader reports a split, the operator follows the runbook
  *     rot N AT            a byte of the first file of N's log changes
  *     snapshot N [T]      take one, keep T entries before it
  *     join N              N asks to be let in, as if started with -join, until it is
@@ -176,6 +183,39 @@ static void verb_begin(struct story *s)
     ask(s, 1, false);
 }
 
+static void verb_fill(struct story *s)
+{
+    struct host *h = host_up(s, word(s, 1));
+    const int trace = s->w->trace;
+    bool done = true;
+
+    s->w->trace = -1;
+    for (size_t n = strtoul(word(s, 2), NULL, 10); h && done && n > 0; n--) {
+        struct op *o =
+            client_begin(s->w, s->client, h, OP_APPEND, 0, RQLITE__LEVEL__WEAK);
+
+        for (int i = 0; i < STEP_MS && o->state == OP_OPEN; i++) pass(s, 1);
+        done = o->state == OP_DONE;
+    }
+    s->w->trace = trace;
+    if (!done) complain(s, s->w->violation[0] ? s->w->violation : "a write has failed");
+}
+
+static void verb_transactions(struct story *s)
+{
+    s->w->c.transactions = true;
+}
+
+static void verb_tx(struct story *s)
+{
+    struct host *h = host_up(s, word(s, 1));
+
+    if (h && !transactions_send(h, strtoul(word(s, 2), NULL, 10),
+                                strtoul(word(s, 3), NULL, 10)))
+        complain(s, "there is no such request yet");
+    pass(s, 30);
+}
+
 static void verb_cut(struct story *s)
 {
     size_t bar = 1;
@@ -248,6 +288,28 @@ static void verb_end_or_start(struct story *s)
         if (all ? h->member_of_story : strcmp(h->id, word(s, 1)) == 0) end_or_start(s, h);
     }
     pass(s, 10);
+}
+
+static void verb_leases(struct story *s)
+{
+    s->w->c.read_leases = true;
+    for (int i = 0; i < HOSTS; i++)
+        s->w->hosts[i].read_lease_ms = (uint32_t)strtoul(word(s, 1), NULL, 10);
+}
+
+static void verb_terminate(struct story *s)
+{
+    struct host *h = host_up(s, word(s, 1));
+
+    if (h == NULL) return;
+    s->w->candidate = NULL;
+    read_leases_terminate(h);
+    for (int i = 0; i < STEP_MS && h->up; i++) pass(s, 1);
+}
+
+static void verb_resolve(struct story *s)
+{
+    if (!splits_resolve(s->w)) sim_say(s->w, 0, NULL, "no split is reported");
 }
 
 static void verb_pause(struct story *s)
@@ -461,31 +523,57 @@ static void verb_small(struct story *s)
 {
     s->w->c.append_bytes = 1;
     if (strcmp(word(s, 1), "cache") == 0) s->w->c.cache_bytes = 1;
+    if (strcmp(word(s, 1), "segments") == 0) s->w->c.segment_bytes = 4 << 10;
 }
 
 static const struct {
     const char *name;
     void (*run)(struct story *s);
 } verbs[] = {
-    {"cluster", verb_cluster},    {"elect", verb_elect},
-    {"write", verb_write},        {"read", verb_write},
-    {"begin", verb_begin},        {"cut", verb_cut},
-    {"timers", verb_timers},      {"disconnect", verb_disconnect},
-    {"heal", verb_heal},          {"crash", verb_end_or_start},
-    {"kill", verb_end_or_start},  {"stop", verb_end_or_start},
-    {"start", verb_end_or_start}, {"pause", verb_pause},
-    {"hold", verb_hold},          {"free", verb_hold},
-    {"slow", verb_slow},          {"die", verb_die},
-    {"lose", verb_disk},          {"copy", verb_disk},
-    {"restore", verb_disk},       {"forget", verb_forget},
-    {"hurt", verb_hurt},          {"rot", verb_rot},
-    {"snapshot", verb_snapshot},  {"add", verb_members},
-    {"remove", verb_members},     {"transfer", verb_members},
-    {"wait", verb_wait},          {"show", verb_show},
-    {"agree", verb_agree},        {"join", verb_join},
-    {"move", verb_move},          {"recover", verb_recover},
-    {"small", verb_small},        {"invite", verb_invite},
-    {"dismiss", verb_dismiss},    {"hangup", verb_hangup},
+    {"cluster", verb_cluster},
+    {"elect", verb_elect},
+    {"write", verb_write},
+    {"read", verb_write},
+    {"begin", verb_begin},
+    {"cut", verb_cut},
+    {"timers", verb_timers},
+    {"disconnect", verb_disconnect},
+    {"heal", verb_heal},
+    {"crash", verb_end_or_start},
+    {"kill", verb_end_or_start},
+    {"stop", verb_end_or_start},
+    {"start", verb_end_or_start},
+    {"pause", verb_pause},
+    {"hold", verb_hold},
+    {"free", verb_hold},
+    {"slow", verb_slow},
+    {"die", verb_die},
+    {"lose", verb_disk},
+    {"copy", verb_disk},
+    {"restore", verb_disk},
+    {"forget", verb_forget},
+    {"hurt", verb_hurt},
+    {"rot", verb_rot},
+    {"snapshot", verb_snapshot},
+    {"add", verb_members},
+    {"remove", verb_members},
+    {"transfer", verb_members},
+    {"wait", verb_wait},
+    {"show", verb_show},
+    {"agree", verb_agree},
+    {"join", verb_join},
+    {"move", verb_move},
+    {"recover", verb_recover},
+    {"small", verb_small},
+    {"invite", verb_invite},
+    {"dismiss", verb_dismiss},
+    {"hangup", verb_hangup},
+    {"leases", verb_leases},
+    {"terminate", verb_terminate},
+    {"resolve", verb_resolve},
+    {"fill", verb_fill},
+    {"transactions", verb_transactions},
+    {"tx", verb_tx},
 };
 
 static void run_verb(struct story *s, char *text)

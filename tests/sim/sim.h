@@ -23,6 +23,8 @@
  *     losses.c     disks that are lost, or set back
  *     disks.c      disks that lose what was on them, or are full
  *     settings.c   nodes that are started with other settings
+ *     splits.c     the operator resolves a divergence without a majority
+ *     shortcuts.c  cheap replacements for costly work at a start
  *     recovery.c   most members are lost, the others go on by hand
  *     chaos.c      a random run: a character, bad luck, then calm and progress
  *     scenario.c   readable stories with a recorded end
@@ -121,7 +123,8 @@ struct host {
     uint64_t hears_term;
     bool non_voter;         /* it is started as one */
     uint32_t read_lease_ms; /* likewise */
-    bool otherwise;         /* it is started with another -fk than the others */
+    uint64_t stops_by; /* it has received SIGTERM, and exits by then; 0 = it has not */
+    bool otherwise;    /* it is started with another -fk than the others */
     bool up, failed, member_of_story;
     bool to_hurt; /* with the next entry that is applied */
     bool noted;   /* it is down, but had power: how far its log is synced is noted */
@@ -295,6 +298,8 @@ uint64_t client_dump(struct host *h);
 
 void transactions_init(struct sim *w); /* once the run has its character */
 void transactions_chaos(struct sim *w);
+/* For a story: send request 0, 1 or 2 (COMMIT) of a transaction once. False: it has no token yet. */
+bool transactions_send(struct host *h, size_t id, size_t request);
 void transactions_release(struct host *h); /* its node is about to end */
 /* On a host that has everything, after client_dump(): is it what everybody was told? */
 void transactions_check_end(struct host *h);
@@ -318,7 +323,10 @@ void cancels_check_end(struct host *h);
 void read_leases_init(struct sim *w);           /* once the run has its character */
 uint32_t read_leases_period_ms(struct host *h); /* for a node that starts */
 void read_leases_chaos(struct sim *w);
-void read_leases_upgrade(struct sim *w); /* sim.outdated, if there is one */
+/* As at SIGTERM: give up the lease, step down, await the leader's confirmation, and exit. */
+void read_leases_terminate(struct host *h);
+void read_leases_calm(
+    struct sim *w); /* terminating nodes exit, and sim.outdated is upgraded */
 void read_leases_check(struct sim *w);
 void read_leases_demand_grants(struct sim *w); /* in calm, to all members that want one */
 
@@ -478,6 +486,11 @@ struct character settings_of(struct sim *w); /* for a node that starts */
 bool settings_fk(const struct host *h);
 void settings_chaos(struct sim *w);
 void settings_calm(struct sim *w); /* all have the same again */
+
+/* --- splits.c ------------------------------------------------------------------- */
+
+/* If the leader reports a split that involves a copy, follow the runbook. False: it does not. */
+bool splits_resolve(struct sim *w);
 
 /* --- recovery.c ----------------------------------------------------------------- */
 

@@ -182,9 +182,10 @@ static void call_done(struct request *q)
     struct call *c = LIST_ITEM(q, struct call, q.base);
     struct host *h = c->host;
 
-    if (h->up && !faulty_dead(h->disk) && (h->w->calm || below(h->w, 10))) {
-        sim_say(h->w, 1, h, "answers request %d of transaction %" PRIu64 ": %s", c->step,
-                c->tx->id,
+    if (h->up && !faulty_dead(h->disk) &&
+        (h->w->calm || h->w->story || below(h->w, 10))) {
+        sim_say(h->w, h->w->story ? 0 : 1, h,
+                "answers request %d of transaction %" PRIu64 ": %s", c->step, c->tx->id,
                 q->why.code  ? q->why.text
                 : c->q.tx[0] ? c->q.tx
                              : "done");
@@ -267,18 +268,15 @@ struct host *transactions_host(struct sim *w)
     return h;
 }
 
-static void arrive(struct sim *w, struct event *e)
+static void submit(struct host *h, struct tx *t, enum step step)
 {
-    struct host *h = transactions_host(w);
-    struct call *c;
+    struct call *c = calloc(1, sizeof *c);
 
-    if (!h->up || faulty_dead(h->disk) || h->paused_until > w->now) return;
-    c = calloc(1, sizeof *c);
     CHECK(c != NULL);
     arena_init(&c->arena, 0);
     c->host = h;
-    c->tx = e->arg;
-    c->step = (enum step)e->number;
+    c->tx = t;
+    c->step = step;
     c->rows.sink.ops = &rows_ops;
     call_fill(c);
     c->q.request = &c->query;
@@ -287,8 +285,16 @@ static void arrive(struct sim *w, struct event *e)
     c->q.base.sink = &c->rows.sink;
     c->q.base.done = call_done;
     c->q.base.once = true;
-    c->q.base.retries = (int)below(w, 3);
+    c->q.base.retries = (int)below(h->w, 3);
     router_submit(h->router, &c->q.base);
+}
+
+static void arrive(struct sim *w, struct event *e)
+{
+    struct host *h = transactions_host(w);
+
+    if (h->up && !faulty_dead(h->disk) && h->paused_until <= w->now)
+        submit(h, e->arg, (enum step)e->number);
 }
 
 static void insist(struct sim *w, struct event *e)
@@ -318,29 +324,48 @@ static void go_to(struct sim *w, struct tx *t, enum step step)
     t->tries = 0;
     if (step == STEPS)
         w->open_txs--;
-    else
+    else if (!w->story)
         sim_post(w, below(w, silent ? LATE_US : 30 * MS),
                  (struct event){.run = insist, .arg = t, .number = step});
 }
 
-void transactions_chaos(struct sim *w)
+static struct tx *add(struct sim *w)
 {
-    struct tx *t;
+    struct tx *t = calloc(1, sizeof *t);
 
-    if (!w->c.transactions || !w->set_up) return;
-    if (w->open_txs == (w->c.leases ? AT_ONCE_WITH_LEASES : AT_ONCE)) return;
-    t = calloc(1, sizeof *t);
     w->txs = realloc(w->txs, (w->n_txs + 1) * sizeof(struct tx *));
     CHECK(t != NULL && w->txs != NULL);
     w->txs[w->n_txs++] = t;
     w->open_txs++;
     t->id = w->n_txs;
+    snprintf(t->names[STEP_OPEN], REQUEST_TX_MAX, "%032" PRIx64, t->id);
+    return t;
+}
+
+bool transactions_send(struct host *h, size_t id, size_t request)
+{
+    struct sim *w = h->w;
+
+    if (id == w->n_txs + 1) add(w)->writes_with = STEP_SECOND;
+    if (id == 0 || id > w->n_txs || request >= STEPS ||
+        !w->txs[id - 1]->names[request][0])
+        return false;
+    submit(h, w->txs[id - 1], (enum step)request);
+    lanes_look(h->node->loop);
+    return true;
+}
+
+void transactions_chaos(struct sim *w)
+{
+    if (!w->c.transactions || !w->set_up) return;
+    if (w->open_txs == (w->c.leases ? AT_ONCE_WITH_LEASES : AT_ONCE)) return;
+    struct tx *t = add(w);
+
     t->reads[0] = (int)below(w, CELLS);
     t->reads[1] = (int)below(w, CELLS);
     t->writes = below(w, 5) ? (int)below(w, CELLS) : -1;
     t->writes_with = below(w, 2) ? STEP_SECOND : STEP_COMMIT;
     t->immediate = w->c.leases && below(w, 4);
-    snprintf(t->names[STEP_OPEN], REQUEST_TX_MAX, "%032" PRIx64, t->id);
     go_to(w, t, STEP_OPEN);
 }
 
@@ -386,7 +411,7 @@ void __wrap_serve_propose(struct serve *s, struct request_execute *c, uint8_t ty
     struct host *h =
         type == COMMAND_TRANSACTION ? host_running(s->o.raft, NULL, NULL) : NULL;
 
-    if (!h || h->w->calm || h->held.commit || below(h->w, 5)) {
+    if (!h || h->w->calm || h->w->story || h->held.commit || below(h->w, 5)) {
         __real_serve_propose(s, c, type);
         return;
     }
