@@ -99,6 +99,15 @@ fuzz: fuzz-build ## run the fuzz targets (T=name, SECONDS_EACH=n)
 build/asan/core/base/crc32c.o build/tsan/core/base/crc32c.o: WARN += -O2
 asan tsan: deps-test ## the tests of `make test` under sanitizers (TIER=exhaustive for the others)
 	@TIER=$(or $(TIER),quick) VARIANT=$@ T="$(T)" bash tests/lib/run-tests
+# -Og with line tables compiles in less than half the time. Warnings are left to the other builds.
+test-sanitizers: deps-test ## unit tests, simulator seeds and tests/sanitized.txt under ASan and UBSan, and that list under TSan
+	@status=0; for variant in asan tsan; do \
+	    EXTRA_FLAGS='-Og -g1 -w' SELECTION=sanitized.txt TIER=quick VARIANT=$$variant T="$(T)" bash tests/lib/run-tests || status=1; \
+	done; exit $$status
+ifdef SELECTION
+# UBSan would double the time to compile the tests' own code.
+$(patsubst %.c,build/asan/%.o,$(filter %.c,$(UNIT_QUICK))): WARN += -O0 -fno-sanitize=undefined
+endif
 check: export TIER := quick
 check: unit check-shape check-docs ## before a commit: quick unit tests, format, layering, call cycles, naming, links
 	@python3 tests/lib/check-includes $(BUILD)
@@ -131,5 +140,5 @@ soak: deps-fuzz ## run the simulator, fuzzers and crash tests until interrupted
 	@$(MAKE) --no-print-directory all
 	@bash tests/lib/soak
 
-.PHONY: lint lint-files test test-exhaustive test-released-clients deps-test deps-fuzz deps-console deps-packaging unit unit-build fuzz fuzz-build fuzz-bin asan tsan check check-includes \
+.PHONY: lint lint-files test test-exhaustive test-sanitizers test-released-clients deps-test deps-fuzz deps-console deps-packaging unit unit-build fuzz fuzz-build fuzz-bin asan tsan check check-includes \
     check-shape check-docs format docs flags bench test-pgo bench-pgo soak
