@@ -29,7 +29,8 @@ static int preflight_executable(const char *path)
 /* Searches as execvp() does. Returns an errno value. */
 static int preflight_find(const char *name, char out[PATH_MAX])
 {
-    char *rest = strdupa(getenv("PATH") ? getenv("PATH") : "/bin:/usr/bin");
+    const char *directories = getenv("PATH");
+    char *rest = strdupa(directories ? directories : "/bin:/usr/bin");
     int failure = ENOENT;
 
     snprintf(out, PATH_MAX, "%s", name);
