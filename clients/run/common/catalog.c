@@ -67,3 +67,22 @@ enum err catalog_list_apps(const struct batch_source *source, const char *file,
               "t", file ? file : "");
     return batch_query_once(&batch, why);
 }
+
+static enum err catalog_on_file(void *found, const struct batch_row *row, struct why *why)
+{
+    (void)why;
+    *(bool *)found = batch_integer(row, 0);
+    return ERR_OK;
+}
+
+enum err catalog_has_file(const struct batch_source *source, const char *path, bool *out,
+                          struct why *why)
+{
+    struct batch batch = {source, .on_row = catalog_on_file, .context = out};
+
+    batch_add(&batch,
+              UNCOUNTED "SELECT count(*) FROM _rqlite_files WHERE version > 0 AND "
+                        "substr(?, -1 - length(name)) = '/' || name",
+              "t", path);
+    return batch_query_once(&batch, why);
+}

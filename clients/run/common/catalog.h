@@ -29,5 +29,8 @@ struct catalog_names {
  * have pages. */
 MUST_USE enum err catalog_list_apps(const struct batch_source *source, const char *file,
                                     struct catalog_names *out, struct why *why);
+/* Has any application data in a file whose name is an ending of this path? Needs `has_pages`. */
+MUST_USE enum err catalog_has_file(const struct batch_source *source, const char *path,
+                                   bool *out, struct why *why);
 
 #endif

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/common/config.h"
 
+#include <ctype.h>
+#include <netdb.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "core/base/base64.h"
 #include "core/base/hostport.h"
@@ -48,15 +51,44 @@ const struct config_option config_options[CONFIG_KEYS] = {
          "With --pages: how long a standby waits for a silent owner. Default 5s."},
 };
 
+static char *config_trim(char *text)
+{
+    size_t len = strlen(text);
+
+    while (len > 0 && isspace((unsigned char)text[len - 1])) text[--len] = 0;
+    return text + strspn(text, " \t\r\n");
+}
+
+static bool config_is_port(const char *text)
+{
+    char *end;
+    unsigned long number = strtoul(text, &end, 10);
+    struct addrinfo *found;
+
+    if (!*end) return *text && number <= UINT16_MAX;
+    /* It may be the name of a service. */
+    if (getaddrinfo(NULL, text, NULL, &found)) return false;
+    freeaddrinfo(found);
+    return true;
+}
+
+static bool config_is_node(const char *text)
+{
+    struct hostport parts;
+
+    if (!hostport_split(&parts, text) || !parts.host_len) return false;
+    for (const char *at = parts.host; at < parts.host + parts.host_len; at++)
+        if (!isascii(*at) || !(isalnum((unsigned char)*at) || strchr(".-_:%", *at)))
+            return false;
+    return config_is_port(parts.port);
+}
+
 static enum err config_parse_nodes(struct why *why)
 {
     char *rest = config.text[CONFIG_NODES];
 
     for (char *node; (node = strsep(&rest, ","));) {
-        struct hostport parts;
-
-        if (!hostport_split(&parts, node) || !parts.host_len || !*parts.port ||
-            strchr(node, '/'))
+        if (!config_is_node(node = config_trim(node)))
             return why_set(why, ERR_INVALID, "--nodes: \"%s\" is not HOST:PORT", node);
         if (config.n_nodes == CONFIG_NODES_MAX)
             return why_set(why, ERR_INVALID, "--nodes: more than %d", CONFIG_NODES_MAX);
@@ -83,9 +115,41 @@ static enum err config_parse_limits(struct why *why)
     return ERR_OK;
 }
 
+/* Returns 1 for on, 0 for off, and -1 for an unknown value. */
+static int config_switch_value(const char *text)
+{
+    static const char *const WORDS[][2] = {
+        {"false", "true"}, {"off", "on"},         {"no", "yes"},          {"f", "t"},
+        {"n", "y"},        {"disable", "enable"}, {"disabled", "enabled"}};
+    char *end;
+    long number = strtol(text, &end, 10);
+
+    if (!*end) return number != 0;
+    for (size_t i = 0; i < sizeof WORDS / sizeof *WORDS; i++)
+        for (int value = 0; value < 2; value++)
+            if (!strcasecmp(text, WORDS[i][value])) return value;
+    return -1;
+}
+
 bool config_is_on(enum config_key key)
 {
-    return config.text[key] && strcmp(config.text[key], "0") != 0;
+    return config.text[key] && config_switch_value(config.text[key]) == 1;
+}
+
+static enum err config_parse_switches(struct why *why)
+{
+    for (int key = 0; key < CONFIG_KEYS; key++) {
+        char *text = config.text[key];
+
+        if (config_options[key].argument || !text) continue;
+        const char *trimmed = config_trim(text);
+
+        memmove(text, trimmed, strlen(trimmed) + 1);
+        if (config_switch_value(text) < 0)
+            return why_set(why, ERR_INVALID, "%s must be true or false, not \"%s\"",
+                           config_options[key].variable, text);
+    }
+    return ERR_OK;
 }
 
 static enum err config_parse_security(struct why *why)
@@ -117,7 +181,11 @@ enum err config_read(char *(*get)(const char *variable), struct why *why)
         if (value && *value && !(config.text[key] = strdup(value)))
             return why_set(why, ERR_NOMEM, "out of memory");
     }
-    if (config_parse_nodes(why) || config_parse_limits(why)) return why->code;
+    const char *addresses = get(CONFIG_ADDRESSES_VARIABLE);
+
+    config.addresses = addresses ? strdup(addresses) : NULL;
+    if (config_parse_switches(why) || config_parse_nodes(why) || config_parse_limits(why))
+        return why->code;
     return config_parse_security(why);
 }
 

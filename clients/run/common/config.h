@@ -31,7 +31,9 @@ enum config_key {
 enum { CONFIG_NODES_MAX = 64 };
 
 #define CONFIG_DB_VARIABLE "RQLITE_RUN_DB"
-#define CONFIG_REQUIRED    "--nodes and --db are required"
+/* From the launcher to the application; see resolver_export(). */
+#define CONFIG_ADDRESSES_VARIABLE "RQLITE_RUN_ADDRESSES"
+#define CONFIG_REQUIRED           "--nodes and --db are required"
 
 struct config_option {
     const char *flag, *variable;
@@ -45,6 +47,7 @@ struct config {
     char *nodes[CONFIG_NODES_MAX];
     int n_nodes;
     char *authorization; /* header value, or NULL */
+    char *addresses;     /* of the nodes, when the launcher started; or NULL */
     bool tls;
     uint64_t timeout_ms, local_limit_bytes;
     int patience_ms; /* a node that ignores a ping for this long counts as failed */

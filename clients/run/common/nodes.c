@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "clients/run/common/config.h"
+#include "clients/run/common/resolver.h"
 #include "core/base/clock.h"
 
 enum { IDLE_MAX = 32, AVOID_MS = 10000, MOVE_INTERVAL_MS = 1000, PAUSE_MAX_MS = 200 };
@@ -105,7 +106,9 @@ static struct channel *nodes_open(struct nodes_route *route,
     struct socket_addresses found, order = {0};
     struct channel *channel = NULL;
 
-    if (!socket_resolve(&found, config.nodes[route->name], why)) {
+    if (resolver_find(&found, config.nodes[route->name], why) == ERR_TIMEOUT) {
+        why->code = ERR_UNREACHABLE;
+    } else {
         nodes_append(&order, known, &found);
         nodes_append(&order, &found, &found);
     }
@@ -180,9 +183,9 @@ static void nodes_follow_by_address(const struct nodes_route *route, const char 
 {
     struct nodes_name *name = &nodes.names[route->name];
     struct socket_addresses advertised, found = {0}, order = {0};
+    enum err e = resolver_find_quickly(&advertised, leader);
 
-    if (!socket_resolve(&advertised, leader, NULL))
-        socket_resolve(&found, config.nodes[route->name], NULL);
+    if (!e) resolver_find_quickly(&found, config.nodes[route->name]);
     nodes_append(&order, &advertised, &found);
     nodes_lock();
     uint64_t now_ms = clock_real_ms();
@@ -190,7 +193,8 @@ static void nodes_follow_by_address(const struct nodes_route *route, const char 
         now_ms < name->avoid_until_ms && nodes_contains(&order, &name->avoided);
     bool moves = order.n > 0 && !avoided && !nodes_contains(&order, name->order.list);
 
-    nodes.next_leader_lookup_ms = now_ms + (moves ? MOVE_INTERVAL_MS : AVOID_MS);
+    nodes.next_leader_lookup_ms =
+        now_ms + (moves || e == ERR_TIMEOUT ? MOVE_INTERVAL_MS : AVOID_MS);
     if (moves && route->epoch == nodes.epoch) {
         nodes_append(&order, &name->order, &found);
         name->order = order;

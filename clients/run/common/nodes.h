@@ -2,7 +2,8 @@
 /*
  * The process's view of the cluster: a preferred node and idle channels, which all
  * connections share. Each address of a configured name counts as a node, and every new
- * channel resolves its name again. Any thread. A child process starts without channels.
+ * channel resolves its name again (resolver.h). Any thread. A child process starts
+ * without channels.
  */
 #ifndef CLIENTS_RUN_COMMON_NODES_H
 #define CLIENTS_RUN_COMMON_NODES_H

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "clients/run/common/config.h"
+#include "clients/run/common/tls_client.h"
 #include "core/base/clock.h"
 #include "core/base/hostport.h"
 
@@ -52,48 +53,12 @@ static bool socket_flush_tls(struct socket *s)
     return sent;
 }
 
-/* OpenSSL knows only where the system that built it keeps its authorities. */
-static bool socket_trust_system(SSL_CTX *context)
-{
-    if (!getenv(X509_get_default_cert_file_env()) &&
-        !getenv(X509_get_default_cert_dir_env()) &&
-        access(X509_get_default_cert_dir(), F_OK) &&
-        !SSL_CTX_load_verify_file(context, "/etc/ssl/certs/ca-certificates.crt"))
-        SSL_CTX_load_verify_file(context, "/etc/pki/tls/certs/ca-bundle.crt");
-    return SSL_CTX_set_default_verify_paths(context);
-}
-
-static SSL *socket_new_tls(const char *host)
-{
-    const char *ca = config.text[CONFIG_CA_CERT], *cert = config.text[CONFIG_CLIENT_CERT];
-    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
-    bool ok = context && SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) &&
-              (ca ? SSL_CTX_load_verify_file(context, ca) : socket_trust_system(context));
-
-    if (ok && cert)
-        ok = SSL_CTX_use_certificate_chain_file(context, cert) &&
-             SSL_CTX_use_PrivateKey_file(context, config.text[CONFIG_CLIENT_KEY],
-                                         SSL_FILETYPE_PEM);
-    SSL *tls = ok ? SSL_new(context) : NULL;
-
-    SSL_CTX_free(context);
-    if (!tls) return NULL;
-    SSL_set_verify(tls, SSL_VERIFY_PEER, NULL);
-    SSL_set0_wbio(tls, BIO_new(BIO_s_mem()));
-    ok = X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(tls), host) ||
-         (SSL_set1_host(tls, host) && SSL_set_tlsext_host_name(tls, host));
-    if (ok && SSL_get_wbio(tls) && !SSL_set_alpn_protos(tls, (const uint8_t *)"\2h2", 3))
-        return tls;
-    SSL_free(tls);
-    return NULL;
-}
-
 static enum err socket_handshake(struct socket *s, const char *host, struct why *why)
 {
-    s->tls = socket_new_tls(host);
-    ERR_clear_error();
-    if (!s->tls || !SSL_set_rfd(s->tls, s->fd))
-        return why_set(why, ERR_INVALID, "cannot load the TLS certificates or key");
+    if (!(s->tls = tls_client_new(host, why))) return why->code;
+    SSL_set0_wbio(s->tls, BIO_new(BIO_s_mem()));
+    if (!SSL_get_wbio(s->tls) || !SSL_set_rfd(s->tls, s->fd))
+        return why_set(why, ERR_NOMEM, "out of memory");
     for (;;) {
         int status = SSL_get_error(s->tls, SSL_connect(s->tls));
 
@@ -155,9 +120,10 @@ static const char *socket_split(const char *name, char host[NI_MAXHOST])
                : NULL;
 }
 
-enum err socket_resolve(struct socket_addresses *out, const char *name, struct why *why)
+enum err socket_resolve(struct socket_addresses *out, const char *name, int flags,
+                        struct why *why)
 {
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found;
+    struct addrinfo hints = {.ai_flags = flags, .ai_socktype = SOCK_STREAM}, *found;
     char host[NI_MAXHOST];
     const char *port = socket_split(name, host);
 

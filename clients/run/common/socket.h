@@ -30,8 +30,10 @@ struct socket {
     struct ssl_st *tls;
 };
 
-/* Looks up HOST:PORT, which may block. Finds no address on failure. why may be NULL. */
-enum err socket_resolve(struct socket_addresses *out, const char *name, struct why *why);
+/* Looks up HOST:PORT, with flags of getaddrinfo(). That may block. Finds no address on
+ * failure. why may be NULL. */
+enum err socket_resolve(struct socket_addresses *out, const char *name, int flags,
+                        struct why *why);
 bool socket_address_equal(const union socket_address *a, const union socket_address *b);
 /*
  * Connects to the first of the addresses that accepts, and removes those before it (all,

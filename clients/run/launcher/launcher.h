@@ -9,12 +9,20 @@
 
 struct options {
     bool uses_pages;
+    const char **db_values; /* those of --db as they were given, or else its variable's */
     struct pages_options pages; /* forwarding also uses its import and command */
 };
 
 /* Load the config. For forwarding, the flags stay in the environment. Exits after --help. */
 MUST_USE enum err options_parse(struct options *out, int argc, char **argv,
                                 struct why *why);
+/* The option that the first `len` bytes, such as "--l", stood for in the earliest release
+ * that had any such option. NULL if there was none, or several. */
+const char *abbreviation_expand(const char *text, size_t len);
+/* Fails if a value of --db is evidently not meant as a file name, and no database of that
+ * name exists. `path` is the value made absolute. It may query the cluster. */
+MUST_USE enum err db_value_check(const char *value, const char *path,
+                                 const struct options *options, struct why *why);
 /* Replace the variable of --user-file with that of --user. */
 MUST_USE enum err user_file_export(const char *path, struct why *why);
 

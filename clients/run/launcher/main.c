@@ -5,6 +5,7 @@
 
 #include "clients/run/common/child.h"
 #include "clients/run/common/escape.h"
+#include "clients/run/common/resolver.h"
 #include "clients/run/forward/launch/launch.h"
 #include "clients/run/launcher/launcher.h"
 
@@ -27,6 +28,8 @@ int main(int argc, char **argv)
     int status = 0;
     enum err e = options_parse(&options, argc, argv, &why);
 
+    if (!e) resolver_prefetch();
+    if (!e && !options.uses_pages) resolver_export();
     if (!e)
         e = options.uses_pages
                 ? pages_main(&options.pages, &status, &why)

@@ -208,16 +208,50 @@ static enum err options_check_pages(struct pages_options *pages, struct why *why
     return ERR_OK;
 }
 
+/* As getopt_long(), which alone would find more abbreviations ambiguous with each release. */
+static int options_next(int argc, char **argv, const struct option *known)
+{
+    const char *word = optind < argc ? argv[optind] : "";
+    size_t len = strcspn(word, "=");
+    const char *full = strncmp(word, "--", 2) ? NULL : abbreviation_expand(word, len);
+    char *expanded;
+
+    for (const struct option *o = known; full && o->name; o++)
+        if (strlen(o->name) == len - 2 && !strncmp(o->name, word + 2, len - 2))
+            full = NULL;
+    if (full && asprintf(&expanded, "%s%s", full, word + len) >= 0)
+        argv[optind] = expanded;
+    return getopt_long(argc, argv, "+h", known, NULL);
+}
+
+static enum err options_check_values(const struct options *options, struct why *why)
+{
+    const struct pages_options *pages = &options->pages;
+    const char **values = options->db_values;
+
+    if (!options->uses_pages)
+        return db_value_check(values[pages->n_paths ? pages->n_paths - 1 : 0],
+                              config.text[CONFIG_DB], options, why);
+    for (size_t i = 0; pages->action == PAGES_RUN && i < pages->n_paths; i++)
+        if (db_value_check(values[i], pages->paths[i], options, why)) return why->code;
+    return ERR_OK;
+}
+
 enum err options_parse(struct options *out, int argc, char **argv, struct why *why)
 {
     struct option known[OPTIONS + 1] = {0};
     struct pages_options *pages = &out->pages;
 
+    if (!(out->db_values = calloc((size_t)argc + 1, sizeof *out->db_values)))
+        return why_set(why, ERR_NOMEM, "out of memory");
+    out->db_values[0] = getenv(CONFIG_DB_VARIABLE);
     for (int i = 0; i < OPTIONS; i++)
         known[i] = (struct option){options_get(i)->flag, options_get(i)->argument != NULL,
                                    NULL, i};
-    for (int key; (key = getopt_long(argc, argv, "+h", known, NULL)) >= 0;)
+    for (int key; (key = options_next(argc, argv, known)) >= 0;) {
+        if (key == CONFIG_DB && *optarg) out->db_values[pages->n_paths] = optarg;
         if (options_take(pages, key, why)) return why->code;
+    }
     pages->command = argv + optind;
     if (!*pages->command && !pages->import && pages->action == PAGES_RUN)
         return why_set(why, ERR_INVALID, "no command; usage: %s", USAGE);
@@ -228,6 +262,8 @@ enum err options_parse(struct options *out, int argc, char **argv, struct why *w
         options_resolve_files(why) || config_read(getenv, why))
         return why->code;
     out->uses_pages = config_is_on(CONFIG_PAGES);
-    return out->uses_pages ? options_check_pages(pages, why)
-                           : options_check_forwarding(pages, why);
+    if (out->uses_pages ? options_check_pages(pages, why)
+                        : options_check_forwarding(pages, why))
+        return why->code;
+    return options_check_values(out, why);
 }

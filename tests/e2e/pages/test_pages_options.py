@@ -1,0 +1,59 @@
+"""The values and abbreviations that rqlite-run accepts."""
+import os
+
+import pytest
+from pages_hosts import SQLITE3, empty_site, site  # noqa: F401 (fixtures)
+
+
+@pytest.fixture
+def launch(empty_site):
+    """Runs the launcher with exactly these arguments, and returns its messages."""
+    def run(*words, status=125, **env):
+        return empty_site.operator.outside("env", *(f"RQLITE_RUN_{key}={value}" for key, value in env.items()), empty_site.launcher, *words,
+                                           status=status).stderr
+    return run
+
+
+def test_spaces_around_nodes_are_ignored(site, node, launch):
+    launch("--pages", "--status", "--timeout", "0", status=0, NODES=f"127.0.0.1:0, 127.0.0.1:{node.http}\r")
+
+
+@pytest.mark.parametrize("entry", ["127.0.0.1:40x1", "127.0.0.1:65536", "127.0.0. 1:0", '"127.0.0.1:0"', "\u00a0127.0.0.1:0", "user@127.0.0.1:0", " "])
+def test_an_invalid_node_is_an_error(launch, entry):
+    assert "is not HOST:PORT" in launch("--pages", "--status", "--timeout", "0", "--nodes", f"127.0.0.1:0,{entry}")
+
+
+def test_a_switch_can_be_turned_off(site, node, launch):
+    status = "--status", "--timeout", "0", "--nodes", f"127.0.0.1:{node.http}"
+    for off in "0", "false", "Off", "no\r":
+        assert "need --pages" in launch(*status, PAGES=off)
+        launch(*status, status=0, PAGES="TRUE", TLS=off)
+    assert "RQLITE_RUN_PAGES must be true or false" in launch(*status, PAGES="flase")
+
+
+def test_an_abbreviation_keeps_the_meaning_that_it_first_had(launch):
+    assert "--local-limit must be" in launch("--l", "x", "true")
+    assert "--local-limit must be" in launch("--l=x", "true")
+    assert "--lease must be" in launch("--p", "--le", "x", "true")
+    assert "only one of" in launch("--s", "--e", "x", "--d", "x")
+    assert "ambiguous" in launch("--c", "x", "true")
+
+
+def test_a_value_that_is_no_file_name_is_refused(site, node, launch):
+    site.operator.outside("sh", "-c", "mkdir tenants; touch tenants/a.db")
+    run = "--pages", "--lease", "1s", "--nodes", f"127.0.0.1:{node.http}", "true"
+    for value, text in {"app.db\r": r"app.db\x0d has a control character", "tenants/*.db": "pattern", "tenants/[ab].db": "pattern",
+                        "{a,b}.db": "pattern", "file:app.db": "URI", "sqlite:///app.db": "URI", "a.db,b.db": "list", "a.db b.db": "list",
+                        '"app.db"': "quotes", "app.db ": "space", "~/app.db": "shell", "$HOME/app.db": "shell"}.items():
+        assert text in launch(*run, DB=value) and text in launch("--db", "good.db", "--db", value, *run)
+    assert "control character" in launch(*run[3:], DB="app.db\r")
+    assert os.listdir(site.operator.directory) == ["tenants"]
+
+
+@pytest.mark.parametrize("name", ["a.db,b.db", "what?\n.db", "file:x.db"])
+def test_a_database_that_has_such_a_name_is_replicated(site, name):
+    site.files = [name]
+    first, second = site.host(), site.host()
+    first.outside(SQLITE3, first / name, "CREATE TABLE t AS SELECT 5 v")
+    first.run(flags=["--import"])
+    assert second.run("sh", "-c", 'for each in *.db; do sqlite3 "./$each" "SELECT v FROM t"; done').stdout == "5\n"
