@@ -25,8 +25,6 @@ def is_full(node):
 
 
 def wait_for_space(node):
-    node.post("/snapshot")
-    node.post("/reap")
     wait_until(lambda: not is_full(node), "the cluster to accept writes")
 
 
