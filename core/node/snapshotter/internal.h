@@ -76,6 +76,7 @@ struct snapshots {
         uint64_t begun_ns;       /* when the one being taken, or folding, was begun */
         uint64_t peak_bytes;     /* of the database, since its space was last released */
         uint64_t release_ms; /* when a snapshot is to release it; 0: it has not shrunk */
+        uint64_t release_pause_ms; /* between attempts; it doubles */
         enum cause cause;
         bool needs_room; /* the last one had none: the feed is to give way to the next */
         uint32_t log_lacks; /* a file: the CRC of what was said of it; 0: none */

@@ -46,6 +46,7 @@ struct take {                     /* one being taken */
     bool whole;
     bool last;         /* on one thread */
     bool unchanged;    /* also if nothing has changed the database */
+    bool truncates;    /* it repeats the newest, which could not shrink the main file */
     bool needs_room;   /* of the feed */
     bool captured;     /* the database counts changes from this state on */
     bool written_back; /* the main file is this state */
@@ -368,8 +369,8 @@ static void take_note_terms(struct take *t)
 static enum err take_describe(struct take *t, struct why *why)
 {
     const struct snapshots_options *o = &t->way.s->o;
-    bool same =
-        t->last || atomic_load(&t->way.s->damaged); /* may have the newest's index */
+    bool same = t->last || t->truncates ||
+                atomic_load(&t->way.s->damaged); /* may have the newest's index */
     const struct raft_config *c;
     enum err e;
 
@@ -408,6 +409,9 @@ static enum err take_new(struct take **out, struct apply_job **job, struct snaps
     t->needs_room = s->when.needs_room;
     t->room = s->o.room->space.free_bytes;
     t->peak_bytes = s->when.peak_bytes;
+    t->truncates = member_handed_over(s->o.member) == raft_snapshot_index(s->o.raft) &&
+                   snapshots_has_shrunk(t->peak_bytes, db_bytes(s->o.db));
+    t->whole |= t->truncates;
     snapshot_meta_init(&t->meta);
     e = take_describe(t, why);
     if (e) {

@@ -23,8 +23,9 @@ enum {
     RESCUE_MS = 1000,     /* after the log was missed */
     LOG_AGAIN_MS = 60000, /* after one that was to make the log shorter */
     RELEASE_MS = 2000,    /* after the database has shrunk */
-    REAP_AGAIN_MS = 50,   /* while somebody reads the snapshots */
-    REAP_WAIT_MS = 10000  /* for that to end */
+    RELEASE_MAX_MS = 300000,
+    REAP_AGAIN_MS = 50,  /* while somebody reads the snapshots */
+    REAP_WAIT_MS = 10000 /* for that to end */
 };
 
 /* The log may take so many bytes on disk before a snapshot is due, whatever the number of
@@ -435,11 +436,14 @@ static void when_release_space(struct snapshots *s, uint64_t now_ms)
     if (!snapshots_has_shrunk(s->when.peak_bytes, bytes)) {
         s->when.release_ms = 0;
     } else if (s->when.release_ms == 0) {
+        s->when.release_pause_ms = RELEASE_MS;
         s->when.release_ms = now_ms + RELEASE_MS;
     } else if (now_ms >= s->when.release_ms) {
         bool may_take = !snapshots_busy(s) && heal_is_sound(s->o.heal);
 
-        s->when.release_ms = now_ms + (may_take ? LOG_AGAIN_MS : RELEASE_MS);
+        if (may_take && s->when.release_pause_ms < RELEASE_MAX_MS)
+            s->when.release_pause_ms *= 2;
+        s->when.release_ms = now_ms + s->when.release_pause_ms;
         if (may_take) (void)!when_take(s, FOR_ENTRIES, when_trailing_that_fits(s), &why);
     }
 }

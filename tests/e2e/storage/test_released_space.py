@@ -1,4 +1,6 @@
 """Nodes return the space that a VACUUM frees, without POST /snapshot or POST /reap."""
+import contextlib
+import sqlite3
 from pathlib import Path
 
 import pytest
@@ -27,6 +29,23 @@ def test_every_node_releases_disk_space_after_a_vacuum(cluster):
     leader.write("VACUUM")
     wait_until(lambda: all(stored_bytes(node) < MIB for node in cluster.alive()), "the space")
     assert leader.kill().start("-on-disk") and cluster.leader().one("SELECT count(*) FROM t") == 10
+
+
+def test_space_that_a_reader_held_is_released_without_another_write(node):
+    def snapshots():
+        return node.get("/debug/vars").json["store"]["num_snapshots"]
+
+    fill(node.start("-on-disk"), 4)
+    node.write("DELETE FROM t WHERE x > 10")
+    node.post("/snapshot")
+    before = snapshots()
+    with contextlib.closing(sqlite3.connect(f"file:{node.in_data('db.sqlite')}?mode=ro", uri=True)) as reader:
+        reader.execute("BEGIN").execute("SELECT count(*) FROM t").fetchall()
+        node.write("VACUUM")
+        wait_until(lambda: snapshots() > before, "a snapshot")
+        assert stored_bytes(node) > 4 * MIB
+    wait_until(lambda: stored_bytes(node) < MIB, "the space")
+    assert node.kill().start("-on-disk").one("SELECT count(*) FROM t") == 10
 
 
 @pytest.mark.skipif(SANITIZED, reason="sanitizers keep freed memory")
