@@ -303,7 +303,7 @@ void host_end(struct host *h, enum host_end how)
     if (was_up) net_host_ends(h, how == HOST_POWER);
     if (how != HOST_STOP && !faulty_dead(h->disk))
         faulty_die(h->disk); /* closing is for the memory's sake only */
-    h->up = h->disk_held = false;
+    h->up = h->disk_held = h->readers_held = false;
     h->noted = how != HOST_POWER;
     if (how == HOST_STOP && !w->violation[0]) stop(w->stopping = h);
     w->stopping = NULL;

@@ -539,7 +539,10 @@ static void on_job(struct sim *w, struct event *e)
     struct host *h = e->host;
 
     (void)w;
-    run_job(h->node->readers, e->arg);
+    if (h->readers_held)
+        host_post(h, MS, on_job, NULL, e->arg);
+    else
+        run_job(h->node->readers, e->arg);
 }
 
 void readers_submit(struct readers *r, struct reader_job *j)

@@ -4,7 +4,7 @@
  * of dashes.  Verbs are separated by commas or ends of lines:
  *
  *     cluster N           of N voters
- *     leases MS           nodes that start from now on hold read leases of this period
+ *     leases MS [N]       N, or all, hold read leases of this period from their next start
  *     transactions        before the first election: create the tables for tx
  *     elect N [only]      N's clock hurries until it leads; only: look no further
  *     write N [KEY]       a client writes at N, and waits; KEY is x, y, z or w
@@ -20,8 +20,11 @@
  *     crash N, kill N, stop N, start N    power, process, SIGTERM; N or all
  *     start N non-voter
  *     terminate N         SIGTERM, with the release of its read lease and the step-down
+ *     release N           only the release
+ *     pace N PPM          N's clock runs so much faster from now on, or slower
  *     pause N MS          SIGSTOP
  *     hold N, free N      N's log is written and synced no more, or again
+ *     hold N readers, free N readers    the same for its reader threads
  *     slow MS             each sync takes up to so long from now on
  *     small               who starts from now on sends entries one by one
  *     small cache         the same, and it reads them from its disk
@@ -293,8 +296,9 @@ static void verb_end_or_start(struct story *s)
 static void verb_leases(struct story *s)
 {
     s->w->c.read_leases = true;
-    for (int i = 0; i < HOSTS; i++)
-        s->w->hosts[i].read_lease_ms = (uint32_t)strtoul(word(s, 1), NULL, 10);
+    for (struct host *h = s->w->hosts; h < s->w->hosts + HOSTS; h++)
+        if (s->n < 3 || strcmp(h->id, word(s, 2)) == 0)
+            h->read_lease_ms = (uint32_t)strtoul(word(s, 1), NULL, 10);
 }
 
 static void verb_terminate(struct story *s)
@@ -307,9 +311,23 @@ static void verb_terminate(struct story *s)
     for (int i = 0; i < STEP_MS && h->up; i++) pass(s, 1);
 }
 
+static void verb_release(struct story *s)
+{
+    struct host *h = host_up(s, word(s, 1));
+
+    if (h) node_release_read_lease(h->node);
+}
+
 static void verb_resolve(struct story *s)
 {
     if (!splits_resolve(s->w)) sim_say(s->w, 0, NULL, "no split is reported");
+}
+
+static void verb_pace(struct story *s)
+{
+    struct host *h = host_up(s, word(s, 1));
+
+    if (h) host_pace(h, strtoll(word(s, 2), NULL, 10));
 }
 
 static void verb_pause(struct story *s)
@@ -322,8 +340,12 @@ static void verb_pause(struct story *s)
 static void verb_hold(struct story *s)
 {
     struct host *h = host_up(s, word(s, 1));
+    const bool hold = strcmp(word(s, 0), "hold") == 0;
 
-    if (h) host_hold_disk(h, strcmp(word(s, 0), "hold") == 0);
+    if (h && strcmp(word(s, 2), "readers") == 0)
+        h->readers_held = hold;
+    else if (h)
+        host_hold_disk(h, hold);
     pass(s, 10);
 }
 
@@ -572,6 +594,8 @@ static const struct {
     {"terminate", verb_terminate},
     {"resolve", verb_resolve},
     {"fill", verb_fill},
+    {"pace", verb_pace},
+    {"release", verb_release},
     {"transactions", verb_transactions},
     {"tx", verb_tx},
 };

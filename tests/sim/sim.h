@@ -28,7 +28,7 @@
  *     recovery.c   most members are lost, the others go on by hand
  *     chaos.c      a random run: a character, bad luck, then calm and progress
  *     scenario.c   readable stories with a recorded end
- *     main.c       many seeds, one seed, scenarios, mutations
+ *     main.c       many seeds, one seed, scenarios
  *
  * Everything follows from the seed.  Time is in microseconds.
  */
@@ -146,6 +146,7 @@ struct host {
     struct net_request *asking; /* to be let in; NULL: it is not */
     bool joined, again;         /* it was, since it began to ask; before that */
     bool disk_held;             /* by a story: what the wal lane is given stays there */
+    bool readers_held;          /* likewise, what the readers are given */
     bool is_leader;             /* as other threads see it */
     size_t errands;             /* that it has not answered yet: requests.c */
     struct {                    /* on its way to the log: transactions.c */

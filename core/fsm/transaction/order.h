@@ -3,7 +3,7 @@
  * order: what a request with ?tx asks for [http-api#transaction-tokens]: which transaction it means, and
  * whether it begins or ends it.  Pure; any thread.
  *
- * A name is ID-BASE-CLUSTER.NUMBER: 32 hex digits of chance, the commit index when the transaction began,
+ * A name is ID-BASE-CLUSTER.NUMBER: 32 hex digits of chance, the last entry that the transaction sees,
  * a part of the number of its cluster, and how many answers there have been.  Clients take it as it is, or leave out ".NUMBER".
  * Who has chosen the id, and has heard no name, says ROLLBACK to ID-0-0.
  */

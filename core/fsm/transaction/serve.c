@@ -9,11 +9,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "core/base/arena.h"
 #include "core/base/conn_settings.h"
-#include "core/base/mutation.h"
 #include "core/db/sql/classify.h"
 #include "core/fsm/apply/recorder.h"
 #include "core/fsm/transaction/internal.h"
@@ -380,10 +378,7 @@ static enum err serve_begin(struct visit *v)
         e = private_begin(&t->db, t->all->privates, v->run.reader, &t->owner->bytes,
                           &start, v->why);
     if (e) return e;
-    /* A leader's first entry changes no data, but it must change the token: a delayed copy of
-     * the first request can open the transaction again on the next leader. */
-    t->base = MAX(private_base(t->db), v->now->commit);
-    if (mutation_made(NODE_MUT_TOKEN_OUTLIVES_LEADER)) t->base = private_base(t->db);
+    t->base = private_base(t->db);
     atomic_store(&t->all->opening_bytes, private_bytes(t->db));
     record_begin(&t->record, v->c->request);
     serve_count(t->all, TX_BEGUN);

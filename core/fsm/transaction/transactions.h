@@ -36,11 +36,11 @@ struct transactions_options {
 
 struct transactions_now {
     uint64_t term;    /* in which this node leads; 0: it does not */
-    uint64_t commit;  /* the commit index, read together with term */
     uint64_t ms;      /* node_now_ms() */
     uint64_t time_ns; /* as an entry would have it */
     uint32_t cluster; /* a part of its number */
     uint32_t rules;   /* the state machine version in use; 0 = DB_RULES */
+    bool caught_up;   /* the leader has applied its first entry of that term */
     bool tells_ids;   /* every member can give rows the ids that were told */
 };
 

@@ -111,6 +111,9 @@ bool leased_begin(struct serve *s, struct request_query *c);
 bool leased_refuse(struct serve *s, struct request_query *c);
 void leased_settle(struct serve *s, struct request_query *c); /* after it has run */
 
+/* read.c, on any thread: resume c once this leader has applied its first entry, or fail it. */
+void read_await_catch_up(struct serve *s, struct request *c);
+
 /* transact.c */
 MUST_USE enum err transact_open(struct serve *s, struct why *why);
 void transact_on_reader(struct reader_job *j, struct db_reader *r);

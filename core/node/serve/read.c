@@ -113,6 +113,11 @@ static void read_post(struct serve *s, struct request *c,
         request_fail(c, ERR_NOT_OPEN, "store not open");
 }
 
+void read_await_catch_up(struct serve *s, struct request *c)
+{
+    read_post(s, c, read_deliver_ready_read);
+}
+
 static bool read_is_recent(struct serve *s, uint64_t as_of_ms, int64_t freshness_ns)
 {
     return as_of_ms > 0 &&

@@ -4,6 +4,7 @@
 #include "core/node/serve/internal.h"
 
 #include "core/base/conn_settings.h"
+#include "core/base/mutation.h"
 #include "core/fsm/transaction/transactions.h"
 
 enum { LOOK_MS = 1000, REPLAYS_MS = 1000, GRACE_MS = 5000 };
@@ -19,7 +20,7 @@ static struct transactions_now transact_now(struct serve *s)
 
     state_read(s->o.state, &f);
     return (struct transactions_now){.term = f.leader ? f.term : 0,
-                                     .commit = f.commit,
+                                     .caught_up = f.caught_up,
                                      .ms = serve_now_ms(s),
                                      .time_ns = time_ns,
                                      .rules = atomic_load(&s->tx.rules),
@@ -36,6 +37,18 @@ bool transact_yield_to_replays(struct serve *s, struct request_query *c)
         return false;
     request_fail(&c->base, ERR_NOT_READY,
                  "the leader has just changed; nothing was applied; retry");
+    return true;
+}
+
+/* A request may have waited since an earlier term. If it opened its transaction before this
+ * term's first entry is applied, it could get a token that the previous leader has issued. */
+static bool transact_await_catch_up(struct serve *s, struct request_query *c,
+                                    const struct transactions_now *now)
+{
+    if (!c->request->tx_opens || now->caught_up ||
+        mutation_made(NODE_MUT_TOKEN_OUTLIVES_LEADER))
+        return false;
+    read_await_catch_up(s, &c->base);
     return true;
 }
 
@@ -62,7 +75,8 @@ void transact_on_reader(struct reader_job *j, struct db_reader *r)
         request_fail(&c->base, ERR_UNSUPPORTED, CONN_STATE_UNSUPPORTED);
     else if (atomic_load(&c->base.cancelled))
         request_fail(&c->base, ERR_CANCELLED, "the caller left");
-    else if (!serve_refuse(s, &c->base, ACCESS_DATABASE) && job_view_query(&req, c, r))
+    else if (!serve_refuse(s, &c->base, ACCESS_DATABASE) &&
+             !transact_await_catch_up(s, c, &now) && job_view_query(&req, c, r))
         transactions_serve(s->tx.all, c, &req, r, &stop, &now);
 }
 
