@@ -273,7 +273,7 @@ static void check_that_it_knows(const struct host *leader, const struct host *h,
     sim_violated(h->w, "%s does not know that it was replaced", h->id);
 }
 
-static void look_at_strangers(struct sim *w)
+void losses_check(struct sim *w)
 {
     const struct host *leader = sim_leader(w);
     const struct raft_config *c = leader ? raft_config(leader->raft) : NULL;
@@ -291,7 +291,7 @@ void losses_chaos(struct sim *w)
     struct host *h = &w->hosts[rand_below(&w->fates, HOSTS)];
 
     if (!w->c.losses) return;
-    look_at_strangers(w);
+    losses_check(w);
     losses_give_up(w);
     if (h->up && chance(w, BACK_IN)) bring_original_back(h);
     if (h->up && chance(w, COPY_IN)) losses_copy(h);

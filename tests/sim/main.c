@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * sim: many seeds, one seed again, scenarios, mutations.
+ * sim: many seeds, one seed again, scenarios. sim-mutants runs the same with a mutant.
  *
  * Workers are processes of their own, so that a check that fails inside the code under
  * test (CHECK, a sanitizer) costs its seed and no more.
@@ -27,7 +27,7 @@ struct options {
     uint32_t nodes;
     unsigned jobs;
     int trace;
-    bool one, plain;
+    bool one, plain, until_one;
     const struct mutant *mutant;
     const char *self;
 };
@@ -201,7 +201,7 @@ static void report_failure(const struct options *o, const struct worker *me, int
 }
 
 /* Runs the seeds; gives how many failed.  With until_one, the first to fail ends it. */
-static uint64_t run_seeds(const struct options *o, bool until_one, uint64_t *passed,
+static uint64_t run_seeds(const struct options *o, uint64_t *passed,
                           struct sim_stats *sum)
 {
     struct worker *workers =
@@ -232,10 +232,10 @@ static uint64_t run_seeds(const struct options *o, bool until_one, uint64_t *pas
             running--;
             if (WIFEXITED(status) && WEXITSTATUS(status) == 0) break;
             if (WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM) break;
-            if (failed < (until_one ? 1 : FAILURES_SHOWN))
+            if (failed < (o->until_one ? 1 : FAILURES_SHOWN))
                 report_failure(o, &workers[i], status);
             failed++;
-            if (until_one) {
+            if (o->until_one) {
                 for (unsigned k = 0; k < o->jobs; k++)
                     if (k != i && pids[k] > 0) kill(pids[k], SIGTERM);
                 break;
@@ -264,52 +264,13 @@ static bool run_many(const struct options *o)
     uint64_t passed = 0, failed;
 
     clock_gettime(CLOCK_MONOTONIC, &t0);
-    failed = run_seeds(o, false, &passed, &sum);
+    failed = run_seeds(o, &passed, &sum);
     clock_gettime(CLOCK_MONOTONIC, &t1);
     print_stats(&sum);
     printf("seeds %" PRIu64 " to %" PRIu64 " in %ld s\n", o->first,
            o->first + o->seeds - 1, (long)(t1.tv_sec - t0.tv_sec));
     printf("sim: %" PRIu64 " passed, %" PRIu64 " failed\n", passed, failed);
     return failed == 0;
-}
-
-/* --- mutations ----------------------------------------------------------------- */
-
-static bool is_noticed(const struct options *o, const struct mutant *m)
-{
-    struct options mine = *o;
-    struct sim_stats sum = {0};
-    uint64_t passed = 0, failed;
-
-    mine.mutant = m;
-    mine.plain |= m->plain;
-    if (o->first == 0) mine.first = m->hint;
-    printf("%s, from seed %" PRIu64 " on: ", m->name, mine.first);
-    fflush(stdout);
-    failed = run_seeds(&mine, true, &passed, &sum);
-    if (failed == 0) printf("NOT NOTICED by %" PRIu64 " seeds\n", passed);
-    return failed > 0;
-}
-
-static bool run_mutations(const struct options *o)
-{
-    unsigned noticed = 0, missed = 0;
-
-    for (size_t i = 0; mutant_at(i); i++) {
-        const struct mutant *m = mutant_at(i);
-
-        if (o->mutant && o->mutant != m) continue;
-        if (!mutant_use(m)) {
-            fprintf(stderr, "only sim-mutants makes mistakes on purpose\n");
-            return false;
-        }
-        if (is_noticed(o, m))
-            noticed++;
-        else
-            missed++;
-    }
-    printf("mutants: %u passed, %u failed\n", noticed, missed);
-    return missed == 0;
 }
 
 /* --- the command line ---------------------------------------------------------- */
@@ -321,7 +282,9 @@ static void usage(void)
         "processes\n"
         "sim --seed S [--nodes K] [--steps M] [--plain] [--trace[=LEVEL]]   one again\n"
         "sim --scenarios[=TEXT] [--update] [--trace]   the stories below tests/scenario\n"
-        "sim-mutants --mutations | --mutation NAME [--seed S]   are mistakes noticed?");
+        "sim ... --fail-fast   stop at the first seed that fails\n"
+        "sim-mutants --mutation NAME ...   any of these with a deliberate bug\n"
+        "sim-mutants --list   the names of those bugs");
 }
 
 static int run_one(struct options *o)
@@ -355,13 +318,14 @@ int main(int argc, char **argv)
                                           {"scenarios", optional_argument, NULL, 'c'},
                                           {"update", no_argument, NULL, 'u'},
                                           {"plain", no_argument, NULL, 'p'},
-                                          {"mutations", no_argument, NULL, 'M'},
+                                          {"fail-fast", no_argument, NULL, 'F'},
+                                          {"list", no_argument, NULL, 'l'},
                                           {"mutation", required_argument, NULL, 'x'},
                                           {"help", no_argument, NULL, 'h'},
                                           {NULL, 0, NULL, 0}};
     struct options o = {.trace = -1, .self = argv[0]};
     const char *match = "";
-    bool one = false, scenarios = false, update = false, mutations = false;
+    bool one = false, scenarios = false, update = false;
     int c;
 
     o.jobs = (unsigned)sysconf(_SC_NPROCESSORS_ONLN);
@@ -383,21 +347,21 @@ int main(int argc, char **argv)
             break;
         case 'u': update = true; break;
         case 'p': o.plain = true; break;
-        case 'M': mutations = true; break;
+        case 'F': o.until_one = true; break;
+        case 'l':
+            for (size_t i = 0; mutant_at(i); i++) puts(mutant_at(i)->name);
+            return 0;
         case 'x':
-            mutations = true;
             o.mutant = mutant_find(optarg);
-            if (o.mutant == NULL) {
-                for (size_t i = 0; mutant_at(i); i++) puts(mutant_at(i)->name);
-                return 2;
-            }
-            break;
+            if (o.mutant && mutant_use(o.mutant)) break;
+            fprintf(stderr, "--mutation needs sim-mutants, and a name from --list\n");
+            return 2;
         default: usage(); return c == 'h' ? 0 : 2;
         }
     }
     if (o.jobs < 1) o.jobs = 1;
     if (o.jobs > JOBS_MAX) o.jobs = JOBS_MAX;
-    if (o.seeds == 0) o.seeds = mutations ? 10000 : 2000;
+    if (o.seeds == 0) o.seeds = 2000;
     make_top();
     sigaction(SIGINT, &(struct sigaction){.sa_handler = on_signal}, NULL);
     sigaction(SIGTERM, &(struct sigaction){.sa_handler = on_signal}, NULL);
@@ -405,9 +369,7 @@ int main(int argc, char **argv)
     if (scenarios) {
         c = run_scenarios(match, update);
     } else if (one) {
-        c = o.mutant && !mutant_use(o.mutant) ? 2 : run_one(&o);
-    } else if (mutations) {
-        c = !run_mutations(&o);
+        c = run_one(&o);
     } else {
         if (o.first == 0) o.first = 1;
         c = !run_many(&o);

@@ -46,6 +46,7 @@
  *     dismiss N           DELETE /remove, which waits for a change that is under way
  *     wait MS
  *     show N              what N thinks
+ *     check               each node that was replaced knows it
  *     agree               until all members have everything; compares the databases
  */
 #include <dirent.h>
@@ -530,6 +531,11 @@ static void verb_show(struct story *s)
                 raft_snapshot_index(h->raft));
 }
 
+static void verb_check(struct story *s)
+{
+    losses_check(s->w);
+}
+
 static void verb_agree(struct story *s)
 {
     s->w->candidate = NULL;
@@ -596,6 +602,7 @@ static const struct {
     {"fill", verb_fill},
     {"pace", verb_pace},
     {"release", verb_release},
+    {"check", verb_check},
     {"transactions", verb_transactions},
     {"tx", verb_tx},
 };

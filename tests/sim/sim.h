@@ -452,6 +452,8 @@ struct host *sim_leader(struct sim *w);
 /* --- losses.c ------------------------------------------------------------------ */
 
 void losses_chaos(struct sim *w);
+/* Every member that follows the leader knows whether it was replaced. */
+void losses_check(struct sim *w);
 void losses_lose(struct host *h);
 void losses_copy(struct host *h);
 void losses_restore(struct host *h, bool as_files); /* the copy; h is down then */

@@ -47,8 +47,8 @@ enum raft_mutations {
     RAFT_MUT_ACK_OVERTAKES_SYNC, /* the same, only when the step itself wrote nothing */
     RAFT_MUT_CHANGE_TOO_EARLY,   /* members change before the own term has committed */
     RAFT_MUT_ANY_DIRECTORY,      /* who lost its disk counts like everybody else */
-    RAFT_MUT_LISTING_IGNORED,    /* a replaced node trusts its own configuration */
-    RAFT_MUT_FORGETFUL, /* who lacks what it promised goes on as if nothing was */
+    RAFT_MUT_REPLACED_LATE, /* a node ignores its replacement during a membership change */
+    RAFT_MUT_FORGETFUL,     /* who lacks what it promised goes on as if nothing was */
     /* Each breaks one rule of read_lease.c. */
     RAFT_MUT_LEASE_BEFORE_LISTED,
     RAFT_MUT_LEASE_BEFORE_FIRST_COMMIT,

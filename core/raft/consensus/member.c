@@ -63,7 +63,7 @@ bool member_alone(const struct raft *r)
 
 void member_told(struct raft *r, const struct raft_message *m)
 {
-    if (!raft_mutated(RAFT_MUT_LISTING_IGNORED)) r->listed = m->listed;
+    r->listed = m->listed;
 }
 
 /* The member that this node is or was, with the directory that is listed now: 0, false =
@@ -82,6 +82,8 @@ bool raft_is_replaced(const struct raft *r)
 {
     struct raft_member m;
 
+    if (raft_mutated(RAFT_MUT_REPLACED_LATE) && member_config(r)->index > r->commit)
+        return false;
     return member_listed(r, &m) && !raft_same_directory(m.directory, r->o.directory);
 }
 

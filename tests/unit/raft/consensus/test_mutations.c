@@ -50,8 +50,13 @@ static void is_noticed(enum raft_mutations m, uint64_t hint)
         sim_free(w);
     }
     raft_mutation = RAFT_MUT_NONE;
-    free(w);
     assert_false(ok);
+    /* The seed guards against this mistake only if the real code runs it, too. */
+    ok = sim_run(w, seed - 1);
+    if (!ok) sim_print_traces(w, 20);
+    sim_free(w);
+    free(w);
+    assert_true(ok);
 }
 
 static void without_a_mutation_nothing_is_noticed(void **state)
