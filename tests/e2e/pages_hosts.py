@@ -1,6 +1,7 @@
 """Hosts for rqlite-run --pages: each is a directory in which a launcher runs, never as root."""
 import ast
 import contextlib
+import fcntl
 import functools
 import os
 import shutil
@@ -12,7 +13,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from conftest import BIN, E2E, PATIENCE, SANITIZER_SPOKE, spare_the_disk, wait_until
+from conftest import BIN, E2E, PATIENCE, ROOT, SANITIZER_SPOKE, VARIANT, spare_the_disk, wait_until
 
 PYTHON = "/usr/bin/python3"
 SQLITE3 = "/usr/bin/sqlite3"
@@ -94,12 +95,12 @@ class Host:
     def command(self, words, flags):
         nodes = ",".join(f"127.0.0.1:{port}" for port in self.ports or [node.http for node in self.site.nodes])
         files = [word for name in self.site.files for word in ("--db", name)]
-        return [self.site.launcher, "--pages", "--nodes", nodes, *files, *LONG_LEASE, *flags, "--", *words]
+        return [self.site.launcher, "--pages", "--nodes", nodes, *files, *self.site.flags, *LONG_LEASE, *flags, "--", *words]
 
     def outside(self, *words, status=0, user=USER, **options):
         """Runs a command without the launcher."""
         done = subprocess.run(words, cwd=self.directory, env=self.site.env, capture_output=True, text=True, timeout=PATIENCE,
-                              check=False, **{"preexec_fn": spare_the_disk} | user | options)
+                              check=False, **{"preexec_fn": self.site.before_exec} | user | options)
         assert status in (None, done.returncode) and not SANITIZER_SPOKE.search(done.stderr), done.stdout[-2000:] + done.stderr
         return done
 
@@ -110,7 +111,7 @@ class Host:
         """Starts the launcher, by default with sql_server.py."""
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(self.command(words or (PYTHON, "-S", self.site.server), flags), cwd=self.directory, stderr=log,
-                                            env=self.site.env, start_new_session=True, preexec_fn=spare_the_disk, **{"stdin": subprocess.DEVNULL} | USER | options)
+                                            env=self.site.env, start_new_session=True, preexec_fn=self.site.before_exec, **{"stdin": subprocess.DEVNULL} | USER | options)
         self.site.processes.append(self.process)
         return self
 
@@ -121,13 +122,13 @@ class Host:
         return None
 
     def connect(self, *statements):
-        """Waits until this host is the owner. Returns a worker that has opened app.db and run the statements."""
+        """Waits until this host is the owner. Returns a worker that has opened the database and run the statements."""
         def worker():
             assert self.process.poll() is None, self.log()
             return self.try_worker()
 
         found = wait_until(worker, "the program to start")
-        found.evaluate("connect('app.db')")
+        found.evaluate(f"connect({self.site.database!r})")
         if statements:
             found(*statements)
         return found
@@ -152,6 +153,8 @@ class Site:
 
     def __init__(self, directory):
         self.directory, self.nodes, self.files = directory, [], ["app.db"]
+        self.database = "app.db"
+        self.flags, self.before_exec = [], spare_the_disk
         self.hosts, self.processes, self.workers = [], [], []
         self.env = os.environ | {"HOME": str(directory), "USER": "app", "PYTHONDONTWRITEBYTECODE": "1"}
         directory.chmod(0o755)
@@ -161,6 +164,15 @@ class Site:
 
     def install(self, path):
         return Path(shutil.copy(path, self.directory))
+
+    def use_mistake(self, rule):
+        """Later launchers break this one of the rules in commit/rules.h."""
+        mutants = f"build/{VARIANT}/tests/rqlite-run-mutants"
+        with open(Path(ROOT, "build", "mutants.lock"), "w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            subprocess.run(["make", "-s", "-C", ROOT, f"VARIANT={VARIANT}", mutants], check=True, env=os.environ | {"MAKEFLAGS": ""})
+            self.launcher = self.install(Path(ROOT, mutants))
+        self.env["PAGES_MUTATION"] = rule
 
     def host(self):
         self.hosts.append(Host(self, f"host{len(self.hosts)}"))

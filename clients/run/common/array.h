@@ -11,7 +11,7 @@
 static inline bool array_reserve(void *array, size_t *capacity, size_t needed,
                                  size_t size)
 {
-    size_t grown = needed + needed / 8 + 64;
+    size_t grown = needed + needed / 8 + (needed < 128 ? needed / 2 : 64);
     char *data;
 
     if (needed <= *capacity) return true;

@@ -16,7 +16,8 @@ const struct config_option config_options[CONFIG_KEYS] = {
     [CONFIG_NODES] = {"nodes", "RQLITE_RUN_NODES", "HOST:PORT,...",
                       "HTTP addresses of the cluster's nodes. Required."},
     [CONFIG_DB] = {"db", CONFIG_DB_VARIABLE, "FILE",
-                   "The application's database file. Required. Repeatable with --pages."},
+                   "The application's database file. Required without --dir. Repeatable "
+                   "with --pages."},
     [CONFIG_USER] = {"user", "RQLITE_RUN_USER", "NAME:PASSWORD",
                      "Credentials. Other local users can see a flag."},
     [CONFIG_USER_FILE] = {"user-file", "RQLITE_RUN_USER_FILE", "FILE",
@@ -49,6 +50,18 @@ const struct config_option config_options[CONFIG_KEYS] = {
     [CONFIG_LEASE] =
         {"lease", "RQLITE_RUN_LEASE", "DURATION",
          "With --pages: how long a standby waits for a silent owner. Default 5s."},
+    [CONFIG_DIR] = {"dir", "RQLITE_RUN_DIR", "DIRECTORY",
+                    "Replicate this directory, with every SQLite database in it. Implies "
+                    "--pages, and needs --app."},
+    [CONFIG_EXCLUDE] = {"exclude", "RQLITE_RUN_EXCLUDE", "GLOB",
+                        "With --dir: leave out this name, or with a slash this path. "
+                        "Repeatable. Colons separate those of the variable."},
+    [CONFIG_MAX_SIZE] =
+        {"max-size", "RQLITE_RUN_MAX_SIZE", "SIZE",
+         "With --dir: the limit on its files other than databases. Default 1GiB."},
+    [CONFIG_STATE] = {"state", "RQLITE_RUN_STATE", "DIRECTORY",
+                      "With --dir: where this host keeps its position, and what it sets "
+                      "aside. Default: DIRECTORY-rqlite, beside it."},
 };
 
 static char *config_trim(char *text)

@@ -26,6 +26,10 @@ enum config_key {
     CONFIG_PAGES,
     CONFIG_APP,
     CONFIG_LEASE,
+    CONFIG_DIR,
+    CONFIG_EXCLUDE,
+    CONFIG_MAX_SIZE,
+    CONFIG_STATE,
     CONFIG_KEYS
 };
 enum { CONFIG_NODES_MAX = 64 };

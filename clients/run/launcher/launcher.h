@@ -23,6 +23,11 @@ const char *abbreviation_expand(const char *text, size_t len);
  * name exists. `path` is the value made absolute. It may query the cluster. */
 MUST_USE enum err db_value_check(const char *value, const char *path,
                                  const struct options *options, struct why *why);
+/* Adds a pattern of --exclude. */
+MUST_USE enum err dir_options_exclude(struct directory_options *dir, const char *pattern,
+                                      struct why *why);
+/* Reads --dir and its other options from the config, once --db has been read. */
+MUST_USE enum err dir_options_read(struct options *options, struct why *why);
 /* Replace the variable of --user-file with that of --user. */
 MUST_USE enum err user_file_export(const char *path, struct why *why);
 

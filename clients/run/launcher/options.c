@@ -23,8 +23,8 @@ enum {
 
 static const char PURPOSE[] =
     "run an unmodified SQLite application on an rqlited cluster";
-static const char USAGE[] =
-    "rqlite-run --nodes HOST:PORT,... --db FILE [OPTION...] -- COMMAND...";
+static const char USAGE[] = "rqlite-run --nodes HOST:PORT,... {--db FILE | --app NAME "
+                            "--dir DIRECTORY} [OPTION...] -- COMMAND...";
 
 static const struct config_option *options_get(int index)
 {
@@ -35,7 +35,7 @@ static const struct config_option *options_get(int index)
         {.flag = "export",
          .argument = "PATH",
          .help = "With --pages: write the database to a new file, or several to a "
-                 "directory."},
+                 "directory, or what --dir replicates to a new directory."},
         {.flag = "from",
          .argument = "BACKUP",
          .help = "With --export or --status: read a backup of the cluster instead of "
@@ -145,6 +145,12 @@ static enum err options_take(struct pages_options *pages, int key, struct why *w
     case OPTION_STATUS:
     case OPTION_RESET: return options_set_action(pages, key, why);
     }
+    if (key == CONFIG_DIR && (!*optarg || pages->directory.path))
+        return why_set(why, ERR_INVALID,
+                       "--dir takes one directory; put the others inside it");
+    if (key == CONFIG_DIR) pages->directory.path = optarg;
+    if (key == CONFIG_EXCLUDE && dir_options_exclude(&pages->directory, optarg, why))
+        return why->code;
     if (key == CONFIG_USER) unsetenv(config_options[CONFIG_USER_FILE].variable);
     if (setenv(config_options[key].variable, optarg ? optarg : "1", 1))
         return why_errno(why, "--%s", config_options[key].flag);
@@ -174,8 +180,9 @@ static enum err options_check_forwarding(const struct pages_options *pages,
     return ERR_OK;
 }
 
-static enum err options_check_pages(struct pages_options *pages, struct why *why)
+static enum err options_check_pages(struct options *options, struct why *why)
 {
+    struct pages_options *pages = &options->pages;
     const char *lease = config.text[CONFIG_LEASE];
     bool only_reads = pages->action == PAGES_EXPORT || pages->action == PAGES_STATUS;
     int64_t lease_ns = 5000000000;
@@ -192,12 +199,14 @@ static enum err options_check_pages(struct pages_options *pages, struct why *why
     if (!pages->n_paths && config.text[CONFIG_DB] &&
         options_add_path(pages, config.text[CONFIG_DB], why))
         return why->code;
+    if (dir_options_read(options, why)) return why->code;
     if (pages->action != PAGES_RUN && (*pages->command || pages->import))
         return why_set(why, ERR_INVALID,
                        "--export, --status and --reset take no command, and no --import");
     if (pages->backup_path && !only_reads)
         return why_set(why, ERR_INVALID, "--from needs --export or --status");
-    if (pages->action == PAGES_RUN && !(config.text[CONFIG_NODES] && pages->n_paths))
+    if (pages->action == PAGES_RUN && !pages->directory.path &&
+        !(config.text[CONFIG_NODES] && pages->n_paths))
         return why_set(why, ERR_INVALID, CONFIG_REQUIRED);
     if (!config.text[CONFIG_NODES] && !pages->backup_path)
         return why_set(why, ERR_INVALID, "--nodes is required");
@@ -261,9 +270,11 @@ enum err options_parse(struct options *out, int argc, char **argv, struct why *w
     if ((user_file && *user_file && user_file_export(user_file, why)) ||
         options_resolve_files(why) || config_read(getenv, why))
         return why->code;
-    out->uses_pages = config_is_on(CONFIG_PAGES);
-    if (out->uses_pages ? options_check_pages(pages, why)
-                        : options_check_forwarding(pages, why))
+    out->uses_pages = config_is_on(CONFIG_PAGES) || config.text[CONFIG_DIR] ||
+                      (config.text[CONFIG_APP] && pages->action != PAGES_RUN);
+    if (out->uses_pages
+            ? options_check_pages(out, why)
+            : dir_options_read(out, why) || options_check_forwarding(pages, why))
         return why->code;
     return options_check_values(out, why);
 }

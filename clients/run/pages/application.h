@@ -3,6 +3,7 @@
 #ifndef CLIENTS_RUN_PAGES_APPLICATION_H
 #define CLIENTS_RUN_PAGES_APPLICATION_H
 
+#include "clients/run/pages/directory.h"
 #include "clients/run/pages/local.h"
 #include "clients/run/pages/pages.h"
 
@@ -13,6 +14,7 @@ struct application {
     struct local *locals;
     struct replica *replicas;
     size_t n_files;
+    struct directory *directory; /* the store's next file, or NULL */
     int64_t last_token; /* 0 until this launcher has been the owner */
 };
 

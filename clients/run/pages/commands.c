@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "clients/run/common/escape.h"
+#include "clients/run/pages/export_directory.h"
 #include "clients/run/pages/local.h"
 #include "clients/run/pages/program.h"
 #include "clients/run/pages/reset.h"
@@ -17,7 +18,7 @@
 
 enum { POLL_MS = 100, PATH_BYTES = PATH_MAX + STORE_NAME_MAX + 64 };
 
-static void commands_print_status(const struct store *store)
+static enum err commands_print_status(struct store *store, struct why *why)
 {
     const struct store_app *app = &store->app;
     char name[4 * STORE_NAME_MAX + 1], host[sizeof name];
@@ -31,17 +32,21 @@ static void commands_print_status(const struct store *store)
                app->idle_s);
     else
         printf("owned by %s\n", host);
-    for (const struct store_file *f = store->files; f < store->files + store->n_files;
-         f++)
-        if (f->version)
+    for (size_t i = 0; i < store->n_files; i++) {
+        const struct store_file *f = &store->files[i];
+
+        escape_text(name, sizeof name, store_is_directory(f) ? "directory" : f->name);
+        if (!f->version)
+            printf("  %s: %s\n", name, f->importing ? "import not finished" : "no data");
+        else if (!store_is_directory(f))
             printf("  %s: %" PRIu64 " bytes, version %" PRId64 ", checksum %016" PRIx64
                    "%016" PRIx64 "\n",
-                   escape_text(name, sizeof name, f->name),
-                   (uint64_t)f->content.pages * f->content.page_size, f->version,
+                   name, (uint64_t)f->content.pages * f->content.page_size, f->version,
                    f->content.checksum.words[0], f->content.checksum.words[1]);
-        else
-            printf("  %s: %s\n", escape_text(name, sizeof name, f->name),
-                   f->importing ? "import not finished" : "no data");
+        else if (export_directory_print_status(store, i, why))
+            return why->code;
+    }
+    return ERR_OK;
 }
 
 enum err commands_list(const struct batch_source *source, struct why *why)
@@ -55,7 +60,7 @@ enum err commands_list(const struct batch_source *source, struct why *why)
         struct store store = {.source = *source};
 
         memcpy(store.name, names.list[i], sizeof store.name);
-        if (!(e = store_read(&store, why))) commands_print_status(&store);
+        if (!(e = store_read(&store, why))) e = commands_print_status(&store, why);
         free(store.files);
     }
     if (!e && names.n == 0) puts("no applications");
@@ -68,6 +73,7 @@ struct commands_export {
     size_t n; /* of the store's first files */
     struct replica *replicas;
     char (*paths)[PATH_BYTES];
+    struct export_directory *directory; /* the store's next file, or NULL */
 };
 
 static const char *commands_partial(char out[PATH_BYTES + 32], const char *path)
@@ -78,10 +84,13 @@ static const char *commands_partial(char out[PATH_BYTES + 32], const char *path)
 
 static enum err commands_download(struct commands_export *x, struct why *why)
 {
-    for (size_t current = 0; current < x->n;) {
+    struct directory *directory = x->directory ? &x->directory->directory : NULL;
+
+    for (size_t current = 0; current < x->n + (directory != NULL);) {
         if (program_is_told_to_stop()) return why_set(why, ERR_CANCELLED, "interrupted");
-        if (replica_fetch(x->store, x->replicas, x->n, why)) return why->code;
-        current = 0;
+        if (replica_fetch(x->store, x->replicas, x->n, directory, why) ||
+ (directory && export_directory_step(x->directory, x->store, why))) return why->code;
+        current = directory && directory_is_current(directory, x->store);
         for (size_t i = 0; i < x->n; i++) {
             if (x->replicas[i].state == REPLICA_DIVERGED || !x->store->app.exists)
                 return why_set(why, ERR_STALE,
@@ -96,7 +105,7 @@ static enum err commands_download(struct commands_export *x, struct why *why)
 static enum err commands_write(struct commands_export *x, struct why *why)
 {
     char partial[PATH_BYTES + 32];
-    enum err e = ERR_OK;
+    enum err e = x->directory ? export_directory_begin(x->directory, x->paths[x->n], x->n, why) : ERR_OK;
     size_t opened = 0;
 
     for (; !e && opened < x->n; opened++) {
@@ -114,6 +123,7 @@ static enum err commands_write(struct commands_export *x, struct why *why)
                         path);
     }
     if (!e) e = commands_download(x, why);
+    if (x->directory) e = export_directory_end(x->directory, x->store, e, why);
     for (size_t i = 0; i < opened; i++) {
         const struct store_file *file = &x->store->files[i];
         int fd = x->replicas[i].fd;
@@ -168,23 +178,46 @@ static void commands_distinct_path(char out[PATH_BYTES], const char *directory,
     }
 }
 
+static void commands_name_directory(char out[PATH_BYTES], const struct store *store,
+                                    const struct directory_options *options, const char *destination)
+{
+    char base[PATH_BYTES];
+
+    if (options->has_state_option)
+        snprintf(base, sizeof base, "%s/%s", options->state, options->path ? basename(options->path) : "directory");
+    else if (options->path)
+        snprintf(base, sizeof base, "%s", options->path);
+    else
+        commands_path_in(base, ".", store->name);
+    if (destination)
+        snprintf(out, PATH_BYTES, "%s", destination);
+    else
+        local_free_name(base, "reset", out);
+    for (size_t len = strlen(out); len > 1 && out[len - 1] == '/';) out[--len] = 0;
+}
+
 /* To the destination, or else to free names beside the files of --db. */
 static enum err commands_export(struct store *store, const struct pages_options *options,
                                 size_t n, const char *destination, struct why *why)
 {
-    struct commands_export x = {store, n, calloc(n, sizeof *x.replicas),
-                                calloc(n, sizeof *x.paths)};
+    bool has_directory = store_is_directory(&store->files[n - 1]);
+    struct export_directory directory;
+    struct commands_export x = {store, n - has_directory, calloc(n, sizeof *x.replicas),
+                                calloc(n, sizeof *x.paths), has_directory && store->files[n - 1].version ? &directory : NULL};
     bool has_memory = x.replicas && x.paths;
     struct stat info;
 
-    if (destination && n > 1) mkdir(destination, 0777);
-    for (size_t i = 0; has_memory && i < n; i++) {
+    if (has_memory && has_directory) commands_name_directory(x.paths[x.n], store, &options->directory, destination);
+    if (destination && n > 1 && !has_directory) mkdir(destination, 0777);
+    for (size_t i = 0; has_memory && i < x.n; i++) {
         char here[PATH_BYTES];
 
         commands_distinct_path(here, destination ? destination : ".", store, n, i);
         if (!destination)
             local_free_name(i < options->n_paths ? options->paths[i] : here, "reset",
                             x.paths[i]);
+        else if (has_directory)
+            snprintf(x.paths[i], PATH_BYTES, "%.*s-%.*s", PATH_MAX, x.paths[x.n], STORE_NAME_MAX, basename(here));
         else if (n > 1 || (!stat(destination, &info) && S_ISDIR(info.st_mode)))
             memcpy(x.paths[i], here, sizeof here);
         else
@@ -292,10 +325,22 @@ static enum err commands_explain_missing(const struct store *store, const char *
     return ERR_NOT_FOUND;
 }
 
+/* Puts the directory last. With --dir, the store has its name even if the application has none. */
+static void commands_order_files(struct store *store)
+{
+    for (size_t i = 0; i < store->n_files; i++) {
+        struct store_file file = store->files[i];
+
+        if (!store_is_directory(&file)) continue;
+        memmove(&store->files[i], &store->files[i + 1], (--store->n_files - i) * sizeof file);
+        if (file.id) store->files[store->n_files++] = file;
+        return;
+    }
+}
+
 enum err commands_run(struct store *store, const struct pages_options *options,
                       struct why *why)
 {
-    size_t n = options->n_paths ? options->n_paths : store->n_files;
     const char *source = store->source.backup ? "the backup" : "the cluster";
     bool has_data = false;
 
@@ -305,6 +350,9 @@ enum err commands_run(struct store *store, const struct pages_options *options,
         return ERR_OK;
     }
     if (!store->app.exists) return commands_explain_missing(store, source, why);
+    commands_order_files(store);
+    size_t n = options->n_paths && store->app.format == STORE_FILES ? options->n_paths : store->n_files;
+
     for (size_t i = 0; i < n; i++) {
         if (!store->files[i].id)
             return why_set(why, ERR_NOT_FOUND, "the application %s has no file %s",
@@ -312,10 +360,7 @@ enum err commands_run(struct store *store, const struct pages_options *options,
         has_data |= store->files[i].version > 0;
     }
     if (options->action == PAGES_RESET) return commands_reset(store, options, why);
-    if (options->action == PAGES_STATUS) {
-        commands_print_status(store);
-        return ERR_OK;
-    }
+    if (options->action == PAGES_STATUS) return commands_print_status(store, why);
     return has_data ? commands_export(store, options, n, options->export_path, why)
                     : why_set(why, ERR_NOT_FOUND, "%s has no data of %s yet", source,
                               store->name);

@@ -61,7 +61,7 @@ static enum err first_start_count_stored(const struct application *app, size_t f
 
     replica_start(&replica, fd, (struct position){0});
     while (!e && replica.state == REPLICA_BEHIND)
-        e = replica_fetch(&store, &replica, 1, why);
+        e = replica_fetch(&store, &replica, 1, NULL, why);
     if (!e && replica.state == REPLICA_DIVERGED)
         e = why_set(why, ERR_UNREACHABLE, "the cluster was restored or reset meanwhile");
     close(fd);
@@ -80,7 +80,7 @@ enum err first_start_check(struct application *app, size_t file, struct why *why
     struct stat info;
 
     if (local->latest.version || app->last_token || !local_has_data(local->path) ||
-        local_recover(local, why) == ERR_CORRUPT ||
+        local_recover(local->path, why) == ERR_CORRUPT ||
         !local_check_known(local, replica_position_of(&app->store, file)) ||
         stat(local->path, &info) || info.st_size + SIMILAR_BYTES < stored_bytes)
         return ERR_OK;

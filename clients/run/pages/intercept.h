@@ -10,23 +10,27 @@
 #include "clients/run/pages/commit/commit.h"
 #include "clients/run/pages/hook/hook.h"
 #include "clients/run/pages/lease.h"
+#include "clients/run/pages/tree/barrier.h"
 #include "clients/run/pages/unused.h"
 
 struct intercept {
     struct hook hook;
     struct fd_range range;
     struct lease *lease;
-    pthread_mutex_t mutex; /* for the group, except its paths */
+    pthread_mutex_t mutex; /* for the group and the barrier, except their paths */
     struct commit_group group;
+    struct barrier *barrier; /* of the directory, or NULL */
     struct unused unused;
+    bool has_warned_of_sync_flag;
 };
 
 /* The hook's handler. Once the lease is lost, calls on the databases get no response:
  * SQLite ignores some errors, and the program is about to be killed. */
 void intercept_handle(void *intercept, struct trap *trap);
 
-/* Reports a refusal, or gives up the lease if the file is displaced. */
-void intercept_report(struct intercept *in, size_t file, enum verdict verdict,
+/* Reports a refusal, or gives up the lease if the file is displaced. Without a path, it
+ * concerns the directory. */
+void intercept_report(struct intercept *in, const char *path, enum verdict verdict,
                       const struct why *why);
 
 #endif

@@ -91,7 +91,7 @@ static int local_create(const char *path, mode_t mode)
     return fd;
 }
 
-static void local_make_directory(const char *path)
+void local_make_directory(const char *path)
 {
     if (!mkdir(path, 0777) || errno != ENOENT) return;
     local_make_directory(dirname(strdupa(path)));
@@ -198,10 +198,8 @@ static void local_checkpoint(const char *path)
     sqlite3_close(db);
 }
 
-enum err local_recover(const struct local *local, struct why *why)
+enum err local_recover(const char *path, struct why *why)
 {
-    const char *path = local->path;
-
     if (local_inspect(path, why)) return why->code;
     if (local_has_log(path)) {
         local_checkpoint(path);
@@ -296,7 +294,7 @@ enum err local_check_known(struct local *local, struct position current)
 {
     struct page_map map = {0};
     struct why why;
-    enum err e = local_recover(local, &why);
+    enum err e = local_recover(local->path, &why);
 
     if (!e) e = local_identify(local, &map, current, &current, &why);
     page_map_clear(&map);
@@ -326,7 +324,7 @@ static enum err local_demote(struct local *local, struct replica *replica,
                              struct position current, bool *reused, struct why *why)
 {
     struct position position = {0};
-    enum err e = local_recover(local, why);
+    enum err e = local_recover(local->path, why);
 
     if (e == ERR_BUSY && local_pin(local, replica, current)) return ERR_OK;
     if (!e) e = local_identify(local, &replica->map, current, &position, why);
@@ -359,6 +357,7 @@ enum err local_follow(struct local *local, struct replica *replica,
     const struct content *content = &local->latest.content;
 
     *local->owners = 0;
+    local->keeps_owners = reused;
     replica_start(replica, fd, local->latest);
     return reused ? ERR_OK
                   : local_load(&replica->map, local->standby_path,
@@ -387,7 +386,7 @@ void local_prepare(struct local *local, const struct replica *replica,
     if (replica->fd < 0 || replica->is_read_only) return;
     if (strcmp(local->owners, file->owners) != 0) {
         memcpy(local->owners, file->owners, sizeof local->owners);
-        ownership_apply(file->owners, local->path, replica->fd);
+        if (!local->keeps_owners) ownership_apply(file->owners, local->path, replica->fd);
     }
     bool has_intruder = local_has_data(local->path) || local_has_log(local->path);
 

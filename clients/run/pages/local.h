@@ -28,6 +28,7 @@ struct local {
     struct position latest, previous;
     struct stat stamp;             /* of the replica's file, as the launcher left it */
     char owners[STORE_OWNERS_MAX]; /* that the replica's file was given */
+    bool keeps_owners;             /* because it was this host's own database */
     bool has_reported_intruder;
 };
 
@@ -41,7 +42,9 @@ bool local_has_data(const char *path);
 bool local_has_log(const char *path);
 /* Has SQLite finish what a crash left, so that the database is one file.
  * ERR_BUSY: a process has it open. ERR_CORRUPT: that failed, or it is no database. */
-enum err local_recover(const struct local *local, struct why *why);
+enum err local_recover(const char *path, struct why *why);
+/* With its parents. */
+void local_make_directory(const char *path);
 /* PATH.LABEL-N, for the first N that is free. */
 void local_free_name(const char *path, const char *label, char out[PATH_MAX + 64]);
 

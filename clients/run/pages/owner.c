@@ -5,17 +5,20 @@
 #include <sys/wait.h>
 
 #include "clients/run/common/child.h"
+#include "clients/run/pages/commit/rules.h"
 #include "clients/run/pages/intercept.h"
 #include "clients/run/pages/program.h"
+#include "clients/run/pages/tree/databases.h"
 #include "clients/run/pages/upload.h"
 
-enum { POLLS_PER_LEASE = 20, POLL_MS_MAX = 500, SWEEP_PAUSE_MS = 10 };
+enum { POLLS_PER_LEASE = 20, POLL_MS_MAX = 500, SWEEP_PAUSE_MS = 10, EXCESS_RANGES = 256 };
 
 struct owner {
     struct application *app;
     struct lease lease;
     struct upload upload;
     struct intercept intercept;
+    struct barrier barrier;
     struct program program;
     bool stops_maintenance;
 };
@@ -24,19 +27,23 @@ static void owner_on_commit(void *context, size_t file)
 {
     struct application *app = context;
 
-    local_record(&app->locals[file], replica_position_of(&app->store, file), true);
+    if (file == app->n_files)
+        directory_record_commit(app->directory, &app->store);
+    else
+        local_record(&app->locals[file], replica_position_of(&app->store, file), true);
 }
 
 /* Locked. */
 static void owner_poll_files(struct owner *o)
 {
+    struct why why;
+
     for (size_t i = 0; i < o->app->n_files && !lease_is_lost(&o->lease); i++) {
         const char *path = o->app->locals[i].path;
         enum commit_outside found;
-        struct why why;
 
-        intercept_report(&o->intercept, i,
-                         commit_poll(&o->intercept.group, i, &found, &why), &why);
+        intercept_report(&o->intercept, path,
+                         commit_poll(&o->intercept.group, &o->intercept.group.files[i], &found, &why), &why);
         if (found == OUTSIDE_PUBLISHED)
             report_warning(
                 "warning: a process outside rqlite-run wrote to %s; its changes are "
@@ -49,17 +56,32 @@ static void owner_poll_files(struct owner *o)
                 "program next commits",
                 path);
     }
+    if (o->intercept.barrier && !lease_is_lost(&o->lease))
+        intercept_report(&o->intercept, NULL, databases_poll(&o->barrier, &why), &why);
 }
 
 /* Locked. Returns true if there is more to delete. */
 static bool owner_sweep(struct owner *o)
 {
     struct why why;
+    struct barrier_excess excess[EXCESS_RANGES];
     enum err e = upload_sweep(&o->upload, &why);
+    size_t n = e == ERR_NOTHING && o->intercept.barrier ? barrier_take_excess(&o->barrier, excess, EXCESS_RANGES) : 0;
 
+    if (n > 0) e = upload_delete(&o->upload, o->barrier.row, excess, n, &why);
     if (e && e != ERR_NOTHING && e != ERR_CLOSED)
         report_warning("cannot delete superseded pages: %s", why.text);
     return !e;
+}
+
+/* Locked. Returns the time until the next tick. */
+static uint64_t owner_tick(struct owner *o)
+{
+    struct why why;
+
+    intercept_report(&o->intercept, NULL, barrier_tick(&o->barrier, &why), &why);
+    directory_compact_history(o->app->directory, &o->app->store);
+    return o->barrier.is_catching_up ? 1 : BARRIER_TICK_MS;
 }
 
 static void *owner_maintain(void *context)
@@ -69,14 +91,19 @@ static void *owner_maintain(void *context)
     bool sweeps = false;
 
     if (poll_ms > POLL_MS_MAX) poll_ms = POLL_MS_MAX;
-    while (lease_pause(&o->lease, sweeps ? SWEEP_PAUSE_MS : poll_ms,
-                       &o->stops_maintenance)) {
+    for (uint64_t pause_ms = o->intercept.barrier ? BARRIER_TICK_MS : poll_ms;
+         lease_pause(&o->lease, pause_ms, &o->stops_maintenance);) {
         pthread_mutex_lock(&o->intercept.mutex);
-        if (!sweeps || lease_now_ms() >= next_poll_ms) {
+        pause_ms = o->intercept.barrier ? owner_tick(o) : poll_ms;
+        bool polls = lease_now_ms() + 1 >= next_poll_ms;
+
+        if (polls) {
             owner_poll_files(o);
+            unused_check_neighbours(&o->intercept.unused);
             next_poll_ms = lease_now_ms() + poll_ms;
         }
-        sweeps = owner_sweep(o);
+        if (polls || sweeps) sweeps = owner_sweep(o);
+        if (sweeps && pause_ms > SWEEP_PAUSE_MS) pause_ms = SWEEP_PAUSE_MS;
         pthread_mutex_unlock(&o->intercept.mutex);
     }
     return NULL;
@@ -91,6 +118,20 @@ static enum err owner_import(struct owner *o, struct why *why)
     for (size_t i = 0; i < app->n_files; i++)
         if (app->store.files[i].importing && app->store.files[i].version)
             report("imported %s", app->locals[i].path);
+    if (o->barrier.is_importing && app->store.files[app->n_files].importing)
+        report("imported %s", app->directory->tree.path);
+    o->barrier.is_importing = false;
+    return ERR_OK;
+}
+
+/* The program's exit is a barrier, and its files are now closed. */
+static enum err owner_publish_rest(struct owner *o, struct why *why)
+{
+    if (!o->intercept.barrier || lease_is_lost(&o->lease) || !rules_hold("exit")) return ERR_OK;
+    if (!barrier_refresh(&o->barrier, why)) barrier_include_open(&o->barrier);
+    if (barrier_run(&o->barrier, why) != VERDICT_PASS)
+        return err_wrap(why, ERR_IO, "the program's last changes were not replicated");
+    barrier_report_held(&o->barrier);
     return ERR_OK;
 }
 
@@ -115,8 +156,8 @@ static enum err owner_run_program(struct owner *o, struct why *why)
     /* The first poll may only note that the program has committed. */
     owner_poll_files(o);
     owner_poll_files(o);
-    unused_on_exit(&o->intercept.unused, &o->intercept.group);
-    return e;
+    unused_on_exit(&o->intercept.unused);
+    return e ? e : owner_publish_rest(o, why);
 }
 
 static enum err owner_serve(struct owner *o, struct why *why)
@@ -131,12 +172,14 @@ static enum err owner_serve(struct owner *o, struct why *why)
             return why->code;
         if (!app->store.files[i].version) page_map_clear(&app->replicas[i].map);
     }
-    if (!(group->files = calloc(app->n_files, sizeof *group->files)))
+    if (!(group->files = calloc(app->n_files + 1, sizeof *group->files)))
         return why_set(why, ERR_NOMEM, "out of memory");
-    for (size_t i = 0; i < app->n_files; i++)
-        tracker_init(&group->files[group->n_files++].tracker, app->locals[i].path,
-                     &app->replicas[i].map);
+    for (size_t i = 0; i < app->n_files; i++, group->n_files++) {
+        tracker_init(&group->files[i].tracker, app->locals[i].path, &app->replicas[i].map);
+        group->files[i].id = i;
+    }
     group->sink = upload_sink(&o->upload);
+    if (app->directory) directory_own(app->directory, &app->store, group, o->intercept.barrier = &o->barrier);
     e = owner_import(o, why);
     if (e && e != ERR_NO_SPACE) upload_abandon(&o->upload);
     if (!e && *app->options->command && !lease_is_lost(&o->lease))
@@ -144,6 +187,7 @@ static enum err owner_serve(struct owner *o, struct why *why)
     /* A handover must not wait, and the next owner goes on with this. */
     while (!e && !o->program.stop_signal && owner_sweep(o)) continue;
     for (size_t i = 0; i < group->n_files; i++) tracker_fini(&group->files[i].tracker);
+    if (app->directory) barrier_fini(&o->barrier);
     free(group->files);
     return e;
 }
@@ -156,6 +200,7 @@ enum err owner_run(struct application *app, struct fd_range range, int *status,
 
     o.intercept = (struct intercept){
         .range = range, .lease = &o.lease, .mutex = PTHREAD_MUTEX_INITIALIZER};
+    unused_init(&o.intercept.unused, app->options);
     lease_start(&o.lease, &app->store);
     enum err e = upload_init(&o.upload, &o.lease, why);
 

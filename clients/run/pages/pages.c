@@ -17,6 +17,13 @@
 #include "clients/run/pages/program.h"
 #include "clients/run/pages/standby.h"
 
+bool pages_is_inside(const char *path, const char *directory)
+{
+    size_t len = strlen(directory);
+
+    return !strncmp(path, directory, len) && (path[len] == '/' || !path[len]);
+}
+
 static bool pages_ends_with(const char *path, const char *end)
 {
     return strlen(path) >= strlen(end) && !strcmp(path + strlen(path) - strlen(end), end);
@@ -38,7 +45,7 @@ static enum err pages_name_files(struct store *store, const struct pages_options
         }
         if (store_add_file(store, end + 1, why)) return why->code;
     }
-    return ERR_OK;
+    return options->directory.path ? store_add_file(store, STORE_DIRECTORY, why) : ERR_OK;
 }
 
 /* By default an application is named after its first file, or was after another one. */
@@ -79,7 +86,7 @@ static enum err pages_check_mode(const struct store *store,
                 "--pages, or replace it with a backup of the cluster to change modes",
                 path);
         if (!stat(path, &info) && !S_ISREG(info.st_mode))
-            return why_set(why, ERR_INVALID, "--db %s is not a regular file", path);
+            return why_set(why, ERR_INVALID, "--db %s is not a regular file%s", path, S_ISDIR(info.st_mode) ? "; --dir replicates a directory" : "");
         if (*options->command && preflight_database(path, why)) return why->code;
         has_data |= local_has_data(path);
     }
@@ -98,14 +105,17 @@ static enum err pages_check_mode(const struct store *store,
 static enum err pages_run(struct application *app, struct fd_range range, int *status,
                           struct why *why)
 {
+    struct directory directory;
     enum err e = pages_check_mode(&app->store, app->options, why);
 
-    app->locals = calloc(app->n_files, sizeof *app->locals);
-    app->replicas = calloc(app->n_files, sizeof *app->replicas);
+    app->locals = calloc(app->n_files + 1, sizeof *app->locals);
+    app->replicas = calloc(app->n_files + 1, sizeof *app->replicas);
     if (!e && (!app->locals || !app->replicas))
         e = why_set(why, ERR_NOMEM, "out of memory");
     for (size_t i = 0; !e && i < app->n_files; i++)
         e = local_open(&app->locals[i], app->options->paths[i], why);
+    if (!e && app->options->directory.path)
+        e = directory_open(app->directory = &directory, app->options, app->n_files, why);
     while (!e && !(e = standby_run(app, why)) &&
            (e = owner_run(app, range, status, why)) == ERR_CLOSED) {
         report("stopped the program, and standing by: %s", why->text);
@@ -114,9 +124,11 @@ static enum err pages_run(struct application *app, struct fd_range range, int *s
     }
     /* A WAL that the program has left would be applied to any file that replaced this one. */
     for (size_t i = 0; !e && i < app->n_files; i++)
-        if (local_has_log(app->locals[i].path)) (void)local_recover(&app->locals[i], why);
+        if (local_has_log(app->locals[i].path)) (void)local_recover(app->locals[i].path, why);
     for (size_t i = 0; app->replicas && i < app->n_files; i++)
         page_map_clear(&app->replicas[i].map);
+    if (app->directory) directory_close(app->directory);
+    app->directory = NULL;
     free(app->locals);
     free(app->replicas);
     if (!e) *status = child_exit_status(*status);
@@ -147,7 +159,7 @@ static enum err pages_start(struct application *app, int *status, struct why *wh
 {
     const struct pages_options *options = app->options;
     struct store *store = &app->store;
-    struct fd_range range = {0};
+    struct fd_range range = {.has_directory = options->directory.path};
     struct catalog catalog;
 
     if (options->action == PAGES_RUN && *options->command &&
@@ -164,11 +176,20 @@ static enum err pages_start(struct application *app, int *status, struct why *wh
                                         : commands_run(store, options, why);
 }
 
+/* A standby gets such a command only from the cluster. */
+static bool pages_brings_command(const struct pages_options *options)
+{
+    char path[PATH_MAX];
+
+    return options->directory.path && strchr(*options->command, '/') &&
+           placeholder_resolve(*options->command, path) && pages_is_inside(path, options->directory.path);
+}
+
 enum err pages_main(const struct pages_options *options, int *status, struct why *why)
 {
     struct application app = {.options = options, .n_files = options->n_paths};
 
-    if (*options->command && (*status = preflight_command(*options->command)))
+    if (*options->command && !pages_brings_command(options) && (*status = preflight_command(*options->command)))
         return ERR_OK;
     /* A frozen node must be left in time to renew the lease at another. */
     if (config.patience_ms > options->lease_ms / 5)

@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include "clients/run/pages/directory.h"
 #include "core/base/io.h"
 
 enum { FETCH_ROWS = 2048, READS_PER_FILE = 2 };
@@ -11,6 +12,7 @@ struct replica_request {
     struct store *store;
     struct replica *replicas;
     size_t n;
+    struct directory *directory;
 };
 
 struct position replica_position_of(const struct store *store, size_t file)
@@ -31,6 +33,7 @@ static void replica_on_attempt(void *context)
     struct replica_request *request = context;
 
     store_on_attempt(request->store);
+    if (request->directory) directory_on_attempt(request->directory);
     for (size_t i = 0; i < request->n; i++) {
         request->replicas[i].state = REPLICA_BEHIND;
         request->replicas[i].fetched_rows = 0;
@@ -84,6 +87,8 @@ static enum err replica_on_row(void *context, const struct batch_row *row,
     if (row->statement < STORE_READS) return store_on_row(request->store, row, why);
     size_t i = (row->statement - STORE_READS) / READS_PER_FILE;
 
+    if (i == request->n && request->directory)
+        return directory_on_row(request->directory, (row->statement - STORE_READS) % READS_PER_FILE, row, why);
     if (i >= request->n)
         return why_set(why, ERR_CORRUPT, "the response has too many results");
     struct replica *r = &request->replicas[i];
@@ -124,10 +129,10 @@ static enum err replica_end(struct replica *r, const struct store *store, size_t
     return ERR_OK;
 }
 
-enum err replica_fetch(struct store *store, struct replica *replicas, size_t n,
+enum err replica_fetch(struct store *store, struct replica *replicas, size_t n, struct directory *directory,
                        struct why *why)
 {
-    struct replica_request request = {store, replicas, n};
+    struct replica_request request = {store, replicas, n, directory};
     struct batch batch = {&store->source, replica_on_attempt, replica_on_row,
                           .context = &request};
 
@@ -146,8 +151,10 @@ enum err replica_fetch(struct store *store, struct replica *replicas, size_t n,
                   "ittii", (int64_t)STORE_VERSION_BITS, store->name, store->files[i].name,
                   at->version, (int64_t)(replicas[i].fd < 0 ? 0 : FETCH_ROWS));
     }
+    if (directory) directory_add_reads(directory, store, &batch);
     enum err e = store_query(store, &batch, why);
 
+    if (directory) directory_end_reads(directory, store, !e);
     for (size_t i = 0; !e && i < n; i++) e = replica_end(&replicas[i], store, i, why);
     batch_fini(&batch);
     return e;

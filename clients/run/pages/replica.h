@@ -35,15 +35,18 @@ struct replica {
     struct progress progress;
 };
 
+struct directory;
+
 /* The store's file as of the store's last read or write. */
 struct position replica_position_of(const struct store *store, size_t file);
 /* Follows from a position. The file may also have pages of later ones. */
 void replica_start(struct replica *replica, int fd, struct position position);
 /*
- * Reads the store, and up to a few MiB for each of its first n files. If all are then
- * current, they are of one moment. ERR_CORRUPT: the cluster's pages fail their checksum.
+ * Reads the store, and up to a few MiB for each of its first n files and for the
+ * directory, which may be NULL. If all are then current, they are of one moment.
+ * ERR_CORRUPT: the cluster's pages fail their checksum.
  */
-MUST_USE enum err replica_fetch(struct store *store, struct replica *replicas, size_t n,
+MUST_USE enum err replica_fetch(struct store *store, struct replica *replicas, size_t n, struct directory *directory,
                                 struct why *why);
 
 #endif

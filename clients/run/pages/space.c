@@ -38,6 +38,14 @@ enum err space_check_import(const struct application *app, struct why *why)
         reclaimed +=
             (uint64_t)file->staged * SERVER_PAGE_BYTES; /* of an earlier attempt */
     }
+    if (app->directory && app->store.files[app->n_files].importing) {
+        uint64_t bytes;
+
+        path = app->directory->tree.path;
+        if (directory_measure(app->directory, &bytes, why)) return why->code;
+        needed += bytes + bytes / 8;
+        reclaimed += (uint64_t)app->store.files[app->n_files].staged * SERVER_PAGE_BYTES;
+    }
     uint64_t free_bytes = needed > reclaimed ? nodes_free_bytes() : UINT64_MAX;
 
     if (free_bytes >= needed - reclaimed) return ERR_OK;

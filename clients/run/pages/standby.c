@@ -22,6 +22,17 @@ struct standby {
     bool announced_import, has_added_owners;
 };
 
+/* How many of the store's files are this launcher's. */
+static size_t standby_n_files(const struct application *app)
+{
+    return app->n_files + (app->directory != NULL);
+}
+
+static bool standby_has_data(const struct application *app, size_t i)
+{
+    return i < app->n_files ? local_has_data(app->locals[i].path) : directory_has_data(app->directory);
+}
+
 /* A standby could follow a restored cluster, but its program's users expect their commits. */
 static enum err standby_check_history(struct standby *s, struct why *why)
 {
@@ -47,13 +58,21 @@ static enum err standby_check_history(struct standby *s, struct why *why)
                                 "or --reset and then --import it"
                               : "add --import to upload it");
     }
+    if (app->last_token && !s->has_checked_history && app->directory &&
+        directory_check_history(app->directory, &app->store, why))
+        return why->code;
     s->has_checked_history = true;
     return ERR_OK;
 }
 
 static enum err standby_check_files(const struct application *app, struct why *why)
 {
-    for (size_t i = app->n_files; i < app->store.n_files; i++)
+    if (app->store.app.exists && (app->store.app.format == STORE_WITH_DIRECTORY) != (app->directory != NULL))
+        return why_set(why, ERR_INVALID,
+                       "the application %s was imported %s --dir; nothing was changed; to "
+                       "convert it, stop all hosts, --reset it, and --import it again",
+                       app->store.name, app->directory ? "without" : "with");
+    for (size_t i = standby_n_files(app); i < app->store.n_files; i++)
         if (app->store.files[i].version || app->store.files[i].importing)
             return why_set(
                 why, ERR_INVALID,
@@ -88,7 +107,7 @@ static enum err standby_check_import(struct application *app, size_t i, struct w
                        "imported; if you have replaced the file, delete that log; "
                        "otherwise open and close the database once",
                        local->path);
-    return local_recover(local, why)
+    return local_recover(local->path, why)
                ? err_wrap(why, why->code, "cannot import %s", local->path)
                : ERR_OK;
 }
@@ -151,12 +170,12 @@ static struct standby_plan standby_plan(const struct application *app)
     struct standby_plan plan = {.is_new = true};
     bool is_unseen = false; /* no owner has had one of the files yet */
 
-    for (size_t i = 0; i < app->n_files; i++) {
+    for (size_t i = 0; i < standby_n_files(app); i++) {
         const struct store_file *file = &app->store.files[i];
 
         plan.is_new &= !file->version;
         is_unseen |= !file->id;
-        if (!file->version && local_has_data(app->locals[i].path))
+        if (!file->version && standby_has_data(app, i))
             plan.imports = true;
         else if (!file->version)
             plan.awaits_import |= file->importing;
@@ -201,9 +220,8 @@ static enum err standby_claim(struct standby *s, struct why *why)
 {
     struct application *app = s->app;
 
-    for (size_t i = 0; i < app->n_files; i++)
-        app->store.files[i].importing =
-            !app->store.files[i].version && local_has_data(app->locals[i].path);
+    for (size_t i = 0; i < standby_n_files(app); i++)
+        app->store.files[i].importing = !app->store.files[i].version && standby_has_data(app, i);
     if (space_check_import(app, why)) return why->code;
     enum err e = store_claim(&app->store, s->token, app->options->lease_ms, why);
 
@@ -216,7 +234,7 @@ static bool standby_is_current(const struct application *app)
     for (size_t i = 0; i < app->n_files; i++)
         if (app->store.files[i].version && app->replicas[i].state != REPLICA_CURRENT)
             return false;
-    return true;
+    return !app->directory || directory_is_current(app->directory, &app->store);
 }
 
 static enum err standby_fetch(struct application *app, struct why *why)
@@ -226,7 +244,7 @@ static enum err standby_fetch(struct application *app, struct why *why)
             local_unfollow(&app->locals[i], &app->replicas[i],
                            "a process outside rqlite-run has changed it", why))
             return why->code;
-    enum err e = replica_fetch(&app->store, app->replicas, app->n_files, why);
+    enum err e = replica_fetch(&app->store, app->replicas, app->n_files, app->directory, why);
 
     for (size_t i = 0; i < app->n_files; i++)
         if (app->replicas[i].was_written) local_stamp(&app->locals[i], &app->replicas[i]);
@@ -243,15 +261,19 @@ static enum err standby_step(struct standby *s, bool *is_owner, struct why *why)
     for (size_t i = 0; i < app->n_files; i++)
         if (app->store.files[i].version && first_start_check(app, i, why))
             return why->code;
+    if (app->directory && directory_check(app->directory, &app->store, why)) return why->code;
     struct standby_plan plan = standby_plan(app);
 
+    /* Whether it is already imported shows only once all its entries are here. */
+    if (app->directory && directory_is_listing(app->directory, &app->store)) return ERR_OK;
     if (!*app->options->command && !plan.imports)
         return plan.is_new
                    ? why_set(why, ERR_NOT_FOUND, "there is no database to import at %s",
-                             app->locals[0].path)
+                             app->directory ? app->directory->tree.path : app->locals[0].path)
                    : why_set(why, ERR_NOTHING, "already imported");
     for (size_t i = 0; i < app->n_files; i++)
         if (standby_update_file(app, i, why)) return why->code;
+    if (app->directory && directory_follow(app->directory, &app->store, app->store.app.token == s->token, why)) return why->code;
     bool may_claim = standby_may_claim(s, plan);
 
     if (!standby_is_current(app)) return ERR_OK;
@@ -275,6 +297,7 @@ enum err standby_run(struct application *app, struct why *why)
         page_map_clear(&app->replicas[i].map);
         replica_start(&app->replicas[i], -1, (struct position){0});
     }
+    if (app->directory && directory_restart(app->directory, why)) return why->code;
     for (bool is_owner = false; !is_owner;) {
         enum err e = standby_step(&s, &is_owner, why);
 

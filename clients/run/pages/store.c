@@ -7,8 +7,6 @@
 
 #include "clients/run/common/array.h"
 
-enum { STORE_FORMAT = 1 };
-
 /* The columns of _rqlite_files. The last may be missing. */
 enum {
     COLUMN_ID,
@@ -51,6 +49,11 @@ enum err store_add_file(struct store *store, const char *name, struct why *why)
     return ERR_OK;
 }
 
+bool store_is_directory(const struct store_file *file)
+{
+    return !strcmp(file->name, STORE_DIRECTORY);
+}
+
 void store_add_reads(const struct store *store, struct batch *batch)
 {
     CHECK(batch->n_statements == 0);
@@ -76,12 +79,13 @@ void store_on_attempt(void *context)
 static enum err store_on_app(struct store *store, const struct batch_row *row,
                              struct why *why)
 {
-    if (batch_integer(row, 0) != STORE_FORMAT)
+    if (batch_integer(row, 0) != STORE_FILES && batch_integer(row, 0) != STORE_WITH_DIRECTORY)
         return why_set(why, ERR_UNSUPPORTED,
                        "%s is stored in format %" PRId64
                        ", which needs a later rqlite-run",
                        store->name, batch_integer(row, 0));
     store->app = (struct store_app){.exists = true,
+.format = (enum store_format)batch_integer(row, 0),
                                     .token = batch_integer(row, 1),
                                     .serial = batch_integer(row, 2),
                                     .beat = batch_integer(row, 3),
@@ -174,7 +178,10 @@ enum err store_claim(const struct store *store, int64_t token, int64_t lease_ms,
     const struct store_app *seen = &store->app;
     struct batch batch = {.source = &store->source, .stops_when_full = true};
     char host[STORE_NAME_MAX / 2] = "", owner[STORE_NAME_MAX];
+    enum store_format format = STORE_FILES;
 
+    for (size_t i = 0; i < store->n_files; i++)
+        if (store_is_directory(&store->files[i])) format = STORE_WITH_DIRECTORY;
     (void)gethostname(host, sizeof host - 1);
     snprintf(owner, sizeof owner, "%s, process %d", host, getpid());
     for (size_t i = 0; !seen->exists && i < sizeof SCHEMA / sizeof *SCHEMA; i++)
@@ -182,7 +189,7 @@ enum err store_claim(const struct store *store, int64_t token, int64_t lease_ms,
     batch_add(&batch,
               UNCOUNTED
               "INSERT OR IGNORE INTO _rqlite_apps(name, format, token) VALUES(?, ?, 0)",
-              "ti", store->name, (int64_t)STORE_FORMAT);
+              "ti", store->name, (int64_t)format);
     batch_add(&batch,
               UNCOUNTED
               "UPDATE _rqlite_apps SET token = CASE WHEN (token, serial, beat) = "

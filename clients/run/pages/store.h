@@ -22,6 +22,11 @@
 
 enum { STORE_NAME_MAX = CATALOG_NAME_MAX, STORE_OWNERS_MAX = 64 };
 
+/* The name of the one file that stands for a directory. No other can have it. */
+#define STORE_DIRECTORY "/"
+
+enum store_format { STORE_FILES = 1, STORE_WITH_DIRECTORY };
+
 struct store_file {
     char name[STORE_NAME_MAX];
     int64_t id; /* 0 if the cluster has no such row */
@@ -35,6 +40,7 @@ struct store_file {
 
 struct store_app {
     bool exists;
+    enum store_format format;
     int64_t token;    /* random, for each time that a launcher becomes the owner */
     int64_t serial;   /* counts writes to files and pages */
     int64_t beat;     /* counts those, renewals and releases */
@@ -54,6 +60,8 @@ struct store {
 };
 
 MUST_USE enum err store_add_file(struct store *store, const char *name, struct why *why);
+
+bool store_is_directory(const struct store_file *file);
 
 /* Updates `app` and `files`. */
 MUST_USE enum err store_read(struct store *store, struct why *why);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/pages/target.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "clients/run/pages/commit/outside.h"
@@ -83,25 +82,4 @@ struct target target_of_inode(const struct commit_group *group, const struct sta
                 target_is_at(info, target_path(group, file, kind), PATH_MAX))
                 return (struct target){TARGET_FILE, file, kind};
     return (struct target){TARGET_UNRELATED};
-}
-
-enum file_kind target_split_name(const char *name, char database[NAME_MAX + 1])
-{
-    const char *suffix = strrchr(name, '-');
-
-    for (enum file_kind kind = FILE_WAL; suffix > name && kind < FILE_SHM; kind++)
-        if (!strcmp(suffix, file_suffixes[kind])) {
-            snprintf(database, NAME_MAX + 1, "%.*s", (int)(suffix - name), name);
-            return kind;
-        }
-    return FILE_DB;
-}
-
-/* The main database's name, "-mj" and nine hexadecimal digits. It may not be replicated. */
-bool target_is_super_journal(const char *name)
-{
-    size_t len = strlen(name);
-
-    return len >= 12 && !strncmp(name + len - 12, "-mj", 3) &&
-           strspn(name + len - 9, "0123456789ABCDEF") == 9;
 }

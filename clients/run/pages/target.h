@@ -30,8 +30,4 @@ struct target target_of_link_text(const struct commit_group *group, const char *
 /* A file that has one of their paths, or had it at the last check. Needs the group's lock. */
 struct target target_of_inode(const struct commit_group *group, const struct stat *info);
 
-/* The kind of log that has such a name, and its database's name. Otherwise FILE_DB. */
-enum file_kind target_split_name(const char *name, char database[NAME_MAX + 1]);
-bool target_is_super_journal(const char *name);
-
 #endif

@@ -1,31 +1,38 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Warns of a --db that is probably not the program's database: the program uses another
- * one, while it has opened no --db file, or one of them does not exist.
+ * Warns of what the program uses but the launcher does not replicate: another database, if
+ * --db or --dir seems to be wrong, and under --db alone the files beside the database.
  *
- * Any thread. A zeroed struct has seen nothing.
+ * Any thread. Call unused_init() first.
  */
 #ifndef CLIENTS_RUN_PAGES_UNUSED_H
 #define CLIENTS_RUN_PAGES_UNUSED_H
 
 #include <stdatomic.h>
 
-#include "clients/run/pages/commit/commit.h"
 #include "clients/run/pages/hook/place.h"
+#include "clients/run/pages/pages.h"
 
 struct unused {
-    atomic_bool has_used_any; /* of the --db files; the caller sets it */
+    const struct pages_options *options;
+    atomic_bool has_used_any; /* replicated database; the caller sets it */
     atomic_bool has_warned;
     char other[PATH_MAX]; /* once it has warned */
+    struct timespec started;
+    uint64_t next_listing_ms;
+    bool has_mentioned_dir;
 };
 
+void unused_init(struct unused *unused, const struct pages_options *options);
 /* The program opens a file that is not replicated, with these flags. */
-void unused_on_open(struct unused *unused, const struct commit_group *group,
+void unused_on_open(struct unused *unused, 
                     const struct place *place, int flags);
 /* It opens the journal or WAL of such a file. */
-void unused_on_other_database(struct unused *unused, const struct commit_group *group,
+void unused_on_other_database(struct unused *unused, 
                               const struct place *place);
+/* Looks for new files beside the databases. One thread at a time, now and then. */
+void unused_check_neighbours(struct unused *unused);
 /* Repeats the warning if it still holds. Call after the hook has stopped. */
-void unused_on_exit(const struct unused *unused, const struct commit_group *group);
+void unused_on_exit(struct unused *unused);
 
 #endif

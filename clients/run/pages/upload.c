@@ -217,18 +217,12 @@ static void upload_begin(void *context)
     upload_begin_request(upload);
 }
 
-static enum err upload_add_page(void *context, size_t i, const struct page_view *view,
-                                uint32_t page, const uint8_t *data, struct why *why)
+static enum err upload_add_row(void *context, size_t i, uint64_t page, const uint8_t *data,
+                               size_t len, struct why *why)
 {
     struct upload *upload = context;
     struct store_file *f = &upload->files[i].next;
 
-    if (upload->lease->is_lost)
-        return why_set(why, ERR_CLOSED, "%s", upload->lease->loss.text);
-    report_progress(&upload->progress, "replicating", f->name,
-                    (uint64_t)page * view->page_size,
-                    (uint64_t)view->pages * view->page_size);
-    if (!data) return ERR_OK;
     if (upload_open(upload, why)) return why->code;
     if (upload->batch.bytes >= REQUEST_BYTES ||
         upload->batch.n_statements > REQUEST_ROWS) {
@@ -236,10 +230,22 @@ static enum err upload_add_page(void *context, size_t i, const struct page_view 
         if (upload_send(upload, why)) return why->code;
     }
     batch_add(&upload->batch, UNCOUNTED "INSERT INTO _rqlite_pages VALUES(?, ?, ?)",
-              "iib", upload_row_id(f, ++f->staged), (int64_t)page, data,
-              (size_t)view->page_size);
+              "iib", upload_row_id(f, ++f->staged), (int64_t)page, data, len);
     upload->files[i].is_changed = true;
     return ERR_OK;
+}
+
+static enum err upload_add_page(void *context, size_t i, const struct page_view *view,
+                                uint32_t page, const uint8_t *data, struct why *why)
+{
+    struct upload *upload = context;
+
+    if (upload->lease->is_lost)
+        return why_set(why, ERR_CLOSED, "%s", upload->lease->loss.text);
+    report_progress(&upload->progress, "replicating", upload->files[i].next.name,
+                    (uint64_t)page * view->page_size,
+                    (uint64_t)view->pages * view->page_size);
+    return data ? upload_add_row(upload, i, page, data, view->page_size, why) : ERR_OK;
 }
 
 static void upload_add_file(void *context, size_t i, const struct content *content,
@@ -255,7 +261,10 @@ static void upload_add_file(void *context, size_t i, const struct content *conte
 static enum err upload_end(void *context, struct why *why)
 {
     struct upload *upload = context;
+    bool commits = false;
 
+    for (size_t i = 0; i < upload->store->n_files; i++) commits |= upload->files[i].commits;
+    if (!commits) return ERR_OK;
     if (upload_open(upload, why)) return why->code;
     for (struct upload_file *file = upload->files;
          file < upload->files + upload->store->n_files; file++) {
@@ -276,7 +285,7 @@ static enum err upload_end(void *context, struct why *why)
 
 struct commit_sink upload_sink(struct upload *upload)
 {
-    return (struct commit_sink){upload_begin, upload_add_page, upload_add_file,
+    return (struct commit_sink){upload_begin, upload_add_page, upload_add_row, upload_add_file,
                                 upload_end, upload};
 }
 
@@ -311,7 +320,23 @@ enum err upload_sweep(struct upload *upload, struct why *why)
             upload_supersede(upload, file);
         if (file->is_changed || upload_add_owners(upload, (size_t)(file - upload->files)))
             return upload_send(upload, why);
-        if (file->may_have_excess) return upload_trim(upload, file, why);
+        /* The entries of a directory say which of its rows are needed, while it has any. */
+        if (file->may_have_excess && !(store_is_directory(f) && f->content.pages)) return upload_trim(upload, file, why);
     }
     return ERR_NOTHING;
+}
+
+enum err upload_delete(struct upload *upload, size_t file, const struct barrier_excess *ranges,
+                       size_t n, struct why *why)
+{
+    const struct store_file *f = &upload->store->files[file];
+
+    upload_begin(upload);
+    for (size_t i = 0; i < n; i++)
+        batch_add(&upload->batch,
+                  UNCOUNTED "DELETE FROM _rqlite_pages INDEXED BY _rqlite_pages_by_number WHERE "
+                            "page >= ? AND page < ? AND id > ? AND id <= ?",
+                  "iiii", (int64_t)ranges[i].from, (int64_t)ranges[i].to, upload_row_id(f, 0),
+                  upload_row_id(f, f->version));
+    return upload_send(upload, why);
 }

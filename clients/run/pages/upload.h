@@ -14,6 +14,7 @@
 #include "clients/run/pages/commit/commit.h"
 #include "clients/run/pages/lease.h"
 #include "clients/run/pages/report.h"
+#include "clients/run/pages/tree/barrier.h"
 
 struct upload_file {
     struct store_file next; /* once the current request is applied */
@@ -52,5 +53,7 @@ void upload_abandon(struct upload *upload);
 /* Deletes some rows that no reader needs, or stores a change of owners.
  * ERR_NOTHING once there are none. */
 MUST_USE enum err upload_sweep(struct upload *upload, struct why *why);
+/* Deletes a directory's rows in these ranges of the column `page`. */
+MUST_USE enum err upload_delete(struct upload *upload, size_t file, const struct barrier_excess *ranges, size_t n, struct why *why);
 
 #endif

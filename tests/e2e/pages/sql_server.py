@@ -41,6 +41,7 @@ while True:
     connection, _ = listener.accept()
     if os.fork() == 0:
         listener.close()
+        signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         try:
             serve(connection)
         finally:

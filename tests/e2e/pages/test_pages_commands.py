@@ -160,7 +160,7 @@ def test_changing_modes_takes_an_export_and_an_import(site, node):
 
 def test_a_later_format_is_refused(site, node):
     host = site.create()
-    node.execute("UPDATE _rqlite_apps SET format = 2")
+    node.execute("UPDATE _rqlite_apps SET format = 3")
     assert "needs a later rqlite-run" in host.run("true", status=125).stderr
 
 

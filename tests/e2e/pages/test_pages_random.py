@@ -10,7 +10,8 @@ import sqlite3
 import subprocess
 
 import pytest
-from conftest import ROOT, VARIANT, freeze_process, wait_until
+from conftest import ROOT, freeze_process, wait_until
+from directory_hosts import RULES_OF_CASES, RULES_OF_THE_MODEL
 from pages_gate import Gate
 from pages_hosts import Failed, Stopped, empty_site, query  # noqa: F401 (fixture)
 
@@ -233,10 +234,7 @@ def test_the_rebuilt_files_hold_every_acknowledged_commit(play, seed):
 
 @pytest.mark.parametrize("rule", RULES)
 def test_a_mistake_in_a_commit_rule_is_caught(play, empty_site, rule):
-    mutants = f"build/{VARIANT}/tests/rqlite-run-mutants"
-    subprocess.run(["make", "-s", "-C", ROOT, f"VARIANT={VARIANT}", mutants], check=True, env=os.environ | {"MAKEFLAGS": ""})
-    empty_site.launcher = empty_site.install(os.path.join(ROOT, mutants))
-    empty_site.env["PAGES_MUTATION"] = rule
+    empty_site.use_mistake(rule)
     with pytest.raises((AssertionError, sqlite3.DatabaseError)) as caught:
         play(1, 1000)
     print(caught.value)
@@ -245,4 +243,4 @@ def test_a_mistake_in_a_commit_rule_is_caught(play, empty_site, rule):
 
 def test_every_commit_rule_has_a_mistake():
     found = subprocess.check_output(["grep", "-rhoP", r'rules_hold\("\K[^"]+', os.path.join(ROOT, "clients/run")], text=True)
-    assert set(found.split()) == set(RULES)
+    assert set(found.split()) == {*RULES, *RULES_OF_THE_MODEL, *RULES_OF_CASES}

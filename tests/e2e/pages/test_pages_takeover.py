@@ -193,8 +193,7 @@ def test_an_unsupported_sandbox_is_reported_before_the_program_starts(site):
         LIBC.prctl(22, ctypes.c_ulong(2), struct.pack("HP", len(steps), ctypes.addressof(code)))
 
     host = site.create()
-    seccomp, read_memory = {"x86_64": (317, 310), "aarch64": (277, 270)}[os.uname().machine]
-    for number, text in (seccomp, "allow the seccomp system call"), (read_memory, "allow process_vm_readv"):
-        assert text in host.run("touch", "started", status=125, preexec_fn=lambda number=number: forbid(number)).stderr
+    seccomp = {"x86_64": 317, "aarch64": 277}[os.uname().machine]
+    assert "allow the seccomp system call" in host.run("touch", "started", status=125, preexec_fn=lambda: forbid(seccomp)).stderr
     assert "an outer rqlite-run" in host.run(*host.command(["touch", "started"], []), status=125).stderr
     assert not (host / "started").exists()

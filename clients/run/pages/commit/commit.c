@@ -26,10 +26,29 @@ static enum err commit_on_page(void *context, const struct page_view *view, uint
     return to->sink->add_page(to->sink->context, to->file, view, page, data, why);
 }
 
-static void commit_select(struct commit_file *file)
+/* Iterates over all files, starting from NULL. */
+static struct commit_file *commit_next(struct commit_group *group, struct commit_file *file)
 {
+    if (file && file->sibling.le_prev) return LIST_NEXT(file, sibling);
+    size_t next = file ? (size_t)(file - group->files) + 1 : 0;
+
+    return next < group->n_files ? &group->files[next] : LIST_FIRST(&group->added);
+}
+
+static void commit_select_view(struct commit_group *group, struct commit_file *file, struct page_view view)
+{
+    struct commit_file **last = &group->selected;
+
+    while (*last) last = &(*last)->next_selected;
+    *last = file;
+    file->next_selected = NULL;
     file->selected = true;
-    file->view = tracker_view(&file->tracker);
+    file->view = view;
+}
+
+static void commit_select(struct commit_group *group, struct commit_file *file)
+{
+    commit_select_view(group, file, tracker_view(&file->tracker));
 }
 
 /* A copy has whole pages. Only a header shows that what follows them means nothing. */
@@ -42,12 +61,11 @@ static bool commit_is_made_of_pages(struct page_view *view)
                .has_header;
 }
 
-static enum err commit_compare(struct commit_group *group, size_t i, bool *differs,
+static enum err commit_compare(struct commit_group *group, struct commit_file *file, bool *differs,
                                struct why *why)
 {
-    struct commit_file *file = &group->files[i];
     struct page_map *map = file->tracker.map;
-    struct commit_target target = {&group->sink, i};
+    struct commit_target target = {&group->sink, file->id};
     struct stat info;
 
     if (!commit_is_made_of_pages(&file->view))
@@ -58,41 +76,66 @@ static enum err commit_compare(struct commit_group *group, size_t i, bool *diffe
     if (map->n_changes == 0 && page_content_equal(&map->compared, &map->content))
         return ERR_OK;
     if (fstat(file->view.db_fd, &info)) return why_errno(why, "cannot read its mode");
-    group->sink.add_file(group->sink.context, i, &map->compared, info.st_mode & 0777);
+    group->sink.add_file(group->sink.context, file->id, &map->compared, info.st_mode & 0777);
     *differs = true;
     return ERR_OK;
 }
 
 static void commit_finish(struct commit_group *group, bool published)
 {
-    for (size_t i = 0; i < group->n_files; i++) {
-        struct commit_file *file = &group->files[i];
-
-        if (!file->selected) continue;
+    for (struct commit_file *file; (file = group->selected);) {
         if (published) page_map_accept(file->tracker.map);
         tracker_finish(&file->tracker, published);
         free(file->original);
         file->original = NULL;
         file->selected = false;
+        group->selected = file->next_selected;
     }
+}
+
+static enum err commit_attempt(struct commit_group *group, bool locked, struct why *why)
+{
+    struct commit_file *file;
+    bool differs = false;
+
+    group->sink.begin(group->sink.context);
+    for (file = group->selected; file; file = file->next_selected)
+        if (commit_compare(group, file, &differs, why)) return why->code;
+    for (file = group->selected; differs && !locked && file; file = file->next_selected)
+        if (!outside_is_unchanged(&file->tracker))
+            return why_set(why, ERR_BUSY, "another process wrote to it while it was read");
+    return group->sink.end(group->sink.context, why);
 }
 
 /* Publishes the selected files. Unless they are locked, a writer may interfere. */
 static enum verdict commit_publish(struct commit_group *group, bool locked,
                                    struct why *why)
 {
-    enum err e = ERR_OK;
-    bool differs = false;
+    enum { ATTEMPTS_MAX = 20 };
+    enum err e = ERR_CANCELLED;
 
-    group->sink.begin(group->sink.context);
-    for (size_t i = 0; !e && i < group->n_files; i++)
-        if (group->files[i].selected) e = commit_compare(group, i, &differs, why);
-    for (size_t i = 0; !e && differs && !locked && i < group->n_files; i++)
-        if (group->files[i].selected && !outside_is_unchanged(&group->files[i].tracker))
-            e = why_set(why, ERR_BUSY, "another process wrote to it while it was read");
-    if (!e && differs) e = group->sink.end(group->sink.context, why);
+    for (int attempt = 0; e == ERR_CANCELLED && attempt < ATTEMPTS_MAX; attempt++)
+        e = commit_attempt(group, locked, why);
     commit_finish(group, !e);
-    return e ? VERDICT_REFUSE : VERDICT_PASS;
+    return e == ERR_STALE ? VERDICT_DISPLACED : e ? VERDICT_REFUSE : VERDICT_PASS;
+}
+
+enum verdict commit_flush(struct commit_group *group, struct why *why)
+{
+    return commit_publish(group, true, why);
+}
+
+enum verdict commit_sync(struct commit_group *group, struct commit_file *file, struct why *why)
+{
+    struct tracker *t = &file->tracker;
+
+    /* With a log, SQLite syncs the database before its commit point, or long after. */
+    if (t->wal.page_size) return VERDICT_PASS;
+    enum verdict verdict = outside_check(t, why);
+
+    if (verdict != VERDICT_PASS || t->wal.page_size || t->journal_is_hot) return verdict;
+    if (t->unpublished && rules_hold("bare-sync")) commit_select(group, file);
+    return commit_publish(group, true, why);
 }
 
 /* Sets *member if the file takes part in the transaction of that super-journal. */
@@ -112,16 +155,15 @@ enum verdict commit_unlink_super_journal(struct commit_group *group, const char 
                                          struct why *why)
 {
     if (!rules_hold("super-journal")) return VERDICT_PASS;
-    for (size_t i = 0; i < group->n_files; i++) {
+    for (struct commit_file *file = NULL; (file = commit_next(group, file));) {
         bool member;
-        enum verdict verdict =
-            commit_check_member(&group->files[i].tracker, name, &member, why);
+        enum verdict verdict = commit_check_member(&file->tracker, name, &member, why);
 
         if (verdict != VERDICT_PASS) {
             commit_finish(group, false);
             return verdict;
         }
-        if (member) commit_select(&group->files[i]);
+        if (member) commit_select(group, file);
     }
     return commit_publish(group, true, why);
 }
@@ -140,7 +182,7 @@ static uint64_t commit_find_original(const void *index, uint32_t page)
     return ((const struct commit_original *)index)->offsets[page];
 }
 
-static enum verdict commit_select_original(struct commit_file *file, struct why *why)
+static enum verdict commit_select_original(struct commit_group *group, struct commit_file *file, struct why *why)
 {
     struct tracker *t = &file->tracker;
     uint32_t pages = t->journal.db_pages;
@@ -153,11 +195,10 @@ static enum verdict commit_select_original(struct commit_file *file, struct why 
     }
     file->original->map = t->map;
     file->original->pages = pages;
-    file->selected = true;
-    file->view = (struct page_view){
+    commit_select_view(group, file, (struct page_view){
         t->journal.page_size, pages,
         t->files[FILE_DB].fd, format_reader(&t->files[FILE_JOURNAL].fd),
-        commit_find_original, file->original};
+        commit_find_original, .index = file->original});
     format_journal_pages(file->view.log, commit_on_original, file->original);
     return VERDICT_PASS;
 }
@@ -167,36 +208,35 @@ static enum verdict commit_select_original(struct commit_file *file, struct why 
  * have the transaction, and SQLite rolls the other files back only when they are next
  * used. So they are published as they will be then.
  */
-static enum verdict commit_select_rollback(struct commit_group *group, size_t first,
+static enum verdict commit_select_rollback(struct commit_group *group, struct commit_file *first,
                                            struct why *why)
 {
     char path[SUPER_JOURNAL_NAME_MAX];
     enum verdict verdict = VERDICT_PASS;
 
-    if (!tracker_super_journal(&group->files[first].tracker, path) ||
+    if (!tracker_super_journal(&first->tracker, path) ||
         access(path, F_OK) || !rules_hold("super-journal-rollback"))
         return VERDICT_PASS;
-    for (size_t i = 0; i < group->n_files && verdict == VERDICT_PASS; i++) {
+    for (struct commit_file *file = NULL; verdict == VERDICT_PASS && (file = commit_next(group, file));) {
         bool member = false;
 
-        if (i != first)
-            verdict = commit_check_member(&group->files[i].tracker, basename(path),
-                                          &member, why);
-        if (member) verdict = commit_select_original(&group->files[i], why);
+        if (file != first)
+            verdict = commit_check_member(&file->tracker, basename(path), &member, why);
+        if (member) verdict = commit_select_original(group, file, why);
     }
     return verdict;
 }
 
-enum verdict commit_observe(struct commit_group *group, size_t file,
+enum verdict commit_observe(struct commit_group *group, struct commit_file *file,
                             const struct file_op *op, struct why *why)
 {
-    struct tracker *t = &group->files[file].tracker;
+    struct tracker *t = &file->tracker;
     enum verdict verdict = tracker_observe(t, op, why);
 
     if (verdict != VERDICT_COMMIT) return verdict;
     bool rolls_back = t->undo == UNDO_ROLLING_BACK;
 
-    commit_select(&group->files[file]);
+    commit_select(group, file);
     if ((verdict = commit_select_rollback(group, file, why)) != VERDICT_PASS) {
         commit_finish(group, false);
         return verdict;
@@ -229,10 +269,9 @@ static enum err commit_view_replacement(struct tracker *t, int fd, struct page_v
     return ERR_OK;
 }
 
-enum verdict commit_check_replacement(struct commit_group *group, size_t i, int fd,
+enum verdict commit_check_replacement(struct commit_file *file, int fd,
                                       struct why *why)
 {
-    struct commit_file *file = &group->files[i];
     enum verdict verdict = outside_check(&file->tracker, why);
 
     if (verdict != VERDICT_PASS) return verdict;
@@ -240,12 +279,10 @@ enum verdict commit_check_replacement(struct commit_group *group, size_t i, int 
                                                                          : VERDICT_PASS;
 }
 
-enum verdict commit_replace(struct commit_group *group, size_t i, struct why *why)
+enum verdict commit_replace(struct commit_group *group, struct commit_file *file, struct why *why)
 {
-    struct commit_file *file = &group->files[i];
-
     page_map_touch_all(file->tracker.map);
-    file->selected = true;
+    commit_select_view(group, file, file->view);
     enum verdict verdict = commit_publish(group, true, why);
 
     if (verdict == VERDICT_PASS) outside_init(&file->tracker);
@@ -255,22 +292,21 @@ enum verdict commit_replace(struct commit_group *group, size_t i, struct why *wh
 enum verdict commit_import(struct commit_group *group, struct why *why)
 {
     for (size_t i = 0; i < group->n_files; i++)
-        if (group->files[i].tracker.unpublished) commit_select(&group->files[i]);
+        if (group->files[i].tracker.unpublished) commit_select(group, &group->files[i]);
     return commit_publish(group, false, why);
 }
 
-enum verdict commit_poll(struct commit_group *group, size_t i, enum commit_outside *out,
+enum verdict commit_poll(struct commit_group *group, struct commit_file *file, enum commit_outside *out,
                          struct why *why)
 {
     enum { PATIENCE = 4 };
-    struct commit_file *file = &group->files[i];
     struct tracker *t = &file->tracker;
     struct content before = t->map->content;
     enum verdict verdict = outside_poll(t, why);
     bool is_outside = before.pages > 0 && !t->is_own_change;
 
     if (verdict == VERDICT_COMMIT) {
-        commit_select(file);
+        commit_select(group, file);
         verdict = commit_publish(group, false, why);
         if (verdict == VERDICT_REFUSE && why->code == ERR_BUSY) verdict = VERDICT_PASS;
     }

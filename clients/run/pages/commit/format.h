@@ -65,6 +65,8 @@ struct journal_header {
     uint32_t records, nonce, db_pages, sector_size, page_size;
 };
 
+/* Could SQLite write these bytes at the start of a journal? */
+bool format_is_journal_start(const uint8_t *bytes, size_t len);
 /* False unless the journal is hot, which it is while the database is being changed. */
 bool format_journal_header(struct file_reader journal, struct journal_header *out);
 /* The path of the super-journal, which only a transaction on several files has. */

@@ -115,8 +115,10 @@ static enum err page_read(const struct page_view *view, uint32_t page, uint8_t *
         return view->log.read(view->log.context, out, view->page_size, in_log)
                    ? ERR_OK
                    : why_set(why, ERR_IO, "cannot read page %u from the log", page);
-    int64_t n = io_read_all(view->db_fd, (int64_t)(page - 1) * view->page_size, out,
-                            view->page_size);
+    uint64_t offset = (uint64_t)(page - 1) * view->page_size, len = view->page_size;
+
+    if (view->end && view->end - offset < len) len = view->end - offset;
+    int64_t n = io_read_all(view->db_fd, (int64_t)offset, out, len);
 
     if (n < 0) return why_errno(why, "cannot read page %u", page);
     /* SQLite does not write unused pages, and reads zeros beyond the end of the file. */

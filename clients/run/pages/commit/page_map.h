@@ -30,6 +30,7 @@ struct page_view {
     /* The page's offset in the log, or 0. NULL if there is no log. */
     uint64_t (*find)(const void *index, uint32_t page);
     const void *index;
+    uint64_t end; /* unless 0, the file counts as ending here */
 };
 
 /* Receives each page that a comparison reads. `data` is NULL if the page is unchanged. */

@@ -12,6 +12,27 @@
 
 const char *const file_suffixes[FILE_KINDS] = {"", "-wal", "-journal", "-shm"};
 
+/* The main database's name, "-mj" and nine hexadecimal digits. */
+bool tracker_is_super_journal(const char *name)
+{
+    size_t len = strlen(name);
+
+    return len >= 12 && !strncmp(name + len - 12, "-mj", 3) &&
+           strspn(name + len - 9, "0123456789ABCDEF") == 9;
+}
+
+enum file_kind tracker_split_name(const char *name, char database[NAME_MAX + 1])
+{
+    const char *suffix = strrchr(name, '-');
+
+    for (enum file_kind kind = FILE_WAL; suffix && suffix > name && kind < FILE_KINDS; kind++)
+        if (!strcmp(suffix, file_suffixes[kind]) || (kind == FILE_SHM && tracker_is_super_journal(name))) {
+            snprintf(database, NAME_MAX + 1, "%.*s", (int)(suffix - name), name);
+            return kind;
+        }
+    return FILE_DB;
+}
+
 static bool tracker_read_wal(void *context, void *out, size_t len, uint64_t offset)
 {
     struct tracker *t = context;
@@ -140,8 +161,10 @@ static bool tracker_is_checkpoint(struct tracker *t, const struct file_op *op)
     return op->len == page_size && op->offset % page_size == 0;
 }
 
-static enum verdict tracker_refuse_without_journal(struct why *why)
+static enum verdict tracker_change_without_journal(struct tracker *t, uint64_t from, uint64_t to, struct why *why)
 {
+    t->unpublished |= t->allows_bare_writes;
+    if (t->allows_bare_writes) return tracker_allow_change(t, from, to);
     return tracker_refuse(
         why, "a write without a journal or checkpoint has no commit to replicate; only "
              "SQLite can write to it, with a journal_mode other than OFF and MEMORY");
@@ -154,7 +177,7 @@ static enum verdict tracker_truncate_db(struct tracker *t, uint64_t bytes,
         return tracker_allow_change(t, bytes, UINT64_MAX);
     /* SQLite extends a file before its first write, which would be refused. */
     if (bytes > 0 && t->files[FILE_DB].info.st_size == 0)
-        return tracker_refuse_without_journal(why);
+        return tracker_change_without_journal(t, 0, 0, why);
     struct db_size size = tracker_db_size(t);
     bool knows_end = size.has_count || (size.has_header && !outside_has_writer(t));
 
@@ -180,12 +203,12 @@ static enum verdict tracker_observe_db(struct tracker *t, const struct file_op *
     case OP_WRITE:
         if (t->journal_is_hot || tracker_is_checkpoint(t, op))
             return tracker_allow_change(t, op->offset, op->offset + op->len);
-        return tracker_refuse_without_journal(why);
+        return tracker_change_without_journal(t, op->offset, op->offset + op->len, why);
     case OP_TRUNCATE: return tracker_truncate_db(t, op->offset, why);
     case OP_ALLOCATE:
         if (t->journal_is_hot || t->wal.page_size) return tracker_allow_change(t, 0, 0);
         return t->files[FILE_DB].info.st_size ? VERDICT_PASS
-                                              : tracker_refuse_without_journal(why);
+                                              : tracker_change_without_journal(t, 0, 0, why);
     case OP_UNLINK: break;
     }
     if (t->map->content.pages == 0) return VERDICT_PASS;

@@ -53,6 +53,8 @@ struct tracker {
     struct wal_index wal;
     const struct file_op *pending; /* a write to the WAL that reads must already see */
     int read_error;
+    /* Writes without a journal pass, and a sync is their commit point. */
+    bool allows_bare_writes;
 
     /* The journal, at the start of the current operation. */
     bool journal_is_hot;
@@ -70,6 +72,11 @@ struct tracker {
     bool had_header;
     bool is_own_change; /* the program, not an outside process, caused `unpublished` */
 };
+
+/* The kind of log that has such a name, and its database's name. Otherwise FILE_DB. A
+ * super-journal counts as FILE_SHM, since neither holds pages. */
+enum file_kind tracker_split_name(const char *name, char database[NAME_MAX + 1]);
+bool tracker_is_super_journal(const char *name);
 
 /* The map must describe the file, which has no WAL or journal, or else be empty. */
 void tracker_init(struct tracker *t, const char *path, struct page_map *map);

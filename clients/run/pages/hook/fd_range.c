@@ -35,8 +35,9 @@ enum err fd_range_reserve(struct fd_range *out, struct why *why)
                        LEAST);
     rlim_t size = high / 4 < RANGE_SIZE_MAX ? high / 4 : RANGE_SIZE_MAX;
 
-    *out = (struct fd_range){(int)(high - size), (int)high,
-                             limit.rlim_max < CEILING ? (int)limit.rlim_max : CEILING};
+    out->low = (int)(high - size);
+    out->high = (int)high;
+    out->ceiling = limit.rlim_max < CEILING ? (int)limit.rlim_max : CEILING;
     if (limit.rlim_cur >= high) return ERR_OK;
     limit.rlim_cur = high;
     return setrlimit(RLIMIT_NOFILE, &limit) ? why_errno(why, "cannot raise ulimit -n")
@@ -51,6 +52,13 @@ bool fd_range_next(struct fd_range *range)
     range->high = end < range->ceiling / 2 ? 2 * end : range->ceiling;
     range->low = range->high - RANGE_SIZE_MAX > end ? range->high - RANGE_SIZE_MAX : end;
     return true;
+}
+
+enum fd_parity { PARITY_EVEN, PARITY_ODD, PARITY_ANY };
+
+static bool fd_range_fits(int number, enum fd_parity parity)
+{
+    return parity == PARITY_ANY || number % 2 == (int)parity;
 }
 
 /* `table` is /proc/PID/fd. */
@@ -83,23 +91,23 @@ static bool fd_range_has_free(int table, int from, int to, int wanted)
 }
 
 /* Goes on from the last choice, which was usually a journal's and is free again. */
-static int fd_range_find(int table, struct fd_range range, int *last)
+static int fd_range_find(int table, struct fd_range range, enum fd_parity parity, int *last)
 {
     for (int i = range.low; i < range.high; i++, --*last) {
         if (*last < range.low || *last >= range.high) *last = range.high - 1;
-        if (fd_range_is_free(table, *last)) return *last;
+        if (fd_range_fits(*last, parity) && fd_range_is_free(table, *last)) return *last;
     }
     return -1;
 }
 
 /* For a process near its limit. */
-static int fd_range_find_highest(int table, const struct fd_range *ranges, int n)
+static int fd_range_find_highest(int table, const struct fd_range *ranges, int n, enum fd_parity parity)
 {
     while (n-- > 0)
         for (int number = ranges[n].high - 1; number >= ranges[n].low; number--) {
             int nearby = number > SAFE_DISTANCE ? number - SAFE_DISTANCE : 0;
 
-            if (!fd_range_is_free(table, number)) continue;
+            if (!fd_range_fits(number, parity) || !fd_range_is_free(table, number)) continue;
             return fd_range_has_free(table, nearby, number, SAFE_DISTANCE_MIN) ||
                            fd_range_has_free(table, 0, number, SAFE_DISTANCE_MIN)
                        ? number
@@ -109,7 +117,7 @@ static int fd_range_find_highest(int table, const struct fd_range *ranges, int n
 }
 
 /* Locked. Returns a number below `limit`, or -1. */
-static int fd_range_choose(int table, struct fd_range range, rlim_t limit)
+static int fd_range_choose(int table, struct fd_range range, enum fd_parity parity, rlim_t limit)
 {
     static int last[RANGES_MAX], last_range;
     struct fd_range ranges[RANGES_MAX];
@@ -129,13 +137,13 @@ static int fd_range_choose(int table, struct fd_range range, rlim_t limit)
 
         is_safe = is_safe || fd_range_has_free(table, low - gap, low, gap);
         int number =
-            is_safe && i >= first ? fd_range_find(table, ranges[i], &last[i]) : -1;
+            is_safe && i >= first ? fd_range_find(table, ranges[i], parity, &last[i]) : -1;
 
         last_range = i;
         if (number >= 0) return number;
     }
     last_range = 0;
-    return fd_range_find_highest(table, ranges, n);
+    return fd_range_find_highest(table, ranges, n, parity);
 }
 
 /* The soft limit restricts new descriptors only, so it is raised for a moment. */
@@ -154,8 +162,9 @@ static bool fd_range_return_beyond(const struct trap *trap, int fd, int number,
     return added;
 }
 
-bool fd_range_return(struct fd_range first, const struct trap *trap, int fd)
+bool fd_range_return(struct fd_range first, const struct trap *trap, int fd, bool is_log)
 {
+    enum fd_parity parity = !first.has_directory ? PARITY_ANY : is_log ? PARITY_ODD : PARITY_EVEN;
     static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
     int table = trap_open_proc(trap, "fd", O_RDONLY | O_DIRECTORY);
     struct rlimit limit = {RLIM_INFINITY, RLIM_INFINITY};
@@ -164,7 +173,7 @@ bool fd_range_return(struct fd_range first, const struct trap *trap, int fd)
     if (table < 0) return false;
     pthread_mutex_lock(&mutex);
     trap_exchange_fd_limit(trap, NULL, &limit);
-    int number = fd_range_choose(table, first, limit.rlim_max);
+    int number = fd_range_choose(table, first, parity, limit.rlim_max);
 
     if (number >= 0)
         added = (rlim_t)number < limit.rlim_cur

@@ -18,6 +18,8 @@ struct trap;
 struct fd_range {
     int low, high; /* high is excluded */
     int ceiling;   /* the hard limit, where the last range ends */
+    /* Syncs are then trapped on all descriptors but the odd ones in the ranges. */
+    bool has_directory;
 };
 
 /* Chooses the first range, and raises this process's limit on descriptors to its end. */
@@ -25,8 +27,8 @@ MUST_USE enum err fd_range_reserve(struct fd_range *out, struct why *why);
 /* Advances to the next range. Returns false after the last. */
 bool fd_range_next(struct fd_range *range);
 
-/* Ends the call with a copy of fd, in one of the ranges. If that fails, the call still
- * waits. */
-bool fd_range_return(struct fd_range first, const struct trap *trap, int fd);
+/* Ends the call with a copy of fd, in one of the ranges. The syncs of a log are not
+ * trapped. If it fails, the call still waits. */
+bool fd_range_return(struct fd_range first, const struct trap *trap, int fd, bool is_log);
 
 #endif

@@ -27,9 +27,10 @@
 
 /* Linux 6.6: a trapped call and its handler hand over one CPU. */
 #define FILTER_SET_FLAGS SECCOMP_IOW(4, __u64)
-enum { FILTER_SYNC_WAKE_UP = 1, X32_CALLS = 0x40000000, INSTRUCTIONS_MAX = 512 };
+enum { FILTER_SYNC_WAKE_UP = 1, X32_CALLS = 0x40000000, INSTRUCTIONS_MAX = 1024 };
 
-/* The most frequent come first. fsync() is absent: SQLite does not retry its EINTR. */
+/* The most frequent come first. SQLite does not retry a sync after EINTR, so syncs are
+ * trapped only for a directory. */
 static const struct filter_call CALLS[] = {
     {SYS_write, TRAP_WRITE, {ARG_FD, ARG_BUFFER, ARG_COUNT}},
     {SYS_fcntl, TRAP_DUPLICATE, {ARG_FD, ARG_FCNTL_COMMAND}},
@@ -53,6 +54,11 @@ static const struct filter_call CALLS[] = {
     {SYS_sendfile, TRAP_BYPASS, {ARG_FD}},
     {SYS_splice, TRAP_BYPASS, {[2] = ARG_FD}},
     {SYS_copy_file_range, TRAP_BYPASS, {[2] = ARG_FD}},
+    {SYS_fsync, TRAP_SYNC, {ARG_SYNCED_FD}},
+    {SYS_fdatasync, TRAP_SYNC, {ARG_SYNCED_FD}},
+    {SYS_msync, TRAP_SYNC_MAPPING, {ARG_BUFFER, ARG_COUNT, ARG_MSYNC_FLAGS}},
+    {SYS_syncfs, TRAP_SYNC_ALL, {ARG_ANY_FD}},
+    {SYS_sync, TRAP_SYNC_ALL, {ARG_UNUSED}},
 #ifdef SYS_renameat
     {SYS_renameat, TRAP_RENAME, {ARG_DIRECTORY, ARG_PATH, ARG_DIRECTORY, ARG_PATH}},
 #endif
@@ -60,6 +66,7 @@ static const struct filter_call CALLS[] = {
     {SYS_open, TRAP_OPEN, {ARG_PATH, ARG_OPEN_FLAGS, ARG_MODE}},
     {SYS_creat, TRAP_OPEN, {ARG_PATH, ARG_MODE}},
     {SYS_unlink, TRAP_UNLINK, {ARG_PATH}},
+    {SYS_rmdir, TRAP_REMOVE_DIRECTORY, {ARG_PATH}},
     {SYS_rename, TRAP_RENAME, {ARG_PATH, ARG_PATH}},
     {SYS_symlink, TRAP_SYMLINK, {[1] = ARG_PATH}},
     {SYS_dup2, TRAP_DUPLICATE, {ARG_FD}},
@@ -112,17 +119,19 @@ static void filter_allow_if(struct filter_program *p, int test, uint32_t operand
     filter_if(p, test, operand, outcome, SECCOMP_RET_ALLOW);
 }
 
-static void filter_test(struct filter_program *p, enum argument argument)
+static void filter_test(struct filter_program *p, enum argument argument, bool has_directory)
 {
     switch (argument) {
     case ARG_OPEN_FLAGS:
         filter_allow_if(p, BPF_JSET, O_RDWR | O_WRONLY | O_TRUNC, false);
         filter_allow_if(p, BPF_JSET, O_DIRECTORY | O_PATH, true); /* with O_TMPFILE */
+        if (has_directory) break;
         /* SQLite also reads what it creates. */
         filter_emit(p, BPF_ALU | BPF_AND | BPF_K, O_ACCMODE | O_CREAT | O_EXCL, 0, 0);
         filter_allow_if(p, BPF_JEQ, O_WRONLY | O_CREAT | O_EXCL, true);
         break;
-    case ARG_UNLINK_FLAGS: filter_allow_if(p, BPF_JSET, AT_REMOVEDIR, true); break;
+    case ARG_UNLINK_FLAGS: if (!has_directory) filter_allow_if(p, BPF_JSET, AT_REMOVEDIR, true); break;
+    case ARG_MSYNC_FLAGS: filter_allow_if(p, BPF_JSET, MS_SYNC, false); break;
     case ARG_FCNTL_COMMAND:
         filter_emit(p, BPF_JMP | BPF_JEQ | BPF_K, F_DUPFD, 2, 0);
         filter_allow_if(p, BPF_JEQ, F_DUPFD_CLOEXEC, false);
@@ -138,16 +147,32 @@ static void filter_load_argument(struct filter_program *p, size_t i)
     filter_load(p, offsetof(struct seccomp_data, args) + i * sizeof(__u64));
 }
 
+/* Tests the loaded descriptor. */
+static void filter_test_ranges(struct filter_program *p, struct fd_range range, uint32_t within, uint32_t otherwise)
+{
+    do {
+        filter_if(p, BPF_JGE, (uint32_t)range.low, false, otherwise);
+        filter_if(p, BPF_JGE, (uint32_t)range.high, false, within);
+    } while (fd_range_next(&range));
+    filter_return(p, otherwise);
+}
+
 /* Returns true if it ends with a jump, for which it has loaded the descriptor. */
-static bool filter_compile_call(struct filter_program *p, const struct filter_call *call)
+static bool filter_compile_call(struct filter_program *p, const struct filter_call *call, struct fd_range range)
 {
     size_t fd = 6;
 
+    if (call->type == TRAP_SYNC) {
+        filter_load_argument(p, 0);
+        filter_if(p, BPF_JSET, 1, false, SECCOMP_RET_USER_NOTIF);
+        filter_test_ranges(p, range, SECCOMP_RET_ALLOW, SECCOMP_RET_USER_NOTIF);
+        return false;
+    }
     for (size_t i = 0; i < 6; i++) {
         if (call->arguments[i] == ARG_FD) fd = i;
         if (call->arguments[i] <= ARG_FD || call->arguments[i] >= ARG_DIRECTORY) continue;
         filter_load_argument(p, i);
-        filter_test(p, call->arguments[i]);
+        filter_test(p, call->arguments[i], range.has_directory);
     }
     if (fd == 6) {
         filter_return(p, SECCOMP_RET_USER_NOTIF);
@@ -168,8 +193,9 @@ static void filter_compile(struct filter_program *p, struct fd_range range)
     for (const struct filter_call *call = CALLS; call < CALLS + N_CALLS; call++) {
         unsigned short start = p->n;
 
+        if (call->type > TRAP_BYPASS && !range.has_directory) continue;
         filter_emit(p, BPF_JMP | BPF_JEQ | BPF_K, (uint32_t)call->number, 0, 0);
-        if (filter_compile_call(p, call)) jumps[n_jumps++] = p->n - 1;
+        if (filter_compile_call(p, call, range)) jumps[n_jumps++] = p->n - 1;
         p->code[start].jf = (__u8)(p->n - start - 1);
     }
     /* A ring would write unseen. Programs fall back to system calls, as in a container. */
@@ -177,11 +203,7 @@ static void filter_compile(struct filter_program *p, struct fd_range range)
     filter_if(p, BPF_JGE, X32_CALLS, true, SECCOMP_RET_ERRNO | ENOSYS);
     filter_return(p, SECCOMP_RET_ALLOW);
     while (n_jumps-- > 0) p->code[jumps[n_jumps]].k = p->n - jumps[n_jumps] - 1U;
-    do {
-        filter_allow_if(p, BPF_JGE, (uint32_t)range.low, false);
-        filter_if(p, BPF_JGE, (uint32_t)range.high, false, SECCOMP_RET_USER_NOTIF);
-    } while (fd_range_next(&range));
-    filter_return(p, SECCOMP_RET_ALLOW);
+    filter_test_ranges(p, range, SECCOMP_RET_USER_NOTIF, SECCOMP_RET_ALLOW);
 }
 
 static int filter_install(struct filter_program *p)

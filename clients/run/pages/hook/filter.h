@@ -24,20 +24,28 @@ enum trap_type {
     TRAP_TRUNCATE,
     TRAP_ALLOCATE,
     TRAP_DUPLICATE,
-    TRAP_BYPASS /* changes a file with data that the launcher cannot see */
+    TRAP_BYPASS, /* changes a file with data that the launcher cannot see */
+    /* These only with a directory. */
+    TRAP_REMOVE_DIRECTORY,
+    TRAP_SYNC,
+    TRAP_SYNC_MAPPING,
+    TRAP_SYNC_ALL
 };
 
 /* What an argument is. The filter tests those of the first group. */
 enum argument {
     ARG_UNUSED,
     ARG_FD,
+    ARG_SYNCED_FD,
     ARG_OPEN_FLAGS,
     ARG_UNLINK_FLAGS,
     ARG_FCNTL_COMMAND,
     ARG_MAP_PROTECTION,
     ARG_MAP_FLAGS,
+    ARG_MSYNC_FLAGS,
 
     ARG_DIRECTORY, /* of the next path */
+    ARG_ANY_FD,
     ARG_PATH,
     ARG_OPEN_HOW,
     ARG_FLAGS,

@@ -136,7 +136,7 @@ static enum err hook_serve_probe(int listener, struct fd_range range, struct why
             "--pages cannot inspect its child here (%s): /proc must be mounted",
             strerror(errno));
     place_close(&place);
-    return fd_range_return(range, &trap, listener)
+    return fd_range_return(range, &trap, listener, false)
                ? ERR_OK
                : why_errno(why, "--pages cannot give its child a descriptor here");
 }

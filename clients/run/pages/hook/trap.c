@@ -25,11 +25,14 @@ static void trap_decode(struct trap *trap, const struct seccomp_data *data)
         uint64_t value = data->args[i];
 
         switch (call->arguments[i]) {
-        case ARG_FD: trap->fd = (int)value; break;
+        case ARG_FD:
+        case ARG_SYNCED_FD:
+        case ARG_ANY_FD: trap->fd = (int)value; break;
         case ARG_DIRECTORY: trap->paths[n_paths].directory = (int)value; break;
         case ARG_PATH: trap->paths[n_paths++].address = value; break;
         case ARG_OPEN_HOW: trap->open_how = value; break;
         case ARG_OPEN_FLAGS:
+        case ARG_UNLINK_FLAGS:
         case ARG_FLAGS: trap->flags = (int)value; break;
         case ARG_MODE: trap->mode = (mode_t)value; break;
         case ARG_VECTOR:
@@ -42,6 +45,7 @@ static void trap_decode(struct trap *trap, const struct seccomp_data *data)
         default: break;
         }
     }
+    if (call->type == TRAP_UNLINK && trap->flags & AT_REMOVEDIR) trap->type = TRAP_REMOVE_DIRECTORY;
 }
 
 bool trap_receive(struct trap *trap, int listener)

@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/pages/tree/aside.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/sendfile.h>
+#include <unistd.h>
+
+#include "clients/run/pages/report.h"
+
+enum { NAMED_MAX = 20, DIRECTORY_FLAGS = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC };
+
+static void aside_close(int fd)
+{
+    int error = errno;
+
+    if (fd >= 0) close(fd);
+    errno = error;
+}
+
+static int aside_enter(int parent, const char *name)
+{
+    return mkdirat(parent, name, 0700) && errno != EEXIST ? -1 : openat(parent, name, DIRECTORY_FLAGS);
+}
+
+/* Creates the counterpart of a directory. */
+static int aside_open(struct aside *aside, const struct tree_node *directory)
+{
+    for (unsigned n = 1; !*aside->path; n++) {
+        snprintf(aside->path, sizeof aside->path, "%s/set-aside-%u", aside->state, n);
+        if (!mkdir(aside->path, 0700) || errno != EEXIST) break;
+        *aside->path = 0;
+    }
+    if (!directory->parent) return open(aside->path, DIRECTORY_FLAGS);
+    int parent = aside_open(aside, directory->parent);
+    int fd = parent < 0 ? -1 : aside_enter(parent, tree_name(directory));
+
+    aside_close(parent);
+    return fd;
+}
+
+static bool aside_copy_file(int from, int to, const char *name, const struct stat *info)
+{
+    int in = openat(from, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    int out = in < 0 ? -1 : openat(to, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, info->st_mode & 0777);
+    ssize_t n = -1;
+
+    while (out >= 0 && (n = sendfile(out, in, NULL, 1 << 30)) > 0) continue;
+    bool copied = n == 0 && !futimens(out, (struct timespec[]){info->st_atim, info->st_mtim}) &&
+                  !fsync(out);
+
+    aside_close(in);
+    aside_close(out);
+    return copied;
+}
+
+static bool aside_transfer(int from, int to, const char *name);
+
+static bool aside_transfer_children(int from, int to, const char *name)
+{
+    int in = openat(from, name, DIRECTORY_FLAGS), out = in < 0 ? -1 : aside_enter(to, name);
+    DIR *listing = out < 0 ? NULL : fdopendir(in);
+    bool moved = listing;
+
+    for (const struct dirent *found; moved && (found = readdir(listing));)
+        if (strcmp(found->d_name, ".") != 0 && strcmp(found->d_name, "..") != 0)
+            moved = aside_transfer(in, out, found->d_name);
+    int error = errno;
+
+    if (listing) closedir(listing);
+    aside_close(listing ? -1 : in);
+    aside_close(out);
+    errno = error;
+    return moved && !unlinkat(from, name, AT_REMOVEDIR);
+}
+
+static bool aside_transfer(int from, int to, const char *name)
+{
+    char target[PATH_MAX] = "";
+    struct statx mount;
+    struct stat info;
+
+    if (fstatat(from, name, &info, AT_SYMLINK_NOFOLLOW) ||
+        statx(from, name, AT_SYMLINK_NOFOLLOW, 0, &mount))
+        return false;
+    errno = EBUSY;
+    if (mount.stx_attributes & STATX_ATTR_MOUNT_ROOT) return false;
+    bool exists = !faccessat(to, name, F_OK, AT_SYMLINK_NOFOLLOW);
+
+    errno = EEXIST;
+    if (!exists && !renameat(from, name, to, name)) return true;
+    if (errno != EXDEV && !(exists && S_ISDIR(info.st_mode))) return false;
+    if (S_ISDIR(info.st_mode)) return aside_transfer_children(from, to, name);
+    if (S_ISREG(info.st_mode) && !aside_copy_file(from, to, name, &info)) return false;
+    if (S_ISLNK(info.st_mode) &&
+        (readlinkat(from, name, target, sizeof target - 1) < 0 || symlinkat(target, to, name)))
+        return false;
+    return !fsync(to) && !unlinkat(from, name, 0);
+}
+
+static bool aside_try(struct aside *aside, int from, const struct tree_node *node)
+{
+    int to = aside_open(aside, node->parent);
+    bool moved = to >= 0 && aside_transfer(from, to, tree_name(node));
+
+    aside_close(to);
+    return moved;
+}
+
+enum err aside_move(struct aside *aside, const struct tree *tree, const struct tree_node *node,
+                    const char *reason, struct why *why)
+{
+    char path[PATH_MAX], relative[PATH_MAX];
+    int from = tree_open(tree, node->parent, O_PATH);
+    bool moved = from >= 0 && aside->state && aside_try(aside, from, node);
+
+    /* Something else had its path before. */
+    if (!moved && from >= 0 && aside->state && (errno == EEXIST || errno == ENOTDIR)) {
+        aside_end(aside);
+        moved = aside_try(aside, from, node);
+    }
+    aside_close(from);
+    tree_absolute(tree, node, path);
+    if (!aside->state) return why_set(why, ERR_EXISTS, "another process has created %s", path);
+    if (!moved && (errno == ESTALE || errno == ENOENT))
+        return why_set(why, ERR_CANCELLED, "%s has moved", path);
+    if (!moved) return why_errno(why, "cannot set %s aside in %s", path, aside->state);
+    if (aside->n_moved++ < NAMED_MAX)
+        report("warning: moved %s to %s/%s, because %s", path, aside->path,
+               tree_relative(node, relative), reason);
+    return ERR_OK;
+}
+
+void aside_end(struct aside *aside)
+{
+    if (aside->n_moved > NAMED_MAX)
+        report("warning: moved %zu more to %s", aside->n_moved - NAMED_MAX, aside->path);
+    aside->n_moved = 0;
+    *aside->path = 0;
+}

@@ -1,0 +1,383 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/pages/tree/barrier.h"
+
+#include "clients/run/common/array.h"
+#include "clients/run/pages/commit/rules.h"
+#include "clients/run/pages/tree/capture.h"
+#include "clients/run/pages/tree/databases.h"
+#include "clients/run/pages/tree/quota.h"
+#include "clients/run/pages/tree/watch.h"
+#include "core/base/clock.h"
+
+enum { ROUNDS_MAX = 20, OPEN_FILE_MS = 1500, RETRY_MS = 1000, EXCESS_BLOCKS = 1024 };
+
+static bool barrier_is_empty(const struct barrier *b, enum tree_queue queue)
+{
+    return TAILQ_EMPTY(&b->tree->queues[queue]);
+}
+
+enum err barrier_refresh(struct barrier *b, struct why *why)
+{
+    struct tree *tree = b->tree;
+    bool is_in_place = watch_is_in_place(tree);
+
+    if (!is_in_place && !tree->root->expects_removal)
+        return why_set(
+            why, ERR_STALE,
+            "a process outside rqlite-run has removed, replaced or unmounted %s",
+            tree->path);
+    if (!is_in_place && watch_open(tree, why))
+        return why_set(why, ERR_IO,
+                       "the program has moved %s away; nothing is replicated until it "
+                       "exists again",
+                       tree->path);
+    enum err e = watch_drain(tree, why);
+
+    if (!is_in_place) tree->root->expects_removal = false;
+    return e;
+}
+
+void barrier_expect_move(struct barrier *b)
+{
+    databases_release_all(b, b->tree->root);
+    barrier_expect_restore(b);
+    b->tree->root->expects_removal = true;
+}
+
+void barrier_expect_restore(struct barrier *b)
+{
+    if (rules_hold("restore"))
+        b->restore_until_ms = clock_real_ms() + b->options.lease_ms;
+}
+
+bool barrier_is_restoring(const struct barrier *b)
+{
+    return b->restore_until_ms && clock_real_ms() < b->restore_until_ms;
+}
+
+void barrier_include(struct barrier *b, struct tree_node *node)
+{
+    node->is_written = true;
+    tree_enqueue(b->tree, node, QUEUE_DUE);
+}
+
+void barrier_include_open(struct barrier *b)
+{
+    for (struct tree_node *node; (node = tree_pop(b->tree, QUEUE_WRITTEN));) {
+        node->usage.full_read_at_ms = 0;
+        barrier_include(b, node);
+    }
+}
+
+static void barrier_begin(void *context)
+{
+    struct barrier *b = context;
+
+    b->commits.n = b->undo.n = 0;
+    b->has_rows = false;
+    b->progress = (struct progress){0};
+    b->done_bytes = b->total_bytes = 0;
+    b->next.begin(b->next.context);
+}
+
+static enum err barrier_add_page(void *context, size_t file, const struct page_view *view,
+                                 uint32_t page, const uint8_t *data, struct why *why)
+{
+    struct barrier *b = context;
+
+    return file <= b->row ? b->next.add_page(b->next.context, file, view, page, data, why)
+                          : capture_add_block(b, entry_find(b->entries, file - b->row),
+                                              view, page, data, why);
+}
+
+static void barrier_add_file(void *context, size_t file, const struct content *content,
+                             mode_t mode)
+{
+    struct barrier *b = context;
+    struct timespec now;
+
+    if (file <= b->row) {
+        b->next.add_file(b->next.context, file, content, mode);
+        return;
+    }
+    clock_gettime(CLOCK_REALTIME, &now);
+    capture_note(&b->commits, entry_find(b->entries, file - b->row),
+                 (struct entry_data){ENTRY_DATABASE, *content,
+                                     (uint64_t)content->pages * content->page_size,
+                                     now.tv_sec * 1000000000 + now.tv_nsec});
+}
+
+/* A commit includes what the database's WAL or journal held while it was a plain file. */
+static void barrier_apply_commits(struct barrier *b)
+{
+    for (size_t i = 0; i < b->commits.n; i++) {
+        struct entry *entry = b->commits.list[i].entry;
+
+        capture_set_data(b, entry, b->commits.list[i].data);
+        for (enum file_kind kind = FILE_WAL; kind < FILE_KINDS; kind++) {
+            struct tree_node *log = databases_log(b->tree, entry->node, kind);
+
+            if (log && log->entry && rules_hold("merged-log"))
+                capture_set_data(b, log->entry, (struct entry_data){ENTRY_NONE});
+        }
+    }
+}
+
+/* Publishes the outside removals once they have stopped. */
+static void barrier_release_held(struct barrier *b)
+{
+    char path[PATH_MAX];
+
+    if (barrier_is_empty(b, QUEUE_HELD) || clock_real_ms() < b->removals_until_ms) return;
+    report("warning: a process outside rqlite-run has removed %s; such removals are now "
+           "replicated",
+           tree_absolute(b->tree, TAILQ_FIRST(&b->tree->queues[QUEUE_HELD]), path));
+    for (struct tree_node *node; (node = tree_pop(b->tree, QUEUE_HELD));) {
+        capture_remove(b, node);
+        tree_discard(b->tree, node);
+    }
+}
+
+static bool barrier_is_ripe(const struct tree_node *node, uint64_t now_ms)
+{
+    const struct tree_usage *usage = &node->usage;
+
+    return usage->read_at_ms && now_ms >= usage->read_at_ms &&
+           (now_ms >= usage->full_read_at_ms || usage->is_catching_up ||
+            (usage->only_appends && node->is_written));
+}
+
+/* Schedules the open files, and moves those that are to be read now to the front. */
+static size_t barrier_count_ripe(struct barrier *b)
+{
+    struct tree_list *open = &b->tree->queues[QUEUE_WRITTEN];
+    struct tree_node *next = TAILQ_FIRST(open);
+    uint64_t now_ms = clock_real_ms();
+    size_t n = 0;
+
+    for (struct tree_node *node; (node = next);) {
+        next = TAILQ_NEXT(node, queued);
+        if (node->type && (databases_wake(b, node) || capture_ignores(b, node))) {
+            tree_enqueue(b->tree, node, QUEUE_NONE);
+        } else if (barrier_is_ripe(node, now_ms)) {
+            TAILQ_REMOVE(open, node, queued);
+            TAILQ_INSERT_HEAD(open, node, queued);
+            n++;
+        } else if (!node->usage.read_at_ms) {
+            node->usage.read_at_ms = now_ms + OPEN_FILE_MS;
+        }
+    }
+    return n;
+}
+
+static enum err barrier_capture_ripe(struct barrier *b, struct why *why)
+{
+    struct tree_node *node;
+
+    for (size_t n = barrier_count_ripe(b); n > 0 && b->done_bytes < CAPTURE_STEP_BYTES &&
+                                           (node = tree_pop(b->tree, QUEUE_WRITTEN));
+         n--)
+        if (capture_node(b, node, true, why)) return why->code;
+    return ERR_OK;
+}
+
+static enum err barrier_capture_due(struct barrier *b, struct why *why)
+{
+    enum err e = quota_check(b, why);
+
+    for (struct tree_node *node; !e && (node = tree_pop(b->tree, QUEUE_DUE));)
+        e = capture_node(b, node, false, why);
+    return e;
+}
+
+/* Nothing is due at the end, so the entries are what the directory was at that moment. */
+static enum err barrier_capture(struct barrier *b, struct why *why)
+{
+    if (barrier_refresh(b, why) || (b->is_background && barrier_capture_ripe(b, why)))
+        return why->code;
+    for (int round = 0; round < ROUNDS_MAX; round++) {
+        if (barrier_is_empty(b, QUEUE_DUE) && TAILQ_EMPTY(&b->tree->stale)) break;
+        if (barrier_capture_due(b, why) || watch_drain(b->tree, why)) return why->code;
+    }
+    barrier_release_held(b);
+    return ERR_OK;
+}
+
+/* Sends the pending entries that differ from the cluster's. */
+static enum err barrier_send_entries(struct barrier *b, struct content *total,
+                                     struct why *why)
+{
+    uint8_t bytes[ENTRY_BYTES_MAX];
+    struct entry *entry;
+
+    STAILQ_FOREACH(entry, &b->entries->pending, pending)
+    {
+        size_t len = entry_encode(entry, bytes);
+        struct page_hash hash = entry_hash(entry->number, bytes, len);
+
+        if (!memcmp(&hash, &entry->hash, sizeof hash)) continue;
+        entry_count(total, entry->hash, hash);
+        b->has_rows = true;
+        if (b->next.add_row(b->next.context, b->row, entry_row(entry->number, 0), bytes,
+                            len, why))
+            return why->code;
+    }
+    if (b->has_rows) b->next.add_file(b->next.context, b->row, total, 0);
+    return ERR_OK;
+}
+
+static void barrier_accept(struct barrier *b, const struct content *total)
+{
+    uint8_t bytes[ENTRY_BYTES_MAX];
+
+    b->entries->total = *total;
+    for (struct entry *entry; (entry = entry_pop_pending(&b->entries->pending));) {
+        uint32_t blocks = entry->data.content.pages;
+
+        entry->hash = entry_hash(entry->number, bytes, entry_encode(entry, bytes));
+        if (!entry->data.type) {
+            entry_unbind(entry);
+            tree_check_memory(array_reserve(&b->free_numbers, &b->free_capacity,
+                                            b->n_free + 1, sizeof *b->free_numbers));
+            b->free_numbers[b->n_free++] = entry->number;
+        }
+        if (entry->extent > blocks && entry->number <= b->trimmed_number)
+            b->trimmed_number = entry->number - 1;
+    }
+    b->restore_until_ms = b->retry_at_ms = 0;
+    quota_warn(b);
+}
+
+/* Names stay pending. Files that were read go back to what the cluster has. */
+static void barrier_undo(struct barrier *b)
+{
+    while (b->undo.n > 0) {
+        const struct barrier_change *change = &b->undo.list[--b->undo.n];
+        struct entry *entry = change->entry;
+
+        if (!entry->node) continue;
+        entry_set_data(b->entries, entry, change->data);
+        if (entry->node->database && entry->node->database->selected) continue;
+        page_map_clear(&entry->map);
+        if (entry->node->database) databases_reread(entry->node);
+        barrier_include(b, entry->node);
+    }
+    b->retry_at_ms = clock_real_ms() + RETRY_MS;
+}
+
+static enum err barrier_end(void *context, struct why *why)
+{
+    struct barrier *b = context;
+    struct content total = b->entries->total;
+    bool takes_files = !b->commits.n || rules_hold("commit-barrier");
+    enum err e = takes_files ? barrier_capture(b, why) : ERR_OK;
+
+    if (!e) barrier_apply_commits(b);
+    if (!e) e = barrier_send_entries(b, &total, why);
+    if (!e) e = b->next.end(b->next.context, why);
+    if (e)
+        barrier_undo(b);
+    else
+        barrier_accept(b, &total);
+    return e;
+}
+
+enum verdict barrier_run(struct barrier *b, struct why *why)
+{
+    return commit_flush(b->group, why);
+}
+
+enum verdict barrier_tick(struct barrier *b, struct why *why)
+{
+    struct tree *tree = b->tree;
+    const struct tree_node *last_due = TAILQ_LAST(&tree->queues[QUEUE_DUE], tree_list);
+    enum err e = barrier_refresh(b, why);
+    uint64_t now_ms = clock_real_ms();
+
+    b->is_catching_up = false;
+    tree_free_discarded(tree);
+    if (e == ERR_STALE) return VERDICT_DISPLACED;
+    if (barrier_is_restoring(b)) {
+        if (last_due != TAILQ_LAST(&tree->queues[QUEUE_DUE], tree_list))
+            barrier_expect_restore(b);
+        return VERDICT_PASS;
+    }
+    bool has_work = barrier_count_ripe(b) || e || !barrier_is_empty(b, QUEUE_DUE) ||
+                    !STAILQ_EMPTY(&b->entries->pending) ||
+                    (!barrier_is_empty(b, QUEUE_HELD) && now_ms >= b->removals_until_ms);
+
+    if (!has_work || now_ms < b->retry_at_ms) return VERDICT_PASS;
+    b->is_background = true;
+    enum verdict verdict = barrier_run(b, why);
+
+    b->is_background = false;
+    b->is_catching_up = verdict == VERDICT_PASS && barrier_count_ripe(b);
+    return verdict;
+}
+
+void barrier_report_held(const struct barrier *b)
+{
+    char path[PATH_MAX];
+
+    if (!barrier_is_empty(b, QUEUE_HELD))
+        report("warning: a process outside rqlite-run has just removed %s; the next "
+               "start brings it back",
+               tree_absolute(b->tree, TAILQ_FIRST(&b->tree->queues[QUEUE_HELD]), path));
+}
+
+size_t barrier_take_excess(struct barrier *b, struct barrier_excess *out, size_t capacity)
+{
+    uint32_t budget = EXCESS_BLOCKS;
+    size_t n = 0;
+
+    /* A pending entry may not be the cluster's. */
+    if (!STAILQ_EMPTY(&b->entries->pending)) return 0;
+    while (n < capacity && budget > 0 && b->trimmed_number < b->last_number) {
+        struct entry *entry = entry_find(b->entries, b->trimmed_number + 1);
+
+        if (!entry || entry->extent <= entry->data.content.pages) {
+            b->trimmed_number++;
+            continue;
+        }
+        uint32_t excess = entry->extent - entry->data.content.pages;
+        uint32_t taken = excess < budget ? excess : budget;
+        uint64_t to = entry_row(entry->number, entry->extent) + 1;
+
+        out[n++] = (struct barrier_excess){to - taken, to};
+        entry->extent -= taken;
+        budget -= taken;
+    }
+    return n;
+}
+
+void barrier_init(struct barrier *b)
+{
+    struct entries *entries = b->entries;
+    struct tree_node *root = b->tree->root;
+
+    b->next = b->group->sink;
+    b->group->sink = (struct commit_sink){barrier_begin,    barrier_add_page, NULL,
+                                          barrier_add_file, barrier_end,      b};
+    b->last_number = ENTRY_ROOT;
+    for (struct entry *entry = NULL; (entry = entry_next(entries, entry));)
+        b->last_number = entry->number;
+    /* The first publication removes what is excluded, and collects the free numbers. */
+    for (uint32_t number = ENTRY_ROOT + 1; number <= b->last_number; number++) {
+        struct entry *entry = entry_add(entries, number);
+
+        if (entry->node) continue;
+        entry_set_data(entries, entry, (struct entry_data){ENTRY_NONE});
+        entry_mark_pending(entries, entry);
+    }
+    /* The root has the settings, and what is not replicated gets its warning. */
+    for (struct tree_node *node = root; node; node = tree_next(root, node))
+        if (node == root || !node->entry) tree_enqueue(b->tree, node, QUEUE_DUE);
+}
+
+void barrier_fini(struct barrier *b)
+{
+    databases_fini(b);
+    free(b->free_numbers);
+    free(b->commits.list);
+    free(b->undo.list);
+}

@@ -1,0 +1,325 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/pages/tree/stray.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "clients/run/pages/commit/rules.h"
+#include "clients/run/pages/tree/databases.h"
+#include "clients/run/pages/tree/disk.h"
+#include "clients/run/pages/tree/watch.h"
+
+static const char UNKNOWN[] = "the cluster does not know its content";
+
+/* What a file or link holds, and what is known about that. */
+struct stray_content {
+    struct stat info;
+    struct page_map map;
+    bool is_preferred;
+    const struct history_record *record;
+};
+
+struct stray_reading {
+    struct mirror *m;
+    const struct tree_node *node;
+};
+
+static enum err stray_on_block(void *context, const struct page_view *view,
+                               uint32_t block, const uint8_t *data, struct why *why)
+{
+    struct mirror *m = ((struct stray_reading *)context)->m;
+
+    (void)block, (void)data, (void)why;
+    m->done_bytes += view->page_size;
+    report_progress(&m->progress, "checking", m->tree->path, m->done_bytes,
+                    m->total_bytes > m->done_bytes ? m->total_bytes : m->done_bytes);
+    return ERR_OK;
+}
+
+static bool stray_look_up(const struct mirror *m, struct page_hash key,
+                          const struct entry *preferred, struct stray_content *out)
+{
+    struct page_hash wanted =
+        preferred ? entry_key(preferred) : (struct page_hash){{0, 0}};
+
+    out->is_preferred = !memcmp(&key, &wanted, sizeof key);
+    out->record = history_find(m->history, key);
+    return out->is_preferred || out->record;
+}
+
+static enum err stray_read_file(struct mirror *m, const struct tree_node *node, int fd,
+                                const struct entry *preferred, struct stray_content *out,
+                                struct why *why)
+{
+    uint64_t bytes = (uint64_t)out->info.st_size;
+    uint32_t page_size = databases_page_size(preferred, fd, bytes);
+    uint32_t block = page_size ? page_size : ENTRY_BLOCK_BYTES;
+    struct page_view view = {block, (uint32_t)((bytes + block - 1) / block), fd,
+                             .end = bytes};
+    struct db_size size = format_db_size(format_reader(&fd), bytes, 0);
+
+    if (page_map_compare(&out->map, &view, stray_on_block,
+                         &(struct stray_reading){m, node}, why))
+        return why->code;
+    page_map_accept(&out->map);
+    if (stray_look_up(m, entry_key_of_file(&out->map.content, bytes), preferred, out) ||
+        !size.has_count || size.pages >= view.pages)
+        return ERR_OK;
+    /* A commit has only the pages that the header counts. */
+    if (page_map_resize(&out->map, block, size.pages, why)) return why->code;
+    stray_look_up(m, entry_key_of_file(&out->map.content, (uint64_t)size.pages * block),
+                  preferred, out);
+    return ERR_OK;
+}
+
+/* The caller clears out->map. */
+static enum err stray_read(struct mirror *m, const struct tree_node *node,
+                           const struct entry *preferred, struct stray_content *out,
+                           struct why *why)
+{
+    char target[PATH_MAX] = "";
+    int fd = tree_open(m->tree, node, S_ISLNK(node->type) ? O_PATH : O_RDONLY);
+    enum err e = ERR_OK;
+
+    *out = (struct stray_content){.record = NULL};
+    /* What cannot be read is unknown. */
+    if (fd < 0) return errno == EACCES ? ERR_OK : disk_failed(m, node, "read", why);
+    if (fstat(fd, &out->info))
+        e = disk_failed(m, node, "read", why);
+    else if (S_ISREG(node->type))
+        e = stray_read_file(m, node, fd, preferred, out, why);
+    else if (readlinkat(fd, "", target, sizeof target - 1) > 0)
+        stray_look_up(m, entry_key_of_link(target), preferred, out);
+    close(fd);
+    return e;
+}
+
+static enum err stray_is_known(struct mirror *m, const struct tree_node *node,
+                               const struct entry *preferred, bool *out, struct why *why)
+{
+    struct stray_content content;
+    enum err e = stray_read(m, node, preferred, &content, why);
+
+    page_map_clear(&content.map);
+    *out = content.record;
+    return e;
+}
+
+bool stray_is_left_alone(const struct tree_node *node)
+{
+    return node->is_excluded || node->is_mount ||
+           !(S_ISREG(node->type) || S_ISDIR(node->type) || S_ISLNK(node->type));
+}
+
+static void stray_bind(struct mirror *m, struct tree_node *node, struct entry *entry,
+                       struct stray_content *content, int64_t version)
+{
+    page_map_clear(&entry->map);
+    entry->map = content->map;
+    content->map = (struct page_map){0};
+    entry->seen = tree_stamp(&content->info);
+    entry->held_version = version;
+    entry_bind(entry, node);
+    entry_mark_pending(m->entries, entry);
+}
+
+/* The file has every row of an entry up to a version, and perhaps some later ones. */
+static enum err stray_reuse(struct mirror *m, struct tree_node *node,
+                            const struct history_record *record,
+                            struct stray_content *content, struct why *why)
+{
+    struct entry *entry = record ? entry_find(m->entries, record->number) : NULL;
+
+    if (!entry || !entry_is_file(entry) || entry->node || entry->is_skipped ||
+        !record->version || !S_ISREG(node->type) || content->info.st_nlink != 1)
+        return disk_remove(m, node, why);
+    stray_bind(m, node, entry, content, record->version);
+    return disk_stage(m, entry, why);
+}
+
+static enum err stray_judge_file(struct mirror *m, struct tree_node *node,
+                                 struct entry *preferred, struct why *why)
+{
+    uint32_t staged = disk_staged_number(m, node);
+    struct stray_content content;
+
+    if (!preferred && staged) preferred = entry_find(m->entries, staged);
+    if (preferred &&
+        (preferred->node || (S_ISLNK(node->type) ? preferred->data.type != ENTRY_LINK
+                                                 : !entry_is_file(preferred))))
+        preferred = NULL;
+    enum err e = stray_read(m, node, preferred, &content, why);
+
+    if (!e && content.is_preferred)
+        stray_bind(m, node, preferred, &content, m->version);
+    else if (!e && (content.record || !rules_hold("set-aside")))
+        e = stray_reuse(m, node, content.record, &content, why);
+    /* A launcher that was stopped leaves staged files between two contents. */
+    else if (!e && staged && m->is_cold && m->history->token)
+        e = stray_reuse(m, node, history_find_number(m->history, staged), &content, why);
+    else if (!e)
+        e = disk_set_aside(m, node, UNKNOWN, why);
+    page_map_clear(&content.map);
+    return e;
+}
+
+static enum err stray_judge_directory(struct mirror *m, struct tree_node *node,
+                                      struct why *why)
+{
+    struct tree_node *next = LIST_FIRST(&node->children);
+
+    disk_allow(m, node, S_IRWXU);
+    for (struct tree_node *child; (child = next);) {
+        next = LIST_NEXT(child, sibling);
+        if (child->type && !child->entry && !stray_is_left_alone(child) &&
+            stray_judge(m, child, NULL, why))
+            return why->code;
+    }
+    enum err e = disk_remove(m, node, why);
+
+    return e == ERR_EXISTS
+               ? disk_set_aside(m, node, "the cluster has no such directory", why)
+               : e;
+}
+
+enum err stray_judge(struct mirror *m, struct tree_node *node, struct entry *preferred,
+                     struct why *why)
+{
+    char path[PATH_MAX];
+
+    if (node->is_mount)
+        return why_set(
+            why, ERR_EXISTS,
+            "%s is a mount point here, but replicated from another host; mount it "
+            "on all hosts, or use --exclude",
+            tree_absolute(m->tree, node, path));
+    if (stray_is_left_alone(node))
+        return disk_set_aside(m, node, "the cluster has a file of its name", why);
+    if (!S_ISDIR(node->type)) return stray_judge_file(m, node, preferred, why);
+    if (!preferred || preferred->data.type != ENTRY_DIRECTORY)
+        return stray_judge_directory(m, node, why);
+    entry_bind(preferred, node);
+    return ERR_OK;
+}
+
+static bool stray_is_candidate(const struct tree_node *node)
+{
+    return S_ISREG(node->type) && !stray_is_left_alone(node);
+}
+
+/* Files of other programs may have the names of logs. */
+static bool stray_is_sqlites(const struct mirror *m, const struct tree_node *node,
+                             enum file_kind kind)
+{
+    uint8_t header[WAL_HEADER_BYTES];
+    struct journal_header journal;
+    int fd = tree_open(m->tree, node, O_RDONLY);
+    struct file_reader reader = format_reader(&fd);
+    bool is_sqlites =
+        kind == FILE_DB ? format_db_size(reader, 0, 0).has_header
+        : kind == FILE_WAL
+            ? reader.read(&fd, header, sizeof header, 0) && format_wal_page_size(header)
+            : kind == FILE_JOURNAL && format_journal_header(reader, &journal);
+
+    if (fd >= 0) close(fd);
+    return is_sqlites;
+}
+
+/* Logs that the cluster has as plain files stay. Others are the program's, and are merged. */
+static enum err stray_needs_recovery(struct mirror *m, const struct tree_node *node,
+                                     bool *out, struct why *why)
+{
+    bool has_unknown = false, is_database = false;
+
+    *out = false;
+    for (enum file_kind kind = FILE_WAL; kind < FILE_KINDS; kind++) {
+        const struct tree_node *log = databases_log(m->tree, node, kind);
+        bool is_known;
+
+        if (!log || !S_ISREG(log->type)) continue;
+        if (stray_is_known(m, log, NULL, &is_known, why)) return why->code;
+        bool holds_pages = stray_is_sqlites(m, log, kind);
+        struct tree_node *index = databases_log(m->tree, node, FILE_SHM);
+
+        /* SQLite builds that file from the WAL. */
+        if (is_known && holds_pages)
+            return index && S_ISREG(index->type) ? disk_remove(m, index, why) : ERR_OK;
+        has_unknown |= !is_known;
+        is_database |= holds_pages;
+    }
+    *out = has_unknown && (is_database || stray_is_sqlites(m, node, FILE_DB));
+    return ERR_OK;
+}
+
+static enum err stray_recover_database(struct mirror *m, struct tree_node *node,
+                                       stray_recover recover, struct why *why)
+{
+    char path[PATH_MAX];
+    struct why cause;
+    bool needs_recovery;
+
+    if (stray_needs_recovery(m, node, &needs_recovery, why)) return why->code;
+    if (!needs_recovery || !recover(tree_absolute(m->tree, node, path), &cause))
+        return watch_drain(m->tree, why);
+    /* The database may have a known content, but its log is useless without it. */
+    for (enum file_kind kind = FILE_KINDS; kind-- > FILE_DB;) {
+        struct tree_node *file = databases_log(m->tree, node, kind);
+
+        if (file && file->type && disk_set_aside(m, file, cause.text, why))
+            return why->code;
+    }
+    return ERR_OK;
+}
+
+enum err stray_survey(struct mirror *m, int64_t version, stray_recover recover,
+                      struct why *why)
+{
+    struct tree_node *root = m->tree->root;
+
+    history_index(m->history, m->entries, version);
+    for (const struct entry *entry = NULL; (entry = entry_next(m->entries, entry));)
+        m->total_bytes += entry->data.size;
+    if (watch_drain(m->tree, why)) return why->code;
+    /* What vanishes meanwhile keeps its node. */
+    for (struct tree_node *node = root; node; node = tree_next(root, node))
+        if (stray_is_candidate(node) && stray_recover_database(m, node, recover, why) &&
+            why->code != ERR_CANCELLED)
+            return why->code;
+    return ERR_OK;
+}
+
+enum err stray_find_unknown(struct mirror *m, struct tree_node **out, struct why *why)
+{
+    struct tree_node *root = m->tree->root;
+    bool is_known = true;
+
+    for (*out = root; *out; *out = tree_next(root, *out)) {
+        if (!stray_is_candidate(*out) || disk_staged_number(m, *out)) continue;
+        if (stray_is_known(m, *out, NULL, &is_known, why)) return why->code;
+        if (!is_known) break;
+    }
+    m->done_bytes = 0;
+    return ERR_OK;
+}
+
+uint64_t stray_database_bytes(const struct mirror *m)
+{
+    struct tree_node *root = m->tree->root;
+    uint64_t bytes = 0;
+    struct stat info;
+
+    for (struct tree_node *node = root; node; node = tree_next(root, node)) {
+        int fd = stray_is_candidate(node) && !disk_staged_number(m, node)
+                     ? tree_open(m->tree, node, O_RDONLY)
+                     : -1;
+
+        if (fd < 0) continue;
+        struct db_size size = format_db_size(
+            format_reader(&fd), fstat(fd, &info) ? 0 : (uint64_t)info.st_size, 0);
+
+        if (size.has_header) bytes += (uint64_t)size.pages * size.page_size;
+        close(fd);
+    }
+    return bytes;
+}
