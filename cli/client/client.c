@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 #include "cli/client/client.h"
 
+/* Version 7.76 must work too, and lacks the successors of some deprecated options. */
+#define CURL_DISABLE_DEPRECATION
 #include <curl/curl.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -220,7 +223,18 @@ struct exchange {
     struct why why;   /* of that fault */
     char cut[2];      /* the beginning of a character that may steer a terminal */
     size_t n_cut;
+    struct buf headers; /* lines of the last response, each ended by a zero byte */
 };
+
+static size_t client_on_header(char *line, size_t size, size_t n, void *arg)
+{
+    struct exchange *x = arg;
+
+    if (n >= 5 && memcmp(line, "HTTP/", 5) == 0) buf_clear(&x->headers);
+    buf_append(&x->headers, line, size * n);
+    buf_append_u8(&x->headers, 0);
+    return buf_error(&x->headers) ? 0 : size * n;
+}
 
 static size_t client_on_read(char *out, size_t size, size_t n, void *arg)
 {
@@ -427,8 +441,12 @@ static void client_set_common(struct exchange *x)
     curl_easy_setopt(c->easy, CURLOPT_WRITEFUNCTION, client_on_body);
     curl_easy_setopt(c->easy, CURLOPT_WRITEDATA, x);
     curl_easy_setopt(c->easy, CURLOPT_CLOSESOCKETFUNCTION, client_on_close);
-    curl_easy_setopt(c->easy, CURLOPT_PROTOCOLS_STR, "http,https");
-    curl_easy_setopt(c->easy, CURLOPT_REDIR_PROTOCOLS_STR, "http,https");
+    curl_easy_setopt(c->easy, CURLOPT_HEADERFUNCTION, client_on_header);
+    curl_easy_setopt(c->easy, CURLOPT_HEADERDATA, x);
+    curl_easy_setopt(c->easy, CURLOPT_PROTOCOLS,
+                     (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
+    curl_easy_setopt(c->easy, CURLOPT_REDIR_PROTOCOLS,
+                     (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
     curl_easy_setopt(c->easy, CURLOPT_FOLLOWLOCATION, 1L);
     curl_easy_setopt(c->easy, CURLOPT_MAXREDIRS, (long)MOST_REDIRECTS);
     curl_easy_setopt(c->easy, CURLOPT_POSTREDIR, (long)CURL_REDIR_POST_ALL);
@@ -672,13 +690,20 @@ enum fate {
 };
 
 /* Of the last answer, behind all redirects; out stays as it is if there is none. */
-static void client_copy_header(const struct client *c, const char *name, char *out,
+static void client_copy_header(const struct exchange *x, const char *name, char *out,
                                size_t size)
 {
-    struct curl_header *header = NULL;
+    const char *lines = (const char *)x->headers.data;
+    size_t len = strlen(name);
 
-    if (!curl_easy_header(c->easy, name, 0, CURLH_HEADER, -1, &header))
-        snprintf(out, size, "%s", header->value);
+    for (size_t at = 0; at < x->headers.len; at += strlen(lines + at) + 1) {
+        if (strncasecmp(lines + at, name, len) != 0 || lines[at + len] != ':') continue;
+        const char *value = lines + at + len + 1;
+
+        value += strspn(value, " \t");
+        snprintf(out, size, "%.*s", (int)strcspn(value, "\r\n"), value);
+        return;
+    }
 }
 
 /* The URL keeps the host's name, which TLS verifies. The caller frees *route. */
@@ -715,6 +740,7 @@ static enum err client_send_to(struct client *c, const char *url,
     reply->failure[0] = '\0';
     c->error[0] = '\0';
     curl_easy_reset(c->easy);
+    buf_init(&x.headers, 1 << 20);
     client_set_common(&x);
     e = client_set_request(&x, url, &headers, why);
     if (!e) e = client_set_route(c, &route, why);
@@ -730,10 +756,11 @@ static enum err client_send_to(struct client *c, const char *url,
     if (!e) {
         curl_easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, &status);
         reply->status = (int)status;
-        client_copy_header(c, "X-Rqlite-Version", reply->version, sizeof(reply->version));
-        client_copy_header(c, "X-Rqlite-Features", reply->features,
+        client_copy_header(&x, "X-Rqlite-Version", reply->version,
+                           sizeof(reply->version));
+        client_copy_header(&x, "X-Rqlite-Features", reply->features,
                            sizeof(reply->features));
-        client_copy_header(c, "Rqlite-Error", reply->failure, sizeof(reply->failure));
+        client_copy_header(&x, "Rqlite-Error", reply->failure, sizeof(reply->failure));
         buf_append(&reply->body, "", 1);
         if (buf_error(&reply->body))
             e = why_set(why, ERR_NOMEM, "out of memory");
@@ -742,6 +769,7 @@ static enum err client_send_to(struct client *c, const char *url,
     }
     curl_slist_free_all(headers);
     curl_slist_free_all(route);
+    buf_fini(&x.headers);
     return e;
 }
 

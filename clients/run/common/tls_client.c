@@ -10,16 +10,9 @@
 #include <unistd.h>
 
 #include "clients/run/common/config.h"
+#include "core/base/ca_bundles.h"
 
 #define TLS_CANNOT_LOAD "cannot load the TLS certificates or key"
-
-static const char *const SYSTEM_BUNDLES[] = {
-    "/etc/ssl/certs/ca-certificates.crt",                /* Debian, Alpine, Arch */
-    "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* Fedora, RHEL */
-    "/etc/pki/tls/certs/ca-bundle.crt",                  /* their earlier versions */
-    "/etc/ssl/ca-bundle.pem",                            /* openSUSE */
-    "/etc/ssl/cert.pem",
-};
 
 /* OpenSSL knows only where the system that built it keeps its authorities. */
 static bool tls_client_trust_system(SSL_CTX *context)
@@ -33,10 +26,10 @@ static bool tls_client_trust_system(SSL_CTX *context)
     SSL_CTX_load_verify_dir(context, "/etc/ssl/certs");
     /* Parsing a bundle is slow, and most of these are links to one. */
     (void)stat(X509_get_default_cert_file(), &loaded);
-    for (size_t i = 0; i < sizeof SYSTEM_BUNDLES / sizeof *SYSTEM_BUNDLES; i++)
-        if (!stat(SYSTEM_BUNDLES[i], &bundle) &&
+    for (size_t i = 0; i < sizeof CA_BUNDLES / sizeof *CA_BUNDLES; i++)
+        if (!stat(CA_BUNDLES[i], &bundle) &&
             (bundle.st_ino != loaded.st_ino || bundle.st_dev != loaded.st_dev) &&
-            SSL_CTX_load_verify_file(context, SYSTEM_BUNDLES[i]))
+            SSL_CTX_load_verify_file(context, CA_BUNDLES[i]))
             loaded = bundle;
     return true;
 }

@@ -29,6 +29,7 @@ static enum err libcurl_open(struct why *why)
                            dlerror());
         memcpy(functions[i].slot, (const void *)&address, sizeof address);
     }
+    libcurl.has_openssl = trust_find_openssl(&libcurl.openssl, library);
     if (libcurl.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
         return why_set(why, ERR_NOMEM, "out of memory");
     return ERR_OK;

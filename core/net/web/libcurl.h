@@ -6,9 +6,12 @@
 #ifndef CORE_NET_WEB_LIBCURL_H
 #define CORE_NET_WEB_LIBCURL_H
 
+/* Version 7.76 must work too, and lacks the successors of some deprecated options. */
+#define CURL_DISABLE_DEPRECATION
 #include <curl/curl.h>
 
 #include "core/base/err.h"
+#include "core/net/tls/trust.h"
 
 /* clang-format off */
 #define LIBCURL_FUNCTIONS(X) \
@@ -24,6 +27,9 @@ struct libcurl {
 #define X(name) __typeof__(curl_##name) *(name);
     LIBCURL_FUNCTIONS(X)
 #undef X
+    /* The system's copy. A server that is linked statically has another. */
+    struct trust_openssl openssl;
+    bool has_openssl;
 };
 
 /* Valid and read-only once libcurl_load() has succeeded. */

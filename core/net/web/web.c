@@ -177,7 +177,7 @@ static CURLcode web_on_tls_context(CURL *c, void *ssl_ctx, void *arg)
 {
     (void)c;
     (void)arg;
-    trust_add_system(ssl_ctx);
+    trust_add_system_with(&libcurl.openssl, ssl_ctx);
     return CURLE_OK;
 }
 
@@ -191,7 +191,7 @@ static bool web_set_tls(CURL *c, const struct web_tls *t)
     }
     if (!own_ca || t->with_system_cas) {
         /* libcurl reads neither variable. Loading the CAs is slow, so only verification does. */
-        if (!t->insecure &&
+        if (!t->insecure && libcurl.has_openssl &&
             (own_ca || web_given(getenv("SSL_CERT_FILE")) ||
              web_given(getenv("SSL_CERT_DIR"))) &&
             !libcurl.easy_setopt(c, CURLOPT_SSL_CTX_FUNCTION, web_on_tls_context))
@@ -202,8 +202,7 @@ static bool web_set_tls(CURL *c, const struct web_tls *t)
                                 web_given(t->ca_dir) ? t->ca_dir : NULL))
             return false;
     }
-    return web_set_pem(c, CURLOPT_CAINFO, t->ca_file, CURLOPT_CAINFO_BLOB, t->ca_pem) &&
-           web_set_pem(c, CURLOPT_SSLCERT, t->cert_file, CURLOPT_SSLCERT_BLOB,
+    return web_set_pem(c, CURLOPT_SSLCERT, t->cert_file, CURLOPT_SSLCERT_BLOB,
                        t->cert_pem) &&
            web_set_pem(c, CURLOPT_SSLKEY, t->key_file, CURLOPT_SSLKEY_BLOB, t->key_pem);
 }
@@ -369,13 +368,22 @@ static enum err web_set_up(struct web_exchange *x, struct why *why)
     libcurl.easy_setopt(c, CURLOPT_NOPROGRESS, 0L);
     libcurl.easy_setopt(c, CURLOPT_XFERINFOFUNCTION, web_on_progress);
     libcurl.easy_setopt(c, CURLOPT_XFERINFODATA, x);
-    libcurl.easy_setopt(c, CURLOPT_PREREQFUNCTION, web_on_connected);
+    /* Before libcurl 7.80, the time to connect counts as silence. */
+    if (libcurl.easy_setopt(c, CURLOPT_PREREQFUNCTION, web_on_connected))
+        x->moved_ms = clock_real_ms();
     libcurl.easy_setopt(c, CURLOPT_PREREQDATA, x);
-    if (libcurl.easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https") ||
+    if (libcurl.easy_setopt(c, CURLOPT_PROTOCOLS,
+                            (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS)) ||
         libcurl.easy_setopt(c, CURLOPT_USERAGENT, "rqlited/" RQ_VERSION) ||
         !web_set_proxy(c, q) || libcurl.easy_setopt(c, CURLOPT_INTERFACE, q->source_ip) ||
         !web_set_tls(c, &q->tls) || !web_set_login(c, q) || !web_set_body(x))
         return why_set(why, ERR_NOMEM, "out of memory");
+    if (!web_set_pem(c, CURLOPT_CAINFO, q->tls.ca_file, CURLOPT_CAINFO_BLOB,
+                     q->tls.ca_pem))
+        return web_given(q->tls.ca_file) ? why_set(why, ERR_NOMEM, "out of memory")
+                                         : why_set(why, ERR_UNSUPPORTED,
+                                                   "a CA given as PEM text needs libcurl "
+                                                   "7.77 or later; use a CA file");
     e = web_set_url(x, why);
     return e ? e : web_set_headers(x, why);
 }
