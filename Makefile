@@ -9,7 +9,8 @@ GEN      := build/gen
 BIN      := $(if $(filter release,$(VARIANT)),build/bin,$(BUILD)/bin)
 PREFIX   ?= /usr/local
 IMAGE    ?= rqlited
-COMMIT   := $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
+# The source archive records its commit in a file.
+COMMIT   := $(shell cat deploy/build/commit 2>/dev/null || git rev-parse --short HEAD 2>/dev/null || echo unknown)
 SHELL    := /bin/bash
 # One short line for each file that is made; V=1 shows the whole commands.
 say       = $(if $(V),,@echo '$(1) $(2)';)
@@ -18,6 +19,7 @@ PARALLEL  = $(if $(findstring j,$(filter-out --%,$(MFLAGS))),,-j$(shell nproc))
 
 # --- compiler -------------------------------------------------------------------------------
 CC       ?= cc
+STRIP    ?= $(shell $(CC) -print-prog-name=strip)
 WARN     := -Wall -Wextra -Wpedantic -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
             -Wpointer-arith -Wwrite-strings -Wundef -Wvla -Wformat=2 $(if $(filter-out pgo,$(VARIANT)),$(if $(CI),-Werror))
 # What Debian builds its packages with.  Some of it depends on the processor.
@@ -33,9 +35,12 @@ OPT_fuzz    := -O1 -g1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize
 PROFILE     := -fprofile-use -fprofile-partial-training -fprofile-correction -Wno-missing-profile -flto=auto
 OPT_pgo     := $(OPT_release) -fno-plt -ffp-contract=off $(PROFILE)
 LINK_pgo    := $(LINK_release)
+# See deploy/build/dist.mk.
+OPT_cross   := $(OPT_release)
+LINK_cross  := $(LINK_release)
 OPT_cov     := -O0 --coverage
 # Our own SQLite, where the build has its sources (see below).
-SQLITE_LIB = $(if $(wildcard build/sqlite/sqlite3.c),build/sqlite/libsqlite3.a)
+SQLITE_LIB = $(if $(wildcard build/sqlite/sqlite3.c),$(or $(SQLITE_OUT),build/sqlite)/libsqlite3.a)
 FLAGS    := -std=c17 -D_GNU_SOURCE -g -fno-omit-frame-pointer -pthread $(OPT_$(VARIANT)) \
             -I. -I$(GEN) -I$(GEN)/llhttp $(if $(SQLITE_LIB),-Ibuild/sqlite) $(EXTRA_FLAGS)
 LIBS_PC  := $(if $(SQLITE_LIB),,sqlite3) libprotobuf-c libevent libevent_pthreads libnghttp2 libcurl jansson libssl libcrypto zlib libedit libarchive libpcre2-8
@@ -49,7 +54,7 @@ PACKAGES := build-essential pkg-config libsqlite3-dev libprotobuf-c-dev protobuf
             libarchive-dev libpcre2-dev libzstd-dev
 
 # Goals that run without the build dependencies.
-NO_BUILD  := run test test-exhaustive test-sanitizers test-released-clients lint deps deps-test deps-fuzz deps-console deps-packaging deps-pgo test-pgo bench-pgo image asan tsan soak bench fuzz clean help format check-includes check-shape check-docs
+NO_BUILD  := run test test-dist test-dist-kernel test-exhaustive test-sanitizers test-released-clients lint deps deps-test deps-fuzz deps-console deps-packaging deps-pgo test-pgo bench-pgo image asan tsan soak bench fuzz clean help format check-includes check-shape check-docs
 ifneq ($(filter-out $(NO_BUILD),$(or $(MAKECMDGOALS),all)),)
 MISSING := $(shell for c in $(firstword $(CC)) pkg-config protoc-c; do command -v $$c >/dev/null || echo $$c; done; \
              pkg-config --exists $(LIBS_PC) || for p in $(LIBS_PC); do pkg-config --exists $$p || echo $$p; done; \
@@ -168,6 +173,7 @@ $(BIN)/rqbench: $(BUILD)/cli/bench/rqbench.o $(CLI_ARCHIVES) ; $(LINK) $(CLI_LIB
 
 include deploy/build/pgo.mk
 include deploy/build/install.mk
+include deploy/build/dist.mk
 -include tests/tests.mk
 
 compile_commands.json: ## write the compilation database for editors

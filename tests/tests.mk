@@ -10,6 +10,7 @@ test-exhaustive: deps-fuzz ## what `make test` leaves out: exhaustive and mixed-
 	@TIER=exhaustive VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-tests
 
 include tests/clients/clients.mk
+include tests/dist/dist.mk
 
 test-released-clients: ## run the latest release's client tests, with its clients and the current ones (T=name)
 	@bash deploy/build/install-packages $(PACKAGES) python3-venv git openssl ca-certificates nginx haproxy $(RUN_TEST_PACKAGES) \

@@ -40,8 +40,8 @@ $(CLIENT_OUT)/librqlite.so: $(CLIENT_OUT)/$(CLIENT_SO)
 
 # One object, in which hidden symbols have become local: no name of ours meets one of the program's.
 $(PIC)/librqlite.o: $(CLIENT_OBJ) $(PIC)/needs.a
-	@$(LD) -r -o $@.all $(CLIENT_OBJ) $(PIC)/needs.a
-	@objcopy --localize-hidden $@.all $@
+	@$$($(CC) -print-prog-name=ld) -r -o $@.all $(CLIENT_OBJ) $(PIC)/needs.a
+	@$$($(CC) -print-prog-name=objcopy) --localize-hidden $@.all $@
 	@rm -f $@.all
 $(CLIENT_OUT)/librqlite.a: $(PIC)/librqlite.o
 	@mkdir -p $(@D)

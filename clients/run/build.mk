@@ -56,7 +56,7 @@ $(BIN)/rqlite-run: $(RUN_LAUNCHER) $(RUN_COMMON)
 
 # A directory that works wherever it is copied. Its launcher needs no shared library.
 RUN_BUNDLE  := build/bundle/rqlite-run
-RUN_TARBALL := build/rqlite-run-$(VERSION)-linux-$(shell uname -m).tar.gz
+RUN_TARBALL := build/rqlite-run-$(VERSION)-linux-$(firstword $(subst -, ,$(shell $(CC) -dumpmachine 2>/dev/null))).tar.gz
 all: $(if $(filter release,$(VARIANT)),rqlite-run-bundle)
 rqlite-run-bundle: $(RUN_TARBALL)
 # The linker's warnings are about dlopen() and getaddrinfo(), for which static/standalone.c provides.
@@ -65,7 +65,7 @@ $(RUN_BUNDLE)/bin/rqlite-run: $(RUN_LAUNCHER) $(call RUN_OBJ,static) $(RUN_COMMO
 	    -Wl,--gc-sections $^ $(call RUN_STATIC,$(RUN_PC) sqlite3) -lm 2>$(PIC)/run-static.log || \
 	    { cat $(PIC)/run-static.log >&2; false; }
 $(RUN_TARBALL): $(RUN_BUNDLE)/bin/rqlite-run $(RUN_LIBS) LICENSE
-	@install -D -s -t $(RUN_BUNDLE)/lib/rqlite-run $(RUN_LIBS)
+	@install -D -s --strip-program=$(STRIP) -t $(RUN_BUNDLE)/lib/rqlite-run $(RUN_LIBS)
 	@ln -sf $(RUN_SQLITE) $(RUN_BUNDLE)/lib/rqlite-run/libsqlite3-system.so
 	@cp LICENSE $(RUN_BUNDLE)
 	@for library in libc6 libssl-dev libnghttp2-14 libprotobuf-c1; do \

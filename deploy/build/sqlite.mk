@@ -1,6 +1,8 @@
 # The built-in SQLite (docs/internals/sqlite.md).
 # The first build creates build/sqlite/found.mk; make then restarts and sees the sources.
 SQLITE_SRC ?=
+# A cross build compiles the same sources into another directory.
+SQLITE_OUT ?= build/sqlite
 SQLITE_SRC_CHANGED := $(filter-out $(shell cat build/sqlite/from 2>/dev/null),$(SQLITE_SRC))
 # Objects compiled against the system's sqlite3.h have no recorded dependency on it, so they are removed.
 build/sqlite/found.mk: $(if $(MAKE_RESTARTS),,deploy/build/sqlite.pin $(if $(SQLITE_SRC_CHANGED),FORCE))
@@ -40,9 +42,10 @@ TUNING = -fno-plt $(call takes,$(ALIGN_JUMPS)) $(call takes,-mstringop-strategy=
 SQLITE_CC = $(CC) -O2 -g1 -fno-omit-frame-pointer -pthread $(HARDENING) $(TUNING) $(SQLITE_FLAGS) $(filter-out -fsanitize%,$(CFLAGS))
 build/sqlite/flags: build/sqlite/found.mk FORCE
 	@echo '$(SQLITE_FLAGS)' | cmp -s - $@ || echo '$(SQLITE_FLAGS)' > $@
-build/sqlite/sqlite3.o: build/sqlite/found.mk build/sqlite/flags deploy/build/build-sqlite deploy/build/patch-sqlite \
+$(SQLITE_OUT)/sqlite3.o: build/sqlite/found.mk build/sqlite/flags deploy/build/build-sqlite deploy/build/patch-sqlite \
     $(wildcard core/db/sql/sqlite/*) core/db/sql/cost.h core/db/sql/extension.h core/db/sql/figures.h \
     core/db/sql/meter.h core/db/sql/rules.h core/db/sql/steps.h core/db/sql/temp_source.h \
     core/db/sql/program.h core/db/sql/tapped.h core/db/sql/stmt.h core/db/sql/row_hash.h core/db/sql/weight.h core/base/sip.h core/base/bytes.h
-	$(call say,CC,sqlite3.c (takes the longest))bash deploy/build/build-sqlite build/sqlite bash deploy/build/cache-object $(SQLITE_CC)
-build/sqlite/libsqlite3.a: build/sqlite/sqlite3.o ; @rm -f $@; $(AR) rcs $@ $^
+	@[ $(@D) = build/sqlite ] || { mkdir -p $(@D) && ln -sfr build/sqlite/sqlite3.[ch] $(@D); }
+	$(call say,CC,sqlite3.c (takes the longest))bash deploy/build/build-sqlite $(@D) bash deploy/build/cache-object $(SQLITE_CC)
+$(SQLITE_OUT)/libsqlite3.a: $(SQLITE_OUT)/sqlite3.o ; @rm -f $@; $(AR) rcs $@ $^
