@@ -77,13 +77,13 @@ static void without_a_mutation_nothing_is_noticed(void **state)
 static void a_vote_that_is_not_on_disk_is_noticed(void **state)
 {
     (void)state;
-    is_noticed(RAFT_MUT_VOTE_UNSAVED, 2166);
+    is_noticed(RAFT_MUT_VOTE_UNSAVED, 3136);
 }
 
 static void committing_an_older_term_by_counting_is_noticed(void **state)
 {
     (void)state;
-    is_noticed(RAFT_MUT_COMMIT_OLD_TERM, 633);
+    is_noticed(RAFT_MUT_COMMIT_OLD_TERM, 1308);
 }
 
 static void campaigning_without_pre_votes_is_noticed(void **state)
@@ -101,19 +101,19 @@ static void a_read_without_confirmation_is_noticed(void **state)
 static void an_ack_before_the_sync_is_noticed(void **state)
 {
     (void)state;
-    is_noticed(RAFT_MUT_ACK_BEFORE_SYNC, 51);
+    is_noticed(RAFT_MUT_ACK_BEFORE_SYNC, 65);
 }
 
 static void an_ack_that_overtakes_a_sync_is_noticed(void **state)
 {
     (void)state;
-    is_noticed(RAFT_MUT_ACK_OVERTAKES_SYNC, 66);
+    is_noticed(RAFT_MUT_ACK_OVERTAKES_SYNC, 130);
 }
 
 static void a_change_before_the_own_term_commits_is_noticed(void **state)
 {
     (void)state;
-    is_noticed(RAFT_MUT_CHANGE_TOO_EARLY, 3855);
+    is_noticed(RAFT_MUT_CHANGE_TOO_EARLY, 3951);
 }
 
 int main(void)
