@@ -115,6 +115,54 @@ def measure_large(base: Path, launcher: list[Any], calls: Path, megabytes: int, 
     owner.stop()
 
 
+def fill_directory(top: Path, files: int) -> None:
+    """Files of 100 bytes, and a database for each hundred of them."""
+    creator = Program(top, top.parent / "timed_calls").wait_ready()
+    creator.time(SCHEMA % (1000, 10) + "PRAGMA wal_checkpoint(TRUNCATE)")
+    small = (top / "app.db").read_bytes()
+    creator.stop()
+    for number in range(files):
+        directory = top / str(number // 100)
+        if number % 100 == 0:
+            directory.mkdir()
+            (directory / "tenant.db").write_bytes(small)
+        (directory / str(number)).write_bytes(os.urandom(100))
+
+
+def measure_directory(base: Path, nodes: str, seconds: float, files: int, report: Any) -> None:
+    def start(name: str) -> Program:
+        return Program(base / name, *launcher, "--app", "tree", "--dir", ".", "--", calls)
+
+    launcher, calls = [Path(BIN, "rqlite-run"), "--nodes", nodes], base / "timed_calls"
+    fill_directory(base / "first", files)
+    began = time.monotonic()
+    owner = start("first").wait_ready()
+    report.add(f"import of a directory with {files} files", f"{time.monotonic() - began:.1f} s", "", f"and {files // 100} databases")
+    single = Program(base / "single", *launcher, "--pages", "--app", "single", "--db", "app.db", "--", calls).wait_ready()
+    single.time(SCHEMA % (1000, 10))
+    for program in owner, single:
+        program.time("PRAGMA synchronous=NORMAL")
+    ratio, note = compare(owner, single, f"commit {seconds / ROUNDS}")
+    report.add("WAL commit in that directory, x the same with --db", ratio, "<= 1.1 x", note)
+    ratio, note = compare(owner, owner, f"upload {seconds / ROUNDS}", f"commit {seconds / ROUNDS}")
+    report.add("upload of 100 KB and its commit, x a commit", ratio, "<= 5 x", note)
+    single.stop()
+    owner.time("".join(f"ATTACH '{number}/tenant.db' AS a; INSERT INTO a.t(name) VALUES(1); DETACH a;" for number in range(files // 100)))
+    standby = start("second")
+    for marker in "downloaded", "warm":
+        (base / "first" / marker).write_text(marker)
+        while not (base / "second" / marker).exists():
+            time.sleep(0.1)
+    report.add("launcher's memory with that directory", f"{owner.peak_mb():.0f} MB", "< 150 MB", f"a standby's: {standby.peak_mb():.0f} MB")
+    began = time.monotonic()
+    owner.process.terminate()
+    standby.wait_ready()
+    standby.time("INSERT INTO t(name) VALUES('first')")
+    report.add("warm standby's first commit in it after SIGTERM", f"{time.monotonic() - began:.2f} s", "<= 1 s", "")
+    owner.process.wait()
+    standby.stop()
+
+
 def run_pages(base: str, seconds: float, megabytes: int, where: str, report: Any) -> None:
     calls = Path(base, "timed_calls")
     subprocess.run(["cc", "-O2", Path(ROOT, "tests/bench/timed_calls.c"), "-lsqlite3", "-o", calls], check=True)
@@ -124,5 +172,6 @@ def run_pages(base: str, seconds: float, megabytes: int, where: str, report: Any
     measure_calls(Path(base), launcher, calls, seconds, report)
     if megabytes:
         measure_large(Path(base), launcher, calls, megabytes, report)
+    measure_directory(Path(base), nodes, seconds, int(os.environ.get("DIRECTORY_FILES") or 100000), report)
     for node in cluster.nodes:
         node.stop()

@@ -5,6 +5,7 @@
  */
 #include <fcntl.h>
 #include <sqlite3.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -40,13 +41,31 @@ static void run(sqlite3_stmt **statement, const char *sql, long n)
     check(!sqlite3_reset(*statement));
 }
 
+/* 100 KB that do not compress. A thousand names are used again and again. */
+static void upload(long n)
+{
+    static uint64_t words[12500], state = 1;
+    char path[32];
+
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+        state = state * 6364136223846793005U + 1442695040888963407U;
+        words[i] = state ^ state >> 32;
+    }
+    snprintf(path, sizeof path, "upload-%ld", n % 1000);
+    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC, 0600);
+
+    check(fd >= 0 && write(fd, words, sizeof words) == sizeof words && !close(fd));
+}
+
 static void call(char name, long n)
 {
     static sqlite3_stmt *select, *insert, *large;
     static char bytes[100];
 
     if (name == 'p') run(&select, "SELECT name FROM t WHERE id = ?", n);
-    if (name == 'c') run(&insert, "INSERT INTO t(name) VALUES('name ' || ?)", n);
+    if (name == 'u') upload(n);
+    if (name == 'c' || name == 'u')
+        run(&insert, "INSERT INTO t(name) VALUES('name ' || ?)", n);
     if (name == 'l') run(&large, "REPLACE INTO t VALUES(?, ?)", n);
     if (name == 'r') check(pread(other, bytes, sizeof bytes, 0) >= 0);
     if (name == 'w') check(pwrite(other, bytes, sizeof bytes, 0) >= 0);
@@ -55,7 +74,7 @@ static void call(char name, long n)
 
 int main(void)
 {
-    char line[512];
+    static char line[1 << 20];
 
     other = open("other", O_RDWR | O_CREAT, 0600);
     check(!sqlite3_open("app.db", &db) &&

@@ -15,7 +15,7 @@ struct application {
     struct replica *replicas;
     size_t n_files;
     struct directory *directory; /* the store's next file, or NULL */
-    int64_t last_token; /* 0 until this launcher has been the owner */
+    int64_t last_token;          /* 0 until this launcher has been the owner */
 };
 
 #endif

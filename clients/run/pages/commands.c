@@ -89,7 +89,8 @@ static enum err commands_download(struct commands_export *x, struct why *why)
     for (size_t current = 0; current < x->n + (directory != NULL);) {
         if (program_is_told_to_stop()) return why_set(why, ERR_CANCELLED, "interrupted");
         if (replica_fetch(x->store, x->replicas, x->n, directory, why) ||
- (directory && export_directory_step(x->directory, x->store, why))) return why->code;
+            (directory && export_directory_step(x->directory, x->store, why)))
+            return why->code;
         current = directory && directory_is_current(directory, x->store);
         for (size_t i = 0; i < x->n; i++) {
             if (x->replicas[i].state == REPLICA_DIVERGED || !x->store->app.exists)
@@ -105,7 +106,9 @@ static enum err commands_download(struct commands_export *x, struct why *why)
 static enum err commands_write(struct commands_export *x, struct why *why)
 {
     char partial[PATH_BYTES + 32];
-    enum err e = x->directory ? export_directory_begin(x->directory, x->paths[x->n], x->n, why) : ERR_OK;
+    enum err e = x->directory
+                     ? export_directory_begin(x->directory, x->paths[x->n], x->n, why)
+                     : ERR_OK;
     size_t opened = 0;
 
     for (; !e && opened < x->n; opened++) {
@@ -179,12 +182,14 @@ static void commands_distinct_path(char out[PATH_BYTES], const char *directory,
 }
 
 static void commands_name_directory(char out[PATH_BYTES], const struct store *store,
-                                    const struct directory_options *options, const char *destination)
+                                    const struct directory_options *options,
+                                    const char *destination)
 {
     char base[PATH_BYTES];
 
     if (options->has_state_option)
-        snprintf(base, sizeof base, "%s/%s", options->state, options->path ? basename(options->path) : "directory");
+        snprintf(base, sizeof base, "%s/%s", options->state,
+                 options->path ? basename(options->path) : "directory");
     else if (options->path)
         snprintf(base, sizeof base, "%s", options->path);
     else
@@ -203,11 +208,14 @@ static enum err commands_export(struct store *store, const struct pages_options 
     bool has_directory = store_is_directory(&store->files[n - 1]);
     struct export_directory directory;
     struct commands_export x = {store, n - has_directory, calloc(n, sizeof *x.replicas),
-                                calloc(n, sizeof *x.paths), has_directory && store->files[n - 1].version ? &directory : NULL};
+                                calloc(n, sizeof *x.paths),
+                                has_directory && store->files[n - 1].version ? &directory
+                                                                             : NULL};
     bool has_memory = x.replicas && x.paths;
     struct stat info;
 
-    if (has_memory && has_directory) commands_name_directory(x.paths[x.n], store, &options->directory, destination);
+    if (has_memory && has_directory)
+        commands_name_directory(x.paths[x.n], store, &options->directory, destination);
     if (destination && n > 1 && !has_directory) mkdir(destination, 0777);
     for (size_t i = 0; has_memory && i < x.n; i++) {
         char here[PATH_BYTES];
@@ -217,7 +225,8 @@ static enum err commands_export(struct store *store, const struct pages_options 
             local_free_name(i < options->n_paths ? options->paths[i] : here, "reset",
                             x.paths[i]);
         else if (has_directory)
-            snprintf(x.paths[i], PATH_BYTES, "%.*s-%.*s", PATH_MAX, x.paths[x.n], STORE_NAME_MAX, basename(here));
+            snprintf(x.paths[i], PATH_BYTES, "%.*s-%.*s", PATH_MAX, x.paths[x.n],
+                     STORE_NAME_MAX, basename(here));
         else if (n > 1 || (!stat(destination, &info) && S_ISDIR(info.st_mode)))
             memcpy(x.paths[i], here, sizeof here);
         else
@@ -332,7 +341,8 @@ static void commands_order_files(struct store *store)
         struct store_file file = store->files[i];
 
         if (!store_is_directory(&file)) continue;
-        memmove(&store->files[i], &store->files[i + 1], (--store->n_files - i) * sizeof file);
+        memmove(&store->files[i], &store->files[i + 1],
+                (--store->n_files - i) * sizeof file);
         if (file.id) store->files[store->n_files++] = file;
         return;
     }
@@ -351,7 +361,8 @@ enum err commands_run(struct store *store, const struct pages_options *options,
     }
     if (!store->app.exists) return commands_explain_missing(store, source, why);
     commands_order_files(store);
-    size_t n = options->n_paths && store->app.format == STORE_FILES ? options->n_paths : store->n_files;
+    size_t n = options->n_paths && store->app.format == STORE_FILES ? options->n_paths
+                                                                    : store->n_files;
 
     for (size_t i = 0; i < n; i++) {
         if (!store->files[i].id)

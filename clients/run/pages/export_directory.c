@@ -32,36 +32,42 @@ enum err export_directory_begin(struct export_directory *x, const char *path, si
 
     while (len > 1 && path[len - 1] == '/') len--;
     x->path = path;
-    x->options = (struct pages_options){.directory = {.path = x->partial}, .command = NO_COMMAND};
+    x->options =
+        (struct pages_options){.directory = {.path = x->partial}, .command = NO_COMMAND};
     snprintf(x->partial, sizeof x->partial, "%.*s.partial-%d", (int)len, path, getpid());
     enum err e = directory_open(&x->directory, &x->options, row, why);
 
     if (!e && !export_is_free(path))
-        e = why_set(why, ERR_EXISTS,
-                    "%s exists; nothing was exported; move it away, or export to another name", path);
+        e = why_set(
+            why, ERR_EXISTS,
+            "%s exists; nothing was exported; move it away, or export to another name",
+            path);
     if (!e && mkdir(x->partial, 0700)) e = why_errno(why, "cannot create %s", path);
     if (e) *x->partial = 0;
     return e ? e : directory_restart(&x->directory, why);
 }
 
-enum err export_directory_step(struct export_directory *x, const struct store *store, struct why *why)
+enum err export_directory_step(struct export_directory *x, const struct store *store,
+                               struct why *why)
 {
     struct directory *d = &x->directory;
 
     if (d->state == DIRECTORY_DIVERGED)
         return why_set(why, ERR_STALE, "the cluster was restored or reset meanwhile");
-    return directory_check(d, store, why) ? why->code : directory_follow(d, store, false, why);
+    return directory_check(d, store, why) ? why->code
+                                          : directory_follow(d, store, false, why);
 }
 
-static int export_remove(const char *path, const struct stat *info, int type, struct FTW *walk)
+static int export_remove(const char *path, const struct stat *info, int type,
+                         struct FTW *walk)
 {
     (void)info, (void)type, (void)walk;
     remove(path);
     return 0;
 }
 
-enum err export_directory_end(struct export_directory *x, const struct store *store, enum err e,
-                              struct why *why)
+enum err export_directory_end(struct export_directory *x, const struct store *store,
+                              enum err e, struct why *why)
 {
     struct directory *d = &x->directory;
 
@@ -72,10 +78,12 @@ enum err export_directory_end(struct export_directory *x, const struct store *st
 
     if (!e && (fd < 0 || syncfs(fd) || rename(x->partial, x->path)))
         e = why_errno(why, "cannot write %s", x->path);
-    if (!e && !(e = io_sync_parent(io_real(), x->path, why))) report("exported the directory to %s", x->path);
+    if (!e && !(e = io_sync_parent(io_real(), x->path, why)))
+        report("exported the directory to %s", x->path);
     if (fd >= 0) close(fd);
     directory_close(d);
-    if (e && *x->partial) nftw(x->partial, export_remove, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
+    if (e && *x->partial)
+        nftw(x->partial, export_remove, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
     return e;
 }
 
@@ -97,10 +105,12 @@ enum err export_directory_print_status(struct store *store, size_t row, struct w
     const struct store_file *file = &store->files[row];
 
     if (!e)
-        printf("  directory: %" PRIu64 " files, %" PRIu64 " bytes, limit %" PRIu64 " bytes; %" PRIu64
-               " databases, %" PRIu64 " bytes; version %" PRId64 ", checksum %016" PRIx64 "%016" PRIx64 "\n",
-               n_files, d.entries.file_bytes, directory_stored_limit(&d), n_databases, database_bytes,
-               file->version, file->content.checksum.words[0], file->content.checksum.words[1]);
+        printf("  directory: %" PRIu64 " files, %" PRIu64 " bytes, limit %" PRIu64
+               " bytes; %" PRIu64 " databases, %" PRIu64 " bytes; version %" PRId64
+               ", checksum %016" PRIx64 "%016" PRIx64 "\n",
+               n_files, d.entries.file_bytes, directory_stored_limit(&d), n_databases,
+               database_bytes, file->version, file->content.checksum.words[0],
+               file->content.checksum.words[1]);
     directory_close(&d);
     return e;
 }

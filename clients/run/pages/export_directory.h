@@ -13,15 +13,18 @@ struct export_directory {
 };
 
 /* Starts a directory beside the path, for replica_fetch(). End it even if this fails. */
-MUST_USE enum err export_directory_begin(struct export_directory *x, const char *path, size_t row,
-                                         struct why *why);
+MUST_USE enum err export_directory_begin(struct export_directory *x, const char *path,
+                                         size_t row, struct why *why);
 /* Call after each fetch. */
-MUST_USE enum err export_directory_step(struct export_directory *x, const struct store *store,
-                                        struct why *why);
+MUST_USE enum err export_directory_step(struct export_directory *x,
+                                        const struct store *store, struct why *why);
 /* Gives it its name if `e` is ERR_OK, and otherwise removes it. Returns the result. */
-MUST_USE enum err export_directory_end(struct export_directory *x, const struct store *store, enum err e, struct why *why);
+MUST_USE enum err export_directory_end(struct export_directory *x,
+                                       const struct store *store, enum err e,
+                                       struct why *why);
 
 /* Fetches the entries, and prints a line. */
-MUST_USE enum err export_directory_print_status(struct store *store, size_t row, struct why *why);
+MUST_USE enum err export_directory_print_status(struct store *store, size_t row,
+                                                struct why *why);
 
 #endif

@@ -49,7 +49,7 @@ void intercept_unlock(struct intercept *in)
 }
 
 bool intercept_move(const struct trap *trap, const struct place *from,
-                           const struct place *to, unsigned flags)
+                    const struct place *to, unsigned flags)
 {
     mode_t umask;
     bool moved = trap_act_as_caller(trap, &umask) &&
@@ -64,13 +64,14 @@ int intercept_respond(struct intercept *in, const char *path, enum verdict verdi
 {
     intercept_report(in, path, verdict, why);
     if (lease_is_lost(in->lease)) return NO_RESPONSE;
-    if (verdict != VERDICT_REFUSE) return verdict == VERDICT_DONE ? RETURN_ZERO : CONTINUE;
+    if (verdict != VERDICT_REFUSE)
+        return verdict == VERDICT_DONE ? RETURN_ZERO : CONTINUE;
     if (why->code == ERR_NO_SPACE && in->barrier) return ENOSPC;
     return why->code == ERR_UNSUPPORTED ? EPERM : EIO;
 }
 
-int intercept_give(struct intercept *in, const struct trap *trap, const char *path, int flags,
-                   bool is_log)
+int intercept_give(struct intercept *in, const struct trap *trap, const char *path,
+                   int flags, bool is_log)
 {
     char real[PATH_MAX];
     mode_t umask = 0;
@@ -91,7 +92,8 @@ int intercept_give(struct intercept *in, const struct trap *trap, const char *pa
     return EMFILE;
 }
 
-int intercept_read_write(const struct trap *trap, enum file_kind kind, struct intercept_write *out)
+int intercept_read_write(const struct trap *trap, enum file_kind kind,
+                         struct intercept_write *out)
 {
     int64_t offset = trap->offset;
     int flags;
@@ -131,9 +133,11 @@ static int intercept_check_log(struct intercept *in, const struct trap *trap,
     if (kind == FILE_DB || kind == FILE_SHM ||
         place_find_beside(&database, trap, place, name) != PLACE_FOUND)
         return UNRELATED;
-    bool is_link = strcmp(database.name, name) != 0 ||
-                   !outside_is_same_file(&database.directory_info, &place->directory_info);
-    bool is_ours = intercept_file_named(in, &database) || intercept_tree_contains(in, &database);
+    bool is_link =
+        strcmp(database.name, name) != 0 ||
+        !outside_is_same_file(&database.directory_info, &place->directory_info);
+    bool is_ours =
+        intercept_file_named(in, &database) || intercept_tree_contains(in, &database);
 
     if (!is_ours && database.exists) unused_on_other_database(&in->unused, &database);
     place_describe(&database, path);
@@ -146,14 +150,18 @@ static int intercept_check_log(struct intercept *in, const struct trap *trap,
     return EPERM;
 }
 
-static int intercept_at(struct intercept *in, const struct trap *trap, const struct place places[2])
+static int intercept_at(struct intercept *in, const struct trap *trap,
+                        const struct place places[2])
 {
     int response = intercept_file_at(in, trap, places);
     bool is_open = trap->type == TRAP_OPEN;
 
-    if (response == UNRELATED && is_open) response = intercept_check_log(in, trap, places);
-    if (response == UNRELATED && in->barrier) response = intercept_tree_at(in, trap, places);
-    if (response == UNRELATED && is_open) unused_on_open(&in->unused, places, trap->flags);
+    if (response == UNRELATED && is_open)
+        response = intercept_check_log(in, trap, places);
+    if (response == UNRELATED && in->barrier)
+        response = intercept_tree_at(in, trap, places);
+    if (response == UNRELATED && is_open)
+        unused_on_open(&in->unused, places, trap->flags);
     return response;
 }
 
@@ -184,7 +192,8 @@ static int intercept_dispatch(struct intercept *in, struct trap *trap)
     if (trap->type >= TRAP_SYNC) return intercept_tree_sync(in, trap);
     if (trap->fd < 0) return intercept_by_name(in, trap);
     if (in->group.n_files > 0) response = intercept_file_descriptor(in, trap);
-    return response == UNRELATED && in->barrier ? intercept_tree_descriptor(in, trap) : response;
+    return response == UNRELATED && in->barrier ? intercept_tree_descriptor(in, trap)
+                                                : response;
 }
 
 void intercept_handle(void *intercept, struct trap *trap)

@@ -23,10 +23,10 @@ int intercept_respond(struct intercept *in, const char *path, enum verdict verdi
                       const struct why *why);
 
 /* Opens a file as the caller would, and ends the call with a trapped descriptor. */
-int intercept_give(struct intercept *in, const struct trap *trap, const char *path, int flags,
-                   bool is_log);
-bool intercept_move(const struct trap *trap, const struct place *from, const struct place *to,
-                    unsigned flags);
+int intercept_give(struct intercept *in, const struct trap *trap, const char *path,
+                   int flags, bool is_log);
+bool intercept_move(const struct trap *trap, const struct place *from,
+                    const struct place *to, unsigned flags);
 
 struct intercept_write {
     struct file_op op;
@@ -34,15 +34,18 @@ struct intercept_write {
 };
 
 /* Returns RETURN_ZERO if the write must be observed, or else the response. */
-int intercept_read_write(const struct trap *trap, enum file_kind kind, struct intercept_write *out);
+int intercept_read_write(const struct trap *trap, enum file_kind kind,
+                         struct intercept_write *out);
 
 /* A call by name has one place, and a rename two. */
-int intercept_file_at(struct intercept *in, const struct trap *trap, const struct place places[2]);
+int intercept_file_at(struct intercept *in, const struct trap *trap,
+                      const struct place places[2]);
 int intercept_file_descriptor(struct intercept *in, const struct trap *trap);
 /* The path of the --db that has this name, or whose log has. Otherwise NULL. */
 const char *intercept_file_named(const struct intercept *in, const struct place *place);
 
-int intercept_tree_at(struct intercept *in, const struct trap *trap, const struct place places[2]);
+int intercept_tree_at(struct intercept *in, const struct trap *trap,
+                      const struct place places[2]);
 int intercept_tree_descriptor(struct intercept *in, const struct trap *trap);
 int intercept_tree_sync(struct intercept *in, const struct trap *trap);
 bool intercept_tree_contains(const struct intercept *in, const struct place *place);

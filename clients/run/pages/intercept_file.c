@@ -38,7 +38,8 @@ static int intercept_observe(struct intercept *in, const struct trap *trap,
     op.kind = target.kind;
     if (intercept_lock(in, trap))
         response = intercept_respond(
-            in, intercept_path(in, target.file, FILE_DB), commit_observe(&in->group, &in->group.files[target.file], &op, &why), &why);
+            in, intercept_path(in, target.file, FILE_DB),
+            commit_observe(&in->group, &in->group.files[target.file], &op, &why), &why);
     intercept_unlock(in);
     return response;
 }
@@ -76,7 +77,8 @@ static int intercept_open(struct intercept *in, const struct trap *trap,
     }
     /* This serves touch(1), and no duplicate of it can write. */
     if ((flags & O_ACCMODE) == O_WRONLY) flags &= ~O_WRONLY;
-    return intercept_give(in, trap, intercept_path(in, target.file, target.kind), flags, target.kind != FILE_DB);
+    return intercept_give(in, trap, intercept_path(in, target.file, target.kind), flags,
+                          target.kind != FILE_DB);
 }
 
 static int intercept_unlink(struct intercept *in, const struct trap *trap,
@@ -92,7 +94,8 @@ static int intercept_unlink(struct intercept *in, const struct trap *trap,
     if (!tracker_is_super_journal(place->name)) return UNRELATED;
     if (intercept_lock(in, trap))
         response = intercept_respond(
-            in, place->name, commit_unlink_super_journal(&in->group, place->name, &why), &why);
+            in, place->name, commit_unlink_super_journal(&in->group, place->name, &why),
+            &why);
     intercept_unlock(in);
     return response == CONTINUE ? UNRELATED : response;
 }
@@ -170,7 +173,7 @@ static int intercept_rename(struct intercept *in, const struct trap *trap,
 }
 
 int intercept_file_at(struct intercept *in, const struct trap *trap,
-                        const struct place places[2])
+                      const struct place places[2])
 {
     if (trap->type == TRAP_OPEN) return intercept_open(in, trap, places);
     if (trap->type == TRAP_UNLINK) return intercept_unlink(in, trap, places);
@@ -182,15 +185,19 @@ int intercept_file_at(struct intercept *in, const struct trap *trap,
         return target.relation == TARGET_FILE && !places->exists
                    ? intercept_refuse(in, target, EPERM, LOCAL_IS_NO_LINK)
                    : CONTINUE;
-    return intercept_observe(in, trap, target, (struct file_op){OP_TRUNCATE, .offset = (uint64_t)trap->offset});
+    return intercept_observe(
+        in, trap, target,
+        (struct file_op){OP_TRUNCATE, .offset = (uint64_t)trap->offset});
 }
 
-static int intercept_write(struct intercept *in, const struct trap *trap, struct target target)
+static int intercept_write(struct intercept *in, const struct trap *trap,
+                           struct target target)
 {
     struct intercept_write write;
     int response = intercept_read_write(trap, target.kind, &write);
 
-    return response == RETURN_ZERO ? intercept_observe(in, trap, target, write.op) : response;
+    return response == RETURN_ZERO ? intercept_observe(in, trap, target, write.op)
+                                   : response;
 }
 
 /* The duplicate would be outside the trapped range. */

@@ -11,7 +11,12 @@
 #include "clients/run/pages/tree/databases.h"
 #include "clients/run/pages/upload.h"
 
-enum { POLLS_PER_LEASE = 20, POLL_MS_MAX = 500, SWEEP_PAUSE_MS = 10, EXCESS_RANGES = 256 };
+enum {
+    POLLS_PER_LEASE = 20,
+    POLL_MS_MAX = 500,
+    SWEEP_PAUSE_MS = 10,
+    EXCESS_RANGES = 256
+};
 
 struct owner {
     struct application *app;
@@ -42,8 +47,10 @@ static void owner_poll_files(struct owner *o)
         const char *path = o->app->locals[i].path;
         enum commit_outside found;
 
-        intercept_report(&o->intercept, path,
-                         commit_poll(&o->intercept.group, &o->intercept.group.files[i], &found, &why), &why);
+        intercept_report(
+            &o->intercept, path,
+            commit_poll(&o->intercept.group, &o->intercept.group.files[i], &found, &why),
+            &why);
         if (found == OUTSIDE_PUBLISHED)
             report_warning(
                 "warning: a process outside rqlite-run wrote to %s; its changes are "
@@ -66,7 +73,9 @@ static bool owner_sweep(struct owner *o)
     struct why why;
     struct barrier_excess excess[EXCESS_RANGES];
     enum err e = upload_sweep(&o->upload, &why);
-    size_t n = e == ERR_NOTHING && o->intercept.barrier ? barrier_take_excess(&o->barrier, excess, EXCESS_RANGES) : 0;
+    size_t n = e == ERR_NOTHING && o->intercept.barrier
+                   ? barrier_take_excess(&o->barrier, excess, EXCESS_RANGES)
+                   : 0;
 
     if (n > 0) e = upload_delete(&o->upload, o->barrier.row, excess, n, &why);
     if (e && e != ERR_NOTHING && e != ERR_CLOSED)
@@ -127,7 +136,8 @@ static enum err owner_import(struct owner *o, struct why *why)
 /* The program's exit is a barrier, and its files are now closed. */
 static enum err owner_publish_rest(struct owner *o, struct why *why)
 {
-    if (!o->intercept.barrier || lease_is_lost(&o->lease) || !rules_hold("exit")) return ERR_OK;
+    if (!o->intercept.barrier || lease_is_lost(&o->lease) || !rules_hold("exit"))
+        return ERR_OK;
     if (!barrier_refresh(&o->barrier, why)) barrier_include_open(&o->barrier);
     if (barrier_run(&o->barrier, why) != VERDICT_PASS)
         return err_wrap(why, ERR_IO, "the program's last changes were not replicated");
@@ -175,11 +185,14 @@ static enum err owner_serve(struct owner *o, struct why *why)
     if (!(group->files = calloc(app->n_files + 1, sizeof *group->files)))
         return why_set(why, ERR_NOMEM, "out of memory");
     for (size_t i = 0; i < app->n_files; i++, group->n_files++) {
-        tracker_init(&group->files[i].tracker, app->locals[i].path, &app->replicas[i].map);
+        tracker_init(&group->files[i].tracker, app->locals[i].path,
+                     &app->replicas[i].map);
         group->files[i].id = i;
     }
     group->sink = upload_sink(&o->upload);
-    if (app->directory) directory_own(app->directory, &app->store, group, o->intercept.barrier = &o->barrier);
+    if (app->directory)
+        directory_own(app->directory, &app->store, group,
+                      o->intercept.barrier = &o->barrier);
     e = owner_import(o, why);
     if (e && e != ERR_NO_SPACE) upload_abandon(&o->upload);
     if (!e && *app->options->command && !lease_is_lost(&o->lease))

@@ -86,7 +86,8 @@ static enum err pages_check_mode(const struct store *store,
                 "--pages, or replace it with a backup of the cluster to change modes",
                 path);
         if (!stat(path, &info) && !S_ISREG(info.st_mode))
-            return why_set(why, ERR_INVALID, "--db %s is not a regular file%s", path, S_ISDIR(info.st_mode) ? "; --dir replicates a directory" : "");
+            return why_set(why, ERR_INVALID, "--db %s is not a regular file%s", path,
+                           S_ISDIR(info.st_mode) ? "; --dir replicates a directory" : "");
         if (*options->command && preflight_database(path, why)) return why->code;
         has_data |= local_has_data(path);
     }
@@ -124,7 +125,8 @@ static enum err pages_run(struct application *app, struct fd_range range, int *s
     }
     /* A WAL that the program has left would be applied to any file that replaced this one. */
     for (size_t i = 0; !e && i < app->n_files; i++)
-        if (local_has_log(app->locals[i].path)) (void)local_recover(app->locals[i].path, why);
+        if (local_has_log(app->locals[i].path))
+            (void)local_recover(app->locals[i].path, why);
     for (size_t i = 0; app->replicas && i < app->n_files; i++)
         page_map_clear(&app->replicas[i].map);
     if (app->directory) directory_close(app->directory);
@@ -182,14 +184,16 @@ static bool pages_brings_command(const struct pages_options *options)
     char path[PATH_MAX];
 
     return options->directory.path && strchr(*options->command, '/') &&
-           placeholder_resolve(*options->command, path) && pages_is_inside(path, options->directory.path);
+           placeholder_resolve(*options->command, path) &&
+           pages_is_inside(path, options->directory.path);
 }
 
 enum err pages_main(const struct pages_options *options, int *status, struct why *why)
 {
     struct application app = {.options = options, .n_files = options->n_paths};
 
-    if (*options->command && !pages_brings_command(options) && (*status = preflight_command(*options->command)))
+    if (*options->command && !pages_brings_command(options) &&
+        (*status = preflight_command(*options->command)))
         return ERR_OK;
     /* A frozen node must be left in time to renew the lease at another. */
     if (config.patience_ms > options->lease_ms / 5)

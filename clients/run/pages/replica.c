@@ -88,7 +88,9 @@ static enum err replica_on_row(void *context, const struct batch_row *row,
     size_t i = (row->statement - STORE_READS) / READS_PER_FILE;
 
     if (i == request->n && request->directory)
-        return directory_on_row(request->directory, (row->statement - STORE_READS) % READS_PER_FILE, row, why);
+        return directory_on_row(request->directory,
+                                (row->statement - STORE_READS) % READS_PER_FILE, row,
+                                why);
     if (i >= request->n)
         return why_set(why, ERR_CORRUPT, "the response has too many results");
     struct replica *r = &request->replicas[i];
@@ -129,8 +131,8 @@ static enum err replica_end(struct replica *r, const struct store *store, size_t
     return ERR_OK;
 }
 
-enum err replica_fetch(struct store *store, struct replica *replicas, size_t n, struct directory *directory,
-                       struct why *why)
+enum err replica_fetch(struct store *store, struct replica *replicas, size_t n,
+                       struct directory *directory, struct why *why)
 {
     struct replica_request request = {store, replicas, n, directory};
     struct batch batch = {&store->source, replica_on_attempt, replica_on_row,

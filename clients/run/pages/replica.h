@@ -46,7 +46,7 @@ void replica_start(struct replica *replica, int fd, struct position position);
  * directory, which may be NULL. If all are then current, they are of one moment.
  * ERR_CORRUPT: the cluster's pages fail their checksum.
  */
-MUST_USE enum err replica_fetch(struct store *store, struct replica *replicas, size_t n, struct directory *directory,
-                                struct why *why);
+MUST_USE enum err replica_fetch(struct store *store, struct replica *replicas, size_t n,
+                                struct directory *directory, struct why *why);
 
 #endif

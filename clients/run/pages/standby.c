@@ -30,7 +30,8 @@ static size_t standby_n_files(const struct application *app)
 
 static bool standby_has_data(const struct application *app, size_t i)
 {
-    return i < app->n_files ? local_has_data(app->locals[i].path) : directory_has_data(app->directory);
+    return i < app->n_files ? local_has_data(app->locals[i].path)
+                            : directory_has_data(app->directory);
 }
 
 /* A standby could follow a restored cluster, but its program's users expect their commits. */
@@ -67,11 +68,13 @@ static enum err standby_check_history(struct standby *s, struct why *why)
 
 static enum err standby_check_files(const struct application *app, struct why *why)
 {
-    if (app->store.app.exists && (app->store.app.format == STORE_WITH_DIRECTORY) != (app->directory != NULL))
-        return why_set(why, ERR_INVALID,
-                       "the application %s was imported %s --dir; nothing was changed; to "
-                       "convert it, stop all hosts, --reset it, and --import it again",
-                       app->store.name, app->directory ? "without" : "with");
+    if (app->store.app.exists &&
+        (app->store.app.format == STORE_WITH_DIRECTORY) != (app->directory != NULL))
+        return why_set(
+            why, ERR_INVALID,
+            "the application %s was imported %s --dir; nothing was changed; to "
+            "convert it, stop all hosts, --reset it, and --import it again",
+            app->store.name, app->directory ? "without" : "with");
     for (size_t i = standby_n_files(app); i < app->store.n_files; i++)
         if (app->store.files[i].version || app->store.files[i].importing)
             return why_set(
@@ -221,7 +224,8 @@ static enum err standby_claim(struct standby *s, struct why *why)
     struct application *app = s->app;
 
     for (size_t i = 0; i < standby_n_files(app); i++)
-        app->store.files[i].importing = !app->store.files[i].version && standby_has_data(app, i);
+        app->store.files[i].importing =
+            !app->store.files[i].version && standby_has_data(app, i);
     if (space_check_import(app, why)) return why->code;
     enum err e = store_claim(&app->store, s->token, app->options->lease_ms, why);
 
@@ -244,7 +248,8 @@ static enum err standby_fetch(struct application *app, struct why *why)
             local_unfollow(&app->locals[i], &app->replicas[i],
                            "a process outside rqlite-run has changed it", why))
             return why->code;
-    enum err e = replica_fetch(&app->store, app->replicas, app->n_files, app->directory, why);
+    enum err e =
+        replica_fetch(&app->store, app->replicas, app->n_files, app->directory, why);
 
     for (size_t i = 0; i < app->n_files; i++)
         if (app->replicas[i].was_written) local_stamp(&app->locals[i], &app->replicas[i]);
@@ -261,19 +266,24 @@ static enum err standby_step(struct standby *s, bool *is_owner, struct why *why)
     for (size_t i = 0; i < app->n_files; i++)
         if (app->store.files[i].version && first_start_check(app, i, why))
             return why->code;
-    if (app->directory && directory_check(app->directory, &app->store, why)) return why->code;
+    if (app->directory && directory_check(app->directory, &app->store, why))
+        return why->code;
     struct standby_plan plan = standby_plan(app);
 
     /* Whether it is already imported shows only once all its entries are here. */
-    if (app->directory && directory_is_listing(app->directory, &app->store)) return ERR_OK;
+    if (app->directory && directory_is_listing(app->directory, &app->store))
+        return ERR_OK;
     if (!*app->options->command && !plan.imports)
         return plan.is_new
                    ? why_set(why, ERR_NOT_FOUND, "there is no database to import at %s",
-                             app->directory ? app->directory->tree.path : app->locals[0].path)
+                             app->directory ? app->directory->tree.path
+                                            : app->locals[0].path)
                    : why_set(why, ERR_NOTHING, "already imported");
     for (size_t i = 0; i < app->n_files; i++)
         if (standby_update_file(app, i, why)) return why->code;
-    if (app->directory && directory_follow(app->directory, &app->store, app->store.app.token == s->token, why)) return why->code;
+    if (app->directory && directory_follow(app->directory, &app->store,
+                                           app->store.app.token == s->token, why))
+        return why->code;
     bool may_claim = standby_may_claim(s, plan);
 
     if (!standby_is_current(app)) return ERR_OK;

@@ -79,13 +79,14 @@ void store_on_attempt(void *context)
 static enum err store_on_app(struct store *store, const struct batch_row *row,
                              struct why *why)
 {
-    if (batch_integer(row, 0) != STORE_FILES && batch_integer(row, 0) != STORE_WITH_DIRECTORY)
+    if (batch_integer(row, 0) != STORE_FILES &&
+        batch_integer(row, 0) != STORE_WITH_DIRECTORY)
         return why_set(why, ERR_UNSUPPORTED,
                        "%s is stored in format %" PRId64
                        ", which needs a later rqlite-run",
                        store->name, batch_integer(row, 0));
     store->app = (struct store_app){.exists = true,
-.format = (enum store_format)batch_integer(row, 0),
+                                    .format = (enum store_format)batch_integer(row, 0),
                                     .token = batch_integer(row, 1),
                                     .serial = batch_integer(row, 2),
                                     .beat = batch_integer(row, 3),

@@ -25,11 +25,9 @@ struct unused {
 
 void unused_init(struct unused *unused, const struct pages_options *options);
 /* The program opens a file that is not replicated, with these flags. */
-void unused_on_open(struct unused *unused, 
-                    const struct place *place, int flags);
+void unused_on_open(struct unused *unused, const struct place *place, int flags);
 /* It opens the journal or WAL of such a file. */
-void unused_on_other_database(struct unused *unused, 
-                              const struct place *place);
+void unused_on_other_database(struct unused *unused, const struct place *place);
 /* Looks for new files beside the databases. One thread at a time, now and then. */
 void unused_check_neighbours(struct unused *unused);
 /* Repeats the warning if it still holds. Call after the hook has stopped. */

@@ -217,8 +217,8 @@ static void upload_begin(void *context)
     upload_begin_request(upload);
 }
 
-static enum err upload_add_row(void *context, size_t i, uint64_t page, const uint8_t *data,
-                               size_t len, struct why *why)
+static enum err upload_add_row(void *context, size_t i, uint64_t page,
+                               const uint8_t *data, size_t len, struct why *why)
 {
     struct upload *upload = context;
     struct store_file *f = &upload->files[i].next;
@@ -263,7 +263,8 @@ static enum err upload_end(void *context, struct why *why)
     struct upload *upload = context;
     bool commits = false;
 
-    for (size_t i = 0; i < upload->store->n_files; i++) commits |= upload->files[i].commits;
+    for (size_t i = 0; i < upload->store->n_files; i++)
+        commits |= upload->files[i].commits;
     if (!commits) return ERR_OK;
     if (upload_open(upload, why)) return why->code;
     for (struct upload_file *file = upload->files;
@@ -285,8 +286,8 @@ static enum err upload_end(void *context, struct why *why)
 
 struct commit_sink upload_sink(struct upload *upload)
 {
-    return (struct commit_sink){upload_begin, upload_add_page, upload_add_row, upload_add_file,
-                                upload_end, upload};
+    return (struct commit_sink){upload_begin,    upload_add_page, upload_add_row,
+                                upload_add_file, upload_end,      upload};
 }
 
 static enum err upload_trim(struct upload *upload, struct upload_file *file,
@@ -321,22 +322,24 @@ enum err upload_sweep(struct upload *upload, struct why *why)
         if (file->is_changed || upload_add_owners(upload, (size_t)(file - upload->files)))
             return upload_send(upload, why);
         /* The entries of a directory say which of its rows are needed, while it has any. */
-        if (file->may_have_excess && !(store_is_directory(f) && f->content.pages)) return upload_trim(upload, file, why);
+        if (file->may_have_excess && !(store_is_directory(f) && f->content.pages))
+            return upload_trim(upload, file, why);
     }
     return ERR_NOTHING;
 }
 
-enum err upload_delete(struct upload *upload, size_t file, const struct barrier_excess *ranges,
-                       size_t n, struct why *why)
+enum err upload_delete(struct upload *upload, size_t file,
+                       const struct barrier_excess *ranges, size_t n, struct why *why)
 {
     const struct store_file *f = &upload->store->files[file];
 
     upload_begin(upload);
     for (size_t i = 0; i < n; i++)
         batch_add(&upload->batch,
-                  UNCOUNTED "DELETE FROM _rqlite_pages INDEXED BY _rqlite_pages_by_number WHERE "
-                            "page >= ? AND page < ? AND id > ? AND id <= ?",
-                  "iiii", (int64_t)ranges[i].from, (int64_t)ranges[i].to, upload_row_id(f, 0),
-                  upload_row_id(f, f->version));
+                  UNCOUNTED
+                  "DELETE FROM _rqlite_pages INDEXED BY _rqlite_pages_by_number WHERE "
+                  "page >= ? AND page < ? AND id > ? AND id <= ?",
+                  "iiii", (int64_t)ranges[i].from, (int64_t)ranges[i].to,
+                  upload_row_id(f, 0), upload_row_id(f, f->version));
     return upload_send(upload, why);
 }

@@ -54,6 +54,8 @@ void upload_abandon(struct upload *upload);
  * ERR_NOTHING once there are none. */
 MUST_USE enum err upload_sweep(struct upload *upload, struct why *why);
 /* Deletes a directory's rows in these ranges of the column `page`. */
-MUST_USE enum err upload_delete(struct upload *upload, size_t file, const struct barrier_excess *ranges, size_t n, struct why *why);
+MUST_USE enum err upload_delete(struct upload *upload, size_t file,
+                                const struct barrier_excess *ranges, size_t n,
+                                struct why *why);
 
 #endif

@@ -27,7 +27,8 @@ static enum err commit_on_page(void *context, const struct page_view *view, uint
 }
 
 /* Iterates over all files, starting from NULL. */
-static struct commit_file *commit_next(struct commit_group *group, struct commit_file *file)
+static struct commit_file *commit_next(struct commit_group *group,
+                                       struct commit_file *file)
 {
     if (file && file->sibling.le_prev) return LIST_NEXT(file, sibling);
     size_t next = file ? (size_t)(file - group->files) + 1 : 0;
@@ -35,7 +36,8 @@ static struct commit_file *commit_next(struct commit_group *group, struct commit
     return next < group->n_files ? &group->files[next] : LIST_FIRST(&group->added);
 }
 
-static void commit_select_view(struct commit_group *group, struct commit_file *file, struct page_view view)
+static void commit_select_view(struct commit_group *group, struct commit_file *file,
+                               struct page_view view)
 {
     struct commit_file **last = &group->selected;
 
@@ -61,8 +63,8 @@ static bool commit_is_made_of_pages(struct page_view *view)
                .has_header;
 }
 
-static enum err commit_compare(struct commit_group *group, struct commit_file *file, bool *differs,
-                               struct why *why)
+static enum err commit_compare(struct commit_group *group, struct commit_file *file,
+                               bool *differs, struct why *why)
 {
     struct page_map *map = file->tracker.map;
     struct commit_target target = {&group->sink, file->id};
@@ -76,7 +78,8 @@ static enum err commit_compare(struct commit_group *group, struct commit_file *f
     if (map->n_changes == 0 && page_content_equal(&map->compared, &map->content))
         return ERR_OK;
     if (fstat(file->view.db_fd, &info)) return why_errno(why, "cannot read its mode");
-    group->sink.add_file(group->sink.context, file->id, &map->compared, info.st_mode & 0777);
+    group->sink.add_file(group->sink.context, file->id, &map->compared,
+                         info.st_mode & 0777);
     *differs = true;
     return ERR_OK;
 }
@@ -103,7 +106,8 @@ static enum err commit_attempt(struct commit_group *group, bool locked, struct w
         if (commit_compare(group, file, &differs, why)) return why->code;
     for (file = group->selected; differs && !locked && file; file = file->next_selected)
         if (!outside_is_unchanged(&file->tracker))
-            return why_set(why, ERR_BUSY, "another process wrote to it while it was read");
+            return why_set(why, ERR_BUSY,
+                           "another process wrote to it while it was read");
     return group->sink.end(group->sink.context, why);
 }
 
@@ -125,7 +129,8 @@ enum verdict commit_flush(struct commit_group *group, struct why *why)
     return commit_publish(group, true, why);
 }
 
-enum verdict commit_sync(struct commit_group *group, struct commit_file *file, struct why *why)
+enum verdict commit_sync(struct commit_group *group, struct commit_file *file,
+                         struct why *why)
 {
     struct tracker *t = &file->tracker;
 
@@ -182,7 +187,8 @@ static uint64_t commit_find_original(const void *index, uint32_t page)
     return ((const struct commit_original *)index)->offsets[page];
 }
 
-static enum verdict commit_select_original(struct commit_group *group, struct commit_file *file, struct why *why)
+static enum verdict commit_select_original(struct commit_group *group,
+                                           struct commit_file *file, struct why *why)
 {
     struct tracker *t = &file->tracker;
     uint32_t pages = t->journal.db_pages;
@@ -195,10 +201,11 @@ static enum verdict commit_select_original(struct commit_group *group, struct co
     }
     file->original->map = t->map;
     file->original->pages = pages;
-    commit_select_view(group, file, (struct page_view){
-        t->journal.page_size, pages,
-        t->files[FILE_DB].fd, format_reader(&t->files[FILE_JOURNAL].fd),
-        commit_find_original, .index = file->original});
+    commit_select_view(group, file,
+                       (struct page_view){t->journal.page_size, pages,
+                                          t->files[FILE_DB].fd,
+                                          format_reader(&t->files[FILE_JOURNAL].fd),
+                                          commit_find_original, .index = file->original});
     format_journal_pages(file->view.log, commit_on_original, file->original);
     return VERDICT_PASS;
 }
@@ -208,16 +215,17 @@ static enum verdict commit_select_original(struct commit_group *group, struct co
  * have the transaction, and SQLite rolls the other files back only when they are next
  * used. So they are published as they will be then.
  */
-static enum verdict commit_select_rollback(struct commit_group *group, struct commit_file *first,
-                                           struct why *why)
+static enum verdict commit_select_rollback(struct commit_group *group,
+                                           struct commit_file *first, struct why *why)
 {
     char path[SUPER_JOURNAL_NAME_MAX];
     enum verdict verdict = VERDICT_PASS;
 
-    if (!tracker_super_journal(&first->tracker, path) ||
-        access(path, F_OK) || !rules_hold("super-journal-rollback"))
+    if (!tracker_super_journal(&first->tracker, path) || access(path, F_OK) ||
+        !rules_hold("super-journal-rollback"))
         return VERDICT_PASS;
-    for (struct commit_file *file = NULL; verdict == VERDICT_PASS && (file = commit_next(group, file));) {
+    for (struct commit_file *file = NULL;
+         verdict == VERDICT_PASS && (file = commit_next(group, file));) {
         bool member = false;
 
         if (file != first)
@@ -269,8 +277,7 @@ static enum err commit_view_replacement(struct tracker *t, int fd, struct page_v
     return ERR_OK;
 }
 
-enum verdict commit_check_replacement(struct commit_file *file, int fd,
-                                      struct why *why)
+enum verdict commit_check_replacement(struct commit_file *file, int fd, struct why *why)
 {
     enum verdict verdict = outside_check(&file->tracker, why);
 
@@ -279,7 +286,8 @@ enum verdict commit_check_replacement(struct commit_file *file, int fd,
                                                                          : VERDICT_PASS;
 }
 
-enum verdict commit_replace(struct commit_group *group, struct commit_file *file, struct why *why)
+enum verdict commit_replace(struct commit_group *group, struct commit_file *file,
+                            struct why *why)
 {
     page_map_touch_all(file->tracker.map);
     commit_select_view(group, file, file->view);
@@ -296,8 +304,8 @@ enum verdict commit_import(struct commit_group *group, struct why *why)
     return commit_publish(group, false, why);
 }
 
-enum verdict commit_poll(struct commit_group *group, struct commit_file *file, enum commit_outside *out,
-                         struct why *why)
+enum verdict commit_poll(struct commit_group *group, struct commit_file *file,
+                         enum commit_outside *out, struct why *why)
 {
     enum { PATIENCE = 4 };
     struct tracker *t = &file->tracker;

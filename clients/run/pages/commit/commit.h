@@ -19,7 +19,8 @@ struct commit_sink {
     enum err (*add_page)(void *context, size_t file, const struct page_view *view,
                          uint32_t page, const uint8_t *data, struct why *why);
     /* The same for any bytes, which may be none. */
-    enum err (*add_row)(void *context, size_t file, uint64_t page, const uint8_t *data, size_t len, struct why *why);
+    enum err (*add_row)(void *context, size_t file, uint64_t page, const uint8_t *data,
+                        size_t len, struct why *why);
     void (*add_file)(void *context, size_t file, const struct content *content,
                      mode_t mode);
     /* Makes all of it visible at once. It may be nothing. ERR_CANCELLED has the publication
@@ -56,11 +57,12 @@ enum verdict commit_unlink_super_journal(struct commit_group *group, const char 
                                          struct why *why);
 /* May another database replace the file? If so, rename it, and call commit_replace() while
  * fd is still open. If that fails, undo the rename. */
-enum verdict commit_check_replacement(struct commit_file *file, int fd,
-                                      struct why *why);
-enum verdict commit_replace(struct commit_group *group, struct commit_file *file, struct why *why);
+enum verdict commit_check_replacement(struct commit_file *file, int fd, struct why *why);
+enum verdict commit_replace(struct commit_group *group, struct commit_file *file,
+                            struct why *why);
 /* The program syncs the database. That is a commit point only if it has no log. */
-enum verdict commit_sync(struct commit_group *group, struct commit_file *file, struct why *why);
+enum verdict commit_sync(struct commit_group *group, struct commit_file *file,
+                         struct why *why);
 /* A publication without a database, for a sink that adds files of its own. */
 enum verdict commit_flush(struct commit_group *group, struct why *why);
 /* Publishes the files that the maps lack. Call before the program starts. */

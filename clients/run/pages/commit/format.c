@@ -139,7 +139,8 @@ static bool format_journal_segment(struct file_reader journal, uint64_t offset,
 
 bool format_is_journal_start(const uint8_t *bytes, size_t len)
 {
-    return len && (!*bytes || (len >= sizeof JOURNAL_MAGIC && !memcmp(bytes, JOURNAL_MAGIC, sizeof JOURNAL_MAGIC)));
+    return len && (!*bytes || (len >= sizeof JOURNAL_MAGIC &&
+                               !memcmp(bytes, JOURNAL_MAGIC, sizeof JOURNAL_MAGIC)));
 }
 
 bool format_journal_header(struct file_reader journal, struct journal_header *out)

@@ -225,7 +225,9 @@ enum verdict outside_poll(struct tracker *t, struct why *why)
 
     if (verdict != VERDICT_PASS || t->journal_is_hot) return verdict;
     /* A writer holds its lock until its last write has been performed. */
-    if (t->stamp_is_old && (!may_be_writing || (t->allows_bare_writes && t->unpublished && !outside_has_writer(t)))) outside_stamp(t);
+    if (t->stamp_is_old && (!may_be_writing || (t->allows_bare_writes && t->unpublished &&
+                                                !outside_has_writer(t))))
+        outside_stamp(t);
     if (outside_has_writer(t) || (t->wal.page_size && !outside_follow_wal(t)) ||
         !t->unpublished)
         return VERDICT_PASS;

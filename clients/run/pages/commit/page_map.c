@@ -106,6 +106,13 @@ void page_map_touch_all(struct page_map *map)
     map->all_touched = true;
 }
 
+uint32_t page_view_bytes(const struct page_view *view, uint32_t page)
+{
+    uint64_t rest = view->end - (uint64_t)(page - 1) * view->page_size;
+
+    return view->end && rest < view->page_size ? (uint32_t)rest : view->page_size;
+}
+
 static enum err page_read(const struct page_view *view, uint32_t page, uint8_t *out,
                           struct why *why)
 {
@@ -115,10 +122,8 @@ static enum err page_read(const struct page_view *view, uint32_t page, uint8_t *
         return view->log.read(view->log.context, out, view->page_size, in_log)
                    ? ERR_OK
                    : why_set(why, ERR_IO, "cannot read page %u from the log", page);
-    uint64_t offset = (uint64_t)(page - 1) * view->page_size, len = view->page_size;
-
-    if (view->end && view->end - offset < len) len = view->end - offset;
-    int64_t n = io_read_all(view->db_fd, (int64_t)offset, out, len);
+    int64_t n = io_read_all(view->db_fd, (int64_t)(page - 1) * view->page_size, out,
+                            page_view_bytes(view, page));
 
     if (n < 0) return why_errno(why, "cannot read page %u", page);
     /* SQLite does not write unused pages, and reads zeros beyond the end of the file. */

@@ -33,6 +33,9 @@ struct page_view {
     uint64_t end; /* unless 0, the file counts as ending here */
 };
 
+/* How much of the page is before the view's end. */
+uint32_t page_view_bytes(const struct page_view *view, uint32_t page);
+
 /* Receives each page that a comparison reads. `data` is NULL if the page is unchanged. */
 typedef enum err (*page_callback)(void *context, const struct page_view *view,
                                   uint32_t page, const uint8_t *data, struct why *why);

@@ -25,8 +25,10 @@ enum file_kind tracker_split_name(const char *name, char database[NAME_MAX + 1])
 {
     const char *suffix = strrchr(name, '-');
 
-    for (enum file_kind kind = FILE_WAL; suffix && suffix > name && kind < FILE_KINDS; kind++)
-        if (!strcmp(suffix, file_suffixes[kind]) || (kind == FILE_SHM && tracker_is_super_journal(name))) {
+    for (enum file_kind kind = FILE_WAL; suffix && suffix > name && kind < FILE_KINDS;
+         kind++)
+        if (!strcmp(suffix, file_suffixes[kind]) ||
+            (kind == FILE_SHM && tracker_is_super_journal(name))) {
             snprintf(database, NAME_MAX + 1, "%.*s", (int)(suffix - name), name);
             return kind;
         }
@@ -161,7 +163,8 @@ static bool tracker_is_checkpoint(struct tracker *t, const struct file_op *op)
     return op->len == page_size && op->offset % page_size == 0;
 }
 
-static enum verdict tracker_change_without_journal(struct tracker *t, uint64_t from, uint64_t to, struct why *why)
+static enum verdict tracker_change_without_journal(struct tracker *t, uint64_t from,
+                                                   uint64_t to, struct why *why)
 {
     t->unpublished |= t->allows_bare_writes;
     if (t->allows_bare_writes) return tracker_allow_change(t, from, to);
@@ -207,8 +210,9 @@ static enum verdict tracker_observe_db(struct tracker *t, const struct file_op *
     case OP_TRUNCATE: return tracker_truncate_db(t, op->offset, why);
     case OP_ALLOCATE:
         if (t->journal_is_hot || t->wal.page_size) return tracker_allow_change(t, 0, 0);
-        return t->files[FILE_DB].info.st_size ? VERDICT_PASS
-                                              : tracker_change_without_journal(t, 0, 0, why);
+        return t->files[FILE_DB].info.st_size
+                   ? VERDICT_PASS
+                   : tracker_change_without_journal(t, 0, 0, why);
     case OP_UNLINK: break;
     }
     if (t->map->content.pages == 0) return VERDICT_PASS;

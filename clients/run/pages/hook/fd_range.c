@@ -91,7 +91,8 @@ static bool fd_range_has_free(int table, int from, int to, int wanted)
 }
 
 /* Goes on from the last choice, which was usually a journal's and is free again. */
-static int fd_range_find(int table, struct fd_range range, enum fd_parity parity, int *last)
+static int fd_range_find(int table, struct fd_range range, enum fd_parity parity,
+                         int *last)
 {
     for (int i = range.low; i < range.high; i++, --*last) {
         if (*last < range.low || *last >= range.high) *last = range.high - 1;
@@ -101,13 +102,15 @@ static int fd_range_find(int table, struct fd_range range, enum fd_parity parity
 }
 
 /* For a process near its limit. */
-static int fd_range_find_highest(int table, const struct fd_range *ranges, int n, enum fd_parity parity)
+static int fd_range_find_highest(int table, const struct fd_range *ranges, int n,
+                                 enum fd_parity parity)
 {
     while (n-- > 0)
         for (int number = ranges[n].high - 1; number >= ranges[n].low; number--) {
             int nearby = number > SAFE_DISTANCE ? number - SAFE_DISTANCE : 0;
 
-            if (!fd_range_fits(number, parity) || !fd_range_is_free(table, number)) continue;
+            if (!fd_range_fits(number, parity) || !fd_range_is_free(table, number))
+                continue;
             return fd_range_has_free(table, nearby, number, SAFE_DISTANCE_MIN) ||
                            fd_range_has_free(table, 0, number, SAFE_DISTANCE_MIN)
                        ? number
@@ -117,7 +120,8 @@ static int fd_range_find_highest(int table, const struct fd_range *ranges, int n
 }
 
 /* Locked. Returns a number below `limit`, or -1. */
-static int fd_range_choose(int table, struct fd_range range, enum fd_parity parity, rlim_t limit)
+static int fd_range_choose(int table, struct fd_range range, enum fd_parity parity,
+                           rlim_t limit)
 {
     static int last[RANGES_MAX], last_range;
     struct fd_range ranges[RANGES_MAX];
@@ -136,8 +140,9 @@ static int fd_range_choose(int table, struct fd_range range, enum fd_parity pari
         int low = ranges[i].low, gap = low / 2 < SAFE_DISTANCE ? low / 2 : SAFE_DISTANCE;
 
         is_safe = is_safe || fd_range_has_free(table, low - gap, low, gap);
-        int number =
-            is_safe && i >= first ? fd_range_find(table, ranges[i], parity, &last[i]) : -1;
+        int number = is_safe && i >= first
+                         ? fd_range_find(table, ranges[i], parity, &last[i])
+                         : -1;
 
         last_range = i;
         if (number >= 0) return number;
@@ -164,7 +169,9 @@ static bool fd_range_return_beyond(const struct trap *trap, int fd, int number,
 
 bool fd_range_return(struct fd_range first, const struct trap *trap, int fd, bool is_log)
 {
-    enum fd_parity parity = !first.has_directory ? PARITY_ANY : is_log ? PARITY_ODD : PARITY_EVEN;
+    enum fd_parity parity = !first.has_directory ? PARITY_ANY
+                            : is_log             ? PARITY_ODD
+                                                 : PARITY_EVEN;
     static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
     int table = trap_open_proc(trap, "fd", O_RDONLY | O_DIRECTORY);
     struct rlimit limit = {RLIM_INFINITY, RLIM_INFINITY};

@@ -119,7 +119,8 @@ static void filter_allow_if(struct filter_program *p, int test, uint32_t operand
     filter_if(p, test, operand, outcome, SECCOMP_RET_ALLOW);
 }
 
-static void filter_test(struct filter_program *p, enum argument argument, bool has_directory)
+static void filter_test(struct filter_program *p, enum argument argument,
+                        bool has_directory)
 {
     switch (argument) {
     case ARG_OPEN_FLAGS:
@@ -130,7 +131,9 @@ static void filter_test(struct filter_program *p, enum argument argument, bool h
         filter_emit(p, BPF_ALU | BPF_AND | BPF_K, O_ACCMODE | O_CREAT | O_EXCL, 0, 0);
         filter_allow_if(p, BPF_JEQ, O_WRONLY | O_CREAT | O_EXCL, true);
         break;
-    case ARG_UNLINK_FLAGS: if (!has_directory) filter_allow_if(p, BPF_JSET, AT_REMOVEDIR, true); break;
+    case ARG_UNLINK_FLAGS:
+        if (!has_directory) filter_allow_if(p, BPF_JSET, AT_REMOVEDIR, true);
+        break;
     case ARG_MSYNC_FLAGS: filter_allow_if(p, BPF_JSET, MS_SYNC, false); break;
     case ARG_FCNTL_COMMAND:
         filter_emit(p, BPF_JMP | BPF_JEQ | BPF_K, F_DUPFD, 2, 0);
@@ -148,7 +151,8 @@ static void filter_load_argument(struct filter_program *p, size_t i)
 }
 
 /* Tests the loaded descriptor. */
-static void filter_test_ranges(struct filter_program *p, struct fd_range range, uint32_t within, uint32_t otherwise)
+static void filter_test_ranges(struct filter_program *p, struct fd_range range,
+                               uint32_t within, uint32_t otherwise)
 {
     do {
         filter_if(p, BPF_JGE, (uint32_t)range.low, false, otherwise);
@@ -158,7 +162,8 @@ static void filter_test_ranges(struct filter_program *p, struct fd_range range, 
 }
 
 /* Returns true if it ends with a jump, for which it has loaded the descriptor. */
-static bool filter_compile_call(struct filter_program *p, const struct filter_call *call, struct fd_range range)
+static bool filter_compile_call(struct filter_program *p, const struct filter_call *call,
+                                struct fd_range range)
 {
     size_t fd = 6;
 

@@ -45,7 +45,8 @@ static void trap_decode(struct trap *trap, const struct seccomp_data *data)
         default: break;
         }
     }
-    if (call->type == TRAP_UNLINK && trap->flags & AT_REMOVEDIR) trap->type = TRAP_REMOVE_DIRECTORY;
+    if (call->type == TRAP_UNLINK && trap->flags & AT_REMOVEDIR)
+        trap->type = TRAP_REMOVE_DIRECTORY;
 }
 
 bool trap_receive(struct trap *trap, int listener)

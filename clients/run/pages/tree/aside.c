@@ -11,7 +11,10 @@
 
 #include "clients/run/pages/report.h"
 
-enum { NAMED_MAX = 20, DIRECTORY_FLAGS = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC };
+enum {
+    NAMED_MAX = 20,
+    DIRECTORY_FLAGS = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC
+};
 
 static void aside_close(int fd)
 {
@@ -23,7 +26,9 @@ static void aside_close(int fd)
 
 static int aside_enter(int parent, const char *name)
 {
-    return mkdirat(parent, name, 0700) && errno != EEXIST ? -1 : openat(parent, name, DIRECTORY_FLAGS);
+    return mkdirat(parent, name, 0700) && errno != EEXIST
+               ? -1
+               : openat(parent, name, DIRECTORY_FLAGS);
 }
 
 /* Creates the counterpart of a directory. */
@@ -45,11 +50,14 @@ static int aside_open(struct aside *aside, const struct tree_node *directory)
 static bool aside_copy_file(int from, int to, const char *name, const struct stat *info)
 {
     int in = openat(from, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-    int out = in < 0 ? -1 : openat(to, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, info->st_mode & 0777);
+    int out = in < 0 ? -1
+                     : openat(to, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
+                              info->st_mode & 0777);
     ssize_t n = -1;
 
     while (out >= 0 && (n = sendfile(out, in, NULL, 1 << 30)) > 0) continue;
-    bool copied = n == 0 && !futimens(out, (struct timespec[]){info->st_atim, info->st_mtim}) &&
+    bool copied = n == 0 &&
+                  !futimens(out, (struct timespec[]){info->st_atim, info->st_mtim}) &&
                   !fsync(out);
 
     aside_close(in);
@@ -61,7 +69,8 @@ static bool aside_transfer(int from, int to, const char *name);
 
 static bool aside_transfer_children(int from, int to, const char *name)
 {
-    int in = openat(from, name, DIRECTORY_FLAGS), out = in < 0 ? -1 : aside_enter(to, name);
+    int in = openat(from, name, DIRECTORY_FLAGS),
+        out = in < 0 ? -1 : aside_enter(to, name);
     DIR *listing = out < 0 ? NULL : fdopendir(in);
     bool moved = listing;
 
@@ -95,8 +104,8 @@ static bool aside_transfer(int from, int to, const char *name)
     if (errno != EXDEV && !(exists && S_ISDIR(info.st_mode))) return false;
     if (S_ISDIR(info.st_mode)) return aside_transfer_children(from, to, name);
     if (S_ISREG(info.st_mode) && !aside_copy_file(from, to, name, &info)) return false;
-    if (S_ISLNK(info.st_mode) &&
-        (readlinkat(from, name, target, sizeof target - 1) < 0 || symlinkat(target, to, name)))
+    if (S_ISLNK(info.st_mode) && (readlinkat(from, name, target, sizeof target - 1) < 0 ||
+                                  symlinkat(target, to, name)))
         return false;
     return !fsync(to) && !unlinkat(from, name, 0);
 }
@@ -110,8 +119,8 @@ static bool aside_try(struct aside *aside, int from, const struct tree_node *nod
     return moved;
 }
 
-enum err aside_move(struct aside *aside, const struct tree *tree, const struct tree_node *node,
-                    const char *reason, struct why *why)
+enum err aside_move(struct aside *aside, const struct tree *tree,
+                    const struct tree_node *node, const char *reason, struct why *why)
 {
     char path[PATH_MAX], relative[PATH_MAX];
     int from = tree_open(tree, node->parent, O_PATH);
@@ -124,7 +133,8 @@ enum err aside_move(struct aside *aside, const struct tree *tree, const struct t
     }
     aside_close(from);
     tree_absolute(tree, node, path);
-    if (!aside->state) return why_set(why, ERR_EXISTS, "another process has created %s", path);
+    if (!aside->state)
+        return why_set(why, ERR_EXISTS, "another process has created %s", path);
     if (!moved && (errno == ESTALE || errno == ENOENT))
         return why_set(why, ERR_CANCELLED, "%s has moved", path);
     if (!moved) return why_errno(why, "cannot set %s aside in %s", path, aside->state);

@@ -90,6 +90,7 @@ struct barrier_excess {
 };
 
 /* Returns some of them, for up to `capacity` ranges, and forgets those. */
-size_t barrier_take_excess(struct barrier *b, struct barrier_excess *out, size_t capacity);
+size_t barrier_take_excess(struct barrier *b, struct barrier_excess *out,
+                           size_t capacity);
 
 #endif

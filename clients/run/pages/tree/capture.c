@@ -96,7 +96,7 @@ enum err capture_add_block(struct barrier *b, struct entry *entry,
     uint8_t bytes[ENTRY_BLOCK_BYTES_MAX];
     char path[PATH_MAX];
 
-    b->done_bytes += view->page_size;
+    b->done_bytes += page_view_bytes(view, block);
     if (clock_coarse_ms() >= b->progress.next_ms)
         report_progress(&b->progress,
                         b->is_importing ? "importing" : "warning: commits wait for",

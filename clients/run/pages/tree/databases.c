@@ -40,17 +40,19 @@ uint32_t databases_page_size(const struct entry *entry, int fd, uint64_t bytes)
     struct db_size size = format_db_size(format_reader(&fd), bytes, 0);
 
     if (size.has_header) return size.page_size;
-    return entry && entry->data.type == ENTRY_DATABASE && entry->data.content.pages && bytes &&
-                   bytes % entry->data.content.page_size == 0
+    return entry && entry->data.type == ENTRY_DATABASE && entry->data.content.pages &&
+                   bytes && bytes % entry->data.content.page_size == 0
                ? entry->data.content.page_size
                : 0;
 }
 
 /* The tracked database that the node is, or is a log of. */
-static struct tree_node *databases_tracked(const struct barrier *b, const struct tree_node *node)
+static struct tree_node *databases_tracked(const struct barrier *b,
+                                           const struct tree_node *node)
 {
     enum file_kind kind;
-    struct tree_node *database = node->database ? node->entry->node : databases_of_log(b->tree, node, &kind);
+    struct tree_node *database =
+        node->database ? node->entry->node : databases_of_log(b->tree, node, &kind);
 
     return database && database->database ? database : NULL;
 }
@@ -68,7 +70,8 @@ static bool databases_is_declared(const struct barrier *b, const struct tree_nod
     char path[PATH_MAX];
 
     for (size_t i = 0; i < b->options.n_declared; i++)
-        if (!strcmp(b->options.declared[i], tree_absolute(b->tree, node, path))) return true;
+        if (!strcmp(b->options.declared[i], tree_absolute(b->tree, node, path)))
+            return true;
     return false;
 }
 
@@ -78,7 +81,8 @@ static bool databases_is_known(const struct barrier *b, const struct tree_node *
            databases_is_declared(b, node);
 }
 
-static bool databases_has_header(const struct barrier *b, const struct tree_node *node, bool or_nothing)
+static bool databases_has_header(const struct barrier *b, const struct tree_node *node,
+                                 bool or_nothing)
 {
     int fd = S_ISREG(node->type) ? tree_open(b->tree, node, O_RDONLY) : -1;
 
@@ -99,7 +103,8 @@ static bool databases_may_track(const struct barrier *b, const struct tree_node 
 }
 
 /* The database whose WAL or journal the node seems to be. */
-static struct tree_node *databases_recognise(const struct barrier *b, const struct tree_node *log,
+static struct tree_node *databases_recognise(const struct barrier *b,
+                                             const struct tree_node *log,
                                              enum file_kind *kind)
 {
     struct tree_node *node = databases_of_log(b->tree, log, kind);
@@ -127,7 +132,8 @@ static void databases_track(struct barrier *b, struct tree_node *node)
     file->id = b->row + entry->number;
     LIST_INSERT_HEAD(&b->group->added, file, sibling);
     node->database = file;
-    node->usage = (struct tree_usage){.polls_left = IDLE_POLLS, .is_opened_like_sqlite = true};
+    node->usage =
+        (struct tree_usage){.polls_left = IDLE_POLLS, .is_opened_like_sqlite = true};
 }
 
 static void databases_untrack(struct tree_node *node)
@@ -146,12 +152,14 @@ void databases_reread(struct tree_node *node)
 
 static bool databases_is_unread(const struct tree_node *node)
 {
-    return node && node->queue && node->queue != QUEUE_HELD && (node->entry || node->type);
+    return node && node->queue && node->queue != QUEUE_HELD &&
+           (node->entry || node->type);
 }
 
 /* For a database whose writer is held. What it has so far is first published as files,
  * because a commit elsewhere may soon depend on it. */
-static enum verdict databases_adopt(struct barrier *b, struct tree_node *node, struct why *why)
+static enum verdict databases_adopt(struct barrier *b, struct tree_node *node,
+                                    struct why *why)
 {
     bool is_unread = false;
 
@@ -164,7 +172,8 @@ static enum verdict databases_adopt(struct barrier *b, struct tree_node *node, s
         is_unread = true;
     }
     b->adopted = node;
-    enum verdict verdict = is_unread && rules_hold("adoption") ? barrier_run(b, why) : VERDICT_PASS;
+    enum verdict verdict =
+        is_unread && rules_hold("adoption") ? barrier_run(b, why) : VERDICT_PASS;
 
     b->adopted = NULL;
     if (verdict != VERDICT_PASS) return verdict;
@@ -199,9 +208,10 @@ bool databases_displace(struct barrier *b, struct tree_node *top)
     char path[PATH_MAX];
 
     if (tracked && outside_has_connection(&tracked->database->tracker))
-        report_warning("warning: the program has removed, moved or overwritten %s while the "
-                       "database is open; as on any disk, its commits may be lost",
-                       tree_absolute(b->tree, top, path));
+        report_warning(
+            "warning: the program has removed, moved or overwritten %s while the "
+            "database is open; as on any disk, its commits may be lost",
+            tree_absolute(b->tree, top, path));
     if (tracked) databases_release(b, tracked);
     for (struct tree_node *node = top; node; node = tree_next(top, node))
         has_database |= node->entry && node->entry->data.type == ENTRY_DATABASE;
@@ -217,8 +227,10 @@ enum verdict databases_open(struct barrier *b, struct tree_node *node, bool no_f
 
     *out = database && kind != FILE_SHM ? ROLE_LOG : ROLE_PLAIN;
     if (database) return *out ? databases_adopt(b, database, why) : VERDICT_PASS;
-    if (node->is_excluded || (node->type && capture_ignores(b, node))) return VERDICT_PASS;
-    if (no_follow || databases_is_known(b, node) || databases_has_header(b, node, false)) {
+    if (node->is_excluded || (node->type && capture_ignores(b, node)))
+        return VERDICT_PASS;
+    if (no_follow || databases_is_known(b, node) ||
+        databases_has_header(b, node, false)) {
         node->usage.is_opened_like_sqlite = true;
         node->usage.is_not_sqlite = false;
         *out = ROLE_DATABASE;
@@ -244,12 +256,14 @@ enum verdict databases_observe(struct barrier *b, struct tree_node *node,
                                const struct file_op *op, struct why *why)
 {
     enum file_kind kind;
-    struct tree_node *database = op->kind == FILE_DB ? node : databases_of_log(b->tree, node, &kind);
+    struct tree_node *database =
+        op->kind == FILE_DB ? node : databases_of_log(b->tree, node, &kind);
 
     if (op->kind == FILE_SHM ||
         (!database->database &&
          (op->type != OP_WRITE ||
-          (op->kind == FILE_DB && !(databases_is_known(b, node) && databases_may_track(b, node))))))
+          (op->kind == FILE_DB &&
+           !(databases_is_known(b, node) && databases_may_track(b, node))))))
         return VERDICT_PASS;
     enum verdict verdict = databases_adopt(b, database, why);
     bool is_foreign = databases_is_foreign_journal(op);
@@ -263,7 +277,9 @@ enum verdict databases_observe(struct barrier *b, struct tree_node *node,
 
     if (is_write)
         databases_release(b, database);
-    else if (databases_displace(b, op->kind == FILE_DB ? database : databases_log(b->tree, database, op->kind)))
+    else if (databases_displace(b, op->kind == FILE_DB
+                                       ? database
+                                       : databases_log(b->tree, database, op->kind)))
         barrier_expect_restore(b);
     database->usage.is_not_sqlite = is_write;
     return VERDICT_PASS;
@@ -283,7 +299,8 @@ enum verdict databases_sync(struct barrier *b, struct tree_node *node, struct wh
     return barrier_run(b, why);
 }
 
-enum err databases_adopt_in_use(struct barrier *b, struct tree_node *node, struct why *why)
+enum err databases_adopt_in_use(struct barrier *b, struct tree_node *node,
+                                struct why *why)
 {
     char path[PATH_MAX];
 
@@ -297,7 +314,8 @@ enum err databases_adopt_in_use(struct barrier *b, struct tree_node *node, struc
 
 static bool databases_is_locked(int fd, short against)
 {
-    struct flock lock = {.l_type = against, .l_start = DB_LOCK_OFFSET, .l_len = DB_LOCK_BYTES};
+    struct flock lock = {
+        .l_type = against, .l_start = DB_LOCK_OFFSET, .l_len = DB_LOCK_BYTES};
 
     /* Other programs lock whole files. */
     return !fcntl(fd, F_OFD_GETLK, &lock) && lock.l_type != F_UNLCK &&
@@ -320,9 +338,10 @@ enum err databases_check_use(struct barrier *b, struct tree_node *node, int fd,
     int own_fd = database ? tree_open(b->tree, database, O_RDONLY) : -1;
 
     if (database) node = database, fd = own_fd;
-    bool is_in_use = node != b->adopted && !node->database && databases_is_locked(fd, F_WRLCK) &&
-                     (databases_is_locked(fd, F_RDLCK) || databases_has_frames(b, node)) &&
-                     databases_may_track(b, node) && rules_hold("database-in-use");
+    bool is_in_use =
+        node != b->adopted && !node->database && databases_is_locked(fd, F_WRLCK) &&
+        (databases_is_locked(fd, F_RDLCK) || databases_has_frames(b, node)) &&
+        databases_may_track(b, node) && rules_hold("database-in-use");
 
     if (own_fd >= 0) close(own_fd);
     return is_in_use ? databases_adopt_in_use(b, node, why) : ERR_OK;
@@ -342,13 +361,16 @@ enum err databases_on_change(struct barrier *b, struct tree_node *node, struct w
         return ERR_OK;
     }
     if (!was_closed || outside_has_connection(t)) return ERR_OK;
-    if (outside_check(t, why) == VERDICT_DISPLACED) return err_wrap(why, ERR_STALE, "%s", path);
+    if (outside_check(t, why) == VERDICT_DISPLACED)
+        return err_wrap(why, ERR_STALE, "%s", path);
     /* It was written without a commit, and is now a closed file like any other. */
-    if (t->unpublished && !t->journal_is_hot && !t->wal.page_size) databases_release(b, node);
+    if (t->unpublished && !t->journal_is_hot && !t->wal.page_size)
+        databases_release(b, node);
     return ERR_OK;
 }
 
-enum err databases_check_commit(const struct barrier *b, struct tree_node *top, struct why *why)
+enum err databases_check_commit(const struct barrier *b, struct tree_node *top,
+                                struct why *why)
 {
     char path[PATH_MAX];
 
@@ -388,10 +410,11 @@ static enum verdict databases_poll_one(struct barrier *b, struct tree_node *node
     enum verdict verdict = commit_poll(b->group, node->database, &found, why);
 
     if (found != OUTSIDE_NOTHING)
-        report_warning("warning: a process outside rqlite-run, or one without a journal and "
-                       "syncs, has changed %s; such commits do not wait for the cluster, and "
-                       "are replicated once the database is idle",
-                       path);
+        report_warning(
+            "warning: a process outside rqlite-run, or one without a journal and "
+            "syncs, has changed %s; such commits do not wait for the cluster, and "
+            "are replicated once the database is idle",
+            path);
     if (verdict == VERDICT_PASS) databases_retire(b, node);
     if (verdict == VERDICT_REFUSE && why->code == ERR_UNSUPPORTED) {
         databases_release(b, node);
@@ -411,7 +434,8 @@ enum verdict databases_poll(struct barrier *b, struct why *why)
     size_t *ids = NULL;
 
     /* A publication may add and release trackers. */
-    LIST_FOREACH(file, &b->group->added, sibling) {
+    LIST_FOREACH(file, &b->group->added, sibling)
+    {
         tree_check_memory(array_reserve(&ids, &capacity, n + 1, sizeof *ids));
         ids[n++] = file->id;
     }

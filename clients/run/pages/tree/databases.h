@@ -52,7 +52,8 @@ bool databases_wake(struct barrier *b, const struct tree_node *node);
 MUST_USE enum err databases_on_change(struct barrier *b, struct tree_node *node,
                                       struct why *why);
 /* Fails if a database at or below the node is gone, although it is being published. */
-MUST_USE enum err databases_check_commit(const struct barrier *b, struct tree_node *top, struct why *why);
+MUST_USE enum err databases_check_commit(const struct barrier *b, struct tree_node *top,
+                                         struct why *why);
 /* Call before reading a file. Gives a tracker to the database that it is or belongs to, if
  * a writer could make the plain files inconsistent. */
 MUST_USE enum err databases_check_use(struct barrier *b, struct tree_node *node, int fd,

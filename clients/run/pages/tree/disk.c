@@ -11,8 +11,8 @@
 
 enum { LINK_BYTES = 32 };
 
-enum err disk_failed(const struct mirror *m, const struct tree_node *node, const char *verb,
-                     struct why *why)
+enum err disk_failed(const struct mirror *m, const struct tree_node *node,
+                     const char *verb, struct why *why)
 {
     bool was_disturbed = errno == ESTALE || errno == ENOENT || errno == EEXIST;
     int error = errno;
@@ -25,10 +25,11 @@ enum err disk_failed(const struct mirror *m, const struct tree_node *node, const
 }
 
 /* Ends an operation in a directory. */
-static enum err disk_finish(struct mirror *m, const struct tree_node *node, int fd, bool failed,
-                            const char *verb, struct why *why)
+static enum err disk_finish(struct mirror *m, const struct tree_node *node, int fd,
+                            bool failed, const char *verb, struct why *why)
 {
-    enum err e = fd < 0 || failed ? disk_failed(m, node, verb, why) : watch_drain(m->tree, why);
+    enum err e =
+        fd < 0 || failed ? disk_failed(m, node, verb, why) : watch_drain(m->tree, why);
 
     if (fd >= 0) close(fd);
     return e;
@@ -38,7 +39,8 @@ static enum err disk_stamp(const struct mirror *m, struct entry *entry, struct w
 {
     struct stat info;
 
-    if (!tree_stat(m->tree, entry->node, &info)) return disk_failed(m, entry->node, "examine", why);
+    if (!tree_stat(m->tree, entry->node, &info))
+        return disk_failed(m, entry->node, "examine", why);
     entry->seen = tree_stamp(&info);
     return ERR_OK;
 }
@@ -49,13 +51,14 @@ enum err disk_create(struct mirror *m, struct tree_node *directory, const char *
     int fd = tree_open(m->tree, directory, O_PATH);
     bool failed = fd < 0 || (type == ENTRY_DIRECTORY ? mkdirat(fd, name, 0700)
                              : type == ENTRY_LINK    ? symlinkat(entry->text, fd, name)
-                                                     : mknodat(fd, name, S_IFREG | 0600, 0));
+                                                  : mknodat(fd, name, S_IFREG | 0600, 0));
 
     if (disk_finish(m, directory, fd, failed, "write in", why)) return why->code;
     struct tree_node *node = tree_find(m->tree, directory, name);
 
     errno = ESTALE;
-    if (!node || !node->type || node->entry) return disk_failed(m, directory, "write in", why);
+    if (!node || !node->type || node->entry)
+        return disk_failed(m, directory, "write in", why);
     if (!entry) return ERR_OK;
     entry_bind(entry, node);
     return disk_stamp(m, entry, why);
@@ -67,19 +70,23 @@ enum err disk_move(struct mirror *m, struct tree_node *node, struct tree_node *d
     int from = tree_open(m->tree, node->parent, O_PATH);
     int to = from < 0 ? -1 : tree_open(m->tree, directory, O_PATH);
     /* Some file systems lack the flag. */
-    bool failed = to < 0 || (renameat2(from, tree_name(node), to, name, RENAME_NOREPLACE) &&
-                             (errno != EINVAL || renameat(from, tree_name(node), to, name)));
+    bool failed =
+        to < 0 || (renameat2(from, tree_name(node), to, name, RENAME_NOREPLACE) &&
+                   (errno != EINVAL || renameat(from, tree_name(node), to, name)));
     enum err e = disk_finish(m, node, from, failed, "move", why);
 
     if (to >= 0) close(to);
     errno = ESTALE;
-    return e || (node->type && node->parent == directory) ? e : disk_failed(m, node, "move", why);
+    return e || (node->type && node->parent == directory)
+               ? e
+               : disk_failed(m, node, "move", why);
 }
 
 enum err disk_remove(struct mirror *m, struct tree_node *node, struct why *why)
 {
     int fd = tree_open(m->tree, node->parent, O_PATH);
-    bool failed = fd < 0 || unlinkat(fd, tree_name(node), S_ISDIR(node->type) ? AT_REMOVEDIR : 0);
+    bool failed =
+        fd < 0 || unlinkat(fd, tree_name(node), S_ISDIR(node->type) ? AT_REMOVEDIR : 0);
     bool is_full = failed && errno == ENOTEMPTY;
     enum err e = disk_finish(m, node, fd, failed, "remove", why);
 
@@ -89,7 +96,8 @@ enum err disk_remove(struct mirror *m, struct tree_node *node, struct why *why)
 enum err disk_set_aside(struct mirror *m, struct tree_node *node, const char *reason,
                         struct why *why)
 {
-    return aside_move(&m->aside, m->tree, node, reason, why) ? why->code : watch_drain(m->tree, why);
+    return aside_move(&m->aside, m->tree, node, reason, why) ? why->code
+                                                             : watch_drain(m->tree, why);
 }
 
 /* chmod() and utimensat() take no O_PATH descriptor, but they take its link. */
@@ -119,17 +127,20 @@ static mode_t disk_mode(const struct mirror *m, const struct entry *entry)
     return entry->mode | (m->is_promoting && m->is_current ? S_IRUSR | S_IXUSR : S_IRWXU);
 }
 
-static bool disk_has_mode(const struct mirror *m, const struct entry *entry, const struct stat *info)
+static bool disk_has_mode(const struct mirror *m, const struct entry *entry,
+                          const struct stat *info)
 {
     /* The setuid bit of a file that was here before stays. */
     mode_t compared = entry->data.type == ENTRY_DIRECTORY ? 07777 : 01777;
 
-    return entry->data.type == ENTRY_LINK || (info->st_mode & compared) == disk_mode(m, entry);
+    return entry->data.type == ENTRY_LINK ||
+           (info->st_mode & compared) == disk_mode(m, entry);
 }
 
 static bool disk_has_time(const struct entry *entry, const struct stat *info)
 {
-    return entry->data.type != ENTRY_FILE || tree_stamp(info).mtime_ns == entry->data.mtime_ns;
+    return entry->data.type != ENTRY_FILE ||
+           tree_stamp(info).mtime_ns == entry->data.mtime_ns;
 }
 
 static bool disk_has_owner(const struct entry *entry, const struct stat *info)
@@ -137,32 +148,38 @@ static bool disk_has_owner(const struct entry *entry, const struct stat *info)
     return info->st_uid == entry->user && info->st_gid == entry->group;
 }
 
-bool disk_has_attributes(const struct mirror *m, const struct entry *entry, const struct stat *info)
+bool disk_has_attributes(const struct mirror *m, const struct entry *entry,
+                         const struct stat *info)
 {
     return disk_has_mode(m, entry, info) && disk_has_time(entry, info) &&
            (geteuid() != 0 || disk_has_owner(entry, info));
 }
 
-static void disk_set_owner(struct mirror *m, const struct entry *entry, int fd, const struct stat *info)
+static void disk_set_owner(struct mirror *m, const struct entry *entry, int fd,
+                           const struct stat *info)
 {
     bool is_root = geteuid() == 0;
     char path[PATH_MAX];
 
     if (disk_has_owner(entry, info) ||
-        (!fchownat(fd, "", is_root ? entry->user : (uid_t)-1, entry->group, AT_EMPTY_PATH) && is_root) ||
+        (!fchownat(fd, "", is_root ? entry->user : (uid_t)-1, entry->group,
+                   AT_EMPTY_PATH) &&
+         is_root) ||
         info->st_uid == entry->user || m->has_warned_of_owners)
         return;
     m->has_warned_of_owners = true;
-    report("warning: %s belongs to user %u here, and to user %u on the other host; only a "
-           "launcher that is root restores owners",
-           tree_absolute(m->tree, entry->node, path), info->st_uid, entry->user);
+    report(
+        "warning: %s belongs to user %u here, and to user %u on the other host; only a "
+        "launcher that is root restores owners",
+        tree_absolute(m->tree, entry->node, path), info->st_uid, entry->user);
 }
 
 enum err disk_set_attributes(struct mirror *m, struct entry *entry, struct why *why)
 {
     enum { SECOND = 1000000000 };
     int64_t ns = entry->data.mtime_ns, rest = (ns % SECOND + SECOND) % SECOND;
-    struct timespec times[2] = {{.tv_nsec = UTIME_NOW}, {ns / SECOND - (ns % SECOND < 0), rest}};
+    struct timespec times[2] = {{.tv_nsec = UTIME_NOW},
+                                {ns / SECOND - (ns % SECOND < 0), rest}};
     int fd = tree_open(m->tree, entry->node, O_PATH);
     char link[LINK_BYTES];
     struct stat info;
@@ -172,10 +189,13 @@ enum err disk_set_attributes(struct mirror *m, struct entry *entry, struct why *
     disk_link(link, fd);
     /* The files of a volume may belong to another user. They are still usable. */
     failed = failed ||
-             (!disk_has_mode(m, entry, &info) && chmod(link, disk_mode(m, entry)) && errno != EPERM) ||
-             (!disk_has_time(entry, &info) && utimensat(AT_FDCWD, link, times, 0) && errno != EPERM) ||
+             (!disk_has_mode(m, entry, &info) && chmod(link, disk_mode(m, entry)) &&
+              errno != EPERM) ||
+             (!disk_has_time(entry, &info) && utimensat(AT_FDCWD, link, times, 0) &&
+              errno != EPERM) ||
              fstat(fd, &info);
-    enum err e = failed ? disk_failed(m, entry->node, "set the attributes of", why) : ERR_OK;
+    enum err e =
+        failed ? disk_failed(m, entry->node, "set the attributes of", why) : ERR_OK;
 
     if (!e) entry->seen = tree_stamp(&info);
     if (fd >= 0) close(fd);
@@ -202,11 +222,13 @@ static enum err disk_clear_name(struct mirror *m, struct tree_node *node, struct
 enum err disk_stage(struct mirror *m, struct entry *entry, struct why *why)
 {
     struct tree *tree = m->tree;
-    struct tree_node *staging = tree_find(tree, tree->root, TREE_STAGING), *node = entry->node;
+    struct tree_node *staging = tree_find(tree, tree->root, TREE_STAGING),
+                     *node = entry->node;
     char name[NAME_MAX + 1];
 
     /* The name helps if the file is ever set aside. The suffix keeps it from being a log. */
-    snprintf(name, sizeof name, "%u-%.200s.staged", entry->number, entry->data.type ? entry->name : "");
+    snprintf(name, sizeof name, "%u-%.200s.staged", entry->number,
+             entry->data.type ? entry->name : "");
     if (!staging || !S_ISDIR(staging->type) || staging->entry) {
         if (disk_clear_name(m, staging, why) ||
             disk_create(m, tree->root, TREE_STAGING, NULL, ENTRY_DIRECTORY, why))

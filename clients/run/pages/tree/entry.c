@@ -68,7 +68,8 @@ struct entry *entry_next(const struct entries *entries, const struct entry *afte
     return NULL;
 }
 
-bool entry_path(const struct entries *entries, const struct entry *entry, char out[PATH_MAX])
+bool entry_path(const struct entries *entries, const struct entry *entry,
+                char out[PATH_MAX])
 {
     char *start = out + PATH_MAX - 1;
 
@@ -143,7 +144,8 @@ size_t entry_encode(const struct entry *entry, uint8_t out[ENTRY_BYTES_MAX])
     const struct entry_data *data = &entry->data;
 
     if (!data->type) return 0;
-    size_t name_len = strlen(entry->name), text_len = entry->text ? strlen(entry->text) : 0;
+    size_t name_len = strlen(entry->name),
+           text_len = entry->text ? strlen(entry->text) : 0;
 
     CHECK(name_len <= NAME_MAX && text_len <= ENTRY_TEXT_MAX);
     out[AT_TYPE] = (uint8_t)data->type;
@@ -175,8 +177,10 @@ struct page_hash entry_hash(uint32_t number, const uint8_t *bytes, size_t len)
 
 void entry_count(struct content *total, struct page_hash before, struct page_hash after)
 {
-    for (int i = 0; i < 2; i++) total->checksum.words[i] += after.words[i] - before.words[i];
-    total->pages += (after.words[0] || after.words[1]) - (before.words[0] || before.words[1]);
+    for (int i = 0; i < 2; i++)
+        total->checksum.words[i] += after.words[i] - before.words[i];
+    total->pages +=
+        (after.words[0] || after.words[1]) - (before.words[0] || before.words[1]);
 }
 
 /* A standby must write nothing outside its directory, whatever the cluster holds. */
@@ -185,7 +189,8 @@ static bool entry_has_valid_name(const struct entry *entry)
     const char *name = entry->name;
 
     if (entry->number == ENTRY_ROOT) return entry->data.type == ENTRY_DIRECTORY;
-    return *name && !strchr(name, '/') && strcmp(name, ".") != 0 && strcmp(name, "..") != 0 &&
+    return *name && !strchr(name, '/') && strcmp(name, ".") != 0 &&
+           strcmp(name, "..") != 0 &&
            (entry->parent != ENTRY_ROOT || strcmp(name, TREE_STAGING) != 0);
 }
 
@@ -241,6 +246,7 @@ size_t entry_encode_block(const uint8_t *block, uint32_t size,
     size_t len = size;
 
     while (len >= 8 && !get_le64(block + len - 8)) len -= 8;
+    while (len > 0 && !block[len - 1]) len--;
     out[0] = (uint8_t)__builtin_ctz(size);
     memcpy(out + 1, block, len);
     return 1 + len;
@@ -248,7 +254,8 @@ size_t entry_encode_block(const uint8_t *block, uint32_t size,
 
 uint32_t entry_decode_block(const uint8_t *bytes, size_t len, uint8_t out[PAGE_SIZE_MAX])
 {
-    if (!len || *bytes < BLOCK_BITS_MIN || *bytes > BLOCK_BITS_MAX || len - 1 > 1U << *bytes)
+    if (!len || *bytes < BLOCK_BITS_MIN || *bytes > BLOCK_BITS_MAX ||
+        len - 1 > 1U << *bytes)
         return 0;
     memcpy(out, bytes + 1, len - 1);
     memset(out + len - 1, 0, (1U << *bytes) - (len - 1));
@@ -257,7 +264,8 @@ uint32_t entry_decode_block(const uint8_t *bytes, size_t len, uint8_t out[PAGE_S
 
 struct page_hash entry_key_of_file(const struct content *content, uint64_t size)
 {
-    return (struct page_hash){{content->checksum.words[0] + size + 1, content->checksum.words[1]}};
+    return (struct page_hash){
+        {content->checksum.words[0] + size + 1, content->checksum.words[1]}};
 }
 
 struct page_hash entry_key_of_link(const char *target)

@@ -55,9 +55,10 @@ STAILQ_HEAD(entry_list, entry);
 struct entries {
     struct entry **by_number;
     size_t capacity;
-    struct entry_list pending; /* those that may differ between the cluster and the disk */
-    struct content total;      /* the sum of the hashes, and in `pages` their number */
-    uint64_t file_bytes;       /* without databases */
+    struct entry_list
+        pending;          /* those that may differ between the cluster and the disk */
+    struct content total; /* the sum of the hashes, and in `pages` their number */
+    uint64_t file_bytes;  /* without databases */
 };
 
 void entry_init(struct entries *entries);
@@ -69,7 +70,8 @@ struct entry *entry_add(struct entries *entries, uint32_t number);
 /* The first with a higher number than `after`, which may be NULL. */
 struct entry *entry_next(const struct entries *entries, const struct entry *after);
 /* From the top of the directory. False if its parents do not lead there, or it is cut. */
-bool entry_path(const struct entries *entries, const struct entry *entry, char out[PATH_MAX]);
+bool entry_path(const struct entries *entries, const struct entry *entry,
+                char out[PATH_MAX]);
 
 bool entry_is_file(const struct entry *entry);
 void entry_set_data(struct entries *entries, struct entry *entry, struct entry_data data);

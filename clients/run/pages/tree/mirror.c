@@ -19,15 +19,17 @@ void mirror_init(struct mirror *m)
     m->aside.state = m->history->path;
 }
 
-static enum err mirror_corrupt(const struct mirror *m, const struct entry *entry, struct why *why)
+static enum err mirror_corrupt(const struct mirror *m, const struct entry *entry,
+                               struct why *why)
 {
     char path[PATH_MAX] = "";
 
     if (entry) entry_path(m->entries, entry, path);
-    return why_set(why, ERR_CORRUPT,
-                   "the cluster's copy of %s/%s is corrupt; restore the cluster from a backup, "
-                   "or --reset the application and import a good directory",
-                   m->tree->path, path);
+    return why_set(
+        why, ERR_CORRUPT,
+        "the cluster's copy of %s/%s is corrupt; restore the cluster from a backup, "
+        "or --reset the application and import a good directory",
+        m->tree->path, path);
 }
 
 /* Unbinds the entry if another process has changed its node. Sets `info` otherwise. */
@@ -37,7 +39,8 @@ static bool mirror_check(struct mirror *m, struct entry *entry, struct stat *inf
 
     if (!node) return false;
     if (tree_stat(m->tree, node, info) && !node->is_mount &&
-        (S_ISDIR(node->type) ? !entry->map.content.pages : tree_has_stamp(info, entry->seen)))
+        (S_ISDIR(node->type) ? !entry->map.content.pages
+                             : tree_has_stamp(info, entry->seen)))
         return true;
     entry_unbind(entry);
     entry->is_refetched = false;
@@ -86,6 +89,7 @@ static enum err mirror_open(struct mirror *m, struct entry *entry, struct why *w
     }
     if (m->open_fd < 0) return disk_failed(m, entry->node, "write", why);
     m->open_entry = entry;
+    m->open_bytes = entry->seen.size;
     return ERR_OK;
 }
 
@@ -101,21 +105,28 @@ static enum err mirror_write(struct mirror *m, struct entry *entry, uint32_t num
     if ((size != content->page_size || number > content->pages) &&
         page_map_resize(&entry->map, size, number, why))
         return why->code;
-    if (!io_write_all(m->open_fd, (int64_t)(number - 1) * size, block, size))
+    /* Trailing zeros beyond the end of the file need no writing. */
+    uint64_t offset = (uint64_t)(number - 1) * size, end = offset + len - 1;
+
+    if (end < m->open_bytes)
+        end = offset + size < m->open_bytes ? offset + size : m->open_bytes;
+    if (end > m->open_bytes && end > offset) m->open_bytes = end;
+    if (!io_write_all(m->open_fd, (int64_t)offset, block, end - offset))
         return disk_failed(m, entry->node, "write", why);
-    m->done_bytes += size;
+    m->done_bytes += end - offset;
     report_progress(&m->progress, "downloading", m->tree->path, m->done_bytes,
                     m->total_bytes > m->done_bytes ? m->total_bytes : m->done_bytes);
     return page_map_set(&entry->map, number, block, why);
 }
 
-enum err mirror_apply(struct mirror *m, int64_t version, uint64_t row, const uint8_t *data,
-                      size_t len, struct why *why)
+enum err mirror_apply(struct mirror *m, int64_t version, uint64_t row,
+                      const uint8_t *data, size_t len, struct why *why)
 {
     uint32_t block = (uint32_t)row;
 
     if (version <= m->request.cursor) return ERR_OK;
-    if (row >> 32 < ENTRY_ROOT || row >> 32 > ENTRY_NUMBER_MAX) return mirror_corrupt(m, NULL, why);
+    if (row >> 32 < ENTRY_ROOT || row >> 32 > ENTRY_NUMBER_MAX)
+        return mirror_corrupt(m, NULL, why);
     struct entry *entry = entry_add(m->entries, (uint32_t)(row >> 32));
 
     if (block > entry->extent) entry->extent = block;
@@ -123,7 +134,8 @@ enum err mirror_apply(struct mirror *m, int64_t version, uint64_t row, const uin
         entry_mark_pending(m->entries, entry);
         m->is_current = false;
     }
-    if (!block && !entry_decode(m->entries, entry, data, len)) return mirror_corrupt(m, NULL, why);
+    if (!block && !entry_decode(m->entries, entry, data, len))
+        return mirror_corrupt(m, NULL, why);
     /* After interference, the file fails its checksum and is fetched again. */
     if (block && len && version > entry->held_version && entry->number != ENTRY_ROOT &&
         mirror_write(m, entry, block, data, len, why) && why->code != ERR_CANCELLED)
@@ -143,15 +155,16 @@ static bool mirror_is_in_place(const struct mirror *m, const struct entry *entry
            !strcmp(tree_name(node), entry->name);
 }
 
-static enum err mirror_examine_stray(struct mirror *m, struct tree_node *node, bool judges,
-                                     struct why *why)
+static enum err mirror_examine_stray(struct mirror *m, struct tree_node *node,
+                                     bool judges, struct why *why)
 {
     char path[PATH_MAX];
 
     if (!node->parent || stray_is_left_alone(node) ||
         (S_ISDIR(node->type) && tree_is_staging(m->tree, node)))
         return ERR_OK;
-    if (judges && (m->is_cold || m->is_promoting || node->is_abandoned || disk_staged_number(m, node))) {
+    if (judges && (m->is_cold || m->is_promoting || node->is_abandoned ||
+                   disk_staged_number(m, node))) {
         enum err e = stray_judge(m, node, NULL, why);
 
         if (e) tree_enqueue(m->tree, node, QUEUE_DUE);
@@ -159,9 +172,10 @@ static enum err mirror_examine_stray(struct mirror *m, struct tree_node *node, b
     }
     tree_enqueue(m->tree, node, QUEUE_HELD);
     if (judges && !node->is_reported && node->parent->entry)
-        report_warning("warning: another process has created %s, but this host is a standby; "
-                       "it is not replicated, and a takeover sets it aside",
-                       tree_absolute(m->tree, node, path));
+        report_warning(
+            "warning: another process has created %s, but this host is a standby; "
+            "it is not replicated, and a takeover sets it aside",
+            tree_absolute(m->tree, node, path));
     node->is_reported |= judges;
     return ERR_OK;
 }
@@ -174,7 +188,8 @@ static enum err mirror_examine(struct mirror *m, bool judges, struct why *why)
     struct stat info;
 
     if (watch_drain(tree, why)) return why->code;
-    while (judges && (node = tree_pop(tree, QUEUE_HELD))) tree_enqueue(tree, node, QUEUE_DUE);
+    while (judges && (node = tree_pop(tree, QUEUE_HELD)))
+        tree_enqueue(tree, node, QUEUE_DUE);
     while ((node = tree_pop(tree, QUEUE_DUE)) || (node = tree_pop(tree, QUEUE_WRITTEN))) {
         struct entry *entry = node->entry;
 
@@ -216,17 +231,20 @@ static enum err mirror_detach(struct mirror *m, struct why *why)
     struct entry *entry;
     struct stat info;
 
-    STAILQ_FOREACH(entry, &m->entries->pending, pending) {
+    STAILQ_FOREACH(entry, &m->entries->pending, pending)
+    {
         if (entry->number == ENTRY_ROOT || !mirror_check(m, entry, &info)) continue;
-        if (!mirror_has_type(m, entry) ? mirror_release(m, entry, why)
-                                       : !mirror_is_in_place(m, entry) && disk_stage(m, entry, why))
+        if (!mirror_has_type(m, entry)
+                ? mirror_release(m, entry, why)
+                : !mirror_is_in_place(m, entry) && disk_stage(m, entry, why))
             return why->code;
     }
     return ERR_OK;
 }
 
 /* Asks for the rows that a file lacks. It stays pending. */
-static enum err mirror_request_blocks(struct mirror *m, struct entry *entry, struct why *why)
+static enum err mirror_request_blocks(struct mirror *m, struct entry *entry,
+                                      struct why *why)
 {
     struct mirror_request *request = &m->request;
     bool has_base = m->is_cold && entry->node && entry->held_version < m->version;
@@ -243,7 +261,8 @@ static enum err mirror_request_blocks(struct mirror *m, struct entry *entry, str
         if (request->n_wanted++ >= MIRROR_WANTED_MAX)
             request->blocks_after = 0;
         else
-            snprintf(request->wanted + len, sizeof request->wanted - len, len ? "%u," : ",%u,", entry->number);
+            snprintf(request->wanted + len, sizeof request->wanted - len,
+                     len ? "%u," : ",%u,", entry->number);
     }
     if (entry->held_version < request->cursor) request->cursor = entry->held_version;
     return has_base ? ERR_OK : mirror_release(m, entry, why);
@@ -294,30 +313,39 @@ static enum err mirror_claim_name(struct mirror *m, struct entry *entry,
     struct tree_node *occupant = tree_find(m->tree, directory, entry->name);
 
     if (!occupant || !occupant->type || occupant == entry->node) return ERR_OK;
-    if (!occupant->entry) return stray_judge(m, occupant, entry->node ? NULL : entry, why);
-    if (occupant->entry->parent == entry->parent && !strcmp(occupant->entry->name, entry->name))
+    if (!occupant->entry)
+        return stray_judge(m, occupant, entry->node ? NULL : entry, why);
+    if (occupant->entry->parent == entry->parent &&
+        !strcmp(occupant->entry->name, entry->name))
         return mirror_corrupt(m, entry, why);
     entry_mark_pending(m->entries, occupant->entry);
     return disk_stage(m, occupant->entry, why);
 }
 
 static enum err mirror_place_in(struct mirror *m, struct entry *entry,
-                                struct tree_node *directory, bool *is_done, struct why *why)
+                                struct tree_node *directory, bool *is_done,
+                                struct why *why)
 {
     bool waits = entry->data.type == ENTRY_DATABASE && !m->is_promoting;
 
     *is_done = true;
-    if (!(waits && entry->node) && mirror_claim_name(m, entry, directory, why)) return why->code;
-    if (entry_is_file(entry) && mirror_complete_file(m, entry, is_done, why)) return why->code;
+    if (!(waits && entry->node) && mirror_claim_name(m, entry, directory, why))
+        return why->code;
+    if (entry_is_file(entry) && mirror_complete_file(m, entry, is_done, why))
+        return why->code;
     if (!*is_done) return ERR_OK;
-    if ((!entry->node && disk_create(m, directory, entry->name, entry, entry->data.type, why)) ||
+    if ((!entry->node &&
+         disk_create(m, directory, entry->name, entry, entry->data.type, why)) ||
         disk_set_attributes(m, entry, why))
         return why->code;
     if (waits) return disk_stage(m, entry, why);
-    return mirror_is_in_place(m, entry) ? ERR_OK : disk_move(m, entry->node, directory, entry->name, why);
+    return mirror_is_in_place(m, entry)
+               ? ERR_OK
+               : disk_move(m, entry->node, directory, entry->name, why);
 }
 
-static enum err mirror_place(struct mirror *m, struct entry *entry, bool *is_done, struct why *why)
+static enum err mirror_place(struct mirror *m, struct entry *entry, bool *is_done,
+                             struct why *why)
 {
     struct entry *parent = entry_find(m->entries, entry->parent);
     char path[PATH_MAX];
@@ -337,8 +365,9 @@ static enum err mirror_place(struct mirror *m, struct entry *entry, bool *is_don
     if (!mirror_is_in_place(m, parent)) e = mirror_place(m, parent, is_done, why);
     entry->is_being_placed = false;
     if (e) return e;
-    if (parent->is_skipped || ((m->tree->n_excludes || parent->number == ENTRY_ROOT) &&
-                               entry_path(m->entries, entry, path) && tree_excludes(m->tree, path)))
+    if (parent->is_skipped ||
+        ((m->tree->n_excludes || parent->number == ENTRY_ROOT) &&
+         entry_path(m->entries, entry, path) && tree_excludes(m->tree, path)))
         return mirror_skip(m, entry, why);
     return mirror_place_in(m, entry, parent->node, is_done, why);
 }
@@ -374,8 +403,9 @@ static void mirror_add_pending(struct mirror *m)
     struct entry *entry;
 
     STAILQ_FOREACH(entry, &m->entries->pending, pending)
-        has_directory |= m->has_skipped && entry->data.type == ENTRY_DIRECTORY;
-    for (entry = NULL; (has_directory || m->is_promoting) && (entry = entry_next(m->entries, entry));)
+    has_directory |= m->has_skipped && entry->data.type == ENTRY_DIRECTORY;
+    for (entry = NULL;
+         (has_directory || m->is_promoting) && (entry = entry_next(m->entries, entry));)
         if (entry->is_skipped || (m->is_promoting && entry->data.type == ENTRY_DATABASE))
             entry_mark_pending(m->entries, entry);
 }
@@ -386,8 +416,8 @@ static enum err mirror_end_promotion(struct mirror *m, struct why *why)
 
     if (staging && staging->type && stray_judge(m, staging, NULL, why)) return why->code;
     for (struct entry *entry = NULL; (entry = entry_next(m->entries, entry));)
-        if (entry->node && entry->data.type == ENTRY_DIRECTORY && !(entry->mode & S_IWUSR) &&
-            disk_set_attributes(m, entry, why))
+        if (entry->node && entry->data.type == ENTRY_DIRECTORY &&
+            !(entry->mode & S_IWUSR) && disk_set_attributes(m, entry, why))
             return why->code;
     return mirror_examine(m, true, why);
 }
@@ -396,8 +426,9 @@ static enum err mirror_reconcile(struct mirror *m, struct why *why)
 {
     mirror_add_pending(m);
     /* Strays are judged between the passes, and may supply what an entry lacks. */
-    if (mirror_examine(m, false, why) || mirror_detach(m, why) || mirror_place_pending(m, false, why) ||
-        mirror_examine(m, true, why) || mirror_detach(m, why))
+    if (mirror_examine(m, false, why) || mirror_detach(m, why) ||
+        mirror_place_pending(m, false, why) || mirror_examine(m, true, why) ||
+        mirror_detach(m, why))
         return why->code;
     m->request = (struct mirror_request){m->version, m->version, .n_wanted = 0};
     m->done_bytes = m->total_bytes = 0;

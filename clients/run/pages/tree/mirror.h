@@ -41,6 +41,7 @@ struct mirror {
     int64_t version; /* of the entries, while it settles */
     struct entry *open_entry;
     int open_fd;
+    uint64_t open_bytes; /* the size of that file */
     struct aside aside;
     bool has_skipped, has_warned_of_owners;
     struct progress progress;

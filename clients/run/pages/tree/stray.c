@@ -20,18 +20,13 @@ struct stray_content {
     const struct history_record *record;
 };
 
-struct stray_reading {
-    struct mirror *m;
-    const struct tree_node *node;
-};
-
 static enum err stray_on_block(void *context, const struct page_view *view,
                                uint32_t block, const uint8_t *data, struct why *why)
 {
-    struct mirror *m = ((struct stray_reading *)context)->m;
+    struct mirror *m = context;
 
-    (void)block, (void)data, (void)why;
-    m->done_bytes += view->page_size;
+    (void)data, (void)why;
+    m->done_bytes += page_view_bytes(view, block);
     report_progress(&m->progress, "checking", m->tree->path, m->done_bytes,
                     m->total_bytes > m->done_bytes ? m->total_bytes : m->done_bytes);
     return ERR_OK;
@@ -48,9 +43,8 @@ static bool stray_look_up(const struct mirror *m, struct page_hash key,
     return out->is_preferred || out->record;
 }
 
-static enum err stray_read_file(struct mirror *m, const struct tree_node *node, int fd,
-                                const struct entry *preferred, struct stray_content *out,
-                                struct why *why)
+static enum err stray_read_file(struct mirror *m, int fd, const struct entry *preferred,
+                                struct stray_content *out, struct why *why)
 {
     uint64_t bytes = (uint64_t)out->info.st_size;
     uint32_t page_size = databases_page_size(preferred, fd, bytes);
@@ -59,9 +53,7 @@ static enum err stray_read_file(struct mirror *m, const struct tree_node *node, 
                              .end = bytes};
     struct db_size size = format_db_size(format_reader(&fd), bytes, 0);
 
-    if (page_map_compare(&out->map, &view, stray_on_block,
-                         &(struct stray_reading){m, node}, why))
-        return why->code;
+    if (page_map_compare(&out->map, &view, stray_on_block, m, why)) return why->code;
     page_map_accept(&out->map);
     if (stray_look_up(m, entry_key_of_file(&out->map.content, bytes), preferred, out) ||
         !size.has_count || size.pages >= view.pages)
@@ -88,7 +80,7 @@ static enum err stray_read(struct mirror *m, const struct tree_node *node,
     if (fstat(fd, &out->info))
         e = disk_failed(m, node, "read", why);
     else if (S_ISREG(node->type))
-        e = stray_read_file(m, node, fd, preferred, out, why);
+        e = stray_read_file(m, fd, preferred, out, why);
     else if (readlinkat(fd, "", target, sizeof target - 1) > 0)
         stray_look_up(m, entry_key_of_link(target), preferred, out);
     close(fd);

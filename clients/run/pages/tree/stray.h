@@ -15,7 +15,8 @@ typedef enum err (*stray_recover)(const char *path, struct why *why);
 MUST_USE enum err stray_survey(struct mirror *m, int64_t version, stray_recover recover,
                                struct why *why);
 /* After the survey: the first file whose content the cluster never had, or NULL. */
-MUST_USE enum err stray_find_unknown(struct mirror *m, struct tree_node **out, struct why *why);
+MUST_USE enum err stray_find_unknown(struct mirror *m, struct tree_node **out,
+                                     struct why *why);
 /* The size of the databases in the directory. */
 uint64_t stray_database_bytes(const struct mirror *m);
 
@@ -23,7 +24,7 @@ uint64_t stray_database_bytes(const struct mirror *m);
 bool stray_is_left_alone(const struct tree_node *node);
 /* The node may be bound to `preferred`, an entry without a node, in its present place.
  * Otherwise its name is free afterwards. */
-MUST_USE enum err stray_judge(struct mirror *m, struct tree_node *node, struct entry *preferred,
-                              struct why *why);
+MUST_USE enum err stray_judge(struct mirror *m, struct tree_node *node,
+                              struct entry *preferred, struct why *why);
 
 #endif

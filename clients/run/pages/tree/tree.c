@@ -236,7 +236,8 @@ void tree_discard(struct tree *tree, struct tree_node *top)
 
 void tree_free_discarded(struct tree *tree)
 {
-    for (struct tree_node *node; (node = tree_pop(tree, QUEUE_DISCARDED));) tree_free(tree, node);
+    for (struct tree_node *node; (node = tree_pop(tree, QUEUE_DISCARDED));)
+        tree_free(tree, node);
 }
 
 void tree_enqueue(struct tree *tree, struct tree_node *node, enum tree_queue queue)
@@ -310,8 +311,8 @@ int tree_open(const struct tree *tree, const struct tree_node *node, int flags)
 bool tree_stat(const struct tree *tree, const struct tree_node *node, struct stat *out)
 {
     int parent = tree_open_parent(tree, node);
-    bool found = parent >= 0 &&
-                 !fstatat(parent, tree_name(node), out, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH);
+    bool found = parent >= 0 && !fstatat(parent, tree_name(node), out,
+                                         AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH);
 
     tree_close_parent(tree, parent);
     return found && tree_is_node(node, out);

@@ -19,7 +19,8 @@ enum {
 
 struct watch_pass {
     struct tree *tree;
-    struct tree_node *moved; /* its name is gone, and the next event may give its new one */
+    struct tree_node
+        *moved; /* its name is gone, and the next event may give its new one */
     uint32_t cookie;
     bool has_lost_events;
     const struct tree_node *directory; /* the last one that was opened */
@@ -158,7 +159,8 @@ static void watch_read_events(struct watch_pass *pass)
             watch_apply(pass, event);
             at += (ssize_t)(sizeof *event + event->len);
         }
-    } while (len > (ssize_t)(sizeof events - EVENT_BYTES_MAX) || (len > 0 && pass->moved));
+    } while (len > (ssize_t)(sizeof events - EVENT_BYTES_MAX) ||
+             (len > 0 && pass->moved));
     watch_end_move(pass);
 }
 
@@ -180,7 +182,8 @@ static bool watch_scan(struct tree *tree, struct tree_node *node, int fd)
         watch_stop(tree, node);
         node->watch = watch;
         node->needs_scan = true;
-        tree_check_memory(!map_put(&tree->by_watch, &node->watch, sizeof watch, node, NULL));
+        tree_check_memory(
+            !map_put(&tree->by_watch, &node->watch, sizeof watch, node, NULL));
     }
     if (watch > 0 && node->needs_scan) {
         const struct dirent *found;
@@ -208,8 +211,9 @@ static bool watch_examine(struct watch_pass *pass, const struct tree_node *node,
     if (pass->directory != directory || pass->directory_fd < 0) {
         if (pass->directory_fd >= 0) close(pass->directory_fd);
         pass->directory = directory;
-        pass->directory_fd = node->parent ? tree_open(pass->tree, directory, O_PATH)
-                                          : fcntl(pass->tree->root_fd, F_DUPFD_CLOEXEC, 0);
+        pass->directory_fd = node->parent
+                                 ? tree_open(pass->tree, directory, O_PATH)
+                                 : fcntl(pass->tree->root_fd, F_DUPFD_CLOEXEC, 0);
     }
     return pass->directory_fd >= 0 &&
            !statx(pass->directory_fd, tree_name(node),
@@ -242,7 +246,8 @@ static bool watch_refresh(struct watch_pass *pass, struct tree_node *node)
         pass->has_lost_events && info.stx_ctime.tv_sec >= tree->drained_at_s - 1;
     node->needs_scan |= pass->has_lost_events;
     node->is_mount = node->parent && info.stx_attributes & STATX_ATTR_MOUNT_ROOT;
-    node->is_excluded = node->parent && (tree->n_excludes || node->parent == tree->root) &&
+    node->is_excluded = node->parent &&
+                        (tree->n_excludes || node->parent == tree->root) &&
                         tree_excludes(tree, tree_relative(node, path));
     tree_enqueue(tree, node, QUEUE_DUE);
     if (S_ISDIR(type) && !node->is_mount && !node->is_excluded) {
@@ -301,12 +306,15 @@ enum err watch_open(struct tree *tree, struct why *why)
     if (fd < 0 || fstat(fd, &info)) return why_errno(why, "cannot open %s", tree->path);
     if (tree->root_fd >= 0) close(tree->root_fd);
     tree->root_fd = fd;
-    tree_set_inode(tree, tree->root, S_IFDIR, (struct tree_inode){info.st_dev, info.st_ino});
+    tree_set_inode(tree, tree->root, S_IFDIR,
+                   (struct tree_inode){info.st_dev, info.st_ino});
     tree_mark_stale(tree, tree->root);
-    if (tree->inotify < 0 && (tree->inotify = inotify_init1(IN_NONBLOCK | IN_CLOEXEC)) < 0)
-        return why_set(why, ERR_IO,
-                       "cannot watch %s: %s; raise the sysctl fs.inotify.max_user_instances",
-                       tree->path, strerror(errno));
+    if (tree->inotify < 0 &&
+        (tree->inotify = inotify_init1(IN_NONBLOCK | IN_CLOEXEC)) < 0)
+        return why_set(
+            why, ERR_IO,
+            "cannot watch %s: %s; raise the sysctl fs.inotify.max_user_instances",
+            tree->path, strerror(errno));
     return ERR_OK;
 }
 
