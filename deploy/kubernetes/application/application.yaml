@@ -48,10 +48,9 @@ spec:
           image: my-app
           command:
             - /rqlite-run/bin/rqlite-run
-            - --pages
             - --nodes=rqlite-svc-internal:4001
             - --app=my-app
-            - --db=/data/app.db
+            - --dir=/data/app # not the mount point, because the launcher keeps its state in /data/app-rqlite
             - --
           args: [/app/server] # the image's ENTRYPOINT and CMD
           ports:
@@ -74,7 +73,7 @@ spec:
       volumes:
         - name: rqlite-run
           emptyDir: {}
-        - name: data # the cluster has every commit, so this need not persist
+        - name: data # the cluster has the directory, so this need not persist
           emptyDir: {}
 ---
 apiVersion: v1

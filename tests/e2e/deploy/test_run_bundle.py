@@ -73,11 +73,15 @@ def test_the_example_runs_in_an_empty_image_with_tls_credentials_and_a_host_name
         (root / "etc/hosts").write_text("127.0.0.1 localhost\n")
         shutil.copy(ca.cert, root / "etc/ssl/certs/ca-certificates.crt")
         if number == 0:
-            subprocess.check_call([SQLITE3, root / "data/app.db", "CREATE TABLE t(v)"])
+            (root / "data/app").mkdir()
+            (root / "data/app/secret.key").write_text("key")
+            subprocess.check_call([SQLITE3, root / "data/app/app.db", "CREATE TABLE t(v)"])
         env = {"PATH": os.environ["PATH"], "RQLITE_RUN_USER": "app:p", "RQLITE_RUN_TLS": "1"}
-        done = in_root(root, *command, *app["args"], "/data/app.db", input="\n", env=env)
+        done = in_root(root, *command, *app["args"], "/data/app/app.db", input="\n", env=env)
         assert (done.returncode, done.stdout) == (0, expected), done.stderr
-    forwarding = [word for word in command if word != "--pages" and not word.startswith("--app")]
+        assert (root / "data/app/secret.key").read_text() == "key"
+        assert sorted(os.listdir(root / "data")) == ["app", "app-rqlite"] and "warning" not in done.stderr
+    forwarding = [word.replace("--dir=/data/app", "--db=/data/app.db") for word in command if not word.startswith("--app")]
     assert "needs glibc" in in_root(root, *forwarding, *app["args"], env=env).stderr
 
 
