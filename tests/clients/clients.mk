@@ -6,11 +6,12 @@ RUN_TEST_PACKAGES := sqlite3 php-cli php-sqlite3 php-intl php-mbstring php-xml r
     fossil musl-tools libxerial-sqlite-jdbc-java $$(command -v javac >/dev/null || echo default-jdk-headless)
 RUN_TEST_SOURCES  := build/clients/django/unpacked build/clients/mediawiki/unpacked
 PAGES_PROGRAMS    := $(addprefix build/clients/pages/,modernc musl better-sqlite3/installed)
+DIR_PROGRAMS      := build/clients/pocketbase/base $(if $(RUN_FULL),build/clients/gitea/bin/gitea build/clients/home-assistant/installed)
 
 test-clients: ## install dependencies, build, test the drivers and third-party clients (T=name)
 	@bash deploy/build/install-packages $(PACKAGES) python3-venv git openssl ca-certificates nginx haproxy $(RUN_TEST_PACKAGES) \
 	    $$(command -v go >/dev/null || echo golang-go) $$(command -v npm >/dev/null || echo npm)
-	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl $(RUN_TEST_SOURCES) $(PAGES_PROGRAMS)
+	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl $(RUN_TEST_SOURCES) $(PAGES_PROGRAMS) $(DIR_PROGRAMS)
 	@PATH="$(CLIENTS_ENV)/bin:$$PATH" PYTHON="$(CLIENTS_ENV)/bin/python" SUITE=clients REQUIRE_TOOLS=1 \
 	    VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-e2e
 
@@ -53,7 +54,18 @@ build/clients/pages/better-sqlite3/installed: $(wildcard tests/clients/pages/bet
 	cd $(@D) && MAKEFLAGS= CFLAGS=-O0 CXXFLAGS=-O0 npm install --no-audit --no-fund --silent
 	touch $@
 
-test-rqlite-run: ## test rqlite-run with twelve modules of Django's tests and all --replica variants, then under ASan and TSan
+# Servers for --dir. PocketBase needs Go 1.25, and shares its unoptimised standard library with modernc.
+build/clients/pocketbase/base: | build/clients/pages/modernc
+	CGO_ENABLED=0 GOBIN="$(CURDIR)/$(@D)" go install -gcflags='all=-N -l' -ldflags='-s -w' github.com/pocketbase/pocketbase/examples/base@v0.36.8
+build/clients/gitea/bin/gitea:
+	if command -v gitea; then mkdir -p $(@D) && cp "$$(command -v gitea)" $@; \
+	else micromamba create -y -q -p "$(CLIENTS_ENV)/gitea" -c conda-forge --no-deps gitea=1.25.5; fi
+build/clients/home-assistant/installed: tests/clients/home-assistant.txt | build/clients/installed
+	rm -rf $(@D)
+	build/clients/bin/pip install -q --disable-pip-version-check --no-compile --no-deps --target $(@D) -r $<
+	touch $@
+
+test-rqlite-run: ## test rqlite-run with Gitea, Home Assistant, more of Django's tests and all --replica variants, then under ASan and TSan
 	@RUN_FULL=1 $(MAKE) --no-print-directory test-clients T=test_run_
 	@for variant in asan tsan; do \
 	    $(MAKE) --no-print-directory -j$$(nproc) VARIANT=$$variant rqlite-run && \
