@@ -256,7 +256,7 @@ static void call_on_message(struct net_request *r, const ProtobufCMessage *messa
         c->db->conn_settings = m->conn_settings & ~(uint64_t)CONN_COUNTERS;
     if (c->sets_counters) counters_on_message(c, m);
     answer_feed(&c->answer, m);
-    if (c->answer.done) counters_release(c->db);
+    if (c->answer.done || c->db->awaited) counters_release(c->db);
     if (m->n_events == 0) { /* the end, or a sign of life */
         c->answer.message = NULL;
         return;

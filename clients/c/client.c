@@ -334,7 +334,15 @@ enum rqlite_code rqlite_try_next(struct rqlite_call *call, struct rqlite_event *
 
 enum rqlite_code rqlite_next(struct rqlite_call *call, struct rqlite_event *event)
 {
-    return client_next(call, event, call_take);
+    struct rqlite *db = call->db;
+
+    if (db->telling) return client_next(call, event, call_take); /* it does not block */
+    db->awaited = call;
+    if (!list_empty(&call->pipelined.held)) counters_release(db);
+    enum rqlite_code code = client_next(call, event, call_take);
+
+    db->awaited = NULL;
+    return code;
 }
 
 const struct rqlite_error *rqlite_call_error(const struct rqlite_call *call)

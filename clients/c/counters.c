@@ -124,6 +124,20 @@ void counters_release(struct rqlite *db)
                  EV_TIMEOUT, 1);
 }
 
+/* Does the program block on a held call, while a write's response cannot end until the program
+ * reads its rows? */
+static bool counters_are_deadlocked(const struct rqlite *db)
+{
+    if (!db->awaited || list_empty(&db->awaited->pipelined.held)) return false;
+    for (const struct list *l = db->calls.next; l != &db->calls; l = l->next) {
+        const struct rqlite_call *c = LIST_ITEM(l, const struct rqlite_call, all);
+
+        if (c->sets_counters && !c->on_ready && c->answer.message && !c->answer.done)
+            return true;
+    }
+    return false;
+}
+
 bool counters_admit(struct rqlite_call *c)
 {
     struct rqlite *db = c->db;
@@ -132,8 +146,10 @@ bool counters_admit(struct rqlite_call *c)
     if (list_empty(&p->held)) return true;
     if (db->held.next != &p->held) return false;
     if (p->reads_counters || (p->appends && db->schema.state != SCHEMA_PLAIN)) {
-        if (counters_are_pending(db, &c->all)) return false;
-        if (!db->counters_unknown) p->sent = db->counters;
+        bool are_pending = counters_are_pending(db, &c->all);
+
+        if (are_pending && !counters_are_deadlocked(db)) return false;
+        if (!are_pending && !db->counters_unknown) p->sent = db->counters;
     }
     list_remove(&p->held);
     counters_release(db);

@@ -298,6 +298,7 @@ struct rqlite {
     int64_t timeout_ms;
     Rqlite__Counters counters;
     bool counters_unknown;
+    struct rqlite_call *awaited; /* the call that rqlite_next() blocks on, or NULL */
     struct { /* whether the schema reads a counter; valid until no write is pending */
         enum { SCHEMA_UNKNOWN, SCHEMA_PLAIN, SCHEMA_READS_COUNTERS } state;
         struct rqlite_call *probe; /* owned; the query that finds out, or NULL */

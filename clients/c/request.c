@@ -274,6 +274,21 @@ bool request_may_change_rows(const struct rqlite_request *r)
     return false;
 }
 
+/* A counter takes no arguments, unlike the column list of a table such as price_changes. */
+static bool request_is_empty_call(const char *sql)
+{
+    static const char *const keywords[] = {"all", "distinct", "order"};
+
+    sql = request_first_word(sql);
+    if (*sql != '(') return false;
+    sql = request_first_word(sql + 1);
+    for (size_t i = 0; i < sizeof keywords / sizeof *keywords; i++)
+        if (request_begins_with(sql, keywords[i]) &&
+            !request_is_word_byte(sql[strlen(keywords[i])]))
+            return true;
+    return *sql == ')' || *sql == '*';
+}
+
 bool request_sql_mentions_counters(const char *sql)
 {
     for (const char *at = sql; *at; at++) {
@@ -281,7 +296,7 @@ bool request_sql_mentions_counters(const char *sql)
                      : request_begins_with(at, "rowid") ? strlen("rowid")
                                                         : 0;
 
-        if (len && *request_first_word(at + len + strspn(at + len, "\"`]")) == '(')
+        if (len && request_is_empty_call(at + len + strspn(at + len, "\"`]")))
             return true;
     }
     return false;

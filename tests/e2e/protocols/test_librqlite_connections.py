@@ -117,6 +117,12 @@ def test_pipelined_writes_give_the_schema_their_clients_counters(node, connect, 
         assert node.query("SELECT v FROM log") == [[10], [20], [30]]
 
 
+def test_a_pipelined_write_does_not_wait_for_rows_that_the_program_reads_later(node, connect):
+    node.start().write("CREATE TABLE t(v)", "CREATE TABLE log(v DEFAULT (last_insert_rowid()))")
+    assert not connect(node).run(".twice " + NUMBERS % 30 + "INSERT INTO t SELECT i FROM n RETURNING zeroblob(100000)").error
+    assert node.one("SELECT count(*) FROM t") == 60
+
+
 def test_a_script_continues_from_its_clients_counters(node, connect):
     node.start().write(TABLE, "CREATE TABLE k(a, b, c)")
     db, note = connect(node), "INSERT INTO k VALUES (last_insert_rowid(), changes(), total_changes())"
