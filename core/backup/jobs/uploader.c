@@ -10,6 +10,7 @@
 #include "core/base/metrics.h"
 #include "core/base/repeats.h"
 #include "core/base/text.h"
+#include "core/node/duties/past.h"
 #include "core/node/runtime/node.h"
 
 #define PAUSE_MIN_NS UINT64_C(1000000)
@@ -78,18 +79,33 @@ static void uploader_failed(struct uploader *u, const struct why *why)
     metrics_add(u->chore.metrics, METRIC_uploader_num_uploads_fail, 1);
 }
 
+/* Lease renewals need no upload, so they count as stored. Scripts wait until this index has
+ * reached db_applied_index. */
+static uint64_t uploader_covered_index(const struct uploader *u)
+{
+    const struct past *past = node_past(u->chore.node);
+    struct node_progress p;
+
+    node_progress(u->chore.node, &p);
+    uint64_t changed = past_changed_index(past);
+
+    /* An entry that is still being applied may yet change data. */
+    if (past_data_index(past) > u->round.index) return u->round.index;
+    return MAX(u->round.index, MIN(changed, p.applied_index));
+}
+
 static void uploader_succeeded(struct uploader *u, uint64_t began_wall_ns,
                                uint64_t took_ns)
 {
     char size[TEXT_SIZE_MAX], took[TEXT_DURATION_MAX];
     struct metrics *m = u->chore.metrics;
-    uint64_t bytes = u->round.bytes;
+    uint64_t bytes = u->round.bytes, index = uploader_covered_index(u);
 
     (void)repeats_forget(&u->said, 1);
     uploader_note(u, NULL);
     pthread_mutex_lock(&u->chore.lock);
     u->last.current_ns = began_wall_ns;
-    u->last.index = u->round.index;
+    u->last.index = index;
     if (bytes > 0) {
         u->last.upload_ns = clock_wall_ns(clock_real());
         u->last.took_ns = took_ns;

@@ -45,7 +45,10 @@ static bool config_has_age_key(const char *text)
 bool config_asks_for_encryption(const struct doc *member)
 {
     if (config_is_off(member)) return false;
-    if (config_names_encryption(member->key)) return true;
+    /* A number is a switch, but not a key or a file: "age_days" does not count. */
+    if (config_names_encryption(member->key) &&
+        (member->type != DOC_INT || strncasecmp(member->key, "encrypt", 7) == 0))
+        return true;
     if (member->type == DOC_TEXT) return config_has_age_key(member->v.text.s);
     if (member->type < DOC_ARRAY) return false;
     for (const struct doc *d = member->v.kids.first; d; d = d->next)

@@ -171,7 +171,7 @@ def test_a_misplaced_encryption_setting_fails_startup(file, config, node, key):
 
 
 def test_settings_that_ask_for_no_encryption_only_warn(file, config, node, directory):
-    path = config(file, {"server_side_encryption": "AES256"}, recipients=[], identity_file="", encryption="none")
+    path = config(file, {"server_side_encryption": "AES256"}, recipients=[], identity_file="", encryption="none", age_days=30)
     fill(node.start("-auto-backup", path), "a")
     wait_backed_up(node)
     assert values_in(file.get(), directory) == ["a"]

@@ -37,6 +37,8 @@ def test_an_idle_owner_causes_no_upload_and_its_backup_is_taken_over(make_node, 
         return counter(node, "num_uploads_ok") == before
 
     wait_until(is_quiet, "renewals without an upload")
+    applied = node.get("/status?key=store.db_applied_index").json
+    wait_until(lambda: int(node.get("/status?key=auto_backups.last_index").json) >= applied, "last_index to include the renewals")
     owner.crash()
     node.kill()
     empty_site.nodes = [make_node("2").start("-auto-restore", config)]
