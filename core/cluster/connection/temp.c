@@ -312,6 +312,16 @@ static bool temp_may_be_source(const struct connection *c, const struct step *s)
             temp_includes(temp_objects_of(c->state->temp), "table"));
 }
 
+/* The keyword, not the function of that name. */
+static bool temp_has_replace(const char *sql)
+{
+    const char *end = sql + strlen(sql);
+
+    for (struct db_token t; sql_token(&sql, end, &t);)
+        if (sql_token_is(&t, "replace") && !sql_take(&sql, end, "(")) return true;
+    return false;
+}
+
 /* Whether the step may remove or overwrite rows that were copied to TEMP. */
 static bool temp_changes_source(const struct connection *c, const struct step *s)
 {
@@ -321,7 +331,7 @@ static bool temp_changes_source(const struct connection *c, const struct step *s
     return temp_may_be_source(c, s) &&
            (verb == SQL_UPDATE || verb == SQL_DROP || verb == SQL_ALTER ||
             (verb == SQL_INSERT &&
-             (sql_has_word(sql, "replace") || sql_has_word(sql, "update"))));
+             (temp_has_replace(sql) || sql_has_word(sql, "update"))));
 }
 
 bool temp_loss_changes_plan(const struct connection *c)

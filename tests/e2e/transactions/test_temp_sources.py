@@ -25,7 +25,7 @@ def test_no_rows_are_destroyed_while_a_table_of_unknown_origin_is_lost(node):
         copy, ["BEGIN", *copy, "COMMIT"], ["SELECT * FROM t", "INSERT INTO log VALUES(1)", "; ".join(["BEGIN", *copy, "COMMIT"])])]
     node.restart()
     for db, sql in cases:
-        db.run("INSERT INTO log VALUES(2)")
+        db.run("INSERT INTO log VALUES(2)", "INSERT INTO log VALUES(replace(2, 2, 3))")
         assert "TEMP table s was lost" in db.error(sql), sql
         for again in "DROP TABLE t", "ALTER TABLE t DROP COLUMN v", "DELETE FROM t":
             assert "TEMP table s was lost" in db.error(again), again
