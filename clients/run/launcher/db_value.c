@@ -5,11 +5,11 @@
  * database has it.
  */
 #include <ctype.h>
+#include <fcntl.h>
 #include <fnmatch.h>
 #include <glob.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "clients/run/common/catalog.h"
@@ -52,14 +52,25 @@ static bool db_value_is_pattern(const char *value, const char *part)
     return is_pattern;
 }
 
+static bool db_value_is_database(const char *path)
+{
+    static const char MAGIC[] = "SQLite format 3";
+    char header[sizeof MAGIC] = "";
+    int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    bool found = fd >= 0 && pread(fd, header, sizeof header, 0) > 0 &&
+                 !memcmp(header, MAGIC, sizeof MAGIC);
+
+    if (fd >= 0) close(fd);
+    return found;
+}
+
 static bool db_value_is_list(const char *value, const char *part)
 {
     char first[PATH_MAX];
-    struct stat info;
 
     snprintf(first, sizeof first, "%.*s", (int)strcspn(value, ",;: "), value);
     return db_value_matches(part, "*.@(db|db3|sqlite|sqlite3)[,;: ]*") ||
-           (strcmp(first, value) != 0 && !stat(first, &info) && S_ISREG(info.st_mode));
+           (strcmp(first, value) != 0 && db_value_is_database(first));
 }
 
 static bool db_value_is_in_command(const char *value, char *const *command)
@@ -78,7 +89,7 @@ static const char *db_value_fault(const char *value, char *const *command)
             value, "@(file:|sqlite?(3):|jdbc:|+([a-z0-9+])://|Data Source=|:memory:)*"))
         return "is a URI or a connection string; give the file's path";
     if (db_value_matches(value, "~*([a-z0-9_.-])/*") ||
-        db_value_matches(value, "?(*/)$[{(A-Z]*"))
+        db_value_matches(part, "?(*/)$[{(A-Z]*"))
         return "was not expanded by a shell; give the full path";
     /* A program takes these literally. */
     if (db_value_is_in_command(value, command)) return NULL;

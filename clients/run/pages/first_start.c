@@ -79,10 +79,11 @@ enum err first_start_check(struct application *app, size_t file, struct why *why
     int64_t stored_bytes = (int64_t)stored.pages * stored.page_size, stored_count = -1;
     struct stat info;
 
-    if (local->latest.version || app->last_token || !local_has_data(local->path) ||
-        local_recover(local->path, why) == ERR_CORRUPT ||
+    if (local->latest.version || app->last_token || !app->store.files[file].origin ||
+        !local_has_data(local->path) || local_recover(local->path, why) == ERR_CORRUPT ||
         !local_check_known(local, replica_position_of(&app->store, file)) ||
-        stat(local->path, &info) || info.st_size + SIMILAR_BYTES < stored_bytes)
+        stat(local->path, &info) || info.st_size + SIMILAR_BYTES < stored_bytes ||
+        local_is_origin(local, &app->store.files[file]))
         return ERR_OK;
     int64_t count =
         stored_bytes + SIMILAR_BYTES < info.st_size ? -1 : first_start_count(local->path);

@@ -301,6 +301,19 @@ enum err local_check_known(struct local *local, struct position current)
     return e;
 }
 
+bool local_is_origin(struct local *local, const struct store_file *file)
+{
+    struct position current = {.content = file->content};
+    struct page_map map = {0};
+    struct why why;
+    enum err e = local_identify(local, &map, current, &current, &why);
+    bool is_origin =
+        (!e || e == ERR_CORRUPT) && map.content.checksum.words[0] == file->origin;
+
+    page_map_clear(&map);
+    return is_origin;
+}
+
 /* A database that a reader has open can stay in its place, while it is current. */
 static bool local_pin(struct local *local, struct replica *replica,
                       struct position current)

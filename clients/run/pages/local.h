@@ -61,6 +61,8 @@ MUST_USE enum err local_unfollow(const struct local *local, struct replica *repl
 /* Has the database the content of `current`, or of a recorded position? ERR_CORRUPT: no.
  * Any other error: that is unknown. */
 MUST_USE enum err local_check_known(struct local *local, struct position current);
+/* After local_recover(): is the database what the cluster first stored for this file? */
+bool local_is_origin(struct local *local, const struct store_file *file);
 /* Keeps the replica ready for a takeover, and warns of what would go wrong then. */
 void local_prepare(struct local *local, const struct replica *replica,
                    const struct store_file *file);

@@ -26,25 +26,6 @@ static int preflight_executable(const char *path)
     return S_ISREG(info.st_mode) ? 0 : EACCES;
 }
 
-/* Searches as execvp() does. Returns an errno value. */
-static int preflight_find(const char *name, char out[PATH_MAX])
-{
-    const char *directories = getenv("PATH");
-    char *rest = strdupa(directories ? directories : "/bin:/usr/bin");
-    int failure = ENOENT;
-
-    snprintf(out, PATH_MAX, "%s", name);
-    if (!*name || strchr(name, '/')) return preflight_executable(name);
-    for (const char *directory; (directory = strsep(&rest, ":"));) {
-        snprintf(out, PATH_MAX, "%s/%s", *directory ? directory : ".", name);
-        int error = preflight_executable(out);
-
-        if (!error) return 0;
-        if (error == EACCES) failure = error;
-    }
-    return failure;
-}
-
 static bool preflight_read_loader(int fd, char out[PATH_MAX])
 {
     ElfW(Ehdr) file;
@@ -80,14 +61,56 @@ static bool preflight_read_interpreter(const char *path, char out[PATH_MAX],
 
     close(fd);
     if (!is_script) return has_loader;
-    *strchrnul(line, '\n') = 0;
+    char *end = strchrnul(line, '\n');
+
+    while (end[-1] == ' ' || end[-1] == '\t') end--;
+    *end = 0;
+    /* The kernel passes the rest of the line as one argument. */
     const char *program = strtok_r(line + 2, " \t", &rest);
-    const char *argument = program ? strtok_r(NULL, " \t", &rest) : NULL;
+    const char *argument = program && *rest ? rest + strspn(rest, " \t") : NULL;
 
     *is_searched = argument && !strcmp(basename(program), "env") && *argument != '-' &&
                    !strchr(argument, '=');
     if (program) snprintf(out, PATH_MAX, "%s", *is_searched ? argument : program);
     return program;
+}
+
+/* Would execve() find the interpreters of this executable file? */
+static bool preflight_has_interpreters(const char *file)
+{
+    char path[PATH_MAX], interpreter[PATH_MAX];
+    bool is_searched;
+
+    snprintf(path, sizeof path, "%s", file);
+    for (int depth = 0; depth < INTERPRETERS_MAX; depth++) {
+        if (!preflight_read_interpreter(path, interpreter, &is_searched) || is_searched)
+            break;
+        if (preflight_executable(interpreter)) return false;
+        memcpy(path, interpreter, sizeof path);
+    }
+    return true;
+}
+
+/* Searches as execvp() does, which skips a file that lacks its interpreter. Finds the first
+ * such file if there is no other. Returns an errno value. */
+static int preflight_find(const char *name, char out[PATH_MAX])
+{
+    const char *directories = getenv("PATH");
+    char *rest = strdupa(directories ? directories : "/bin:/usr/bin"), path[PATH_MAX];
+    int failure = ENOENT;
+
+    snprintf(out, PATH_MAX, "%s", name);
+    if (!*name || strchr(name, '/')) return preflight_executable(name);
+    for (const char *directory; (directory = strsep(&rest, ":"));) {
+        snprintf(path, sizeof path, "%s/%s", *directory ? directory : ".", name);
+        int error = preflight_executable(path);
+        bool runs = !error && preflight_has_interpreters(path);
+
+        if (runs || (!error && failure)) memcpy(out, path, PATH_MAX);
+        if (runs) return 0;
+        if (failure && (!error || error == EACCES)) failure = error;
+    }
+    return failure;
 }
 
 static void preflight_warn_of_privileges(const char *path)

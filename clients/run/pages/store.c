@@ -7,7 +7,7 @@
 
 #include "clients/run/common/array.h"
 
-/* The columns of _rqlite_files. The last may be missing. */
+/* The columns of _rqlite_files. The last two may be missing. */
 enum {
     COLUMN_ID,
     COLUMN_APP,
@@ -21,7 +21,8 @@ enum {
     COLUMN_STAGED,
     COLUMN_SWEPT,
     COLUMN_IMPORTING,
-    COLUMN_OWNERS
+    COLUMN_OWNERS,
+    COLUMN_ORIGIN
 };
 
 /* A write that must not happen stores NULL in a column that forbids it. */
@@ -32,7 +33,7 @@ static const char *const SCHEMA[] = {
     "CREATE TABLE IF NOT EXISTS _rqlite_terms(token INTEGER PRIMARY KEY, app, serial)",
     "CREATE TABLE IF NOT EXISTS _rqlite_files(id INTEGER PRIMARY KEY CHECK(id < 32768), "
     "app, name, page_size, pages, checksum_0, checksum_1, mode, version DEFAULT 0, "
-    "staged, swept, importing, owners, UNIQUE(app, name))",
+    "staged, swept, importing, owners, origin, UNIQUE(app, name))",
     "CREATE TABLE IF NOT EXISTS _rqlite_pages(id INTEGER PRIMARY KEY, page, data)",
     "CREATE INDEX IF NOT EXISTS _rqlite_pages_by_number ON _rqlite_pages(page)",
 };
@@ -109,12 +110,13 @@ static enum err store_on_file(struct store *store, const struct batch_row *row,
         .version = batch_integer(row, COLUMN_VERSION),
         .staged = batch_integer(row, COLUMN_STAGED),
         .swept = batch_integer(row, COLUMN_SWEPT),
-        .importing = batch_integer(row, COLUMN_IMPORTING)};
+        .importing = batch_integer(row, COLUMN_IMPORTING),
+        .origin = (uint64_t)batch_integer(row, COLUMN_ORIGIN)};
     size_t i = 0;
 
     batch_text(row, COLUMN_NAME, file.name, sizeof file.name);
     batch_text(row, COLUMN_OWNERS, file.owners, sizeof file.owners);
-    store->has_owners = row->n_values > COLUMN_OWNERS;
+    store->has_owners = row->n_values > COLUMN_ORIGIN;
     if (file.content.page_size > PAGE_SIZE_MAX ||
         (file.content.pages && !file.content.page_size))
         return why_set(why, ERR_CORRUPT, "the cluster's row for %s is corrupt",
@@ -223,6 +225,7 @@ void store_add_owners(const struct store *store)
     struct why why;
 
     batch_add(&batch, "ALTER TABLE _rqlite_files ADD COLUMN owners", "");
+    batch_add(&batch, "ALTER TABLE _rqlite_files ADD COLUMN origin", "");
     if (batch_execute_once(&batch, &why)) return; /* another application may be first */
 }
 

@@ -36,6 +36,7 @@ struct store_file {
     int64_t version, staged, swept;
     bool importing;                /* a host has data for version 0 */
     char owners[STORE_OWNERS_MAX]; /* see ownership.h; may be empty */
+    uint64_t origin; /* the first word of its first checksum; 0 if that is unknown */
 };
 
 struct store_app {
@@ -56,7 +57,7 @@ struct store {
     /* Those that the caller added, then any others that the cluster has. */
     struct store_file *files;
     size_t n_files, capacity;
-    bool has_owners; /* the column, which version 1.1 neither creates nor reads */
+    bool has_owners; /* the columns `owners` and `origin`, which version 1.1 lacks */
 };
 
 MUST_USE enum err store_add_file(struct store *store, const char *name, struct why *why);
@@ -82,7 +83,7 @@ MUST_USE enum err store_includes(const struct store *store, int64_t token, int64
  */
 MUST_USE enum err store_claim(const struct store *store, int64_t token, int64_t lease_ms,
                               struct why *why);
-/* Adds the column of `has_owners`. The next read shows whether that succeeded. */
+/* Adds the columns of `has_owners`. The next read shows whether that succeeded. */
 void store_add_owners(const struct store *store);
 /* Any thread. It changes no row if the cluster has another owner or an earlier serial. */
 void store_add_renewal(const struct store *store, struct batch *batch, int64_t token,

@@ -48,7 +48,7 @@ void unused_on_other_database(struct unused *unused, const struct place *place)
     else
         report(
             "warning: the program uses the database %s, which is not replicated, and has "
-            "not opened %s; check --db",
+            "not opened %s for writing; check --db",
             unused->other, path);
 }
 
@@ -124,8 +124,9 @@ void unused_on_exit(struct unused *unused)
     const char *path = unused->has_warned ? unused_find(unused) : NULL;
 
     if (path)
-        report("warning: the program never opened %s; it used %s, which was not "
-               "replicated; check --db",
-               path, unused->other);
+        report(
+            "warning: the program never opened %s for writing; it used %s, which was not "
+            "replicated; check --db",
+            path, unused->other);
     unused_list(unused);
 }

@@ -121,6 +121,18 @@ static bool upload_add_owners(struct upload *upload, size_t i)
     return true;
 }
 
+/* Adds the checksum of a file's first commit, for first_start.h. */
+static void upload_add_origin(struct upload *upload, struct upload_file *file)
+{
+    struct store_file *f = &file->next;
+
+    if (f->version || !upload->store->has_owners) return;
+    f->origin = file->content.checksum.words[0];
+    batch_add(&upload->batch,
+              UNCOUNTED "UPDATE _rqlite_files SET origin = ? WHERE id = ?", "ii",
+              (int64_t)f->origin, f->id);
+}
+
 static enum err upload_send(struct upload *upload, struct why *why)
 {
     struct store *store = upload->store;
@@ -273,6 +285,7 @@ static enum err upload_end(void *context, struct why *why)
 
         if (!file->commits) continue;
         file->may_have_excess |= file->content.pages < f->content.pages;
+        upload_add_origin(upload, file);
         /* A file can shrink without a changed page. */
         if (f->staged == f->version) f->staged++;
         f->version = f->staged;

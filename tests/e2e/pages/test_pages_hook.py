@@ -70,6 +70,14 @@ def test_calls_on_other_files_have_the_kernels_result(site):
 
 
 @needs_root
+def test_a_program_can_change_a_setting_of_its_own_network_namespace(site):
+    script = "unshare", "--net", "sh", "-c", "ip link set lo name own0 && echo 1 >/proc/sys/net/ipv4/conf/own0/forwarding"
+    if subprocess.run(script, check=False).returncode:
+        pytest.skip("network namespaces are not allowed here")
+    site.create().run(*script, user={})
+
+
+@needs_root
 def test_a_program_in_a_chroot_is_trapped(site):
     program = "import os; os.symlink('/app.db', 'link'); os.chroot('.'); os.write(os.open('/../link', os.O_RDWR), b'x')"
     assert "only SQLite can write" in site.create().run(PYTHON, "-c", program, user={}, status=1).stderr
@@ -240,4 +248,4 @@ def test_a_program_that_uses_another_database_gets_two_warnings(site, setup):
 def test_one_mistyped_database_among_several_gets_a_warning(site):
     host = site.create()
     done = host.run(SQLITE3, "app.db", "ATTACH 'jobs.db' AS a; CREATE TABLE a.t(v)", flags=["--db", "job.db"])
-    assert f"never opened {host / 'job.db'}; it used {host / 'jobs.db'}" in done.stderr
+    assert f"never opened {host / 'job.db'} for writing; it used {host / 'jobs.db'}" in done.stderr

@@ -50,6 +50,14 @@ def test_a_value_that_is_no_file_name_is_refused(site, node, launch):
     assert os.listdir(site.operator.directory) == ["tenants"]
 
 
+def test_a_new_database_may_have_an_unusual_path(site, node, launch):
+    site.operator.outside("sh", "-c", "mkdir '$data'; echo text >server; sqlite3 main 'CREATE TABLE t(v)'")
+    run = "--pages", "--nodes", f"127.0.0.1:{node.http}", "/no/such/program"
+    for value in "$data/app.db", "server data.db":
+        launch("--db", value, *run, status=127)
+    assert "is a list" in launch("--db", "main,other", *run)
+
+
 @pytest.mark.parametrize("name", ["a.db,b.db", "what?\n.db", "file:x.db"])
 def test_a_database_that_has_such_a_name_is_replicated(site, name):
     site.files = [name]

@@ -11,9 +11,15 @@ from pages_hosts import SQLITE3, empty_site, query, site  # noqa: F401 (fixtures
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 
 
+def drop_later_columns(node):
+    """Leaves the table as version 1.1 creates it."""
+    for column in "origin", "owners":
+        node.execute(f"ALTER TABLE _rqlite_files DROP COLUMN {column}")
+
+
 @pytest.mark.parametrize(("script", "mode", "status"), [
     (None, 0, 127), ("#!/bin/sh\n", 0o644, 126), ("#!/no/such/shell\n", 0o755, 127), ("#!/bin/sh\r\n", 0o755, 127),
-    ("#!/usr/bin/env no-such-language\n", 0o755, 127)])
+    ("#!/usr/bin/env no-such-language\n", 0o755, 127), ("#!/usr/bin/env sh -e\n", 0o755, 127)])
 def test_a_command_that_cannot_run_fails_before_the_cluster_is_used(empty_site, script, mode, status):
     host = empty_site.host()
     host.ports = [0]
@@ -22,6 +28,18 @@ def test_a_command_that_cannot_run_fails_before_the_cluster_is_used(empty_site, 
         (host / "program").write_bytes(script.encode())
         (host / "program").chmod(mode)
     assert "./program: " in host.run("./program", flags=["--timeout", "0"], status=status).stderr
+
+
+def test_the_search_for_a_command_skips_a_file_that_lacks_its_interpreter(site):
+    host = site.create()
+    for directory, line in ("stale", "#!/no/such/shell"), ("good", "#! /usr/bin/env  sh "):
+        (host / directory).mkdir()
+        (host / directory / "program").write_text(f"{line}\necho {directory}\n")
+        (host / directory / "program").chmod(0o755)
+    site.env["PATH"] = "stale:/usr/bin:/bin"
+    assert "its interpreter /no/such/shell" in host.run("program", status=127).stderr
+    site.env["PATH"] = "stale:good:/usr/bin:/bin"
+    assert host.run("program").stdout == "good\n"
 
 
 @needs_root
@@ -59,7 +77,7 @@ def test_a_program_that_drops_root_can_write_after_a_takeover(site, first_direct
 @needs_root
 def test_a_standby_warns_of_a_directory_that_the_program_could_not_write(site, node):
     first, second = site.create(), site.host()
-    node.execute("ALTER TABLE _rqlite_files DROP COLUMN owners")  # as version 1.1 creates the table
+    drop_later_columns(node)
     first.start().connect("INSERT INTO t VALUES(1)")
     os.chown(second.directory, 0, 0)
     (second / "other").touch()
@@ -99,6 +117,17 @@ def test_real_data_is_not_set_aside_for_an_unused_database(site):
         assert "never replicated" in real.run("true", status=125).stderr
     assert sorted(os.listdir(real.directory)) == ["app.db", "app.db-rqlite"]
     assert query(real / "app.db", "SELECT v FROM t") == [(1,), (2,)]
+
+
+@pytest.mark.parametrize("is_recorded", [True, False])
+def test_a_copy_of_the_imported_file_is_set_aside_after_rows_were_deleted(site, node, is_recorded):
+    first, second = site.create("CREATE TABLE t(v); INSERT INTO t VALUES(1), (2)"), site.host()
+    second.outside("cp", first / "app.db", "app.db")
+    if not is_recorded:
+        drop_later_columns(node)
+    first.run(SQLITE3, "app.db", "DELETE FROM t WHERE v = 1")
+    done = second.run(SQLITE3, "app.db", "SELECT v FROM t")
+    assert done.stdout == "2\n" and "set-aside" in done.stderr
 
 
 def test_an_unused_database_is_set_aside_for_real_data(site):

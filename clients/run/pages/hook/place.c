@@ -124,6 +124,18 @@ static const char *place_skip_directories(struct place *place, char *path)
     return place_enter(place, (int)directory) ? slash + 1 : path;
 }
 
+/* What /proc/sys contains depends on the caller's namespaces. It has no links and no databases. */
+static bool place_is_kernel_setting(const struct place *place, const char *rest)
+{
+    char path[PATH_MAX];
+    struct statfs system;
+
+    if (strstr(rest, "..") || fstatfs(place->directory, &system) ||
+        system.f_type != PROC_SUPER_MAGIC)
+        return false;
+    return strstr(place_describe(place, path), "/proc/sys/");
+}
+
 static bool place_walk(struct place_walk *walk, bool follow)
 {
     struct place *place = walk->place;
@@ -149,7 +161,11 @@ static bool place_walk(struct place_walk *walk, bool follow)
             !fstatat(place->directory, place->name, &place->info, AT_SYMLINK_NOFOLLOW);
         if (!place->exists) {
             place->info = (struct stat){0};
-            return errno == ENOENT && !*next;
+            if (errno != ENOENT) return false;
+            bool found = !*next || place_is_kernel_setting(place, next);
+
+            errno = ENOENT;
+            return found;
         }
         if (S_ISLNK(place->info.st_mode) && (*next || follow)) {
             if (!place_follow(walk, rest)) return false;
