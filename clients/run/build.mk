@@ -6,6 +6,7 @@ RUN_OBJ      = $(patsubst %.c,$(PIC)/%.o,$(wildcard $(1:%=clients/run/%/*.c)))
 RUN_COMMON  := $(PIC)/run-common.a
 RUN_LAUNCHER := $(call RUN_OBJ,launcher forward/launch pages pages/*) $(PIC)/cli/man.o
 RUN_PC      := libprotobuf-c libnghttp2 libssl libcrypto
+LAUNCHER_PC := $(RUN_PC) sqlite3 libevent
 RUN_SQLITE   = $(shell pkg-config --variable=libdir sqlite3)/libsqlite3.so.0
 RUN_STATIC   = $(filter -l%,$(filter-out -ldl -lm -lpthread,$(shell pkg-config --static --libs $(1))))
 GENERATED   += $(RUN_GEN)
@@ -52,7 +53,7 @@ $(RUN_OUT)/preload.so.0: $(filter-out %/audit.o,$(call RUN_OBJ,forward/api forwa
 	    $^ -Wl,-Bstatic $(call RUN_STATIC,$(RUN_PC)) -Wl,-Bdynamic
 
 $(BIN)/rqlite-run: $(RUN_LAUNCHER) $(RUN_COMMON)
-	$(LINK) $(call PKG_LIBS,$(RUN_PC) sqlite3)
+	$(LINK) $(call PKG_LIBS,$(LAUNCHER_PC))
 
 # A directory that works wherever it is copied. Its launcher needs no shared library.
 RUN_BUNDLE  := build/bundle/rqlite-run
@@ -62,13 +63,13 @@ rqlite-run-bundle: $(RUN_TARBALL)
 # The linker's warnings are about dlopen() and getaddrinfo(), for which static/standalone.c provides.
 $(RUN_BUNDLE)/bin/rqlite-run: $(RUN_LAUNCHER) $(call RUN_OBJ,static) $(RUN_COMMON)
 	$(call say,LD,$@)mkdir -p $(@D); $(CC) $(FLAGS) $(CFLAGS) $(LINK_$(VARIANT)) $(LDFLAGS) -static-pie -s -o $@ \
-	    -Wl,--gc-sections $^ $(call RUN_STATIC,$(RUN_PC) sqlite3) -lm 2>$(PIC)/run-static.log || \
+	    -Wl,--gc-sections $^ $(call RUN_STATIC,$(LAUNCHER_PC)) -lm 2>$(PIC)/run-static.log || \
 	    { cat $(PIC)/run-static.log >&2; false; }
 $(RUN_TARBALL): $(RUN_BUNDLE)/bin/rqlite-run $(RUN_LIBS) LICENSE
 	@install -D -s --strip-program=$(STRIP) -t $(RUN_BUNDLE)/lib/rqlite-run $(RUN_LIBS)
 	@ln -sf $(RUN_SQLITE) $(RUN_BUNDLE)/lib/rqlite-run/libsqlite3-system.so
 	@cp LICENSE $(RUN_BUNDLE)
-	@for library in libc6 libssl-dev libnghttp2-14 libprotobuf-c1; do \
+	@for library in libc6 libssl-dev libnghttp2-14 libprotobuf-c1 libevent-2.1-7; do \
 	    install -D -m 644 /usr/share/doc/$$library/copyright $(RUN_BUNDLE)/licenses/$$library 2>/dev/null || true; \
 	done
 	$(call say,TAR,$@)tar -C $(dir $(RUN_BUNDLE)) --owner=0 --group=0 --mode=a+rX --sort=name -I 'gzip -1n' -cf $@ rqlite-run
@@ -79,13 +80,14 @@ $(PIC)/mutants/%.o: %.c | $(GENERATED)
 	@mkdir -p $(@D)
 	$(call say,CC,$<)$(CC) $(filter-out -Ibuild/sqlite,$(FLAGS)) -DPAGES_MUTATIONS $(WARN) $(PKG_CFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
 $(BUILD)/tests/rqlite-run-mutants: $(RUN_MUTABLE:%.c=$(PIC)/mutants/%.o) $(filter-out $(RUN_MUTABLE:%.c=$(PIC)/%.o),$(RUN_LAUNCHER)) $(RUN_COMMON)
-	$(LINK) $(call PKG_LIBS,$(RUN_PC) sqlite3)
+	$(LINK) $(call PKG_LIBS,$(LAUNCHER_PC))
 
 install: install-run
 install-run: rqlite-run
 	install -D -m 755 -t $(DESTDIR)$(PREFIX)/bin $(BIN)/rqlite-run
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/lib/rqlite-run $(RUN_LIBS)
 	ln -sf $(RUN_SQLITE) $(DESTDIR)$(PREFIX)/lib/rqlite-run/libsqlite3-system.so
-	install -d $(DESTDIR)$(PREFIX)/share/man/man1
+	install -d $(DESTDIR)$(PREFIX)/share/man/man1 $(DESTDIR)$(PREFIX)/lib/systemd/system
+	sed 's|/usr/bin/|$(PREFIX)/bin/|' deploy/systemd/rqlite-run@.service > $(DESTDIR)$(PREFIX)/lib/systemd/system/rqlite-run@.service
 	$(BIN)/rqlite-run --man > $(DESTDIR)$(PREFIX)/share/man/man1/rqlite-run.1
 .PHONY: rqlite-run rqlite-run-bundle install-run

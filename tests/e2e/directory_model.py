@@ -210,12 +210,12 @@ class Plan:
         self.commit()
         self.write(file, b"")
 
-    def fill(self, scenes):
+    def fill(self, scenes, only=None):
         choices = [self.create_file, self.replace_file, self.rewrite_file, self.append, self.rotate_log, self.write_mapping, self.rename, self.rename,
                    self.remove, self.remove, self.make_directory, self.link, self.use_database, self.add_database, self.restore_database]
         self.step(f"main = connect({self.name('main.db')}); main.execute('PRAGMA journal_mode={self.rng.choice(['WAL', 'DELETE'])}')")
         for _ in range(scenes):
-            self.rng.choice(choices)()
+            (getattr(self, only) if only else self.rng.choice(choices))()
             self.maybe_commit()
         return self
 

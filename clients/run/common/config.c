@@ -62,6 +62,14 @@ const struct config_option config_options[CONFIG_KEYS] = {
     [CONFIG_STATE] = {"state", "RQLITE_RUN_STATE", "DIRECTORY",
                       "With --dir: where this host keeps its position, and what it sets "
                       "aside. Default: DIRECTORY-rqlite, beside it."},
+    [CONFIG_HTTP] = {"http", "RQLITE_RUN_HTTP", "HOST:PORT",
+                     "With --pages: serve /owner, /live and /metrics at this address."},
+    [CONFIG_HEALTH] = {"health", "RQLITE_RUN_HEALTH", "COMMAND",
+                       "With --pages: run this shell command every second, and hand over "
+                       "if it keeps failing."},
+    [CONFIG_HEALTH_TIMEOUT] =
+        {"health-timeout", "RQLITE_RUN_HEALTH_TIMEOUT", "DURATION",
+         "How long it may fail; ten times that while the program starts. Default 30s."},
 };
 
 static char *config_trim(char *text)

@@ -139,14 +139,17 @@ enum err dir_options_read(struct options *options, struct why *why)
     struct directory_options *dir = &options->pages.directory;
     const char *state = config.text[CONFIG_STATE];
     char beside[PATH_MAX + 8];
+    bool is_exec = options->pages.action == PAGES_EXEC;
 
+    if (!config.text[CONFIG_DIR] && is_exec)
+        return state ? dir_resolve("--state", state, &dir->state, why) : ERR_OK;
     if (!config.text[CONFIG_DIR])
         return state || config.text[CONFIG_EXCLUDE] || config.text[CONFIG_MAX_SIZE]
                    ? why_set(why, ERR_INVALID,
                              "--exclude, --max-size and --state need --dir")
                    : ERR_OK;
     /* Version 1.1 refuses a directory application only under the same name. */
-    if (!config.text[CONFIG_APP])
+    if (!config.text[CONFIG_APP] && !is_exec)
         return why_set(why, ERR_INVALID,
                        "--dir needs --app NAME, the same on every host");
     if (dir_resolve("--dir", config.text[CONFIG_DIR], &dir->path, why)) return why->code;

@@ -15,6 +15,9 @@ enum {
     OPTION_FROM,
     OPTION_STATUS,
     OPTION_RESET,
+    OPTION_JSON,
+    OPTION_CHECK,
+    OPTION_EXEC,
     OPTION_HELP,
     OPTION_MAN,
     OPTION_VERSION,
@@ -46,6 +49,13 @@ static const struct config_option *options_get(int index)
         {.flag = "reset",
          .help = "With --pages: remove a stopped application from the cluster, and keep "
                  "its data as FILE.reset-N."},
+        {.flag = "json", .help = "With --status: print JSON."},
+        {.flag = "check",
+         .help = "With --status: exit with 1 if no standby is ready, and with 2 if there "
+                 "is no owner."},
+        {.flag = "exec",
+         .help = "Run COMMAND beside the owner's program on this host. Needs only the "
+                 "launcher's --dir, --state or --db."},
         {.flag = "help", .help = "Print this list."},
         {.flag = "man", .help = "Print the manual page."},
         {.flag = "version", .help = "Print the version."},
@@ -123,9 +133,10 @@ static enum err options_set_action(struct pages_options *pages, int key, struct 
 {
     if (pages->action != PAGES_RUN)
         return why_set(why, ERR_INVALID,
-                       "give only one of --export, --status and --reset");
+                       "give only one of --export, --status and --reset, or --exec");
     pages->action = key == OPTION_EXPORT   ? PAGES_EXPORT
                     : key == OPTION_STATUS ? PAGES_STATUS
+                    : key == OPTION_EXEC   ? PAGES_EXEC
                                            : PAGES_RESET;
     pages->export_path = optarg;
     return ERR_OK;
@@ -141,6 +152,9 @@ static enum err options_take(struct pages_options *pages, int key, struct why *w
     case OPTION_VERSION: puts("rqlite-run " RQ_VERSION); exit(0);
     case OPTION_IMPORT: pages->import = true; return ERR_OK;
     case OPTION_FROM: pages->backup_path = optarg; return ERR_OK;
+    case OPTION_JSON: pages->json = true; return ERR_OK;
+    case OPTION_CHECK: pages->check = true; return ERR_OK;
+    case OPTION_EXEC:
     case OPTION_EXPORT:
     case OPTION_STATUS:
     case OPTION_RESET: return options_set_action(pages, key, why);
@@ -166,6 +180,9 @@ static enum err options_check_forwarding(const struct pages_options *pages,
         return why_set(
             why, ERR_INVALID,
             "--app, --lease, --export, --from, --status and --reset need --pages");
+    if (config.text[CONFIG_HTTP] || config.text[CONFIG_HEALTH] ||
+        config.text[CONFIG_HEALTH_TIMEOUT])
+        return why_set(why, ERR_INVALID, "--http and --health need --pages");
     if (!config.text[CONFIG_NODES] || !config.text[CONFIG_DB])
         return why_set(why, ERR_INVALID, CONFIG_REQUIRED);
     if (config.text[CONFIG_REPLICA_REPORT] && !config.text[CONFIG_REPLICA])
@@ -180,11 +197,53 @@ static enum err options_check_forwarding(const struct pages_options *pages,
     return ERR_OK;
 }
 
+static enum err options_check_monitoring(struct pages_options *pages, struct why *why)
+{
+    const char *timeout = config.text[CONFIG_HEALTH_TIMEOUT];
+    int64_t timeout_ns = 30000000000;
+
+    if (timeout && (!text_parse_duration(timeout, strlen(timeout), &timeout_ns) ||
+                    timeout_ns < 100000000))
+        return why_set(why, ERR_INVALID,
+                       "--health-timeout must be a duration, such as 30s");
+    if (timeout && !config.text[CONFIG_HEALTH])
+        return why_set(why, ERR_INVALID, "--health-timeout needs --health");
+    pages->http = config.text[CONFIG_HTTP];
+    pages->health = config.text[CONFIG_HEALTH];
+    pages->health_timeout_ms = (uint64_t)timeout_ns / 1000000;
+    return ERR_OK;
+}
+
+static enum err options_check_action(const struct pages_options *pages, struct why *why)
+{
+    bool only_reads = pages->action == PAGES_EXPORT || pages->action == PAGES_STATUS;
+
+    if (pages->action == PAGES_EXEC)
+        return *pages->command && !pages->import && !pages->backup_path &&
+                       (pages->n_paths || pages->directory.state)
+                   ? ERR_OK
+                   : why_set(why, ERR_INVALID,
+                             "--exec takes a command, and the running launcher's --dir, "
+                             "--state or --db");
+    if (pages->action != PAGES_RUN && (*pages->command || pages->import))
+        return why_set(why, ERR_INVALID,
+                       "--export, --status and --reset take no command, and no --import");
+    if (pages->backup_path && !only_reads)
+        return why_set(why, ERR_INVALID, "--from needs --export or --status");
+    if (pages->action == PAGES_RUN && !pages->directory.path &&
+        !(config.text[CONFIG_NODES] && pages->n_paths))
+        return why_set(why, ERR_INVALID, CONFIG_REQUIRED);
+    if (!config.text[CONFIG_NODES] && !pages->backup_path)
+        return why_set(why, ERR_INVALID, "--nodes is required");
+    if (pages->action != PAGES_STATUS && !pages->n_paths && !pages->app)
+        return why_set(why, ERR_INVALID, "--db or --app is required");
+    return ERR_OK;
+}
+
 static enum err options_check_pages(struct options *options, struct why *why)
 {
     struct pages_options *pages = &options->pages;
     const char *lease = config.text[CONFIG_LEASE];
-    bool only_reads = pages->action == PAGES_EXPORT || pages->action == PAGES_STATUS;
     int64_t lease_ns = 5000000000;
 
     if (config.text[CONFIG_REPLICA] || config.text[CONFIG_REPLICA_REPORT])
@@ -199,19 +258,9 @@ static enum err options_check_pages(struct options *options, struct why *why)
     if (!pages->n_paths && config.text[CONFIG_DB] &&
         options_add_path(pages, config.text[CONFIG_DB], why))
         return why->code;
-    if (dir_options_read(options, why)) return why->code;
-    if (pages->action != PAGES_RUN && (*pages->command || pages->import))
-        return why_set(why, ERR_INVALID,
-                       "--export, --status and --reset take no command, and no --import");
-    if (pages->backup_path && !only_reads)
-        return why_set(why, ERR_INVALID, "--from needs --export or --status");
-    if (pages->action == PAGES_RUN && !pages->directory.path &&
-        !(config.text[CONFIG_NODES] && pages->n_paths))
-        return why_set(why, ERR_INVALID, CONFIG_REQUIRED);
-    if (!config.text[CONFIG_NODES] && !pages->backup_path)
-        return why_set(why, ERR_INVALID, "--nodes is required");
-    if (pages->action != PAGES_STATUS && !pages->n_paths && !pages->app)
-        return why_set(why, ERR_INVALID, "--db or --app is required");
+    if (dir_options_read(options, why) || options_check_monitoring(pages, why) ||
+        options_check_action(pages, why))
+        return why->code;
     /* The program has no use for the credentials. */
     for (int key = 0; key < CONFIG_KEYS; key++) unsetenv(config_options[key].variable);
     return ERR_OK;
@@ -264,13 +313,18 @@ enum err options_parse(struct options *out, int argc, char **argv, struct why *w
     pages->command = argv + optind;
     if (!*pages->command && !pages->import && pages->action == PAGES_RUN)
         return why_set(why, ERR_INVALID, "no command; usage: %s", USAGE);
-    const char *user_file = getenv(config_options[CONFIG_USER_FILE].variable);
+    if ((pages->json || pages->check) && pages->action != PAGES_STATUS)
+        return why_set(why, ERR_INVALID, "--json and --check need --status");
+    const char *user_file = pages->action == PAGES_EXEC
+                                ? NULL
+                                : getenv(config_options[CONFIG_USER_FILE].variable);
 
     /* Read here, because the application may drop the privileges that the file requires. */
     if ((user_file && *user_file && user_file_export(user_file, why)) ||
         options_resolve_files(why) || config_read(getenv, why))
         return why->code;
-    out->uses_pages = config_is_on(CONFIG_PAGES) || config.text[CONFIG_DIR] ||
+    out->uses_pages = config_is_on(CONFIG_PAGES) || pages->action == PAGES_EXEC ||
+                      pages->json || pages->check || config.text[CONFIG_DIR] ||
                       (config.text[CONFIG_APP] && pages->action != PAGES_RUN);
     if (out->uses_pages
             ? options_check_pages(out, why)

@@ -15,7 +15,9 @@ struct application {
     struct replica *replicas;
     size_t n_files;
     struct directory *directory; /* the store's next file, or NULL */
-    int64_t last_token;          /* 0 until this launcher has been the owner */
+    uint64_t
+        unhealthy_at_ms; /* when its last term ended with a failed health check, or 0 */
+    int64_t last_token;  /* 0 until this launcher has been the owner */
 };
 
 #endif

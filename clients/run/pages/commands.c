@@ -2,71 +2,20 @@
 #include "clients/run/pages/commands.h"
 
 #include <fcntl.h>
-#include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "clients/run/common/escape.h"
 #include "clients/run/pages/export_directory.h"
 #include "clients/run/pages/local.h"
 #include "clients/run/pages/program.h"
 #include "clients/run/pages/reset.h"
+#include "clients/run/pages/status.h"
 #include "clients/run/pages/upload.h"
 #include "core/base/io.h"
 
 enum { POLL_MS = 100, PATH_BYTES = PATH_MAX + STORE_NAME_MAX + 64 };
-
-static enum err commands_print_status(struct store *store, struct why *why)
-{
-    const struct store_app *app = &store->app;
-    char name[4 * STORE_NAME_MAX + 1], host[sizeof name];
-
-    escape_text(host, sizeof host, app->host);
-    printf("%s: ", escape_text(name, sizeof name, store->name));
-    if (!app->lease_ms || store->source.backup)
-        printf("no owner; last on %s\n", host);
-    else if (app->idle_s * 1000 > app->lease_ms + 1000)
-        printf("no owner; the lease of %s was last renewed %" PRId64 " s ago\n", host,
-               app->idle_s);
-    else
-        printf("owned by %s\n", host);
-    for (size_t i = 0; i < store->n_files; i++) {
-        const struct store_file *f = &store->files[i];
-
-        escape_text(name, sizeof name, store_is_directory(f) ? "directory" : f->name);
-        if (!f->version)
-            printf("  %s: %s\n", name, f->importing ? "import not finished" : "no data");
-        else if (!store_is_directory(f))
-            printf("  %s: %" PRIu64 " bytes, version %" PRId64 ", checksum %016" PRIx64
-                   "%016" PRIx64 "\n",
-                   name, (uint64_t)f->content.pages * f->content.page_size, f->version,
-                   f->content.checksum.words[0], f->content.checksum.words[1]);
-        else if (export_directory_print_status(store, i, why))
-            return why->code;
-    }
-    return ERR_OK;
-}
-
-enum err commands_list(const struct batch_source *source, struct why *why)
-{
-    struct catalog catalog = {0};
-    struct catalog_names names = {0};
-    enum err e = catalog_read(source, &catalog, why);
-
-    if (!e && catalog.has_pages) e = catalog_list_apps(source, NULL, &names, why);
-    for (size_t i = 0; !e && i < names.n; i++) {
-        struct store store = {.source = *source};
-
-        memcpy(store.name, names.list[i], sizeof store.name);
-        if (!(e = store_read(&store, why))) e = commands_print_status(&store, why);
-        free(store.files);
-    }
-    if (!e && names.n == 0) puts("no applications");
-    free(names.list);
-    return e;
-}
 
 struct commands_export {
     struct store *store;
@@ -349,7 +298,7 @@ static void commands_order_files(struct store *store)
 }
 
 enum err commands_run(struct store *store, const struct pages_options *options,
-                      struct why *why)
+                      int *status, struct why *why)
 {
     const char *source = store->source.backup ? "the backup" : "the cluster";
     bool has_data = false;
@@ -371,7 +320,7 @@ enum err commands_run(struct store *store, const struct pages_options *options,
         has_data |= store->files[i].version > 0;
     }
     if (options->action == PAGES_RESET) return commands_reset(store, options, why);
-    if (options->action == PAGES_STATUS) return commands_print_status(store, why);
+    if (options->action == PAGES_STATUS) return status_print(store, options, status, why);
     return has_data ? commands_export(store, options, n, options->export_path, why)
                     : why_set(why, ERR_NOT_FOUND, "%s has no data of %s yet", source,
                               store->name);

@@ -8,8 +8,6 @@
 
 /* The store has been read, and has the files of --db first. */
 MUST_USE enum err commands_run(struct store *store, const struct pages_options *options,
-                               struct why *why);
-/* Prints the status of every application. */
-MUST_USE enum err commands_list(const struct batch_source *source, struct why *why);
+                               int *status, struct why *why);
 
 #endif

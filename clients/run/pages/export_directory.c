@@ -5,11 +5,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
 
-#include "clients/run/pages/replica.h"
+#include "clients/run/pages/report.h"
 #include "core/base/io.h"
 
 static char *NO_COMMAND[] = {NULL};
@@ -84,33 +83,5 @@ enum err export_directory_end(struct export_directory *x, const struct store *st
     directory_close(d);
     if (e && *x->partial)
         nftw(x->partial, export_remove, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
-    return e;
-}
-
-enum err export_directory_print_status(struct store *store, size_t row, struct why *why)
-{
-    struct pages_options options = {.command = NO_COMMAND};
-    uint64_t n_files = 0, n_databases = 0, database_bytes = 0;
-    struct directory d;
-    enum err e = directory_open(&d, &options, row, why);
-
-    if (!e) e = directory_restart(&d, why);
-    while (!e && d.state == DIRECTORY_BEHIND && store->files[row].version)
-        e = replica_fetch(store, NULL, 0, &d, why);
-    for (const struct entry *entry = NULL; (entry = entry_next(&d.entries, entry));) {
-        n_files += entry->data.type == ENTRY_FILE || entry->data.type == ENTRY_LINK;
-        n_databases += entry->data.type == ENTRY_DATABASE;
-        if (entry->data.type == ENTRY_DATABASE) database_bytes += entry->data.size;
-    }
-    const struct store_file *file = &store->files[row];
-
-    if (!e)
-        printf("  directory: %" PRIu64 " files, %" PRIu64 " bytes, limit %" PRIu64
-               " bytes; %" PRIu64 " databases, %" PRIu64 " bytes; version %" PRId64
-               ", checksum %016" PRIx64 "%016" PRIx64 "\n",
-               n_files, d.entries.file_bytes, directory_stored_limit(&d), n_databases,
-               database_bytes, file->version, file->content.checksum.words[0],
-               file->content.checksum.words[1]);
-    directory_close(&d);
     return e;
 }

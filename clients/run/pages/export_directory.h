@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The directory's part of --export, --reset and --status. Thread: the main one. */
+/* The directory's part of --export and --reset. Thread: the main one. */
 #ifndef CLIENTS_RUN_PAGES_EXPORT_DIRECTORY_H
 #define CLIENTS_RUN_PAGES_EXPORT_DIRECTORY_H
 
@@ -22,9 +22,5 @@ MUST_USE enum err export_directory_step(struct export_directory *x,
 MUST_USE enum err export_directory_end(struct export_directory *x,
                                        const struct store *store, enum err e,
                                        struct why *why);
-
-/* Fetches the entries, and prints a line. */
-MUST_USE enum err export_directory_print_status(struct store *store, size_t row,
-                                                struct why *why);
 
 #endif

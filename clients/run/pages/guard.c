@@ -2,23 +2,28 @@
 #include "clients/run/pages/guard.h"
 
 #include <dirent.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "clients/run/common/child.h"
+#include "clients/run/pages/exec.h"
 #include "clients/run/pages/report.h"
 
 /* A process that waits for a disk cannot be killed. */
-enum { KILL_ROUNDS = 1000 };
+enum { KILL_ROUNDS = 1000, REQUESTS_FD = STDERR_FILENO + 1 };
 
 struct guard {
     pid_t command;
     bool has_exited;
     int status;
+    const char *directory;
+    const sigset_t *command_mask;
 };
 
 bool guard_is_stop_signal(int number)
@@ -83,6 +88,8 @@ static void guard_kill_all(struct guard *guard)
 /* Returns false if the program is to be killed before its end. */
 static bool guard_supervise(struct guard *guard, pid_t launcher, const sigset_t *signals)
 {
+    struct pollfd ready[2] = {{signalfd(-1, signals, SFD_CLOEXEC), .events = POLLIN},
+                              {REQUESTS_FD, .events = POLLIN}};
     bool is_stopping = false, is_daemon = false;
 
     while (guard_reap(guard)) {
@@ -92,6 +99,11 @@ static bool guard_supervise(struct guard *guard, pid_t launcher, const sigset_t 
             if (guard->status != 0 || is_stopping) break;
             report("the command has exited; waiting for the processes that it started");
             is_daemon = true;
+        }
+        if (ready[0].fd >= 0 && poll(ready, 2, -1) > 0 && !ready[0].revents) {
+            if (!exec_serve(REQUESTS_FD, guard->directory, guard->command_mask))
+                ready[1].fd = -1;
+            continue;
         }
         if (sigwaitinfo(signals, &info) <= 0) continue;
         if (info.si_signo == GUARD_KILL_SIGNAL) return false;
@@ -115,10 +127,12 @@ static void guard_pass_on_sockets(pid_t launcher)
     if (named && strtol(named, NULL, 10) == launcher) setenv("LISTEN_PID", own, 1);
 }
 
-void guard_run(char **command, const sigset_t *signals, const sigset_t *command_mask)
+void guard_run(const struct pages_options *options, int requests, const sigset_t *signals,
+               const sigset_t *command_mask)
 {
     pid_t launcher = getppid();
-    struct guard guard = {0};
+    struct guard guard = {.directory = options->directory.path,
+                          .command_mask = command_mask};
 
     prctl(PR_SET_PDEATHSIG, GUARD_KILL_SIGNAL);
     if (prctl(PR_SET_CHILD_SUBREAPER, 1) || (guard.command = child_fork()) < 0) {
@@ -127,10 +141,11 @@ void guard_run(char **command, const sigset_t *signals, const sigset_t *command_
     }
     if (guard.command == 0) {
         guard_pass_on_sockets(launcher);
-        child_exec(command, command_mask);
+        child_exec(options->command, command_mask);
     }
     prctl(PR_SET_NAME, "rqlite-guard"); /* to survive `killall -9 rqlite-run` */
-    closefrom(STDERR_FILENO + 1);       /* with the launcher's locks and sockets */
+    dup2(requests, REQUESTS_FD);
+    closefrom(REQUESTS_FD + 1); /* with the launcher's locks and sockets */
     bool has_ended = guard_supervise(&guard, launcher, signals);
 
     guard_kill_all(&guard);

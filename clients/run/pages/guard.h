@@ -10,6 +10,8 @@
 #include <signal.h>
 #include <stdbool.h>
 
+#include "clients/run/pages/pages.h"
+
 /* Makes the guard kill the program, and then die of SIGKILL. */
 #define GUARD_KILL_SIGNAL SIGRTMAX
 
@@ -19,8 +21,9 @@ bool guard_is_stop_signal(int number);
 /*
  * Call in a new child, with `signals` blocked. It passes those that its parent sends on to
  * the command, and exits as the command does. After status 0 it first waits for daemons.
+ * `requests` is the socket of exec_serve().
  */
-_Noreturn void guard_run(char **command, const sigset_t *signals,
-                         const sigset_t *command_mask);
+_Noreturn void guard_run(const struct pages_options *options, int requests,
+                         const sigset_t *signals, const sigset_t *command_mask);
 
 #endif

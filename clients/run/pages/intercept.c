@@ -8,6 +8,7 @@
 
 #include "clients/run/pages/commit/outside.h"
 #include "clients/run/pages/intercept_calls.h"
+#include "clients/run/pages/monitor.h"
 
 void intercept_report(struct intercept *in, const char *path, enum verdict verdict,
                       const struct why *why)
@@ -15,6 +16,7 @@ void intercept_report(struct intercept *in, const char *path, enum verdict verdi
     if (verdict == VERDICT_DISPLACED)
         lease_give_up(in->lease, "%s%s%s", path ? path : "", path ? ": " : "", why->text);
     if (verdict != VERDICT_REFUSE || in->lease->is_lost) return;
+    monitor_count(MONITOR_REFUSALS);
     if (path)
         report_warning("refused a change to %s: %s", path, why->text);
     else

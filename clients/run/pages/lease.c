@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "clients/run/common/child.h"
+#include "clients/run/pages/monitor.h"
 #include "clients/run/pages/report.h"
 #include "core/base/clock.h"
 #include "core/base/rand.h"
@@ -126,7 +127,7 @@ static bool lease_renew(struct lease *lease)
 
     if (e && e != ERR_CLOSED) report_warning("cannot renew the lease: %s", why.text);
     lease_check_write(lease, !e && batch->rows_affected == 0 ? ERR_CONFLICT : e);
-    if (!e) lease->deadline_ms = lease_held_until(lease, renewal.sent_ms);
+    if (!e) monitor_lease(lease->deadline_ms = lease_held_until(lease, renewal.sent_ms));
     batch_fini(batch);
     return !e;
 }

@@ -7,6 +7,7 @@
 #include "clients/run/common/child.h"
 #include "clients/run/pages/commit/rules.h"
 #include "clients/run/pages/intercept.h"
+#include "clients/run/pages/monitor.h"
 #include "clients/run/pages/program.h"
 #include "clients/run/pages/tree/databases.h"
 #include "clients/run/pages/upload.h"
@@ -32,6 +33,7 @@ static void owner_on_commit(void *context, size_t file)
 {
     struct application *app = context;
 
+    monitor_count(MONITOR_COMMITS);
     if (file == app->n_files)
         directory_record_commit(app->directory, &app->store);
     else
@@ -150,7 +152,7 @@ static enum err owner_run_program(struct owner *o, struct why *why)
     struct hook *hook = &o->intercept.hook;
     pthread_t maintenance;
 
-    if (program_start(&o->program, o->app->options->command, o->intercept.range, why))
+    if (program_start(&o->program, o->app->options, o->intercept.range, why))
         return why->code;
     *hook =
         (struct hook){o->program.listener, intercept_handle, .context = &o->intercept};
@@ -159,7 +161,7 @@ static enum err owner_run_program(struct owner *o, struct why *why)
     if (!e && !child_start_thread(&maintenance, owner_maintain, o))
         e = why_set(why, ERR_NOMEM, "cannot start a thread");
     if (e) lease_give_up(&o->lease, "%s", why->text);
-    program_supervise(&o->program, &o->lease);
+    program_supervise(&o->program, o->app->options, &o->lease);
     hook_stop(hook);
     lease_wake(&o->lease, &o->stops_maintenance);
     if (!e) pthread_join(maintenance, NULL);
@@ -198,7 +200,8 @@ static enum err owner_serve(struct owner *o, struct why *why)
     if (!e && *app->options->command && !lease_is_lost(&o->lease))
         e = owner_run_program(o, why);
     /* A handover must not wait, and the next owner goes on with this. */
-    while (!e && !o->program.stop_signal && owner_sweep(o)) continue;
+    while (!e && !o->program.stop_signal && !o->program.is_unhealthy && owner_sweep(o))
+        continue;
     for (size_t i = 0; i < group->n_files; i++) tracker_fini(&group->files[i].tracker);
     if (app->directory) barrier_fini(&o->barrier);
     free(group->files);
@@ -225,6 +228,9 @@ enum err owner_run(struct application *app, struct fd_range range, int *status,
     upload_fini(&o.upload);
     lease_stop(&o.lease, true);
     *status = program->has_exited ? program->status : W_EXITCODE(0, program->stop_signal);
+    app->unhealthy_at_ms = program->is_unhealthy ? lease_now_ms() : 0;
+    if (!e && program->is_unhealthy && !program->stop_signal)
+        return why_set(why, ERR_CLOSED, "it has failed its health check");
     if (e || !*app->options->command || program->has_exited || program->stop_signal)
         return e;
     return why_set(why, ERR_CLOSED, "%s", o.lease.loss.text);

@@ -11,11 +11,14 @@
 #include "clients/run/common/config.h"
 #include "clients/run/common/placeholder.h"
 #include "clients/run/pages/commands.h"
+#include "clients/run/pages/exec.h"
 #include "clients/run/pages/hook/hook.h"
+#include "clients/run/pages/monitor.h"
 #include "clients/run/pages/owner.h"
 #include "clients/run/pages/preflight.h"
 #include "clients/run/pages/program.h"
 #include "clients/run/pages/standby.h"
+#include "clients/run/pages/status.h"
 
 bool pages_is_inside(const char *path, const char *directory)
 {
@@ -117,6 +120,7 @@ static enum err pages_run(struct application *app, struct fd_range range, int *s
         e = local_open(&app->locals[i], app->options->paths[i], why);
     if (!e && app->options->directory.path)
         e = directory_open(app->directory = &directory, app->options, app->n_files, why);
+    if (!e && *app->options->command) exec_listen(app->options);
     while (!e && !(e = standby_run(app, why)) &&
            (e = owner_run(app, range, status, why)) == ERR_CLOSED) {
         report("stopped the program, and standing by: %s", why->text);
@@ -172,10 +176,12 @@ static enum err pages_start(struct application *app, int *status, struct why *wh
          pages_open_backup(&store->source, options->backup_path, why)))
         return why->code;
     if (catalog_probe(&store->source, &catalog, why)) return why->code;
-    if (!options->app && !options->n_paths) return commands_list(&store->source, why);
+    if (!options->app && !options->n_paths)
+        return status_print(store, options, status, why);
     if (pages_find_application(store, options, why)) return why->code;
+    monitor_name(store->name);
     return options->action == PAGES_RUN ? pages_run(app, range, status, why)
-                                        : commands_run(store, options, why);
+                                        : commands_run(store, options, status, why);
 }
 
 /* A standby gets such a command only from the cluster. */
@@ -192,6 +198,7 @@ enum err pages_main(const struct pages_options *options, int *status, struct why
 {
     struct application app = {.options = options, .n_files = options->n_paths};
 
+    if (options->action == PAGES_EXEC) return exec_call(options, status, why);
     if (*options->command && !pages_brings_command(options) &&
         (*status = preflight_command(*options->command)))
         return ERR_OK;
@@ -201,6 +208,12 @@ enum err pages_main(const struct pages_options *options, int *status, struct why
     /* Otherwise each thread that has committed keeps its own copy of the large buffers. */
     mallopt(M_ARENA_MAX, 1);
     program_init_signals();
+    monitor_name(options->app       ? options->app
+                 : options->n_paths ? basename(options->paths[0])
+                                    : "");
+    if (*options->command && options->http &&
+        monitor_serve(options->http, options->lease_ms, why))
+        return why->code;
     enum err e = pages_start(&app, status, why);
 
     sqlite3_close(app.store.source.backup);

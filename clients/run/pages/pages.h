@@ -20,7 +20,7 @@ struct directory_options {
 };
 
 struct pages_options {
-    enum { PAGES_RUN, PAGES_STATUS, PAGES_EXPORT, PAGES_RESET } action;
+    enum { PAGES_RUN, PAGES_STATUS, PAGES_EXPORT, PAGES_RESET, PAGES_EXEC } action;
     char **paths; /* absolute, without links */
     size_t n_paths;
     struct directory_options directory;
@@ -29,6 +29,10 @@ struct pages_options {
     bool import;
     char **command; /* empty to import only */
     const char *export_path, *backup_path;
+    bool json, check; /* for PAGES_STATUS */
+    const char *http; /* an address, or NULL */
+    char *health;     /* a shell command, or NULL */
+    uint64_t health_timeout_ms;
 };
 
 /* Of absolute paths. A directory is inside itself. */

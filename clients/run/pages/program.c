@@ -2,11 +2,15 @@
 #include "clients/run/pages/program.h"
 
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "clients/run/common/child.h"
+#include "clients/run/pages/exec.h"
 #include "clients/run/pages/guard.h"
+#include "clients/run/pages/health.h"
+#include "clients/run/pages/monitor.h"
 #include "clients/run/pages/report.h"
 
 enum { CHECK_NS = 50000000 };
@@ -75,36 +79,56 @@ void program_report_ignored_signals(void)
             info.si_signo, strsignal(info.si_signo));
 }
 
-enum err program_start(struct program *program, char **command, struct fd_range range,
-                       struct why *why)
+enum err program_start(struct program *program, const struct pages_options *options,
+                       struct fd_range range, struct why *why)
 {
     sigset_t earlier;
+    int requests[2];
 
     *program = (struct program){0};
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, requests))
+        return why_errno(why, "cannot create a socket");
     child_block_signals(&program->signals, &earlier);
     sigandset(&earlier, &earlier, &program->signals);
     while (sigtimedwait(&earlier, NULL, &(struct timespec){0, 0}) > 0) continue;
     if ((program->guard = filter_fork(range, &program->listener, why)) == 0)
-        guard_run(command, &program->signals, &original_mask);
+        guard_run(options, requests[1], &program->signals, &original_mask);
+    close(requests[1]);
+    exec_set_guard(requests[0]);
     return program->guard < 0 ? why->code : ERR_OK;
 }
 
 /* As process 1 of a container, the launcher also inherits other orphans. */
-static bool program_reap(struct program *program)
+static bool program_reap(struct program *program, struct health *health)
 {
-    for (pid_t ended; (ended = waitpid(-1, &program->status, WNOHANG)) > 0;)
+    for (pid_t ended; (ended = waitpid(-1, &program->status, WNOHANG)) > 0;) {
         if (ended == program->guard) return true;
+        health_on_exit(health, ended, program->status);
+    }
     return false;
 }
 
-void program_supervise(struct program *program, struct lease *lease)
+void program_supervise(struct program *program, const struct pages_options *options,
+                       struct lease *lease)
 {
+    uint64_t kill_at_ms = UINT64_MAX;
     bool is_killed = false;
+    struct health health;
 
-    while (!program_reap(program)) {
+    health_start(&health, options, lease->store->name);
+    monitor_program_started(!options->health);
+    while (!program_reap(program, &health)) {
         siginfo_t info;
 
-        if (!is_killed && (is_killed = lease_is_lost(lease))) {
+        if (!is_killed && !program->is_unhealthy && !program->stop_signal &&
+            health_step(&health, &original_mask)) {
+            program->is_unhealthy = true;
+            kill_at_ms = lease_now_ms() + (uint64_t)lease->period_ms;
+            kill(program->guard, SIGTERM);
+        }
+        if (!is_killed &&
+            (is_killed = lease_is_lost(lease) || lease_now_ms() >= kill_at_ms)) {
+            monitor_program_ended();
             kill(program->guard, GUARD_KILL_SIGNAL);
             kill(program->guard, SIGCONT);
         }
@@ -115,6 +139,9 @@ void program_supervise(struct program *program, struct lease *lease)
             program->stop_signal = info.si_signo;
         if (child_should_forward(&info)) kill(program->guard, info.si_signo);
     }
+    monitor_program_ended();
+    exec_set_guard(-1);
+    health_stop(&health);
     program->has_exited = !(is_killed && WIFSIGNALED(program->status) &&
                             WTERMSIG(program->status) == SIGKILL);
 }

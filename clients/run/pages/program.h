@@ -7,13 +7,15 @@
 
 #include "clients/run/pages/hook/filter.h"
 #include "clients/run/pages/lease.h"
+#include "clients/run/pages/pages.h"
 
 struct program {
     pid_t guard;
-    int listener;    /* of its filter; the caller closes it */
-    bool has_exited; /* and was not killed for the lease */
-    int status;      /* as wait() gives it */
-    int stop_signal; /* one that was forwarded to end it, or 0 */
+    int listener;      /* of its filter; the caller closes it */
+    bool has_exited;   /* and was not killed for the lease */
+    int status;        /* as wait() gives it */
+    bool is_unhealthy; /* it was stopped for that */
+    int stop_signal;   /* one that was forwarded to end it, or 0 */
     sigset_t signals;
 };
 
@@ -28,9 +30,12 @@ bool program_is_told_to_stop(void);
 void program_report_ignored_signals(void);
 
 /* Starts the command under the filter. */
-MUST_USE enum err program_start(struct program *program, char **command,
+MUST_USE enum err program_start(struct program *program,
+                                const struct pages_options *options,
                                 struct fd_range range, struct why *why);
-/* Forwards signals until the program ends. Has it killed if the lease is lost. */
-void program_supervise(struct program *program, struct lease *lease);
+/* Forwards signals until the program ends. Has it killed if the lease is lost, and
+ * stops it if it fails its health check. */
+void program_supervise(struct program *program, const struct pages_options *options,
+                       struct lease *lease);
 
 #endif

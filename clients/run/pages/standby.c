@@ -2,14 +2,22 @@
 #include "clients/run/pages/standby.h"
 
 #include <poll.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #include "clients/run/pages/first_start.h"
 #include "clients/run/pages/lease.h"
+#include "clients/run/pages/monitor.h"
 #include "clients/run/pages/program.h"
+#include "clients/run/pages/roster.h"
 #include "clients/run/pages/space.h"
 
-enum { POLL_MS = 100 };
+enum {
+    POLL_MS = 100,
+    REPORTS_PER_LEASE = 3,
+    REPORT_MS_MAX = 5000,
+    UNHEALTHY_MS = 3600000
+};
 
 struct standby {
     struct application *app;
@@ -19,6 +27,7 @@ struct standby {
     int64_t seen_token, seen_beat, seen_lease_ms;
     uint64_t seen_at_ms, not_before_ms;
     int64_t announced_token;
+    uint64_t next_report_ms; /* 0 until it is on the roster */
     bool announced_import, has_added_owners;
 };
 
@@ -205,8 +214,11 @@ static bool standby_may_claim(struct standby *s, struct standby_plan plan)
         s->seen_beat = now->beat;
         s->seen_at_ms = lease_now_ms();
     }
-    if (now->token && now->token == app->last_token) wait_ms = 0;
-    if (wait_ms && now->token != s->announced_token && now->token != s->token)
+    /* After a failed health check, other hosts go first. */
+    if (now->token && now->token == app->last_token)
+        wait_ms = app->unhealthy_at_ms ? app->options->lease_ms : 0;
+    if (wait_ms && now->token != s->announced_token && now->token != s->token &&
+        now->token != app->last_token)
         report("standing by for %s, whose owner is %s", app->store.name, now->host);
     s->announced_token = now->token;
     if ((plan.awaits_import || defers) && !s->announced_import)
@@ -256,6 +268,32 @@ static enum err standby_fetch(struct application *app, struct why *why)
     return e;
 }
 
+/* Tells the cluster that this launcher stands by, or no longer does. */
+static void standby_report(struct standby *s, bool stands_by)
+{
+    const struct application *app = s->app;
+    uint64_t now_ms = lease_now_ms(), current_at_ms = monitor_read().current_at_ms;
+    uint64_t pause_ms = (uint64_t)app->options->lease_ms / REPORTS_PER_LEASE;
+    struct roster_standby standby = {
+        .lag_ms = current_at_ms ? (int64_t)(now_ms - current_at_ms) : -1,
+        .has_failed =
+            app->unhealthy_at_ms && now_ms - app->unhealthy_at_ms < UNHEALTHY_MS};
+    char key[STORE_NAME_MAX + PATH_MAX];
+
+    if (stands_by ? now_ms < s->next_report_ms || !app->store.app.exists
+                  : !s->next_report_ms)
+        return;
+    store_describe_host(standby.host);
+    snprintf(key, sizeof key, "%.*s:%s", (int)strcspn(standby.host, ","), standby.host,
+             app->directory ? app->directory->tree.path : app->locals[0].path);
+    roster_report(app->store.name, key, stands_by ? &standby : NULL,
+                  app->options->lease_ms);
+    /* The first report that it is current comes soon. */
+    s->next_report_ms = now_ms + (!current_at_ms && pause_ms > 1000 ? 1000
+                                  : pause_ms < REPORT_MS_MAX        ? pause_ms
+                                                                    : REPORT_MS_MAX);
+}
+
 static enum err standby_step(struct standby *s, bool *is_owner, struct why *why)
 {
     struct application *app = s->app;
@@ -286,7 +324,13 @@ static enum err standby_step(struct standby *s, bool *is_owner, struct why *why)
         return why->code;
     bool may_claim = standby_may_claim(s, plan);
 
-    if (!standby_is_current(app)) return ERR_OK;
+    bool is_current = standby_is_current(app);
+    bool is_waiting =
+        !may_claim && app->store.app.token != s->token && *app->options->command;
+
+    monitor_standby(&app->store.app, is_current, is_waiting);
+    if (is_waiting) standby_report(s, true);
+    if (!is_current) return ERR_OK;
     if (app->store.app.token == s->token) {
         *is_owner = app->store.has_owners || s->has_added_owners;
         if (!*is_owner) store_add_owners(&app->store);
@@ -316,6 +360,7 @@ enum err standby_run(struct application *app, struct why *why)
         report_warning("waiting for the cluster: %s", why->text);
         poll(NULL, 0, POLL_MS);
     }
+    standby_report(&s, false);
     app->last_token = s.token;
     return ERR_OK;
 }

@@ -50,6 +50,14 @@ enum err store_add_file(struct store *store, const char *name, struct why *why)
     return ERR_OK;
 }
 
+void store_describe_host(char out[STORE_NAME_MAX])
+{
+    char host[STORE_NAME_MAX / 2] = "";
+
+    (void)gethostname(host, sizeof host - 1);
+    snprintf(out, STORE_NAME_MAX, "%s, process %d", host, getpid());
+}
+
 bool store_is_directory(const struct store_file *file)
 {
     return !strcmp(file->name, STORE_DIRECTORY);
@@ -180,13 +188,12 @@ enum err store_claim(const struct store *store, int64_t token, int64_t lease_ms,
 {
     const struct store_app *seen = &store->app;
     struct batch batch = {.source = &store->source, .stops_when_full = true};
-    char host[STORE_NAME_MAX / 2] = "", owner[STORE_NAME_MAX];
+    char owner[STORE_NAME_MAX];
     enum store_format format = STORE_FILES;
 
     for (size_t i = 0; i < store->n_files; i++)
         if (store_is_directory(&store->files[i])) format = STORE_WITH_DIRECTORY;
-    (void)gethostname(host, sizeof host - 1);
-    snprintf(owner, sizeof owner, "%s, process %d", host, getpid());
+    store_describe_host(owner);
     for (size_t i = 0; !seen->exists && i < sizeof SCHEMA / sizeof *SCHEMA; i++)
         batch_add(&batch, SCHEMA[i], "");
     batch_add(&batch,

@@ -62,6 +62,8 @@ struct store {
 
 MUST_USE enum err store_add_file(struct store *store, const char *name, struct why *why);
 
+/* How the cluster's rows name this launcher. */
+void store_describe_host(char out[STORE_NAME_MAX]);
 bool store_is_directory(const struct store_file *file);
 
 /* Updates `app` and `files`. */

@@ -77,7 +77,7 @@ def test_each_package_holds_its_files(debs):
             "rqlite": ["/usr/bin/rqlite", "/usr/bin/rqbench", completions + "rqlite", completions + "rqbench",
                        "/usr/share/man/man1/rqlite.1.gz", "/usr/share/man/man1/rqbench.1.gz"],
             "rqlite-run": ["/usr/bin/rqlite-run", "/usr/lib/rqlite-run/preload.so.0", "/usr/lib/rqlite-run/libsqlite3-system.so",
-                           "/usr/lib/rqlite-run/loader.so", "/usr/share/man/man1/rqlite-run.1.gz"],
+                           "/usr/lib/rqlite-run/loader.so", "/usr/share/man/man1/rqlite-run.1.gz", "/usr/lib/systemd/system/rqlite-run@.service"],
             "librqlite0": [lib + "librqlite.so.0"],
             "librqlite-dev": ["/usr/include/rqlite.h", lib + "librqlite.so", lib + "librqlite.a", lib + "pkgconfig/librqlite.pc",
                               "/usr/share/man/man3/librqlite.3.gz"]}.items():

@@ -38,8 +38,8 @@ def summary(found):
 
 
 class Run:
-    def __init__(self, site, cluster, rng):
-        self.site, self.cluster, self.rng = site, cluster, rng
+    def __init__(self, site, cluster, rng, focus):
+        self.site, self.cluster, self.rng, self.focus = site, cluster, rng, focus
         site.directory.chmod(0o777)
         site.operator.outside("sh", "-c", 'cd ..; exec "$@"', "sh", PYTHON, "-c", SEED_DATABASE)
         self.hosts = [create(site, "".join(f"mkdir {top}; cp app.db {top}/main.db; " for top in PROCESSES) + "rm app.db"), site.host()]
@@ -91,7 +91,9 @@ class Run:
     def round(self):
         rng, old = self.rng, self.owner
         restores, fault = rng.random() < 0.4, rng.choice([signal.SIGKILL] * 5 + [signal.SIGSTOP, signal.SIGTERM])
-        plans = [Plan(rng, top, found, restores).fill(6) for top, found in zip(PROCESSES, self.found, strict=True)]
+        if self.focus:
+            restores, fault = False, signal.SIGTERM if self.focus == "leave_file_open" else signal.SIGKILL
+        plans = [Plan(rng, top, found, restores).fill(2 * (top == "p0") if self.focus else 6, self.focus) for top, found in zip(PROCESSES, self.found, strict=True)]
         if fault == signal.SIGTERM:
             plans[0].leave_file_open()
         else:  # mostly just after a barrier, before any other publication can hide what it left out
@@ -100,7 +102,8 @@ class Run:
             plans[0].barriers = [each for each in plans[0].barriers if each <= number]
             plans[0].step(f"os.kill({old.process.pid}, {fault:d})")
         self.start_plans(plans)
-        self.disturb_others()
+        if not self.focus:
+            self.disturb_others()
         self.wait_for(self.workers if fault == signal.SIGTERM else self.workers[:1])
         stops, others = old.log().count("stopped the program"), [host for host in self.hosts if host is not old]
         if fault == signal.SIGTERM:
@@ -141,9 +144,9 @@ class Run:
 
 @pytest.fixture
 def play(brisk, cluster, empty_site):
-    def run(seed, rounds):
+    def run(seed, rounds, focus=None):
         print(f"SEED={seed}")
-        game = Run(empty_site, cluster, random.Random(seed))
+        game = Run(empty_site, cluster, random.Random(seed), focus)
         for _ in range(rounds):
             game.round()
 
@@ -159,6 +162,7 @@ def test_the_next_owner_has_a_state_that_a_kill_could_have_left(play, seed):
 
 @pytest.mark.parametrize("rule", RULES_OF_THE_MODEL)
 def test_a_mistake_in_a_barrier_rule_is_caught(play, empty_site, rule):
+    """The full mix catches each too, but in minutes, because other processes' barriers hide most gaps."""
     empty_site.use_mistake(rule)
     with pytest.raises(AssertionError, match="could not have left"):
-        play(1, 1000)
+        play(1, 1000, RULES_OF_THE_MODEL[rule])

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "core/server/notify.h"
+#include "core/base/notify.h"
 
 #include <stddef.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* notify: what systemd wants to hear from a service of Type=notify (sd_notify(3)), as the
  * plain datagram it is.  Without NOTIFY_SOCKET nothing is sent. */
-#ifndef CORE_SERVER_NOTIFY_H
-#define CORE_SERVER_NOTIFY_H
+#ifndef CORE_BASE_NOTIFY_H
+#define CORE_BASE_NOTIFY_H
 
 #include <stdbool.h>
 
