@@ -245,12 +245,33 @@ static enum err wal_put(struct wal *w, const struct record *r, struct why *why)
 
 /* --- recording -------------------------------------------------------------------- */
 
+/* Compressed and encrypted data has all byte values about equally often. Deflating it takes
+ * several times as long as the sync, and saves nothing. */
+static bool wal_looks_random(const uint8_t *data, size_t len)
+{
+    enum {
+        RUNS = 128,
+        RUN_BYTES = 32,
+        SAMPLES = RUNS * RUN_BYTES,
+        LEAST_BYTES = 1 << 16
+    };
+    uint32_t counts[256] = {0}, pairs = 0;
+
+    if (len < LEAST_BYTES) return false;
+    for (size_t run = 0; run < RUNS; run++)
+        for (size_t i = 0; i < RUN_BYTES; i++)
+            pairs += counts[data[len / RUNS * run + i]]++;
+    /* Of uniform samples, one pair in 256 is equal. Twice as many leave little to gain. */
+    return pairs < (uint32_t)SAMPLES * SAMPLES / 256;
+}
+
 /* Deflate r's payload if that makes it smaller.  Not being able to is no failure. */
 static void wal_compress_payload(struct wal *w, struct record *r)
 {
     uLong bound = compressBound(r->len);
     uLongf len;
 
+    if (wal_looks_random(r->payload, r->len)) return;
     if (w->scratch_cap < bound) {
         free(w->scratch);
         w->scratch = malloc(bound);

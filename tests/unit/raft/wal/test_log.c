@@ -405,6 +405,36 @@ static void entries_of_the_plain_type_are_not_compressed(void **state)
     log_close(&l);
 }
 
+/* Both payloads repeat, so deflating would shrink either. */
+static void large_payloads_are_compressed_unless_their_bytes_look_random(void **state)
+{
+    enum { BYTES = 200000 };
+    struct wal_options o = {.io = faulty_io(*state),
+                            .dir = "d",
+                            .segment_bytes = 1 << 20,
+                            .compress_above = 100};
+    struct wal_stats before, after;
+    struct why why;
+    struct log l;
+
+    log_open_with(&l, &o);
+    for (int uniform = 0; uniform < 2; uniform++) {
+        struct raft_entry e = entry_make(l.model.last + 1, 1, BYTES);
+
+        for (size_t i = 0; i < BYTES; i++)
+            e.payload->data[i] = (uint8_t)(uniform || i < BYTES / 2 ? i : 'a' + i % 26);
+        wal_stats(l.wal, &before);
+        assert_int_equal(wal_append(l.wal, &e, 1, &why), ERR_OK);
+        model_append(&l.model, &e);
+        blob_unref(e.payload);
+        log_sync(&l);
+        wal_stats(l.wal, &after);
+        assert_true((after.written_bytes - before.written_bytes >= BYTES) == uniform);
+    }
+    log_reopen(&l);
+    log_close(&l);
+}
+
 /* Zeroes are written four KiB at a time, so it would show. */
 static void segments_for_large_entries_are_not_zero_filled(void **state)
 {
@@ -534,6 +564,7 @@ int main(void)
         FACT(compressed_payloads_read_as_they_were),
         FACT(segments_for_large_entries_are_not_zero_filled),
         FACT(entries_of_the_plain_type_are_not_compressed),
+        FACT(large_payloads_are_compressed_unless_their_bytes_look_random),
         FACT(entries_without_payload_are_entries),
         FACT(a_reader_may_stop_early),
         FACT(a_long_random_life_ends_as_the_model_says),
