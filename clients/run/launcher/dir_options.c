@@ -69,7 +69,7 @@ static enum err dir_read_size(struct directory_options *dir, struct why *why)
     const char *text =
         config.text[CONFIG_MAX_SIZE] ? config.text[CONFIG_MAX_SIZE] : "1GiB";
     char *unit;
-    double bytes = isdigit((unsigned char)*text) ? strtod(text, &unit) : 0;
+    double bytes = strtod(text, &unit);
 
     if (bytes > 0) {
         unit += *unit == ' ';
@@ -84,7 +84,7 @@ static enum err dir_read_size(struct directory_options *dir, struct why *why)
             !(prefix && (!strcasecmp(unit, "iB") || !strcmp(unit, "i"))))
             bytes = 0;
     }
-    if (bytes < 1 || bytes > 1e18)
+    if (!(bytes >= 1 && bytes <= 1e18))
         return why_set(why, ERR_INVALID,
                        "--max-size must be a size, such as 500MB or 2GiB");
     dir->max_bytes = (uint64_t)bytes;

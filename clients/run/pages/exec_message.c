@@ -12,15 +12,15 @@ struct exec_control {
 bool exec_send(int socket, const void *data, size_t len, const int *fds, size_t n_fds)
 {
     struct exec_control control = {{0}};
+    struct cmsghdr *header = (struct cmsghdr *)control.bytes;
     struct iovec part = {(void *)data, len};
     struct msghdr message = {.msg_iov = &part, .msg_iovlen = 1};
 
     if (n_fds) {
         message.msg_control = control.bytes;
         message.msg_controllen = CMSG_SPACE(n_fds * sizeof *fds);
-        *CMSG_FIRSTHDR(&message) =
-            (struct cmsghdr){CMSG_LEN(n_fds * sizeof *fds), SOL_SOCKET, SCM_RIGHTS};
-        memcpy(CMSG_DATA(CMSG_FIRSTHDR(&message)), fds, n_fds * sizeof *fds);
+        *header = (struct cmsghdr){CMSG_LEN(n_fds * sizeof *fds), SOL_SOCKET, SCM_RIGHTS};
+        memcpy(CMSG_DATA(header), fds, n_fds * sizeof *fds);
     }
     return sendmsg(socket, &message, MSG_NOSIGNAL) == (ssize_t)len;
 }

@@ -127,7 +127,8 @@ static bool lease_renew(struct lease *lease)
 
     if (e && e != ERR_CLOSED) report_warning("cannot renew the lease: %s", why.text);
     lease_check_write(lease, !e && batch->rows_affected == 0 ? ERR_CONFLICT : e);
-    if (!e) monitor_lease(lease->deadline_ms = lease_held_until(lease, renewal.sent_ms));
+    if (!e) lease->deadline_ms = lease_held_until(lease, renewal.sent_ms);
+    monitor_lease(lease->deadline_ms);
     batch_fini(batch);
     return !e;
 }

@@ -356,7 +356,7 @@ static void capture_ignore(struct barrier *b, struct tree_node *node)
 static enum err capture_check_removal(struct barrier *b, struct tree_node *top,
                                       struct why *why)
 {
-    bool has_entries = false;
+    bool has_entries = false, is_back = top->type;
     char path[PATH_MAX];
 
     for (struct tree_node *node = top; node; node = tree_next(top, node)) {
@@ -366,7 +366,7 @@ static enum err capture_check_removal(struct barrier *b, struct tree_node *top,
                            tree_absolute(b->tree, node, path));
         has_entries = true;
     }
-    if (top->type || !has_entries) {
+    if (is_back || !has_entries) {
         top->was_removed_outside = false;
     } else {
         tree_enqueue(b->tree, top, QUEUE_HELD);

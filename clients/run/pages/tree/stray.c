@@ -143,7 +143,7 @@ static enum err stray_judge_file(struct mirror *m, struct tree_node *node,
         preferred = NULL;
     enum err e = stray_read(m, node, preferred, &content, why);
 
-    if (!e && content.is_preferred)
+    if (!e && preferred && content.is_preferred)
         stray_bind(m, node, preferred, &content, m->version);
     else if (!e && (content.record || !rules_hold("set-aside")))
         e = stray_reuse(m, node, content.record, &content, why);
