@@ -55,7 +55,7 @@ static const struct config_option *options_get(int index)
                  "is no owner."},
         {.flag = "exec",
          .help = "Run COMMAND beside the owner's program on this host. Needs only the "
-                 "launcher's --dir, --state or --db."},
+                 "launcher's --state, or else its --dir or --db."},
         {.flag = "help", .help = "Print this list."},
         {.flag = "man", .help = "Print the manual page."},
         {.flag = "version", .help = "Print the version."},
@@ -204,8 +204,9 @@ static enum err options_check_monitoring(struct pages_options *pages, struct why
 
     if (timeout && (!text_parse_duration(timeout, strlen(timeout), &timeout_ns) ||
                     timeout_ns < 100000000))
-        return why_set(why, ERR_INVALID,
-                       "--health-timeout must be a duration, such as 30s");
+        return why_set(
+            why, ERR_INVALID,
+            "--health-timeout must be a duration of at least 100ms, such as 30s");
     if (timeout && !config.text[CONFIG_HEALTH])
         return why_set(why, ERR_INVALID, "--health-timeout needs --health");
     pages->http = config.text[CONFIG_HTTP];

@@ -3,6 +3,7 @@
 #include "clients/run/pages/exec.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -155,19 +156,37 @@ static enum err exec_send_request(int connection, char **command, struct why *wh
                : why_errno(why, "cannot pass the command to the launcher");
 }
 
-static enum err exec_await(int connection, int *status, struct why *why)
+/* A blocked signal is delivered even if it is ignored, as SIGHUP is under nohup. */
+static void exec_block_signals(sigset_t *signals)
+{
+    struct sigaction action;
+
+    sigfillset(signals);
+    for (int number = 1; number < NSIG; number++)
+        if (!sigaction(number, NULL, &action) && action.sa_handler == SIG_IGN)
+            sigdelset(signals, number);
+    sigprocmask(SIG_SETMASK, signals, NULL);
+}
+
+/* The kernel would discard SIGTSTP for the command, whose process group is orphaned. */
+static void exec_forward(int connection, uint32_t number)
+{
+    if (number == SIGTSTP) number = SIGSTOP;
+    exec_send(connection, &number, sizeof number, NULL, 0);
+    if (number == SIGSTOP) raise(SIGSTOP);
+}
+
+static enum err exec_await(int connection, const sigset_t *signals, int *status,
+                           struct why *why)
 {
     struct exec_response response;
     struct signalfd_siginfo info;
-    sigset_t signals, original;
-
-    child_block_signals(&signals, &original);
     struct pollfd ready[2] = {{connection, .events = POLLIN},
-                              {signalfd(-1, &signals, SFD_CLOEXEC), .events = POLLIN}};
+                              {signalfd(-1, signals, SFD_CLOEXEC), .events = POLLIN}};
 
     while (poll(ready, 2, -1) < 0 || !ready[0].revents)
         if (ready[1].revents && read(ready[1].fd, &info, sizeof info) > 0)
-            exec_send(connection, &info.ssi_signo, sizeof info.ssi_signo, NULL, 0);
+            exec_forward(connection, info.ssi_signo);
     ssize_t len = recv(connection, &response, sizeof response, 0);
 
     /* That error only says that the launcher has not read the request. */
@@ -188,6 +207,12 @@ static enum err exec_await(int connection, int *status, struct why *why)
 enum err exec_call(const struct pages_options *options, int *status, struct why *why)
 {
     struct exec_address address;
+    sigset_t signals;
+
+    /* Otherwise the connection would take a closed stream's place, and reach the command. */
+    for (int stream = 0; stream < EXEC_STREAMS; stream++)
+        if (fcntl(stream, F_GETFD) < 0 && open("/dev/null", O_RDWR) < 0)
+            return why_errno(why, "cannot open /dev/null");
     int connection = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
     enum err e = ERR_OK;
 
@@ -199,7 +224,8 @@ enum err exec_call(const struct pages_options *options, int *status, struct why 
                 : why_set(
                       why, ERR_NOT_FOUND,
                       "no rqlite-run on this host uses %s; nothing was run; give --exec "
-                      "the --dir, --state or first --db of the running launcher",
+                      "the running launcher's --state if it has one, as under systemd, "
+                      "and otherwise its --dir or first --db",
                       address.lock);
     else if (!exec_peer_is(connection, address.owner) &&
              !exec_peer_is(connection, geteuid()))
@@ -207,8 +233,9 @@ enum err exec_call(const struct pages_options *options, int *status, struct why 
             why, ERR_UNAUTHORIZED,
             "the process that listens for --exec does not belong to the owner of %s",
             address.lock);
+    if (!e) exec_block_signals(&signals);
     if (!e) e = exec_send_request(connection, options->command, why);
-    if (!e) e = exec_await(connection, status, why);
+    if (!e) e = exec_await(connection, &signals, status, why);
     close(connection);
     return e;
 }

@@ -22,9 +22,10 @@ void exec_set_guard(int socket);
 
 /* --- the guard --- */
 
-/* Takes a connection from that socket, and serves it in a new child. The command's end is
- * a barrier for the directory, which may be NULL. False once the launcher has closed it. */
-bool exec_serve(int socket, const char *directory, const sigset_t *command_mask);
+/* Takes a connection from that socket, and serves it in a new child, which adopts what the
+ * command leaves running. The command's end is a barrier for the directory, which may be
+ * NULL. Returns the child, 0 if it has refused, or -1 once the launcher has closed it. */
+pid_t exec_serve(int socket, const char *directory, const sigset_t *command_mask);
 
 /* --- the caller --- */
 

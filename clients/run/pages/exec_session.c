@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -61,8 +62,8 @@ static int exec_supervise(int connection, pid_t command)
     struct pollfd ready[2] = {{connection, .events = POLLIN},
                               {signalfd(-1, &ended, SFD_CLOEXEC), .events = POLLIN}};
 
-    while (waitpid(command, &status, WNOHANG) == 0) {
-        if (poll(ready, 2, -1) < 0 ||
+    for (pid_t child; (child = waitpid(-1, &status, WNOHANG)) != command && child >= 0;) {
+        if (child > 0 || poll(ready, 2, -1) < 0 ||
             (ready[1].revents && read(ready[1].fd, &info, sizeof info) > 0))
             continue;
         if (recv(connection, &number, sizeof number, 0) != sizeof number) {
@@ -111,21 +112,24 @@ static void exec_run_session(int connection, const char *directory,
         exec_send(connection, &response, sizeof response, NULL, 0);
 }
 
-bool exec_serve(int socket, const char *directory, const sigset_t *command_mask)
+pid_t exec_serve(int socket, const char *directory, const sigset_t *command_mask)
 {
     int connection;
     char byte;
 
-    if (exec_receive(socket, &byte, 1, &connection, 1) <= 0) return false;
+    if (exec_receive(socket, &byte, 1, &connection, 1) <= 0) return -1;
     pid_t session = child_fork();
 
     if (session == 0) {
         close(socket);
+        prctl(PR_SET_CHILD_SUBREAPER, 1);
         exec_run_session(connection, directory, command_mask);
+        close(connection);
+        while (wait(NULL) > 0) continue;
         _exit(0);
     }
     if (session < 0)
         exec_refuse(connection, "the launcher cannot start a process; nothing was run");
     close(connection);
-    return true;
+    return session < 0 ? 0 : session;
 }

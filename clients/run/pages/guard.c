@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "clients/run/common/array.h"
 #include "clients/run/common/child.h"
 #include "clients/run/pages/exec.h"
 #include "clients/run/pages/report.h"
@@ -24,6 +25,8 @@ struct guard {
     int status;
     const char *directory;
     const sigset_t *command_mask;
+    pid_t *sessions; /* the children that serve --exec */
+    size_t n_sessions, capacity;
 };
 
 bool guard_is_stop_signal(int number)
@@ -47,18 +50,22 @@ static pid_t guard_parent_of(pid_t process)
                                                 : 0;
 }
 
-/* Children keep their IDs until they are reaped. */
-static void guard_signal_children(int number)
+/* Returns how many there are. Children keep their IDs until they are reaped. */
+static size_t guard_signal_children(int number)
 {
     DIR *processes = opendir("/proc");
     pid_t self = getpid();
+    size_t n = 0;
 
     for (struct dirent *entry; processes && (entry = readdir(processes));) {
         pid_t process = (pid_t)strtol(entry->d_name, NULL, 10);
 
-        if (process > 0 && guard_parent_of(process) == self) kill(process, number);
+        if (process <= 0 || guard_parent_of(process) != self) continue;
+        kill(process, number);
+        n++;
     }
     if (processes) closedir(processes);
+    return n;
 }
 
 /* Returns false once no descendant is left. */
@@ -68,6 +75,9 @@ static bool guard_reap(struct guard *guard)
     pid_t ended;
 
     while ((ended = waitpid(-1, &status, WNOHANG)) > 0) {
+        for (size_t i = 0; i < guard->n_sessions; i++)
+            if (guard->sessions[i] == ended)
+                guard->sessions[i] = guard->sessions[--guard->n_sessions];
         if (ended != guard->command || guard->has_exited) continue;
         guard->has_exited = true;
         guard->status = status;
@@ -85,6 +95,24 @@ static void guard_kill_all(struct guard *guard)
     }
 }
 
+/* Returns false once the launcher sends no more requests. */
+static bool guard_serve(struct guard *guard)
+{
+    pid_t session = exec_serve(REQUESTS_FD, guard->directory, guard->command_mask);
+
+    if (session > 0 && array_reserve(&guard->sessions, &guard->capacity,
+                                     guard->n_sessions + 1, sizeof session))
+        guard->sessions[guard->n_sessions++] = session;
+    return session >= 0;
+}
+
+/* Commands of --exec must not keep the lease after the program's end. */
+static bool guard_has_only_sessions(const struct guard *guard)
+{
+    return guard->has_exited && guard->n_sessions > 0 &&
+           guard_signal_children(0) <= guard->n_sessions;
+}
+
 /* Returns false if the program is to be killed before its end. */
 static bool guard_supervise(struct guard *guard, pid_t launcher, const sigset_t *signals)
 {
@@ -92,7 +120,7 @@ static bool guard_supervise(struct guard *guard, pid_t launcher, const sigset_t 
                               {REQUESTS_FD, .events = POLLIN}};
     bool is_stopping = false, is_daemon = false;
 
-    while (guard_reap(guard)) {
+    while (guard_reap(guard) && !guard_has_only_sessions(guard)) {
         siginfo_t info;
 
         if (guard->has_exited && !is_daemon) {
@@ -101,8 +129,7 @@ static bool guard_supervise(struct guard *guard, pid_t launcher, const sigset_t 
             is_daemon = true;
         }
         if (ready[0].fd >= 0 && poll(ready, 2, -1) > 0 && !ready[0].revents) {
-            if (!exec_serve(REQUESTS_FD, guard->directory, guard->command_mask))
-                ready[1].fd = -1;
+            if (!guard_serve(guard)) ready[1].fd = -1;
             continue;
         }
         if (sigwaitinfo(signals, &info) <= 0) continue;
@@ -149,5 +176,6 @@ void guard_run(const struct pages_options *options, int requests, const sigset_t
     bool has_ended = guard_supervise(&guard, launcher, signals);
 
     guard_kill_all(&guard);
+    free(guard.sessions);
     _exit(has_ended ? child_exit_status(guard.status) : child_die_of(SIGKILL));
 }

@@ -18,9 +18,10 @@ enum { PAUSE_MS = 1000, START_FACTOR = 10, ROSTER_MS = 500 };
 void health_start(struct health *health, const struct pages_options *options,
                   const char *application)
 {
-    *health = (struct health){options, application,
-                              .fails_at_ms = lease_now_ms() +
-                                             START_FACTOR * options->health_timeout_ms};
+    *health = (struct health){
+        options, application,
+        .fails_at_ms = lease_now_ms() + START_FACTOR * options->health_timeout_ms,
+        .explain_at_ms = lease_now_ms() + options->health_timeout_ms};
 }
 
 static void health_note(struct health *health, bool has_passed)
@@ -28,6 +29,9 @@ static void health_note(struct health *health, bool has_passed)
     if (health->is_passing != has_passed && health->has_passed)
         report(has_passed ? "the health check passes again"
                           : "warning: the health check has failed");
+    if (health->is_explaining && !has_passed)
+        report("warning: the health check has not passed yet, so /owner reports 503: %s",
+               health->options->health);
     health->is_passing = has_passed;
     health->has_passed |= has_passed;
     if (has_passed)
@@ -47,6 +51,10 @@ void health_on_exit(struct health *health, pid_t child, int status)
 static void health_run_check(struct health *health, const sigset_t *command_mask)
 {
     char shell[] = "/bin/sh", flag[] = "-c";
+
+    health->is_explaining =
+        !health->has_passed && lease_now_ms() >= health->explain_at_ms;
+    if (health->is_explaining) health->explain_at_ms = UINT64_MAX;
     pid_t child = child_fork();
 
     if (child == 0) {
@@ -56,7 +64,7 @@ static void health_run_check(struct health *health, const sigset_t *command_mask
         dup2(null, STDIN_FILENO);
         dup2(null, STDOUT_FILENO);
         /* A program that is still starting would fill the log. */
-        if (!health->is_passing) dup2(null, STDERR_FILENO);
+        if (!health->is_passing && !health->is_explaining) dup2(null, STDERR_FILENO);
         closefrom(STDERR_FILENO + 1);
         child_exec((char *[]){shell, flag, health->options->health, NULL}, command_mask);
     }

@@ -18,7 +18,8 @@ struct health {
     const char *application;
     pid_t check; /* 0 between two */
     uint64_t next_ms, check_until_ms, fails_at_ms;
-    bool has_passed, is_passing, has_warned;
+    uint64_t explain_at_ms; /* when the error of a check that has never passed is shown */
+    bool has_passed, is_passing, has_warned, is_explaining;
 };
 
 /* The program has started. Without --health, the other functions do nothing. */

@@ -50,6 +50,11 @@ void monitor_standby(const struct store_app *app, bool is_current, bool is_waiti
     if (is_waiting) monitor_notify("READY=1\nSTATUS=standby");
 }
 
+void monitor_waiting(void)
+{
+    monitor_notify("STATUS=waiting for the cluster");
+}
+
 void monitor_program_started(bool is_healthy)
 {
     pthread_mutex_lock(&mutex);

@@ -28,6 +28,7 @@ void monitor_count(enum monitor_counter counter);
 
 /* The first report of either role also tells systemd that the service is ready. */
 void monitor_standby(const struct store_app *app, bool is_current, bool is_waiting);
+void monitor_waiting(void); /* for the cluster */
 void monitor_program_started(bool is_healthy);
 void monitor_program_ended(void);
 void monitor_health(bool is_healthy);

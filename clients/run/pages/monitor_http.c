@@ -4,6 +4,7 @@
 #include <event2/bufferevent.h>
 #include <event2/event.h>
 #include <event2/http.h>
+#include <event2/util.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -132,6 +133,19 @@ static void monitor_ignore_log(int severity, const char *message)
     (void)severity, (void)message;
 }
 
+/* evhttp_bind_socket() would leave an unrelated errno. */
+static enum err monitor_check_host(const char *host, struct why *why)
+{
+    struct evutil_addrinfo *found;
+    int error = evutil_getaddrinfo(host, NULL, NULL, &found);
+
+    if (error)
+        return why_set(why, ERR_INVALID, "--http: cannot resolve %s: %s", host,
+                       evutil_gai_strerror(error));
+    evutil_freeaddrinfo(found);
+    return ERR_OK;
+}
+
 enum err monitor_serve(const char *address, int64_t lease_ms, struct why *why)
 {
     static struct monitor_server server;
@@ -145,6 +159,7 @@ enum err monitor_serve(const char *address, int64_t lease_ms, struct why *why)
         !hostport_copy_host(&parts, host, sizeof host))
         return why_set(why, ERR_INVALID,
                        "--http must be HOST:PORT, or :PORT for all addresses");
+    if (*host && monitor_check_host(host, why)) return why->code;
     event_set_log_callback(monitor_ignore_log);
     server.lease_ms = (uint64_t)lease_ms;
     struct evhttp *http =

@@ -197,6 +197,11 @@ static struct standby_plan standby_plan(const struct application *app)
     return plan;
 }
 
+static bool standby_has_failed(const struct application *app)
+{
+    return app->unhealthy_at_ms && lease_now_ms() - app->unhealthy_at_ms < UNHEALTHY_MS;
+}
+
 static bool standby_may_claim(struct standby *s, struct standby_plan plan)
 {
     const struct application *app = s->app;
@@ -217,6 +222,8 @@ static bool standby_may_claim(struct standby *s, struct standby_plan plan)
     /* After a failed health check, other hosts go first. */
     if (now->token && now->token == app->last_token)
         wait_ms = app->unhealthy_at_ms ? app->options->lease_ms : 0;
+    else if (!wait_ms && standby_has_failed(app))
+        wait_ms = app->options->lease_ms / 2;
     if (wait_ms && now->token != s->announced_token && now->token != s->token &&
         now->token != app->last_token)
         report("standing by for %s, whose owner is %s", app->store.name, now->host);
@@ -276,8 +283,7 @@ static void standby_report(struct standby *s, bool stands_by)
     uint64_t pause_ms = (uint64_t)app->options->lease_ms / REPORTS_PER_LEASE;
     struct roster_standby standby = {
         .lag_ms = current_at_ms ? (int64_t)(now_ms - current_at_ms) : -1,
-        .has_failed =
-            app->unhealthy_at_ms && now_ms - app->unhealthy_at_ms < UNHEALTHY_MS};
+        .has_failed = standby_has_failed(app)};
     char key[STORE_NAME_MAX + PATH_MAX];
 
     if (stands_by ? now_ms < s->next_report_ms || !app->store.app.exists
@@ -357,6 +363,7 @@ enum err standby_run(struct application *app, struct why *why)
 
         if (e && e != ERR_UNREACHABLE) return e;
         if (!e) continue;
+        monitor_waiting();
         report_warning("waiting for the cluster: %s", why->text);
         poll(NULL, 0, POLL_MS);
     }

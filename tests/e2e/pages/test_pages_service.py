@@ -26,8 +26,8 @@ def execute(host, *words, **options):
 
 
 def start_execution(host, *words, **options):
-    process = subprocess.Popen([host.site.launcher, "--db", "app.db", "--exec", "--", *words], cwd=host.directory, start_new_session=True, text=True,
-                               **{"stdout": subprocess.PIPE, "stderr": subprocess.PIPE} | options | USER)
+    process = subprocess.Popen([host.site.launcher, "--db", "app.db", "--exec", "--", *words], cwd=host.directory, text=True,
+                               **{"start_new_session": True, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE} | options | USER)
     host.site.processes.append(process)
     return process
 
@@ -103,6 +103,53 @@ def test_a_command_ends_with_its_caller_and_with_the_owner(site, end):
     wait_until(lambda: not os.path.exists(f"/proc/{pid}"), "the command to be reaped")
 
 
+def test_a_command_reads_and_writes_nothing_through_closed_streams(site):
+    host = site.create().start()
+    host.connect()
+    script = 'exec "$@" --db app.db --exec -- sh -c "readlink /proc/self/fd/0 > found && cat && echo output && echo error >&2" <&- >&- 2>&-'
+    host.outside("sh", "-c", script, "sh", site.launcher)
+    assert (host / "found").read_text() == "/dev/null\n"
+
+
+def test_a_command_does_not_get_a_signal_that_its_caller_ignores(site):
+    """As under nohup."""
+    host = site.create().start()
+    host.connect()
+    caller = start_execution(host, "sh", "-c", "echo; exec sleep 600", preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_IGN))
+    caller.stdout.readline()
+    caller.send_signal(signal.SIGHUP)
+    caller.terminate()
+    caller.communicate(timeout=PATIENCE)
+    assert caller.returncode == -signal.SIGTERM
+
+
+def test_a_command_is_suspended_with_its_caller(site):
+    """After Ctrl-Z, a console must leave the terminal's input to the shell."""
+    host = site.create().start()
+    host.connect()
+    caller = start_execution(host, "sh", "-c", "echo $$; exec cat", stdin=subprocess.PIPE, start_new_session=False, process_group=0)
+    states = [Path(f"/proc/{pid}/status") for pid in (caller.pid, int(caller.stdout.readline()))]
+    caller.send_signal(signal.SIGTSTP)
+    wait_until(lambda: all("(stopped)" in each.read_text() for each in states), "both to stop")
+    caller.send_signal(signal.SIGCONT)
+    assert caller.communicate("typed", timeout=PATIENCE)[0] == "typed"
+
+
+@pytest.mark.parametrize("program", ["read line < end", "(read line < end) &"])
+@pytest.mark.parametrize("command", ["echo; sleep 600", "sleep 600 & echo"])
+def test_a_command_does_not_keep_the_lease_after_the_programs_end(site, program, command):
+    host = site.create()
+    host.outside("mkfifo", "end")
+    host.start("sh", "-c", program)
+    with open(host / "end", "w") as end:
+        caller = start_execution(host, "sh", "-c", command)
+        assert caller.stdout.readline() == "\n"
+        assert "&" not in command or caller.wait(PATIENCE) == 0
+        end.write("\n")
+    assert host.process.wait(PATIENCE) == 0
+    caller.communicate(timeout=PATIENCE)  # the sleep has closed the pipe
+
+
 def test_a_command_is_refused_on_a_standby_without_a_launcher_and_for_other_users(site):
     owner, standby = site.create().start(), site.host()
     owner.connect()
@@ -148,6 +195,12 @@ def test_http_shows_the_owner_the_standby_and_refused_writes(site):
     assert get(ports[1], "/owner")[0] == 200
 
 
+@pytest.mark.parametrize("flags, message", [(["--http", "4080"], "HOST:PORT"), (["--http", "no..name:4080"], "cannot resolve no..name"),
+                                            (["--health", "true", "--health-timeout", "10ms"], "at least 100ms")])
+def test_a_mistyped_option_is_named(empty_site, flags, message):
+    assert message in empty_site.host().run("true", flags=["--nodes", "127.0.0.1:0", *flags], status=125).stderr
+
+
 def test_a_program_that_hangs_is_handed_over(site):
     port = free_ports(1)[0]
     check = f"{PYTHON} -S -c \"import socket; s = socket.socket(1); s.connect('app.sock'); s.recv(1)\""
@@ -176,7 +229,25 @@ def test_a_program_that_fails_everywhere_is_tried_once_on_each_host(site):
     assert worker("SELECT 1") == [(1,)] and first.log().count("stopped the program") == 1 and "stopped" not in second.log()
 
 
-def test_systemd_hears_of_the_owner_and_of_a_standby(site):
+def test_a_host_on_which_the_program_has_failed_lets_others_go_first(site):
+    failing = "--health", "false", "--health-timeout", "100ms"
+    first = site.create().start(flags=failing)
+    first.wait_log("it keeps running")
+    second = site.host().start(flags=failing)
+    second.wait_log("it keeps running")
+    second.stop()
+    site.host().start().connect()
+    assert first.log().count("stopped the program") == 1
+
+
+@pytest.mark.parametrize("check, message", [("/no/crul localhost", "crul: not found"), ("echo 404 >&2; exit 22", "404\n")])
+def test_a_check_that_never_passes_shows_its_error(site, check, message):
+    host = site.create().start(flags=["--health", check, "--health-timeout", "100ms"])
+    host.wait_log("has not passed yet")
+    assert message in host.log()
+
+
+def test_systemd_hears_of_the_owner_and_of_a_standby(site, node):
     owner = site.create()
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         manager.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
@@ -193,6 +264,10 @@ def test_systemd_hears_of_the_owner_and_of_a_standby(site):
         assert receive() == (b"READY=1\nSTATUS=standby", standby.process.pid)
         owner.stop()
         assert receive() == (b"READY=1\nSTATUS=owner", standby.process.pid)
+        other = site.host().start(flags=["--timeout", "0"])
+        assert receive() == (b"READY=1\nSTATUS=standby", other.process.pid)
+        node.kill()
+        assert receive() == (b"STATUS=waiting for the cluster", other.process.pid)
 
 
 @pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="there is no systemd-analyze")
