@@ -86,7 +86,8 @@ static struct tree_node *intercept_find_node(struct intercept *in,
     if (node || !creates) return node;
     /* It keeps what the call reveals until the file exists, or else is dropped. */
     node = tree_add(tree, directory, place->name);
-    node->is_excluded = tree_excludes(tree, tree_relative(node, (char[PATH_MAX]){0}));
+    node->is_excluded =
+        tree_excludes(tree, tree_relative(node, (char[PATH_MAX]){0}), true);
     tree_enqueue(tree, node, QUEUE_WRITTEN);
     return node;
 }
@@ -98,9 +99,10 @@ static void intercept_note_usage(struct intercept *in, struct tree_node *node, i
     char path[PATH_MAX];
 
     if (!appends) usage->full_read_at_ms = 0;
-    usage->only_appends =
-        flags & O_APPEND &&
-        (usage->only_appends || (!node->is_written && !usage->may_be_mapped));
+    usage->only_appends = flags & O_APPEND &&
+                          (usage->only_appends || (!node->is_open && !node->is_written &&
+                                                   !usage->may_be_mapped));
+    node->is_open = true;
     usage->is_catching_up = false;
     if (flags & O_DSYNC && !node->is_excluded && !in->has_warned_of_sync_flag) {
         in->has_warned_of_sync_flag = true;
@@ -176,6 +178,14 @@ static int intercept_unlink(struct intercept *in, const struct trap *trap,
     return intercept_conclude(in, node, verdict, &why);
 }
 
+/* A place does not keep the slash that requires a new name to be a directory's. */
+static bool intercept_target_has_slash(const struct trap *trap)
+{
+    char path[PATH_MAX];
+
+    return trap_read_path(trap, 1, path) && *path && path[strlen(path) - 1] == '/';
+}
+
 /* The launcher renames, so that no barrier sees one name changed and not yet the other. */
 static int intercept_rename(struct intercept *in, const struct trap *trap,
                             const struct place places[2], bool concerns_root)
@@ -188,6 +198,9 @@ static int intercept_rename(struct intercept *in, const struct trap *trap,
 
     if (!places[0].exists || outside_is_same_file(&places[0].info, &places[1].info))
         return CONTINUE;
+    if (!places[1].exists && !S_ISDIR(places[0].info.st_mode) &&
+        intercept_target_has_slash(trap))
+        return ENOTDIR;
     bool moved = intercept_move(trap, &places[0], &places[1], (unsigned)trap->flags);
 
     /* The kernel may give the caller a permission that the launcher lacks. */
@@ -279,6 +292,24 @@ static struct tree_node *intercept_node_of(struct intercept *in, const struct st
     return node;
 }
 
+/* Each name of a database may have a tracker. SQLite's logs belong to the name that it opened. */
+static struct tree_node *intercept_node_of_descriptor(struct intercept *in,
+                                                      const struct trap *trap,
+                                                      const struct stat *info)
+{
+    struct tree_node *first = intercept_node_of(in, info), *node = first;
+    char link[TRAP_LINK_MAX], opened[PATH_MAX], path[PATH_MAX];
+
+    if (!first || first->next_link == first) return first;
+    trap_fd_link(trap, link);
+    ssize_t len = readlink(link, opened, sizeof opened - 1);
+
+    opened[len > 0 ? len : 0] = 0;
+    while (strcmp(opened, tree_absolute(in->barrier->tree, node, path)) != 0)
+        if ((node = node->next_link) == first) break;
+    return node;
+}
+
 static int intercept_write(struct intercept *in, const struct trap *trap,
                            struct tree_node *node)
 {
@@ -336,7 +367,7 @@ int intercept_tree_descriptor(struct intercept *in, const struct trap *trap)
     if (response != UNRELATED || !S_ISREG(info.st_mode)) return response;
     if (!intercept_enter(in, trap))
         response = NO_RESPONSE;
-    else if ((node = intercept_node_of(in, &info)))
+    else if ((node = intercept_node_of_descriptor(in, trap, &info)))
         response = intercept_locked_descriptor(in, trap, node);
     intercept_unlock(in);
     return response;
@@ -401,7 +432,7 @@ static int intercept_locked_sync(struct intercept *in, const struct trap *trap,
     struct why why;
 
     if (trap->type == TRAP_SYNC) {
-        struct tree_node *node = intercept_node_of(in, info);
+        struct tree_node *node = intercept_node_of_descriptor(in, trap, info);
 
         return node && !node->is_excluded
                    ? intercept_conclude(in, node, databases_sync(b, node, &why), &why)

@@ -279,6 +279,9 @@ static enum err capture_file(struct barrier *b, struct tree_node *node,
     }
     int fd = tree_open(b->tree, node, O_RDONLY);
 
+    /* An empty file needs no permission. tar creates some with mode 0, in place of links. */
+    if (fd < 0 && errno == EACCES && info->st_size == 0)
+        fd = tree_open(b->tree, node, O_PATH);
     if (fd < 0) return capture_failed(b, node, why);
     enum err e = databases_check_use(b, node, fd, why);
 

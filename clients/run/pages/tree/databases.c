@@ -285,6 +285,26 @@ enum verdict databases_observe(struct barrier *b, struct tree_node *node,
     return VERDICT_PASS;
 }
 
+/* Has something other than SQLite left the file shorter or longer than its header says, as a
+ * copy in progress does? A tracker would publish exactly the header's pages. */
+static enum verdict databases_check_size(struct tracker *t, bool *is_irregular,
+                                         struct why *why)
+{
+    *is_irregular = false;
+    if (t->wal.page_size || outside_has_connection(t)) return VERDICT_PASS;
+    enum verdict verdict = outside_check(t, why);
+
+    if (verdict != VERDICT_PASS || t->wal.page_size || t->journal_is_hot ||
+        !t->unpublished)
+        return verdict;
+    struct db_size size = tracker_db_size(t);
+    uint64_t bytes = (uint64_t)t->files[FILE_DB].info.st_size;
+
+    *is_irregular =
+        size.has_header ? bytes != (uint64_t)size.pages * size.page_size : t->had_header;
+    return VERDICT_PASS;
+}
+
 enum verdict databases_sync(struct barrier *b, struct tree_node *node, struct why *why)
 {
     struct tree_node *tracked = databases_tracked(b, node);
@@ -293,6 +313,13 @@ enum verdict databases_sync(struct barrier *b, struct tree_node *node, struct wh
 
     if (fd >= 0) close(fd);
     if (e) return VERDICT_REFUSE;
+    bool is_irregular = false;
+    enum verdict verdict = node->database ? databases_check_size(&node->database->tracker,
+                                                                 &is_irregular, why)
+                                          : VERDICT_PASS;
+
+    if (verdict != VERDICT_PASS) return verdict;
+    if (is_irregular) databases_release(b, node);
     if (node->database) return commit_sync(b->group, node->database, why);
     if (databases_tracked(b, node)) return VERDICT_PASS;
     if (S_ISREG(node->type) && rules_hold("synced-file")) barrier_include(b, node);
@@ -402,12 +429,24 @@ static void databases_retire(struct barrier *b, struct tree_node *node)
 static enum verdict databases_poll_one(struct barrier *b, struct tree_node *node,
                                        struct why *why)
 {
-    enum commit_outside found;
+    struct tracker *t = &node->database->tracker;
+    struct stat before = t->stamp;
+    enum commit_outside found = OUTSIDE_NOTHING;
     char path[PATH_MAX];
+    bool is_irregular;
 
     tree_absolute(b->tree, node, path);
+    enum verdict verdict = databases_check_size(t, &is_irregular, why);
+
+    /* It becomes a plain file once its writer pauses. */
+    if (is_irregular && outside_is_same_version(&before, &t->stamp)) {
+        databases_release(b, node);
+        barrier_expect_restore(b);
+    }
+    if (is_irregular) return VERDICT_PASS;
     node->usage.polls_left--;
-    enum verdict verdict = commit_poll(b->group, node->database, &found, why);
+    if (verdict == VERDICT_PASS)
+        verdict = commit_poll(b->group, node->database, &found, why);
 
     if (found != OUTSIDE_NOTHING)
         report_warning(

@@ -365,9 +365,9 @@ static enum err mirror_place(struct mirror *m, struct entry *entry, bool *is_don
     if (!mirror_is_in_place(m, parent)) e = mirror_place(m, parent, is_done, why);
     entry->is_being_placed = false;
     if (e) return e;
-    if (parent->is_skipped ||
-        ((m->tree->n_excludes || parent->number == ENTRY_ROOT) &&
-         entry_path(m->entries, entry, path) && tree_excludes(m->tree, path)))
+    if (parent->is_skipped || ((m->tree->n_excludes || parent->number == ENTRY_ROOT) &&
+                               entry_path(m->entries, entry, path) &&
+                               tree_excludes(m->tree, path, entry_is_file(entry))))
         return mirror_skip(m, entry, why);
     return mirror_place_in(m, entry, parent->node, is_done, why);
 }

@@ -11,6 +11,10 @@
 #include "clients/run/pages/tree/watch.h"
 
 static const char UNKNOWN[] = "the cluster does not know its content";
+/* A rollback does not restore free pages, and only the checksum of the whole file is recorded. */
+static const char ROLLED_BACK[] =
+    "it differs from the cluster's copy after the rollback of an interrupted "
+    "transaction, perhaps only in unused pages";
 
 /* What a file or link holds, and what is known about that. */
 struct stray_content {
@@ -151,7 +155,7 @@ static enum err stray_judge_file(struct mirror *m, struct tree_node *node,
     else if (!e && staged && m->is_cold && m->history->token)
         e = stray_reuse(m, node, history_find_number(m->history, staged), &content, why);
     else if (!e)
-        e = disk_set_aside(m, node, UNKNOWN, why);
+        e = disk_set_aside(m, node, node->was_rolled_back ? ROLLED_BACK : UNKNOWN, why);
     page_map_clear(&content.map);
     return e;
 }
@@ -252,6 +256,10 @@ static enum err stray_recover_database(struct mirror *m, struct tree_node *node,
     bool needs_recovery;
 
     if (stray_needs_recovery(m, node, &needs_recovery, why)) return why->code;
+    const struct tree_node *journal = databases_log(m->tree, node, FILE_JOURNAL);
+
+    node->was_rolled_back = needs_recovery && journal && S_ISREG(journal->type) &&
+                            stray_is_sqlites(m, journal, FILE_JOURNAL);
     if (!needs_recovery || !recover(tree_absolute(m->tree, node, path), &cause))
         return watch_drain(m->tree, why);
     /* The database may have a known content, but its log is useless without it. */

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "clients/run/common/child.h"
+#include "clients/run/pages/commit/tracker.h"
 #include "clients/run/pages/report.h"
 #include "core/base/rand.h"
 
@@ -98,6 +99,10 @@ void tree_fini(struct tree *tree)
     tree_free(tree, tree->root);
     tree_free(tree, tree->limbo);
     tree->root = NULL;
+    for (struct tree_former_name *former; (former = LIST_FIRST(&tree->former_names));) {
+        LIST_REMOVE(former, sibling);
+        free(former);
+    }
     map_fini(&tree->by_name);
     map_fini(&tree->by_inode);
     map_fini(&tree->by_watch);
@@ -129,9 +134,8 @@ const char *tree_absolute(const struct tree *tree, const struct tree_node *node,
     return out;
 }
 
-bool tree_excludes(const struct tree *tree, const char *path)
+static bool tree_matches(const struct tree *tree, const char *path)
 {
-    if (!strcmp(path, "lost+found")) return true;
     if (!strncmp(path, TREE_STAGING, sizeof TREE_STAGING - 1) &&
         strchr("/", path[sizeof TREE_STAGING - 1]))
         return false;
@@ -143,6 +147,17 @@ bool tree_excludes(const struct tree *tree, const char *path)
             return true;
     }
     return false;
+}
+
+bool tree_excludes(const struct tree *tree, const char *path, bool is_file)
+{
+    char name[NAME_MAX + 1];
+
+    if (!strcmp(path, "lost+found")) return true;
+    /* A database and its logs are only useful together. */
+    if (is_file && tracker_split_name(basename(path), name) != FILE_DB)
+        path = strndupa(path, (size_t)(basename(path) - path) + strlen(name));
+    return tree_matches(tree, path);
 }
 
 bool tree_is_staging(const struct tree *tree, const struct tree_node *node)

@@ -61,6 +61,7 @@ struct tree_node {
     enum tree_queue queue;
 
     bool is_stale, needs_scan; /* for watch.c */
+    bool is_open;              /* for writing, by this name, as far as is known */
     bool is_excluded, is_mount;
     /* watch.c sets these, and the user clears them. */
     bool is_written, was_closed, was_removed_outside;
@@ -68,12 +69,20 @@ struct tree_node {
     bool expects_removal, expects_truncation;
 
     /* For the user. */
-    bool is_reported, is_abandoned;
+    bool is_reported, is_abandoned, was_rolled_back;
     struct entry *entry;
     struct commit_file *database;
     struct tree_usage usage;
 };
 TAILQ_HEAD(tree_list, tree_node);
+
+/* A removed name of a file that is still open, and has other names. */
+struct tree_former_name {
+    LIST_ENTRY(tree_former_name) sibling;
+    int watch; /* of its directory */
+    struct tree_inode inode;
+    char name[NAME_MAX + 1];
+};
 
 struct tree {
     const char *path; /* absolute, without links */
@@ -89,6 +98,7 @@ struct tree {
     /* For watch.c. */
     int inotify;
     struct map by_watch;
+    LIST_HEAD(, tree_former_name) former_names;
     int64_t drained_at_s;
 };
 
@@ -106,8 +116,9 @@ const char *tree_name(const struct tree_node *node);
 const char *tree_relative(const struct tree_node *node, char out[PATH_MAX]);
 const char *tree_absolute(const struct tree *tree, const struct tree_node *node,
                           char out[PATH_MAX]);
-/* Does --exclude match the last part of this relative path? */
-bool tree_excludes(const struct tree *tree, const char *path);
+/* Does --exclude match the last part of this relative path? For a regular file that is named
+ * like one of SQLite's logs, the name of its database decides. */
+bool tree_excludes(const struct tree *tree, const char *path, bool is_file);
 bool tree_is_staging(const struct tree *tree, const struct tree_node *node);
 
 /* These return NULL if there is no such node. Its type may be 0. */

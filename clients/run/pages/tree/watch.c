@@ -27,6 +27,18 @@ struct watch_pass {
     int directory_fd;
 };
 
+/* Events go on using the name by which a file was opened, also after its removal. */
+static void watch_keep_former_name(struct tree *tree, const struct tree_node *node)
+{
+    if (!node->is_open || node->next_link == node || !node->parent->watch) return;
+    struct tree_former_name *former = tree_allocate(sizeof *former);
+
+    former->watch = node->parent->watch;
+    former->inode = node->inode;
+    snprintf(former->name, sizeof former->name, "%s", tree_name(node));
+    LIST_INSERT_HEAD(&tree->former_names, former, sibling);
+}
+
 static void watch_stop(struct tree *tree, struct tree_node *node)
 {
     if (!node->watch) return;
@@ -38,6 +50,7 @@ static void watch_stop(struct tree *tree, struct tree_node *node)
 /* An outside removal leaves the node in its place, because the user may withhold it. */
 static void watch_vanish(struct tree *tree, struct tree_node *top, bool is_outside)
 {
+    watch_keep_former_name(tree, top);
     for (struct tree_node *node = top; node; node = tree_next(top, node)) {
         node->was_removed_outside =
             is_outside && (node->type || node->was_removed_outside);
@@ -54,9 +67,23 @@ static void watch_remove(struct tree *tree, struct tree_node *node)
     watch_vanish(tree, node, !node->expects_removal && !tree->root->expects_removal);
 }
 
+/* An exchange looks like a move to a name and then from it, but leaves both names in use. */
+static void watch_check_old_name(struct tree *tree, struct tree_node *directory,
+                                 const char *name, const struct tree_node *moved)
+{
+    if (moved->is_stale && directory != tree->limbo)
+        tree_mark_stale(tree, tree_add(tree, directory, name));
+}
+
 static void watch_end_move(struct watch_pass *pass)
 {
-    if (pass->moved) watch_remove(pass->tree, pass->moved);
+    struct tree_node *node = pass->moved;
+
+    if (!node) return;
+    struct tree_node *from = node->parent;
+
+    watch_remove(pass->tree, node);
+    watch_check_old_name(pass->tree, from, tree_name(node), node);
     pass->moved = NULL;
 }
 
@@ -74,8 +101,12 @@ static void watch_move(struct watch_pass *pass, struct tree_node *directory,
 
     /* A scan may already have seen what followed this event. */
     if (watch_is_within(directory, node) || watch_is_within(node, replaced)) return;
+    struct tree_node *from = node->parent;
+    const char *old_name = strdupa(tree_name(node));
+
     if (replaced) watch_vanish(tree, replaced, false);
     tree_move(tree, node, directory, name);
+    watch_check_old_name(tree, from, old_name, node);
     pass->moved = NULL;
     /* A pattern may match the paths below it differently now. */
     for (struct tree_node *below = node; tree->n_excludes && below;
@@ -96,6 +127,25 @@ static void watch_note_write(struct tree *tree, struct tree_node *first, uint32_
             tree_enqueue(tree, node, QUEUE_WRITTEN);
         node->expects_truncation = false;
     } while ((node = node->next_link) != first);
+}
+
+/* If the name is in use again, the event may concern either file. */
+static void watch_note_former_names(struct tree *tree, const struct inotify_event *event,
+                                    bool is_in_use)
+{
+    struct tree_former_name *next = LIST_FIRST(&tree->former_names);
+
+    for (struct tree_former_name *former; (former = next);) {
+        struct tree_node *node =
+            map_get(&tree->by_inode, &former->inode, sizeof former->inode);
+        bool matches = former->watch == event->wd && !strcmp(former->name, event->name);
+
+        next = LIST_NEXT(former, sibling);
+        if (node && matches) watch_note_write(tree, node, event->mask);
+        if (node && !(matches && event->mask & IN_CLOSE_WRITE && !is_in_use)) continue;
+        LIST_REMOVE(former, sibling);
+        free(former);
+    }
 }
 
 /* Events name a file of O_TMPFILE "#INODE", also after it was linked. */
@@ -135,6 +185,10 @@ static void watch_apply(struct watch_pass *pass, const struct inotify_event *eve
     }
     struct tree_node *node = watch_find_file(tree, directory, event->name);
 
+    if (event->mask & (IN_MODIFY | IN_CLOSE_WRITE)) {
+        watch_note_former_names(tree, event, node && node->is_open);
+        if (node) node->is_open = event->mask & IN_MODIFY;
+    }
     if (!node) return;
     if (event->mask & IN_DELETE) {
         watch_remove(tree, node);
@@ -239,6 +293,8 @@ static bool watch_refresh(struct watch_pass *pass, struct tree_node *node)
     mode_t type = info.stx_mode & S_IFMT;
 
     if (type != node->type || memcmp(&inode, &node->inode, sizeof inode) != 0) {
+        while (node->type && node->expects_removal && !LIST_EMPTY(&node->children))
+            watch_vanish(tree, LIST_FIRST(&node->children), false);
         tree_set_inode(tree, node, type, inode);
         node->is_written = true;
     }
@@ -248,7 +304,7 @@ static bool watch_refresh(struct watch_pass *pass, struct tree_node *node)
     node->is_mount = node->parent && info.stx_attributes & STATX_ATTR_MOUNT_ROOT;
     node->is_excluded = node->parent &&
                         (tree->n_excludes || node->parent == tree->root) &&
-                        tree_excludes(tree, tree_relative(node, path));
+                        tree_excludes(tree, tree_relative(node, path), S_ISREG(type));
     tree_enqueue(tree, node, QUEUE_DUE);
     if (S_ISDIR(type) && !node->is_mount && !node->is_excluded) {
         int fd = tree_open(tree, node, O_RDONLY | O_DIRECTORY);
