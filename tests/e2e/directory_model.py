@@ -35,10 +35,12 @@ class Database:
 
 
 class Plan:
-    def __init__(self, rng, top, found, restores):
-        """`found` is a listing of the process's own subdirectory, `top`."""
-        self.rng, self.top, self.restores = rng, top, restores
-        self.tree = {path: Database(value) if path.endswith(".db") else File(value) if isinstance(value, bytes) else value
+    def __init__(self, rng, directory, found, restores):
+        """`found` is a listing of the process's own subdirectory. A host that becomes the owner again keeps its hard links."""
+        self.rng, self.top, self.restores = rng, directory.name, restores
+        files = {}
+        self.tree = {path: Database(value) if path.endswith(".db")
+                     else files.setdefault((directory / path).stat().st_ino, File(value)) if isinstance(value, bytes) else value
                      for path, value in found.items()}
         self.statements, self.states, self.barriers = [], [copy.deepcopy(self.tree)], []
 

@@ -93,7 +93,8 @@ class Run:
         restores, fault = rng.random() < 0.4, rng.choice([signal.SIGKILL] * 5 + [signal.SIGSTOP, signal.SIGTERM])
         if self.focus:
             restores, fault = False, signal.SIGTERM if self.focus == "leave_file_open" else signal.SIGKILL
-        plans = [Plan(rng, top, found, restores).fill(2 * (top == "p0") if self.focus else 6, self.focus) for top, found in zip(PROCESSES, self.found, strict=True)]
+        plans = [Plan(rng, old / "data" / top, found, restores).fill(2 * (top == "p0") if self.focus else 6, self.focus)
+                 for top, found in zip(PROCESSES, self.found, strict=True)]
         if fault == signal.SIGTERM:
             plans[0].leave_file_open()
         else:  # mostly just after a barrier, before any other publication can hide what it left out
