@@ -101,3 +101,11 @@ def test_a_database_with_changed_free_pages_is_set_aside_with_the_reason(wiki, n
     host.connect("INSERT INTO t VALUES(1)", "PRAGMA cache_size=2", "BEGIN", "INSERT INTO u VALUES(randomblob(150000))")
     fail_over(node, host)
     assert "perhaps only in unused pages" in host.run("true").stderr and rows(host / "data/app.db") == [1]
+
+
+def test_a_copied_database_is_published_although_it_is_locked_at_once(wiki):
+    host = create(wiki, "sqlite3 app.db 'INSERT INTO t VALUES(1)'").start()
+    worker = host.connect()
+    # After the removal of a database, nothing is published in the background.
+    shell(worker, "cp app.db old.db; sync .; rm old.db; cp app.db copy.db")
+    assert stored_on_return(host, worker, f"connect('data/copy.db'), sql('BEGIN IMMEDIATE'), {SYNC}")["copy.db"] == [1]

@@ -156,14 +156,12 @@ static bool databases_is_unread(const struct tree_node *node)
            (node->entry || node->type);
 }
 
-/* For a database whose writer is held. What it has so far is first published as files,
- * because a commit elsewhere may soon depend on it. */
-static enum verdict databases_adopt(struct barrier *b, struct tree_node *node,
-                                    struct why *why)
+/* Runs a barrier if the cluster lacks some of a database's plain files. */
+static enum verdict databases_publish_files(struct barrier *b, struct tree_node *node,
+                                            struct why *why)
 {
     bool is_unread = false;
 
-    if (node->database) return VERDICT_PASS;
     for (enum file_kind kind = FILE_DB; kind < FILE_SHM; kind++) {
         struct tree_node *file = databases_log(b->tree, node, kind);
 
@@ -171,9 +169,17 @@ static enum verdict databases_adopt(struct barrier *b, struct tree_node *node,
         tree_enqueue(b->tree, file, QUEUE_DUE);
         is_unread = true;
     }
+    return is_unread && rules_hold("adoption") ? barrier_run(b, why) : VERDICT_PASS;
+}
+
+/* For a database whose writer is held. What it has so far is first published as files,
+ * because a commit elsewhere may soon depend on it. */
+static enum verdict databases_adopt(struct barrier *b, struct tree_node *node,
+                                    struct why *why)
+{
+    if (node->database) return VERDICT_PASS;
     b->adopted = node;
-    enum verdict verdict =
-        is_unread && rules_hold("adoption") ? barrier_run(b, why) : VERDICT_PASS;
+    enum verdict verdict = databases_publish_files(b, node, why);
 
     b->adopted = NULL;
     if (verdict != VERDICT_PASS) return verdict;
@@ -235,6 +241,10 @@ enum verdict databases_open(struct barrier *b, struct tree_node *node, bool no_f
         node->usage.is_not_sqlite = false;
         *out = ROLE_DATABASE;
     }
+    /* SQLite's locks are not trapped, and keep a barrier from reading the files. */
+    if (*out && !node->database && databases_has_header(b, node, false) &&
+        databases_publish_files(b, node, why) == VERDICT_DISPLACED)
+        return VERDICT_DISPLACED;
     return VERDICT_PASS;
 }
 
@@ -349,12 +359,15 @@ static bool databases_is_locked(int fd, short against)
            lock.l_start >= DB_LOCK_OFFSET;
 }
 
-static bool databases_has_frames(const struct barrier *b, const struct tree_node *node)
+static bool databases_has_open_wal(const struct barrier *b, const struct tree_node *node)
 {
     const struct tree_node *wal = databases_log(b->tree, node, FILE_WAL);
+    const struct tree_node *index = databases_log(b->tree, node, FILE_SHM);
     struct stat info;
 
-    return wal && tree_stat(b->tree, wal, &info) && info.st_size > WAL_HEADER_BYTES;
+    /* Without that file, only a connection with a write lock can have opened the WAL. */
+    return wal && index && index->type && tree_stat(b->tree, wal, &info) &&
+           info.st_size > WAL_HEADER_BYTES;
 }
 
 enum err databases_check_use(struct barrier *b, struct tree_node *node, int fd,
@@ -367,7 +380,7 @@ enum err databases_check_use(struct barrier *b, struct tree_node *node, int fd,
     if (database) node = database, fd = own_fd;
     bool is_in_use =
         node != b->adopted && !node->database && databases_is_locked(fd, F_WRLCK) &&
-        (databases_is_locked(fd, F_RDLCK) || databases_has_frames(b, node)) &&
+        (databases_is_locked(fd, F_RDLCK) || databases_has_open_wal(b, node)) &&
         databases_may_track(b, node) && rules_hold("database-in-use");
 
     if (own_fd >= 0) close(own_fd);
