@@ -234,7 +234,7 @@ class Plan:
 
             if set(state) == set(found) and all(each.admits(found[path], is_slow) if isinstance(each, (File, Database)) else each == found[path]
                                                 for path, each in state.items()):
-                yield at(number - 1), at(number + 1), number
+                yield at(number - 1) if number else -math.inf, at(number + 1), number
 
 
 def is_possible(plans, found, done, end):
