@@ -353,6 +353,7 @@ enum err standby_run(struct application *app, struct why *why)
 {
     struct standby s = {.app = app, .token = lease_new_token()};
 
+    if (app->last_token) monitor_waiting(); /* it is no longer the owner */
     for (size_t i = 0; i < app->n_files; i++) {
         page_map_clear(&app->replicas[i].map);
         replica_start(&app->replicas[i], -1, (struct position){0});

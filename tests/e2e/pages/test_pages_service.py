@@ -264,6 +264,13 @@ def test_systemd_hears_of_the_owner_and_of_a_standby(site, node):
         assert receive() == (b"READY=1\nSTATUS=standby", standby.process.pid)
         owner.stop()
         assert receive() == (b"READY=1\nSTATUS=owner", standby.process.pid)
+        failing = site.host().start(flags=["--health", "mkdir once", "--health-timeout", "100ms"])
+        assert receive() == (b"READY=1\nSTATUS=standby", failing.process.pid)
+        standby.stop()
+        assert [receive()[0] for _ in range(3)] == [b"READY=1\nSTATUS=owner", b"STATUS=waiting for the cluster", b"READY=1\nSTATUS=standby"]
+        failing.stop()
+        site.host().start()
+        assert receive()[0] == b"READY=1\nSTATUS=owner"
         other = site.host().start(flags=["--timeout", "0"])
         assert receive() == (b"READY=1\nSTATUS=standby", other.process.pid)
         node.kill()
