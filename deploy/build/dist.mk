@@ -30,6 +30,8 @@ dist-possible:
 	@[ "$$(getconf GNU_LIBC_VERSION)" = 'glibc 2.36' ] || { \
 	    echo "build the binary archive on Debian 12: the static libraries of later systems need a newer glibc than 2.34" >&2; exit 1; }
 
+# The sub-make must not build the same files at the same time as this one.
+dist-binary: $(filter all,$(MAKECMDGOALS))
 ifeq ($(ARCH),$(HOST_ARCH))
 dist-binary: dist-possible sqlite-pinned
 	+@$(MAKE) --no-print-directory $(PARALLEL) $(DIST)/$(DIST_NAME).tar.gz
