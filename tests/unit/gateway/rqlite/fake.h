@@ -331,6 +331,12 @@ bool router_has_leader(struct router *router, struct why *why)
     return !f->no_leader;
 }
 
+bool router_is_lenient_on_temp_loss(struct router *router)
+{
+    (void)router;
+    return false;
+}
+
 uint64_t router_commit_index(struct router *router)
 {
     (void)router;
