@@ -78,7 +78,8 @@ def test_the_examples_succeed_and_print_what_the_page_shows(page, node, tmp_path
 
 
 def test_the_readme_and_every_getting_started_page_have_examples():
-    assert {"README.md", *(page for page in TEXTS if "getting-started" in page)} <= set(PAGES)
+    on_several_hosts = "docs/getting-started/application-failover.md"  # tests/dist/test_tutorial.py runs its commands
+    assert {"README.md", *(page for page in TEXTS if "getting-started" in page)} <= {*PAGES, on_several_hosts}
 
 
 def test_only_the_build_commands_of_the_readme_are_left_to_fresh_debian():
