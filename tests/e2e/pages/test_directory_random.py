@@ -101,6 +101,7 @@ class Run:
             number = rng.choice(plans[0].barriers if plans[0].barriers and rng.random() < 0.8 else range(1, len(plans[0].statements) + 1))
             del plans[0].statements[number:], plans[0].states[number + 1:]
             plans[0].barriers = [each for each in plans[0].barriers if each <= number]
+            plans[0].tree = plans[0].states[-1]
             plans[0].step(f"os.kill({old.process.pid}, {fault:d})")
         self.start_plans(plans)
         if not self.focus:
