@@ -691,6 +691,7 @@ def test_a_backup_is_downloaded(node, browser):
     browser.all("#backup-form button")[0].click()
     name = wait_until(lambda: next((f for f in os.listdir(browser.downloads) if f.endswith(".sqlite")), None), "the file")
     path = os.path.join(browser.downloads, name)
+    wait_until(lambda: os.path.getsize(path), "its content")  # Chromium first reserves the name with an empty file
     with sqlite3.connect(path) as db:
         assert db.execute("SELECT a FROM t").fetchall() == [(42,)]
 

@@ -15,8 +15,8 @@ def test_an_exchange_keeps_both_names(wiki, names):
     host = create(wiki, "mkdir a b ../out; echo 1 > a/f; echo 2 > b/g; echo 3 > ../out/h; cp app.db a/x.db; cp app.db b/y.db").start()
     first, second = (name.encode() for name in names)
     exchange = f"__import__('ctypes').CDLL(None).renameat2(-100, {first}, -100, {second}, 2)"
-    before = listing(host / "data")
-    assert stored_on_return(host, host.connect(), f"{exchange}, {SYNC}") == listing(host / "data") != before
+    worker, before = host.connect(), listing(host / "data")
+    assert stored_on_return(host, worker, f"{exchange}, {SYNC}") == listing(host / "data") != before
     assert "outside" not in host.log()
 
 
