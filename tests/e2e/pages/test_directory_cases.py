@@ -63,8 +63,9 @@ def test_a_commit_warns_while_it_waits_for_a_large_file(wiki):
     with contextlib.closing(Gate(wiki.nodes)) as gate:
         host.ports = gate.ports
         worker = host.start().connect()
+        worker.evaluate("os.fsync(os.open('data', 0))")
         gate.hold_write()
-        worker.send(f"open('data/large', 'wb').write(os.urandom(12 << 20)), {COMMIT}")
+        worker.send(f"open('large', 'wb').write(os.urandom(12 << 20)), os.rename('large', 'data/large'), {COMMIT}")
         wait_until(lambda: gate.is_holding, "the upload")
         subprocess.run(["sleep", "1.1"], check=True)
         gate.open()
