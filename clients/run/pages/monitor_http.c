@@ -179,9 +179,13 @@ enum err monitor_serve(const char *address, int64_t lease_ms, struct why *why)
                           : !evhttp_bind_socket(http, "::", (uint16_t)port) ||
                                 !evhttp_bind_socket(http, "0.0.0.0", (uint16_t)port);
 
-    if (!is_bound) return why_errno(why, "cannot listen on --http %s", address);
-    if (!child_start_thread(&thread, monitor_run, &server))
-        return why_set(why, ERR_NOMEM, "cannot start a thread");
+    if (!is_bound || !child_start_thread(&thread, monitor_run, &server)) {
+        enum err e = is_bound ? why_set(why, ERR_NOMEM, "cannot start a thread")
+                              : why_errno(why, "cannot listen on --http %s", address);
+
+        evhttp_free(http);
+        return e;
+    }
     pthread_detach(thread);
     return ERR_OK;
 }
