@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Wraps cmocka's runner in every unit test program. It deselects the tests of other
- * tiers (tests/tiers.txt), skips those that an evaluation build cannot run
- * (tests/evaluation.txt), and appends the cost of each test to the file TEST_COSTS.
+ * tiers (tests/tiers.txt) and those that the list SELECTION skips. It skips those that an
+ * evaluation build cannot run (tests/evaluation.txt), and appends the cost of each test
+ * to the file TEST_COSTS.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -69,9 +70,11 @@ static void tiers_look_up(char found[WORD_MAX], const char *file, const char *na
 
 static bool tiers_select(const char *name)
 {
-    const char *wanted = getenv("TIER");
-    char tier[WORD_MAX] = "quick";
+    const char *wanted = getenv("TIER"), *selection = getenv("SELECTION");
+    char tier[WORD_MAX] = "quick", action[WORD_MAX] = "run";
 
+    if (selection && *selection) tiers_look_up(action, selection, name);
+    if (strcmp(action, "skip") == 0) return false;
     tiers_look_up(tier, "tiers.txt", name);
     if (strcmp(tier, "soak") == 0) return getenv("SOAK") != NULL;
     return wanted == NULL || *wanted == '\0' || strcmp(tier, wanted) == 0;
