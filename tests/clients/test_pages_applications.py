@@ -84,7 +84,9 @@ def test_everything_that_a_file_can_do_gives_the_files_result(site):
     host, plain = site.create(), site.host()
     plain.outside(SQLITE3, "app.db", "CREATE TABLE t(v)")
     done = host.run(PYTHON, program)
-    assert (done.stdout, done.stderr) == (plain.outside(PYTHON, program).stdout, "") and "commit hook" in done.stdout
+    assert done.stdout == plain.outside(PYTHON, program).stdout and "commit hook" in done.stdout
+    [note] = done.stderr.splitlines()
+    assert "copy.db was created beside the database" in note
     other = site.host()
     other.run("true")
     assert (other / "app.db").read_bytes() == (host / "final.db").read_bytes()
