@@ -100,7 +100,7 @@ enum err launch_main(char **command, bool import, int *status, struct why *why)
         (report && read_report_open(report, why)) || database_prepare(path, import, why))
         return why->code;
     if (!*command) return ERR_OK;
-    server_check();
+    if (!replica) server_check(); /* a read lease already needs recent servers */
     *status = supervisor_run(command, path);
     return ERR_OK;
 }
