@@ -149,6 +149,13 @@ void room_figures(const struct room *r, struct doc *into)
         doc_add_uint(into, "database_room", s->database.left + s->database.unused);
 }
 
+static uint64_t room_count_free(const struct room *r);
+
+static void room_publish_free(struct room *r)
+{
+    atomic_store_explicit(&r->free_bytes, room_count_free(r), memory_order_relaxed);
+}
+
 bool room_is_low(struct room *r)
 {
     struct space *s = &r->space;
@@ -170,6 +177,7 @@ bool room_is_low(struct room *r)
                         s->database.left + (s->database.low ? 0 : s->database.unused),
                         r->o.on_disk ? "for " : "of the memory",
                         r->o.on_disk ? r->o.db_path : "");
+    room_publish_free(r);
     return room_has_no_room(r) || room_awaited(r);
 }
 
@@ -217,6 +225,7 @@ void room_heard(struct room *r, const struct raft_message *m)
     r->told[i].room[ROOM_CHANGE] = m->room_to_change - 1;
     r->told[i].room[ROOM_LOAD] = m->room_to_load - 1;
     r->told[i].room[ROOM_COPY] = m->room_to_copy - 1;
+    room_publish_free(r);
 }
 
 static bool room_is_voter(const struct room *r, const char *id)
@@ -277,7 +286,7 @@ static uint64_t room_of_majority(const struct room *r, enum room_kind kind,
     return least;
 }
 
-uint64_t room_free_bytes(const struct room *r)
+static uint64_t room_count_free(const struct room *r)
 {
     const struct space *s = &r->space;
     const char *whose;
@@ -289,6 +298,11 @@ uint64_t room_free_bytes(const struct room *r)
     left = left > s->database.least ? left - s->database.least : 1;
     /* A load needs twice the disk space of the same data in ordinary writes. */
     return (left / 2 < load ? left : 2 * load + 1) + s->database.unused;
+}
+
+uint64_t room_free_bytes(const struct room *r)
+{
+    return atomic_load_explicit(&r->free_bytes, memory_order_relaxed);
 }
 
 void room_for_entry(struct room *r, struct db_context *c)

@@ -18,6 +18,7 @@
 #ifndef CORE_HEAL_ROOM_H
 #define CORE_HEAL_ROOM_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -70,6 +71,7 @@ enum room_kind {
 };
 
 struct room {
+    _Atomic uint64_t free_bytes; /* for room_free_bytes(), which any thread may call */
     struct room_options o;
     struct space space; /* for the log and the database */
     struct {            /* what members say of theirs */
