@@ -260,6 +260,9 @@ static enum err commands_reset(struct store *store, const struct pages_options *
         if (!e) e = commands_delete_pages(&lease, why);
         if (!e) e = store_delete_rows(store, &store->app, why);
         lease_stop(&lease, e != ERR_OK);
+        /* The sweep does not reach the pages of an upload that was never committed. */
+        if (!e) e = reset_delete_orphans(store, why);
+        if (e == ERR_NOTHING) e = ERR_OK;
     }
     if (e) return e;
     store_drop_unused(store);

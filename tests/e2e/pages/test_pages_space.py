@@ -111,3 +111,13 @@ def test_the_pages_of_an_interrupted_reset_are_deleted(site, node):
     node.execute(orphans)
     site.create("CREATE TABLE t AS SELECT 5 v")
     assert site.stored() == [5]
+
+
+def test_reset_deletes_the_pages_of_an_upload_that_was_never_committed(site, node):
+    site.files = ["other.db"]
+    site.create()
+    site.files = ["app.db"]
+    site.create("CREATE TABLE t AS SELECT 5 v")
+    node.execute("INSERT INTO _rqlite_pages VALUES((2 << 48) + 1000, 9, 'left'), ((2 << 48) + 1001, 9, 'left')")
+    site.operator.run(flags=["--reset"])
+    assert stored_pages(node) == 2
