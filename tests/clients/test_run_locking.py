@@ -32,8 +32,9 @@ def freeze(db):
 def test_interleaved_calls_equal_those_on_a_wal_file(app):
     first, count = os.environ.get("SEED", "1"), int(os.environ.get("ROUNDS", "40"))
     output = app.run(PYTHON, PROGRAMS / "interleave.py", first, str(count), timeout=PATIENCE + count).stdout
-    complete, busy, stale = map(int, output.split())
-    assert count < 40 or (complete > count * 0.5 and busy and stale)
+    complete, busy, stale, moved = map(int, output.split())
+    assert complete == count
+    assert count < 40 or (busy and stale and moved)
     assert not app.uses_replica or app.reads()["local"] > count * 5
 
 

@@ -1,6 +1,7 @@
 """interleave.py FIRST_SEED COUNT: makes random C API calls on three connections to the cluster and on three to a WAL file.
 
 Each seed is one script. Every result and the final contents must be equal, except as the constants below explain.
+After such a difference, the script brings both connections to the same state and continues.
 """
 import random
 import sys
@@ -33,15 +34,30 @@ PATHS = "file.db", "app.db"
 CALLS = 80
 
 
-class DivergedError(Exception):
-    """A permitted difference ends the script, because the two databases now differ."""
-
-
 @dataclass
 class Statement:
     sql: str
     handles: list[c_void_p]
     parameter: int = 0
+    original: c_void_p | None = None  # the file's handle, while a substitute returns its remaining rows
+
+    def suspend(self) -> str:
+        """Ends the file's unfinished query. Returns a query that reads the database, and has the same rows after its first."""
+        rows = [row(self.handles[0])]
+        while lib.sqlite3_step(self.handles[0]) == ROW:
+            rows.append(row(self.handles[0]))
+        self.restore()
+        values = ", ".join("(" + ", ".join((value or b"NULL").decode() for value in each) + ")" for each in rows)
+        return f"SELECT * FROM (VALUES {values}) WHERE EXISTS (SELECT 1 FROM sqlite_master)"
+
+    def resume(self, file: Connection, substitute: str) -> None:
+        self.original, self.handles[0] = self.handles[0], file.prepare(substitute)[1]
+        assert lib.sqlite3_step(self.handles[0]) == ROW
+
+    def restore(self) -> None:
+        if self.original:
+            lib.sqlite3_finalize(self.handles[0])
+            self.handles[0], self.original = self.original, None
 
 
 class Pair:
@@ -53,6 +69,7 @@ class Pair:
         self.statements: list[Statement] = []
         self.lost_write = False
         self.reads: list[tuple[str, int, tuple]] = []  # on the file's current snapshot, with their results
+        self.controls: list[str] = []  # of the open transaction
 
     def call(self, function: str, statement: Statement, *arguments: int) -> None:
         if function == "step" and not self.may_step(statement.sql):
@@ -60,17 +77,30 @@ class Pair:
         if lib.sqlite3_txn_state(self.file.handle, b"main") == 0:
             self.reads.clear()
             self.lost_write = False
+        if function == "finalize":
+            statement.restore()
         starts = function == "step" and statement.sql in QUERIES and not lib.sqlite3_stmt_busy(statement.handles[0])
         file, cluster = (self.observe(db, function, handle, arguments) for db, handle in zip(self.both, statement.handles))
+        if file[0] == BUSY_SNAPSHOT != cluster[0] and self.reads_still_hold():
+            self.script.note(self, READS_STILL_HOLD)
+            lib.sqlite3_reset(statement.handles[0])
+            self.restart_file()
+            file = self.observe(self.file, function, statement.handles[0], arguments)
+        if self.lost_write and statement.sql == "COMMIT" and (file[0], cluster[0]) == (DONE, BUSY_SNAPSHOT):
+            self.script.note(self, LOST_WRITE)
+            lib.sqlite3_reset(statement.handles[1])
+            cluster = self.observe_rollback()
         self.script.log.append(f"{self.name} {function}{arguments or ''} {statement.sql}: {file}")
         if function == "bind_int" and file[0] == OK:
             statement.parameter = arguments[1]
         if starts:
             self.reads.append((statement.sql, statement.parameter, self.file.run(statement.sql, statement.parameter)))
-        if file[0] == BUSY_SNAPSHOT != cluster[0] and self.reads_still_hold():
-            raise DivergedError(READS_STILL_HOLD)
-        if self.lost_write and statement.sql == "COMMIT" and (file[0], cluster[0]) == (DONE, BUSY_SNAPSHOT):
-            raise DivergedError(LOST_WRITE)
+        if statement.original and not lib.sqlite3_stmt_busy(statement.handles[0]):
+            statement.restore()
+        if lib.sqlite3_get_autocommit(self.file.handle):
+            self.controls.clear()
+        elif statement.sql in CONTROL and file[0] == DONE:
+            self.controls.append(statement.sql)
         self.lost_write |= file[0] == BUSY_SNAPSHOT
         assert file == cluster, f"the cluster gives {cluster}: {lib.sqlite3_errmsg(self.cluster.handle)}"
         self.script.counts[file[0]] += 1
@@ -85,6 +115,21 @@ class Pair:
     def observe(db: Connection, function: str, handle: c_void_p, arguments: tuple) -> tuple:
         code = getattr(lib, "sqlite3_" + function)(handle, *arguments)
         return code, row(handle) if code == ROW else (), lib.sqlite3_get_autocommit(db.handle), lib.sqlite3_last_insert_rowid(db.handle)
+
+    def observe_rollback(self) -> tuple:
+        _, handle = self.cluster.prepare("ROLLBACK")
+        result = self.observe(self.cluster, "step", handle, ())
+        lib.sqlite3_finalize(handle)
+        return result
+
+    def restart_file(self) -> None:
+        """Moves the file's transaction, which has only read, and its unfinished queries to the newest snapshot."""
+        suspended = [(each, each.suspend()) for each in self.statements if "FROM" in each.sql and lib.sqlite3_stmt_busy(each.handles[0])]
+        for sql in ["ROLLBACK", *self.controls] if self.controls else []:
+            assert self.file.run(sql)[0] == OK
+        for statement, substitute in suspended:
+            statement.resume(self.file, substitute)
+        self.lost_write = False
 
     def unfinished_writes(self) -> list[Statement]:
         return [each for each in self.statements if "RETURNING" in each.sql and lib.sqlite3_stmt_busy(each.handles[0])]
@@ -151,9 +196,7 @@ class Pair:
             getattr(self, action)(chance.choice(self.statements))
 
     def close(self) -> None:
-        for side, db in enumerate(self.both):
-            for statement in self.statements:
-                lib.sqlite3_finalize(statement.handles[side])
+        for db in self.both:
             assert lib.sqlite3_close(db.handle) == OK
 
 
@@ -163,6 +206,10 @@ class Script:
         self.log: list[str] = []
         assert all(db.run(sql)[0] == OK for db in observers for sql in SETUP)
         self.pairs = [Pair(name, self) for name in "ABC"]
+
+    def note(self, pair: Pair, difference: str) -> None:
+        self.counts[difference] += 1
+        self.log.append(f"{pair.name}: {difference}")
 
     def run(self) -> None:
         pair = self.pairs[0]
@@ -186,13 +233,11 @@ def main(first: int, count: int) -> None:
         script = Script(seed, observers, counts)
         try:
             script.run()
-        except DivergedError as reason:
-            counts[str(reason)] += 1
         except AssertionError as difference:
             sys.exit("\n".join([*script.log, f"SEED={seed}: {difference}"]))
         for pair in script.pairs:
             pair.close()
-    print(counts["complete"], counts[BUSY], counts[BUSY_SNAPSHOT])
+    print(counts["complete"], counts[BUSY], counts[BUSY_SNAPSHOT], counts[READS_STILL_HOLD])
 
 
 if __name__ == "__main__":
