@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { DB_RULES = 19 };
+enum { DB_RULES = 20 };
 
 /* The first version with each behaviour. */
 enum {
@@ -264,6 +264,9 @@ enum {
     DB_RULES_STATEMENT_LIMITS = 19,
     /* The Raft configuration may list read lease holders. */
     DB_RULES_READ_LEASES = 19,
+
+    /* A node's log may hold entries that are compressed with Zstandard. */
+    DB_RULES_ZSTD_LOG = 20,
 };
 
 static inline bool db_rules_are_unreleased(uint32_t rules)
