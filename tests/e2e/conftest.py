@@ -31,6 +31,9 @@ E2E = os.path.join(ROOT, "tests", "e2e")
 sys.path += sorted({os.path.dirname(path) for path in glob.glob(os.path.join(E2E, "*", "test_*.py"))})
 VARIANT = os.environ.get("VARIANT") or "release"
 SANITIZED = VARIANT in ("asan", "tsan")
+if VARIANT == "asan":  # With ASan's own defaults, a node aborts when its apply thread exits. tests/lib/run-tests explains the options.
+    with open(os.path.join(ROOT, "tests", "lib", "asan-options"), encoding="ascii") as options:
+        os.environ.setdefault("ASAN_OPTIONS", options.read().strip())
 BIN = os.path.join(ROOT, "build", *([] if VARIANT == "release" else [VARIANT]), "bin")
 RQLITED = os.environ.get("RQLITED") or os.path.join(BIN, "rqlited")
 RQLITE = os.environ.get("RQLITE") or os.path.join(BIN, "rqlite")
