@@ -3,6 +3,8 @@
 PACKAGES_BROWSER := chromium chromium-headless-shell chromium-driver python3-selenium $(shell command -v node >/dev/null || echo nodejs)
 PACKAGES_TEST := $(PACKAGES) libcmocka-dev clang-format python3 python3-pytest python3-venv sqlite3 sqlcipher \
             nghttp2-client curl git zip openssl age python3-yaml python3-jsonschema dnsmasq-base iproute2 mold valgrind $(PACKAGES_BROWSER)
+PACKAGES_FUZZ := clang 'libclang-rt-14-dev|libclang-rt-19-dev|libclang-rt-dev'
+PACKAGES_LINT := libcmocka-dev clang-tidy shellcheck git python3-venv $$(command -v go >/dev/null || echo golang-go)
 
 test: deps-test ## install dependencies, build, test every mechanism (T=name filters by name)
 	@TIER=quick VARIANT=$(VARIANT) T="$(T)" UPDATE="$(UPDATE)" bash tests/lib/run-tests
@@ -13,13 +15,13 @@ include tests/clients/clients.mk
 include tests/dist/dist.mk
 
 test-released-clients: ## run the latest release's client tests, with its clients and the current ones (T=name)
-	@bash deploy/build/install-packages $(PACKAGES) python3-venv git openssl ca-certificates nginx haproxy $(RUN_TEST_PACKAGES) \
-	    $$(command -v go >/dev/null || echo golang-go) $$(command -v npm >/dev/null || echo npm)
+	@bash deploy/build/install-packages $(PACKAGES) $(PACKAGES_CLIENTS)
 	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl $(RUN_TEST_SOURCES)
 	@T="$(T)" bash tests/released_clients/run
 
 deps-test: ; @bash deploy/build/install-packages $(PACKAGES_TEST)
-deps-fuzz: deps-test ; @bash deploy/build/install-packages clang 'libclang-rt-14-dev|libclang-rt-19-dev|libclang-rt-dev'
+deps-fuzz: deps-test ; @bash deploy/build/install-packages $(PACKAGES_FUZZ)
+deps-ci: ; @bash deploy/build/install-packages $(PACKAGES_TEST) $(PACKAGES_FUZZ) $(PACKAGES_LINT) $(PACKAGES_CLIENTS) $(PACKAGES_DIST)
 deps-console: ; @bash deploy/build/install-packages $(PACKAGES_BROWSER)
 deps-packaging: ## install dependencies of the image and package tests
 	@bash deploy/build/install-packages buildah mmdebstrap lintian procps systemd-container
@@ -101,10 +103,15 @@ build/asan/core/base/crc32c.o build/tsan/core/base/crc32c.o: WARN += -O2
 asan tsan: deps-test ## the tests of `make test` under sanitizers (TIER=exhaustive for the others)
 	@TIER=$(or $(TIER),quick) VARIANT=$@ T="$(T)" bash tests/lib/run-tests
 # -Og with line tables compiles in less than half the time. Warnings are left to the other builds.
+SANITIZED := EXTRA_FLAGS='-Og -g1 -w' SELECTION=sanitized.txt
 test-sanitizers: deps-test ## unit tests, simulator seeds and tests/sanitized.txt under ASan and UBSan, and that list under TSan
 	@status=0; for variant in asan tsan; do \
-	    EXTRA_FLAGS='-Og -g1 -w' SELECTION=sanitized.txt TIER=quick VARIANT=$$variant T="$(T)" bash tests/lib/run-tests || status=1; \
+	    $(SANITIZED) TIER=quick VARIANT=$$variant T="$(T)" bash tests/lib/run-tests || status=1; \
 	done; exit $$status
+# What test-sanitizers would compile, so that .ci/run can do it while other stages wait.
+build-sanitizers:
+	@$(SANITIZED) $(MAKE) --no-print-directory VARIANT=asan $(addprefix build/asan/,bin/rqlited bin/rqlite-run tests/sim/sim) unit-build
+	@$(SANITIZED) $(MAKE) --no-print-directory VARIANT=tsan $(addprefix build/tsan/bin/,rqlited rqlite-run)
 ifdef SELECTION
 # UBSan would double the time to compile the tests' own code.
 $(patsubst %.c,build/asan/%.o,$(filter %.c,$(UNIT_QUICK))): WARN += -O0 -fno-sanitize=undefined
@@ -114,8 +121,7 @@ check: unit check-shape check-docs ## before a commit: quick unit tests, format,
 	@python3 tests/lib/check-includes $(BUILD)
 	@git ls-files '*.c' '*.h' | xargs -r clang-format --dry-run -Werror
 lint: ## run clang-tidy, ruff, shellcheck, go vet and mypy on files that are not exempt (FILES=paths)
-	@bash deploy/build/install-packages $(PACKAGES) libcmocka-dev clang-tidy shellcheck git python3-venv \
-	    $$(command -v go >/dev/null || echo golang-go)
+	@bash deploy/build/install-packages $(PACKAGES) $(PACKAGES_LINT)
 	@$(MAKE) --no-print-directory lint-files
 lint-files: build/lint/installed $(GENERATED) $(SQLITE_LIB)
 	@PATH="$(CURDIR)/build/lint/bin:$$PATH" \
@@ -141,5 +147,5 @@ soak: deps-fuzz ## run the simulator, fuzzers and crash tests until interrupted
 	@$(MAKE) --no-print-directory all
 	@bash tests/lib/soak
 
-.PHONY: lint lint-files test test-exhaustive test-sanitizers test-released-clients deps-test deps-fuzz deps-console deps-packaging unit unit-build fuzz fuzz-build fuzz-bin asan tsan check check-includes \
+.PHONY: lint lint-files test test-exhaustive test-sanitizers build-sanitizers test-released-clients deps-test deps-fuzz deps-ci deps-console deps-packaging unit unit-build fuzz fuzz-build fuzz-bin asan tsan check check-includes \
     check-shape check-docs format docs flags bench test-pgo bench-pgo soak

@@ -2,15 +2,16 @@
 
 CLIENTS_ENV := $(CURDIR)/build/clients
 
-RUN_TEST_PACKAGES := sqlite3 php-cli php-sqlite3 php-intl php-mbstring php-xml ruby-activerecord ruby-sqlite3 libdbd-sqlite3-perl \
+PACKAGES_CLIENTS  := python3-venv git openssl ca-certificates nginx haproxy \
+    $$(command -v go >/dev/null || echo golang-go) $$(command -v npm >/dev/null || echo npm) \
+    sqlite3 php-cli php-sqlite3 php-intl php-mbstring php-xml ruby-activerecord ruby-sqlite3 libdbd-sqlite3-perl \
     fossil musl-tools libxerial-sqlite-jdbc-java $$(command -v javac >/dev/null || echo default-jdk-headless)
 RUN_TEST_SOURCES  := build/clients/django/unpacked build/clients/mediawiki/unpacked
 PAGES_PROGRAMS    := $(addprefix build/clients/pages/,modernc musl better-sqlite3/installed)
 DIR_PROGRAMS      := build/clients/pocketbase/base $(if $(RUN_FULL),build/clients/gitea/bin/gitea build/clients/home-assistant/installed)
 
 test-clients: ## install dependencies, build, test the drivers and third-party clients (T=name)
-	@bash deploy/build/install-packages $(PACKAGES) python3-venv git openssl ca-certificates nginx haproxy $(RUN_TEST_PACKAGES) \
-	    $$(command -v go >/dev/null || echo golang-go) $$(command -v npm >/dev/null || echo npm)
+	@bash deploy/build/install-packages $(PACKAGES) $(PACKAGES_CLIENTS)
 	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl $(RUN_TEST_SOURCES) $(PAGES_PROGRAMS) $(DIR_PROGRAMS)
 	@PATH="$(CLIENTS_ENV)/bin:$$PATH" PYTHON="$(CLIENTS_ENV)/bin/python" SUITE=clients REQUIRE_TOOLS=1 \
 	    VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-e2e

@@ -94,9 +94,10 @@ def proxy(name, nodes, directory, without=""):
         yield f"127.0.0.1:{port}"
 
 
-def test_fifty_rolling_restarts_hang_no_client_and_apply_each_write_once(brisk, cluster, go_writer):
+@pytest.mark.parametrize("restarts", [9, pytest.param(50, marks=pytest.mark.only_with("SOAK"))])
+def test_rolling_restarts_hang_no_client_and_apply_each_write_once(brisk, cluster, go_writer, restarts):
     nodes = cluster.start().nodes
-    restart_under_load(nodes, 50, hosts(*nodes) + "?tls=false", go_writer, stubs=True)
+    restart_under_load(nodes, restarts, hosts(*nodes) + "?tls=false", go_writer, stubs=True)
 
 
 def test_restarts_over_mutual_tls_apply_each_write_once(node, directory, go_writer):

@@ -9,10 +9,10 @@ build/dist-%/old-system/installed: tests/dist/dist.mk
 	$(call say,GET,$(@D))micromamba create -y -q -p $(CURDIR)/$(@D) --override-channels -c conda-forge $(OLD_$*)
 	@touch $@
 
+PACKAGES_DIST := python3-pytest curl sqlite3 openssl age haproxy iproute2 systemd
 DIST_TESTED := amd64 $(if $(filter command-line-amd64,$(subst $() ,-,$(origin ARCH))-$(ARCH)),,arm64)
 test-dist: $(DIST_TESTED:%=build/dist-%/old-system/installed) ## test the archives with glibc 2.34 (ARCH=amd64 leaves out arm64; T=name)
-	@bash deploy/build/install-packages $(PACKAGES) python3-pytest curl sqlite3 openssl age haproxy iproute2 systemd \
-	    $(if $(filter arm64,$(DIST_TESTED)),qemu-user-static)
+	@bash deploy/build/install-packages $(PACKAGES) $(PACKAGES_DIST) $(if $(filter arm64,$(DIST_TESTED)),qemu-user-static)
 	+@for arch in $(DIST_TESTED); do $(MAKE) --no-print-directory dist ARCH=$$arch || exit; done
 	@DIST_VERSION=$(VERSION) /usr/bin/python3 -m pytest -q -k '$(T)' tests/dist/test_archive.py tests/dist/test_source_archive.py tests/dist/test_tutorial.py \
 	    $(if $(filter arm64,$(DIST_TESTED)),tests/dist/test_arm64.py)
