@@ -91,8 +91,8 @@ int sqlite3_txn_state(sqlite3 *db, const char *schema)
 
     if (!s || !connection_is_main(schema)) return REAL(txn_state)(db, schema);
     API_ENTER(s);
-    if (s->transaction.has_lease) return SQLITE_TXN_WRITE;
-    return s->active || s->transaction.has_read ? SQLITE_TXN_READ : SQLITE_TXN_NONE;
+    if (tx_has_lease(&s->tx)) return SQLITE_TXN_WRITE;
+    return s->active || tx_has_read(&s->tx) ? SQLITE_TXN_READ : SQLITE_TXN_NONE;
 }
 
 static int connection_set_pragma(struct session *s, const char *name, int value)
@@ -137,7 +137,7 @@ static int connection_set_switch(struct session *s, int option, int value)
     if (value < 0 || !value == !mirror_configure(s, option, -1)) return SQLITE_OK;
     switch (option) {
     case SQLITE_DBCONFIG_ENABLE_FKEY:
-        if (s->transaction.open)
+        if (tx_is_open(&s->tx))
             return session_refuse(s, "switching foreign keys in a transaction");
         return connection_set_pragma(s, "foreign_keys", value > 0);
     case SQLITE_DBCONFIG_LEGACY_ALTER_TABLE:

@@ -49,7 +49,7 @@ int sqlite3_db_status(sqlite3 *db, int counter, int *current, int *highest, int 
     struct session *s = API_SESSION(db);
     int code = REAL(db_status)(db, counter, current, highest, reset);
 
-    if (!s || counter != SQLITE_DBSTATUS_DEFERRED_FKS || !s->transaction.wrote ||
+    if (!s || counter != SQLITE_DBSTATUS_DEFERRED_FKS || !tx_has_written(&s->tx) ||
         !mirror_configure(s, SQLITE_DBCONFIG_ENABLE_FKEY, -1))
         return code;
     return refused_call(s, "SQLITE_DBSTATUS_DEFERRED_FKS");

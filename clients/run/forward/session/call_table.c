@@ -152,7 +152,7 @@ int call_table_run(struct statement *t, struct query *query)
     struct session *s = t->session;
     struct call_table table = {.s = s, .t = t};
     /* A transaction keeps the arguments stable between runs, and survives a failover. */
-    bool own = query->writes && !s->transaction.open;
+    bool own = query->writes && !tx_is_open(&s->tx);
 
     if (own && transaction_begin(s, !query->spares_main)) return s->code;
     buf_append(&table.functions, t->plan.scalars.data, t->plan.scalars.len);

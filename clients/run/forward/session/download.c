@@ -42,7 +42,7 @@ int download_open(struct session *s, const char *schema, sqlite3 **out)
     *out = NULL;
     if (schema && sqlite3_stricmp(schema, "main"))
         return session_refuse(s, "copying this database");
-    if (s->transaction.wrote)
+    if (tx_has_written(&s->tx))
         return session_refuse(s, "copying the database inside a write transaction");
     int fd = spool_create_file(path, sizeof path);
 
@@ -63,7 +63,7 @@ int download_vacuum_into(struct statement *t)
     sqlite3_stmt *vacuum = NULL;
     sqlite3 *copy;
 
-    if (s->transaction.open)
+    if (tx_is_open(&s->tx))
         return session_fail(s, SQLITE_ERROR, "cannot VACUUM from within a transaction");
     if (!download_open(s, NULL, &copy)) {
         int code = REAL(prepare_v2)(copy, sqlite3_sql(t->handle), -1, &vacuum, NULL);

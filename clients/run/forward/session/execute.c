@@ -32,10 +32,10 @@ struct query execute_make_query(struct statement *t)
         .ignores_snapshot =
             (kind == PLAN_PRAGMA && !t->plan.uses_header) || kind == PLAN_OTHER,
         .may_commit = kind == PLAN_COMMIT ||
-                      (kind == PLAN_RELEASE && !t->session->transaction.began),
+                      (kind == PLAN_RELEASE && !tx_has_begin(&t->session->tx)),
         .is_control = kind >= PLAN_BEGIN,
         .is_begin = kind == PLAN_BEGIN,
-        .checks_schema = kind != PLAN_PRAGMA || t->session->transaction.open,
+        .checks_schema = kind != PLAN_PRAGMA || tx_is_open(&t->session->tx),
         .has_limits = kind <= PLAN_DDL,
         .rows = &t->rows,
     };
@@ -44,10 +44,9 @@ struct query execute_make_query(struct statement *t)
 /* Until a transaction needs the cluster, the mirror alone checks its control statements. */
 static bool execute_is_local_control(struct session *s, const struct query *query)
 {
-    const struct transaction *tx = &s->transaction;
-
-    return !replica_route(s) &&
-           (tx->open ? !(tx->lost_write && query->may_commit) : !query->writes);
+    if (replica_route(s)) return false;
+    return tx_is_open(&s->tx) ? !query->may_commit || tx_may_commit(&s->tx)
+                              : !query->writes;
 }
 
 static int execute_local_control(struct statement *t, struct query *query)
@@ -56,7 +55,7 @@ static int execute_local_control(struct statement *t, struct query *query)
 
     if (statement_run_on_mirror(t)) return s->code;
     if (t->plan.kind == PLAN_ROLLBACK_TO) {
-        s->transaction.lost_write = false;
+        transaction_notify(s, TX_ROLLED_BACK_TO);
         schema_after_rollback(s);
     }
     if (!sqlite3_get_autocommit(s->db))
@@ -64,7 +63,7 @@ static int execute_local_control(struct statement *t, struct query *query)
     else if (s->remote.in_transaction) /* left by a replay that failed */
         transaction_rollback(s);
     else
-        transaction_forget(s);
+        transaction_notify(s, TX_ENDED);
     return s->code;
 }
 
@@ -73,12 +72,12 @@ static int execute_control(struct statement *t)
 {
     struct session *s = t->session;
     struct query query = execute_make_query(t);
-    bool was_open = s->transaction.open;
+    bool was_open = tx_is_open(&s->tx);
 
     if (s->evaluating) return session_refuse(s, "transaction control inside a function");
-    if (s->transaction
-            .implicit) { /* BEGIN adopts it, and the others find no transaction */
-        s->transaction.implicit = statement_run_on_mirror(t) != SQLITE_OK;
+    /* BEGIN adopts it, and the others find no transaction. */
+    if (tx_is_implicit(&s->tx)) {
+        if (!statement_run_on_mirror(t)) transaction_notify(s, TX_ADOPTED);
         return s->code;
     }
     if (t->plan.kind == PLAN_ROLLBACK && was_open) {
@@ -87,10 +86,10 @@ static int execute_control(struct statement *t)
     }
     if (execute_is_local_control(s, &query)) return execute_local_control(t, &query);
     if (transaction_run(s, &query)) return s->code;
-    if (t->plan.kind == PLAN_ROLLBACK_TO) s->transaction.lost_write = false;
+    if (t->plan.kind == PLAN_ROLLBACK_TO) transaction_notify(s, TX_ROLLED_BACK_TO);
     if (!statement_run_on_mirror(t)) {
         if (t->plan.kind == PLAN_ROLLBACK_TO) schema_after_rollback(s);
-    } else if (was_open && !s->transaction.open) {
+    } else if (was_open && !tx_is_open(&s->tx)) {
         session_fail(s, SQLITE_IOERR,
                      "the cluster committed, but the attached databases rolled back: %s",
                      session_message(s));
@@ -103,12 +102,12 @@ static int execute_control(struct statement *t)
 /* Either side may have rolled back by itself. */
 static void execute_align_transactions(struct session *s)
 {
-    if (s->evaluating || s->transaction.implicit ||
-        s->transaction.open == !sqlite3_get_autocommit(s->db))
+    if (s->evaluating || tx_is_implicit(&s->tx) ||
+        tx_is_open(&s->tx) == !sqlite3_get_autocommit(s->db))
         return;
     struct saved_error error = session_save_error(s);
 
-    if (s->transaction.open)
+    if (tx_is_open(&s->tx))
         transaction_rollback(s);
     else
         mirror_query(s, NULL, "ROLLBACK");
@@ -250,13 +249,13 @@ static int execute_remote(struct statement *t)
 
     /* It needs no snapshot, and moving a local one to the leader could fail. */
     if (t->plan.kind == PLAN_PRAGMA && t->plan.reads_setting && !query.writes &&
-        REAL(column_count)(t->current) && s->transaction.is_local &&
+        REAL(column_count)(t->current) && tx_is_local(&s->tx) &&
         !s->remote.in_transaction)
         return remote_command(s, &query, false);
-    query.opens = query.is_begin = t->holds_commit && !s->transaction.open;
+    query.opens = query.is_begin = t->holds_commit && !tx_is_open(&s->tx);
     int code = calls ? call_table_run(t, &query) : transaction_run(s, &query);
 
-    if (query.opens) s->transaction.implicit = s->transaction.open;
+    if (query.opens) transaction_notify(s, TX_HELD);
     if (calls && code == SQLITE_NOTFOUND) {
         spool_clear(&t->rows);
         if (t->called_application)
@@ -372,8 +371,8 @@ static void execute_hold(struct statement *t)
 
 static int execute_take_lease(struct session *s)
 {
-    if (s->transaction.has_lease) return SQLITE_OK;
-    if (s->transaction.open)
+    if (tx_has_lease(&s->tx)) return SQLITE_OK;
+    if (tx_is_open(&s->tx))
         return transaction_run(s, &(struct query){.sql = UNCOUNTED MIRROR_PROBE,
                                                   .writes = true,
                                                   .needs_lease = true});
@@ -381,7 +380,7 @@ static int execute_take_lease(struct session *s)
 
     for (int i = 0; code == SQLITE_SCHEMA && i < SCHEMA_RETRIES; i++)
         if (!(code = schema_verify(s))) code = transaction_begin(s, true);
-    s->transaction.implicit = !code;
+    if (!code) transaction_notify(s, TX_HELD);
     return code;
 }
 
@@ -408,7 +407,7 @@ static int execute_leave_implicit(struct statement *t)
                             kind == PLAN_ATTACH || kind == PLAN_SAVEPOINT ||
                             t->plan.is_setting;
 
-    if (!s->transaction.implicit || s->evaluating || !needs_autocommit) return SQLITE_OK;
+    if (!tx_is_implicit(&s->tx) || s->evaluating || !needs_autocommit) return SQLITE_OK;
     session_status(s, SQLITE_OK);
     return transaction_finish(s, true);
 }
@@ -447,10 +446,10 @@ static int execute_once(struct statement *t)
     const char *cause = execute_local_cause(t);
 
     /* A statement that is one request opens its transaction itself. */
-    if (t->holds_commit && !s->transaction.open &&
+    if (t->holds_commit && !tx_is_open(&s->tx) &&
         (cause || execute_has_calls(t) || execute_spares_main(t) || s->snapshot.index)) {
         if (transaction_begin(s, !execute_spares_main(t))) return s->code;
-        s->transaction.implicit = true;
+        transaction_notify(s, TX_HELD);
     }
     t->called_application = false;
     /* Local execution sends single rows, which foreign keys may reject. */
@@ -491,7 +490,7 @@ void execute_end(struct statement *t)
     s->snapshot.readers -= t->holds_snapshot;
     t->holds_commit = t->holds_snapshot = false;
     if (s->snapshot.readers) replica_flush(s);
-    if (s->transaction.implicit && !s->writers) {
+    if (tx_is_implicit(&s->tx) && !s->writers) {
         struct saved_error status = session_save_error(s);
 
         if (transaction_finish(s, !t->rows.error &&

@@ -56,7 +56,7 @@ void journal_resend(struct session *s, const struct journal_entry *entry, struct
                   entry->len, NULL)) {
         session_status(s, SQLITE_NOMEM);
     } else {
-        request->replay = s->transaction.wrote;
+        request->replay = tx_has_written(&s->tx);
         request->schema_version = 0;
         remote_send(s, q, *request);
     }

@@ -213,7 +213,7 @@ static int local_write(struct local *l)
 static int local_run_on_copy(struct local *l)
 {
     struct session *s = l->s;
-    bool own = !s->transaction.open, nested = !own && l->writes;
+    bool own = !tx_is_open(&s->tx), nested = !own && l->writes;
 
     if (own && transaction_begin(s, l->writes)) return s->code;
     /* The first read checks the schema, even if no table is fetched. */
@@ -235,7 +235,7 @@ static int local_run_on_copy(struct local *l)
     /* A partial write that cannot be undone must not be committed later. */
     if (nested && ((undo && transaction_command(s, "ROLLBACK TO rqlite_run")) ||
                    transaction_command(s, "RELEASE rqlite_run")))
-        s->transaction.failed = s->transaction.open;
+        transaction_notify(s, TX_UNDO_FAILED);
     if (own && transaction_finish(s, !undo) && l->keeps_changes) {
         statement_discard_changes(l->t);
         free(error.message);

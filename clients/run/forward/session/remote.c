@@ -30,6 +30,33 @@ bool remote_detect_fork(struct remote *r)
     return true;
 }
 
+void remote_save(struct remote *r)
+{
+    buf_clear(&r->state_before);
+    buf_append(&r->state_before, r->state.data, r->state.len);
+    r->counters_before = r->counters;
+}
+
+void remote_restore(struct remote *r)
+{
+    heartbeat_stop(&r->heartbeat);
+    buf_clear(&r->state);
+    buf_append(&r->state, r->state_before.data, r->state_before.len);
+    r->counters = r->counters_before;
+    r->in_transaction = r->missed_response = false;
+}
+
+void remote_abandon(struct session *s)
+{
+    struct saved_error error = session_save_error(s);
+
+    if (s->remote.in_transaction)
+        remote_command(s, &(struct query){.sql = "ROLLBACK"}, false);
+    if (s->remote.in_transaction) remote_restore(&s->remote);
+    session_status(s, SQLITE_OK);
+    session_restore_error(s, error);
+}
+
 int remote_build(struct session *s, struct query *q, struct arena *arena,
                  Pb__RunRequest *out)
 {
@@ -63,16 +90,16 @@ int remote_build(struct session *s, struct query *q, struct arena *arena,
 static void remote_add_snapshot(const struct session *s, const struct query *q,
                                 Pb__RunRequest *request)
 {
-    const struct transaction *tx = &s->transaction;
+    const struct tx_state *tx = &s->tx;
     const struct snapshot *snapshot = &s->snapshot;
 
-    if (q->ignores_snapshot && (!tx->open || tx->is_local)) return;
+    if (q->ignores_snapshot && (!tx_is_open(tx) || tx_is_local(tx))) return;
     /* A local snapshot may be newer than a kept one of the same index. */
     request->snapshot_index = snapshot->is_local && q->is_begin ? 0 : snapshot->index;
     /* A transaction returns to its snapshot if it is refused the lease. */
-    request->keep_snapshot = snapshot->readers || (tx->open && !tx->has_lease);
+    request->keep_snapshot = snapshot->readers || (tx_is_open(tx) && !tx_has_lease(tx));
     /* The server's COMMIT validates no read from outside the transaction. */
-    request->needs_lease = q->needs_lease || (q->may_commit && tx->has_lease &&
+    request->needs_lease = q->needs_lease || (q->may_commit && tx_has_lease(tx) &&
                                               (snapshot->readers || snapshot->reads.n));
 }
 
@@ -91,7 +118,7 @@ static void remote_add_connection(struct session *s, const struct query *q,
     request->abort = r->missed_response;
     /* A read-only connection may write TEMP objects, and commit that. */
     request->query_only =
-        s->read_only && !q->spares_main && (q->writes || !s->transaction.wrote);
+        s->read_only && !q->spares_main && (q->writes || !tx_has_written(&s->tx));
     request->ordered_rowids = true;
     dialect_add(request);
     remote_add_snapshot(s, q, request);
@@ -108,7 +135,7 @@ static int remote_fail(struct session *s, struct query *q, const struct call_out
     if (q->conflict || q->locked) return session_status(s, SQLITE_BUSY);
     if (out->sqlite_code) return session_fail(s, out->sqlite_code, "%s", text);
     if ((maybe_executed || out->failure == PB__FAILURE__EXECUTED) &&
-        (s->transaction.open ? q->may_commit : q->writes && !q->is_begin))
+        (tx_is_open(&s->tx) ? q->may_commit : q->writes && !q->is_begin))
         return session_fail(
             s, SQLITE_IOERR,
             "%s; the write may have been applied: check before repeating it", text);

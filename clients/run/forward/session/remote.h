@@ -56,6 +56,8 @@ struct remote {
     struct rand random;
     struct buf state;
     struct counters counters;
+    struct buf state_before; /* the transaction */
+    struct counters counters_before;
     bool in_transaction, has_temp;
     bool missed_response; /* so the server's transaction cannot continue */
     int busy_timeout_ms;
@@ -66,6 +68,11 @@ struct remote {
 void remote_init(struct remote *r);
 /* Take a new identity if the process has forked. Returns true if so. */
 bool remote_detect_fork(struct remote *r);
+/* Remember the state before a transaction, and return to it without a request. */
+void remote_save(struct remote *r);
+void remote_restore(struct remote *r);
+/* End the server's transaction, if any. If no node responds, it expires. Keeps the error. */
+void remote_abandon(struct session *s);
 /* Fill in the parts that a replay repeats. They point into the query and the arena. */
 int remote_build(struct session *s, struct query *query, struct arena *arena,
                  Pb__RunRequest *out);

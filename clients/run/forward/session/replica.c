@@ -90,14 +90,12 @@ void replica_close(struct session *s)
 
 enum read_route replica_route(struct session *s)
 {
-    const struct transaction *tx = &s->transaction;
-
     if (!config.text[CONFIG_REPLICA]) return READ_CONNECTION;
     if (s->replica.forks != node_file_count_forks()) {
         s->replica.forks = node_file_count_forks();
         transaction_check_fork(s);
     }
-    if (tx->open && (!tx->is_local || tx->failed)) return READ_TRANSACTION;
+    if (!tx_may_read_locally(&s->tx)) return READ_TRANSACTION;
     if (s->replica.lacks_setting) return READ_CONNECTION;
     if (s->snapshot.is_local) return READ_LOCAL;
     if (s->snapshot.index || s->evaluating) return READ_TRANSACTION;
@@ -127,8 +125,7 @@ static enum read_route replica_enter(struct session *s, bool waits)
         enum read_route route = replica_pin(s, waits);
 
         if (route) return route;
-        s->snapshot.is_local = true;
-        s->snapshot.index = f->index;
+        snapshot_start_locally(s, f->index);
     } else if (!node_file_is_pinned(f)) {
         return READ_TRANSACTION;
     }
@@ -207,11 +204,10 @@ static enum read_route replica_route_statement(const struct statement *t)
     if (s->snapshot.is_local) return READ_LOCAL;
     if (plan->kind != PLAN_QUERY || plan->reads_storage) return READ_STATEMENT;
     /* A later query may need the leader, and moving the snapshot there could fail. */
-    if (s->transaction.open && !plan->local_cause && computed_index_exists(s))
+    if (tx_is_open(&s->tx) && !plan->local_cause && computed_index_exists(s))
         return READ_INDEX;
     /* The leader can repeat these exactly, so fewer commits conflict with a later write. */
-    return s->transaction.open && !plan->local_cause &&
-                   (plan->scalars.len || plan->varies)
+    return tx_is_open(&s->tx) && !plan->local_cause && (plan->scalars.len || plan->varies)
                ? READ_TRANSACTION
                : READ_LOCAL;
 }
@@ -299,7 +295,7 @@ static bool replica_step(struct statement *t, bool had_snapshot)
         spool_clear(&t->rows);
         return false;
     }
-    if (!code && !s->transaction.open && t->holds_snapshot && s->snapshot.readers == 1)
+    if (!code && !tx_is_open(&s->tx) && t->holds_snapshot && s->snapshot.readers == 1)
         s->replica.unjournaled = t;
     else if (t->twin_uses_main && code != SQLITE_INTERRUPT)
         replica_journal(t, code);
@@ -339,7 +335,7 @@ static enum read_route replica_attempt(struct statement *t)
         route = t->uses_computed_index ? READ_INDEX : READ_ERROR;
     /* A function may have run queries of its own. */
     replica_leave(s, had_snapshot || (has_read && t->twin_uses_main) ||
-                         s->snapshot.reads.n || s->transaction.has_read);
+                         s->snapshot.reads.n || tx_has_read(&s->tx));
     return route;
 }
 

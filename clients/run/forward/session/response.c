@@ -22,7 +22,7 @@ static void response_digest(struct response *response, struct value v)
                            ? &q->digests[response->statement]
                            : &q->digest;
 
-    if (!response->session->transaction.open && !response->session->snapshot.readers)
+    if (!tx_is_open(&response->session->tx) && !response->session->snapshot.readers)
         return;
     *digest = value_digest(*digest, v);
 }

@@ -195,7 +195,7 @@ int schema_verify(struct session *s)
     if (!code) code = schema_read(s, &theirs, true);
     if (!code) code = schema_reconcile(s, &theirs);
     if (!code) code = schema_set_version(s, version);
-    if (!code && !s->transaction.wrote && !*s->schema_gap) schema_save_image(s);
+    if (!code && !tx_has_written(&s->tx) && !*s->schema_gap) schema_save_image(s);
     s->has_schema |= !code;
     schema_fini(&theirs);
     return code;

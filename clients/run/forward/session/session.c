@@ -59,7 +59,7 @@ void session_free(struct session *s)
 {
     sqlite3 *scratch = sqlite3_db_handle(s->echo);
 
-    transaction_forget(s);
+    transaction_notify(s, TX_ENDED);
     remote_close(s);
     replica_close(s);
     REAL(finalize)(s->echo);

@@ -90,7 +90,8 @@ struct session {
     sqlite3_stmt *echo;
     struct counters counters; /* the server's, plus the effects of local statements */
     struct remote remote;
-    struct transaction transaction;
+    struct tx_state tx;
+    struct journal journal; /* of the open transaction */
     struct snapshot snapshot;
     struct replica replica;
     int writers;         /* unfinished statements with RETURNING */

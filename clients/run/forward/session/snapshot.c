@@ -4,6 +4,7 @@
 #include "clients/run/common/channel.h"
 #include "clients/run/forward/session/mirror.h"
 #include "clients/run/forward/session/plan.h"
+#include "clients/run/forward/session/replay.h"
 #include "core/base/pb.h"
 #include "core/base/sip.h"
 
@@ -15,11 +16,10 @@ static const char READ_CATALOG[] =
               "pragma_application_id LEFT JOIN "
               "main.sqlite_master";
 
-/* Repeat at most limit reads, and mark those that differ or are left over. */
-static int snapshot_repeat_reads(struct session *s, struct query *next, size_t limit,
-                                 bool *any_marked)
+int snapshot_repeat_reads(struct session *s, struct query *next, bool lease,
+                          bool *any_marked)
 {
-    size_t n = 0;
+    size_t n = 0, limit = lease ? READS_PER_WRITE_MAX : SIZE_MAX;
 
     for (struct journal_entry *entry = s->snapshot.reads.first; entry;
          entry = entry->next) {
@@ -28,7 +28,7 @@ static int snapshot_repeat_reads(struct session *s, struct query *next, size_t l
         entry->differs |= ++n > limit;
         if (!entry->differs) {
             journal_resend(s, entry, &q);
-            if (!transaction_continues(s, &q, next)) return s->code;
+            if (!replay_continues(s, &q, next)) return s->code;
             entry->differs = entry->digest != q.digest;
         }
         *any_marked |= entry->differs;
@@ -84,10 +84,10 @@ static int snapshot_add_digest(struct session *s, struct query *next, const char
                                uint64_t *digest)
 {
     struct query q = {.sql = sql};
-    int code = next ? remote_command(s, &q, s->transaction.wrote)
+    int code = next ? remote_command(s, &q, tx_has_written(&s->tx))
                     : !replica_digest(s, sql, &q.digest);
 
-    if (next && !transaction_continues(s, &q, next)) return code;
+    if (next && !replay_continues(s, &q, next)) return code;
     if (q.digest) *digest = sip_hash(*digest, &q.digest, sizeof q.digest);
     return code ? session_status(s, SQLITE_BUSY_SNAPSHOT) : SQLITE_OK;
 }
@@ -117,18 +117,18 @@ static int snapshot_digest_tables(struct session *s, struct query *next, uint64_
 /* The connection's own writes may have changed a read's result, even so that it omits rows
  * that the application still holds. The snapshot includes those writes, so any difference
  * between its tables and the newest is another client's. */
-static int snapshot_compare_tables(struct session *s, struct query *next, uint64_t *index)
+static int snapshot_compare_kept_tables(struct session *s, struct query *next,
+                                        uint64_t *index)
 {
     uint64_t before = 0, after = 0;
     bool marked = false;
 
-    if (transaction_reopen(s, next, false, index)) return s->code;
+    if (replay_reopen(s, next, false, index)) return s->code;
     if (!snapshot_is_at(&s->snapshot, *index))
         return session_status(s, SQLITE_BUSY_SNAPSHOT);
     /* Other clients can write until the lease is taken again. */
-    if (snapshot_digest_tables(s, next, &before) ||
-        transaction_reopen(s, next, true, index) ||
-        snapshot_repeat_reads(s, next, READS_PER_WRITE_MAX, &marked) ||
+    if (snapshot_digest_tables(s, next, &before) || replay_reopen(s, next, true, index) ||
+        snapshot_repeat_reads(s, next, true, &marked) ||
         snapshot_digest_tables(s, next, &after))
         return s->code;
     return session_status(s, before == after ? SQLITE_OK : SQLITE_BUSY_SNAPSHOT);
@@ -144,20 +144,26 @@ static int snapshot_compare_local_tables(struct session *s, struct query *next)
     return session_status(s, ours == theirs ? SQLITE_OK : SQLITE_BUSY_SNAPSHOT);
 }
 
-int snapshot_enter(struct session *s, struct query *next, bool lease, uint64_t *index)
+int snapshot_compare_tables(struct session *s, struct query *next, uint64_t *index)
+{
+    return s->snapshot.is_local ? snapshot_compare_local_tables(s, next)
+                                : snapshot_compare_kept_tables(s, next, index);
+}
+
+void snapshot_start_locally(struct session *s, uint64_t index)
+{
+    s->snapshot.is_local = true;
+    s->snapshot.index = index;
+}
+
+void snapshot_follow(struct session *s, const struct query *q)
 {
     struct snapshot *snapshot = &s->snapshot;
-    bool marked = false;
 
-    if (transaction_reopen(s, next, lease, index)) return s->code;
-    if (!snapshot->reads.n || snapshot_is_at(snapshot, *index)) return SQLITE_OK;
-    if (snapshot->reads.incomplete) return session_status(s, SQLITE_BUSY_SNAPSHOT);
-    if (snapshot_repeat_reads(s, next, lease ? READS_PER_WRITE_MAX : SIZE_MAX, &marked) ||
-        !marked)
-        return s->code;
-    if (snapshot->is_local) return snapshot_compare_local_tables(s, next);
-    return lease ? snapshot_compare_tables(s, next, index)
-                 : session_status(s, SQLITE_BUSY_SNAPSHOT);
+    if (!snapshot->index)
+        snapshot->index = q->read_index;
+    else if (q->write_index && (q->may_commit || q->write_index == snapshot->index + 1))
+        snapshot_move(s, q->write_index);
 }
 
 void snapshot_move(struct session *s, uint64_t index)
@@ -171,12 +177,12 @@ void snapshot_move(struct session *s, uint64_t index)
 void snapshot_inherit(struct session *s)
 {
     if (s->snapshot.readers && s->snapshot.index)
-        journal_add_reads(&s->snapshot.reads, &s->transaction.journal);
+        journal_add_reads(&s->snapshot.reads, &s->journal);
 }
 
 void snapshot_release(struct session *s)
 {
-    if (s->snapshot.readers || s->transaction.open) return;
+    if (s->snapshot.readers || tx_is_open(&s->tx)) return;
     if (!s->remote.in_transaction) heartbeat_stop(&s->remote.heartbeat);
     if (s->snapshot.reads.n || s->snapshot.reads.incomplete)
         journal_clear(&s->snapshot.reads);

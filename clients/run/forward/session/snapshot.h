@@ -28,10 +28,20 @@ static inline bool snapshot_is_at(const struct snapshot *snapshot, uint64_t inde
     return index && index <= snapshot->index;
 }
 
-/* Open the server's transaction again, on a state where the snapshot's reads hold; *index
- * is that state's. After SQLITE_BUSY_SNAPSHOT there is none. Other failures are also
- * reported through the query that is to follow. */
-int snapshot_enter(struct session *s, struct query *next, bool lease, uint64_t *index);
+/* These two check the reads in the server's new transaction, and fail as replay.h describes. */
+
+/* Repeat the reads, and mark those that differ. With the lease, their number is limited, and
+ * the rest are marked too. */
+int snapshot_repeat_reads(struct session *s, struct query *next, bool lease,
+                          bool *any_marked);
+/* Fails with SQLITE_BUSY_SNAPSHOT if another client may have changed the tables of a marked
+ * read. It may open the transaction again, on the state of *index. */
+int snapshot_compare_tables(struct session *s, struct query *next, uint64_t *index);
+
+/* The file of --replica has pinned this state. */
+void snapshot_start_locally(struct session *s, uint64_t index);
+/* A statement has run: start on the state that it read, or move past its own write. */
+void snapshot_follow(struct session *s, const struct query *q);
 /* Continue on this snapshot of the leader. */
 void snapshot_move(struct session *s, uint64_t index);
 /* Take over the reads of the transaction that is ending. */

@@ -7,26 +7,14 @@
  * replayed. Equal results mean that the application would have acted the same. Otherwise
  * SQLITE_BUSY_SNAPSHOT is the result of the write that needed the lease, or, if the
  * transaction was lost, of every statement until ROLLBACK.
+ *
+ * tx_state.h makes the decisions. This file reports the events and performs the actions.
  */
 #ifndef CLIENTS_RUN_FORWARD_SESSION_TRANSACTION_H
 #define CLIENTS_RUN_FORWARD_SESSION_TRANSACTION_H
 
 #include "clients/run/forward/session/journal.h"
-
-struct transaction {
-    bool open;           /* as the application sees it */
-    bool began;          /* with BEGIN, not SAVEPOINT */
-    bool implicit;       /* it commits when the last unfinished write ends */
-    bool is_local;       /* with --replica: it has not needed the cluster so far */
-    bool inherits_reads; /* of a statement that was unfinished when it began */
-    bool has_read, has_lease, wrote;
-    bool needs_replay, failed;
-    /* Its first write was stale. Released programs expect COMMIT to fail too. */
-    bool lost_write;
-    struct journal journal;
-    struct buf state_before;
-    struct counters counters_before;
-};
+#include "clients/run/forward/session/tx_state.h"
 
 /* Run any statement on the cluster, in or outside a transaction. */
 int transaction_run(struct session *s, struct query *query);
@@ -45,16 +33,7 @@ int transaction_finish_query(struct session *s, struct query *query, bool commit
 bool transaction_commits_after(int code);
 /* Keeps the session's error. */
 void transaction_rollback(struct session *s);
-/* Free the journal without a request. */
-void transaction_forget(struct session *s);
-
-/* For replays. A failure is also reported through the query that is to follow. */
-
-/* Replace the server's transaction with an empty one. *index is that of its snapshot, or 0. */
-int transaction_reopen(struct session *s, struct query *next, bool lease,
-                       uint64_t *index);
-/* False: the replay cannot go on after this request. */
-bool transaction_continues(struct session *s, const struct query *done,
-                           struct query *next);
+/* Report an event that concerns no statement, and perform its actions. */
+void transaction_notify(struct session *s, enum tx_event_kind kind);
 
 #endif
