@@ -35,6 +35,9 @@ const struct config_option config_options[CONFIG_KEYS] = {
     [CONFIG_LOCAL_LIMIT] =
         {"local-limit", "RQLITE_RUN_LOCAL_LIMIT", "MIB",
          "Most data fetched to run one statement locally. Default 64."},
+    [CONFIG_LEGACY_LOCKING] = {"legacy-locking", "RQLITE_RUN_LEGACY_LOCKING", NULL,
+                               "Lock as v1.0.0 did: an unfinished statement holds "
+                               "nothing. This can lose an update."},
     [CONFIG_REPLICA] =
         {"replica", "RQLITE_RUN_REPLICA", "FILE",
          "Run queries on this db.sqlite of a local node with -on-disk and -read-lease."},
@@ -207,6 +210,7 @@ enum err config_read(char *(*get)(const char *variable), struct why *why)
     config.addresses = addresses ? strdup(addresses) : NULL;
     if (config_parse_switches(why) || config_parse_nodes(why) || config_parse_limits(why))
         return why->code;
+    config.legacy_locking = config_is_on(CONFIG_LEGACY_LOCKING);
     return config_parse_security(why);
 }
 

@@ -21,6 +21,7 @@ enum config_key {
     CONFIG_CLIENT_KEY,
     CONFIG_TIMEOUT,
     CONFIG_LOCAL_LIMIT,
+    CONFIG_LEGACY_LOCKING,
     CONFIG_REPLICA,
     CONFIG_REPLICA_REPORT,
     CONFIG_PAGES,
@@ -55,7 +56,7 @@ struct config {
     int n_nodes;
     char *authorization; /* header value, or NULL */
     char *addresses;     /* of the nodes, when the launcher started; or NULL */
-    bool tls;
+    bool tls, legacy_locking;
     uint64_t timeout_ms, local_limit_bytes;
     int patience_ms; /* a node that ignores a ping for this long counts as failed */
 };

@@ -12,6 +12,7 @@ static const char *const *const RELEASES[] = {
                           NULL},
     (const char *const[]){"--replica", "--replica-report", "--pages", "--app", "--lease",
                           "--export", "--from", "--status", "--reset", NULL},
+    (const char *const[]){"--legacy-locking", NULL},
 };
 
 const char *abbreviation_expand(const char *text, size_t len)

@@ -251,6 +251,10 @@ static enum err options_check_pages(struct options *options, struct why *why)
         return why_set(
             why, ERR_INVALID,
             "--replica cannot be combined with --pages, whose reads are local already");
+    if (config.legacy_locking)
+        return why_set(why, ERR_INVALID,
+                       "--legacy-locking cannot be combined with --pages, where SQLite "
+                       "itself locks");
     if (lease &&
         (!text_parse_duration(lease, strlen(lease), &lease_ns) || lease_ns < 1000000000))
         return why_set(why, ERR_INVALID, "--lease must be a duration of at least 1s");

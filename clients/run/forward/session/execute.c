@@ -362,7 +362,7 @@ static void execute_hold(struct statement *t)
     struct session *s = t->session;
 
     if (t->holds_snapshot) return;
-    t->holds_commit = execute_returns_written_rows(t);
+    t->holds_commit = execute_returns_written_rows(t) && transaction_holds(s, TX_WRITE);
     t->holds_snapshot = t->holds_commit || t->plan.is_data_version ||
                         (t->plan.kind == PLAN_QUERY && t->plan.reads_main);
     s->writers += t->holds_commit;
@@ -388,7 +388,7 @@ int execute_lock(struct statement *t, bool writes)
 {
     struct session *s = t->session;
 
-    if (t->active) return SQLITE_OK;
+    if (t->active || !transaction_holds(s, writes ? TX_WRITE : TX_READ)) return SQLITE_OK;
     if (writes && execute_take_lease(s)) return s->code;
     t->active = t->holds_snapshot = true;
     t->holds_commit = writes;
@@ -479,6 +479,8 @@ int execute_statement(struct statement *t)
     if (code == SQLITE_INTERRUPT && t->plan.kind == PLAN_DML) transaction_rollback(s);
     execute_align_transactions(s);
     s->running.statement = outer;
+    /* Its own requests have needed the snapshot in any case. */
+    if (t->holds_snapshot && !transaction_holds(s, TX_READ)) execute_end(t);
     return code;
 }
 

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "clients/run/common/config.h"
 #include "clients/run/forward/session/replay.h"
 
 enum { REPLAYS_MAX = 8 };
@@ -44,6 +45,7 @@ static struct tx_action transaction_decide(struct session *s, enum tx_event_kind
                                .is_pinned = s->replica.file.pinned,
                                .is_attached = r->in_transaction && !r->missed_response &&
                                               !q->conflict,
+                               .legacy_locking = config.legacy_locking,
                            });
 }
 
@@ -145,6 +147,7 @@ static enum tx_event_kind transaction_perform(struct session *s, struct attempt 
     case TX_RECORD: journal_add(&s->journal, q, a->request); break;
     case TX_FORGET: transaction_free_journal(s); break;
     case TX_DETACH: remote_restore(&s->remote); break;
+    case TX_HOLD:        /* see transaction_holds() */
     case TX_WRAP:        /* see transaction_run() */
     case TX_RECORD_READ: /* see transaction_record_local() */
     case TX_RETURN: break;
@@ -173,6 +176,15 @@ void transaction_notify(struct session *s, enum tx_event_kind kind)
 void transaction_check_fork(struct session *s)
 {
     if (remote_detect_fork(&s->remote)) transaction_notify(s, TX_FORKED);
+}
+
+bool transaction_holds(struct session *s, enum tx_statement statement)
+{
+    struct tx_event event = {.kind = TX_UNFINISHED,
+                             .statement = statement,
+                             .legacy_locking = config.legacy_locking};
+
+    return tx_next(&s->tx, event).kind == TX_HOLD;
 }
 
 void transaction_rollback(struct session *s)

@@ -31,6 +31,8 @@ int transaction_finish(struct session *s, bool commit);
 int transaction_finish_query(struct session *s, struct query *query, bool commit);
 /* Whether an autocommit statement that ends with this code commits what it has left. */
 bool transaction_commits_after(int code);
+/* Does an unfinished TX_READ keep its snapshot, or a TX_WRITE delay its commit? */
+bool transaction_holds(struct session *s, enum tx_statement statement);
 /* Keeps the session's error. */
 void transaction_rollback(struct session *s);
 /* Report an event that concerns no statement, and perform its actions. */

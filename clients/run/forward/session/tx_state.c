@@ -133,8 +133,13 @@ static struct tx_action tx_attempt_alone(const struct tx_state *tx,
  * the lease, and the server's COMMIT decides. */
 static bool tx_needs_upgrade(const struct tx_state *tx, const struct tx_event *e)
 {
-    return e->statement == TX_WRITE && tx->has_read && !tx_has_lease(tx) &&
-           !e->journal_incomplete && (tx_has_begin(tx) || TX_RULE("savepoint-lease"));
+    if (e->statement != TX_WRITE || !tx->has_read || tx_has_lease(tx) ||
+        e->journal_incomplete)
+        return false;
+    if (tx_has_begin(tx)) return true;
+    /* Row legacy-savepoint. The server cannot check the snapshot's reads. */
+    if (e->legacy_locking && !e->has_reads) return false;
+    return TX_RULE("savepoint-lease");
 }
 
 static struct tx_action tx_attempt_within(struct tx_state *tx, const struct tx_event *e)
@@ -295,6 +300,9 @@ static void tx_check_invariants(const struct tx_state *tx)
 
 struct tx_action tx_next(struct tx_state *tx, struct tx_event event)
 {
+    /* Rows legacy-select and legacy-returning. */
+    if (event.kind == TX_UNFINISHED)
+        return tx_do(event.legacy_locking ? TX_RETURN : TX_HOLD);
     struct tx_action action = !tx_is_open(tx) ? tx_next_in_none(tx, &event)
                               : tx->failed    ? tx_next_in_failed(tx, &event)
                                               : tx_next_in_open(tx, &event);

@@ -70,6 +70,18 @@
  *   UNDO_FAILED                                       failed
  *   ROLLED_BACK_TO                                    clear lost_write
  *   HELD, ADOPTED                                     IMPLICIT, BY_BEGIN
+ *   UNFINISHED       HOLD                             HOLD
+ *
+ * --legacy-locking replaces these rows with those of v1.0.0:
+ *
+ *   name              event                           action
+ *   ----------------  ------------------------------  -----------------------------------
+ *   legacy-select     UNFINISHED, a read              return. Later writes do not check
+ *                                                     its rows, and can lose an update
+ *   legacy-returning  UNFINISHED, a write             return: it commits at once
+ *   legacy-savepoint  ATTEMPT of a write after a      SEND without the lease, unless the
+ *                     read, after SAVEPOINT           snapshot has reads. The server's
+ *                                                     COMMIT decides
  *
  * Thread: the one that holds the connection's mutex.
  */
@@ -152,6 +164,7 @@ enum tx_event_kind {
     TX_ROLLED_BACK_TO, /* a savepoint */
     TX_HELD,           /* an unfinished write has opened the transaction for itself */
     TX_ADOPTED,        /* BEGIN has taken over such a transaction */
+    TX_UNFINISHED,     /* a statement or a blob handle stays open after this call */
     TX_EVENT_KINDS
 };
 
@@ -170,6 +183,7 @@ struct tx_event {
     bool reads_incomplete, journal_incomplete; /* too large to be repeated */
     bool is_pinned;   /* the file of --replica still has the local snapshot */
     bool is_attached; /* the server has a transaction that can continue */
+    bool legacy_locking;
 };
 
 enum tx_action_kind {
@@ -178,6 +192,7 @@ enum tx_action_kind {
     TX_RETRY,  /* discard the statement's result, and make another attempt */
     TX_ACCEPT, /* the server's new transaction is the result of BEGIN IMMEDIATE */
     TX_WRAP,   /* run the statement in a transaction of its own */
+    TX_HOLD, /* until it ends, a read keeps the snapshot, and a write is not committed */
     TX_SEND,
     TX_UPGRADE,        /* take the lease and repeat the journal's reads, in one request */
     TX_REOPEN,         /* replace the server's transaction with an empty one */
