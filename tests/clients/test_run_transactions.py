@@ -48,6 +48,17 @@ def test_a_write_after_a_read_fails_only_if_that_read_is_stale(app, node):
     assert db("ROLLBACK", "SELECT count(*) FROM t") == [(5,)]
 
 
+def test_a_stale_write_that_succeeds_later_is_committed(app, node):
+    db = app.connect()
+    assert db(*TABLE, "BEGIN", "SELECT max(id) FROM t") == [(2,)]
+    node.execute("INSERT INTO t(v) VALUES(3)")
+    assert db("UPDATE t SET v = 0") == STALE
+    assert db("SELECT max(id) FROM t") == [(2,)]
+    node.execute("DELETE FROM t WHERE id = 3")
+    assert db("UPDATE t SET v = 0", "COMMIT") == []
+    assert node.query("SELECT v FROM t") == [[0], [0]]
+
+
 def test_rollback_to_a_savepoint_recovers_from_a_stale_write(app, node):
     db = app.connect()
     assert db(*TABLE, "BEGIN", "SELECT max(id) FROM t") == [(2,)]

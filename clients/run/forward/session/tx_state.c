@@ -19,6 +19,12 @@ static void tx_fail(struct tx_state *tx)
     tx->needs_replay = tx->lost_write = false;
 }
 
+static void tx_take_lease(struct tx_state *tx)
+{
+    tx->phase = TX_LEASED;
+    tx->lost_write = false;
+}
+
 /* --- checking the snapshot, and replaying --------------------------------------------- */
 
 static bool tx_needs_lease(const struct tx_state *tx, const struct tx_event *e)
@@ -97,17 +103,10 @@ static struct tx_action tx_start_replay(struct tx_state *tx, const struct tx_eve
 /* The server's transaction is the application's again. */
 static struct tx_action tx_resume(struct tx_state *tx, bool lease)
 {
-    tx->phase = lease ? TX_LEASED : TX_SNAPSHOT;
+    tx->phase = TX_SNAPSHOT;
     tx->needs_replay = false;
+    if (lease) tx_take_lease(tx);
     return (struct tx_action){.kind = TX_SEND, .moves_snapshot = true};
-}
-
-static struct tx_action tx_on_replayed(struct tx_state *tx, const struct tx_event *e)
-{
-    bool lease = tx_needs_lease(tx, e);
-
-    tx->lost_write &= !lease;
-    return tx_resume(tx, lease);
 }
 
 /* --- sending a statement -------------------------------------------------------------- */
@@ -200,7 +199,7 @@ static struct tx_action tx_on_executed(struct tx_state *tx, const struct tx_even
     if (!tx_is_open(tx))
         tx_open(tx, e, e->statement == TX_BEGIN_IMMEDIATE ? TX_LEASED : TX_SNAPSHOT);
     if (tx_is_local(tx)) tx->phase = TX_SNAPSHOT;
-    if (e->statement == TX_WRITE) tx->phase = TX_LEASED;
+    if (e->statement == TX_WRITE) tx_take_lease(tx);
     tx->wrote |= e->statement == TX_WRITE || e->statement == TX_TEMP_WRITE;
     return tx_record(tx, e);
 }
@@ -252,7 +251,7 @@ static struct tx_action tx_next_in_open(struct tx_state *tx, const struct tx_eve
     case TX_READS_HOLD: return tx_on_valid(tx, e);
     case TX_OPENED_NEWER: return tx_on_newer_state(tx, e);
     case TX_READS_DIFFER: return tx_on_other_results(tx, e);
-    case TX_REPLAYED: return tx_on_replayed(tx, e);
+    case TX_REPLAYED: return tx_resume(tx, tx_needs_lease(tx, e));
     case TX_DIFFERED: return tx_on_stale(tx, e);
     case TX_BLOCKED: tx->needs_replay = true; break;
     case TX_REJECTED:
@@ -295,6 +294,7 @@ static void tx_check_invariants(const struct tx_state *tx)
     CHECK(tx_is_open(tx) || (tx->origin == TX_BY_BEGIN && !tx->has_read &&
                              !tx->needs_replay && !tx->failed && !tx->lost_write));
     CHECK(!tx->wrote || (tx->has_read && !tx_is_local(tx)));
+    CHECK(!tx->lost_write || !tx_has_lease(tx));
     CHECK(!tx->failed || (!tx->needs_replay && !tx->lost_write));
 }
 
