@@ -1,11 +1,12 @@
 """SQLite's C API through ctypes, without the statement handling of Python's sqlite3 module."""
 from ctypes import CDLL, POINTER, byref, c_char_p, c_int, c_int64, c_void_p
 
-OK, BUSY, TOOBIG, ROW, DONE, BUSY_SNAPSHOT = 0, 5, 18, 100, 101, 517
+OK, BUSY, IOERR, TOOBIG, ROW, DONE, BUSY_SNAPSHOT = 0, 5, 10, 18, 100, 101, 517
 lib = CDLL("libsqlite3.so.0")
 for name in "errmsg", "column_text", "compileoption_get":
     getattr(lib, "sqlite3_" + name).restype = c_char_p
 lib.sqlite3_last_insert_rowid.restype = c_int64
+lib.sqlite3_set_last_insert_rowid.argtypes = c_void_p, c_int64
 lib.sqlite3_prepare_v2.argtypes = c_void_p, c_char_p, c_int, POINTER(c_void_p), c_void_p
 
 
@@ -34,3 +35,9 @@ class Connection:
 
 def row(statement: c_void_p) -> tuple:
     return tuple(lib.sqlite3_column_text(statement, i) for i in range(lib.sqlite3_data_count(statement)))
+
+
+def observe(db: Connection, function: str, statement: c_void_p, *arguments: int) -> tuple[int, tuple, int, int]:
+    """Calls sqlite3_<function>. Returns its code, the row, the autocommit mode and the last rowid."""
+    code = getattr(lib, "sqlite3_" + function)(statement, *arguments)
+    return code, row(statement) if code == ROW else (), lib.sqlite3_get_autocommit(db.handle), lib.sqlite3_last_insert_rowid(db.handle)
