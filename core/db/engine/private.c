@@ -9,6 +9,7 @@
 #include "core/db/vfs/vfs_spill.h"
 #include "core/db/engine/overlay.h"
 #include "core/db/engine/shadow.h"
+#include "core/db/sql/program.h"
 
 enum { PARTS = 4 }; /* of the memory, as allowance.c shares it */
 
@@ -590,7 +591,10 @@ bool private_has_queried(const struct db_private *p)
 
 bool private_owes_keys(const struct db_private *p)
 {
-    return dbconn_owes_keys(p->db->w);
+    const struct db_conn *c = p->db->w;
+
+    return dbconn_owes_keys(c) ||
+           (program_deferred_violations && program_deferred_violations(c->sqlite) != 0);
 }
 
 uint64_t private_table(const struct db_private *p, const char *name, int64_t *highest)

@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct sqlite3;
 struct sqlite3_stmt;
 
 /* An authorizer action with the arguments of SQLITE_READ, for each table of a join with USING or
@@ -34,5 +35,9 @@ bool program_tables(struct sqlite3_stmt *s, uint64_t (*bit)(const char *table),
 /* names[i] = sqlite3_bind_parameter_name(s, i) for all that have one, in the time that SQLite
  * takes for a single one.  names has NULL from 0 to the number of parameters. */
 void program_parameters(struct sqlite3_stmt *s, const char **names) __attribute__((weak));
+
+/* The counter of deferred foreign key violations, which must be 0 at COMMIT. It is negative if the
+ * transaction has also resolved an older violation, which SQLITE_DBSTATUS_DEFERRED_FKS omits. */
+int64_t program_deferred_violations(const struct sqlite3 *db) __attribute__((weak));
 
 #endif

@@ -151,6 +151,15 @@ def test_temp_rows_that_derive_from_changed_data_conflict(db):
     assert db.error("SELECT * FROM t") == "no such table: t"
 
 
+def test_a_commit_that_resolves_an_older_orphan_fails_as_in_sqlite_and_is_no_conflict(db):
+    """The parent row resolves two violations, of which SQLite has counted one."""
+    db.run("PRAGMA foreign_keys=OFF", "INSERT INTO d VALUES(1)", "PRAGMA foreign_keys=ON")
+    db.run("BEGIN", "INSERT INTO d VALUES(1)", "INSERT INTO p VALUES(1, 1)")
+    assert db.error("COMMIT") == "FOREIGN KEY constraint failed"
+    assert not db.info["autocommit"]
+    assert db.run("ROLLBACK", "SELECT count(*) FROM p") == [[0]]
+
+
 def test_a_failed_autocommit_write_to_temp_keeps_none_of_its_rows(db):
     failing = "INSERT OR REPLACE INTO t VALUES (NULL, 4), ('a', 6)"
     db.run("CREATE TEMP TABLE t(id INTEGER PRIMARY KEY, n)")

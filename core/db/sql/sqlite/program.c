@@ -89,3 +89,8 @@ void program_parameters(sqlite3_stmt *s, const char **names)
     for (int i = 2; list && i < list[1]; i += list[i + 1])
         if (!names[list[i]]) names[list[i]] = (const char *)&list[i + 2];
 }
+
+int64_t program_deferred_violations(const sqlite3 *db)
+{
+    return db->nDeferredCons + db->nDeferredImmCons;
+}
