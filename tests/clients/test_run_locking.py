@@ -186,6 +186,16 @@ def test_a_loop_survives_leader_changes(brisk, cluster, launcher):
     assert db("UPDATE t SET x = 21 WHERE id = 2", "SELECT sum(x) FROM t") == [(62,)]
 
 
+def test_a_temp_write_takes_the_lease_only_with_a_trigger_on_temp(app):
+    db, other = app.connect(), app.connect()
+    db(*TABLES, "PRAGMA busy_timeout=0", "CREATE TEMP TABLE x(v)", "CREATE TEMP TRIGGER copy AFTER INSERT ON q BEGIN INSERT INTO x VALUES(0); END")
+    assert other("PRAGMA busy_timeout=0", "BEGIN IMMEDIATE") == db("INSERT INTO x VALUES(1)", "BEGIN", "INSERT INTO x VALUES(2)") == []
+    assert other("COMMIT", "INSERT INTO t(x) VALUES(40)") == db("COMMIT") == []
+    db("CREATE TEMP TRIGGER back AFTER INSERT ON X BEGIN DELETE FROM t WHERE id = new.v; END", "BEGIN", "INSERT INTO x VALUES(3)")
+    assert other("BEGIN IMMEDIATE") == "SQLITE_BUSY: database is locked"
+    assert db("COMMIT", "SELECT (SELECT sum(v) FROM x), sum(x) FROM t") == [(6, 70)]
+
+
 def test_a_transaction_that_began_with_a_savepoint_takes_the_lease(app, node):
     db, other = app.connect(), app.connect()
     assert db(*TABLES, "SAVEPOINT s", "SELECT * FROM t", "INSERT INTO q(v) VALUES('a')") == []

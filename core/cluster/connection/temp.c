@@ -42,6 +42,17 @@ static bool temp_has_trigger(struct objects all)
     return false;
 }
 
+/* Only through such a trigger can a write to TEMP reach main. */
+static bool temp_has_trigger_on_temp(struct objects all)
+{
+    for (size_t i = 0; i < all.n; i++)
+        for (size_t k = 0; temp_is_trigger(all.list[i]) && k < all.n; k++)
+            if (!temp_is_trigger(all.list[k]) &&
+                strcasecmp(all.list[k]->name, all.list[i]->owner) == 0)
+                return true;
+    return false;
+}
+
 /* The object that the statement writes, creates or drops; NULL if it is none of these. */
 static const Rqlite__TempObject *temp_target(struct objects all,
                                              const struct sql_class *class)
@@ -118,7 +129,7 @@ bool temp_spares_main(const struct connection *c, const struct step *s)
     enum sql_verb verb = s->class->verb;
 
     if (!sql_verb_writes(verb)) return true;
-    if (verb < SQL_CREATE && temp_has_trigger(all)) return false;
+    if (verb < SQL_CREATE && temp_has_trigger_on_temp(all)) return false;
     return s->class->temp || temp_target(all, s->class);
 }
 
