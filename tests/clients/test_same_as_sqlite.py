@@ -8,7 +8,8 @@ import re
 import sqlite3
 import subprocess
 import tempfile
-from contextlib import closing
+from contextlib import ExitStack, closing
+from itertools import takewhile
 from pathlib import Path
 
 import pytest
@@ -55,8 +56,6 @@ def exclusion_for_run(statements, theirs):
     """The same for rqlite-run. theirs: what the other connection's transaction has run."""
     if theirs and any(map(CHANGES_SCHEMA.match, theirs + statements)) and not all(sql.startswith("SELECT") for sql in statements):
         return "DDL on TEMP, DDL without effect and a PRAGMA in a transaction take the write lease"
-    if any("RETURNING" in sql and "recent" in sql for sql in statements):
-        return "SQLite 3.40 accepts RETURNING on a view without a trigger"
     return None
 
 
@@ -87,16 +86,17 @@ class Pair:
 
 
 class Comparison:
-    def __init__(self, client, connect, sqlite_program):
-        self.client, self.connect, self.sqlite_program = client, connect, sqlite_program
+    def __init__(self, client, connect, *sqlite_programs):
+        """Steps on which the versions of SQLite disagree are omitted."""
+        self.client, self.connect, self.sqlite_programs = client, connect, sqlite_programs
 
     def seeds(self, count):
         """Each client gets scripts of its own."""
         return [(seed, random.Random(f"{self.client} {seed}")) for seed in range(SEED, SEED + count)]
 
-    def run_sqlite(self, steps):
+    def run_sqlite(self, program, steps):
         """The outcomes before the first excluded step."""
-        with tempfile.TemporaryDirectory(dir=SCRATCH) as directory, closing(Pair(lambda: Lines(self.sqlite_program, f"{directory}/db"))) as pair:
+        with tempfile.TemporaryDirectory(dir=SCRATCH) as directory, closing(Pair(lambda: Lines(program, f"{directory}/db"))) as pair:
             assert not pair.send(0, SCHEMA).error
             pair.send(0, RECONNECT)
             earlier, before_main = [[], []], [[], []]
@@ -111,10 +111,15 @@ class Comparison:
                 before_main[index] = earlier[index] if pending else []
                 yield outcome
 
+    def agreed_outcomes(self, steps):
+        with ExitStack() as stack:
+            runs = [stack.enter_context(closing(self.run_sqlite(program, steps))) for program in self.sqlite_programs]
+            return [outcomes[0] for outcomes in takewhile(lambda outcomes: outcomes[0] == outcomes[-1], zip(*runs, strict=False))]
+
     def expect(self, steps):
         """The steps that are not excluded, and their outcomes. An excluded step may have had effects, so SQLite starts over."""
         steps = list(steps)
-        while len(outcomes := list(self.run_sqlite(steps))) < len(steps):
+        while len(outcomes := self.agreed_outcomes(steps)) < len(steps):
             del steps[len(outcomes)]
         return steps, outcomes
 
@@ -175,10 +180,10 @@ def test_results_errors_and_contents_equal_sqlites(comparison, cluster):
 
 
 @pytest.mark.usefixtures("each_route")
-def test_results_under_rqlite_run_equal_sqlites(app, monkeypatch):
+def test_results_under_rqlite_run_equal_sqlites(app, monkeypatch, sqlite_program):
     monkeypatch.chdir(app.directory)
     subprocess.check_call(["cc", "-o", "lines", HERE / "sqlite_lines.c", "-lsqlite3"])
-    comparison = Comparison("run", lambda _: Lines(*app.command(["./lines", "app.db"], [])), "./lines")
+    comparison = Comparison("run", lambda _: Lines(*app.command(["./lines", "app.db"], [])), "./lines", sqlite_program)
     for seed, rng in comparison.seeds(ROUNDS):
         if found := comparison.difference(app.nodes, generate(rng, 100)):
             pytest.fail(report(seed, *comparison.minimize(app.nodes, found)), pytrace=False)
