@@ -22,7 +22,7 @@ enum {
     READ_INDEX,
     WRITE_INDEX
 };
-enum { DESCRIPTION_PARAMETERS = 1, DESCRIPTION_READ_ONLY };
+enum { DESCRIPTION_PARAMETERS = 1, DESCRIPTION_READ_ONLY, DESCRIPTION_TABLES };
 
 struct run {
     struct sql_call sql;
@@ -41,6 +41,7 @@ static void run_put_description(struct buf *out, const struct connection_call *c
         grpc_put_text(out, DESCRIPTION_PARAMETERS, name, strlen(name));
     }
     grpc_put_number(out, DESCRIPTION_READ_ONLY, call->read_only);
+    grpc_put_number(out, DESCRIPTION_TABLES, call->tables);
     grpc_field_close(out, field);
 }
 

@@ -61,3 +61,37 @@ class Client:
 
     def load(self, data, size=100_000):
         return self.db.Load((pb.Chunk(data=data[i:i + size]) for i in range(0, len(data), size)), **self.options)
+
+
+class RunConnection:
+    """A connection of Run. Calling it sends one request."""
+
+    def __init__(self, node, **options):
+        self.db, self.options, self.info = Client(node).db, options, pb.Connection()
+
+    def __call__(self, *statements, **fields):
+        request = pb.RunRequest(statements=[{"sql": s} for s in statements], state=self.info.state, **self.options, **fields)
+        reply = Reply(self.db.Run(request, timeout=PATIENCE))
+        self.info = reply.messages[-1].connection
+        return reply
+
+
+def with_old_node(cluster, program, node_id):
+    """The cluster, in which the node with that ID will run another program."""
+    make_node = cluster.make_node
+
+    def make(name):
+        node = make_node(name)
+        if name == node_id:
+            node.program = program
+        return node
+
+    cluster.make_node = make
+    return cluster
+
+
+@pytest.fixture
+def abrupt_end(cluster):
+    """Kills the nodes, because a graceful stop would wait for the open channels."""
+    yield
+    cluster.kill()

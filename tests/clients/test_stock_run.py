@@ -7,21 +7,14 @@ import grpc
 import pytest
 from conftest import PATIENCE, run, wait_until
 from releases import backup_config
-from stock_stubs import Client, Reply, failure, numbers, pb, plain
+from stock_stubs import Client, Reply, RunConnection, failure, numbers, pb, plain
 
 NOTFOUND, SCHEMA, MISUSE = 12, 17, 21
 TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, v NOT NULL);" + numbers(50) + "INSERT INTO t SELECT i, i FROM n"
 
 
-class Connection:
-    def __init__(self, node, **options):
-        self.db, self.options, self.info, self.runs = Client(node).db, options, pb.Connection(), 0
-
-    def __call__(self, *statements, **fields):
-        request = pb.RunRequest(statements=[{"sql": s} for s in statements], state=self.info.state, **self.options, **fields)
-        reply = Reply(self.db.Run(request, timeout=PATIENCE))
-        self.info = reply.messages[-1].connection
-        return reply
+class Connection(RunConnection):
+    runs = 0
 
     def with_twice(self, sql):
         calls = []

@@ -60,8 +60,9 @@ struct connection_call {
     bool rolled_back; /* that failure has ended the client's transaction */
     uint64_t raft_index;
     uint64_t read_index, write_index; /* as in Connection of the gRPC API */
-    struct parameters parameters;     /* with in->describe, as the next */
+    struct parameters parameters;     /* with in->describe, as the next two */
     bool read_only;
+    uint64_t tables; /* as in Description of the gRPC API */
 
     struct connection *run; /* the layer's own; a later call may reuse this memory */
 };

@@ -126,6 +126,7 @@ static void output_on_written(struct row_sink *sink, int64_t rowid, int64_t chan
     struct connection *c = output_of(sink);
 
     if (c->batch.message.describe) c->call->read_only = changes == 0;
+    if (c->batch.message.changed_since) c->call->tables = (uint64_t)rowid;
     if (output_next(c) != ROLE_STEP) return;
     if (c->legacy) {
         legacy_count(c, changes);

@@ -344,6 +344,8 @@ void send_in_transaction(struct connection *c, size_t end)
     for (size_t i = 0; i < savepoints; i++) send_add_savepoint(c, s->savepoints[i]);
     if (savepoints == 0) { /* else the steps follow in a request of their own */
         m->describe = c->call->in->describe;
+        if (m->describe && !opens && !c->legacy)
+            m->changed_since = c->call->in->changed_since;
         m->transaction = c->call->in->transaction && !c->group && !m->describe;
         for (size_t i = c->at; i < end; i++) {
             enum sql_verb verb = connection_verb(c, i);

@@ -79,6 +79,7 @@ void db_effect_hook(void *arg, sqlite3 *sqlite, int op, const char *schema,
     if (op != SQLITE_UPDATE)
         tables_note_row(&d->tables, number, op == SQLITE_INSERT, new_rowid, d->ctx.index);
     e->tables |= tables_bit(number);
+    tables_note_write(&d->tables, number, d->ctx.index);
     e->rows++;
     if (op == SQLITE_UPDATE && len == strlen(LEASE_TABLE) &&
         memcmp(table, LEASE_TABLE, len) == 0)

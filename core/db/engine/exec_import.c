@@ -412,6 +412,7 @@ void exec_begin_script(struct run *r)
 {
     r->d->fn.shared_changes = NULL;
     r->d->effect.tables |= DB_TABLES_OTHER;
+    tables_note_other(&r->d->tables, r->d->ctx.index);
 }
 
 void exec_report_rollback(struct run *r)

@@ -746,8 +746,11 @@ void exec_finish_piece(struct run *r, struct db_prep *p, const char *sql, size_t
         exec_end_deferring(r);
     else if (r->defers)
         exec_note_deferring(r);
-    if (!(kept.flags & (PREP_PLAIN | PREP_CONTROL | PREP_LOCAL)))
+    if (!(kept.flags & (PREP_PLAIN | PREP_CONTROL | PREP_LOCAL))) {
         r->d->effect.tables |= DB_TABLES_OTHER;
+        /* A write to a virtual table changes only rows, which the hook reports. */
+        if (!(kept.flags & PREP_DML)) tables_note_other(&r->d->tables, r->d->ctx.index);
+    }
     if (!(kept.flags & PREP_PLAIN)) exec_note_change(r, &kept, sql, len);
     db_publish_commit(r->d); /* after a change of the schema was noted */
 }

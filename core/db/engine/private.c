@@ -5,6 +5,7 @@
 
 #include "core/base/text.h"
 #include "core/base/clock.h"
+#include "core/base/log_index.h"
 #include "core/db/engine/internal.h"
 #include "core/db/vfs/vfs_spill.h"
 #include "core/db/engine/overlay.h"
@@ -42,6 +43,7 @@ struct db_private {
     int64_t counted;     /* private_count() */
     bool spoilt;         /* no later transaction should have this connection */
     bool touched;        /* its schema */
+    bool altered;        /* the transaction has changed that */
     bool shadows;        /* a TEMP object shadows a real one */
     bool queried;
     struct blob *temp; /* owned; the image that db has mapped, or NULL */
@@ -264,7 +266,7 @@ enum err private_begin(struct db_private **out, struct db_privates *all,
                        "no transaction can begin while the database is loaded");
     }
     p->pages.n = p->view.pages;
-    p->queried = false;
+    p->queried = p->altered = false;
     p->temp = start->temp ? blob_ref(start->temp) : NULL;
     allowance_own(&p->allowance, owner);
     e = private_use_reader(p, r, why);
@@ -350,12 +352,22 @@ static bool private_has_shadow(struct db_conn *c)
            shadow_find(c, name) != SQLITE_DONE;
 }
 
+/* The versions describe neither a schema that the transaction has changed, nor a state that does
+ * not precede its snapshot. */
+static struct tables_query private_since(const struct db_private *p, uint64_t index)
+{
+    bool known = !p->altered && log_index_leads_to(index, private_base(p));
+
+    return (struct tables_query){known ? &p->all->db->tables : NULL, index};
+}
+
 enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_step *step,
                      struct private_run *run, struct why *why)
 {
     struct db *d = p->db;
     struct db_stepper s = {.step = step, .to = run->sink, .chooser = run->chooser};
     struct why fatal = {0};
+    const struct tables_query since = private_since(p, run->changed_since);
     bool had_written = private_has_written(p);
 
     if (private_use_reader(p, run->reader, why) || private_look(p, why))
@@ -381,12 +393,14 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
     }
     dbconn_show_busy_timeout(d->w, run->busy_timeout_ns);
     if (run->describes)
-        db_describe(d->w, in, run->sink);
+        db_describe(d->w, in, run->changed_since ? &since : NULL, run->sink);
     else
         fatal.code = db_run_step(d, in, &s, &p->touched, &fatal);
     if (run->streamed) run->streamed->blocks_too_long = NULL;
-    if (!fatal.code && schemas != atomic_load(&d->schemas))
+    if (!fatal.code && schemas != atomic_load(&d->schemas)) {
+        p->altered = true;
         p->shadows = private_has_shadow(d->w);
+    }
     private_reclaim_memory(p, loan);
     enum err e = private_judge(p, &s, &fatal, run, why);
     allowance_end(&p->allowance);

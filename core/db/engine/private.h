@@ -69,6 +69,7 @@ struct private_run {
     bool reports_rollback, rolled_back;
     struct row_sink *streamed; /* the sink that may block for its client, or NULL */
     bool describes;            /* only prepare the statement */
+    uint64_t changed_since;    /* then: as in RunRequest */
 
     bool failed; /* results: the statement has, */
     bool counts; /* and it has to run again at COMMIT: not a read whose time was up */

@@ -59,7 +59,8 @@ bool db_sink_columns(struct db_prep *p, bool qualify, struct row_sink *sink)
     return true;
 }
 
-void db_describe(struct db_conn *c, const struct db_stmt *in, struct row_sink *sink)
+void db_describe(struct db_conn *c, const struct db_stmt *in,
+                 const struct tables_query *since, struct row_sink *sink)
 {
     char text[DB_WORDS_MAX];
     struct db_prep *p;
@@ -76,10 +77,14 @@ void db_describe(struct db_conn *c, const struct db_stmt *in, struct row_sink *s
             sink->ops->columns(sink, NULL, 0);
         else if (!db_sink_columns(p, false, sink))
             rc = SQLITE_NOMEM;
+        enum tables_verdict tables =
+            since ? tables_check(since, p->flags & PREP_PLAIN ? p->handle : NULL)
+                  : TABLES_UNCHECKED;
+
         stmt_done(c, p);
         if (rc == SQLITE_OK) {
             sink->ops->rows_end(sink, 0);
-            sink->ops->written(sink, 0, writes, 0);
+            sink->ops->written(sink, tables, writes, 0);
             return;
         }
     }
@@ -292,7 +297,7 @@ static bool query_run_request(struct db_reader *r, const struct db_request *req,
             collector_begin(&q.collector, c->db->stats, sink->received_ns, q.started_ns);
         q.may_move = req->may_move && i == 0;
         if (req->describes)
-            db_describe(c, &req->stmts[i], sink);
+            db_describe(c, &req->stmts[i], NULL, sink);
         else
             query_run_string(&q, &req->stmts[i]);
         if (q.failed && (req->conn_settings & CONN_STATEFUL)) break;

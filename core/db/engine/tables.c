@@ -6,6 +6,7 @@
 #include "core/base/bytes.h"
 #include "core/db/sql/row_hash.h"
 #include "core/db/sql/rules.h"
+#include "core/db/sql/sources.h"
 
 #define GET(x)    atomic_load_explicit(&(x), memory_order_relaxed)
 #define SET(x, v) atomic_store_explicit(&(x), v, memory_order_relaxed)
@@ -20,7 +21,10 @@ void tables_begin(struct db_tables *t, const struct db_context *ctx)
     bool was_known = t->known;
 
     t->known = ctx->rules >= DB_RULES_TRANSACTIONS;
-    if (t->known && !was_known) tables_end(t, DB_TABLES_ALL, ctx->index - 1);
+    if (!t->known) t->other_at = UINT64_MAX;
+    if (!t->known || was_known) return;
+    tables_end(t, DB_TABLES_ALL, ctx->index - 1);
+    t->other_at = ctx->index - 1;
 }
 
 void tables_end(struct db_tables *t, uint64_t changed, uint64_t index)
@@ -56,9 +60,13 @@ void tables_encode(const struct db_tables *t, uint8_t out[TABLES_BYTES])
 void tables_take(struct db_tables *t, const uint8_t *data, size_t len)
 {
     t->known = len >= TABLES_BYTES;
-    for (size_t i = 0; i < DB_TABLES_BITS && t->known; i++)
-        t->changed_at[i] = get_le64(data + 8 * i);
+    t->other_at = UINT64_MAX;
     tables_forget_ids(t);
+    if (!t->known) return;
+    for (size_t i = 0; i < DB_TABLES_BITS; i++) t->changed_at[i] = get_le64(data + 8 * i);
+    for (size_t slot = 0; slot < TABLES_SLOTS; slot++)
+        t->written_at[slot] = t->changed_at[__builtin_ctzll(tables_bit(slot))];
+    t->other_at = t->changed_at[__builtin_ctzll(DB_TABLES_OTHER)];
 }
 
 void tables_note_row(struct db_tables *t, uint64_t table, bool inserted, int64_t id,
@@ -88,4 +96,22 @@ int64_t tables_highest_id(const struct db_tables *t, uint64_t table, uint64_t in
     return GET(t->highest[i].table) == table && GET(t->highest[i].index) > index
                ? GET(t->highest[i].id)
                : 0;
+}
+
+static bool tables_is_unchanged(const void *arg, const char *table)
+{
+    const struct tables_query *since = arg;
+
+    return since->versions->written_at[tables_number(table) % TABLES_SLOTS] <=
+           since->index;
+}
+
+enum tables_verdict tables_check(const struct tables_query *since,
+                                 struct sqlite3_stmt *query)
+{
+    return since->versions && query && sources_all &&
+                   sources_all(query, tables_is_unchanged, since) &&
+                   since->versions->other_at <= since->index
+               ? TABLES_UNCHANGED
+               : TABLES_MAY_HAVE_CHANGED;
 }

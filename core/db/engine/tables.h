@@ -6,7 +6,11 @@
  * The first is replicated state.  To pass over a read saves steps, and each node has to count the
  * same.
  *
- * Owner: the apply thread, but for tables_highest_id().
+ * Each node also refines these versions, for clients that ask whether a query's tables have
+ * changed. Its slots are 64 times as many, and start from the replicated ones when it loads a
+ * snapshot. They are raised before a change is visible, and may be too high but never too low.
+ *
+ * Owner: the apply thread, but for tables_highest_id() and tables_check().
  */
 #ifndef CORE_DB_TABLES_H
 #define CORE_DB_TABLES_H
@@ -17,6 +21,9 @@
 #include "core/db/sql/told.h"
 
 enum { TABLES_BYTES = 8 * DB_TABLES_BITS, TABLES_IDS = 256 };
+enum { TABLES_SLOTS = 64 * (DB_TABLES_BITS - 2) }; /* a slot lies within one bit */
+
+struct sqlite3_stmt;
 
 struct db_tables {
     bool known; /* the next is; not while entries go by older rules */
@@ -25,6 +32,8 @@ struct db_tables {
         _Atomic uint64_t table, index;
         _Atomic int64_t id;
     } highest[TABLES_IDS];
+    _Atomic uint64_t other_at; /* anything but rows; UINT64_MAX while not known */
+    _Atomic uint64_t written_at[TABLES_SLOTS];
 };
 
 /* What a table goes by here. */
@@ -51,5 +60,34 @@ void tables_note_row(struct db_tables *t, uint64_t table, bool inserted, int64_t
 void tables_forget_ids(struct db_tables *t);
 /* If entries after this one have inserted into it; else 0.  Any thread. */
 int64_t tables_highest_id(const struct db_tables *t, uint64_t table, uint64_t index);
+
+static inline void tables_raise(_Atomic uint64_t *version, uint64_t index)
+{
+    if (atomic_load_explicit(version, memory_order_relaxed) < index)
+        atomic_store_explicit(version, index, memory_order_release);
+}
+
+static inline void tables_note_write(struct db_tables *t, uint64_t table, uint64_t index)
+{
+    tables_raise(&t->written_at[table % TABLES_SLOTS], index);
+}
+
+static inline void tables_note_other(struct db_tables *t, uint64_t index)
+{
+    tables_raise(&t->other_at, index);
+}
+
+struct tables_query {
+    const struct db_tables *versions; /* NULL: they do not apply */
+    uint64_t index;
+};
+
+/* The values are those of Description.Tables in the gRPC API. */
+enum tables_verdict { TABLES_UNCHECKED, TABLES_UNCHANGED, TABLES_MAY_HAVE_CHANGED };
+
+/* Has an entry after since->index changed the schema, or a table that the query reads? The query
+ * may be NULL. The verdict holds for views that were opened before, and are not lost afterwards. */
+enum tables_verdict tables_check(const struct tables_query *since,
+                                 struct sqlite3_stmt *query);
 
 #endif

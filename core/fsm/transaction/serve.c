@@ -474,7 +474,7 @@ void transactions_serve(struct transactions *ts, struct request_query *c,
                               .busy_timeout_ns = req->busy_timeout_ns,
                               .max_disk = ts->o.max_disk,
                               .rules = now->rules,
-
+                              .changed_since = c->request->changed_since,
                               .reports_rollback = c->request->tx_reports_rollback,
                               .max_steps = ts->o.max_steps}};
     enum err e = order_read(&v.o, c->request, req, v.why);

@@ -10,6 +10,7 @@
 #include "core/base/clock.h"
 #include "core/base/io.h"
 #include "core/base/list.h"
+#include "core/base/log_index.h"
 #include "core/base/logger.h"
 #include "core/base/rand.h"
 #include "core/node/startup/belong.h"
@@ -23,9 +24,6 @@
 #include "core/fsm/apply/blame.h"
 #include "core/fsm/apply/command.h"
 #include "core/fsm/apply/skip.h"
-
-/* Nodes of one cluster are never so far from each other. */
-#define INDEX_STEP UINT64_C(1000000000000)
 
 enum { BATCH_BYTES = 4 << 20, BATCH_ENTRIES = 4096 };
 
@@ -448,7 +446,7 @@ static enum err recover(struct recovery *r, struct why *why)
     last = fx.reset_log || r->again ? r->found.snapshot.index
                                     : raft_last_index(r->found.raft);
     term = raft_term_of(r->found.raft, last);
-    begin = r->again ? last : (last / INDEX_STEP + 1) * INDEX_STEP;
+    begin = r->again ? last : (last / LOG_INDEX_STEP + 1) * LOG_INDEX_STEP;
     recover_name_origin(r, last, term);
     e = recover_apply_log(r, last, why);
     applier_forget(r->applier); /* the log ends here: no more will come */

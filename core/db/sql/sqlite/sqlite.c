@@ -78,4 +78,6 @@
 
 #include "core/db/sql/sqlite/program.c"
 
+#include "core/db/sql/sqlite/sources.c"
+
 #include "core/db/sql/sqlite/tapped.c"
