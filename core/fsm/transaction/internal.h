@@ -9,6 +9,7 @@
 #include "core/fsm/transaction/ids.h"
 #include "core/fsm/transaction/lease.h"
 #include "core/fsm/transaction/order.h"
+#include "core/fsm/transaction/replays.h"
 #include "core/fsm/transaction/snapshots.h"
 #include "core/fsm/transaction/temp_store.h"
 #include "core/fsm/transaction/transactions.h"
@@ -58,8 +59,9 @@ struct transaction {
     struct request *running; /* the request that has it, or NULL */
 
     enum tx_state state;
-    bool leased; /* it held the write lease when its last request began */
-    char *lost;  /* owned; why it is, or NULL */
+    bool leased;     /* it held the write lease when its last request began */
+    bool replayable; /* it counts in replays.h while it has an owner */
+    char *lost;      /* owned; why it is, or NULL */
     struct db_private
         *db; /* owned; NULL until its first request has begun it, and at its end */
     uint64_t base;

@@ -458,6 +458,20 @@ static bool serve_await_lease(struct transactions *ts, struct visit *v)
     return true;
 }
 
+/* True: the response must wait until a successor would reserve time for this transaction. */
+static bool serve_must_announce(const struct visit *v)
+{
+    struct transaction *t = v->t;
+
+    if (!v->c->request->heartbeat || t->state != TX_OPEN || !t->db) return false;
+    if (!t->replayable && (t->leased || v->c->request->replay ||
+                           private_has_written(t->db) || private_changed_temp(t->db))) {
+        t->replayable = true;
+        replays_hold(t->all->o.replays);
+    }
+    return t->replayable && !replays_are_announced(t->all->o.replays);
+}
+
 void transactions_serve(struct transactions *ts, struct request_query *c,
                         const struct db_request *req, struct db_reader *r,
                         const struct db_stop *stop, const struct transactions_now *now)
@@ -519,9 +533,13 @@ void transactions_serve(struct transactions *ts, struct request_query *c,
     if (!e) snapshots_report(&v);
     if (e && v.t->answers == 0 && v.t->db)
         table_lose(v.t, v.why->text); /* nobody has its name */
+    bool announces = !e && serve_must_announce(&v);
+
     table_give(v.t);
     if (entry)
         serve_propose(ts, NULL, c, &v.o);
+    else if (announces)
+        ts->o.announce(ts->o.host, c);
     else
         c->base.settled(&c->base);
 }

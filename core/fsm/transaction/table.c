@@ -66,6 +66,7 @@ static bool table_own(struct transaction *t, uint64_t key)
 
 static void table_disown(struct transaction *t)
 {
+    if (t->replayable) replays_release(t->all->o.replays);
     t->all->n_open--;
     if (--t->owner->n_open == 0) {
         list_remove(&t->owner->link);

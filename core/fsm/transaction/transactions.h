@@ -16,11 +16,13 @@
 
 struct doc;
 struct lease;
+struct replays;
 struct transactions; /* opaque */
 
 struct transactions_options {
     struct db *db;
-    struct lease *lease; /* borrowed */
+    struct lease *lease; /* borrowed, as the next */
+    struct replays *replays;
     unsigned max_open;   /* 0 = 256 */
     uint64_t idle_ms;    /* 0 = five minutes */
     uint64_t max_memory; /* 0 = 256 MiB */
@@ -30,6 +32,8 @@ struct transactions_options {
     void (*propose)(void *host, struct request_execute *c);
     /* Any thread.  c has waited for another request: call transactions_serve() again. */
     void (*again)(void *host, struct request_query *c);
+    /* Any thread.  Settle c, whose outcome is final, once a quorum has the notice of replays. */
+    void (*announce)(void *host, struct request_query *c);
     uint64_t (*now_ms)(void *host); /* any thread */
     void *host;
 };

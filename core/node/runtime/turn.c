@@ -101,6 +101,8 @@ enum err node_schedule_duties(struct node *n, struct why *why)
         {"health", n, BEFORE_PUBLISH, ON_TURN,
          .run = turn_run_health, .seal = turn_seal_health, .receive = turn_receive_health},
         {"gossip", n->standing, .seal = standing_seal, .receive = standing_receive},
+        {"replays", n->serve, BEFORE_PUBLISH, ON_TURN,
+         .run = serve_run_replays, .seal = serve_seal_replays, .receive = serve_receive_replays},
         {"versions", n->versions, BEFORE_PUBLISH, ON_TURN,
          .run = versions_run, .seal = versions_seal, .receive = versions_receive},
 

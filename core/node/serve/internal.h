@@ -12,6 +12,7 @@
 #include "core/fsm/apply/command.h"
 #include "core/fsm/transaction/lease.h"
 #include "core/net/rpc/loop.h"
+#include "core/fsm/transaction/replays.h"
 #include "core/node/replica/member.h"
 #include "core/node/replica/readers.h"
 #include "core/node/schedule/schedule.h"
@@ -26,12 +27,12 @@ enum { DEFAULT_WAIT_MS = 10000 };
 struct transact {
     struct transactions *all; /* owned; any thread */
     struct lease *lease;      /* owned; any thread */
+    struct replays replays;
 
     /* Written by the node loop, for readers. */
     atomic_uint rules;
     atomic_bool known, tells_ids, stateful;
-    _Atomic uint64_t clock_ns;         /* the cluster's time minus the monotonic clock */
-    _Atomic uint64_t replays_until_ms; /* see transact_yield_to_replays() */
+    _Atomic uint64_t clock_ns; /* the cluster's time minus the monotonic clock */
 
     uint64_t look_ms; /* node loop: the next refresh of those */
     bool proposed;    /* node loop: the lease has passed a write to the member */
@@ -117,9 +118,14 @@ void read_await_catch_up(struct serve *s, struct request *c);
 /* transact.c */
 MUST_USE enum err transact_open(struct serve *s, struct why *why);
 void transact_on_reader(struct reader_job *j, struct db_reader *r);
-/* True if the request has been failed, for both. */
+/* True if the request has been failed. */
 bool transact_refuse(struct serve *s, struct request *c);
-bool transact_yield_to_replays(struct serve *s, struct request_query *c);
+
+/* reserve.c, on any thread */
+/* True if the request has been failed, because the time is reserved for replays. */
+bool reserve_refuse(struct serve *s, struct request_query *c);
+void reserve_announce(void *serve,
+                      struct request_query *c); /* for transactions_options */
 
 /* members.c and ready.c, on the node loop */
 void members_end_step_downs(struct serve *s, enum err code, const char *text);

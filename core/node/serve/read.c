@@ -292,7 +292,7 @@ static void read_write_done(struct request *w)
 
 static void read_request_writes(struct serve *s, struct request_query *c)
 {
-    if (transact_yield_to_replays(s, c)) return;
+    if (reserve_refuse(s, c)) return;
     if (c->request->temp_id && state_is_leader(s->o.state) &&
         transactions_refuse_lost_temp(s->tx.all, c))
         return;

@@ -17,6 +17,7 @@
 
 #include "core/fsm/request/request.h"
 
+struct raft_message;
 struct serve; /* opaque */
 
 struct serve_options { /* all borrowed */
@@ -111,6 +112,9 @@ void serve_on_transfer(struct serve *s, bool succeeded);
 /* Duties (schedule.h). */
 uint64_t serve_run_write_lease(void *serve, uint64_t now_ms);
 uint64_t serve_run_transactions(void *serve, uint64_t now_ms);
+uint64_t serve_run_replays(void *serve, uint64_t now_ms);
+void serve_seal_replays(void *serve, struct raft_message *messages, size_t count);
+void serve_receive_replays(void *serve, const struct raft_message *m);
 uint64_t serve_run_changes(void *serve, uint64_t now_ms);
 uint64_t serve_run_readiness(void *serve, uint64_t now_ms);
 

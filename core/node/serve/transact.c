@@ -7,7 +7,7 @@
 #include "core/base/mutation.h"
 #include "core/fsm/transaction/transactions.h"
 
-enum { LOOK_MS = 1000, REPLAYS_MS = 1000, GRACE_MS = 5000 };
+enum { LOOK_MS = 1000, GRACE_MS = 5000 };
 
 #define NOT_YET                                                                          \
     "transactions need all members to know them: upgrade those that store.rules in "     \
@@ -27,17 +27,6 @@ static struct transactions_now transact_now(struct serve *s)
                                      .cluster =
                                          (uint32_t)state_identity(s->o.state)->cluster_id,
                                      .tells_ids = atomic_load(&s->tx.tells_ids)};
-}
-
-/* Another write would take the rowids that the replay has to reproduce. */
-bool transact_yield_to_replays(struct serve *s, struct request_query *c)
-{
-    if (!c->request->heartbeat || c->request->replay || !state_is_leader(s->o.state) ||
-        serve_now_ms(s) >= atomic_load(&s->tx.replays_until_ms))
-        return false;
-    request_fail(&c->base, ERR_NOT_READY,
-                 "the leader has just changed; nothing was applied; retry");
-    return true;
 }
 
 /* A request may have waited since an earlier term. If it opened its transaction before this
@@ -65,7 +54,7 @@ void transact_on_reader(struct reader_job *j, struct db_reader *r)
         stop.grace_ms = GRACE_MS;
     if (!atomic_load(&s->tx.stateful))
         c->request->conn_settings &= ~(uint64_t)CONN_COUNTERS;
-    if (c->request->tx_opens && transact_yield_to_replays(s, c)) return;
+    if (c->request->tx_opens && reserve_refuse(s, c)) return;
     if (now.term == 0)
         serve_fail_not_leader(s, &c->base);
     else if (!atomic_load(&s->tx.known) && c->request->tx_opens)
@@ -130,8 +119,6 @@ uint64_t serve_run_transactions(void *serve, uint64_t now_ms)
                      versions_current(s->o.versions) >= DB_RULES_TRANSACTIONS);
         atomic_store(&s->tx.tells_ids, !db_sqlite_warning());
     }
-    if (!leads && raft_config(s->o.raft)->n > 1)
-        atomic_store(&s->tx.replays_until_ms, now_ms + REPLAYS_MS);
     if (!due) return SCHEDULE_NEVER;
     s->tx.look_ms = now_ms + LOOK_MS;
     if (!transactions_keep_memory(s->tx.all) || atomic_exchange(&s->tx.sweeps, true))
@@ -200,6 +187,7 @@ enum err transact_open(struct serve *s, struct why *why)
     const struct transactions_options o = {
         .db = s->o.db,
         .lease = s->tx.lease,
+        .replays = &s->tx.replays,
         .max_open = s->o.node->tx_max_open,
         .idle_ms = s->o.node->tx_idle_ms,
         .max_memory = s->o.node->tx_max_memory,
@@ -207,6 +195,7 @@ enum err transact_open(struct serve *s, struct why *why)
         .max_steps = request_max_steps(s->o.node->write_time_ns),
         .propose = transact_propose,
         .again = transact_again,
+        .announce = reserve_announce,
         .now_ms = transact_now_ms,
         .host = s};
 

@@ -184,8 +184,9 @@ struct raft_message {
     uint32_t
         full; /* the sender has no room (core/node/repair/room.h); opaque, as the next */
     uint64_t room, room_to_change, room_to_load, room_to_copy;
-    bool restoring;  /* core/node/standing/gossip.c; opaque, too */
-    uint64_t origin; /* of the sender's data, see struct raft_config */
+    bool restoring;   /* core/node/standing/gossip.c; opaque, too */
+    uint64_t replays; /* core/fsm/transaction/replays.h; likewise */
+    uint64_t origin;  /* of the sender's data, see struct raft_config */
     /* From a leader: the end of the log that they were recovered from; 0 = it does not know
      * any more. */
     uint64_t origin_last, origin_term;

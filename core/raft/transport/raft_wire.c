@@ -98,6 +98,7 @@ bool raft_wire_encode(struct evbuffer *out, const struct raft_message *m)
     w.unproven = m->unproven;
     w.full = m->full;
     w.restoring = m->restoring;
+    w.replays = m->replays;
     w.room = m->room;
     w.room_to_change = m->room_to_change;
     w.room_to_load = m->room_to_load;
@@ -283,6 +284,7 @@ enum err raft_wire_decode(struct raft_message *out, struct arena *a,
     out->unproven = in->unproven;
     out->full = in->full;
     out->restoring = in->restoring;
+    out->replays = in->replays;
     out->room = in->room;
     out->room_to_change = in->room_to_change;
     out->room_to_load = in->room_to_load;

@@ -18,7 +18,7 @@ from pathlib import Path
 
 from nodes import ROOT, RQLITED, rewrite_sync_rate
 
-from . import application, drivers, instructions, lifecycle, postgres, rates, statements
+from . import application, drivers, instructions, leader_change, lifecycle, postgres, rates, statements
 from .bank import OPERATIONS
 from .results import BASELINE, OURS, POSTGRES, RQLITE, SQLITE, Row, markdown, number
 from .run import Run, output
@@ -33,6 +33,7 @@ APPLICATIONS = {
 STANDALONE = {
     "linearizable-1": rates.linearizable, "delete": statements.delete, "build": statements.build, "reads": statements.reads,
     "boot-join": lifecycle.boot_join, "restart": lifecycle.restart, "failover": lifecycle.failover,
+    "run-failover": leader_change.write_pauses,
     "elections": lifecycle.elections, "footprint": lifecycle.footprint, "instructions": instructions.per_operation,
 }
 WORKLOADS = [*APPLICATIONS, *rates.SINGLE_NODE, *STANDALONE]
