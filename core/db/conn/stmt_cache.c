@@ -15,6 +15,7 @@
 #include "core/db/conn/limits.h"
 #include "core/db/conn/emulated_pragma.h"
 #include "core/db/conn/local.h"
+#include "core/db/sql/allowance.h"
 #include "core/db/sql/row_hash.h"
 #include "core/db/sql/rules.h"
 
@@ -382,6 +383,8 @@ int stmt_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
     if (c->cache.has_shapes) shape_expect(&c->cache.shapes, sql, len);
     c->prepares_local = c->allows_local && local_is_query(word, sql, len);
     int rc = SQLITE_OK;
+    uint64_t deep_calls = allowance_deep_calls();
+
     if (strspn(sql, " \t\n\f\r;") == len) /* nothing at all: there may be millions */
         handle = NULL;
     else if (c->writer)
@@ -426,6 +429,7 @@ int stmt_prepare(struct db_conn *c, const char *sql, size_t len, bool cacheable,
     p->flags = flags;
     p->dialect = dialect;
     p->plan_steps = c->plan_steps;
+    p->deep = deep_calls != allowance_deep_calls();
     p->n_params = sqlite3_bind_parameter_count(handle);
     p->n_cols = sqlite3_column_count(handle);
     p->reprepared = -1;

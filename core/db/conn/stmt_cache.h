@@ -51,6 +51,7 @@ struct db_prep {
     unsigned flags;
     unsigned dialect;    /* limits_use_dialect() */
     uint64_t plan_steps; /* the entry pays for preparing it, even if it is in the cache */
+    bool deep;           /* preparing it took much of the stack (allowance.h) */
     int n_params, n_cols;
     struct row_column *cols; /* owned; valid while reprepared is the handle's counter */
     int reprepared;

@@ -118,6 +118,8 @@ unsigned db_disk_call(const struct db *d);
 MUST_USE enum err db_tap(struct db *d, struct feed *f, struct why *why);
 /* The tables that entries behind this one may have changed, as in core/db/sql/told.h. */
 uint64_t db_tables_since(const struct db *d, uint64_t index);
+/* Any thread. The last entry whose result may depend on this build's stack use; 0 if none. */
+uint64_t db_deep_index(const struct db *d);
 
 /* Before each entry that writes: these are its db_context.keys. */
 MUST_USE enum err db_go_by_keys(struct db *d, enum db_keys keys, struct why *why);

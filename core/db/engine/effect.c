@@ -94,6 +94,7 @@ void db_effect_hook(void *arg, sqlite3 *sqlite, int op, const char *schema,
 void db_effect_begin(struct db *d)
 {
     d->effect.entry = K1;
+    d->effect.deep_calls = allowance_deep_calls();
     d->effect.tables = d->effect.lease_rows = d->effect.data_rows = 0;
     d->effect.rows = d->ctx.index; /* chance.c goes by it, in every entry otherwise */
 }
@@ -274,11 +275,22 @@ void db_effect_comparable(struct db *d, bool comparable)
         d->effect.hash = K1 ^ d->ctx.index;
 }
 
+void db_effect_deep(struct db *d)
+{
+    if (d->deep_index < d->ctx.index) d->deep_index = d->ctx.index;
+}
+
 void db_effect_end(struct db *d)
 {
     struct db_effect *e = &d->effect;
     effect_roll(e, e->entry, K2 ^ d->ctx.index);
     e->index = d->ctx.index;
     tables_end(&d->tables, e->tables, e->index);
+    if (e->deep_calls != allowance_deep_calls()) db_effect_deep(d);
     d->replacing = false;
+}
+
+uint64_t db_deep_index(const struct db *d)
+{
+    return atomic_load_explicit(&d->deep_index, memory_order_relaxed);
 }

@@ -826,6 +826,7 @@ bool exec_run_next(struct run *r, struct exec_cursor *cur)
 {
     struct db_prep *p = cur->prep;
 
+    if (p->deep) db_effect_deep(r->d);
     cur->reads = cur->reads && (p->flags & PREP_READ);
     /* A read: its parameters are missed, as on the read path. */
     cur->binding.checked = cur->reads || r->req->limited;

@@ -142,9 +142,10 @@ struct db_settings {      /* changed by the apply thread alone */
 struct db_effect {
     uint64_t hash; /* of all entries up to index */
     uint64_t index;
-    uint64_t entry;  /* of the entry being applied */
-    uint64_t rows;   /* changed by the entry; begins at its index */
-    uint64_t tables; /* in which they are; DB_TABLES_ANY, DB_TABLES_OTHER */
+    uint64_t entry;      /* of the entry being applied */
+    uint64_t rows;       /* changed by the entry; begins at its index */
+    uint64_t deep_calls; /* allowance_deep_calls() when the entry began */
+    uint64_t tables;     /* in which they are; DB_TABLES_ANY, DB_TABLES_OTHER */
     uint64_t lease_rows,
         data_rows; /* of rows: lease renewals (db_data_index()); others */
 };
@@ -222,7 +223,7 @@ struct db {
     atomic_bool content_checked;
     struct db_chance chance;
     struct db_weight weight; /* of the statement that runs, or ran last */
-    _Atomic uint64_t changed_index, data_index;
+    _Atomic uint64_t changed_index, data_index, deep_index;
     atomic_uint replaced; /* how often the whole content was, or a setting */
     struct { /* db_upkept(); the count is odd while the rest is being written */
         _Atomic uint64_t count, time_ns, index, changed_before;
@@ -321,6 +322,7 @@ int db_effect_vacuumed(struct db *d);
 /* Add the schema, and every row with its rowid. */
 int db_effect_contents(struct db *d);
 void db_effect_end(struct db *d);
+void db_effect_deep(struct db *d); /* see db_deep_index() */
 /* sqlite/row.c: add the new values of the row that is being changed to the hash.  0: they
  * have to be asked for.  Not there with SQLite as a library of the system. */
 int row_new(sqlite3 *sqlite, uint64_t *hash) __attribute__((weak));

@@ -89,6 +89,7 @@ static enum err snapshot_state_take(struct db *d, const struct db_state *in,
     uploads_take(d, (const uint8_t[UPLOADS_BYTES]){0}, UPLOADS_BYTES);
     tables_take(&d->tables, NULL, 0);
     atomic_store(&d->delivered, 0);
+    atomic_store(&d->deep_index, 0);
     d->rows_affected = 0;
     d->legacy.active = false;
     d->indexes_by = in->index == 0 ? (uint32_t)sqlite3_libversion_number() : 0;

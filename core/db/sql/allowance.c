@@ -38,6 +38,12 @@ static _Thread_local struct db_allowance *here;
 static _Thread_local atomic_uint *pulse;
 static _Thread_local uintptr_t stack_end; /* SQLite may go down to here; 0: not set yet */
 static _Thread_local uintptr_t stack_rest; /* the same for where it allocates nothing */
+static _Thread_local uint64_t deep_calls;
+
+uint64_t allowance_deep_calls(void)
+{
+    return deep_calls;
+}
 
 void allowance_stack_begin(void)
 {
@@ -169,7 +175,10 @@ static struct block *allowance_block_of(void *p)
 
 static bool allowance_is_above(uintptr_t end)
 {
-    if ((uintptr_t)__builtin_frame_address(0) >= end) return true;
+    uintptr_t frame = (uintptr_t)__builtin_frame_address(0);
+
+    if (frame < stack_end + STACK_PART / 2) deep_calls++;
+    if (frame >= end) return true;
     if (here && here->began_ns) here->over = DB_OVER_DEEP;
     weight_too_deep();
     return false;

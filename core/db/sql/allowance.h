@@ -113,12 +113,15 @@ const uint64_t *allowance_allocated(void);
  * SQLite calls itself for each level of what a statement names: views, triggers, columns
  * that are computed from others.  So that this never ends a process, on the write path
  * even all of them, it is told that there is no more memory once it has used a fixed part
- * of the stack, from this call on: the same on all nodes.  Threads that have entered an
- * allowance, or weigh (weight.c), have made it.
+ * of the stack, from this call on.  Threads that have entered an allowance, or weigh
+ * (weight.c), have made it.
  */
 void allowance_stack_begin(void);
 /* Where it calls itself and allocates nothing on the way: is there some of the stack left? */
 bool allowance_stack_left(void);
+/* Grows whenever this thread has used over half of that part. Frame sizes depend on the
+ * architecture and the compiler, so another node may then refuse the statement or accept it. */
+uint64_t allowance_deep_calls(void);
 #define DB_TOO_COMPLEX                                                                   \
     "statement too complex: simplify it, or the views and triggers that it uses"
 

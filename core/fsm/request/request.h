@@ -175,7 +175,9 @@ struct request_execute {
     bool ends_load;   /* it has the nodes drop the parts of one that has failed */
     bool looked_at;   /* statements_refuse() has passed it */
     bool needs_lease; /* a COMMIT that fails unless it still has the write lease */
-    uint64_t busy_until_ms;  /* it then fails if the write lease is held; 0: it waits */
+    uint64_t busy_until_ms; /* it then fails if the write lease is held; 0: it waits */
+    void (*respond)(
+        struct request *c);  /* base.settled, while confirm.c stands in for it */
     enum db_verdict verdict; /* result, if it is a TransactionEntry instead */
 };
 

@@ -563,15 +563,20 @@ void heal_heard(struct heal *h, const struct raft_message *m, uint64_t now_ms)
     }
 }
 
-enum heal_verdict heal_may_keep(const struct heal *h, uint64_t index, uint64_t since_ms,
-                                uint64_t now_ms)
+bool heal_is_agreed(const struct heal *h, uint64_t index)
 {
     uint64_t applied, hash;
 
-    if (!heal_is_sound(h) || h->state == REREADING) return HEAL_NO;
-    if (heal_is_alone(h) || h->vouched_to >= index) return HEAL_YES;
+    if (heal_is_alone(h) || h->vouched_to >= index) return true;
     applier_progress(h->o.applier, &applied, &hash);
-    if (hash == 0) return HEAL_YES; /* a cluster of an older version: nobody compares */
+    return hash == 0; /* a cluster of an older version: nobody compares */
+}
+
+enum heal_verdict heal_may_keep(const struct heal *h, uint64_t index, uint64_t since_ms,
+                                uint64_t now_ms)
+{
+    if (!heal_is_sound(h) || h->state == REREADING) return HEAL_NO;
+    if (heal_is_agreed(h, index)) return HEAL_YES;
     if (heal_leads(h) && h->jury.differ && !h->split_told) return HEAL_NOT_YET;
     if (raft_leader(h->o.raft)[0] ==
         '\0') /* nothing is written that a snapshot lets go */

@@ -100,6 +100,9 @@ void heal_figures(const struct heal *h, struct doc *into);
 enum heal_verdict heal_may_keep(const struct heal *h, uint64_t index, uint64_t since_ms,
                                 uint64_t now_ms);
 
+/* Does a majority have this node's state at index? True if there is nobody to compare with. */
+bool heal_is_agreed(const struct heal *h, uint64_t index);
+
 /* The leader: may another member become what this node has up to index?  Not before a
  * majority has agreed with it, if one can be asked: what is wrong would else become a
  * majority. */

@@ -572,6 +572,7 @@ static enum err node_open_serve(struct node *n, struct why *why)
                                     .versions = n->versions,
                                     .standing = n->standing,
                                     .holder = n->holder,
+                                    .heal = n->heal,
                                     .raft = n->raft,
                                     .member = n->member,
                                     .applier = n->applier,

@@ -116,6 +116,7 @@ enum err node_schedule_duties(struct node *n, struct why *why)
         {"snapshots", n->snapshots, AFTER_PUBLISH, ON_TURN, .run = turn_run_snapshots},
         {"maintenance", n->maintenance, AFTER_PUBLISH, .run = maintenance_run},
         {"transactions", n->serve, AFTER_PUBLISH, ON_TURN, .run = serve_run_transactions},
+        {"confirmations", n->serve, AFTER_PUBLISH, ON_TURN, .run = serve_run_confirmations},
         {"secret sharing", n->sharing, AFTER_PUBLISH, .run = sharing_run},
         {"Raft timer", n->member, AFTER_PUBLISH, ON_TURN, .run = turn_run_raft_timer},
     };

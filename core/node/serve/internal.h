@@ -48,7 +48,12 @@ struct serve {
     /* A leased read timed out at this applied index, as behind a long write. Others do not wait. */
     _Atomic uint64_t stalled_at;
 
+    _Atomic uint64_t
+        confirmed_index; /* confirm.c: a majority has this node's state there */
+
     /* Waiting requests; node loop. */
+    struct request *unconfirmed;
+    bool closing;            /* no more may wait */
     struct request *changes; /* of membership, oldest first */
     bool trying_changes;
     struct request *handing_over; /* step-downs */
@@ -126,6 +131,10 @@ bool transact_refuse(struct serve *s, struct request *c);
 bool reserve_refuse(struct serve *s, struct request_query *c);
 void reserve_announce(void *serve,
                       struct request_query *c); /* for transactions_options */
+
+/* confirm.c, on the node loop */
+void confirm_watch(struct request_execute *c); /* before it is proposed */
+void confirm_close(struct serve *s);
 
 /* members.c and ready.c, on the node loop */
 void members_end_step_downs(struct serve *s, enum err code, const char *text);

@@ -31,6 +31,7 @@ void serve_fail_waiting(struct serve *s)
     room_handed_over(s->o.room, true);
     members_fail_changes(s);
     ready_recheck(s, true);
+    confirm_close(s);
 }
 
 void serve_destroy(struct serve *s)

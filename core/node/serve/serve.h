@@ -18,6 +18,7 @@
 #include "core/fsm/request/request.h"
 
 struct raft_message;
+struct heal;
 struct serve; /* opaque */
 
 struct serve_options { /* all borrowed */
@@ -30,6 +31,7 @@ struct serve_options { /* all borrowed */
     struct raft *raft;
     struct member *member;
     struct holder *holder;
+    const struct heal *heal;
     struct applier *applier;
     struct db *db;
     struct loop *loop;
@@ -115,6 +117,7 @@ uint64_t serve_run_transactions(void *serve, uint64_t now_ms);
 uint64_t serve_run_replays(void *serve, uint64_t now_ms);
 void serve_seal_replays(void *serve, struct raft_message *messages, size_t count);
 void serve_receive_replays(void *serve, const struct raft_message *m);
+uint64_t serve_run_confirmations(void *serve, uint64_t now_ms);
 uint64_t serve_run_changes(void *serve, uint64_t now_ms);
 uint64_t serve_run_readiness(void *serve, uint64_t now_ms);
 

@@ -134,6 +134,7 @@ static void transact_pass_write(void *host, struct request_execute *c)
 
     s->tx.proposed = true;
     request_set_stage(&c->base, STAGE_WRITING);
+    confirm_watch(c);
     member_propose(s->o.member, c, c->base.entry_type, serve_now_ms(s));
 }
 

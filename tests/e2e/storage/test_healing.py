@@ -575,3 +575,22 @@ def test_a2_who_asks_for_a_snapshot_while_one_is_restored_gets_an_answer(node):
     node.post("/db/execute", ["INSERT INTO t VALUES(2)"])
     wait_until(lambda: node.post("/snapshot").status and "is in use again" in node.log(), "a node that has healed")
     assert read_when_healed(node, "SELECT count(*) FROM t") == [[3]]
+
+
+@pytest.mark.skipif(SANITIZED, reason="the sanitizers' stack frames are larger")
+@pytest.mark.parametrize("views, accepted", [(2, True), (4, False)], ids=["accepted", "refused"])
+def test_a2_a_result_near_the_stack_limit_is_reported_only_if_a_majority_has_it(cluster, tamper, views, accepted):
+    """Builds differ in their stack use. Here an extension makes the leader differ in the same request."""
+    begin(cluster, flags=["-extensions-path", tamper.flags[-1]])
+    leader = cluster.leader()
+    leader.execute("CREATE VIEW v0 AS SELECT x FROM t WHERE id = 2",
+                   *(f"CREATE VIEW v{i + 1} AS SELECT x{'+1' * 750} AS x FROM v{i}" for i in range(views)))
+    statements = [f"INSERT INTO t(x) SELECT x FROM v{views}", f"DELETE FROM t WHERE id = 1 AND astray('{tamper.directory}')"]
+    first = leader.post("/db/execute", statements).results[0]
+    assert first.get("rows_affected") == 1 if accepted else "too complex" in first["error"]
+    with open(os.path.join(tamper.directory, f"once-{leader.process.pid}"), "w", encoding="ascii"):
+        pass
+    response = leader.post("/db/execute", statements)
+    assert "has not confirmed the result" in response.text, response
+    wait_healed(cluster, *cluster.nodes)
+    assert cluster.wait_same("SELECT count(*) FROM t") == [[102 if accepted else 100]]
