@@ -43,10 +43,10 @@ OPT_cov     := -O0 --coverage
 SQLITE_LIB = $(if $(wildcard build/sqlite/sqlite3.c),$(or $(SQLITE_OUT),build/sqlite)/libsqlite3.a)
 FLAGS    := -std=c17 -D_GNU_SOURCE -g -fno-omit-frame-pointer -pthread $(OPT_$(VARIANT)) \
             -I. -I$(GEN) -I$(GEN)/llhttp $(if $(SQLITE_LIB),-Ibuild/sqlite) $(EXTRA_FLAGS)
-LIBS_PC  := $(if $(SQLITE_LIB),,sqlite3) libprotobuf-c libevent libevent_pthreads libnghttp2 libcurl jansson libssl libcrypto zlib libedit libarchive libpcre2-8
+LIBS_PC  := $(if $(SQLITE_LIB),,sqlite3) libprotobuf-c libevent libevent_pthreads libnghttp2 libcurl jansson libssl libcrypto zlib libzstd libedit libarchive libpcre2-8
 PKG_CFLAGS = $(shell pkg-config --cflags $(LIBS_PC) 2>/dev/null)
 PKG_LIBS   = $(shell pkg-config --libs $(1) 2>/dev/null)
-NODE_LIBS  = $(call PKG_LIBS,$(if $(SQLITE_LIB),,sqlite3) libprotobuf-c libevent libevent_pthreads libnghttp2 jansson libssl libcrypto zlib libpcre2-8) -lcrypt -lm
+NODE_LIBS  = $(call PKG_LIBS,$(if $(SQLITE_LIB),,sqlite3) libprotobuf-c libevent libevent_pthreads libnghttp2 jansson libssl libcrypto zlib libzstd libpcre2-8) -lcrypt -lm
 CLI_LIBS   = $(call PKG_LIBS,libcurl jansson libedit zlib) -lm
 # The packages of [architecture#dependencies] by their Debian names; `make deps` installs what is missing.
 PACKAGES := build-essential pkg-config libsqlite3-dev libprotobuf-c-dev protobuf-c-compiler libevent-dev \

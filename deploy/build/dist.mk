@@ -14,9 +14,9 @@ DIST_WORK     := build/dist-$(ARCH)
 DIST_NAME     := rqlited-$(VERSION)-linux-$(ARCH)
 DIST_SYSROOT  := $(DIST_WORK)/sysroot
 # Everything that is linked in, each library by the package that has its licence.
-DIST_STATIC   := libprotobuf-c1 libevent-2.1-7 libnghttp2-14 libjansson4 libssl3 zlib1g libpcre2-8-0 libcrypt1 \
+DIST_STATIC   := libprotobuf-c1 libevent-2.1-7 libnghttp2-14 libjansson4 libssl3 zlib1g libzstd1 libpcre2-8-0 libcrypt1 \
                  libedit2 libtinfo6 libbsd0 libmd0 libsqlite3-0
-DIST_HEADERS  := libprotobuf-c-dev libevent-dev libnghttp2-dev libjansson-dev libssl-dev zlib1g-dev libpcre2-dev libcrypt-dev \
+DIST_HEADERS  := libprotobuf-c-dev libevent-dev libnghttp2-dev libjansson-dev libssl-dev zlib1g-dev libzstd-dev libpcre2-dev libcrypt-dev \
                  libedit-dev libncurses-dev libbsd-dev libmd-dev libsqlite3-dev libcurl4-openssl-dev libarchive-dev
 
 dist: dist-binary dist-source ## build the archive for ARCH (amd64 or arm64), the source archive and checksums in build/dist

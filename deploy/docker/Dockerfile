@@ -47,7 +47,7 @@ FROM debian:12-slim
 RUN apt-get update \
     && apt-get install -y --no-install-recommends \
         ca-certificates hostname wget \
-        libarchive13 libcrypt1 libcurl4 libedit2 libevent-2.1-7 libjansson4 libnghttp2-14 libpcre2-8-0 libprotobuf-c1 libssl3 zlib1g \
+        libarchive13 libcrypt1 libcurl4 libedit2 libevent-2.1-7 libjansson4 libnghttp2-14 libpcre2-8-0 libprotobuf-c1 libssl3 libzstd1 zlib1g \
     && rm -rf /var/lib/apt/lists/*
 # The numbers that volumes of existing deployments belong to.
 RUN groupadd -g 1000 rqlite && useradd -u 1000 -g rqlite -d /rqlite -s /usr/sbin/nologin rqlite \

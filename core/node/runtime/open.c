@@ -550,7 +550,8 @@ static enum err node_new_versions(struct node *n, struct why *why)
                                        .raft = n->raft,
                                        .member = n->member,
                                        .peers = n->peers,
-                                       .room = &n->room};
+                                       .room = &n->room,
+                                       .wal = n->wal};
 
     n->versions = versions_new(&o);
     return n->versions ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");

@@ -83,9 +83,8 @@ static void survey_records(struct scan *scan, const struct blob *segment, uint64
     for (uint64_t at = SEGMENT_HEADER; at < segment->len;) {
         if (!segment_record_decode(&r, seed, segment->data + at, segment->len - at))
             break;
-        if ((r.kind == RECORD_ENTRY || r.kind == RECORD_ENTRY_ZLIB) &&
-            r.index > scan->found.snapshot_index && r.type >= RAFT_ENTRY_APP &&
-            r.type != COMMAND_QUERY)
+        if (segment_record_is_entry(&r) && r.index > scan->found.snapshot_index &&
+            r.type >= RAFT_ENTRY_APP && r.type != COMMAND_QUERY)
             survey_write(&scan->found, &r);
         at += segment_record_size(r.len);
     }

@@ -15,6 +15,7 @@
 #include "core/node/startup/identity.h"
 #include "core/node/startup/options.h"
 #include "core/raft/transport/peers.h"
+#include "core/raft/wal/wal.h"
 
 enum {
     LOOK_MS = 1000,
@@ -168,6 +169,12 @@ static void versions_log_rules(struct versions *v, uint64_t now_ms)
                     "all nodes know the newest rules for writes");
 }
 
+static void versions_set_agreed(struct versions *v, uint32_t rules)
+{
+    v->agreed = rules;
+    wal_allow_zstd(v->o.wal, rules >= DB_RULES_ZSTD_LOG);
+}
+
 /* What is reached is noted at once: the next one to join may say less. */
 static void versions_update_agreed(struct versions *v, uint64_t now)
 {
@@ -177,7 +184,7 @@ static void versions_update_agreed(struct versions *v, uint64_t now)
     if (raft_config(v->o.raft)->n == 0 || (!looks && v->agreed == DB_RULES)) return;
     known = versions_current(v);
     if (known != v->agreed) v->unsaved = true;
-    v->agreed = known;
+    versions_set_agreed(v, known);
     if (raft_role(v->o.raft) == RAFT_LEADER) v->told = 0;
     if (v->unsaved && (looks || known == DB_RULES))
         v->unsaved = identity_save(v->o.node->io, v->o.node->data_dir, RULES_KNOWN, known,
@@ -254,7 +261,7 @@ struct versions *versions_new(const struct versions_options *o)
     if (identity_load(o->node->io, o->node->data_dir, RULES_KNOWN, &stored, NULL) ||
         stored == 0)
         stored = DB_RULES_UNTOLD;
-    v->agreed = stored < DB_RULES ? (uint32_t)stored : DB_RULES;
+    versions_set_agreed(v, stored < DB_RULES ? (uint32_t)stored : DB_RULES);
     return v;
 }
 

@@ -32,6 +32,7 @@ struct versions_options { /* all borrowed */
     struct member *member;
     struct peers *peers; /* NULL without a Raft port */
     struct room *room;
+    struct wal *wal;
 };
 
 /* Loads the last agreed version. Returns NULL when out of memory. */

@@ -10,13 +10,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <zlib.h>
 
 #include "core/base/blob.h"
 #include "core/base/clock.h"
 #include "core/base/io.h"
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
+#include "core/raft/wal/codec.h"
 #include "core/raft/wal/index.h"
 #include "core/raft/wal/members.h"
 #include "core/raft/wal/pile.h"
@@ -31,11 +31,9 @@ enum {
     SEGMENT_BYTES_MIN = SEGMENT_HEADER + SEGMENT_BLOCK,
     SEGMENT_BYTES_MAX = 1024 * 1024 * 1024,
     WINDOW_BYTES = 128 * 1024,
-    SCRATCH_KEPT_BYTES = 1024 * 1024,
     PATH_MAX_BYTES = 4096,
     BULK_BYTES = 256 << 10, /* a record so large fills segments faster than they can be
                                prepared */
-    ZLIB_RATIO_MAX = 1032,  /* no deflated byte becomes more (zlib's technical notes) */
     TERM_LEAP = 1000,       /* more elections than a damaged place can have held */
     READ_PIECE = 64 << 10,  /* of a file that cannot be read as a whole */
     LOOK_NS = 100000000     /* after so long, is the file still there? */
@@ -90,8 +88,8 @@ struct wal {
     uint64_t damaged_to;  /* wal_damaged_to() */
     uint64_t damage_told; /* so that it is logged once */
     struct window window;
-    uint8_t *scratch; /* owned; for a deflated payload */
-    size_t scratch_cap;
+    struct codec codec;
+    bool takes_zstd; /* the active segment does, and so will the next ones */
 
     bool failed;
     struct why failure; /* the first one */
@@ -99,7 +97,7 @@ struct wal {
     /* The only fields other threads look at. */
     atomic_uint_least64_t stat_bytes, stat_segments, stat_syncs, stat_appends,
         stat_written, stat_damaged;
-    atomic_bool sparing;
+    atomic_bool sparing, allows_zstd;
 };
 
 typedef enum err each_entry(const struct raft_entry *e, void *arg, struct why *why);

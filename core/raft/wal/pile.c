@@ -61,11 +61,11 @@ static size_t pile_decode(struct piece *piece, struct record *r, const uint8_t *
         !segment_record_decode(r, segment_record_seed(get_le64(p)), p + BEFORE_BYTES,
                                left - BEFORE_BYTES))
         return 0;
-    if (r->kind != RECORD_ENTRY && r->kind != RECORD_ENTRY_ZLIB) return 0;
+    if (!segment_record_is_entry(r)) return 0;
     if (r->index == 0 || r->index > LOG_NUMBER_MAX) return 0;
     *piece =
         (struct piece){.index = r->index, .term = r->term, .before_term = get_le64(p)};
-    /* Two versions of zlib may make other bytes of the same. */
+    /* Two nodes may compress the same entry differently. */
     if (r->kind == RECORD_ENTRY) piece->sum = crc32c(r->type, r->payload, r->len);
     return BEFORE_BYTES + (size_t)segment_record_size(r->len);
 }

@@ -171,6 +171,7 @@ static enum err recover_replay(struct recovered *r, const struct record *rec,
         return ERR_OK;
     case RECORD_ENTRY:
     case RECORD_ENTRY_ZLIB:
+    case RECORD_ENTRY_ZSTD:
         if (rec->index == 0 || rec->index > LOG_NUMBER_MAX) break;
         return recover_replay_entry(r, rec, offset);
     case RECORD_HARD:

@@ -126,7 +126,7 @@ void segment_header_encode(uint8_t out[SEGMENT_HEADER], const struct segment_hea
     CHECK(vote_len <= RAFT_ID_MAX);
     memset(out, 0, SEGMENT_HEADER);
     memcpy(out + H_MAGIC, magic, sizeof magic);
-    put_le32(out + H_VERSION, SEGMENT_VERSION);
+    put_le32(out + H_VERSION, h->takes_zstd ? SEGMENT_VERSION_ZSTD : SEGMENT_VERSION);
     put_le64(out + H_SEQ, h->seq);
     put_le64(out + H_SIZE, h->size);
     put_le64(out + H_FIRST, h->first);
@@ -160,11 +160,12 @@ enum err segment_header_decode(struct segment_header *h, const void *data, size_
         return why_set(why, ERR_CORRUPT,
                        "offset 0: the header is damaged (bad CRC, format %" PRIu32 ")",
                        version);
-    if (version != SEGMENT_VERSION)
+    if (version != SEGMENT_VERSION && version != SEGMENT_VERSION_ZSTD)
         return why_set(why, ERR_UNSUPPORTED,
                        "the log is of format %" PRIu32 ", this release reads format %d: "
                        "start the release that wrote it",
-                       version, SEGMENT_VERSION);
+                       version, SEGMENT_VERSION_ZSTD);
+    h->takes_zstd = version == SEGMENT_VERSION_ZSTD;
     h->seq = get_le64(p + H_SEQ);
     h->size = get_le64(p + H_SIZE);
     h->first = get_le64(p + H_FIRST);
@@ -216,7 +217,7 @@ void segment_record_encode_header(uint8_t out[RECORD_HEADER], const struct recor
 
 uint64_t segment_record_peek_size(const uint8_t *p)
 {
-    if (p[R_KIND] < RECORD_BATCH || p[R_KIND] > RECORD_RESET) return 0;
+    if (p[R_KIND] < RECORD_BATCH || p[R_KIND] > RECORD_ENTRY_ZSTD) return 0;
     if (get_le16(p + R_ZERO) != 0) return 0;
     return segment_record_size(get_le32(p + R_LEN));
 }

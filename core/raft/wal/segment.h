@@ -20,6 +20,7 @@ struct io_file;
 
 enum {
     SEGMENT_VERSION = 1,
+    SEGMENT_VERSION_ZSTD = 2,       /* the same, but it may hold RECORD_ENTRY_ZSTD */
     SEGMENT_BLOCK = 4096,           /* what a disk or a page cache writes at a time */
     SEGMENT_HEADER = SEGMENT_BLOCK, /* so that records never share a block with it */
     SEGMENT_NAME_MAX = 48,
@@ -41,7 +42,8 @@ struct segment_header {
     uint64_t term; /* hard state at that time, so that older segments may go */
     char vote[RAFT_ID_MAX + 1];
     uint64_t owed_index, owed_term; /* as in wal_found; 0 also from older builds */
-    bool loose; /* the log before it could not be read then; first says nothing */
+    bool loose;      /* the log before it could not be read then; first says nothing */
+    bool takes_zstd; /* SEGMENT_VERSION_ZSTD */
 };
 
 enum record_kind {
@@ -51,6 +53,7 @@ enum record_kind {
     RECORD_HARD,       /* term; payload = vote */
     RECORD_TRUNCATE,   /* entries >= index are gone; term = that of index - 1 */
     RECORD_RESET,      /* all entries are gone; the next follows (index, term) */
+    RECORD_ENTRY_ZSTD, /* as RECORD_ENTRY_ZLIB; the payload is a Zstandard frame */
 };
 
 struct record {
@@ -63,6 +66,12 @@ struct record {
 };
 
 /* --- codec ------------------------------------------------------------------------ */
+
+static inline bool segment_record_is_entry(const struct record *r)
+{
+    return r->kind == RECORD_ENTRY || r->kind == RECORD_ENTRY_ZLIB ||
+           r->kind == RECORD_ENTRY_ZSTD;
+}
 
 /* n rounded up to a multiple of to, a power of two. */
 static inline uint64_t segment_round_up(uint64_t n, uint64_t to)

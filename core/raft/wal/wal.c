@@ -182,6 +182,7 @@ enum err wal_roll(struct wal *w, uint64_t need, struct why *why)
     h.owed_index = w->owed_index;
     h.owed_term = w->owed_term;
     h.loose = w->given_up;
+    h.takes_zstd = w->takes_zstd;
     memcpy(h.vote, w->vote, sizeof h.vote);
     e = wal_take_file(w, &file, &h.size, need, why);
     k = (struct kept){h.seq, h.first, h.size, h.prev_end};
@@ -245,47 +246,24 @@ static enum err wal_put(struct wal *w, const struct record *r, struct why *why)
 
 /* --- recording -------------------------------------------------------------------- */
 
-/* Compressed and encrypted data has all byte values about equally often. Deflating it takes
- * several times as long as the sync, and saves nothing. */
-static bool wal_looks_random(const uint8_t *data, size_t len)
+void wal_allow_zstd(struct wal *w, bool yes)
 {
-    enum {
-        RUNS = 128,
-        RUN_BYTES = 32,
-        SAMPLES = RUNS * RUN_BYTES,
-        LEAST_BYTES = 1 << 16
-    };
-    uint32_t counts[256] = {0}, pairs = 0;
-
-    if (len < LEAST_BYTES) return false;
-    for (size_t run = 0; run < RUNS; run++)
-        for (size_t i = 0; i < RUN_BYTES; i++)
-            pairs += counts[data[len / RUNS * run + i]]++;
-    /* Of uniform samples, one pair in 256 is equal. Twice as many leave little to gain. */
-    return pairs < (uint32_t)SAMPLES * SAMPLES / 256;
+    atomic_store_explicit(&w->allows_zstd, yes, memory_order_relaxed);
 }
 
-/* Deflate r's payload if that makes it smaller.  Not being able to is no failure. */
-static void wal_compress_payload(struct wal *w, struct record *r)
+/* The first Zstandard record begins a segment whose version an older release refuses. In any other
+ * segment, that release would take the record for corruption. */
+static enum err wal_compress(struct wal *w, struct record *r, struct why *why)
 {
-    uLong bound = compressBound(r->len);
-    uLongf len;
+    bool zstd = atomic_load_explicit(&w->allows_zstd, memory_order_relaxed);
 
-    if (wal_looks_random(r->payload, r->len)) return;
-    if (w->scratch_cap < bound) {
-        free(w->scratch);
-        w->scratch = malloc(bound);
-        w->scratch_cap = w->scratch != NULL ? bound : 0;
-    }
-    if (w->scratch == NULL) return;
-    len = w->scratch_cap;
-    /* The fastest level: it stands before the sync that a client waits for. */
-    if (compress2(w->scratch, &len, r->payload, r->len, Z_BEST_SPEED) != Z_OK) return;
-    if (len >= r->len) return;
-    r->kind = RECORD_ENTRY_ZLIB;
-    r->raw_len = r->len;
-    r->payload = w->scratch;
-    r->len = (uint32_t)len;
+    codec_compress(&w->codec, r, zstd ? RECORD_ENTRY_ZSTD : RECORD_ENTRY_ZLIB);
+    if (r->kind != RECORD_ENTRY_ZSTD || w->takes_zstd) return ERR_OK;
+    w->takes_zstd = true;
+    enum err e = wal_roll(w, segment_record_size(r->len), why);
+
+    w->takes_zstd = !e;
+    return e;
 }
 
 /* Whoever has new entries needs the old ones no more. */
@@ -307,7 +285,7 @@ static enum err wal_append_entry(struct wal *w, const struct raft_entry *entry,
                        .index = entry->index,
                        .term = entry->term};
     uint64_t offset;
-    enum err e;
+    enum err e = ERR_OK;
 
     if (entry->payload != NULL) {
         r.payload = entry->payload->data;
@@ -315,9 +293,9 @@ static enum err wal_append_entry(struct wal *w, const struct raft_entry *entry,
     }
     if (w->compress_above > 0 && r.len >= w->compress_above &&
         (w->plain_type == 0 || r.type != w->plain_type))
-        wal_compress_payload(w, &r);
+        e = wal_compress(w, &r, why);
     /* Asked afterwards: wal_put() may have begun a new segment. */
-    e = wal_put(w, &r, why);
+    if (!e) e = wal_put(w, &r, why);
     if (e) return e;
     offset = w->active.pos - segment_record_size(r.len);
     e = index_add(&w->index, entry->term, w->active.seq, offset);
@@ -339,11 +317,7 @@ enum err wal_append(struct wal *w, const struct raft_entry *entries, size_t n,
                            entries[i].index, w->index.last + i);
     if (w->given_up && n > 0) e = wal_void_old(w, &cause);
     for (size_t i = 0; i < n && !e; i++) e = wal_append_entry(w, &entries[i], &cause);
-    if (w->scratch_cap > SCRATCH_KEPT_BYTES) { /* a big entry needed it; do not keep it */
-        free(w->scratch);
-        w->scratch = NULL;
-        w->scratch_cap = 0;
-    }
+    codec_trim(&w->codec);
     if (e) return wal_fail(w, e, &cause, why);
     atomic_fetch_add_explicit(&w->stat_appends, n, memory_order_relaxed);
     return ERR_OK;

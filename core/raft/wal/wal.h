@@ -61,7 +61,7 @@ struct wal_options {
     const char *dir;        /* made if absent */
     uint64_t segment_bytes; /* 0 = 16 MiB; an entry larger than a segment gets one of its
                                own size */
-    size_t compress_above;  /* payloads of at least this many bytes are zlib-compressed
+    size_t compress_above;  /* payloads of at least this many bytes are compressed
                                when that helps; 0 = never */
     uint8_t plain_type;     /* but not those of entries of this type; 0 = no exception */
     bool prepare_in_background; /* zero-fill the next segment on a thread of its own */
@@ -203,6 +203,10 @@ void wal_stats(const struct wal *w,
 /* The disk is nearly full, or no longer: so long the log takes no room before it needs it, and
  * then little.  Any thread. */
 void wal_be_sparing(struct wal *w, bool yes);
+
+/* Whether entries are compressed with Zstandard instead of zlib. Releases up to v1.1.0 cannot open
+ * a log that holds such an entry. Any thread. */
+void wal_allow_zstd(struct wal *w, bool yes);
 
 /* From now on every sync that had something to write is timed (TIMER_wal_sync). */
 void wal_time_syncs(struct wal *w, struct metrics *m, const struct clock *clock);

@@ -653,7 +653,7 @@ void wal_close(struct wal *w)
     synced_close(&w->synced, w->io);
     index_fini(&w->index);
     free(w->kept);
-    free(w->scratch);
+    codec_fini(&w->codec);
     blob_unref(w->members);
     free(w->dir);
     free(w);

@@ -79,30 +79,12 @@ static enum err wal_window_record(struct wal *w, const struct log_mark *at,
                    w->dir, name, at->offset);
 }
 
-static enum err wal_inflate_payload(struct blob **out, const struct record *r,
-                                    struct why *why)
-{
-    uLongf len = r->raw_len;
-
-    /* A CRC is no reason to believe a length before allocating it. */
-    if (r->raw_len / ZLIB_RATIO_MAX > r->len)
-        return why_set(why, ERR_CORRUPT, "entry %" PRIu64 " cannot be decompressed",
-                       r->index);
-    *out = blob_new(r->raw_len);
-    if (*out == NULL) return why_set(why, ERR_NOMEM, "out of memory");
-    if (uncompress((*out)->data, &len, r->payload, r->len) != Z_OK || len != r->raw_len)
-        return why_set(why, ERR_CORRUPT, "entry %" PRIu64 " cannot be decompressed",
-                       r->index);
-    (*out)->len = r->raw_len;
-    return ERR_OK;
-}
-
 /* entry->payload is the caller's to drop, also on failure. */
 enum err wal_entry_of_record(struct raft_entry *entry, const struct record *r,
                              struct why *why)
 {
     *entry = (struct raft_entry){.index = r->index, .term = r->term, .type = r->type};
-    if (r->kind == RECORD_ENTRY_ZLIB) return wal_inflate_payload(&entry->payload, r, why);
+    if (r->kind != RECORD_ENTRY) return codec_decompress(&entry->payload, r, why);
     if (r->len == 0) return ERR_OK;
     entry->payload = blob_copy(r->payload, r->len);
     return entry->payload == NULL ? why_set(why, ERR_NOMEM, "out of memory") : ERR_OK;
@@ -127,13 +109,13 @@ enum err wal_read_entries(struct wal *w, uint64_t from, uint64_t to, size_t max_
         e = wal_window_record(w, &at, &r, why);
         if (e) return e;
         at.offset += segment_record_size(r.len);
-        if (r.kind != RECORD_ENTRY && r.kind != RECORD_ENTRY_ZLIB) continue;
+        if (!segment_record_is_entry(&r)) continue;
         if (r.index != at.index)
             return why_set(why, ERR_CORRUPT,
                            "entry %" PRIu64 " stands where entry %" PRIu64 " belongs",
                            r.index, at.index);
         if (at.index++ < from) continue;
-        len = r.kind == RECORD_ENTRY_ZLIB ? r.raw_len : r.len;
+        len = r.kind == RECORD_ENTRY ? r.len : r.raw_len;
         if (r.index > from && len > max_bytes - given) break;
         given += len < max_bytes - given ? len : max_bytes - given;
         e = wal_entry_of_record(&entry, &r, why);

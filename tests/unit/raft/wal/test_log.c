@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "core/base/blob.h"
+#include "core/raft/wal/segment.h"
 #include "tests/lib/faulty_io.c"
 #include "tests/unit/raft/wal/harness.c"
 
@@ -405,33 +406,87 @@ static void entries_of_the_plain_type_are_not_compressed(void **state)
     log_close(&l);
 }
 
-/* Both payloads repeat, so deflating would shrink either. */
-static void large_payloads_are_compressed_unless_their_bytes_look_random(void **state)
+/* Appends and syncs an entry whose rows of 1,000 bytes begin with so many random ones. Returns the
+ * bytes that the log wrote. */
+static uint64_t append_rows(struct log *l, uint32_t len, uint32_t random_bytes)
 {
-    enum { BYTES = 200000 };
+    struct raft_entry e = entry_make(l->model.last + 1, 1, len);
+    struct wal_stats before, after;
+    struct why why;
+
+    for (size_t i = 0; i < len; i++)
+        if (i % 1000 >= random_bytes) e.payload->data[i] = 'a';
+    wal_stats(l->wal, &before);
+    assert_int_equal(wal_append(l->wal, &e, 1, &why), ERR_OK);
+    model_append(&l->model, &e);
+    blob_unref(e.payload);
+    log_sync(l);
+    wal_stats(l->wal, &after);
+    return after.written_bytes - before.written_bytes;
+}
+
+static void large_payloads_are_compressed_unless_they_shrink_little(void **state)
+{
+    enum { BYTES = 300000 };
     struct wal_options o = {.io = faulty_io(*state),
                             .dir = "d",
                             .segment_bytes = 1 << 20,
                             .compress_above = 100};
-    struct wal_stats before, after;
-    struct why why;
     struct log l;
 
     log_open_with(&l, &o);
-    for (int uniform = 0; uniform < 2; uniform++) {
-        struct raft_entry e = entry_make(l.model.last + 1, 1, BYTES);
+    for (int zstd = 0; zstd < 2; zstd++) {
+        wal_allow_zstd(l.wal, zstd);
+        assert_true(append_rows(&l, BYTES, 550) < BYTES * 2 / 3);
+        assert_true(append_rows(&l, BYTES, 800) >= BYTES);
+    }
+    log_check(&l);
+    log_reopen(&l);
+    log_close(&l);
+}
 
-        for (size_t i = 0; i < BYTES; i++)
-            e.payload->data[i] = (uint8_t)(uniform || i < BYTES / 2 ? i : 'a' + i % 26);
-        wal_stats(l.wal, &before);
-        assert_int_equal(wal_append(l.wal, &e, 1, &why), ERR_OK);
-        model_append(&l.model, &e);
-        blob_unref(e.payload);
-        log_sync(&l);
-        wal_stats(l.wal, &after);
-        assert_true((after.written_bytes - before.written_bytes >= BYTES) == uniform);
+static void note_newest_segment(const char *name, void *newest)
+{
+    uint64_t first, seq;
+
+    if (segment_name_parse(name, &first, &seq) && strcmp(name, (char *)newest + 2) > 0)
+        snprintf(newest, SEGMENT_NAME_MAX + 2, "d/%s", name);
+}
+
+static bool newest_segment_takes_zstd(struct faulty *disk)
+{
+    char path[SEGMENT_NAME_MAX + 2] = "d/";
+    struct io *io = faulty_io(disk);
+    struct segment_header h;
+
+    assert_int_equal(io->ops->list(io, "d", note_newest_segment, path, NULL), ERR_OK);
+    assert_int_equal(
+        segment_header_decode(&h, faulty_bytes(disk, path, NULL), SEGMENT_HEADER, NULL),
+        ERR_OK);
+    return h.takes_zstd;
+}
+
+static void the_format_changes_with_the_first_zstd_record(void **state)
+{
+    struct wal_options o = {.io = faulty_io(*state),
+                            .dir = "d",
+                            .segment_bytes = SMALL,
+                            .compress_above = 100};
+    struct log l;
+
+    log_open_with(&l, &o);
+    append_rows(&l, 5000, 100);
+    wal_allow_zstd(l.wal, true);
+    entries_append(&l, 3, 1, SMALL / 2); /* random, so they stay as they are */
+    log_sync(&l);
+    assert_false(newest_segment_takes_zstd(*state));
+    for (int i = 0; i < 20; i++) {
+        append_rows(&l, SMALL / 2, 500);
+        assert_true(newest_segment_takes_zstd(*state));
     }
     log_reopen(&l);
+    append_rows(&l, 5000, 100);
+    log_check(&l);
     log_close(&l);
 }
 
@@ -564,7 +619,8 @@ int main(void)
         FACT(compressed_payloads_read_as_they_were),
         FACT(segments_for_large_entries_are_not_zero_filled),
         FACT(entries_of_the_plain_type_are_not_compressed),
-        FACT(large_payloads_are_compressed_unless_their_bytes_look_random),
+        FACT(large_payloads_are_compressed_unless_they_shrink_little),
+        FACT(the_format_changes_with_the_first_zstd_record),
         FACT(entries_without_payload_are_entries),
         FACT(a_reader_may_stop_early),
         FACT(a_long_random_life_ends_as_the_model_says),

@@ -747,10 +747,10 @@ static void a_newer_format_is_refused_by_name(void **state)
     (void)state;
     sample_make(&s, 1, 20);
     p = faulty_bytes(s.disk, s.path, NULL);
-    put_le32(p + 8, 2);
+    put_le32(p + 8, 3);
     put_le32(p + 12, 0);
     put_le32(p + 12, crc32c(0, p, SEGMENT_HEADER));
-    refuses(s.disk, ERR_UNSUPPORTED, s.path, "format 2");
+    refuses(s.disk, ERR_UNSUPPORTED, s.path, "format 3");
     sample_free(&s);
 }
 
