@@ -25,6 +25,7 @@
 
 #include "core/base/bytes.h"
 #include "core/base/io.h"
+#include "core/db/vfs/frame_buffer.h"
 #include "core/db/vfs/vfs.h"
 #include "core/db/vfs/sums.h"
 #include "core/db/vfs/temp_sums.h"
@@ -59,7 +60,8 @@ struct clock_file {
     sqlite3_io_methods methods; /* the base's, but for some */
     const sqlite3_io_methods *base;
     struct db_room *room;
-    struct db_sums *sums; /* owned reference; may be NULL */
+    struct db_sums *sums;       /* owned reference; may be NULL */
+    struct frame_buffer frames; /* of a WAL on disk, which has sums */
     bool wal;
     bool writes;              /* it has the write lock */
     int pinned;               /* regions of the wal-index */
@@ -123,23 +125,31 @@ static void vfs_clock_see_frame(struct db_room *room, const uint8_t *data, int l
     if (len == HEADER) room->commit_written = get_be32(data + COMMIT_AT) != 0;
 }
 
-static int clock_write(sqlite3_file *file, const void *data, int len, sqlite3_int64 at)
+static int vfs_clock_write_through(sqlite3_file *file, const void *data, int len,
+                                   sqlite3_int64 at)
 {
     struct clock_file *f = vfs_clock_behind(file);
     struct db_room *room = f->room;
     int rc, lacks;
 
-    if (f->wal) vfs_clock_see_frame(room, data, len);
     do {
         vfs_clock_ask_disk(f);
         rc = vfs_clock_disk_said(f, f->base->xWrite(file, data, len, at));
         lacks = vfs_clock_no_room(file, rc);
     } while (vfs_clock_make_room(room, lacks));
-    room->written = true;
-    if (lacks) {
-        room->full = true;
-        rc = SQLITE_FULL;
-    }
+    room->full |= lacks != 0;
+    return lacks ? SQLITE_FULL : rc;
+}
+
+static int clock_write(sqlite3_file *file, const void *data, int len, sqlite3_int64 at)
+{
+    struct clock_file *f = vfs_clock_behind(file);
+
+    if (f->wal) vfs_clock_see_frame(f->room, data, len);
+    int rc = f->wal && f->sums ? frame_buffer_write(&f->frames, file, data, len, at)
+                               : vfs_clock_write_through(file, data, len, at);
+
+    f->room->written = true;
     if (f->sums)
         sums_written(f->sums, f->wal, data, (size_t)len, (uint64_t)at, rc == SQLITE_OK);
     return rc;
@@ -233,8 +243,9 @@ static int clock_sync(sqlite3_file *file, int flags)
 static int vfs_clock_summed_read(sqlite3_file *file, void *out, int len, sqlite3_int64 at)
 {
     struct clock_file *f = vfs_clock_behind(file);
-    int rc;
+    int rc = frame_buffer_flush(&f->frames, file, at + len);
 
+    if (rc != SQLITE_OK) return rc;
     vfs_clock_ask_disk(f);
     rc = vfs_clock_disk_said(f, f->base->xRead(file, out, len, at));
     rc = sums_read(f->sums, f->wal, out, (size_t)len, (uint64_t)at, rc);
@@ -246,6 +257,7 @@ static int vfs_clock_summed_truncate(sqlite3_file *file, sqlite3_int64 size)
 {
     struct clock_file *f = vfs_clock_behind(file);
 
+    frame_buffer_fini(&f->frames); /* no transaction is open */
     sums_truncated(f->sums, f->wal, (uint64_t)size);
     vfs_clock_ask_disk(f);
     return vfs_clock_disk_said(f, f->base->xTruncate(file, size));
@@ -255,6 +267,7 @@ static int vfs_clock_summed_close(sqlite3_file *file)
 {
     struct clock_file *f = vfs_clock_behind(file);
 
+    frame_buffer_fini(&f->frames);
     sums_unref(f->sums);
     return f->base->xClose(file);
 }
@@ -318,6 +331,7 @@ static void vfs_clock_watch(struct clock_file *f, sqlite3_file *file,
     f->base = file->pMethods;
     f->room = c->room;
     f->sums = NULL;
+    f->frames = (struct frame_buffer){.write = vfs_clock_write_through};
     f->wal = (flags & SQLITE_OPEN_WAL) != 0;
     f->writes = false;
     f->pinned = 0;
