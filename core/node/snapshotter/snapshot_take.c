@@ -12,6 +12,7 @@
 
 #include "core/base/mutation.h"
 #include "core/db/file/dbfile.h"
+#include "core/db/file/flush.h"
 #include "core/db/feed/feed.h"
 #include "core/node/repair/heal.h"
 #include "core/node/repair/room.h"
@@ -235,6 +236,17 @@ static void take_write(struct take *t)
     t->why.code = e;
 }
 
+/* After a large checkpoint. A load has written the whole file, which takes too long here. */
+static void take_flush_database(const struct take *t)
+{
+    const struct apply_capture *c = &t->capture;
+    struct snapshots *s = t->way.s;
+
+    if (t->committed && !c->replaced && c->changed >= LARGE_PAGES &&
+        c->state.pages >= LARGE_PAGES && !atomic_load(&s->hurry))
+        dbfile_flush(s->o.db);
+}
+
 /* --- beginning and ending: the node thread ------------------------------------------ */
 
 static void take_free(struct take *t)
@@ -345,6 +357,7 @@ static void take_go(struct way *w)
         break;
     case TAKE_WRITE: /* aside */
         take_write(t);
+        take_flush_database(t);
         (void)snapshots_way_home(w, TAKE_END);
         break;
     case TAKE_END: /* node thread */ take_end(t); break;

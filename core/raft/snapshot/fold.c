@@ -18,6 +18,10 @@
 #include "core/base/crc32c.h"
 #include "core/raft/snapshot/internal.h"
 
+/* The log's syncs wait behind whatever the disk has been given, and a leader whose log waits for
+ * long steps down. So the base is synced in steps. */
+enum { SYNC_PAGES = (8 << 20) / SNAPSHOT_PAGE };
+
 struct fold {
     struct snapshot_store *store;
     struct state *from; /* owned reference */
@@ -91,6 +95,7 @@ static enum err fold_copy_run(struct fold *f, uint32_t first, uint32_t n, struct
 static enum err fold_copy_changed(struct fold *f, struct why *why)
 {
     uint32_t first = merge_next_changed(&f->merge, 1);
+    uint32_t unsynced = 0;
     enum err e = ERR_OK;
 
     while (first != 0 && !e) {
@@ -102,6 +107,9 @@ static enum err fold_copy_changed(struct fold *f, struct why *why)
             n++;
         e = fold_copy_run(f, first, n, why);
         first = next;
+        if (e || (unsynced += n) < SYNC_PAGES) continue;
+        e = f->store->io->ops->sync(f->file, why);
+        unsynced = 0;
     }
     return e;
 }
