@@ -196,7 +196,9 @@ static enum err owner_serve(struct owner *o, struct why *why)
         directory_own(app->directory, &app->store, group,
                       o->intercept.barrier = &o->barrier);
     e = owner_import(o, why);
-    if (e && e != ERR_NO_SPACE) upload_abandon(&o->upload);
+    /* After an outage or a lost lease, the next attempt resumes. */
+    if (e && e != ERR_NO_SPACE && e != ERR_CLOSED && e != ERR_UNREACHABLE)
+        upload_abandon(&o->upload);
     if (!e && *app->options->command && !lease_is_lost(&o->lease))
         e = owner_run_program(o, why);
     /* A handover must not wait, and the next owner goes on with this. */

@@ -1,12 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/pages/upload.h"
 
+#include "clients/run/common/child.h"
 #include "clients/run/pages/commit/rules.h"
 #include "clients/run/pages/ownership.h"
 #include "clients/run/pages/space.h"
 
-/* No request delays renewals and other applications for long. */
-enum { REQUEST_BYTES = 4 << 20, REQUEST_ROWS = 1024 };
+/* No request delays renewals and other applications for long. A node also reuses its memory for
+ * requests under 1 MiB, and maps new pages for each larger one. */
+enum { REQUEST_BYTES = 896 << 10, REQUEST_ROWS = 1024 };
+
+#define FENCE_SQL                                                                        \
+    UNCOUNTED                                                                            \
+    "INSERT INTO _rqlite_apps(name, token) VALUES(?1, (SELECT token FROM _rqlite_apps "  \
+    "WHERE name = ?1 AND token = ?2 AND serial = ?3)) ON CONFLICT DO UPDATE SET "
 
 static int64_t upload_row_id(const struct store_file *file, int64_t version)
 {
@@ -18,14 +25,67 @@ enum err upload_init(struct upload *upload, struct lease *lease, struct why *why
     struct store *store = lease->store;
 
     *upload = (struct upload){lease, store, .batch = {.source = &store->source},
+                              .staged = {.source = &store->source},
                               .files = calloc(store->n_files, sizeof *upload->files)};
     if (!upload->files) return why_set(why, ERR_NOMEM, "out of memory");
     for (size_t i = 0; i < store->n_files; i++) upload->files[i].may_have_excess = true;
+    for (size_t i = 0; i < UPLOAD_STEPS; i++)
+        upload->steps[i].batch.source = &store->source;
     return ERR_OK;
+}
+
+static void upload_note_failure(struct upload *upload, const struct batch *batch,
+                                const struct why *why)
+{
+    lease_check_write(upload->lease, why->code);
+    upload->is_in_doubt |= batch->may_be_applied;
+    if (batch->may_be_applied)
+        lease_give_up(upload->lease, "the outcome of a commit is unknown: %s", why->text);
+}
+
+/* Waits for a step, and returns its outcome. */
+static enum err upload_join(struct upload *upload, struct upload_step *step,
+                            struct why *why)
+{
+    if (!step->is_sent) return ERR_OK;
+    if (step->has_thread) pthread_join(step->thread, NULL);
+    step->is_sent = false;
+    if (!step->error) return ERR_OK;
+    upload_note_failure(upload, &step->batch, &step->why);
+    *why = step->why;
+    return step->error;
+}
+
+static enum err upload_join_all(struct upload *upload, struct why *why)
+{
+    enum err e = ERR_OK;
+
+    for (size_t i = 0; i < UPLOAD_STEPS; i++)
+        if (upload_join(upload, &upload->steps[i], why)) e = why->code;
+    return e;
+}
+
+/* For a publication that has failed, or has stopped early. */
+static void upload_drain(struct upload *upload)
+{
+    struct why unused;
+
+    upload_join_all(upload, &unused);
+}
+
+static void upload_free_steps(struct upload *upload)
+{
+    for (size_t i = 0; i < UPLOAD_STEPS; i++) {
+        batch_fini(&upload->steps[i].batch);
+        upload->steps[i].batch = (struct batch){.source = &upload->store->source};
+    }
 }
 
 void upload_fini(struct upload *upload)
 {
+    upload_drain(upload);
+    upload_free_steps(upload);
+    staged_fini(&upload->staged);
     free(upload->files);
     batch_fini(&upload->batch);
 }
@@ -42,10 +102,7 @@ static void upload_begin_request(struct upload *upload)
     /* An UPDATE would not fail if the row were missing. */
     batch_add(&upload->batch,
               rules_hold("fence")
-                  ? UNCOUNTED
-                  "INSERT INTO _rqlite_apps(name, token) VALUES(?1, (SELECT token "
-                  "FROM _rqlite_apps WHERE name = ?1 AND token = ?2 AND serial = ?3)) "
-                  "ON CONFLICT DO UPDATE SET serial = serial + 1, beat = beat + 1"
+                  ? FENCE_SQL "serial = serial + 1, beat = beat + 1"
                   : "UPDATE _rqlite_apps SET serial = ?3 + 1 WHERE name = ?1 AND ?2",
               "tii", store->name, store->app.token, store->app.serial);
 }
@@ -82,6 +139,7 @@ void upload_abandon(struct upload *upload)
     struct why why;
     enum err e = ERR_OK;
 
+    upload_drain(upload);
     if (upload->is_in_doubt || !upload_has_staged(upload) ||
         !rules_hold("discard-staged"))
         return;
@@ -133,10 +191,66 @@ static void upload_add_origin(struct upload *upload, struct upload_file *file)
               (int64_t)f->origin, f->id);
 }
 
+/* Ends a publication whose request has failed. */
+static enum err upload_fail(struct upload *upload, struct why *why)
+{
+    upload_drain(upload);
+    if (why->code == ERR_NO_SPACE) upload_abandon(upload);
+    if (upload->lease->is_lost)
+        return why_set(why, ERR_CLOSED, "%s", upload->lease->loss.text);
+    return err_wrap(why, why->code, "the cluster did not store it");
+}
+
+static void *upload_run_step(void *context)
+{
+    struct upload_step *step = context;
+
+    step->error = batch_execute(&step->batch, &step->why);
+    return NULL;
+}
+
+/* Sends the rows of the current request as a step, and does not wait for it. */
+static enum err upload_stage(struct upload *upload, struct why *why)
+{
+    struct store *store = upload->store;
+    struct upload_step *last = &upload->steps[upload->n_steps++ % UPLOAD_STEPS];
+    struct upload_step *step = &upload->steps[upload->n_steps % UPLOAD_STEPS];
+
+    /* The first step may wait for free space, so no other must take that meanwhile. */
+    if ((!last->batch.stops_when_full && upload_join(upload, last, why)) ||
+        upload_join(upload, step, why))
+        return upload_fail(upload, why);
+    struct batch spare = step->batch;
+
+    step->batch = upload->batch;
+    upload->batch = spare;
+    step->batch.stops_when_full = upload_has_staged(upload);
+    for (size_t i = 0; i < store->n_files; i++) {
+        if (!upload->files[i].is_changed) continue;
+        /* Even if the step fails: the next publication must raise the serial first. */
+        store->files[i].staged = upload->files[i].next.staged;
+        batch_add(
+            &step->batch,
+            UNCOUNTED
+            "UPDATE _rqlite_files SET staged = max(ifnull(staged, 0), ?) WHERE id = ?",
+            "ii", store->files[i].staged, store->files[i].id);
+    }
+    /* The request was begun as one that raises the serial. */
+    if (!arena_failed(&step->batch.arena) && rules_hold("fence"))
+        step->batch.statements[0]->sql = (char *)FENCE_SQL "beat = beat + 1";
+    step->is_sent = true;
+    step->has_thread = child_start_thread(&step->thread, upload_run_step, step);
+    if (!step->has_thread) upload_run_step(step);
+    upload_begin_request(upload);
+    return ERR_OK;
+}
+
 static enum err upload_send(struct upload *upload, struct why *why)
 {
     struct store *store = upload->store;
 
+    if (upload_join_all(upload, why)) return upload_fail(upload, why);
+    upload_free_steps(upload);
     for (size_t i = 0; i < store->n_files; i++) {
         const struct store_file *f = &upload->files[i].next;
 
@@ -156,14 +270,10 @@ static enum err upload_send(struct upload *upload, struct why *why)
     enum err e = batch_execute(&upload->batch, why);
 
     if (e == ERR_CONFLICT && upload_was_applied(upload)) e = ERR_OK;
-    lease_check_write(upload->lease, e);
-    upload->is_in_doubt |= e && upload->batch.may_be_applied;
-    if (e == ERR_NO_SPACE) upload_abandon(upload);
-    if (e && upload->batch.may_be_applied)
-        lease_give_up(upload->lease, "the outcome of a commit is unknown: %s", why->text);
-    if (e && upload->lease->is_lost)
-        return why_set(why, ERR_CLOSED, "%s", upload->lease->loss.text);
-    if (e) return err_wrap(why, e, "the cluster did not store it");
+    if (e) {
+        upload_note_failure(upload, &upload->batch, why);
+        return upload_fail(upload, why);
+    }
     upload->lease->serial = ++store->app.serial;
     for (size_t i = 0; i < store->n_files; i++) {
         bool is_commit = upload->files[i].next.version != store->files[i].version;
@@ -175,12 +285,11 @@ static enum err upload_send(struct upload *upload, struct why *why)
     return ERR_OK;
 }
 
-/* Adds a step of deleting the rows of a commit that was never completed. */
-static void upload_discard(struct upload *upload, struct upload_file *file)
+/* Adds a step of deleting the staged rows after this version. */
+static void upload_discard(struct upload *upload, struct upload_file *file, int64_t after)
 {
     struct store_file *f = &file->next;
-    int64_t keep =
-        f->staged - REQUEST_ROWS > f->version ? f->staged - REQUEST_ROWS : f->version;
+    int64_t keep = f->staged - REQUEST_ROWS > after ? f->staged - REQUEST_ROWS : after;
 
     batch_add(&upload->batch,
               UNCOUNTED "DELETE FROM _rqlite_pages WHERE id > ? AND id <= ?", "ii",
@@ -207,15 +316,34 @@ static void upload_supersede(struct upload *upload, struct upload_file *file)
     file->is_changed = true;
 }
 
+static enum err upload_discard_all(struct upload *upload, struct upload_file *file,
+                                   int64_t after, struct why *why)
+{
+    while (file->next.staged > after) {
+        upload_discard(upload, file, after);
+        if (upload_send(upload, why)) return why->code;
+    }
+    return ERR_OK;
+}
+
+/* Rows that a failed commit has staged are deleted. Those of an earlier owner's import stay, and
+ * are compared with the new ones. */
 static enum err upload_open(struct upload *upload, struct why *why)
 {
-    for (size_t i = 0; !upload->is_open && i < upload->store->n_files; i++)
-        while (upload->files[i].next.staged > upload->files[i].next.version &&
-               rules_hold("discard-staged")) {
-            upload_discard(upload, &upload->files[i]);
-            if (upload_send(upload, why)) return why->code;
-        }
-    upload->is_open = true;
+    for (size_t i = 0; !upload->is_open && i < upload->store->n_files; i++) {
+        struct upload_file *file = &upload->files[i];
+        bool resumes = !upload->has_opened && !file->next.version &&
+                       file->next.importing && file->next.staged > 0;
+
+        if (resumes)
+            report("resuming the import of %s",
+                   i < upload->n_paths ? upload->paths[i] : "the directory");
+        else if (rules_hold("discard-staged") &&
+                 upload_discard_all(upload, file, file->next.version, why))
+            return why->code;
+        file->last_row = resumes ? 0 : file->next.staged;
+    }
+    upload->is_open = upload->has_opened = true;
     return ERR_OK;
 }
 
@@ -223,6 +351,7 @@ static void upload_begin(void *context)
 {
     struct upload *upload = context;
 
+    upload_drain(upload);
     for (size_t i = 0; i < upload->store->n_files; i++) upload->files[i].commits = false;
     upload->is_open = false;
     upload->progress = (struct progress){0};
@@ -233,17 +362,27 @@ static enum err upload_add_row(void *context, size_t i, uint64_t page,
                                const uint8_t *data, size_t len, struct why *why)
 {
     struct upload *upload = context;
-    struct store_file *f = &upload->files[i].next;
+    struct upload_file *file = &upload->files[i];
+    struct store_file *f = &file->next;
+    bool is_stored = false;
 
     if (upload_open(upload, why)) return why->code;
     if (upload->batch.bytes >= REQUEST_BYTES ||
         upload->batch.n_statements > REQUEST_ROWS) {
         if (!rules_hold("staging")) f->version = f->staged;
-        if (upload_send(upload, why)) return why->code;
+        if ((rules_hold("staging") ? upload_stage : upload_send)(upload, why))
+            return why->code;
     }
-    batch_add(&upload->batch, UNCOUNTED "INSERT INTO _rqlite_pages VALUES(?, ?, ?)",
-              "iib", upload_row_id(f, ++f->staged), (int64_t)page, data, len);
-    upload->files[i].is_changed = true;
+    struct staged_row row = {upload_row_id(f, ++file->last_row), page, data, len};
+
+    if (file->last_row > f->staged)
+        f->staged = file->last_row;
+    else if (staged_contains(&upload->staged, &row, &is_stored, why))
+        return upload_fail(upload, why);
+    if (is_stored) return ERR_OK;
+    batch_add(&upload->batch, UNCOUNTED "REPLACE INTO _rqlite_pages VALUES(?, ?, ?)",
+              "iib", row.id, (int64_t)page, data, len);
+    file->is_changed = true;
     return ERR_OK;
 }
 
@@ -279,6 +418,11 @@ static enum err upload_end(void *context, struct why *why)
         commits |= upload->files[i].commits;
     if (!commits) return ERR_OK;
     if (upload_open(upload, why)) return why->code;
+    staged_fini(&upload->staged);
+    /* A resumed import may be shorter than the interrupted one. */
+    for (size_t i = 0; i < upload->store->n_files; i++)
+        if (upload_discard_all(upload, &upload->files[i], upload->files[i].last_row, why))
+            return why->code;
     for (struct upload_file *file = upload->files;
          file < upload->files + upload->store->n_files; file++) {
         struct store_file *f = &file->next;
@@ -288,6 +432,8 @@ static enum err upload_end(void *context, struct why *why)
         upload_add_origin(upload, file);
         /* A file can shrink without a changed page. */
         if (f->staged == f->version) f->staged++;
+        /* The first commit of a database has each page once. */
+        if (!f->version && !store_is_directory(f)) f->swept = f->staged;
         f->version = f->staged;
         f->content = file->content;
         f->mode = file->mode;
@@ -329,7 +475,7 @@ enum err upload_sweep(struct upload *upload, struct why *why)
         const struct store_file *f = &file->next;
 
         if (f->staged > f->version && rules_hold("discard-staged"))
-            upload_discard(upload, file);
+            upload_discard(upload, file, f->version);
         else if (f->swept < f->version)
             upload_supersede(upload, file);
         if (file->is_changed || upload_add_owners(upload, (size_t)(file - upload->files)))

@@ -5,6 +5,10 @@
  * Every request first checks the owner's token and the serial, and raises the serial. So
  * a request applies at most once, and never after a later one or a change of owner.
  *
+ * The steps of a large commit are the exception. They only stage rows, each its own, so they may
+ * apply in any order and more than once. They leave the serial as it is, and run on threads while
+ * the next rows are read. The commit waits for them, and its serial then fences any delayed copy.
+ *
  * One thread at a time. ERR_CLOSED means that the lease is lost and the outcome unknown.
  * After any other error, the cluster's files are unchanged.
  */
@@ -14,6 +18,7 @@
 #include "clients/run/pages/commit/commit.h"
 #include "clients/run/pages/lease.h"
 #include "clients/run/pages/report.h"
+#include "clients/run/pages/staged.h"
 #include "clients/run/pages/tree/barrier.h"
 
 struct upload_file {
@@ -24,6 +29,17 @@ struct upload_file {
     struct content content;
     mode_t mode;
     bool may_have_excess; /* rows of pages beyond its end */
+    int64_t last_row;     /* the version of the last row of the current publication */
+};
+
+enum { UPLOAD_STEPS = 3 }; /* in flight at once */
+
+struct upload_step {
+    struct batch batch;
+    pthread_t thread;
+    bool is_sent, has_thread;
+    enum err error;
+    struct why why;
 };
 
 struct upload {
@@ -37,6 +53,10 @@ struct upload {
 
     struct upload_file *files;
     struct batch batch;
+    struct upload_step steps[UPLOAD_STEPS];
+    size_t n_steps; /* sent so far */
+    struct staged_reader staged;
+    bool has_opened;  /* any publication: only the first resumes an import */
     bool is_open;     /* rows of earlier, failed commits are deleted */
     bool is_in_doubt; /* a request that failed may still be applied */
     struct progress progress;
