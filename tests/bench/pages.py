@@ -163,9 +163,14 @@ def measure_directory(base: Path, nodes: str, seconds: float, files: int, report
     standby.stop()
 
 
-def run_pages(base: str, seconds: float, megabytes: int, where: str, report: Any) -> None:
-    calls = Path(base, "timed_calls")
+def compile_calls(base: Path) -> Path:
+    calls = base / "timed_calls"
     subprocess.run(["cc", "-O2", Path(ROOT, "tests/bench/timed_calls.c"), "-lsqlite3", "-o", calls], check=True)
+    return calls
+
+
+def run_pages(base: str, seconds: float, megabytes: int, where: str, report: Any) -> None:
+    calls = compile_calls(Path(base))
     cluster = Cluster(base, ["-on-disk"] if where == "disk" else [])
     nodes = ",".join(f"127.0.0.1:{node.http}" for node in cluster.nodes)
     launcher = [Path(BIN, "rqlite-run"), "--nodes", nodes, "--db", "app.db"]
