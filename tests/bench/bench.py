@@ -18,6 +18,7 @@ The other modes measure this build beside the machine's limits.
     make bench ARGS="--mode leases"  read leases, and rqlite-run --replica beside a file and PostgreSQL
     make bench ARGS="--mode pages --megabytes 1000"  rqlite-run --pages: reads, commits, takeovers and memory
     make bench ARGS="--mode large"   imports, large commits and JSON batches, see large_writes.py
+    make bench ARGS="--mode footprint"  a node's memory and disk space with 1 GB of data
 
 Nothing is asserted: machines are noisy, so look at the ratios.  The load comes from
 build/bin/rqbench, which shares the processors with the node.
@@ -37,6 +38,7 @@ import time
 import big
 import cancel
 import changes
+import footprint
 import grpc_server
 import hot_row
 import large_writes
@@ -297,7 +299,7 @@ def main():
     ap.add_argument("--seconds", type=float, help="length of one run (default 4; in the comparison 5, and rounded up)")
     ap.add_argument("--only", default="", help="workloads of the comparison, separated by commas, with * as a wildcard: "
                     + ", ".join(compare.WORKLOADS) + ". Any other word selects workloads of --mode all")
-    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "cancel", "stats", "run", "leases", "pages", "large", "all", "compare"],
+    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "cancel", "stats", "run", "leases", "pages", "large", "footprint", "all", "compare"],
                     help="all is the first four")
     ap.add_argument("--megabytes", type=int, default=500, help="size of the database of --mode big and pages")
     ap.add_argument("--where", choices=["disk", "memory", "both"], default="both", help="its nodes keep it there")
@@ -333,6 +335,8 @@ def main():
                 read_leases.run_leases(opts.seconds, report)
             elif mode == "pages":
                 pages.run_pages(base, opts.seconds, opts.megabytes, opts.where, report)
+            elif mode == "footprint":
+                footprint.run_footprint(base, report)
             elif mode == "large":
                 large_writes.run_large_writes(base, opts.seconds, opts.only, report)
             elif mode == "cluster":
