@@ -31,6 +31,7 @@ class LossyRelay:
     def __init__(self, nodes, kill_leader):
         self.kill_leader, self.lock = kill_leader, threading.Lock()
         self.faults, self.is_down, self.counts = [], False, Counter()
+        self.traffic = Counter()  # bytes of "requests" and "responses"
         self.listeners = [socket.create_server(("127.0.0.1", 0)) for _ in nodes]
         self.ports = [each.getsockname()[1] for each in self.listeners]
         for listener, node in zip(self.listeners, nodes, strict=True):
@@ -68,6 +69,8 @@ class LossyRelay:
                 if source is client and (fault := self.take_fault(data)):
                     self.inject(fault, data, client, node)
                     return
+                with self.lock:
+                    self.traffic["requests" if source is client else "responses"] += len(data)
                 sink.sendall(data)
 
     def inject(self, fault, request, client, node):

@@ -63,6 +63,16 @@ void journal_resend(struct session *s, const struct journal_entry *entry, struct
     arena_fini(&arena);
 }
 
+const char *journal_sql(const struct journal_entry *entry, struct arena *arena)
+{
+    Pb__RunRequest *request;
+
+    if (pb_unpack(&request, &pb__run_request__descriptor, arena, entry->request,
+                  entry->len, NULL))
+        return NULL;
+    return request->n_statements ? request->statements[0]->sql : NULL;
+}
+
 void journal_clear(struct journal *journal)
 {
     arena_fini(&journal->arena);

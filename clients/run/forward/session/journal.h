@@ -10,6 +10,7 @@ struct journal_entry {
     uint64_t digest;
     bool writes, spares_main, is_control;
     bool differs; /* a snapshot's read that is checked by its tables instead */
+    const struct table_watch *watch; /* of a snapshot's read; may be NULL */
     size_t len;
     uint8_t request[];
 };
@@ -27,6 +28,8 @@ void journal_add_reads(struct journal *journal, const struct journal *from);
 /* The outcome is left in q. */
 void journal_resend(struct session *s, const struct journal_entry *entry,
                     struct query *q);
+/* Returns NULL if there is no memory. */
+const char *journal_sql(const struct journal_entry *entry, struct arena *arena);
 void journal_clear(struct journal *journal);
 
 #endif

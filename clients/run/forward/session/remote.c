@@ -83,6 +83,8 @@ int remote_build(struct session *s, struct query *q, struct arena *arena,
     out->n_statements = 1;
     out->seed = q->seed;
     out->time_ns = q->time_ns;
+    out->describe = q->changed_since != 0;
+    out->changed_since = q->changed_since;
     if (q->has_limits) dialect_add_limits(out, s->db);
     if (q->calls) call_table_attach(q->calls, out);
     return SQLITE_OK;

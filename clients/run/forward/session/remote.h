@@ -31,6 +31,7 @@ struct query {
     bool may_differ;          /* it ran there, and the cluster may give another result */
     bool is_unrepeatable;     /* it ran there, and the cluster cannot run it */
     uint64_t time_ns, seed;   /* chosen at the first run */
+    uint64_t changed_since;   /* if not 0: do not run it, but check its tables */
     struct call_table *calls; /* optional */
     struct spool *rows;       /* optional */
     uint64_t *digests;        /* optional: receives one for each statement of a batch */
@@ -42,6 +43,7 @@ struct query {
     bool locked;     /* the write lease was not granted */
     uint64_t digest; /* of everything that the application can observe */
     uint64_t names_digest;
+    Pb__Description__Tables tables;   /* with changed_since */
     uint64_t read_index, write_index; /* in the log; 0 if there is none */
     struct {
         int64_t changes, total_changes;

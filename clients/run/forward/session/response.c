@@ -12,6 +12,7 @@ void response_restart(struct response *response)
     for (size_t i = 0; i < q->n_digests; i++) q->digests[i] = 0;
     q->conflict = q->locked = response->cancel_sent = false;
     q->digest = q->names_digest = q->read_index = q->write_index = 0;
+    q->tables = PB__DESCRIPTION__TABLES__UNCHECKED;
     session_status(response->session, SQLITE_OK);
 }
 
@@ -82,6 +83,7 @@ bool response_receive(void *context, const void *message)
         if (!response_add_result(response, m->results[i])) return false;
     for (size_t i = 0; response->query->calls && i < m->n_misses; i++)
         call_table_add_miss(response->query->calls, m->misses[i]);
+    if (m->description) response->query->tables = m->description->tables;
     if (!m->connection) return true;
     response->connection = *m->connection;
     buf_clear(&response->state);

@@ -5,6 +5,17 @@
  *
  * The leader keeps the snapshot of each SELECT for a few seconds, so a SELECT that is read
  * to its end needs no second request. While one is unfinished, heartbeats renew the
+ * snapshot, and other statements start on it. A write needs the newest state instead, and
+ * so does any statement if the leader has lost the snapshot. It may proceed if each read so
+ * far uses only tables that no other client has changed (table_watch.h, table_digest.h), or
+ * gives its original result there. Otherwise it fails with SQLITE_BUSY_SNAPSHOT.
+ */
+/*
+ * The connection's read transaction. As in SQLite, it lasts while a transaction is open or
+ * a statement is unfinished.
+ *
+ * The leader keeps the snapshot of each SELECT for a few seconds, so a SELECT that is read
+ * to its end needs no second request. While one is unfinished, heartbeats renew the
  * snapshot, and other statements start on it. A write needs the newest state instead. It may
  * proceed if each read so far gives its original result there, or uses only tables that no
  * other client has changed. Otherwise it fails with SQLITE_BUSY_SNAPSHOT. A snapshot that the
@@ -13,13 +24,14 @@
 #ifndef CLIENTS_RUN_FORWARD_SESSION_SNAPSHOT_H
 #define CLIENTS_RUN_FORWARD_SESSION_SNAPSHOT_H
 
-#include "clients/run/forward/session/journal.h"
+#include "clients/run/forward/session/table_watch.h"
 
 struct snapshot {
     int readers;    /* unfinished statements that use the main database */
     uint64_t index; /* in the log; 0: there is none, or the server is too old */
     bool is_local;  /* it was taken on the file of --replica, and the leader lacks it */
     struct journal reads; /* on it, except those of the open transaction */
+    struct table_watches watches;
 };
 
 /* Does a reported index belong to this snapshot? */
@@ -28,15 +40,11 @@ static inline bool snapshot_is_at(const struct snapshot *snapshot, uint64_t inde
     return index && index <= snapshot->index;
 }
 
-/* These two check the reads in the server's new transaction, and fail as replay.h describes. */
-
-/* Repeat the reads, and mark those that differ. With the lease, their number is limited, and
- * the rest are marked too. */
+/* In the server's new transaction, repeat the reads that table_watch_check() has left in doubt,
+ * and mark those that differ. With the lease, their number is limited, and the rest are marked
+ * too. Fails as replay.h describes. */
 int snapshot_repeat_reads(struct session *s, struct query *next, bool lease,
                           bool *any_marked);
-/* Fails with SQLITE_BUSY_SNAPSHOT if another client may have changed the tables of a marked
- * read. It may open the transaction again, on the state of *index. */
-int snapshot_compare_tables(struct session *s, struct query *next, uint64_t *index);
 
 /* The file of --replica has pinned this state. */
 void snapshot_start_locally(struct session *s, uint64_t index);

@@ -5,6 +5,7 @@
 
 #include "clients/run/common/config.h"
 #include "clients/run/forward/session/replay.h"
+#include "clients/run/forward/session/table_digest.h"
 
 enum { REPLAYS_MAX = 8 };
 
@@ -92,6 +93,14 @@ static enum tx_event_kind transaction_reopen(struct session *s, struct attempt *
         code, snapshot_is_at(&s->snapshot, a->index) ? TX_OPENED_SAME : TX_OPENED_NEWER);
 }
 
+static enum tx_event_kind transaction_check_tables(struct session *s, struct attempt *a)
+{
+    bool in_doubt = false;
+    int code = table_watch_check(s, a->query, &in_doubt);
+
+    return transaction_outcome(code, in_doubt ? TX_TABLES_IN_DOUBT : TX_READS_HOLD);
+}
+
 static enum tx_event_kind transaction_repeat_reads(struct session *s, struct attempt *a,
                                                    bool lease)
 {
@@ -131,10 +140,10 @@ static enum tx_event_kind transaction_perform(struct session *s, struct attempt 
     case TX_SEND: return transaction_send(s, a);
     case TX_UPGRADE: return replay_upgrade(s, q, &a->index);
     case TX_REOPEN: return transaction_reopen(s, a, action.lease);
+    case TX_CHECK_TABLES: return transaction_check_tables(s, a);
     case TX_REPEAT_READS: return transaction_repeat_reads(s, a, action.lease);
     case TX_COMPARE_TABLES:
-        return transaction_outcome(snapshot_compare_tables(s, q, &a->index),
-                                   TX_READS_HOLD);
+        return transaction_outcome(table_digest_compare(s, q, &a->index), TX_READS_HOLD);
     case TX_REPLAY:
         return transaction_outcome(replay_journal(s, q, &a->index), TX_REPLAYED);
     case TX_ROLL_BACK: remote_abandon(s); return TX_ENDED;

@@ -80,7 +80,13 @@ static struct tx_action tx_on_newer_state(struct tx_state *tx, const struct tx_e
 {
     if (!e->has_reads) return tx_on_valid(tx, e);
     if (e->reads_incomplete && TX_RULE("all-reads")) return tx_on_stale(tx, e);
-    return tx_check(tx, e, TX_REPEAT_READS);
+    return tx_check(tx, e, TX_CHECK_TABLES);
+}
+
+static struct tx_action tx_on_doubt(const struct tx_state *tx, const struct tx_event *e)
+{
+    return TX_RULE("repeat-reads") ? tx_check(tx, e, TX_REPEAT_READS)
+                                   : tx_on_valid(tx, e);
 }
 
 /* The connection's own writes may have taken rows out of a result while the application
@@ -224,6 +230,7 @@ static struct tx_action tx_next_in_none(struct tx_state *tx, const struct tx_eve
     case TX_OPENED_SAME:
     case TX_READS_HOLD: return tx_on_valid(tx, e);
     case TX_OPENED_NEWER: return tx_on_newer_state(tx, e);
+    case TX_TABLES_IN_DOUBT: return tx_on_doubt(tx, e);
     case TX_READS_DIFFER: return tx_on_other_results(tx, e);
     case TX_DIFFERED: return tx_on_stale(tx, e);
     case TX_RAN_ON_NEWER:
@@ -250,6 +257,7 @@ static struct tx_action tx_next_in_open(struct tx_state *tx, const struct tx_eve
     case TX_OPENED_SAME:
     case TX_READS_HOLD: return tx_on_valid(tx, e);
     case TX_OPENED_NEWER: return tx_on_newer_state(tx, e);
+    case TX_TABLES_IN_DOUBT: return tx_on_doubt(tx, e);
     case TX_READS_DIFFER: return tx_on_other_results(tx, e);
     case TX_REPLAYED: return tx_resume(tx, tx_needs_lease(tx, e));
     case TX_DIFFERED: return tx_on_stale(tx, e);

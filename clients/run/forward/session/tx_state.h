@@ -4,8 +4,9 @@
  * check a snapshot, replay, or fail. It does no I/O: transaction.c performs each action and
  * reports the outcome as the next event. Only tx_next() assigns the state.
  *
- * "Refuse" is SQLITE_BUSY_SNAPSHOT. A name in angle brackets is that of a TX_RULE() in
- * tx_state.c. See [statement-transactions] for the reasons and for how to change a row.
+ * "Refuse" is SQLITE_BUSY_SNAPSHOT. "Abandon" rolls back the server's transaction, and returns.
+ * "Attached" is is_attached. A name in angle brackets is that of a TX_RULE() in tx_state.c.
+ * See [statement-transactions] for the reasons and for how to change a row.
  *
  * An attempt to run a statement. The first row that matches applies.
  *
@@ -32,18 +33,21 @@
  *   UPGRADED                                          LEASED; SEND
  *   UPGRADE_FAILED                                    REOPEN
  *   OPENED_SAME      valid                            valid
- *   OPENED_NEWER     no reads: valid. Not all journaled: stale <all-reads>.
- *                    Otherwise REPEAT_READS
- *   READS_DIFFER     with the lease, or from a local snapshot: COMPARE_TABLES
- *                    <compare-tables>. Otherwise stale
+ *   OPENED_NEWER     no reads: valid. Incomplete      the same
+ *                    reads: stale <all-reads>.
+ *                    Otherwise CHECK_TABLES
+ *   TABLES_IN_DOUBT  REPEAT_READS <repeat-reads>      the same
+ *   READS_DIFFER     with the lease, or from a local  the same
+ *                    snapshot: COMPARE_TABLES
+ *                    <compare-tables>. Else stale
  *   READS_HOLD       valid                            valid
  *   REPLAYED                                          LEASED or SNAPSHOT; SEND
  *   DIFFERED         stale                            stale
- *   BLOCKED          return                           needs_replay; return
- *   INTERRUPTED      return                           ROLL_BACK
+ *   BLOCKED          abandon                          needs_replay; return
+ *   INTERRUPTED      abandon                          ROLL_BACK
  *   RAN              return                           return
  *   RAN_ON_NEWER     on a snapshot: REOPEN            return
- *   REJECTED         return                           if detached, needs_replay
+ *   REJECTED         return                           unless attached, needs_replay
  *                                                     <replay-lost>; return
  *   UNANSWERED       return                           COMMIT: ROLL_BACK <commit-once>.
  *                                                     Otherwise as REJECTED
@@ -58,10 +62,10 @@
  *   event            in NONE                          in an open transaction
  *   ---------------  -------------------------------  -----------------------------------
  *   SUCCEEDED        if attached, open it; RECORD     attached: RECORD. Else NONE; FORGET
- *   ERRED            return                           as SUCCEEDED, but a COMMIT is not
+ *   ERRED            abandon                          as SUCCEEDED, but a COMMIT is not
  *                                                     recorded <skip-failed-commit>
- *   VOIDED           return                           if detached, NONE; FORGET
- *   NOT_RUN          return                           return
+ *   VOIDED           abandon                          unless attached, NONE; FORGET
+ *   NOT_RUN          abandon                          return
  *   RAN_LOCALLY      control: LOCAL; RECORD.          LOCAL and repeatable: RECORD.
  *                    Otherwise RECORD_READ            Otherwise RECORD_READ
  *   ROLLBACK         ROLL_BACK                        ROLL_BACK
@@ -132,11 +136,12 @@ enum tx_event_kind {
     TX_SUBMITTED, /* a statement needs the cluster; the action is WRAP or RETURN */
     TX_ATTEMPT,   /* the first, or another after a conflict or a lock timeout */
 
-    /* Outcomes of UPGRADE, REOPEN, REPEAT_READS, COMPARE_TABLES and REPLAY. */
+    /* Outcomes of the actions from UPGRADE to REPLAY. */
     TX_UPGRADED,
     TX_UPGRADE_FAILED, /* which proves nothing */
     TX_OPENED_SAME,    /* on the connection's snapshot */
     TX_OPENED_NEWER,
+    TX_TABLES_IN_DOUBT, /* changed, or the server does not know */
     TX_READS_DIFFER, /* or were not repeated; the connection's own writes may be the cause */
     TX_READS_HOLD, /* by their results or by their tables */
     TX_REPLAYED,
@@ -196,8 +201,9 @@ enum tx_action_kind {
     TX_SEND,
     TX_UPGRADE,        /* take the lease and repeat the journal's reads, in one request */
     TX_REOPEN,         /* replace the server's transaction with an empty one */
-    TX_REPEAT_READS,   /* of the snapshot */
-    TX_COMPARE_TABLES, /* of the reads that differ: has another client changed them? */
+    TX_CHECK_TABLES,   /* of the snapshot's reads: has the server seen a change? */
+    TX_REPEAT_READS,   /* those in doubt */
+    TX_COMPARE_TABLES, /* of the reads that differ: are their rows the same? */
     TX_REPLAY,         /* the journal */
     TX_RECORD,         /* the statement, in the transaction's journal */
     TX_RECORD_READ,    /* among the snapshot's reads */

@@ -244,7 +244,9 @@ static void perform_upgrade(struct world w)
 static void perform_check(struct world w, enum tx_action_kind step)
 {
     visit_failures(w);
-    if (step == TX_REPEAT_READS)
+    if (step == TX_CHECK_TABLES)
+        visit(w, TX_TABLES_IN_DOUBT);
+    else if (step == TX_REPEAT_READS)
         visit(w, TX_READS_DIFFER);
     else
         visit_difference(w);
@@ -330,6 +332,7 @@ static void perform(struct world w, struct tx_action action)
     case TX_SEND: perform_send(w); return;
     case TX_UPGRADE: perform_upgrade(w); return;
     case TX_REOPEN: perform_reopen(w, action.lease); return;
+    case TX_CHECK_TABLES:
     case TX_REPEAT_READS:
     case TX_COMPARE_TABLES:
     case TX_REPLAY: perform_check(w, action.kind); return;
@@ -482,12 +485,12 @@ static void test_the_model_notices_each_broken_rule(void **state)
     } MUTANTS[] = {
         /* A loop overwrites another client's change to a row that its own write has taken
          * out of the SELECT's result. */
-        {"compare-tables", UNCHECKED_READS}, {"wrap-write", UNCHECKED_READS},
-        {"check-reads", UNCHECKED_READS},    {"savepoint-lease", UNCHECKED_READS},
-        {"all-reads", UNCHECKED_READS},      {"replay-lost", OTHER_TRANSACTION},
-        {"commit-once", COMMIT_REPLAYED},    {"skip-failed-commit", COMMIT_REPLAYED},
-        {"stay-failed", FAILURE_COMMITTED},  {"lost-write", FAILURE_COMMITTED},
-        {"fork", FAILURE_COMMITTED},
+        {"compare-tables", UNCHECKED_READS},     {"repeat-reads", UNCHECKED_READS},
+        {"wrap-write", UNCHECKED_READS},         {"check-reads", UNCHECKED_READS},
+        {"savepoint-lease", UNCHECKED_READS},    {"all-reads", UNCHECKED_READS},
+        {"replay-lost", OTHER_TRANSACTION},      {"commit-once", COMMIT_REPLAYED},
+        {"skip-failed-commit", COMMIT_REPLAYED}, {"stay-failed", FAILURE_COMMITTED},
+        {"lost-write", FAILURE_COMMITTED},       {"fork", FAILURE_COMMITTED},
     };
     const int n = sizeof MUTANTS / sizeof *MUTANTS;
 

@@ -1,0 +1,124 @@
+"""A write during a SELECT asks the server whether the SELECT's tables have changed, instead of fetching them."""
+from types import SimpleNamespace
+
+import pytest
+from lossy_relay import LossyRelay
+from run_fixtures import app, costly_with_replica, each_route, launcher  # noqa: F401 (fixtures)
+
+STALE = "SQLITE_BUSY_SNAPSHOT: database is locked"
+OPEN_JOBS = "SELECT id FROM jobs WHERE done = 0"
+UNRELATED = "INSERT INTO log VALUES(1)"
+
+
+def create_jobs(node, rows, open_rows=3):
+    """Rows after the first open_rows are done."""
+    for sql in ("DROP TABLE IF EXISTS jobs", "CREATE TABLE IF NOT EXISTS log(v)", "CREATE TABLE jobs(id INTEGER PRIMARY KEY, done)",
+                "CREATE INDEX open_jobs ON jobs(done) WHERE done = 0",
+                f"WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT {rows}) INSERT INTO jobs SELECT i, i > {open_rows} FROM n"):
+        node.execute(sql)
+
+
+def start(db, sql=OPEN_JOBS):
+    assert db.evaluate(f"globals().update(cursor=db.execute({sql!r}))") is None
+
+
+def finish_job(db, job):
+    return db(f"UPDATE jobs SET done = 1 WHERE id = {job}")
+
+
+@pytest.fixture
+def relay(app, node):
+    """Stands between the application and the node."""
+    made = LossyRelay([node], None)
+    app.nodes = [SimpleNamespace(http=made.ports[0])]
+    yield made
+    made.close()
+
+
+def test_the_cost_of_a_loop_does_not_depend_on_the_size_of_its_table(app, node, relay):
+    def cost(rows):
+        create_jobs(node, rows, open_rows=50)
+        db = app.connect()
+        start(db)
+        before = relay.traffic.copy()
+        for job in range(1, 51):
+            assert finish_job(db, job) == []
+            node.execute(UNRELATED)
+        return relay.traffic - before
+
+    small, large = cost(1000), cost(1000000)
+    assert 0 < large["requests"] <= 2 * small["requests"]
+    assert 0 < large["responses"] <= 2 * small["responses"]
+    assert node.query(OPEN_JOBS) == []
+
+
+@costly_with_replica
+@pytest.mark.usefixtures("each_route")
+@pytest.mark.parametrize("query, related", [
+    (OPEN_JOBS, "UPDATE jobs SET done = 5 WHERE id = 1"),
+    ("SELECT id FROM joined", "DELETE FROM owners"),
+    (OPEN_JOBS + " AND f(id)", "UPDATE jobs SET done = 5 WHERE id = 1"),
+    ("SELECT id FROM jobs JOIN notes ON notes.rowid = id WHERE done = 0", "UPDATE notes SET text = 'x' WHERE rowid = 1"),
+    (OPEN_JOBS, "PRAGMA user_version = 3")], ids=["table", "view", "function", "fts5", "header"])
+def test_a_loop_over_a_large_table_fails_only_after_a_related_commit(app, node, query, related):
+    create_jobs(node, 100001)
+    db = app.connect()
+    db.evaluate("db.create_function('f', 1, bool, deterministic=True)")
+    db("CREATE TABLE owners(name)", "INSERT INTO owners VALUES('a')", "CREATE VIEW joined AS SELECT id FROM owners, jobs WHERE done = 0",
+       "CREATE VIRTUAL TABLE notes USING fts5(text)", "INSERT INTO notes VALUES('a'), ('b'), ('c')")
+    start(db, query)
+    for job in 1, 2:
+        node.execute(UNRELATED)
+        assert finish_job(db, job) == []
+    node.execute(related)
+    assert finish_job(db, 1) == STALE
+
+
+def test_each_read_is_checked_by_its_own_tables(app, node):
+    create_jobs(node, 100001)
+    db = app.connect()
+    db("CREATE TABLE settings(name, v)", "INSERT INTO settings VALUES('a', 1)")
+    start(db)
+    db(*[f"SELECT done FROM jobs WHERE id = {job}" for job in range(300)])
+    assert db("SELECT v FROM settings WHERE name = 'a'") == [(1,)]
+    assert finish_job(db, 1) == []
+    node.execute("INSERT INTO settings VALUES('b', 2)")
+    assert finish_job(db, 2) == []
+    node.execute("UPDATE settings SET v = 3")
+    assert finish_job(db, 3) == STALE
+
+
+def test_a_loop_that_changed_its_own_result_survives_a_restart_of_the_leader(app, node):
+    create_jobs(node, 3)
+    db = app.connect()
+    start(db)
+    assert finish_job(db, 1) == []
+    node.execute(UNRELATED)
+    node.kill().start()
+    assert db(OPEN_JOBS) == [(2,), (3,)]
+    assert finish_job(db, 2) == []
+    node.execute("UPDATE jobs SET done = 5 WHERE id = 1")
+    node.kill().start()
+    assert finish_job(db, 1) == STALE
+
+
+def check_the_loop_of_a_small_table(app, node):
+    create_jobs(node, 3)
+    db = app.connect()
+    start(db)
+    assert finish_job(db, 1) == []
+    for job, harmless in (2, UNRELATED), (3, "UPDATE jobs SET done = done"):
+        node.execute(harmless)
+        assert finish_job(db, job) == []
+    node.execute("UPDATE jobs SET done = 5 WHERE id = 1")
+    assert finish_job(db, 1) == STALE
+
+
+def test_a_write_that_leaves_the_rows_as_they_were_stops_no_loop(app, node):
+    check_the_loop_of_a_small_table(app, node)
+
+
+def test_servers_that_cannot_tell_have_their_tables_compared(launcher, node, previous_release):
+    node.program = previous_release
+    launcher.nodes = [node.start()]
+    check_the_loop_of_a_small_table(launcher, node)
