@@ -2,7 +2,7 @@
 from types import SimpleNamespace
 
 import pytest
-from lossy_relay import LossyRelay
+from lossy_relay import Fault, LossyRelay
 from run_fixtures import app, costly_with_replica, each_route, launcher  # noqa: F401 (fixtures)
 
 STALE = "SQLITE_BUSY_SNAPSHOT: database is locked"
@@ -122,3 +122,18 @@ def test_servers_that_cannot_tell_have_their_tables_compared(launcher, node, pre
     node.program = previous_release
     launcher.nodes = [node.start()]
     check_the_loop_of_a_small_table(launcher, node)
+
+
+def test_a_table_that_is_emptied_during_the_comparison_counts_as_changed(app, node, relay):
+    create_jobs(node, 3)
+    db = app.connect()
+    db("CREATE TABLE settings(v)", "INSERT INTO settings VALUES(1)")
+    start(db)
+    assert db("SELECT v FROM settings") == [(1,)]
+    assert finish_job(db, 1) == []
+    node.execute("UPDATE jobs SET done = done")
+    # The client gives up the lease to fetch the tables from its snapshot.
+    relay.kill_leader = lambda: node.execute("DELETE FROM settings")
+    relay.plan([Fault("OFFSET 100000", "before", "kill", 0)])
+    assert finish_job(db, 2) == STALE
+    assert relay.counts["kill"] == 1

@@ -77,9 +77,12 @@ static int table_digest_compute(struct session *s, struct query *next, uint64_t 
 
     if (!code) code = table_digest_add(s, next, READ_CATALOG, digest);
     while (!code && spool_next_row(&tables)) {
+        const char *find_excess = spool_take(&tables).data;
         uint64_t excess = 0;
 
-        code = table_digest_add(s, next, spool_take(&tables).data, &excess);
+        /* The list can grow between two digests, and an empty table has no rows to show that. */
+        *digest = sip_hash(*digest, find_excess, strlen(find_excess));
+        code = table_digest_add(s, next, find_excess, &excess);
         if (!code)
             code = excess ? session_status(s, SQLITE_BUSY_SNAPSHOT)
                           : table_digest_add(s, next, spool_take(&tables).data, digest);
