@@ -67,6 +67,7 @@ static struct raft_message full_message(enum raft_message_type type)
                              .source = UINT64_MAX - 3,
                              .lease_process = UINT64_MAX - 4,
                              .lease_released = UINT64_MAX - 5,
+                             .replays = UINT64_MAX - 6,
                              .wanted = 16,
                              .stopped = 17,
                              .skip = 18,
@@ -96,7 +97,7 @@ static void same_message(const struct raft_message *a, const struct raft_message
     SAME(agreed_index), SAME(agreed_hash), SAME(doubted), SAME(wanted), SAME(stopped);
     SAME(skip), SAME(full), SAME(room), SAME(n_entries);
     SAME(n_skipped), SAME(dismissed), SAME(dismissed_ms);
-    SAME(source), SAME(lease_process), SAME(lease_released);
+    SAME(source), SAME(lease_process), SAME(lease_released), SAME(replays);
     assert_memory_equal(a->skipped, b->skipped, sizeof a->skipped);
 #undef SAME
 }
