@@ -15,7 +15,7 @@ from conftest import PATIENCE
 from lossy_relay import Fault, LossyRelay
 from run_fixtures import PROGRAMS, PYTHON, launcher  # noqa: F401 (fixtures)
 
-SEED, ROUNDS = int(os.environ.get("SEED", "1")), int(os.environ.get("ROUNDS", "5"))
+SEED, ROUNDS = int(os.environ.get("SEED", "1")), int(os.environ.get("ROUNDS", "6"))
 # The checks also hold if a slow machine causes further elections, expiries and timeouts.
 FLAGS = ["-raft-heartbeat-timeout=500ms", "-raft-election-timeout=500ms", "-tx-heartbeat-timeout=150ms", "-raft-snap=500", "-raft-snap-int=1s"]
 REPLICA_FLAGS = ["-on-disk", "-read-lease=250ms"]

@@ -19,7 +19,7 @@ CONTENTS = ["SELECT * FROM t", "SELECT * FROM q", "SELECT * FROM sqlite_sequence
 PATHS = "file.db", "app.db"
 
 
-@dataclass
+@dataclass(eq=False)
 class Twins(Statement):
     """The same statement on the file and on the cluster."""
 
