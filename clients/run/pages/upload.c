@@ -75,9 +75,11 @@ static void upload_drain(struct upload *upload)
 
 static void upload_free_steps(struct upload *upload)
 {
-    for (size_t i = 0; i < UPLOAD_STEPS; i++) {
-        batch_fini(&upload->steps[i].batch);
-        upload->steps[i].batch = (struct batch){.source = &upload->store->source};
+    for (struct upload_step *step = upload->steps; step < upload->steps + UPLOAD_STEPS;
+         step++) {
+        batch_fini(&step->batch);
+        free((void *)step->last_row.data);
+        *step = (struct upload_step){.batch.source = &upload->store->source};
     }
 }
 
@@ -209,8 +211,21 @@ static void *upload_run_step(void *context)
     return NULL;
 }
 
-/* Sends the rows of the current request as a step, and does not wait for it. */
-static enum err upload_stage(struct upload *upload, struct why *why)
+/* Makes the current request fail if a restore of the cluster has undone this step. */
+static void upload_require_step(struct upload *upload, const struct upload_step *step)
+{
+    const struct staged_row *row = &step->last_row;
+
+    if (!row->id) return;
+    batch_add(&upload->batch,
+              UNCOUNTED "INSERT INTO _rqlite_apps(name) SELECT NULL WHERE NOT EXISTS("
+                        "SELECT 1 FROM _rqlite_pages WHERE (id, page, data) = (?, ?, ?))",
+              "iib", row->id, (int64_t)row->page, row->data, row->len);
+}
+
+/* Sends the current request as a step, and does not wait for it. `row` is its last. */
+static enum err upload_stage(struct upload *upload, struct staged_row row,
+                             struct why *why)
 {
     struct store *store = upload->store;
     struct upload_step *last = &upload->steps[upload->n_steps++ % UPLOAD_STEPS];
@@ -220,6 +235,14 @@ static enum err upload_stage(struct upload *upload, struct why *why)
     if ((!last->batch.stops_when_full && upload_join(upload, last, why)) ||
         upload_join(upload, step, why))
         return upload_fail(upload, why);
+    uint8_t *copy = malloc(row.len + 1);
+
+    if (!copy) return why_set(why, ERR_NOMEM, "out of memory");
+    if (row.len > 0) memcpy(copy, row.data, row.len);
+    row.data = copy;
+    upload_require_step(upload, step);
+    free((void *)step->last_row.data);
+    step->last_row = row;
     struct batch spare = step->batch;
 
     step->batch = upload->batch;
@@ -352,6 +375,7 @@ static void upload_begin(void *context)
     struct upload *upload = context;
 
     upload_drain(upload);
+    upload_free_steps(upload);
     for (size_t i = 0; i < upload->store->n_files; i++) upload->files[i].commits = false;
     upload->is_open = false;
     upload->progress = (struct progress){0};
@@ -367,12 +391,6 @@ static enum err upload_add_row(void *context, size_t i, uint64_t page,
     bool is_stored = false;
 
     if (upload_open(upload, why)) return why->code;
-    if (upload->batch.bytes >= REQUEST_BYTES ||
-        upload->batch.n_statements > REQUEST_ROWS) {
-        if (!rules_hold("staging")) f->version = f->staged;
-        if ((rules_hold("staging") ? upload_stage : upload_send)(upload, why))
-            return why->code;
-    }
     struct staged_row row = {upload_row_id(f, ++file->last_row), page, data, len};
 
     if (file->last_row > f->staged)
@@ -383,7 +401,11 @@ static enum err upload_add_row(void *context, size_t i, uint64_t page,
     batch_add(&upload->batch, UNCOUNTED "REPLACE INTO _rqlite_pages VALUES(?, ?, ?)",
               "iib", row.id, (int64_t)page, data, len);
     file->is_changed = true;
-    return ERR_OK;
+    if (upload->batch.bytes < REQUEST_BYTES && upload->batch.n_statements <= REQUEST_ROWS)
+        return ERR_OK;
+    if (rules_hold("staging")) return upload_stage(upload, row, why);
+    f->version = f->staged;
+    return upload_send(upload, why);
 }
 
 static enum err upload_add_page(void *context, size_t i, const struct page_view *view,
@@ -419,6 +441,8 @@ static enum err upload_end(void *context, struct why *why)
     if (!commits) return ERR_OK;
     if (upload_open(upload, why)) return why->code;
     staged_fini(&upload->staged);
+    for (size_t i = 0; i < UPLOAD_STEPS; i++)
+        upload_require_step(upload, &upload->steps[i]);
     /* A resumed import may be shorter than the interrupted one. */
     for (size_t i = 0; i < upload->store->n_files; i++)
         if (upload_discard_all(upload, &upload->files[i], upload->files[i].last_row, why))

@@ -8,6 +8,8 @@
  * The steps of a large commit are the exception. They only stage rows, each its own, so they may
  * apply in any order and more than once. They leave the serial as it is, and run on threads while
  * the next rows are read. The commit waits for them, and its serial then fences any delayed copy.
+ * The serial cannot show that a restore has undone a step. So each step requires a row of the one
+ * whose place it takes, and the commit requires a row of each of the last ones.
  *
  * One thread at a time. ERR_CLOSED means that the lease is lost and the outcome unknown.
  * After any other error, the cluster's files are unchanged.
@@ -36,6 +38,7 @@ enum { UPLOAD_STEPS = 3 }; /* in flight at once */
 
 struct upload_step {
     struct batch batch;
+    struct staged_row last_row; /* owns its data; ID 0 if no step was sent */
     pthread_t thread;
     bool is_sent, has_thread;
     enum err error;

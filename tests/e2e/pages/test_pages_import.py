@@ -1,4 +1,4 @@
-"""Imports that are interrupted, and resume."""
+"""Imports and large commits that are interrupted."""
 import contextlib
 import os
 
@@ -6,7 +6,7 @@ import pytest
 from conftest import wait_until
 from directory_hosts import listing, stored, wiki  # noqa: F401 (fixture)
 from pages_gate import Gate
-from pages_hosts import PATIENCE, SQLITE3, empty_site, site  # noqa: F401 (fixtures)
+from pages_hosts import PATIENCE, SQLITE3, Stopped, empty_site, site  # noqa: F401 (fixtures)
 
 FILL = "CREATE TABLE t(v); INSERT INTO t SELECT randomblob(100000) FROM generate_series(1, 50)"
 COUNT_WRITES = ("CREATE TABLE written AS SELECT 0 n",
@@ -95,3 +95,43 @@ def test_a_killed_import_of_a_directory_resumes(wiki, node):
         host.run(flags=["--import"])
     assert stored(wiki) == listing(host / "data")
     assert node.one("SELECT n FROM written") < rows(node) - staged + 10
+
+
+def lose_steps(gate, node):
+    """Restores the cluster to an earlier step of the upload that the gate holds, and lets it continue."""
+    backup, written = node.get("/db/backup").body, node.one("SELECT n FROM written")
+    gate.hold_write(after=1)
+    wait_until(lambda: node.one("SELECT n FROM written") > written, "another step")
+    assert node.post("/db/load", backup, headers={"Content-Type": "application/octet-stream"}).status == 200
+    gate.open()
+
+
+@pytest.mark.parametrize("is_resumed", [False, True], ids=["new", "resumed"])
+def test_an_import_notices_a_restore_between_its_steps(site, node, is_resumed):
+    host = site.host()
+    host.outside(SQLITE3, "app.db", FILL)
+    if is_resumed:  # the lost rows then replace others, so their number shows nothing
+        host.run(flags=["--import"])
+        node.execute("UPDATE _rqlite_files SET version = 0, swept = 0, pages = 0, checksum_0 = 0, checksum_1 = 0",
+                     "UPDATE _rqlite_pages SET data = zeroblob(4096)")
+        (host / "app.db-rqlite").unlink()
+    with held_import(host, node) as gate:
+        lose_steps(gate, node)
+        assert host.process.wait(PATIENCE) == 0
+    assert_stored(site, node, host)
+
+
+def test_a_large_commit_notices_a_restore_between_its_steps(site, node):
+    host = site.create()
+    with contextlib.closing(Gate([node])) as gate:
+        host.ports = gate.ports
+        db = host.start().connect()
+        node.execute(*COUNT_WRITES)
+        gate.hold_write(after=1)
+        db.send("sql('INSERT INTO t VALUES(randomblob(5000000))')")
+        wait_until(lambda: gate.is_holding, "the second step")
+        lose_steps(gate, node)
+        with pytest.raises(Stopped):
+            db.receive()
+        host.wait_log("was restored")
+    assert site.stored("SELECT count(*) FROM t") == [0]
