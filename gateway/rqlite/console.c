@@ -77,6 +77,7 @@ static const char licences[] =
     "https://github.com/akheron/jansson\n"
     "OpenSSL            Apache 2.0                    https://www.openssl.org\n"
     "zlib               zlib                          https://zlib.net\n"
+    "Zstandard          BSD 3-clause                  https://github.com/facebook/zstd\n"
     "PCRE2              BSD 3-clause                  https://www.pcre.org\n"
     "libarchive         BSD 2-clause                  https://libarchive.org\n"
     "libxcrypt          LGPL 2.1                      "

@@ -166,6 +166,15 @@ def test_the_image_installs_every_library_the_binaries_need():
     assert missing <= {"libsqlite3-0"}  # a build may fall back on that; the image's does not
 
 
+@pytest.mark.skipif(SANITIZED, reason="a sanitizer brings libraries of its own")
+def test_the_licenses_route_names_every_library_of_the_server(node):
+    projects = {"c": "GNU C library", "m": "GNU C library", "z": "zlib", "ssl": "OpenSSL", "crypto": "OpenSSL", "crypt": "libxcrypt"}
+    dynamic = subprocess.run(["readelf", "-d", RQLITED], capture_output=True, text=True, check=True).stdout
+    libraries = re.findall(r"NEEDED.*\[lib([a-z]+)", dynamic)
+    text = node.start().get("/licenses").text.lower()
+    assert libraries and not [name for name in libraries if projects.get(name, name).lower() not in text]
+
+
 # --- the unit ---------------------------------------------------------------------------------------
 
 UNIT = os.path.join(DEPLOY, "systemd", "rqlited.service")
