@@ -44,7 +44,7 @@ dist-binary: dist-possible sqlite-pinned $(DIST_SYSROOT)/unpacked
 	    EXTRA_FLAGS='$(addprefix -isystem $(DIST_SYSROOT)/usr/include,/ /$(TRIPLET))' \
 	    LDFLAGS='-L$(DIST_SYSROOT)/usr/lib/$(TRIPLET) $(LDFLAGS)' LIBRARY_ROOT=$(DIST_SYSROOT) $(DIST)/$(DIST_NAME).tar.gz
 endif
-$(DIST_SYSROOT)/unpacked: | dist-possible
+$(DIST_SYSROOT)/unpacked: deploy/build/dist.mk | dist-possible
 	$(call say,GET,$(@D))bash deploy/build/get-sysroot $(@D) $(ARCH) $(DIST_STATIC) $(DIST_HEADERS)
 	@touch $@
 
