@@ -56,6 +56,13 @@ def test_writes_do_not_wait_after_the_last_transaction_has_ended(cluster, change
     assert refusals(cluster) == 0
 
 
+def test_a_client_that_cannot_write_causes_no_reservation(cluster):
+    leader = start(cluster)
+    assert not any(RunConnection(leader, heartbeat=True, replay=True, query_only=True)("BEGIN", "SELECT * FROM t").codes)
+    transfer(cluster, leader)
+    assert refusals(cluster) == 0
+
+
 def assert_reserved(cluster, change, *statements):
     leader = start(cluster)
     assert not any(RunConnection(leader, heartbeat=True)("BEGIN", *statements).codes)

@@ -10,6 +10,7 @@
  * ordered by term and serial number. The leader acknowledges a transaction's first write only
  * after a quorum has that notice, so its successor gets it with a vote at the latest. A node that
  * has none, because it has just started or is too old, counts as having an open transaction.
+ * A leader that cannot reach a quorum in time acknowledges the write anyway.
  *
  * A wrong decision costs a pause or a failed replay, never a wrong result.
  *

@@ -461,10 +461,12 @@ static bool serve_await_lease(struct transactions *ts, struct visit *v)
 /* True: the response must wait until a successor would reserve time for this transaction. */
 static bool serve_must_announce(const struct visit *v)
 {
+    const Rqlite__QueryRequest *q = v->c->request;
     struct transaction *t = v->t;
 
-    if (!v->c->request->heartbeat || t->state != TX_OPEN || !t->db) return false;
-    if (!t->replayable && (t->leased || v->c->request->replay ||
+    if (!q->heartbeat || t->state != TX_OPEN || !t->db) return false;
+    /* A client that cannot write must not delay writers by claiming a replay. */
+    if (!t->replayable && (t->leased || (q->replay && q->tx_writes) ||
                            private_has_written(t->db) || private_changed_temp(t->db))) {
         t->replayable = true;
         replays_hold(t->all->o.replays);
