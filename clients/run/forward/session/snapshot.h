@@ -10,17 +10,6 @@
  * far uses only tables that no other client has changed (table_watch.h, table_digest.h), or
  * gives its original result there. Otherwise it fails with SQLITE_BUSY_SNAPSHOT.
  */
-/*
- * The connection's read transaction. As in SQLite, it lasts while a transaction is open or
- * a statement is unfinished.
- *
- * The leader keeps the snapshot of each SELECT for a few seconds, so a SELECT that is read
- * to its end needs no second request. While one is unfinished, heartbeats renew the
- * snapshot, and other statements start on it. A write needs the newest state instead. It may
- * proceed if each read so far gives its original result there, or uses only tables that no
- * other client has changed. Otherwise it fails with SQLITE_BUSY_SNAPSHOT. A snapshot that the
- * leader has lost is replaced if all reads give their original results.
- */
 #ifndef CLIENTS_RUN_FORWARD_SESSION_SNAPSHOT_H
 #define CLIENTS_RUN_FORWARD_SESSION_SNAPSHOT_H
 

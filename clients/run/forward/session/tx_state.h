@@ -13,7 +13,8 @@
  *   phase     condition                                 action
  *   --------  ----------------------------------------  ---------------------------------
  *   NONE      no snapshot, or the statement ignores it  SEND
- *             a write                                   WRAP <wrap-write>
+ *             a write                                   refuse. SUBMITTED has wrapped it
+ *                                                       <wrap-write>, but that has ended
  *             BEGIN IMMEDIATE, or a local snapshot      REOPEN
  *             otherwise                                 SEND
  *   open      failed                                    refuse <stay-failed>
@@ -55,12 +56,16 @@
  *   valid            move the snapshot; SEND, RETRY   REPLAY
  *                    or, for BEGIN IMMEDIATE, ACCEPT
  *   stale            refuse                           refuse. Needs replay if the old
- *                                                     snapshot may remain; else failed
+ *                                                     snapshot may remain; else failed.
+ *                                                     A first write after a plain BEGIN
+ *                                                     sets lost_write
  *
- * The end of a statement, and the other events:
+ * The end of a statement, and the other events. A failed transaction reacts only to RAN_LOCALLY,
+ * ROLLBACK, ENDED, FORKED, ADOPTED and UNFINISHED.
  *
  *   event            in NONE                          in an open transaction
  *   ---------------  -------------------------------  -----------------------------------
+ *   SUBMITTED        a write on a snapshot: WRAP
  *   SUCCEEDED        if attached, open it; RECORD     attached: RECORD. Else NONE; FORGET
  *   ERRED            abandon                          as SUCCEEDED, but a COMMIT is not
  *                                                     recorded <skip-failed-commit>
@@ -116,8 +121,7 @@ struct tx_state {
     bool wrote;        /* also if only to TEMP objects */
     bool needs_replay; /* the server's transaction, if there is one, is not this one */
     bool failed;       /* only ROLLBACK is left */
-    bool
-        lost_write; /* its first write was stale; released programs expect COMMIT to fail */
+    bool lost_write;   /* a stale first write; released programs expect COMMIT to fail */
 };
 
 enum tx_statement {
