@@ -214,6 +214,7 @@ void check_turn(struct host *h)
     }
     check_commit(h);
     if (raft_role(h->raft) == RAFT_LEADER) check_leader(h);
+    replays_check_turn(h);
     if (member_applied_index(h->member) > raft_commit(h->raft) &&
         member_applied_index(h->member) > raft_snapshot_index(h->raft))
         sim_violated(h->w, "%s has applied %" PRIu64 ", but committed %" PRIu64, h->id,

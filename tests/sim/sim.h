@@ -16,6 +16,7 @@
  *     requests.c   what else a node is asked
  *     client.c     what clients ask, and what they may believe afterwards
  *     transactions.c  the same of those with transactions of several requests
+ *     replays.c    a new leader's reservation for replays
  *     cancels.c    long writes, and their verdicts
  *     read_leases.c  followers that serve reads
  *     check.c      what must hold after every step
@@ -181,6 +182,7 @@ struct host {
     struct { /* what has been told of */
         int64_t taken, deltas, folds, restores;
         bool sound;
+        uint64_t led_term; /* replays.c */
     } seen;
 };
 
@@ -307,6 +309,12 @@ void transactions_check_end(struct host *h);
 void transactions_forget(struct sim *w);
 struct host *transactions_host(struct sim *w); /* mostly the leader; it may be down */
 
+/* --- replays.c ------------------------------------------------------------------ */
+
+void replays_check_turn(struct host *h);
+/* h has acknowledged a write with heartbeat, which it received in that term and at that time. */
+void replays_check_acknowledged(struct host *h, uint64_t term, uint64_t since_ms);
+
 /* --- connections.c -------------------------------------------------------------- */
 
 void connections_chaos(struct sim *w);
@@ -384,6 +392,7 @@ struct character { /* of a run */
     uint32_t repeat;   /* per mille: of writes that are sent twice */
     bool transactions; /* some clients have them */
     bool leases;       /* most of those start with BEGIN IMMEDIATE */
+    bool heartbeats;   /* some of them set heartbeat, as rqlite-run does */
     bool read_leases;
 };
 
@@ -392,7 +401,8 @@ struct sim_stats {
         resumed, installs, changes, transfers, crashes, kills, disk_deaths, disk_errors,
         restarts, torn, messages, hurts, losses, set_back, rotten, full, wrong, recovered,
         repeated, otherwise, tx_commits, tx_aborts, tx_repeats, tx_leased, tx_silent,
-        connection_writes, tx_locked, content_checks, cancelled, abandoned, leased_reads;
+        connection_writes, tx_locked, content_checks, cancelled, abandoned, leased_reads,
+        reserved, unreserved;
 };
 
 struct sim {
@@ -428,6 +438,7 @@ struct sim {
     struct seen seen[KEYS];
     struct tx **txs; /* owned; txs[id - 1] */
     size_t n_txs, open_txs;
+    uint64_t announced_term; /* its leader has an announced transaction open; 0 = none */
 
     struct slot *slots; /* by index */
     size_t cap_slots;

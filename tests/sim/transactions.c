@@ -15,6 +15,8 @@
  *
  * In some runs most transactions take the write lease, and some holders pause or die.  One that
  * still holds the lease when its COMMIT is proposed must not conflict.
+ *
+ * In some runs a few set heartbeat, so that the notice of replays comes and goes.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -31,6 +33,7 @@ enum {
     AT_ONCE = 4,
     AT_ONCE_WITH_LEASES = 12, /* so that a queue forms */
     TRIES = 30,
+    FIRST_HEARTBEAT_SEED = 2000000, /* the witnesses of mutants are below it */
     AGAIN_US = 250 * MS,
     LATE_US = 2000 * MS,
     HELD_US = 3000 * MS,
@@ -69,6 +72,7 @@ struct call { /* while a host has it */
     struct host *host;
     struct tx *tx;
     enum step step;
+    uint64_t term, since_ms; /* on the host, when it received the call */
 };
 
 static uint64_t below(struct sim *w, uint64_t n)
@@ -87,6 +91,8 @@ void transactions_init(struct sim *w)
     /* By the seed itself, so that the others do what they did before there were any. */
     w->c.leases = !w->plain && w->seed % 10 == 2;
     w->c.transactions = w->c.leases || (!w->plain && w->seed % 5 == 4);
+    w->c.heartbeats =
+        w->c.transactions && w->seed >= FIRST_HEARTBEAT_SEED && w->seed / 10 % 2 == 0;
 }
 
 /* --- the sink ------------------------------------------------------------------ */
@@ -172,6 +178,8 @@ static void read_answered(struct sim *w, const struct call *c)
     } else if (!code) {
         t->read[t->n_read++] = odd ? 1 : c->rows.values[0];
         t->ticket = c->rows.id;
+        if (t->ticket && c->query.heartbeat)
+            replays_check_acknowledged(c->host, c->term, c->since_ms);
         memcpy(t->names[c->step + 1], c->q.tx, REQUEST_TX_MAX);
         go_to(w, t, c->step + 1);
     }
@@ -233,6 +241,8 @@ static void call_fill(struct call *c)
     c->query.tx = arena_strdup(a, t->names[c->step]);
     c->query.tx_opens = c->step == STEP_OPEN;
     c->query.tx_writes = c->query.rows = true;
+    c->query.heartbeat = c->host->w->c.heartbeats && t->id % 4 == 0;
+    c->query.replay = c->query.heartbeat && t->id % 5 == 0;
     /* With another transaction's settings, it writes 0 instead of its id. */
     bool heeds_case = t->id % 7 == 0;
     if (heeds_case || t->id % 7 == 1)
@@ -277,6 +287,8 @@ static void submit(struct host *h, struct tx *t, enum step step)
     c->host = h;
     c->tx = t;
     c->step = step;
+    c->term = raft_term(h->raft);
+    c->since_ms = host_now_ms(h);
     c->rows.sink.ops = &rows_ops;
     call_fill(c);
     c->q.request = &c->query;
