@@ -223,6 +223,15 @@ static uint64_t space_left_to_file(struct space *s, uint64_t *all)
 
 /* New rows take what is unused, but what they go through on their way there takes some of
  * what is left, too. */
+static bool space_database_is_below(const struct space *s)
+{
+    uint64_t left = s->database.left, least = s->database.least;
+
+    return left != UINT64_MAX &&
+           (left < least / 4 ||
+            space_is_below(s->database.low, left + s->database.unused, least));
+}
+
 bool space_database_low(struct space *s, uint64_t now_ms, bool *changed)
 {
     enum { LOOK_LEAST_MS = 10 }; /* to ask for the memory takes more than for a disk */
@@ -230,13 +239,12 @@ bool space_database_low(struct space *s, uint64_t now_ms, bool *changed)
     uint64_t all, left, ms;
 
     *changed = false;
-    if (now_ms < s->database.look_ms) return was;
+    /* Pages that a DELETE has freed count at once. */
+    if (now_ms < s->database.look_ms && (!was || space_database_is_below(s))) return was;
     left = s->database.path ? space_left_to_file(s, &all) : process_memory_left(&all);
     s->database.left = left;
     s->database.least = s->database.path ? space_low_bytes(all) : space_low_memory(all);
-    s->database.low = left != UINT64_MAX &&
-                      (left < s->database.least / 4 ||
-                       space_is_below(was, left + s->database.unused, s->database.least));
+    s->database.low = space_database_is_below(s);
     *changed = s->database.low != was;
     ms = left > s->database.least ? (left - s->database.least) >> 20 : 0;
     if (s->database.low || ms > SPACE_LOOK_MS) ms = SPACE_LOOK_MS;

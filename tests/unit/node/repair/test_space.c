@@ -123,7 +123,7 @@ static void what_is_unused_inside_the_database_is_room(void **state)
     assert_true(space_database_low(&s, 1 + SPACE_LOOK_MS, &changed));
     assert_true(changed);
     s.database.unused = 20 * MB;
-    assert_false(space_database_low(&s, 1 + 2 * SPACE_LOOK_MS, &changed));
+    assert_false(space_database_low(&s, 2 + SPACE_LOOK_MS, &changed)); /* at once */
     assert_true(changed);
     s.database.bytes = 39 * MB + MB / 2; /* too little to get them there */
     assert_true(space_database_low(&s, 1 + 3 * SPACE_LOOK_MS, &changed));
