@@ -137,3 +137,44 @@ def test_a_table_that_is_emptied_during_the_comparison_counts_as_changed(app, no
     relay.plan([Fault("OFFSET 100000", "before", "kill", 0)])
     assert finish_job(db, 2) == STALE
     assert relay.counts["kill"] == 1
+
+
+REBINDING = {
+    "temp-copy": (OPEN_JOBS, "main.jobs", ["CREATE TEMP TABLE jobs AS SELECT * FROM jobs"]),
+    "temp-view": (OPEN_JOBS, "main.jobs", ["CREATE TEMP VIEW jobs AS SELECT column1 AS id, 0 AS done FROM (VALUES (1), (2), (3))"]),
+    "rename": (OPEN_JOBS, "older", ["ALTER TABLE jobs RENAME TO old", "CREATE TABLE jobs AS SELECT * FROM old", "ALTER TABLE old RENAME TO older"]),
+    "rename-behind-view": ("SELECT id FROM v", "old", ["BEGIN", "ALTER TABLE jobs RENAME TO old", "CREATE TABLE jobs(id, done)", "COMMIT"]),
+    "other-view": ("SELECT id FROM v", "jobs", ["DROP VIEW v", "CREATE VIEW v AS SELECT column1 AS id FROM (VALUES (1), (2), (3))"])}
+
+
+@costly_with_replica
+@pytest.mark.usefixtures("each_route")
+@pytest.mark.parametrize("in_transaction", [False, True], ids=["autocommit", "inherited"])
+@pytest.mark.parametrize("query, table, ddl", REBINDING.values(), ids=REBINDING)
+def test_a_read_keeps_its_tables_when_the_connection_renames_or_shadows_them(app, node, query, table, ddl, in_transaction):
+    create_jobs(node, 10)
+    node.execute("CREATE VIEW v AS " + OPEN_JOBS)
+    db = app.connect()
+    if in_transaction:
+        db("BEGIN IMMEDIATE")
+        ddl = [sql for sql in ddl if sql not in ("BEGIN", "COMMIT")] + ["COMMIT"]
+    start(db, query)
+    if not in_transaction:
+        node.execute(UNRELATED)
+        assert db(UNRELATED) == []
+    for sql in ddl:
+        assert db(sql) == [], sql
+    node.execute(UNRELATED)
+    assert db(f"UPDATE {table} SET done = 0 WHERE id = 1") == []
+    node.execute(f"UPDATE {table} SET done = 5 WHERE id = 2")
+    assert db(f"UPDATE {table} SET done = 1 WHERE id = 2") == STALE
+    assert node.query(f"SELECT done FROM {table} WHERE id = 2") == [[5]]
+
+
+def test_unrelated_ddl_leaves_a_read_repeatable(app, node):
+    create_jobs(node, 10)
+    db = app.connect()
+    start(db)
+    db("CREATE TEMP TABLE other(v)", "ALTER TABLE log RENAME TO journal", "ALTER TABLE jobs ADD COLUMN note")
+    node.execute("UPDATE jobs SET done = 5 WHERE id = 9")
+    assert finish_job(db, 1) == []

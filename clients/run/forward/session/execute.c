@@ -268,7 +268,7 @@ static int execute_remote(struct statement *t)
     if (code) return execute_explain_failure(t);
     if (t->plan.kind == PLAN_QUERY || t->plan.kind == PLAN_DML)
         return execute_check_columns(t, &query);
-    if (t->plan.kind == PLAN_DDL) schema_apply(s, query.sql);
+    if (t->plan.kind == PLAN_DDL) schema_apply(s, &t->plan, query.sql);
     if (t->plan.kind == PLAN_PRAGMA) execute_follow_pragma(t);
     return SQLITE_OK;
 }

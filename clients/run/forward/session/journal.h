@@ -9,7 +9,8 @@ struct journal_entry {
     struct journal_entry *next;
     uint64_t digest;
     bool writes, spares_main, is_control;
-    bool differs; /* a snapshot's read that is checked by its tables instead */
+    bool differs;    /* a snapshot's read that is checked by its tables instead */
+    bool is_rebound; /* see read_binding.h */
     const struct table_watch *watch; /* of a snapshot's read; may be NULL */
     size_t len;
     uint8_t request[];

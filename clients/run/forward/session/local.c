@@ -281,7 +281,7 @@ int local_run(struct statement *t, const char *cause)
     if (l.writes) s->running.suspended_keys = keys;
     if (!code && copies) code = local_check(&l);
     if (!code) code = copies ? local_run_on_copy(&l) : local_step(t);
-    if (!code && l.create) schema_apply(s, l.create);
+    if (!code && l.create) schema_apply(s, &t->plan, l.create);
     sqlite3_free(l.create);
     if (l.writes) s->running.suspended_keys = false;
     mirror_configure(s, SQLITE_DBCONFIG_ENABLE_FKEY, keys);

@@ -5,7 +5,7 @@
 
 #include "clients/run/common/channel.h"
 #include "clients/run/forward/session/mirror.h"
-#include "clients/run/forward/session/plan.h"
+#include "clients/run/forward/session/read_binding.h"
 #include "core/base/map.h"
 
 /* Virtual tables come first, because they create and drop their shadow tables. */
@@ -218,11 +218,18 @@ int schema_ensure(struct session *s)
     return s->has_schema ? SQLITE_OK : schema_verify(s);
 }
 
-void schema_apply(struct session *s, const char *sql)
+void schema_apply(struct session *s, const struct plan *plan, const char *sql)
 {
+    /* A new object in main changes the meaning of no name. */
+    bool may_rebind =
+        s->snapshot.readers &&
+        (!plan->writes_main || sqlite3_strnicmp(plan_skip_blanks(sql), "CREATE", 6) != 0);
+    struct read_bindings bindings = {0};
     uint32_t before = mirror_read_pragma(s, "schema_version");
 
+    if (may_rebind) read_bindings_note(s, &bindings);
     if (mirror_query(s, NULL, "%s", sql)) s->has_schema = false;
+    if (may_rebind) read_bindings_follow(s, &bindings);
     /* If the server counts differently, it rejects the next request as stale. */
     schema_set_version(s, s->schema_version + mirror_read_pragma(s, "schema_version") -
                               before);

@@ -61,9 +61,8 @@ void snapshot_release(struct session *s)
 {
     if (s->snapshot.readers || tx_is_open(&s->tx)) return;
     if (!s->remote.in_transaction) heartbeat_stop(&s->remote.heartbeat);
-    if (s->snapshot.reads.n || s->snapshot.reads.incomplete) {
+    if (s->snapshot.reads.n || s->snapshot.reads.incomplete)
         journal_clear(&s->snapshot.reads);
-        table_watch_clear(&s->snapshot.watches);
-    }
+    table_watch_clear(&s->snapshot.watches);
     snapshot_move(s, 0);
 }

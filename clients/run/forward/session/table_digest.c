@@ -20,7 +20,7 @@ static bool table_digest_add_roots(struct session *s, const struct journal_entry
 {
     struct arena arena = {0};
     struct footprint f = {0};
-    const char *sql = journal_sql(entry, &arena);
+    const char *sql = table_watch_sql(entry, &arena);
     bool complete = sql && !plan_find_footprint(s, sql, &f) && !f.uses_virtual;
 
     if (complete) buf_printf(roots, "%s", (const char *)f.roots[0].data);

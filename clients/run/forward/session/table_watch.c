@@ -28,8 +28,7 @@ static const struct table_watch *table_watch_share(struct table_watches *watches
 }
 
 /* The tables are named, because the server may lack the read's functions or collations. */
-static const struct table_watch *table_watch_of_roots(struct session *s,
-                                                      const char *roots)
+const struct table_watch *table_watch_of_roots(struct session *s, const char *roots)
 {
     struct spool names = {0};
     sqlite3_str *text = sqlite3_str_new(NULL);
@@ -52,6 +51,17 @@ static const struct table_watch *table_watch_of_roots(struct session *s,
     return watch;
 }
 
+bool table_watch_is_pragma(const char *sql)
+{
+    return !sqlite3_strnicmp(plan_skip_blanks(sql), "PRAGMA", 6);
+}
+
+const char *table_watch_sql(const struct journal_entry *read, struct arena *arena)
+{
+    if (!read->is_rebound) return journal_sql(read, arena);
+    return read->watch ? read->watch->sql : NULL;
+}
+
 static const struct table_watch *table_watch_of_read(struct session *s,
                                                      const struct journal_entry *read)
 {
@@ -60,9 +70,8 @@ static const struct table_watch *table_watch_of_read(struct session *s,
     struct footprint f = {0};
     const char *sql = journal_sql(read, &arena);
 
-    /* Preparing a PRAGMA may apply it. Only the server knows what a virtual table reads. */
-    if (sql && sqlite3_strnicmp(plan_skip_blanks(sql), "PRAGMA", 6) != 0 &&
-        !plan_find_footprint(s, sql, &f))
+    /* Only the server knows what a virtual table reads. */
+    if (sql && !table_watch_is_pragma(sql) && !plan_find_footprint(s, sql, &f))
         watch = f.uses_virtual ? table_watch_share(&s->snapshot.watches, sql)
                                : table_watch_of_roots(s, (const char *)f.roots[0].data);
     plan_fini_footprint(&f);
@@ -77,14 +86,15 @@ static void table_watch_add_reads(struct session *s)
     for (struct journal_entry *read = watches->last_read ? watches->last_read->next
                                                          : s->snapshot.reads.first;
          read; read = read->next) {
-        read->watch = table_watch_of_read(s, read);
+        if (!read->is_rebound) read->watch = table_watch_of_read(s, read);
         watches->last_read = read;
     }
 }
 
 int table_watch_check(struct session *s, struct query *next, bool *any_in_doubt)
 {
-    bool server_knows = true;
+    /* Before a replay, the server lacks the transaction's DDL, which the watches reflect. */
+    bool server_knows = !tx_has_written(&s->tx) || !s->schema_uncommitted;
 
     table_watch_add_reads(s);
     for (struct table_watch *watch = s->snapshot.watches.first; watch;

@@ -28,6 +28,13 @@ int table_watch_check(struct session *s, struct query *next, bool *any_in_doubt)
 /* Call when the reads are freed. */
 void table_watch_clear(struct table_watches *watches);
 
+/* Of the tables with these root pages in the mirror, as ",2,5". NULL if there are too many. */
+const struct table_watch *table_watch_of_roots(struct session *s, const char *roots);
+/* SQL that uses the read's tables in the mirror's schema, or NULL if there is none. */
+const char *table_watch_sql(const struct journal_entry *read, struct arena *arena);
+/* Preparing a PRAGMA may apply it, so it has no footprint. */
+bool table_watch_is_pragma(const char *sql);
+
 static inline bool table_watch_is_unchanged(const struct journal_entry *read)
 {
     return read->watch && read->watch->unchanged;
