@@ -178,3 +178,32 @@ def test_unrelated_ddl_leaves_a_read_repeatable(app, node):
     db("CREATE TEMP TABLE other(v)", "ALTER TABLE log RENAME TO journal", "ALTER TABLE jobs ADD COLUMN note")
     node.execute("UPDATE jobs SET done = 5 WHERE id = 9")
     assert finish_job(db, 1) == []
+
+
+def test_a_read_keeps_a_virtual_table_that_the_connection_shadows_with_another(app, node):
+    db = app.connect()
+    for name in "notes", "spare":
+        db(f"CREATE VIRTUAL TABLE {name} USING fts5(text)", f"INSERT INTO {name} VALUES('a'), ('b')")
+    db("CREATE TABLE log(v)")
+    start(db, "SELECT text FROM notes")
+    db("ALTER TABLE spare RENAME TO other")
+    node.execute(UNRELATED)
+    assert db("CREATE TEMP VIEW notes AS SELECT text FROM other") == []
+    node.execute("UPDATE notes SET text = 'x'")
+    assert db("UPDATE main.notes SET text = 'b2' WHERE rowid = 2") == STALE
+
+
+@pytest.mark.parametrize("original, replacement", [
+    (["CREATE VIEW work AS SELECT * FROM jobs"], ["DROP VIEW work", "CREATE VIEW work AS SELECT * FROM spare"]),
+    (["CREATE TABLE work AS SELECT * FROM jobs"],
+     ["DROP TABLE work", "CREATE VIEW work AS SELECT id, (SELECT done FROM spare WHERE id = jobs.id) done FROM jobs"])], ids=["view", "table"])
+def test_a_read_follows_a_view_with_which_another_client_replaces_its_source(app, node, original, replacement):
+    create_jobs(node, 3)
+    db = app.connect()
+    db("CREATE TABLE spare AS SELECT * FROM jobs", *original)
+    start(db, "SELECT id, done FROM work")
+    for sql in replacement:
+        node.execute(sql)
+    assert db(UNRELATED) == []
+    node.execute("UPDATE spare SET done = 5 WHERE id = 2")
+    assert db("UPDATE spare SET done = 1 WHERE id = 2") == STALE

@@ -21,6 +21,37 @@ struct bound_sql {
     bool is_compared, has_changed;
 };
 
+/* A virtual table has no root page, so those of its shadow tables stand for it. */
+static bool read_binding_add_shadows(struct session *s, struct footprint *read)
+{
+    struct buf *roots = &read->roots[0];
+    struct spool tables = {0};
+    int code = mirror_query(s, &tables,
+                            "SELECT format('SELECT * FROM main.\"%%w\"', v.name), "
+                            "group_concat(',' || t.rootpage, '') "
+                            "FROM main.sqlite_master v, pragma_table_list l, "
+                            "main.sqlite_master t WHERE v.type = 'table' AND "
+                            "v.rootpage = 0 AND l.type = 'shadow' AND instr(l.name, "
+                            "v.name || '_') = 1 AND t.name = l.name GROUP BY v.name");
+
+    roots->len--; /* the terminator */
+    while (!code && spool_next_row(&tables)) {
+        const char *scan = spool_take(&tables).data, *shadows = spool_take(&tables).data;
+        struct footprint f;
+
+        if (!plan_find_footprint(s, scan, &f) &&
+            strstr((const char *)read->virtual_tables.data,
+                   (const char *)f.virtual_tables.data))
+            buf_printf(roots, "%s", shadows);
+        plan_fini_footprint(&f);
+    }
+    buf_append_u8(roots, 0);
+    bool complete = !code && !tables.error && !roots->error;
+
+    spool_clear(&tables);
+    return complete;
+}
+
 static struct binding read_binding_find(struct session *s, const char *sql,
                                         struct arena *arena)
 {
@@ -29,6 +60,7 @@ static struct binding read_binding_find(struct session *s, const char *sql,
     struct spool rows = {0};
 
     if (!table_watch_is_pragma(sql) && !plan_find_footprint(s, sql, &f) &&
+        (!f.uses_virtual || read_binding_add_shadows(s, &f)) &&
         !mirror_query(s, &rows, TABLE_ROOTS, (const char *)f.roots[0].data) &&
         spool_next_row(&rows))
         binding = (struct binding){arena_strdup(arena, spool_take(&rows).data),

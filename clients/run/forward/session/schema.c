@@ -194,6 +194,7 @@ int schema_verify(struct session *s)
 
     if (!code) code = schema_read(s, &theirs, true);
     if (!code) code = schema_reconcile(s, &theirs);
+    s->snapshot.watches.last_read = NULL; /* a view may have other tables now */
     if (!code) code = schema_set_version(s, version);
     if (!code && !tx_has_written(&s->tx) && !*s->schema_gap) schema_save_image(s);
     s->has_schema |= !code;

@@ -27,7 +27,8 @@ static const struct table_watch *table_watch_share(struct table_watches *watches
     return watches->first = watch;
 }
 
-/* The tables are named, because the server may lack the read's functions or collations. */
+/* The tables are named, because the server may lack the read's functions or collations.
+ * DISTINCT keeps every column in the plan, in case a name has become that of a view. */
 const struct table_watch *table_watch_of_roots(struct session *s, const char *roots)
 {
     struct spool names = {0};
@@ -39,8 +40,9 @@ const struct table_watch *table_watch_of_roots(struct session *s, const char *ro
 
     sqlite3_str_appendall(text, UNCOUNTED "SELECT 1");
     while (spool_next_row(&names))
-        sqlite3_str_appendf(text, ", EXISTS(SELECT 1 FROM main.\"%w\")",
-                            (const char *)spool_take(&names).data);
+        sqlite3_str_appendf(
+            text, ", (SELECT count(*) FROM (SELECT DISTINCT * FROM main.\"%w\"))",
+            (const char *)spool_take(&names).data);
     char *sql = sqlite3_str_finish(text);
     const struct table_watch *watch = !code && !names.error && sql
                                           ? table_watch_share(&s->snapshot.watches, sql)
@@ -91,6 +93,31 @@ static void table_watch_add_reads(struct session *s)
     }
 }
 
+/* The snapshot may move past another client's DDL, which requests on a snapshot do not detect.
+ * Later checks must not take a view's tables from its old definition. */
+static int table_watch_check_views(struct session *s, struct query *next)
+{
+    struct spool rows = {0};
+    int code =
+        mirror_query(s, &rows,
+                     "SELECT %Q || group_concat('(' || quote(sql) || ')') || ' EXCEPT "
+                     "SELECT sql FROM main.sqlite_master' FROM main.sqlite_master "
+                     "WHERE type = 'view' GROUP BY type",
+                     UNCOUNTED "VALUES ");
+
+    if (!code && spool_next_row(&rows)) {
+        struct query q = {.sql = spool_take(&rows).data};
+        bool outdated = remote_command(s, &q, tx_has_written(&s->tx)) || q.digest;
+
+        if (!replay_continues(s, &q, next))
+            code = s->code;
+        else if (outdated)
+            s->has_schema = false;
+    }
+    spool_clear(&rows);
+    return code ? code : session_status(s, SQLITE_OK);
+}
+
 int table_watch_check(struct session *s, struct query *next, bool *any_in_doubt)
 {
     /* Before a replay, the server lacks the transaction's DDL, which the watches reflect. */
@@ -112,7 +139,8 @@ int table_watch_check(struct session *s, struct query *next, bool *any_in_doubt)
     for (const struct journal_entry *read = s->snapshot.reads.first; read;
          read = read->next)
         *any_in_doubt |= !table_watch_is_unchanged(read);
-    return session_status(s, SQLITE_OK);
+    return *any_in_doubt ? table_watch_check_views(s, next)
+                         : session_status(s, SQLITE_OK);
 }
 
 void table_watch_clear(struct table_watches *watches)
