@@ -56,7 +56,7 @@ struct mem_file {
     bool wal;
 
     _Atomic(struct leaf *) root[SLOTS];
-    _Atomic uint64_t size;
+    _Atomic uint64_t size, mapped_bytes;
     struct io_file *overflow; /* owned; NULL: all is in memory */
     const char *scratch_dir;  /* borrowed; for that */
 
@@ -164,6 +164,7 @@ static uint8_t *mem_chunk_make(struct mem_file *f, uint64_t n, bool disk)
                      MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
         if (chunk == MAP_FAILED) return NULL;
         atomic_store_explicit(&leaf->chunk[n % SLOTS], chunk, memory_order_release);
+        atomic_fetch_add(&f->mapped_bytes, CHUNK_BYTES);
     }
     return chunk;
 }
@@ -749,6 +750,15 @@ void vfs_mem_free(struct db_vfs_mem *m)
 sqlite3_vfs *vfs_mem_vfs(struct db_vfs_mem *m)
 {
     return &m->vfs;
+}
+
+uint64_t vfs_mem_mapped_bytes(struct db_vfs_mem *m, const char *name)
+{
+    pthread_mutex_lock(&m->mutex);
+    struct mem_file *f = mem_file_find(m, name);
+    uint64_t bytes = f ? atomic_load(&f->mapped_bytes) : 0;
+    pthread_mutex_unlock(&m->mutex);
+    return bytes;
 }
 
 uint64_t vfs_mem_size(struct db_vfs_mem *m, const char *name)

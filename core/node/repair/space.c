@@ -229,7 +229,8 @@ static bool space_database_is_below(const struct space *s)
 
     return left != UINT64_MAX &&
            (left < least / 4 ||
-            space_is_below(s->database.low, left + s->database.unused, least));
+            space_is_below(s->database.low, left + s->database.unused + s->database.spare,
+                           least));
 }
 
 bool space_database_low(struct space *s, uint64_t now_ms, bool *changed)
@@ -243,6 +244,10 @@ bool space_database_low(struct space *s, uint64_t now_ms, bool *changed)
     if (now_ms < s->database.look_ms && (!was || space_database_is_below(s))) return was;
     left = s->database.path ? space_left_to_file(s, &all) : process_memory_left(&all);
     s->database.left = left;
+    s->database.spare =
+        all == process_address_space() && s->database.mapped > s->database.bytes
+            ? s->database.mapped - s->database.bytes
+            : 0;
     s->database.least = s->database.path ? space_low_bytes(all) : space_low_memory(all);
     s->database.low = space_database_is_below(s);
     *changed = s->database.low != was;

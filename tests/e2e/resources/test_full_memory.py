@@ -173,3 +173,18 @@ def test_a4_a_write_beyond_a_containers_memory_does_not_end_its_node(make_node):
     assert "error" not in answers[0] and most < limit, (most, answers)
     node.kill().start(command=[*contained, *node.command()])
     assert node.one("SELECT count(*) FROM t WHERE length(b) = 1000001") == 170
+
+
+def test_a4_address_space_that_a_vacuum_has_emptied_is_used_again(make_node):
+    node = make_node().start()
+    node.execute("CREATE TABLE t (i INTEGER PRIMARY KEY, b)")
+    allow(node, 200 << 20)
+    n, _ = fill(node)
+    node.execute("DELETE FROM t WHERE i > 10")
+    wait_until(lambda: write(node) is None, "writes to be accepted again")
+    node.execute("VACUUM")
+    assert node.post("/snapshot").status == 200
+    assert node.one("PRAGMA freelist_count") == 0
+    for _ in range(n // 2):
+        wait_until(lambda: write(node) is None, "a write to be accepted")
+    assert "could not apply" not in node.log()
