@@ -16,7 +16,7 @@ include tests/dist/dist.mk
 
 test-released-clients: ## run the latest release's client tests, with its clients and the current ones (T=name)
 	@bash deploy/build/install-packages $(PACKAGES) $(PACKAGES_CLIENTS)
-	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl $(RUN_TEST_SOURCES)
+	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl go-cache $(RUN_TEST_SOURCES)
 	@T="$(T)" bash tests/released_clients/run
 
 deps-test: ; @bash deploy/build/install-packages $(PACKAGES_TEST)

@@ -12,7 +12,7 @@ DIR_PROGRAMS      := build/clients/pocketbase/base $(if $(RUN_FULL),build/client
 
 test-clients: ## install dependencies, build, test the drivers and third-party clients (T=name)
 	@bash deploy/build/install-packages $(PACKAGES) $(PACKAGES_CLIENTS)
-	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl $(RUN_TEST_SOURCES) $(PAGES_PROGRAMS) $(DIR_PROGRAMS)
+	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl go-cache $(RUN_TEST_SOURCES) $(PAGES_PROGRAMS) $(DIR_PROGRAMS)
 	@PATH="$(CLIENTS_ENV)/bin:$$PATH" PYTHON="$(CLIENTS_ENV)/bin/python" SUITE=clients REQUIRE_TOOLS=1 \
 	    VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-e2e
 
@@ -28,6 +28,10 @@ build/clients/bin/grpcurl: | build/clients/installed
 	elif command -v micromamba && micromamba create -y -q -p "$(CLIENTS_ENV)/conda" -c conda-forge grpcurl; then \
 	    ln -sf ../conda/bin/grpcurl $@; \
 	else GOBIN="$(CLIENTS_ENV)/bin" go install github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.1; fi
+
+# Several test files build Go programs at once. With an empty cache, each would compile gRPC and the standard library.
+go-cache:
+	@cd tests/clients/go && go build -buildvcs=false ./... && go test -c -vet=off -o /dev/null .
 
 # Only Django's source package has its tests.
 build/clients/django/unpacked: build/clients/installed
@@ -74,4 +78,4 @@ test-rqlite-run: ## test rqlite-run with Gitea, Home Assistant, more of Django's
 	        bash tests/lib/run-e2e $(CURDIR)/tests/clients/test_run_{changed_tables,legacy_locking,library,locking,replica,transactions}.py || exit; \
 	done
 
-.PHONY: test-clients test-rqlite-run
+.PHONY: go-cache test-clients test-rqlite-run
