@@ -55,19 +55,22 @@ static struct clock_vfs *vfs_clock_of(sqlite3_vfs *v)
     return v->pAppData;
 }
 
-/* Behind the base's own struct of a file. */
+/* Behind the base's own struct of a file. Its size must not change: SQLite allocates it with each
+ * pager, and allocations count as steps, which have to agree with those of earlier releases. */
 struct clock_file {
     sqlite3_io_methods methods; /* the base's, but for some */
     const sqlite3_io_methods *base;
     struct db_room *room;
-    struct db_sums *sums;       /* owned reference; may be NULL */
-    struct frame_buffer frames; /* of a WAL on disk, which has sums */
+    struct db_sums *sums; /* owned reference; may be NULL */
     bool wal;
-    bool writes;              /* it has the write lock */
-    int pinned;               /* regions of the wal-index */
-    uint64_t size;            /* of a temporary file */
-    struct temp_sums temp;    /* the same */
-    char name[TEMP_NAME_MAX]; /* the same */
+    bool writes;           /* it has the write lock */
+    int pinned;            /* regions of the wal-index */
+    uint64_t size;         /* of a temporary file */
+    struct temp_sums temp; /* the same */
+    union {
+        char name[TEMP_NAME_MAX];   /* the same */
+        struct frame_buffer frames; /* of a file with sums; only a WAL fills it */
+    };
 };
 
 static struct clock_file *vfs_clock_behind(sqlite3_file *file)
@@ -331,7 +334,6 @@ static void vfs_clock_watch(struct clock_file *f, sqlite3_file *file,
     f->base = file->pMethods;
     f->room = c->room;
     f->sums = NULL;
-    f->frames = (struct frame_buffer){.write = vfs_clock_write_through};
     f->wal = (flags & SQLITE_OPEN_WAL) != 0;
     f->writes = false;
     f->pinned = 0;
@@ -355,6 +357,7 @@ static void vfs_clock_watch(struct clock_file *f, sqlite3_file *file,
     if (!temporary && c->sums && flags & (SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_WAL))
         f->sums = sums_ref(c->sums);
     if (f->sums) {
+        f->frames = (struct frame_buffer){.write = vfs_clock_write_through};
         f->methods.xRead = vfs_clock_summed_read;
         f->methods.xTruncate = vfs_clock_summed_truncate;
         f->methods.xClose = vfs_clock_summed_close;
