@@ -1,5 +1,5 @@
 /*
- * Read leases (docs/internals/read-lease-protocol.md), rules 2, 3, 4 and 6: one listed holder, a
+ * Read leases (core/raft/consensus/read-lease-protocol.md), rules 2, 3, 4 and 6: one listed holder, a
  * leader with one entry, and its successor. That entry may drop the holder from the configuration.
  *
  * Raft itself is assumed: only the newest leader reaches a quorum, and a successor has what a

@@ -1,5 +1,5 @@
 /*
- * The verdict protocol of docs/internals/cancellation.md, for Spin. Run tests/model/check.
+ * The verdict protocol of core/node/duties/cancellation.md, for Spin. Run tests/model/check.
  *
  * Two entries are committed: one with statements 1 and 2, and one with statement 3. The log
  * below holds only their verdicts. Raft and invariant E9 are assumed.

@@ -1,4 +1,4 @@
-"""Cancelling writes that are already in the log (docs/internals/cancellation.md). SEED varies the random test."""
+"""Cancelling writes that are already in the log [cancellation#protocol]. SEED varies the random test."""
 import json
 import os
 import random
