@@ -138,7 +138,8 @@ static void call_on_timer(evutil_socket_t fd, short what, void *arg)
 
     (void)fd;
     (void)what;
-    if (client_now_ns() >= c->deadline_ns)
+    /* The deadline of a held call may move. */
+    if (client_now_ns() >= c->deadline_ns && list_empty(&c->pipelined.held))
         call_give_up(c);
     else
         call_place(c);

@@ -204,7 +204,10 @@ enum rqlite_code rqlite_conn_run(struct rqlite_call **out, struct rqlite_conn *c
     conn->call->conn = conn;
     conn->call->any_node = conn->last.autocommit && (request->level == RQLITE_NONE ||
                                                      request->level == RQLITE_AUTO);
-    call_place(conn->call);
+    if (conn->last.autocommit)
+        counters_place_in_order(conn->call);
+    else
+        call_place(conn->call);
     loop_changed(conn->db);
     return RQLITE_OK;
 }

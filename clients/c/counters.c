@@ -95,6 +95,18 @@ void counters_on_error(struct rqlite_call *c, const char *text)
         c->db->schema.state = SCHEMA_READS_COUNTERS;
 }
 
+static void counters_hold(struct rqlite_call *c)
+{
+    c->pipelined.waiting_since_ns = client_now_ns();
+    list_push_back(&c->db->held, &c->pipelined.held);
+}
+
+void counters_place_in_order(struct rqlite_call *c)
+{
+    if (!list_empty(&c->db->held)) counters_hold(c);
+    call_place(c);
+}
+
 void counters_place(struct rqlite_call *c, const struct rqlite_request *r)
 {
     struct rqlite *db = c->db;
@@ -113,7 +125,7 @@ void counters_place(struct rqlite_call *c, const struct rqlite_request *r)
     if (c->sets_counters) counters_track_schema(c, r);
     if (p->reads_counters || (p->appends && db->schema.state != SCHEMA_PLAIN) ||
         (is_logged && !list_empty(&db->held)))
-        list_push_back(&db->held, &p->held);
+        counters_hold(c);
     call_place(c);
 }
 
@@ -138,12 +150,26 @@ static bool counters_are_deadlocked(const struct rqlite *db)
     return false;
 }
 
+/* A long queue takes longer than any timeout, so only the wait since the last response counts. */
+static void counters_extend_deadline(struct rqlite_call *c)
+{
+    uint64_t responded_ns = c->db->write_responded_ns;
+    struct pipelined *p = &c->pipelined;
+
+    if (responded_ns <= p->waiting_since_ns) return;
+    if (__builtin_add_overflow(c->deadline_ns, responded_ns - p->waiting_since_ns,
+                               &c->deadline_ns))
+        c->deadline_ns = UINT64_MAX;
+    p->waiting_since_ns = responded_ns;
+}
+
 bool counters_admit(struct rqlite_call *c)
 {
     struct rqlite *db = c->db;
     struct pipelined *p = &c->pipelined;
 
     if (list_empty(&p->held)) return true;
+    counters_extend_deadline(c);
     if (db->held.next != &p->held) return false;
     if (p->reads_counters || (p->appends && db->schema.state != SCHEMA_PLAIN)) {
         bool are_pending = counters_are_pending(db, &c->all);
@@ -188,6 +214,7 @@ void counters_on_message(struct rqlite_call *c, const Rqlite__Results *m)
     struct pipelined *p = &c->pipelined;
 
     if (!c->got_counters) p->previous = db->counters;
+    if (!list_empty(&db->held)) db->write_responded_ns = client_now_ns();
     if (m->n_counters > 0) {
         const Rqlite__Counters *last = m->counters[m->n_counters - 1];
         bool is_increment = p->appends && p->sent.total < 0;

@@ -192,6 +192,7 @@ struct rqlite_call {
     bool sets_counters, got_counters;
     struct pipelined {
         struct list held;          /* db->held, or nowhere */
+        uint64_t waiting_since_ns; /* of a held call, as far as its deadline counts */
         bool reads_counters;       /* so it waits for all earlier writes */
         bool appends;              /* the counters are not in the packed request */
         uint64_t settings;         /* as in the packed request */
@@ -244,6 +245,9 @@ bool counters_are_current(const struct rqlite *db);
 /* Place a new call of the client's own, now or once the counters that it needs are known.
  * r is NULL for a script. */
 void counters_place(struct rqlite_call *c, const struct rqlite_request *r);
+/* Place the first call of a transaction, or an autocommit call of a connection, after the held
+ * writes. Later calls must not wait, because those writes may be waiting for their lease. */
+void counters_place_in_order(struct rqlite_call *c);
 /* A call has ended or has its last message: held calls may be due. */
 void counters_release(struct rqlite *db);
 /* False if the call is held, and has to keep waiting. */
@@ -298,6 +302,7 @@ struct rqlite {
     int64_t timeout_ms;
     Rqlite__Counters counters;
     bool counters_unknown;
+    uint64_t write_responded_ns; /* the last response while calls were held */
     struct rqlite_call *awaited; /* the call that rqlite_next() blocks on, or NULL */
     struct { /* whether the schema reads a counter; valid until no write is pending */
         enum { SCHEMA_UNKNOWN, SCHEMA_PLAIN, SCHEMA_READS_COUNTERS } state;

@@ -145,7 +145,10 @@ static enum rqlite_code transaction_start(struct rqlite_call **out, struct rqlit
     tx->held = true;
     tx->wrote |= writes;
     tx->fate = (struct rqlite_error){0};
-    call_place(c);
+    if (how.opens)
+        counters_place_in_order(c);
+    else
+        call_place(c);
     loop_changed(tx->db);
     return RQLITE_OK;
 }

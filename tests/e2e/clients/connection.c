@@ -11,7 +11,8 @@
  *     .write SQL     use rqlite_write(), outside the connection
  *     .twice SQL     the same, pipelined behind a rqlite_execute() of it
  *     .pipeline A|B  rqlite_execute() of each before any response; prints each rowid,changes.
- *                    A leading ! selects rqlite_script(), and ? a strong read of an integer
+ *                    A leading ! selects rqlite_script(), ? a strong read of an integer,
+ *                    @ the connection, and ~ a timeout of 4 s
  */
 #include <inttypes.h>
 #include <rqlite.h>
@@ -73,7 +74,8 @@ static void write_twice(struct rqlite *db, const char *sql, struct rqlite_error 
     rqlite_free(call);
 }
 
-static void pipeline(struct rqlite *db, char *list, struct rqlite_error *error)
+static void pipeline(struct rqlite *db, struct rqlite_conn *conn, char *list,
+                     struct rqlite_error *error)
 {
     struct rqlite_call *calls[16];
     struct rqlite_event e;
@@ -88,6 +90,15 @@ static void pipeline(struct rqlite *db, char *list, struct rqlite_error *error)
             r.level = RQLITE_STRONG;
             n += !rqlite_query(&calls[n], db, &r, error);
             continue;
+        }
+        if (*sql == '@') {
+            s.sql++;
+            n += !rqlite_conn_run(&calls[n], conn, &r, error);
+            continue;
+        }
+        if (*sql == '~') {
+            s.sql++;
+            r.timeout_ms = 4000;
         }
         n += !(*sql == '!'
                    ? rqlite_script(&calls[n], db, sql + 1, strlen(sql + 1), NULL, error)
@@ -143,7 +154,7 @@ int main(int argc, char **argv)
         else if (strncmp(line, ".write", 6) == 0)
             rqlite_write(db, NULL, sql, NULL, 0, &error);
         else if (strncmp(line, ".pipeline ", 10) == 0)
-            pipeline(db, line + 10, &error);
+            pipeline(db, conn, line + 10, &error);
         else if (strncmp(line, ".twice", 6) == 0)
             write_twice(db, sql, &error);
         else

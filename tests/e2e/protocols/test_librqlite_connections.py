@@ -3,6 +3,8 @@ import json
 import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from types import SimpleNamespace
 
 import peer
 import pytest
@@ -10,6 +12,7 @@ from activity import CANCELLED, ENDLESS, ENDLESS_WRITE, SQLITE_INTERRUPT, backgr
 from conftest import wait_until
 from peer import Peer, field, hello, statements
 from protobuf_wire import select
+from proxy import Network
 from sql_lines import Program, build_c_client
 
 TABLE = "CREATE TABLE t(k INTEGER PRIMARY KEY, v UNIQUE)"
@@ -115,6 +118,24 @@ def test_pipelined_writes_give_the_schema_their_clients_counters(node, connect, 
         done = db.run(f".pipeline DELETE FROM t|{create}{writes}|?SELECT count(*) FROM log")
         assert (done.rows[-1], done.error) == ("3", "")
         assert node.query("SELECT v FROM log") == [[10], [20], [30]]
+
+
+@pytest.mark.parametrize("default", ["0", "changes()"])
+def test_a_connection_does_not_overtake_pipelined_writes(node, connect, default):
+    node.start().write("CREATE TABLE t(v)", f"CREATE TABLE log(v DEFAULT ({default}))")
+    assert not connect(node).run(".pipeline INSERT INTO t VALUES ('a')|INSERT INTO t VALUES ('b')|@UPDATE t SET v = upper(v)").error
+    assert node.query("SELECT v FROM t") == [["A"], ["B"]]
+
+
+def test_writes_that_wait_for_each_other_do_not_use_up_their_timeouts(node, connect):
+    with closing(Network()) as network:
+        port = network.add("1", node.raft)
+        node.start("-raft-adv-addr", f"127.0.0.1:{port}").write("CREATE TABLE t(v)", "CREATE TABLE log(v DEFAULT (changes()))")
+        db = connect(SimpleNamespace(raft=port))
+        assert not db.run(".write DELETE FROM t").error
+        network.delay("*", "1", 0.4)
+        db.run(".pipeline " + "|".join(f"~INSERT INTO t VALUES ({n})" for n in range(14)))
+        assert node.query("SELECT v FROM t") == [[n] for n in range(14)]
 
 
 def test_a_pipelined_write_does_not_wait_for_rows_that_the_program_reads_later(node, connect):
