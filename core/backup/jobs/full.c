@@ -416,7 +416,7 @@ static enum err full_probe(struct uploader_round *r, struct why *why)
 
 static enum err full_round(struct uploader_round *r, struct why *why)
 {
-    uint64_t index = past_data_index(node_past(r->chore->node));
+    uint64_t index = uploader_needed_index(r);
     enum err e = ERR_OK;
 
     metrics_add(r->chore->metrics, METRIC_store_num_provider_checks, 1);

@@ -146,11 +146,18 @@ static enum err incremental_list(struct incremental *k, struct why *why)
     return e ? err_wrap(why, e, "listing what is there") : ERR_OK;
 }
 
+static enum err incremental_mark(struct incremental *k)
+{
+    enum err e = past_look(node_past(k->node), &k->mark);
+
+    if (!k->r->config->defer_renewals) k->mark.data_index = k->mark.changed_index;
+    return e;
+}
+
 static bool incremental_listing_is_due(struct incremental *k)
 {
     return ++k->rounds > k->catalog.n / LISTED_A_ROUND &&
-           (k->r->check_is_due ||
-            past_data_index(node_past(k->node)) != k->mark.data_index);
+           (k->r->check_is_due || uploader_needed_index(k->r) != k->mark.data_index);
 }
 
 /* The mark comes after the listing: so nothing there is ahead of a leader. */
@@ -164,7 +171,7 @@ static enum err incremental_begin(struct incremental *k, struct why *why)
     if (k->listed_term != p.term || incremental_listing_is_due(k))
         e = incremental_list(k, why);
     k->log_bytes = past_log_bytes(node_past(k->node));
-    if (!e) e = past_look(node_past(k->node), &k->mark);
+    if (!e) e = incremental_mark(k);
     if (e) return e;
     if (k->mark.term != p.term) return ERR_NOT_LEADER;
     k->listed_term = p.term;
@@ -272,7 +279,7 @@ static enum err incremental_upload(struct incremental *k, const struct object_wr
     return ERR_OK;
 }
 
-/* Lease renewals wait for the next change of data. The last object must hold no such change
+/* Deferred lease renewals wait for the next change of data. The last object must hold no such change
  * itself, because its loss would go unnoticed. */
 static bool incremental_defers_log(const struct incremental *k, const struct link *end)
 {
@@ -409,7 +416,7 @@ static enum err incremental_open_snapshot(struct incremental *k,
 {
     struct chore_request q = {.snapshot = {.trailing = 0}};
     uint64_t term = k->mark.term;
-    enum err e = past_look(node_past(k->node), &k->mark);
+    enum err e = incremental_mark(k);
 
     if (e || k->mark.term != term) return ERR_NOT_LEADER;
     e = chore_ask(k->r->chore, serve_snapshot, &q, why);

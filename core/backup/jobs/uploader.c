@@ -79,8 +79,15 @@ static void uploader_failed(struct uploader *u, const struct why *why)
     metrics_add(u->chore.metrics, METRIC_uploader_num_uploads_fail, 1);
 }
 
-/* Lease renewals need no upload, so they count as stored. Scripts wait until this index has
- * reached db_applied_index. */
+uint64_t uploader_needed_index(const struct uploader_round *r)
+{
+    const struct past *past = node_past(r->chore->node);
+
+    return r->config->defer_renewals ? past_data_index(past) : past_changed_index(past);
+}
+
+/* Deferred lease renewals count as stored. Scripts wait until this index has reached
+ * db_applied_index. */
 static uint64_t uploader_covered_index(const struct uploader *u)
 {
     const struct past *past = node_past(u->chore.node);
@@ -90,7 +97,7 @@ static uint64_t uploader_covered_index(const struct uploader *u)
     uint64_t changed = past_changed_index(past);
 
     /* An entry that is still being applied may yet change data. */
-    if (past_data_index(past) > u->round.index) return u->round.index;
+    if (uploader_needed_index(&u->round) > u->round.index) return u->round.index;
     return MAX(u->round.index, MIN(changed, p.applied_index));
 }
 

@@ -48,6 +48,9 @@ struct uploader_round {
     uint64_t bytes; /* uploaded in this one; 0: there was nothing to do */
 };
 
+/* The last entry that needs an upload. */
+uint64_t uploader_needed_index(const struct uploader_round *r);
+
 struct uploader_mode {
     /* On every node, before the first round; may be NULL. */
     enum err (*start)(struct uploader_round *r, struct why *why);

@@ -107,6 +107,8 @@ static enum err config_read_backup(struct archive_config *c, const struct doc *d
     if (e || c->interval_ns <= 0)
         return why_set(why, ERR_INVALID,
                        "invalid interval: \"interval\" is a duration, such as \"5m\"");
+    /* A restore can name only the moments that an incremental backup has uploaded. */
+    c->defer_renewals = c->mode == ARCHIVE_FULL;
     e = fields_bool(&c->vacuum, d, "vacuum", why);
     if (!e) e = fields_bool(&c->store.no_read_back, d, "no_read_back", why);
     return e ? e : fields_bool(&c->no_compress, d, "no_compress", why);
@@ -163,6 +165,7 @@ static enum err config_read_incremental(struct archive_config *c, const struct d
     if (!e) e = fields_duration(&c->delta_interval_ns, d, "delta_interval", why);
     if (!e) e = fields_duration(&c->keep_for_ns, d, "keep_for", why);
     if (!e) e = fields_count(&c->keep_bases, d, "keep_bases", why);
+    if (!e) e = fields_bool(&c->defer_renewals, d, "defer_renewals", why);
     if (!e && (c->base_interval_ns <= 0 || c->delta_interval_ns <= 0 ||
                c->keep_for_ns < 0 || c->keep_bases == 0))
         e = why_set(
@@ -190,7 +193,7 @@ static enum err config_find_unknown(struct archive_config *c, const struct doc *
     static const char top[] =
         "version type sub mode timestamp interval vacuum no_compress no_read_back "
         "timeout continue_on_failure delta_interval base_interval keep_for keep_bases "
-        "until history recipients identity_file allow_plaintext";
+        "defer_renewals until history recipients identity_file allow_plaintext";
     static const char sub[] =
         "bucket path name endpoint ca_cert_file region access_key_id secret_access_key "
         "force_path_style part_size credentials_path project_id dir";

@@ -31,6 +31,7 @@ struct archive_config {     /* no text is NULL */
     bool vacuum, no_compress;
     int64_t base_interval_ns, delta_interval_ns, keep_for_ns; /* ARCHIVE_INCREMENTAL */
     uint64_t keep_bases;
+    bool defer_renewals; /* the lease renewals of rqlite-run cause no upload */
 
     /* ARCHIVE_RESTORE */
     int64_t timeout_ns;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/backup/store/config_keys.h"
 
+#include <fnmatch.h>
 #include <string.h>
 #include <strings.h>
 
@@ -25,14 +26,9 @@ static bool config_is_off(const struct doc *d)
            (d->type == DOC_INT && d->v.i == 0);
 }
 
-/* Prefixes, so that "server_side_encryption" and "web_identity_token_file" do not count. */
-static bool config_names_encryption(const char *key)
+static bool config_key_matches(const struct doc *member, const char *pattern)
 {
-    static const char *const prefixes[] = {"recipient", "identit", "encrypt", "age_"};
-
-    for (size_t i = 0; key && i < sizeof prefixes / sizeof *prefixes; i++)
-        if (strncasecmp(key, prefixes[i], strlen(prefixes[i])) == 0) return true;
-    return false;
+    return member->key && !fnmatch(pattern, member->key, FNM_EXTMATCH | FNM_CASEFOLD);
 }
 
 static bool config_has_age_key(const char *text)
@@ -42,18 +38,27 @@ static bool config_has_age_key(const char *text)
     return strstr(text, AGE_IDENTITY_PREFIX) != NULL;
 }
 
-bool config_asks_for_encryption(const struct doc *member)
+/* An age key, or the path of an identity, at any depth. */
+static bool config_holds_key(const struct doc *member)
 {
-    if (config_is_off(member)) return false;
-    /* A number is a switch, but not a key or a file: "age_days" does not count. */
-    if (config_names_encryption(member->key) &&
-        (member->type != DOC_INT || strncasecmp(member->key, "encrypt", 7) == 0))
-        return true;
-    if (member->type == DOC_TEXT) return config_has_age_key(member->v.text.s);
+    if (member->type == DOC_TEXT)
+        return config_has_age_key(member->v.text.s) ||
+               (config_key_matches(member, "?(age_)iden*file") && member->v.text.n > 0) ||
+               (config_key_matches(member, "?(age_)identit*") &&
+                member->v.text.s[0] == '/');
     if (member->type < DOC_ARRAY) return false;
     for (const struct doc *d = member->v.kids.first; d; d = d->next)
-        if (config_asks_for_encryption(d)) return true;
+        if (config_holds_key(d)) return true;
     return false;
+}
+
+/* Keys such as "server_side_encryption", "encrypted_volume" and "age_days" mean something else. */
+bool config_asks_for_encryption(const struct doc *member)
+{
+    return !config_is_off(member) &&
+           (config_holds_key(member) ||
+            config_key_matches(
+                member, "@(?(age_)recipient*|age_key*|encrypt?(ed)|encrypt[i_]*)"));
 }
 
 /* The file has no usable encryption setting. */

@@ -11,7 +11,7 @@
 enum { CONFIG_KEYS_VERSION = 2 };
 
 /* Whether an unknown member is evidently an encryption setting: by its name, or because it
- * holds an age key or such a member. */
+ * holds an age key or the path of an identity. */
 bool config_asks_for_encryption(const struct doc *member);
 
 /* Set c->store.keys from c->root and the identity file, once the other settings are read. */

@@ -165,13 +165,15 @@ def test_unusable_settings_fail_startup_without_quoting_a_key(file, config, node
 def test_a_misplaced_encryption_setting_fails_startup(file, config, node, key):
     secret = Path(key.path).read_text().split()[-1]
     for settings in [{"recipient": key.public, "no_read_back": True}, {"sub": {"recipients": [key.public], "identity_file": key.path}},
-                     {"recipents": [key.public], "recipients": []}, {"age": {"identity_file": key.path}}, {"Encrypt": True}, {"key": secret}]:
+                     {"recipents": [key.public], "recipients": []}, {"age": {"identity_file": key.path}}, {"Encrypt": True}, {"key": secret},
+                     {"idenity_file": key.path}, {"identity": key.path}, {"recipients_file": key.path}]:
         assert "would not be encrypted" in last_words(node, "-auto-backup", config(file, **settings))
     assert secret not in node.log()
 
 
 def test_settings_that_ask_for_no_encryption_only_warn(file, config, node, directory):
-    path = config(file, {"server_side_encryption": "AES256"}, recipients=[], identity_file="", encryption="none", age_days=30)
+    path = config(file, {"server_side_encryption": "AES256", "encrypted_volume": True}, recipients=[], identity_file="", encryption="none",
+                  age_days=30, age_limit="30d", identity="prod-eu", notify={"recipients": ["operations"]})
     fill(node.start("-auto-backup", path), "a")
     wait_backed_up(node)
     assert values_in(file.get(), directory) == ["a"]

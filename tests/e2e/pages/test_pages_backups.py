@@ -20,11 +20,36 @@ def wait_renewal_and_rounds(node):
     wait_until(lambda: counter(node, "num_uploads_skipped") > rounds + 1, "idle rounds")
 
 
-@pytest.mark.parametrize("mode", ["full", "incremental"])
-def test_an_idle_owner_causes_no_upload_and_its_backup_is_taken_over(make_node, directory, empty_site, mode):
+def write_config(directory, **settings):
     config = os.path.join(directory, "backup.json")
     with open(config, "w", encoding="ascii") as f:
-        json.dump({"type": "file", "mode": mode, "interval": "10ms", "sub": {"dir": directory + "/store", "name": "db"}}, f)
+        json.dump({"type": "file", "interval": "10ms", "sub": {"dir": directory + "/store", "name": "db"}, **settings}, f)
+    return config
+
+
+def wait_last_index(node):
+    applied = node.get("/status?key=store.db_applied_index").json
+    wait_until(lambda: int(node.get("/status?key=auto_backups.last_index").json) >= applied, "last_index to include the renewals")
+    return applied
+
+
+def test_a_moment_at_which_the_owner_was_idle_can_be_restored(make_node, directory, empty_site):
+    node = make_node().start("-auto-backup", write_config(directory, mode="incremental"))
+    empty_site.nodes = [node]
+    owner = empty_site.create().start(flags=SHORT_LEASE)
+    owner.connect("INSERT INTO t VALUES(1)")
+    for _ in range(2):
+        wait_renewal_and_rounds(node)
+    moment = wait_last_index(node)
+    owner.crash()
+    node.kill()
+    empty_site.nodes = [make_node("2").start("-auto-restore", write_config(directory, mode="incremental", until=moment))]
+    assert empty_site.stored() == [1]
+
+
+@pytest.mark.parametrize("settings", [{"mode": "full"}, {"mode": "incremental", "defer_renewals": True}], ids=["full", "incremental"])
+def test_an_idle_owner_causes_no_upload_and_its_backup_is_taken_over(make_node, directory, empty_site, settings):
+    config = write_config(directory, **settings)
     node = make_node().start("-auto-backup", config, "-auto-vacuum-int", "100ms")
     empty_site.nodes = [node]
     owner = empty_site.create().start(flags=SHORT_LEASE)
@@ -37,8 +62,7 @@ def test_an_idle_owner_causes_no_upload_and_its_backup_is_taken_over(make_node, 
         return counter(node, "num_uploads_ok") == before
 
     wait_until(is_quiet, "renewals without an upload")
-    applied = node.get("/status?key=store.db_applied_index").json
-    wait_until(lambda: int(node.get("/status?key=auto_backups.last_index").json) >= applied, "last_index to include the renewals")
+    wait_last_index(node)
     owner.crash()
     node.kill()
     empty_site.nodes = [make_node("2").start("-auto-restore", config)]
