@@ -207,3 +207,18 @@ def test_a_read_follows_a_view_with_which_another_client_replaces_its_source(app
     assert db(UNRELATED) == []
     node.execute("UPDATE spare SET done = 5 WHERE id = 2")
     assert db("UPDATE spare SET done = 1 WHERE id = 2") == STALE
+
+
+@pytest.mark.parametrize("ddl", [["DROP VIEW v", "CREATE VIEW v AS " + OPEN_JOBS], ["CREATE TEMP VIEW v AS SELECT 1 AS id", "DROP VIEW temp.v"],
+                                 ["BEGIN", "DROP VIEW v", "ROLLBACK"]], ids=["recreated", "unshadowed", "rolled-back"])
+def test_a_read_is_repeatable_again_once_its_view_is_restored(app, node, ddl):
+    create_jobs(node, 10)
+    node.execute("CREATE VIEW v AS " + OPEN_JOBS)
+    db = app.connect()
+    start(db, "SELECT id FROM v")
+    for sql in ddl:
+        assert db(sql) == [], sql
+    node.execute("UPDATE jobs SET done = 5 WHERE id = 9")
+    assert db(UNRELATED) == []
+    node.execute("UPDATE jobs SET done = 5 WHERE id = 2")
+    assert finish_job(db, 2) == STALE

@@ -11,6 +11,8 @@ struct journal_entry {
     bool writes, spares_main, is_control;
     bool differs;    /* a snapshot's read that is checked by its tables instead */
     bool is_rebound; /* see read_binding.h */
+    uint64_t
+        bound_schema; /* if so: the digest of the schema in which its SQL was right */
     const struct table_watch *watch; /* of a snapshot's read; may be NULL */
     size_t len;
     uint8_t request[];

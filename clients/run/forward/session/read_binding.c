@@ -3,6 +3,7 @@
 
 #include "clients/run/forward/session/mirror.h"
 #include "clients/run/forward/session/plan.h"
+#include "core/base/sip.h"
 
 /* A table keeps its root page in the mirror when it is renamed, or loses an index. */
 static const char TABLE_ROOTS[] =
@@ -70,6 +71,26 @@ static struct binding read_binding_find(struct session *s, const char *sql,
     return binding;
 }
 
+static uint64_t read_binding_digest_schema(struct session *s)
+{
+    struct spool rows = {0};
+    uint64_t digest = 1;
+    int code =
+        mirror_query(s, &rows,
+                     "SELECT 'main ' || rootpage || sql FROM main.sqlite_master WHERE "
+                     "sql NOT NULL UNION ALL SELECT 'temp ' || rootpage || sql FROM "
+                     "temp.sqlite_master WHERE sql NOT NULL ORDER BY 1");
+
+    while (spool_next_row(&rows)) {
+        const char *text = spool_take(&rows).data;
+
+        digest = sip_hash(digest, text, strlen(text));
+    }
+    if (code || rows.error) digest = 0;
+    spool_clear(&rows);
+    return digest;
+}
+
 static bool read_binding_equals(struct binding a, struct binding b)
 {
     return a.roots && b.roots && !strcmp(a.roots, b.roots) &&
@@ -102,7 +123,8 @@ static void read_binding_follow(struct session *s, struct read_bindings *binding
             bound->before, read_binding_find(s, sql, &bindings->arena));
     bound->is_compared = true;
     if (!bound->has_changed) return;
-    read->is_rebound = read->differs = true;
+    if (!read->is_rebound) read->bound_schema = bindings->schema_before;
+    read->is_rebound = true;
     read->watch =
         bound->before.uses_virtual ? NULL : table_watch_of_roots(s, bound->before.roots);
 }
@@ -128,6 +150,7 @@ static void read_bindings_visit(struct session *s, struct read_bindings *binding
 
 void read_bindings_note(struct session *s, struct read_bindings *bindings)
 {
+    bindings->schema_before = read_binding_digest_schema(s);
     read_bindings_visit(s, bindings, read_binding_note);
 }
 
@@ -138,4 +161,11 @@ void read_bindings_follow(struct session *s, struct read_bindings *bindings)
     s->snapshot.watches.last_read = NULL;
     map_fini(&bindings->by_sql);
     arena_fini(&bindings->arena);
+}
+
+/* Before a replay, the server lacks the transaction's DDL. */
+bool read_binding_holds(struct session *s, const struct journal_entry *read)
+{
+    return !read->is_rebound || (read->bound_schema && !tx_has_written(&s->tx) &&
+                                 read->bound_schema == read_binding_digest_schema(s));
 }

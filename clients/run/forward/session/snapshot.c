@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/forward/session/snapshot.h"
 
+#include "clients/run/forward/session/read_binding.h"
 #include "clients/run/forward/session/replay.h"
 
 /* Each write of a loop may repeat this many reads. */
@@ -16,7 +17,7 @@ int snapshot_repeat_reads(struct session *s, struct query *next, bool lease,
         struct query q;
 
         if (table_watch_is_unchanged(entry)) continue;
-        entry->differs |= ++n > limit;
+        entry->differs = entry->differs || ++n > limit || !read_binding_holds(s, entry);
         if (!entry->differs) {
             journal_resend(s, entry, &q);
             if (!replay_continues(s, &q, next)) return s->code;
