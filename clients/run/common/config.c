@@ -2,6 +2,7 @@
 #include "clients/run/common/config.h"
 
 #include <ctype.h>
+#include <fnmatch.h>
 #include <netdb.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -142,16 +143,17 @@ static enum err config_parse_limits(struct why *why)
 /* Returns 1 for on, 0 for off, and -1 for an unknown value. */
 static int config_switch_value(const char *text)
 {
-    static const char *const WORDS[][2] = {
-        {"false", "true"}, {"off", "on"},         {"no", "yes"},          {"f", "t"},
-        {"n", "y"},        {"disable", "enable"}, {"disabled", "enabled"}};
+    static const char *const WORDS[] = {
+        "@(false|f|off|no|n|disable|disabled)",
+        /* The last four are also PostgreSQL's modes of TLS. */
+        "@(true|t|on|yes|y|enable|enabled|required|require|prefer|verify-ca|verify-"
+        "full)"};
     char *end;
     long number = strtol(text, &end, 10);
 
     if (!*end) return number != 0;
-    for (size_t i = 0; i < sizeof WORDS / sizeof *WORDS; i++)
-        for (int value = 0; value < 2; value++)
-            if (!strcasecmp(text, WORDS[i][value])) return value;
+    for (int value = 0; value < 2; value++)
+        if (!fnmatch(WORDS[value], text, FNM_EXTMATCH | FNM_CASEFOLD)) return value;
     return -1;
 }
 

@@ -109,7 +109,9 @@ enum err db_value_check(const char *value, const char *path,
     bool is_stored = false;
 
     /* Statement forwarding reports a file that the command has not opened. */
-    if (!fault || !access(path, F_OK) || (!options->uses_pages && fault != CONTROL))
+    if (!fault || !access(path, F_OK) ||
+        (!options->uses_pages &&
+         (fault != CONTROL || db_value_is_in_command(value, options->pages.command))))
         return ERR_OK;
     if (options->uses_pages &&
         (catalog_probe(&cluster, &catalog, why) ||

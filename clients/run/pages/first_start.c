@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* Files that differ by more than this are compared by their sizes. */
+/* A file that is this much smaller than the cluster's copy needs no closer look. */
 enum { SIMILAR_BYTES = 16 << 20 };
 
 static bool first_start_add_rows(sqlite3 *db, const unsigned char *table, int64_t *total)
@@ -85,13 +85,16 @@ enum err first_start_check(struct application *app, size_t file, struct why *why
         stat(local->path, &info) || info.st_size + SIMILAR_BYTES < stored_bytes ||
         local_is_origin(local, &app->store.files[file]))
         return ERR_OK;
-    int64_t count =
-        stored_bytes + SIMILAR_BYTES < info.st_size ? -1 : first_start_count(local->path);
+    int64_t count = first_start_count(local->path);
 
     if (count >= 0 && first_start_count_stored(app, file, &stored_count, why))
         return why->code;
-    if (stored_count >= 0 ? count <= stored_count : info.st_size <= stored_bytes)
-        return ERR_OK;
+    int64_t here = stored_count >= 0 ? count : info.st_size;
+    int64_t there = stored_count >= 0 ? stored_count : stored_bytes;
+    /* The application may have deleted some of the rows that an older copy has. */
+    bool was_used = stored.checksum.words[0] != app->store.files[file].origin;
+
+    if (here <= there || (was_used && here < 2 * there)) return ERR_OK;
     return why_set(
         why, ERR_EXISTS,
         "the cluster already has %s, but %s holds more and was never replicated; "

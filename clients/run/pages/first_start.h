@@ -9,9 +9,10 @@
 
 #include "clients/run/pages/application.h"
 
-/* ERR_EXISTS: the file was never replicated, and has more rows than the cluster's copy.
- * It may download that copy. Large and encrypted files are compared by size. A copy of the
- * imported file passes, and so does any file if the cluster has not recorded that one. */
+/* ERR_EXISTS: the file was never replicated, and has more rows than the cluster's copy, or
+ * twice as many once that has changed. It may download that copy. Encrypted files are compared
+ * by size. A copy of the imported file passes, and so does any file if the cluster has not
+ * recorded that one. */
 MUST_USE enum err first_start_check(struct application *app, size_t file,
                                     struct why *why);
 

@@ -438,7 +438,7 @@ enum err local_promote(struct local *local, struct replica *replica,
     /* Installers take a missing file to mean that they must create the schema. */
     if (content->pages == 0)
         unlink(local->standby_path);
-    else if (fchmod(replica->fd, (mode_t)file->mode) ||
+    else if (!ownership_set_mode(replica->fd, (mode_t)file->mode) ||
              rename(local->standby_path, local->path))
         return why_errno(why, "cannot create %s", local->path);
     return local_unfollow(local, replica, NULL, why);

@@ -55,6 +55,18 @@ static bool ownership_is_launchers(const char *name)
            (suffix && (!strcmp(suffix, "-rqlite") || !strcmp(suffix, "-standby")));
 }
 
+bool ownership_set_mode(int fd, mode_t mode)
+{
+    struct stat info;
+
+    if (!fchmod(fd, mode)) return true;
+    if (errno != EPERM || geteuid() != 0 || fstat(fd, &info) || fchown(fd, 0, (gid_t)-1))
+        return false;
+    bool is_set = !fchmod(fd, mode);
+
+    return !fchown(fd, info.st_uid, (gid_t)-1) && is_set;
+}
+
 /* Takes over a directory that the launcher has created, or a new volume. */
 static bool ownership_adopt(const char *path, const struct stat *wanted)
 {
@@ -65,7 +77,7 @@ static bool ownership_adopt(const char *path, const struct stat *wanted)
         is_unused = ownership_is_launchers(entry->d_name);
     bool adopted = is_unused &&
                    !fchown(dirfd(directory), wanted->st_uid, wanted->st_gid) &&
-                   !fchmod(dirfd(directory), wanted->st_mode);
+                   ownership_set_mode(dirfd(directory), wanted->st_mode);
 
     if (directory) closedir(directory);
     return adopted;

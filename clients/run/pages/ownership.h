@@ -17,5 +17,7 @@ void ownership_describe(const char *path, char out[STORE_OWNERS_MAX]);
  * file's user will lack access.
  */
 void ownership_apply(const char *owners, const char *path, int fd);
+/* As fchmod(), also for a root without CAP_FOWNER that has given the file away. */
+bool ownership_set_mode(int fd, mode_t mode);
 
 #endif

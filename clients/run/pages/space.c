@@ -49,12 +49,15 @@ enum err space_check_import(const struct application *app, struct why *why)
     uint64_t free_bytes = needed > reclaimed ? nodes_free_bytes() : UINT64_MAX;
 
     if (free_bytes >= needed - reclaimed) return ERR_OK;
+    if (!free_bytes && !reclaimed)
+        return why_set(why, ERR_UNREACHABLE, "it has no free space to import %s", path);
     text_size(needed_text, needed);
     text_size(free_text, free_bytes);
     return why_set(
         why, ERR_TOO_BIG,
         "cannot import %s: that needs %s, and the cluster has %s free; nothing "
-        "was imported; give the nodes more memory or disk space, or use -on-disk",
+        "was imported; give the nodes more disk space, or more memory if they lack "
+        "-on-disk",
         path, needed_text, free_text);
 }
 

@@ -193,14 +193,17 @@ static void upload_add_origin(struct upload *upload, struct upload_file *file)
               (int64_t)f->origin, f->id);
 }
 
-/* Ends a publication whose request has failed. */
+/* Ends a publication whose request has failed. Something else may have filled the cluster, so
+ * ERR_CANCELLED has it repeated once: its first step waits for free space. */
 static enum err upload_fail(struct upload *upload, struct why *why)
 {
     upload_drain(upload);
     if (why->code == ERR_NO_SPACE) upload_abandon(upload);
     if (upload->lease->is_lost)
         return why_set(why, ERR_CLOSED, "%s", upload->lease->loss.text);
-    return err_wrap(why, why->code, "the cluster did not store it");
+    upload->is_retry = why->code == ERR_NO_SPACE && !upload->is_retry;
+    return err_wrap(why, upload->is_retry ? ERR_CANCELLED : why->code,
+                    "the cluster did not store it");
 }
 
 static void *upload_run_step(void *context)
@@ -302,6 +305,7 @@ static enum err upload_send(struct upload *upload, struct why *why)
         bool is_commit = upload->files[i].next.version != store->files[i].version;
 
         store->files[i] = upload->files[i].next;
+        upload->is_retry &= !is_commit;
         if (is_commit && upload->on_commit) upload->on_commit(upload->context, i);
     }
     upload_begin_request(upload);

@@ -28,6 +28,8 @@ def test_a_switch_can_be_turned_off(site, node, launch):
     for off in "0", "false", "Off", "no\r":
         assert "need --pages" in launch(*status, PAGES=off)
         launch(*status, status=0, PAGES="TRUE", TLS=off)
+    for on in "require", "verify-full":
+        launch(*status, status=0, PAGES=on)
     assert "RQLITE_RUN_PAGES must be true or false" in launch(*status, PAGES="flase")
 
 
@@ -56,6 +58,7 @@ def test_a_new_database_may_have_an_unusual_path(site, node, launch):
     for value in "$data/app.db", "server data.db":
         launch("--db", value, *run, status=127)
     assert "is a list" in launch("--db", "main,other", *run)
+    assert "control character" not in launch("--db", "a\tb.db", *run[1:], "a\tb.db", status=None)
 
 
 @pytest.mark.parametrize("name", ["a.db,b.db", "what?\n.db", "file:x.db"])

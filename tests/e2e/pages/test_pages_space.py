@@ -1,11 +1,15 @@
 """--pages on a cluster that is short of memory or disk space."""
+import contextlib
 import os
 import resource
+import shutil
 import subprocess
+import tempfile
 from pathlib import Path
 
 import pytest
 from conftest import SANITIZED, wait_until
+from pages_gate import Gate
 from pages_hosts import SQLITE3, empty_site, query, site  # noqa: F401 (fixtures)
 
 MIB = 1 << 20
@@ -71,6 +75,40 @@ def test_a_commit_that_fills_the_cluster_fails_and_deletes_its_pages(small, node
     done = host.run(SQLITE3, "app.db", rows_of(70), flags=["--timeout", "5s"], status=None)
     assert "disk I/O error" in done.stderr
     assert stored_pages(node) < 10
+
+
+@contextlib.contextmanager
+def disk_filled(node):
+    """By another program's file."""
+    with tempfile.TemporaryFile(dir=node.data) as file:
+        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(node.data).free - 4 * MIB)
+        wait_until(lambda: is_full(node), "the node to refuse writes")
+        yield
+
+
+@pytest.mark.parametrize("small", ["disk"], indirect=True)
+def test_an_import_waits_while_the_cluster_is_full(small, node):
+    host = small.host()
+    host.outside(SQLITE3, "app.db", "CREATE TABLE t AS SELECT 5 v")
+    with disk_filled(node):
+        host.start().wait_log("no free space")
+    assert host.connect()("SELECT v FROM t") == [(5,)]
+
+
+@pytest.mark.parametrize("small", ["disk"], indirect=True)
+def test_a_large_commit_outlasts_a_shortage_that_begins_while_it_is_sent(small, node):
+    host = small.create()
+    with contextlib.closing(Gate([node])) as gate:
+        host.ports = gate.ports
+        db = host.start().connect()
+        gate.hold_write(after=1)
+        db.send(f"sql('INSERT INTO t VALUES(randomblob({3 * MIB}))')")
+        wait_until(lambda: gate.is_holding, "the second step")
+        with disk_filled(node):
+            gate.open()
+            wait_until(lambda: stored_pages(node) < 10, "the first step to be deleted")
+        assert db.receive() == []
+    assert small.stored("SELECT length(v) FROM t") == [3 * MIB]
 
 
 def test_a_failed_import_deletes_its_pages(site, node):

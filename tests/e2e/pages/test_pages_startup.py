@@ -75,6 +75,19 @@ def test_a_program_that_drops_root_can_write_after_a_takeover(site, first_direct
 
 
 @needs_root
+def test_a_root_without_cap_fowner_takes_over_another_users_file(site):
+    site.files = ["data/app.db"]
+    first, second = site.host(), site.host()
+    first.outside("sh", "-c", "mkdir data && sqlite3 data/app.db 'CREATE TABLE t(v)' && chmod 640 data/app.db")
+    first.run(flags=["--import"])
+    command = second.command([SQLITE3, "data/app.db", "INSERT INTO t VALUES(1)"], [])
+    assert "warning" not in second.outside("setpriv", "--bounding-set=-fowner", *command, user={}).stderr
+    assert site.stored() == [1]
+    copy, original = ((host / "data/app.db").stat() for host in (second, first))
+    assert (copy.st_uid, copy.st_mode) == (original.st_uid, original.st_mode)
+
+
+@needs_root
 def test_a_standby_warns_of_a_directory_that_the_program_could_not_write(site, node):
     first, second = site.create(), site.host()
     drop_later_columns(node)
@@ -128,6 +141,15 @@ def test_a_copy_of_the_imported_file_is_set_aside_after_rows_were_deleted(site, 
     first.run(SQLITE3, "app.db", "DELETE FROM t WHERE v = 1")
     done = second.run(SQLITE3, "app.db", "SELECT v FROM t")
     assert done.stdout == "2\n" and "set-aside" in done.stderr
+
+
+@pytest.mark.parametrize("rows", ["VALUES(7), (8), (9)", "VALUES(zeroblob(17 << 20)); DELETE FROM t"], ids=["similar", "free-pages"])
+def test_another_seed_is_set_aside_after_a_row_was_deleted(site, rows):
+    first, second = site.create("CREATE TABLE t(v); INSERT INTO t VALUES(1), (2), (3)"), site.host()
+    second.outside(SQLITE3, "app.db", "CREATE TABLE t(v); INSERT INTO t " + rows)
+    first.run(SQLITE3, "app.db", "DELETE FROM t WHERE v = 1")
+    done = second.run(SQLITE3, "app.db", "SELECT sum(v) FROM t")
+    assert done.stdout == "5\n" and "set-aside" in done.stderr
 
 
 def test_an_unused_database_is_set_aside_for_real_data(site):
