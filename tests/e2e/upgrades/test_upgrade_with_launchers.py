@@ -1,0 +1,79 @@
+"""The upgrade guide's order, nodes and then launchers, with every process killed while an application commits."""
+import pytest
+import released_pages
+from conftest import wait_until
+from pages_hosts import PYTHON, SHORT_LEASE, SQLITE3, empty_site, query  # noqa: F401 (fixtures)
+from releases import MODES
+from test_old_build import NEW, SCHEMA, add, check_equal
+
+# ruff: noqa: F811 (fixtures are imported)
+
+# Every twentieth commit is large enough to be compressed and uploaded in steps.
+APPLICATION = """
+import itertools, os, sqlite3, time
+db = sqlite3.connect('app.db', isolation_level=None)
+with open('acknowledged', 'a', buffering=1) as acknowledged:
+    for n in itertools.count():
+        name = os.urandom(8).hex()
+        try:
+            db.executescript(f'''BEGIN IMMEDIATE; INSERT INTO t VALUES('{name}');
+                REPLACE INTO latest VALUES(1, '{name}', hex(randomblob({10 if n % 20 else 700_000}))); COMMIT''')
+            print(name, file=acknowledged)
+        except sqlite3.OperationalError:
+            db.rollback()
+        time.sleep(0.01)
+"""
+
+
+@pytest.mark.parametrize("kind, journal", [("disk", "WAL"), ("memory", "DELETE")])
+def test_no_commit_is_lost_while_nodes_and_launchers_are_killed_and_upgraded(
+        cluster, brisk, empty_site, previous_release, previous_launcher, kind, journal):
+    flags = [*MODES[kind], "-raft-snap", "100", "-raft-snap-int", "100ms"]
+    first = add(cluster, previous_release, *flags)
+    first.execute(*SCHEMA)
+    for _ in range(2):
+        add(cluster, previous_release, *flags, via=first)
+    cluster.wait_secret()
+    site, new_launcher = empty_site, empty_site.launcher
+    site.nodes, site.launcher = cluster.nodes, released_pages.install(site, previous_launcher)
+    hosts = [site.create(f"PRAGMA journal_mode={journal}", "CREATE TABLE t(v); CREATE TABLE latest(id PRIMARY KEY, v, filler)"), site.host()]
+
+    def acknowledged(host):
+        path = host / "acknowledged"
+        return path.read_text().split("\n")[:-1] if path.exists() else []
+
+    def wait_commits():
+        """Returns the host that made them."""
+        goals = {host: len(acknowledged(host)) + 25 for host in hosts}
+        return wait_until(lambda: next((host for host in hosts if len(acknowledged(host)) >= goals[host]), None), "commits")
+
+    for host in hosts:
+        host.start(PYTHON, "-c", APPLICATION, flags=SHORT_LEASE)
+    wait_commits()
+    for node in sorted(cluster.nodes, key=lambda node, leader=cluster.leader(): node is not leader):
+        node.kill()
+        wait_commits()
+        node.program = NEW
+        node.start()
+        owner = wait_commits()
+    wait_until(lambda: "held_back_by" not in cluster.leader().get("/status").json["store"]["rules"], "the new state machine version")
+
+    site.launcher = new_launcher
+    for host in sorted(hosts, key=lambda host: host is owner):
+        host.crash()
+        wait_commits()
+        host.start(PYTHON, "-c", APPLICATION, flags=SHORT_LEASE)
+    owner = wait_commits()
+    for host in sorted(hosts, key=lambda host: host is owner):
+        host.crash()
+
+    exported = site.export() / "app.db"
+    stored = [name for name, in query(exported, "SELECT v FROM t ORDER BY rowid")]
+    assert len(stored) == len(set(stored)) and query(exported, "SELECT v FROM latest") == [(stored[-1],)]
+    for host in hosts:
+        names = acknowledged(host)
+        assert [name for name in stored if name in names] == names
+    check_equal(cluster)
+    for host in hosts:
+        assert host.run(SQLITE3, "app.db", ".sha3sum").stdout == site.operator.outside(SQLITE3, exported, ".sha3sum").stdout
+    assert not list(site.directory.glob("*/*set-aside*"))
