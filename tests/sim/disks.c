@@ -113,6 +113,16 @@ static bool is_whole(const struct host *h)
            raft_commit(h->raft) + 1 >= h->rotten_to;
 }
 
+/* Corruption stays in the log until a snapshot replaces it. One place can destroy the proof
+ * that another hides no entry, which a later start may need. */
+static bool may_lose_its_log(const struct host *h)
+{
+    struct wal_stats stats;
+
+    wal_stats(h->node->wal, &stats);
+    return stats.damaged > 1;
+}
+
 bool disks_are_whole(const struct sim *w)
 {
     for (int i = 0; i < HOSTS; i++)
@@ -143,10 +153,10 @@ void disks_chaos(struct sim *w)
     if (w->c.full) fill(w);
     if (!w->rots || rand_below(&w->disks, 10) > 0) return;
     if (w->max_commit == 0) return; /* nobody else has the same yet */
-    for (int i = 0; i < HOSTS; i++) {
-        if (w->hosts[i].rotten_to == 0) continue;
-        if (!is_whole(&w->hosts[i])) return;
-        w->hosts[i].rotten_to = 0;
+    for (struct host *other = w->hosts; other < w->hosts + HOSTS; other++) {
+        if (other->rotten_to == 0) continue;
+        if (!is_whole(other) || (other != h && may_lose_its_log(other))) return;
+        if (!may_lose_its_log(other)) other->rotten_to = 0;
     }
     if (h->member_of_story && knows_others(h)) rot(h);
 }
