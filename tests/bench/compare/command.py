@@ -20,7 +20,7 @@ from nodes import ROOT, RQLITED, rewrite_sync_rate
 
 from . import application, drivers, instructions, leader_change, lifecycle, postgres, rates, statements
 from .bank import OPERATIONS
-from .results import BASELINE, OURS, POSTGRES, RQLITE, SQLITE, Row, markdown, number
+from .results import BASELINE, ON_DISK, OURS, POSTGRES, RQLITE, SQLITE, Row, markdown, number
 from .run import Run, output
 
 HERE = Path(__file__).parent
@@ -53,6 +53,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     add("--operations", nargs="+", choices=OPERATIONS, default=list(OPERATIONS), help="rows of app-go-*, app-python-* and instructions (default all)")
     add("--pgx", choices=["native", "stdlib"], default="native", help="use pgx through pgxpool (default) or database/sql")
     add("--full", "--gigabyte", action="store_true", help="also boot and add a node with 1 GB, to check linearity")
+    add("--on-disk", action="store_true", help="also measure this build with -on-disk, except in app-* and instructions")
     add("--baseline", type=executable, metavar="BINARY", help="also measure this earlier build of rqlited, except in app-*")
     add("--rqlite", type=executable, metavar="BINARY", help="also measure this server binary of rqlite")
     add("--dir", type=Path, default=Path("/var/tmp"),
@@ -100,7 +101,7 @@ def describe(run: Run, only: str) -> dict[str, str]:
                  + " --full" * run.full + f" --only {shlex.quote(only)}" * bool(only)
                  + f" --slice {run.slice:g}" * applications + " --pgx stdlib" * (run.pgx == "stdlib")
                  + f" --operations {' '.join(run.operations)}" * (run.operations != list(OPERATIONS))
-                 + " --baseline BINARY" * (BASELINE in run.binaries) + " --rqlite BINARY" * (RQLITE in run.binaries))
+                 + " --on-disk" * (ON_DISK in run.binaries) + " --baseline BINARY" * (BASELINE in run.binaries) + " --rqlite BINARY" * (RQLITE in run.binaries))
     target = "bench-pgo" if Path(RQLITED) == Path(ROOT, "build/pgo/bin/rqlited") else "bench"
     return {
         "Command": f'`make {target} ARGS="{arguments}"`, on {time.strftime("%Y-%m-%d")}',
@@ -118,7 +119,8 @@ def describe(run: Run, only: str) -> dict[str, str]:
 
 
 def measure(opts: argparse.Namespace, results: Path) -> None:
-    binaries = {system: path for system, path in ((OURS, RQLITED), (BASELINE, opts.baseline), (RQLITE, opts.rqlite)) if path}
+    paths = {OURS: RQLITED, ON_DISK: opts.on_disk and RQLITED, BASELINE: opts.baseline, RQLITE: opts.rqlite}
+    binaries = {system: path for system, path in paths.items() if path}
     names, started = selected(opts.only), time.monotonic()
     with tempfile.TemporaryDirectory(prefix="rqlited-bench-", dir=opts.dir.resolve()) as directory:
         os.chmod(directory, 0o711)  # PostgreSQL may run as another user

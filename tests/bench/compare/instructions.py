@@ -11,7 +11,7 @@ from nodes import BIN, Node
 from . import bank, postgres
 from .application import PARAMETER, Application, dsn
 from .bank import OPERATIONS, Operation, Step
-from .results import INSTRUCTIONS, POSTGRES, RQLITE, Row
+from .results import INSTRUCTIONS, ON_DISK, POSTGRES, RQLITE, Row
 from .run import Run, output, verify
 
 COUNTED = "point", "insert", "tpcb"
@@ -59,7 +59,7 @@ def per_operation(run: Run) -> None:
         profiles.chmod(0o1777)  # PostgreSQL may run as another user
         server = stack.enter_context(postgres.running(run.directory, setup=[*bank.schema("SERIAL"), "VACUUM ANALYZE"],
                                                       wrapper=callgrind(profiles, POSTGRES_MARK)))
-        nodes = {system: counted_node(run, system, scratch) for system in run.binaries if system != RQLITE}
+        nodes = {system: counted_node(run, system, scratch) for system in run.binaries if system not in (ON_DISK, RQLITE)}
         programs = {system: stack.enter_context(Application("Go", dsn(node), 1)) for system, node in nodes.items()}
         programs[POSTGRES] = stack.enter_context(Application("Go", server.dsn, 1, "pgxpool"))
 

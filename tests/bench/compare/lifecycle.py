@@ -36,7 +36,7 @@ def transfer(run: Run, megabytes: int) -> list[Row]:
             first = run.node(system, scratch)
             boot.record(system, big.send(first, "/boot", source))
             first.settle()
-            second = Node(scratch, ["-join", f"127.0.0.1:{first.raft}"], 2, first.binary)
+            second = Node(scratch, [*first.flags, "-join", f"127.0.0.1:{first.raft}"], 2, first.binary)
             started = time.monotonic()
             second.start()
             wait_for_row(second, count)

@@ -11,7 +11,7 @@ from typing import Any
 
 from nodes import Cluster, Node, kill_nodes
 
-from .results import Row
+from .results import ON_DISK, Row
 
 
 @dataclass
@@ -49,12 +49,16 @@ class Run:
                 kill_nodes()
 
     def node(self, system: str, scratch: str) -> Node:
-        node = Node(tempfile.mkdtemp(dir=scratch), [], binary=self.binaries[system])
+        node = Node(tempfile.mkdtemp(dir=scratch), flags_of(system), binary=self.binaries[system])
         node.start()
         return node
 
     def cluster(self, system: str, scratch: str) -> Cluster:
-        return Cluster(tempfile.mkdtemp(dir=scratch), binary=self.binaries[system])
+        return Cluster(tempfile.mkdtemp(dir=scratch), flags_of(system), binary=self.binaries[system])
+
+
+def flags_of(system: str) -> list[str]:
+    return ["-on-disk"] if system == ON_DISK else []
 
 
 def interleave(systems: Iterable[str], rounds: int) -> Iterator[str]:
