@@ -204,7 +204,8 @@ enum rqlite_code rqlite_conn_run(struct rqlite_call **out, struct rqlite_conn *c
     conn->call->conn = conn;
     conn->call->any_node = conn->last.autocommit && (request->level == RQLITE_NONE ||
                                                      request->level == RQLITE_AUTO);
-    if (conn->last.autocommit)
+    if (conn->last.autocommit &&
+        (!request_only_reads(request) || request->level == RQLITE_STRONG))
         counters_place_in_order(conn->call);
     else
         call_place(conn->call);

@@ -95,15 +95,21 @@ void counters_on_error(struct rqlite_call *c, const char *text)
         c->db->schema.state = SCHEMA_READS_COUNTERS;
 }
 
-static void counters_hold(struct rqlite_call *c)
+static void counters_hold(struct rqlite_call *c, struct list *before)
 {
     c->pipelined.waiting_since_ns = client_now_ns();
-    list_push_back(&c->db->held, &c->pipelined.held);
+    list_insert(before->prev, &c->pipelined.held, before);
 }
 
 void counters_place_in_order(struct rqlite_call *c)
 {
-    if (!list_empty(&c->db->held)) counters_hold(c);
+    struct list *held = &c->db->held, *l = held->next;
+
+    /* A write that names a counter may be waiting for rows that the program reads later. */
+    while (l != held &&
+           !LIST_ITEM(l, struct rqlite_call, pipelined.held)->pipelined.reads_counters)
+        l = l->next;
+    if (l != held->next) counters_hold(c, l);
     call_place(c);
 }
 
@@ -125,7 +131,7 @@ void counters_place(struct rqlite_call *c, const struct rqlite_request *r)
     if (c->sets_counters) counters_track_schema(c, r);
     if (p->reads_counters || (p->appends && db->schema.state != SCHEMA_PLAIN) ||
         (is_logged && !list_empty(&db->held)))
-        counters_hold(c);
+        counters_hold(c, &db->held);
     call_place(c);
 }
 

@@ -116,6 +116,8 @@ enum rqlite_code request_pack_script(struct blob **out, const struct rqlite *db,
 bool request_has_begin(const struct rqlite_request *r);
 /* False only if r, which has been checked, has no INSERT, UPDATE, DELETE or REPLACE. */
 bool request_may_change_rows(const struct rqlite_request *r);
+/* Whether r, which has been checked, evidently consists of queries alone. */
+bool request_only_reads(const struct rqlite_request *r);
 /* Whether r, which has been checked, names last_insert_rowid() or another counter. */
 bool request_mentions_counters(const struct rqlite_request *r);
 bool request_sql_mentions_counters(const char *sql);
@@ -245,8 +247,9 @@ bool counters_are_current(const struct rqlite *db);
 /* Place a new call of the client's own, now or once the counters that it needs are known.
  * r is NULL for a script. */
 void counters_place(struct rqlite_call *c, const struct rqlite_request *r);
-/* Place the first call of a transaction, or an autocommit call of a connection, after the held
- * writes. Later calls must not wait, because those writes may be waiting for their lease. */
+/* Place a write that opens a transaction, or a connection's autocommit write, after those that
+ * are held only because of the schema. Reads and later calls of a transaction must not wait,
+ * because the held writes may be waiting for a transaction's lease. */
 void counters_place_in_order(struct rqlite_call *c);
 /* A call has ended or has its last message: held calls may be due. */
 void counters_release(struct rqlite *db);

@@ -274,6 +274,20 @@ bool request_may_change_rows(const struct rqlite_request *r)
     return false;
 }
 
+bool request_only_reads(const struct rqlite_request *r)
+{
+    for (size_t i = 0; i < r->n_statements; i++) {
+        const char *sql = request_first_word(r->statements[i].sql),
+                   *end = strchr(sql, ';');
+
+        if ((end && *request_first_word(end + 1)) ||
+            !(request_begins_with(sql, "select") || request_begins_with(sql, "values") ||
+              (request_begins_with(sql, "with") && !request_mentions_dml(sql))))
+            return false;
+    }
+    return true;
+}
+
 /* A counter takes no arguments, unlike the column list of a table such as price_changes. */
 static bool request_is_empty_call(const char *sql)
 {

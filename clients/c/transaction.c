@@ -145,7 +145,7 @@ static enum rqlite_code transaction_start(struct rqlite_call **out, struct rqlit
     tx->held = true;
     tx->wrote |= writes;
     tx->fate = (struct rqlite_error){0};
-    if (how.opens)
+    if (how.opens && writes)
         counters_place_in_order(c);
     else
         call_place(c);

@@ -12,7 +12,7 @@
  *     .twice SQL     the same, pipelined behind a rqlite_execute() of it
  *     .pipeline A|B  rqlite_execute() of each before any response; prints each rowid,changes.
  *                    A leading ! selects rqlite_script(), ? a strong read of an integer,
- *                    @ the connection, and ~ a timeout of 4 s
+ *                    @ the connection, < the same but read at once, and ~ a timeout of 4 s
  */
 #include <inttypes.h>
 #include <rqlite.h>
@@ -89,6 +89,10 @@ static void pipeline(struct rqlite *db, struct rqlite_conn *conn, char *list,
             s.sql++;
             r.level = RQLITE_STRONG;
             n += !rqlite_query(&calls[n], db, &r, error);
+            continue;
+        }
+        if (*sql == '<') {
+            if (rqlite_conn_exec(conn, sql + 1, NULL, 0, error)) break;
             continue;
         }
         if (*sql == '@') {

@@ -127,6 +127,14 @@ def test_a_connection_does_not_overtake_pipelined_writes(node, connect, default)
     assert node.query("SELECT v FROM t") == [["A"], ["B"]]
 
 
+@pytest.mark.parametrize("sql", ["SELECT 1", "DELETE FROM log"])
+def test_a_connection_does_not_release_a_write_that_waits_for_its_counter(node, connect, sql):
+    node.start().write("CREATE TABLE t(v)", "CREATE TABLE log(v)")
+    many_rows = NUMBERS % 30 + "INSERT INTO t SELECT i FROM n RETURNING 1, zeroblob(100000)"
+    assert not connect(node).run(f".pipeline {many_rows}|INSERT INTO log VALUES (last_insert_rowid())|<{sql}").error
+    assert node.query("SELECT v FROM log") == [[30]]
+
+
 def test_writes_that_wait_for_each_other_do_not_use_up_their_timeouts(node, connect):
     with closing(Network()) as network:
         port = network.add("1", node.raft)
