@@ -57,8 +57,8 @@ bool config_asks_for_encryption(const struct doc *member)
 {
     return !config_is_off(member) &&
            (config_holds_key(member) ||
-            config_key_matches(
-                member, "@(?(age_)recipient*|age_key*|encrypt?(ed)|encrypt[i_]*)"));
+            config_key_matches(member,
+                               "@(?(age_)rec[ei]p*|age_key*|encrypt?(ed)|encrypt[i_]*)"));
 }
 
 /* The file has no usable encryption setting. */
