@@ -161,10 +161,13 @@ static enum err commands_export(struct store *store, const struct pages_options 
                                 has_directory && store->files[n - 1].version ? &directory
                                                                              : NULL};
     bool has_memory = x.replicas && x.paths;
+    char root[PATH_BYTES] = "";
     struct stat info;
 
-    if (has_memory && has_directory)
-        commands_name_directory(x.paths[x.n], store, &options->directory, destination);
+    if (has_memory && has_directory) {
+        commands_name_directory(root, store, &options->directory, destination);
+        memcpy(x.paths[x.n], root, sizeof root);
+    }
     if (destination && n > 1 && !has_directory) mkdir(destination, 0777);
     for (size_t i = 0; has_memory && i < x.n; i++) {
         char here[PATH_BYTES];
@@ -174,8 +177,8 @@ static enum err commands_export(struct store *store, const struct pages_options 
             local_free_name(i < options->n_paths ? options->paths[i] : here, "reset",
                             x.paths[i]);
         else if (has_directory)
-            snprintf(x.paths[i], PATH_BYTES, "%.*s-%.*s", PATH_MAX, x.paths[x.n],
-                     STORE_NAME_MAX, basename(here));
+            snprintf(x.paths[i], PATH_BYTES, "%.*s-%.*s", PATH_MAX, root, STORE_NAME_MAX,
+                     basename(here));
         else if (n > 1 || (!stat(destination, &info) && S_ISDIR(info.st_mode)))
             memcpy(x.paths[i], here, sizeof here);
         else
