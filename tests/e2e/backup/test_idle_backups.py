@@ -11,7 +11,7 @@ from test_backups import (  # noqa: F401 (fixtures)
 )
 
 # ruff: noqa: F811 (fixtures are imported)
-MODES = [{"mode": "full"}, {"mode": "incremental", "delta_interval": "1ms"}]
+MODES = [{"mode": "full"}, {"mode": "incremental", "delta_interval": "1ms", "defer_renewals": True}]
 RENEWAL = "UPDATE _rqlite_apps SET beat = beat + 1"
 
 

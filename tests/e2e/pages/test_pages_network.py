@@ -54,7 +54,7 @@ def test_a_process_that_starts_during_an_outage_can_forward_statements(site, nod
 def secure(node, empty_site, name_server, tmp_path):
     """A root authority, an intermediate one, and a function that connects to a node that the latter has certified."""
     root, intermediate = certificates.Authority(str(tmp_path), "root"), certificates.Authority(str(tmp_path), "intermediate")
-    (tmp_path / "extensions").write_text("basicConstraints=critical,CA:true\n")
+    (tmp_path / "extensions").write_text("basicConstraints=critical,CA:true\nkeyUsage=critical,keyCertSign\n")
     certificates.openssl("x509", "-in", intermediate.cert, "-clrext", "-extfile", tmp_path / "extensions",
                          "-CA", root.cert, "-CAkey", root.path + ".key", "-out", intermediate.cert + ".new")
     os.replace(intermediate.cert + ".new", intermediate.cert)
