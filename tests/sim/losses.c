@@ -23,6 +23,17 @@ static bool chance(struct sim *w, uint64_t one_in)
     return rand_below(&w->fates, one_in) == 0;
 }
 
+/* A founder that has not received the secret cannot vote for a member that joined later
+ * (core/node/startup/keyring.h). */
+static bool may_distrust(const struct host *h, const struct raft_config *c)
+{
+    char path[120];
+    size_t len;
+
+    snprintf(path, sizeof path, "%s/cluster-secret", h->dir);
+    return c->index > 1 && !faulty_bytes(h->disk, path, &len);
+}
+
 /* Do most voters of c have the disks that are listed, apart from h (NULL: nobody)?  A copy
  * may yet have to give way to its original.  Who has caught up may be given a vote before the
  * leader notices that his disk is gone. */
@@ -35,6 +46,7 @@ static bool most_are_sound(struct sim *w, const struct raft_config *c,
         struct host *m = host_find(w, c->members[i].id);
         uint64_t listed = c->members[i].directory;
         bool is_sound = m != h && !m->hears_only && !m->unproven && !disks_is_victim(m) &&
+                        !may_distrust(m, c) &&
                         raft_same_directory(listed, m->directory) &&
                         !raft_is_copy(listed, m->directory);
 
