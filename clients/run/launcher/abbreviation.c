@@ -12,7 +12,9 @@ static const char *const *const RELEASES[] = {
                           NULL},
     (const char *const[]){"--replica", "--replica-report", "--pages", "--app", "--lease",
                           "--export", "--from", "--status", "--reset", NULL},
-    (const char *const[]){"--legacy-locking", "--dir", "--exclude", "--max-size", "--state", "--exec", "--json", "--check", "--http", "--health", "--health-timeout", NULL},
+    (const char *const[]){"--legacy-locking", "--dir", "--exclude", "--max-size",
+                          "--state", "--exec", "--json", "--check", "--http", "--health",
+                          "--health-timeout", NULL},
 };
 
 const char *abbreviation_expand(const char *text, size_t len)

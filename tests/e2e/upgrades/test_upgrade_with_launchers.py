@@ -50,7 +50,8 @@ def test_no_commit_is_lost_while_nodes_and_launchers_are_killed_and_upgraded(
     for host in hosts:
         host.start(PYTHON, "-c", APPLICATION, flags=SHORT_LEASE)
     wait_commits()
-    for node in sorted(cluster.nodes, key=lambda node, leader=cluster.leader(): node is not leader):
+    leader = cluster.leader()
+    for node in sorted(cluster.nodes, key=lambda node: node is not leader):
         node.kill()
         wait_commits()
         node.program = NEW
