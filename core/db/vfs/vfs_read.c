@@ -47,7 +47,20 @@ struct watched {                /* behind the file's struct */
     struct db_sums *sums;        /* owned reference; may be NULL */
     struct db_allowance *reader; /* borrowed; whose connection it is; may be NULL */
     bool wal;
+    bool has_locked; /* the wal-index, at least once */
 };
+
+/* If the WAL is empty, a new connection reads page 1 to learn that there is one. It holds no lock
+ * against a load or a checkpoint yet, and it reads the page again once it does. */
+static bool vfs_read_is_probe(const struct watched *w, const uint8_t *data, int n,
+                              sqlite3_int64 at)
+{
+    enum { READ_VERSION_AT = 19, WAL_MODE = 2 };
+    static const char MAGIC[] = "SQLite format 3";
+
+    return !w->wal && !w->has_locked && at == 0 && n > READ_VERSION_AT &&
+           !memcmp(data, MAGIC, sizeof MAGIC) && data[READ_VERSION_AT] == WAL_MODE;
+}
 
 static int vfs_read_watched_read(sqlite3_file *f, void *out, int n, sqlite3_int64 at)
 {
@@ -57,7 +70,8 @@ static int vfs_read_watched_read(sqlite3_file *f, void *out, int n, sqlite3_int6
 
     if (a && (allowance_over(a) || allowance_lost(a))) return SQLITE_INTERRUPT;
     rc = w->base->xRead(f, out, n, at);
-    if (w->sums) rc = sums_read(w->sums, w->wal, out, (size_t)n, (uint64_t)at, rc);
+    if (w->sums && (rc != SQLITE_OK || !vfs_read_is_probe(w, out, n, at)))
+        rc = sums_read(w->sums, w->wal, out, (size_t)n, (uint64_t)at, rc);
     /* Others may have written there meanwhile. */
     return a && allowance_lost(a) ? SQLITE_INTERRUPT : rc;
 }
@@ -65,10 +79,11 @@ static int vfs_read_watched_read(sqlite3_file *f, void *out, int n, sqlite3_int6
 /* With a damaged wal-index SQLite would try for ten seconds, or read what is not there. */
 static int vfs_read_summed_lock(sqlite3_file *f, int slot, int n, int how)
 {
-    const struct watched *w = (const void *)f->pMethods;
+    struct watched *w = (void *)f->pMethods;
     int rc = w->sums && (how & SQLITE_SHM_LOCK) ? sums_look_at_index(w->sums, f, false)
                                                 : SQLITE_OK;
 
+    w->has_locked = true;
     return rc == SQLITE_OK ? w->base->xShmLock(f, slot, n, how) : rc;
 }
 
@@ -125,6 +140,7 @@ static void vfs_read_watch(sqlite3_file *f, void *behind, struct db_sums_home *s
 
     w->base = f->pMethods;
     w->sums = NULL;
+    w->has_locked = false;
     w->wal = (flags & SQLITE_OPEN_WAL) != 0;
     if (sums && flags & (SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_WAL)) w->sums = sums_ref(sums);
     w->methods = *f->pMethods;

@@ -2,6 +2,7 @@
 #include <fcntl.h>
 
 #include "core/base/crc32c.h"
+#include "core/db/engine/internal.h"
 #include "core/db/engine/snapshot.h"
 #include "core/db/file/dbfile.h"
 #include "tests/unit/db/engine/db_test.h"
@@ -111,6 +112,45 @@ static void nor_is_one_of_the_wal(void **state)
     fixture_close(&f);
 }
 
+static ssize_t (*real_pread)(int, void *, size_t, off_t);
+static int torn_reads;
+
+/* Once, page 1 comes back as if a load were overwriting it. */
+static ssize_t tearing_pread(int fd, void *out, size_t len, off_t at)
+{
+    ssize_t n = real_pread(fd, out, len, at);
+
+    if (at == 0 && n == DB_PAGE && torn_reads++ == 0) ((uint8_t *)out)[DB_PAGE - 1] ^= 1;
+    return n;
+}
+
+static void a_new_reader_checks_page_1_only_under_a_lock(void **state)
+{
+    sqlite3_vfs *vfs = sqlite3_vfs_find("unix");
+    const char *call = vfs->xGetSystemCall(vfs, "pread") ? "pread" : "pread64";
+    struct fixture f;
+    struct told t;
+
+    (void)state;
+    begin(&f, &t);
+    assert_true(db_wal_empty(f.db));
+    real_pread = (__typeof__(real_pread))vfs->xGetSystemCall(vfs, call);
+    vfs->xSetSystemCall(vfs, call, (sqlite3_syscall_ptr)tearing_pread);
+    reopen_reader(&f);
+    assert_text(query(&f, "SELECT count(x) FROM t", NULL), "(count(x)) [100]");
+    vfs->xSetSystemCall(vfs, call, (sqlite3_syscall_ptr)real_pread);
+    assert_int_equal(t.n, 0);
+    assert_true(torn_reads > 1);
+
+    struct db_reader *second = NULL;
+    struct why why = {0};
+
+    flip(f.path, DB_PAGE - 1, 1 << 30);
+    assert_int_equal(db_reader_open(f.db, &second, &why), ERR_CORRUPT);
+    assert_non_null(strstr(t.what, "page 1 of its database file"));
+    fixture_close(&f);
+}
+
 struct copy {
     uint8_t *pages;
     uint32_t n;
@@ -216,6 +256,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_changed_byte_is_not_given_to_a_reader),
         cmocka_unit_test(nor_is_one_of_the_wal),
+        cmocka_unit_test(a_new_reader_checks_page_1_only_under_a_lock),
         cmocka_unit_test(a_snapshot_takes_none_and_a_new_file_is_whole),
         cmocka_unit_test(what_the_snapshot_knows_counts),
     };
