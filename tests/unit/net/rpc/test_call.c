@@ -236,6 +236,15 @@ static void a_raw_method_and_a_raw_request_see_bytes(void **state)
     world_close(&w);
 }
 
+/* libevent's timers use the coarse clock, which can lag now_ms() by several ticks. */
+static uint64_t timer_ms(struct world *w)
+{
+    struct timeval now;
+
+    assert_int_equal(event_gettime_monotonic(w->base, &now), 0);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_usec / 1000;
+}
+
 static void a_call_ends_at_its_deadline(void **state)
 {
     Rqlite__NotifyRequest notify = RQLITE__NOTIFY_REQUEST__INIT;
@@ -250,7 +259,7 @@ static void a_call_ends_at_its_deadline(void **state)
     o = ask(&net_service_cluster, NET_CLUSTER_INFO, &ask_info, &got);
     start(w.channel, &o);
     WAIT(&w, got.done); /* connected: the next one leaves at once */
-    since = now_ms();
+    since = timer_ms(&w);
     o = ask(&net_service_cluster, NET_CLUSTER_NOTIFY, &notify, &got);
     o.meta.timeout_ns = 50000000;
     start(w.channel, &o);
@@ -258,7 +267,7 @@ static void a_call_ends_at_its_deadline(void **state)
     assert_int_equal(got.why.code, ERR_TIMEOUT);
     assert_int_equal(got.status, NET_STATUS_DEADLINE_EXCEEDED);
     assert_false(got.not_run); /* who knows */
-    assert_true(now_ms() - since >= 49);
+    assert_true(timer_ms(&w) - since >= 49);
     WAIT(&w, seen.gone == 1); /* the callee is told */
     net_call_reply(seen.held[0], &((Rqlite__Empty)RQLITE__EMPTY__INIT).base);
     world_run_ms(&w, 5);
