@@ -121,3 +121,23 @@ def test_with_heartbeats_an_autocommit_write_honours_the_busy_timeout(node):
     db(TABLE, "BEGIN IMMEDIATE")
     assert failure(lambda: other("DELETE FROM t", busy_timeout_ms=50)) == ("RESOURCE_EXHAUSTED", "LOCKED")
     assert db("COMMIT; SELECT count(*) FROM t").rows == [[50]]
+
+
+def test_a_repeated_commit_reports_the_index_of_its_write(node):
+    """An earlier index could name a snapshot that a former leader has kept, which lacks the write."""
+    db, other = RunConnection(node.start(), connection_id="c", keep_snapshot=True), RunConnection(node)
+    other("CREATE TABLE t AS SELECT 0 n")
+    db("SELECT n FROM t", serial=1)
+    snapshot = db.info.read_index
+    other("DELETE FROM t WHERE n = 9")  # a log entry that changes nothing
+    db("BEGIN IMMEDIATE", "UPDATE t SET n = 1", serial=2, snapshot_index=snapshot)
+    before, commit = db.info, {"serial": 3, "snapshot_index": snapshot, "needs_lease": True}
+    assert db("COMMIT", **commit).codes == [0]
+    index = db.info.write_index
+    assert index > snapshot + 1
+    other("UPDATE t SET n = 2")
+
+    db.info = before
+    assert db("COMMIT", retry=True, **commit).codes == [0]
+    assert db.info.write_index == index
+    assert db("SELECT n FROM t", serial=4, snapshot_index=index).rows == [[1]]

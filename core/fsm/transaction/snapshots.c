@@ -88,11 +88,8 @@ void snapshots_finish_commit(struct request_query *c)
     const Rqlite__QueryRequest *q = c->request;
     struct transaction *t = c->transaction;
 
-    if (!q->needs_lease || !q->keep_snapshot) return;
-    /* The entry of a repeated COMMIT only reports on an earlier one, and other writes may lie
-     * between them. The lease has kept any from preceding the earlier one. */
-    if (!t)
-        c->base.raft_index = q->snapshot_index + 1;
-    else if (lease_is_held_by(t->all->o.lease, t->id))
+    /* A repeated COMMIT has no transaction. Other writes may have followed the first one. */
+    if (t && q->needs_lease && q->keep_snapshot &&
+        lease_is_held_by(t->all->o.lease, t->id))
         kept_views_put(t->all->kept, snapshots_key(c), NULL, snapshots_now_ms(t->all));
 }
