@@ -9,7 +9,6 @@ import re
 import shutil
 import sqlite3
 import ssl
-import subprocess
 import tempfile
 import threading
 import time
@@ -18,9 +17,10 @@ import pytest
 
 import buckets
 from certificates import self_signed
-from conftest import CALM, PATIENCE, ROOT, SANITIZED, VARIANT, Answer, wait_until
+from conftest import CALM, PATIENCE, SANITIZED, Answer, wait_until
 from proxy import Network
 from test_disk_faults import disk, library  # noqa: F401 (fixtures)
+from unit_program import run_unit_program
 
 BACKUP_MB = int(os.environ.get("BACKUP_MB", "17"))
 OUTAGE_SECONDS = int(os.environ.get("OUTAGE_SECONDS", "0"))
@@ -171,12 +171,7 @@ def times(n, wanted, fault):
 
 
 def test_a_bucket_keeps_what_a_store_promises(bucket, config, directory):
-    program = os.path.join(ROOT, "build", VARIANT, "tests", "unit", "backup", "store", "test_store")
-    if not os.path.exists(program):
-        pytest.skip("the unit tests are not built")
-    done = subprocess.run([program], env=dict(os.environ, STORE_CONFIG=config(bucket)), cwd=directory, capture_output=True,
-                          text=True, check=False, timeout=5 * PATIENCE)
-    assert done.returncode == 0, done.stdout + done.stderr
+    run_unit_program("backup/store/test_store", directory, timeout=5 * PATIENCE, STORE_CONFIG=config(bucket))
 
 
 def test_what_is_backed_up_is_restored(store, config, make_node, directory):

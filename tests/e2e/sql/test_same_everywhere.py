@@ -7,14 +7,14 @@ difference, EACH=n compares after each request from the n-th on, and KEEP names 
 import os
 import random
 import re
-import subprocess
 import threading
 import time
 
 import pytest
 
-from conftest import IN_SOAK, PATIENCE, ROOT, SANITIZED, VARIANT, wait_until
+from conftest import IN_SOAK, PATIENCE, SANITIZED, wait_until
 from sql_generator import BASE, Generator, Plans, Views
+from unit_program import run_unit_program
 
 SEED = int(os.environ.get("SEED") or 1)
 ROUNDS = int(os.environ.get("ROUNDS") or 0) or (2 if SANITIZED else 3)
@@ -231,15 +231,11 @@ def write_request(f, params, statements, steps=0, script=False):
 
 
 def replay(directory, seed, requests):
-    program = os.path.join(ROOT, "build", VARIANT, "tests", "unit", "db", "engine", "test_replay")
-    if not os.path.exists(program):
-        pytest.skip("make unit-build has not run")
     name = os.path.join(directory, "requests")
     with open(name, "wb") as f:
         for request in requests:
             write_request(f, *request)
-    p = subprocess.run([program], env=dict(os.environ, REPLAY=name, SEED=str(seed)), cwd=directory, capture_output=True, check=False)
-    assert p.returncode == 0, "SEED=%d: %s" % (seed, (p.stderr + p.stdout)[-4000:].decode("utf-8", "replace"))
+    run_unit_program("db/engine/test_replay", directory, REPLAY=name, SEED=str(seed))
 
 
 @pytest.mark.parametrize("seed", [pytest.param(SEED, marks=IN_SOAK), *range(SEED + 1, SEED + (2 if SANITIZED else 3))])
