@@ -77,6 +77,22 @@ def test_a_program_can_change_a_setting_of_its_own_network_namespace(site):
     site.create().run(*script, user={})
 
 
+def test_a_program_in_a_user_namespace_reaches_paths_that_the_launcher_cannot_search(site):
+    host, enter = site.create(), ("unshare", "--map-root-user")
+    if subprocess.run([*enter, "true"], check=False, **USER).returncode:
+        pytest.skip("user namespaces are unavailable")
+    program = """if 1:
+        import os
+        os.mkdir('closed', 0), os.symlink('../app.db', 'closed/link')
+        open('closed/a', 'w').close(), os.rename('closed/a', 'closed/b'), print(sorted(os.listdir('closed')))
+        try:
+            os.write(os.open('closed/link', os.O_RDWR), b'x')
+        finally:
+            os.chmod('closed', 0o700)"""
+    done = host.run(*enter, PYTHON, "-c", program, status=1)
+    assert done.stdout == "['b', 'link']\n" and "only SQLite can write" in done.stderr
+
+
 @needs_root
 def test_a_program_in_a_chroot_is_trapped(site):
     program = "import os; os.symlink('/app.db', 'link'); os.chroot('.'); os.write(os.open('/../link', os.O_RDWR), b'x')"

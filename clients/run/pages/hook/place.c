@@ -16,9 +16,11 @@ enum { LINKS_MAX = 40, PROC_ROOT_INODE = 1 };
 struct place_walk {
     const struct trap *trap;
     struct place *place; /* its directory is the current one */
-    int root;            /* -1 until it is needed */
-    int links;
-    bool is_unreadable;
+    const char *path;
+    int start; /* the directory of a relative path */
+    int root;  /* -1 until it is needed */
+    int links, error;
+    bool follow, is_found, is_unreadable;
     char rest[2 * PATH_MAX];
 };
 
@@ -136,7 +138,7 @@ static bool place_is_kernel_setting(const struct place *place, const char *rest)
     return strstr(place_describe(place, path), "/proc/sys/");
 }
 
-static bool place_walk(struct place_walk *walk, bool follow)
+static bool place_walk(struct place_walk *walk)
 {
     struct place *place = walk->place;
 
@@ -167,7 +169,7 @@ static bool place_walk(struct place_walk *walk, bool follow)
             errno = ENOENT;
             return found;
         }
-        if (S_ISLNK(place->info.st_mode) && (*next || follow)) {
+        if (S_ISLNK(place->info.st_mode) && (*next || walk->follow)) {
             if (!place_follow(walk, rest)) return false;
             if (place->is_nameless) return true;
             at = walk->rest;
@@ -185,18 +187,27 @@ static bool place_walk(struct place_walk *walk, bool follow)
     }
 }
 
-static bool place_try(struct place_walk *walk, int start, const char *path, bool follow)
+static void place_try(void *context)
 {
+    struct place_walk *walk = context;
     struct place *place = walk->place;
 
     *place = (struct place){.directory = -1};
     walk->links = 0;
-    if ((*path == '/' || place_enter(place, fcntl(start, F_DUPFD_CLOEXEC, 0))) &&
-        place_prepend(walk, path, "") && place_walk(walk, follow) &&
-        !fstat(place->directory, &place->directory_info))
-        return true;
-    place_close(place);
-    return false;
+    bool found = (*walk->path == '/' ||
+                  place_enter(place, fcntl(walk->start, F_DUPFD_CLOEXEC, 0))) &&
+                 place_prepend(walk, walk->path, "") && place_walk(walk) &&
+                 !fstat(place->directory, &place->directory_info);
+
+    walk->is_found = found;
+    walk->error = errno;
+    if (!found) place_close(place);
+}
+
+static bool place_is_denied(struct place_walk *walk)
+{
+    return !walk->is_found && walk->error == EACCES && !walk->is_unreadable &&
+           place_root(walk) >= 0;
 }
 
 static enum place_result place_resolve(struct place *out, const struct trap *trap,
@@ -207,21 +218,25 @@ static enum place_result place_resolve(struct place *out, const struct trap *tra
 
     walk.trap = trap;
     walk.place = out;
+    walk.start = start;
+    walk.path = path;
+    walk.follow = follow;
     walk.root = trap->is_in_root ? fcntl(start, F_DUPFD_CLOEXEC, 0) : -1;
     walk.is_unreadable = false;
-    bool found = place_try(&walk, start, path, follow);
+    place_try(&walk);
 
     /* Some file systems, such as a user's FUSE mount, admit that user but not root. */
-    if (!found && errno == EACCES && !walk.is_unreadable && place_root(&walk) >= 0 &&
-        trap_act_as_caller(trap, &umask)) {
-        found = place_try(&walk, start, path, follow);
+    if (place_is_denied(&walk) && trap_act_as_caller(trap, &umask)) {
+        place_try(&walk);
         trap_end_acting();
     }
-    int error = errno;
-
+    /* In a user namespace, as in a rootless container, the caller may have more permissions. */
+    if (place_is_denied(&walk)) trap_run_in_namespace(trap, place_try, &walk);
     if (walk.root >= 0) close(walk.root);
-    errno = error;
-    return found ? PLACE_FOUND : walk.is_unreadable ? PLACE_UNREADABLE : PLACE_INVALID;
+    errno = walk.error;
+    return walk.is_found        ? PLACE_FOUND
+           : walk.is_unreadable ? PLACE_UNREADABLE
+                                : PLACE_INVALID;
 }
 
 enum place_result place_find(struct place *out, const struct trap *trap, int which,

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +13,7 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 static void trap_decode(struct trap *trap, const struct seccomp_data *data)
@@ -285,6 +287,38 @@ void trap_end_acting(void)
     trap_set_groups(own.n_groups, own.groups);
     own.is_acting = false;
     errno = error;
+}
+
+struct trap_visit {
+    int user_namespace;
+    void (*run)(void *);
+    void *context;
+};
+
+static int trap_visit(void *context)
+{
+    struct trap_visit *visit = context;
+
+    if (!setns(visit->user_namespace, CLONE_NEWUSER)) visit->run(visit->context);
+    return 0;
+}
+
+/* Only a process with one thread can change its user namespace. */
+void trap_run_in_namespace(const struct trap *trap, void (*run)(void *), void *context)
+{
+    struct trap_visit visit = {trap_open_proc(trap, "ns/user", O_RDONLY), run, context};
+    _Alignas(16) char stack[128 << 10];
+    struct stat ours, theirs;
+
+    if (visit.user_namespace < 0) return;
+    if (!fstat(visit.user_namespace, &theirs) && !stat("/proc/self/ns/user", &ours) &&
+        ours.st_ino != theirs.st_ino) {
+        pid_t child = clone(trap_visit, stack + sizeof stack,
+                            CLONE_VM | CLONE_FILES | CLONE_VFORK, &visit);
+
+        if (child > 0) waitpid(child, NULL, __WCLONE);
+    }
+    close(visit.user_namespace);
 }
 
 bool trap_exchange_fd_limit(const struct trap *trap, const struct rlimit *next,

@@ -64,5 +64,8 @@ ssize_t trap_read_data(const struct trap *trap, void *out, size_t capacity);
 /* The calling thread uses files as the trapped one would, until trap_end_acting(). */
 bool trap_act_as_caller(const struct trap *trap, mode_t *umask);
 void trap_end_acting(void);
+/* Runs a function in the caller's user namespace, with this process's memory and descriptors.
+ * Does nothing if that is the launcher's own namespace, or cannot be entered. */
+void trap_run_in_namespace(const struct trap *trap, void (*run)(void *), void *context);
 
 #endif
