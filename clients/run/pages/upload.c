@@ -2,6 +2,7 @@
 #include "clients/run/pages/upload.h"
 
 #include "clients/run/common/child.h"
+#include "clients/run/common/config.h"
 #include "clients/run/pages/commit/rules.h"
 #include "clients/run/pages/ownership.h"
 #include "clients/run/pages/space.h"
@@ -193,16 +194,32 @@ static void upload_add_origin(struct upload *upload, struct upload_file *file)
               (int64_t)f->origin, f->id);
 }
 
-/* Ends a publication whose request has failed. Something else may have filled the cluster, so
- * ERR_CANCELLED has it repeated once: its first step waits for free space. */
+/* Something else may have filled the cluster, and a small commit would outlast that until its
+ * timeout or the end of the lease. A large one is repeated at once, and again after that time.
+ * Meanwhile it has no pages in the cluster, so all applications can renew their leases. */
+static bool upload_await_retry(struct upload *upload)
+{
+    uint64_t now_ms = lease_now_ms(), period_ms = (uint64_t)upload->lease->period_ms;
+
+    if (upload->last_retry_ms)
+        return now_ms < upload->last_retry_ms &&
+               lease_pause(upload->lease, upload->last_retry_ms - now_ms, &(bool){false});
+    upload->last_retry_ms =
+        now_ms + (period_ms < config.timeout_ms ? period_ms : config.timeout_ms);
+    return true;
+}
+
+/* Ends a publication whose request has failed. ERR_CANCELLED has it repeated. */
 static enum err upload_fail(struct upload *upload, struct why *why)
 {
     upload_drain(upload);
     if (why->code == ERR_NO_SPACE) upload_abandon(upload);
+    bool retries = why->code == ERR_NO_SPACE && upload_await_retry(upload);
+
+    if (!retries) upload->last_retry_ms = 0;
     if (upload->lease->is_lost)
         return why_set(why, ERR_CLOSED, "%s", upload->lease->loss.text);
-    upload->is_retry = why->code == ERR_NO_SPACE && !upload->is_retry;
-    return err_wrap(why, upload->is_retry ? ERR_CANCELLED : why->code,
+    return err_wrap(why, retries ? ERR_CANCELLED : why->code,
                     "the cluster did not store it");
 }
 
@@ -305,7 +322,7 @@ static enum err upload_send(struct upload *upload, struct why *why)
         bool is_commit = upload->files[i].next.version != store->files[i].version;
 
         store->files[i] = upload->files[i].next;
-        upload->is_retry &= !is_commit;
+        if (is_commit) upload->last_retry_ms = 0;
         if (is_commit && upload->on_commit) upload->on_commit(upload->context, i);
     }
     upload_begin_request(upload);

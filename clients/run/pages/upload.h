@@ -59,10 +59,11 @@ struct upload {
     struct upload_step steps[UPLOAD_STEPS];
     size_t n_steps; /* sent so far */
     struct staged_reader staged;
-    bool has_opened; /* any publication: only the first resumes an import */
-    bool is_retry;   /* the cluster became full during this publication's first attempt */
-    bool is_open;    /* rows of earlier, failed commits are deleted */
-    bool is_in_doubt; /* a request that failed may still be applied */
+    uint64_t
+        last_retry_ms; /* set once the cluster has become full during this publication */
+    bool has_opened;   /* any publication: only the first resumes an import */
+    bool is_open;      /* rows of earlier, failed commits are deleted */
+    bool is_in_doubt;  /* a request that failed may still be applied */
     struct progress progress;
 };
 

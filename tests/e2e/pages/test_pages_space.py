@@ -111,6 +111,17 @@ def test_a_large_commit_outlasts_a_shortage_that_begins_while_it_is_sent(small, 
     assert small.stored("SELECT length(v) FROM t") == [3 * MIB]
 
 
+@pytest.mark.parametrize("small", ["disk"], indirect=True)
+def test_a_large_commit_outlasts_a_shortage_that_leaves_room_for_part_of_it(small, node):
+    db = small.create().start(flags=["--timeout", "20s"]).connect()
+    with tempfile.TemporaryFile(dir=node.data) as file:
+        os.posix_fallocate(file.fileno(), 0, 30 * MIB)
+        db.send(f"sql('INSERT INTO t VALUES(randomblob({20 * MIB}))')")
+        wait_until(lambda: node.log().count("writes are taken again") >= 2, "two attempts to fail")
+    assert db.receive() == []
+    assert small.stored("SELECT length(v) FROM t") == [20 * MIB]
+
+
 def test_a_failed_import_deletes_its_pages(site, node):
     site.files = ["other.db"]
     site.create()
