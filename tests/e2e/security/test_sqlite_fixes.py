@@ -68,11 +68,12 @@ def test_fts5_secure_delete_stays_within_a_corrupt_page(memcheck, corrupt):
 
 
 DEPTH = 100_000
+CTES = 7_000  # over twice what the stack guard allows; SQLite parses them in quadratic time
 DEEP = {
     "collate": "SELECT 1" + " COLLATE binary" * DEPTH,
     "between": "SELECT " + "1 BETWEEN 0 AND (" * 200 + "1" + ("+1" * 900 + ")") * 200,
     "compound": "SELECT 1" + " UNION SELECT 1" * DEPTH + " UNION VALUES(1)",
-    "ctes": "WITH c0 AS (SELECT 1)" + "".join(f", c{i + 1} AS (SELECT * FROM c{i})" for i in range(20_000)) + " SELECT * FROM c20000",
+    "ctes": "WITH c0 AS (SELECT 1)" + "".join(f", c{i + 1} AS (SELECT * FROM c{i})" for i in range(CTES)) + f" SELECT * FROM c{CTES}",
 }
 
 
