@@ -22,6 +22,9 @@ ROWS = "SELECT id, v FROM {}t"
 LEASE = "--lease", "2s"
 RULES = ["commit-frame", "discarded-frames", "journal-unlink", "journal-truncate", "journal-zero", "header-page-count", "super-journal",
          "super-journal-rollback", "staging", "discard-staged", "fence"]
+MODES = "WAL", "DELETE", "TRUNCATE", "PERSIST"
+# These rules apply in one journal mode only.
+MODE_OF_RULE = {"journal-unlink": "DELETE", "journal-truncate": "TRUNCATE", "journal-zero": "PERSIST"}
 
 
 def change(rng, name, large=False):
@@ -214,7 +217,7 @@ class Run:
 
 @pytest.fixture
 def play(brisk, cluster, empty_site):
-    def run(seed, rounds, modes=("WAL", "DELETE", "TRUNCATE", "PERSIST")):
+    def run(seed, rounds, modes=MODES):
         print(f"SEED={seed}")
         runs.append(Run(empty_site, cluster, random.Random(seed)))
         runs[-1].run(rounds, modes)
@@ -236,7 +239,7 @@ def test_the_rebuilt_files_hold_every_acknowledged_commit(play, seed):
 def test_a_mistake_in_a_commit_rule_is_caught(play, empty_site, rule):
     empty_site.use_mistake(rule)
     with pytest.raises((AssertionError, sqlite3.DatabaseError)) as caught:
-        play(1, 1000)
+        play(1, 1000, [MODE_OF_RULE[rule]] if rule in MODE_OF_RULE else MODES)
     print(caught.value)
     assert "waited" not in str(caught.value)
 
