@@ -131,6 +131,9 @@ void process_return_memory(void)
 
     mallopt(M_MMAP_THRESHOLD, LARGE);
     mallopt(M_TRIM_THRESHOLD, KEPT);
+    /* No fast bins: malloc_trim() merges them, with all free space around them, into the top
+     * of a thread's arena, which only free() returns. */
+    mallopt(M_MXFAST, 0);
     process_limit_arenas();
 }
 
@@ -143,14 +146,6 @@ void process_trim_memory(void)
     pthread_mutex_lock(&lock);
     (void)malloc_trim(0);
     pthread_mutex_unlock(&lock);
-}
-
-void process_join_memory(void)
-{
-    enum { LARGE = 256 << 10 };
-    void *volatile piece = malloc(LARGE); /* or the compiler leaves out both */
-
-    free(piece);
 }
 
 unsigned process_cores(void)

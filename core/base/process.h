@@ -32,9 +32,6 @@ void process_return_memory(void);
 /* Give back what lies between small pieces, too.  Takes milliseconds, in which others may
  * wait for memory: not for a thread that serves anybody, nor often. */
 void process_trim_memory(void);
-/* After this thread has freed many small pieces: only a large one makes the allocator put
- * them together, without which process_trim_memory() cannot return them. */
-void process_join_memory(void);
 
 /* Processors that it may use, at least 1. */
 unsigned process_cores(void);

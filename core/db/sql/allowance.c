@@ -320,7 +320,6 @@ void allowance_init(struct db_allowance *a, struct db_reads *all)
 static void allowance_give_back(struct db_allowance *a, int64_t keeps)
 {
     if (keeps >= a->granted) return;
-    if (a->granted - keeps >= MEMORY_STEP) process_join_memory();
     atomic_fetch_add(&a->all->freed, (uint64_t)(a->granted - keeps));
     allowance_set_granted(a, keeps);
 }
