@@ -82,8 +82,10 @@ def test_a_body_waits_for_its_window(node):
         body = f[3]
         assert 0 < len(body) <= 1000
         c.get(3)
-        while f[2] != 3 or f[0] != DATA or not f[1] & END_STREAM:
+        other_ended = False
+        while not other_ended or len(body) < 1000:  # A slow query can fill its window after the other stream has ended.
             f = c.read()
+            other_ended |= f[0] == DATA and f[2] == 3 and bool(f[1] & END_STREAM)
             body += f[3] if f[0] == DATA and f[2] == 1 else b""
         assert len(body) == 1000
         while not (f[0] == DATA and f[2] == 1 and f[1] & END_STREAM):
