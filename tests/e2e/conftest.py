@@ -616,6 +616,31 @@ def cluster(make_node):
     return Cluster(make_node)
 
 
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item):
+    if "net" in getattr(item, "fixturenames", ()) and not hasattr(item.module, "net"):  # a file may have its own
+        import network
+        network.prepare_test(item)
+
+
+@pytest.fixture
+def net():
+    """Hosts with shaped links between them; see network.py."""
+    import namespaces
+    with namespaces.Network() as hosts:
+        yield hosts
+
+
+@pytest.fixture
+def net_cluster(net, directory, request):
+    """A cluster without nodes yet, on the hosts of `net`."""
+    import network
+    hosted = network.HostedCluster(net, directory)
+    request.node.nodes = hosted.nodes
+    yield hosted
+    hosted.close()
+
+
 @pytest.fixture
 def node(make_node):
     """A node that is not started yet."""
