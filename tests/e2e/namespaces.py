@@ -22,7 +22,7 @@ ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 MAX_HOSTS = 32  # HOSTS in router.c
 SUBNET = "10.99.0"
 # Prefix for a command that creates a Network without root.
-UNPRIVILEGED = ["unshare", "--user", "--map-root-user", "--net"]
+UNPRIVILEGED = ["unshare", "--user", "--map-current-user", "--keep-caps", "--net"]
 
 LIBC = ctypes.CDLL(None, use_errno=True)
 CLONE_NEWNET = 0x40000000
@@ -41,6 +41,15 @@ def program(name: str) -> str:
             subprocess.run(["make", "-s", "-C", ROOT, "-f", "tests/lib/network/build.mk", path], check=True,
                            env={**os.environ, "MAKEFLAGS": ""})
     return f"{ROOT}/{path}"
+
+
+def raise_priority() -> None:
+    """In a child before exec, if permitted: a busy machine must not add to the delays that a test has chosen."""
+    with contextlib.suppress(OSError):
+        os.setpriority(os.PRIO_PROCESS, 0, -10)
+        os.setsid()  # with autogroups, the scheduler weighs sessions first; see sched(7)
+        with open("/proc/self/autogroup", "w", encoding="ascii") as f:
+            f.write("-10")
 
 
 def _ip() -> str:
@@ -159,12 +168,11 @@ class Network:
         with contextlib.ExitStack() as stack:
             self._control, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
             with theirs:
-                self._router = subprocess.Popen([program("router"), str(theirs.fileno())], pass_fds=[theirs.fileno()])
+                self._router = subprocess.Popen([program("router"), str(theirs.fileno())], pass_fds=[theirs.fileno()],
+                                                preexec_fn=raise_priority)
             stack.callback(self._router.wait)
             stack.callback(self._control.close)
             stack.callback(self._control.shutdown, socket.SHUT_RDWR)  # a forked child may hold a copy
-            with contextlib.suppress(OSError):  # a real network does not wait for the CPU
-                os.setpriority(os.PRIO_PROCESS, self._router.pid, -10)
             stack.callback(lambda: [os.close(host.namespace) for host in self.hosts])
             self.local = self.host()
             stack.enter_context(self.local.entered())

@@ -38,7 +38,7 @@ from typing import Any
 
 import pytest
 from conftest import Cluster, Node
-from namespaces import UNPRIVILEGED, Host, Network, SlowDisk, privileged, unavailable
+from namespaces import UNPRIVILEGED, Host, Network, SlowDisk, privileged, raise_priority, unavailable
 
 
 class HostedNode(Node):
@@ -70,6 +70,7 @@ class HostedNode(Node):
 
     def prepare(self) -> None:
         self.machine.enter()
+        raise_priority()
         super().prepare()
 
     def term(self) -> int:

@@ -117,7 +117,8 @@ int main(int argc, char **argv)
     if (child == 0) {
         prctl(PR_SET_PDEATHSIG, (long)SIGKILL);
         if (getppid() != program) return 0;
-        setsid(); /* a signal to the program's process group must not stop its disk */
+        setpgid(0,
+                0); /* a signal to the program's process group must not stop its disk */
         for (int fd = 0; fd < 3; fd++) close(fd);
         serve(listener, delay_file);
     }
