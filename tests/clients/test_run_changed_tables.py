@@ -3,6 +3,7 @@ from types import SimpleNamespace
 
 import pytest
 from lossy_relay import Fault, LossyRelay
+from releases import FIFTH, released_binary
 from run_fixtures import app, costly_with_replica, each_route, launcher  # noqa: F401 (fixtures)
 
 STALE = "SQLITE_BUSY_SNAPSHOT: database is locked"
@@ -118,8 +119,8 @@ def test_a_write_that_leaves_the_rows_as_they_were_stops_no_loop(app, node):
     check_the_loop_of_a_small_table(app, node)
 
 
-def test_servers_that_cannot_tell_have_their_tables_compared(launcher, node, previous_release):
-    node.program = previous_release
+def test_servers_that_cannot_tell_have_their_tables_compared(launcher, node):
+    node.program = released_binary(FIFTH)
     launcher.nodes = [node.start()]
     check_the_loop_of_a_small_table(launcher, node)
 

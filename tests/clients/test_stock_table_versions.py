@@ -4,6 +4,7 @@ import shutil
 from pathlib import Path
 
 import pytest
+from releases import FIFTH, released_binary
 from stock_stubs import Client, RunConnection, abrupt_end, failure, pb, with_old_node  # noqa: F401 (a fixture)
 
 pytestmark = pytest.mark.usefixtures("abrupt_end")
@@ -154,6 +155,6 @@ def test_the_check_needs_the_permission_to_query(node, directory):
 
 
 @pytest.mark.parametrize("old", ["1", "2"], ids=["leader", "follower"])
-def test_the_previous_release_reports_unchecked(cluster, previous_release, old):
-    follower = with_old_node(cluster, previous_release, old).start(2).follower()
+def test_v1_1_0_reports_unchecked(cluster, old):
+    follower = with_old_node(cluster, released_binary(FIFTH), old).start(2).follower()
     assert check(follower, write(follower, SCHEMA), JOBS) == [UNCHECKED]

@@ -29,9 +29,9 @@ def unpack(name, site, node):
     hosts = site.host(), site.host()
     for host, role in zip(hosts, ("owner", "standby"), strict=True):
         for path in (site.directory / role).iterdir():
-            moved = path.rename(host / path.name)
-            if USER:
-                os.chown(moved, USER["user"], USER["group"])
+            path.rename(host / path.name)
+        for path in host.directory.rglob("*") if USER else ():
+            os.lchown(path, USER["user"], USER["group"])
     return expected, *hosts
 
 
@@ -67,12 +67,19 @@ def make(program, launcher, name, is_killed):
         if is_killed:
             db("PRAGMA main.cache_size=2", "PRAGMA journal.cache_size=2", "BEGIN",
                "INSERT INTO main.t VALUES(zeroblob(99999))", "INSERT INTO journal.t VALUES(zeroblob(99999))")
-            owner.crash()
-            node.kill()
-        else:
-            assert owner.stop() == 0
-            node.stop()
-        site.close()
-        owner.directory.rename(site.directory / "owner")
-        standby.directory.rename(site.directory / "standby")
-        releases.pack(name, directory, expected, ["1", "owner", "standby"])
+        finish(name, expected, owner, standby, is_killed)
+
+
+def finish(name, expected, owner, standby, is_killed):
+    """Stop or kill the owner and the node, and pack the fixture."""
+    site = owner.site
+    if is_killed:
+        owner.crash()
+        site.nodes[0].kill()
+    else:
+        assert owner.stop() == 0
+        site.nodes[0].stop()
+    site.close()
+    owner.directory.rename(site.directory / "owner")
+    standby.directory.rename(site.directory / "standby")
+    releases.pack(name, site.directory, expected, ["1", "owner", "standby"])

@@ -19,10 +19,11 @@ from conftest import BRISK, CALM, ROOT, Cluster, Node, wait_until
 import version17  # after conftest, which makes the test files importable
 import version18
 import version19
+import version20
 
 FIXTURES = pathlib.Path(__file__).parent / "released"
-FIRST, SECOND, THIRD, FOURTH, FIFTH = "71987386", "7fe330a1", "bd2b8d2c", "32af3084", "8b46ee7d"
-LATEST = FIFTH
+FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH = "71987386", "7fe330a1", "bd2b8d2c", "32af3084", "8b46ee7d", "c8efc4fb"
+LATEST = SIXTH
 MODES = {"memory": [], "disk": ["-on-disk"]}
 # A cluster's configuration holds its addresses.
 HOSTS = ["127.113.0.1", "127.113.0.2", "127.113.0.3"]
@@ -72,6 +73,9 @@ def released_launcher(release):
 
 
 def build(release, program):
+    if "PYTEST_CURRENT_TEST" in os.environ and not os.environ.get("SOAK"):
+        assert release == LATEST, f"CI compiles only the latest release: put this test of {release} in the soak tier"
+        assert os.environ.get("TIER") != "quick", "the quick tier compiles no release: use previous_release or previous_launcher"
     done = subprocess.run(["bash", f"{ROOT}/tests/lib/old-build", release, program], capture_output=True, text=True, check=False)
     if done.returncode == 77:
         pytest.skip(done.stderr.strip())
@@ -81,7 +85,7 @@ def build(release, program):
 
 def rows(node):
     names = node.query("SELECT name FROM sqlite_schema", params="?level=none")
-    tables = TABLES + [table for table in version17.TABLES + version18.TABLES + version19.TABLES if [table] in names]
+    tables = TABLES + [table for table in version17.TABLES + version18.TABLES + version19.TABLES + version20.TABLES if [table] in names]
     return {table: node.query(f"SELECT rowid, * FROM {table} ORDER BY 1", params="?level=none") for table in tables}
 
 
@@ -152,6 +156,8 @@ def write(node, release):
         version18.write_with_functions(node, released_launcher(release))
     if version >= 19:
         version19.write(node, released_launcher(release))
+    if version >= 20:
+        version20.write(node)
 
 
 def single_node(program, directory):
@@ -291,6 +297,10 @@ def main():
         make_read_leases(release)
         for end in "clean", "killed":
             released_pages.make(program, released_launcher(release), f"{release}-pages-{end}", end == "killed")
+    if release not in (FIRST, SECOND, THIRD, FOURTH, FIFTH):
+        import released_directory
+        for end in "clean", "killed":
+            released_directory.make(program, released_launcher(release), f"{release}-directory-{end}", end == "killed")
     if release == SECOND:
         make_converted(program)
         make_clusters(released_binary(FIRST), program)

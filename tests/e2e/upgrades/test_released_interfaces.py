@@ -2,7 +2,8 @@
 
     PYTHONPATH=tests/e2e python3 tests/e2e/upgrades/test_released_interfaces.py
 
-Routes are added by hand, each with the status of an empty request to a single node.
+Routes are added by hand, each with the status of an empty request to a single node, or to a launcher that is the owner.
+So are the launcher's metrics.
 """
 import os
 import re
@@ -11,8 +12,10 @@ import tempfile
 
 import pytest
 
-from conftest import BIN, Node
+from conftest import BIN, Node, free_ports, wait_until
+from pages_hosts import empty_site, site  # noqa: F401 (fixtures)
 from releases import FIXTURES
+from test_pages_service import get
 
 
 def output(*command):
@@ -58,6 +61,17 @@ def test_every_released_route_responds(node):
     for line in sorted(released("routes")):
         method, path, statuses = line.split()
         assert str(node.ask(method, path).status) in statuses.split("|"), line
+
+
+def test_the_launcher_serves_its_released_routes_and_metrics(site):  # noqa: F811 (a fixture)
+    port, = free_ports(1)
+    site.create().start(flags=["--http", f"127.0.0.1:{port}"]).connect()
+    wait_until(lambda: get(port, "/owner")[0] == 200, "the owner check")
+    for line in sorted(released("launcher-routes")):
+        method, path, status = line.split()
+        assert get(port, path, method)[0] == int(status), line
+    expected = released("launcher-metrics")
+    assert expected and not expected - set(re.findall(r"^# TYPE (\S+)", get(port, "/metrics")[1], re.M))
 
 
 def test_a_body_that_names_no_node_transfers_leadership_to_any(cluster):
