@@ -14,6 +14,7 @@
 #include "core/cluster/router/router.h"
 #include "tests/sim/sim.h"
 
+enum { DEFAULT_TIMEOUT_US = 30000 * MS };
 enum { TIMEOUT_US = 3000 * MS, REPEAT_US = 2000 * MS, PAD_MAX = 6000 };
 
 struct asked { /* a call while a host has it */
@@ -434,14 +435,14 @@ static void submit(struct asked *a, struct request *q, enum request_kind kind,
                    void (*directly)(struct serve *s, struct request *q))
 {
     q->sink = &a->sink;
-    if (a->w->story || a->w->plain) {
+    if ((a->w->story || a->w->plain) && !a->w->c.defaults) {
         q->settled = ended;
         directly(a->host->node->serve, q);
         return;
     }
     q->kind = kind;
     q->done = ended;
-    q->retries = (int)sim_below(a->w, 3);
+    q->retries = a->w->c.defaults ? 0 : (int)sim_below(a->w, 3);
     router_submit(a->host->router, q);
 }
 
@@ -491,7 +492,7 @@ static void ask_read(struct asked *a, struct op *o)
     a->query.statements[0] = s;
     a->query.n_statements = 1;
     a->query.level = o->level;
-    if (!a->w->story && sim_chance(a->w, 300)) /* an impatient one */
+    if (!a->w->story && !a->w->c.defaults && sim_chance(a->w, 300)) /* an impatient one */
         a->query.linearizable_timeout_ns = (int64_t)(1 + sim_below(a->w, 20)) * 1000000;
     a->q.request = &a->query;
     a->q.arena = &a->arena;
@@ -563,7 +564,8 @@ struct op *client_begin(struct sim *w, int client, struct host *h, enum op_kind 
             client, key);
     sim_post(w, 50 + sim_below(w, w->c.delay_us),
              (struct event){.run = arrive, .arg = h, .number = o->id});
-    sim_post(w, TIMEOUT_US, (struct event){.run = give_up, .number = o->id});
+    sim_post(w, w->c.defaults ? DEFAULT_TIMEOUT_US : TIMEOUT_US,
+             (struct event){.run = give_up, .number = o->id});
     return o;
 }
 

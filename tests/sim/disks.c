@@ -106,6 +106,14 @@ void disks_rot(struct host *h, size_t at)
     if (names[0]) faulty_rot(h->disk, names[0], at, 0x55);
 }
 
+void disks_truncate(struct host *h)
+{
+    const char *names[NAMES];
+    const size_t n = segments(h, names);
+
+    if (n > 0) faulty_cut(h->disk, names[n - 1], BLOCK);
+}
+
 /* It has read its disk since, and has again what was agreed by then. */
 static bool is_whole(const struct host *h)
 {

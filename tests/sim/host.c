@@ -143,11 +143,22 @@ static void make_scratch(struct host *h)
     (void)mkdir(path, 0700);
 }
 
+/* As core/server/options.c sets them. */
+static void use_defaults(struct node_options *o)
+{
+    o->heartbeat_ms = o->election_ms = 1000;
+    o->lease_ms = 500;
+    o->commit_ms = 50;
+    o->apply_timeout_ms = 10000;
+    o->snapshot_entries = 8192;
+    o->snapshot_interval_ns = UINT64_C(10000000000);
+}
+
 static enum err open_node(struct host *h, struct why *why)
 {
     struct sim *w = h->w;
     const struct character c = settings_of(w);
-    const struct node_options o = {
+    struct node_options o = {
         .id = h->id,
         .data_dir = h->dir,
         .raft_addr = h->addr,
@@ -181,6 +192,8 @@ static enum err open_node(struct host *h, struct why *why)
         .on_fatal = on_fatal,
         .on_fatal_arg = h};
     uint64_t index, hash;
+
+    if (c.defaults) use_defaults(&o);
     enum err e = node_open(&h->node, &o, why);
 
     if (!e) e = standing_move(node_standing(h->node), why);

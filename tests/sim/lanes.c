@@ -10,6 +10,7 @@
 
 #include "core/base/lane.h"
 #include "core/node/replica/readers.h"
+#include "core/node/replica/walworker.h"
 #include "core/net/rpc/loop.h"
 #include "tests/sim/coroutine.h"
 #include "tests/sim/sim.h"
@@ -120,6 +121,18 @@ static void lane_ends(struct sim *w, struct event *e)
     lane_goes_on(l);
 }
 
+/* A disk with a speed of its own varies by a tenth, and only writes wait for it. */
+static uint64_t wal_turn_us(const struct lane *l)
+{
+    struct host *h = l->h;
+
+    if (h->sync_us == 0) return 20 + sim_below(h->w, h->w->c.sync_us);
+    for (struct mail *m = l->queue.first; m; m = m->next)
+        if (LIST_ITEM(m, struct wal_job, mail)->has_work)
+            return h->sync_us - sim_below(h->w, h->sync_us / 10);
+    return 20;
+}
+
 /* Whether the bytes reach the disk early or late in the time it takes, nobody knows. */
 static void lane_goes_on(struct lane *l)
 {
@@ -137,8 +150,7 @@ static void lane_goes_on(struct lane *l)
                                     .number = l->number});
         return;
     }
-    takes_us =
-        l->is_wal ? 20 + sim_below(w, w->c.sync_us) : 10 + sim_below(w, w->c.apply_us);
+    takes_us = l->is_wal ? wal_turn_us(l) : 10 + sim_below(w, w->c.apply_us);
     l->busy = true;
     l->done = false;
     l->batch = queue_take(&l->queue);

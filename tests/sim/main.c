@@ -102,7 +102,8 @@ static void print_stats(const struct sim_stats *s)
            " busy errors, %" PRIu64 " content checks, %" PRIu64
            " writes of connections, %" PRIu64 " cancelled, %" PRIu64
            " abandoned for a snapshot, %" PRIu64 " reads under a lease, %" PRIu64
-           " leaders that reserved time for replays, %" PRIu64 " that did not\n",
+           " leaders that reserved time for replays, %" PRIu64 " that did not, %" PRIu64
+           " lasting faults\n",
            s->steps, s->messages, s->elections, s->commits, s->writes, s->unknown,
            s->reads, s->taken, s->deltas, s->folds, s->resumed, s->installs, s->changes,
            s->transfers, s->crashes, s->disk_deaths, s->kills, s->disk_errors,
@@ -110,7 +111,7 @@ static void print_stats(const struct sim_stats *s)
            s->recovered, s->repeated, s->otherwise, s->tx_commits, s->tx_aborts,
            s->tx_repeats, s->tx_leased, s->tx_silent, s->tx_locked, s->content_checks,
            s->connection_writes, s->cancelled, s->abandoned, s->leased_reads, s->reserved,
-           s->unreserved);
+           s->unreserved, s->lasting);
 }
 
 static bool run_seed(const struct options *o, uint64_t seed, struct worker *me,

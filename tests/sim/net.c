@@ -5,7 +5,7 @@
  * Two nodes that connect say hello and prove themselves as real ones do, so who is no
  * member is refused.  Calls arrive as the bytes of the wire.  Messages of consensus are
  * treated worse than TCP would: each may be lost, come twice, or be overtaken.  All others
- * come in order, or the call breaks.
+ * come in order, or the call breaks.  On shaped links (links.h), all come in order.
  */
 #include <event2/buffer.h>
 #include <stdlib.h>
@@ -16,10 +16,12 @@
 #include "core/net/rpc/resolve.h"
 #include "core/net/rpc/server.h"
 #include "core/raft/transport/raft_wire.h"
+#include "tests/sim/links.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/timers.h"
 
 enum { SERVICES = 4, WINDOW = 4, BACKOFF_MAX_MS = 1000, SILENT_MS = 15000, AGAIN_MS = 5 };
+enum { DIAL_TRIPS = 2 }; /* round trips: TCP's handshake, and the hello */
 
 struct net {
     struct host *h;
@@ -136,7 +138,8 @@ struct net_channel {
     bool keep, dialing, up;
     uint32_t backoff_ms;
     uint64_t backoff_end_us;
-    uint64_t number; /* of the attempt, or of the connection that it has made */
+    uint64_t number;     /* of the attempt, or of the connection that it has made */
+    uint64_t connection; /* unique in the run */
     struct host *to;
     uint64_t to_life;
     struct net_peer *there, *here; /* each as the other end sees it; while up */
@@ -150,7 +153,7 @@ struct wire { /* a call, with both of its ends; either may be gone */
     struct net_request *r;
     struct net_call *c;
     struct host *from, *to;
-    uint64_t from_life, to_life;
+    uint64_t from_life, to_life, connection;
     struct net_peer *caller;
     const struct net_service *service;
     unsigned method;
@@ -255,10 +258,27 @@ bool net_is_cut(const struct host *from, const struct host *to)
 
 static void on_letter(struct sim *w, struct event *e);
 
+static struct event arrival_of(struct letter *l)
+{
+    return (struct event){.run = on_letter, .drop = drop_letter, .arg = l};
+}
+
 static void post(struct letter *l, uint64_t delay_us)
 {
-    sim_post(l->wire->to->w, delay_us,
-             (struct event){.run = on_letter, .drop = drop_letter, .arg = l});
+    sim_post(l->wire->to->w, delay_us, arrival_of(l));
+}
+
+/* The delay applies unless the links are shaped. */
+static void transmit(struct letter *l, uint64_t delay_us)
+{
+    const struct wire *wire = l->wire;
+    const bool back = goes_back(l->kind);
+
+    if (wire->to->w->links)
+        links_send(back ? wire->to : wire->from, back ? wire->from : wire->to,
+                   wire->connection, l->bytes ? l->bytes->len : 0, arrival_of(l));
+    else
+        post(l, delay_us);
 }
 
 static struct letter *letter_new(struct wire *wire, enum letter_kind kind,
@@ -289,7 +309,7 @@ static void send_letter(struct letter *l)
     }
     if (at <= *last) at = *last + 1;
     *last = at;
-    post(l, at - w->now);
+    transmit(l, at - w->now);
 }
 
 static void say(struct wire *wire, enum letter_kind kind)
@@ -323,7 +343,7 @@ static void send_step(struct wire *wire, struct blob *bytes)
         l->then.now = raft_term(from->raft);
         if (raft_snapshot_index(from->raft) > l->then.held)
             l->then.held = raft_snapshot_index(from->raft);
-        post(l, delay);
+        transmit(l, delay);
     }
     blob_unref(bytes);
 }
@@ -496,6 +516,7 @@ static void begin_request(struct net_request *r)
     r->begun = true;
     wire->to = ch->to;
     wire->to_life = ch->to_life;
+    wire->connection = ch->connection;
     wire->caller = ch->here;
     wire->proof = ch->proof;
     ch->here->refs++;
@@ -561,6 +582,7 @@ static void on_dial(struct sim *w, struct event *e)
     } else {
         ch->to = to;
         ch->to_life = to->life;
+        ch->connection = ++w->n_connections;
         opened(ch);
     }
     if (from->up) host_look(from);
@@ -575,7 +597,9 @@ static void dial_soon(struct net_channel *ch, uint64_t delay_us)
     ch->dialing = true;
     ch->backoff_end_us = w->now + delay_us;
     ch->handle->refs++;
-    sim_post(w, delay_us + 100 + sim_below(w, w->c.delay_us),
+    sim_post(w,
+             delay_us + 100 + sim_below(w, w->c.delay_us) +
+                 DIAL_TRIPS * links_round_trip_us(w),
              (struct event){.run = on_dial,
                             .drop = free_handle,
                             .arg = ch->handle,

@@ -39,11 +39,14 @@
  *     hurt N              N's database is not what was agreed any more
  *     resolve             if the leader reports a split, the operator follows the runbook
  *     rot N AT            a byte of the first file of N's log changes
+ *     truncate N          the last file of N's log is cut to its header
+ *     stumble N COUNT     N starts COUNT times, each with an I/O error one operation later
  *     snapshot N [T]      take one, keep T entries before it
  *     join N              N asks to be let in, as if started with -join, until it is
  *     add N, remove N, transfer N    somebody asks the leader, and N is not told
  *     invite N            the same by POST /join: N is to vote once it can
  *     dismiss N           DELETE /remove, which waits for a change that is under way
+ *     lasting FAULT MS    restart with default settings, and demand progress (lasting.c)
  *     wait MS
  *     show N              what N thinks
  *     check               each node that was replaced knows it
@@ -418,6 +421,32 @@ static void verb_rot(struct story *s)
     if (h) disks_rot(h, strtoull(word(s, 2), NULL, 10));
 }
 
+static void verb_truncate(struct story *s)
+{
+    struct host *h = host_named(s, word(s, 1));
+
+    if (h) disks_truncate(h);
+}
+
+/* Each start must succeed, or report the I/O error. The host is down afterwards. */
+static void verb_stumble(struct story *s)
+{
+    struct sim *w = s->w;
+    struct host *h = host_named(s, word(s, 1));
+    const uint64_t count = strtoull(word(s, 2), NULL, 10);
+    const int trace = w->trace;
+
+    w->trace = -1;
+    for (uint64_t op = 1; h && op <= count && !w->violation[0]; op++) {
+        if (h->up) host_end(h, HOST_KILL);
+        faulty_fail_at(h->disk, op, ERR_IO);
+        if (host_start(h)) host_end(h, HOST_KILL);
+        faulty_spare(h->disk);
+    }
+    w->trace = trace;
+    if (w->violation[0]) sim_say(w, 0, NULL, "VIOLATED %s", w->violation);
+}
+
 static void verb_join(struct story *s)
 {
     struct host *h = host_up(s, word(s, 1));
@@ -547,6 +576,12 @@ static void verb_slow(struct story *s)
     s->w->c.sync_us = (uint32_t)(strtoul(word(s, 1), NULL, 10) * MS);
 }
 
+static void verb_lasting(struct story *s)
+{
+    if (!lasting_tell(s->w, word(s, 1), strtoull(word(s, 2), NULL, 10)))
+        complain(s, "no such fault, or no leader");
+}
+
 static void verb_small(struct story *s)
 {
     s->w->c.append_bytes = 1;
@@ -605,6 +640,9 @@ static const struct {
     {"check", verb_check},
     {"transactions", verb_transactions},
     {"tx", verb_tx},
+    {"truncate", verb_truncate},
+    {"stumble", verb_stumble},
+    {"lasting", verb_lasting},
 };
 
 static void run_verb(struct story *s, char *text)

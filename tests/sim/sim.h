@@ -12,6 +12,7 @@
  *     host_clock.c what time it is there
  *     lanes.c      the node's threads
  *     net.c        connections between hosts
+ *     links.c      the rate and the queue of the links between them
  *     joins.c      how hosts ask to be let in; core/cluster/membership decides
  *     requests.c   what else a node is asked
  *     client.c     what clients ask, and what they may believe afterwards
@@ -28,6 +29,7 @@
  *     shortcuts.c  cheap replacements for costly work at a start
  *     recovery.c   most members are lost, the others go on by hand
  *     chaos.c      a random run: a character, bad luck, then calm and progress
+ *     lasting.c    progress under a fault that stays
  *     scenario.c   readable stories with a recorded end
  *     main.c       many seeds, one seed, scenarios
  *
@@ -124,6 +126,8 @@ struct host {
     uint64_t hears_term;
     bool non_voter;         /* it is started as one */
     uint32_t read_lease_ms; /* likewise */
+    uint32_t priority;      /* likewise */
+    uint32_t sync_us;       /* of its own disk; 0 = at random, up to character.sync_us */
     uint64_t stops_by; /* it has received SIGTERM, and exits by then; 0 = it has not */
     bool otherwise;    /* it is started with another -fk than the others */
     bool up, failed, member_of_story;
@@ -394,6 +398,7 @@ struct character { /* of a run */
     bool leases;       /* most of those start with BEGIN IMMEDIATE */
     bool heartbeats;   /* some of them set heartbeat, as rqlite-run does */
     bool read_leases;
+    bool defaults; /* nodes and clients have the default timeouts, and no others */
 };
 
 struct sim_stats {
@@ -402,7 +407,7 @@ struct sim_stats {
         restarts, torn, messages, hurts, losses, set_back, rotten, full, wrong, recovered,
         repeated, otherwise, tx_commits, tx_aborts, tx_repeats, tx_leased, tx_silent,
         connection_writes, tx_locked, content_checks, cancelled, abandoned, leased_reads,
-        reserved, unreserved;
+        reserved, unreserved, lasting;
 };
 
 struct sim {
@@ -412,6 +417,8 @@ struct sim {
     struct rand clocks, fates, disks, room, settings, recoveries, repeats, transacts;
     struct sim_connections *connections; /* owned; may be NULL */
     struct sim_cancels *cancels;         /* likewise */
+    struct sim_links *links;             /* likewise */
+    uint64_t n_connections;              /* ever opened between hosts */
     bool rots;                           /* disks.c has its way */
     struct host hosts[HOSTS];
     struct host *stopping; /* is not up any more, but may still write to its log */
@@ -488,6 +495,7 @@ void disks_chaos(struct sim *w);
 /* Has each what was on it, or read again since?  Else nobody may be all that is left. */
 bool disks_are_whole(const struct sim *w);
 void disks_rot(struct host *h, size_t at); /* of the first segment of its log */
+void disks_truncate(struct host *h);       /* the last one, to its header */
 void disks_hurt(struct host *h);           /* soon its database is not what was agreed */
 void disks_hurt_now(struct host *h);
 bool disks_is_hurt(struct host *h);   /* or nobody has mended it yet */
@@ -514,6 +522,13 @@ void recovery_chaos(struct sim *w);
 void recovery_join(struct sim *w);
 /* All of its members are down, and go on with what they have under this configuration. */
 void recovery_by_hand(struct sim *w, const struct raft_config *left);
+
+/* --- lasting.c ----------------------------------------------------------------- */
+
+/* Both need a cluster that has converged, and leave it with the default settings. */
+void lasting_chaos(struct sim *w);
+/* For a scenario. False: there is no such fault, or no leader with the tables. */
+bool lasting_tell(struct sim *w, const char *name, uint64_t steady_ms);
 
 /* --- chaos.c, scenario.c ------------------------------------------------------- */
 

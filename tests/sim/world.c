@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "core/fsm/transaction/transactions.h"
+#include "tests/sim/links.h"
 #include "tests/sim/sim.h"
 
 uint64_t sim_below(struct sim *w, uint64_t n)
@@ -229,6 +230,7 @@ void sim_free(struct sim *w)
     for (int i = 0; i < HOSTS; i++)
         if (w->hosts[i].up) host_end(&w->hosts[i], HOST_KILL);
     sim_drop_events(w, NULL);
+    links_free(w);
     for (int i = 0; i < HOSTS; i++) host_free(&w->hosts[i]);
     client_free(w);
     transactions_forget(w);
