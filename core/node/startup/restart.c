@@ -256,34 +256,36 @@ static enum err restart_restore_duties(struct restarted *out,
 }
 
 /* The log has lost entries that no snapshot here holds.  Others bring them back.  A node
- * that has nobody does nothing without being told. */
+ * that has nobody does nothing without being told.  kept: as restart_recall_members() read
+ * them, in case the log's own read of that file has failed. */
 static enum err restart_miss_entries(struct restarted *out,
                                      const struct restart_options *o,
                                      struct wal_options *wo, struct wal_found *found,
-                                     struct why *why)
+                                     const struct raft_config *kept, struct why *why)
 {
     struct blob *payload = found->config;
-    struct raft_config newest;
+    struct raft_config logged;
+    const struct raft_config *newest = kept->n > 0 ? kept : &logged;
     struct why cause = *why;
     uint64_t from = found->lost_from;
     enum err e = ERR_OK;
 
-    raft_config_init(&newest);
-    if (payload) e = raft_config_decode(&newest, payload->data, payload->len, why);
+    raft_config_init(&logged);
+    if (payload) e = raft_config_decode(&logged, payload->data, payload->len, why);
     blob_unref(payload);
     found->config = NULL;
     if (e == ERR_CORRUPT) e = ERR_OK;
-    if (!e && !restart_others_vote(out, &newest, found->vote, o->raft.id)) {
+    if (!e && !restart_others_vote(out, newest, found->vote, o->raft.id)) {
         e = restart_refuse_loss(o, cause.text, from, why);
     } else if (!e) {
         wo->loss = WAL_LOSS_OWED;
         if (!found->used) e = restart_become_stranger(out, o, wo, why);
         if (!e) e = wal_open(&out->wal, wo, found, restart_replay_entry, out->raft, why);
         blob_unref(found->config);
-        if (!e) e = restart_restore_duties(out, o, found, &newest, why);
+        if (!e) e = restart_restore_duties(out, o, found, newest, why);
         if (e || found->lost_from) restart_log_loss(o, cause.text, from);
     }
-    raft_config_fini(&newest);
+    raft_config_fini(&logged);
     return e;
 }
 
@@ -406,7 +408,7 @@ static enum err restart_open_log(struct restarted *out, const struct restart_opt
      * be dropped when the node stopped: raft does that in its first step. */
     e = wal_open(&out->wal, &wo, &found, restart_replay_entry, out->raft, why);
     if (e == ERR_CORRUPT && found.lost_from > 0) {
-        e = restart_miss_entries(out, o, &wo, &found, why);
+        e = restart_miss_entries(out, o, &wo, &found, &kept, why);
     } else {
         if (!e) e = belong_log_to_cluster(o, &found, why);
         if (!e) e = restart_hold_together(out, o, &found, why);
