@@ -40,18 +40,22 @@ class Node:
         self.binary = binary
         self.id = str(number)
         self.data = os.path.join(base, "data" + self.id)
+        self.host = "127.0.0.1"
         self.http, self.raft = free_port(), free_port()
         self.flags = flags
         self.log = open(os.path.join(base, "log" + self.id), "ab")
         self.proc = None
 
-    def start(self):
-        begun = time.monotonic()
+    def launch(self):
         self.proc = subprocess.Popen(
-            [*self.wrapper, self.binary, "-node-id", self.id, "-http-addr", "127.0.0.1:%d" % self.http,
-             "-raft-addr", "127.0.0.1:%d" % self.raft] + self.flags + [self.data],
+            [*self.wrapper, self.binary, "-node-id", self.id, "-http-addr", "%s:%d" % (self.host, self.http),
+             "-raft-addr", "%s:%d" % (self.host, self.raft)] + self.flags + [self.data],
             stdout=self.log, stderr=self.log)
         STARTED.append(self.proc)
+
+    def start(self):
+        begun = time.monotonic()
+        self.launch()
         while True:
             try:
                 if self.get("/readyz")[0] == 200:
@@ -68,7 +72,7 @@ class Node:
         self.proc.wait(60)
 
     def get(self, path):
-        c = http.client.HTTPConnection("127.0.0.1", self.http, timeout=60)
+        c = http.client.HTTPConnection(self.host, self.http, timeout=60)
         c.request("GET", path)
         r = c.getresponse()
         body = r.read()
@@ -76,7 +80,7 @@ class Node:
         return r.status, body
 
     def post(self, path, body):
-        c = http.client.HTTPConnection("127.0.0.1", self.http, timeout=600)
+        c = http.client.HTTPConnection(self.host, self.http, timeout=600)
         c.request("POST", path, json.dumps(body), {"Content-Type": "application/json"})
         r = c.getresponse()
         out = r.read()

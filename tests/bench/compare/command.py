@@ -72,6 +72,7 @@ def is_requested(parser: argparse.ArgumentParser, opts: argparse.Namespace) -> b
     add_options(own)
     given = [name for name, default in vars(own.parse_args([])).items() if getattr(opts, name) != default]
     if opts.mode not in (None, "compare"):
+        given = [name for name in given if opts.mode != "network" or name not in ("baseline", "rqlite")]
         if given:
             parser.error(f"--{given[0]} applies only to --mode compare")
         return False
