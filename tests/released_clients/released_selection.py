@@ -3,6 +3,7 @@ import os
 from pathlib import Path
 
 import pytest
+from released_changes import EARLIER_RELEASE_FIXTURES
 
 REASONS = ("wrong result: ", "private internals: ")
 # In these files, only the tests with this prefix use a client of ours (rqlite_tx).
@@ -28,7 +29,8 @@ def pytest_collection_modifyitems(config, items):
     excluded = set(exclusions())
 
     def is_selected(item):
-        return item.name.startswith(CLIENT_TESTS.get(item.path.name, "")) and not names(item) & excluded
+        is_mixed = EARLIER_RELEASE_FIXTURES & set(item.fixturenames)
+        return item.name.startswith(CLIENT_TESTS.get(item.path.name, "")) and not names(item) & excluded and not is_mixed
 
     config.hook.pytest_deselected(items=[item for item in items if not is_selected(item)])
     items[:] = filter(is_selected, items)
