@@ -43,7 +43,18 @@ enum node_mutations {
     NODE_MUT_LEASE_WHILE_UNSOUND,    /* it keeps its read lease during a repair */
     NODE_MUT_LEASED_READ_UNAPPLIED,  /* its reads do not wait for its log */
     NODE_MUT_LEASE_WITH_OLD_MEMBERS, /* it is listed before all members know read leases */
-    NODE_MUT_LOST_NOT_STORED         /* "transaction lost" is said, and forgotten */
+    NODE_MUT_LOST_NOT_STORED,        /* "transaction lost" is said, and forgotten */
+    NODE_MUT_SLOW_DISK_IS_SLOW_SQL, /* behind the leader's slow disk, no sync is shared */
+    NODE_MUT_COMMITTED_IS_LOST,     /* a former leader fails writes that have committed */
+    NODE_MUT_SLOW_LEADER_STAYS,     /* a leader with a slow disk never hands over */
+    NODE_MUT_HANDOVER_TO_EQUAL_DISK, /* it hands over to a disk that is just as slow */
+    NODE_MUT_PRIORITY_IGNORED,       /* a preferred voter never takes over */
+    NODE_MUT_SLOW_DISK_PREFERRED,    /* it takes over although its disk is slow */
+    NODE_MUT_NO_HOLD_DOWN,           /* it takes over again right after a loss */
+    NODE_MUT_LOAD_FILLS_LOG,         /* other writes wait behind megabytes of a load */
+    NODE_MUT_ONE_CALL_CONNECTION,    /* reads wait behind a large forwarded write */
+    NODE_MUT_NO_REDIAL,              /* a stalled connection or dial is not replaced */
+    NODE_MUT_PROGRESS_UNREPORTED     /* a connection that drains slowly looks dead */
 };
 
 #ifdef RAFT_MUTATIONS

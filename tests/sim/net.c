@@ -687,6 +687,12 @@ const char *net_channel_address(const struct net_channel *ch)
     return ch->address;
 }
 
+uint32_t net_channel_handshake_ms(const struct net_channel *ch)
+{
+    (void)ch;
+    return 0;
+}
+
 bool net_channel_up(const struct net_channel *ch)
 {
     return ch->up;

@@ -9,6 +9,7 @@
 
 #include "core/base/bytes.h"
 #include "core/base/fnv.h"
+#include "core/base/mutation.h"
 #include "core/base/pb.h"
 #include "core/net/rpc/resolve.h"
 #include "core/net/rpc/stream.h"
@@ -18,6 +19,9 @@ enum {
     BACKOFF_REFUSED =
         10, /* times the longest, for who was refused for what it is: that seldom
                mends itself, and costs the other side a line each time */
+    SPARE_CHECK_MS =
+        250, /* also the time that an open connection gets to beat its spare */
+    SPARE_DIAL_MS = 1000,
     DECODED_MAX = 1 << 30 /* bytes that an answer may take in memory */
 };
 
@@ -55,6 +59,11 @@ struct net_channel {
     struct event timer;
     struct conn *conn;   /* dialing or open */
     struct list waiting; /* requests without a connection */
+    struct {             /* a second attempt, while conn is stalled */
+        struct conn *conn;
+        uint64_t dial_ms; /* not before then */
+        struct event timer;
+    } spare;
     struct later later;
 };
 
@@ -311,6 +320,7 @@ static enum err client_put_on(struct net_request *r, struct conn *c,
         return e;
     }
     r->sent_at = c->queued;
+    liveness_on_sent(c);
     return ERR_OK;
 }
 
@@ -428,11 +438,24 @@ static bool client_is_news(const struct conn *c, const char *kind)
                         fnv_text(FNV_BEGIN + c->class, kind), net_now_ms(), more);
 }
 
+static void client_drop_spare(struct net_channel *ch)
+{
+    event_del(&ch->spare.timer);
+    if (ch->spare.conn) conn_close(ch->spare.conn, ERR_OK, NULL);
+    ch->spare.conn = NULL;
+}
+
 static void client_conn_on_open(struct conn *c)
 {
     struct net_channel *ch = c->owner;
     static const struct why fine = {0};
 
+    /* A peer that was only paused responds on both connections. */
+    if (c == ch->spare.conn) {
+        (void)net_arm(&ch->spare.timer, ch->state == CHANNEL_OPEN ? SPARE_CHECK_MS : 0);
+        return;
+    }
+    client_drop_spare(ch);
     ch->state = CHANNEL_OPEN;
     ch->opened_ms = net_now_ms();
     if ((!ch->failed || client_is_news(c, "again")) &&
@@ -539,6 +562,10 @@ static void client_conn_on_closed(struct conn *c, const struct why *why)
     struct net_channel *ch = c->owner;
     struct why told;
 
+    if (c == ch->spare.conn) {
+        ch->spare.conn = NULL;
+        return;
+    }
     if (!c->was_open) { /* it was dialing */
         ch->conn = NULL;
         ch->untrusted = c->untrusted;
@@ -564,15 +591,79 @@ static void client_conn_on_closed(struct conn *c, const struct why *why)
     client_fail_streams(c, told.code, told.text);
 }
 
+static void client_conn_on_stalled(struct conn *c)
+{
+    struct net_channel *ch = c->owner;
+
+    if (!event_pending(&ch->spare.timer, EV_TIMEOUT, NULL))
+        (void)net_arm(&ch->spare.timer, 0);
+}
+
 static const struct conn_ops conn_ops = {
     .on_hello = client_conn_on_hello,
     .on_open = client_conn_on_open,
     .on_frame = client_conn_on_frame,
     .on_writable = stream_wake,
+    .on_stalled = client_conn_on_stalled,
     .on_closed = client_conn_on_closed,
 };
 
 /* --- dialing ---------------------------------------------------------------------- */
+
+/* To the address that was tried last. */
+static enum err client_dial_address(struct conn **out, struct net_channel *ch,
+                                    uint64_t limit_ms, struct why *why)
+{
+    enum err e = conn_dial(out, ch->net, &ch->found.a[ch->next_address - 1], ch->host,
+                           ch->o.class, limit_ms, &conn_ops, ch, why);
+
+    if (e) return e;
+    (*out)->address = ch->address;
+    (*out)->for_member = ch->o.member;
+    return ERR_OK;
+}
+
+/* The owner learns of the loss first, and may close or move the channel meanwhile. */
+static void client_adopt_spare(struct net_channel *ch)
+{
+    struct why why;
+
+    if (ch->conn && ch->state == CHANNEL_OPEN) {
+        why_set(&why, ERR_UNREACHABLE, "no response, although a new connection works");
+        conn_reset(ch->conn, &why);
+    }
+    if (!ch->spare.conn) return;
+    if (ch->conn) conn_close(ch->conn, ERR_OK, NULL);
+    event_del(&ch->timer);
+    ch->conn = ch->spare.conn;
+    ch->spare.conn = NULL;
+    client_conn_on_open(ch->conn);
+}
+
+static void client_on_spare_timer(evutil_socket_t fd, short what, void *arg)
+{
+    struct net_channel *ch = arg;
+    const struct conn *spare = ch->spare.conn;
+    const bool stalled = ch->conn && liveness_is_stalled(ch->conn);
+    const uint64_t now_ms = net_now_ms();
+
+    (void)fd, (void)what;
+    if (!ch->conn || (ch->state == CHANNEL_OPEN && !stalled) ||
+        mutation_made(NODE_MUT_NO_REDIAL)) {
+        client_drop_spare(ch);
+        return;
+    }
+    if (spare && spare->state == CONN_OPEN) {
+        client_adopt_spare(ch);
+        return;
+    }
+    if (stalled && (spare ? liveness_is_stalled(spare) : now_ms >= ch->spare.dial_ms)) {
+        client_drop_spare(ch);
+        ch->spare.dial_ms = now_ms + SPARE_DIAL_MS;
+        (void)!client_dial_address(&ch->spare.conn, ch, ch->net->limits.connect_ms, NULL);
+    }
+    (void)net_arm(&ch->spare.timer, SPARE_CHECK_MS);
+}
 
 /* Addresses left share the time left, so that one that does not answer leaves some for
  * the next. */
@@ -591,10 +682,10 @@ static void client_try_next_address(struct net_channel *ch, const struct why *la
         share = (ch->dial_until_ms - now + left - 1) / left;
         if (ch->hinted && ch->next_address == 0 && share > HINTS_CONNECT_MS)
             share = HINTS_CONNECT_MS;
-        if (conn_dial(&ch->conn, ch->net, &ch->found.a[ch->next_address++], ch->host,
-                      ch->o.class, share, &conn_ops, ch, &why) == ERR_OK) {
-            ch->conn->address = ch->address;
-            ch->conn->for_member = ch->o.member;
+        ch->next_address++;
+        client_drop_spare(ch);
+        if (client_dial_address(&ch->conn, ch, share, &why) == ERR_OK) {
+            if (ch->o.member) (void)net_arm(&ch->spare.timer, SPARE_CHECK_MS);
             return;
         }
     }
@@ -746,6 +837,7 @@ enum err net_channel_new(struct net_channel **out, struct net *n,
     if (o->ip) snprintf(ch->ip, sizeof ch->ip, "%s", o->ip);
     list_init(&ch->waiting);
     event_assign(&ch->timer, n->base, -1, 0, client_on_timer, ch);
+    event_assign(&ch->spare.timer, n->base, -1, 0, client_on_spare_timer, ch);
     e = client_set_address(ch, o->address, why);
     if (!e && o->expect_id && strlen(o->expect_id) > FRAME_ID_MAX)
         e = why_set(why, ERR_INVALID, "node ID is longer than %d bytes", FRAME_ID_MAX);
@@ -765,6 +857,7 @@ static void client_disconnect(struct net_channel *ch, enum err code, const char 
     struct conn *c = ch->conn;
 
     event_del(&ch->timer);
+    client_drop_spare(ch);
     if (ch->lookup) resolver_cancel(ch->lookup);
     if (ch->second) resolver_cancel(ch->second);
     ch->lookup = ch->second = NULL;
@@ -871,6 +964,19 @@ const char *net_channel_refusal(const struct net_channel *ch)
 bool net_channel_port_closed(const struct net_channel *ch)
 {
     return ch->failed && ch->refusals > 0 && ch->refusals == ch->attempts;
+}
+
+uint32_t net_channel_handshake_ms(const struct net_channel *ch)
+{
+    const struct list *all = &ch->net->conns;
+
+    for (const struct list *i = all->next; i != all && !net_channel_up(ch); i = i->next) {
+        const struct conn *c = LIST_ITEM(i, struct conn, all);
+
+        if (c->for_member && strcmp(c->peer->hello.node_id, ch->expect_id) == 0)
+            return c->handshake_ms;
+    }
+    return 0;
 }
 
 bool net_channel_up(const struct net_channel *ch)
@@ -1047,6 +1153,7 @@ static enum err client_request_send(struct net_request *r, const struct stream_b
     /* Raft counts its own bytes: it is stopped only by a queue that is full. */
     if (r->stream.conn == NULL || r->stream.conn->class != NET_RAFT)
         if (!stream_writable(&r->stream)) return ERR_BUSY;
+    liveness_on_sent(r->stream.conn);
     return stream_send(&r->stream, &f, NULL, 0, b);
 }
 
@@ -1093,7 +1200,7 @@ void net_request_doubt(struct net_request *r, uint32_t ms)
 
     if (r->done) return;
     if (r->stream.conn) {
-        conn_doubt(r->stream.conn, ms);
+        liveness_doubt(r->stream.conn, ms);
         return;
     }
     why_set(&why, ERR_UNREACHABLE, "%s: connect: timed out", r->channel->address);

@@ -8,6 +8,10 @@
  * each next one, up to the limit, or ten times that if the peer was the wrong one.  The
  * name is looked up at each dial, on a thread of its own.
  *
+ * TCP backs off for many seconds when packets are lost. So while a dial or a connection to a
+ * member is stalled (liveness.h), the channel dials a spare about once a second. It keeps
+ * whichever works first.
+ *
  *      idle -> dialing -> open -> (lost) idle
  *               |  ^
  *               v  | back-off over
@@ -70,6 +74,9 @@ bool net_channel_up(const struct net_channel *ch);
 const char *net_channel_refusal(const struct net_channel *ch);
 /* The last dial failed with ECONNREFUSED at every address that could be tried. */
 bool net_channel_port_closed(const struct net_channel *ch);
+/* What connecting may add to a call's time, judged by other connections to the same node.
+ * 0 if the channel is up, or nothing is known. */
+uint32_t net_channel_handshake_ms(const struct net_channel *ch);
 /* The other end, while up; else NULL. */
 const struct net_peer *net_channel_peer(const struct net_channel *ch);
 /* Bytes waiting to be written. */

@@ -120,6 +120,19 @@ static void conn_lost(struct conn *c, const struct why *why)
     if (!linger_ends) c->ops->on_closed(c, why);
 }
 
+int conn_fd(const struct conn *c)
+{
+    return c->bev ? bufferevent_getfd(c->bev) : secure_fd(c->secure);
+}
+
+void conn_reset(struct conn *c, const struct why *why)
+{
+    const struct linger at_once = {.l_onoff = 1};
+
+    (void)setsockopt(conn_fd(c), SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+    conn_lost(c, why);
+}
+
 /* "before from 10.0.0.1:2345, node 3 behind: text". */
 static void conn_warn(const struct conn *c, const char *before, const char *behind,
                       const char *text)
@@ -489,7 +502,7 @@ static void conn_opened(struct conn *c)
 {
     c->state = CONN_OPEN;
     c->was_open = true;
-    if (!net_arm(&c->timer, c->net->limits.idle_ping_ms)) (void)conn_out_of_memory(c);
+    liveness_start(c);
     if (!c->accepted && c->peer->standing == NET_READER) conn_move(c, CONN_READER);
     c->ops->on_open(c);
 }
@@ -746,6 +759,8 @@ static bool conn_take_frame(struct conn *c, struct evbuffer *in)
          * connection. */
         if (!conn_afford(c, f.length) && c->place != CONN_MEMBER)
             conn_fail(c, ERR_BUSY, "clients take too much memory");
+        if (c->state == CONN_OPEN && c->class == NET_RAFT && c->ops->on_partial)
+            c->ops->on_partial(c, &f);
         return false;
     }
     c->net->stats.bytes_in += sizeof header + f.length;
@@ -796,10 +811,11 @@ static void conn_on_input(void *arg, struct evbuffer *in)
         evbuffer_drain(in, before);
         return;
     }
-    c->heard_ms = net_now_ms();
+    liveness_on_input(c);
     if (!c->heard_preface && !conn_take_preface(c, in)) return;
     do conn_pass_over(c, in);
     while (c->pass_over == 0 && c->state < CONN_LINGER && conn_take_frame(c, in));
+    liveness_report(c);
 }
 
 /* libevent 2.1 reads 4 KiB per loop iteration, whatever its limit is set to.  Errors and the
@@ -850,12 +866,27 @@ static void conn_ended(struct conn *c, bool within_frame)
 
 static enum err conn_encrypt(struct conn *c, int fd, const char *host, struct why *why);
 
+/* The time limit is for a silent peer. One that responds gets the round trips that TLS and the
+ * hello need on its link. */
+static void conn_allow_for_distance(struct conn *c)
+{
+    enum { ROUND_TRIPS = 4 };
+    struct tcp_info info = {0};
+    socklen_t len = sizeof info;
+
+    (void)getsockopt(conn_fd(c), IPPROTO_TCP, TCP_INFO, &info, &len);
+    c->handshake_ms = ROUND_TRIPS * (info.tcpi_rtt / 1000);
+    if (net_now_ms() + c->handshake_ms > c->live.timer_ms)
+        (void)net_arm(&c->timer, c->handshake_ms);
+}
+
 static void connected(struct conn *c)
 {
     struct why why;
 
     c->state = CONN_HELLO;
-    c->heard_ms = net_now_ms();
+    conn_allow_for_distance(c);
+    liveness_on_input(c);
     if (c->net->tls == NULL) {
         bufferevent_enable(c->bev, EV_READ);
     } else {
@@ -896,64 +927,11 @@ static void conn_on_event(struct bufferevent *bev, short what, void *arg)
 
 /* --- time ------------------------------------------------------------------------- */
 
-static void conn_ping(struct conn *c, uint32_t pong_ms)
-{
-    struct frame f = {.kind = FRAME_PING};
-    uint8_t body[8];
-
-    put_le64(body, net_now_ms());
-    c->pinged = true;
-    c->pinged_ms = net_now_ms();
-    c->pong_ms = pong_ms;
-    c->ping_flushed = conn_flushed(c);
-    if (conn_send(c, &f, body, sizeof body)) return;
-    c->ping_at = c->queued;
-    if (conn_queued(c) == FRAME_HEADER_BYTES + sizeof body) c->ping_flushed = c->ping_at;
-    net_arm(&c->timer, pong_ms);
-}
-
-void conn_doubt(struct conn *c, uint32_t ms)
-{
-    if (c->state != CONN_OPEN) return;
-    if (c->pinged && c->heard_ms >= c->pinged_ms) c->pinged = false;
-    if (!c->pinged) {
-        conn_ping(c, ms);
-    } else if (ms < c->pong_ms) {
-        c->pong_ms = ms;
-        net_arm(&c->timer, ms);
-    }
-}
-
 /* Nobody has logged in on it, and nobody is about to. */
 static bool conn_overstays(const struct conn *c)
 {
     return c->place == CONN_GUEST && c->n_streams == 0 &&
            net_now_ms() - c->accepted_ms >= c->net->limits.guest_ms;
-}
-
-static void conn_on_idle(struct conn *c)
-{
-    uint64_t quiet = net_now_ms() - c->heard_ms;
-    const struct net_limits *l = &c->net->limits;
-    uint64_t flushed = conn_flushed(c);
-
-    if (c->pinged && c->heard_ms >= c->pinged_ms) c->pinged = false;
-    if (!c->pinged && quiet < l->idle_ping_ms) {
-        net_arm(&c->timer, l->idle_ping_ms - quiet);
-    } else if (!c->pinged) {
-        conn_ping(c, l->pong_ms);
-    } else if (c->ping_flushed < c->ping_at && flushed > c->ping_flushed) {
-        /* The ping was still behind other bytes, and they do move. */
-        c->ping_flushed = flushed;
-        net_arm(&c->timer, c->pong_ms);
-    } else {
-        struct why why;
-
-        c->net->stats.dead_peers++;
-        why_set(&why, ERR_UNREACHABLE, "no answer to a ping within %u ms", c->pong_ms);
-        conn_warn(c, "connection", "", why.text);
-        conn_lost(c, &why);
-    }
 }
 
 static void conn_on_timer(evutil_socket_t fd, short what, void *arg)
@@ -980,10 +958,15 @@ static void conn_on_timer(evutil_socket_t fd, short what, void *arg)
         }
         break;
     case CONN_OPEN:
-        if (conn_overstays(c))
+        if (conn_overstays(c)) {
             conn_fail(c, ERR_TIMEOUT, "no login in time");
-        else
-            conn_on_idle(c);
+        } else if (!liveness_check(c)) {
+            c->net->stats.dead_peers++;
+            why_set(&why, ERR_UNREACHABLE, "no answer to a ping within %u ms",
+                    c->live.ping.limit_ms);
+            conn_warn(c, "connection", "", why.text);
+            conn_lost(c, &why);
+        }
         break;
     case CONN_LINGER: conn_close_now(c); break;
     case CONN_CLOSED: break;
@@ -1110,6 +1093,8 @@ static enum err conn_new(struct conn **out, struct net *n, int fd, uint64_t open
     c->ops = ops;
     c->owner = owner;
     c->next_id = 1;
+    c->live.heard_ms = net_now_ms();
+    c->live.timer_ms = c->live.heard_ms + open_ms;
     list_init(&c->all);
     list_init(&c->link);
     list_init(&c->streams);
@@ -1174,7 +1159,6 @@ enum err conn_accept(struct conn **out, struct net *n, int fd,
     c->source = conn_source_of(from);
     c->accepted_ms = net_now_ms();
     c->state = CONN_HELLO;
-    c->heard_ms = net_now_ms();
     resolve_print(from, c->peer->remote, sizeof c->peer->remote);
     conn_no_delay(fd);
     if (c->bev) bufferevent_enable(c->bev, EV_READ);

@@ -29,6 +29,7 @@
 
 #include "core/base/map.h"
 #include "core/net/rpc/internal.h"
+#include "core/net/rpc/liveness.h"
 #include "core/net/rpc/prove.h"
 #include "core/net/rpc/resolve.h"
 
@@ -50,6 +51,10 @@ struct conn_ops { /* what the server or channel that owns a connection does */
     /* A guest's frame is too large to be taken; its body is being passed over. */
     void (*on_too_large)(struct conn *c, const struct frame *f, const struct why *why);
     void (*on_writable)(struct conn *c); /* conn_writable() was false and is true again */
+    /* Only of class NET_RAFT: more of this frame has arrived, but not all. May be NULL. */
+    void (*on_partial)(struct conn *c, const struct frame *f);
+    /* Only with for_member, and repeatedly: liveness_is_stalled() holds. */
+    void (*on_stalled)(struct conn *c);
     /* The connection is over, or was never made; the owner forgets it.  Not called after
      * conn_close(). */
     void (*on_closed)(struct conn *c, const struct why *why);
@@ -92,8 +97,9 @@ struct conn {
     struct net_peer *peer; /* one reference; hello empty until it came */
     struct prove_talk talk;
     struct net_agreed agreed;
-    const char *address; /* that was dialled, with port; borrowed.  NULL: accepted */
-    bool for_member;     /* who was dialled must prove that it is one */
+    const char *address;   /* that was dialled, with port; borrowed.  NULL: accepted */
+    uint32_t handshake_ms; /* dialled: what TLS and the hello may take on this link */
+    bool for_member;       /* who was dialled must prove that it is one */
 
     struct bufferevent *bev; /* owned; NULL while secure has the socket */
     struct secure *secure;   /* owned; NULL in clear text and until TCP is connected */
@@ -102,12 +108,7 @@ struct conn {
     struct event flush, timer;
     uint64_t queued;     /* bytes ever put into out */
     size_t short_queued; /* in short frames, since nothing waited to be written */
-    uint64_t pinged_ms;
-    uint64_t heard_ms; /* when the last bytes came */
-    uint64_t ping_at,
-        ping_flushed; /* queued behind the ping; progress when it was asked */
-    bool pinged;
-    uint32_t pong_ms; /* for the answer */
+    struct liveness live;
 
     struct map by_id; /* struct stream by its id */
     struct list streams;
@@ -154,6 +155,8 @@ void conn_fail(struct conn *c, enum err code, const char *text);
 /* It cannot go on here, for want of memory, say: it breaks from the loop, not from within
  * this. text is static. */
 void conn_break(struct conn *c, enum err code, const char *text);
+/* Give it up for another: discard what the kernel has not delivered, then on_closed(). */
+void conn_reset(struct conn *c, const struct why *why);
 /* At once, silently. */
 void conn_free(struct conn *c);
 
@@ -161,8 +164,7 @@ void conn_free(struct conn *c);
  * of c->queued is written when p <= conn_flushed(). */
 size_t conn_queued(const struct conn *c);
 uint64_t conn_flushed(const struct conn *c);
-/* The peer may be gone: the connection is lost unless something comes from it within ms. */
-void conn_doubt(struct conn *c, uint32_t ms);
+int conn_fd(const struct conn *c);
 bool conn_writable(struct conn *c); /* false: on_writable() will come */
 
 /* Queue one frame; its length and checksum are set here.  For parts of messages ask

@@ -40,6 +40,11 @@ void secure_stop(struct secure *s)
     event_del(&s->write);
 }
 
+int secure_fd(const struct secure *s)
+{
+    return s->fd;
+}
+
 int secure_take_fd(struct secure *s)
 {
     int fd = s->fd;

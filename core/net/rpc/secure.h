@@ -43,6 +43,8 @@ void secure_free(struct secure *s);
 /* No callback comes any more. */
 void secure_stop(struct secure *s);
 
+int secure_fd(const struct secure *s); /* borrowed */
+
 /* Stop, and give the socket to the caller. */
 int secure_take_fd(struct secure *s);
 

@@ -509,7 +509,15 @@ static void server_conn_on_foreign(struct conn *c)
     if (s->o.on_foreign) s->o.on_foreign(s->o.arg, &c->peer->hello);
 }
 
+static void server_conn_on_partial(struct conn *c, const struct frame *f)
+{
+    struct stream *s = f->kind == FRAME_MESSAGE ? stream_find(c, f->stream) : NULL;
+
+    if (s && s->ops->on_part) s->ops->on_part(s);
+}
+
 static const struct conn_ops conn_ops = {
+    .on_partial = server_conn_on_partial,
     .on_hello = server_conn_on_hello,
     .on_foreign = server_conn_on_foreign,
     .on_open = server_conn_on_open,

@@ -302,15 +302,15 @@ static void another_version_is_refused_in_words(void **state)
 
     (void)state;
     open_served(&w, NULL);
-    h.version_min = 2;
-    h.version_max = 3;
+    h.version_min = 3;
+    h.version_max = 4;
     len = plain_hello(bytes, &h);
     fd = plain_connect(&w);
     assert_int_equal(send(fd, bytes, len, 0), len);
     WAIT(&w, plain_closed(fd, answer));
     close(fd);
-    assert_true(said(&w.there, "protocol versions 2 to 3 of v9 and 1 to 1 of v1.0.0"));
-    assert_true(evbuffer_search(answer, "protocol versions 2 to 3", 24, NULL).pos >= 0);
+    assert_true(said(&w.there, "protocol versions 3 to 4 of v9 and 1 to 2 of v1.0.0"));
+    assert_true(evbuffer_search(answer, "protocol versions 3 to 4", 24, NULL).pos >= 0);
     assert_true(evbuffer_search(answer, "UNSUPPORTED", 11, NULL).pos >= 0);
 
     /* A later version that still speaks ours is welcome. */
