@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "core/base/conn_settings.h"
+#include "core/base/mutation.h"
 #include "core/fsm/apply/statements.h"
 #include "core/node/runtime/node.h"
 #include "core/net/rpc/client.h"
@@ -19,6 +20,7 @@ enum {
     DOUBT_MS = 1000,     /* for a node that leads no more to show that it is there */
     CANCEL_GRACE_MS = 1000, /* for the leader to end a cancelled read */
     REFERENCE_ABOVE = 2048, /* bytes; what is smaller is quicker copied */
+    LARGE_BYTES = 32 << 10, /* of a request: 130 ms at 2 Mbit/s */
     ASIDE_BYTES = 1 << 20   /* of results: more are not told on this thread */
 };
 
@@ -502,15 +504,15 @@ static bool forward_put_request(struct evbuffer *out, struct blob *b)
  * serials leave in their order (answers.h). */
 static enum err forward_give_id(struct forward *f, uint64_t out[2], struct why *why)
 {
-    struct router *router = f->router;
-    struct answers_id id = {.session = router->session, .repeat = f->repeat};
+    struct call_session *s = f->large ? &f->router->large_calls : &f->router->small_calls;
+    struct answers_id id = {.session = s->id, .repeat = f->repeat};
 
     if (f->serial == 0) {
-        f->serial = ++router->serial;
-        list_push_back(&router->serials, &f->in_serials);
+        f->serial = ++s->serial;
+        list_push_back(&s->serials, &f->in_serials);
     }
     id.serial = f->serial;
-    id.oldest = LIST_ITEM(router->serials.next, struct forward, in_serials)->serial;
+    id.oldest = LIST_ITEM(s->serials.next, struct forward, in_serials)->serial;
     if (id.serial - id.oldest > ANSWERS_BACK_MAX)
         return why_set(why, ERR_BUSY, "too many calls wait for the leader");
     answers_id_put(out, &id);
@@ -613,7 +615,9 @@ static enum err forward_start_exchange(struct forward *f, struct why *why)
     uint64_t now = router_now_ms(f->router);
     enum err e = targets_use(&f->target, f->router, f->leader.id, why);
 
-    if (!e) e = targets_channel(&f->channel, f->target, f->leader.addr, k->class, why);
+    if (!e)
+        e = targets_channel(&f->channel, f->target, f->leader.addr,
+                            f->large ? NET_BULK : NET_CALL, why);
     if (!e && k->keeps_answer) e = forward_give_id(f, o.meta.call_id, why);
     if (e) return e;
     if (k->reads) router_tick(f->router); /* its caller may leave */
@@ -627,9 +631,9 @@ static enum err forward_start_exchange(struct forward *f, struct why *why)
     /* a large file's exchange lasts while something moves */
     if (k->class == NET_CALL && !forward_has_no_deadline(f))
         o.meta.timeout_ns = f->until_ms > now ? (f->until_ms - now) * 1000000 : 1;
-    if (k->class == NET_CALL && f->target->lost) /* the first call on a new one */
+    if (!f->large && f->target->lost) /* the first call on a new one */
         metrics_add(f->router->o.metrics, METRIC_cluster_num_client_force_new_conn, 1);
-    if (k->class == NET_CALL) f->target->lost = false;
+    if (!f->large) f->target->lost = false;
     return k->there(f, &o, why);
 }
 
@@ -646,6 +650,19 @@ static void forward_start_try(struct forward *f)
 }
 
 /* --- on the node thread ----------------------------------------------------------- */
+
+static bool forward_is_large(const struct forward *f)
+{
+    const struct request *c = f->request;
+
+    if (forward_in_pieces(f)) return true;
+    if (mutation_made(NODE_MUT_ONE_CALL_CONNECTION)) return false;
+    if (f->k->there == forward_execute)
+        return LIST_ITEM(c, struct request_execute, base)->request->len > LARGE_BYTES;
+    return f->k->there == forward_query &&
+           rqlite__query_request__get_packed_size(
+               LIST_ITEM(c, struct request_query, base)->request) > LARGE_BYTES;
+}
 
 static void forward_deliver(struct mail *m, void *node)
 {
@@ -666,6 +683,7 @@ static void forward_deliver(struct mail *m, void *node)
     f->router = router;
     f->request = c;
     f->k = &request_kinds[c->kind];
+    f->large = forward_is_large(f);
     f->retries_left = c->retries;
     f->patience_ms = router_now_ms(router) + PATIENCE_MS;
     f->bulk.fd = -1;

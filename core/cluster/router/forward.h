@@ -31,6 +31,8 @@ struct forward {
     struct target *target;       /* one use */
     struct net_channel *channel; /* the target's */
     struct net_request *exchange;
+    bool
+        large; /* it takes the connection for files, so that no small call waits for it */
     int retries_left;
     uint64_t serial;      /* 0: no id */
     bool repeat;          /* the last exchange may have had an effect */

@@ -139,6 +139,8 @@ static void infos_start_ask(struct ask *a)
     m.member_directory = mine.directory;
     if (!up && a->timeout_ms > ABSENT_MS)
         o.meta.timeout_ns = (uint64_t)ABSENT_MS * 1000000;
+    if (!e && a->timeout_ms >= ABSENT_MS)
+        o.meta.timeout_ns += (uint64_t)net_channel_handshake_ms(ch) * 1000000;
     if (!e) e = net_request_start(&a->exchange, ch, &o, &why);
     if (e)
         infos_ask_end(a, NULL, &why);

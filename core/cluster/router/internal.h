@@ -71,8 +71,11 @@ struct router {
     struct list targets;
     struct list forwards; /* requests that wait for another node; forward.c */
     struct list waiting;  /* of them: to be tried again */
-    struct list serials;  /* of them: writes whose id is out, by serial */
-    uint64_t session, serial;
+    /* Call IDs must arrive in order (answers.h), so each connection has its own session. */
+    struct call_session {
+        uint64_t id, serial;
+        struct list serials; /* forwards whose ID is out, by serial */
+    } small_calls, large_calls;
     struct list asks;      /* infos.c, as the next two */
     struct event *removed; /* owned; while there is no leader */
     unsigned looks;

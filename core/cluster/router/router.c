@@ -275,7 +275,8 @@ enum err router_new(struct router **out)
     list_init(&router->targets);
     list_init(&router->forwards);
     list_init(&router->waiting);
-    list_init(&router->serials);
+    list_init(&router->small_calls.serials);
+    list_init(&router->large_calls.serials);
     list_init(&router->asks);
     list_init(&router->served);
     list_init(&router->untaken);
@@ -286,8 +287,9 @@ enum err router_new(struct router **out)
     answers_init(&router->answers, serve_dropped);
     pthread_mutex_init(&router->late_lock, NULL);
     pthread_mutex_init(&router->hint.lock, NULL);
-    router->session = rand_entropy() | 1;
-    registry_init(&router->registry, router->session);
+    router->small_calls.id = rand_entropy() | 1;
+    router->large_calls.id = rand_entropy() | 1;
+    registry_init(&router->registry, router->small_calls.id);
     return ERR_OK;
 }
 
