@@ -14,8 +14,10 @@
 
 #define NS_PER_S UINT64_C(1000000000)
 
-enum { JOIN_S = 1, NOTIFY_S = 5, REMOVE_S = 5 }; /* for the answer, once connected */
-enum { LOOK_MS = 50 };                           /* at whether there is a leader */
+/* For the response, once connected. A join waits for commits, behind other writes. */
+enum { JOIN_S = 30, NOTIFY_S = 5, REMOVE_S = 5 };
+enum { SILENT_MS = 2000 }; /* a node that hangs does not get all of that time */
+enum { LOOK_MS = 50 };     /* at whether there is a leader */
 
 /*
  * One question.  It lives on the asking thread's stack and belongs to the node thread
@@ -126,6 +128,8 @@ static void ask_on_state(void *arg, bool up, const struct why *why)
     } else if (net_request_start(&q->request, q->channel, &o, &failure) != ERR_OK) {
         q->request = NULL;
         ask_fail(q, &failure);
+    } else if (q->method == NET_CLUSTER_JOIN) {
+        net_request_doubt(q->request, SILENT_MS);
     }
 }
 

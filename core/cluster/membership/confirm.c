@@ -34,6 +34,8 @@ static void confirm_on_done(struct net_request *r, const struct net_result *resu
     c->done(c->arg, &why);
 }
 
+enum { ROUND_TRIPS = 6 }; /* of TCP, TLS, the hello and the call, at most */
+
 enum err confirm_start(struct confirm **out, const struct confirm_options *o,
                        struct why *why)
 {
@@ -47,7 +49,8 @@ enum err confirm_start(struct confirm **out, const struct confirm_options *o,
     struct net_request_options ro = {.service = &net_service_cluster,
                                      .method = NET_CLUSTER_INFO,
                                      .message = &q.base,
-                                     .meta.timeout_ns = o->timeout_ms * UINT64_C(1000000),
+                                     .meta.timeout_ns =
+                                         o->timeout_ms * UINT64_C(1000000) * ROUND_TRIPS,
                                      .events = &events,
                                      .user = c};
     enum err e;

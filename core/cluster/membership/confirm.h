@@ -15,12 +15,12 @@ struct confirm; /* opaque */
 struct net;
 
 struct confirm_options {
-    struct net *net;    /* borrowed */
-    const char *id;     /* which must answer, */
-    const char *addr;   /* here; copied, both */
-    uint64_t directory; /* and have this data directory; 0 = any */
-    const uint8_t *key; /* and this public key; copied; NULL = any */
-    uint32_t timeout_ms;
+    struct net *net;     /* borrowed */
+    const char *id;      /* which must answer, */
+    const char *addr;    /* here; copied, both */
+    uint64_t directory;  /* and have this data directory; 0 = any */
+    const uint8_t *key;  /* and this public key; copied; NULL = any */
+    uint32_t timeout_ms; /* for a silent node; a distant one gets longer */
     /* The answer; why->code is ERR_OK if it is that node.  Once, from the event loop; c
      * must not be freed in it. */
     void (*done)(void *arg, const struct why *why);
