@@ -130,7 +130,8 @@ HEADING("Raft"),
 TEXT("raft-log-level", raft_log_level, "WARN", WORKS, "Level of Raft's log lines: DEBUG, INFO, WARN or ERROR"),
 TIME("raft-heartbeat-timeout", raft_heartbeat_timeout_ns, "1s", WORKS, "Time without leader contact after which a follower starts an election. The leader's value applies if it is lower"),
 TIME("raft-election-timeout", raft_election_timeout_ns, "1s", WORKS, "Time after which a candidate starts a new election"),
-TIME("raft-leader-lease-timeout", raft_leader_lease_timeout_ns, "", WORKS, "Time without a quorum after which a leader steps down. 0 means 500ms"),
+TIME("raft-leader-lease-timeout", raft_leader_lease_timeout_ns, "", WORKS, "Time for which a quorum's response lets the leader serve weak reads, and time without responses after which it steps down. 0 means 500ms for reads, and the heartbeat timeout for stepping down"),
+INT("raft-priority", raft_priority, "", WORKS, "Preference for this voter as the leader, from -1000 to 1000. A healthy voter takes over from a leader with a lower value"),
 TIME("read-lease", read_lease_ns, "", WORKS, "Serve weak reads on this node under a lease of this period, such as 250ms. Every write then waits for this node, for up to one period if it fails"),
 TIME("raft-commit-timeout", raft_commit_timeout_ns, "50ms", WORKS, "Time after which an idle leader sends the commit index to followers"),
 TIME("raft-apply-timeout", raft_apply_timeout_ns, "10s", WORKS, "Timeout for a write to be accepted into the log"),
@@ -568,6 +569,8 @@ static enum err options_check_limits(const struct options *o, struct options_end
                              o->read_lease_ns > (int64_t)RAFT_READ_LEASE_MAX_MS * MS))
         return options_refuse(end,
                               "-read-lease must be between 50ms and 10s, or 0 for none");
+    if (o->raft_priority < -1000 || o->raft_priority > 1000)
+        return options_refuse(end, "-raft-priority must be from -1000 to 1000");
     if (o->tx_lease_timeout_ns < MS)
         return options_refuse(end, "-tx-lease-timeout must be at least 1ms");
     if (o->tx_lease_idle_timeout_ns < MS)
@@ -753,6 +756,9 @@ static void options_complete(struct options *o)
         o->raft_heartbeat_timeout_ns = o->raft_timeout_ns;
     if (o->raft_heartbeat_timeout_ns == 0) o->raft_heartbeat_timeout_ns = 1000 * MS;
     if (o->raft_election_timeout_ns == 0) o->raft_election_timeout_ns = 1000 * MS;
+    o->raft_step_down_ns = o->raft_leader_lease_timeout_ns
+                               ? o->raft_leader_lease_timeout_ns
+                               : o->raft_heartbeat_timeout_ns;
     if (o->raft_leader_lease_timeout_ns == 0) o->raft_leader_lease_timeout_ns = 500 * MS;
     if (o->raft_commit_timeout_ns == 0) o->raft_commit_timeout_ns = 50 * MS;
     if (o->raft_snap == 0) o->raft_snap = 8192;

@@ -71,6 +71,9 @@ struct options {
     /* Raft */
     const char *raft_log_level;
     int64_t raft_heartbeat_timeout_ns, raft_election_timeout_ns;
+    int64_t raft_priority;
+    int64_t
+        raft_step_down_ns; /* derived: an explicit lease, or else the heartbeat timeout */
     int64_t raft_leader_lease_timeout_ns, raft_commit_timeout_ns, raft_apply_timeout_ns;
     int64_t read_lease_ns;
     int64_t raft_timeout_ns; /* legacy name of the heartbeat's */

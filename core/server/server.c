@@ -684,6 +684,8 @@ enum err server_open_node(struct server *s, struct why *why)
         .heartbeat_ms = server_to_ms(opt->raft_heartbeat_timeout_ns),
         .election_ms = server_to_ms(opt->raft_election_timeout_ns),
         .lease_ms = server_to_ms(opt->raft_leader_lease_timeout_ns),
+        .priority = (int32_t)opt->raft_priority,
+        .step_down_ms = server_to_ms(opt->raft_step_down_ns),
         .read_lease_ms = (uint32_t)(opt->read_lease_ns / 1000000),
         .commit_ms = server_to_ms(opt->raft_commit_timeout_ns),
         .apply_timeout_ms = opt->raft_apply_timeout_ns > 0

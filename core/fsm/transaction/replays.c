@@ -42,7 +42,8 @@ void replays_update(struct replays *r, struct replays_now now)
 
 void replays_on_leader(struct replays *r, uint64_t notice, uint64_t term)
 {
-    r->notice = notice ? notice : replays_first_of(term);
+    if (!notice) notice = replays_first_of(term);
+    if (notice > r->notice) r->notice = notice; /* heartbeats overtake appends */
 }
 
 void replays_on_vote(struct replays *r, uint64_t notice, uint64_t term)

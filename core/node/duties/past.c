@@ -59,7 +59,8 @@ static void past_deliver_look(struct mail *mail, void *host)
     m->term = raft_term(p->o.raft);
     m->cluster_id = state_identity(p->o.state)->cluster_id;
     if (state_obstacle(p->o.state, ACCESS_EXPORT) || !member_caught_up(p->o.member) ||
-        state_now_ms(p->o.state) >= raft_lease_end_ms(p->o.raft))
+        raft_lease_end_ms(p->o.raft) == 0 ||
+        state_now_ms(p->o.state) >= raft_step_down_ms(p->o.raft))
         l->result = ERR_NOT_LEADER;
 }
 

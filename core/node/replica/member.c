@@ -20,8 +20,9 @@ enum {
     APPLY_AHEAD_BYTES = 16 << 20, /* handed to the apply thread and not yet applied */
     FETCH_BYTES = 4 << 20,
     UNREADABLE_MAX = 5,
-    SLOW_MS = 500, /* for what is committed to be applied */
-    FIRST = 16     /* entries at once, as long as nothing is known of them */
+    SLOW_MS = 500,       /* for what is committed to be applied */
+    SYNC_WAIT_MS = 1000, /* for a former leader's disk, beyond its usual time */
+    FIRST = 16           /* entries at once, as long as nothing is known of them */
 };
 
 struct pending { /* a request that waits for its entry */
@@ -45,6 +46,7 @@ struct member {
     struct pending
         *ring; /* in the log, not yet handed to the apply thread; indexes rise */
     size_t ring_head, ring_n, ring_cap;
+    uint64_t committed_until_ms; /* those of past terms fail then; 0 = there are none */
 
     struct request *reads; /* wait for a position; strong ones for their entry */
     uint64_t last_read;    /* their ids; never used twice, for raft may still decide about
@@ -72,6 +74,7 @@ struct member {
 
     unsigned unreadable; /* times in a row, for followers, entries that nobody else has */
     uint64_t strong_read_term;
+    uint64_t step_ms; /* the time of the latest event */
     uint64_t raft_deadline_ms;
     struct clocks clocks;
     bool clock_wrong; /* ours, as the host was told */
@@ -178,19 +181,47 @@ static void member_ring_pop(struct member *m)
 }
 
 /* Who asked for a write must know that it may still happen. */
-static void member_lose_pending(struct member *m)
+static void member_lose(struct member *m, struct request *c)
 {
-    struct pending *p;
+    if (mutation_made(NODE_MUT_LOST_IS_REFUSED))
+        member_fail_not_leader(m, c);
+    else
+        request_fail(c, ERR_LEADERSHIP_LOST, "leadership lost while committing log");
+}
 
-    while ((p = member_ring_front(m)) != NULL) {
+static void member_lose_upto(struct member *m, uint64_t index)
+{
+    for (const struct pending *p; (p = member_ring_front(m)) && p->index <= index;) {
         struct request *c = p->request;
 
         member_ring_pop(m);
-        if (mutation_made(NODE_MUT_LOST_IS_REFUSED))
-            member_fail_not_leader(m, c);
-        else
-            request_fail(c, ERR_LEADERSHIP_LOST, "leadership lost while committing log");
+        member_lose(m, c);
     }
+}
+
+static void member_await_sync(struct member *m, uint64_t now_ms)
+{
+    m->committed_until_ms =
+        now_ms + SYNC_WAIT_MS + 2 * (uint64_t)raft_disk(m->raft).sync_ms;
+}
+
+/* Leadership has ended. A write that has committed only waits for this node's disk, and gets its
+ * result unless that hangs. */
+static void member_lose_uncommitted(struct member *m)
+{
+    const size_t pending = m->ring_n;
+    size_t kept = 0;
+
+    for (; kept < pending && !mutation_made(NODE_MUT_COMMITTED_IS_LOST); kept++) {
+        const struct pending *p = &m->ring[(m->ring_head + kept) % m->ring_cap];
+
+        if (p->index > raft_commit(m->raft) || raft_term_of(m->raft, p->index) != p->term)
+            break;
+    }
+    m->ring_n = kept;
+    for (size_t i = kept; i < pending; i++)
+        member_lose(m, m->ring[(m->ring_head + i) % m->ring_cap].request);
+    if (kept) member_await_sync(m, m->step_ms);
 }
 
 static struct request *member_claim(struct member *m, const struct raft_entry *e)
@@ -201,8 +232,7 @@ static struct request *member_claim(struct member *m, const struct raft_entry *e
     if (p == NULL || p->index != e->index) return NULL;
     c = p->request;
     member_ring_pop(m);
-    CHECK(p->term ==
-          e->term); /* pending requests are failed as soon as leadership is lost */
+    CHECK(p->term == e->term); /* only committed ones outlast their term */
     c->raft_index = e->index;
     return c;
 }
@@ -536,6 +566,7 @@ static uint64_t member_catch_up_index(const struct member *m)
 static void member_step_raft(struct member *m, struct raft_event event,
                              struct raft_effects *fx)
 {
+    m->step_ms = event.now_ms;
     if (m->holder) event.lease.clock_ms = holder_now_ms(m->holder);
     /* A leader under repair serves no reads, and may need its followers to apply first. */
     event.lease.readable = m->held || m->restoring     ? UINT64_MAX
@@ -561,7 +592,7 @@ static void member_carry_out(struct member *m, const struct raft_effects *fx)
 
     if (fx->role_changed && raft_role(m->raft) != RAFT_LEADER) {
         m->last_write = 0;
-        member_lose_pending(m);
+        member_lose_uncommitted(m);
         member_decide_strong_reads(m, true);
     }
     if (fx->apply_to > m->apply_to) {
@@ -672,10 +703,17 @@ static void member_expire_queue(struct member *m, uint64_t now_ms)
     }
 }
 
+/* A committed entry that waits for this node's disk is no sign of slow SQL. */
+static uint64_t member_due_index(const struct member *m)
+{
+    return mutation_made(NODE_MUT_SLOW_DISK_IS_SLOW_SQL) ? raft_commit(m->raft)
+                                                         : m->apply_to;
+}
+
 static void member_look_for_due(struct member *m, uint64_t now_ms)
 {
     if (m->applied < m->due.index) return;
-    m->due.index = raft_commit(m->raft);
+    m->due.index = member_due_index(m);
     m->due.since_ms = now_ms;
 }
 
@@ -691,7 +729,7 @@ static size_t member_room_behind(struct member *m, uint64_t now_ms)
 
     if (now_ms - m->due.since_ms < SLOW_MS) {
         member_look_for_due(m, now_ms);
-    } else if (raft_commit(m->raft) > m->applied) {
+    } else if (member_due_index(m) > m->applied) {
         m->window = 1;
     } else {
         member_look_for_due(m, now_ms);
@@ -932,8 +970,9 @@ void member_message(struct member *m, const struct raft_message *msg, uint64_t n
 {
     struct raft_event ev = {.type = RAFT_MESSAGE, .now_ms = now_ms, .u.message = msg};
 
-    clocks_note(&m->clocks, raft_config(m->raft), raft_id(m->raft), msg->from,
-                msg->wall_ns, now_ms);
+    if (!msg->express) /* the appends that it overtakes would look like a clock set back */
+        clocks_note(&m->clocks, raft_config(m->raft), raft_id(m->raft), msg->from,
+                    msg->wall_ns, now_ms);
     member_compare_clocks(m, now_ms);
     member_step(m, &ev);
 }
@@ -973,6 +1012,9 @@ static void member_wal_persisted(struct member *m, struct wal_job *job, uint64_t
 
     member_send(m, job->messages, job->n_messages);
     if (job->has_work) member_step(m, &ev);
+    if (m->committed_until_ms && m->ring_n && job->n_entries &&
+        job->entries[0].term <= member_ring_front(m)->term)
+        member_await_sync(m, now_ms); /* the disk is making progress towards them */
 }
 
 /* A leader that cannot read what is not committed yet holds up everybody: others can go
@@ -1042,6 +1084,12 @@ void member_tick(struct member *m, uint64_t now_ms)
     struct raft_event ev = {.type = RAFT_TICK, .now_ms = now_ms};
 
     if (now_ms >= m->raft_deadline_ms) member_step(m, &ev);
+    if (m->committed_until_ms && now_ms >= m->committed_until_ms) {
+        const uint64_t term_start = raft_noop_index(m->raft);
+
+        m->committed_until_ms = 0;
+        member_lose_upto(m, term_start ? term_start : UINT64_MAX);
+    }
     member_expire(m, &m->waiting, now_ms);
     member_expire(m, &m->reads, now_ms);
     if (m->queue) member_flush(m, now_ms);
@@ -1106,6 +1154,7 @@ void member_hold(struct member *m)
 /* What was handed over before is behind it, or is dropped. */
 static void member_restore_at(struct member *m, uint64_t index, struct apply_job *job)
 {
+    member_lose_upto(m, index);
     verdict_table_begin_restore(m->verdicts, index);
     m->apply_next = index + 1;
     m->ahead_n = m->ahead_bytes = 0;
@@ -1225,6 +1274,7 @@ uint64_t member_deadline_ms(const struct member *m)
 {
     uint64_t at = m->raft_deadline_ms;
 
+    if (m->committed_until_ms && m->committed_until_ms < at) at = m->committed_until_ms;
     for (const struct request *c = m->waiting; c; c = c->next)
         if (c->wait_until_ms < at) at = c->wait_until_ms;
     for (const struct request *c = m->reads; c; c = c->next)

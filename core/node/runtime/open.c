@@ -135,6 +135,7 @@ static enum err node_restart(struct node *n, struct restarted *r, struct why *wh
                  .heartbeat_ms = n->o.heartbeat_ms,
                  .election_ms = n->o.election_ms,
                  .lease_ms = n->o.lease_ms,
+                 .step_down_ms = n->o.step_down_ms,
                  .commit_ms = n->o.commit_ms,
                  .read_lease_ms = n->o.read_lease_ms,
                  .max_append_bytes = n->o.sizes.append_bytes,

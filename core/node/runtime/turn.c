@@ -7,6 +7,7 @@
 
 #include "core/node/duties/compare.h"
 #include "core/node/duties/maintenance.h"
+#include "core/node/duties/placement.h"
 #include "core/node/duties/verdicts.h"
 #include "core/node/repair/salvage.h"
 #include "core/node/replica/sharing.h"
@@ -85,6 +86,14 @@ enum err node_schedule_duties(struct node *n, struct why *why)
                                             .versions = n->versions,
                                             .serve = n->serve,
                                             .db = n->db};
+    const struct placement_options placement = {.node = &n->o,
+                                                .state = n->state,
+                                                .raft = n->raft,
+                                                .member = n->member,
+                                                .applier = n->applier,
+                                                .room = &n->room,
+                                                .versions = n->versions,
+                                                .serve = n->serve};
     const unsigned halt_events = n->o.shutdown_on_remove ? ON_TURN : 0;
     struct salvage *salvage = salvage_is_needed(n->salvage) ? n->salvage : NULL;
     /* clang-format off */
@@ -105,6 +114,8 @@ enum err node_schedule_duties(struct node *n, struct why *why)
          .run = serve_run_replays, .seal = serve_seal_replays, .receive = serve_receive_replays},
         {"versions", n->versions, BEFORE_PUBLISH, ON_TURN,
          .run = versions_run, .seal = versions_seal, .receive = versions_receive},
+        {"placement", placement_new(&placement), BEFORE_PUBLISH, ON_LEADER | ON_CONFIG,
+         .run = placement_run, .seal = placement_seal, .receive = placement_receive, .destroy = free},
 
         {"content check", compare_new(&compare), AFTER_PUBLISH, ON_TURN_WHILE_PENDING,
          .run = compare_run, .destroy = free},

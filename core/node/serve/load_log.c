@@ -10,6 +10,7 @@
 #include "core/base/crc32c.h"
 #include "core/base/io.h"
 #include "core/base/lane.h"
+#include "core/base/mutation.h"
 #include "core/base/pb.h"
 #include "core/base/process.h"
 #include "core/fsm/apply/command.h"
@@ -18,12 +19,10 @@
 
 /* A chunk fits the CPU cache and stays below malloc's mmap threshold, yet is large enough for
  * the log to skip zero-filling its segments. */
-enum { CHUNK_BYTES = 256 << 10, CHUNKS_UNDER_WAY = 64, CHUNKS_UNDER_WAY_MIN = 16 };
+enum { CHUNK_BYTES = 256 << 10, CHUNKS_UNDER_WAY = 64, CHUNKS_UNDER_WAY_MIN = 2 };
 
-/* A chunk that took longer than this, from the proposal until it was applied, shows that
- * the disk or a majority of the nodes is busy: then fewer are under way, so that other
- * writes do not wait behind megabytes.  Many otherwise: they share a sync. */
-static const uint64_t SLOW_CHUNK_NS = 500000000;
+/* How long a chunk may wait behind others, as would any other write. */
+static const uint64_t QUEUE_NS = 100000000;
 
 struct chunk {
     struct request_execute x;
@@ -31,14 +30,15 @@ struct chunk {
     uint64_t begun_ns;
 };
 
-/* Halve what may be under way, or add one. */
+/* Many chunks in flight fill a long link and share syncs. Once they only queue, the window
+ * shrinks. Twice the fastest time is normal, because a chunk may just miss a sync. */
 static void load_log_adapt(struct loading *l, uint64_t took_ns)
 {
-    if (took_ns > SLOW_CHUNK_NS)
-        l->allowed =
-            l->allowed > 2 * CHUNKS_UNDER_WAY_MIN ? l->allowed / 2 : CHUNKS_UNDER_WAY_MIN;
-    else if (l->allowed < CHUNKS_UNDER_WAY)
-        l->allowed++;
+    if (!l->fastest_ns || took_ns < l->fastest_ns) l->fastest_ns = took_ns;
+    if (took_ns <= 2 * l->fastest_ns + QUEUE_NS || mutation_made(NODE_MUT_LOAD_FILLS_LOG))
+        l->allowed += l->allowed < CHUNKS_UNDER_WAY;
+    else
+        l->allowed -= l->allowed > CHUNKS_UNDER_WAY_MIN;
 }
 
 static void load_log_chunk_done(struct request *c)

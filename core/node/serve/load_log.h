@@ -21,6 +21,7 @@ struct loading {
     pthread_mutex_t lock; /* chunks end on other threads */
     pthread_cond_t room;
     unsigned under_way, allowed;
+    uint64_t fastest_ns; /* of any chunk, from its proposal until it was applied */
     enum load_verdict verdict;
     struct why why; /* of the first chunk that failed */
     uint64_t raft_index;

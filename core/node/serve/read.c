@@ -81,25 +81,22 @@ static void read_deliver_linearizable(struct mail *m, void *host)
 
     (void)host;
     /* The first such read of a term goes through the log, as the reference does it:
-     * clients see its raft_index. */
-    if (member_strong_read_term(s->o.member) != raft_term(s->o.raft))
+     * clients see its raft_index. It does not wait behind large writes for that. */
+    if (member_strong_read_term(s->o.member) != raft_term(s->o.raft) &&
+        !raft_is_backlogged(s->o.raft))
         member_propose_query(s->o.member, c, wait_ms, serve_now_ms(s));
     else
         member_read(s->o.member, &c->base, wait_ms, serve_now_ms(s));
 }
 
-/* A suspended lease may mean a leadership transfer, when the log accepts no entries. */
+/* Without a lease, as on a slow link or during a transfer, a quorum confirms the leader. */
 static void read_deliver_weak(struct mail *m, void *host)
 {
     struct serve *s = serve_of(m);
     struct request_query *c = read_query_of(LIST_ITEM(m, struct request, mail));
 
     (void)host;
-    if (raft_lease_end_ms(s->o.raft) == 0)
-        member_read(s->o.member, &c->base, read_wait_ms(c, DEFAULT_WAIT_MS),
-                    serve_now_ms(s));
-    else
-        read_deliver_linearizable(m, NULL);
+    member_read(s->o.member, &c->base, read_wait_ms(c, DEFAULT_WAIT_MS), serve_now_ms(s));
 }
 
 static void read_post(struct serve *s, struct request *c,
@@ -136,7 +133,7 @@ static enum read_freshness read_freshness(struct serve *s, const Rqlite__QueryRe
     state_read(s->o.state, &f);
     if (f.lease_end_ms == UINT64_MAX) return FRESH; /* the only voter */
     bool fresh = read_is_recent(s, f.in_touch_ms, q->freshness_ns);
-    if (serve_now_ms(s) < f.lease_end_ms) return fresh ? FRESH : FRESH_IF_LEADER;
+    if (f.lease_end_ms) return fresh ? FRESH : FRESH_IF_LEADER;
     if (fresh && q->freshness_strict)
         fresh = read_is_recent(s, state_data_ms(s->o.state), q->freshness_ns);
     return fresh ? FRESH : STALE;

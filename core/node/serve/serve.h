@@ -108,6 +108,9 @@ bool serve_sets_conn_settings(const Rqlite__QueryRequest *q);
 
 /* --- node loop -------------------------------------------------------------------- */
 
+/* Whether a change of leader would end a load, or an interactive transaction. */
+bool serve_is_loading(struct serve *s);
+bool serve_has_transactions(struct serve *s);
 /* A leadership transfer has ended. */
 void serve_on_transfer(struct serve *s, bool succeeded);
 

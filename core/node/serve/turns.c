@@ -41,6 +41,15 @@ bool turns_take(struct turns *t, struct request *c)
     return mine;
 }
 
+bool turns_are_taken(struct turns *t)
+{
+    pthread_mutex_lock(&t->lock);
+    const bool taken = t->taken > 0;
+
+    pthread_mutex_unlock(&t->lock);
+    return taken;
+}
+
 /* Out of those that wait; NULL: none of them may have a turn. */
 static struct request *turns_pop_next(struct turns *t)
 {

@@ -29,6 +29,8 @@ void turns_fini(struct turns *t);
 /* Is it the request's turn?  Else it is kept until turns_end() gives it back. */
 bool turns_take(struct turns *t, struct request *c);
 
+bool turns_are_taken(struct turns *t); /* by any request */
+
 /* A request of that user has had its turn.  Whose it is now; NULL: of none that waits. */
 struct request *turns_end(struct turns *t, uint64_t who);
 

@@ -61,6 +61,8 @@ struct node_options {
     uint64_t changes_bytes, owed_bytes; /* as in feed_options, but for small disks */
 
     uint32_t heartbeat_ms, election_ms, lease_ms, commit_ms, apply_timeout_ms;
+    int32_t priority;                         /* -raft-priority */
+    uint32_t step_down_ms;                    /* as in raft_options */
     uint32_t read_lease_ms;                   /* 0 = this node holds none */
     uint64_t snapshot_entries;                /* -raft-snap */
     uint64_t snapshot_interval_ns;            /* -raft-snap-int */

@@ -194,6 +194,12 @@ static void versions_update_agreed(struct versions *v, uint64_t now)
     if (raft_role(v->o.raft) == RAFT_LEADER) versions_log_rules(v, now);
 }
 
+bool versions_has_newer_sqlite(const struct versions *v, const char *id)
+{
+    return v->o.peers && versions_sqlite_number(peers_sqlite(v->o.peers, id)) >
+                             versions_sqlite_number(db_sqlite_version());
+}
+
 /* The voter with the oldest SQLite, if that is older than ours; NULL: there is none. */
 static const char *versions_oldest(const struct versions *v, uint64_t now_ms)
 {

@@ -46,6 +46,8 @@ uint32_t versions_agreed(const struct versions *v);
 const _Atomic uint32_t *versions_agreed_ref(const struct versions *v);
 /* Whether that member has reported a version below this one. */
 bool versions_is_older(const struct versions *v, const char *id, uint32_t rules);
+/* Such a member must not lead until this node is upgraded too. */
+bool versions_has_newer_sqlite(const struct versions *v, const char *id);
 /* Whether every member can apply an entry with CONN_STATEFUL. */
 bool versions_supports_connections(const struct versions *v);
 /* Whether every member can decode a configuration with read lease holders. */

@@ -215,6 +215,16 @@ static void append_superseded(struct raft *r, const struct raft_message *m)
     if (raft_is_forked(r) && m->commit < r->commit) reply->match = r->commit;
 }
 
+/* An append that express heartbeats have overtaken has an outdated commit index. */
+static void append_note_commit(struct raft *r, const struct raft_message *m)
+{
+    if (r->heard_term == r->term && m->sent_ms < r->heard_sent_ms) return;
+    r->heard_term = r->term;
+    r->heard_sent_ms = m->sent_ms;
+    r->heard_commit = m->commit;
+    r->heard_commit_ms = r->in_touch_ms;
+}
+
 void append_on_message(struct raft *r, const struct raft_message *m)
 {
     uint64_t match = m->prev_index + m->n_entries;
@@ -227,8 +237,7 @@ void append_on_message(struct raft *r, const struct raft_message *m)
         return;
     }
     r->heard_origin = m->origin;
-    r->heard_commit = m->commit;
-    r->heard_commit_ms = r->in_touch_ms;
+    append_note_commit(r, m);
     if (!member_of_other_origin(r, m->origin))
         append_look_for_fork(r, m->from, append_term_at_commit(r, m));
     if (append_shuns(r, m)) return;
@@ -260,10 +269,9 @@ void append_report(struct raft *r)
     append_answer(r, &r->now, &last, held);
 }
 
-/* Heartbeats wait behind a large append.  So a part of it counts as one that was sent now
- * by the leader's clock, or a little before, and that spoke of nothing but what has
- * committed: without that, whatever takes longer than a lease to arrive would cost the
- * leader its office. */
+/* Express heartbeats can be lost, and older leaders send none. So a part of a large append
+ * counts as a heartbeat that was sent now by the leader's clock, or a little before, and
+ * that covers only committed entries. */
 void append_on_part(struct raft *r, const char *peer)
 {
     uint64_t passed_ms = r->now_ms - r->contact_ms;

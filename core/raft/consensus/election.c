@@ -8,7 +8,7 @@
  *     | | +--- hears a leader -----+    +--- split, election_ms -------+    |
  *     | |                                              a majority votes,    |
  *     | |                                              our vote is on disk  |
- *     | +--- newer term, no quorum for lease_ms, removed ---- LEADER <------+
+ *     | +--- newer term, no quorum responds, removed -------- LEADER <------+
  *     +--- RAFT_MSG_TIMEOUT_NOW skips PRE_CANDIDATE; so does the only voter
  *
  * While a node hears a leader it refuses to vote, and takes no notice of the candidate's
@@ -141,14 +141,17 @@ static uint64_t election_last_index(const struct raft *r)
     return member_is_recovered(r) ? member_config(r)->old_last : r->log.last;
 }
 
+/* only: the one voter to ask; NULL = all. */
 static void election_ask(struct raft *r, struct raft_outbox *box,
-                         enum raft_message_type type, uint64_t term, bool transfer)
+                         enum raft_message_type type, uint64_t term, bool transfer,
+                         const char *only)
 {
     const struct raft_config *c = member_config(r);
 
     for (size_t i = 0; i < c->n; i++) {
         struct raft_message *m;
         if (!c->members[i].voter || strcmp(c->members[i].id, r->id) == 0) continue;
+        if (only && strcmp(c->members[i].id, only) != 0) continue;
         m = raft_post(r, box, type, c->members[i].id);
         if (!m) return;
         m->term = term;
@@ -164,7 +167,14 @@ void election_request_pre_votes(struct raft *r)
     election_set_leader(r, "");
     memset(r->granted, 0, sizeof r->granted);
     trace(r, TRACE_PRE_CANDIDATE, "", r->term + 1, r->log.last);
-    election_ask(r, &r->now, RAFT_MSG_PRE_VOTE, r->term + 1, false);
+    election_ask(r, &r->now, RAFT_MSG_PRE_VOTE, r->term + 1, false, NULL);
+}
+
+/* The request may have been lost with the previous connection. */
+void election_on_peer_connected(struct raft *r, const char *peer)
+{
+    if (r->role == RAFT_PRE_CANDIDATE)
+        election_ask(r, &r->now, RAFT_MSG_PRE_VOTE, r->term + 1, false, peer);
 }
 
 static void election_pre_campaign(struct raft *r)
@@ -201,7 +211,7 @@ void election_campaign(struct raft *r, bool transfer)
     trace(r, TRACE_CANDIDATE, "", r->term, r->log.last);
     /* After our own sync: the request vouches for our last entry, and a vote given for it
      * must not find us with less after a crash. */
-    election_ask(r, &r->after, RAFT_MSG_VOTE, r->term, transfer);
+    election_ask(r, &r->after, RAFT_MSG_VOTE, r->term, transfer, NULL);
 }
 
 /* After a recovery by hand the one who has most should lead, and what only he has would

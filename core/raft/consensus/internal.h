@@ -62,7 +62,12 @@ enum raft_mutations {
     RAFT_MUT_LEASE_AHEAD_OF_LEADER,
     RAFT_MUT_LEASE_SEES_COMMIT,
     RAFT_MUT_LEASE_OUTLIVES_RELEASE,
-    RAFT_MUT_LEASE_GRANTED_AFTER_RELEASE
+    RAFT_MUT_LEASE_GRANTED_AFTER_RELEASE,
+    /* Each mistakes a slow link or disk for a fault. */
+    RAFT_MUT_NO_EXPRESS,           /* heartbeats wait behind entries */
+    RAFT_MUT_READS_NOT_EXPRESS,    /* only read rounds do */
+    RAFT_MUT_STEP_DOWN_BY_SENDING, /* the round trip counts as silence */
+    RAFT_MUT_TRANSFER_UNCOMMITTED  /* the successor campaigns while writes are pending */
 };
 
 #ifdef RAFT_MUTATIONS
@@ -171,6 +176,9 @@ struct raft_leases {
 
 /* Appends on their way to one peer; further entries share the next one. */
 enum { INFLIGHT_MAX = 256 };
+/* More than this in flight can delay a heartbeat: a thin link takes long to carry it, and
+ * TCP's slow start needs several round trips. */
+enum { BACKLOG_BYTES = 8 << 10 };
 
 /*
  *               agrees on a position              its log ends before ours begins
@@ -196,10 +204,12 @@ struct progress {
     uint64_t match, next; /* match < next, always */
     uint64_t matched_ms;  /* sending time of the append that match was last proved with */
     uint64_t contact_ms;  /* newest sending time it answered to; 0 = none in this term */
+    uint64_t heard_ms;    /* when its last response arrived; 0 likewise */
     uint64_t read;        /* newest read position it has confirmed ... */
-    uint64_t read_sent;   /* ... and been asked for */
+    uint64_t read_sent;   /* ... and been asked for, other than behind a backlog */
     bool read_first;      /* it was in the quorum that confirmed the last read round */
     uint64_t sent_ms;     /* when it was last sent something */
+    uint64_t prompt_ms;   /* the same, other than behind a backlog */
     uint64_t commit_sent; /* newest commit index it was told */
     uint64_t lost_ms;     /* when its connection last broke; 0 = never */
     bool lost;            /* its connection was, since it answered last */
@@ -211,9 +221,11 @@ struct progress {
     uint64_t outgrown_ms; /* when the log last grew since it is ahead */
     uint64_t claimed;     /* a reader's first word of how far it is ahead; 0 = none */
     struct peer_lease lease;
+    struct raft_fitness fitness; /* as it last reported */
     struct inflight {
         uint64_t last;
         size_t bytes;
+        uint64_t sent_ms;
     } flight[INFLIGHT_MAX]; /* a ring */
     size_t flight_head, flight_n, flight_bytes;
 };
@@ -229,12 +241,19 @@ void progress_rebuild(struct raft *r);
 void progress_probe(const struct raft *r, struct progress *p, uint64_t next, bool bare);
 void progress_pipeline(const struct raft *r, struct progress *p);
 bool progress_window_open(const struct raft *r, const struct progress *p);
-void progress_sent(struct progress *p, uint64_t last, size_t bytes);
+void progress_sent(const struct raft *r, struct progress *p, uint64_t last, size_t bytes);
 /* The peer holds everything up to match, durably. */
 void progress_match(struct progress *p, uint64_t match);
 /* Has it been heard within the time after which followers give a leader up? */
 bool progress_answers(const struct raft *r, const struct progress *p);
+/* Whether it could receive the whole log within the time limit of a transfer. */
+bool progress_is_current(const struct raft *r, const struct progress *p);
+/* Whether an ordinary heartbeat might reach it late. */
+bool progress_is_backlogged(const struct raft *r, const struct progress *p);
+/* When an ordinary heartbeat is due. */
 uint64_t progress_due_ms(const struct raft *r, const struct progress *p);
+/* When replicate_prompt() is due; UINT64_MAX: never. */
+uint64_t progress_prompt_due_ms(const struct raft *r, const struct progress *p);
 
 /* --- the machine -------------------------------------------------------------------- */
 
@@ -252,6 +271,19 @@ struct raft_waiting_read {
 struct raft_unsynced {
     uint64_t ticket;
     uint64_t last; /* the log's end as of this ticket, as far as it still stands */
+};
+
+enum { SYNC_SAMPLES = 3 };
+
+struct raft_syncs { /* the source of raft_disk() */
+    struct {
+        uint64_t ticket; /* 0 = none */
+        uint64_t last;   /* the end of the log then */
+        uint64_t began_ms, committed_ms;
+    } sample;                       /* in progress */
+    uint32_t took_ms[SYNC_SAMPLES]; /* a ring */
+    unsigned count, lagging;
+    uint64_t lagging_since_ms;
 };
 
 enum { RAFT_TRACE_MAX = 1000, RAFT_TRACE_PEER_MAX = 40 };
@@ -299,10 +331,12 @@ struct raft {
     uint64_t durable;               /* up to here, the log as it is now is on our disk */
     struct raft_unsynced *unsynced; /* owned; ring of cap_unsynced, the oldest at head */
     size_t unsynced_head, n_unsynced, cap_unsynced;
+    struct raft_syncs syncs;
 
     uint64_t started_ms;
     uint64_t heard_origin; /* of the leader's data, as of its last append */
     uint64_t heard_commit, heard_commit_ms; /* what it had committed then, and when */
+    uint64_t heard_term, heard_sent_ms;     /* of the append that said so */
     bool foreign_log;     /* what was found on disk goes on from other data */
     uint64_t forked_term; /* its leader lacks what was committed here; 0 = none did */
     char shunned[RAFT_ID_MAX + 1]; /* that leader, as raft_shunned() has it */
@@ -341,13 +375,14 @@ struct raft {
     uint64_t read_round_ms; /* when that round began */
     uint64_t read_broadcast_ms;      /* when a round last went to all voters */
     uint64_t read_confirmed;         /* newest position that a quorum has confirmed */
-    uint64_t lease_end_ms;           /* step down then, unless a quorum is heard */
+    uint64_t step_down_ms;           /* see raft_step_down_ms() */
     uint64_t read_lease_ms;          /* see raft_lease_end_ms() */
     struct raft_waiting_read *reads; /* owned; by position */
     size_t n_reads, cap_reads;
     struct {
         char to[RAFT_ID_MAX + 1]; /* "" = none under way */
         uint64_t deadline_ms;
+        uint64_t match;   /* of the successor, when the deadline was set */
         uint64_t told_ms; /* when TIMEOUT_NOW was last sent; 0 = not yet */
     } transfer;
 
@@ -408,6 +443,7 @@ void election_start(struct raft *r); /* the first step */
 void election_prove(struct raft *r);
 void election_settle(struct raft *r); /* timers, and votes that may now count */
 void election_request_pre_votes(struct raft *r); /* does not reset the timer */
+void election_on_peer_connected(struct raft *r, const char *peer);
 void election_campaign(struct raft *r, bool transfer);
 /* Become or stay a follower in term (>= ours) of leader ("" = not known). */
 void election_follow(struct raft *r, uint64_t term, const char *leader);
@@ -439,6 +475,8 @@ void replicate_push(struct raft *r, struct progress *p); /* whatever may be sent
 /* Can we send what comes after index? */
 bool replicate_may_follow(const struct raft *r, uint64_t index);
 void replicate_heartbeat(struct raft *r, struct progress *p);
+/* A heartbeat that arrives without delay: an express one if the peer has a backlog. */
+void replicate_prompt(struct raft *r, struct progress *p);
 void replicate_on_reply(struct raft *r, struct progress *p, const struct raft_message *m);
 void replicate_on_loaded(struct raft *r, const struct raft_event *e);
 void replicate_on_peer_lost(struct raft *r, const char *peer);
@@ -473,7 +511,7 @@ void snapshot_on_installed(struct raft *r, const struct raft_event *e);
 /* --- quorum.c ----------------------------------------------------------------------- */
 
 struct quorum { /* what a majority of the voters has reached */
-    uint64_t match, read, contact_ms;
+    uint64_t match, read, contact_ms, heard_ms;
     /* Every majority has a voter that responded since then and is still connected. */
     uint64_t connected_ms;
 };

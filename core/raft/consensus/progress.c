@@ -80,10 +80,10 @@ bool progress_window_open(const struct raft *r, const struct progress *p)
     return p->flight_n < INFLIGHT_MAX && p->flight_bytes < r->o.max_inflight_bytes;
 }
 
-void progress_sent(struct progress *p, uint64_t last, size_t bytes)
+void progress_sent(const struct raft *r, struct progress *p, uint64_t last, size_t bytes)
 {
     p->flight[(p->flight_head + p->flight_n) % INFLIGHT_MAX] =
-        (struct inflight){last, bytes};
+        (struct inflight){last, bytes, r->now_ms};
     p->flight_n++;
     p->flight_bytes += bytes;
     p->next = last + 1;
@@ -102,7 +102,26 @@ void progress_match(struct progress *p, uint64_t match)
 
 bool progress_answers(const struct raft *r, const struct progress *p)
 {
-    return r->now_ms - p->contact_ms <= r->o.heartbeat_ms;
+    return r->now_ms - p->heard_ms <= r->o.heartbeat_ms;
+}
+
+bool progress_is_current(const struct raft *r, const struct progress *p)
+{
+    if (p->mode != PROGRESS_PIPELINE || p->next <= r->log.last || !progress_answers(r, p))
+        return false;
+    return !p->flight_n ||
+           r->now_ms - p->flight[p->flight_head].sent_ms < r->o.election_ms;
+}
+
+/* Silence also counts: the connection may still hold entries that a change of mode or term
+ * has removed from the flight, or TCP may be retransmitting. */
+bool progress_is_backlogged(const struct raft *r, const struct progress *p)
+{
+    const uint64_t heard_ms = p->heard_ms > r->since_ms ? p->heard_ms : r->since_ms;
+
+    if (raft_mutated(RAFT_MUT_NO_EXPRESS)) return false;
+    return p->flight_bytes > BACKLOG_BYTES ||
+           r->now_ms - heard_ms >= 2 * (uint64_t)r->interval_ms;
 }
 
 uint64_t progress_due_ms(const struct raft *r, const struct progress *p)
@@ -116,9 +135,17 @@ uint64_t progress_due_ms(const struct raft *r, const struct progress *p)
     /* Reads at a lease holder wait for it. */
     const uint32_t commit_ms = p->lease.until_ms ? 0 : r->o.commit_ms;
     const uint32_t interval_ms = read_lease_interval_ms(r, p);
-    const uint64_t due_ms =
-        p->sent_ms + (commits && commit_ms < interval_ms ? commit_ms : interval_ms);
+
+    return p->sent_ms + (commits && commit_ms < interval_ms ? commit_ms : interval_ms);
+}
+
+/* Express heartbeats have their own timer, because appends postpone the ordinary ones. */
+uint64_t progress_prompt_due_ms(const struct raft *r, const struct progress *p)
+{
     const uint64_t read_ms = read_due_ms(r, p);
+
+    if (!progress_is_backlogged(r, p)) return read_ms;
+    const uint64_t due_ms = p->prompt_ms + read_lease_interval_ms(r, p);
 
     return read_ms < due_ms ? read_ms : due_ms;
 }
@@ -136,7 +163,10 @@ bool raft_peer(const struct raft *r, size_t i, struct raft_peer_view *out)
                                    .voter = p->voter,
                                    .match = p->match,
                                    .next = p->next,
-                                   .last_contact_ms = p->contact_ms,
+                                   .last_contact_ms = p->heard_ms,
+                                   .round_trip_ms = p->heard_ms - p->contact_ms,
+                                   .fitness = p->fitness,
+                                   .current = progress_is_current(r, p),
                                    .answers = progress_answers(r, p),
                                    .snapshotting = p->mode == PROGRESS_SNAPSHOT,
                                    .lease = {p->lease.until_ms, p->lease.expiries,

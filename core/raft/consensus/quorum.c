@@ -22,13 +22,13 @@ static void quorum_sort(uint64_t *v, size_t n)
 struct quorum quorum_reached(const struct raft *r)
 {
     uint64_t match[RAFT_MEMBERS_MAX], read[RAFT_MEMBERS_MAX], contact[RAFT_MEMBERS_MAX];
-    uint64_t connected[RAFT_MEMBERS_MAX];
+    uint64_t heard[RAFT_MEMBERS_MAX], connected[RAFT_MEMBERS_MAX];
     size_t n = 0, needed;
 
     if (member_votes(r)) { /* a leader that is removing itself does not count itself */
         match[n] = r->durable;
         read[n] = r->read_position;
-        connected[n] = r->now_ms;
+        heard[n] = connected[n] = r->now_ms;
         contact[n++] = r->now_ms;
     }
     for (size_t i = 0; i < r->peers.n; i++) {
@@ -37,6 +37,7 @@ struct quorum quorum_reached(const struct raft *r)
         match[n] = p->match;
         read[n] = p->read;
         contact[n] = p->contact_ms > r->since_ms ? p->contact_ms : r->since_ms;
+        heard[n] = p->heard_ms > r->since_ms ? p->heard_ms : r->since_ms;
         connected[n] = contact[n] > p->lost_ms ? contact[n] : 0;
         n++;
     }
@@ -44,8 +45,9 @@ struct quorum quorum_reached(const struct raft *r)
     quorum_sort(match, n);
     quorum_sort(read, n);
     quorum_sort(contact, n);
+    quorum_sort(heard, n);
     quorum_sort(connected, n);
     needed = n / 2 + 1;
     return (struct quorum){match[needed - 1], read[needed - 1], contact[needed - 1],
-                           connected[n - needed]};
+                           heard[needed - 1], connected[n - needed]};
 }

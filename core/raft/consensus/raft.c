@@ -6,6 +6,7 @@
  */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "core/raft/consensus/internal.h"
 
@@ -209,7 +210,10 @@ static void raft_on_event(struct raft *r, const struct raft_event *e)
         r->fx->refused = member_bootstrap(r, e->u.bootstrap.config);
         break;
     case RAFT_PEER_LOST: replicate_on_peer_lost(r, e->u.peer); break;
-    case RAFT_PEER_CONNECTED: replicate_on_peer_connected(r, e->u.peer); break;
+    case RAFT_PEER_CONNECTED:
+        replicate_on_peer_connected(r, e->u.peer);
+        election_on_peer_connected(r, e->u.peer);
+        break;
     case RAFT_PEER_EXITED: failover_on_peer_exited(r, e->u.peer); break;
     case RAFT_RECEIVING: append_on_part(r, e->u.peer); break;
     case RAFT_RELUCTANT: r->reluctant = e->u.reluctant; break;
@@ -250,6 +254,20 @@ static uint32_t raft_lead_lease_ms(const struct raft *r)
     return r->o.lease_ms;
 }
 
+/* The lease counts from sending, because weak reads rely on it. Staying leader is always
+ * safe, so that counts from the arrival of responses, whatever the round trip. */
+static void raft_lead_note_quorum(struct raft *r, const struct quorum *q)
+{
+    const uint32_t lease_ms = raft_lead_lease_ms(r);
+
+    r->step_down_ms = q->heard_ms + MAX(r->o.step_down_ms, lease_ms);
+    r->read_lease_ms = q->contact_ms + lease_ms;
+    if (raft_mutated(RAFT_MUT_STEP_DOWN_BY_SENDING)) r->step_down_ms = r->read_lease_ms;
+    if (member_alone(r)) r->step_down_ms = r->read_lease_ms = UINT64_MAX;
+    if (q->connected_ms < q->contact_ms)
+        r->read_lease_ms = q->connected_ms ? q->connected_ms + lease_ms : 0;
+}
+
 static void raft_lead(struct raft *r)
 {
     struct quorum q = quorum_reached(r);
@@ -259,15 +277,12 @@ static void raft_lead(struct raft *r)
     read_lease_settle(r, &q);
     member_list_directories(r);
     read_confirm(r, q.read);
-    r->lease_end_ms = member_alone(r) ? UINT64_MAX : q.contact_ms + raft_lead_lease_ms(r);
-    if (r->now_ms >= r->lease_end_ms) {
-        trace(r, TRACE_LEASE_LOST, "", r->term, r->now_ms - q.contact_ms);
+    raft_lead_note_quorum(r, &q);
+    if (r->now_ms >= r->step_down_ms) {
+        trace(r, TRACE_LEASE_LOST, "", r->term, r->now_ms - q.heard_ms);
         election_follow(r, r->term, "");
         return;
     }
-    r->read_lease_ms = r->lease_end_ms;
-    if (q.connected_ms < q.contact_ms)
-        r->read_lease_ms = q.connected_ms ? q.connected_ms + raft_lead_lease_ms(r) : 0;
     if (q.contact_ms > r->since_ms) r->in_touch_ms = q.contact_ms;
     for (size_t i = 0; i < r->peers.n; i++) replicate_push(r, &r->peers.at[i]);
     read_start_round(r);
@@ -278,11 +293,13 @@ static void raft_lead(struct raft *r)
 
 static uint64_t raft_lead_deadline(const struct raft *r)
 {
-    uint64_t at = read_lease_deadline_ms(r, r->lease_end_ms);
+    uint64_t at = read_lease_deadline_ms(r, r->step_down_ms);
 
     for (size_t i = 0; i < r->peers.n; i++) {
-        uint64_t due = progress_due_ms(r, &r->peers.at[i]);
-        if (due < at) at = due;
+        const uint64_t due_ms = progress_due_ms(r, &r->peers.at[i]);
+        const uint64_t prompt_ms = progress_prompt_due_ms(r, &r->peers.at[i]);
+
+        at = MIN(at, MIN(due_ms, prompt_ms));
     }
     if (transfer_active(r) && r->transfer.deadline_ms < at) at = r->transfer.deadline_ms;
     return at;
@@ -517,6 +534,16 @@ uint64_t raft_lease_end_ms(const struct raft *r)
     bool handed_over = transfer_active(r) && r->transfer.told_ms > 0;
 
     return r->role == RAFT_LEADER && !handed_over ? r->read_lease_ms : 0;
+}
+
+uint64_t raft_step_down_ms(const struct raft *r)
+{
+    return r->role == RAFT_LEADER ? r->step_down_ms : 0;
+}
+
+bool raft_is_backlogged(const struct raft *r)
+{
+    return r->uncommitted_bytes > BACKLOG_BYTES;
 }
 
 uint64_t raft_leader_commit(const struct raft *r, uint64_t *said_ms)

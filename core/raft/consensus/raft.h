@@ -175,6 +175,19 @@ enum raft_message_type {
     RAFT_MSG_TIMEOUT_NOW
 };
 
+enum raft_health {
+    RAFT_FIT,       /* also an older version */
+    RAFT_HELD_DOWN, /* it can lead if needed, but does not claim to */
+    RAFT_UNFIT
+};
+
+/* How well a follower would serve as the leader (core/node/duties/placement.h). */
+struct raft_fitness {
+    int32_t priority;
+    uint32_t sync_ms;
+    enum raft_health health;
+};
+
 struct raft_message {
     enum raft_message_type type;
     char to[RAFT_ID_MAX + 1], from[RAFT_ID_MAX + 1];
@@ -209,6 +222,9 @@ struct raft_message {
     struct raft_entry *entries; /* borrowed until the next raft_step() of the sender; each
                                    payload may be referenced to keep it longer */
     size_t n_entries;
+    /* A heartbeat that must not wait behind the entries in flight. It follows only entries
+     * that the receiver has acknowledged, so it is valid in any order. */
+    bool express;
 
     /* append reply */
     bool accepted;
@@ -240,6 +256,7 @@ struct raft_message {
     size_t n_skipped;
     uint64_t dismissed, dismissed_ms; /* the same, for core/node/standing/gossip.c */
     uint32_t rules;                   /* and for core/node/versions/versions.h */
+    struct raft_fitness fitness;      /* in responses; the leader keeps the latest */
     uint64_t awaited, cancelled;      /* and for core/node/duties/verdicts.h */
 };
 
@@ -273,7 +290,7 @@ enum raft_event_type {
      * but campaigns only when nobody else has for a long while, and never because a
      * leader tells it to. */
     RAFT_RELUCTANT,
-    RAFT_PEER_CONNECTED, /* u.peer: it is reachable; a leader sends a heartbeat now */
+    RAFT_PEER_CONNECTED, /* u.peer: it is reachable; a heartbeat or pre-vote is sent now */
     RAFT_PEER_EXITED, /* u.peer: its process seems to have exited; the hint may be wrong */
     RAFT_RELEASE_READ_LEASE /* end this node's read lease, and never request another */
 };
@@ -308,7 +325,7 @@ struct raft_event {
         struct raft_change change;
         struct {
             const char *id;
-        } transfer; /* NULL: the most caught-up voter */
+        } transfer; /* NULL: a preferred voter, or else the most caught-up one */
         struct {
             uint64_t ticket;
         } synced;
@@ -447,8 +464,12 @@ struct raft_options {
     uint32_t heartbeat_ms; /* follower: election after 1-2 x this without a leader, or
                               the leader's if that is less (rqlite: heartbeat timeout) */
     uint32_t election_ms;  /* candidate retries after 1-2 x this */
-    uint32_t lease_ms; /* leader steps down after this long without a quorum; at most, and
-                          0 =, heartbeat_ms, which it is while megabytes are under way */
+    /* The lease of weak reads, from sending what a quorum has responded to. At most, and
+     * by default, heartbeat_ms, which it also is while megabytes are in flight. */
+    uint32_t lease_ms;
+    /* A leader steps down once no quorum's responses have arrived for this long, or for
+     * its lease if that is longer. */
+    uint32_t step_down_ms;
     uint32_t commit_ms; /* idle leader spreads the commit index after about this; 0 = with
                            the next heartbeat */
     size_t max_append_bytes;      /* of one APPEND; one entry always fits.  0 = 512 KiB */
@@ -585,6 +606,11 @@ uint64_t raft_in_touch_ms(const struct raft *r);
 /* Leader: no other leader is expected before then; else 0.  A voter whose connection broke
  * does not count, because it may have had RAFT_PEER_EXITED. */
 uint64_t raft_lease_end_ms(const struct raft *r);
+/* Leader: it steps down then, unless a quorum responds; else 0. On a slow link that is
+ * later than the end of its lease. */
+uint64_t raft_step_down_ms(const struct raft *r);
+/* Leader: whether a new entry would wait behind large ones. */
+bool raft_is_backlogged(const struct raft *r);
 /* What the leader had committed when it last said so, which may be more than is here.
  * *said_ms: when that was, as raft_in_touch_ms(); leader: now; 0 = never. */
 uint64_t raft_leader_commit(const struct raft *r, uint64_t *said_ms);
@@ -604,12 +630,27 @@ bool raft_read_lease_is_released(const struct raft *r);
 /* If so, this leader needs a step whenever raft_lease_input.readable grows. */
 bool raft_has_lease_holders(const struct raft *r);
 
+enum { RAFT_DISK_LAG_MS = 100 };
+
+struct raft_disk { /* the speed of this node's log, including waits for an earlier sync */
+    uint32_t sync_ms; /* the shortest of the last three samples */
+    uint32_t busy_ms; /* of the sample in progress */
+    /* Leader: consecutive samples that ended over RAFT_DISK_LAG_MS after their entries had
+     * committed without this disk, and when the first began. */
+    unsigned lagging_syncs;
+    uint64_t lagging_since_ms;
+};
+struct raft_disk raft_disk(const struct raft *r);
+
 struct raft_peer_view {
     const char *id, *addr;
     bool voter;
     uint64_t match, next;
-    uint64_t last_contact_ms; /* 0 = never in this term */
+    uint64_t last_contact_ms; /* when its last response arrived; 0 = none in this term */
     bool answers;             /* not longer ago than followers wait for a leader */
+    bool current;           /* it has the whole log, or will within an election timeout */
+    uint64_t round_trip_ms; /* of its last response */
+    struct raft_fitness fitness;
     bool snapshotting;
     struct { /* its read lease, in this term */
         uint64_t until_ms, expiries;

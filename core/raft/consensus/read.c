@@ -72,7 +72,7 @@ void read_start_round(struct raft *r)
     for (size_t i = 0; i < r->peers.n; i++) {
         struct progress *p = &r->peers.at[i];
         if (p->voter && (all || p->read_first) && p->read_sent < r->read_position)
-            replicate_heartbeat(r, p);
+            replicate_prompt(r, p);
     }
 }
 

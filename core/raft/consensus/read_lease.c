@@ -38,6 +38,8 @@ void read_lease_add_request(const struct raft *r, struct raft_message *reply)
         reply->lease_released = read_lease_process(r);
         return;
     }
+    /* Each write would wait for a whole period, and the lease would then expire. */
+    if (raft_disk(r).sync_ms > r->o.read_lease_ms) return;
     reply->lease_process = read_lease_process(r);
     reply->lease_period_ms = r->o.read_lease_ms;
     reply->lease_stamp = read_lease_stamp(r);

@@ -3,7 +3,8 @@
  * The leader's half of replication.  Appends run ahead of the answers
  * (dissertation, 10.2.1) within a window of bytes, and ahead of our own disk.  A
  * heartbeat is an append without entries at the place where the next one would start, so
- * it also finds out that something was lost.
+ * it also finds out that something was lost. While it would wait behind entries, express
+ * heartbeats keep the contact and confirm reads.
  */
 #include <string.h>
 
@@ -23,16 +24,17 @@ enum { APPEND_ENTRIES_MAX = 1 << 14 };
 
 /* --- sending ------------------------------------------------------------------------ */
 
-/* Entries start at p->next; a peer that waits for a snapshot is told nothing about the
- * log. */
-static void replicate_send(struct raft *r, struct progress *p, struct raft_entry *entries,
-                           size_t n, size_t bytes)
+/* An append that follows prev_index. A peer that waits for a snapshot is told nothing
+ * about the log. NULL when out of memory. */
+static struct raft_message *replicate_post(struct raft *r, const struct progress *p,
+                                           uint64_t prev_index,
+                                           struct raft_entry *entries, size_t n)
 {
     struct raft_message *m = raft_post(r, &r->now, RAFT_MSG_APPEND, p->id);
 
-    if (!m) return;
+    if (!m) return NULL;
     if (p->mode != PROGRESS_SNAPSHOT) {
-        m->prev_index = p->next - 1;
+        m->prev_index = prev_index;
         m->prev_term = entries_term(&r->log, m->prev_index);
     }
     m->entries = entries;
@@ -45,17 +47,43 @@ static void replicate_send(struct raft *r, struct progress *p, struct raft_entry
         m->last_index = p->match;
         m->last_term = entries_term(&r->log, p->match);
     }
+    return m;
+}
 
+static void replicate_send(struct raft *r, struct progress *p, struct raft_entry *entries,
+                           size_t n, size_t bytes)
+{
+    const struct raft_message *m = replicate_post(r, p, p->next - 1, entries, n);
+
+    if (!m) return;
     p->sent_ms = r->now_ms;
-    p->read_sent = r->read_position;
     p->commit_sent = m->prev_index + n < m->commit ? m->prev_index + n : m->commit;
     if (p->mode == PROGRESS_PROBE) p->waiting = true;
-    if (n > 0) progress_sent(p, entries[n - 1].index, bytes);
+    if (n > 0) progress_sent(r, p, entries[n - 1].index, bytes);
+    if (progress_is_backlogged(r, p)) return;
+    p->prompt_ms = r->now_ms;
+    p->read_sent = r->read_position;
 }
 
 void replicate_heartbeat(struct raft *r, struct progress *p)
 {
     replicate_send(r, p, NULL, 0, 0);
+}
+
+void replicate_prompt(struct raft *r, struct progress *p)
+{
+    if (!progress_is_backlogged(r, p)) {
+        replicate_heartbeat(r, p);
+        return;
+    }
+    const uint64_t prev_index = entries_knows(&r->log, p->match) ? p->match : 0;
+    struct raft_message *m = replicate_post(r, p, prev_index, NULL, 0);
+
+    if (!m) return;
+    m->express = true;
+    p->prompt_ms = r->now_ms;
+    p->read_sent = r->read_position;
+    if (raft_mutated(RAFT_MUT_READS_NOT_EXPRESS)) m->read = 0;
 }
 
 static size_t replicate_payload(const struct raft_entry *e)
@@ -126,6 +154,7 @@ void replicate_push(struct raft *r, struct progress *p)
     case PROGRESS_SNAPSHOT: snapshot_push(r, p); break;
     }
     if (r->now_ms >= progress_due_ms(r, p)) replicate_heartbeat(r, p);
+    if (r->now_ms >= progress_prompt_due_ms(r, p)) replicate_prompt(r, p);
 }
 
 /* --- answers ------------------------------------------------------------------------ */
@@ -230,6 +259,8 @@ void replicate_on_reply(struct raft *r, struct progress *p, const struct raft_me
     }
     p->directory = m->directory;
     p->lost = false;
+    p->heard_ms = r->now_ms;
+    p->fitness = m->fitness;
     if (m->sent_ms > p->contact_ms) p->contact_ms = m->sent_ms;
     if (m->read > p->read) p->read = m->read;
     if (replicate_is_forked(r, m))

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Handing leadership over (dissertation, 3.10): stop taking proposals, bring the
- * successor up to date, tell it to campaign at once.  If that has not worked within an
+ * successor up to date, tell it to campaign at once.  If that makes no progress for an
  * election timeout, carry on as before.
  */
 #include <string.h>
@@ -28,6 +28,21 @@ static struct progress *transfer_best(struct raft *r)
     return best;
 }
 
+/* Of the voters that could take over at once, the one with the highest priority. */
+static struct progress *transfer_preferred(struct raft *r)
+{
+    struct progress *best = transfer_best(r);
+
+    for (size_t i = 0; best && i < r->peers.n; i++) {
+        struct progress *p = &r->peers.at[i];
+
+        if (p->voter && p->fitness.priority > best->fitness.priority &&
+            p->fitness.health != RAFT_UNFIT && progress_is_current(r, p))
+            best = p;
+    }
+    return best;
+}
+
 enum err transfer_start(struct raft *r, const char *to)
 {
     struct progress *p;
@@ -35,11 +50,12 @@ enum err transfer_start(struct raft *r, const char *to)
     if (r->role != RAFT_LEADER) return ERR_NOT_LEADER;
     if (transfer_active(r)) return ERR_TRANSFER;
     if (to && strcmp(to, r->id) == 0) return ERR_INVALID;
-    p = to ? progress_find(r, to) : transfer_best(r);
+    p = to ? progress_find(r, to) : transfer_preferred(r);
     if (!p) return ERR_NOT_FOUND;
     if (!p->voter) return ERR_INVALID;
     raft_copy_id(r->transfer.to, p->id);
     r->transfer.deadline_ms = r->now_ms + r->o.election_ms;
+    r->transfer.match = p->match;
     r->transfer.told_ms = 0;
     trace(r, TRACE_TRANSFER, p->id, r->term, p->match);
     return ERR_OK;
@@ -52,6 +68,16 @@ void transfer_end(struct raft *r, bool done)
     r->transfer.to[0] = 0;
 }
 
+/* Writes that have not committed would get an unknown outcome. A quorum may be unable to
+ * commit and yet able to elect, so only the first half of the time is spent on that. */
+static bool transfer_awaits_commit(const struct raft *r)
+{
+    if (r->leases.blocks) return true;
+    return r->commit < r->log.last && !r->transfer.told_ms &&
+           r->now_ms + r->o.election_ms / 2 < r->transfer.deadline_ms &&
+           !raft_mutated(RAFT_MUT_TRANSFER_UNCOMMITTED);
+}
+
 void transfer_settle(struct raft *r)
 {
     struct progress *p;
@@ -62,11 +88,16 @@ void transfer_settle(struct raft *r)
         transfer_end(r, false);
         return;
     }
-    if (p->match < r->log.last) return;
-    if (r->leases.blocks) return; /* those writes would get an unknown outcome */
+    if (p->match > r->transfer.match)
+        r->transfer.deadline_ms = r->now_ms + r->o.election_ms;
+    r->transfer.match = p->match;
+    if (p->match < r->log.last || transfer_awaits_commit(r)) return;
     if (r->transfer.told_ms > 0 && r->now_ms - r->transfer.told_ms < r->interval_ms)
         return;
     raft_post(r, &r->now, RAFT_MSG_TIMEOUT_NOW, p->id);
+    /* The successor syncs its vote before it requests ours. */
+    if (!r->transfer.told_ms)
+        r->transfer.deadline_ms = r->now_ms + r->o.election_ms + p->fitness.sync_ms;
     r->transfer.told_ms = r->now_ms > 0 ? r->now_ms : 1;
 }
 

@@ -21,8 +21,10 @@ struct peer {
     struct list link;
     struct peers *peers;
     char id[RAFT_ID_MAX + 1];
-    struct net_channel *channel;  /* owned */
-    struct net_request *stream;   /* the open Raft.Step call; NULL while there is none */
+    struct net_channel *channel; /* owned */
+    struct net_request *stream;  /* the open Raft.Step call; NULL while there is none */
+    struct net_channel *express; /* owned; for express messages. May be NULL */
+    struct net_request *express_stream;
     struct evbuffer *out;         /* owned; messages of one turn, packed */
     char addr[RAFT_ADDR_MAX + 1]; /* in the configuration; "" = no member */
     struct net_call *from;        /* the stream it opened to us; NULL = none */
@@ -47,6 +49,7 @@ struct peers {
     char leader[RAFT_ID_MAX + 1];
     struct list list;
     struct repeats repeats;
+    bool votes;   /* this node does, and so may lead */
     bool stopped; /* peers_stop() */
 };
 
@@ -71,7 +74,7 @@ static void peers_stream_ended(struct net_request *r, const struct net_result *r
 {
     struct peer *p = net_request_user(r);
 
-    p->stream = NULL;
+    *(r == p->stream ? &p->stream : &p->express_stream) = NULL;
     if (result->why.code == ERR_CONFLICT && !p->stranger) {
         p->stranger = true;
         peers_warn(p->peers, p->id, "%s", result->why.text);
@@ -81,7 +84,9 @@ static void peers_stream_ended(struct net_request *r, const struct net_result *r
 
 static const struct net_request_events stream_events = {.on_done = peers_stream_ended};
 
-static void peers_open_stream(struct peer *p)
+/* False if the channel is down, or the stream cannot be opened. */
+static bool peers_open_stream(struct peer *p, struct net_channel *channel,
+                              struct net_request **stream)
 {
     struct net_request_options o = {.service = &net_service_raft,
                                     .method = NET_RAFT_STEP,
@@ -89,8 +94,45 @@ static void peers_open_stream(struct peer *p)
                                     .user = p};
     struct why why = {0};
 
-    if (p->stream) return;
-    if (net_request_start(&p->stream, p->channel, &o, &why) != ERR_OK) p->stream = NULL;
+    if (!channel || !net_channel_up(channel)) return false;
+    if (!*stream && net_request_start(stream, channel, &o, &why) != ERR_OK)
+        *stream = NULL;
+    return *stream != NULL;
+}
+
+static enum err peers_make_channel(struct net_channel **out, struct peer *p,
+                                   const char *addr,
+                                   void (*on_state)(void *, bool, const struct why *),
+                                   struct why *why)
+{
+    struct net_channel_options co = {.address = addr,
+                                     .class = NET_RAFT,
+                                     .expect_id = p->id,
+                                     .member = true,
+                                     .on_state = on_state,
+                                     .arg = p};
+
+    return net_channel_new(out, p->peers->o.net, &co, why);
+}
+
+static void peers_close_express(struct peer *p)
+{
+    if (p->express_stream) net_request_cancel(p->express_stream);
+    net_channel_free(p->express);
+    p->express_stream = NULL;
+    p->express = NULL;
+}
+
+/* A voter keeps it open, since a new leader has no time for a handshake on a long link. It is
+ * dialled after the main connection, so an absent peer is dialled only once. */
+static void peers_open_express(struct peer *p)
+{
+    const char *addr = net_channel_address(p->channel);
+
+    if (p->express || !p->peers->votes || !p->addr[0] || !net_channel_up(p->channel))
+        return;
+    if (peers_make_channel(&p->express, p, addr, NULL, NULL) == ERR_OK)
+        net_channel_connect(p->express);
 }
 
 enum { ROUTES_MAX = 16 };
@@ -159,7 +201,9 @@ static void peers_channel_state(void *arg, bool up, const struct why *why)
         logger_debug(p->peers->o.logger, "raft", "connected to node %s at %s", p->id,
                      net_channel_address(p->channel));
         peers_note_rules(p, &net_channel_peer(p->channel)->hello);
-        peers_open_stream(p);
+        (void)peers_open_stream(p, p->channel, &p->stream);
+        peers_close_express(p); /* the peer may have restarted or moved */
+        peers_open_express(p);
         peers_send_reports(p->peers);
         o->events->on_connected(o->arg, p->id);
     } else {
@@ -167,6 +211,7 @@ static void peers_channel_state(void *arg, bool up, const struct why *why)
                      net_channel_address(p->channel), why ? why->text : "lost");
         bool was = p->stranger;
 
+        peers_close_express(p);
         p->stranger = why && why->code == ERR_CONFLICT; /* else nobody is there now */
         if (p->stranger && !was)
             p->peers->o.events->on_lost(p->peers->o.arg, p->id);
@@ -179,6 +224,7 @@ static void peers_peer_free(struct peer *p)
 {
     if (p->stream) net_request_cancel(p->stream);
     net_channel_free(p->channel);
+    peers_close_express(p);
     if (p->out) evbuffer_free(p->out);
     free(p);
 }
@@ -221,19 +267,6 @@ void peers_free(struct peers *ps)
     free(ps);
 }
 
-static enum err peers_make_channel(struct net_channel **out, struct peer *p,
-                                   const char *addr, struct why *why)
-{
-    struct net_channel_options co = {.address = addr,
-                                     .class = NET_RAFT,
-                                     .expect_id = p->id,
-                                     .member = true,
-                                     .on_state = peers_channel_state,
-                                     .arg = p};
-
-    return net_channel_new(out, p->peers->o.net, &co, why);
-}
-
 static enum err peers_add(struct peer **out, struct peers *ps, const char *id,
                           const char *addr)
 {
@@ -245,7 +278,8 @@ static enum err peers_add(struct peer **out, struct peers *ps, const char *id,
     p->peers = ps;
     snprintf(p->id, sizeof p->id, "%s", id);
     p->out = evbuffer_new();
-    e = p->out ? peers_make_channel(&p->channel, p, addr, &why) : ERR_NOMEM;
+    e = p->out ? peers_make_channel(&p->channel, p, addr, peers_channel_state, &why)
+               : ERR_NOMEM;
     if (e) {
         peers_warn(ps, id, "cannot reach node %s: %s", id, why.text);
         peers_peer_free(p);
@@ -262,6 +296,7 @@ enum err peers_set(struct peers *ps, const struct raft_config *c, bool leads)
     const struct raft_member *me = raft_config_find(c, ps->id);
     enum err result = ERR_OK;
 
+    ps->votes = me && me->voter;
     for (struct list *l = ps->list.next; l != &ps->list; l = l->next)
         LIST_ITEM(l, struct peer, link)->seen = false;
     for (size_t i = 0; i < c->n; i++) {
@@ -279,6 +314,7 @@ enum err peers_set(struct peers *ps, const struct raft_config *c, bool leads)
         if (p == NULL) continue;
         p->seen = true;
         snprintf(p->addr, sizeof p->addr, "%s", m->addr);
+        peers_open_express(p);
     }
     for (struct list *l = ps->list.next, *next; l != &ps->list; l = next) {
         struct peer *p = LIST_ITEM(l, struct peer, link);
@@ -299,11 +335,13 @@ void peers_send(struct peers *ps, const struct raft_message *messages, size_t n)
         struct peer *p = peers_find(ps, messages[i].to);
 
         if (p == NULL) continue;
-        if (p->stream == NULL && net_channel_up(p->channel)) peers_open_stream(p);
-        if (p->stream == NULL || !net_channel_up(p->channel)) continue;
-        if (raft_wire_encode(p->out, &messages[i]))
-            (void)!net_request_send_bytes(p->stream,
-                                          p->out); /* refused = lost on the way */
+        if (!peers_open_stream(p, p->channel, &p->stream)) continue;
+        const bool express =
+            messages[i].express && peers_open_stream(p, p->express, &p->express_stream);
+
+        if (raft_wire_encode(p->out, &messages[i])) /* refused = lost on the way */
+            (void)!net_request_send_bytes(express ? p->express_stream : p->stream,
+                                          p->out);
         evbuffer_drain(p->out, evbuffer_get_length(p->out));
     }
 }
@@ -314,7 +352,10 @@ void peers_redial(struct peers *ps)
         struct peer *p = LIST_ITEM(l, struct peer, link);
         struct net_channel *now;
 
-        if (peers_make_channel(&now, p, net_channel_address(p->channel), NULL)) continue;
+        if (peers_make_channel(&now, p, net_channel_address(p->channel),
+                               peers_channel_state, NULL))
+            continue;
+        peers_close_express(p);
         if (p->stream) net_request_cancel(p->stream);
         p->stream = NULL;
         net_channel_free(p->channel);
@@ -490,9 +531,9 @@ static enum err peers_take_message(struct step *s, struct net_call *c,
     p = peers_find(s->peers, m->from);
     /* Before there is an answer; also of who was dropped with its membership since, and
      * speaks again. */
-    if (!s->met || p == NULL) peers_met(s->peers, c);
+    if (!m->express && (!s->met || p == NULL)) peers_met(s->peers, c);
     if (p == NULL) p = peers_find(s->peers, m->from);
-    s->met = true;
+    s->met |= !m->express;
     if (p) p->directory = m->directory;
     o->events->on_message(o->arg, from, m);
     return ERR_OK;

@@ -7,6 +7,9 @@
  * is not connected is dropped: Raft sends again.  Who has a connection to us is dialled
  * where its hello says it is, member by our configuration or not.
  *
+ * A voter keeps a second connection to each member for express messages, which would
+ * otherwise wait behind entries. While that one is down, they use the first.
+ *
  * Owner: the node thread.
  */
 #ifndef CORE_TRANSPORT_PEERS_H

@@ -18,7 +18,7 @@ enum {
     REFERENCE_ABOVE = 2048, /* bytes; what is smaller is quicker copied */
     LEAVE_ABOVE = 64 << 10, /* a received message */
     ENTRY_HEAD_MAX = 64,
-    HEAD_MAX = 1404,  /* two ids and sixty-five numbers */
+    HEAD_MAX = 1452,  /* two ids and all numbers */
     ENTRY_FIELDS = 8, /* four, and room for those of later versions */
     FIELDS_MAX = 256 + RAFT_WIRE_ENTRIES_MAX * 5,
     ENTRIES_TAG = 16 << 3 | WIRE_BYTES,
@@ -125,6 +125,10 @@ bool raft_wire_encode(struct evbuffer *out, const struct raft_message *m)
     w.lease_process = m->lease_process;
     w.lease_released = m->lease_released;
     w.source = m->source;
+    w.express = m->express;
+    w.priority = m->fitness.priority;
+    w.sync_ms = m->fitness.sync_ms;
+    w.health = m->fitness.health;
     len = rqlite__raft_message__get_packed_size(&w);
     CHECK(len <= sizeof head);
     (void)rqlite__raft_message__pack(&w, head);
@@ -310,6 +314,9 @@ enum err raft_wire_decode(struct raft_message *out, struct arena *a,
     out->lease_process = in->lease_process;
     out->lease_released = in->lease_released;
     out->source = in->source;
+    out->express = in->express;
+    out->fitness = (struct raft_fitness){
+        in->priority, in->sync_ms, in->health < RAFT_UNFIT ? in->health : RAFT_UNFIT};
     out->lease_period_ms = in->lease_period_ms;
     return wire_copy_entries(out, a, in, why);
 }

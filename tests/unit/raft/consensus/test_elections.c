@@ -493,7 +493,7 @@ static void a_lease_is_as_long_as_it_may_be_while_much_is_under_way(void **state
     machine_close(&m);
 }
 
-static void contact_counts_from_the_time_of_sending(void **state)
+static void the_lease_counts_from_sending_and_leadership_from_arrival(void **state)
 {
     struct machine m;
     struct raft_message late;
@@ -508,7 +508,10 @@ static void contact_counts_from_the_time_of_sending(void **state)
     machine_tick(&m, LEASE_MS - 1);
     machine_receive(&m, &late);
     assert_true(raft_peer(m.r, 0, &view));
-    assert_int_equal(view.last_contact_ms, late.sent_ms);
+    assert_int_equal(view.last_contact_ms, m.now);
+    assert_int_equal(raft_lease_end_ms(m.r), late.sent_ms + LEASE_MS);
+    machine_tick(&m, LEASE_MS - 1);
+    assert_int_equal(raft_role(m.r), RAFT_LEADER);
     machine_tick(&m, 1);
     assert_int_equal(raft_role(m.r), RAFT_FOLLOWER);
     machine_close(&m);
@@ -690,7 +693,7 @@ int main(void)
         cmocka_unit_test(a_leader_without_a_quorum_steps_down_when_its_lease_ends),
         cmocka_unit_test(who_receives_a_large_append_hears_its_leader),
         cmocka_unit_test(a_lease_is_as_long_as_it_may_be_while_much_is_under_way),
-        cmocka_unit_test(contact_counts_from_the_time_of_sending),
+        cmocka_unit_test(the_lease_counts_from_sending_and_leadership_from_arrival),
         cmocka_unit_test(any_answer_keeps_the_lease_even_a_refusal),
         cmocka_unit_test(a_leader_hears_of_a_newer_term_and_follows),
         cmocka_unit_test(a_stale_leader_is_told),

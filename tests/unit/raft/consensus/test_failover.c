@@ -202,6 +202,7 @@ static void timeout_now_suspends_the_read_lease(void **state)
     struct machine *m = *state;
 
     lead(m, "a b c");
+    machine_sync(m);
     machine_step(m, &(struct raft_event){.type = RAFT_TRANSFER, .u.transfer.id = "b"});
     assert_non_null(sent_now(m, RAFT_MSG_TIMEOUT_NOW, "b"));
     while (raft_lease_end_ms(m->r) == 0 && raft_role(m->r) == RAFT_LEADER) {

@@ -205,12 +205,13 @@ static void answers_that_cannot_be_are_ignored(void **state)
     msg.sent_ms = 0;
     msg.term = 1; /* of an older term */
     ignored(&m, &msg);
+    assert_true(raft_peer(m.r, 0, &view));
+    assert_int_equal(view.last_contact_ms, 0);
     msg.term = 2;
     msg.accepted = false; /* refused, and no word where to look */
     ignored(&m, &msg);
     assert_true(raft_peer(m.r, 0, &view));
     assert_int_equal(view.match, 0);
-    assert_int_equal(view.last_contact_ms, 0);
     machine_close(&m);
 }
 

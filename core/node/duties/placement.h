@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Placement: moves leadership to the voter that serves best [networks#where-the-leader-runs].
+ *
+ * Each follower reports its priority, its disk's speed and its health. The leader hands over if
+ * its own disk stays much slower than a majority's, or if a healthy, current voter has a higher
+ * priority.
+ *
+ * Leadership does not flap, because both rules compare disks in the same way, and because a node
+ * that has lost leadership does not claim it for a while. That hold-down is kept by the node
+ * itself, so it outlasts the next leader.
+ *
+ * Owner: the schedule. Thread: node loop only.
+ */
+#ifndef CORE_NODE_DUTIES_PLACEMENT_H
+#define CORE_NODE_DUTIES_PLACEMENT_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+struct placement; /* opaque */
+struct raft_message;
+
+struct placement_options { /* all borrowed */
+    const struct node_options *node;
+    struct node_state *state;
+    const struct raft *raft;
+    const struct member *member;
+    struct applier *applier;
+    struct room *room;
+    const struct versions *versions;
+    struct serve *serve;
+};
+
+/* Release it with free(). Returns NULL when out of memory. */
+struct placement *placement_new(const struct placement_options *o);
+
+/* The duty (schedule.h). */
+uint64_t placement_run(void *placement, uint64_t now_ms);
+void placement_seal(void *placement, struct raft_message *messages, size_t count);
+void placement_receive(void *placement, const struct raft_message *m);
+
+#endif
