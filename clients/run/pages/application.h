@@ -3,9 +3,9 @@
 #ifndef CLIENTS_RUN_PAGES_APPLICATION_H
 #define CLIENTS_RUN_PAGES_APPLICATION_H
 
-#include "clients/run/pages/directory.h"
-#include "clients/run/pages/local.h"
-#include "clients/run/pages/pages.h"
+#include "clients/run/pages/copies/directory.h"
+#include "clients/run/pages/copies/local.h"
+#include "clients/run/pages/options.h"
 
 struct application {
     const struct pages_options *options;

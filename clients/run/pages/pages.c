@@ -10,22 +10,15 @@
 #include "clients/run/common/child.h"
 #include "clients/run/common/config.h"
 #include "clients/run/common/placeholder.h"
-#include "clients/run/pages/commands.h"
-#include "clients/run/pages/exec.h"
+#include "clients/run/pages/commands/commands.h"
+#include "clients/run/pages/program/exec.h"
 #include "clients/run/pages/hook/hook.h"
-#include "clients/run/pages/monitor.h"
-#include "clients/run/pages/owner.h"
-#include "clients/run/pages/preflight.h"
-#include "clients/run/pages/program.h"
-#include "clients/run/pages/standby.h"
-#include "clients/run/pages/status.h"
-
-bool pages_is_inside(const char *path, const char *directory)
-{
-    size_t len = strlen(directory);
-
-    return !strncmp(path, directory, len) && (path[len] == '/' || !path[len]);
-}
+#include "clients/run/pages/monitor/monitor.h"
+#include "clients/run/pages/roles/owner.h"
+#include "clients/run/pages/roles/preflight.h"
+#include "clients/run/pages/program/program.h"
+#include "clients/run/pages/roles/standby.h"
+#include "clients/run/pages/commands/status.h"
 
 static bool pages_ends_with(const char *path, const char *end)
 {

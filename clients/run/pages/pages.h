@@ -3,40 +3,7 @@
 #ifndef CLIENTS_RUN_PAGES_PAGES_H
 #define CLIENTS_RUN_PAGES_PAGES_H
 
-#include <stdint.h>
-
-#include "core/base/err.h"
-
-/* Paths are absolute, and without links. */
-struct directory_options {
-    const char *path; /* NULL without --dir */
-    const char *state;
-    bool has_state_option;
-    char **excludes; /* a pattern for a path starts with a slash */
-    size_t n_excludes;
-    char **databases; /* those of --db that are inside it */
-    size_t n_databases;
-    uint64_t max_bytes;
-};
-
-struct pages_options {
-    enum { PAGES_RUN, PAGES_STATUS, PAGES_EXPORT, PAGES_RESET, PAGES_EXEC } action;
-    char **paths; /* absolute, without links */
-    size_t n_paths;
-    struct directory_options directory;
-    const char *app; /* NULL for the default */
-    int64_t lease_ms;
-    bool import;
-    char **command; /* empty to import only */
-    const char *export_path, *backup_path;
-    bool json, check; /* for PAGES_STATUS */
-    const char *http; /* an address, or NULL */
-    char *health;     /* a shell command, or NULL */
-    uint64_t health_timeout_ms;
-};
-
-/* Of absolute paths. A directory is inside itself. */
-bool pages_is_inside(const char *path, const char *directory);
+#include "clients/run/pages/options.h"
 
 /* Sets the exit status, or dies of the signal that killed the command. */
 MUST_USE enum err pages_main(const struct pages_options *options, int *status,

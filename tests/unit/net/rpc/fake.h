@@ -54,8 +54,8 @@ static inline void fake_await(struct fake *f, struct world *w, size_t bytes)
     evbuffer_free(in);
 }
 
-static inline struct net_request *start_info(struct world *w, struct outcome *got, bool wait,
-                                      uint64_t timeout_ms)
+static inline struct net_request *start_info(struct world *w, struct outcome *got,
+                                             bool wait, uint64_t timeout_ms)
 {
     Rqlite__NodeInfoRequest info = RQLITE__NODE_INFO_REQUEST__INIT;
     struct net_request_options o =

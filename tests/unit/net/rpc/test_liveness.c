@@ -117,7 +117,8 @@ static void a_receiver_reports_that_a_message_is_arriving(void **state)
     }
     struct frame report;
 
-    assert_int_equal(frame_get(&report, evbuffer_pullup(in, FRAME_HEADER_BYTES), NULL), ERR_OK);
+    assert_int_equal(frame_get(&report, evbuffer_pullup(in, FRAME_HEADER_BYTES), NULL),
+                     ERR_OK);
     assert_int_equal(report.kind, FRAME_PONG);
     evbuffer_free(in);
     close(fd);

@@ -1,0 +1,214 @@
+/* SPDX-License-Identifier: MIT */
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "clients/run/pages/commit/outside.h"
+#include "clients/run/pages/intercept/intercept_calls.h"
+#include "clients/run/pages/monitor/monitor.h"
+
+void intercept_report(struct intercept *in, const char *path, enum verdict verdict,
+                      const struct why *why)
+{
+    if (verdict == VERDICT_DISPLACED)
+        lease_give_up(in->lease, "%s%s%s", path ? path : "", path ? ": " : "", why->text);
+    if (verdict != VERDICT_REFUSE || in->lease->is_lost) return;
+    monitor_count(MONITOR_REFUSALS);
+    if (path)
+        report_warning("refused a change to %s: %s", path, why->text);
+    else
+        report_warning("cannot replicate the directory: %s", why->text);
+}
+
+int intercept_unreadable(const struct trap *trap)
+{
+    int error = errno;
+
+    if (error != EPERM && error != EACCES) return error;
+    if (trap_is_waiting(trap))
+        report_warning(
+            "cannot inspect process %d, so it cannot write files; it has changed "
+            "its user or is not dumpable, like gpg; start rqlite-run as root with "
+            "CAP_SYS_PTRACE, and change the user within the command",
+            trap->thread);
+    return EPERM;
+}
+
+bool intercept_lock(struct intercept *in, const struct trap *trap)
+{
+    hook_begin_waiting(&in->hook);
+    pthread_mutex_lock(&in->mutex);
+    return trap_is_waiting(trap) && !lease_is_lost(in->lease);
+}
+
+void intercept_unlock(struct intercept *in)
+{
+    pthread_mutex_unlock(&in->mutex);
+    hook_end_waiting(&in->hook);
+}
+
+bool intercept_move(const struct trap *trap, const struct place *from,
+                    const struct place *to, unsigned flags)
+{
+    mode_t umask;
+    bool moved = trap_act_as_caller(trap, &umask) &&
+                 !renameat2(from->directory, from->name, to->directory, to->name, flags);
+
+    trap_end_acting();
+    return moved;
+}
+
+int intercept_respond(struct intercept *in, const char *path, enum verdict verdict,
+                      const struct why *why)
+{
+    intercept_report(in, path, verdict, why);
+    if (lease_is_lost(in->lease)) return NO_RESPONSE;
+    if (verdict != VERDICT_REFUSE)
+        return verdict == VERDICT_DONE ? RETURN_ZERO : CONTINUE;
+    if (why->code == ERR_NO_SPACE && in->barrier) return ENOSPC;
+    return why->code == ERR_UNSUPPORTED ? EPERM : EIO;
+}
+
+int intercept_give(struct intercept *in, const struct trap *trap, const char *path,
+                   int flags, bool is_log)
+{
+    char real[PATH_MAX];
+    mode_t umask = 0;
+
+    if (!trap_act_as_caller(trap, &umask)) return errno;
+    int fd = open(path, flags | O_CLOEXEC | O_NOFOLLOW, trap->mode & 0777 & ~umask);
+
+    trap_end_acting();
+    if (fd < 0) return errno;
+    bool sent = fd_range_return(in->range, trap, fd, is_log);
+
+    close(fd);
+    if (sent || !trap_is_waiting(trap)) return NO_RESPONSE;
+    report_warning(
+        "cannot give the program a descriptor for %s: it has reached its hard limit, "
+        "or has lowered ulimit -n below %d",
+        realpath(path, real) ? real : path, in->range.low);
+    return EMFILE;
+}
+
+int intercept_read_write(const struct trap *trap, enum file_kind kind,
+                         struct intercept_write *out)
+{
+    int64_t offset = trap->offset;
+    int flags;
+
+    if (offset < 0 && !trap_read_fd_state(trap, &offset, &flags))
+        return intercept_unreadable(trap);
+    /* Only a journal's header matters, and only the position of a write to the database. */
+    if (kind == FILE_JOURNAL && offset > 0) return CONTINUE;
+    size_t capacity = kind == FILE_DB ? 0 : sizeof out->data;
+    ssize_t len = trap_read_data(trap, out->data, capacity);
+
+    if (len < 0) return intercept_unreadable(trap);
+    out->op = (struct file_op){OP_WRITE, kind, (uint64_t)offset, (size_t)len,
+                               (size_t)len <= capacity ? out->data : NULL};
+    return len == 0 ? CONTINUE : RETURN_ZERO;
+}
+
+/* Sets the response and returns false if the path leads nowhere. */
+static bool intercept_find(struct place *out, const struct trap *trap, int which,
+                           bool follow, int *response)
+{
+    enum place_result result = place_find(out, trap, which, follow);
+
+    if (result != PLACE_FOUND)
+        *response = result == PLACE_INVALID ? errno : intercept_unreadable(trap);
+    return result == PLACE_FOUND;
+}
+
+/* A VFS that does not resolve links puts its journal or WAL beside the link. */
+static int intercept_check_log(struct intercept *in, const struct trap *trap,
+                               const struct place *place)
+{
+    char name[NAME_MAX + 1], path[PATH_MAX], link[PATH_MAX];
+    enum file_kind kind = tracker_split_name(place->name, name);
+    struct place database;
+
+    if (kind == FILE_DB || kind == FILE_SHM ||
+        place_find_beside(&database, trap, place, name) != PLACE_FOUND)
+        return UNRELATED;
+    bool is_link =
+        strcmp(database.name, name) != 0 ||
+        !outside_is_same_file(&database.directory_info, &place->directory_info);
+    bool is_ours =
+        intercept_file_named(in, &database) || intercept_tree_contains(in, &database);
+
+    if (!is_ours && database.exists) unused_on_other_database(&in->unused, &database);
+    place_describe(&database, path);
+    place_close(&database);
+    if (!is_ours || !is_link) return UNRELATED;
+    place_describe(place, link);
+    report_warning("refused a change to %s: the program keeps its journal or WAL beside "
+                   "the link %.*s; make it open the database by its real path",
+                   path, (int)(strrchr(link, '-') - link), link);
+    return EPERM;
+}
+
+static int intercept_at(struct intercept *in, const struct trap *trap,
+                        const struct place places[2])
+{
+    int response = intercept_file_at(in, trap, places);
+    bool is_open = trap->type == TRAP_OPEN;
+
+    if (response == UNRELATED && is_open)
+        response = intercept_check_log(in, trap, places);
+    if (response == UNRELATED && in->barrier)
+        response = intercept_tree_at(in, trap, places);
+    if (response == UNRELATED && is_open)
+        unused_on_open(&in->unused, places, trap->flags);
+    return response;
+}
+
+static int intercept_by_name(struct intercept *in, struct trap *trap)
+{
+    int n = trap->type == TRAP_RENAME ? 2 : 1, found = 0, response = CONTINUE;
+    struct place places[2];
+
+    if (!trap_read_open_how(trap)) return intercept_unreadable(trap);
+    bool is_open = trap->type == TRAP_OPEN;
+    bool follows = is_open ? !(trap->flags & O_NOFOLLOW) &&
+                                 (trap->flags & (O_CREAT | O_EXCL)) != (O_CREAT | O_EXCL)
+                           : trap->type == TRAP_TRUNCATE;
+
+    if (is_open && (!(trap->flags & (O_ACCMODE | O_TRUNC)) || trap->flags & O_PATH))
+        return CONTINUE;
+    while (found < n && intercept_find(&places[found], trap, found, follows, &response))
+        found++;
+    if (found == n) response = intercept_at(in, trap, places);
+    while (found > 0) place_close(&places[--found]);
+    return response;
+}
+
+static int intercept_dispatch(struct intercept *in, struct trap *trap)
+{
+    int response = UNRELATED;
+
+    if (trap->type >= TRAP_SYNC) return intercept_tree_sync(in, trap);
+    if (trap->fd < 0) return intercept_by_name(in, trap);
+    if (in->group.n_files > 0) response = intercept_file_descriptor(in, trap);
+    return response == UNRELATED && in->barrier ? intercept_tree_descriptor(in, trap)
+                                                : response;
+}
+
+void intercept_handle(void *intercept, struct trap *trap)
+{
+    int response = NO_RESPONSE;
+
+    if (trap->type != TRAP_FOREIGN) {
+        response = intercept_dispatch(intercept, trap);
+    } else if (trap_is_waiting(trap)) {
+        report_warning("killing process %d: --pages runs only 64-bit programs",
+                       trap->thread);
+        kill(trap->thread, SIGKILL);
+    }
+    if (response == CONTINUE || response == UNRELATED) trap_continue(trap);
+    if (response >= 0) trap_return(trap, response);
+}

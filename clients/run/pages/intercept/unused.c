@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/pages/intercept/unused.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "clients/run/pages/commit/format.h"
+#include "clients/run/pages/report.h"
+#include "core/base/clock.h"
+
+enum { LISTING_MS = 10000, LISTED_MAX = 1000 };
+
+void unused_init(struct unused *unused, const struct pages_options *options)
+{
+    unused->options = options;
+    clock_gettime(CLOCK_REALTIME, &unused->started);
+    unused->next_listing_ms = clock_real_ms() + LISTING_MS;
+}
+
+/* A --db or --dir that the program does not seem to use, or NULL. */
+static const char *unused_find(const struct unused *unused)
+{
+    const struct pages_options *options = unused->options;
+
+    for (size_t i = 0; i < options->n_paths; i++)
+        if (!unused->has_used_any || access(options->paths[i], F_OK))
+            return options->paths[i];
+    return NULL;
+}
+
+void unused_on_other_database(struct unused *unused, const struct place *place)
+{
+    const char *directory = unused->options->directory.path;
+    const char *path = unused->has_warned ? NULL
+                       : directory        ? directory
+                                          : unused_find(unused);
+
+    if (!path || atomic_exchange(&unused->has_warned, true)) return;
+    place_describe(place, unused->other);
+    if (directory)
+        report("warning: the program uses the database %s, which is outside %s and not "
+               "replicated; check --dir, or add --db",
+               unused->other, directory);
+    else
+        report(
+            "warning: the program uses the database %s, which is not replicated, and has "
+            "not opened %s for writing; check --db",
+            unused->other, path);
+}
+
+void unused_on_open(struct unused *unused, const struct place *place, int flags)
+{
+    if (unused->has_warned || (flags & (O_ACCMODE | O_TRUNC)) != O_RDWR ||
+        !S_ISREG(place->info.st_mode) ||
+        !(unused->options->directory.path || unused_find(unused)))
+        return;
+    int fd = openat(place->directory, place->name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+
+    if (format_db_size(format_reader(&fd), (uint64_t)place->info.st_size, 0).has_header)
+        unused_on_other_database(unused, place);
+    if (fd >= 0) close(fd);
+}
+
+/* A database's logs, and the launcher's files for it, start with its name. */
+static bool unused_is_new_neighbour(const struct unused *unused, DIR *listing,
+                                    const char *name)
+{
+    struct statx info;
+
+    for (size_t i = 0; i < unused->options->n_paths; i++) {
+        const char *database = strrchr(unused->options->paths[i], '/') + 1;
+
+        if (!strncmp(name, database, strlen(database))) return false;
+    }
+    if (statx(dirfd(listing), name, AT_SYMLINK_NOFOLLOW,
+              STATX_TYPE | STATX_BTIME | STATX_CTIME, &info) ||
+        !(S_ISREG(info.stx_mode) || S_ISDIR(info.stx_mode)) || !strcmp(name, ".") ||
+        !strcmp(name, ".."))
+        return false;
+    struct statx_timestamp born =
+        info.stx_mask & STATX_BTIME ? info.stx_btime : info.stx_ctime;
+
+    return born.tv_sec > unused->started.tv_sec ||
+           (born.tv_sec == unused->started.tv_sec &&
+            born.tv_nsec >= unused->started.tv_nsec);
+}
+
+static void unused_list(struct unused *unused)
+{
+    const struct pages_options *options = unused->options;
+
+    for (size_t i = 0;
+         !options->directory.path && !unused->has_warned && i < options->n_paths; i++) {
+        const char *directory = dirname(strdupa(options->paths[i]));
+        DIR *listing = unused->has_mentioned_dir ? NULL : opendir(directory);
+        const struct dirent *found;
+
+        for (int n = 0; listing && n < LISTED_MAX && (found = readdir(listing)); n++) {
+            if (!unused_is_new_neighbour(unused, listing, found->d_name)) continue;
+            report("note: %s/%s was created beside the database, and is not replicated; "
+                   "--dir "
+                   "replicates a whole directory",
+                   directory, found->d_name);
+            unused->has_mentioned_dir = true;
+            break;
+        }
+        if (listing) closedir(listing);
+    }
+}
+
+void unused_check_neighbours(struct unused *unused)
+{
+    if (clock_real_ms() < unused->next_listing_ms) return;
+    unused->next_listing_ms = clock_real_ms() + LISTING_MS;
+    unused_list(unused);
+}
+
+void unused_on_exit(struct unused *unused)
+{
+    const char *path = unused->has_warned ? unused_find(unused) : NULL;
+
+    if (path)
+        report(
+            "warning: the program never opened %s for writing; it used %s, which was not "
+            "replicated; check --db",
+            path, unused->other);
+    unused_list(unused);
+}

@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: MIT */
+/* The server of --http. Its clients are not trusted, and it reveals no data. */
+#include <event2/buffer.h>
+#include <event2/bufferevent.h>
+#include <event2/event.h>
+#include <event2/http.h>
+#include <event2/util.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "clients/run/common/child.h"
+#include "clients/run/pages/cluster/lease.h"
+#include "clients/run/pages/monitor/monitor.h"
+#include "core/base/hostport.h"
+
+enum { CONNECTIONS_MAX = 64, HEADER_BYTES_MAX = 8192, TIMEOUT_S = 60 };
+
+struct monitor_server {
+    struct event_base *base;
+    uint64_t lease_ms;
+    /* The latest connections. Each holds a reference, so it can be closed if still open. */
+    struct bufferevent *connections[CONNECTIONS_MAX];
+    size_t n_accepted;
+};
+
+/* A new connection ends the oldest, so clients cannot use up the launcher's descriptors. */
+static struct bufferevent *monitor_on_accept(struct event_base *base, void *context)
+{
+    struct monitor_server *server = context;
+    struct bufferevent **slot =
+        &server->connections[server->n_accepted++ % CONNECTIONS_MAX];
+
+    if (*slot) {
+        bufferevent_trigger_event(*slot, BEV_EVENT_READING | BEV_EVENT_EOF, 0);
+        bufferevent_decref(*slot);
+    }
+    if ((*slot = bufferevent_socket_new(base, -1, 0))) bufferevent_incref(*slot);
+    return *slot;
+}
+
+static void monitor_reply(struct evhttp_request *request, int status, const char *type)
+{
+    evhttp_add_header(evhttp_request_get_output_headers(request), "Content-Type", type);
+    evhttp_add_header(evhttp_request_get_output_headers(request), "Connection", "close");
+    evhttp_send_reply(request, status, NULL, NULL);
+}
+
+static void monitor_reply_text(struct evhttp_request *request, int status,
+                               const char *text)
+{
+    if (evhttp_request_get_command(request) != EVHTTP_REQ_HEAD)
+        evbuffer_add_printf(evhttp_request_get_output_buffer(request), "%s\n", text);
+    monitor_reply(request, status, "text/plain");
+}
+
+static bool monitor_is_owner(const struct monitor_state *state)
+{
+    return state->is_running && lease_now_ms() <= state->lease_until_ms;
+}
+
+static void monitor_on_owner(struct evhttp_request *request, void *context)
+{
+    struct monitor_state state = monitor_read();
+    bool is_owner = monitor_is_owner(&state);
+
+    (void)context;
+    monitor_reply_text(request, is_owner && state.is_healthy ? HTTP_OK : HTTP_SERVUNAVAIL,
+                       !is_owner          ? "standby"
+                       : state.is_healthy ? "owner"
+                                          : "owner, not healthy");
+}
+
+static void monitor_on_live(struct evhttp_request *request, void *context)
+{
+    (void)context;
+    monitor_reply_text(request, HTTP_OK, "live");
+}
+
+static void monitor_add_metric(struct evbuffer *out, const char *application,
+                               const char *name, const char *help, double value)
+{
+    evbuffer_add_printf(out, "# HELP %s %s\n# TYPE %s %s\n%s{application=\"", name, help,
+                        name, strstr(name, "_total") ? "counter" : "gauge", name);
+    for (const char *at = application; *at; at++)
+        evbuffer_add_printf(out, strchr("\\\"\n", *at) ? "\\%c" : "%c",
+                            *at == '\n' ? 'n' : *at);
+    evbuffer_add_printf(out, "\"} %.15g\n", value);
+}
+
+static void monitor_on_metrics(struct evhttp_request *request, void *context)
+{
+    const struct monitor_server *server = context;
+    struct monitor_state state = monitor_read();
+    uint64_t lag_ms = state.current_at_ms ? lease_now_ms() - state.current_at_ms : 0;
+    bool is_owner = monitor_is_owner(&state);
+    const struct {
+        const char *name, *help;
+        double value;
+    } metrics[] = {
+        {"rqlite_run_owner", "1 if this launcher runs the program.", is_owner},
+        {"rqlite_run_healthy", "1 if it does, and the last health check passed.",
+         is_owner && state.is_healthy},
+        {"rqlite_run_standby",
+         "1 if it is a standby that had everything within the last lease.",
+         state.current_at_ms && lag_ms <= server->lease_ms},
+        {"rqlite_run_standby_lag_seconds", "Time since this standby last had everything.",
+         (double)lag_ms / 1000},
+        {"rqlite_run_commits_total",
+         "Commits and barriers that changed the cluster's copy.",
+         (double)state.counters[MONITOR_COMMITS]},
+        {"rqlite_run_refused_writes_total", "Changes that could not be replicated.",
+         (double)state.counters[MONITOR_REFUSALS]},
+        {"rqlite_run_program_starts_total", "Times that this launcher became the owner.",
+         (double)state.counters[MONITOR_TERMS]}};
+
+    for (size_t i = 0; evhttp_request_get_command(request) != EVHTTP_REQ_HEAD &&
+                       i < sizeof metrics / sizeof *metrics;
+         i++)
+        monitor_add_metric(evhttp_request_get_output_buffer(request), state.application,
+                           metrics[i].name, metrics[i].help, metrics[i].value);
+    monitor_reply(request, HTTP_OK, "text/plain; version=0.0.4");
+}
+
+static void *monitor_run(void *context)
+{
+    event_base_dispatch(((struct monitor_server *)context)->base);
+    return NULL;
+}
+
+static void monitor_ignore_log(int severity, const char *message)
+{
+    (void)severity, (void)message;
+}
+
+/* evhttp_bind_socket() would leave an unrelated errno. */
+static enum err monitor_check_host(const char *host, struct why *why)
+{
+    struct evutil_addrinfo *found;
+    int error = evutil_getaddrinfo(host, NULL, NULL, &found);
+
+    if (error)
+        return why_set(why, ERR_INVALID, "--http: cannot resolve %s: %s", host,
+                       evutil_gai_strerror(error));
+    evutil_freeaddrinfo(found);
+    return ERR_OK;
+}
+
+enum err monitor_serve(const char *address, int64_t lease_ms, struct why *why)
+{
+    static struct monitor_server server;
+    struct hostport parts;
+    char host[256], *end;
+    pthread_t thread;
+    unsigned long port =
+        hostport_split(&parts, address) ? strtoul(parts.port, &end, 10) : 0;
+
+    if (!port || port > UINT16_MAX || *end ||
+        !hostport_copy_host(&parts, host, sizeof host))
+        return why_set(why, ERR_INVALID,
+                       "--http must be HOST:PORT, or :PORT for all addresses");
+    if (*host && monitor_check_host(host, why)) return why->code;
+    event_set_log_callback(monitor_ignore_log);
+    server.lease_ms = (uint64_t)lease_ms;
+    struct evhttp *http =
+        (server.base = event_base_new()) ? evhttp_new(server.base) : NULL;
+
+    if (!http) return why_set(why, ERR_NOMEM, "out of memory");
+    evhttp_set_allowed_methods(http,
+                               EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | EVHTTP_REQ_OPTIONS);
+    evhttp_set_max_headers_size(http, HEADER_BYTES_MAX);
+    evhttp_set_max_body_size(http, 0);
+    evhttp_set_timeout(http, TIMEOUT_S);
+    evhttp_set_bevcb(http, monitor_on_accept, &server);
+    evhttp_set_cb(http, "/owner", monitor_on_owner, &server);
+    evhttp_set_cb(http, "/live", monitor_on_live, &server);
+    evhttp_set_cb(http, "/metrics", monitor_on_metrics, &server);
+    bool is_bound = *host ? !evhttp_bind_socket(http, host, (uint16_t)port)
+                          : !evhttp_bind_socket(http, "::", (uint16_t)port) ||
+                                !evhttp_bind_socket(http, "0.0.0.0", (uint16_t)port);
+
+    if (!is_bound || !child_start_thread(&thread, monitor_run, &server)) {
+        enum err e = is_bound ? why_set(why, ERR_NOMEM, "cannot start a thread")
+                              : why_errno(why, "cannot listen on --http %s", address);
+
+        evhttp_free(http);
+        return e;
+    }
+    pthread_detach(thread);
+    return ERR_OK;
+}

@@ -1,0 +1,239 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/pages/roles/owner.h"
+
+#include <stdlib.h>
+#include <sys/wait.h>
+
+#include "clients/run/common/child.h"
+#include "clients/run/pages/commit/rules.h"
+#include "clients/run/pages/intercept/intercept.h"
+#include "clients/run/pages/monitor/monitor.h"
+#include "clients/run/pages/program/program.h"
+#include "clients/run/pages/tree/databases.h"
+#include "clients/run/pages/cluster/upload.h"
+
+enum {
+    POLLS_PER_LEASE = 20,
+    POLL_MS_MAX = 500,
+    SWEEP_PAUSE_MS = 10,
+    EXCESS_RANGES = 256
+};
+
+struct owner {
+    struct application *app;
+    struct lease lease;
+    struct upload upload;
+    struct intercept intercept;
+    struct barrier barrier;
+    struct program program;
+    bool stops_maintenance;
+};
+
+static void owner_on_commit(void *context, size_t file)
+{
+    struct application *app = context;
+
+    monitor_count(MONITOR_COMMITS);
+    if (file == app->n_files)
+        directory_record_commit(app->directory, &app->store);
+    else
+        local_record(&app->locals[file], replica_position_of(&app->store, file), true);
+}
+
+/* Locked. */
+static void owner_poll_files(struct owner *o)
+{
+    struct why why;
+
+    for (size_t i = 0; i < o->app->n_files && !lease_is_lost(&o->lease); i++) {
+        const char *path = o->app->locals[i].path;
+        enum commit_outside found;
+
+        intercept_report(
+            &o->intercept, path,
+            commit_poll(&o->intercept.group, &o->intercept.group.files[i], &found, &why),
+            &why);
+        if (found == OUTSIDE_PUBLISHED)
+            report_warning(
+                "warning: a process outside rqlite-run wrote to %s; its changes are "
+                "now replicated, but a failover could have lost them",
+                path);
+        if (found == OUTSIDE_WAITING)
+            report_warning(
+                "warning: a process outside rqlite-run has changed %s; that is not "
+                "replicated until the database is complete and idle, or the "
+                "program next commits",
+                path);
+    }
+    if (o->intercept.barrier && !lease_is_lost(&o->lease))
+        intercept_report(&o->intercept, NULL, databases_poll(&o->barrier, &why), &why);
+}
+
+/* Locked. Returns true if there is more to delete. */
+static bool owner_sweep(struct owner *o)
+{
+    struct why why;
+    struct barrier_excess excess[EXCESS_RANGES];
+    enum err e = upload_sweep(&o->upload, &why);
+    size_t n = e == ERR_NOTHING && o->intercept.barrier
+                   ? barrier_take_excess(&o->barrier, excess, EXCESS_RANGES)
+                   : 0;
+
+    if (n > 0) e = upload_delete(&o->upload, o->barrier.row, excess, n, &why);
+    if (e && e != ERR_NOTHING && e != ERR_CLOSED)
+        report_warning("cannot delete superseded pages: %s", why.text);
+    return !e;
+}
+
+/* Locked. Returns the time until the next tick. */
+static uint64_t owner_tick(struct owner *o)
+{
+    struct why why;
+
+    intercept_report(&o->intercept, NULL, barrier_tick(&o->barrier, &why), &why);
+    directory_compact_history(o->app->directory, &o->app->store);
+    return o->barrier.is_catching_up ? 1 : BARRIER_TICK_MS;
+}
+
+static void *owner_maintain(void *context)
+{
+    struct owner *o = context;
+    uint64_t poll_ms = (uint64_t)o->lease.period_ms / POLLS_PER_LEASE, next_poll_ms = 0;
+    bool sweeps = false;
+
+    if (poll_ms > POLL_MS_MAX) poll_ms = POLL_MS_MAX;
+    for (uint64_t pause_ms = o->intercept.barrier ? BARRIER_TICK_MS : poll_ms;
+         lease_pause(&o->lease, pause_ms, &o->stops_maintenance);) {
+        pthread_mutex_lock(&o->intercept.mutex);
+        pause_ms = o->intercept.barrier ? owner_tick(o) : poll_ms;
+        bool polls = lease_now_ms() + 1 >= next_poll_ms;
+
+        if (polls) {
+            owner_poll_files(o);
+            unused_check_neighbours(&o->intercept.unused);
+            next_poll_ms = lease_now_ms() + poll_ms;
+        }
+        if (polls || sweeps) sweeps = owner_sweep(o);
+        if (sweeps && pause_ms > SWEEP_PAUSE_MS) pause_ms = SWEEP_PAUSE_MS;
+        pthread_mutex_unlock(&o->intercept.mutex);
+    }
+    return NULL;
+}
+
+static enum err owner_import(struct owner *o, struct why *why)
+{
+    struct application *app = o->app;
+
+    if (commit_import(&o->intercept.group, why) != VERDICT_PASS)
+        return err_wrap(why, why->code, "nothing was imported");
+    for (size_t i = 0; i < app->n_files; i++)
+        if (app->store.files[i].importing && app->store.files[i].version)
+            report("imported %s", app->locals[i].path);
+    if (o->barrier.is_importing && app->store.files[app->n_files].importing)
+        report("imported %s", app->directory->tree.path);
+    o->barrier.is_importing = false;
+    return ERR_OK;
+}
+
+/* The program's exit is a barrier, and its files are now closed. */
+static enum err owner_publish_rest(struct owner *o, struct why *why)
+{
+    if (!o->intercept.barrier || lease_is_lost(&o->lease) || !rules_hold("exit"))
+        return ERR_OK;
+    if (!barrier_refresh(&o->barrier, why)) barrier_include_open(&o->barrier);
+    if (barrier_run(&o->barrier, why) != VERDICT_PASS)
+        return err_wrap(why, ERR_IO, "the program's last changes were not replicated");
+    barrier_report_held(&o->barrier);
+    return ERR_OK;
+}
+
+static enum err owner_run_program(struct owner *o, struct why *why)
+{
+    struct hook *hook = &o->intercept.hook;
+    pthread_t maintenance;
+
+    if (program_start(&o->program, o->app->options, o->intercept.range, why))
+        return why->code;
+    *hook =
+        (struct hook){o->program.listener, intercept_handle, .context = &o->intercept};
+    enum err e = hook_start(hook, why);
+
+    if (!e && !child_start_thread(&maintenance, owner_maintain, o))
+        e = why_set(why, ERR_NOMEM, "cannot start a thread");
+    if (e) lease_give_up(&o->lease, "%s", why->text);
+    program_supervise(&o->program, o->app->options, &o->lease);
+    hook_stop(hook);
+    lease_wake(&o->lease, &o->stops_maintenance);
+    if (!e) pthread_join(maintenance, NULL);
+    /* The first poll may only note that the program has committed. */
+    owner_poll_files(o);
+    owner_poll_files(o);
+    unused_on_exit(&o->intercept.unused);
+    return e ? e : owner_publish_rest(o, why);
+}
+
+static enum err owner_serve(struct owner *o, struct why *why)
+{
+    struct application *app = o->app;
+    struct commit_group *group = &o->intercept.group;
+    enum err e = ERR_OK;
+
+    for (size_t i = 0; i < app->n_files; i++) {
+        if (app->replicas[i].fd >= 0 &&
+            local_promote(&app->locals[i], &app->replicas[i], &app->store.files[i], why))
+            return why->code;
+        if (!app->store.files[i].version) page_map_clear(&app->replicas[i].map);
+    }
+    if (!(group->files = calloc(app->n_files + 1, sizeof *group->files)))
+        return why_set(why, ERR_NOMEM, "out of memory");
+    for (size_t i = 0; i < app->n_files; i++, group->n_files++) {
+        tracker_init(&group->files[i].tracker, app->locals[i].path,
+                     &app->replicas[i].map);
+        group->files[i].id = i;
+    }
+    group->sink = upload_sink(&o->upload);
+    if (app->directory)
+        directory_own(app->directory, &app->store, group,
+                      o->intercept.barrier = &o->barrier);
+    e = owner_import(o, why);
+    /* After an outage or a lost lease, the next attempt resumes. */
+    if (e && e != ERR_NO_SPACE && e != ERR_CLOSED && e != ERR_UNREACHABLE)
+        upload_abandon(&o->upload);
+    if (!e && *app->options->command && !lease_is_lost(&o->lease))
+        e = owner_run_program(o, why);
+    /* A handover must not wait, and the next owner goes on with this. */
+    while (!e && !o->program.stop_signal && !o->program.is_unhealthy && owner_sweep(o))
+        continue;
+    for (size_t i = 0; i < group->n_files; i++) tracker_fini(&group->files[i].tracker);
+    if (app->directory) barrier_fini(&o->barrier);
+    free(group->files);
+    return e;
+}
+
+enum err owner_run(struct application *app, struct fd_range range, int *status,
+                   struct why *why)
+{
+    struct owner o = {.app = app};
+    const struct program *program = &o.program;
+
+    o.intercept = (struct intercept){
+        .range = range, .lease = &o.lease, .mutex = PTHREAD_MUTEX_INITIALIZER};
+    unused_init(&o.intercept.unused, app->options);
+    lease_start(&o.lease, &app->store);
+    enum err e = upload_init(&o.upload, &o.lease, why);
+
+    o.upload.on_commit = owner_on_commit;
+    o.upload.context = app;
+    o.upload.paths = app->options->paths;
+    o.upload.n_paths = app->n_files;
+    if (!e) e = owner_serve(&o, why);
+    upload_fini(&o.upload);
+    lease_stop(&o.lease, true);
+    *status = program->has_exited ? program->status : W_EXITCODE(0, program->stop_signal);
+    app->unhealthy_at_ms = program->is_unhealthy ? lease_now_ms() : 0;
+    if (!e && program->is_unhealthy && !program->stop_signal)
+        return why_set(why, ERR_CLOSED, "it has failed its health check");
+    if (e || !*app->options->command || program->has_exited || program->stop_signal)
+        return e;
+    return why_set(why, ERR_CLOSED, "%s", o.lease.loss.text);
+}
