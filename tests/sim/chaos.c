@@ -378,6 +378,7 @@ static void on_chaos(struct sim *w, struct event *e)
     connections_chaos(w);
     cancels_chaos(w);
     read_leases_chaos(w);
+    handovers_chaos(w);
     sim_post(w, 500 + sim_below(w, 8 * MS), *e);
 }
 
@@ -411,6 +412,7 @@ void chaos_calm(struct sim *w)
     for (int i = 0; i < HOSTS; i++) {
         faulty_spare(w->hosts[i].disk);
         faulty_make_room(w->hosts[i].disk);
+        w->hosts[i].sync_us = 0;
     }
     settings_calm(w);
     read_leases_calm(w);
@@ -575,6 +577,15 @@ static void power_cycle(struct sim *w)
     start_missing(w);
 }
 
+/* The later stages need a leader that stays, so no handover may be due. */
+static bool end_handovers(struct sim *w)
+{
+    if (!w->c.handovers) return true;
+    for (int i = 0; i < HOSTS; i++) w->hosts[i].priority = 0;
+    power_cycle(w);
+    return chaos_converge(w, CALM_MS);
+}
+
 bool chaos_run(struct sim *w, const char *root, uint64_t seed, uint32_t nodes,
                uint64_t steps, bool plain, int trace)
 {
@@ -593,6 +604,7 @@ bool chaos_run(struct sim *w, const char *root, uint64_t seed, uint32_t nodes,
         w->c.non_voters = 0;
     }
     read_leases_init(w);
+    handovers_init(w);
     for (uint32_t i = 0; i < w->c.voters + w->c.non_voters; i++) {
         w->hosts[i].member_of_story = true;
         w->hosts[i].non_voter = i >= w->c.voters;
@@ -602,7 +614,7 @@ bool chaos_run(struct sim *w, const char *root, uint64_t seed, uint32_t nodes,
     sim_post(w, 0, (struct event){.run = on_chaos});
     sim_run_until(w, w->now + (uint64_t)w->c.chaos_ms * MS);
     if (!w->violation[0]) chaos_calm(w);
-    if (!w->violation[0] && chaos_converge(w, CALM_MS)) {
+    if (!w->violation[0] && chaos_converge(w, CALM_MS) && end_handovers(w)) {
         demand_stability(w);
         read_leases_demand_grants(w);
         if (!w->violation[0] && sim_chance(w, 500)) {
@@ -617,6 +629,7 @@ bool chaos_run(struct sim *w, const char *root, uint64_t seed, uint32_t nodes,
                 (void)chaos_converge(w, CALM_MS);
             }
         }
+        if (!w->violation[0] && !w->plain) lasting_chaos(w);
     }
     return w->violation[0] == '\0';
 }

@@ -147,6 +147,7 @@ static void make_scratch(struct host *h)
 static void use_defaults(struct node_options *o)
 {
     o->heartbeat_ms = o->election_ms = 1000;
+    o->step_down_ms = o->heartbeat_ms;
     o->lease_ms = 500;
     o->commit_ms = 50;
     o->apply_timeout_ms = 10000;
@@ -171,6 +172,9 @@ static enum err open_node(struct host *h, struct why *why)
         .heartbeat_ms = HEARTBEAT_MS,
         .election_ms = HEARTBEAT_MS,
         .lease_ms = LEASE_MS,
+        /* 0 is as with an explicit -raft-leader-lease-timeout. */
+        .step_down_ms = w->story || w->seed % 3 == 0 ? 0 : HEARTBEAT_MS,
+        .priority = h->priority,
         .commit_ms = 10,
         .read_lease_ms = read_leases_period_ms(h),
         .apply_timeout_ms = 1000,

@@ -64,7 +64,9 @@ enum err lane_new(struct lane **out, const struct lane_options *o, struct why *w
     (void)why;
     CHECK(l != NULL);
     l->o = *o;
-    l->h = host_opening();
+    /* The router creates its spool lane for the first large call. */
+    l->h = host_opening() ? host_opening() : host_world()->receiving;
+    CHECK(l->h != NULL);
     l->is_wal = strcmp(o->name, "wal") == 0;
     queue_clear(&l->queue);
     if (l->is_wal) l->h->wal_lane = l;

@@ -112,6 +112,11 @@ static uint64_t bound_us(const struct stage *s, const struct op *o)
     /* It is forwarded, then replicated or confirmed. Its sync waits for the one under way. */
     uint64_t bound = SLACK_US + 2 * round_trip_us + 2 * awaited_sync_us(s, in_grace);
 
+    /* It may be the first that its host forwards on that connection. */
+    if (o->state == OP_OPEN || o->host->connected_at > o->begun)
+        bound += LINK_DIAL_TRIPS * round_trip_us;
+    /* A read waits for the round under way, or for the next heartbeat. */
+    if (o->kind == OP_READ) bound += MIN(round_trip_us, HEARTBEAT_INTERVAL_US);
     /* A holder first waits for the commit of its log, which may arrive with a heartbeat. */
     if (s->w->c.read_leases && o->kind == OP_READ) bound += HEARTBEAT_INTERVAL_US;
     /* Pending writes end, the successor is told and elected, and the request goes there. */
@@ -203,8 +208,8 @@ static void restart_members(struct stage *s)
         h->member_of_story = true;
         h->sync_us = FAST_SYNC_MS * MS;
         h->priority = !s->fault->priorities ? 0
-                      : w->story            ? (uint32_t)h->number
-                                            : (uint32_t)sim_below(w, 4);
+                      : w->story            ? h->number
+                                            : (int32_t)sim_below(w, 4);
         (void)host_start(h);
     }
 }

@@ -10,7 +10,10 @@
 
 #include "tests/sim/sim.h"
 
-enum { LINK_TURN_US = 10 * MS }; /* the longest that one connection holds a link */
+enum {
+    LINK_TURN_US = 10 * MS, /* the longest that one connection holds a link */
+    LINK_DIAL_TRIPS = 2     /* round trips to connect: TCP's handshake, and the hello */
+};
 
 /* Applies to all links from now on. Before the first call, net.c delays each message at random. */
 void links_shape(struct sim *w, uint32_t round_trip_ms, uint32_t kbit_per_s);

@@ -63,6 +63,18 @@ static const struct mutant mutants[] = {
     {"read-lease-while-unsound", RAFT_MUT_NONE, NODE_MUT_LEASE_WHILE_UNSOUND},
     {"read-lease-with-old-members", RAFT_MUT_NONE, NODE_MUT_LEASE_WITH_OLD_MEMBERS},
     {"read-lease-unapplied", RAFT_MUT_NONE, NODE_MUT_LEASED_READ_UNAPPLIED},
+    {"no-express", RAFT_MUT_NO_EXPRESS, NODE_MUT_NONE},
+    {"reads-not-express", RAFT_MUT_READS_NOT_EXPRESS, NODE_MUT_NONE},
+    {"step-down-by-sending", RAFT_MUT_STEP_DOWN_BY_SENDING, NODE_MUT_NONE},
+    {"transfer-uncommitted", RAFT_MUT_TRANSFER_UNCOMMITTED, NODE_MUT_NONE},
+    {"slow-disk-is-slow-sql", RAFT_MUT_NONE, NODE_MUT_SLOW_DISK_IS_SLOW_SQL},
+    {"committed-is-lost", RAFT_MUT_NONE, NODE_MUT_COMMITTED_IS_LOST},
+    {"slow-leader-stays", RAFT_MUT_NONE, NODE_MUT_SLOW_LEADER_STAYS},
+    {"handover-to-equal-disk", RAFT_MUT_NONE, NODE_MUT_HANDOVER_TO_EQUAL_DISK},
+    {"priority-ignored", RAFT_MUT_NONE, NODE_MUT_PRIORITY_IGNORED},
+    {"slow-disk-preferred", RAFT_MUT_NONE, NODE_MUT_SLOW_DISK_PREFERRED},
+    {"no-hold-down", RAFT_MUT_NONE, NODE_MUT_NO_HOLD_DOWN},
+    {"one-call-connection", RAFT_MUT_NONE, NODE_MUT_ONE_CALL_CONNECTION},
 };
 
 const struct mutant *mutant_at(size_t i)

@@ -21,7 +21,6 @@
 #include "tests/sim/timers.h"
 
 enum { SERVICES = 4, WINDOW = 4, BACKOFF_MAX_MS = 1000, SILENT_MS = 15000, AGAIN_MS = 5 };
-enum { DIAL_TRIPS = 2 }; /* round trips: TCP's handshake, and the hello */
 
 struct net {
     struct host *h;
@@ -583,10 +582,22 @@ static void on_dial(struct sim *w, struct event *e)
         ch->to = to;
         ch->to_life = to->life;
         ch->connection = ++w->n_connections;
+        if (ch->o.class != NET_RAFT) from->connected_at = w->now;
         opened(ch);
     }
     if (from->up) host_look(from);
     free_handle(e);
+}
+
+/* In a scenario, the dial of a peer's express connection draws no random number. Most never use
+ * that connection, so their elections do not depend on when it is dialled. */
+static uint64_t dial_us(const struct net_channel *ch)
+{
+    struct sim *w = ch->net->h->w;
+    const bool express = ch->o.class == NET_RAFT && !ch->o.on_state;
+
+    return 100 + LINK_DIAL_TRIPS * links_round_trip_us(w) +
+           (w->story && express ? 0 : sim_below(w, w->c.delay_us));
 }
 
 static void dial_soon(struct net_channel *ch, uint64_t delay_us)
@@ -597,9 +608,7 @@ static void dial_soon(struct net_channel *ch, uint64_t delay_us)
     ch->dialing = true;
     ch->backoff_end_us = w->now + delay_us;
     ch->handle->refs++;
-    sim_post(w,
-             delay_us + 100 + sim_below(w, w->c.delay_us) +
-                 DIAL_TRIPS * links_round_trip_us(w),
+    sim_post(w, delay_us + dial_us(ch),
              (struct event){.run = on_dial,
                             .drop = free_handle,
                             .arg = ch->handle,
@@ -1406,6 +1415,7 @@ static void on_letter(struct sim *w, struct event *e)
         return;
     }
     wire->refs++;
+    w->receiving = to;
     if (l->kind == LETTER_BROKEN) {
         on_broken(wire, l);
     } else if (!lives) {
@@ -1423,6 +1433,7 @@ static void on_letter(struct sim *w, struct event *e)
         note_snapshot(wire, l);
         if (to_call(wire, l)) l = NULL;
     }
+    w->receiving = NULL;
     if (l) letter_free(l);
     wire_unref(wire);
     if (to->up) host_look(to);

@@ -30,9 +30,12 @@
  *     small cache         the same, and it reads them from its disk
  *     small segments      the same, and its log has segments of 4 KiB
  *     die N COUNT         N's power goes in its COUNT-th disk operation from now
+ *     fail N COUNT        that operation fails with an I/O error instead
+ *     full N, room N      N's disk has no free space, or has again
  *     lose N              N's disk is replaced by an empty one
  *     copy N, restore N   a copy of N's disk is kept, and put back later
  *     restore N files     as files, not as an image of the disk
+ *     restore N checked   N hears the leader first, and must then notice what it lacks
  *     move N [copied]     N, which is down, goes on at another address, or a copy of it
  *     recover N M ...     those, which are down, go on by hand without the others
  *     forget              from now on a majority may lack what was acknowledged
@@ -360,6 +363,23 @@ static void verb_die(struct story *s)
     if (h) faulty_die_at(h->disk, strtoull(word(s, 2), NULL, 10));
 }
 
+static void verb_fail(struct story *s)
+{
+    struct host *h = host_up(s, word(s, 1));
+
+    if (h) faulty_fail_at(h->disk, strtoull(word(s, 2), NULL, 10), ERR_IO);
+}
+
+static void verb_full(struct story *s)
+{
+    struct host *h = host_named(s, word(s, 1));
+
+    if (h && strcmp(word(s, 0), "full") == 0)
+        faulty_fill(h->disk, 0);
+    else if (h)
+        faulty_make_room(h->disk);
+}
+
 static void verb_disk(struct story *s)
 {
     struct host *h = host_named(s, word(s, 1));
@@ -373,6 +393,9 @@ static void verb_disk(struct story *s)
         losses_restore(h, strcmp(word(s, 2), "files") == 0);
     else
         complain(s, "there is no copy");
+    if (strcmp(word(s, 2), "checked") != 0 || sim_leader(s->w) == NULL) return;
+    h->hears_only = sim_leader(s->w)->number;
+    h->hears_term = raft_term(sim_leader(s->w)->raft);
 }
 
 static void verb_move(struct story *s)
@@ -640,6 +663,9 @@ static const struct {
     {"check", verb_check},
     {"transactions", verb_transactions},
     {"tx", verb_tx},
+    {"fail", verb_fail},
+    {"full", verb_full},
+    {"room", verb_full},
     {"truncate", verb_truncate},
     {"stumble", verb_stumble},
     {"lasting", verb_lasting},

@@ -24,6 +24,7 @@
  *     duties.c     missed wake-ups, and the lease during a transfer
  *     losses.c     disks that are lost, or set back
  *     disks.c      disks that lose what was on them, or are full
+ *     handovers.c  priorities and slow disks amid other faults
  *     settings.c   nodes that are started with other settings
  *     splits.c     the operator resolves a divergence without a majority
  *     shortcuts.c  cheap replacements for costly work at a start
@@ -126,7 +127,7 @@ struct host {
     uint64_t hears_term;
     bool non_voter;         /* it is started as one */
     uint32_t read_lease_ms; /* likewise */
-    uint32_t priority;      /* likewise */
+    int32_t priority;       /* likewise */
     uint32_t sync_us;       /* of its own disk; 0 = at random, up to character.sync_us */
     uint64_t stops_by; /* it has received SIGTERM, and exits by then; 0 = it has not */
     bool otherwise;    /* it is started with another -fk than the others */
@@ -162,6 +163,7 @@ struct host {
     struct clock clock;
     int64_t clock_offset_us, clock_ppm, wall_offset_us;
     uint64_t started_at, joined_at;
+    uint64_t connected_at; /* when it last opened a connection for calls */
 
     uint64_t
         rotten_to; /* what was agreed when its disk was damaged, + 1; 0 = it is fine */
@@ -398,7 +400,8 @@ struct character { /* of a run */
     bool leases;       /* most of those start with BEGIN IMMEDIATE */
     bool heartbeats;   /* some of them set heartbeat, as rqlite-run does */
     bool read_leases;
-    bool defaults; /* nodes and clients have the default timeouts, and no others */
+    bool handovers; /* hosts have priorities, and disks of their own speed */
+    bool defaults;  /* nodes and clients have the default timeouts, and no others */
 };
 
 struct sim_stats {
@@ -421,7 +424,8 @@ struct sim {
     uint64_t n_connections;              /* ever opened between hosts */
     bool rots;                           /* disks.c has its way */
     struct host hosts[HOSTS];
-    struct host *stopping; /* is not up any more, but may still write to its log */
+    struct host *stopping;  /* is not up any more, but may still write to its log */
+    struct host *receiving; /* a message from another host, during that event */
     struct event *heap;
     size_t n_heap, cap_heap;
     bool cut[HOSTS][HOSTS], calm, story;
@@ -500,6 +504,11 @@ void disks_hurt(struct host *h);           /* soon its database is not what was 
 void disks_hurt_now(struct host *h);
 bool disks_is_hurt(struct host *h);   /* or nobody has mended it yet */
 bool disks_is_victim(struct host *h); /* it is hurt, or soon, or nobody knows */
+
+/* --- handovers.c --------------------------------------------------------------- */
+
+void handovers_init(struct sim *w); /* once the run has its character */
+void handovers_chaos(struct sim *w);
 
 /* --- settings.c ----------------------------------------------------------------- */
 
