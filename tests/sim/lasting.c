@@ -214,7 +214,15 @@ static void restart_members(struct stage *s)
     }
 }
 
-/* A fault that slows the preferred voter's disk begins once that voter leads. */
+/* A configuration entry delays commits until the leader has synced it, which no bound includes. */
+static bool is_listed_as_wanted(const struct host *h)
+{
+    const struct raft_member *m = raft_config_find(raft_config(h->raft), h->id);
+
+    return m && m->voter != h->non_voter && m->read_lease_ms == h->node->o.read_lease_ms;
+}
+
+/* Disks turn slow once the preferred voter leads. Otherwise, it takes over under load. */
 static bool is_ready(const struct stage *s)
 {
     const struct host *leader = sim_leader(s->w);
@@ -225,7 +233,9 @@ static bool is_ready(const struct stage *s)
 
         if (!h->up || applier_index(h->applier) < raft_last_index(leader->raft))
             return false;
-        if (s->fault->slow && is_voter(h) && h->priority > leader->priority) return false;
+        if (!s->fault->slow) continue;
+        if (!is_listed_as_wanted(h) || (is_voter(h) && h->priority > leader->priority))
+            return false;
     }
     return true;
 }

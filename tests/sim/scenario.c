@@ -5,6 +5,7 @@
  *
  *     cluster N           of N voters
  *     leases MS [N]       N, or all, hold read leases of this period from their next start
+ *     priority N P        N has this -raft-priority from its next start
  *     transactions        before the first election: create the tables for tx
  *     elect N [only]      N's clock hurries until it leads; only: look no further
  *     write N [KEY]       a client writes at N, and waits; KEY is x, y, z or w
@@ -52,6 +53,8 @@
  *     lasting FAULT MS    restart with default settings, and demand progress (lasting.c)
  *     wait MS
  *     show N              what N thinks
+ *     leads N             it is a violation if N does not lead
+ *     acknowledged        likewise, if any write so far was not
  *     check               each node that was replaced knows it
  *     agree               until all members have everything; compares the databases
  */
@@ -588,6 +591,30 @@ static void verb_check(struct story *s)
     losses_check(s->w);
 }
 
+static void verb_priority(struct story *s)
+{
+    struct host *h = host_named(s, word(s, 1));
+
+    if (h) h->priority = (int32_t)strtol(word(s, 2), NULL, 10);
+}
+
+static void verb_leads(struct story *s)
+{
+    const struct host *h = host_named(s, word(s, 1));
+
+    if (h && h != sim_leader(s->w)) sim_violated(s->w, "%s does not lead", h->id);
+}
+
+static void verb_acknowledged(struct story *s)
+{
+    for (size_t i = 0; i < s->w->n_ops; i++) {
+        const struct op *o = s->w->ops[i];
+
+        if (o->kind != OP_READ && o->state != OP_DONE)
+            sim_violated(s->w, "write %" PRIu64 " was not acknowledged", o->id);
+    }
+}
+
 static void verb_agree(struct story *s)
 {
     s->w->candidate = NULL;
@@ -663,6 +690,9 @@ static const struct {
     {"check", verb_check},
     {"transactions", verb_transactions},
     {"tx", verb_tx},
+    {"priority", verb_priority},
+    {"leads", verb_leads},
+    {"acknowledged", verb_acknowledged},
     {"fail", verb_fail},
     {"full", verb_full},
     {"room", verb_full},
