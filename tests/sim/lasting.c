@@ -119,8 +119,9 @@ static uint64_t bound_us(const struct stage *s, const struct op *o)
     if (o->kind == OP_READ) bound += MIN(round_trip_us, HEARTBEAT_INTERVAL_US);
     /* A holder first waits for the commit of its log, which may arrive with a heartbeat. */
     if (s->w->c.read_leases && o->kind == OP_READ) bound += HEARTBEAT_INTERVAL_US;
-    /* Pending writes end, the successor is told and elected, and the request goes there. */
-    if (in_grace) bound += 4 * round_trip_us + 2 * majority_sync_us(s) + 100 * MS;
+    /* Pending writes end, the successor is told and elected, and the request goes there.
+     * The successor sends a member no writes until that has synced its first entry. */
+    if (in_grace) bound += 4 * round_trip_us + awaited_sync_us(s, false) + 100 * MS;
     if (s->large_bytes == 0) return bound;
     /* Heartbeats and other requests take up to a quarter of a link. */
     const uint64_t large_us = links_transfer_us(s->w, s->large_bytes) * 4 / 3;
@@ -185,8 +186,10 @@ static void restart_members(struct stage *s)
     struct sim *w = s->w;
     const struct raft_config *c = raft_config(sim_leader(w)->raft);
 
-    for (size_t i = 0; i < c->n; i++)
-        s->members[s->n_members++] = host_find(w, c->members[i].id);
+    for (; s->n_members < c->n; s->n_members++) {
+        s->members[s->n_members] = host_find(w, c->members[s->n_members].id);
+        s->members[s->n_members]->non_voter = !c->members[s->n_members].voter;
+    }
     for (struct host *h = w->hosts; h < w->hosts + HOSTS; h++) {
         if (h->up) host_end(h, HOST_KILL);
         h->member_of_story = false;
@@ -215,11 +218,11 @@ static void restart_members(struct stage *s)
 }
 
 /* A configuration entry delays commits until the leader has synced it, which no bound includes. */
-static bool is_listed_as_wanted(const struct host *h)
+static bool has_lease_listed(const struct host *h)
 {
     const struct raft_member *m = raft_config_find(raft_config(h->raft), h->id);
 
-    return m && m->voter != h->non_voter && m->read_lease_ms == h->node->o.read_lease_ms;
+    return m && m->read_lease_ms == h->node->o.read_lease_ms;
 }
 
 /* Disks turn slow once the preferred voter leads. Otherwise, it takes over under load. */
@@ -234,7 +237,7 @@ static bool is_ready(const struct stage *s)
         if (!h->up || applier_index(h->applier) < raft_last_index(leader->raft))
             return false;
         if (!s->fault->slow) continue;
-        if (!is_listed_as_wanted(h) || (is_voter(h) && h->priority > leader->priority))
+        if (!has_lease_listed(h) || (is_voter(h) && h->priority > leader->priority))
             return false;
     }
     return true;
