@@ -16,6 +16,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "core/base/clock.h"
 #include "core/base/lane.h"
 #include "core/base/text.h"
 
@@ -182,11 +183,25 @@ static void io_real_start_sync(struct io_file *f)
         atomic_store(&f->refs, 1);
 }
 
+static _Atomic uint64_t last_sync_ns;
+
+static void io_note_sync(void)
+{
+    atomic_store_explicit(&last_sync_ns, clock_mono_ns(clock_real()),
+                          memory_order_relaxed);
+}
+
+uint64_t io_last_sync_ns(void)
+{
+    return atomic_load_explicit(&last_sync_ns, memory_order_relaxed);
+}
+
 static enum err io_real_sync(struct io_file *f, struct why *why)
 {
     /* Not repeated on failure: the kernel may have dropped the pages and call the next
      * one clean. */
     if (fdatasync(f->fd) < 0) return io_file_failed(why, "sync", f);
+    io_note_sync();
     /* The kernel reports an error once, possibly to the background sync. */
     pthread_mutex_lock(&f->syncing);
     int failure = f->sync_errno;
@@ -361,6 +376,7 @@ static enum err io_real_sync_dir(struct io *io, const char *path, struct why *wh
     if (fd < 0) return io_failed(why, "open directory", path);
     /* Some file systems, of shared folders say, know no such thing. */
     if (fsync(fd) < 0 && errno != EINVAL) e = why_errno(why, "sync directory %s", path);
+    io_note_sync();
     close(fd);
     return e;
 }

@@ -78,6 +78,8 @@ struct io {
 
 /* The machine's file system.  Static, any thread. */
 struct io *io_real(void);
+/* When its latest sync completed, by clock_real(); 0 before the first.  Any thread. */
+uint64_t io_last_sync_ns(void);
 
 /* The name of a new file or directory must be durable, too. */
 MUST_USE enum err io_sync_parent(struct io *io, const char *path, struct why *why);

@@ -4,11 +4,13 @@
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "core/base/arena.h"
 #include "core/base/clock.h"
 #include "core/base/doc.h"
+#include "core/base/io.h"
 #include "core/base/list.h"
 #include "core/base/logger.h"
 #include "core/base/text.h"
@@ -58,11 +60,13 @@ const char *room_awaited(const struct room *r)
                                              : NULL;
 }
 
+/* One job may take several syncs, as when it begins a segment.  Each of them is progress. */
 static bool room_log_is_silent(const struct room *r, uint64_t ms)
 {
     uint64_t since = atomic_load(&r->log_since_ns), now;
 
     if (since == 0) return false;
+    since = MAX(since, io_last_sync_ns());
     now = clock_mono_ns(r->o.clock);
     return now > since && (now - since) / 1000000 >= ms;
 }

@@ -70,6 +70,9 @@ static void standing_log_leader(struct standing *s)
 
 void standing_on_raft_change(struct standing *s, const struct raft_effects *fx)
 {
+    if (fx->quorum_lost)
+        logger_warn(s->o.node->logger, "raft",
+                    "no majority of the voters responds: this node steps down as leader");
     if (fx->leader_changed) standing_log_leader(s);
     if (fx->truncate_from)
         logger_info(s->o.node->logger, "raft",

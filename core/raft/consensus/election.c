@@ -17,6 +17,8 @@
  */
 #include <string.h>
 
+#include <sys/param.h>
+
 #include "core/raft/consensus/internal.h"
 
 enum { RECOVERED_PATIENCE = 60 }; /* heartbeat timeouts */
@@ -198,6 +200,12 @@ static uint64_t election_next_term(struct raft *r)
     return r->term + 1 + rand_below(&r->rand, most);
 }
 
+/* A vote takes the candidate's sync and then the voter's, either of which may wait for another. */
+static uint32_t election_campaign_ms(const struct raft *r)
+{
+    return MAX(r->o.election_ms, 3 * MIN(raft_disk(r).sync_ms, r->o.election_ms));
+}
+
 void election_campaign(struct raft *r, bool transfer)
 {
     election_adopt_term(r, election_next_term(r));
@@ -207,7 +215,7 @@ void election_campaign(struct raft *r, bool transfer)
     election_set_leader(r, "");
     memset(r->granted, 0, sizeof r->granted);
     r->vote_ticket = durable_save_hard(r);
-    election_wind_timer(r, r->o.election_ms);
+    election_wind_timer(r, election_campaign_ms(r));
     trace(r, TRACE_CANDIDATE, "", r->term, r->log.last);
     /* After our own sync: the request vouches for our last entry, and a vote given for it
      * must not find us with less after a crash. */

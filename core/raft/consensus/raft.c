@@ -280,6 +280,7 @@ static void raft_lead(struct raft *r)
     raft_lead_note_quorum(r, &q);
     if (r->now_ms >= r->step_down_ms) {
         trace(r, TRACE_LEASE_LOST, "", r->term, r->now_ms - q.heard_ms);
+        r->fx->quorum_lost = true;
         election_follow(r, r->term, "");
         return;
     }

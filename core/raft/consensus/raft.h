@@ -436,6 +436,7 @@ struct raft_effects {
 
     /* 8. what changed, for logging and for failing what waits */
     bool role_changed, leader_changed, config_changed, term_changed;
+    bool quorum_lost; /* the leader steps down because no majority responds */
     /* Our disk has lost entries that we promised to hold: an old copy of it was put back.
      * So it is another directory from now on: before the next step the caller draws a new
      * number, makes that durable and calls raft_set_directory(). */

@@ -8,8 +8,8 @@
 #include "core/base/io.h"
 #include "core/raft/wal/segment.h"
 
-/* Synced piece by piece: one sync of 16 MiB would keep the log's own syncs waiting behind
- * it. */
+/* The background thread syncs piece by piece: one sync of 16 MiB would delay the log's own
+ * syncs.  Once the log waits for the file, a single sync is faster. */
 enum { PIECE_BYTES = 1024 * 1024 };
 
 /* Written block by block: a larger write becomes one large folio of the page cache, and
@@ -27,6 +27,7 @@ enum err prepare_init(struct prepare *p, struct io *io, const char *dir, bool ba
     p->io = io;
     p->background = background;
     atomic_init(&p->cancel, false);
+    atomic_init(&p->alongside, false);
     p->path = malloc(len);
     if (p->path == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     snprintf(p->path, len, "%s/" PREPARE_NAME, dir);
@@ -35,6 +36,7 @@ enum err prepare_init(struct prepare *p, struct io *io, const char *dir, bool ba
 
 static void prepare_wait_for_thread(struct prepare *p)
 {
+    atomic_store(&p->alongside, false);
     if (p->running) CHECK(pthread_join(p->thread, NULL) == 0);
     p->running = false;
 }
@@ -59,20 +61,22 @@ static enum err prepare_zero_piece(struct io *io, struct io_file *file, uint64_t
         e = io->ops->write(file, from, zero_block, (size_t)(end - from), why);
         from = end;
     }
-    return e ? e : io->ops->sync(file, why);
+    return e;
 }
 
 enum err prepare_zero(struct io *io, struct io_file *file, uint64_t from, uint64_t to,
-                      const atomic_bool *cancel, struct why *why)
+                      const struct prepare *p, struct why *why)
 {
     enum err e = ERR_OK;
 
     while (!e && from < to) {
         uint64_t end = to - from < PIECE_BYTES ? to : from + PIECE_BYTES;
 
-        if (cancel != NULL && atomic_load(cancel))
+        if (p != NULL && atomic_load(&p->cancel))
             return why_set(why, ERR_CANCELLED, "cancelled");
         e = prepare_zero_piece(io, file, from, end, why);
+        if (!e && (end == to || (p != NULL && atomic_load(&p->alongside))))
+            e = io->ops->sync(file, why);
         from = end;
     }
     return e;
@@ -87,7 +91,7 @@ static enum err prepare_make(struct prepare *p, struct io_file **file, uint64_t 
 
     if (e) return e;
     e = ops->truncate(*file, 0, why);
-    if (!e) e = prepare_zero(p->io, *file, 0, size, &p->cancel, why);
+    if (!e) e = prepare_zero(p->io, *file, 0, size, p, why);
     if (e) {
         (void)!ops->truncate(*file, 0, NULL); /* the disk may be full: keep none of it */
         ops->close(*file);
@@ -110,6 +114,7 @@ void prepare_start(struct prepare *p, uint64_t size)
 {
     if (!p->background || p->running || p->done > 0) return;
     p->want = size;
+    atomic_store(&p->alongside, true);
     p->running = pthread_create(&p->thread, NULL, prepare_run, p) == 0;
 }
 

@@ -29,6 +29,7 @@ struct prepare {
     uint64_t want; /* the thread's order */
     uint64_t done; /* bytes ready at path; 0 = no file worth having */
     atomic_bool cancel;
+    atomic_bool alongside; /* the log is being written meanwhile, and does not wait */
 };
 
 /* ERR_NOMEM. */
@@ -53,8 +54,8 @@ MUST_USE enum err prepare_take(struct prepare *p, struct io_file **file, uint64_
 MUST_USE enum err prepare_take_sparse(struct prepare *p, struct io_file **file,
                                       uint64_t *size, struct why *why);
 
-/* Fill file with zeroes in [from, to) and sync. */
+/* Fill file with zeroes in [from, to) and sync.  p may be NULL. */
 MUST_USE enum err prepare_zero(struct io *io, struct io_file *file, uint64_t from,
-                               uint64_t to, const atomic_bool *cancel, struct why *why);
+                               uint64_t to, const struct prepare *p, struct why *why);
 
 #endif

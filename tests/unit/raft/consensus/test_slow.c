@@ -151,6 +151,24 @@ static void a_transfer_to_any_voter_follows_the_priorities(void **state)
     assert_non_null(sent_now(m, RAFT_MSG_TIMEOUT_NOW, "c"));
 }
 
+static void a_campaign_allows_for_slow_syncs(void **state)
+{
+    struct machine *m = *state;
+    const uint64_t term = raft_term(m->r) + 1;
+    const struct raft_message order = message(RAFT_MSG_TIMEOUT_NOW, "b", "a", term);
+
+    for (int i = 0; i < 3; i++) {
+        machine_propose(m, "row");
+        m->now += ELECTION_MS;
+        machine_ack(m, "b", raft_last_index(m->r));
+        machine_sync(m);
+    }
+    machine_append(m, "b", term, 0, 0, NULL, 0, 0);
+    machine_receive(m, &order);
+    assert_int_equal(raft_role(m->r), RAFT_CANDIDATE);
+    assert_true(m->fx.deadline_ms >= m->now + 3ULL * ELECTION_MS);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, lead, tear_down)
 
 int main(void)
@@ -163,6 +181,7 @@ int main(void)
         TEST(a_transfer_waits_for_pending_writes_to_commit),
         TEST(a_transfer_lasts_while_the_successor_catches_up),
         TEST(a_transfer_to_any_voter_follows_the_priorities),
+        TEST(a_campaign_allows_for_slow_syncs),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

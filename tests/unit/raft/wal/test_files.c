@@ -13,6 +13,7 @@
 
 #include "core/base/blob.h"
 #include "core/base/clock.h"
+#include "core/raft/wal/prepare.h"
 #include "core/raft/wal/segment.h"
 #include "tests/lib/faulty_io.c"
 #include "tests/unit/raft/wal/harness.c"
@@ -101,6 +102,34 @@ static void closing_does_not_wait_for_the_next_segment(void **state)
     log_sync(&l);
     log_reopen(&l);
     log_close(&l);
+}
+
+static unsigned syncs;
+
+static enum err count_sync(struct io_file *f, struct why *why)
+{
+    syncs++;
+    return io_real()->ops->sync(f, why);
+}
+
+static void a_segment_that_the_log_waits_for_takes_one_sync(void **state)
+{
+    struct io_ops ops = *io_real()->ops;
+    struct io io = {.ops = &ops};
+    uint64_t size = 4 << 20;
+    const uint64_t began_ns = clock_mono_ns(clock_real());
+    struct io_file *file;
+    struct prepare p;
+
+    (void)state;
+    ops.sync = count_sync;
+    assert_int_equal(prepare_init(&p, &io, dir, true, NULL), ERR_OK);
+    assert_int_equal(prepare_take(&p, &file, &size, NULL), ERR_OK);
+    assert_int_equal(syncs, 1);
+    assert_true(io_last_sync_ns() > began_ns);
+    ops.close(file);
+    assert_int_equal(ops.unlink(&io, p.path, NULL), ERR_OK);
+    prepare_fini(&p);
 }
 
 static enum err count(const struct raft_entry *e, void *arg, struct why *why)
@@ -372,6 +401,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         FACT(a_log_of_many_segments_is_there_after_reopening),
         FACT(closing_does_not_wait_for_the_next_segment),
+        FACT(a_segment_that_the_log_waits_for_takes_one_sync),
         FACT(a_hundred_thousand_entries_are_recovered),
         FACT(the_list_of_members_outlives_the_log),
         FACT(the_list_of_members_outlives_what_is_in_the_log),
