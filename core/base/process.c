@@ -7,12 +7,15 @@
 #include <malloc.h>
 #include <pthread.h>
 #include <sched.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "core/base/cgroup.h"
 
 /* The first bytes of a small file as text; false if there are none. */
 static int process_slurp(const char *path, char *out, size_t cap)
@@ -121,7 +124,8 @@ static void process_limit_arenas(void)
     enum { SPACE_PER_ARENA = 1 << 30, DEFAULT_PER_CORE = 8 };
     uint64_t arenas = process_address_space() / SPACE_PER_ARENA;
 
-    if (arenas / DEFAULT_PER_CORE < process_cores() && !getenv("MALLOC_ARENA_MAX"))
+    if (arenas / DEFAULT_PER_CORE < process_visible_cores() &&
+        !getenv("MALLOC_ARENA_MAX"))
         mallopt(M_ARENA_MAX, arenas > 0 ? (int)arenas : 1);
 }
 
@@ -148,56 +152,53 @@ void process_trim_memory(void)
     pthread_mutex_unlock(&lock);
 }
 
-unsigned process_cores(void)
+unsigned process_visible_cores(void)
 {
-    cpu_set_t set;
-    int n = sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : 1;
+    cpu_set_t sets[8]; /* one holds 1,024 CPUs, and the call fails on a host with more */
+    int n =
+        sched_getaffinity(0, sizeof sets, sets) == 0 ? CPU_COUNT_S(sizeof sets, sets) : 1;
 
     return n < 1 ? 1 : (unsigned)n;
 }
 
-/* The number in dir/name; UINT64_MAX if it says "max", or nothing. */
-static uint64_t process_limit_in(const char *dir, const char *name)
+/* Each core costs seven descriptors. This leaves three quarters of them for other uses. */
+static uint64_t process_cores_by_files(void)
 {
-    char path[4300], text[64], *end;
-    uint64_t v;
+    enum { FILES_PER_CORE = 32 };
+    struct rlimit limit;
 
-    snprintf(path, sizeof path, "%s/%s", dir, name);
-    if (!process_slurp(path, text, sizeof text)) return UINT64_MAX;
-    v = strtoull(text, &end, 10);
-    return end == text ? UINT64_MAX : v;
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return UINT64_MAX;
+    return limit.rlim_cur < FILES_PER_CORE ? 1 : limit.rlim_cur / FILES_PER_CORE;
 }
 
-/* Of the group whose line in /proc/self/cgroup is "N:controllers:/path", and of those
- * around it.  In a container the path may be that of the host: then root is the group. */
-static uint64_t process_group_limit(const char *line, const char *root, const char *name)
+static struct process_size process_measure(unsigned override)
 {
-    uint64_t least = process_limit_in(root, name), v;
-    char dir[4200];
-    const char *path = strchr(line, '/');
-    int len = path ? (int)strcspn(path, "\n") : 0;
+    struct process_size size = {override, "-cpus"};
+    const uint64_t quota = cgroup_cpus(""), by_files = process_cores_by_files();
 
-    snprintf(dir, sizeof dir, "%s%.*s", root, len, path ? path : "");
-    while (strlen(dir) > strlen(root)) {
-        v = process_limit_in(dir, name);
-        if (v < least) least = v;
-        *strrchr(dir, '/') = '\0';
-    }
-    return least;
+    if (!override) size = (struct process_size){process_visible_cores(), "CPU affinity"};
+    if (!override && quota < size.cores)
+        size = (struct process_size){(unsigned)quota, "the cgroup's CPU quota"};
+    if (by_files < size.cores)
+        size = (struct process_size){(unsigned)by_files, "ulimit -n"};
+    return size;
 }
 
-/* What the control groups of this process let it have. */
-static uint64_t process_group_memory(void)
-{
-    char groups[16384];
-    const char *two, *one;
+static atomic_uint fixed_cores; /* 0 before process_fix_cores() */
 
-    if (!process_slurp("/proc/self/cgroup", groups, sizeof groups)) return UINT64_MAX;
-    two = strstr(groups, "0::/");
-    one = strstr(groups, ":memory:/");
-    if (one)
-        return process_group_limit(one, "/sys/fs/cgroup/memory", "memory.limit_in_bytes");
-    return two ? process_group_limit(two, "/sys/fs/cgroup", "memory.max") : UINT64_MAX;
+struct process_size process_fix_cores(unsigned override)
+{
+    const struct process_size size = process_measure(override);
+
+    atomic_store(&fixed_cores, size.cores);
+    return size;
+}
+
+unsigned process_cores(void)
+{
+    const unsigned cores = atomic_load(&fixed_cores);
+
+    return cores ? cores : process_measure(0).cores;
 }
 
 static uint64_t process_machine_memory(void)
@@ -208,7 +209,7 @@ static uint64_t process_machine_memory(void)
 uint64_t process_memory(void)
 {
     uint64_t machine = process_machine_memory(), space = process_address_space(),
-             group = process_group_memory(), least = space < machine ? space : machine;
+             group = cgroup_memory_bytes(""), least = space < machine ? space : machine;
 
     return group < least ? group : least;
 }
@@ -234,7 +235,7 @@ uint64_t process_memory_left(uint64_t *all)
     struct {
         uint64_t most, left;
     } of[] = {{process_address_space(), 0},
-              {process_group_memory(), 0},
+              {cgroup_memory_bytes(""), 0},
               {process_machine_memory(), UINT64_MAX}};
 
     if (process_slurp("/proc/self/statm", text, sizeof text)) { /* proc(5): in pages */

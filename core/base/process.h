@@ -33,8 +33,21 @@ void process_return_memory(void);
  * wait for memory: not for a thread that serves anybody, nor often. */
 void process_trim_memory(void);
 
-/* Processors that it may use, at least 1. */
+/* The CPUs in the affinity mask, at least 1. */
+unsigned process_visible_cores(void);
+
+/* The number of CPUs for which thread pools are sized, at least 1: the lowest that the affinity
+ * mask, the cgroup's quota and the descriptor limit allow. */
 unsigned process_cores(void);
+
+struct process_size {
+    unsigned cores;
+    const char *limited_by; /* static; for the log */
+};
+
+/* Decide what process_cores() returns from now on. Call it after process_allow_files(). A
+ * nonzero override replaces affinity and quota, but not the descriptor limit. */
+struct process_size process_fix_cores(unsigned override);
 
 /* Memory that it may use: the machine's, or what its control group or ulimit allows. */
 uint64_t process_memory(void);

@@ -56,6 +56,7 @@ UINT("skip-entry", skip_entry, "", WORKS, "Mark the log entry with this index as
 TEXT("node-id", node_id, "", WORKS, "Unique ID for this node. If not set, the one stored in the data directory, or else the advertised Raft address"),
 BOOL("fk", fk, "", WORKS, "Enable SQLite foreign key constraints on every connection. Must be the same on all nodes"),
 TEXT("extensions-path", extensions_path, "", WORKS, "Comma-delimited list of SQLite extension files, or directories, zip or tar.gz archives of them, to load"),
+UINT("cpus", cpus, "", WORKS, "Number of CPUs for which threads are started. If not set, the smaller of the CPU affinity and the cgroup's CPU quota. At most 1/32 of the limit on open files"),
 INT("db-max-ro-conns", db_max_ro_conns, "256", WORKS, "Maximum number of reads that run at once; others wait. 0 means no limit"),
 TIME("db-max-read-time", db_max_read_time_ns, "10m", WORKS, "Longest time a read may take; db_timeout can only shorten it"),
 UINT("db-max-read-memory", db_max_read_memory, "", WORKS, "Memory limit of one read, in bytes. Its temporary files may use 16 times this, and all reads together 4 times. If not set, the smaller of 268435456 and 1/16 of system memory"),
@@ -542,7 +543,7 @@ static enum err options_check_states(const struct options *o, struct options_end
 
 static enum err options_check_limits(const struct options *o, struct options_end *end)
 {
-    enum { READ_MEMORY_MIN = 16 << 20 };
+    enum { READ_MEMORY_MIN = 16 << 20, CPUS_MAX = 8192 };
     static const int64_t MS = 1000000;
 
     if (o->http_max_header_bytes < 1024)
@@ -552,6 +553,8 @@ static enum err options_check_limits(const struct options *o, struct options_end
     if (o->http_header_timeout_ns < MS || o->http_idle_timeout_ns < MS ||
         o->http_stall_timeout_ns < MS)
         return options_refuse(end, "HTTP timeouts must be at least 1ms");
+    if (o->cpus > CPUS_MAX)
+        return options_refuse(end, "-cpus must be at most %d", CPUS_MAX);
     if (o->db_max_read_time_ns < MS)
         return options_refuse(end, "-db-max-read-time must be at least 1ms");
     if (o->db_max_write_time_ns < MS)

@@ -34,6 +34,7 @@ struct options {
     const char *extensions_path;
     int64_t db_max_ro_conns, auto_vacuum_int_ns, auto_optimize_int_ns, disk_check_int_ns;
     int64_t db_max_read_time_ns, db_max_write_time_ns;
+    uint64_t cpus; /* 0 = detect */
     uint64_t db_max_read_memory;
     int64_t tx_max_open, tx_idle_timeout_ns, tx_busy_timeout_ns, tx_lease_timeout_ns,
         tx_lease_idle_timeout_ns, tx_heartbeat_timeout_ns;

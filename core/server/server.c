@@ -75,6 +75,16 @@ static void server_log_flags_without_effect(struct server *s)
                     "flag -node-encrypt has no effect in this version");
 }
 
+static void server_size_threads(struct server *s)
+{
+    const struct process_size size = process_fix_cores((unsigned)s->opt->cpus);
+
+    if (size.cores != process_visible_cores())
+        logger_info(s->logger, "rqlited",
+                    "threads are sized for %u of %u CPUs, because of %s", size.cores,
+                    process_visible_cores(), size.limited_by);
+}
+
 /* There is something to read again.  A service is not ended by a reload in any case: that
  * is for terminals that go away. */
 static bool server_takes_hangup(const struct options *opt)
@@ -111,6 +121,7 @@ enum err server_begin(struct server *s, const struct options *opt,
     process_allow_files();
     process_return_memory();
     about_greet(s->logger, s->words);
+    server_size_threads(s);
     server_log_flags_without_effect(s);
     return ERR_OK;
 }

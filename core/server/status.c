@@ -6,7 +6,6 @@
 #include <ifaddrs.h>
 #include <linux/if_packet.h>
 #include <net/if.h>
-#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +13,7 @@
 
 #include "core/base/clock.h"
 #include "core/base/doc.h"
+#include "core/base/process.h"
 #include "core/server/otlp.h"
 #include "core/backup/jobs/restorer.h"
 #include "core/backup/jobs/uploader.h"
@@ -81,14 +81,12 @@ static int status_count_threads(void)
 static void status_add_runtime(struct doc *root)
 {
     struct doc *d = doc_add_object(root, "runtime");
-    cpu_set_t set;
-    int usable = sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : 1;
 
     doc_add_text(d, "GOARCH", about_architecture());
-    doc_add_int(d, "GOMAXPROCS", usable);
+    doc_add_int(d, "GOMAXPROCS", process_cores());
     doc_add_text(d, "GOOS", "linux");
     doc_add_bool(d, "kubernetes_hint", getenv("KUBERNETES_SERVICE_HOST") != NULL);
-    doc_add_int(d, "num_cpu", usable);
+    doc_add_int(d, "num_cpu", process_visible_cores());
     doc_add_int(d, "num_goroutine", status_count_threads());
     doc_add_text(d, "version", about_toolchain());
 }

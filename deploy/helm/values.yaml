@@ -52,7 +52,8 @@ readonly:
   replicaCount: 0
 
 # The database is in memory unless extraArgs has -on-disk: see docs/guides/sizing.md.  Set a memory limit: near it a node
-# refuses writes, and without one it is evicted.
+# refuses writes, and without one it is evicted.  Without a CPU limit, a node starts threads for all of the host's CPUs;
+# extraArgs: [-cpus=4] starts fewer.
 resources:
   requests:
     cpu: 100m

@@ -19,7 +19,6 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <pthread.h>
-#include <sched.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -35,6 +34,7 @@
 #include "core/base/clock.h"
 #include "core/base/list.h"
 #include "core/base/logger.h"
+#include "core/base/process.h"
 #include "core/base/rand.h"
 
 enum {
@@ -749,10 +749,8 @@ static bool auth_start(pthread_t *id, void *(*run)(void *), struct auth *a)
 
 static size_t auth_hashers_wanted(void)
 {
-    cpu_set_t set;
-    size_t n = sched_getaffinity(0, sizeof set, &set) == 0 ? (size_t)CPU_COUNT(&set) : 1;
+    size_t n = process_cores() / 2;
 
-    n /= 2;
     return n < 1 ? 1 : n > HASHERS_MAX ? HASHERS_MAX : n;
 }
 

@@ -82,6 +82,7 @@ spec:
             failureThreshold: 6
           # The database is in memory unless you add -on-disk.  This and the volume are for 250 MB of data: see "Sizing" in
           # docs/guides/sizing.md.  Keep a limit: near it a node refuses writes, and without one it is evicted.
+          # Without a CPU limit, a node starts threads for all of the host's CPUs; the argument -cpus=4 starts fewer.
           resources:
             requests:
               cpu: 100m

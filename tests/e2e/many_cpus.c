@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: MIT */
+/* Preloaded: the affinity mask has 192 CPUs. */
+#include <sched.h>
+
+int sched_getaffinity(pid_t pid, size_t size, cpu_set_t *set)
+{
+    (void)pid;
+    CPU_ZERO_S(size, set);
+    for (size_t cpu = 0; cpu < 192; cpu++) CPU_SET_S(cpu, size, set);
+    return 0;
+}
