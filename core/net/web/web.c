@@ -2,6 +2,8 @@
 #include "core/net/web/web.h"
 
 #include <inttypes.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +16,7 @@
 #include "core/net/web/libcurl.h"
 #include "version.h"
 
-enum { HEADERS_MAX = 128 << 10, LOOK_MS = 50 };
+enum { HEADERS_MAX = 128 << 10, LOOK_MS = 50, UNSENT_MAX = 128 << 10 };
 
 struct web {
     CURLM *multi; /* owned; has the connections */
@@ -137,6 +139,18 @@ static int web_on_progress(void *arg, curl_off_t to_get, curl_off_t got,
     if (moved != x->moved) x->moved_ms = clock_real_ms();
     x->moved = moved;
     return 0;
+}
+
+/* Bytes count as progress when the kernel takes them. It would take megabytes, and a slow link
+ * would look silent while they drain. */
+static int web_on_socket(void *arg, curl_socket_t fd, curlsocktype purpose)
+{
+    const int bytes = UNSENT_MAX;
+
+    (void)arg;
+    (void)purpose;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
+    return CURL_SOCKOPT_OK;
 }
 
 /* Connected: from now on silence counts. */
@@ -368,6 +382,7 @@ static enum err web_set_up(struct web_exchange *x, struct why *why)
     libcurl.easy_setopt(c, CURLOPT_NOPROGRESS, 0L);
     libcurl.easy_setopt(c, CURLOPT_XFERINFOFUNCTION, web_on_progress);
     libcurl.easy_setopt(c, CURLOPT_XFERINFODATA, x);
+    libcurl.easy_setopt(c, CURLOPT_SOCKOPTFUNCTION, web_on_socket);
     /* Before libcurl 7.80, the time to connect counts as silence. */
     if (libcurl.easy_setopt(c, CURLOPT_PREREQFUNCTION, web_on_connected))
         x->moved_ms = clock_real_ms();
