@@ -82,6 +82,17 @@ enum err catalog_list(struct catalog *c, struct store *s, const char *name,
     return e;
 }
 
+enum err catalog_put(struct store *s, const char *name, const struct link *l, int fd,
+                     struct why *why)
+{
+    char path[STORE_NAME_MAX + 1];
+    const struct store_put put = {
+        .name = path, .fd = fd, .size = l->size, .if_absent = true};
+
+    catalog_path(path, name, l);
+    return store_put(s, &put, why);
+}
+
 /* --- chains ------------------------------------------------------------------------- */
 
 static int catalog_compare(const void *a, const void *b)
@@ -142,6 +153,16 @@ void catalog_judge(struct catalog *c)
     for (struct catalog_chain h = {0}; catalog_next(c, &h);) catalog_judge_chain(&h);
 }
 
+void catalog_forget_removed(struct catalog *c)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < c->n; i++)
+        if (!c->links[i].removed) c->links[kept++] = c->links[i];
+    c->n = kept;
+    catalog_judge(c);
+}
+
 uint64_t catalog_first_number(const struct catalog *c)
 {
     uint64_t first = 1;
@@ -175,6 +196,21 @@ struct link *catalog_find(const struct catalog_chain *h, uint64_t number)
             high = middle;
     }
     return low < h->n && h->links[low].number == number ? &h->links[low] : NULL;
+}
+
+bool catalog_images_are_linear(const struct catalog_chain *h)
+{
+    const struct link *last = catalog_last(h), *above = NULL;
+
+    for (size_t i = h->n; i-- > 0;) {
+        const struct link *l = &h->links[i];
+
+        if (l->kind == LINK_LOG) continue;
+        if (above ? above->image != l->number : last->image > l->number) return false;
+        if (l->kind == LINK_BASE) return true;
+        above = l;
+    }
+    return false;
 }
 
 /* --- time that has passed ----------------------------------------------------------- */

@@ -3,7 +3,7 @@
  * catalog: what a store holds of incremental backups, which moments can be restored from
  * that, and what is needed no more.  All by the names of the objects.
  *
- * Pure, but for catalog_list().  One owner.
+ * Pure, but for catalog_list() and catalog_put().  One owner.
  */
 #ifndef CORE_HISTORY_CATALOG_H
 #define CORE_HISTORY_CATALOG_H
@@ -34,10 +34,15 @@ void catalog_path(char out[STORE_NAME_MAX + 1], const char *name, const struct l
 /* In place of what it held, and judged. */
 MUST_USE enum err catalog_list(struct catalog *c, struct store *s, const char *name,
                                struct why *why);
+/* Upload the object l, whose bytes are in fd. Errors as store_put(). */
+MUST_USE enum err catalog_put(struct store *s, const char *name, const struct link *l,
+                              int fd, struct why *why);
 /* ERR_NOMEM, ERR_TOO_BIG. */
 MUST_USE enum err catalog_add(struct catalog *c, const struct link *l, struct why *why);
 /* After links were added, or found to be damaged. */
 void catalog_judge(struct catalog *c);
+/* Drop the links that are marked as removed, and judge the rest. */
+void catalog_forget_removed(struct catalog *c);
 void catalog_fini(struct catalog *c);
 
 /* For a history that begins now: beyond all that are there, which tells without a clock that
@@ -53,6 +58,10 @@ static inline struct link *catalog_last(const struct catalog_chain *h)
 }
 /* NULL: it is not there. */
 struct link *catalog_find(const struct catalog_chain *h, uint64_t number);
+
+/* May a delta be added? Not if a log names an image that is missing and may yet arrive, nor if
+ * one has arrived between a delta and the image that this builds on. */
+bool catalog_images_are_linear(const struct catalog_chain *h);
 
 /* A restore takes an image and those that it builds on, then the good logs up to last. */
 struct catalog_plan {

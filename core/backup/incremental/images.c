@@ -51,6 +51,12 @@ enum err images_fetch(struct images_fetched *out, const struct images_source *fr
     while (l->kind != LINK_BASE) l = catalog_find(h, l->image);
     for (; l <= image && !e; l++) {
         if (l->kind == LINK_LOG) continue;
+        if (l->damaged) { /* image is whole by its name, which does not mention l */
+            out->damaged = image->damaged = true;
+            return why_set(why, ERR_CORRUPT,
+                           "object %" PRIu64 " follows the corrupt object %" PRIu64,
+                           image->number, l->number);
+        }
         e = images_fetch_one(from, l, below, sink, why);
         out->bytes += e ? 0 : l->size;
         out->damaged = l->damaged;

@@ -26,19 +26,20 @@ enum link_kind {
 enum { LINK_NAME_MAX = 220 };
 
 struct link {
-    uint64_t history; /* its upper half tells of the cluster, the lower one is drawn */
+    uint64_t history; /* origin_new_history() */
     uint64_t number;  /* in the history, from catalog_first_number() */
     /* It ends with all that was acknowledged by then, and with nothing that came later. */
     uint64_t time_ns;
-    uint64_t from, to;    /* where its parent ends, and itself */
-    uint64_t image;       /* the number of the newest image before it; 0 = none */
-    uint64_t hash;        /* of all effects up to its end; 0 = there is none */
-    uint32_t print;       /* of the entry at its end; 0 = not known */
-    uint32_t made;        /* checksum of SQLite, extensions and recipients */
+    uint64_t from, to; /* where its parent ends, and itself */
+    uint64_t image;    /* the newest image before it, or a base in progress; 0 = none */
+    uint64_t hash;     /* of all effects up to its end; 0 = there is none */
+    uint32_t print;    /* of the entry at its end; 0 = not known */
+    uint32_t made;     /* checksum of SQLite, extensions and recipients */
     uint64_t sum, parent; /* the first bytes of its checksum, and of its predecessor's */
     enum link_kind kind;
 
     uint64_t size; /* not in the name */
+    bool removed;  /* from the store, since it was listed */
     /* What catalog_judge() finds, but for the first. */
     bool damaged; /* it could not be read */
     bool stray;   /* the history went on from another of this number */

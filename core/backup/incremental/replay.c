@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "core/backup/incremental/origin.h"
 #include "core/db/engine/variant.h"
 #include "core/fsm/apply/applier.h"
 #include "core/fsm/apply/command.h"
@@ -500,6 +501,29 @@ static enum err replay_check_until(struct restore *s, const struct catalog_plan 
                    later->history, time, plan->last->history);
 }
 
+static void replay_warn_of_skipped(const struct restore *s,
+                                   const struct catalog_chain *chosen)
+{
+    char time[TEXT_TIME_MAX];
+
+    if (s->o->until.history) return;
+    for (struct catalog_chain h = {0}; catalog_next(&s->catalog, &h);) {
+        if (h.links->number > chosen->links->number ||
+            origin_descends_from(&s->catalog, chosen->links->history, h.links->history))
+            continue;
+        text_time(time, catalog_last(&h)->time_ns);
+        logger_warn(
+            s->o->logger, "restore",
+            "skipping history %016" PRIx64
+            ", which ends at %s: the newer history %016" PRIx64
+            " is not known to have been restored from it, so its cluster may have "
+            "started "
+            "empty. If data is missing, restore again with \"history\": \"%016" PRIx64
+            "\"",
+            h.links->history, time, chosen->links->history, h.links->history);
+    }
+}
+
 static enum err replay_attempt(struct restore *s, bool *again, struct why *why)
 {
     struct replay *r = calloc(1, sizeof *r);
@@ -520,6 +544,7 @@ static enum err replay_attempt(struct restore *s, bool *again, struct why *why)
     e = catalog_plan(&r->plan, &s->catalog, &until, why);
     if (!e) e = replay_check_until(s, &r->plan, why);
     if (!e) e = replay_follow_plan(r, why);
+    if (!e) replay_warn_of_skipped(s, &r->plan.chain);
     *again = e && r->found_damage;
     replay_close_database(r);
     snapshot_meta_fini(&r->head.meta);

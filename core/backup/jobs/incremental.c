@@ -10,11 +10,17 @@
  * the history ends.  Nothing is remembered but what the store says: so a new leader goes on
  * where the last one stopped, and a history that has lost an object gets a base.
  *
+ * An image can take many intervals (image_job.h). Its number is reserved when it begins, and the
+ * logs that follow it are uploaded meanwhile. A restore does not need an image between two
+ * adjoining logs, so the chain is restorable at every moment, even if the image never arrives.
+ * An image that begins a history or follows a gap is needed, so logs wait for that one.
+ *
  * While the store is down nothing piles up here: a round begins by listing it.
  */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "core/backup/age/keys.h"
 #include "core/base/bytes.h"
@@ -23,9 +29,10 @@
 #include "core/base/metrics.h"
 #include "core/base/rand.h"
 #include "core/base/text.h"
+#include "core/backup/jobs/image_job.h"
 #include "core/backup/jobs/restorer.h"
 #include "core/backup/jobs/uploader.h"
-#include "core/backup/incremental/changes.h"
+#include "core/backup/incremental/origin.h"
 #include "core/backup/incremental/replay.h"
 #include "core/net/rpc/frame.h"
 #include "core/node/runtime/node.h"
@@ -36,7 +43,10 @@ enum {
     URGENT_BYTES = 16 << 20, /* of the log: more do not wait for the interval */
     LISTED_A_ROUND = 100, /* objects: where there are more, not each round lists them */
     REMOVED_A_ROUND = 1000,
+    REMOVED_AT_LEAST = 4,   /* more than a round adds, however slow the store is */
     DEFERRED_MAX = 1 << 16, /* entries; they are uploaded before the log drops them */
+    IMAGE_LOOK_MS = 20,
+    IMAGE_WAIT_NS = 1000000000, /* logs wait at most this long for an image */
     IMAGE_PAUSES = 10 /* one that has failed waits so many times as long as it took */
 };
 
@@ -53,7 +63,9 @@ struct incremental {
     uint64_t
         vouched_sum; /* the link of it that it has written, or compared with its log */
     uint64_t damaged_sum; /* one that it could not read */
-    struct changes_known known;
+    struct image_job job;
+    struct past_mark job_mark; /* at which its image was begun */
+    uint64_t job_began_ns;
     uint64_t image_after_ns; /* the last one has failed, for this reason */
     struct why image_failure;
     uint64_t log_bytes; /* past_log_bytes() at the last round */
@@ -72,6 +84,19 @@ static struct link *incremental_newest(const struct incremental *k, bool base)
         if (l->kind == LINK_BASE || (l->kind == LINK_DELTA && !base)) return l;
     }
     return NULL;
+}
+
+/* Leadership is lost, or the node stops. A running upload may finish: its data is committed,
+ * and the logs that follow it may be in the store. */
+static void incremental_rest(struct uploader_round *r, bool stopping)
+{
+    struct incremental *k = r->own;
+
+    if (k->job.step == IMAGE_IDLE) return;
+    if (!stopping && k->job.step == IMAGE_UPLOAD && !image_job_wait(&k->job, 0)) return;
+    image_job_reset(&k->job);
+    if (k->job.corrupt_sum) k->damaged_sum = k->job.corrupt_sum;
+    k->listed_term = 0;
 }
 
 /* --- where the history ends --------------------------------------------------------- */
@@ -112,6 +137,8 @@ static bool incremental_is_foreign(struct incremental *k, const struct link *end
     uint32_t print;
 
     if (end->to > k->mark.index || (hash && end->hash && hash != end->hash)) return true;
+    if (k->job.step == IMAGE_UPLOAD && end->sum == k->job.link.sum)
+        k->vouched_sum = end->sum; /* listed while it is read back */
     if (end->sum == k->vouched_sum) return false;
     print = incremental_print(k, end->to);
     if (print && end->print && print != end->print) return true;
@@ -135,13 +162,19 @@ static void incremental_find_history(struct incremental *k)
     k->chain = best;
 }
 
+static void incremental_mark_damaged(struct incremental *k)
+{
+    if (!k->damaged_sum) return;
+    for (size_t i = 0; i < k->catalog.n; i++)
+        k->catalog.links[i].damaged = k->catalog.links[i].sum == k->damaged_sum;
+    catalog_judge(&k->catalog);
+}
+
 static enum err incremental_list(struct incremental *k, struct why *why)
 {
     enum err e = catalog_list(&k->catalog, k->r->store, k->r->config->name, why);
 
-    for (size_t i = 0; k->damaged_sum && i < k->catalog.n; i++)
-        k->catalog.links[i].damaged = k->catalog.links[i].sum == k->damaged_sum;
-    if (k->damaged_sum) catalog_judge(&k->catalog);
+    incremental_mark_damaged(k);
     k->rounds = 0;
     return e ? err_wrap(why, e, "listing what is there") : ERR_OK;
 }
@@ -156,6 +189,7 @@ static enum err incremental_mark(struct incremental *k)
 
 static bool incremental_listing_is_due(struct incremental *k)
 {
+    if (!image_job_wait(&k->job, 0)) return false; /* logs must share the link already */
     return ++k->rounds > k->catalog.n / LISTED_A_ROUND &&
            (k->r->check_is_due || uploader_needed_index(k->r) != k->mark.data_index);
 }
@@ -168,6 +202,7 @@ static enum err incremental_begin(struct incremental *k, struct why *why)
 
     node_progress(k->node, &p);
     if (p.term != k->mark.term) k->history = 0;
+    if (p.term != k->job_mark.term) incremental_rest(k->r, false);
     if (k->listed_term != p.term || incremental_listing_is_due(k))
         e = incremental_list(k, why);
     k->log_bytes = past_log_bytes(node_past(k->node));
@@ -191,11 +226,18 @@ static enum err incremental_begin(struct incremental *k, struct why *why)
 
 /* --- objects ------------------------------------------------------------------------ */
 
+static uint64_t incremental_new_history(const struct incremental *k)
+{
+    return origin_new_history((uint32_t)incremental_cluster(k), (uint32_t)rand_entropy(),
+                              restorer_loaded_history(k->r->restorer));
+}
+
 /* What follows parent, or begins a history. */
 static struct link incremental_next(struct incremental *k, const struct link *parent,
                                     uint64_t to, uint64_t hash, uint64_t time_ns)
 {
-    struct link l = {.history = incremental_cluster(k) << 32 | (uint32_t)rand_entropy(),
+    const struct link *image = incremental_newest(k, false);
+    struct link l = {.history = parent ? parent->history : incremental_new_history(k),
                      .number =
                          parent ? parent->number + 1 : catalog_first_number(&k->catalog),
                      .time_ns = time_ns,
@@ -206,11 +248,31 @@ static struct link incremental_next(struct incremental *k, const struct link *pa
                      .kind = LINK_LOG};
 
     if (parent == NULL) return l;
-    l.history = parent->history;
     l.from = parent->to;
     l.image = parent->kind == LINK_LOG ? parent->image : parent->number;
+    if (image)
+        l.image = MAX(l.image, image->number); /* a delta that arrived after parent */
     l.parent = parent->sum;
     return l;
+}
+
+/* Is the place after the chain's last link reserved for the image in progress? */
+static bool incremental_is_reserved(const struct incremental *k)
+{
+    return k->job.step >= IMAGE_PACK &&
+           k->job.link.parent == catalog_last(&k->chain)->sum;
+}
+
+/* Move a log behind the image in progress. */
+static void incremental_follow_image(struct link *log, const struct link *image)
+{
+    /* A link is a stray unless the next number has its checksum as parent. That is unknown
+     * until the image is packed, so a number stays unused. */
+    log->number = image->number + (image->sum ? 1 : 2);
+    if (image->sum) log->parent = image->sum;
+    /* A restore reads all images from a base to a delta, so a base that arrives late must not
+     * land between them. This tells the next leader not to build on the older base. */
+    if (image->kind == LINK_BASE) log->image = image->number;
 }
 
 static enum err incremental_open(struct incremental *k, struct object_writer *w,
@@ -241,42 +303,49 @@ static enum err incremental_write_log(struct incremental *k, struct object_write
     if (!end || end->sum != k->vouched_sum || end->to + 1 < k->mark.first)
         return why_set(why, ERR_NOT_FOUND, "the log begins later");
     l = incremental_next(k, end, to, hash, time_ns);
+    if (incremental_is_reserved(k)) incremental_follow_image(&l, &k->job.link);
     e = incremental_open(k, w, &l, &k->head, why);
     if (!e) e = past_read(node_past(k->node), l.from + 1, to, &reader, why);
     return e ? e : object_end(w, why);
 }
 
-static enum err incremental_confirm(struct incremental *k, struct why *why)
+static enum err incremental_confirm(struct incremental *k, const struct past_mark *mark,
+                                    struct why *why)
 {
     enum err e;
 
-    while ((e = past_confirm(node_past(k->node), &k->mark)) == ERR_BUSY)
+    while ((e = past_confirm(node_past(k->node), mark)) == ERR_BUSY)
         if (!chore_sleep(k->r->chore, CONFIRM_LOOK_NS))
             return why_set(why, ERR_CANCELLED, "stopped");
     return e;
 }
 
-static enum err incremental_upload(struct incremental *k, const struct object_writer *w,
+/* l is in the store now. A listing may have found it already. */
+static enum err incremental_record(struct incremental *k, const struct link *l,
                                    struct why *why)
 {
-    char path[STORE_NAME_MAX + 1];
-    const struct store_put put = {
-        .name = path, .fd = w->fd, .size = w->link.size, .if_absent = true};
-    enum err e;
+    const struct link *listed = catalog_find(&k->chain, l->number);
 
-    catalog_path(path, k->r->config->name, &w->link);
-    e = store_put(k->r->store, &put, why);
-    if (!e) e = catalog_add(&k->catalog, &w->link, why);
-    if (e) {
-        k->listed_term = 0; /* it may be there all the same */
-        return e;
-    }
+    if (!(listed && listed->sum == l->sum) && catalog_add(&k->catalog, l, why))
+        return why->code;
     catalog_judge(&k->catalog);
-    k->history = w->link.history;
-    k->vouched_sum = w->link.sum;
-    k->r->bytes += w->link.size;
+    k->history = l->history;
+    k->r->bytes += l->size;
     incremental_find_history(k);
+    if (catalog_last(&k->chain)->sum == l->sum) k->vouched_sum = l->sum;
     return ERR_OK;
+}
+
+static enum err incremental_upload_log(struct incremental *k,
+                                       const struct object_writer *w, struct why *why)
+{
+    enum err e = incremental_confirm(k, &k->mark, why);
+
+    if (e) return e;
+    e = catalog_put(k->r->store, k->r->config->name, &w->link, w->fd, why);
+    if (!e) e = incremental_record(k, &w->link, why);
+    if (e) k->listed_term = 0; /* it may be there all the same */
+    return e;
 }
 
 /* Deferred lease renewals wait for the next change of data. The last object must hold no such change
@@ -300,12 +369,11 @@ static enum err incremental_add_log(struct incremental *k, struct why *why)
 
     if (end->to > m->index) return ERR_OK; /* an image that was taken since */
     if (incremental_defers_log(k, end)) return ERR_OK;
-    if (end->to == m->index &&
-        (k->r->bytes || (end->kind == LINK_LOG && end->from == end->to)))
+    if (end->to == m->index && (k->r->bytes || k->job.step != IMAGE_IDLE ||
+                                (end->kind == LINK_LOG && end->from == end->to)))
         return ERR_OK;
     e = incremental_write_log(k, &w, m->index, m->hash, m->time_ns, why);
-    if (!e) e = incremental_confirm(k, why);
-    if (!e) e = incremental_upload(k, &w, why);
+    if (!e) e = incremental_upload_log(k, &w, why);
     object_writer_fini(&w);
     return e;
 }
@@ -328,7 +396,7 @@ static bool incremental_is_broken(const struct incremental *k)
 {
     const struct link *image = incremental_newest(k, false);
 
-    return image == NULL || !image->whole;
+    return image == NULL || !image->whole || !catalog_images_are_linear(&k->chain);
 }
 
 static bool incremental_image_is_due(const struct incremental *k)
@@ -355,59 +423,28 @@ static bool incremental_base_is_due(const struct incremental *k)
            incremental_has_passed(k, base, k->r->config->base_interval_ns);
 }
 
-/* *kind: a base after all, if what a delta would build on cannot be read. */
-static enum err incremental_learn_pages(struct incremental *k, enum link_kind *kind,
-                                        struct why *why)
+/* Begin the image's file, and write the log that leads to it if this node has the entries. */
+static enum err incremental_open_image(struct incremental *k, struct object_writer *log,
+                                       const struct snapshot_meta *m, enum link_kind kind,
+                                       struct why *why)
 {
-    const struct images_source from = {.store = k->r->store, .name = k->r->config->name};
-    struct link *image = incremental_newest(k, false);
-    enum err e = changes_learn(&k->known, &from, &k->chain, image, why);
-
-    if (e == ERR_UNSUPPORTED) *kind = LINK_BASE;
-    for (const struct link *l = incremental_newest(k, true); e && l <= image; l++) {
-        if (!l->damaged) continue;
-        logger_warn(k->r->chore->logger, "uploader", "%s: %s; a base is uploaded",
-                    k->r->where, why->text);
-        k->damaged_sum = l->sum;
-        *kind = LINK_BASE;
-    }
-    return *kind == LINK_BASE ? ERR_OK : e;
-}
-
-struct taking { /* an image, and the log that leads to it */
-    struct object_writer log, image;
-    bool has_log;
-    struct changes_known known;
-};
-
-/* Both become files first: no snapshot is folded while one is read, so that must not wait for
- * the store. */
-static enum err incremental_write_image(struct incremental *k, struct taking *t,
-                                        struct snapshot_reader *reader,
-                                        enum link_kind kind, struct why *why)
-{
-    const struct snapshot_meta *m = snapshot_reader_meta(reader);
     const struct link *parent = k->chain.n ? catalog_last(&k->chain) : NULL;
     uint64_t time_ns = m->time_ns > k->mark.time_ns ? m->time_ns : k->mark.time_ns;
     struct object_head head = k->head;
     struct link l;
-    enum err e;
 
     if (parent && parent->to < m->index) {
-        e = incremental_write_log(k, &t->log, m->index, m->effect_hash, time_ns, why);
+        enum err e =
+            incremental_write_log(k, log, m->index, m->effect_hash, time_ns, why);
+
         if (e && e != ERR_NOT_FOUND) return e;
-        t->has_log = !e;
-        if (!e) parent = &t->log.link;
+        if (!e) parent = &log->link;
     }
     l = incremental_next(k, parent, m->index, m->effect_hash, time_ns);
     l.kind = kind;
     head.meta = *m;
-    head.image_sum = kind == LINK_DELTA ? k->known.image_sum : 0;
-    e = incremental_open(k, &t->image, &l, &head, why);
-    if (!e)
-        e = changes_put(&t->known, &t->image, reader,
-                        kind == LINK_DELTA ? &k->known : NULL, &k->r->chore->stop, why);
-    return e ? e : object_end(&t->image, why);
+    head.image_sum = kind == LINK_DELTA ? k->job.known.image_sum : 0;
+    return incremental_open(k, &k->job.writer, &l, &head, why);
 }
 
 /* It has all that was applied at the mark, which is made anew for it. */
@@ -425,9 +462,8 @@ static enum err incremental_open_snapshot(struct incremental *k,
     return e ? err_wrap(why, e, "taking a snapshot") : ERR_OK;
 }
 
-static void incremental_say_image(const struct incremental *k, const struct taking *t)
+static void incremental_say_image(const struct incremental *k, const struct link *l)
 {
-    const struct link *l = &t->image.link;
     struct logger *logger = k->r->chore->logger;
 
     logger_info(logger, "uploader",
@@ -442,44 +478,114 @@ static void incremental_say_image(const struct incremental *k, const struct taki
             l->from + 1, l->to);
 }
 
-static enum err incremental_take_image(struct incremental *k, struct why *why)
+static enum err incremental_pack_image(struct incremental *k, enum link_kind kind,
+                                       struct why *why)
 {
-    enum link_kind kind = incremental_base_is_due(k) ? LINK_BASE : LINK_DELTA;
     struct snapshot_reader *reader = NULL;
-    struct taking t = {0};
-    enum err e = kind == LINK_DELTA ? incremental_learn_pages(k, &kind, why) : ERR_OK;
+    struct object_writer log = {0};
+    enum err e = incremental_open_snapshot(k, &reader, why);
 
-    if (!e) e = incremental_open_snapshot(k, &reader, why);
-    if (!e) e = incremental_write_image(k, &t, reader, kind, why);
-    snapshot_reader_close(reader);
-    if (!e) e = incremental_confirm(k, why);
-    if (!e && t.has_log) e = incremental_upload(k, &t.log, why);
-    if (!e) e = incremental_upload(k, &t.image, why);
-    if (!e) {
-        incremental_say_image(k, &t);
-        changes_forget(&k->known);
-        k->known = t.known;
-        k->known.image_sum = t.image.link.sum;
-    } else {
-        changes_forget(&t.known);
+    k->job_mark = k->mark;
+    if (!e) e = incremental_open_image(k, &log, snapshot_reader_meta(reader), kind, why);
+    if (e)
+        snapshot_reader_close(reader);
+    else
+        e = image_job_pack(&k->job, reader, why);
+    if (!e && log.link.sum) e = incremental_upload_log(k, &log, why);
+    object_writer_fini(&log);
+    return e;
+}
+
+static enum err incremental_begin_image(struct incremental *k, struct why *why)
+{
+    const struct link *image = incremental_newest(k, false);
+
+    if (incremental_base_is_due(k)) return incremental_pack_image(k, LINK_BASE, why);
+    if (image_job_knows(&k->job, image))
+        return incremental_pack_image(k, LINK_DELTA, why);
+    k->job_mark = k->mark;
+    return image_job_learn(&k->job, incremental_newest(k, true), image, why);
+}
+
+/* The job's step has ended: start the next, or finish the image. */
+static enum err incremental_advance_image(struct incremental *k, struct why *why)
+{
+    struct image_job *job = &k->job;
+    enum err e = job->result.code;
+
+    if (job->corrupt_sum) {
+        logger_warn(k->r->chore->logger, "uploader", "%s: %s; a base is uploaded",
+                    k->r->where, job->result.text);
+        k->damaged_sum = job->corrupt_sum;
+        incremental_mark_damaged(k);
     }
-    object_writer_fini(&t.log);
-    object_writer_fini(&t.image);
+    if (job->step == IMAGE_LEARN && (job->corrupt_sum || e == ERR_UNSUPPORTED))
+        return incremental_pack_image(k, LINK_BASE, why);
+    if (e && job->step == IMAGE_UPLOAD) k->listed_term = 0; /* it may have arrived */
+    if (e) return why_set(why, e, "%s", job->result.text);
+    if (job->step == IMAGE_LEARN) return incremental_begin_image(k, why);
+    if (job->step == IMAGE_PACK) {
+        e = incremental_confirm(k, &k->job_mark, why);
+        return e ? e : image_job_upload(job, why);
+    }
+    e = incremental_record(k, &job->link, why);
+    if (e) return e;
+    incremental_say_image(k, &job->link);
+    k->r->began_ns = MIN(k->r->began_ns, k->job_began_ns);
+    k->image_after_ns = 0;
+    image_job_reset(job);
+    return ERR_OK;
+}
+
+/* Could a log that is uploaded now be restored without the image in progress? */
+static bool incremental_logs_may_pass(const struct incremental *k)
+{
+    const struct link *image = &k->job.link;
+
+    if (k->chain.n == 0 || !catalog_last(&k->chain)->good) return false;
+    return k->job.step == IMAGE_LEARN || (image->history == k->chain.links->history &&
+                                          image->parent && image->from == image->to);
+}
+
+/* Advance the image as far as its steps have ended. The round that begins it waits a little,
+ * which suffices for a small one. */
+static enum err incremental_await_image(struct incremental *k, struct why *why)
+{
+    const uint64_t until_ns =
+        k->job_began_ns + (uint64_t)MIN(k->r->config->interval_ns / 4, IMAGE_WAIT_NS);
+    enum err e = ERR_OK;
+
+    while (!e && k->job.step != IMAGE_IDLE) {
+        if (image_job_wait(&k->job, IMAGE_LOOK_MS))
+            e = incremental_advance_image(k, why);
+        else if (atomic_load(&k->r->chore->stop))
+            e = why_set(why, ERR_CANCELLED, "stopped");
+        else if (incremental_logs_may_pass(k) && chore_now_ns() >= until_ns)
+            break;
+    }
     return e;
 }
 
 /* A store that lists but takes nothing must not have the node copy its data all the time. */
 static enum err incremental_add_image(struct incremental *k, struct why *why)
 {
-    uint64_t began_ns = chore_now_ns(), now_ns;
-    enum err e;
+    uint64_t now_ns = chore_now_ns();
+    enum err e = ERR_OK;
 
-    if (began_ns < k->image_after_ns)
-        return why_set(why, k->image_failure.code, "%s", k->image_failure.text);
-    e = incremental_take_image(k, why);
+    if (k->job.step == IMAGE_IDLE) {
+        if (now_ns < k->image_after_ns)
+            return why_set(why, k->image_failure.code, "%s", k->image_failure.text);
+        k->job_began_ns = now_ns;
+        e = incremental_begin_image(k, why);
+    } else if (k->job_mark.term != k->mark.term) {
+        return ERR_OK; /* an upload of an earlier term: incremental_rest() ends it */
+    }
+    if (!e) e = incremental_await_image(k, why);
+    if (!e) return ERR_OK;
+    image_job_reset(&k->job);
     now_ns = chore_now_ns();
-    k->image_after_ns = e && e != ERR_NOT_LEADER && e != ERR_BUSY
-                            ? now_ns + IMAGE_PAUSES * (now_ns - began_ns)
+    k->image_after_ns = e != ERR_NOT_LEADER && e != ERR_BUSY
+                            ? now_ns + IMAGE_PAUSES * (now_ns - k->job_began_ns)
                             : 0;
     k->image_failure = *why;
     k->image_failure.code = e;
@@ -491,6 +597,7 @@ static enum err incremental_add_image(struct incremental *k, struct why *why)
 struct removal {
     struct incremental *k;
     unsigned n;
+    uint64_t until_ns;       /* then the rest waits, so that the next log is not late */
     unsigned unsaid;         /* of one history, and not logged yet */
     const struct link *last; /* of those */
     struct why why;
@@ -518,10 +625,12 @@ static bool incremental_remove(void *arg, const struct link *l)
     m->why.code = store_delete(m->k->r->store, path, &m->why);
     if (m->last && m->last->history != l->history) incremental_say_removed(m);
     if (!m->why.code) {
+        m->k->catalog.links[l - m->k->catalog.links].removed = true;
         m->last = l;
         m->unsaid++;
     }
-    return ++m->n < REMOVED_A_ROUND && !m->why.code;
+    if (++m->n == REMOVED_A_ROUND || m->why.code) return false;
+    return m->n < REMOVED_AT_LEAST || chore_now_ns() < m->until_ns;
 }
 
 static enum err incremental_expire(struct incremental *k, struct why *why)
@@ -529,7 +638,8 @@ static enum err incremental_expire(struct incremental *k, struct why *why)
     const struct archive_config *c = k->r->config;
     struct catalog_keep keep = {.for_ns = (uint64_t)c->keep_for_ns,
                                 .bases = c->keep_bases};
-    struct removal m = {.k = k};
+    struct removal m = {.k = k,
+                        .until_ns = chore_now_ns() + (uint64_t)c->interval_ns / 2};
 
     if (k->end_sum != catalog_last(&k->chain)->sum) {
         k->end_sum = catalog_last(&k->chain)->sum;
@@ -539,7 +649,7 @@ static enum err incremental_expire(struct incremental *k, struct why *why)
     catalog_expire(&k->catalog, &k->chain, &keep, k->mark.time_ns, incremental_remove,
                    &m);
     incremental_say_removed(&m);
-    if (m.n > 0) k->listed_term = 0;
+    if (m.n > 0) catalog_forget_removed(&k->catalog);
     if (!m.why.code) return ERR_OK;
     return why_set(why, m.why.code,
                    "all is uploaded, but what is old cannot be removed: %s", m.why.text);
@@ -548,14 +658,17 @@ static enum err incremental_expire(struct incremental *k, struct why *why)
 /* The entries go on while an image cannot be made. */
 static enum err incremental_go_on(struct incremental *k, struct why *why)
 {
-    bool due = incremental_image_is_due(k);
+    bool due = k->job.step != IMAGE_IDLE || incremental_image_is_due(k);
     enum err e = due ? incremental_add_image(k, why) : ERR_OK;
     struct why log = {0};
 
+    if (k->job.step != IMAGE_IDLE && !incremental_logs_may_pass(k)) return ERR_NOTHING;
     if (k->chain.n == 0 || k->listed_term == 0 || e == ERR_NOT_LEADER) return e;
     log.code = incremental_add_log(k, &log);
     if (e) return e;
-    if (log.code == ERR_NOT_FOUND && !due) return incremental_add_image(k, why);
+    if (log.code == ERR_NOT_FOUND && !due) e = incremental_add_image(k, why);
+    if (log.code == ERR_NOT_FOUND && k->job.step != IMAGE_IDLE) return ERR_NOTHING;
+    if (log.code == ERR_NOT_FOUND && !due) return e;
     return log.code ? why_set(why, log.code, "%s", log.text) : ERR_OK;
 }
 
@@ -568,7 +681,8 @@ static enum err incremental_round(struct uploader_round *r, struct why *why)
     if (!e && k->mark.changed_index > 0) {
         e = incremental_go_on(k, why);
         if (!e) r->index = catalog_last(&k->chain)->to;
-        if (!e) e = incremental_expire(k, why);
+        /* A listed base may yet fail its read-back, and must not displace a good one. */
+        if (!e && k->job.step == IMAGE_IDLE) e = incremental_expire(k, why);
     }
     if (e) k->listed_term = 0;
     if (!e && r->bytes == 0)
@@ -582,6 +696,7 @@ static bool incremental_is_urgent(struct uploader_round *r)
     struct incremental *k = r->own;
     struct node_progress p;
 
+    if (k->job.step != IMAGE_IDLE && image_job_wait(&k->job, 0)) return true;
     node_progress(k->node, &p);
     return p.leader && p.caught_up &&
            (p.term != k->mark.term ||
@@ -606,7 +721,7 @@ static enum err incremental_start(struct uploader_round *r, struct why *why)
     /* New recipients get a new base, so that restoring from there on needs no old key. */
     if (r->config->store.keys) k->made ^= age_recipients_checksum(r->config->store.keys);
     past_keep_log(node_past(k->node)); /* on all nodes: any may lead next */
-    return ERR_OK;
+    return image_job_init(&k->job, r->config, why);
 }
 
 static void incremental_end(void *own)
@@ -614,13 +729,14 @@ static void incremental_end(void *own)
     struct incremental *k = own;
 
     catalog_fini(&k->catalog);
-    changes_forget(&k->known);
+    image_job_fini(&k->job);
     free(k);
 }
 
 const struct uploader_mode incremental_backups = {.start = incremental_start,
                                                   .round = incremental_round,
                                                   .is_urgent = incremental_is_urgent,
+                                                  .rest = incremental_rest,
                                                   .end = incremental_end};
 
 /* --- restoring ---------------------------------------------------------------------- */
@@ -647,6 +763,7 @@ enum err incremental_fetch(struct restorer_fetch *f, struct why *why)
     f->bytes = result.bytes;
     f->mistaken = result.outdated;
     if (e) return e;
+    f->history = result.history;
     replay_describe(text, &result);
     logger_info(o.logger, "restore", "the backup is %s", text);
     return ERR_OK;

@@ -20,6 +20,7 @@
 #include "core/base/text.h"
 #include "core/backup/incremental/kinds.h"
 #include "core/backup/incremental/link.h"
+#include "core/backup/incremental/origin.h"
 #include "core/node/duties/past.h"
 #include "core/node/runtime/node.h"
 
@@ -27,6 +28,7 @@ enum {
     LOOK_NS = 10000000,
     AGAIN_NS = 500000000,
     AGAIN_TIMES = 20,
+    SILENCE_MS = 30000,      /* of the store, if no "timeout" is given */
     PATIENCE_NS = 2000000000 /* with a leader that does not say that it restores */
 };
 
@@ -43,8 +45,9 @@ struct restorer {
     void (*on_fatal)(void *arg, const struct why *why);
     void *on_fatal_arg;
 
-    enum restorer_state state; /* changed under the chore's lock, as the next */
+    enum restorer_state state; /* changed under the chore's lock, as the next two */
     struct why failure;
+    bool loading; /* this node has proposed the load */
 };
 
 static struct restorer *restorer_new(struct logger *logger, struct metrics *metrics)
@@ -66,6 +69,7 @@ enum err restorer_open_file(struct restorer **out, const char *path,
 
     if (!r) return why_set(why, ERR_NOMEM, "out of memory");
     r->given = true;
+    r->fetch.history = ORIGIN_FILE;
     snprintf(r->path, sizeof r->path, "%s", path);
     snprintf(r->fetch.where, sizeof r->fetch.where, "%s", path);
     return ERR_OK;
@@ -86,8 +90,10 @@ enum err restorer_open(struct restorer **out, const char *path, struct logger *l
         return why_set(why, ERR_INVALID, "\"until\" needs \"mode\": \"incremental\"");
     e = link_parse_until(&until, r->config.until, r->config.history, why);
     if (!e) e = store_open(&r->fetch.store, &r->config.store, &r->chore.stop, why);
-    if (!e) store_where(r->fetch.store, r->config.name, r->fetch.where);
-    return e;
+    if (e) return e;
+    store_where(r->fetch.store, r->config.name, r->fetch.where);
+    if (!r->config.timeout_ns) store_set_silence(r->fetch.store, SILENCE_MS);
+    return ERR_OK;
 }
 
 static void restorer_drop_file(struct restorer *r)
@@ -115,6 +121,8 @@ static enum err restorer_fetch(struct restorer *r, struct why *why)
 {
     const char *dir = node_scratch_dir(r->chore.node);
     struct restorer_fetch *f = &r->fetch;
+    const int64_t limit_ns =
+        r->config.timeout_ns ? r->config.timeout_ns : SILENCE_MS * INT64_C(1000000);
     char timeout[TEXT_DURATION_MAX];
     uint64_t began_ns = chore_now_ns();
     enum err e;
@@ -130,8 +138,8 @@ static enum err restorer_fetch(struct restorer *r, struct why *why)
     store_set_timeout(f->store, (uint64_t)r->config.timeout_ns);
     e = r->config.mode == ARCHIVE_FULL ? full_fetch(f, why) : incremental_fetch(f, why);
     if (e && encryption_last_fault(f->store)) f->mistaken = true;
-    text_duration(timeout, r->config.timeout_ns);
-    if (e == ERR_TIMEOUT && chore_now_ns() - began_ns >= (uint64_t)r->config.timeout_ns)
+    text_duration(timeout, limit_ns);
+    if (e == ERR_TIMEOUT && chore_now_ns() - began_ns >= (uint64_t)limit_ns)
         (void)err_wrap(why, e, "not done within the \"timeout\" of %s", timeout);
     return e ? err_wrap(why, e, "%s", f->where) : ERR_OK;
 }
@@ -286,6 +294,9 @@ static void restorer_load(struct restorer *r, bool last_try)
 
     logger_info(c->logger, "store", "this node is now leader, auto-restoring from %s",
                 where);
+    pthread_mutex_lock(&c->lock);
+    r->loading = true;
+    pthread_mutex_unlock(&c->lock);
     e = chore_ask(c, serve_restore, &q, &why);
     if (!e) {
         logger_info(c->logger, "store", "node auto-restored successfully from %s", where);
@@ -387,6 +398,16 @@ uint64_t restorer_loaded_sum(struct restorer *r)
     restored = r->state == RESTORED;
     pthread_mutex_unlock(&r->chore.lock);
     return restored ? r->fetch.sum : 0;
+}
+
+/* The uploader can see the loaded data before the state is RESTORED. */
+uint64_t restorer_loaded_history(struct restorer *r)
+{
+    if (!r) return 0;
+    pthread_mutex_lock(&r->chore.lock);
+    const bool loaded = r->loading && (r->state == PENDING || r->state == RESTORED);
+    pthread_mutex_unlock(&r->chore.lock);
+    return loaded ? r->fetch.history : 0;
 }
 
 bool restorer_stop(struct restorer *r, uint64_t ms)

@@ -41,6 +41,9 @@ MUST_USE enum err restorer_start(struct restorer *r,
 /* Any thread: the sum of the full backup that this node has loaded; 0 = none.  NULL is allowed. */
 uint64_t restorer_loaded_sum(struct restorer *r);
 
+/* Any thread: the chain that this node has loaded, ORIGIN_FILE, or 0. NULL is allowed. */
+uint64_t restorer_loaded_history(struct restorer *r);
+
 /* As uploader_stop(), uploader_free() and uploader_status(); "auto_restore". */
 bool restorer_stop(struct restorer *r, uint64_t ms);
 void restorer_free(struct restorer *r);
@@ -56,9 +59,10 @@ struct restorer_fetch {
     const char *path; /* of an empty file in the scratch directory, for the database */
     int fd;           /* the same, open; the file may be replaced, too */
 
-    bool mistaken;  /* the error is the file's, and "continue_on_failure" no excuse */
-    uint64_t bytes; /* downloaded */
-    uint64_t sum;   /* of a full backup, as in db/uploads.h; 0 = none */
+    bool mistaken;    /* the error is the file's, and "continue_on_failure" no excuse */
+    uint64_t bytes;   /* downloaded */
+    uint64_t sum;     /* of a full backup, as in db/uploads.h; 0 = none */
+    uint64_t history; /* of an incremental backup, or ORIGIN_FILE; 0 = none */
     char where[STORE_WHERE_MAX]; /* for the log; the mode may know better */
 };
 

@@ -150,14 +150,16 @@ static bool uploader_tick(struct uploader *u)
     if (!p.leader || p.disowned)
         uploader_note(u, NULL); /* it is another one's business */
     if (!p.leader || p.disowned || !p.caught_up) {
+        if (u->mode->rest) u->mode->rest(&u->round, false);
         uploader_plan_check(u, false, began_ns);
         return true;
     }
     u->round.bytes = 0;
+    u->round.began_ns = began_ns;
     u->round.check_is_due = began_ns >= u->check_ns;
     why.code = u->mode->round(&u->round, &why);
     uploader_plan_check(u, !why.code && u->round.bytes == 0, began_ns);
-    if (!why.code) uploader_succeeded(u, wall_ns, chore_now_ns() - began_ns);
+    if (!why.code) uploader_succeeded(u, wall_ns, chore_now_ns() - u->round.began_ns);
     if (!why.code || why.code == ERR_NOTHING || atomic_load(&u->chore.stop)) return true;
     uploader_failed(u, &why);
     return false;
@@ -206,6 +208,7 @@ static void uploader_run(void *arg)
             retry *= 2;
         }
     }
+    if (u->mode->rest) u->mode->rest(&u->round, true);
     logger_info(u->chore.logger, "uploader", "upload service shutting down");
 }
 

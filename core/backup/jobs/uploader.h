@@ -46,6 +46,8 @@ struct uploader_round {
 
     uint64_t index; /* the store has all up to this entry; stays from round to round */
     uint64_t bytes; /* uploaded in this one; 0: there was nothing to do */
+    uint64_t
+        began_ns; /* of this round, or earlier if it completes an upload begun then */
 };
 
 /* The last entry that needs an upload. */
@@ -59,6 +61,9 @@ struct uploader_mode {
     enum err (*round)(struct uploader_round *r, struct why *why);
     /* Between rounds: is the next not to wait for the interval?  May be NULL. */
     bool (*is_urgent)(struct uploader_round *r);
+    /* Instead of a round on a node that does not lead, and with stopping after the last one:
+     * end background work. May be NULL. */
+    void (*rest)(struct uploader_round *r, bool stopping);
     void (*end)(void *own);
 };
 

@@ -185,6 +185,7 @@ enum err bucket_exchange(struct bucket *b, struct bucket_call *c, bool direct,
     q.proxy = !direct && !bucket_is_here(q.url);
     q.tls.ca_file = b->ca_file;
     q.stop = s->stop;
+    q.stall_ms = s->silence_ms;
     if (q.read) q.arg = &sending;
     if (s->until_ns) {
         uint64_t left_ms = (s->until_ns - now_ns) / 1000000 + 2;
@@ -210,7 +211,10 @@ enum err bucket_refused(const struct bucket_call *c, const char *said, struct wh
 
 bool bucket_again(struct bucket *b, enum err e, unsigned *tries)
 {
+    const uint32_t silence_ms = b->store->silence_ms;
+
     if ((e != ERR_UNREACHABLE && e != ERR_TIMEOUT) || ++*tries == TRIES) return false;
+    if (silence_ms && clock_real_ms() - b->progress_ms >= silence_ms) return false;
     for (unsigned ms = 0; ms < FIRST_PAUSE_MS * *tries * *tries; ms += LOOK_MS) {
         if (store_go_on(b->store, NULL)) break; /* which the next try says */
         (void)poll(NULL, 0, LOOK_MS);
@@ -224,6 +228,7 @@ enum err bucket_ask(struct bucket *b, struct bucket_call *c, struct why *why)
     unsigned tries = 0;
     enum err e;
 
+    b->progress_ms = clock_real_ms();
     do {
         e = b->ask(b, c, why);
         c->n_headers = n_headers;
@@ -287,6 +292,7 @@ enum err bucket_get(struct bucket *b, struct bucket_call *c,
 
     c->q.write = bucket_write;
     c->q.arg = &d;
+    b->progress_ms = clock_real_ms();
     do {
         uint64_t before = d.given;
 
@@ -297,7 +303,10 @@ enum err bucket_get(struct bucket *b, struct bucket_call *c,
         c->n_headers = n_headers;
         if (!e && before > 0 && (!d.begun || d.skip > 0))
             e = why_set(why, ERR_CONFLICT, "the object was replaced during the download");
-        if (d.given > before) tries = 0;
+        if (d.given > before) {
+            tries = 0;
+            b->progress_ms = clock_real_ms();
+        }
     } while (!d.refused && (d.given == 0 || *d.version) && bucket_again(b, e, &tries));
     c->q.arg = NULL;
     return e;

@@ -38,6 +38,7 @@ struct bucket {
     struct arena arena;   /* of texts that last */
     const char *endpoint; /* with its scheme, without a final "/"; "" = none is given */
     const char *ca_file;  /* "" = the system's CAs */
+    uint64_t progress_ms; /* when the request began, or its last useful attempt ended */
     /* One try: log in, bucket_exchange(), and turn a refusal into an error.  That is
      * ERR_UNREACHABLE or ERR_TIMEOUT if it may pass. */
     enum err (*ask)(struct bucket *b, struct bucket_call *c, struct why *why);

@@ -10,8 +10,7 @@
 #include "core/base/logger.h"
 
 enum { PART_MIN = 5 << 20, INCREMENTAL_NAME_MAX = 780, UNKNOWN_MAX = 200 };
-#define HOUR_NS    INT64_C(3600000000000)
-#define TIMEOUT_NS INT64_C(30000000000)
+#define HOUR_NS INT64_C(3600000000000)
 
 static enum err config_need(const char *value, const char *key, struct why *why)
 {
@@ -133,7 +132,7 @@ static enum err config_read_restore(struct archive_config *c, const struct doc *
     const struct doc *until = fields_get(d, "until");
     enum err e = fields_duration(&c->timeout_ns, d, "timeout", why);
 
-    if (e || c->timeout_ns <= 0)
+    if (e || (fields_get(d, "timeout") && c->timeout_ns <= 0))
         return why_set(why, ERR_INVALID,
                        "invalid interval: \"timeout\" is a duration, such as \"5m\"");
     if (until && until->type == DOC_INT)
@@ -245,7 +244,6 @@ enum err archive_config_parse(struct archive_config *c, const char *text,
                                            .writes = use == ARCHIVE_BACKUP},
                                  .name = "",
                                  .unknown = "",
-                                 .timeout_ns = TIMEOUT_NS,
                                  .until = "",
                                  .history = ""};
     arena_init(&c->arena, 0);

@@ -34,7 +34,7 @@ struct archive_config {     /* no text is NULL */
     bool defer_renewals; /* the lease renewals of rqlite-run cause no upload */
 
     /* ARCHIVE_RESTORE */
-    int64_t timeout_ns;
+    int64_t timeout_ns; /* 0 = not given */
     bool continue_on_failure;
     const char *until;   /* as it was written, a number in decimal; "" = the newest */
     const char *history; /* "" = whichever has that moment */

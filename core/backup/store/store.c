@@ -45,6 +45,11 @@ void store_set_timeout(struct store *s, uint64_t ns)
     s->until_ns = ns ? clock_mono_ns(clock_real()) + ns : 0;
 }
 
+void store_set_silence(struct store *s, uint32_t ms)
+{
+    s->silence_ms = ms;
+}
+
 enum err store_go_on(const struct store *s, struct why *why)
 {
     if (s->stop && atomic_load(s->stop)) return why_set(why, ERR_CANCELLED, "stopped");

@@ -57,6 +57,10 @@ void store_close(struct store *s); /* NULL is allowed */
  * listing restarts the timeout. */
 void store_set_timeout(struct store *s, uint64_t ns);
 
+/* A request to a bucket, with its retries, ends once it has made no progress for so long.
+ * 0, the default, gives each attempt a minute. */
+void store_set_silence(struct store *s, uint32_t ms);
+
 /* For people: "s3://bucket/name", "gs://bucket/name", "dir:/var/backups, file:name". */
 void store_where(const struct store *s, const char *name, char out[STORE_WHERE_MAX]);
 

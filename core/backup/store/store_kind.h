@@ -32,6 +32,7 @@ struct store {
     const atomic_bool *stop;     /* may be NULL */
     uint64_t until_ns;           /* 0 = no end */
     uint64_t timeout_ns;         /* from which until_ns was computed */
+    uint32_t silence_ms;         /* store_set_silence() */
     bool no_conditions;          /* it has refused one that was met */
     enum encryption_fault fault; /* of the latest encryption_get() */
     void *own;                   /* the kind's */

@@ -30,7 +30,8 @@
 {{- end }}
 {{- with .Values.config.backup.autoRestore }}
   {{- if .enabled }}
-    {{- $own := dict "timeout" .timeout "continue_on_failure" .continueOnFailure }}
+    {{- $own := dict "continue_on_failure" .continueOnFailure }}
+    {{- if not (kindIs "invalid" .timeout) }}{{ $_ := set $own "timeout" .timeout }}{{ end }}
     {{- $_ := set $files "restore.json" (mergeOverwrite $own (deepCopy $common) $kind (.extra | default dict) | toJson) }}
   {{- end }}
 {{- end }}

@@ -363,7 +363,7 @@ def test_whichever_object_is_lost_or_damaged_a_restore_is_right_or_names_the_gap
                     assert got == rows and not (flags and link.kind == "base"), (link, said)
                     continue
                 assert link.kind == "base" or link.begin < link.end, (link, said)
-                assert re.search(r"objects? (up to )?%d .*(missing|damaged)" % link.number, said), (link, said)
+                assert re.search(r"objects? (up to |\d+ to )?%d .*(missing|damaged)" % link.number, said), (link, said)
                 if link.kind == "base":
                     assert "There is no good moment before" in said
                     continue
@@ -373,7 +373,7 @@ def test_whichever_object_is_lost_or_damaged_a_restore_is_right_or_names_the_gap
     newest = [link for link in links if link.begin < link.end][-1]
     os.unlink(backup.file(newest))
     assert "with entries %d to %d" % (newest.begin + 1, newest.end) in backup.refusal()
-    assert "gap: object %d " % newest.number in backup.listing()
+    assert re.search(r"gap: (object|objects \d+ to) %d " % newest.number, backup.listing())  # a number may be unused
 
 
 def write_file(path, content):

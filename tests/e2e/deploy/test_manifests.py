@@ -157,6 +157,11 @@ def test_the_chart_restores_the_kind_that_it_backs_up(values, kind):
     assert (restore["timestamp"], restore.get("mode")) == kind
 
 
+def test_the_chart_limits_a_restore_only_on_request():
+    assert "timeout" not in chart_file("restore.json", backup_values("autoRestore.enabled=true"))
+    assert chart_file("restore.json", backup_values("autoRestore.enabled=true", "autoRestore.timeout=5m"))["timeout"] == "5m"
+
+
 @pytest.mark.parametrize("source,secret", [("identity=private", "db-rqlite"), ("secretName=keys", "keys")])
 def test_the_chart_gives_the_backup_keys_to_the_voters(source, secret):
     values = ["autoBackup.enabled=true", "autoRestore.enabled=true", "encryption.recipients={age1a,age1b}", "encryption." + source]

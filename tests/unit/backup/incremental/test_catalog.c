@@ -117,6 +117,32 @@ static void of_two_that_were_written_side_by_side_none_is_the_newest(void **stat
     catalog_fini(&c);
 }
 
+static bool is_linear(const char *kinds, uint64_t changed, uint64_t its_image)
+{
+    struct catalog_chain chain = {0};
+    struct catalog c = {0};
+
+    add(&c, 1, 100, kinds);
+    assert_true(catalog_next(&c, &chain));
+    if (changed) catalog_find(&chain, changed)->image = its_image;
+    const bool linear = catalog_images_are_linear(&chain);
+
+    catalog_fini(&c);
+    return linear;
+}
+
+static void no_delta_is_built_across_a_late_image(void **state)
+{
+    (void)state;
+    assert_true(is_linear("bldldl", 0, 0));
+    assert_true(is_linear("bl.l", 0, 0));
+    assert_false(is_linear("bl.l", 4, 3)); /* a base may still arrive as 3 */
+    assert_true(
+        is_linear("bldl", 4, 1)); /* the log was written before the delta arrived */
+    assert_false(is_linear("bldldl", 5, 1)); /* 3 arrived after 5 was built on 1 */
+    assert_true(is_linear("bldldlbl", 5, 1));
+}
+
 static bool note(void *dropped, const struct link *l)
 {
     buf_printf(dropped, "%d.%d ", (int)l->history, (int)l->number);
@@ -322,6 +348,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(times_are_read_with_their_zone),
         cmocka_unit_test(a_name_is_read_only_as_it_is_written),
+        cmocka_unit_test(no_delta_is_built_across_a_late_image),
         cmocka_unit_test(of_two_that_were_written_side_by_side_none_is_the_newest),
         cmocka_unit_test(nothing_goes_that_a_moment_which_is_kept_needs),
         cmocka_unit_test(a6_a_time_around_which_the_clock_was_set_back_is_refused),

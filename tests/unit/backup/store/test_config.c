@@ -54,7 +54,7 @@ static void a_restore_has_its_defaults(void **state)
     (void)state;
     assert_int_equal(parse("{'type':'file','sub':{'dir':'/b'}}", ARCHIVE_RESTORE),
                      ERR_OK);
-    assert_int_equal(c.timeout_ns, 30000000000);
+    assert_int_equal(c.timeout_ns, 0);
     assert_int_equal(c.mode, ARCHIVE_FULL);
     assert_false(c.continue_on_failure);
     assert_int_equal(parse("{'timeout':'0s'," FILE_SUB "}", ARCHIVE_RESTORE),
