@@ -361,6 +361,8 @@ static void ask_something(struct sim *w)
 {
     struct host *h = &w->hosts[rand_below(&w->clocks, HOSTS)];
 
+    /* Its step-downs would depose each leader before a handover is due. */
+    if (w->c.handovers && sim_chance(w, 900)) return;
     if (h->up && h->paused_until <= w->now) requests_chaos(h);
 }
 
@@ -599,12 +601,12 @@ bool chaos_run(struct sim *w, const char *root, uint64_t seed, uint32_t nodes,
     if (!w->plain) settings_init(w);
     disks_init(w);
     transactions_init(w);
+    handovers_init(w);
     if (nodes) {
         w->c.voters = nodes;
         w->c.non_voters = 0;
     }
     read_leases_init(w);
-    handovers_init(w);
     for (uint32_t i = 0; i < w->c.voters + w->c.non_voters; i++) {
         w->hosts[i].member_of_story = true;
         w->hosts[i].non_voter = i >= w->c.voters;

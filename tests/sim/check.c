@@ -496,6 +496,7 @@ void __wrap_raft_step(struct raft *r, const struct raft_event *event,
     if (host_stopping(r)) check_persist(host_stopping(r), fx);
     if (h == NULL) return;
     h->w->stats.changes += event->type == RAFT_CHANGE && fx->refused == ERR_OK;
+    if (event->type == RAFT_TRANSFER && fx->refused == ERR_OK) handovers_on_transfer(h);
     check_persist(h, fx);
     note_writes(h, fx);
     check_step(h, event, fx, &before);

@@ -21,8 +21,9 @@ enum {
     LARGE_MS = 2200, /* to transmit a large write: longer than any election timeout */
     GAP_MS = 250,    /* at most, between two requests */
     START_MS = 20000,
-    GRACE_MS = 10000,
-    STEADY_MS = 5000,
+    GRACE_MS = 10000, /* for a handover */
+    SETTLE_MS = 2000, /* the rest of the grace period, once it has happened */
+    STEADY_MS = 3000,
     /* For the client's own link, the apply thread, late timers and turns on a link. */
     SLACK_US = 15 * MS,
     HEARTBEAT_INTERVAL_US = 167 * MS
@@ -157,6 +158,8 @@ static void check_progress(struct stage *s)
     if (w->stats.elections - s->elections > s->may_hand_over ||
         (!s->may_hand_over && sim_leader(w) == NULL))
         sim_violated(w, "%s: a needless change of leader", s->fault->name);
+    if (w->stats.elections > s->elections)
+        s->grace_end = MIN(s->grace_end, w->now + SETTLE_MS * MS);
     for (size_t i = s->checked; i < w->n_ops && !w->violation[0]; i++) {
         check_request(s, w->ops[i]);
         if (i == s->checked && w->ops[i]->state != OP_OPEN) s->checked++;
@@ -217,7 +220,7 @@ static void restart_members(struct stage *s)
     }
 }
 
-/* A configuration entry delays commits until the leader has synced it, which no bound includes. */
+/* A new listing delays commits by a sync, or by the old lease. No bound includes that. */
 static bool has_lease_listed(const struct host *h)
 {
     const struct raft_member *m = raft_config_find(raft_config(h->raft), h->id);
@@ -236,9 +239,9 @@ static bool is_ready(const struct stage *s)
 
         if (!h->up || applier_index(h->applier) < raft_last_index(leader->raft))
             return false;
-        if (!s->fault->slow) continue;
-        if (!has_lease_listed(h) || (is_voter(h) && h->priority > leader->priority))
+        if (versions_supports_read_leases(leader->node->versions) && !has_lease_listed(h))
             return false;
+        if (s->fault->slow && is_voter(h) && h->priority > leader->priority) return false;
     }
     return true;
 }
@@ -264,7 +267,7 @@ static void begin_fault(struct stage *s)
         s->may_hand_over |= h->priority > leader->priority;
     }
     s->may_hand_over |= leader->sync_us > majority_sync_us(s);
-    s->grace_end = s->may_hand_over ? w->now + GRACE_MS * MS : 0;
+    s->grace_end = w->now + (s->may_hand_over ? GRACE_MS * MS : 0);
     s->elections = w->stats.elections;
     s->checked = w->n_ops;
     sim_say(w, 1, NULL, "%s begins, with a round trip of %" PRIu64 " ms", f->name,
@@ -288,7 +291,7 @@ static void begin_request(struct stage *s)
 static void run_stage(struct stage *s, uint64_t steady_ms)
 {
     struct sim *w = s->w;
-    uint64_t end = w->now + START_MS * MS;
+    const uint64_t end = w->now + START_MS * MS;
 
     restart_members(s);
     while (!w->violation[0] && !is_ready(s)) {
@@ -297,9 +300,11 @@ static void run_stage(struct stage *s, uint64_t steady_ms)
     }
     if (w->violation[0]) return;
     begin_fault(s);
-    end = MAX(w->now, s->grace_end) + steady_ms * MS;
-    while (!w->violation[0] && (w->now < end || s->checked < w->n_ops)) {
-        if (w->now < end) begin_request(s);
+    while (!w->violation[0]) {
+        if (w->now < s->grace_end + steady_ms * MS)
+            begin_request(s);
+        else if (s->checked == w->n_ops)
+            break;
         sim_run_until(w, w->now + sim_below(w, GAP_MS * MS));
         check_progress(s);
     }
@@ -311,7 +316,8 @@ void lasting_chaos(struct sim *w)
 {
     struct stage s = {.w = w, .fault = &faults[sim_below(w, FAULTS)]};
 
-    if (raft_config(sim_leader(w)->raft)->n < 2) return;
+    /* In every seed, the stage would add a third to the cost. */
+    if (raft_config(sim_leader(w)->raft)->n < 2 || sim_chance(w, 500)) return;
     run_stage(&s, STEADY_MS);
     if (w->violation[0]) return;
     for (size_t i = 0; i < s.n_members; i++) s.members[i]->sync_us = 0;

@@ -509,6 +509,7 @@ bool disks_is_victim(struct host *h); /* it is hurt, or soon, or nobody knows */
 
 void handovers_init(struct sim *w); /* once the run has its character */
 void handovers_chaos(struct sim *w);
+void handovers_on_transfer(struct host *leader); /* it has just begun one */
 
 /* --- settings.c ----------------------------------------------------------------- */
 

@@ -305,7 +305,7 @@ static void arrive(struct sim *w, struct event *e)
 {
     struct host *h = transactions_host(w);
 
-    if (h->up && !faulty_dead(h->disk) && h->paused_until <= w->now)
+    if (h->up && !faulty_dead(h->disk) && h->paused_until <= w->now && !w->c.defaults)
         submit(h, e->arg, (enum step)e->number);
 }
 
@@ -315,7 +315,8 @@ static void insist(struct sim *w, struct event *e)
     const struct event copy = {.run = arrive, .arg = t, .number = e->number};
 
     if (t->step != e->number) return;
-    if (t->tries++ == TRIES) {
+    /* A write lease would delay the writes that lasting.c times. */
+    if (t->tries++ == TRIES || w->c.defaults) {
         go_to(w, t, STEPS);
         return;
     }
