@@ -126,7 +126,8 @@ class Deployment:
         """Repeats the action for that long, and at least three times."""
         client, until = self.client(index), time.monotonic() + seconds
         while len(client.successes) + len(client.failures) < 3 or time.monotonic() < until:
-            action(client)
+            if not action(client):
+                self.seconds_until_write(index)
         return statistics.median(client.durations) if client.successes else None
 
     def seconds_until_write(self, index: int) -> float:
@@ -149,33 +150,36 @@ def rows(size: int, d: Deployment) -> Iterator[Figure]:
     yield Figure(f"write of {size // KB:,} KB", d.median(0, partial(Client.write, size=size), d.seconds / 2), d.link.seconds(1, size))
 
 
-def reads_beside_large_writes(index: int, writer_count: int, d: Deployment) -> Iterator[Figure]:
-    writers, readers = [d.client(index) for _ in range(writer_count)], [d.client(i) for i in range(d.size)]
+def reads_beside_large_writes(index: int, d: Deployment) -> Iterator[Figure]:
+    writers, readers = [d.client(index) for _ in range(3)], [d.client(i) for i in range(d.size)]
     start = time.monotonic()
     with repeating(*(reader.read for reader in readers)):
         with repeating(*(partial(writer.write, MB) for writer in writers), pause=0):
-            time.sleep(d.seconds)
+            time.sleep(4 * d.seconds)
         seconds = time.monotonic() - start
     count = sum(len(writer.successes) for writer in writers)
-    yield Figure(f"time per 1 MB row, {writer_count} writers on {'a follower' if index else 'the leader'}",
+    yield Figure(f"time per 1 MB row, 3 writers on {'a follower' if index else 'the leader'}",
                  seconds / count if count else None, d.link.seconds(0, MB))
-    yield Figure("slowest linearizable read on the leader", slowest(readers[0]), d.link.seconds(1))
-    yield Figure("slowest linearizable read on a follower", slowest(*readers[1:]), d.link.seconds(2))
+    for where, clients, round_trips in ("the leader", readers[:1], 1), ("a follower", readers[1:], 2):
+        durations = [seconds for client in clients for seconds in client.durations]
+        for name, statistic in ("median", statistics.median), ("slowest", max):
+            yield Figure(f"{name} linearizable read on {where}", statistic(durations) if durations else None, d.link.seconds(round_trips))
 
 
-def beside_small_requests(d: Deployment, name: str, transfer: Callable[[], object]) -> Iterator[Figure]:
+def beside_small_requests(d: Deployment, name: str, transfer: Callable[[], object],
+                          size: int = TRANSFER_BYTES) -> Iterator[Figure]:
     writer, reader = d.client(0), d.client(0)
     with repeating(writer.write, reader.read):
         start = time.monotonic()
         succeeded = transfer()
         seconds = time.monotonic() - start if succeeded else None
-    yield Figure(f"{name} of {TRANSFER_BYTES // MB} MB", seconds, d.link.seconds(1, TRANSFER_BYTES))
+    yield Figure(f"{name} of {size // MB} MB", seconds, d.link.seconds(1, size))
     yield Figure("slowest small write beside it", slowest(writer), d.link.seconds(1))
     yield Figure("slowest linearizable read beside it", slowest(reader), d.link.seconds(1))
 
 
-def load(d: Deployment) -> Iterator[Figure]:
-    return beside_small_requests(d, "load", partial(d.client(0).load, database_image(TRANSFER_BYTES)))
+def load(size: int, d: Deployment) -> Iterator[Figure]:
+    return beside_small_requests(d, "load", partial(d.client(0).load, database_image(size)), size)
 
 
 def fill(d: Deployment) -> None:
@@ -249,10 +253,10 @@ PROFILES: dict[str, tuple[Link, Workload]] = {
     "row-1MB-loss": (Link(80, 100, 0.01), partial(rows, MB)),
     "row-10MB-2ms": (NEAR, partial(rows, 10 * MB)),
     "row-10MB-80ms": (Link(80, 1000), partial(rows, 10 * MB)),
-    "reads-leader": (THIN, partial(reads_beside_large_writes, 0, 3)),
-    "reads-follower": (THIN, partial(reads_beside_large_writes, 1, 3)),
-    "load": (THIN, load),
-    "load-80ms": (Link(80, 1000), load),
+    "reads-leader": (THIN, partial(reads_beside_large_writes, 0)),
+    "reads-follower": (THIN, partial(reads_beside_large_writes, 1)),
+    "load": (THIN, partial(load, TRANSFER_BYTES)),
+    "load-80ms": (Link(80, 1000), partial(load, 50 * MB)),
     "backup": (THIN, backup),
     "join": (THIN, join),
     "disk-leader": (NEAR, partial(slow_disks, False)),
@@ -283,6 +287,7 @@ def measure(base: str, binary: str, profile: str, opts: argparse.Namespace) -> R
             d.start()
             elections = d.elections()
             figures = list(workload(d))
+            d.seconds_until_write(1)  # an election in progress counts too
             return Result(figures, d.elections() - elections, [failure for client in d.clients for failure in client.failures])
         except (GaveUp, OSError) as error:
             return Result([], None, [str(error)])
@@ -295,7 +300,7 @@ def duration(seconds: float | None) -> str:
 
 
 def print_row(*cells: object) -> None:
-    print("| " + " | ".join(f"{cell!s:<{width}}" for cell, width in zip(cells, (52, 8, 18, 18, 18), strict=False)) + " |", flush=True)
+    print("| " + " | ".join(f"{cell!s:<{width}}" for cell, width in zip(cells, (52, 8, 19, 19, 19), strict=False)) + " |", flush=True)
 
 
 def print_results(profile: str, results: dict[str, Result]) -> None:

@@ -284,6 +284,7 @@ int main(int argc, char **argv)
         fputs("usage: router SOCKET_FD\n", stderr);
         return 2;
     }
+    srand48(now_ns());
     struct frame *buffer = allocate(sizeof *buffer + IP_MAXPACKET);
     fds[0] = (struct pollfd){.fd = (int)strtol(argv[1], NULL, 10), .events = POLLIN};
     do {
