@@ -60,7 +60,7 @@ RUN_BUNDLE  := build/bundle/rqlite-run
 RUN_TARBALL := build/rqlite-run-$(VERSION)-linux-$(firstword $(subst -, ,$(shell $(CC) -dumpmachine 2>/dev/null))).tar.gz
 all: $(if $(filter release,$(VARIANT)),rqlite-run-bundle)
 rqlite-run-bundle: $(RUN_TARBALL)
-# The linker's warnings are about dlopen() and getaddrinfo(), for which static/standalone.c provides.
+# The linker's warnings are about dlopen() and name lookups, for which static/standalone.c provides.
 $(RUN_BUNDLE)/bin/rqlite-run: $(RUN_LAUNCHER) $(call RUN_OBJ,static) $(RUN_COMMON)
 	$(call say,LD,$@)mkdir -p $(@D); $(CC) $(FLAGS) $(CFLAGS) $(LINK_$(VARIANT)) $(LDFLAGS) -static-pie -s -o $@ \
 	    -Wl,--gc-sections $^ $(call RUN_STATIC,$(LAUNCHER_PC)) -lm 2>$(PIC)/run-static.log || \

@@ -6,5 +6,7 @@
 __attribute__((constructor)) static void standalone_init(void)
 {
     __nss_configure_lookup("hosts", "files dns"); /* both are part of glibc itself */
+    __nss_configure_lookup("passwd", "files");
+    __nss_configure_lookup("group", "files");
     OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG, NULL);
 }

@@ -6,7 +6,7 @@ import struct
 import subprocess
 
 import pytest
-from pages_hosts import SQLITE3, empty_site, query, site  # noqa: F401 (fixtures)
+from pages_hosts import PATIENCE, SQLITE3, empty_site, query, site  # noqa: F401 (fixtures)
 
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 
@@ -72,6 +72,61 @@ def test_a_program_that_drops_root_can_write_after_a_takeover(site, first_direct
         done = host.run(*drop, SQLITE3, "data/app.db", "INSERT INTO t VALUES(1)", user={})
         assert "warning" not in done.stderr
     assert site.stored() == [1, 1]
+
+
+def as_user(user):
+    return "setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups"
+
+
+def hosts_of_two_users(site, mode, place):
+    """The first has a database of user 1001 with this mode. The second has an empty directory (user, group, mode), or none."""
+    site.files = ["data/app.db"]
+    first, second = site.host(), site.host()
+    first.outside("sh", "-ec", f"mkdir data; sqlite3 data/app.db 'CREATE TABLE t(v)'; chmod {mode} data/app.db; chown -R 1001:1001 data", user={})
+    if place:
+        (second / "data").mkdir()
+        os.chown(second / "data", *place[:2])
+        (second / "data").chmod(place[2])
+    return first, second
+
+
+def attributes(path):
+    return path.stat().st_uid, path.stat().st_gid, path.stat().st_mode & 0o7777
+
+
+@needs_root
+@pytest.mark.parametrize(("mode", "place", "user"), [
+    (660, (0, 1002, 0o2775), 1002), (660, (0, 1002, 0o770), 1002), (600, (0, 1002, 0o2775), 0), (660, (0, 0, 0o700), 0), (660, (0, 0, 0o750), 0)])
+def test_a_takeover_gives_nothing_to_an_unrelated_user(site, mode, place, user):
+    first, second = hosts_of_two_users(site, mode, place)
+    first.run(flags=["--import"], user={})
+    done = second.run(*as_user(user), SQLITE3, "data/app.db", "INSERT INTO t VALUES(1)", user={})
+    assert attributes(second / "data") == place and attributes(second / "data/app.db")[:2] == place[:2]
+    assert ("use chown" in done.stderr) == (user == 0)
+    second.outside(*as_user(1001), "cat", "data/app.db", user={}, status=1)
+
+
+@needs_root
+def test_a_new_directory_goes_to_the_user_of_the_same_name(site):
+    if subprocess.run(["unshare", "--mount", "true"], check=False).returncode:
+        pytest.skip("mounting is not allowed here")
+    for host, user in zip(hosts_of_two_users(site, 660, None), (1001, 1002)):
+        (host / "passwd").write_text(f"app:x:{user}:{user}::/:/bin/sh\n")
+        (host / "group").write_text(f"app:x:{user}:\n")
+        script = 'mount --bind passwd /etc/passwd; mount --bind group /etc/group; umask 077; exec "$@"'
+        command = host.command([*as_user(user), SQLITE3, "data/app.db", "INSERT INTO t VALUES(1)"], [])
+        done = host.outside("unshare", "--mount", "sh", "-ec", script, "sh", *command, user={})
+    assert attributes(host / "data/app.db") == (1002, 1002, 0o660) and done.stderr.count("to 1002:1002") == 2
+
+
+@needs_root
+def test_a_takeover_follows_a_chown_of_the_directory(site):
+    first, second = hosts_of_two_users(site, 600, (0, 0, 0o700))
+    first.start("sleep", "1000", user=0, group=0).wait_log("imported")
+    second.start(*as_user(1002), SQLITE3, "data/app.db", "INSERT INTO t VALUES(1)", user=0, group=0).wait_log("use chown")
+    os.chown(second / "data", 1002, 1002)
+    first.stop()
+    assert second.process.wait(PATIENCE) == 0
 
 
 @needs_root

@@ -20,7 +20,7 @@
               "AND serial >= ?3) OR EXISTS(SELECT 1 FROM _rqlite_terms WHERE token = "   \
               "?2 AND app = ?1 AND serial >= ?3)"
 
-enum { STORE_NAME_MAX = CATALOG_NAME_MAX, STORE_OWNERS_MAX = 64 };
+enum { STORE_NAME_MAX = CATALOG_NAME_MAX, STORE_OWNERS_MAX = 200 };
 
 /* The name of the one file that stands for a directory. No other can have it. */
 #define STORE_DIRECTORY "/"

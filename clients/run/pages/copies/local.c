@@ -105,6 +105,7 @@ enum err local_open(struct local *local, const char *path, struct why *why)
     *local = (struct local){.path = path};
     snprintf(local->standby_path, sizeof local->standby_path, "%s-standby", path);
     snprintf(name, sizeof name, "%s-rqlite", path);
+    local->is_new_directory = access(dirname(strdupa(path)), F_OK) != 0;
     local_make_directory(dirname(strdupa(path)));
     if ((local->state_fd = local_create(name, 0644)) < 0)
         return why_errno(why, "--pages needs a writable directory: cannot create %s",
@@ -399,7 +400,9 @@ void local_prepare(struct local *local, const struct replica *replica,
     if (replica->fd < 0 || replica->is_read_only) return;
     if (strcmp(local->owners, file->owners) != 0) {
         memcpy(local->owners, file->owners, sizeof local->owners);
-        if (!local->keeps_owners) ownership_apply(file->owners, local->path, replica->fd);
+        if (!local->keeps_owners)
+            ownership_apply(file->owners, local->path, replica->fd,
+                            local->is_new_directory);
     }
     bool has_intruder = local_has_data(local->path) || local_has_log(local->path);
 
@@ -435,6 +438,9 @@ enum err local_promote(struct local *local, struct replica *replica,
                         why))
         return why->code;
     local_remove_logs(local->path);
+    /* An operator may have changed the directory since the warning. */
+    if (!local->keeps_owners)
+        ownership_apply(file->owners, local->path, replica->fd, local->is_new_directory);
     /* Installers take a missing file to mean that they must create the schema. */
     if (content->pages == 0)
         unlink(local->standby_path);

@@ -29,6 +29,7 @@ struct local {
     struct stat stamp;             /* of the replica's file, as the launcher left it */
     char owners[STORE_OWNERS_MAX]; /* that the replica's file was given */
     bool keeps_owners;             /* because it was this host's own database */
+    bool is_new_directory;         /* this launcher created it */
     bool has_reported_intruder;
 };
 
