@@ -240,7 +240,9 @@ uint64_t placement_run(void *placement, uint64_t now_ms)
     if (raft_config_voters(raft_config(r)) < 2) return SCHEDULE_NEVER;
     if (now_ms >= p->check_ms) {
         p->check_ms = now_ms + CHECK_MS;
-        if (member_caught_up(p->o.member)) placement_check(p, now_ms);
+        /* Until this disk has a new configuration, no write commits, and a transfer would fail them. */
+        if (member_caught_up(p->o.member) && raft_config(r)->index <= raft_commit(r))
+            placement_check(p, now_ms);
     }
     return p->check_ms;
 }

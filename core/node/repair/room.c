@@ -76,6 +76,11 @@ static bool room_log_hangs(const struct room *r)
     return room_log_is_silent(r, HANGS_MS);
 }
 
+bool room_log_progresses(const struct room *r)
+{
+    return atomic_load(&r->log_since_ns) && !room_log_hangs(r);
+}
+
 bool room_hangs(const struct room *r)
 {
     return room_log_hangs(r) || atomic_load(&r->database_hangs);

@@ -142,6 +142,8 @@ void room_handed_over(struct room *r, bool closing);
 const char *room_awaited(const struct room *r);
 /* Does the log wait for its files, which somebody has removed?  Any thread. */
 bool room_log_is_gone(const struct room *r);
+/* Is a job of the log under way, on a disk that responds?  Any thread. */
+bool room_log_progresses(const struct room *r);
 /* Has the disk of the log or of the database not answered for long?  Any thread. */
 bool room_hangs(const struct room *r);
 /* After each turn: look for that, and say it. */

@@ -224,6 +224,20 @@ static void member_lose_uncommitted(struct member *m)
     if (kept) member_await_sync(m, m->step_ms);
 }
 
+/* One job of the log may take many syncs. */
+static void member_check_committed(struct member *m, uint64_t now_ms)
+{
+    const uint64_t term_start = raft_noop_index(m->raft);
+    const uint64_t last = term_start ? term_start : UINT64_MAX;
+
+    m->committed_until_ms = 0;
+    if (!m->ring_n || member_ring_front(m)->index > last) return;
+    if (m->ports->log_progresses && m->ports->log_progresses(m->host))
+        member_await_sync(m, now_ms);
+    else
+        member_lose_upto(m, last);
+}
+
 static struct request *member_claim(struct member *m, const struct raft_entry *e)
 {
     struct pending *p = member_ring_front(m);
@@ -1084,12 +1098,8 @@ void member_tick(struct member *m, uint64_t now_ms)
     struct raft_event ev = {.type = RAFT_TICK, .now_ms = now_ms};
 
     if (now_ms >= m->raft_deadline_ms) member_step(m, &ev);
-    if (m->committed_until_ms && now_ms >= m->committed_until_ms) {
-        const uint64_t term_start = raft_noop_index(m->raft);
-
-        m->committed_until_ms = 0;
-        member_lose_upto(m, term_start ? term_start : UINT64_MAX);
-    }
+    if (m->committed_until_ms && now_ms >= m->committed_until_ms)
+        member_check_committed(m, now_ms);
     member_expire(m, &m->waiting, now_ms);
     member_expire(m, &m->reads, now_ms);
     if (m->queue) member_flush(m, now_ms);

@@ -58,6 +58,8 @@ struct member_ports {
     /* Set its max_pages, max_changed and max_copied; may be NULL. */
     void (*room)(void *host, struct db_context *c);
     uint32_t (*rules)(void *host); /* db_context.rules; NULL: DB_RULES */
+    /* Is the log at work on a disk that responds?  May be NULL. */
+    bool (*log_progresses)(void *host);
 };
 
 struct member_options {

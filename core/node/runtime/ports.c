@@ -133,6 +133,11 @@ static void node_port_clock_disputed(void *host, const char *id, int64_t ahead_n
                 by, ahead_ns < 0 ? "behind" : "ahead of", id);
 }
 
+static bool node_port_log_progresses(void *host)
+{
+    return room_log_progresses(&((struct node *)host)->room);
+}
+
 static void node_port_room(void *host, struct db_context *c)
 {
     room_for_entry(&((struct node *)host)->room, c);
@@ -188,6 +193,7 @@ const struct member_ports node_member_ports = {
     .random = node_port_random,
     .room = node_port_room,
     .rules = node_port_rules,
+    .log_progresses = node_port_log_progresses,
 };
 
 static void node_soundness_changed(void *host)

@@ -134,7 +134,9 @@ uint64_t progress_due_ms(const struct raft *r, const struct progress *p)
     const bool commits = p->mode != PROGRESS_SNAPSHOT && p->commit_sent < usable;
     /* Reads at a lease holder wait for it. */
     const uint32_t commit_ms = p->lease.until_ms ? 0 : r->o.commit_ms;
-    const uint32_t interval_ms = read_lease_interval_ms(r, p);
+    /* Behind a backlog they would only pile up, and express heartbeats renew the lease. */
+    const uint32_t interval_ms =
+        p->flight_bytes > BACKLOG_BYTES ? r->interval_ms : read_lease_interval_ms(r, p);
 
     return p->sent_ms + (commits && commit_ms < interval_ms ? commit_ms : interval_ms);
 }
