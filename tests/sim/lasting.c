@@ -120,9 +120,11 @@ static uint64_t bound_us(const struct stage *s, const struct op *o)
     if (o->kind == OP_READ) bound += MIN(round_trip_us, HEARTBEAT_INTERVAL_US);
     /* A holder first waits for the commit of its log, which may arrive with a heartbeat. */
     if (s->w->c.read_leases && o->kind == OP_READ) bound += HEARTBEAT_INTERVAL_US;
-    /* Pending writes end, the successor is told and elected, and the request goes there.
+    /* Pending writes end, the successor is told and elected, and the host dials it too.
      * The successor sends a member no writes until that has synced its first entry. */
-    if (in_grace) bound += 4 * round_trip_us + awaited_sync_us(s, false) + 100 * MS;
+    if (in_grace)
+        bound +=
+            (4 + LINK_DIAL_TRIPS) * round_trip_us + awaited_sync_us(s, false) + 100 * MS;
     if (s->large_bytes == 0) return bound;
     /* Heartbeats and other requests take up to a quarter of a link. */
     const uint64_t large_us = links_transfer_us(s->w, s->large_bytes) * 4 / 3;
