@@ -1,0 +1,94 @@
+"""A leader whose disk is much slower than a majority's hands over once, and no write fails. Timeouts are the defaults."""
+import time
+
+import pytest
+from pages_hosts import SHORT_LEASE, empty_site  # noqa: F401
+from wan import SLOW_MS, every_variant, unmixed_variants, variant, wan  # noqa: F401
+
+
+@every_variant
+@pytest.mark.parametrize("sync_ms", [SLOW_MS, 300])
+def test_leader_with_a_slow_disk_hands_over(wan, variant, sync_ms):
+    leader, *followers = wan.start(sync_ms=0, rtt_ms=2)
+    with wan.steady_writes():
+        leader.disk.set(sync_ms)
+        wan.wait_leader(*followers)
+        wan.wait_requests(6)
+    wan.check(elections=1)
+    assert followers[0].one("SELECT count(*) FROM t") == len(wan.clients)
+    if variant != "leases":  # a lease holder's disk delays every write
+        assert min(wan.durations()[-4:]) < sync_ms / 1000
+
+
+@every_variant
+@pytest.mark.parametrize("slow", ["all", "followers", "one-follower", "all-but-a-follower"])
+def test_leader_stays_unless_a_majority_is_faster(wan, slow):
+    nodes = wan.start(sync_ms=0, rtt_ms=2)
+    for node in {"all": nodes, "followers": nodes[1:], "one-follower": nodes[1:2], "all-but-a-follower": nodes[:-1]}[slow]:
+        node.disk.set(SLOW_MS)
+    with wan.steady_writes():
+        time.sleep(12)  # longer than a handover may take
+    wan.check()
+
+
+def test_equally_slow_disks_keep_their_leader_through_snapshots_and_new_log_segments(wan):
+    """Those take several syncs in a row."""
+    leader, *_ = wan.start(sync_ms=0, rtt_ms=2)
+    for node in wan.nodes:
+        node.disk.set(SLOW_MS)
+    with wan.steady_writes():
+        for _ in range(8):
+            wan.client(leader).write(5_000_000)
+        assert leader.post("/snapshot").status in (200, 204)
+        wan.wait_requests(6)
+    wan.check()
+
+
+def test_slow_leader_hands_over_during_large_writes(wan):
+    leader, *followers = wan.start(sync_ms=0, rtt_ms=2)
+    with wan.steady_writes():
+        leader.disk.set(SLOW_MS)
+        for _ in range(4):
+            wan.client(leader).write(10_000_000)
+        wan.wait_leader(*followers)
+    wan.check(elections=1)
+
+
+@unmixed_variants
+def test_nodes_with_slow_disks_elect_a_leader(wan):
+    leader, *followers = wan.start(sync_ms=0, rtt_ms=2)
+    for node in followers:
+        node.disk.set(SLOW_MS)
+    leader.kill()
+    wan.wait_leader(*followers)
+    followers[0].write("INSERT INTO t VALUES(1)")
+    wan.reset_elections()
+    for node in followers:
+        wan.client(node).write()
+    wan.check()
+
+
+def test_one_slow_sync_causes_no_handover(wan):
+    leader, *_ = wan.start(sync_ms=0, rtt_ms=2)
+    client = wan.client(leader)
+    for _ in range(4):
+        leader.disk.set(SLOW_MS)
+        client.write()
+        leader.disk.set(0)
+        with wan.steady_writes():
+            wan.wait_requests(4)
+    wan.check()
+
+
+def test_application_keeps_running_while_the_leaders_disk_is_slow(wan, empty_site):
+    leader, *followers = wan.start(sync_ms=0, rtt_ms=2)
+    site = wan.attach(empty_site)
+    worker = site.create().start(flags=SHORT_LEASE).connect()
+    for _ in range(2):
+        site.host().start(flags=SHORT_LEASE).wait_log("standing by")
+    leader.disk.set(SLOW_MS)
+    wan.wait_leader(*followers)
+    time.sleep(6)  # longer than the lease
+    worker("INSERT INTO t VALUES(1)")
+    assert site.stored() == [1]
+    wan.check(elections=1)
