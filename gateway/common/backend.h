@@ -3,7 +3,7 @@
 #ifndef GATEWAY_COMMON_BACKEND_H
 #define GATEWAY_COMMON_BACKEND_H
 
-#include "core/cluster/router/router.h"
+#include "core/cluster/router/presence.h"
 #include "gateway/http/auth.h"
 #include "gateway/http/server.h"
 
@@ -26,6 +26,27 @@ static inline void backend_submit(struct http_exchange *x, struct request *q)
     if (q->kind == REQUEST_TRANSACT) ((struct request_query *)q)->from = q->job.who;
     q->identity.owned = true;
     router_submit(backend_of(x)->router, q);
+}
+
+/* On the thread of x, once q is done and before the response ends. */
+static inline void backend_finish(struct http_exchange *x, const struct request *q)
+{
+    if (q->kind != REQUEST_TRANSACT) return;
+    const struct presence_link link = {http_traffic(x), x->thread->base,
+                                       x->request.received_ns};
+
+    presence_update(backend_of(x)->router, link, (const struct request_query *)q);
+}
+
+/* The body of x, which is still arriving, continues this transaction. Only a connection that
+ * has not served it yet needs to be told. */
+static inline void backend_expect(struct http_exchange *x, const char *token)
+{
+    struct presence_client client = {token, .writes = x->granted & AUTH_EXECUTE};
+
+    auth_credentials(x, &client.user, &client.password);
+    presence_attach(backend_of(x)->router,
+                    (struct presence_link){http_traffic(x), x->thread->base, 0}, &client);
 }
 
 #endif

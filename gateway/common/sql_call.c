@@ -11,6 +11,7 @@ static void sql_call_deliver(struct mail *m, void *thread)
     (void)thread;
     /* Every other writer waits for this client's round trips. */
     if (q->base.kind == REQUEST_TRANSACT && q->holds_lease) http_favor_client(s->x);
+    backend_finish(s->x, &q->base);
     sql_call_run(s, s->on_done);
 }
 

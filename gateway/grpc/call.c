@@ -275,6 +275,7 @@ static void grpc_deliver(struct mail *m, void *thread)
     if (c->request->why.code && c->deadline_ns &&
         clock_mono_ns(clock_real()) + TICK_NS / 100 >= c->deadline_ns)
         c->expired = true;
+    backend_finish(c->x, c->request);
     c->request = NULL;
     c->busy = false;
     c->on_done(c);

@@ -80,6 +80,38 @@ static bool hrana_is_authorized(struct http_exchange *x)
     return (x->granted & AUTH_QUERY) && !auth_is_doubtful(x);
 }
 
+enum { HEAD_BYTES = 8 << 10 };
+
+/* Clients put the baton first. If it is there, backend_expect() its transaction. */
+static void hrana_expect_upload(struct http_exchange *x)
+{
+    static const char key[] = "\"baton\"";
+    const char *end = (const char *)x->request.body.data + HEAD_BYTES, *user, *password;
+    const char *at = memmem(x->request.body.data, HEAD_BYTES, key, sizeof key - 1);
+    const char *open =
+        at ? memchr(at + sizeof key - 1, '"', (size_t)(end - at) - (sizeof key - 1))
+           : NULL;
+    const char *close = open ? memchr(open + 1, '"', (size_t)(end - open) - 1) : NULL;
+    const char *baton =
+        close ? arena_strndup(&x->arena, open + 1, (size_t)(close - open) - 1) : NULL;
+    struct hrana_stream stream;
+
+    hrana_stream_init(&stream);
+    auth_credentials(x, &user, &password);
+    if (baton && baton_decode(&stream, baton, user, &x->arena))
+        backend_expect(x, stream.state.token);
+}
+
+static enum err hrana_consume(struct http_exchange *x, const void *data, size_t len,
+                              struct why *why)
+{
+    const bool had_head = x->request.body.len >= HEAD_BYTES;
+    const enum err e = http_body_append(x, data, len, why);
+
+    if (!e && !had_head && x->request.body.len >= HEAD_BYTES) hrana_expect_upload(x);
+    return e;
+}
+
 static void hrana_admit_authenticated(struct http_exchange *x, void *arg)
 {
     struct http_body_rule *rule = arg;
@@ -88,6 +120,7 @@ static void hrana_admit_authenticated(struct http_exchange *x, void *arg)
         http_accept(x, x->granted);
         rule->kind = HTTP_BODY_MEMORY;
         rule->max = x->thread->gateway->options.limits.body_bytes;
+        if (http_may_upload_slowly(x)) rule->consume = hrana_consume;
     }
     if (x->app_state) http_admitted(x);
 }

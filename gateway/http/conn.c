@@ -5,11 +5,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "core/base/tcp.h"
 #include "core/net/auth/auth.h"
 #include "core/base/clock.h"
 #include "gateway/http/http1.h"
@@ -147,15 +147,14 @@ size_t http_conn_unsent(const struct hconn *c)
 
 bool http_conn_is_delivered(const struct hconn *c)
 {
-    int queued = 0;
-
-    return ioctl(c->fd, TIOCOUTQ, &queued) == 0 && queued == 0;
+    return c->fd >= 0 && tcp_unacknowledged(c->fd) == 0;
 }
 
 static void conn_sent(struct hconn *c, size_t n)
 {
     size_t of_out = c->out.len - c->out_pos;
 
+    c->written += n;
     c->moved += n;
     if (c->moved >= http_conn_pace(c->tail_share.held) || n == http_conn_unsent(c)) {
         c->progress = true;
@@ -169,10 +168,21 @@ static void conn_sent(struct hconn *c, size_t n)
     c->tail_pos += n - of_out;
 }
 
+/* A stream's heartbeats fit into the socket's buffer, so it never stalls, and unacknowledged
+ * data suspends keepalive. TCP itself would give up only after a quarter of an hour. */
+static bool conn_is_abandoned(struct hconn *c)
+{
+    const uint64_t stall_ms = c->set->wait_ms[CONN_STALL];
+
+    if (c->set->now_ms < c->probe_ms) return false;
+    c->probe_ms = c->set->now_ms + stall_ms / 4;
+    return c->written > 0 && tcp_is_abandoned(c->fd, 2 * stall_ms);
+}
+
 /* True when nothing is left to send. */
 static bool conn_write_out(struct hconn *c)
 {
-    if (buf_error(&c->out)) {
+    if (buf_error(&c->out) || conn_is_abandoned(c)) {
         http_conn_close(c, true);
         return false;
     }
@@ -257,6 +267,7 @@ static void conn_receive(struct hconn *c)
         return;
     }
     if (drop) return;
+    traffic_note_input(&c->traffic);
     if (direct) {
         size_t used = conn_take(c, s->scratch, (size_t)n);
 
@@ -325,8 +336,23 @@ static void conn_drain(struct hconn *c)
         http_conn_finish(c, false);
 }
 
+/* The socket's buffer may hold megabytes of the last response. If the connection were closed,
+ * the client's next frame would reset it, and those would be lost. */
+static bool conn_is_delivering(struct hconn *c)
+{
+    const uint64_t pending = tcp_unacknowledged(c->fd);
+
+    if (!pending || c->written < c->delivered + pending + http_conn_pace(0)) return false;
+    c->delivered = c->written - pending;
+    return true;
+}
+
 static void conn_expire(struct hconn *c)
 {
+    if ((c->wait == CONN_IDLE || c->wait == CONN_LINGER) && conn_is_delivering(c)) {
+        conn_set_wait(c, c->wait, true);
+        return;
+    }
     switch (c->wait) {
     case CONN_IDLE: /* with a good-bye, where the protocol has one */
         conn_set_wait(c, CONN_NONE, false);
@@ -632,6 +658,7 @@ static struct hconn *conn_hconn_new(struct hconn_set *s, const struct hconn_io *
     c->set = s;
     c->memory.budget = c->unsent.budget = &s->thread->gateway->budget;
     c->io = io;
+    c->traffic.ops = &http_traffic_ops;
     c->fd = -1;
     c->wait = CONN_NONE;
     list_init(&c->marked);
@@ -723,6 +750,7 @@ void http_conn_close(struct hconn *c, bool reset)
     if (c->closed) return;
     CHECK(s->depth > 0);
     c->closed = true;
+    traffic_close(&c->traffic);
     conn_want_read(c, false);
     conn_want_write(c, false);
     c->io->close(c, reset);

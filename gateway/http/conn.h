@@ -37,6 +37,7 @@
 
 #include "core/base/buf.h"
 #include "core/base/list.h"
+#include "core/base/traffic.h"
 #include "gateway/http/server.h"
 #include "gateway/http/transport.h"
 
@@ -51,6 +52,8 @@ struct hconn_io {
     void (*close)(struct hconn *c, bool reset);
 };
 extern const struct hconn_io hconn_plain_io; /* of a socket in clear text */
+
+extern const struct traffic_ops http_traffic_ops; /* traffic.c */
 
 /* Why a connection waits; each has one duration, so that each list is in order of
  * deadline. */
@@ -75,6 +78,8 @@ struct hconn_protocol {
     bool (*on_eof)(struct hconn *c);
     /* What is it waiting for, now that all output was sent? */
     enum hconn_wait (*waits)(const struct hconn *c);
+    /* Its attached exchanges, by their link, the oldest first. */
+    const struct list *(*exchanges)(const struct hconn *c);
     /* Finish what was begun, take on nothing new, then close. */
     void (*drain)(struct hconn *c);
     /* The connection ends: exchanges are gone; free state. */
@@ -108,6 +113,10 @@ struct hconn {
     struct source *source;   /* that it counts for; NULL = none */
     struct share login;      /* counts it for the user who was welcomed on it */
     size_t moved;            /* bytes sent since the last progress */
+    uint64_t written;        /* bytes sent in all */
+    uint64_t delivered;      /* of those, when a deadline last passed */
+    uint64_t probe_ms;       /* when to check next that the client's host is there */
+    struct traffic traffic;  /* its requests are numbered by received_ns */
 
     bool reading, writing; /* its events are on */
     bool opening;          /* the io: a handshake has to end first */

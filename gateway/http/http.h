@@ -25,6 +25,7 @@
 
 struct gateway_thread;
 struct http_stream;
+struct traffic;
 
 enum http_method {
     HTTP_GET,
@@ -175,6 +176,11 @@ void http_release(struct http_exchange *x);
 /* Until another client sends something, serve this one as if it were alone: poll for its
  * next request, and run its writes inline [architecture#inline-execution]. */
 void http_favor_client(struct http_exchange *x);
+
+/* Whether the body may be too large to arrive together with the headers. */
+bool http_may_upload_slowly(const struct http_exchange *x);
+/* Of the connection of x, in which its number is received_ns. NULL: the client has left. */
+struct traffic *http_traffic(struct http_exchange *x);
 
 /* What is done with the body of a request, once it is known who sends it. */
 struct http_body_rule {

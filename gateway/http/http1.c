@@ -851,11 +851,17 @@ static void http1_fini(struct hconn *c)
     c->state = NULL;
 }
 
+static const struct list *http1_exchanges(const struct hconn *c)
+{
+    return &http1_of(c)->queue;
+}
+
 static const struct hconn_protocol http1_protocol = {
     .input = http1_input,
     .output = http1_output,
     .on_eof = http1_on_eof,
     .waits = http1_waits,
+    .exchanges = http1_exchanges,
     .drain = http1_drain,
     .fini = http1_fini,
 };

@@ -28,9 +28,12 @@ enum {
     STREAMS_MAX = 100, /* no fewer (RFC 9113, 6.5.2): each may have an unread answer */
     AHEAD_MAX = 16 * STREAM_PIECE, /* of all answers, but for a piece of each */
     FIRST_WINDOW = 64 * 1024 - 1,  /* of a stream, while nobody knows who sends ... */
-    STREAM_WINDOW = 1024 * 1024,   /* ... and when its body is wanted */
-    SMALL_BODY = 8 * 1024,         /* not worth a WINDOW_UPDATE frame */
-    CONN_WINDOW = 4 * 1024 * 1024,
+    /* ... and when its body is wanted. It is then charged to the budget as it arrives, so
+     * this bounds only what is in flight: 8 MiB or more per round trip. */
+    STREAM_WINDOW = 16 * 1024 * 1024,
+    SMALL_BODY = 8 * 1024, /* not worth a WINDOW_UPDATE frame */
+    CONN_WINDOW = STREAM_WINDOW,
+    REPORT_MS = 200,         /* between signs of life during an upload */
     UNSENT_MAX = 128 * 1024, /* frames made before the client takes them */
     RESETS_BURST = 500,      /* streams a client may reset at once ... */
     RESETS_PER_S = 33,       /* ... and in the long run */
@@ -70,6 +73,7 @@ struct http2 {
     uint64_t lists_bytes; /* of the streams' header lists */
     double resets_left;
     uint64_t resets_ms; /* when that was so */
+    uint64_t report_ms; /* when the next sign of life is due */
     enum http2_drain drain;
     struct event *drain_timer; /* owned; NULL before the drain */
     bool quiet;                /* no stream and no input since the drain began */
@@ -434,6 +438,17 @@ static bool http2_begin_request(struct hconn *c, struct exchange *e, bool has_bo
     return e->asking || http2_begin_body(c, e);
 }
 
+/* A client's ping waits behind its upload, and on a slow link a large window is seldom
+ * renewed. Without another frame, the client would take this node for dead. */
+static void http2_report_progress(struct hconn *c)
+{
+    struct http2 *h = http2_of(c);
+
+    if (c->set->now_ms < h->report_ms) return;
+    h->report_ms = c->set->now_ms + REPORT_MS;
+    (void)nghttp2_submit_window_update(h->session, NGHTTP2_FLAG_NONE, 0, 1);
+}
+
 static int http2_on_data(nghttp2_session *session, uint8_t flags, int32_t stream,
                          const uint8_t *data, size_t len, void *arg)
 {
@@ -449,7 +464,10 @@ static int http2_on_data(nghttp2_session *session, uint8_t flags, int32_t stream
     if (!e || (e->x.answered && !e->rule.duplex)) return 0;
     http2_moved(http2_of(c), e, len);
     err = http_exchange_body(e, data, len, &why);
-    if (e->x.request.body_size > SMALL_BODY) http2_widen(http2_of(c), e);
+    if (e->x.request.body_size > SMALL_BODY) {
+        http2_widen(http2_of(c), e);
+        http2_report_progress(c);
+    }
     if (err && !e->x.answered) http_exchange_body_failed(e, &why);
     return 0;
 }
@@ -672,11 +690,17 @@ static void http2_fini(struct hconn *c)
     c->state = NULL;
 }
 
+static const struct list *http2_exchanges(const struct hconn *c)
+{
+    return &http2_of(c)->streams;
+}
+
 static const struct hconn_protocol http2_protocol = {
     .input = http2_input,
     .output = http2_output,
     .on_eof = http2_on_eof,
     .waits = http2_waits,
+    .exchanges = http2_exchanges,
     .drain = http2_drain,
     .fini = http2_fini,
 };

@@ -20,7 +20,6 @@
 #include <event2/event.h>
 #include <netdb.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -34,6 +33,7 @@
 #include "core/base/logger.h"
 #include "core/base/rand.h"
 #include "core/base/runner.h"
+#include "core/base/tcp.h"
 #include "core/db/sql/rules.h"
 #include "gateway/http/app.h"
 #include "gateway/http/aside.h"
@@ -416,8 +416,7 @@ static enum err server_bind_one(int *out, const struct addrinfo *ai, bool any,
     fd = socket(ai->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) return server_bind_failed(why, text, call);
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on,
-               sizeof on); /* accepted ones inherit it */
+    tcp_configure(fd);
     if (ai->ai_family == AF_INET6 && any)
         setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
     call = "bind";

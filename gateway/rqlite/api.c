@@ -64,6 +64,7 @@ static void api_deliver(struct mail *m, void *taker)
 
     (void)taker;
     if (a->sql) slow_log(a->x, &a->c.base, a->sql->list, a->sql->n, a->sink.rows);
+    backend_finish(a->x, &a->c.base);
     a->answer(a);
     api_call_end(a);
 }

@@ -102,7 +102,9 @@ void api_answer_results(struct api_call *a, uint64_t raft_index);
 void api_respond_results(struct api_call *a, struct http_response r,
                          struct json_envelope *envelope);
 
-/* connection.c.  Serve a request with the parameter connection, with the permissions of its
+/* connection.c. Before the body: if the headers name a transaction, backend_expect() it. */
+void api_expect_upload(struct http_exchange *x);
+/* Serve a request with the parameter connection, with the permissions of its
  * endpoint. */
 void api_connection(struct http_exchange *x, const struct params *p,
                     const struct api_endpoint *endpoint, uint32_t permissions);

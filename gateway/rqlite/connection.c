@@ -162,6 +162,37 @@ static enum err connection_read(struct json_call *c, const struct params *p)
     return e ? e : sql_call_start(&c->sql);
 }
 
+/* The token in a connection's state; "" if there is none. Errors are reported later. */
+static const char *connection_token(struct http_exchange *x, struct param_text text)
+{
+    Rqlite__ConnectionState state;
+    const char *user, *password;
+    uint8_t *bytes = arena_alloc(&x->arena, text.n);
+    ptrdiff_t len = bytes ? base64_decode(bytes, text.n, text.s, text.n, BASE64_URL) : 0;
+    struct why why;
+
+    auth_credentials(x, &user, &password);
+    if (len <= 0 || state_decode(&state, (ProtobufCBinaryData){(size_t)len, bytes}, 0,
+                                 user, &x->arena, &why))
+        return "";
+    return state.token;
+}
+
+void api_expect_upload(struct http_exchange *x)
+{
+    const char *header = http_header(&x->request, API_TX);
+    struct params p;
+    struct why why;
+
+    if (params_parse(&p, x->request.query, &x->arena, &why)) return;
+    if (params_has(&p, PARAM_connection))
+        backend_expect(x, connection_token(x, params_text(&p, PARAM_connection)));
+    else if (params_has(&p, PARAM_tx))
+        backend_expect(x, params_text(&p, PARAM_tx).s);
+    else if (header)
+        backend_expect(x, header);
+}
+
 /* False: x has its response. */
 static bool connection_prepare(struct json_call *c, const struct params *p,
                                uint32_t permissions)

@@ -272,6 +272,7 @@ static void route_admit(struct http_exchange *x, void *arg)
         if (kind != HTTP_BODY_NONE)
             *a->rule =
                 (struct http_body_rule){.kind = kind, .max = route_body_max(a->route, o)};
+        if (kind == HTTP_BODY_MEMORY && http_may_upload_slowly(x)) api_expect_upload(x);
     }
     if (!a->now) http_admitted(x);
 }

@@ -9,6 +9,7 @@
 
 #include "core/base/conn_settings.h"
 #include "core/base/mutation.h"
+#include "core/cluster/router/presence.h"
 #include "core/fsm/apply/statements.h"
 #include "core/node/runtime/node.h"
 #include "core/net/rpc/client.h"
@@ -39,6 +40,7 @@ static void forward_forget_serial(struct forward *f)
 
 static void forward_free(struct forward *f)
 {
+    presence_release(f->beat);
     forward_bulk_fini(f);
     budget_share_end(&f->memory);
     results_reader_fini(&f->results);
@@ -769,6 +771,22 @@ static void forward_time_out_pieces(struct router *router)
     }
 }
 
+/* Heartbeats take the connection for small calls, so they overtake the request. */
+static void forward_send_heartbeats(struct router *router)
+{
+    const uint64_t now_ms = router_now_ms(router);
+
+    for (struct list *l = router->forwards.next; l != &router->forwards; l = l->next) {
+        struct forward *f = LIST_ITEM(l, struct forward, link);
+
+        if (!f->large || f->request->kind != REQUEST_TRANSACT || !f->exchange ||
+            now_ms < f->beat_ms)
+            continue;
+        f->beat_ms = now_ms + PRESENCE_INTERVAL_MS;
+        presence_beat_for(&f->beat, LIST_ITEM(f->request, struct request_query, base));
+    }
+}
+
 bool forwards_tick(struct router *router)
 {
     bool more = false;
@@ -776,6 +794,7 @@ bool forwards_tick(struct router *router)
     forward_wake_waiting(router);
     forward_look_after_reads(router);
     forward_time_out_pieces(router);
+    forward_send_heartbeats(router);
     for (struct list *l = router->forwards.next; l != &router->forwards && !more;
          l = l->next)
         more = forward_in_pieces(LIST_ITEM(l, struct forward, link)) ||

@@ -40,7 +40,9 @@ struct forward {
     uint64_t cancel_ms;   /* when the request was first seen to be cancelled, or 0 */
     uint64_t until_ms;    /* of this exchange; bulk: unless something moves */
     uint64_t patience_ms; /* until then look for who leads now */
-    struct why last;      /* how the last exchange failed */
+    struct presence_beat *beat; /* for its transaction, while a large request is sent */
+    uint64_t beat_ms;           /* when the next is due */
+    struct why last;            /* how the last exchange failed */
 
     struct results_reader results; /* the spool's, while it has a job */
     struct share memory;           /* of router->results, for a large message */

@@ -28,6 +28,7 @@
 #include "core/cluster/router/activity.h"
 #include "core/cluster/router/kinds.h"
 #include "core/cluster/router/permit.h"
+#include "core/cluster/router/presence.h"
 #include "core/fsm/apply/command.h"
 #include "core/fsm/apply/once.h"
 
@@ -391,6 +392,15 @@ static void serve_set_outcome(struct answer *a, const struct work *w)
     }
 }
 
+void serve_update_presence(struct work *w, const struct request *q)
+{
+    struct presence_link link = {.base = w->router->base};
+
+    if (q->kind != REQUEST_TRANSACT || w->refused || !w->answer->call) return;
+    link.traffic = net_call_traffic(w->answer->call, &link.request);
+    presence_update(w->router, link, (const struct request_query *)q);
+}
+
 /* The answer lives on with what is still to be sent; the work is over. */
 static void serve_finish(struct work *w)
 {
@@ -398,6 +408,7 @@ static void serve_finish(struct work *w)
     struct answers *table = &w->router->answers;
     bool wanted;
 
+    serve_update_presence(w, &w->u.base);
     serve_set_outcome(a, w);
     if (a->code == ERR_OK || w->streams) {
         a->pieces = w->pieces;

@@ -79,6 +79,8 @@ void serve_load(struct router *router, struct net_call *c, int fd, uint64_t size
 
 /* Node thread, with no statement running: drop unsent results and reset the writer. */
 void serve_discard_results(struct work *w);
+/* Node thread: q, a request on behalf of w, is done. */
+void serve_update_presence(struct work *w, const struct request *q);
 /* Why the writer has failed. */
 const char *serve_words_of(enum err e);
 

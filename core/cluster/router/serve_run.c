@@ -114,8 +114,11 @@ static void serve_run_advance(struct serve_run *run)
 
 static void serve_run_deliver(struct mail *m, void *node)
 {
+    struct serve_run *run = LIST_ITEM(m, struct serve_run, call.request.base.mail);
+
     (void)node;
-    serve_run_advance(LIST_ITEM(m, struct serve_run, call.request.base.mail));
+    serve_update_presence(run->work, &run->call.request.base);
+    serve_run_advance(run);
 }
 
 /* On any thread. */

@@ -465,6 +465,8 @@ static bool serve_must_announce(const struct visit *v)
     struct transaction *t = v->t;
 
     if (!q->heartbeat || t->state != TX_OPEN || !t->db) return false;
+    /* A node has sent it on behalf of a client, which may be unable to replay. */
+    if (v->req->n == 0 && !q->conn_settings) return false;
     /* A client that cannot write must not delay writers by claiming a replay. */
     if (!t->replayable && (t->leased || (q->replay && q->tx_writes) ||
                            private_has_written(t->db) || private_changed_temp(t->db))) {

@@ -14,6 +14,7 @@
 
 #include "core/base/bytes.h"
 #include "core/base/crc32c.h"
+#include "core/base/tcp.h"
 #include "core/net/rpc/secure.h"
 #include "core/net/tls/seal.h"
 
@@ -50,6 +51,7 @@ static void conn_close_now(struct conn *c)
     if (c->state == CONN_CLOSED) return;
     c->state = CONN_CLOSED;
     c->net->stats.connections--;
+    traffic_close(&c->traffic);
     event_del(&c->flush);
     event_del(&c->timer);
     budget_share_end(&c->memory);
@@ -815,6 +817,8 @@ static void conn_on_input(void *arg, struct evbuffer *in)
     if (!c->heard_preface && !conn_take_preface(c, in)) return;
     do conn_pass_over(c, in);
     while (c->pass_over == 0 && c->state < CONN_LINGER && conn_take_frame(c, in));
+    c->in_frame = evbuffer_get_length(in) > 0;
+    traffic_note_input(&c->traffic);
     liveness_report(c);
 }
 
@@ -871,11 +875,8 @@ static enum err conn_encrypt(struct conn *c, int fd, const char *host, struct wh
 static void conn_allow_for_distance(struct conn *c)
 {
     enum { ROUND_TRIPS = 4 };
-    struct tcp_info info = {0};
-    socklen_t len = sizeof info;
 
-    (void)getsockopt(conn_fd(c), IPPROTO_TCP, TCP_INFO, &info, &len);
-    c->handshake_ms = ROUND_TRIPS * (info.tcpi_rtt / 1000);
+    c->handshake_ms = ROUND_TRIPS * tcp_round_trip_ms(conn_fd(c));
     if (net_now_ms() + c->handshake_ms > c->live.timer_ms)
         (void)net_arm(&c->timer, c->handshake_ms);
 }
@@ -1072,13 +1073,6 @@ static enum err conn_encrypt(struct conn *c, int fd, const char *host, struct wh
                       why);
 }
 
-static void conn_no_delay(int fd)
-{
-    int on = 1;
-
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-}
-
 static enum err conn_new(struct conn **out, struct net *n, int fd, uint64_t open_ms,
                          const struct conn_ops *ops, void *owner, struct why *why)
 {
@@ -1160,7 +1154,7 @@ enum err conn_accept(struct conn **out, struct net *n, int fd,
     c->accepted_ms = net_now_ms();
     c->state = CONN_HELLO;
     resolve_print(from, c->peer->remote, sizeof c->peer->remote);
-    conn_no_delay(fd);
+    tcp_configure(fd);
     if (c->bev) bufferevent_enable(c->bev, EV_READ);
     n->stats.accepted++;
     return ERR_OK;
@@ -1187,7 +1181,7 @@ enum err conn_dial(struct conn **out, struct net *n, const struct net_address *t
         conn_free(c);
         return why ? (why->code = ERR_UNREACHABLE) : ERR_UNREACHABLE;
     }
-    conn_no_delay(bufferevent_getfd(c->bev));
+    tcp_configure(bufferevent_getfd(c->bev));
     *out = c;
     return ERR_OK;
 }

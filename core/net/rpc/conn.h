@@ -28,6 +28,7 @@
 #include <event2/event_struct.h>
 
 #include "core/base/map.h"
+#include "core/base/traffic.h"
 #include "core/net/rpc/internal.h"
 #include "core/net/rpc/liveness.h"
 #include "core/net/rpc/prove.h"
@@ -121,8 +122,11 @@ struct conn {
     uint64_t
         source; /* accepted: the address it came from, or the network; not the port */
     uint64_t accepted_ms;
-    uint64_t user;    /* accepted: a hash of who was welcomed on it */
-    uint32_t next_id; /* dialer: of the next call */
+    uint64_t user;          /* accepted: a hash of who was welcomed on it */
+    uint32_t next_id;       /* dialer: of the next call */
+    struct traffic traffic; /* accepted: its requests are numbered by their streams */
+    uint64_t messages_in;   /* complete ones */
+    bool in_frame;          /* one has partly arrived */
     struct later later;
 };
 

@@ -32,6 +32,7 @@ struct net {
     struct net_limits limits;
     /* What others make us keep, by who they are (conn_move()). */
     struct budget clients, readers, members;
+    size_t window_growth; /* of all streams */
     struct net_stats stats;
     struct net_hello hello;      /* ours, but for the class and what keys has to say */
     const struct net_keys *keys; /* borrowed; may be NULL */

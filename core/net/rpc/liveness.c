@@ -1,16 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/net/rpc/liveness.h"
 
-#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/param.h>
 #include <sys/socket.h>
 
 #include "core/base/bytes.h"
 #include "core/base/mutation.h"
+#include "core/base/tcp.h"
 #include "core/net/rpc/conn.h"
 
 enum {
@@ -73,11 +72,8 @@ void liveness_on_sent(struct conn *c)
 /* The output that the peer's TCP has acknowledged. TLS makes it slightly too small. */
 static int64_t liveness_delivered(const struct conn *c)
 {
-    int unacknowledged = 0;
-
-    if (!mutation_made(NODE_MUT_PROGRESS_UNREPORTED))
-        (void)ioctl(conn_fd(c), SIOCOUTQ, &unacknowledged);
-    return (int64_t)conn_flushed(c) - unacknowledged;
+    if (mutation_made(NODE_MUT_PROGRESS_UNREPORTED)) return (int64_t)conn_flushed(c);
+    return (int64_t)conn_flushed(c) - (int64_t)tcp_unacknowledged(conn_fd(c));
 }
 
 static void liveness_await_pong(struct conn *c, uint64_t now_ms)

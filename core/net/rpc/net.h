@@ -44,7 +44,7 @@ struct net_limits {           /* 0 = the default in brackets; for connections it
                                  call at the receiver [256 MiB] */
     size_t window_bytes;     /* of unread messages per stream that a peer may send us, and
                                 then     the rest of the message it has begun; not on NET_RAFT
-                                [512 KiB] */
+                                [512 KiB].  It may grow (stream.h) */
     size_t high_water_bytes; /* queued on a connection: nothing is "writable" any more [1
                                 MiB] */
     size_t max_queued_bytes; /* queued on a connection: sends are refused with ERR_BUSY

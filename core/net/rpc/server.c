@@ -862,6 +862,16 @@ void net_call_unname(struct net_call *c)
     c->meta.user = c->meta.password = NULL;
 }
 
+struct traffic *net_call_traffic(struct net_call *c, uint64_t *request)
+{
+    struct conn *conn = c->stream.conn;
+
+    if (!conn || conn->state != CONN_OPEN) return NULL;
+    *request = c->stream.id;
+    conn->traffic.ops = &stream_traffic_ops;
+    return &conn->traffic;
+}
+
 const struct net_peer *net_call_peer(const struct net_call *c)
 {
     return c->peer;

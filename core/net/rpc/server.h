@@ -28,6 +28,7 @@
 struct budget;
 struct net_server; /* opaque */
 struct net_call;   /* opaque */
+struct traffic;
 
 /* What a handler wants to know later; any may be NULL. */
 struct net_call_events {
@@ -113,6 +114,8 @@ const struct net_meta *net_call_meta(const struct net_call *c);
 /* It is not the user that the call names: nobody is to go by that [T1]. */
 void net_call_unname(struct net_call *c);
 const struct net_peer *net_call_peer(const struct net_call *c);
+/* Of its connection, in which *request is its number. NULL: the caller has left. */
+struct traffic *net_call_traffic(struct net_call *c, uint64_t *request);
 /* Of whose memory it is what the call wants kept; NULL: a voter's, who has counted it
  * where it came from. */
 struct budget *net_call_budget(const struct net_call *c);

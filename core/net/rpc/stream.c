@@ -4,10 +4,20 @@
 #include <event2/buffer.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "core/base/bytes.h"
+#include "core/base/tcp.h"
 
 enum { HELD_BYTES = 160 }; /* of memory, for a message that waits, besides its own */
+enum {
+    LONG_LINK_MS = 2,
+    LONG_TRANSFER_WINDOWS = 8,
+    WINDOW_FACTOR_MAX = 16, /* of window_bytes */
+    GROWTH_PER_BYTE = 3,    /* that was taken; faster than TCP's slow start */
+    GROWTH_SHARE = 16,      /* all growth is at most this fraction of client_bytes */
+    SLOW_MS = 1000          /* for half of window_bytes: such a stream needs no growth */
+};
 
 struct held { /* a whole message that waits */
     struct list link;
@@ -60,6 +70,8 @@ void stream_detach(struct stream *s)
     if (s->conn) {
         while (!list_empty(&s->held)) stream_free_held(stream_take_held(s));
         s->conn->kept -= s->partial.len;
+        s->conn->net->window_growth -= s->growth;
+        s->growth = 0;
         (void)map_remove(&s->conn->by_id, &s->id, sizeof s->id);
         list_remove(&s->link);
         list_remove(&s->waiting);
@@ -171,6 +183,7 @@ enum err stream_send(struct stream *s, const struct frame *first, const void *he
         e = stream_pack_and_cut(s, &f, head, head_len, body->message, len);
     if (e) return e;
     s->may_send -= (int64_t)len;
+    s->sent += len;
     if (first->flags & FRAME_LAST) s->last_out = true;
     s->conn->net->stats.messages_out++;
     return ERR_OK;
@@ -191,6 +204,37 @@ enum err stream_receive_window(struct stream *s, uint32_t bytes, struct why *why
 
 /* --- in --------------------------------------------------------------------------- */
 
+/* A proxy hides the length of a link, so a long transfer qualifies too. */
+static bool stream_may_grow(const struct stream *s)
+{
+    return s->conn->place != CONN_GUEST &&
+           (s->received > s->conn->net->limits.window_bytes * LONG_TRANSFER_WINDOWS ||
+            tcp_round_trip_ms(conn_fd(s->conn)) >= LONG_LINK_MS);
+}
+
+/* Grows or shrinks the window, by changing what is owed. */
+static void stream_resize_window(struct stream *s)
+{
+    struct net *n = s->conn->net;
+    const uint64_t now_ms = net_now_ms(), base = n->limits.window_bytes;
+    const uint64_t limit = MIN(base * WINDOW_FACTOR_MAX, INT32_MAX);
+    int64_t change = 0;
+
+    if (s->credit_ms && now_ms - s->credit_ms >= SLOW_MS) {
+        change = -(int64_t)MIN(s->growth, s->owed / 2);
+    } else if (s->starved && stream_may_grow(s)) {
+        const uint64_t spare = n->limits.client_bytes / GROWTH_SHARE - n->window_growth;
+        const uint64_t wanted = (uint64_t)s->owed * GROWTH_PER_BYTE;
+
+        change = (int64_t)MIN(wanted, MIN(spare, limit - base - s->growth));
+    }
+    s->owed += (uint32_t)change;
+    s->growth += (uint32_t)change;
+    n->window_growth += (size_t)change;
+    s->credit_ms = now_ms;
+    s->starved = false;
+}
+
 /* Give back what the user has taken, not in crumbs. */
 static void stream_give_back(struct stream *s)
 {
@@ -199,6 +243,7 @@ static void stream_give_back(struct stream *s)
 
     if (s->conn == NULL || !stream_windowed(s) || s->last_in) return;
     if (s->owed < s->conn->net->limits.window_bytes / 2) return;
+    stream_resize_window(s);
     put_le32(body, s->owed);
     s->may_come += s->owed;
     s->owed = 0;
@@ -289,6 +334,9 @@ enum err stream_receive(struct stream *s, const struct frame *f, struct evbuffer
     if (e) return e;
     s->may_come -= (int64_t)len;
     s->in_message = more;
+    s->conn->messages_in += !more;
+    s->starved |= !s->paused && list_empty(&s->held);
+    s->received += len;
     if (f->flags & FRAME_LAST) s->last_in = true;
 
     if (!more && s->partial.len == 0 && !s->paused && !s->delivering &&
@@ -331,3 +379,31 @@ void stream_resume(struct stream *s)
     stream_give_back(s);
     stream_pump(s);
 }
+
+/* --- traffic ---------------------------------------------------------------------- */
+
+/* A sender does not interleave messages, so at most one is incomplete. Another node's belong
+ * to many clients, and it reports their presence itself. */
+static void stream_inspect(struct traffic *t, struct traffic_state *out)
+{
+    const struct conn *c = LIST_ITEM(t, struct conn, traffic);
+    bool uploads = c->in_frame;
+
+    *out = (struct traffic_state){
+        .fd = conn_fd(c), .queued = c->queued, .written = conn_flushed(c)};
+    if (c->place != CONN_CLIENT) return;
+    for (struct list *l = c->streams.next; !uploads && l != &c->streams; l = l->next)
+        uploads = LIST_ITEM(l, struct stream, link)->in_message;
+    if (uploads) out->oldest_upload = out->newest_upload = c->messages_in + 1;
+}
+
+static bool stream_response(struct traffic *t, uint64_t request, uint64_t *bytes)
+{
+    const struct stream *s =
+        stream_find(LIST_ITEM(t, struct conn, traffic), (uint32_t)request);
+
+    if (s) *bytes = s->sent;
+    return s != NULL;
+}
+
+const struct traffic_ops stream_traffic_ops = {stream_inspect, stream_response};

@@ -7,6 +7,9 @@
  * the whole message counts against it.  Who receives gives bytes back when the user has
  * taken them.  So a stream costs its receiver at most a window and a message, and there
  * is no deadlock for a message larger than the window.  NET_RAFT has no windows.
+ *
+ * The window grows while the user takes messages faster than they arrive, so that a long
+ * link is filled. All streams of an endpoint share one allowance for that growth.
  */
 #ifndef CORE_NET_STREAM_H
 #define CORE_NET_STREAM_H
@@ -29,15 +32,19 @@ struct stream {
     struct conn *conn; /* NULL: not, or no more, on a connection */
     const struct stream_ops *ops;
     uint32_t id;
-    struct list link;    /* in conn->streams */
-    struct list waiting; /* in conn->waiting, or nowhere */
-    int64_t may_send;    /* bytes; a message may begin while above 0 */
-    int64_t may_come;    /* the same for the other side */
-    uint32_t owed;       /* of may_come: taken by the user, not yet told */
-    struct buf partial;  /* owned; the message being put together */
-    struct list held;    /* whole messages that wait for stream_resume() */
-    bool brief;          /* no message that comes has more than NET_BRIEF_BYTES */
-    bool in_message;     /* the next frame continues one */
+    struct list link;        /* in conn->streams */
+    struct list waiting;     /* in conn->waiting, or nowhere */
+    int64_t may_send;        /* bytes; a message may begin while above 0 */
+    int64_t may_come;        /* the same for the other side */
+    uint32_t owed;           /* of may_come: taken by the user, not yet told */
+    uint32_t growth;         /* of the window, beyond window_bytes */
+    uint64_t credit_ms;      /* when bytes were last given back; 0: never */
+    bool starved;            /* since then, the user has had to wait for a message */
+    uint64_t sent, received; /* bytes of messages */
+    struct buf partial;      /* owned; the message being put together */
+    struct list held;        /* whole messages that wait for stream_resume() */
+    bool brief;              /* no message that comes has more than NET_BRIEF_BYTES */
+    bool in_message;         /* the next frame continues one */
     bool paused, delivering;
     bool last_in;   /* the peer has sent its last message */
     bool last_told; /* and on_last() was called */
@@ -86,5 +93,8 @@ void stream_resume(struct stream *s);
 
 /* Tell streams that wait for it that they may send; for conn_ops. */
 void stream_wake(struct conn *c);
+
+/* For the traffic of an accepted connection. */
+extern const struct traffic_ops stream_traffic_ops;
 
 #endif

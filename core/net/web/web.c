@@ -361,6 +361,7 @@ static enum err web_set_up(struct web_exchange *x, struct why *why)
     enum err e;
 
     libcurl.easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
+    libcurl.easy_setopt(c, CURLOPT_TCP_KEEPALIVE, 1L);
     libcurl.easy_setopt(c, CURLOPT_QUICK_EXIT,
                         1L); /* a lookup that hangs is left behind */
     libcurl.easy_setopt(c, CURLOPT_PATH_AS_IS, 1L);

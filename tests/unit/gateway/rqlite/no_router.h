@@ -18,6 +18,12 @@ bool router_has_leader(struct router *router, struct why *why)
     return false;
 }
 
+bool router_has_older_nodes(struct router *router, uint32_t rules)
+{
+    (void)router, (void)rules;
+    return true; /* so there are no heartbeats */
+}
+
 bool router_is_lenient_on_temp_loss(struct router *router)
 {
     (void)router;

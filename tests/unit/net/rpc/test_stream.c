@@ -238,6 +238,57 @@ static void a_slow_taker_stops_the_sender(void **state)
     world_close(&w);
 }
 
+/* How many chunks the sender gets ahead of a taker that was fast and then stops. */
+static int lead_after_a_fast_start(struct world *w, struct net_request **r)
+{
+    static const struct net_request_events events = {.on_message = pause_after_each,
+                                                     .on_done = outcome_on_done};
+    Rqlite__BackupRequest backup = RQLITE__BACKUP_REQUEST__INIT;
+    struct net_request_options o = ask(&one_way, NET_DATABASE_BACKUP, &backup, &slow.got);
+
+    o.events = &events;
+    slow.pause = false;
+    it.sent = 0;
+    it.to_send = 3000;
+    *r = start(w->channel, &o);
+    WAIT(w, slow.got.messages >= 200);
+    net_request_pause(*r);
+    for (int before = -1; before != it.sent; world_run_ms(w, 50)) before = it.sent;
+    return it.sent - (int)slow.got.messages;
+}
+
+static void a_fast_taker_gets_a_larger_window(void **state)
+{
+    struct net_request *r;
+    struct world w;
+
+    (void)state;
+    open_served(&w, NULL, NULL);
+    assert_in_range(lead_after_a_fast_start(&w, &r), (2 << 20) / CHUNK,
+                    (8 << 20) / CHUNK + 1);
+    net_request_cancel(r);
+    world_close(&w);
+}
+
+static void streams_share_a_limited_growth_and_return_it(void **state)
+{
+    enum { BASE = (512 << 10) / CHUNK + 1, GROWTH = (2 << 20) / CHUNK };
+    const struct net_limits limits = {.client_bytes = 32 << 20};
+    struct net_request *first, *second;
+    struct world w;
+
+    (void)state;
+    open_served(&w, &limits, NULL);
+    assert_in_range(lead_after_a_fast_start(&w, &first), BASE + 1, BASE + GROWTH);
+    assert_in_range(lead_after_a_fast_start(&w, &second), 1, BASE);
+    net_request_cancel(first);
+    net_request_cancel(second);
+    WAIT(&w, it.gone == 2);
+    assert_in_range(lead_after_a_fast_start(&w, &first), BASE + 1, BASE + GROWTH);
+    net_request_cancel(first);
+    world_close(&w);
+}
+
 static void the_end_comes_after_what_was_held(void **state)
 {
     static const struct net_request_events events = {.on_message = pause_after_each,
@@ -717,6 +768,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_answer_streams_in_order_and_in_full),
         cmocka_unit_test(a_slow_taker_stops_the_sender),
+        cmocka_unit_test(a_fast_taker_gets_a_larger_window),
+        cmocka_unit_test(streams_share_a_limited_growth_and_return_it),
         cmocka_unit_test(the_end_comes_after_what_was_held),
         cmocka_unit_test(a_cancelled_stream_stops_its_sender),
         CLEAR_TEXT_TEST(a_peer_that_does_not_read_costs_bounded_memory),
