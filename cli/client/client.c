@@ -20,6 +20,7 @@
 #include "core/base/clock.h"
 #include "core/base/logger.h"
 #include "core/base/rand.h"
+#include "core/base/tcp.h"
 #include "core/base/text.h"
 #include "version.h"
 
@@ -435,6 +436,9 @@ static void client_set_common(struct exchange *x)
     uint64_t timeout_ms = client_timeout_of(c, x->request);
 
     curl_easy_setopt(c->easy, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(c->easy, CURLOPT_TCP_KEEPALIVE, 1L);
+    curl_easy_setopt(c->easy, CURLOPT_TCP_KEEPIDLE, (long)TCP_KEEPALIVE_S);
+    curl_easy_setopt(c->easy, CURLOPT_TCP_KEEPINTVL, (long)TCP_KEEPALIVE_S);
     curl_easy_setopt(c->easy, CURLOPT_DNS_CACHE_TIMEOUT, 0L);
     curl_easy_setopt(c->easy, CURLOPT_ERRORBUFFER, c->error);
     curl_easy_setopt(c->easy, CURLOPT_USERAGENT, "rqlite/" RQ_VERSION);
@@ -752,6 +756,13 @@ static enum err client_send_to(struct client *c, const char *url,
         curl_easy_getinfo(c->easy, CURLINFO_SIZE_DOWNLOAD_T, &come);
         if (request->streams && come > 0 && e == ERR_UNREACHABLE)
             e = why_set(why, ERR_IO, "only a part has come, and the end is missing");
+        if (code == CURLE_OPERATION_TIMEDOUT && come > 0 && !request->download) {
+            const struct why cause = *why;
+
+            (void)why_set(
+                why, e, "%.400s; %lld bytes had arrived, but -t limits the whole request",
+                cause.text, (long long)come);
+        }
     }
     if (!e) {
         curl_easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, &status);

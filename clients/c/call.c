@@ -222,10 +222,21 @@ static void call_tx_attempt_failed(struct rqlite_call *c, const struct net_resul
     call_place_later(c);
 }
 
+enum { CLOCK_SLACK_NS = 20000000 }; /* the event loop's clock is coarser than ours */
+
 static void call_on_done(struct net_request *r, const struct net_result *result)
 {
     struct rqlite_call *c = net_request_user(r);
+    struct net_result expired;
 
+    if (result->why.code == ERR_TIMEOUT &&
+        client_now_ns() + CLOCK_SLACK_NS >= c->deadline_ns) {
+        expired = *result;
+        (void)why_set(&expired.why, ERR_TIMEOUT,
+                      "%.400s; timeout_ms limits the whole call, including its transfer",
+                      result->why.text);
+        result = &expired;
+    }
     c->request = NULL;
     c->answer.message = NULL;
     if (c->conn && conn_handle_failure(c, result)) return;

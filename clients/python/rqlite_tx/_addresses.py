@@ -3,12 +3,24 @@
 from __future__ import annotations
 
 import socket
+from contextlib import suppress
 from time import monotonic
 from typing import Any
 
+_KEEPALIVE_SECONDS = 15
 _AVOID_SECONDS = 300
 
 _failed_at: dict[tuple[str, int], float] = {}
+
+
+def _keep_alive(connected: socket.socket) -> socket.socket:
+    """Keep firewalls from forgetting an idle connection, as far as the system supports it."""
+    with suppress(OSError):
+        connected.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        for name in ("TCP_KEEPIDLE", "TCP_KEEPALIVE", "TCP_KEEPINTVL"):  # macOS has the second for the first
+            if hasattr(socket, name):
+                connected.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), _KEEPALIVE_SECONDS)
+    return connected
 
 
 class Addresses:
@@ -30,7 +42,7 @@ class Addresses:
         while True:
             self._current, self.alternatives = order.pop(0), len(order)
             try:
-                return socket.create_connection(self._current, *options)
+                return _keep_alive(socket.create_connection(self._current, *options))
             except OSError:
                 self.avoid_current()
                 if not order:

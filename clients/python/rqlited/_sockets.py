@@ -17,6 +17,17 @@ if os.name == "posix":
 #: The longest wait of send() and receive(), in seconds.
 TICK = 1.0
 _READ_BYTES = 65536
+_KEEPALIVE_SECONDS = 15  # shorter than the idle limits of firewalls
+
+
+def _configure(connected: Any) -> None:
+    """Set TCP_NODELAY, and keepalive as far as the system supports it."""
+    connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    with suppress(OSError):
+        connected.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        for name in ("TCP_KEEPIDLE", "TCP_KEEPALIVE", "TCP_KEEPINTVL"):  # macOS has the second for the first
+            if hasattr(socket, name):
+                connected.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), _KEEPALIVE_SECONDS)
 
 
 async def _within(timeout: float | None, operation: Awaitable[Any]) -> Any:
@@ -40,7 +51,7 @@ class BlockingSocket:
     @classmethod
     async def open(cls, address: tuple[str, int], tls: ssl.SSLContext | None, name: str, timeout: float | None) -> BlockingSocket:
         self = cls(socket.create_connection(address, timeout))
-        self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        _configure(self._socket)
         if tls:
             self._socket = tls.wrap_socket(self._socket, server_hostname=name)
         elif os.name == "posix":
@@ -119,6 +130,8 @@ class AsyncSocket(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = transport
+        with suppress(OSError):  # the peer may have closed it already
+            _configure(transport.get_extra_info("socket"))
 
     def data_received(self, data: bytes) -> None:
         self._chunks.append(data)

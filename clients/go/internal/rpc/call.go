@@ -21,6 +21,7 @@ import (
 const (
 	prefixBytes    = 5 // a compression flag and the message's length
 	creditBytes    = 32 << 10
+	growthFactor   = 3 // of the window, per byte read; faster than TCP's slow start
 	flushBytes     = 64 << 10
 	maxReusedBytes = 4 << 10
 	maxTimeoutMs   = 99_999_999 // grpc-timeout has eight digits
@@ -55,6 +56,8 @@ type Call struct {
 	id         uint32
 	windowUsed int64
 	uncredited int
+	growth     int  // of the receive window
+	starved    bool // Receive has read the socket since the last credit
 	responded  bool
 	buffer     []byte              // unread bytes
 	storage    []byte              // an array that the buffer has used
@@ -161,6 +164,7 @@ func (call *Call) Receive(ctx context.Context) ([]byte, error) {
 		if call.uncredited > streamWindow/2 { // the message may exceed the window
 			call.credit(call.uncredited)
 		}
+		call.starved = true
 		if !call.Resumable {
 			call.wait()
 		} else if ctx.Err() != nil {
@@ -175,8 +179,14 @@ func (call *Call) credit(size int) (sent bool) {
 	if size < creditBytes || call.err != nil {
 		return false
 	}
-	call.uncredited -= size
-	call.conn.framer.WriteWindowUpdate(call.id, uint32(size))
+	extra := 0
+	if call.starved {
+		if extra = maxStreamWindow - streamWindow - call.growth; extra > growthFactor*size {
+			extra = growthFactor * size
+		}
+	}
+	call.uncredited, call.growth, call.starved = call.uncredited-size, call.growth+extra, false
+	call.conn.framer.WriteWindowUpdate(call.id, uint32(size+extra))
 	call.conn.flush()
 	return true
 }
@@ -247,7 +257,7 @@ func (call *Call) handle(frame http2.Frame) error {
 	case *http2.HeadersFrame, *http2.ContinuationFrame:
 		call.handleHeaders(call.conn.decoder.fields, call.conn.decoder.endsStream)
 	case *http2.DataFrame:
-		if call.uncredited += int(f.Length); !call.responded || call.uncredited > streamWindow {
+		if call.uncredited += int(f.Length); !call.responded || call.uncredited > streamWindow+call.growth {
 			return errors.New("unexpected DATA frame")
 		}
 		if call.buffer = append(call.buffer, f.Data()...); cap(call.storage) < cap(call.buffer) && cap(call.buffer) <= maxReusedBytes {

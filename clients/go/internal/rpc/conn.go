@@ -27,8 +27,10 @@ const (
 	defaultWindow    = 65535
 	headerTableBytes = 4096
 
-	streamWindow = 1 << 20 // bounds what an unread call buffers
-	connWindow   = 1 << 30
+	// A call's window bounds what it buffers unread. It grows while the caller waits for the network.
+	streamWindow    = 1 << 20
+	maxStreamWindow = 8 << 20
+	connWindow      = 1 << 30
 	// A socket that was used this recently is assumed to be open.
 	recently = 2 * time.Millisecond
 )
@@ -66,7 +68,8 @@ func Dial(ctx context.Context, name, address string, security *tls.Config, autho
 		return nil, err
 	}
 	raw, err := stream.(*net.TCPConn).SyscallConn()
-	scheme := "http"
+	scheme, tcp := "http", &patientConn{Conn: stream}
+	stream = tcp
 	if err == nil && security != nil {
 		scheme = "https"
 		stream, err = handshake(ctx, stream, name, security.Clone())
@@ -77,6 +80,7 @@ func Dial(ctx context.Context, name, address string, security *tls.Config, autho
 	}
 	c := &Conn{nextID: 1, maxCalls: math.MaxUint32, initialWindow: defaultWindow, sendWindow: defaultWindow}
 	c.socket = socket{Conn: stream, readable: probe(raw), ping: c.ping}
+	tcp.socket = &c.socket
 	c.socket.SetReadDeadline(time.Now())
 	c.in = bufio.NewReaderSize(&c.socket, 2*frameBytes)
 	c.encoder.Encoder = hpack.NewEncoder(&c.encoder.block)

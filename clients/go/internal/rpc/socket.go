@@ -31,6 +31,37 @@ type socket struct {
 	writeDeadline time.Time
 }
 
+// A patientConn continues a write that has timed out, if the server is still receiving. The kernel wakes a writer only
+// once a third of its buffer is free, which takes long on a slow link. TLS cannot resume a write, so this is below it.
+type patientConn struct {
+	net.Conn
+	socket *socket // nil during the handshake
+}
+
+func (c *patientConn) Write(p []byte) (int, error) {
+	total, err := c.Conn.Write(p)
+	for timedOut(err) && c.socket != nil {
+		var n int
+		if n, err = c.writeWithin(p[total:], unwatchedWait); n == 0 { // a new attempt takes any room that there is
+			break
+		}
+		total += n
+		if err == nil || timedOut(err) {
+			n, err = c.writeWithin(p[total:], c.socket.maxSilence)
+			total += n
+		}
+	}
+	return total, err
+}
+
+func (c *patientConn) writeWithin(p []byte, limit time.Duration) (int, error) {
+	c.SetWriteDeadline(time.Now().Add(limit))
+	if c.socket.ctx.Err() != nil { // checked afterwards, because the watcher may just have set a deadline
+		return 0, os.ErrDeadlineExceeded
+	}
+	return c.Conn.Write(p)
+}
+
 // ContextError is ctx.Err, also if the deadline has passed but its timer has yet to fire.
 func ContextError(ctx context.Context) error {
 	if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
