@@ -189,6 +189,13 @@ static bool batch_is_cancelled(void *context)
     return source->is_cancelled && source->is_cancelled(source->context);
 }
 
+static bool batch_may_finish(void *context)
+{
+    const struct batch *batch = ((struct batch_run *)context)->batch;
+
+    return !batch->may_finish || batch->may_finish(batch->context);
+}
+
 static enum err batch_call(struct batch *batch, const char *method, struct why *why)
 {
     Pb__Request request = PB__REQUEST__INIT;
@@ -198,7 +205,8 @@ static enum err batch_call(struct batch *batch, const char *method, struct why *
                         .response_type = &pb__response__descriptor,
                         .context = &run,
                         .on_response = batch_on_response,
-                        .is_cancelled = batch_is_cancelled};
+                        .is_cancelled = batch_is_cancelled,
+                        .may_finish = batch_may_finish};
     const struct call_outcome *out = &call.outcome;
     struct nodes_retry retry = {0};
     uint64_t full_until_ms = 0;

@@ -28,6 +28,7 @@ struct batch {
     void (*on_attempt)(void *context);
     enum err (*on_row)(void *context, const struct batch_row *row, struct why *why);
     void *context;
+    bool (*may_finish)(void *context); /* optional; as in struct call */
     bool stops_when_full; /* a cluster without free space is retried only briefly */
     bool is_not_atomic;   /* for VACUUM */
 

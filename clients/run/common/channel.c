@@ -10,8 +10,17 @@
 #include "core/base/clock.h"
 #include "core/base/pb.h"
 #include "core/base/percent.h"
+#include "core/base/tcp.h"
 
-enum { PREFIX_BYTES = 5, CHUNK_BYTES = 1 << 16, WINDOW_BYTES = 4 << 20, POLL_MS = 50 };
+enum {
+    PREFIX_BYTES = 5,
+    CHUNK_BYTES = 1 << 16,
+    KEPT_BYTES = 4 << 20,
+    POLL_MS = 50,
+    HELD_POLL_MS = 2
+};
+/* Input is read only as fast as it is consumed, so a large window costs no memory here. */
+enum { WINDOW_BYTES = 16 << 20 };
 
 struct channel {
     const char *address;
@@ -20,6 +29,7 @@ struct channel {
     struct call *call; /* NULL once its stream has ended */
     struct buf request, response, frames;
     size_t request_sent;
+    int32_t held; /* the stream whose last byte is held back, or 0 */
     struct arena arena;
     uint8_t input[CHUNK_BYTES];
 };
@@ -47,8 +57,13 @@ static ssize_t channel_read_body(nghttp2_session *http, int32_t stream, uint8_t 
     struct channel *ch = context;
     size_t left = ch->request.len - ch->request_sent, n = left < cap ? left : cap;
 
-    (void)http, (void)stream, (void)source;
+    (void)http, (void)source;
     if (!ch->call) return NGHTTP2_ERR_CALLBACK_FAILURE;
+    if (n == left && ch->call->may_finish && !ch->call->may_finish(ch->call->context) &&
+        --n == 0) {
+        ch->held = stream;
+        return NGHTTP2_ERR_DEFERRED;
+    }
     memcpy(out, ch->request.data + ch->request_sent, n);
     ch->request_sent += n;
     if (n == left) {
@@ -241,23 +256,42 @@ static bool channel_submit(struct channel *ch, const struct call *call)
            nghttp2_submit_request(ch->http, NULL, headers, n, &body, NULL) > 0;
 }
 
+/* Whether fewer bytes are unacknowledged than before. */
+static bool channel_is_draining(const struct channel *ch, uint64_t *undelivered)
+{
+    const uint64_t now = *undelivered ? tcp_unacknowledged(ch->socket.fd) : 0;
+
+    if (now >= *undelivered) return false;
+    *undelivered = now;
+    return true;
+}
+
 static void channel_await(struct channel *ch, struct call *call)
 {
     uint64_t since_ms = clock_real_ms();
+    uint64_t undelivered = 0; /* of what precedes the ping */
     bool pinged = false;
 
     while (ch->call && call->outcome.status == GRPC_NO_STATUS && channel_flush(ch)) {
-        ssize_t n = channel_receive(ch, POLL_MS);
+        ssize_t n = channel_receive(ch, ch->held ? HELD_POLL_MS : POLL_MS);
         uint64_t now_ms = clock_real_ms();
 
+        if (ch->held) (void)nghttp2_session_resume_data(ch->http, ch->held);
+        ch->held = 0;
         if (n < 0 || !ch->call) return;
+        if (call->on_delivered && ch->request_sent == ch->request.len &&
+            tcp_unacknowledged(ch->socket.fd) == 0)
+            call->on_delivered(call->context);
         if (n > 0) {
             since_ms = now_ms;
             pinged = false;
-        } else if (!pinged && now_ms - since_ms > (uint64_t)config.patience_ms / 4) {
+        } else if (pinged && channel_is_draining(ch, &undelivered)) {
             since_ms = now_ms;
+        } else if (!pinged && now_ms - since_ms > (uint64_t)socket_patience_ms() / 4) {
+            since_ms = now_ms;
+            undelivered = tcp_unacknowledged(ch->socket.fd);
             pinged = !nghttp2_submit_ping(ch->http, 0, NULL);
-        } else if (now_ms - since_ms > (uint64_t)config.patience_ms) {
+        } else if (now_ms - since_ms > (uint64_t)socket_patience_ms()) {
             return;
         }
         if (call->is_cancelled && call->is_cancelled(call->context))
@@ -282,7 +316,7 @@ bool channel_call(struct channel *ch, struct call *call)
                 "%s: no gRPC response (the node may have stopped, or may require --tls "
                 "or --client-cert)",
                 ch->address);
-    if (ch->request.cap > WINDOW_BYTES) buf_fini(&ch->request);
-    if (ch->response.cap > WINDOW_BYTES) buf_fini(&ch->response);
+    if (ch->request.cap > KEPT_BYTES) buf_fini(&ch->request);
+    if (ch->response.cap > KEPT_BYTES) buf_fini(&ch->response);
     return !ch->call && out->status != GRPC_NO_STATUS;
 }

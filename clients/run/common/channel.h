@@ -39,6 +39,9 @@ struct call {
     const ProtobufCMessage *(*next_request)(void *context);  /* NULL ends the stream */
     bool (*on_response)(void *context, const void *message); /* false cancels */
     bool (*is_cancelled)(void *context);
+    /* Polled until it is true. Until then the last byte is held back, so nothing is executed. */
+    bool (*may_finish)(void *context);
+    void (*on_delivered)(void *context); /* the node has the request; may be repeated */
     struct call_outcome outcome;
 };
 

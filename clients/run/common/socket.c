@@ -4,10 +4,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
-#include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <poll.h>
+#include <stdatomic.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -15,6 +16,38 @@
 #include "clients/run/common/tls_client.h"
 #include "core/base/clock.h"
 #include "core/base/hostport.h"
+#include "core/base/tcp.h"
+
+enum { PATIENCE_ROUND_TRIPS = 3, LONGEST_PATIENCE_MS = 4000, DOUBLINGS_MAX = 8 };
+
+static atomic_int round_trip_ms;
+static atomic_uint timeouts; /* of attempts to connect, since one succeeded */
+
+int socket_round_trip_ms(void)
+{
+    return round_trip_ms;
+}
+
+static int socket_lengthen_patience(int ms)
+{
+    return MAX(config.patience_ms, MIN(ms, LONGEST_PATIENCE_MS));
+}
+
+int socket_patience_ms(void)
+{
+    return socket_lengthen_patience(PATIENCE_ROUND_TRIPS * round_trip_ms);
+}
+
+/* A dead node is left quickly. If none responds, they may be far away, so each round of
+ * attempts gets twice the time. */
+static int socket_connect_ms(void)
+{
+    const unsigned rounds = timeouts / (unsigned)MAX(config.n_nodes, 1);
+
+    return socket_lengthen_patience(MIN(socket_patience_ms(), LONGEST_PATIENCE_MS)
+                                    << MIN(rounds, DOUBLINGS_MAX)) /
+           2;
+}
 
 static bool socket_wait(int fd, short events, int wait_ms)
 {
@@ -27,6 +60,15 @@ static bool socket_wait(int fd, short events, int wait_ms)
     return ready > 0;
 }
 
+/* A socket becomes writable only once a third of its buffer is free, which may take long. */
+static bool socket_await_room(int fd)
+{
+    for (uint64_t before = tcp_unacknowledged(fd), after;; before = after) {
+        if (socket_wait(fd, POLLOUT, socket_patience_ms())) return true;
+        if ((after = tcp_unacknowledged(fd)) >= before) return false;
+    }
+}
+
 static bool socket_send(int fd, const char *data, size_t len)
 {
     while (len > 0) {
@@ -35,7 +77,7 @@ static bool socket_send(int fd, const char *data, size_t len)
         if (n >= 0) {
             data += n;
             len -= (size_t)n;
-        } else if (errno != EAGAIN || !socket_wait(fd, POLLOUT, config.patience_ms)) {
+        } else if (errno != EAGAIN || !socket_await_room(fd)) {
             return false;
         }
     }
@@ -65,7 +107,7 @@ static enum err socket_handshake(struct socket *s, const char *host, struct why 
         if (!socket_flush_tls(s)) break;
         if (status == SSL_ERROR_NONE) return ERR_OK;
         if (status != SSL_ERROR_WANT_READ ||
-            !socket_wait(s->fd, POLLIN, config.patience_ms))
+            !socket_wait(s->fd, POLLIN, socket_patience_ms()))
             break;
     }
     long verdict = SSL_get_verify_result(s->tls);
@@ -99,13 +141,16 @@ static int socket_connect(struct socket *s, const union socket_address *to)
     if (fd < 0) return errno;
     if (fstat(fd, &info) || (connect(fd, &to->any, len) && errno != EINPROGRESS))
         error = errno;
-    else if (socket_wait(fd, POLLOUT, config.patience_ms / 2))
+    else if (socket_wait(fd, POLLOUT, socket_connect_ms()))
         getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof error});
     if (error) {
+        timeouts += error == ETIMEDOUT;
         close(fd);
         return error;
     }
-    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    timeouts = 0;
+    round_trip_ms = (int)tcp_round_trip_ms(fd);
+    tcp_configure(fd);
     *s = (struct socket){.fd = fd, .inode = info.st_ino};
     return 0;
 }

@@ -42,6 +42,10 @@ bool socket_address_equal(const union socket_address *a, const union socket_addr
  */
 MUST_USE enum err socket_open(struct socket *s, const char *name,
                               struct socket_addresses *to, struct why *why);
+/* Of the latest connection; 0 before the first. */
+int socket_round_trip_ms(void);
+/* config.patience_ms, or more if the nodes are too far away for that. */
+int socket_patience_ms(void);
 void socket_addresses_remove_first(struct socket_addresses *addresses);
 /* Sends nothing, so a child process may close its parent's socket. */
 void socket_close(struct socket *s);

@@ -14,6 +14,8 @@
 #include "clients/run/forward/session/response.h"
 #include "core/base/clock.h"
 
+enum { LARGE_BYTES = 8 << 10 };
+
 void remote_init(struct remote *r)
 {
     r->pid = getpid();
@@ -182,6 +184,12 @@ static void remote_adopt(struct remote *r, struct response *response)
     r->has_temp = next->has_temp;
 }
 
+/* A heartbeat would wait for the statement, and delay those of other connections. */
+static void remote_on_delivered(void *response)
+{
+    heartbeat_stop(&((struct response *)response)->session->remote.heartbeat);
+}
+
 int remote_send(struct session *s, struct query *q, Pb__RunRequest request)
 {
     struct remote *r = &s->remote;
@@ -199,7 +207,12 @@ int remote_send(struct session *s, struct query *q, Pb__RunRequest request)
         remote_send(s, &(struct query){0}, (Pb__RunRequest)PB__RUN_REQUEST__INIT))
         return s->code;
     remote_add_connection(s, q, &request);
-    heartbeat_stop(&r->heartbeat);
+    /* The call may take a pooled channel, which the node does not associate with this
+     * transaction. So heartbeats continue during an upload. */
+    if (r->heartbeat.state && pb__run_request__get_packed_size(&request) > LARGE_BYTES)
+        call.on_delivered = remote_on_delivered;
+    else
+        heartbeat_stop(&r->heartbeat);
     do {
         response_restart(&response);
         q->executed = nodes_call(&call);
@@ -207,6 +220,7 @@ int remote_send(struct session *s, struct query *q, Pb__RunRequest request)
     } while (!q->executed && !response.connection.final && !request.close &&
              !response_is_cancelled(&response) && nodes_should_retry(&retry, &call));
 
+    heartbeat_stop(&r->heartbeat);
     if (response.state.len && !response.state.error) remote_adopt(r, &response);
     buf_fini(&response.state);
     if (!q->executed) remote_fail(s, q, &call.outcome, request.retry);

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "clients/run/common/child.h"
+#include "clients/run/common/socket.h"
 #include "clients/run/pages/monitor/monitor.h"
 #include "clients/run/pages/report.h"
 #include "core/base/clock.h"
@@ -13,6 +14,8 @@
 
 /* The last tenth of the period allows for clock drift, and for stopping the program. */
 enum { TENTHS_HELD = 9, RENEWALS_PER_PERIOD = 10 };
+/* A period must hold two renewals, each of which may need a new connection. */
+enum { ROUND_TRIPS_PER_PERIOD = 6 };
 
 uint64_t lease_now_ms(void)
 {
@@ -50,8 +53,13 @@ bool lease_is_lost(struct lease *lease)
     struct why failure = lease->failure;
 
     pthread_mutex_unlock(&lease->mutex);
-    lease_give_up(lease, "the lease could not be renewed in time%s%s",
-                  *failure.text ? ": " : "", failure.text);
+    char advice[80] = "";
+
+    if (socket_round_trip_ms() > lease->period_ms / ROUND_TRIPS_PER_PERIOD)
+        snprintf(advice, sizeof advice, "; a round trip takes %d ms, so raise --lease",
+                 socket_round_trip_ms());
+    lease_give_up(lease, "the lease could not be renewed in time%s%s%s",
+                  *failure.text ? ": " : "", failure.text, advice);
     return true;
 }
 

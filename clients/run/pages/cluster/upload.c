@@ -3,6 +3,7 @@
 
 #include "clients/run/common/child.h"
 #include "clients/run/common/config.h"
+#include "clients/run/common/socket.h"
 #include "clients/run/pages/commit/rules.h"
 #include "clients/run/pages/copies/ownership.h"
 #include "clients/run/pages/cluster/space.h"
@@ -10,6 +11,12 @@
 /* No request delays renewals and other applications for long. A node also reuses its memory for
  * requests under 1 MiB, and maps new pages for each larger one. */
 enum { REQUEST_BYTES = 896 << 10, REQUEST_ROWS = 1024 };
+enum {
+    FAR_MS = 10,                     /* a round trip from which more connections help */
+    SLOW_STEPS_PER_PERIOD = 3,       /* of the lease; if fewer fit, the link is thin */
+    SLOW_EXECUTIONS_PER_PERIOD = 10, /* if fewer fit, the cluster's log is slow */
+    REST_BYTES = 64 << 10            /* the least that is worth a step of its own */
+};
 
 #define FENCE_SQL                                                                        \
     UNCOUNTED                                                                            \
@@ -51,6 +58,8 @@ static enum err upload_join(struct upload *upload, struct upload_step *step,
     if (!step->is_sent) return ERR_OK;
     if (step->has_thread) pthread_join(step->thread, NULL);
     step->is_sent = false;
+    upload->is_slow =
+        step->took_ms > (uint64_t)upload->lease->period_ms / SLOW_STEPS_PER_PERIOD;
     if (!step->error) return ERR_OK;
     upload_note_failure(upload, &step->batch, &step->why);
     *why = step->why;
@@ -223,11 +232,35 @@ static enum err upload_fail(struct upload *upload, struct why *why)
                     "the cluster did not store it");
 }
 
+static bool upload_take_turn(void *context)
+{
+    struct upload_step *step = context;
+    struct upload *upload = step->upload;
+    int n = upload->n_executing;
+
+    if (!step->turn_ms && n < (upload->is_log_slow ? 1 : UPLOAD_EXECUTING_STEPS) &&
+        atomic_compare_exchange_strong(&upload->n_executing, &n, n + 1))
+        step->turn_ms = lease_now_ms();
+    return step->turn_ms != 0;
+}
+
 static void *upload_run_step(void *context)
 {
     struct upload_step *step = context;
+    const uint64_t start_ms = lease_now_ms();
 
+    step->batch.may_finish = upload_take_turn;
+    step->batch.context = step;
     step->error = batch_execute(&step->batch, &step->why);
+    step->batch.may_finish = NULL;
+    step->took_ms = lease_now_ms() - start_ms;
+    if (!step->turn_ms) return NULL;
+    struct upload *upload = step->upload;
+
+    upload->is_log_slow = lease_now_ms() - step->turn_ms >
+                          (uint64_t)upload->lease->period_ms / SLOW_EXECUTIONS_PER_PERIOD;
+    upload->n_executing--;
+    step->turn_ms = 0;
     return NULL;
 }
 
@@ -243,6 +276,12 @@ static void upload_require_step(struct upload *upload, const struct upload_step 
               "iib", row->id, (int64_t)row->page, row->data, row->len);
 }
 
+/* Whether to keep all UPLOAD_STEPS in flight. */
+static bool upload_is_wide(const struct upload *upload)
+{
+    return socket_round_trip_ms() >= FAR_MS && !upload->is_slow;
+}
+
 /* Sends the current request as a step, and does not wait for it. `row` is its last. */
 static enum err upload_stage(struct upload *upload, struct staged_row row,
                              struct why *why)
@@ -250,11 +289,16 @@ static enum err upload_stage(struct upload *upload, struct staged_row row,
     struct store *store = upload->store;
     struct upload_step *last = &upload->steps[upload->n_steps++ % UPLOAD_STEPS];
     struct upload_step *step = &upload->steps[upload->n_steps % UPLOAD_STEPS];
+    const bool is_wide = upload_is_wide(upload);
 
-    /* The first step may wait for free space, so no other must take that meanwhile. */
+    /* A step that may wait for free space runs alone, so that no other takes it meanwhile. */
     if ((!last->batch.stops_when_full && upload_join(upload, last, why)) ||
         upload_join(upload, step, why))
         return upload_fail(upload, why);
+    for (size_t i = 1; !is_wide && i <= UPLOAD_STEPS - UPLOAD_EXECUTING_STEPS; i++)
+        if (upload_join(upload, &upload->steps[(upload->n_steps + i) % UPLOAD_STEPS],
+                        why))
+            return upload_fail(upload, why);
     uint8_t *copy = malloc(row.len + 1);
 
     if (!copy) return why_set(why, ERR_NOMEM, "out of memory");
@@ -267,7 +311,10 @@ static enum err upload_stage(struct upload *upload, struct staged_row row,
 
     step->batch = upload->batch;
     upload->batch = spare;
-    step->batch.stops_when_full = upload_has_staged(upload);
+    /* To save round trips, a wide upload first assumes that the cluster has space. */
+    step->batch.stops_when_full =
+        upload_has_staged(upload) || (is_wide && !upload->last_retry_ms);
+    step->upload = upload;
     for (size_t i = 0; i < store->n_files; i++) {
         if (!upload->files[i].is_changed) continue;
         /* Even if the step fails: the next publication must raise the serial first. */
@@ -452,6 +499,22 @@ static void upload_add_file(void *context, size_t i, const struct content *conte
     file->mode = mode;
 }
 
+/* Rows that do not fill a step travel beside those in flight, rather than after them. */
+static enum err upload_stage_rest(struct upload *upload, struct why *why)
+{
+    const struct batch *batch = &upload->batch;
+
+    if (!upload_is_wide(upload) ||
+        !upload->steps[upload->n_steps % UPLOAD_STEPS].is_sent ||
+        batch->bytes < REST_BYTES || arena_failed(&batch->arena))
+        return ERR_OK;
+    Pb__Value **last = batch->statements[batch->n_statements - 1]->parameters;
+    const struct staged_row row = {last[0]->integer, (uint64_t)last[1]->integer,
+                                   last[2]->blob.data, last[2]->blob.len};
+
+    return upload_stage(upload, row, why);
+}
+
 static enum err upload_end(void *context, struct why *why)
 {
     struct upload *upload = context;
@@ -460,7 +523,7 @@ static enum err upload_end(void *context, struct why *why)
     for (size_t i = 0; i < upload->store->n_files; i++)
         commits |= upload->files[i].commits;
     if (!commits) return ERR_OK;
-    if (upload_open(upload, why)) return why->code;
+    if (upload_open(upload, why) || upload_stage_rest(upload, why)) return why->code;
     staged_fini(&upload->staged);
     for (size_t i = 0; i < UPLOAD_STEPS; i++)
         upload_require_step(upload, &upload->steps[i]);

@@ -17,6 +17,8 @@
 #ifndef CLIENTS_RUN_PAGES_UPLOAD_H
 #define CLIENTS_RUN_PAGES_UPLOAD_H
 
+#include <stdatomic.h>
+
 #include "clients/run/pages/commit/commit.h"
 #include "clients/run/pages/cluster/lease.h"
 #include "clients/run/pages/report.h"
@@ -34,13 +36,18 @@ struct upload_file {
     int64_t last_row;     /* the version of the last row of the current publication */
 };
 
-enum { UPLOAD_STEPS = 3 }; /* in flight at once */
+/* Each step in flight has its own connection, so several fill a long link sooner. A renewal waits
+ * behind those that are in the cluster's log, so the others hold back the end of their request. */
+enum { UPLOAD_STEPS = 6, UPLOAD_EXECUTING_STEPS = 3 };
 
 struct upload_step {
     struct batch batch;
     struct staged_row last_row; /* owns its data; ID 0 if no step was sent */
     pthread_t thread;
     bool is_sent, has_thread;
+    struct upload *upload;
+    uint64_t turn_ms; /* when it was allowed to execute; 0: not yet */
+    uint64_t took_ms; /* including its transfer */
     enum err error;
     struct why why;
 };
@@ -58,6 +65,9 @@ struct upload {
     struct batch batch;
     struct upload_step steps[UPLOAD_STEPS];
     size_t n_steps; /* sent so far */
+    atomic_int n_executing;
+    atomic_bool is_log_slow; /* the latest step executed for long, so only one may */
+    bool is_slow;            /* the latest step took long, so fewer are sent at once */
     struct staged_reader staged;
     uint64_t
         last_retry_ms; /* set once the cluster has become full during this publication */
