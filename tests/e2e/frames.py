@@ -36,8 +36,8 @@ def request(path="/readyz?noleader", method="GET", *more):
 class Client:
     """A connection that has said hello; settings are its own as bytes."""
 
-    def __init__(self, port, settings=b""):
-        self.s = socket.create_connection(("127.0.0.1", port), 60)
+    def __init__(self, port, settings=b"", host="127.0.0.1"):
+        self.s = socket.create_connection((host, port), 60)
         self.s.sendall(PREFACE + frame(SETTINGS, 0, 0, settings))
         self.got = b""
 
