@@ -44,6 +44,8 @@ $(UNIT_BIN): %: %.o $(BUILD)/tests/lib/scratch.o $(BUILD)/tests/lib/unit_tiers.o
 $(filter $(BUILD)/tests/unit/cli/%,$(UNIT_BIN)): $(CLI_ARCHIVES)
 $(filter $(BUILD)/tests/unit/clients/%,$(UNIT_BIN)): $(call ARCHIVES,clients/c $(CLIENT_MODULES) proto)
 $(filter-out $(BUILD)/tests/unit/cli%,$(UNIT_BIN)): $(NODE_ARCHIVES)
+$(BUILD)/tests/unit/clients/run/test_directory: $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/unit/clients/run/directory/*.c)) \
+    $(filter $(addprefix $(PIC)/%,$(subst .c,.o,$(wildcard clients/run/pages/tree/*.c clients/run/pages/commit/*.c))),$(RUN_MUTANTS)) $(RUN_COMMON)
 # Test code is compiled unoptimised and with line tables only (CFLAGS=-g adds variables), which is several times faster.
 # Warnings that need the optimiser are left to `make asan`. Tests that include product code or a simulator stay optimised.
 build/release/tests/unit/%.o: WARN += -g1

@@ -79,7 +79,8 @@ RUN_MUTABLE := $(shell grep -l rules_hold clients/run/pages/*.c clients/run/page
 $(PIC)/mutants/%.o: %.c | $(GENERATED)
 	@mkdir -p $(@D)
 	$(call say,CC,$<)$(CC) $(filter-out -Ibuild/sqlite,$(FLAGS)) -DPAGES_MUTATIONS $(WARN) $(PKG_CFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
-$(BUILD)/tests/rqlite-run-mutants: $(RUN_MUTABLE:%.c=$(PIC)/mutants/%.o) $(filter-out $(RUN_MUTABLE:%.c=$(PIC)/%.o),$(RUN_LAUNCHER)) $(RUN_COMMON)
+RUN_MUTANTS := $(RUN_MUTABLE:%.c=$(PIC)/mutants/%.o) $(filter-out $(RUN_MUTABLE:%.c=$(PIC)/%.o),$(RUN_LAUNCHER))
+$(BUILD)/tests/rqlite-run-mutants: $(RUN_MUTANTS) $(RUN_COMMON)
 	$(LINK) $(call PKG_LIBS,$(LAUNCHER_PC))
 
 install: install-run

@@ -13,9 +13,8 @@ from pages_hosts import SQLITE3
 
 # The rules of commit/rules.h for directories, by the file whose tests notice a mistake in them.
 # For those of the model: the scene of directory_model.py that depends on the rule.
-RULES_OF_THE_MODEL = {"commit-barrier": "create_file", "sync": "write_mapping", "synced-file": "write_mapping", "truncating-open": "rewrite_file",
-                      "append-witness": "rotate_log", "adoption": "add_database", "merged-log": "add_database", "bare-sync": "use_database",
-                      "exit": "leave_file_open"}
+RULES_OF_THE_MODEL = {"commit-barrier": "create_file", "sync": "write_mapping", "adoption": "add_database",
+                      "merged-log": "add_database", "bare-sync": "use_database", "exit": "leave_file_open"}
 RULES_OF_CASES = ["restore", "outside-removal", "database-in-use", "set-aside"]
 LOGS = "-wal", "-journal", "-shm"
 

@@ -8,8 +8,6 @@ import math
 
 # The rows of ../seed.db without and with ../seed.db-wal.
 SEED, SEED_WITH_WAL = [1], [1, 2]
-# An open file may be published this soon after it was emptied.
-OPEN_FILE_S = 1
 LOG_BYTES = 2000000
 
 
@@ -17,20 +15,19 @@ class File:
     """`versions` are the contents since it was last closed or synced."""
 
     def __init__(self, content):
-        self.versions, self.is_open, self.emptied_at = [content], False, None
+        self.versions, self.is_open = [content], False
 
-    def admits(self, found, is_slow):
+    def admits(self, found):
         if not isinstance(found, bytes):
             return False
-        may_be_empty = self.emptied_at is None or is_slow(self.emptied_at)
-        return found in self.versions or (self.is_open and may_be_empty and any(each.startswith(found) for each in self.versions))
+        return found in self.versions or (self.is_open and any(each.startswith(found) for each in self.versions))
 
 
 class Database:
     def __init__(self, *states):
         self.states = list(states)  # lists of rows; None without a table; ... while it is being copied
 
-    def admits(self, found, _):
+    def admits(self, found):
         return ... in self.states or found in self.states
 
 
@@ -85,7 +82,7 @@ class Plan:
         self.step(f"os.write(f, {expression})")
 
     def settle(self, file, statement, is_barrier=False):
-        file.versions, file.emptied_at, file.is_open = file.versions[-1:], None, is_barrier
+        file.versions, file.is_open = file.versions[-1:], is_barrier
         self.step(statement, is_barrier)
 
     def create_file(self):
@@ -101,7 +98,7 @@ class Plan:
 
     def rewrite_file(self):
         file = self.tree[path := self.create_file()]
-        file.emptied_at = None if self.restores else len(self.statements)
+        file.versions = [b""]
         self.open(path, "os.O_WRONLY | os.O_TRUNC")
         self.commit()
         self.write(file, b"")
@@ -221,26 +218,23 @@ class Plan:
             self.maybe_commit()
         return self
 
-    def moments(self, found, done, end):
+    def moments(self, found, done):
         """The periods in which this process's state could have been what was found.
 
-        done[n] is when step n had ended, and done[0] is before the first. `end` is after the last publication."""
+        done[n] is when step n had ended, and done[0] is before the first."""
         def at(number):
             return done[max(number, 0)] if number < len(done) else math.inf
 
         for number, state in enumerate(self.states[:len(done) + 1]):
-            def is_slow(since, number=number):
-                return min(at(number + 1), end) - at(since) > OPEN_FILE_S
-
-            if set(state) == set(found) and all(each.admits(found[path], is_slow) if isinstance(each, (File, Database)) else each == found[path]
+            if set(state) == set(found) and all(each.admits(found[path]) if isinstance(each, (File, Database)) else each == found[path]
                                                 for path, each in state.items()):
                 yield at(number - 1) if number else -math.inf, at(number + 1), number
 
 
-def is_possible(plans, found, done, end):
+def is_possible(plans, found, done):
     """Were all processes in the states that were found at one moment, no earlier than the last barrier that returned?"""
     returned = [[number for number in plan.barriers if number < len(times)] for plan, times in zip(plans, done, strict=True)]
     earliest = max((times[numbers[-1] - 1] for numbers, times in zip(returned, done, strict=True) if numbers), default=-math.inf)
-    choices = [[moment for moment in plan.moments(part, times, end) if moment[2] >= max(numbers, default=0)]
+    choices = [[moment for moment in plan.moments(part, times) if moment[2] >= max(numbers, default=0)]
                for plan, part, times, numbers in zip(plans, found, done, returned, strict=True)]
     return any(max(earliest, *(each[0] for each in choice)) <= min(each[1] for each in choice) for choice in itertools.product(*choices))

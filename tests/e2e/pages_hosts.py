@@ -19,6 +19,7 @@ PYTHON = "/usr/bin/python3"
 SQLITE3 = "/usr/bin/sqlite3"
 LAUNCHER = Path(BIN, "rqlite-run")
 USER = {"user": 65534, "group": 65534, "extra_groups": []} if os.geteuid() == 0 else {}
+AUDIT_SPOKE = "the audit found"
 # For a test in which no lease may expire, and for one that waits until one does.
 LONG_LEASE, SHORT_LEASE = ("--lease", "120s"), ("--lease", "5s")
 
@@ -87,7 +88,7 @@ class Host:
             os.chown(self.directory, USER["user"], USER["group"])
         self.log_path = site.directory / f"{name}.log"
         self.log_path.touch()
-        self.process, self.ports = None, None
+        self.process, self.ports, self.expects_audit = None, None, False
 
     def __truediv__(self, name):
         return self.directory / name
@@ -102,6 +103,7 @@ class Host:
         done = subprocess.run(words, cwd=self.directory, env=self.site.env, capture_output=True, text=True, timeout=PATIENCE,
                               check=False, **{"preexec_fn": self.site.before_exec} | user | options)
         assert status in (None, done.returncode) and not SANITIZER_SPOKE.search(done.stderr), done.stdout[-2000:] + done.stderr
+        assert AUDIT_SPOKE not in done.stderr
         return done
 
     def run(self, *words, flags=(), **options):
@@ -212,6 +214,7 @@ class Site:
         for host in self.hosts:
             print(f"--- {host.directory.name}\n{host.log()[-3000:]}")
             assert not SANITIZER_SPOKE.search(host.log())
+            assert host.expects_audit or "PAGES_MUTATION" in self.env or AUDIT_SPOKE not in host.log()
 
 
 def query(path, sql):

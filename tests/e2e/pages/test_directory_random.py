@@ -114,7 +114,6 @@ class Run:
             fail_over(self.cluster.nodes[0], old)
         else:
             self.cluster.nodes[0].write("UPDATE _rqlite_apps SET lease_ms = 0")
-        end = time.monotonic()
         if fault != signal.SIGSTOP:
             self.wait_for(self.workers[1:] if fault == signal.SIGKILL else [], Failed)  # calls fail once the launcher is gone
             if rng.random() < 0.5:  # it may be the next owner too
@@ -125,12 +124,12 @@ class Run:
             wait_until(lambda: old.log().count("stopped the program") > stops, "the deposed owner to stand by")
         elif old not in others:
             old.start(flags=LEASE)
-        self.check(plans, end, has_exited=fault == signal.SIGTERM)
+        self.check(plans, has_exited=fault == signal.SIGTERM)
         for worker in self.site.workers:
             worker.close()
         self.site.workers.clear()
 
-    def check(self, plans, end, has_exited):
+    def check(self, plans, has_exited):
         done = [[float(line) for line in log.read_text().split()] or [0] for log in self.logs]
         for plan, times in zip(plans, done, strict=True):
             if has_exited and len(times) == len(plan.states):
@@ -138,9 +137,9 @@ class Run:
                     if isinstance(file, File):
                         file.versions, file.is_open = file.versions[-1:], False
                 plan.barriers.append(len(plan.statements))
-        if not is_possible(plans, self.found, done, end):
+        if not is_possible(plans, self.found, done):
             for plan, found, times in zip(plans, self.found, done, strict=True):
-                print(*enumerate(plan.statements[:len(times)], 1), summary(found), f"fits: {list(plan.moments(found, times, end))}", sep="\n")
+                print(*enumerate(plan.statements[:len(times)], 1), summary(found), f"fits: {list(plan.moments(found, times))}", sep="\n")
             raise AssertionError("killing the program could not have left this directory")
 
 

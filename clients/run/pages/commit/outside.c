@@ -52,12 +52,13 @@ void outside_stamp(struct tracker *t)
     if (db->fd < 0 || fstat(db->fd, &db->info) ||
         outside_is_same_version(&t->stamp, &db->info))
         return;
-    /* File times advance every few milliseconds. From a nanosecond earlier, the next
-     * write changes them even within that period. */
+    /* File times advance every few milliseconds, or every second. From a nanosecond earlier,
+     * the next write changes them even within that period. */
     struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, db->info.st_mtim};
 
-    if (times[1].tv_nsec > 0 && times[1].tv_nsec-- && !futimens(db->fd, times))
-        (void)fstat(db->fd, &db->info);
+    if (times[1].tv_nsec-- == 0)
+        times[1] = (struct timespec){times[1].tv_sec - 1, 999999999};
+    if (!futimens(db->fd, times)) (void)fstat(db->fd, &db->info);
     t->stamp = db->info;
 }
 

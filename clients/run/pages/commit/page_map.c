@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/pages/commit/page_map.h"
 
+#include <errno.h>
+#include <unistd.h>
+
 #include "clients/run/common/array.h"
 #include "core/base/bytes.h"
 #include "core/base/digest.h"
@@ -17,6 +20,9 @@ struct page_comparison {
     page_callback on_page;
     void *context;
     uint32_t common_pages; /* that both the map and the view have */
+    /* The last hole that was found, and the end of the data that follows it. */
+    uint64_t hole_from, hole_to, data_to;
+    struct page_hash zero_hash; /* of a page in a hole; zero until there is one */
 };
 
 static bool page_hash_equal(struct page_hash a, struct page_hash b)
@@ -131,24 +137,50 @@ static enum err page_read(const struct page_view *view, uint32_t page, uint8_t *
     return ERR_OK;
 }
 
+static bool page_is_in_hole(struct page_comparison *c, uint32_t page)
+{
+    const uint64_t at = (uint64_t)(page - 1) * c->view->page_size;
+
+    if (!c->view->may_have_holes) return false;
+    if (at < c->hole_from || at >= c->data_to) {
+        const off_t data = lseek(c->view->db_fd, (off_t)at, SEEK_DATA);
+
+        c->hole_from = at;
+        c->hole_to = data >= 0 ? (uint64_t)data : errno == ENXIO ? UINT64_MAX : at;
+        /* After an error, all the rest counts as data. */
+        c->data_to =
+            data < 0 ? UINT64_MAX : (uint64_t)lseek(c->view->db_fd, data, SEEK_HOLE);
+    }
+    return at + c->view->page_size <= c->hole_to;
+}
+
 static enum err page_compare(struct page_comparison *c, uint32_t page, struct why *why)
 {
     struct page_map *map = c->map;
     struct page_hash before = {{0, 0}}, after = {{0, 0}};
     uint8_t data[PAGE_SIZE_MAX];
-    const uint8_t *changed = NULL;
+    const uint8_t *bytes = data, *changed = NULL;
 
     if (page <= c->common_pages) before = map->hashes[page];
-    if (page_read(c->view, page, data, why) ||
-        page_hash(data, c->view->page_size, &after, why))
+    if (page_is_in_hole(c, page)) {
+        static const uint8_t ZEROS[PAGE_SIZE_MAX];
+
+        if (page_hash_equal(c->zero_hash, after) &&
+            page_hash(ZEROS, c->view->page_size, &c->zero_hash, why))
+            return why->code;
+        after = c->zero_hash;
+        bytes = ZEROS;
+    } else if (page_read(c->view, page, data, why) ||
+               page_hash(data, c->view->page_size, &after, why)) {
         return why->code;
+    }
     if (!page_hash_equal(before, after)) {
         if (!array_reserve(&map->changes, &map->changes_capacity, map->n_changes + 1,
                            sizeof *map->changes))
             return why_set(why, ERR_NOMEM, "out of memory");
         map->changes[map->n_changes++] = (struct page_change){page, after};
         page_update_checksum(&map->compared, page, before, after);
-        changed = data;
+        changed = bytes;
     }
     return c->on_page ? c->on_page(c->context, c->view, page, changed, why) : ERR_OK;
 }
@@ -157,7 +189,8 @@ enum err page_map_compare(struct page_map *map, const struct page_view *view,
                           page_callback on_page, void *context, struct why *why)
 {
     struct page_comparison c = {map, view, on_page, context,
-                                page_map_common(map, view->page_size, view->pages)};
+                                .common_pages =
+                                    page_map_common(map, view->page_size, view->pages)};
     uint64_t first_new = map->all_touched ? 1 : (uint64_t)c.common_pages + 1;
     enum err e = page_map_reserve(map, view->pages, why);
 
@@ -171,6 +204,17 @@ enum err page_map_compare(struct page_map *map, const struct page_view *view,
     for (uint64_t page = first_new; !e && page <= view->pages; page++)
         e = page_compare(&c, (uint32_t)page, why);
     return e;
+}
+
+bool page_map_differs(const struct page_map *map, const struct page_view *view,
+                      uint32_t page)
+{
+    uint8_t data[PAGE_SIZE_MAX];
+    struct page_hash hash = {{0, 0}};
+
+    return !page_read(view, page, data, NULL) &&
+           !page_hash(data, view->page_size, &hash, NULL) &&
+           !page_hash_equal(hash, map->hashes[page]);
 }
 
 void page_map_accept(struct page_map *map)

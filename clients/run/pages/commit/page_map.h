@@ -30,7 +30,8 @@ struct page_view {
     /* The page's offset in the log, or 0. NULL if there is no log. */
     uint64_t (*find)(const void *index, uint32_t page);
     const void *index;
-    uint64_t end; /* unless 0, the file counts as ending here */
+    uint64_t end;        /* unless 0, the file counts as ending here */
+    bool may_have_holes; /* and no log; it is then worth looking for them */
 };
 
 /* How much of the page is before the view's end. */
@@ -61,6 +62,9 @@ void page_map_touch_all(struct page_map *map);
 /* Reads the touched and the new pages. Sets map->compared. on_page may be NULL. */
 MUST_USE enum err page_map_compare(struct page_map *map, const struct page_view *view,
                                    page_callback on_page, void *context, struct why *why);
+/* Reads one page of the map. A page that cannot be read does not differ. */
+bool page_map_differs(const struct page_map *map, const struct page_view *view,
+                      uint32_t page);
 /* The cluster now has what the last comparison found. */
 void page_map_accept(struct page_map *map);
 

@@ -298,6 +298,8 @@ enum verdict tracker_observe(struct tracker *t, const struct file_op *op, struct
 void tracker_finish(struct tracker *t, bool published)
 {
     t->pending = NULL;
+    /* The refused write does not happen, so the files will differ from what is expected. */
+    if (!published && !t->unpublished) t->is_own_change = true;
     if (published) {
         t->unpublished = t->is_own_change = false;
         t->has_committed = true;

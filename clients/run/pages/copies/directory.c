@@ -344,7 +344,8 @@ static struct barrier directory_barrier(struct directory *d)
     const struct directory_options *options = &d->options->directory;
 
     return (struct barrier){{options->max_bytes, (uint64_t)d->options->lease_ms,
-                             d->settings, options->databases, options->n_databases},
+                             d->settings, options->databases, options->n_databases,
+                             clock_real(), BARRIER_SMALL_BYTES, BARRIER_STEP_BYTES},
                             &d->tree,
                             &d->entries,
                             .row = d->row};

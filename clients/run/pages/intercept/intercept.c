@@ -193,6 +193,7 @@ static int intercept_dispatch(struct intercept *in, struct trap *trap)
 
     if (trap->type >= TRAP_SYNC) return intercept_tree_sync(in, trap);
     if (trap->fd < 0) return intercept_by_name(in, trap);
+    if (!fd_range_contains(in->range, trap->fd)) return intercept_tree_resize(in, trap);
     if (in->group.n_files > 0) response = intercept_file_descriptor(in, trap);
     return response == UNRELATED && in->barrier ? intercept_tree_descriptor(in, trap)
                                                 : response;

@@ -13,8 +13,9 @@
 #include "clients/run/pages/commit/outside.h"
 #include "clients/run/pages/commit/rules.h"
 #include "clients/run/pages/intercept/intercept_calls.h"
+#include "clients/run/pages/tree/calls.h"
 #include "clients/run/pages/tree/databases.h"
-#include "clients/run/pages/tree/watch.h"
+#include "clients/run/pages/tree/mappings.h"
 
 /* It needs no lock, so calls on other files never wait for a commit. */
 bool intercept_tree_contains(const struct intercept *in, const struct place *place)
@@ -25,15 +26,19 @@ bool intercept_tree_contains(const struct intercept *in, const struct place *pla
 
     if (!in->barrier || place->is_nameless || stat(in->barrier->tree->path, &root))
         return false;
-    for (size_t len = 1, last = 0; len + 4 < sizeof up; len += 3) {
+    struct stat here = {0};
+
+    for (size_t len = 1; len + 4 < sizeof up; len += 3) {
+        const struct stat below = here;
+
         /* If that is unknown, the tree decides. */
         if (statx(place->directory, up, 0, STATX_INO, &info)) return true;
-        if (info.stx_ino == root.st_ino &&
-            makedev(info.stx_dev_major, info.stx_dev_minor) == root.st_dev)
-            return true;
-        if (info.stx_attributes & STATX_ATTR_MOUNT_ROOT || info.stx_ino == last)
+        here = (struct stat){.st_dev = makedev(info.stx_dev_major, info.stx_dev_minor),
+                             .st_ino = info.stx_ino};
+        if (outside_is_same_file(&here, &root)) return true;
+        if (info.stx_attributes & STATX_ATTR_MOUNT_ROOT ||
+            outside_is_same_file(&here, &below))
             return false;
-        last = info.stx_ino;
         memcpy(up + len, "/..", 4);
     }
     return true;
@@ -54,12 +59,8 @@ static bool intercept_is_above(const struct intercept *in, const struct place *p
 /* Also brings the tree up to date. Unlock in either case. */
 static bool intercept_enter(struct intercept *in, const struct trap *trap)
 {
-    struct why why;
-
     if (!intercept_lock(in, trap)) return false;
-    /* Only a barrier needs to know of an error, or of an outside change to the path. */
-    if (in->barrier->tree->root->expects_removal || watch_drain(in->barrier->tree, &why))
-        barrier_refresh(in->barrier, &why);
+    calls_enter(in->barrier);
     return true;
 }
 
@@ -77,81 +78,46 @@ static int intercept_conclude(struct intercept *in, const struct tree_node *node
 static struct tree_node *intercept_find_node(struct intercept *in,
                                              const struct place *place, bool creates)
 {
-    struct tree *tree = in->barrier->tree;
-    struct tree_node *directory = tree_find_inode(tree, &place->directory_info);
-
-    if (!directory || !directory->watch || !strcmp(place->name, ".")) return NULL;
-    struct tree_node *node = tree_find(tree, directory, place->name);
-
-    if (node || !creates) return node;
-    /* It keeps what the call reveals until the file exists, or else is dropped. */
-    node = tree_add(tree, directory, place->name);
-    node->is_excluded =
-        tree_excludes(tree, tree_relative(node, (char[PATH_MAX]){0}), true);
-    tree_enqueue(tree, node, QUEUE_WRITTEN);
-    return node;
+    return calls_find(in->barrier, &place->directory_info, place->name, creates);
 }
 
-static void intercept_note_usage(struct intercept *in, struct tree_node *node, int flags)
+/* May a file that the call does not name in the directory have a name there? */
+static bool intercept_may_be_linked(const struct trap *trap, const struct place *place)
 {
-    struct tree_usage *usage = &node->usage;
-    bool appends = (flags & (O_APPEND | O_TRUNC)) == O_APPEND;
+    return (trap->type == TRAP_OPEN || trap->type == TRAP_TRUNCATE) &&
+           S_ISREG(place->info.st_mode) && place->info.st_nlink > !place->is_nameless;
+}
+
+static void intercept_check_sync_flag(struct intercept *in, const struct tree_node *node,
+                                      int flags)
+{
     char path[PATH_MAX];
 
-    if (!appends) usage->full_read_at_ms = 0;
-    usage->only_appends = flags & O_APPEND &&
-                          (usage->only_appends || (!node->is_open && !node->is_written &&
-                                                   !usage->may_be_mapped));
-    node->is_open = true;
-    usage->is_catching_up = false;
-    if (flags & O_DSYNC && !node->is_excluded && !in->has_warned_of_sync_flag) {
-        in->has_warned_of_sync_flag = true;
-        report("warning: the program opens %s with O_SYNC or O_DSYNC; such writes do not "
-               "wait "
-               "for the cluster, unlike fsync()",
-               tree_absolute(in->barrier->tree, node, path));
-    }
-}
-
-/* Otherwise a closed file that is being rewritten could be published empty. */
-static void intercept_before_emptying(struct intercept *in, struct tree_node *node)
-{
-    struct barrier *b = in->barrier;
-    struct why why;
-
-    if (databases_displace(b, node))
-        barrier_expect_restore(b);
-    else if (node->queue == QUEUE_DUE && !node->is_excluded && !barrier_is_restoring(b) &&
-             rules_hold("truncating-open"))
-        intercept_report(in, NULL, barrier_run(b, &why), &why);
+    if (!(flags & O_DSYNC) || node->is_excluded || in->has_warned_of_sync_flag ||
+        databases_tracked(in->barrier, node))
+        return;
+    in->has_warned_of_sync_flag = true;
+    report(
+        "warning: the program opens %s with O_SYNC or O_DSYNC; such writes do not wait "
+        "for the cluster, unlike fsync()",
+        tree_absolute(in->barrier->tree, node, path));
 }
 
 static int intercept_open(struct intercept *in, const struct trap *trap,
-                          const struct place *place)
+                          const struct place *place, struct tree_node *node)
 {
-    int flags = trap->flags;
-    struct tree_node *node = intercept_find_node(in, place, flags & O_CREAT);
-    enum databases_role role = ROLE_PLAIN;
+    const int flags = trap->flags;
+    enum connections_role role;
     char path[PATH_MAX];
     struct why why;
 
-    if (!node || (node->type && (!S_ISREG(node->type) || flags & O_EXCL)))
-        return CONTINUE;
-    if (flags & O_TRUNC && place->info.st_size > 0) intercept_before_emptying(in, node);
-    if ((flags & (O_ACCMODE | O_EXCL | O_TRUNC | O_APPEND)) == O_RDWR) {
-        enum verdict verdict =
-            databases_open(in->barrier, node, flags & O_NOFOLLOW, &role, &why);
+    if (node->type && (!S_ISREG(node->type) || flags & O_EXCL)) return CONTINUE;
+    if (flags & O_TRUNC && place->info.st_size > 0)
+        intercept_report(in, NULL, calls_empty(in->barrier, node, &why), &why);
+    const enum verdict verdict = calls_open(in->barrier, node, flags, &role, &why);
 
-        if (verdict != VERDICT_PASS) return intercept_conclude(in, node, verdict, &why);
-    }
-    if (!databases_wake(in->barrier, node)) {
-        intercept_note_usage(in, node, flags);
-        if ((flags & O_ACCMODE) == O_RDWR &&
-            !(node->entry && node->entry->data.type == ENTRY_DATABASE)) {
-            node->usage.may_be_mapped = true;
-            if (!node->queue) tree_enqueue(in->barrier->tree, node, QUEUE_WRITTEN);
-        }
-    }
+    if (verdict != VERDICT_PASS) return intercept_conclude(in, node, verdict, &why);
+    intercept_check_sync_flag(in, node, flags);
     if (lease_is_lost(in->lease)) return NO_RESPONSE;
     if (role == ROLE_PLAIN) return CONTINUE;
     in->unused.has_used_any = true;
@@ -159,23 +125,13 @@ static int intercept_open(struct intercept *in, const struct trap *trap,
 }
 
 static int intercept_unlink(struct intercept *in, const struct trap *trap,
-                            const struct place *place)
+                            struct tree_node *node)
 {
-    struct barrier *b = in->barrier;
-    struct tree_node *node = intercept_find_node(in, place, false);
-    enum verdict verdict = VERDICT_PASS;
     struct why why;
 
-    if (!node || !node->type ||
-        S_ISDIR(node->type) != (trap->type == TRAP_REMOVE_DIRECTORY))
+    if (!node->type || S_ISDIR(node->type) != (trap->type == TRAP_REMOVE_DIRECTORY))
         return CONTINUE;
-    if (!node->database && databases_wake(b, node))
-        verdict = databases_observe(
-            b, node, &(struct file_op){OP_UNLINK, .kind = databases_kind(b, node)}, &why);
-    else if (S_ISREG(node->type) && databases_displace(b, node))
-        barrier_expect_restore(b);
-    node->expects_removal = verdict == VERDICT_PASS;
-    return intercept_conclude(in, node, verdict, &why);
+    return intercept_conclude(in, node, calls_unlink(in->barrier, node, &why), &why);
 }
 
 /* A place does not keep the slash that requires a new name to be a directory's. */
@@ -190,11 +146,8 @@ static bool intercept_target_has_slash(const struct trap *trap)
 static int intercept_rename(struct intercept *in, const struct trap *trap,
                             const struct place places[2], bool concerns_root)
 {
-    struct barrier *b = in->barrier;
     struct tree_node *nodes[2] = {intercept_find_node(in, &places[0], false),
                                   intercept_find_node(in, &places[1], false)};
-    bool has_database[2] = {false, false};
-    struct why why;
 
     if (!places[0].exists || outside_is_same_file(&places[0].info, &places[1].info))
         return CONTINUE;
@@ -205,17 +158,9 @@ static int intercept_rename(struct intercept *in, const struct trap *trap,
 
     /* The kernel may give the caller a permission that the launcher lacks. */
     if (!moved && errno != EACCES && errno != EPERM) return errno;
-    for (int i = 0; i < 2; i++) {
-        if (!nodes[i]) continue;
-        nodes[i]->expects_removal = true;
-        if (moved) has_database[i] = databases_displace(b, nodes[i]);
-    }
+    calls_begin_rename(nodes);
     if (!moved) return CONTINUE;
-    if (has_database[0] && !has_database[1]) barrier_expect_restore(b);
-    if (concerns_root) barrier_expect_move(b);
-    barrier_refresh(b, &why);
-    for (int i = 0; i < 2; i++)
-        if (nodes[i] && nodes[i]->type) nodes[i]->expects_removal = false;
+    calls_end_rename(in->barrier, nodes, concerns_root);
     return RETURN_ZERO;
 }
 
@@ -231,35 +176,50 @@ static int intercept_remove_root(struct intercept *in, const struct trap *trap,
     return removed ? RETURN_ZERO : CONTINUE;
 }
 
-static int intercept_truncate(struct intercept *in, const struct trap *trap,
-                              struct tree_node *node)
+static int intercept_resize(struct intercept *in, const struct trap *trap,
+                            struct tree_node *node)
 {
-    struct barrier *b = in->barrier;
-    struct file_op op = {OP_TRUNCATE, databases_kind(b, node),
-                         .offset = (uint64_t)trap->offset};
     struct why why;
+    const enum verdict verdict =
+        trap->type == TRAP_TRUNCATE
+            ? calls_truncate(in->barrier, node, (uint64_t)trap->offset, &why)
+            : calls_allocate(in->barrier, node, trap->flags, &why);
 
-    if (databases_wake(b, node))
-        return intercept_conclude(in, node, databases_observe(b, node, &op, &why), &why);
-    if (op.offset == 0 && databases_displace(b, node)) barrier_expect_restore(b);
-    node->usage.full_read_at_ms = 0;
-    node->expects_truncation = trap->fd < 0; /* no close will follow */
-    return CONTINUE;
+    return intercept_conclude(in, node, verdict, &why);
+}
+
+/* The directory's events do not report what is done through a name elsewhere. */
+static int intercept_linked(struct intercept *in, const struct trap *trap,
+                            const struct place *place)
+{
+    struct tree_node *node = tree_find_inode(in->barrier->tree, &place->info);
+
+    if (node)
+        calls_add_linked_writer(in->barrier, node,
+                                trap->type == TRAP_OPEN ? trap->flags
+                                                        : O_WRONLY | O_TRUNC);
+    return UNRELATED;
 }
 
 static int intercept_locked_at(struct intercept *in, const struct trap *trap,
                                const struct place places[2], bool concerns_root)
 {
-    struct tree_node *node;
-
     if (concerns_root && trap->type == TRAP_REMOVE_DIRECTORY)
         return intercept_remove_root(in, trap, places);
-    if (trap->type == TRAP_OPEN) return intercept_open(in, trap, places);
     if (trap->type == TRAP_RENAME)
         return intercept_rename(in, trap, places, concerns_root);
-    if (trap->type != TRAP_TRUNCATE) return intercept_unlink(in, trap, places);
-    node = intercept_find_node(in, places, false);
-    return node && S_ISREG(node->type) ? intercept_truncate(in, trap, node) : CONTINUE;
+    struct tree_node *node =
+        places->is_nameless
+            ? NULL
+            : intercept_find_node(in, places,
+                                  trap->type == TRAP_OPEN && trap->flags & O_CREAT);
+
+    if (!node && intercept_may_be_linked(trap, places))
+        return intercept_linked(in, trap, places);
+    if (!node) return CONTINUE;
+    if (trap->type == TRAP_OPEN) return intercept_open(in, trap, places, node);
+    if (trap->type != TRAP_TRUNCATE) return intercept_unlink(in, trap, node);
+    return S_ISREG(node->type) ? intercept_resize(in, trap, node) : CONTINUE;
 }
 
 int intercept_tree_at(struct intercept *in, const struct trap *trap,
@@ -273,7 +233,8 @@ int intercept_tree_at(struct intercept *in, const struct trap *trap,
         concerns_root |= (is_rename || trap->type == TRAP_REMOVE_DIRECTORY) &&
                          intercept_is_above(in, &places[i]);
     }
-    if (!is_inside && !concerns_root) return UNRELATED;
+    if (!is_inside && !concerns_root && !intercept_may_be_linked(trap, places))
+        return UNRELATED;
     int response = intercept_enter(in, trap)
                        ? intercept_locked_at(in, trap, places, concerns_root)
                        : NO_RESPONSE;
@@ -315,34 +276,34 @@ static int intercept_write(struct intercept *in, const struct trap *trap,
 {
     struct intercept_write write;
     struct why why;
-    int response = intercept_read_write(trap, databases_kind(in->barrier, node), &write);
+    int response =
+        intercept_read_write(trap, connections_kind(in->barrier, node), &write);
 
     if (response != RETURN_ZERO) return response;
     if (!trap_is_waiting(trap)) return NO_RESPONSE;
     return intercept_conclude(
-        in, node, databases_observe(in->barrier, node, &write.op, &why), &why);
+        in, node, connections_observe(in->barrier, node, &write.op, &why), &why);
 }
 
 static int intercept_locked_descriptor(struct intercept *in, const struct trap *trap,
                                        struct tree_node *node)
 {
-    struct file_op op = {OP_ALLOCATE, .kind = FILE_DB};
     char path[PATH_MAX];
-    struct why why;
 
-    if (trap->fd % 2 && !node->is_excluded &&
-        databases_kind(in->barrier, node) == FILE_DB && !node->is_reported) {
+    if (trap->type == TRAP_BYPASS) {
+        calls_add_writer(in->barrier, node, O_RDWR);
+        return CONTINUE;
+    }
+    if (trap->fd % 2 && fd_range_contains(in->range, trap->fd) && !node->is_excluded &&
+        connections_kind(in->barrier, node) == FILE_DB && !node->is_reported) {
         node->is_reported = true;
         report_warning(
             "warning: syncs of %s through descriptor %d do not wait for the cluster, "
             "because that number is reserved for SQLite's logs",
             tree_absolute(in->barrier->tree, node, path), trap->fd);
     }
-    if (trap->type == TRAP_WRITE) return intercept_write(in, trap, node);
-    if (trap->type == TRAP_TRUNCATE) return intercept_truncate(in, trap, node);
-    if (!node->database || trap->flags & ~FALLOC_FL_KEEP_SIZE) return CONTINUE;
-    return intercept_conclude(in, node, databases_observe(in->barrier, node, &op, &why),
-                              &why);
+    return trap->type == TRAP_WRITE ? intercept_write(in, trap, node)
+                                    : intercept_resize(in, trap, node);
 }
 
 /* Returns UNRELATED, or a response if the descriptor cannot be examined. */
@@ -360,8 +321,8 @@ int intercept_tree_descriptor(struct intercept *in, const struct trap *trap)
     struct tree_node *node;
     struct stat info;
 
-    /* What is written in other ways is found like an outside write. */
-    if (trap->type == TRAP_DUPLICATE || trap->type == TRAP_BYPASS) return CONTINUE;
+    /* What is written through the copy is found like an outside write. */
+    if (trap->type == TRAP_DUPLICATE) return CONTINUE;
     int response = intercept_stat(trap, &info);
 
     if (response != UNRELATED || !S_ISREG(info.st_mode)) return response;
@@ -388,62 +349,90 @@ static bool intercept_is_elsewhere(const struct intercept *in, const struct trap
            outside_is_same_file(&named, info) && !access(in->barrier->tree->path, F_OK);
 }
 
-/* Makes the files due that the process has mapped in the range of its msync(). */
-static int intercept_include_mapped(struct intercept *in, const struct trap *trap)
+int intercept_tree_resize(struct intercept *in, const struct trap *trap)
 {
-    int fd = trap_open_proc(trap, "maps", O_RDONLY), response = UNRELATED;
-    FILE *maps = fd < 0 ? NULL : fdopen(fd, "r");
-    char *line = NULL, *at;
-    size_t capacity = 0;
+    char link[TRAP_LINK_MAX];
+    struct stat info;
 
-    if (!maps) return intercept_unreadable(trap);
-    /* START-END PERMISSIONS OFFSET MAJOR:MINOR INODE PATH */
-    while (getline(&line, &capacity, maps) > 0) {
-        uint64_t start = strtoull(line, &at, 16), end = strtoull(at + 1, &at, 16);
-        struct stat info;
+    trap_fd_link(trap, link);
+    if (stat(link, &info) || info.st_nlink == 0 ||
+        intercept_is_elsewhere(in, trap, &info))
+        return CONTINUE;
+    return intercept_tree_descriptor(in, trap);
+}
 
-        if (end <= trap->buffer || start >= trap->buffer + trap->count || at[4] != 's')
-            continue;
-        (void)strtoull(at + 5, &at, 16);
-        unsigned major = (unsigned)strtoul(at, &at, 16),
-                 minor = (unsigned)strtoul(at + 1, &at, 16);
-        struct stat mapped = {.st_dev = makedev(major, minor),
-                              .st_ino = strtoull(at, &at, 10)};
+struct intercept_msync {
+    struct intercept *in;
+    const struct trap *trap;
+    bool concerns_directory;
+};
 
-        at += strspn(at, " ");
-        at[strcspn(at, "\n")] = 0;
-        /* Some file systems show another device here than stat() does. */
-        struct tree_node *node = intercept_node_of(in, &mapped);
+static struct tree_node *intercept_node_of_mapping(struct intercept *in,
+                                                   const struct mapping *mapping)
+{
+    struct stat info = {
+        .st_dev = mapping->device, .st_ino = mapping->inode, .st_mode = S_IFREG};
+    struct tree_node *node = intercept_node_of(in, &info);
 
-        if (!node && !lstat(at, &info)) node = intercept_node_of(in, &info);
-        if (!node || node->is_excluded) continue;
-        barrier_include(in->barrier, node);
-        response = CONTINUE;
-    }
-    free(line);
-    fclose(maps);
-    return response;
+    if (!node && !lstat(mapping->path, &info))
+        return S_ISREG(info.st_mode) ? intercept_node_of(in, &info) : NULL;
+    /* Its name is gone, and btrfs shows another device there. A mapped file has a writer. */
+    for (enum tree_queue queue = QUEUE_OPEN; !node && queue <= QUEUE_DUE; queue++)
+        for (node = TAILQ_FIRST(&in->barrier->tree->queues[queue]);
+             node && node->inode.number != mapping->inode;)
+            node = TAILQ_NEXT(node, queued);
+    return node;
+}
+
+static void intercept_on_mapping(void *context, const struct mapping *mapping)
+{
+    struct intercept_msync *msync = context;
+    const struct trap *trap = msync->trap;
+
+    if (mapping->end <= trap->buffer || mapping->start >= trap->buffer + trap->count)
+        return;
+    struct tree_node *node = intercept_node_of_mapping(msync->in, mapping);
+
+    if (!node || node->is_excluded) return;
+    barrier_include(msync->in->barrier, node);
+    msync->concerns_directory = true;
+}
+
+/* fcntl() can take O_APPEND from a descriptor. */
+static void intercept_check_appending(struct intercept *in, const struct trap *trap,
+                                      struct tree_node *node)
+{
+    int64_t position;
+    int flags;
+
+    if (node->file && file_state_only_appends(node->file->state) &&
+        trap_read_fd_state(trap, &position, &flags) && flags & O_ACCMODE &&
+        file_state_event_of_open(flags) != EVENT_OPEN_APPEND)
+        calls_add_writer(in->barrier, node, flags);
 }
 
 static int intercept_locked_sync(struct intercept *in, const struct trap *trap,
                                  const struct stat *info)
 {
     struct barrier *b = in->barrier;
+    struct intercept_msync msync = {in, trap, false};
     struct why why;
 
     if (trap->type == TRAP_SYNC) {
         struct tree_node *node = intercept_node_of_descriptor(in, trap, info);
 
-        return node && !node->is_excluded
-                   ? intercept_conclude(in, node, databases_sync(b, node, &why), &why)
-                   : CONTINUE;
+        if (!node || node->is_excluded) return CONTINUE;
+        intercept_check_appending(in, trap, node);
+        return intercept_conclude(in, node, connections_sync(b, node, &why), &why);
     }
-    if (trap->type == TRAP_SYNC_ALL) barrier_include_open(b);
-    int response =
-        trap->type == TRAP_SYNC_ALL ? CONTINUE : intercept_include_mapped(in, trap);
-
-    return response == CONTINUE ? intercept_conclude(in, NULL, barrier_run(b, &why), &why)
-                                : response;
+    if (trap->type == TRAP_SYNC_ALL)
+        barrier_include_open(b);
+    else if (!mappings_each_shared(trap_open_proc(trap, "maps", O_RDONLY),
+                                   intercept_on_mapping, &msync))
+        return intercept_unreadable(trap);
+    else if (!msync.concerns_directory)
+        return UNRELATED;
+    return intercept_conclude(in, NULL, barrier_run(b, &why), &why);
 }
 
 int intercept_tree_sync(struct intercept *in, const struct trap *trap)

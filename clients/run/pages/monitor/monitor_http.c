@@ -112,7 +112,10 @@ static void monitor_on_metrics(struct evhttp_request *request, void *context)
         {"rqlite_run_refused_writes_total", "Changes that could not be replicated.",
          (double)state.counters[MONITOR_REFUSALS]},
         {"rqlite_run_program_starts_total", "Times that this launcher became the owner.",
-         (double)state.counters[MONITOR_TERMS]}};
+         (double)state.counters[MONITOR_TERMS]},
+        {"rqlite_run_audit_differences_total",
+         "Changes in the directory that only the audit noticed.",
+         (double)state.counters[MONITOR_AUDIT_DIFFERENCES]}};
 
     for (size_t i = 0; evhttp_request_get_command(request) != EVHTTP_REQ_HEAD &&
                        i < sizeof metrics / sizeof *metrics;

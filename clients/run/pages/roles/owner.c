@@ -9,7 +9,8 @@
 #include "clients/run/pages/intercept/intercept.h"
 #include "clients/run/pages/monitor/monitor.h"
 #include "clients/run/pages/program/program.h"
-#include "clients/run/pages/tree/databases.h"
+#include "clients/run/pages/tree/audit.h"
+#include "clients/run/pages/tree/connections.h"
 #include "clients/run/pages/cluster/upload.h"
 
 enum {
@@ -25,6 +26,7 @@ struct owner {
     struct upload upload;
     struct intercept intercept;
     struct barrier barrier;
+    struct audit audit;
     struct program program;
     bool stops_maintenance;
 };
@@ -66,7 +68,7 @@ static void owner_poll_files(struct owner *o)
                 path);
     }
     if (o->intercept.barrier && !lease_is_lost(&o->lease))
-        intercept_report(&o->intercept, NULL, databases_poll(&o->barrier, &why), &why);
+        intercept_report(&o->intercept, NULL, connections_poll(&o->barrier, &why), &why);
 }
 
 /* Locked. Returns true if there is more to delete. */
@@ -91,6 +93,7 @@ static uint64_t owner_tick(struct owner *o)
     struct why why;
 
     intercept_report(&o->intercept, NULL, barrier_tick(&o->barrier, &why), &why);
+    if (audit_tick(&o->audit, &o->barrier)) monitor_count(MONITOR_AUDIT_DIFFERENCES);
     directory_compact_history(o->app->directory, &o->app->store);
     return o->barrier.is_catching_up ? 1 : BARRIER_TICK_MS;
 }

@@ -1,15 +1,29 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/pages/tree/barrier.h"
 
+#include <sys/param.h>
+
 #include "clients/run/common/array.h"
 #include "clients/run/pages/commit/rules.h"
 #include "clients/run/pages/tree/capture.h"
+#include "clients/run/pages/tree/contents.h"
 #include "clients/run/pages/tree/databases.h"
+#include "clients/run/pages/tree/names.h"
 #include "clients/run/pages/tree/quota.h"
 #include "clients/run/pages/tree/watch.h"
-#include "core/base/clock.h"
 
-enum { ROUNDS_MAX = 20, OPEN_FILE_MS = 1500, RETRY_MS = 1000, EXCESS_BLOCKS = 1024 };
+enum {
+    ROUNDS_MAX = 20,
+    OPEN_ROUNDS = 3, /* of them, for writes to open files alone */
+    RETRY_MS = 1000,
+    EXCESS_BLOCKS = 1024,
+    RESTORE_LEASES = 2,
+    /* What a barrier spends on files that only a mapping can have changed, in small files. */
+    MAPPED_BUDGET = 4,
+    MAPPED_FILE_BYTES_MIN = 16 << 10,
+    UNSYNCED_CHANGES = 3,
+    UNSYNCED_MS = 2000
+};
 
 static bool barrier_is_empty(const struct barrier *b, enum tree_queue queue)
 {
@@ -21,7 +35,7 @@ enum err barrier_refresh(struct barrier *b, struct why *why)
     struct tree *tree = b->tree;
     bool is_in_place = watch_is_in_place(tree);
 
-    if (!is_in_place && !tree->root->expects_removal)
+    if (!is_in_place && tree->root->removal != REMOVAL_EXPECTED)
         return why_set(
             why, ERR_STALE,
             "a process outside rqlite-run has removed, replaced or unmounted %s",
@@ -33,7 +47,7 @@ enum err barrier_refresh(struct barrier *b, struct why *why)
                        tree->path);
     enum err e = watch_drain(tree, why);
 
-    if (!is_in_place) tree->root->expects_removal = false;
+    if (!is_in_place) tree->root->removal = REMOVAL_NONE;
     return e;
 }
 
@@ -41,32 +55,45 @@ void barrier_expect_move(struct barrier *b)
 {
     databases_release_all(b, b->tree->root);
     barrier_expect_restore(b);
-    b->tree->root->expects_removal = true;
+    b->tree->root->removal = REMOVAL_EXPECTED;
 }
 
 void barrier_expect_restore(struct barrier *b)
 {
-    if (rules_hold("restore"))
-        b->restore_until_ms = clock_real_ms() + b->options.lease_ms;
+    const uint64_t now_ms = barrier_now_ms(b), lease_ms = b->options.lease_ms;
+
+    if (!rules_hold("restore")) return;
+    if (!b->restore_until_ms) b->restore_since_ms = now_ms;
+    b->restore_until_ms =
+        MIN(now_ms + lease_ms, b->restore_since_ms + RESTORE_LEASES * lease_ms);
 }
 
 bool barrier_is_restoring(const struct barrier *b)
 {
-    return b->restore_until_ms && clock_real_ms() < b->restore_until_ms;
+    return b->restore_until_ms && barrier_now_ms(b) < b->restore_until_ms;
 }
 
 void barrier_include(struct barrier *b, struct tree_node *node)
 {
-    node->is_written = true;
-    tree_enqueue(b->tree, node, QUEUE_DUE);
+    b->unsynced.is_over = true;
+    if (!node->file || !rules_hold("synced-file")) return;
+    if (file_state_only_appends(node->file->state)) {
+        tree_note(b->tree, node, EVENT_WRITE);
+        tree_enqueue_links(b->tree, node, QUEUE_DUE);
+    } else {
+        tree_doubt(b->tree, node);
+    }
 }
 
 void barrier_include_open(struct barrier *b)
 {
-    for (struct tree_node *node; (node = tree_pop(b->tree, QUEUE_WRITTEN));) {
-        node->usage.full_read_at_ms = 0;
-        barrier_include(b, node);
-    }
+    b->unsynced.is_over = true;
+    for (enum tree_queue queue = QUEUE_OPEN; queue <= QUEUE_DUE; queue++)
+        for (const struct tree_node *node = TAILQ_FIRST(&b->tree->queues[queue]); node;
+             node = TAILQ_NEXT(node, queued))
+            if (node->file && node->file->state != STATE_WRITABLE &&
+                file_state_changes_in_place(node->file->state) && rules_hold("sync-all"))
+                node->file->intact_bytes = 0;
 }
 
 static void barrier_begin(void *context)
@@ -86,8 +113,8 @@ static enum err barrier_add_page(void *context, size_t file, const struct page_v
     struct barrier *b = context;
 
     return file <= b->row ? b->next.add_page(b->next.context, file, view, page, data, why)
-                          : capture_add_block(b, entry_find(b->entries, file - b->row),
-                                              view, page, data, why);
+                          : contents_add_block(b, entry_find(b->entries, file - b->row),
+                                               view, page, data, why);
 }
 
 static void barrier_add_file(void *context, size_t file, const struct content *content,
@@ -96,15 +123,16 @@ static void barrier_add_file(void *context, size_t file, const struct content *c
     struct barrier *b = context;
     struct timespec now;
 
+    b->unsynced.is_over = true;
     if (file <= b->row) {
         b->next.add_file(b->next.context, file, content, mode);
         return;
     }
     clock_gettime(CLOCK_REALTIME, &now);
-    capture_note(&b->commits, entry_find(b->entries, file - b->row),
-                 (struct entry_data){ENTRY_DATABASE, *content,
-                                     (uint64_t)content->pages * content->page_size,
-                                     now.tv_sec * 1000000000 + now.tv_nsec});
+    names_note(&b->commits, entry_find(b->entries, file - b->row),
+               (struct entry_data){ENTRY_DATABASE, *content,
+                                   (uint64_t)content->pages * content->page_size,
+                                   now.tv_sec * 1000000000 + now.tv_nsec});
 }
 
 /* A commit includes what the database's WAL or journal held while it was a plain file. */
@@ -113,12 +141,12 @@ static void barrier_apply_commits(struct barrier *b)
     for (size_t i = 0; i < b->commits.n; i++) {
         struct entry *entry = b->commits.list[i].entry;
 
-        capture_set_data(b, entry, b->commits.list[i].data);
+        names_set_data(b, entry, b->commits.list[i].data);
         for (enum file_kind kind = FILE_WAL; kind < FILE_KINDS; kind++) {
             struct tree_node *log = databases_log(b->tree, entry->node, kind);
 
             if (log && log->entry && rules_hold("merged-log"))
-                capture_set_data(b, log->entry, (struct entry_data){ENTRY_NONE});
+                names_set_data(b, log->entry, (struct entry_data){ENTRY_NONE});
         }
     }
 }
@@ -128,77 +156,103 @@ static void barrier_release_held(struct barrier *b)
 {
     char path[PATH_MAX];
 
-    if (barrier_is_empty(b, QUEUE_HELD) || clock_real_ms() < b->removals_until_ms) return;
+    if (barrier_is_empty(b, QUEUE_HELD) || barrier_now_ms(b) < b->removals_until_ms)
+        return;
     report("warning: a process outside rqlite-run has removed %s; such removals are now "
            "replicated",
            tree_absolute(b->tree, TAILQ_FIRST(&b->tree->queues[QUEUE_HELD]), path));
     for (struct tree_node *node; (node = tree_pop(b->tree, QUEUE_HELD));) {
-        capture_remove(b, node);
+        names_remove(b, node);
         tree_discard(b->tree, node);
     }
 }
 
-static bool barrier_is_ripe(const struct tree_node *node, uint64_t now_ms)
+/* Returns false, and takes the node from its queue, if it needs no reading as a plain file. */
+static bool barrier_keeps_open(struct barrier *b, struct tree_node *node)
 {
-    const struct tree_usage *usage = &node->usage;
-
-    return usage->read_at_ms && now_ms >= usage->read_at_ms &&
-           (now_ms >= usage->full_read_at_ms || usage->is_catching_up ||
-            (usage->only_appends && node->is_written));
+    if (!node->type) {
+        /* It keeps what the program's open has revealed until the file exists. */
+        if (!node->file || barrier_now_ms(b) >= node->file->opening_until_ms)
+            tree_enqueue(b->tree, node, QUEUE_DUE);
+        return false;
+    }
+    if (node->file && !databases_wake(b, node) && !names_ignores(b, node)) return true;
+    tree_enqueue(b->tree, node, QUEUE_NONE);
+    return false;
 }
 
-/* Schedules the open files, and moves those that are to be read now to the front. */
-static size_t barrier_count_ripe(struct barrier *b)
+/* Must this barrier examine a file that may have a writer? */
+static bool barrier_needs_open(const struct barrier *b, const struct tree_node *node,
+                               uint64_t *budget)
 {
-    struct tree_list *open = &b->tree->queues[QUEUE_WRITTEN];
-    struct tree_node *next = TAILQ_FIRST(open);
-    uint64_t now_ms = clock_real_ms();
-    size_t n = 0;
+    const struct tree_file *file = node->file;
+
+    if (b->reads_large_files || file->state == STATE_UNCHANGED || !node->entry)
+        return true;
+    if (file->state != STATE_MAPPABLE)
+        return file_state_is_written(file->state) && rules_hold("open-file");
+    if (file->was_closed || file->intact_bytes == 0) return true;
+    const uint64_t size = node->entry->data.size, cost = MAX(size, MAPPED_FILE_BYTES_MIN);
+
+    if (size == 0 || size > b->options.small_bytes || cost > *budget) return false;
+    *budget -= cost;
+    return rules_hold("mapped-file");
+}
+
+static void barrier_add_open_files(struct barrier *b)
+{
+    struct tree_node *next = TAILQ_FIRST(&b->tree->queues[QUEUE_OPEN]);
+    uint64_t budget = (uint64_t)MAPPED_BUDGET * BARRIER_SMALL_BYTES;
 
     for (struct tree_node *node; (node = next);) {
         next = TAILQ_NEXT(node, queued);
-        if (node->type && (databases_wake(b, node) || capture_ignores(b, node))) {
-            tree_enqueue(b->tree, node, QUEUE_NONE);
-        } else if (barrier_is_ripe(node, now_ms)) {
-            TAILQ_REMOVE(open, node, queued);
-            TAILQ_INSERT_HEAD(open, node, queued);
-            n++;
-        } else if (!node->usage.read_at_ms) {
-            node->usage.read_at_ms = now_ms + OPEN_FILE_MS;
-        }
+        if (barrier_keeps_open(b, node) && barrier_needs_open(b, node, &budget))
+            tree_enqueue(b->tree, node, QUEUE_DUE);
     }
-    return n;
 }
 
-static enum err barrier_capture_ripe(struct barrier *b, struct why *why)
+static enum err barrier_capture_round(struct barrier *b, struct why *why)
 {
-    struct tree_node *node;
-
-    for (size_t n = barrier_count_ripe(b); n > 0 && b->done_bytes < CAPTURE_STEP_BYTES &&
-                                           (node = tree_pop(b->tree, QUEUE_WRITTEN));
-         n--)
-        if (capture_node(b, node, true, why)) return why->code;
-    return ERR_OK;
-}
-
-static enum err barrier_capture_due(struct barrier *b, struct why *why)
-{
+    writers_forget(&b->writers);
+    barrier_add_open_files(b);
+    if (barrier_is_empty(b, QUEUE_DUE) && TAILQ_EMPTY(&b->tree->stale))
+        return ERR_NOTHING;
     enum err e = quota_check(b, why);
 
     for (struct tree_node *node; !e && (node = tree_pop(b->tree, QUEUE_DUE));)
-        e = capture_node(b, node, false, why);
-    return e;
+        e = capture_node(b, node, why);
+    b->reads_large_files = false;
+    return e ? e : watch_drain(b->tree, why);
 }
 
-/* Nothing is due at the end, so the entries are what the directory was at that moment. */
+/*
+ * Repeats until a round has seen no event, so that the entries are what the directory was at
+ * that moment. A busy log would never allow that, so writes to open files get fewer rounds.
+ */
 static enum err barrier_capture(struct barrier *b, struct why *why)
 {
-    if (barrier_refresh(b, why) || (b->is_background && barrier_capture_ripe(b, why)))
-        return why->code;
-    for (int round = 0; round < ROUNDS_MAX; round++) {
-        if (barrier_is_empty(b, QUEUE_DUE) && TAILQ_EMPTY(&b->tree->stale)) break;
-        if (barrier_capture_due(b, why) || watch_drain(b->tree, why)) return why->code;
+    enum err e = barrier_refresh(b, why);
+
+    for (int round = 1; !e; round++) {
+        const uint64_t n_writes = b->tree->n_writes;
+
+        e = barrier_capture_round(b, why);
+        const bool follows_writes = n_writes != b->tree->n_writes &&
+                                    round < OPEN_ROUNDS &&
+                                    b->done_bytes < BARRIER_STEP_BYTES;
+
+        if (e || !rules_hold("rounds") ||
+            (barrier_is_empty(b, QUEUE_DUE) && TAILQ_EMPTY(&b->tree->stale) &&
+             !follows_writes))
+            break;
+        if (round < ROUNDS_MAX) continue;
+        report_warning(
+            "warning: files in %s change faster than they can be read; the cluster "
+            "may hold them as they were at different moments",
+            b->tree->path);
+        break;
     }
+    if (e && e != ERR_NOTHING) return e;
     barrier_release_held(b);
     return ERR_OK;
 }
@@ -251,7 +305,7 @@ static void barrier_accept(struct barrier *b, const struct content *total)
 /* Names stay pending. Files that were read go back to what the cluster has. */
 static void barrier_undo(struct barrier *b)
 {
-    while (b->undo.n > 0) {
+    while (b->undo.n > 0 && rules_hold("undo")) {
         const struct barrier_change *change = &b->undo.list[--b->undo.n];
         struct entry *entry = change->entry;
 
@@ -259,10 +313,11 @@ static void barrier_undo(struct barrier *b)
         entry_set_data(b->entries, entry, change->data);
         if (entry->node->database && entry->node->database->selected) continue;
         page_map_clear(&entry->map);
+        entry->seen = (struct tree_stamp){0};
         if (entry->node->database) databases_reread(entry->node);
-        barrier_include(b, entry->node);
+        tree_enqueue(b->tree, entry->node, QUEUE_DUE);
     }
-    b->retry_at_ms = clock_real_ms() + RETRY_MS;
+    b->retry_at_ms = barrier_now_ms(b) + RETRY_MS;
 }
 
 static enum err barrier_end(void *context, struct why *why)
@@ -287,12 +342,40 @@ enum verdict barrier_run(struct barrier *b, struct why *why)
     return commit_flush(b->group, why);
 }
 
+/* Schedules the reading of open files. Returns true if it is time for that. */
+static bool barrier_open_files_are_ripe(struct barrier *b, uint64_t now_ms)
+{
+    struct tree_node *next = TAILQ_FIRST(&b->tree->queues[QUEUE_OPEN]);
+    bool has_any = false;
+
+    for (struct tree_node *node; (node = next);) {
+        next = TAILQ_NEXT(node, queued);
+        has_any |= barrier_keeps_open(b, node);
+    }
+    if (!has_any || !b->open_files_at_ms)
+        b->open_files_at_ms = has_any ? now_ms + BARRIER_OPEN_FILES_MS : 0;
+    return has_any && now_ms >= b->open_files_at_ms && rules_hold("lag");
+}
+
+static void barrier_count_unsynced(struct barrier *b, uint64_t now_ms)
+{
+    if (b->unsynced.n++ == 0) b->unsynced.since_ms = now_ms;
+    if (b->unsynced.n < UNSYNCED_CHANGES || now_ms - b->unsynced.since_ms < UNSYNCED_MS)
+        return;
+    b->unsynced.is_over = true;
+    report(
+        "warning: the program keeps changing files in %s, but has never synced one or "
+        "committed to a database; nothing waits for the cluster, so a failover can lose "
+        "its last changes",
+        b->tree->path);
+}
+
 enum verdict barrier_tick(struct barrier *b, struct why *why)
 {
     struct tree *tree = b->tree;
     const struct tree_node *last_due = TAILQ_LAST(&tree->queues[QUEUE_DUE], tree_list);
     enum err e = barrier_refresh(b, why);
-    uint64_t now_ms = clock_real_ms();
+    const uint64_t now_ms = barrier_now_ms(b);
 
     b->is_catching_up = false;
     tree_free_discarded(tree);
@@ -302,16 +385,24 @@ enum verdict barrier_tick(struct barrier *b, struct why *why)
             barrier_expect_restore(b);
         return VERDICT_PASS;
     }
-    bool has_work = barrier_count_ripe(b) || e || !barrier_is_empty(b, QUEUE_DUE) ||
-                    !STAILQ_EMPTY(&b->entries->pending) ||
-                    (!barrier_is_empty(b, QUEUE_HELD) && now_ms >= b->removals_until_ms);
+    b->restore_until_ms = 0;
+    const bool is_ripe = barrier_open_files_are_ripe(b, now_ms);
+    const bool has_work =
+        is_ripe || e || !barrier_is_empty(b, QUEUE_DUE) ||
+        !STAILQ_EMPTY(&b->entries->pending) ||
+        (!barrier_is_empty(b, QUEUE_HELD) && now_ms >= b->removals_until_ms);
 
     if (!has_work || now_ms < b->retry_at_ms) return VERDICT_PASS;
+    if (is_ripe) b->open_files_at_ms = now_ms + BARRIER_OPEN_FILES_MS;
     b->is_background = true;
+    b->reads_large_files = is_ripe;
     enum verdict verdict = barrier_run(b, why);
 
-    b->is_background = false;
-    b->is_catching_up = verdict == VERDICT_PASS && barrier_count_ripe(b);
+    b->is_background = b->reads_large_files = false;
+    b->is_catching_up &= verdict == VERDICT_PASS;
+    if (b->is_catching_up) b->open_files_at_ms = now_ms;
+    if (verdict == VERDICT_PASS && b->has_rows && !b->unsynced.is_over)
+        barrier_count_unsynced(b, now_ms);
     return verdict;
 }
 
@@ -377,6 +468,7 @@ void barrier_init(struct barrier *b)
 void barrier_fini(struct barrier *b)
 {
     databases_fini(b);
+    writers_forget(&b->writers);
     free(b->free_numbers);
     free(b->commits.list);
     free(b->undo.list);

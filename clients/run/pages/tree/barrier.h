@@ -15,8 +15,15 @@
 #include "clients/run/pages/commit/commit.h"
 #include "clients/run/pages/report.h"
 #include "clients/run/pages/tree/entry.h"
+#include "clients/run/pages/tree/writers.h"
+#include "core/base/clock.h"
 
-enum { BARRIER_TICK_MS = 20 };
+enum {
+    BARRIER_TICK_MS = 20,
+    BARRIER_OPEN_FILES_MS = 1500, /* how often open files are read in the background */
+    BARRIER_SMALL_BYTES = 256 << 10,
+    BARRIER_STEP_BYTES = 4 << 20
+};
 
 struct barrier_options {
     uint64_t max_bytes; /* of the files that are not databases */
@@ -24,6 +31,9 @@ struct barrier_options {
     const char *settings;  /* stored as the root's text */
     char *const *declared; /* the absolute paths of known databases */
     size_t n_declared;
+    const struct clock *clock;
+    uint64_t small_bytes; /* a file of up to this size never lags */
+    uint64_t step_bytes;  /* how much of a growing file the background sends at a time */
 };
 
 /* The state of an entry before, or after, the current publication. */
@@ -49,16 +59,29 @@ struct barrier {
 
     uint32_t *free_numbers, last_number, trimmed_number;
     size_t n_free, free_capacity;
-    uint64_t restore_until_ms, removals_until_ms, retry_at_ms;
+    uint64_t restore_since_ms, restore_until_ms, removals_until_ms, retry_at_ms;
+    uint64_t open_files_at_ms; /* 0 while there are none */
+    struct writers writers;
+    /* Changes that were published while the program had reached no barrier. */
+    struct {
+        uint64_t since_ms;
+        unsigned n;
+        bool is_over;
+    } unsynced;
     bool is_catching_up, has_warned_of_size, has_warned_of_attributes;
 
     /* The current publication. */
     struct barrier_changes commits, undo;
     const struct tree_node *adopted; /* a database that is still read as a file */
-    bool is_background, has_rows;
+    bool is_background, reads_large_files, has_rows;
     struct progress progress;
     uint64_t done_bytes, total_bytes;
 };
+
+static inline uint64_t barrier_now_ms(const struct barrier *b)
+{
+    return clock_mono_ns(b->options.clock) / 1000000;
+}
 
 /* The members up to `row` are set, and the rest is zero. It becomes the group's sink. The
  * entries must be those of the cluster, and each has a node unless it is excluded. */
@@ -69,11 +92,12 @@ void barrier_fini(struct barrier *b);
 enum err barrier_refresh(struct barrier *b, struct why *why);
 /* The program is renaming the directory itself, or one above it. */
 void barrier_expect_move(struct barrier *b);
-/* It has begun what may be a restore. Only barriers publish until it is quiet. */
+/* It has begun what may be a restore. Only barriers publish until it is quiet for a
+ * lease period, or for two periods at most. */
 void barrier_expect_restore(struct barrier *b);
 bool barrier_is_restoring(const struct barrier *b);
 
-/* Makes a file due, and has it read even if no event has reported a write. */
+/* The program syncs a node. The next barrier publishes a file's content, however large it is. */
 void barrier_include(struct barrier *b, struct tree_node *node);
 /* The same for all files that are open. */
 void barrier_include_open(struct barrier *b);

@@ -57,8 +57,9 @@ static enum err mirror_release(struct mirror *m, struct entry *entry, struct why
     entry_unbind(entry);
     if (!node) return ERR_OK;
     tree_enqueue(m->tree, node, QUEUE_DUE);
-    node->is_abandoned = S_ISDIR(node->type);
-    return node->is_abandoned ? ERR_OK : disk_remove(m, node, why);
+    if (!S_ISDIR(node->type)) return disk_remove(m, node, why);
+    node->stray = STRAY_ABANDONED;
+    return ERR_OK;
 }
 
 void mirror_pause(struct mirror *m)
@@ -163,7 +164,7 @@ static enum err mirror_examine_stray(struct mirror *m, struct tree_node *node,
     if (!node->parent || stray_is_left_alone(node) ||
         (S_ISDIR(node->type) && tree_is_staging(m->tree, node)))
         return ERR_OK;
-    if (judges && (m->is_cold || m->is_promoting || node->is_abandoned ||
+    if (judges && (m->is_cold || m->is_promoting || node->stray == STRAY_ABANDONED ||
                    disk_staged_number(m, node))) {
         enum err e = stray_judge(m, node, NULL, why);
 
@@ -190,10 +191,11 @@ static enum err mirror_examine(struct mirror *m, bool judges, struct why *why)
     if (watch_drain(tree, why)) return why->code;
     while (judges && (node = tree_pop(tree, QUEUE_HELD)))
         tree_enqueue(tree, node, QUEUE_DUE);
-    while ((node = tree_pop(tree, QUEUE_DUE)) || (node = tree_pop(tree, QUEUE_WRITTEN))) {
+    while ((node = tree_pop(tree, QUEUE_DUE)) || (node = tree_pop(tree, QUEUE_OPEN))) {
         struct entry *entry = node->entry;
 
-        node->is_written = node->was_closed = node->was_removed_outside = false;
+        if (node->file) tree_settle(tree, node);
+        if (node->removal == REMOVAL_OUTSIDE) node->removal = REMOVAL_NONE;
         if (!node->type) {
             for (struct tree_node *below = node; below; below = tree_next(node, below))
                 if (below->entry) mirror_check(m, below->entry, &info);

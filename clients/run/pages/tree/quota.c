@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "clients/run/pages/tree/capture.h"
 #include "clients/run/pages/tree/databases.h"
+#include "clients/run/pages/tree/names.h"
 #include "core/base/text.h"
 
 struct quota_sum {
@@ -47,11 +47,11 @@ static struct quota_sum quota_project(struct barrier *b, bool exact)
 
     TAILQ_FOREACH(node, &b->tree->queues[QUEUE_DUE], queued)
     {
-        if (!node->type && !node->was_removed_outside)
+        if (!node->type && node->removal != REMOVAL_OUTSIDE)
             for (struct tree_node *below = node; below; below = tree_next(node, below))
                 if (below == node || below->queue != QUEUE_DUE)
                     sum.bytes -= quota_stored(below);
-        if (!S_ISREG(node->type) || capture_ignores(b, node) || databases_wake(b, node) ||
+        if (!S_ISREG(node->type) || names_ignores(b, node) || databases_wake(b, node) ||
             !tree_stat(b->tree, node, &info))
             continue;
         uint64_t bytes = (uint64_t)info.st_size;

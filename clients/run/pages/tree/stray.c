@@ -155,7 +155,8 @@ static enum err stray_judge_file(struct mirror *m, struct tree_node *node,
     else if (!e && staged && m->is_cold && m->history->token)
         e = stray_reuse(m, node, history_find_number(m->history, staged), &content, why);
     else if (!e)
-        e = disk_set_aside(m, node, node->was_rolled_back ? ROLLED_BACK : UNKNOWN, why);
+        e = disk_set_aside(m, node,
+                           node->stray == STRAY_ROLLED_BACK ? ROLLED_BACK : UNKNOWN, why);
     page_map_clear(&content.map);
     return e;
 }
@@ -258,8 +259,9 @@ static enum err stray_recover_database(struct mirror *m, struct tree_node *node,
     if (stray_needs_recovery(m, node, &needs_recovery, why)) return why->code;
     const struct tree_node *journal = databases_log(m->tree, node, FILE_JOURNAL);
 
-    node->was_rolled_back = needs_recovery && journal && S_ISREG(journal->type) &&
-                            stray_is_sqlites(m, journal, FILE_JOURNAL);
+    if (needs_recovery && journal && S_ISREG(journal->type) &&
+        stray_is_sqlites(m, journal, FILE_JOURNAL))
+        node->stray = STRAY_ROLLED_BACK;
     if (!needs_recovery || !recover(tree_absolute(m->tree, node, path), &cause))
         return watch_drain(m->tree, why);
     /* The database may have a known content, but its log is useless without it. */

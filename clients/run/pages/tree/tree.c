@@ -7,9 +7,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/inotify.h>
 #include <unistd.h>
 
 #include "clients/run/common/child.h"
+#include "clients/run/pages/commit/rules.h"
 #include "clients/run/pages/commit/tracker.h"
 #include "clients/run/pages/report.h"
 #include "core/base/rand.h"
@@ -70,6 +72,7 @@ void tree_init(struct tree *tree)
     map_init(&tree->by_name, rand_entropy());
     map_init(&tree->by_inode, 0);
     map_init(&tree->by_watch, 0);
+    map_init(&tree->file_by_watch, 0);
     for (int queue = 0; queue < TREE_QUEUES; queue++) TAILQ_INIT(&tree->queues[queue]);
     TAILQ_INIT(&tree->stale);
 }
@@ -87,6 +90,7 @@ static void tree_free(struct tree *tree, struct tree_node *node)
 {
     while (!LIST_EMPTY(&node->children)) tree_free(tree, LIST_FIRST(&node->children));
     tree_detach(tree, node);
+    tree_set_inode(tree, node, (struct tree_inode){0});
     tree_enqueue(tree, node, QUEUE_NONE);
     if (node->is_stale) TAILQ_REMOVE(&tree->stale, node, stale);
     free(node->key);
@@ -99,13 +103,10 @@ void tree_fini(struct tree *tree)
     tree_free(tree, tree->root);
     tree_free(tree, tree->limbo);
     tree->root = NULL;
-    for (struct tree_former_name *former; (former = LIST_FIRST(&tree->former_names));) {
-        LIST_REMOVE(former, sibling);
-        free(former);
-    }
     map_fini(&tree->by_name);
     map_fini(&tree->by_inode);
     map_fini(&tree->by_watch);
+    map_fini(&tree->file_by_watch);
     if (tree->root_fd >= 0) close(tree->root_fd);
     if (tree->inotify >= 0) close(tree->inotify);
 }
@@ -175,9 +176,14 @@ struct tree_node *tree_find(const struct tree *tree, const struct tree_node *dir
 
 struct tree_node *tree_find_inode(const struct tree *tree, const struct stat *info)
 {
-    struct tree_inode inode = {info->st_dev, info->st_ino};
+    struct tree_inode inode = {info->st_dev, info->st_ino, info->st_mode & S_IFMT};
 
     return map_get(&tree->by_inode, &inode, sizeof inode);
+}
+
+struct tree_node *tree_find_file(const struct tree *tree, const struct tree_file *file)
+{
+    return map_get(&tree->by_inode, &file->inode, sizeof file->inode);
 }
 
 struct tree_node *tree_next(const struct tree_node *top, struct tree_node *node)
@@ -217,29 +223,114 @@ static void tree_index_inode(struct tree *tree, struct tree_node *node)
         !map_put(&tree->by_inode, &node->inode, sizeof node->inode, node, NULL));
 }
 
-void tree_set_inode(struct tree *tree, struct tree_node *node, mode_t type,
-                    struct tree_inode inode)
+static void tree_unwatch_file(struct tree *tree, struct tree_file *file)
+{
+    if (!file->watch) return;
+    map_remove(&tree->file_by_watch, &file->watch, sizeof file->watch);
+    inotify_rm_watch(tree->inotify, file->watch);
+    file->watch = 0;
+}
+
+static void tree_drop_file(struct tree *tree, struct tree_node *node)
+{
+    if (node->file) tree_unwatch_file(tree, node->file);
+    free(node->file);
+    node->file = NULL;
+}
+
+static void tree_leave_inode(struct tree *tree, struct tree_node *node)
 {
     struct tree_node *other = node;
 
-    if (node->type) {
-        while (other->next_link != node) other = other->next_link;
-        other->next_link = node->next_link;
-        node->next_link = node;
-        if (other == node)
-            map_remove(&tree->by_inode, &node->inode, sizeof node->inode);
-        else
-            tree_index_inode(tree, other);
+    while (other->next_link != node) other = other->next_link;
+    other->next_link = node->next_link;
+    node->next_link = node;
+    if (other == node) {
+        map_remove(&tree->by_inode, &node->inode, sizeof node->inode);
+        tree_drop_file(tree, node);
+    } else {
+        tree_index_inode(tree, other);
+        node->file = NULL;
     }
+}
+
+/* Events that named the node before may have concerned this inode. */
+static void tree_join_inode(struct tree *tree, struct tree_node *node,
+                            struct tree_node *other, bool had_file)
+{
+    tree_drop_file(tree, node);
+    node->next_link = other->next_link;
+    other->next_link = node;
+    node->file = other->file;
+    if (had_file && node->file) tree_note(tree, node, EVENT_FORGET);
+    tree_enqueue_links(tree, node, QUEUE_DUE);
+}
+
+void tree_set_inode(struct tree *tree, struct tree_node *node, struct tree_inode inode)
+{
+    const mode_t type = (mode_t)inode.type;
+    const bool had_file = node->file;
+
+    if (node->type) tree_leave_inode(tree, node);
     node->type = type;
     node->inode = inode;
+    if (!S_ISREG(type)) tree_drop_file(tree, node);
     if (!type) return;
-    if ((other = map_get(&tree->by_inode, &inode, sizeof inode))) {
-        node->next_link = other->next_link;
-        other->next_link = node;
-    } else {
-        tree_index_inode(tree, node);
+    struct tree_node *other = map_get(&tree->by_inode, &inode, sizeof inode);
+
+    if (other) {
+        tree_join_inode(tree, node, other, had_file);
+        return;
     }
+    tree_index_inode(tree, node);
+    if (!S_ISREG(type)) return;
+    tree_note(tree, node, EVENT_WRITE);
+    node->file->inode = inode;
+}
+
+void tree_note(struct tree *tree, struct tree_node *node, enum file_event event)
+{
+    if (!node->file) node->file = tree_allocate(sizeof *node->file);
+    struct tree_file *file = node->file;
+
+    /* The next state no longer says where its writers could write. */
+    if (event == EVENT_NO_WRITER && file_state_changes_in_place(file->state) &&
+        rules_hold("closed-file"))
+        file->intact_bytes = 0;
+    file->state = file_state_next(file->state, event);
+    if (file->state != STATE_UNCHANGED) return;
+    tree_unwatch_file(tree, file);
+    file->was_closed = false;
+    file->opens = 0;
+}
+
+void tree_doubt(struct tree *tree, struct tree_node *node)
+{
+    tree_note(tree, node, EVENT_WRITE);
+    node->file->intact_bytes = 0;
+    tree_enqueue_links(tree, node, QUEUE_DUE);
+}
+
+bool tree_is_opening(const struct tree_file *file, uint64_t now_ms)
+{
+    return file->opens > 0 && now_ms < file->opening_until_ms && rules_hold("opening");
+}
+
+void tree_settle(struct tree *tree, struct tree_node *node)
+{
+    tree_note(tree, node, EVENT_NO_WRITER);
+    tree_note(tree, node, EVENT_READ);
+    node->file->intact_bytes = UINT64_MAX;
+}
+
+void tree_enqueue_links(struct tree *tree, struct tree_node *node, enum tree_queue queue)
+{
+    struct tree_node *link = node;
+
+    do {
+        if (link->queue < queue || (link->queue == QUEUE_HELD && link->type))
+            tree_enqueue(tree, link, queue);
+    } while ((link = link->next_link) != node && rules_hold("hard-links"));
 }
 
 void tree_discard(struct tree *tree, struct tree_node *top)

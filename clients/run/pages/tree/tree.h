@@ -15,6 +15,7 @@
 #include <sys/queue.h>
 #include <sys/stat.h>
 
+#include "clients/run/pages/tree/file_state.h"
 #include "core/base/map.h"
 
 /* Where a standby keeps what is not in its place, at the top of the directory. */
@@ -22,15 +23,16 @@
 
 enum tree_queue {
     QUEUE_NONE,
-    QUEUE_WRITTEN, /* written, and still open */
-    QUEUE_DUE,     /* changed in any other way */
-    QUEUE_HELD,    /* the user has postponed it */
+    QUEUE_OPEN, /* a file that may have a writer */
+    QUEUE_DUE,  /* to be compared with its entry */
+    QUEUE_HELD, /* the user has postponed it */
     QUEUE_DISCARDED,
     TREE_QUEUES
 };
 
 struct tree_inode {
     uint64_t device, number;
+    uint64_t type; /* a number is used again, perhaps before its removal is known */
 };
 
 /* Differs if a file's content may have changed. */
@@ -39,13 +41,24 @@ struct tree_stamp {
     int64_t mtime_ns;
 };
 
-/* What the owner has learned from the program's calls. */
-struct tree_usage {
-    uint64_t read_at_ms;      /* of an open file; 0 until it is scheduled */
-    uint64_t full_read_at_ms; /* before that, reading its end may be enough */
-    uint8_t polls_left;       /* of a database, until it counts as idle */
-    bool only_appends, may_be_mapped, is_catching_up, is_unverified;
-    bool is_opened_like_sqlite, is_not_sqlite;
+/* A regular file. All its names share this. */
+struct tree_file {
+    enum file_state state; /* change it with tree_note() */
+    struct tree_inode inode;
+    int watch;       /* while it has a writer, or 0 */
+    bool was_closed; /* by some writer, since it was last unchanged */
+
+    /* The program's opens that no close has followed. Until that time, one may still be
+     * on its way through the kernel. */
+    uint32_t opens;
+    uint64_t opening_until_ms;
+    /* Apart from what `state` allows, it has the cluster's bytes up to here. Until that
+     * time, a truncation may still be on its way. */
+    uint64_t intact_bytes, cutting_until_ms;
+
+    uint64_t
+        full_read_at_ms; /* a large file with a writer is not read again before this */
+    uint64_t waste_until_ms; /* for the warning about repeated reads */
 };
 
 struct tree_node {
@@ -56,33 +69,25 @@ struct tree_node {
     struct tree_node *next_link; /* a ring of the names of its inode */
     struct tree_key *key;
     struct tree_inode inode;
-    mode_t type; /* as S_IFMT selects it; 0 while nothing has this name */
-    int watch;   /* of a directory, or 0 */
+    mode_t type;            /* as S_IFMT selects it; 0 while nothing has this name */
+    struct tree_file *file; /* of a regular file, or of one that is being created */
+    int watch;              /* of a directory, or 0 */
     enum tree_queue queue;
 
     bool is_stale, needs_scan; /* for watch.c */
-    bool is_open;              /* for writing, by this name, as far as is known */
     bool is_excluded, is_mount;
-    /* watch.c sets these, and the user clears them. */
-    bool is_written, was_closed, was_removed_outside;
-    /* The user sets these before it lets the change happen. */
-    bool expects_removal, expects_truncation;
+    /* The user sets EXPECTED before it lets a removal happen. watch.c sets OUTSIDE otherwise. */
+    enum { REMOVAL_NONE, REMOVAL_EXPECTED, REMOVAL_OUTSIDE } removal;
 
     /* For the user. */
-    bool is_reported, is_abandoned, was_rolled_back;
+    bool is_reported;
     struct entry *entry;
+    enum { STRAY_FOREIGN, STRAY_ABANDONED, STRAY_ROLLED_BACK } stray; /* on a standby */
+    enum { SQLITE_UNCERTAIN, SQLITE_LIKELY, SQLITE_RULED_OUT } sqlite;
     struct commit_file *database;
-    struct tree_usage usage;
+    uint8_t polls_left; /* of a database, until it counts as idle */
 };
 TAILQ_HEAD(tree_list, tree_node);
-
-/* A removed name of a file that is still open, and has other names. */
-struct tree_former_name {
-    LIST_ENTRY(tree_former_name) sibling;
-    int watch; /* of its directory */
-    struct tree_inode inode;
-    char name[NAME_MAX + 1];
-};
 
 struct tree {
     const char *path; /* absolute, without links */
@@ -97,9 +102,9 @@ struct tree {
 
     /* For watch.c. */
     int inotify;
-    struct map by_watch;
-    LIST_HEAD(, tree_former_name) former_names;
+    struct map by_watch, file_by_watch;
     int64_t drained_at_s;
+    uint64_t n_writes; /* events of writes and closes so far */
 };
 
 /* Zeroed memory, and a copy of a string. */
@@ -125,6 +130,8 @@ bool tree_is_staging(const struct tree *tree, const struct tree_node *node);
 struct tree_node *tree_find(const struct tree *tree, const struct tree_node *directory,
                             const char *name);
 struct tree_node *tree_find_inode(const struct tree *tree, const struct stat *info);
+/* One of the file's names. */
+struct tree_node *tree_find_file(const struct tree *tree, const struct tree_file *file);
 /* The next node at or below `top`, parents first. */
 struct tree_node *tree_next(const struct tree_node *top, struct tree_node *node);
 
@@ -135,12 +142,23 @@ struct tree_node *tree_add(struct tree *tree, struct tree_node *directory,
 void tree_move(struct tree *tree, struct tree_node *node, struct tree_node *directory,
                const char *name);
 /* A type of 0 removes it from the table of inodes. */
-void tree_set_inode(struct tree *tree, struct tree_node *node, mode_t type,
-                    struct tree_inode inode);
+void tree_set_inode(struct tree *tree, struct tree_node *node, struct tree_inode inode);
 /* Drops it with its descendants. None may have a type, an entry or a database. They stay
  * valid, in limbo, until tree_free_discarded(). */
 void tree_discard(struct tree *tree, struct tree_node *top);
 void tree_free_discarded(struct tree *tree);
+
+/* Applies an event to the node's file. A node without one gets one, which it keeps if a
+ * regular file appears under its name. */
+void tree_note(struct tree *tree, struct tree_node *node, enum file_event event);
+/* All of the file must be read, and all its names are due. */
+void tree_doubt(struct tree *tree, struct tree_node *node);
+/* May the kernel still be performing an open of the program? */
+bool tree_is_opening(const struct tree_file *file, uint64_t now_ms);
+/* The user knows the file's content, and no writer can change it without an event. */
+void tree_settle(struct tree *tree, struct tree_node *node);
+/* Queues all names of the node's inode, unless they are in a later queue. */
+void tree_enqueue_links(struct tree *tree, struct tree_node *node, enum tree_queue queue);
 
 void tree_enqueue(struct tree *tree, struct tree_node *node, enum tree_queue queue);
 /* Takes the first node from a queue, or returns NULL. */

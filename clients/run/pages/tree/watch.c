@@ -12,8 +12,12 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "clients/run/pages/commit/rules.h"
+#include "clients/run/pages/tree/entry.h"
+
 enum {
-    EVENTS = IN_CREATE | IN_DELETE | IN_MOVE | IN_MODIFY | IN_CLOSE_WRITE | IN_ATTRIB,
+    FILE_EVENTS_MASK = IN_MODIFY | IN_CLOSE_WRITE | IN_ATTRIB,
+    EVENTS = IN_CREATE | IN_DELETE | IN_MOVE | FILE_EVENTS_MASK,
     EVENT_BYTES_MAX = sizeof(struct inotify_event) + NAME_MAX + 1
 };
 
@@ -27,18 +31,6 @@ struct watch_pass {
     int directory_fd;
 };
 
-/* Events go on using the name by which a file was opened, also after its removal. */
-static void watch_keep_former_name(struct tree *tree, const struct tree_node *node)
-{
-    if (!node->is_open || node->next_link == node || !node->parent->watch) return;
-    struct tree_former_name *former = tree_allocate(sizeof *former);
-
-    former->watch = node->parent->watch;
-    former->inode = node->inode;
-    snprintf(former->name, sizeof former->name, "%s", tree_name(node));
-    LIST_INSERT_HEAD(&tree->former_names, former, sibling);
-}
-
 static void watch_stop(struct tree *tree, struct tree_node *node)
 {
     if (!node->watch) return;
@@ -50,13 +42,15 @@ static void watch_stop(struct tree *tree, struct tree_node *node)
 /* An outside removal leaves the node in its place, because the user may withhold it. */
 static void watch_vanish(struct tree *tree, struct tree_node *top, bool is_outside)
 {
-    watch_keep_former_name(tree, top);
     for (struct tree_node *node = top; node; node = tree_next(top, node)) {
-        node->was_removed_outside =
-            is_outside && (node->type || node->was_removed_outside);
-        node->expects_removal = !is_outside;
+        if (!is_outside)
+            node->removal = REMOVAL_EXPECTED;
+        else if (node->type)
+            node->removal = REMOVAL_OUTSIDE;
+        else if (node->removal == REMOVAL_EXPECTED)
+            node->removal = REMOVAL_NONE;
         watch_stop(tree, node);
-        tree_set_inode(tree, node, 0, (struct tree_inode){0});
+        tree_set_inode(tree, node, (struct tree_inode){0});
     }
     if (!is_outside) tree_move(tree, top, tree->limbo, tree_name(top));
     tree_enqueue(tree, top, QUEUE_DUE);
@@ -64,7 +58,9 @@ static void watch_vanish(struct tree *tree, struct tree_node *top, bool is_outsi
 
 static void watch_remove(struct tree *tree, struct tree_node *node)
 {
-    watch_vanish(tree, node, !node->expects_removal && !tree->root->expects_removal);
+    watch_vanish(tree, node,
+                 node->removal != REMOVAL_EXPECTED &&
+                     tree->root->removal != REMOVAL_EXPECTED);
 }
 
 /* An exchange looks like a move to a name and then from it, but leaves both names in use. */
@@ -114,49 +110,41 @@ static void watch_move(struct watch_pass *pass, struct tree_node *directory,
         tree_mark_stale(tree, below);
 }
 
-static void watch_note_write(struct tree *tree, struct tree_node *first, uint32_t mask)
+/* A write by a known writer can wait. Anything else makes the node due. */
+static void watch_note(struct tree *tree, struct tree_node *node, uint32_t mask)
 {
-    struct tree_node *node = first;
+    bool can_wait = false;
 
-    do {
-        node->is_written |= mask & IN_MODIFY;
-        node->was_closed |= mask & IN_CLOSE_WRITE;
-        if (mask != IN_MODIFY || node->expects_truncation)
-            tree_enqueue(tree, node, QUEUE_DUE);
-        else if (!node->queue)
-            tree_enqueue(tree, node, QUEUE_WRITTEN);
-        node->expects_truncation = false;
-    } while ((node = node->next_link) != first);
-}
-
-/* If the name is in use again, the event may concern either file. */
-static void watch_note_former_names(struct tree *tree, const struct inotify_event *event,
-                                    bool is_in_use)
-{
-    struct tree_former_name *next = LIST_FIRST(&tree->former_names);
-
-    for (struct tree_former_name *former; (former = next);) {
-        struct tree_node *node =
-            map_get(&tree->by_inode, &former->inode, sizeof former->inode);
-        bool matches = former->watch == event->wd && !strcmp(former->name, event->name);
-
-        next = LIST_NEXT(former, sibling);
-        if (node && matches) watch_note_write(tree, node, event->mask);
-        if (node && !(matches && event->mask & IN_CLOSE_WRITE && !is_in_use)) continue;
-        LIST_REMOVE(former, sibling);
-        free(former);
+    if (mask & (IN_MODIFY | IN_CLOSE_WRITE) && (!node->type || node->file)) {
+        can_wait =
+            mask == IN_MODIFY && node->file && node->file->state != STATE_UNCHANGED;
+        if (mask & IN_MODIFY || !node->file) tree_note(tree, node, EVENT_WRITE);
+        node->file->was_closed |= mask & IN_CLOSE_WRITE;
+        tree->n_writes++;
     }
+    tree_enqueue_links(tree, node, can_wait ? QUEUE_OPEN : QUEUE_DUE);
 }
 
-/* Events name a file of O_TMPFILE "#INODE", also after it was linked. */
-static struct tree_node *watch_find_file(struct tree *tree, struct tree_node *directory,
-                                         const char *name)
+/* A writer that the launcher did not see may have stored through a mapping, unless it is SQLite. */
+static void watch_count_close(struct tree *tree, struct tree_node *node)
 {
-    struct tree_node *node = tree_find(tree, directory, name);
+    if (!node->file) return;
+    if (node->file->opens > 0)
+        node->file->opens--;
+    else if (!(node->entry && node->entry->data.type == ENTRY_DATABASE) &&
+             rules_hold("outside-close"))
+        tree_doubt(tree, node);
+}
 
-    if (node || *name != '#') return node;
-    return tree_find_inode(tree, &(struct stat){.st_dev = directory->inode.device,
-                                                .st_ino = strtoull(name + 1, NULL, 10)});
+static void watch_apply_to_file(struct tree *tree, const struct inotify_event *event)
+{
+    struct tree_file *file = map_get(&tree->file_by_watch, &event->wd, sizeof event->wd);
+
+    if (!file) return;
+    watch_note(tree, tree_find_file(tree, file), event->mask);
+    if (!(event->mask & IN_IGNORED)) return;
+    map_remove(&tree->file_by_watch, &event->wd, sizeof event->wd);
+    file->watch = 0;
 }
 
 static void watch_apply(struct watch_pass *pass, const struct inotify_event *event)
@@ -168,7 +156,10 @@ static void watch_apply(struct watch_pass *pass, const struct inotify_event *eve
         pass->has_lost_events = true;
         tree_mark_stale(tree, tree->root);
     }
-    if (!directory) return;
+    if (!directory) {
+        watch_apply_to_file(tree, event);
+        return;
+    }
     if (!event->len) {
         if (event->mask & IN_IGNORED) watch_stop(tree, directory);
         tree_mark_stale(tree, directory);
@@ -183,12 +174,8 @@ static void watch_apply(struct watch_pass *pass, const struct inotify_event *eve
         tree_mark_stale(tree, tree_add(tree, directory, event->name));
         return;
     }
-    struct tree_node *node = watch_find_file(tree, directory, event->name);
+    struct tree_node *node = tree_find(tree, directory, event->name);
 
-    if (event->mask & (IN_MODIFY | IN_CLOSE_WRITE)) {
-        watch_note_former_names(tree, event, node && node->is_open);
-        if (node) node->is_open = event->mask & IN_MODIFY;
-    }
     if (!node) return;
     if (event->mask & IN_DELETE) {
         watch_remove(tree, node);
@@ -196,7 +183,8 @@ static void watch_apply(struct watch_pass *pass, const struct inotify_event *eve
         pass->moved = node;
         pass->cookie = event->cookie;
     } else {
-        watch_note_write(tree, node, event->mask);
+        if (event->mask & IN_CLOSE_WRITE) watch_count_close(tree, node);
+        watch_note(tree, node, event->mask);
     }
 }
 
@@ -218,16 +206,34 @@ static void watch_read_events(struct watch_pass *pass)
     watch_end_move(pass);
 }
 
+static int watch_add(const struct tree *tree, int fd, uint32_t mask)
+{
+    char link[32];
+
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    return inotify_add_watch(tree->inotify, link, mask);
+}
+
+bool watch_file(struct tree *tree, struct tree_file *file, int fd)
+{
+    if (file->watch || !rules_hold("file-watch")) return true;
+    const int watch = watch_add(tree, fd, FILE_EVENTS_MASK);
+
+    if (watch <= 0) return false;
+    file->watch = watch;
+    tree_check_memory(
+        !map_put(&tree->file_by_watch, &file->watch, sizeof watch, file, NULL));
+    return true;
+}
+
 /* Watches first and lists then, so that no name is missed. Closes fd. */
 static bool watch_scan(struct tree *tree, struct tree_node *node, int fd)
 {
     DIR *listing = fdopendir(fd);
     struct tree_node *child;
-    char link[32];
 
     tree_check_memory(listing);
-    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    int watch = inotify_add_watch(tree->inotify, link, EVENTS | IN_ONLYDIR);
+    int watch = watch_add(tree, fd, EVENTS | IN_ONLYDIR);
 
     if (watch > 0 && watch != node->watch) {
         struct tree_node *earlier = map_remove(&tree->by_watch, &watch, sizeof watch);
@@ -243,6 +249,7 @@ static bool watch_scan(struct tree *tree, struct tree_node *node, int fd)
         const struct dirent *found;
 
         LIST_FOREACH(child, &node->children, sibling) tree_mark_stale(tree, child);
+        rewinddir(listing); /* btrfs lists only the names that existed at the open */
         for (errno = 0; (found = readdir(listing)); errno = 0)
             if (strcmp(found->d_name, ".") != 0 && strcmp(found->d_name, "..") != 0)
                 tree_mark_stale(tree, tree_add(tree, node, found->d_name));
@@ -289,17 +296,19 @@ static bool watch_refresh(struct watch_pass *pass, struct tree_node *node)
         return true;
     }
     struct tree_inode inode = {makedev(info.stx_dev_major, info.stx_dev_minor),
-                               info.stx_ino};
-    mode_t type = info.stx_mode & S_IFMT;
+                               info.stx_ino, info.stx_mode & S_IFMT};
+    mode_t type = (mode_t)inode.type;
 
-    if (type != node->type || memcmp(&inode, &node->inode, sizeof inode) != 0) {
-        while (node->type && node->expects_removal && !LIST_EMPTY(&node->children))
+    if (memcmp(&inode, &node->inode, sizeof inode) != 0) {
+        while (node->type && node->removal == REMOVAL_EXPECTED &&
+               !LIST_EMPTY(&node->children))
             watch_vanish(tree, LIST_FIRST(&node->children), false);
-        tree_set_inode(tree, node, type, inode);
-        node->is_written = true;
+        tree_set_inode(tree, node, inode);
     }
-    node->is_written |=
-        pass->has_lost_events && info.stx_ctime.tv_sec >= tree->drained_at_s - 1;
+    if (pass->has_lost_events && node->file &&
+        (node->file->state != STATE_UNCHANGED ||
+         info.stx_ctime.tv_sec >= tree->drained_at_s - 1))
+        tree_doubt(tree, node);
     node->needs_scan |= pass->has_lost_events;
     node->is_mount = node->parent && info.stx_attributes & STATX_ATTR_MOUNT_ROOT;
     node->is_excluded = node->parent &&
@@ -362,8 +371,8 @@ enum err watch_open(struct tree *tree, struct why *why)
     if (fd < 0 || fstat(fd, &info)) return why_errno(why, "cannot open %s", tree->path);
     if (tree->root_fd >= 0) close(tree->root_fd);
     tree->root_fd = fd;
-    tree_set_inode(tree, tree->root, S_IFDIR,
-                   (struct tree_inode){info.st_dev, info.st_ino});
+    tree_set_inode(tree, tree->root,
+                   (struct tree_inode){info.st_dev, info.st_ino, S_IFDIR});
     tree_mark_stale(tree, tree->root);
     if (tree->inotify < 0 &&
         (tree->inotify = inotify_init1(IN_NONBLOCK | IN_CLOEXEC)) < 0)

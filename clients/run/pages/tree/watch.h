@@ -18,5 +18,8 @@ bool watch_is_in_place(const struct tree *tree);
  * cannot be examined stays stale. That is an error unless its directory has just moved.
  */
 MUST_USE enum err watch_drain(struct tree *tree, struct why *why);
+/* A directory's events name a file as it was opened, and that name may be gone or elsewhere.
+ * This follows the file itself, until it is unchanged. False if no watch is left. */
+bool watch_file(struct tree *tree, struct tree_file *file, int fd);
 
 #endif

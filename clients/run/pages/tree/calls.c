@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/pages/tree/calls.h"
+
+#include <fcntl.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "clients/run/pages/commit/rules.h"
+#include "clients/run/pages/tree/databases.h"
+#include "clients/run/pages/tree/watch.h"
+
+/* How long the kernel may take to perform a call that the launcher has let pass. */
+enum { IN_FLIGHT_MS = 2000 };
+
+void calls_enter(struct barrier *b)
+{
+    struct why why;
+
+    /* Only a barrier needs to know of an error, or of an outside change to the path. */
+    if (b->tree->root->removal == REMOVAL_EXPECTED || watch_drain(b->tree, &why))
+        barrier_refresh(b, &why);
+}
+
+struct tree_node *calls_find(struct barrier *b, const struct stat *directory,
+                             const char *name, bool creates)
+{
+    struct tree *tree = b->tree;
+    struct tree_node *parent = tree_find_inode(tree, directory);
+
+    if (!parent || !parent->watch || !strcmp(name, ".")) return NULL;
+    struct tree_node *node = tree_find(tree, parent, name);
+
+    if (node || !creates) return node;
+    /* It keeps what the call reveals until the file exists, or else is dropped. */
+    node = tree_add(tree, parent, name);
+    node->is_excluded =
+        tree_excludes(tree, tree_relative(node, (char[PATH_MAX]){0}), true);
+    tree_enqueue(tree, node, QUEUE_OPEN);
+    return node;
+}
+
+/* What follows this size may change, although the file's writers only append. */
+static void calls_cut(struct barrier *b, struct tree_node *node, uint64_t size)
+{
+    if (!rules_hold("cut")) return;
+    node->file->intact_bytes = MIN(node->file->intact_bytes, size);
+    node->file->cutting_until_ms = barrier_now_ms(b) + IN_FLIGHT_MS;
+}
+
+enum verdict calls_empty(struct barrier *b, struct tree_node *node, struct why *why)
+{
+    enum verdict verdict = VERDICT_PASS;
+
+    /* Otherwise a file that is rewritten again and again might only be published empty. */
+    if (databases_displace(b, node))
+        barrier_expect_restore(b);
+    else if (node->queue == QUEUE_DUE && !node->is_excluded && !barrier_is_restoring(b) &&
+             rules_hold("truncating-open"))
+        verdict = barrier_run(b, why);
+    if (node->file) calls_cut(b, node, 0);
+    return verdict;
+}
+
+/* A writer that has gone must not make a log expensive for as long as it is open. */
+static void calls_forget_closed_writers(struct barrier *b, struct tree_node *node)
+{
+    const struct tree_file *file = node->file;
+
+    if (!node->type || !file_state_changes_in_place(file->state) ||
+        tree_is_opening(file, barrier_now_ms(b)))
+        return;
+    const int fd = tree_open(b->tree, node, O_RDONLY);
+
+    if (fd < 0) return;
+    writers_forget(&b->writers);
+    if (!writers_exist(&b->writers, fd, file_state_may_be_mapped(file->state)))
+        tree_note(b->tree, node, EVENT_NO_WRITER);
+    close(fd);
+}
+
+void calls_add_writer(struct barrier *b, struct tree_node *node, int flags)
+{
+    const enum file_event event = file_state_event_of_open(flags);
+
+    if (databases_wake(b, node)) return;
+    if (event == EVENT_OPEN_APPEND) calls_forget_closed_writers(b, node);
+    tree_note(b->tree, node, rules_hold("open-mode") ? event : EVENT_OPEN_APPEND);
+    node->file->opens++;
+    node->file->opening_until_ms = barrier_now_ms(b) + IN_FLIGHT_MS;
+    tree_enqueue_links(b->tree, node, QUEUE_OPEN);
+}
+
+void calls_add_linked_writer(struct barrier *b, struct tree_node *node, int flags)
+{
+    if (flags & O_TRUNC) calls_cut(b, node, 0);
+    if (rules_hold("outside-link")) calls_add_writer(b, node, flags);
+}
+
+enum verdict calls_open(struct barrier *b, struct tree_node *node, int flags,
+                        enum connections_role *out, struct why *why)
+{
+    *out = ROLE_PLAIN;
+    if ((flags & (O_ACCMODE | O_EXCL | O_TRUNC | O_APPEND)) == O_RDWR) {
+        const enum verdict verdict =
+            connections_open(b, node, flags & O_NOFOLLOW, out, why);
+
+        if (verdict != VERDICT_PASS) return verdict;
+    }
+    /* SQLite's writes are observed, and a large database must not be read at each open. */
+    if (*out == ROLE_PLAIN || !node->entry || node->entry->data.type != ENTRY_DATABASE)
+        calls_add_writer(b, node, flags);
+    return VERDICT_PASS;
+}
+
+enum verdict calls_truncate(struct barrier *b, struct tree_node *node, uint64_t size,
+                            struct why *why)
+{
+    if (databases_wake(b, node))
+        return connections_observe(
+            b, node,
+            &(struct file_op){OP_TRUNCATE, connections_kind(b, node), .offset = size},
+            why);
+    if (size == 0 && databases_displace(b, node)) barrier_expect_restore(b);
+    calls_cut(b, node, size);
+    return VERDICT_PASS;
+}
+
+enum verdict calls_allocate(struct barrier *b, struct tree_node *node, int mode,
+                            struct why *why)
+{
+    if (mode & ~FALLOC_FL_KEEP_SIZE)
+        calls_cut(b, node, 0);
+    else if (node->database)
+        return connections_observe(b, node,
+                                   &(struct file_op){OP_ALLOCATE, .kind = FILE_DB}, why);
+    return VERDICT_PASS;
+}
+
+enum verdict calls_unlink(struct barrier *b, struct tree_node *node, struct why *why)
+{
+    enum verdict verdict = VERDICT_PASS;
+
+    if (!node->database && databases_wake(b, node))
+        verdict = connections_observe(
+            b, node, &(struct file_op){OP_UNLINK, .kind = connections_kind(b, node)},
+            why);
+    else if (S_ISREG(node->type) && databases_displace(b, node))
+        barrier_expect_restore(b);
+    if (verdict == VERDICT_PASS) node->removal = REMOVAL_EXPECTED;
+    return verdict;
+}
+
+void calls_begin_rename(struct tree_node *const nodes[2])
+{
+    for (int i = 0; i < 2; i++)
+        if (nodes[i] && nodes[i]->removal == REMOVAL_NONE)
+            nodes[i]->removal = REMOVAL_EXPECTED;
+}
+
+void calls_end_rename(struct barrier *b, struct tree_node *const nodes[2],
+                      bool moves_root)
+{
+    bool has_database[2];
+    struct why why;
+
+    for (int i = 0; i < 2; i++)
+        has_database[i] = nodes[i] && databases_displace(b, nodes[i]);
+    if (has_database[0] && !has_database[1]) barrier_expect_restore(b);
+    if (moves_root) barrier_expect_move(b);
+    barrier_refresh(b, &why);
+    for (int i = 0; i < 2; i++)
+        if (nodes[i] && nodes[i]->type && nodes[i]->removal == REMOVAL_EXPECTED)
+            nodes[i]->removal = REMOVAL_NONE;
+}

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * What the program's calls on files mean for the barrier [directories#barriers]. Unless a
+ * function says otherwise, the call is waiting, and the kernel performs it some time later.
+ *
+ * One thread at a time. Begin each call with calls_enter(). Errors are those of barrier.h.
+ */
+#ifndef CLIENTS_RUN_PAGES_TREE_CALLS_H
+#define CLIENTS_RUN_PAGES_TREE_CALLS_H
+
+#include "clients/run/pages/tree/connections.h"
+
+/* Brings the tree up to date. */
+void calls_enter(struct barrier *b);
+/* The node of a name in that directory, or NULL. With `creates`, it need not exist yet. */
+struct tree_node *calls_find(struct barrier *b, const struct stat *directory,
+                             const char *name, bool creates);
+
+/* An open will empty a file that has content. Whatever the verdict, it may go on. */
+enum verdict calls_empty(struct barrier *b, struct tree_node *node, struct why *why);
+/* It opens a regular file for writing. */
+enum verdict calls_open(struct barrier *b, struct tree_node *node, int flags,
+                        enum connections_role *out, struct why *why);
+/* It has, or is getting, a descriptor with these flags in some other way. */
+void calls_add_writer(struct barrier *b, struct tree_node *node, int flags);
+/* It opens the file through a name that is not in the tree. */
+void calls_add_linked_writer(struct barrier *b, struct tree_node *node, int flags);
+
+enum verdict calls_truncate(struct barrier *b, struct tree_node *node, uint64_t size,
+                            struct why *why);
+/* fallocate() with this mode. */
+enum verdict calls_allocate(struct barrier *b, struct tree_node *node, int mode,
+                            struct why *why);
+enum verdict calls_unlink(struct barrier *b, struct tree_node *node, struct why *why);
+
+/* The nodes are the source and the target. Either may be NULL. Call the second function only
+ * if the names have changed, and before the next barrier. */
+void calls_begin_rename(struct tree_node *const nodes[2]);
+void calls_end_rename(struct barrier *b, struct tree_node *const nodes[2],
+                      bool moves_root);
+
+#endif

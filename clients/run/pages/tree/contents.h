@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Reads regular files into their entries, and hands the changed blocks to the barrier's next
+ * sink [directories#changes]. Errors are those of barrier.h.
+ */
+#ifndef CLIENTS_RUN_PAGES_TREE_CONTENTS_H
+#define CLIENTS_RUN_PAGES_TREE_CONTENTS_H
+
+#include "clients/run/pages/tree/barrier.h"
+
+/* Is it known to be what its entry has? */
+bool contents_is_current(struct barrier *b, struct tree_node *node,
+                         const struct stat *info);
+/* Reads what the file's state requires, for all its names. No tracker may follow the node. */
+MUST_USE enum err contents_capture(struct barrier *b, struct tree_node *node, int fd,
+                                   struct why *why);
+/* As page_callback. */
+enum err contents_add_block(struct barrier *b, struct entry *entry,
+                            const struct page_view *view, uint32_t block,
+                            const uint8_t *data, struct why *why);
+
+#endif

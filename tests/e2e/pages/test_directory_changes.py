@@ -1,0 +1,211 @@
+"""Changes that raise no event, or a misleading one, and what files cost that stay open.
+
+tests/unit/clients/run/test_directory.c checks the same rules at random, without the hook."""
+import os
+import shutil
+import subprocess
+import urllib.request
+
+import pytest
+from conftest import VARIANT, free_ports, wait_until
+from directory_hosts import create, export, stored, wiki  # noqa: F401 (fixture)
+from pages_hosts import PYTHON, USER, empty_site, site  # noqa: F401 (fixtures)
+
+PRELUDE = """
+import ctypes, fcntl, mmap, os, sqlite3, time
+libc = ctypes.CDLL(None)
+os.chdir("data")
+db = sqlite3.connect("app.db", isolation_level=None)
+db.execute("PRAGMA journal_mode=WAL")
+def put(name, content):
+    with open(name, "wb") as file: file.write(content)
+def commit():
+    db.execute("INSERT INTO t VALUES(1)")
+def bytes_read():
+    return int(open(f"/proc/{LAUNCHER}/io").read().split()[1])
+LAUNCHER = os.getpgid(0)
+"""
+MB = 1 << 20
+
+
+def run_and_crash(host, script, flags=()):
+    """Returns what the cluster has when the script's last line has returned."""
+    host.start(PYTHON, "-c", f"{PRELUDE}{script}\nos.killpg(0, 9)", flags=flags)
+    assert host.process.wait(120) == -9 and "Traceback" not in host.log(), host.log()
+    return stored(host.site)
+
+
+SAVE = """
+def save(byte):
+    with open("f", MODE) as f: f.truncate(0); f.write(byte + b"x" * 3000000); f.flush(); os.fsync(f.fileno())
+save(b"1"); commit(); save(b"2")"""
+
+# Each script leaves a file f that starts with "2".
+CHANGES = {
+    "mapping-after-a-close": 'put("f", bytes(8192)); f = open("f", "r+b"); m = mmap.mmap(f.fileno(), 0); commit(); m[:1] = b"2"; commit()',
+    "syncfs-of-a-large-mapping": """put("f", bytes(1 << 20)); commit(); f = open("f", "r+b"); m = mmap.mmap(f.fileno(), 0); m[:1] = b"1"
+open("f", "r+b").close(); commit(); m[:1] = b"2"; libc.syncfs(f.fileno())""",
+    "mapping-with-o-append": 'f = open("f", "a+b"); f.truncate(4 << 20); m = mmap.mmap(f.fileno(), 0)\nfor b in b"1", b"2": m[:1] = b; m.flush()',
+    "truncated-with-o-rdwr-and-o-append": f'MODE = "a+b"{SAVE}',
+    "truncated-with-o-append": f'MODE = "ab"{SAVE}',
+    "o-append-cleared": """f = open("f", "ab", 0); f.write(bytes(4 << 20)); os.fsync(f.fileno())
+fcntl.fcntl(f, fcntl.F_SETFL, 0); os.pwrite(f.fileno(), b"2", 0); os.fsync(f.fileno())""",
+    "descriptor-in-a-child": 'f = open("f", "wb"); commit()\nif os.fork() == 0: time.sleep(99)\nf.write(b"2"); f.close(); commit()',
+    "sync-through-another-name": 'put("f", b"1"); os.link("f", "g"); commit(); fd = os.open("g", os.O_WRONLY); os.write(fd, b"2"); os.fsync(fd)',
+    "write-through-a-removed-name": """put("g", b"1"); os.link("g", "f"); fd = os.open("g", os.O_WRONLY); open("g", "r+b").close(); commit()
+os.unlink("g"); os.write(fd, b"2"); os.close(fd); commit()""",
+    "write-through-a-link-outside": 'put("f", b"1"); os.link("f", "../g"); commit(); put("../g", b"2"); commit()',
+    "linked-tmpfile": """fd = os.open("..", os.O_TMPFILE | os.O_WRONLY); libc.linkat(-100, b"/proc/self/fd/%d" % fd, -100, b"f", 0x400); commit()
+os.write(fd, b"2"); os.close(fd); commit()""",
+}
+
+
+@pytest.mark.parametrize("name", CHANGES)
+def test_a_barrier_has_the_files_content(wiki, name):
+    assert run_and_crash(create(wiki), CHANGES[name])["f"][:1] == b"2"
+
+
+@pytest.mark.parametrize("mode", ["ab", "wb", "a+b"])
+def test_a_commit_includes_what_was_appended_to_an_open_file(wiki, mode):
+    script = f'f = open("f", "{mode}", 0)\nfor i in range(10): f.write(bytes([i]) * 100000); commit()'
+    assert run_and_crash(create(wiki), script)["f"] == b"".join(bytes([i]) * 100000 for i in range(10))
+
+
+def test_a_large_mapped_file_follows_without_a_barrier(wiki):
+    script = 'put("f", bytes(1 << 20)); f = open("f", "r+b"); m = mmap.mmap(f.fileno(), 0); m[:1] = b"1"; commit(); m[:1] = b"2"; time.sleep(99)'
+    create(wiki).start(PYTHON, "-c", PRELUDE + script)
+    wait_until(lambda: stored(wiki).get("f", b"")[:1] == b"2", "the store")
+
+
+def test_a_file_and_a_directory_are_exchanged(wiki):
+    script = """put("x", b""); os.mkdir("d"); commit()
+put("f", b"2"); assert libc.renameat2(-100, b"x", -100, b"d", 2) == 0; os.rename("f", "x/f"); commit()"""
+    assert run_and_crash(create(wiki), script) == {"app.db": [1, 1], "d": b"", "x": {}, "x/f": b"2"}
+
+
+def test_all_names_of_a_file_get_its_mode_and_time(wiki):
+    run_and_crash(create(wiki), """put("f", b"1"); put("h", b""); commit(); os.link("f", "g"); os.chmod("g", 0o600)
+libc.utimensat(-100, b"h", (ctypes.c_long * 4)(0, (1 << 30) - 2, 1234, 0), 0); commit()""")
+    out = export(wiki)
+    assert ((out / "f").stat().st_mode & 0o777, (out / "h").stat().st_mtime) == (0o600, 1234)
+
+
+def test_a_file_with_a_journals_name_beside_an_empty_file_is_replicated(wiki):
+    script = """put("notes", b""); put("notes-journal", b"1"); commit()
+fd = os.open("notes-journal", os.O_RDWR); os.pwrite(fd, b"2", 1); os.fsync(fd); os.close(fd); commit()"""
+    assert run_and_crash(create(wiki), script)["notes-journal"] == b"12"
+
+
+def test_removing_a_database_does_not_suspend_replication_for_good(wiki):
+    script = """sqlite3.connect("old.db").executescript("CREATE TABLE t(v)").connection.close(); commit(); os.unlink("old.db")
+for i in range(9999): put("f%d" % i, b"x"); time.sleep(.2)"""
+    create(wiki).start(PYTHON, "-c", PRELUDE + script, flags=["--lease", "3s"])
+    wait_until(lambda: "f0" in stored(wiki), "the first file")
+
+
+# --- costs and warnings ---
+
+def test_a_synced_log_costs_what_it_gains_and_holes_are_not_read(wiki):
+    host = create(wiki)
+    found = run_and_crash(host, f"""log = open("log", "ab", 0); log.write(os.urandom({MB})); os.fsync(log.fileno())
+f = os.open("journal", os.O_RDWR | os.O_CREAT); os.ftruncate(f, {32 * MB}); os.fsync(f); before = bytes_read()
+for i in range(20): os.pwrite(f, b"x" * 1000, i * 1000); os.fdatasync(f); log.write(b"x"); os.fsync(log.fileno())
+put("cost", b"%d" % (bytes_read() - before)); commit()""")
+    assert int(found["cost"]) < 8 * MB and found["journal"] == b"x" * 20000 + bytes(32 * MB - 20000)
+    assert host.log().count("again and again") == 1 and "data/journal is read" in host.log()
+
+
+def test_a_log_without_o_append_gets_a_warning_that_names_the_remedies(wiki):
+    host = create(wiki)
+    run_and_crash(host, f'f = open("log", "wb", 0); f.write(os.urandom({4 * MB}))\nfor _ in range(40): f.write(b"x"); os.fsync(f.fileno())')
+    assert all(host.log().count(text) == 1 for text in ("data/log is read", "O_APPEND", "--exclude"))
+
+
+def test_a_program_that_never_reaches_a_barrier_gets_a_warning(wiki):
+    host = create(wiki).start("sh", "-c", "while :; do date > data/new; mv data/new data/n; sleep .2; done")
+    host.wait_log("never synced")
+
+
+def test_a_refused_commit_is_not_blamed_on_another_process(wiki):
+    host = create(wiki)
+    run_and_crash(host, """commit(); db.execute("PRAGMA wal_checkpoint(truncate)"); put("big", bytes(2000000))
+try: commit()
+except sqlite3.Error: time.sleep(1.5); put("refused", b"")
+os.remove("big"); time.sleep(.5); commit()""", flags=["--max-size", "1MB", "--lease", "4s"])
+    assert (host / "data/refused").exists() and "outside rqlite-run" not in host.log()
+
+
+def test_the_audit_replicates_and_counts_what_raised_no_event(wiki):
+    host, port = create(wiki, "echo 1 > f; ln f ../g"), free_ports(1)[0]
+    host.expects_audit = True
+    host.start(flags=["--http", f"127.0.0.1:{port}"]).connect().evaluate("os.fsync(os.open('data', 0))")
+    (host / "g").write_text("2")
+    wait_until(lambda: stored(wiki)["f"] == b"2", "the audit")
+    assert f"the audit found a change to {host / 'data/f'}" in host.log()
+    with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics") as response:
+        assert 'rqlite_run_audit_differences_total{application="wiki"} 1\n' in response.read().decode()
+
+
+# --- other file systems ---
+
+@pytest.fixture
+def host_on(wiki):
+    """Creates a host on a new file system, which this mkfs command makes."""
+    host = wiki.host()
+
+    def mount(*mkfs):
+        image = wiki.directory / "image"
+        with open(image, "wb") as file:
+            file.truncate(128 * MB)
+        if not USER or not shutil.which(mkfs[0]) or any(
+                subprocess.run(words, capture_output=True, check=False).returncode
+                for words in ([*mkfs, image], ["mount", "-o", "loop", image, host.directory])):
+            pytest.skip(f"needs root, loop devices and {mkfs[0]}")
+        os.chown(host.directory, USER["user"], USER["group"])
+        host.outside("sh", "-ec", "mkdir data; sqlite3 data/app.db 'CREATE TABLE t(v)'")
+        host.run(flags=["--import"])
+        return host
+
+    yield mount
+    subprocess.run(["umount", "--lazy", host.directory], capture_output=True, check=False)
+
+
+OPEN_WITHOUT_NOFOLLOW = """
+sqlite = ctypes.CDLL("libsqlite3.so.0"); sqlite.sqlite3_vfs_find.restype = ctypes.POINTER(ctypes.c_void_p)
+vfs = sqlite.sqlite3_vfs_find(None)
+plain_open = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_char_p, ctypes.c_int, ctypes.c_int)(
+    lambda path, flags, mode: libc.open(path, flags & ~os.O_NOFOLLOW, mode))
+X_SET_SYSTEM_CALL = 18
+assert ctypes.CFUNCTYPE(ctypes.c_int, *[ctypes.c_void_p] * 3)(vfs[X_SET_SYSTEM_CALL])(vfs, b"open", plain_open) == 0
+"""
+
+
+def test_no_commit_is_lost_where_file_times_have_whole_seconds(host_on):
+    found = run_and_crash(host_on("mkfs.ext4", "-q", "-I", "128"), OPEN_WITHOUT_NOFOLLOW + """
+new = sqlite3.connect("new.db", isolation_level=None); new.executescript("PRAGMA locking_mode=EXCLUSIVE; CREATE TABLE t(v)")
+for i in range(9): new.execute("INSERT INTO t VALUES(?)", (i,))""")
+    assert found["new.db"] == list(range(9))
+
+
+def test_barriers_work_in_nested_subvolumes_and_linked_mappings_of_btrfs(host_on):
+    found = run_and_crash(host_on("mkfs.btrfs", "-q"), """
+assert os.system("btrfs -q subvolume create s && btrfs -q subvolume create s/t") == 0
+x = sqlite3.connect("s/t/x.db", isolation_level=None); x.execute("CREATE TABLE t(v)"); time.sleep(3); x.execute("INSERT INTO t VALUES(7)")
+fd = os.open(".", os.O_TMPFILE | os.O_RDWR); os.write(fd, bytes(1 << 20)); libc.linkat(-100, b"/proc/self/fd/%d" % fd, -100, b"f", 0x400)
+m = mmap.mmap(fd, 0); m[:1] = b"1"; commit(); m[:1] = b"2"; m.flush(); x.execute("INSERT INTO t VALUES(8)")""")
+    assert (found["s/t/x.db"], found["f"][:1]) == ([7, 8], b"2")
+
+
+SLOW_WATCH = """
+#include <sys/syscall.h>
+#include <unistd.h>
+int inotify_add_watch(int fd, const char *path, unsigned mask) { usleep(5000); return syscall(SYS_inotify_add_watch, fd, path, mask); }"""
+
+
+@pytest.mark.skipif(VARIANT != "release", reason="a sanitizer must be the first library")
+def test_btrfs_lists_the_names_that_appear_before_the_watch(wiki, host_on):
+    host, library = host_on("mkfs.btrfs", "-q"), wiki.directory / "slow.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-x", "c", "-o", library, "-"], input=SLOW_WATCH, text=True, check=True)
+    wiki.env["LD_PRELOAD"] = str(library)
+    found = run_and_crash(host, 'os.mkdir("d")\nfor i in range(100): os.mkdir("d/%d" % i); time.sleep(.001)\ncommit()')
+    assert len(found) == 102

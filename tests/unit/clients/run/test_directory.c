@@ -1,0 +1,242 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The rule of `rqlite-run --dir`, checked by the model in directory/. TMPDIR chooses the file
+ * system. With the arguments SEED BARRIERS, it runs only that.
+ */
+#include <fcntl.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "core/base/fnv.h"
+#include "tests/unit/clients/run/directory/model.h"
+#include "version.h"
+
+enum { BARRIERS = 2000, MUTANT_BARRIERS = 20000, AUDIT_MS = 10000 };
+
+/* Returns the exit status of a process of its own. */
+static int run(uint64_t seed, uint64_t barriers, const char *mutant)
+{
+    int status;
+
+    fflush(NULL);
+    const pid_t child = fork();
+
+    if (child == 0) {
+        char directory[] = "model.XXXXXX";
+
+        EXPECT(mkdtemp(directory) && !chdir(directory));
+        if (mutant) setenv("PAGES_MUTATION", mutant, 1);
+        struct model *m = model_start(seed);
+
+        program_run(m, barriers);
+        model_stop(m);
+        _exit(0);
+    }
+    EXPECT(waitpid(child, &status, 0) == child);
+    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+static void fixed_seeds_pass(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 2; seed++)
+        assert_int_equal(run(seed, BARRIERS, NULL), 0);
+}
+
+static void seeds_of_the_commit_pass(void **state)
+{
+    const uint32_t seed = (uint32_t)fnv_text(FNV_BEGIN, RQ_COMMIT);
+
+    (void)state;
+    for (uint64_t i = 0; i < 2; i++)
+        if (run(seed + i, BARRIERS, NULL))
+            fail_msg("seed %llu", (unsigned long long)(seed + i));
+}
+
+static void a_seed_passes_where_leases_are_refused(void **state)
+{
+    (void)state;
+    assert_int_equal(run(3, BARRIERS / 20, "lease"), 0);
+}
+
+static void each_broken_rule_is_caught(void **state)
+{
+    static const char *const RULES[] = {
+        "rounds",          "undo",        "open-file",  "mapped-file",
+        "closed-file",     "synced-file", "sync-all",   "lag",
+        "open-mode",       "opening",     "cut",        "append-witness",
+        "truncating-open", "hard-links",  "file-watch", "outside-close",
+        "outside-link"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof RULES / sizeof *RULES; i++)
+        if (run(1, MUTANT_BARRIERS, RULES[i]) != MODEL_FAILED) fail_msg("%s", RULES[i]);
+}
+
+/* --- single cases --- */
+
+static int start(void **state)
+{
+    *state = model_start(1);
+    return 0;
+}
+
+static int stop(void **state)
+{
+    model_stop(*state);
+    return 0;
+}
+
+static void expect_one_audit_difference(struct model *m)
+{
+    model_wait(m, AUDIT_MS);
+    model_check_all(m);
+    model_wait(m, AUDIT_MS);
+    assert_int_equal(m->audit_differences, 1);
+}
+
+static void the_audit_finds_a_store_of_another_process(void **state)
+{
+    struct model *m = *state;
+
+    program_put(m, "own/f", 1, 3ULL * BLOCK);
+    const int fd = open("own/f", O_RDWR);
+    uint8_t *mapping =
+        mmap(NULL, 3ULL * BLOCK, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+
+    mapping[2ULL * BLOCK] = 2;
+    assert_true(model_barrier(m));
+    /* The launcher wrongly concludes that the file has no writer. */
+    tree_settle(&m->owner->tree, tree_find(&m->owner->tree, m->owner->tree.root, "f"));
+    mapping[2ULL * BLOCK] = 3;
+    expect_one_audit_difference(m);
+    munmap(mapping, 3ULL * BLOCK);
+    close(fd);
+}
+
+static void the_audit_finds_a_change_through_an_outside_link(void **state)
+{
+    struct model *m = *state;
+
+    program_put(m, "own/f", 1, 10);
+    assert_int_equal(link("own/f", "out/f"), 0);
+    assert_true(model_barrier(m));
+    assert_int_equal(chmod("out/f", 0600), 0);
+    expect_one_audit_difference(m);
+}
+
+static void the_audit_finds_a_name_without_an_event(void **state)
+{
+    struct model *m = *state;
+    char events[4096];
+
+    assert_int_equal(mkdir("own/d", 0700) | mkdir("own/d/e", 0700), 0);
+    assert_true(read(m->owner->tree.inotify, events, sizeof events) > 0);
+    expect_one_audit_difference(m);
+}
+
+static void a_log_costs_what_it_gains(void **state)
+{
+    struct model *m = *state;
+
+    program_put(m, "own/log", 1, 8ULL * BLOCK);
+    const int fd = program_open(m, "own/log", O_WRONLY | O_APPEND);
+
+    assert_true(model_barrier(m));
+    for (int i = 0; i < 10; i++) {
+        program_write(fd, 2, 100);
+        program_sync(m, fd);
+        assert_in_range(m->owner->barrier.done_bytes, 100, 2 * BLOCK);
+        assert_true(model_barrier(m));
+        assert_int_equal(m->owner->barrier.done_bytes, 0);
+    }
+    close(fd);
+}
+
+static void a_restore_pauses_the_background_for_two_leases_at_most(void **state)
+{
+    struct model *m = *state;
+    const int64_t version = m->cluster.version;
+    char path[32];
+
+    barrier_expect_restore(&m->owner->barrier);
+    for (int i = 1; i <= 2 * LEASE_MS / 500; i++) {
+        assert_int_equal(m->cluster.version, version);
+        snprintf(path, sizeof path, "own/%d", i);
+        assert_int_equal(mkdir(path, 0700), 0);
+        model_wait(m, 500);
+    }
+    model_check_all(m);
+}
+
+static void keep_changing(void *model)
+{
+    static unsigned n;
+    struct model *m = model;
+    const int fd = open("own/f", O_WRONLY);
+
+    program_write(fd, (int)(++n % 200), 1);
+    close(fd);
+    m->cluster.interfere = keep_changing;
+}
+
+static void a_barrier_that_finds_no_quiet_moment_warns(void **state)
+{
+    struct model *m = *state;
+    struct why why;
+
+    program_put(m, "own/f", 255, 1);
+    m->cluster.interfere = keep_changing;
+    m->cluster.context = m;
+    assert_int_equal(barrier_run(&m->owner->barrier, &why), VERDICT_PASS);
+    assert_int_equal(model_count_warnings("faster than they can be read"), 1);
+}
+
+/* Only reading a file can make it count as unchanged, and only while it has no writer. */
+static void no_event_hides_a_write(void **state)
+{
+    (void)state;
+    for (enum file_state from = 0; from < FILE_STATES; from++)
+        for (enum file_event event = 0; event < FILE_EVENTS; event++) {
+            const enum file_state to = file_state_next(from, event);
+
+            if (event != EVENT_READ &&
+                (file_state_is_written(from) || event <= EVENT_FORGET))
+                assert_true(file_state_is_written(to));
+            if (to == STATE_UNCHANGED)
+                assert_true(from == to || (from == STATE_CLOSED && event == EVENT_READ));
+            if (file_state_changes_in_place(from) && event != EVENT_NO_WRITER)
+                assert_true(file_state_changes_in_place(to));
+        }
+}
+
+#define CASE(f) cmocka_unit_test_setup_teardown(f, start, stop)
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(fixed_seeds_pass),
+        cmocka_unit_test(seeds_of_the_commit_pass),
+        cmocka_unit_test(a_seed_passes_where_leases_are_refused),
+        cmocka_unit_test(each_broken_rule_is_caught),
+        cmocka_unit_test(no_event_hides_a_write),
+        CASE(the_audit_finds_a_store_of_another_process),
+        CASE(the_audit_finds_a_change_through_an_outside_link),
+        CASE(the_audit_finds_a_name_without_an_event),
+        CASE(a_log_costs_what_it_gains),
+        CASE(a_restore_pauses_the_background_for_two_leases_at_most),
+        CASE(a_barrier_that_finds_no_quiet_moment_warns),
+    };
+
+    umask(022);
+    if (argc == 3)
+        return run(strtoull(argv[1], NULL, 10), strtoull(argv[2], NULL, 10), NULL);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
