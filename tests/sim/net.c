@@ -1123,6 +1123,14 @@ bool net_call_decode(struct net_call *c, const ProtobufCMessage **out)
     return true;
 }
 
+/* These links have no sockets to poll. */
+struct traffic *net_call_traffic(struct net_call *c, uint64_t *request)
+{
+    (void)c;
+    *request = 0;
+    return NULL;
+}
+
 bool net_call_gone(const struct net_call *c)
 {
     return c->gone;
