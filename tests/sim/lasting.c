@@ -241,8 +241,7 @@ static bool is_ready(const struct stage *s)
 
         if (!h->up || applier_index(h->applier) < raft_last_index(leader->raft))
             return false;
-        if (versions_supports_read_leases(leader->node->versions) && !has_lease_listed(h))
-            return false;
+        if (!has_lease_listed(h)) return false;
         if (s->fault->slow && is_voter(h) && h->priority > leader->priority) return false;
     }
     return true;

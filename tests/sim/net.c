@@ -21,6 +21,7 @@
 #include "tests/sim/timers.h"
 
 enum { SERVICES = 4, WINDOW = 4, BACKOFF_MAX_MS = 1000, SILENT_MS = 15000, AGAIN_MS = 5 };
+enum { RESPONSE_BYTES = 200 };
 
 struct net {
     struct host *h;
@@ -267,15 +268,17 @@ static void post(struct letter *l, uint64_t delay_us)
     sim_post(l->wire->to->w, delay_us, arrival_of(l));
 }
 
-/* The delay applies unless the links are shaped. */
+/* The delay applies unless the links are shaped. There, all responses count as equally long:
+ * they contain real execution times, whose encoded length would differ between replays. */
 static void transmit(struct letter *l, uint64_t delay_us)
 {
     const struct wire *wire = l->wire;
     const bool back = goes_back(l->kind);
+    const size_t bytes = !l->bytes ? 0 : back ? RESPONSE_BYTES : l->bytes->len;
 
     if (wire->to->w->links)
         links_send(back ? wire->to : wire->from, back ? wire->from : wire->to,
-                   wire->connection, l->bytes ? l->bytes->len : 0, arrival_of(l));
+                   wire->connection, bytes, arrival_of(l));
     else
         post(l, delay_us);
 }
