@@ -72,6 +72,11 @@ $(BUILD)/mutants/%.o: FLAGS += -DRAFT_MUTATIONS
 $(BUILD)/mutants/%.o: %.c | $(GENERATED)
 	@mkdir -p $(@D)
 	$(call say,CC,$<)$(CC) $(FLAGS) $(WARN) $(PKG_CFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
+SERVER_MUTANT_SRC := tests/lib/server_mutant.c core/node/serve/load_log.c core/net/rpc/client.c core/net/rpc/liveness.c
+$(BUILD)/tests/rqlited-mutants: $(SERVER_MUTANT_SRC:%.c=$(BUILD)/mutants/%.o) $(BUILD)/core/server/main.o $(NODE_ARCHIVES)
+	$(LINK) $(FAST_LINKER) $(NODE_LIBS)
+$(BUILD)/tests/liveness-mutants: $(SERVER_MUTANT_SRC:%.c=$(BUILD)/mutants/%.o) $(BUILD)/tests/unit/net/rpc/test_liveness.o $(NODE_ARCHIVES)
+	$(LINK) $(FAST_LINKER) $(NODE_LIBS) -lcmocka
 $(BUILD)/tests/sim/sim-mutants: $(MUTANT_SRC:%.c=$(BUILD)/mutants/%.o) $(patsubst %.c,$(BUILD)/%.o,$(filter-out $(MUTANT_SRC),$(SIM_SRC))) $(NODE_ARCHIVES)
 	$(LINK) $(SIM_WRAP) $(NODE_LIBS)
 

@@ -6,6 +6,7 @@ conditions, with a limit, and never for a while.
 import base64
 import contextlib
 import ctypes
+import fcntl
 import glob
 import http.client
 import json
@@ -162,6 +163,15 @@ def _sync_filter():
 
 
 SYNC_FILTER = _sync_filter()
+
+
+def build_for_tests(name):
+    """Builds a program that only tests use, and returns its path."""
+    target = os.path.join("build", VARIANT, "tests", name)
+    with open(os.path.join(ROOT, "build", "tests.lock"), "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        subprocess.run(["make", "-s", "-C", ROOT, "VARIANT=" + VARIANT, target], check=True, env=os.environ | {"MAKEFLAGS": ""})
+    return os.path.join(ROOT, target)
 
 
 def spare_the_disk():

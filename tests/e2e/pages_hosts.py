@@ -1,7 +1,6 @@
 """Hosts for rqlite-run --pages: each is a directory in which a launcher runs, never as root."""
 import ast
 import contextlib
-import fcntl
 import functools
 import os
 import shutil
@@ -13,7 +12,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from conftest import BIN, E2E, PATIENCE, ROOT, SANITIZER_SPOKE, VARIANT, spare_the_disk, wait_until
+from conftest import BIN, E2E, PATIENCE, SANITIZER_SPOKE, build_for_tests, spare_the_disk, wait_until
 
 PYTHON = "/usr/bin/python3"
 SQLITE3 = "/usr/bin/sqlite3"
@@ -169,11 +168,7 @@ class Site:
 
     def use_mistake(self, rule):
         """Later launchers break this one of the rules in commit/rules.h."""
-        mutants = f"build/{VARIANT}/tests/rqlite-run-mutants"
-        with open(Path(ROOT, "build", "mutants.lock"), "w") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)
-            subprocess.run(["make", "-s", "-C", ROOT, f"VARIANT={VARIANT}", mutants], check=True, env=os.environ | {"MAKEFLAGS": ""})
-            self.launcher = self.install(Path(ROOT, mutants))
+        self.launcher = self.install(Path(build_for_tests("rqlite-run-mutants")))
         self.env["PAGES_MUTATION"] = rule
 
     def host(self):

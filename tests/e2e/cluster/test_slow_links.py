@@ -121,12 +121,18 @@ def test_load_beside_small_requests(wan, link, entry):
 
 
 def test_small_writes_do_not_wait_for_most_of_a_load(wan):
-    leader, *_ = wan.start(**THIN)
-    loader, writer = wan.client(leader), wan.client(leader)
-    with repeating(writer.write):
-        loader.load(database_image(5 * MB))
+    leader, follower, _ = wan.start(rtt_ms=20, mbit=5)
+    writer, waited_bytes = wan.client(leader), []
+
+    def write():
+        before = wan.net.delivered_bytes(leader, follower)
+        writer.write()
+        waited_bytes.append(wan.net.delivered_bytes(leader, follower) - before)
+
+    with repeating(write):
+        wan.client(leader, "timeout=120s").load(database_image(8 * MB))
     wan.check()
-    assert max(writer.durations) < loader.durations[0] / 2
+    assert max(waited_bytes) < 2 * MB
 
 
 @every_variant
