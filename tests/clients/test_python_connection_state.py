@@ -246,3 +246,11 @@ def test_rqlite_tx_does_not_warn_of_committing_reads(db, node):
     with rqlite_tx.connect(host=node.host, port=node.http) as reader:
         reader.execute("SELECT * FROM t").execute("PRAGMA table_info(t)").execute("PRAGMA foreign_keys=ON")
         assert not reader.in_transaction
+
+
+def test_an_unrelated_temp_table_stops_no_update_after_a_restart(db, node):
+    db.isolation_level = None
+    db.execute("CREATE TEMP TABLE ids(v)")
+    db.execute("CREATE TEMP TABLE copy AS SELECT * FROM child WHERE t > ?", [0])
+    node.restart()
+    assert db.execute("UPDATE t SET id = id + 1").rowcount == 1

@@ -36,6 +36,14 @@ def test_temp_writes_need_no_lease(app, node):
     assert db("COMMIT", "SELECT v FROM t") == [(3,), (4,)]
 
 
+def test_an_unrelated_temp_table_stops_no_update_after_a_restart(app, node):
+    db = app.connect()
+    assert db(*TABLE, "CREATE TABLE sales AS SELECT 1 v", "CREATE TEMP TABLE ids(v)", "CREATE TEMP TABLE copy AS SELECT * FROM sales") == []
+    node.restart()
+    assert db("UPDATE t SET v = 9 WHERE id = 1", "SELECT v FROM t WHERE id = 1") == [(9,)]
+    assert "was lost" in db("UPDATE sales SET v = 2")
+
+
 def test_a_write_after_a_read_fails_only_if_that_read_is_stale(app, node):
     db = app.connect()
     assert db(*TABLE, "BEGIN", "SELECT v FROM t WHERE id = 1") == [(1,)]

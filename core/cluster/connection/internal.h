@@ -81,7 +81,8 @@ struct batch { /* one database request */
     Rqlite__ConnectionState before; /* to send it again in another form */
     bool may_commit, queues;        /* queues: the write lease is optional */
     bool joined;                    /* see legacy_join() */
-    int64_t rowid_before;           /* of an older engine, which all clients share */
+    uint64_t client_filled; /* TEMP tables that may get client values (table_set.h) */
+    int64_t rowid_before;   /* of an older engine, which all clients share */
 
     size_t n_results;
     int64_t n_rows; /* of the current result */
@@ -168,6 +169,8 @@ const char *temp_replace(struct connection *c, const struct step *s);
 void temp_note_write(struct connection *c, const struct step *s);
 /* Before a step is sent: record the tables from which TEMP tables may be filled. */
 void temp_note_sources(struct connection *c, const struct step *s);
+/* The leader has reported the TEMP objects after a statement of the batch. */
+void temp_set_next(struct connection *c, Rqlite__TempSchema *next);
 /* Whether the steps are right in a log entry, whose TEMP objects end with it. */
 bool temp_fits_entry(const struct connection *c, size_t end);
 /* Statements were undone: lost objects that do not exist now count as lost again. */

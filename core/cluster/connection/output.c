@@ -225,10 +225,12 @@ static void output_on_counters(struct row_sink *sink, struct db_counted counters
 static void output_on_temp(struct row_sink *sink, const void *schema, size_t len)
 {
     struct connection *c = output_of(sink);
+    Rqlite__TempSchema *next = NULL;
 
-    if (pb_unpack(&c->state->next_temp, &rqlite__temp_schema__descriptor, c->arena,
-                  schema, len, NULL))
+    if (pb_unpack(&next, &rqlite__temp_schema__descriptor, c->arena, schema, len, NULL))
         c->arena->failed = c->batch.incomplete = true;
+    else
+        temp_set_next(c, next);
 }
 
 static void output_on_missed(struct row_sink *sink, const void *invocation, size_t len)

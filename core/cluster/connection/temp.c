@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "core/cluster/connection/internal.h"
+#include "core/db/sql/client_values.h"
 #include "core/db/sql/table_set.h"
 
 struct objects {
@@ -223,12 +224,85 @@ void temp_note_write(struct connection *c, const struct step *s)
     temp_set_objects(c, temp_claim(c, all, o));
 }
 
+static bool temp_is_table(const Rqlite__TempObject *o)
+{
+    return strcmp(o->type, "table") == 0;
+}
+
+/* Also true of a table that an older node has listed. */
+static bool temp_holds_client_values(const Rqlite__TempObject *o)
+{
+    return temp_is_table(o) && !o->empty && !o->derived;
+}
+
+/* Whether the write may store values that are in no table of main. */
+static bool temp_takes_client_values(const struct connection *c, const struct step *s)
+{
+    struct objects all = temp_live_objects(c);
+    const char *sql = s->message->sql;
+    uint64_t read = table_set_read_by(sql);
+
+    if (client_values_in(sql) || c->options->n_calls > 0) return true;
+    if (!read) return sql_has_word(sql, "select");
+    for (const char *end = sql + strlen(sql); c->batch.client_filled;) {
+        struct db_token t;
+
+        if (!sql_token(&sql, end, &t)) break;
+        if (table_set_has(read & c->batch.client_filled, &t)) return true;
+    }
+    for (size_t i = 0; i < all.n; i++) {
+        const Rqlite__TempObject *o = all.list[i];
+
+        if ((temp_holds_client_values(o) || strcmp(o->type, "view") == 0) &&
+            table_set_has(read,
+                          &(struct db_token){.at = o->owner, .len = strlen(o->owner)}))
+            return true;
+    }
+    return false;
+}
+
+static void temp_note_values(struct connection *c, const struct step *s)
+{
+    const struct sql_class *class = s->class;
+
+    if (!c->creates_temp && temp_live_objects(c).n == 0 && class->verb != SQL_ROLLBACK_TO)
+        return;
+    /* These can restore, rename or fill any table. */
+    if (class->verb == SQL_ROLLBACK_TO || class->verb == SQL_ALTER ||
+        (class->verb == SQL_CREATE && sql_token_names(&class->type, "trigger")) ||
+        (sql_verb_writes(class->verb) && temp_has_trigger(temp_live_objects(c))))
+        c->batch.client_filled = TABLE_SET_ALL;
+    else if (sql_verb_writes(class->verb) &&
+             (c->creates_temp || temp_spares_main(c, s)) &&
+             temp_takes_client_values(c, s))
+        c->batch.client_filled |= table_set_of(&class->name);
+}
+
+void temp_set_next(struct connection *c, Rqlite__TempSchema *next)
+{
+    struct objects before = temp_live_objects(c);
+
+    for (size_t i = 0; i < next->n_objects; i++) {
+        Rqlite__TempObject *o = next->objects[i];
+        struct db_token name = {.at = o->name, .len = strlen(o->name)};
+
+        /* Statements do not name the tables behind a virtual table. */
+        o->derived = temp_is_table(o) && strcasecmp(o->name, o->owner) == 0 &&
+                     !table_set_has(c->batch.client_filled, &name);
+        for (size_t k = 0; o->derived && k < before.n; k++)
+            if (strcasecmp(before.list[k]->name, o->name) == 0)
+                o->derived = !temp_holds_client_values(before.list[k]);
+    }
+    c->state->next_temp = next;
+}
+
 void temp_note_sources(struct connection *c, const struct step *s)
 {
     Rqlite__ConnectionState *state = c->state;
     enum sql_verb verb = s->class->verb;
 
     state->tables_read |= s->tables;
+    temp_note_values(c, s);
     if (!sql_verb_writes(verb)) return;
     /* The leader cannot resolve a view that is gone. */
     if (verb == SQL_DROP && sql_token_names(&s->class->type, "view") &&
@@ -313,14 +387,36 @@ static bool temp_includes(struct objects all, const char *type)
     return false;
 }
 
-/* A client can fill a TEMP table with rows that it read at any time, on any connection, so
- * the recorded sources are only a guess. */
+static bool temp_protects(const struct connection *c, struct objects all,
+                          const struct step *s)
+{
+    for (size_t i = 0; i < all.n; i++) {
+        const Rqlite__TempObject *o = all.list[i];
+
+        if (!temp_is_table(o) || o->claimed) continue;
+        /* The client may have read its values from any table, on any connection. */
+        if (temp_holds_client_values(o) && !c->call->lenient_temp_loss) return true;
+        /* After an error, the program may believe that it has filled an empty one. */
+        if ((!o->empty || c->state->loss_reported) &&
+            table_set_has(c->state->temp_sources, &s->class->name))
+            return true;
+    }
+    return false;
+}
+
 static bool temp_may_be_source(const struct connection *c, const struct step *s)
 {
-    if (table_set_has(c->state->temp_sources, &s->class->name)) return true;
-    return !c->call->lenient_temp_loss &&
-           (temp_includes(temp_lost_objects(c), "table") ||
-            temp_includes(temp_objects_of(c->state->temp), "table"));
+    return temp_protects(c, temp_lost_objects(c), s) ||
+           temp_protects(c, temp_objects_of(c->state->temp), s);
+}
+
+static bool temp_held_nothing(struct objects all)
+{
+    for (size_t i = 0; i < all.n; i++)
+        if (!all.list[i]->claimed && !all.list[i]->empty &&
+            strcmp(all.list[i]->type, "index") != 0)
+            return false;
+    return true;
 }
 
 /* The keyword, not the function of that name. */
@@ -369,7 +465,9 @@ static bool temp_interrupts_rebuild(const struct connection *c, const struct ste
          s->class->verb == SQL_ALTER))
         return true;
     if (!discards) return false;
-    if (relied_on || c->state->lost_limit) return true;
+    if (c->state->lost_limit ||
+        (relied_on && (c->state->loss_reported || !temp_held_nothing(lost))))
+        return true;
     while (++s < c->steps + c->n_steps)
         if (temp_is_mentioned(lost, s, false))
             return s->class->verb < SQL_CREATE || !temp_target(lost, s->class);

@@ -196,6 +196,20 @@ struct blob *temp_image_save(struct db *d, uint64_t max_bytes)
     return image;
 }
 
+/* False if that is unknown. */
+static bool temp_image_is_empty(struct db *d, const char *table)
+{
+    char *sql = sqlite3_mprintf("SELECT 1 FROM temp.\"%w\"", table);
+    sqlite3_stmt *s = NULL;
+    bool is_empty = sql &&
+                    sqlite3_prepare_v2(d->w->sqlite, sql, -1, &s, NULL) == SQLITE_OK &&
+                    sqlite3_step(s) == SQLITE_DONE;
+
+    sqlite3_finalize(s);
+    sqlite3_free(sql);
+    return is_empty;
+}
+
 int temp_image_list(struct db *d, temp_visitor *visit, void *arg)
 {
     static const char sql[] =
@@ -212,12 +226,13 @@ int temp_image_list(struct db *d, temp_visitor *visit, void *arg)
     int rc = sqlite3_prepare_v2(d->w->sqlite, sql, -1, &s, NULL);
 
     while (rc == SQLITE_OK && (rc = sqlite3_step(s)) == SQLITE_ROW) {
-        const struct temp_object o = {(const char *)sqlite3_column_text(s, 0),
-                                      (const char *)sqlite3_column_text(s, 1),
-                                      (const char *)sqlite3_column_text(s, 2),
-                                      (const char *)sqlite3_column_text(s, 3)};
+        struct temp_object o = {(const char *)sqlite3_column_text(s, 0),
+                                (const char *)sqlite3_column_text(s, 1),
+                                (const char *)sqlite3_column_text(s, 2),
+                                (const char *)sqlite3_column_text(s, 3), false};
 
         rc = o.name && o.type && o.owner ? SQLITE_OK : SQLITE_NOMEM;
+        o.is_empty = rc == SQLITE_OK && o.query && temp_image_is_empty(d, o.name);
         if (rc == SQLITE_OK) visit(arg, &o);
     }
     sqlite3_finalize(s);

@@ -24,6 +24,7 @@ struct temp_object {
     const char *name, *type;
     const char *owner; /* the table that it is dropped with */
     const char *query; /* selects its stored rows; NULL if it has none */
+    bool is_empty;     /* a table that could store rows, and has none */
 };
 typedef void temp_visitor(void *arg, const struct temp_object *object);
 

@@ -6,8 +6,7 @@
 
 #include "core/base/fnv.h"
 
-/* Ignores case and quotes. */
-static uint64_t table_set_of(const struct db_token *name)
+uint64_t table_set_of(const struct db_token *name)
 {
     uint64_t hash = FNV_BEGIN, set = 0;
 

@@ -14,6 +14,8 @@
 
 #define TABLE_SET_ALL UINT64_MAX
 
+/* The set of one name. It ignores case and quotes. */
+uint64_t table_set_of(const struct db_token *name);
 /* The tables in the statement's FROM clauses, without the target of a DELETE. */
 uint64_t table_set_read_by(const char *sql);
 bool table_set_has(uint64_t set, const struct db_token *name);

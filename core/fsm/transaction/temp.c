@@ -65,6 +65,7 @@ static void temp_list_object(void *arg, const struct temp_object *o)
     object.name = (char *)o->name;
     object.type = (char *)o->type;
     object.owner = (char *)o->owner;
+    object.empty = o->is_empty;
     schema.id = l->temp->next_id;
     schema.exceeded_limit = l->exceeded_limit;
     schema.sources = l->temp->sources;

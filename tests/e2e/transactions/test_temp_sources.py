@@ -33,8 +33,59 @@ def test_no_rows_are_destroyed_while_a_table_of_unknown_origin_is_lost(node):
     db.run("DROP TABLE s", "DROP TABLE t")
 
 
+SCHEMA = "CREATE TABLE t(k PRIMARY KEY, v); INSERT INTO t VALUES(1, 'kept'); CREATE TABLE sales(k, v); INSERT INTO sales VALUES(1, 2)"
+CHANGES = ["UPDATE t SET v = v", "DELETE FROM t WHERE k > 1", "INSERT INTO t VALUES(1, 0) ON CONFLICT DO UPDATE SET v = v"]
+
+
+def in_each_form(node, steps):
+    """A connection for each way to send the statements."""
+    return [connect(node, *form) for form in (steps, ["; ".join(steps)], ["BEGIN", *steps, "COMMIT"], ["; ".join(["BEGIN", *steps, "COMMIT"])])]
+
+
+def test_a_lost_table_that_was_empty_protects_nothing(node):
+    connect(node.start(), SCHEMA)
+    connections = [db for steps in (["CREATE TEMP TABLE s(v UNIQUE)", "CREATE INDEX i ON s(v)"], ["CREATE TEMP TABLE s AS SELECT * FROM t", "DELETE FROM s"],
+                                    ["CREATE TEMP TABLE s(v)", "INSERT INTO s VALUES(1)", "DELETE FROM s WHERE v"]) for db in in_each_form(node, steps)]
+    node.restart()
+    for db in connections:
+        db.run(*CHANGES, "DELETE FROM sales")
+        assert "was lost" in db.error("DELETE FROM t; INSERT INTO t SELECT * FROM s")
+    assert "was lost" in connections[0].error("DROP TABLE t")  # the program may have ignored an error while it filled s
+    assert node.query("SELECT * FROM t") == [[1, "kept"]]
+
+
+def test_a_lost_table_that_only_sql_filled_protects_its_sources(node):
+    connect(node.start(), SCHEMA)
+    connections = [db for steps in (
+        ["CREATE TEMP TABLE s AS SELECT * FROM sales"],
+        ["CREATE TEMP TABLE s(k VARCHAR(10), v DEFAULT 0)", "INSERT INTO s(k) SELECT k * 2 FROM sales WHERE v IN (1, 2) LIMIT 5", "UPDATE s SET v = v + 1"],
+        ["CREATE TEMP TABLE r AS SELECT substr(k, 1, 3), count(*) FROM sales GROUP BY 1, k", "CREATE TEMP TABLE s AS SELECT * FROM r"],
+    ) for db in in_each_form(node, steps)]
+    node.restart()
+    for db in connections:
+        db.run(*CHANGES)
+        assert "was lost" in db.error("UPDATE sales SET v = NULL")
+
+
+def test_values_from_the_client_protect_every_table_however_they_arrived(node):
+    connect(node.start(), SCHEMA)
+    create, fill = "CREATE TEMP TABLE s(k, v)", "INSERT INTO s VALUES(1, 'kept')"
+    cases = [(db, steps) for steps in (
+        ["CREATE TEMP TABLE s AS SELECT 1 k, 'kept' v"], [create, "INSERT INTO s SELECT k, 'kept' v FROM sales"],
+        [create, "INSERT INTO s SELECT key, value FROM json_each('[1]') AS j"], [create, fill, "INSERT INTO s SELECT * FROM sales"],
+        ["CREATE TEMP TABLE s AS SELECT * FROM sales", "UPDATE s SET v = x'00' WHERE k = 1"],
+        [create, fill, "CREATE TEMP TABLE r AS SELECT * FROM s", "DROP TABLE s"], [create, fill, "ALTER TABLE s RENAME TO r"],
+        [create, fill, "SAVEPOINT p", "DELETE FROM s", "ROLLBACK TO p", "RELEASE p"],
+        [create, fill, "SAVEPOINT p", "DROP TABLE s", "ROLLBACK TO p", "RELEASE p"],
+        ["CREATE VIRTUAL TABLE temp.s USING fts5(k, v)", fill],
+    ) for db in in_each_form(node, steps)]
+    node.restart()
+    for db, steps in cases:
+        assert "was lost" in db.error("DELETE FROM t WHERE k"), steps
+
+
 def test_a_retry_does_not_bypass_the_refusal(node):
-    db = connect(node.start(), "CREATE TABLE t AS SELECT 1 v", "CREATE TEMP TABLE s(v)")
+    db = connect(node.start(), "CREATE TABLE t AS SELECT 1 v", "CREATE TEMP TABLE s AS SELECT 1 v")
     node.restart()
     assert "was lost" in db.error("UPDATE t SET v = NULL")
     db.retry()
