@@ -201,6 +201,7 @@ void rqlite_close(struct rqlite *db)
 {
     if (db == NULL) return;
     db->schema.probe = NULL; /* it is among the calls */
+    reach_fini(&db->schema.reach);
     while (!list_empty(&db->calls))
         call_free(LIST_ITEM(db->calls.next, struct rqlite_call, all));
     conn_close_all(db);

@@ -3,8 +3,8 @@
  * last_insert_rowid(), changes() and total_changes() for a client's own calls.
  *
  * A request carries the values of the last response. A pipelined write cannot, because that
- * response has not arrived. If it is a script, or its SQL or the schema names a counter, it is
- * held until then, and so are the writes after it. Otherwise it declares the counters unknown,
+ * response has not arrived. If it is a script, names a counter or can reach an object that
+ * does, it is held until then, and so are the writes after it. Otherwise it declares the counters unknown,
  * so that a trigger that was added meanwhile fails rather than sees another client's.
  *
  * The schema is queried once for each run of overlapping writes, while the first is in flight.
@@ -14,9 +14,12 @@
 #include "clients/c/internal.h"
 #include "core/db/sql/counted.h"
 
+#define NAMES_COUNTER "sql LIKE '%last_insert_rowid%' OR sql LIKE '%changes%'"
+/* The objects that may read a counter and, if there are any, those that may lead to them. */
 #define SCHEMA_SQL                                                                       \
-    "/* nostats */ SELECT sql FROM sqlite_master WHERE sql LIKE '%last_insert_rowid%' "  \
-    "OR sql LIKE '%changes%'"
+    "/* nostats */ SELECT sql, tbl_name FROM sqlite_master WHERE EXISTS(SELECT 1 FROM "  \
+    "sqlite_master WHERE " NAMES_COUNTER ") AND (" NAMES_COUNTER " OR rootpage = 0 OR "  \
+    "sql LIKE '%references%')"
 
 /* Is a write before this position in db->calls still without its response? */
 static bool counters_are_pending(const struct rqlite *db, const struct list *before)
@@ -47,6 +50,13 @@ void counters_drop_probe(struct rqlite *db)
     if (list_empty(&db->held)) counters_free_probe(db);
 }
 
+/* A new or renamed object can lead to one that reads a counter. */
+static void counters_check_changes(struct rqlite *db)
+{
+    if (db->schema.is_changing && db->schema.reach.readers.len > 0)
+        db->schema.state = SCHEMA_READS_COUNTERS;
+}
+
 static void counters_on_schema(struct rqlite_call *probe, void *arg)
 {
     struct rqlite *db = arg;
@@ -54,13 +64,18 @@ static void counters_on_schema(struct rqlite_call *probe, void *arg)
     enum rqlite_code code;
 
     while ((code = rqlite_try_next(probe, &e)) == RQLITE_OK)
-        if (e.kind == RQLITE_ERROR ||
-            (e.kind == RQLITE_ROW && (e.values[0].type != RQLITE_TEXT ||
-                                      request_sql_mentions_counters(e.values[0].data))))
+        if (e.kind == RQLITE_ROW && e.values[0].type == RQLITE_TEXT &&
+            e.values[1].type == RQLITE_TEXT)
+            reach_add_object(&db->schema.reach, e.values[1].data, e.values[0].data,
+                             request_sql_mentions_counters(e.values[0].data));
+        else if (e.kind == RQLITE_ERROR || e.kind == RQLITE_ROW)
             db->schema.state = SCHEMA_READS_COUNTERS;
     if (code == RQLITE_AGAIN) return;
     if (db->schema.state == SCHEMA_UNKNOWN)
-        db->schema.state = code == RQLITE_DONE ? SCHEMA_PLAIN : SCHEMA_READS_COUNTERS;
+        db->schema.state = code == RQLITE_DONE && reach_resolve(&db->schema.reach)
+                               ? SCHEMA_KNOWN
+                               : SCHEMA_READS_COUNTERS;
+    counters_check_changes(db);
     counters_free_probe(db); /* which releases the held calls */
 }
 
@@ -82,11 +97,29 @@ static void counters_track_schema(struct rqlite_call *c, const struct rqlite_req
 
     if (!c->pipelined.appends) {
         counters_free_probe(db);
+        reach_fini(&db->schema.reach);
         db->schema.state = SCHEMA_UNKNOWN;
+        db->schema.is_changing = false;
     }
+    db->schema.is_changing |= request_may_change_schema(r, c->packed);
+    counters_check_changes(db);
     if (request_may_define_counters(r, c->packed))
         db->schema.state = SCHEMA_READS_COUNTERS;
-    if (c->pipelined.appends && !c->pipelined.reads_counters) counters_probe_schema(db);
+    if (!c->pipelined.appends || c->pipelined.reads_counters) return;
+    counters_probe_schema(db);
+    if (db->schema.state == SCHEMA_UNKNOWN || db->schema.reach.readers.len > 0)
+        for (size_t i = 0; i < r->n_statements; i++)
+            reach_add_names(&c->pipelined.tables, r->statements[i].sql);
+}
+
+/* Must it wait for the responses to all earlier writes? */
+static bool counters_are_needed(const struct rqlite_call *c)
+{
+    const struct pipelined *p = &c->pipelined;
+
+    return p->reads_counters ||
+           (p->appends && (c->db->schema.state != SCHEMA_KNOWN ||
+                           reach_includes(&c->db->schema.reach, &p->tables)));
 }
 
 void counters_on_error(struct rqlite_call *c, const char *text)
@@ -129,8 +162,7 @@ void counters_place(struct rqlite_call *c, const struct rqlite_request *r)
     p->sent.rowid = p->sent.changes = COUNTER_UNKNOWN;
     p->sent.total = ~INT64_C(0);
     if (c->sets_counters) counters_track_schema(c, r);
-    if (p->reads_counters || (p->appends && db->schema.state != SCHEMA_PLAIN) ||
-        (is_logged && !list_empty(&db->held)))
+    if (counters_are_needed(c) || (is_logged && !list_empty(&db->held)))
         counters_hold(c, &db->held);
     call_place(c);
 }
@@ -177,7 +209,7 @@ bool counters_admit(struct rqlite_call *c)
     if (list_empty(&p->held)) return true;
     counters_extend_deadline(c);
     if (db->held.next != &p->held) return false;
-    if (p->reads_counters || (p->appends && db->schema.state != SCHEMA_PLAIN)) {
+    if (counters_are_needed(c)) {
         bool are_pending = counters_are_pending(db, &c->all);
 
         if (are_pending && !counters_are_deadlocked(db)) return false;

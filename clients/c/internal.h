@@ -7,6 +7,7 @@
  *   connection.c   calls that run as one SQLite connection
  *   transaction.c  several calls that are one transaction
  *   counters.c  last_insert_rowid() and the like, outside connections
+ *   reach.c     which writes can reach a schema object that reads them
  *   follow.c    a call that follows changes
  *   nodes.c     the nodes, and which of them calls go to
  *   names.c     a node for each address of a listed name
@@ -35,6 +36,7 @@
 #include <event2/event.h>
 #include <event2/event_struct.h>
 
+#include "clients/c/reach.h"
 #include "clients/c/include/rqlite.h"
 #include "core/base/arena.h"
 #include "core/base/blob.h"
@@ -121,8 +123,9 @@ bool request_only_reads(const struct rqlite_request *r);
 /* Whether r, which has been checked, names last_insert_rowid() or another counter. */
 bool request_mentions_counters(const struct rqlite_request *r);
 bool request_sql_mentions_counters(const char *sql);
-/* Whether a write may create a trigger, view or default that reads a counter. r is NULL for
- * a script. */
+/* Whether a write may create or alter an object. r is NULL for a script. */
+bool request_may_change_schema(const struct rqlite_request *r, const struct blob *packed);
+/* Whether that may be a trigger, view or default that reads a counter. */
 bool request_may_define_counters(const struct rqlite_request *r,
                                  const struct blob *packed);
 
@@ -197,6 +200,7 @@ struct rqlite_call {
         uint64_t waiting_since_ns; /* of a held call, as far as its deadline counts */
         bool reads_counters;       /* so it waits for all earlier writes */
         bool appends;              /* the counters are not in the packed request */
+        struct reach_names tables; /* that its SQL names, if the schema may matter */
         uint64_t settings;         /* as in the packed request */
         Rqlite__Counters sent;     /* with every attempt */
         Rqlite__Counters previous; /* the client's, when its response began */
@@ -308,7 +312,10 @@ struct rqlite {
     uint64_t write_responded_ns; /* the last response while calls were held */
     struct rqlite_call *awaited; /* the call that rqlite_next() blocks on, or NULL */
     struct { /* whether the schema reads a counter; valid until no write is pending */
-        enum { SCHEMA_UNKNOWN, SCHEMA_PLAIN, SCHEMA_READS_COUNTERS } state;
+        /* SCHEMA_KNOWN: `reach` says which writes do. SCHEMA_READS_COUNTERS: any may. */
+        enum { SCHEMA_UNKNOWN, SCHEMA_KNOWN, SCHEMA_READS_COUNTERS } state;
+        struct reach reach;
+        bool is_changing;          /* one of the writes may create or alter an object */
         struct rqlite_call *probe; /* owned; the query that finds out, or NULL */
     } schema;
     uint64_t conn_settings; /* as the last response reported them */

@@ -330,6 +330,20 @@ static bool request_contains(const char *text, size_t len, const char *word)
     return false;
 }
 
+bool request_may_change_schema(const struct rqlite_request *r, const struct blob *packed)
+{
+    if (!r)
+        return request_contains((const char *)packed->data, packed->len, "create") ||
+               request_contains((const char *)packed->data, packed->len, "alter");
+    for (size_t i = 0; i < r->n_statements; i++)
+        for (const char *at = r->statements[i].sql; at; at = strchr(at, ';')) {
+            at = request_first_word(at + (*at == ';'));
+            if (request_begins_with(at, "create") || request_begins_with(at, "alter"))
+                return true;
+        }
+    return false;
+}
+
 static bool request_may_define(const char *sql, size_t len)
 {
     return (request_contains(sql, len, "create") ||

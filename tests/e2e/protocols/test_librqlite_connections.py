@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import peer
 import pytest
-from activity import CANCELLED, ENDLESS, ENDLESS_WRITE, SQLITE_INTERRUPT, background, wait_listed
+from activity import CANCELLED, ENDLESS, ENDLESS_WRITE, SQLITE_INTERRUPT, background, cancel, wait_listed
 from conftest import wait_until
 from peer import Peer, field, hello, statements
 from protobuf_wire import select
@@ -118,6 +118,24 @@ def test_pipelined_writes_give_the_schema_their_clients_counters(node, connect, 
         done = db.run(f".pipeline DELETE FROM t|{create}{writes}|?SELECT count(*) FROM log")
         assert (done.rows[-1], done.error) == ("3", "")
         assert node.query("SELECT v FROM log") == [[10], [20], [30]]
+
+
+def last_index(node):
+    return int(node.get("/status").json["store"]["raft"]["last_log_index"])
+
+
+def test_writes_that_reach_no_counter_do_not_wait_for_each_other(node, connect):
+    node.start().write("CREATE TABLE t(v)", "CREATE TABLE a(v)", "CREATE TABLE b(v)", "CREATE VIEW v AS SELECT changes()",
+                       "CREATE TRIGGER x AFTER INSERT ON a BEGIN INSERT INTO t VALUES (-changes()); END")
+    db, before = connect(node), last_index(node)
+    outcome = background(db.run, f".pipeline {ENDLESS_WRITE}|INSERT INTO t(v) VALUES (1), (1), (1)")
+    wait_until(lambda: last_index(node) >= before + 2, "the second write to enter the log while the first runs")
+    cancel(node, wait_listed(node))
+    assert outcome().error == CANCELLED
+    link = "CREATE TRIGGER y AFTER INSERT ON b BEGIN INSERT INTO a VALUES (1); END|"
+    for create in link, "":
+        assert not db.run(f".pipeline {create}UPDATE t SET v = v WHERE rowid < 3|UPDATE t SET v = v WHERE rowid < 4|INSERT INTO b VALUES (1)").error
+    assert node.query("SELECT v FROM t WHERE v < 0") == [[-3], [-3]]
 
 
 @pytest.mark.parametrize("default", ["0", "changes()"])
