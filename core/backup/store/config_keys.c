@@ -8,7 +8,7 @@
 #include "core/backup/age/keys.h"
 #include "core/base/fields.h"
 
-enum { RECIPIENT_LEN = 62 };
+enum { RECIPIENT_LEN = 62, RECIPIENTS_EDITS = 2 };
 
 static bool config_is_empty(const struct doc *d)
 {
@@ -52,13 +52,35 @@ static bool config_holds_key(const struct doc *member)
     return false;
 }
 
+/* Whether at most so many inserted, deleted or replaced characters make the two equal. */
+static bool config_is_near(const char *name, const char *word, int edits)
+{
+    while (*name && !strncasecmp(name, word, 1)) name++, word++;
+    if (!*name && !*word) return true;
+    return edits > 0 &&
+           ((*name && config_is_near(name + 1, word, edits - 1)) ||
+            (*word && config_is_near(name, word + 1, edits - 1)) ||
+            (*name && *word && config_is_near(name + 1, word + 1, edits - 1)));
+}
+
+/* "recipient" and "recipients_file" do, but not "recipient_email" or "recipe". */
+static bool config_names_recipients(const struct doc *member)
+{
+    return config_key_matches(member, "age_rec[ei]p*") ||
+           (config_key_matches(member, "rec[ei]p*") &&
+            (config_is_near(member->key, "recipients", RECIPIENTS_EDITS) ||
+             config_is_near(member->key, "recipient", RECIPIENTS_EDITS) ||
+             config_key_matches(member, "rec[ei]p*n*@(file|path|key|list)?(s)") ||
+             (member->type == DOC_TEXT &&
+              !fnmatch("@(age1|ssh-)*", member->v.text.s, FNM_EXTMATCH))));
+}
+
 /* Keys such as "server_side_encryption", "encrypted_volume" and "age_days" mean something else. */
 bool config_asks_for_encryption(const struct doc *member)
 {
     return !config_is_off(member) &&
-           (config_holds_key(member) ||
-            config_key_matches(member,
-                               "@(?(age_)rec[ei]p*|age_key*|encrypt?(ed)|encrypt[i_]*)"));
+           (config_holds_key(member) || config_names_recipients(member) ||
+            config_key_matches(member, "@(age_key*|encrypt?(ed)|encrypt[i_]*)"));
 }
 
 /* The file has no usable encryption setting. */

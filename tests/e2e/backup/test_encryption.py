@@ -162,11 +162,17 @@ def test_unusable_settings_fail_startup_without_quoting_a_key(file, config, node
     assert secret not in node.log()
 
 
+def test_a_setting_that_only_begins_like_recipients_is_a_warning(file, config, node):
+    node.start("-auto-backup", config(file, recipient_email="ops@example.org", recipient_id=7, recipe="nightly"))
+    assert 'unknown keys, which are ignored: "recipient_email"' in node.log()
+
+
 def test_a_misplaced_encryption_setting_fails_startup(file, config, node, key):
     secret = Path(key.path).read_text().split()[-1]
     for settings in [{"recipient": key.public, "no_read_back": True}, {"sub": {"recipients": [key.public], "identity_file": key.path}},
                      {"recipents": [key.public], "recipients": []}, {"age": {"identity_file": key.path}}, {"Encrypt": True}, {"key": secret},
-                     {"idenity_file": key.path}, {"identity": key.path}, {"recipients_file": key.path}]:
+                     {"idenity_file": key.path}, {"identity": key.path}, {"recipients_file": key.path},
+                     {"recepient": "ops"}, {"recipient_backup": key.public}]:
         assert "would not be encrypted" in last_words(node, "-auto-backup", config(file, **settings))
     assert secret not in node.log()
 
