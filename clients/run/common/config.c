@@ -74,6 +74,9 @@ const struct config_option config_options[CONFIG_KEYS] = {
     [CONFIG_HEALTH_TIMEOUT] =
         {"health-timeout", "RQLITE_RUN_HEALTH_TIMEOUT", "DURATION",
          "How long it may fail; ten times that while the program starts. Default 30s."},
+    [CONFIG_PROGRAM_NOTIFIES] =
+        {"program-notifies", "RQLITE_RUN_PROGRAM_NOTIFIES", NULL,
+         "With --pages: on the owner, leave READY=1 for systemd to the program."},
 };
 
 static char *config_trim(char *text)
@@ -122,6 +125,15 @@ static enum err config_parse_nodes(struct why *why)
     return ERR_OK;
 }
 
+const char *config_unit_hint(const char *duration)
+{
+    char *end;
+
+    return strtod(duration, &end) > 0 && !*end
+               ? "; the unit is missing: add s for seconds"
+               : "";
+}
+
 static enum err config_parse_limits(struct why *why)
 {
     const char *timeout = config.text[CONFIG_TIMEOUT];
@@ -134,7 +146,8 @@ static enum err config_parse_limits(struct why *why)
         return why_set(why, ERR_INVALID, "--local-limit must be a number of MiB");
     if (timeout &&
         (!text_parse_duration(timeout, strlen(timeout), &timeout_ns) || timeout_ns < 0))
-        return why_set(why, ERR_INVALID, "--timeout must be a duration, such as 30s");
+        return why_set(why, ERR_INVALID, "--timeout must be a duration, such as 30s%s",
+                       config_unit_hint(timeout));
     config.local_limit_bytes = mib << 20;
     config.timeout_ms = (uint64_t)timeout_ns / 1000000;
     return ERR_OK;
@@ -162,18 +175,35 @@ bool config_is_on(enum config_key key)
     return config.text[key] && config_switch_value(config.text[key]) == 1;
 }
 
+bool config_is_off(enum config_key key)
+{
+    return config.text[key] && config_switch_value(config.text[key]) == 0;
+}
+
+/* Removes the comment and the quotes that remain of an environment file read literally. */
+static const char *config_unquote(char *text)
+{
+    text = config_trim(text);
+    if (*text) *strchrnul(text + 1, '#') = 0;
+    size_t len = strlen(config_trim(text));
+
+    if (len < 2 || !strchr("\"'", *text) || text[len - 1] != *text) return text;
+    text[len - 1] = 0;
+    return config_trim(text + 1);
+}
+
 static enum err config_parse_switches(struct why *why)
 {
     for (int key = 0; key < CONFIG_KEYS; key++) {
         char *text = config.text[key];
 
         if (config_options[key].argument || !text) continue;
-        const char *trimmed = config_trim(text);
+        const char *value = config_unquote(strdupa(text));
 
-        memmove(text, trimmed, strlen(trimmed) + 1);
-        if (config_switch_value(text) < 0)
+        if (config_switch_value(value) < 0)
             return why_set(why, ERR_INVALID, "%s must be true or false, not \"%s\"",
-                           config_options[key].variable, text);
+                           config_options[key].variable, config_trim(text));
+        memcpy(text, value, strlen(value) + 1);
     }
     return ERR_OK;
 }

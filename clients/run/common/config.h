@@ -34,6 +34,7 @@ enum config_key {
     CONFIG_HTTP,
     CONFIG_HEALTH,
     CONFIG_HEALTH_TIMEOUT,
+    CONFIG_PROGRAM_NOTIFIES,
     CONFIG_KEYS
 };
 enum { CONFIG_NODES_MAX = 64 };
@@ -64,6 +65,10 @@ extern struct config config;
 
 /* Is a switch set? */
 bool config_is_on(enum config_key key);
+/* Does its variable explicitly turn it off? */
+bool config_is_off(enum config_key key);
+/* What to append to the error for an invalid duration. It may be empty. */
+const char *config_unit_hint(const char *duration);
 /* Requires no option. */
 MUST_USE enum err config_read(char *(*get)(const char *variable), struct why *why);
 /* Requires --nodes and --db. */

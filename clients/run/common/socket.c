@@ -115,8 +115,12 @@ static enum err socket_handshake(struct socket *s, const char *host, struct why 
     ERR_clear_error();
     if (verdict == X509_V_OK)
         return why_set(why, ERR_UNREACHABLE, "TLS handshake failed");
-    return why_set(why, ERR_INVALID, "certificate rejected: %s",
-                   X509_verify_cert_error_string(verdict));
+    return why_set(why, ERR_INVALID, "certificate rejected: %s%s",
+                   X509_verify_cert_error_string(verdict),
+                   verdict == X509_V_ERR_HOSTNAME_MISMATCH &&
+                           tls_client_has_partial_wildcard(s->tls, host)
+                       ? "; partial wildcards, such as db*.example.com, are not accepted"
+                       : "");
 }
 
 /* A daemon that has closed its standard streams may still write to them. */

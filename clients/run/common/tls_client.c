@@ -97,3 +97,12 @@ SSL *tls_client_new(const char *host, struct why *why)
     if (!e) why_set(why, ERR_INVALID, TLS_CANNOT_LOAD);
     return NULL;
 }
+
+bool tls_client_has_partial_wildcard(const SSL *tls, const char *host)
+{
+    X509 *leaf = sk_X509_value(SSL_get_peer_cert_chain(tls), 0);
+    size_t len = strlen(host);
+
+    if (len > 1 && host[len - 1] == '.') len--;
+    return leaf && X509_check_host(leaf, host, len, 0, NULL) == 1;
+}

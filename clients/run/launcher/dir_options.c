@@ -44,13 +44,29 @@ static int dir_compare(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
+/* A backslash keeps the space after it. */
+static const char *dir_trim(char *pattern)
+{
+    size_t len = strlen(pattern);
+
+    while (len > 0 && isspace((unsigned char)pattern[len - 1]) &&
+           (len == 1 || pattern[len - 2] != '\\'))
+        pattern[--len] = 0;
+    return pattern + strspn(pattern, " \t\r\n");
+}
+
 static enum err dir_read_excludes(struct directory_options *dir, struct why *why)
 {
     char *rest = dir->n_excludes ? NULL : config.text[CONFIG_EXCLUDE];
     size_t len = strlen(dir->path);
 
-    for (char *pattern; (pattern = strsep(&rest, ":"));)
-        if (dir_options_exclude(dir, pattern, why)) return why->code;
+    for (char *item; (item = strsep(&rest, ":"));) {
+        bool is_empty = !*item;
+        const char *pattern = dir_trim(item);
+
+        if ((*pattern || is_empty) && dir_options_exclude(dir, pattern, why))
+            return why->code;
+    }
     for (size_t i = 0; i < dir->n_excludes; i++) {
         char *pattern = dir->excludes[i];
 
@@ -58,6 +74,7 @@ static enum err dir_read_excludes(struct directory_options *dir, struct why *why
         if (!strncmp(pattern, dir->path, len) && pattern[len] == '/')
             memmove(pattern, pattern + len, strlen(pattern + len) + 1);
     }
+    dir->n_given_excludes = dir->n_excludes;
     if (dir->n_excludes)
         qsort(dir->excludes, dir->n_excludes, sizeof *dir->excludes, dir_compare);
     return ERR_OK;
@@ -162,7 +179,8 @@ enum err dir_options_read(struct options *options, struct why *why)
         return why_set(why, ERR_INVALID,
                        "--dir %s and its state directory %s must not contain each other",
                        dir->path, dir->state);
-    return dir_read_excludes(dir, why) || dir_read_size(dir, why)
+    return dir_read_excludes(dir, why) || dir_read_size(dir, why) ||
+                   (options->pages.action == PAGES_RUN && pages_survey(dir, why))
                ? why->code
                : dir_take_databases(options, why);
 }

@@ -20,6 +20,19 @@ static const char *main_hint(enum err e)
                : "";
 }
 
+/* Version 1.1 took any value of the variable to mean on. */
+static void main_explain_mode(const struct options *options)
+{
+    const char *value = config.text[CONFIG_PAGES];
+    char text[64];
+
+    if (options->uses_pages || !config_is_off(CONFIG_PAGES)) return;
+    fprintf(stderr,
+            "rqlite-run: %s=%s turns --pages off; set it to true if this application "
+            "uses --pages\n",
+            config_options[CONFIG_PAGES].variable, escape_text(text, sizeof text, value));
+}
+
 int main(int argc, char **argv)
 {
     static struct options options;
@@ -35,6 +48,7 @@ int main(int argc, char **argv)
                 ? pages_main(&options.pages, &status, &why)
                 : launch_main(options.pages.command, options.pages.import, &status, &why);
     if (!e) return status;
+    if (e == ERR_EXISTS || e == ERR_INVALID) main_explain_mode(&options);
     fprintf(stderr, "rqlite-run: %s%s\n", escape_text(text, sizeof text, why.text),
             main_hint(e));
     return EXIT_LAUNCHER;

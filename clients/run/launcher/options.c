@@ -183,6 +183,8 @@ static enum err options_check_forwarding(const struct pages_options *pages,
     if (config.text[CONFIG_HTTP] || config.text[CONFIG_HEALTH] ||
         config.text[CONFIG_HEALTH_TIMEOUT])
         return why_set(why, ERR_INVALID, "--http and --health need --pages");
+    if (config_is_on(CONFIG_PROGRAM_NOTIFIES))
+        return why_set(why, ERR_INVALID, "--program-notifies needs --pages");
     if (!config.text[CONFIG_NODES] || !config.text[CONFIG_DB])
         return why_set(why, ERR_INVALID, CONFIG_REQUIRED);
     if (config.text[CONFIG_REPLICA_REPORT] && !config.text[CONFIG_REPLICA])
@@ -206,9 +208,11 @@ static enum err options_check_monitoring(struct pages_options *pages, struct why
                     timeout_ns < 100000000))
         return why_set(
             why, ERR_INVALID,
-            "--health-timeout must be a duration of at least 100ms, such as 30s");
+            "--health-timeout must be a duration of at least 100ms, such as 30s%s",
+            config_unit_hint(timeout));
     if (timeout && !config.text[CONFIG_HEALTH])
         return why_set(why, ERR_INVALID, "--health-timeout needs --health");
+    pages->program_notifies = config_is_on(CONFIG_PROGRAM_NOTIFIES);
     pages->http = config.text[CONFIG_HTTP];
     pages->health = config.text[CONFIG_HEALTH];
     pages->health_timeout_ms = (uint64_t)timeout_ns / 1000000;
@@ -257,7 +261,8 @@ static enum err options_check_pages(struct options *options, struct why *why)
                        "itself locks");
     if (lease &&
         (!text_parse_duration(lease, strlen(lease), &lease_ns) || lease_ns < 1000000000))
-        return why_set(why, ERR_INVALID, "--lease must be a duration of at least 1s");
+        return why_set(why, ERR_INVALID, "--lease must be a duration of at least 1s%s",
+                       config_unit_hint(lease));
     pages->lease_ms = lease_ns / 1000000;
     pages->app = config.text[CONFIG_APP];
     if (!pages->n_paths && config.text[CONFIG_DB] &&

@@ -14,7 +14,8 @@ struct directory_options {
     bool has_state_option;
     char **excludes; /* a pattern for a path starts with a slash */
     size_t n_excludes;
-    char **databases; /* those of --db that are inside it */
+    size_t n_given_excludes; /* the others are this host's files of --pages */
+    char **databases;        /* those of --db that are inside it */
     size_t n_databases;
     uint64_t max_bytes;
 };
@@ -33,6 +34,7 @@ struct pages_options {
     const char *http; /* an address, or NULL */
     char *health;     /* a shell command, or NULL */
     uint64_t health_timeout_ms;
+    bool program_notifies;
 };
 
 /* Of absolute paths. A directory is inside itself. */

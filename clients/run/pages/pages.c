@@ -10,6 +10,7 @@
 #include "clients/run/common/child.h"
 #include "clients/run/common/config.h"
 #include "clients/run/common/placeholder.h"
+#include "clients/run/pages/report.h"
 #include "clients/run/pages/commands/commands.h"
 #include "clients/run/pages/program/exec.h"
 #include "clients/run/pages/hook/hook.h"
@@ -177,14 +178,21 @@ static enum err pages_start(struct application *app, int *status, struct why *wh
                                         : commands_run(store, options, status, why);
 }
 
-/* A standby gets such a command only from the cluster. */
-static bool pages_brings_command(const struct pages_options *options)
+/* Is another host the owner, or expected to import? Then this one has time to get its command. */
+static bool pages_would_stand_by(const struct pages_options *options)
 {
-    char path[PATH_MAX];
+    struct store store = {0};
+    struct catalog catalog;
+    struct why why;
+    bool is_known = !pages_name_files(&store, options, &why) &&
+                    !catalog_probe(&store.source, &catalog, &why) &&
+                    !pages_find_application(&store, options, &why);
+    bool awaits_import = !store.app.exists && options->import && options->n_paths;
 
-    return options->directory.path && strchr(*options->command, '/') &&
-           placeholder_resolve(*options->command, path) &&
-           pages_is_inside(path, options->directory.path);
+    for (size_t i = 0; i < options->n_paths; i++)
+        awaits_import &= !local_has_data(options->paths[i]);
+    free(store.files);
+    return is_known && (store.app.lease_ms || awaits_import);
 }
 
 enum err pages_main(const struct pages_options *options, int *status, struct why *why)
@@ -192,15 +200,19 @@ enum err pages_main(const struct pages_options *options, int *status, struct why
     struct application app = {.options = options, .n_files = options->n_paths};
 
     if (options->action == PAGES_EXEC) return exec_call(options, status, why);
-    if (*options->command && !pages_brings_command(options) &&
-        (*status = preflight_command(*options->command)))
-        return ERR_OK;
     /* A frozen node must be left in time to renew the lease at another. */
     if (config.patience_ms > options->lease_ms / 5)
         config.patience_ms = (int)(options->lease_ms / 5);
     /* Otherwise each thread that has committed keeps its own copy of the large buffers. */
     mallopt(M_ARENA_MAX, 1);
     program_init_signals();
+    int failure = preflight_command(options, why);
+
+    if (failure) report("%s", why->text);
+    if (failure && !pages_would_stand_by(options)) {
+        *status = failure;
+        return ERR_OK;
+    }
     monitor_name(options->app       ? options->app
                  : options->n_paths ? basename(options->paths[0])
                                     : "");

@@ -5,7 +5,7 @@ import struct
 
 import pytest
 from conftest import wait_until
-from directory_hosts import create, export, fail_over, listing, rows, shell, stored, wiki  # noqa: F401 (fixture)
+from directory_hosts import create, export, fail_over, listing, rows, shell, stored, use_directory, wiki  # noqa: F401 (fixture)
 from pages_hosts import SQLITE3, empty_site, site  # noqa: F401 (fixtures)
 from releases import FIFTH, released_launcher
 
@@ -223,3 +223,32 @@ def test_bad_options_are_named(wiki):
                         ("--app a --dir closed/data", "writable state directory"), ("--app a --dir a --dir b", "one directory"),
                         ("--app a --dir ~/data", "create it first"), ("--app a --dir data --exclude a/**", "--exclude")):
         assert text in host.run("true", flags=flags.split(), status=125).stderr
+
+
+def test_spaces_around_excluded_patterns_are_ignored(wiki):
+    wiki.env["RQLITE_RUN_EXCLUDE"] = " cache : *.log:My Files: "
+    host = create(wiki, "mkdir cache 'My Files'; touch cache/a a.log kept")
+    assert sorted(stored(wiki)) == ["app.db", "kept"] and "warning" not in host.run("true").stderr
+
+
+def test_an_exclude_list_with_another_separator_gets_a_warning(wiki):
+    host = create(wiki, "mkdir cache; touch a.log")
+    for value in "cache,*.log", "cache *.log", "cache; *.log", "{cache,*.log}", "cache:*.log # note", '"cache:*.log"':
+        wiki.env["RQLITE_RUN_EXCLUDE"] = value
+        assert "separate patterns with a colon" in host.run("true").stderr, value
+
+
+def test_a_conversion_leaves_out_the_files_of_pages(site):
+    site.files = ["data/app.db"]
+    owner, standby = site.host(), site.host()
+    owner.outside("sh", "-ec", "mkdir data; cd data; touch hot-standby notes-rqlite; sqlite3 app.db 'CREATE TABLE t AS SELECT 5 v'")
+    owner.start("sleep", "1000").wait_log("imported")
+    standby.start("true").wait_log("standing by")
+    standby.stop()
+    owner.stop()
+    owner.run(flags=["--reset"])
+    use_directory(site)
+    owner.run("true", flags=["--import"])
+    assert sorted(stored(site)) == ["app.db", "hot-standby", "notes-rqlite"]
+    done = standby.run(SQLITE3, "data/app.db", "SELECT v FROM t", flags=["--import"])
+    assert done.stdout == "5\n" and "warning" not in done.stderr

@@ -76,7 +76,8 @@ def test_certificates_are_verified_as_curl_does(secure):
     connect("db.test.", "--ca-cert", root.cert)
     connect("db.test", "--ca-cert", intermediate.cert)
     connect("pp.y.test", "--ca-cert", root.cert)
-    assert "hostname mismatch" in connect("pp.x.test", "--ca-cert", root.cert, status=125)
+    assert "hostname mismatch; partial wildcards" in connect("pp.x.test", "--ca-cert", root.cert, status=125)
+    assert "hostname mismatch; check" in connect("qq.x.test", "--ca-cert", root.cert, status=125)
     assert "certificate rejected" in connect("db.test", "--tls", status=125)
 
 

@@ -2,7 +2,7 @@
 import os
 
 import pytest
-from pages_hosts import SQLITE3, empty_site, site  # noqa: F401 (fixtures)
+from pages_hosts import LAUNCHER, SQLITE3, empty_site, site  # noqa: F401 (fixtures)
 
 
 @pytest.fixture
@@ -31,6 +31,26 @@ def test_a_switch_can_be_turned_off(site, node, launch):
     for on in "require", "verify-full":
         launch(*status, status=0, PAGES=on)
     assert "RQLITE_RUN_PAGES must be true or false" in launch(*status, PAGES="flase")
+
+
+def test_quotes_and_a_comment_around_a_switch_are_ignored(site, node, launch):
+    status = "--status", "--timeout", "0", "--nodes", f"127.0.0.1:{node.http}"
+    for on in '"true"', "'1'", "1 # on", ' "yes"\t# "on"\r':
+        launch(*status, status=0, PAGES=on, TLS="'off' # for now")
+    for unknown in "\"true'", '"', '"flase"', "1 on", "# on":
+        assert f'must be true or false, not "{unknown}"' in launch(*status, PAGES=unknown)
+
+
+def test_a_variable_that_turns_pages_off_is_named(site, node):
+    done = site.create().outside("env", "RQLITE_RUN_PAGES=false", LAUNCHER, "--nodes", f"127.0.0.1:{node.http}", "--db", "app.db", "true",
+                                 user={}, status=125)
+    assert "RQLITE_RUN_PAGES=false" in done.stderr.splitlines()[0] and "is a local database" in done.stderr
+
+
+def test_a_duration_without_a_unit_is_explained(launch):
+    for name in "LEASE", "TIMEOUT", "HEALTH_TIMEOUT":
+        assert "the unit is missing" in launch("--pages", "true", **{name: "5"})
+    assert "unit" not in launch("--pages", "true", LEASE="5ms")
 
 
 def test_an_abbreviation_keeps_the_meaning_that_it_first_had(launch):

@@ -277,6 +277,24 @@ def test_systemd_hears_of_the_owner_and_of_a_standby(site, node):
         assert receive() == (b"STATUS=waiting for the cluster", other.process.pid)
 
 
+def test_an_owner_can_leave_readiness_to_its_program(site, node):
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind(f"\0{site.directory}")
+        manager.settimeout(PATIENCE)
+        site.env |= {"NOTIFY_SOCKET": f"@{site.directory}", "RQLITE_RUN_PROGRAM_NOTIFIES": "1"}
+        owner = site.create().start()
+        assert manager.recv(100) == b"STATUS=owner"
+        assert owner.connect().evaluate("os.environ['NOTIFY_SOCKET']") == site.env["NOTIFY_SOCKET"]
+        owner.crash()
+        successor = site.host().start()
+        successor.wait_log("standing by")
+        node.execute("UPDATE _rqlite_apps SET lease_ms = 0")
+        assert manager.recv(100) == b"STATUS=owner"
+        site.host().start().wait_log("standing by")
+        successor.connect("INSERT INTO t VALUES(1)")
+        assert manager.recv(100) == b"READY=1\nSTATUS=standby"
+
+
 @pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="there is no systemd-analyze")
 def test_the_unit_is_valid(empty_site):
     unit = empty_site.directory / "rqlite-run@.service"

@@ -207,6 +207,43 @@ def test_another_seed_is_set_aside_after_a_row_was_deleted(site, rows):
     assert done.stdout == "5\n" and "set-aside" in done.stderr
 
 
+@pytest.mark.parametrize("has_column", [True, False])
+def test_another_installation_is_set_aside_after_its_samples_were_deleted(site, node, has_column):
+    if not has_column:
+        site.create()
+        node.execute("ALTER TABLE _rqlite_apps DROP COLUMN imported_rows")
+        site.flags = ["--app", "later"]
+    first, second = site.host(), site.host()
+    for host in first, second:
+        host.outside(SQLITE3, "app.db", "CREATE TABLE t AS SELECT random() v FROM generate_series(1, 50)")
+    first.run(SQLITE3, "app.db", "DELETE FROM t; INSERT INTO t VALUES(5)")
+    done = second.run(SQLITE3, "app.db", "SELECT v FROM t")
+    assert done.stdout == "5\n" and "set-aside" in done.stderr
+
+
+def test_a_larger_file_is_set_aside_once_the_application_is_established(site):
+    first, second = site.create(), site.host()
+    second.outside(SQLITE3, "app.db", "CREATE TABLE t AS SELECT value v FROM generate_series(1, 50)")
+    for _ in range(2):
+        first.run(SQLITE3, "app.db", "INSERT INTO t VALUES(1)")
+    done = second.run(SQLITE3, "app.db", "SELECT sum(v) FROM t")
+    assert done.stdout == "2\n" and "set-aside" in done.stderr
+
+
+def test_a_standby_claims_nothing_until_its_command_is_installed(site, node):
+    owner = site.create().start()
+    owner.connect("INSERT INTO t VALUES(1)")
+    token = node.one("SELECT token FROM _rqlite_apps")
+    standby = site.host().start("./current", "app.db", "INSERT INTO t VALUES(2)")
+    standby.wait_log("cannot take over until the command can run")
+    site.operator.run(flags=["--status", "--check"], status=1)
+    owner.stop()
+    site.operator.run(flags=["--status", "--check"], status=2)
+    assert node.one("SELECT token FROM _rqlite_apps") == token
+    (standby / "current").symlink_to(SQLITE3)
+    assert standby.process.wait(PATIENCE) == 0 and site.stored() == [1, 2]
+
+
 def test_an_unused_database_is_set_aside_for_real_data(site):
     site.create("CREATE TABLE t AS SELECT 5 v")
     unused = site.host()

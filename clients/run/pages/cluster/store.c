@@ -28,8 +28,8 @@ enum {
 /* A write that must not happen stores NULL in a column that forbids it. */
 static const char *const SCHEMA[] = {
     "CREATE TABLE IF NOT EXISTS _rqlite_apps(name TEXT NOT NULL PRIMARY KEY, format, "
-    "token NOT NULL, serial DEFAULT 0, beat DEFAULT 0, lease_ms, host, renewed) WITHOUT "
-    "ROWID",
+    "token NOT NULL, serial DEFAULT 0, beat DEFAULT 0, lease_ms, host, renewed, "
+    "imported_rows) WITHOUT ROWID",
     "CREATE TABLE IF NOT EXISTS _rqlite_terms(token INTEGER PRIMARY KEY, app, serial)",
     "CREATE TABLE IF NOT EXISTS _rqlite_files(id INTEGER PRIMARY KEY CHECK(id < 32768), "
     "app, name, page_size, pages, checksum_0, checksum_1, mode, version DEFAULT 0, "
@@ -234,6 +234,53 @@ void store_add_owners(const struct store *store)
     batch_add(&batch, "ALTER TABLE _rqlite_files ADD COLUMN owners", "");
     batch_add(&batch, "ALTER TABLE _rqlite_files ADD COLUMN origin", "");
     if (batch_execute_once(&batch, &why)) return; /* another application may be first */
+}
+
+void store_record_import(const struct store *store, size_t file, int64_t rows)
+{
+    struct why why;
+    enum err e = ERR_SQL;
+
+    /* A table of version 1.2 lacks the column. */
+    for (int attempt = 0; attempt < 2 && e == ERR_SQL; attempt++) {
+        struct batch batch = {.source = &store->source, .stops_when_full = true};
+
+        if (attempt > 0)
+            batch_add(&batch, "ALTER TABLE _rqlite_apps ADD COLUMN imported_rows", "");
+        batch_add(&batch,
+                  UNCOUNTED "UPDATE _rqlite_apps SET imported_rows = json_set(ifnull("
+                            "imported_rows, '{}'), '$.' || ?, ?) WHERE name = ?",
+                  "iit", store->files[file].id, rows, store->name);
+        e = batch_execute_once(&batch, &why);
+    }
+}
+
+static enum err store_on_integer(void *out, const struct batch_row *row, struct why *why)
+{
+    (void)why;
+    *(int64_t *)out = batch_integer(row, 0);
+    return ERR_OK;
+}
+
+enum err store_read_past(const struct store *store, size_t file, struct store_past *out,
+                         struct why *why)
+{
+    struct batch terms = {&store->source, .on_row = store_on_integer,
+                          .context = &out->terms};
+    struct batch rows = {&store->source, .on_row = store_on_integer,
+                         .context = &out->imported_rows};
+
+    *out = (struct store_past){0};
+    batch_add(&terms, UNCOUNTED "SELECT count(*) + 1 FROM _rqlite_terms WHERE app = ?",
+              "t", store->name);
+    if (batch_query_once(&terms, why)) return why->code;
+    batch_add(&rows,
+              UNCOUNTED
+              "SELECT imported_rows ->> ('$.' || ?) FROM _rqlite_apps WHERE name = ?",
+              "it", store->files[file].id, store->name);
+    enum err e = batch_query_once(&rows, why);
+
+    return e == ERR_SQL ? ERR_OK : e; /* the column is missing */
 }
 
 void store_add_renewal(const struct store *store, struct batch *batch, int64_t token,

@@ -87,6 +87,17 @@ MUST_USE enum err store_claim(const struct store *store, int64_t token, int64_t 
                               struct why *why);
 /* Adds the columns of `has_owners`. The next read shows whether that succeeded. */
 void store_add_owners(const struct store *store);
+
+struct store_past {
+    int64_t terms;         /* of the application's owners, with the latest */
+    int64_t imported_rows; /* of the file; 0 if that is unknown */
+};
+
+/* Stores `imported_rows`. After a failure it stays unknown. */
+void store_record_import(const struct store *store, size_t file, int64_t rows);
+MUST_USE enum err store_read_past(const struct store *store, size_t file,
+                                  struct store_past *out, struct why *why);
+
 /* Any thread. It changes no row if the cluster has another owner or an earlier serial. */
 void store_add_renewal(const struct store *store, struct batch *batch, int64_t token,
                        int64_t serial);

@@ -25,7 +25,7 @@ static enum err directory_describe_settings(struct directory *d, struct why *why
     struct buf text = {0};
 
     buf_printf(&text, MAX_SIZE_LINE "%" PRIu64 "\n", options->max_bytes);
-    for (size_t i = 0; i < options->n_excludes; i++)
+    for (size_t i = 0; i < options->n_given_excludes; i++)
         buf_printf(&text, "exclude %s\n", options->excludes[i]);
     buf_append_u8(&text, 0);
     tree_check_memory(!buf_error(&text));

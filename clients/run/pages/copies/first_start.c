@@ -9,6 +9,8 @@
 
 /* A file that is this much smaller than the cluster's copy needs no closer look. */
 enum { SIMILAR_BYTES = 16 << 20 };
+/* The first run of the program, and an --import before it. */
+enum { NEW_TERMS = 2 };
 
 static bool first_start_add_rows(sqlite3 *db, const unsigned char *table, int64_t *total)
 {
@@ -72,6 +74,24 @@ static enum err first_start_count_stored(const struct application *app, size_t f
     return e;
 }
 
+void first_start_measure(struct application *app)
+{
+    for (size_t i = 0; i < app->n_files; i++) {
+        struct local *local = &app->locals[i];
+        struct stat info;
+        bool is_small = app->store.files[i].importing && !stat(local->path, &info) &&
+                        info.st_size <= SIMILAR_BYTES;
+
+        local->imported_rows = is_small ? first_start_count(local->path) : 0;
+    }
+}
+
+void first_start_record(const struct application *app, size_t file)
+{
+    if (app->locals[file].imported_rows > 0)
+        store_record_import(&app->store, file, app->locals[file].imported_rows);
+}
+
 enum err first_start_check(struct application *app, size_t file, struct why *why)
 {
     struct local *local = &app->locals[file];
@@ -85,15 +105,20 @@ enum err first_start_check(struct application *app, size_t file, struct why *why
         stat(local->path, &info) || info.st_size + SIMILAR_BYTES < stored_bytes ||
         local_is_origin(local, &app->store.files[file]))
         return ERR_OK;
+    bool was_used = stored.checksum.words[0] != app->store.files[file].origin;
+    struct store_past past;
+
+    if (store_read_past(&app->store, file, &past, why)) return why->code;
+    if (was_used && past.terms > NEW_TERMS) return ERR_OK;
     int64_t count = first_start_count(local->path);
 
     if (count >= 0 && first_start_count_stored(app, file, &stored_count, why))
         return why->code;
     int64_t here = stored_count >= 0 ? count : info.st_size;
     int64_t there = stored_count >= 0 ? stored_count : stored_bytes;
-    /* The application may have deleted some of the rows that an older copy has. */
-    bool was_used = stored.checksum.words[0] != app->store.files[file].origin;
 
+    /* The application may have deleted rows that an older copy, or another installation, has. */
+    if (there < past.imported_rows && stored_count >= 0) there = past.imported_rows;
     if (here <= there || (was_used && here < 2 * there)) return ERR_OK;
     return why_set(
         why, ERR_EXISTS,

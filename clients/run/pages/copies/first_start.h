@@ -9,10 +9,15 @@
 
 #include "clients/run/pages/application.h"
 
-/* ERR_EXISTS: the file was never replicated, and has more rows than the cluster's copy, or
- * twice as many once that has changed. It may download that copy. Encrypted files are compared
- * by size. A copy of the imported file passes, and so does any file if the cluster has not
- * recorded that one. */
+/* Before a claim: counts the rows of the small files that it will import. */
+void first_start_measure(struct application *app);
+/* After the import of a file: stores that count in the cluster. */
+void first_start_record(const struct application *app, size_t file);
+
+/* ERR_EXISTS: the cluster's copy is new, and the file was never replicated and has more rows
+ * than that copy has or had at its import; twice as many once the copy has changed. It may
+ * download that copy. Encrypted files are compared by size. A copy of the imported file passes,
+ * and so does any file if the cluster has not recorded that one. */
 MUST_USE enum err first_start_check(struct application *app, size_t file,
                                     struct why *why);
 

@@ -78,6 +78,19 @@ static enum err local_read_state(struct local *local, const char *name, struct w
     return ERR_OK;
 }
 
+bool local_is_state_file(const char *path)
+{
+    char header[HEADER_BYTES] = "";
+    struct stat info;
+
+    if (lstat(path, &info) || !S_ISREG(info.st_mode)) return false;
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool is_read = fd >= 0 && io_read_all(fd, 0, header, sizeof header) >= 0;
+
+    if (fd >= 0) close(fd);
+    return is_read && !memcmp(header, STATE_HEADER, HEADER_BYTES);
+}
+
 /* A launcher that runs as root leaves files to the user whose directory this is. */
 static int local_create(const char *path, mode_t mode)
 {

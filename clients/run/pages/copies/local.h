@@ -31,12 +31,15 @@ struct local {
     bool keeps_owners;             /* because it was this host's own database */
     bool is_new_directory;         /* this launcher created it */
     bool has_reported_intruder;
+    int64_t imported_rows; /* see first_start.h */
 };
 
 /* Waits while another launcher uses the path. */
 MUST_USE enum err local_open(struct local *local, const char *path, struct why *why);
 void local_record(struct local *local, struct position position, bool keep_previous);
 
+/* Is it a FILE-rqlite that a launcher has written? */
+bool local_is_state_file(const char *path);
 /* Has the database any content? */
 bool local_has_data(const char *path);
 /* Has it a WAL with frames, or a hot journal? */

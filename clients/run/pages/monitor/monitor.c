@@ -41,13 +41,13 @@ static void monitor_notify(const char *message)
     if (message != last) notify_send(last = message);
 }
 
-void monitor_standby(const struct store_app *app, bool is_current, bool is_waiting)
+void monitor_standby(const struct store_app *app, bool is_current, bool is_ready)
 {
     pthread_mutex_lock(&mutex);
     snprintf(state.owner, sizeof state.owner, "%s", app->lease_ms ? app->host : "");
     if (is_current) state.current_at_ms = lease_now_ms();
     pthread_mutex_unlock(&mutex);
-    if (is_waiting) monitor_notify("READY=1\nSTATUS=standby");
+    if (is_ready) monitor_notify("READY=1\nSTATUS=standby");
 }
 
 void monitor_waiting(void)
@@ -55,7 +55,15 @@ void monitor_waiting(void)
     monitor_notify("STATUS=waiting for the cluster");
 }
 
-void monitor_program_started(bool is_healthy)
+void monitor_lacks_command(void)
+{
+    pthread_mutex_lock(&mutex);
+    state.current_at_ms = 0;
+    pthread_mutex_unlock(&mutex);
+    monitor_notify("STATUS=waiting for the command to be installed");
+}
+
+void monitor_program_started(bool is_healthy, bool is_ready)
 {
     pthread_mutex_lock(&mutex);
     state.is_running = true;
@@ -64,7 +72,7 @@ void monitor_program_started(bool is_healthy)
     *state.owner = 0;
     state.counters[MONITOR_TERMS]++;
     pthread_mutex_unlock(&mutex);
-    monitor_notify("READY=1\nSTATUS=owner");
+    monitor_notify(is_ready ? "READY=1\nSTATUS=owner" : "STATUS=owner");
 }
 
 void monitor_program_ended(void)

@@ -27,10 +27,11 @@ struct monitor_state monitor_read(void);
 void monitor_name(const char *application);
 void monitor_count(enum monitor_counter counter);
 
-/* The first report of either role also tells systemd that the service is ready. */
-void monitor_standby(const struct store_app *app, bool is_current, bool is_waiting);
+/* With is_ready, either role also reports to systemd that the service is ready. */
+void monitor_standby(const struct store_app *app, bool is_current, bool is_ready);
 void monitor_waiting(void); /* for the cluster */
-void monitor_program_started(bool is_healthy);
+void monitor_lacks_command(void);
+void monitor_program_started(bool is_healthy, bool is_ready);
 void monitor_program_ended(void);
 void monitor_health(bool is_healthy);
 void monitor_lease(uint64_t until_ms);

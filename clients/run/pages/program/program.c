@@ -116,7 +116,7 @@ void program_supervise(struct program *program, const struct pages_options *opti
     struct health health;
 
     health_start(&health, options, lease->store->name);
-    monitor_program_started(!options->health);
+    monitor_program_started(!options->health, !options->program_notifies);
     while (!program_reap(program, &health)) {
         siginfo_t info;
 

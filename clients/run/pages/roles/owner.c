@@ -6,6 +6,7 @@
 
 #include "clients/run/common/child.h"
 #include "clients/run/pages/commit/rules.h"
+#include "clients/run/pages/copies/first_start.h"
 #include "clients/run/pages/intercept/intercept.h"
 #include "clients/run/pages/monitor/monitor.h"
 #include "clients/run/pages/program/program.h"
@@ -130,8 +131,10 @@ static enum err owner_import(struct owner *o, struct why *why)
     if (commit_import(&o->intercept.group, why) != VERDICT_PASS)
         return err_wrap(why, why->code, "nothing was imported");
     for (size_t i = 0; i < app->n_files; i++)
-        if (app->store.files[i].importing && app->store.files[i].version)
+        if (app->store.files[i].importing && app->store.files[i].version) {
+            first_start_record(app, i);
             report("imported %s", app->locals[i].path);
+        }
     if (o->barrier.is_importing && app->store.files[app->n_files].importing)
         report("imported %s", app->directory->tree.path);
     o->barrier.is_importing = false;

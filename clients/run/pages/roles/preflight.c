@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "clients/run/common/child.h"
+#include "clients/run/common/placeholder.h"
 #include "clients/run/pages/report.h"
 
 enum { SCRIPT_LINE_BYTES = 256, INTERPRETERS_MAX = 5 };
@@ -143,24 +144,44 @@ static void preflight_warn_of_init(const char *path)
             path);
 }
 
-int preflight_command(const char *command)
+/* A standby gets such a command only from the cluster. */
+static bool preflight_is_replicated(const struct pages_options *options)
 {
+    char path[PATH_MAX];
+
+    return options->directory.path && strchr(*options->command, '/') &&
+           placeholder_resolve(*options->command, path) &&
+           pages_is_inside(path, options->directory.path);
+}
+
+int preflight_command(const struct pages_options *options, struct why *why)
+{
+    static bool has_passed; /* so it has given its warnings */
+    const char *command = *options->command;
     char path[PATH_MAX], interpreter[PATH_MAX] = "";
-    int error = preflight_find(command, path);
     bool is_searched;
 
-    if (!error) preflight_warn_of_init(path);
-    for (int depth = 0; !error && depth < INTERPRETERS_MAX; depth++) {
-        preflight_warn_of_privileges(path);
+    if (!command || preflight_is_replicated(options)) return 0;
+    char files[INTERPRETERS_MAX][PATH_MAX];
+    int error = preflight_find(command, path), n_files = 0;
+
+    while (!error && n_files < INTERPRETERS_MAX) {
+        memcpy(files[n_files++], path, sizeof path);
         if (!preflight_read_interpreter(path, interpreter, &is_searched)) break;
         memcpy(path, interpreter, sizeof path);
         error =
             is_searched ? preflight_find(interpreter, path) : preflight_executable(path);
     }
-    if (!error) return 0;
-    report("%s: %s%s%s", command, strerror(error),
-           *interpreter ? ": its interpreter " : "", interpreter);
-    return error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_RUN;
+    if (error) {
+        why_set(why, ERR_NOT_FOUND, "%s: %s%s%s", command, strerror(error),
+                *interpreter ? ": its interpreter " : "", interpreter);
+        return error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_RUN;
+    }
+    if (!has_passed) preflight_warn_of_init(files[0]);
+    for (int i = 0; !has_passed && i < n_files; i++)
+        preflight_warn_of_privileges(files[i]);
+    has_passed = true;
+    return 0;
 }
 
 enum err preflight_database(const char *path, struct why *why)

@@ -3,11 +3,11 @@
 #ifndef CLIENTS_RUN_PAGES_PREFLIGHT_H
 #define CLIENTS_RUN_PAGES_PREFLIGHT_H
 
-#include "core/base/err.h"
+#include "clients/run/pages/options.h"
 
-/* Returns 0, or else reports why the command cannot run and returns the exit status.
- * Warns of a program that runs differently under the launcher. */
-int preflight_command(const char *command);
+/* Returns 0, or else the exit status for a command that cannot run, and the reason in `why`.
+ * Warns once of a program that runs differently under the launcher. */
+int preflight_command(const struct pages_options *options, struct why *why);
 /* Fails if the launcher could not move the database at this path. */
 MUST_USE enum err preflight_database(const char *path, struct why *why);
 

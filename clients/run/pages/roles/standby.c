@@ -9,6 +9,7 @@
 #include "clients/run/pages/cluster/lease.h"
 #include "clients/run/pages/monitor/monitor.h"
 #include "clients/run/pages/program/program.h"
+#include "clients/run/pages/roles/preflight.h"
 #include "clients/run/pages/cluster/roster.h"
 #include "clients/run/pages/cluster/space.h"
 
@@ -28,6 +29,8 @@ struct standby {
     uint64_t seen_at_ms, not_before_ms;
     int64_t announced_token;
     uint64_t next_report_ms; /* 0 until it is on the roster */
+    bool has_seen_renewal;   /* so another host is the owner, and alive */
+    bool lacks_command;
     bool announced_import, has_added_owners;
 };
 
@@ -214,6 +217,7 @@ static bool standby_may_claim(struct standby *s, struct standby_plan plan)
     if (now->beat < s->seen_beat)
         s->not_before_ms = lease_now_ms() + (uint64_t)s->seen_lease_ms;
     s->seen_lease_ms = now->lease_ms;
+    s->has_seen_renewal |= s->seen_at_ms && now->lease_ms && now->beat > s->seen_beat;
     if (!s->seen_at_ms || now->token != s->seen_token || now->beat != s->seen_beat) {
         s->seen_token = now->token;
         s->seen_beat = now->beat;
@@ -245,6 +249,7 @@ static enum err standby_claim(struct standby *s, struct why *why)
     for (size_t i = 0; i < standby_n_files(app); i++)
         app->store.files[i].importing =
             !app->store.files[i].version && standby_has_data(app, i);
+    first_start_measure(app);
     if (space_check_import(app, why)) return why->code;
     enum err e = store_claim(&app->store, s->token, app->options->lease_ms, why);
 
@@ -300,6 +305,26 @@ static void standby_report(struct standby *s, bool stands_by)
                                                                     : REPORT_MS_MAX);
 }
 
+/* A host whose command cannot run follows the cluster, but is no candidate for a takeover. */
+static bool standby_lacks_command(struct standby *s)
+{
+    const struct pages_options *options = s->app->options;
+    bool lacked = s->lacks_command;
+    struct why why;
+
+    s->lacks_command =
+        s->app->store.app.token != s->token && preflight_command(options, &why);
+    if (lacked && !s->lacks_command) report("%s can now run", *options->command);
+    if (!s->lacks_command) return false;
+    if (!lacked)
+        report("warning: %s; this host cannot take over until the command can run",
+               why.text);
+    monitor_lacks_command();
+    standby_report(s, false);
+    s->next_report_ms = 0;
+    return true;
+}
+
 static enum err standby_step(struct standby *s, bool *is_owner, struct why *why)
 {
     struct application *app = s->app;
@@ -331,10 +356,19 @@ static enum err standby_step(struct standby *s, bool *is_owner, struct why *why)
     bool may_claim = standby_may_claim(s, plan);
 
     bool is_current = standby_is_current(app);
+
+    if (standby_lacks_command(s)) {
+        program_report_ignored_signals();
+        if (is_current) poll(NULL, 0, POLL_MS);
+        return ERR_OK;
+    }
     bool is_waiting =
         !may_claim && app->store.app.token != s->token && *app->options->command;
+    /* Otherwise it may only be waiting out a lease, and is about to start the program. */
+    bool stays = s->has_seen_renewal || plan.awaits_import;
 
-    monitor_standby(&app->store.app, is_current, is_waiting);
+    monitor_standby(&app->store.app, is_current,
+                    is_waiting && (stays || !app->options->program_notifies));
     if (is_waiting) standby_report(s, true);
     if (!is_current) return ERR_OK;
     if (app->store.app.token == s->token) {
