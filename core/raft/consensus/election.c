@@ -121,6 +121,7 @@ void election_on_leader(struct raft *r, const struct raft_message *m)
     bool sooner = m->heartbeat_ms > 0 && m->heartbeat_ms < r->o.heartbeat_ms;
 
     r->patience_ms = sooner ? m->heartbeat_ms : r->o.heartbeat_ms;
+    r->patience_ms += MIN(m->grace_ms, GRACE_ROUND_TRIPS * r->patience_ms);
     election_heard_leader(r, m->from, m->sent_ms);
 }
 

@@ -179,6 +179,7 @@ enum { INFLIGHT_MAX = 256 };
 /* More than this in flight can delay a heartbeat: a thin link takes long to carry it, and
  * TCP's slow start needs several round trips. */
 enum { BACKLOG_BYTES = 8 << 10 };
+enum { GRACE_ROUND_TRIPS = 3 };
 
 /*
  *               agrees on a position              its log ends before ours begins
@@ -250,6 +251,8 @@ bool progress_answers(const struct raft *r, const struct progress *p);
 bool progress_is_current(const struct raft *r, const struct progress *p);
 /* Whether an ordinary heartbeat might reach it late. */
 bool progress_is_backlogged(const struct raft *r, const struct progress *p);
+/* How much longer than usual its link may be silent. */
+uint32_t progress_grace_ms(const struct raft *r, const struct progress *p);
 /* When an ordinary heartbeat is due. */
 uint64_t progress_due_ms(const struct raft *r, const struct progress *p);
 /* When replicate_prompt() is due; UINT64_MAX: never. */

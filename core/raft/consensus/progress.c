@@ -124,6 +124,18 @@ bool progress_is_backlogged(const struct raft *r, const struct progress *p)
            r->now_ms - heard_ms >= 2 * (uint64_t)r->interval_ms;
 }
 
+/* A transfer can overflow a router's queue, which stalls every connection through it until TCP
+ * has retransmitted. */
+uint32_t progress_grace_ms(const struct raft *r, const struct progress *p)
+{
+    if (p->flight_bytes <= BACKLOG_BYTES || p->heard_ms <= p->contact_ms) return 0;
+    const uint64_t round_trip_ms = p->heard_ms - p->contact_ms;
+
+    return GRACE_ROUND_TRIPS * (uint32_t)(round_trip_ms < r->o.heartbeat_ms
+                                              ? round_trip_ms
+                                              : r->o.heartbeat_ms);
+}
+
 uint64_t progress_due_ms(const struct raft *r, const struct progress *p)
 {
     uint64_t commit = read_lease_commit_for(r, p);

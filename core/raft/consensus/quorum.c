@@ -37,7 +37,8 @@ struct quorum quorum_reached(const struct raft *r)
         match[n] = p->match;
         read[n] = p->read;
         contact[n] = p->contact_ms > r->since_ms ? p->contact_ms : r->since_ms;
-        heard[n] = p->heard_ms > r->since_ms ? p->heard_ms : r->since_ms;
+        heard[n] = (p->heard_ms > r->since_ms ? p->heard_ms : r->since_ms) +
+                   progress_grace_ms(r, p);
         connected[n] = contact[n] > p->lost_ms ? contact[n] : 0;
         n++;
     }

@@ -217,6 +217,7 @@ struct raft_message {
     uint64_t read;    /* position of the newest read waiting for confirmation; echoed */
     uint64_t sent_ms; /* sender's clock, echoed: contact is measured from sending */
     uint32_t heartbeat_ms;      /* the leader's; 0 = from an older version */
+    uint32_t grace_ms;          /* the link may be silent for this much longer */
     uint64_t term_start;        /* its first entry in this term; 0 likewise */
     uint64_t alone_config;      /* index of the one in which it alone votes, or 0 */
     struct raft_entry *entries; /* borrowed until the next raft_step() of the sender; each

@@ -43,6 +43,7 @@ static struct raft_message *replicate_post(struct raft *r, const struct progress
     read_lease_add_grant(r, p, m);
     m->read = r->read_position;
     m->sent_ms = r->now_ms;
+    m->grace_ms = progress_grace_ms(r, p);
     if (p->voter && entries_term(&r->log, p->match)) {
         m->last_index = p->match;
         m->last_term = entries_term(&r->log, p->match);

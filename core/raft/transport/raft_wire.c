@@ -126,6 +126,7 @@ bool raft_wire_encode(struct evbuffer *out, const struct raft_message *m)
     w.lease_released = m->lease_released;
     w.source = m->source;
     w.express = m->express;
+    w.grace_ms = m->grace_ms;
     w.priority = m->fitness.priority;
     w.sync_ms = m->fitness.sync_ms;
     w.health = m->fitness.health;
@@ -315,6 +316,7 @@ enum err raft_wire_decode(struct raft_message *out, struct arena *a,
     out->lease_released = in->lease_released;
     out->source = in->source;
     out->express = in->express;
+    out->grace_ms = in->grace_ms;
     out->fitness = (struct raft_fitness){
         in->priority, in->sync_ms, in->health < RAFT_UNFIT ? in->health : RAFT_UNFIT};
     out->lease_period_ms = in->lease_period_ms;

@@ -169,6 +169,29 @@ static void a_campaign_allows_for_slow_syncs(void **state)
     assert_true(m->fx.deadline_ms >= m->now + 3ULL * ELECTION_MS);
 }
 
+static void a_long_link_may_stall_for_some_round_trips_during_a_transfer(void **state)
+{
+    struct machine *m = *state;
+    struct raft_message reply = message(RAFT_MSG_APPEND_REPLY, "b", "a", raft_term(m->r));
+
+    propose_large(m);
+    reply.accepted = true;
+    reply.sent_ms = m->now;
+    m->now += INTERVAL_MS;
+    machine_receive(m, &reply);
+    const struct raft_message *heartbeat = express_to(m, "b");
+
+    assert_int_equal(heartbeat->grace_ms, 3 * INTERVAL_MS);
+    machine_tick(m, 10 * SLOW_SYNC_MS + 3 * INTERVAL_MS - 1);
+    assert_int_equal(raft_role(m->r), RAFT_LEADER);
+    assert_true(machine_tick(m, 1)->quorum_lost);
+
+    struct raft_message append = message(RAFT_MSG_APPEND, "b", "a", raft_term(m->r) + 1);
+
+    append.grace_ms = 2 * HEARTBEAT_MS;
+    assert_true(machine_receive(m, &append)->deadline_ms >= m->now + 3ULL * HEARTBEAT_MS);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, lead, tear_down)
 
 int main(void)
@@ -182,6 +205,7 @@ int main(void)
         TEST(a_transfer_lasts_while_the_successor_catches_up),
         TEST(a_transfer_to_any_voter_follows_the_priorities),
         TEST(a_campaign_allows_for_slow_syncs),
+        TEST(a_long_link_may_stall_for_some_round_trips_during_a_transfer),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
