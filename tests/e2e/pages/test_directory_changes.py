@@ -72,7 +72,8 @@ def test_a_commit_includes_what_was_appended_to_an_open_file(wiki, mode):
 
 
 def test_a_large_mapped_file_follows_without_a_barrier(wiki):
-    script = 'put("f", bytes(1 << 20)); f = open("f", "r+b"); m = mmap.mmap(f.fileno(), 0); m[:1] = b"1"; commit(); m[:1] = b"2"; time.sleep(99)'
+    script = 'put("f", bytes(1 << 20)); f = open("f", "r+b"); m = mmap.mmap(f.fileno(), 0); m[:1] = b"1"\n' \
+             'open("f", "r+b").close(); commit(); m[:1] = b"2"; time.sleep(99)'
     create(wiki).start(PYTHON, "-c", PRELUDE + script)
     wait_until(lambda: stored(wiki).get("f", b"")[:1] == b"2", "the store")
 
