@@ -3,6 +3,7 @@
 #ifndef CLIENTS_RUN_PAGES_APPLICATION_H
 #define CLIENTS_RUN_PAGES_APPLICATION_H
 
+#include "clients/run/pages/cluster/tally.h"
 #include "clients/run/pages/copies/directory.h"
 #include "clients/run/pages/copies/local.h"
 #include "clients/run/pages/options.h"
@@ -15,6 +16,7 @@ struct application {
     struct replica *replicas;
     size_t n_files;
     struct directory *directory; /* the store's next file, or NULL */
+    struct tally_reporter tally;
     uint64_t
         unhealthy_at_ms; /* when its last term ended with a failed health check, or 0 */
     int64_t last_token;  /* 0 until this launcher has been the owner */

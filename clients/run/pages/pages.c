@@ -18,6 +18,7 @@
 #include "clients/run/pages/roles/owner.h"
 #include "clients/run/pages/roles/preflight.h"
 #include "clients/run/pages/program/program.h"
+#include "clients/run/pages/program/workdir.h"
 #include "clients/run/pages/roles/standby.h"
 #include "clients/run/pages/commands/status.h"
 
@@ -206,6 +207,7 @@ enum err pages_main(const struct pages_options *options, int *status, struct why
     /* Otherwise each thread that has committed keeps its own copy of the large buffers. */
     mallopt(M_ARENA_MAX, 1);
     program_init_signals();
+    workdir_record();
     int failure = preflight_command(options, why);
 
     if (failure) report("%s", why->text);

@@ -210,3 +210,11 @@ def test_btrfs_lists_the_names_that_appear_before_the_watch(wiki, host_on):
     wiki.env["LD_PRELOAD"] = str(library)
     found = run_and_crash(host, 'os.mkdir("d")\nfor i in range(100): os.mkdir("d/%d" % i); time.sleep(.001)\ncommit()')
     assert len(found) == 102
+
+
+def test_a_former_owner_moves_files_between_its_subvolumes(wiki, host_on):
+    host = host_on("mkfs.btrfs")
+    host.run("sh", "-ec", "cd data; btrfs subvolume create s; echo 1 > s/f; sqlite3 s/x.db 'CREATE TABLE t(v)'")
+    wiki.host().run("sh", "-ec", "cd data; echo 2 >> s/f; sqlite3 s/x.db 'INSERT INTO t VALUES(3)'")
+    done = host.run("sh", "-ec", "cd data; cat s/f; sqlite3 s/x.db 'SELECT v FROM t'")
+    assert done.stdout == "1\n2\n3\n" and "warning" not in done.stderr

@@ -9,6 +9,7 @@
 #include "clients/run/pages/copies/directory.h"
 #include "clients/run/pages/copies/replica.h"
 #include "clients/run/pages/cluster/roster.h"
+#include "clients/run/pages/cluster/tally.h"
 #include "core/base/logger.h"
 
 enum { EXIT_NO_STANDBY = 1, EXIT_NO_OWNER, ESCAPED_BYTES = 4 * STORE_NAME_MAX + 1 };
@@ -16,6 +17,7 @@ enum { EXIT_NO_STANDBY = 1, EXIT_NO_OWNER, ESCAPED_BYTES = 4 * STORE_NAME_MAX + 
 struct status {
     struct store *store;
     struct roster standbys;
+    struct tally set_aside;
     /* Of the directory. */
     uint64_t n_files, file_bytes, max_bytes, n_databases, database_bytes;
 };
@@ -99,6 +101,13 @@ static void status_print_text(const struct status *s)
             printf("%.1f s behind", (double)standby->lag_ms / 1000);
         puts(standby->has_failed ? "; its program failed the health check" : "");
     }
+    for (size_t i = 0; i < s->set_aside.n; i++) {
+        const struct tally_host *each = &s->set_aside.list[i];
+
+        printf("  set aside on %s: %" PRId64 " files, %" PRId64 " bytes, from %s\n",
+               escape_text(host, sizeof host, each->host), each->files, each->bytes,
+               escape_text(name, sizeof name, each->path));
+    }
 }
 
 static void status_put_string(struct buf *out, const char *before, const char *text)
@@ -115,6 +124,18 @@ static const char *status_boolean(bool value)
     return value ? "true" : "false";
 }
 
+static void status_put_set_aside(const struct tally *tally, struct buf *out)
+{
+    for (size_t i = 0; i < tally->n; i++) {
+        status_put_string(out, i ? ", {\"host\": " : ", \"set_aside\": [{\"host\": ",
+                          tally->list[i].host);
+        status_put_string(out, ", \"path\": ", tally->list[i].path);
+        buf_printf(out, ", \"files\": %" PRId64 ", \"bytes\": %" PRId64 "}%s",
+                   tally->list[i].files, tally->list[i].bytes,
+                   i + 1 < tally->n ? "" : "]");
+    }
+}
+
 static void status_put_json(const struct status *s, struct buf *out)
 {
     const struct store *store = s->store;
@@ -124,6 +145,7 @@ static void status_put_json(const struct status *s, struct buf *out)
     status_put_string(out, "{\"name\": ", store->name);
     status_put_string(out,
                       ", \"owner\": ", status_has_owner(store) ? store->app.host : NULL);
+    status_put_set_aside(&s->set_aside, out);
     buf_append_str(out, ", \"standbys\": [");
     for (size_t i = 0; i < s->standbys.n; i++) {
         const struct roster_standby *standby = &s->standbys.list[i];
@@ -169,6 +191,8 @@ static enum err status_print_one(struct store *store, struct buf *json, int *tro
                      : roster_read(&store->source, store->name, &s.standbys, why);
     int found = status_has_owner(store) ? EXIT_NO_STANDBY : EXIT_NO_OWNER;
 
+    if (!e && !store->source.backup)
+        e = tally_read(&store->source, store->name, &s.set_aside, why);
     for (size_t i = 0; !e && i < store->n_files; i++)
         if (store_is_directory(&store->files[i])) e = status_count_entries(&s, i, why);
     for (size_t i = 0; found == EXIT_NO_STANDBY && i < s.standbys.n; i++)
@@ -177,6 +201,7 @@ static enum err status_print_one(struct store *store, struct buf *json, int *tro
     if (!e && json) status_put_json(&s, json);
     if (!e && !json) status_print_text(&s);
     free(s.standbys.list);
+    free(s.set_aside.list);
     return e;
 }
 

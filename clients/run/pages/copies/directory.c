@@ -50,7 +50,7 @@ enum err directory_open(struct directory *d, const struct pages_options *options
 
 void directory_close(struct directory *d)
 {
-    mirror_pause(&d->mirror);
+    mirror_fini(&d->mirror);
     tree_fini(&d->tree);
     entry_fini(&d->entries);
     history_close(&d->history);
@@ -73,6 +73,24 @@ static bool directory_is_shared(const char *path)
     return false;
 }
 
+/* These may be local, so they are not refused. virtiofs counts as FUSE. */
+static void directory_warn_if_remote(const char *path)
+{
+    enum { FUSE = 0x65735546, VBOXSF = 0x786f4256 };
+    struct statfs system;
+    const uint32_t type = statfs(path, &system) ? 0 : (uint32_t)system.f_type;
+
+    if (type == FUSE || type == V9FS_MAGIC || type == VBOXSF)
+        report_warning(
+            "warning: %s is on a %s file system; rqlite-run misses changes that "
+            "another machine makes there; if hosts share it, give each a directory on a "
+            "local disk",
+            path,
+            type == FUSE     ? "FUSE"
+            : type == VBOXSF ? "vboxsf"
+                             : "9p");
+}
+
 static enum err directory_check_place(struct directory *d, struct why *why)
 {
     const char *path = d->tree.path;
@@ -90,6 +108,7 @@ static enum err directory_check_place(struct directory *d, struct why *why)
     d->history.is_mount = is_mount;
     local_make_directory(path);
     if (watch_open(&d->tree, why)) return why->code;
+    if (d->history.path) directory_warn_if_remote(path);
     if (d->history.path && directory_is_shared(path))
         return why_set(
             why, ERR_UNSUPPORTED,
@@ -104,7 +123,7 @@ enum err directory_restart(struct directory *d, struct why *why)
 {
     const struct directory_options *options = &d->options->directory;
 
-    mirror_pause(&d->mirror);
+    mirror_fini(&d->mirror);
     tree_fini(&d->tree);
     entry_fini(&d->entries);
     d->tree = (struct tree){options->path ? options->path : "", options->excludes,
@@ -317,6 +336,17 @@ static void directory_flush_history(struct directory *d, const struct store *sto
                   is_complete ? store->files[d->row].version : 0);
 }
 
+/* A kill may come between a file's completion and the end of the pass. */
+static void directory_record_fetched(struct directory *d, const struct store *store)
+{
+    struct entry *entry;
+
+    if (d->mirror.is_cold || STAILQ_EMPTY(&d->entries.pending)) return;
+    STAILQ_FOREACH(entry, &d->entries.pending, pending)
+    history_record(&d->history, entry);
+    directory_flush_history(d, store, false);
+}
+
 enum err directory_follow(struct directory *d, const struct store *store, bool is_owner,
                           struct why *why)
 {
@@ -325,6 +355,7 @@ enum err directory_follow(struct directory *d, const struct store *store, bool i
 
     m->is_promoting = is_owner;
     if (!version) return ERR_OK;
+    if (d->state == DIRECTORY_FETCHED) directory_record_fetched(d, store);
     if (d->state == DIRECTORY_FETCHED && mirror_settle(m, version, why)) return why->code;
     if (m->is_cold) return ERR_OK;
     if (d->fetched_rows || d->history.unwritten.len || !d->history.token)

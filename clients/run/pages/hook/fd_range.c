@@ -163,13 +163,13 @@ static bool fd_range_return_beyond(const struct trap *trap, int fd, int number,
 {
     struct rlimit raised = {limit.rlim_max, limit.rlim_max}, found;
 
-    if (!trap_exchange_fd_limit(trap, &raised, &limit)) return false;
-    bool added = trap_add_fd(trap, fd, number);
+    if (!trap_exchange_limit(trap, RLIMIT_NOFILE, &raised, &limit)) return false;
+    bool added = trap_add_fd(trap, fd, number, !filter_holds_calls());
 
     /* Another thread of the process may have set its own limit in between. */
-    if (trap_exchange_fd_limit(trap, &limit, &found) &&
+    if (trap_exchange_limit(trap, RLIMIT_NOFILE, &limit, &found) &&
         (found.rlim_cur != raised.rlim_cur || found.rlim_max != raised.rlim_max))
-        trap_exchange_fd_limit(trap, &found, NULL);
+        trap_exchange_limit(trap, RLIMIT_NOFILE, &found, NULL);
     return added;
 }
 
@@ -185,16 +185,17 @@ bool fd_range_return(struct fd_range first, const struct trap *trap, int fd, boo
 
     if (table < 0) return false;
     pthread_mutex_lock(&mutex);
-    trap_exchange_fd_limit(trap, NULL, &limit);
+    trap_exchange_limit(trap, RLIMIT_NOFILE, NULL, &limit);
     int number = fd_range_choose(table, first, parity, limit.rlim_max);
 
     if (number >= 0)
         added = (rlim_t)number < limit.rlim_cur
-                    ? trap_add_fd(trap, fd, number)
+                    ? trap_add_fd(trap, fd, number, !filter_holds_calls())
                     : fd_range_return_beyond(trap, fd, number, limit);
     pthread_mutex_unlock(&mutex);
     close(table);
-    if (added) trap_return_value(trap, number);
+    /* A caller that has taken a descriptor is held as by trap_hold(). */
+    if (added && filter_holds_calls()) trap_return_value(trap, number);
     errno = EMFILE;
     return added;
 }

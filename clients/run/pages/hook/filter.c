@@ -25,6 +25,10 @@
 #define FILTER_ARCH 0
 #endif
 
+#ifndef SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV
+#define SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV (1UL << 5)
+#endif
+
 /* Linux 6.6: a trapped call and its handler hand over one CPU. */
 #define FILTER_SET_FLAGS SECCOMP_IOW(4, __u64)
 enum { FILTER_SYNC_WAKE_UP = 1, X32_CALLS = 0x40000000, INSTRUCTIONS_MAX = 1024 };
@@ -38,7 +42,7 @@ static const struct filter_call CALLS[] = {
     {SYS_pwrite64, TRAP_WRITE, {ARG_FD, ARG_BUFFER, ARG_COUNT, ARG_OFFSET}},
     {SYS_mmap, TRAP_BYPASS, {[2] = ARG_MAP_PROTECTION, ARG_MAP_FLAGS, ARG_FD}},
     {SYS_openat, TRAP_OPEN, {ARG_DIRECTORY, ARG_PATH, ARG_OPEN_FLAGS, ARG_MODE}},
-    {SYS_openat2, TRAP_OPEN, {ARG_DIRECTORY, ARG_PATH, ARG_OPEN_HOW}},
+    {SYS_openat2, TRAP_OPEN, {ARG_DIRECTORY, ARG_PATH, ARG_OPEN_HOW, ARG_COUNT}},
     {SYS_pwritev, TRAP_WRITE, {ARG_FD, ARG_VECTOR, ARG_COUNT, ARG_OFFSET}},
     {SYS_pwritev2, TRAP_WRITE, {ARG_FD, ARG_VECTOR, ARG_COUNT, ARG_OFFSET}},
     {SYS_ftruncate, TRAP_TRUNCATE, {ARG_RESIZED_FD, ARG_OFFSET}},
@@ -54,6 +58,7 @@ static const struct filter_call CALLS[] = {
     {SYS_sendfile, TRAP_BYPASS, {ARG_FD}},
     {SYS_splice, TRAP_BYPASS, {[2] = ARG_FD}},
     {SYS_copy_file_range, TRAP_BYPASS, {[2] = ARG_FD}},
+    {SYS_landlock_restrict_self, TRAP_CONFINE, {ARG_UNUSED}},
     {SYS_fsync, TRAP_SYNC, {ARG_SYNCED_FD}},
     {SYS_fdatasync, TRAP_SYNC, {ARG_SYNCED_FD}},
     {SYS_msync, TRAP_SYNC_MAPPING, {ARG_BUFFER, ARG_COUNT, ARG_MSYNC_FLAGS}},
@@ -214,12 +219,26 @@ static void filter_compile(struct filter_program *p, struct fd_range range)
     filter_test_ranges(p, range, SECCOMP_RET_USER_NOTIF, SECCOMP_RET_ALLOW);
 }
 
+/* The kernel checks the flags before it reads the program. */
+static bool filter_has_flag(unsigned flag)
+{
+    return flag && (syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER,
+                            SECCOMP_FILTER_FLAG_NEW_LISTENER | flag, NULL) >= 0 ||
+                    errno != EINVAL);
+}
+
+static bool holds_calls; /* set while no hook runs */
+
+bool filter_holds_calls(void)
+{
+    return holds_calls;
+}
+
 static int filter_install(struct filter_program *p)
 {
-    /* Once the launcher has received a call, signals no longer interrupt it. */
     const unsigned flags = SECCOMP_FILTER_FLAG_NEW_LISTENER |
                            SECCOMP_FILTER_FLAG_SPEC_ALLOW |
-                           SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV;
+                           (holds_calls ? SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV : 0);
     struct sock_fprog program = {p->n, p->code};
     long listener = syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, flags, &program);
 
@@ -263,7 +282,7 @@ static const char *filter_explain(int error)
 {
     if (error == EBUSY)
         return "another supervisor, such as an outer rqlite-run, already uses them";
-    if (error == EINVAL) return "they need Linux 5.19 or later, and gVisor lacks them";
+    if (error == EINVAL) return "they need Linux 5.14 or later, and gVisor lacks them";
     return "the kernel or sandbox must allow the seccomp system call";
 }
 
@@ -299,6 +318,7 @@ pid_t filter_fork(struct fd_range range, int *listener, struct why *why)
         return -1;
     }
     filter_compile(&program, range);
+    holds_calls = filter_has_flag(SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV);
     pid_t child = child_fork();
 
     if (child < 0) why_errno(why, "cannot start a process");

@@ -24,6 +24,7 @@ enum trap_type {
     TRAP_TRUNCATE,
     TRAP_ALLOCATE,
     TRAP_DUPLICATE,
+    TRAP_CONFINE,
     TRAP_BYPASS, /* changes a file with data that the launcher cannot see */
     /* These only with a directory. */
     TRAP_REMOVE_DIRECTORY,
@@ -69,5 +70,7 @@ const struct filter_call *filter_find(const struct seccomp_data *call);
  * notifications. Once that is closed, trapped calls fail. Returns -1 on failure.
  */
 pid_t filter_fork(struct fd_range range, int *listener, struct why *why);
+/* After that: can a signal interrupt a call only until it is received? Since Linux 5.19. */
+bool filter_holds_calls(void);
 
 #endif

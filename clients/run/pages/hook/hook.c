@@ -130,7 +130,7 @@ static enum err hook_serve_probe(int listener, struct fd_range range, struct why
             "allow process_vm_readv or /proc/PID/mem, and kernel.yama.ptrace_scope be 0 "
             "or 1",
             strerror(errno));
-    if (place_find(&place, &trap, 0, true) != PLACE_FOUND)
+    if (place_find(&place, &trap, 0) != PLACE_FOUND)
         return why_set(
             why, ERR_UNSUPPORTED,
             "--pages cannot inspect its child here (%s): /proc must be mounted",
@@ -138,7 +138,9 @@ static enum err hook_serve_probe(int listener, struct fd_range range, struct why
     place_close(&place);
     return fd_range_return(range, &trap, listener, false)
                ? ERR_OK
-               : why_errno(why, "--pages cannot give its child a descriptor here");
+               : why_set(why, ERR_UNSUPPORTED,
+                         "--pages cannot give its child a descriptor here: "
+                         "that needs Linux 5.14 or later, and free descriptors");
 }
 
 /* NSpid lists a process's IDs from the namespace of /proc down to its own. */

@@ -2,8 +2,9 @@
 /*
  * Threads that receive a filter's notifications and run a handler for each.
  *
- * A signal can interrupt a trapped call until it is received, so one thread must always
- * be free. A handler that may wait says so, and another thread takes its place. If all 64
+ * A signal can interrupt a trapped call until it is received, and before Linux 5.19 until its
+ * response. So one thread must always be free.
+ * A handler that may wait says so, and another thread takes its place. If all 64
  * wait, further calls queue in the kernel.
  */
 #ifndef CLIENTS_RUN_PAGES_HOOK_HOOK_H

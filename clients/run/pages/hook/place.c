@@ -6,21 +6,24 @@
 #include <linux/magic.h>
 #include <linux/openat2.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
-enum { LINKS_MAX = 40, PROC_ROOT_INODE = 1 };
+enum { LINKS_MAX = 40, PROC_ROOT_INODE = 1, MOUNT_NO_SYMLINKS = 0x2000 };
 
 struct place_walk {
     const struct trap *trap;
-    struct place *place; /* its directory is the current one */
+    const struct identity *caller; /* NULL while it uses the launcher's credentials */
+    struct place *place;           /* its directory is the current one */
     const char *path;
     int start; /* the directory of a relative path */
     int root;  /* -1 until it is needed */
     int links, error;
     bool follow, is_found, is_unreadable;
+    bool has_descriptor; /* the rest is the path of a file that a link in /proc led to */
     char rest[2 * PATH_MAX];
 };
 
@@ -34,6 +37,7 @@ static bool place_enter(struct place *place, int directory)
 
 static int place_open_proc(struct place_walk *walk, const char *name)
 {
+    identity_drop();
     int fd = trap_open_proc(walk->trap, name, O_PATH);
 
     walk->is_unreadable |= fd < 0;
@@ -81,11 +85,23 @@ static bool place_follow_descriptor(struct place_walk *walk, const char *text,
         return place_enter(place,
                            openat(place->directory, place->name, O_PATH | O_CLOEXEC)) &&
                place_prepend(walk, ".", rest);
+    walk->has_descriptor = true;
+    identity_drop();
     place->is_nameless = *text != '/' || lstat(text, &named) ||
                          named.st_ino != place->info.st_ino ||
                          named.st_dev != place->info.st_dev;
     return place->is_nameless || (place_enter(place, open("/", O_PATH | O_CLOEXEC)) &&
                                   place_prepend(walk, text + 1, ""));
+}
+
+/* fs.protected_symlinks forbids some links in sticky directories. */
+static bool place_is_protected(const struct place *place)
+{
+    struct open_how how = {O_PATH | O_CLOEXEC, .resolve = RESOLVE_BENEATH};
+    const long fd = syscall(SYS_openat2, place->directory, place->name, &how, sizeof how);
+
+    if (fd >= 0) close((int)fd);
+    return fd < 0 && errno == EACCES;
 }
 
 static bool place_follow(struct place_walk *walk, const char *rest)
@@ -99,6 +115,11 @@ static bool place_follow(struct place_walk *walk, const char *rest)
         return false;
     bool is_proc = system.f_type == PROC_SUPER_MAGIC;
 
+    place->has_links = true;
+    errno = ELOOP;
+    if (system.f_flags & MOUNT_NO_SYMLINKS ||
+        (walk->caller && !*rest && here.st_mode & S_ISVTX && place_is_protected(place)))
+        return false;
     if (is_proc && (!strcmp(place->name, "self") || !strcmp(place->name, "thread-self")))
         return place_enter(place, place_open_proc(walk, ".")) &&
                place_prepend(walk, ".", rest);
@@ -138,6 +159,30 @@ static bool place_is_kernel_setting(const struct place *place, const char *rest)
     return strstr(place_describe(place, path), "/proc/sys/");
 }
 
+/* A process may always use its own entries in /proc, whatever their modes say. */
+static bool place_is_callers_proc(const struct place_walk *walk)
+{
+    char path[PATH_MAX];
+    struct statfs system;
+
+    if (fstatfs(walk->place->directory, &system) || system.f_type != PROC_SUPER_MAGIC)
+        return false;
+    const char *proc = strstr(place_describe(walk->place, path), "/proc/");
+    const long process = proc ? strtol(proc + strlen("/proc/"), NULL, 10) : 0;
+
+    snprintf(path, sizeof path, "/proc/%d/task/%ld", walk->trap->thread, process);
+    return !access(path, F_OK);
+}
+
+static bool place_choose_credentials(const struct place_walk *walk)
+{
+    if (!walk->caller) return true;
+    if (!walk->has_descriptor && !place_is_callers_proc(walk))
+        return identity_assume(walk->caller);
+    identity_drop();
+    return true;
+}
+
 static bool place_walk(struct place_walk *walk)
 {
     struct place *place = walk->place;
@@ -148,8 +193,10 @@ static bool place_walk(struct place_walk *walk)
                 (place_root(walk) < 0 ||
                  !place_enter(place, fcntl(walk->root, F_DUPFD_CLOEXEC, 0))))
                 return false;
+            if (!place_choose_credentials(walk)) return false;
             at = place_skip_directories(place, walk->rest + strspn(at, "/"));
         }
+        if (!place_choose_credentials(walk)) return false;
         size_t len = strcspn(at, "/");
         const char *rest = at + len, *next = rest + strspn(rest, "/");
 
@@ -159,6 +206,7 @@ static bool place_walk(struct place_walk *walk)
         place->name[len] = 0;
         if (!strcmp(place->name, "..") && !place_go_up(walk)) return false;
         if (!len || !strcmp(place->name, "..")) memcpy(place->name, ".", 2);
+        place->has_slash = *rest;
         place->exists =
             !fstatat(place->directory, place->name, &place->info, AT_SYMLINK_NOFOLLOW);
         if (!place->exists) {
@@ -187,13 +235,14 @@ static bool place_walk(struct place_walk *walk)
     }
 }
 
-static void place_try(void *context)
+static bool place_try(void *context)
 {
     struct place_walk *walk = context;
     struct place *place = walk->place;
 
     *place = (struct place){.directory = -1};
     walk->links = 0;
+    walk->has_descriptor = false;
     bool found = (*walk->path == '/' ||
                   place_enter(place, fcntl(walk->start, F_DUPFD_CLOEXEC, 0))) &&
                  place_prepend(walk, walk->path, "") && place_walk(walk) &&
@@ -202,36 +251,44 @@ static void place_try(void *context)
     walk->is_found = found;
     walk->error = errno;
     if (!found) place_close(place);
+    return found;
 }
 
-static bool place_is_denied(struct place_walk *walk)
+static void place_try_as(struct place_walk *walk, const struct identity *caller)
 {
-    return !walk->is_found && walk->error == EACCES && !walk->is_unreadable &&
-           place_root(walk) >= 0;
+    if (place_root(walk) < 0) {
+        walk->error = errno;
+        return;
+    }
+    walk->caller = caller;
+    if (!identity_run(caller, place_try, walk)) walk->error = errno;
 }
 
+/* Without `caller`, it first tries the launcher's credentials. */
 static enum place_result place_resolve(struct place *out, const struct trap *trap,
-                                       int start, const char *path, bool follow)
+                                       const struct identity *caller, int start,
+                                       const char *path, bool follow)
 {
     struct place_walk walk;
-    mode_t umask;
+    struct identity identity;
 
     walk.trap = trap;
+    walk.caller = NULL;
     walk.place = out;
     walk.start = start;
     walk.path = path;
     walk.follow = follow;
-    walk.root = trap->is_in_root ? fcntl(start, F_DUPFD_CLOEXEC, 0) : -1;
-    walk.is_unreadable = false;
-    place_try(&walk);
-
-    /* Some file systems, such as a user's FUSE mount, admit that user but not root. */
-    if (place_is_denied(&walk) && trap_act_as_caller(trap, &umask)) {
-        place_try(&walk);
-        trap_end_acting();
+    walk.root = trap->resolve & RESOLVE_IN_ROOT ? fcntl(start, F_DUPFD_CLOEXEC, 0) : -1;
+    walk.is_found = walk.is_unreadable = false;
+    if (caller) {
+        place_try_as(&walk, caller);
+    } else if (!place_try(&walk) && !walk.is_unreadable &&
+               identity_read(&identity, trap)) {
+        /* The caller may get another error, or none: as on its own FUSE mount, or in a user
+         * namespace. */
+        if (!identity.is_own) place_try_as(&walk, &identity);
+        identity_fini(&identity);
     }
-    /* In a user namespace, as in a rootless container, the caller may have more permissions. */
-    if (place_is_denied(&walk)) trap_run_in_namespace(trap, place_try, &walk);
     if (walk.root >= 0) close(walk.root);
     errno = walk.error;
     return walk.is_found        ? PLACE_FOUND
@@ -239,8 +296,36 @@ static enum place_result place_resolve(struct place *out, const struct trap *tra
                                 : PLACE_INVALID;
 }
 
-enum place_result place_find(struct place *out, const struct trap *trap, int which,
-                             bool follow)
+static bool place_follows(const struct trap *trap)
+{
+    if (trap->type != TRAP_OPEN) return trap->type == TRAP_TRUNCATE;
+    return !(trap->flags & O_NOFOLLOW) &&
+           (trap->flags & (O_CREAT | O_EXCL)) != (O_CREAT | O_EXCL);
+}
+
+/* Do the restrictions of openat2() forbid the path? */
+static bool place_is_restricted(const struct trap *trap, int start, const char *path)
+{
+    struct open_how how = {O_PATH | O_CLOEXEC | (place_follows(trap) ? 0 : O_NOFOLLOW),
+                           .resolve = trap->resolve};
+    const int root = start < 0 ? trap_open_proc(trap, "root", O_PATH) : -1;
+
+    if (start < 0 && !(how.resolve & RESOLVE_BENEATH)) how.resolve |= RESOLVE_IN_ROOT;
+    const long fd =
+        syscall(SYS_openat2, start < 0 ? root : start, path, &how, sizeof how);
+    const int error = fd < 0 ? errno : 0;
+
+    if (fd >= 0) close((int)fd);
+    if (root >= 0) close(root);
+    errno = error;
+    /* RESOLVE_IN_ROOT, which only imitates the caller's root, forbids links in /proc. */
+    return error == ELOOP ||
+           (error == EXDEV &&
+            trap->resolve & (RESOLVE_BENEATH | RESOLVE_NO_XDEV | RESOLVE_IN_ROOT));
+}
+
+static enum place_result place_find_as(struct place *out, const struct trap *trap,
+                                       const struct identity *caller, int which)
 {
     int directory = trap->paths[which].directory, start = -1;
     char path[PATH_MAX], link[32];
@@ -251,13 +336,16 @@ enum place_result place_find(struct place *out, const struct trap *trap, int whi
     errno = ENOENT;
     if (!*path) return PLACE_INVALID;
     snprintf(link, sizeof link, directory == AT_FDCWD ? "cwd" : "fd/%d", directory);
-    if ((*path != '/' || trap->is_in_root) &&
+    if ((*path != '/' || trap->resolve & RESOLVE_IN_ROOT) &&
         (start = trap_open_proc(trap, link, O_PATH)) < 0) {
         if (errno != ENOENT) return PLACE_UNREADABLE;
         errno = EBADF;
         return PLACE_INVALID;
     }
-    enum place_result result = place_resolve(out, trap, start, path, follow);
+    enum place_result result =
+        caller && trap->resolve && place_is_restricted(trap, start, path)
+            ? PLACE_INVALID
+            : place_resolve(out, trap, caller, start, path, place_follows(trap));
     int error = errno;
 
     if (start >= 0) close(start);
@@ -265,10 +353,31 @@ enum place_result place_find(struct place *out, const struct trap *trap, int whi
     return result;
 }
 
+enum place_result place_find(struct place *out, const struct trap *trap, int which)
+{
+    return place_find_as(out, trap, NULL, which);
+}
+
+bool place_check(const struct place *place, const struct identity *caller, int which)
+{
+    const struct trap *trap = caller->trap;
+    struct place again;
+
+    errno = trap->type == TRAP_RENAME ? ENOTDIR : trap->flags & O_CREAT ? EISDIR : ENOENT;
+    if (place->has_slash && !place->exists) return false;
+    if (caller->is_own && !place->has_links && !trap->resolve) return true;
+    if (place_find_as(&again, trap, caller, which) != PLACE_FOUND) return false;
+    place_close(&again);
+    errno = ESTALE;
+    return again.directory_info.st_ino == place->directory_info.st_ino &&
+           again.directory_info.st_dev == place->directory_info.st_dev &&
+           !strcmp(again.name, place->name);
+}
+
 enum place_result place_find_beside(struct place *out, const struct trap *trap,
                                     const struct place *other, const char *name)
 {
-    return place_resolve(out, trap, other->directory, name, true);
+    return place_resolve(out, trap, NULL, other->directory, name, true);
 }
 
 void place_close(struct place *place)

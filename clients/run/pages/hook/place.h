@@ -10,7 +10,7 @@
 
 #include <sys/stat.h>
 
-#include "clients/run/pages/hook/trap.h"
+#include "clients/run/pages/hook/identity.h"
 
 struct place {
     int directory; /* O_PATH */
@@ -19,6 +19,8 @@ struct place {
     bool exists;
     struct stat info; /* zero unless it exists */
     bool is_nameless; /* a file that only a link in /proc leads to */
+    bool has_links;   /* on the way to it */
+    bool has_slash;   /* after its name, which must then be a directory's */
 };
 
 enum place_result {
@@ -27,9 +29,11 @@ enum place_result {
     PLACE_UNREADABLE /* the launcher may not inspect the process */
 };
 
-/* With `follow`, a final symbolic link leads to its target, which need not exist. */
-enum place_result place_find(struct place *out, const struct trap *trap, int which,
-                             bool follow);
+/* If the call follows a final symbolic link, so does this. The target need not exist. It may
+ * search directories that the caller cannot. */
+enum place_result place_find(struct place *out, const struct trap *trap, int which);
+/* May the caller itself reach what place_find() has found? ESTALE: its path has changed. */
+bool place_check(const struct place *place, const struct identity *caller, int which);
 /* Another name in the same directory. A symbolic link is followed. */
 enum place_result place_find_beside(struct place *out, const struct trap *trap,
                                     const struct place *other, const char *name);

@@ -4,16 +4,16 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
-#include <sched.h>
+#include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/fsuid.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 static void trap_decode(struct trap *trap, const struct seccomp_data *data)
@@ -57,7 +57,8 @@ bool trap_receive(struct trap *trap, int listener)
     struct seccomp_notif call = {0};
 
     if (ioctl(listener, SECCOMP_IOCTL_NOTIF_RECV, &call)) return false;
-    *trap = (struct trap){.thread = (pid_t)call.pid,
+    *trap = (struct trap){.number = call.data.nr,
+                          .thread = (pid_t)call.pid,
                           .fd = -1,
                           .offset = -1,
                           .listener = listener,
@@ -72,34 +73,52 @@ bool trap_is_waiting(const struct trap *trap)
     return !ioctl(trap->listener, SECCOMP_IOCTL_NOTIF_ID_VALID, &trap->id);
 }
 
-void trap_continue(const struct trap *trap)
+bool trap_continue(const struct trap *trap)
 {
     struct seccomp_notif_resp response = {trap->id,
                                           .flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE};
 
-    (void)ioctl(trap->listener, SECCOMP_IOCTL_NOTIF_SEND, &response);
+    return !ioctl(trap->listener, SECCOMP_IOCTL_NOTIF_SEND, &response);
 }
 
-void trap_return(const struct trap *trap, int error)
+bool trap_return(const struct trap *trap, int error)
 {
     struct seccomp_notif_resp response = {trap->id, .error = -error};
 
-    (void)ioctl(trap->listener, SECCOMP_IOCTL_NOTIF_SEND, &response);
+    return !ioctl(trap->listener, SECCOMP_IOCTL_NOTIF_SEND, &response);
 }
 
-void trap_return_value(const struct trap *trap, int value)
+bool trap_return_value(const struct trap *trap, int value)
 {
     struct seccomp_notif_resp response = {trap->id, .val = value};
 
-    (void)ioctl(trap->listener, SECCOMP_IOCTL_NOTIF_SEND, &response);
+    return !ioctl(trap->listener, SECCOMP_IOCTL_NOTIF_SEND, &response);
 }
 
-bool trap_add_fd(const struct trap *trap, int fd, int number)
+bool trap_add_fd(const struct trap *trap, int fd, int number, bool returns_it)
 {
-    struct seccomp_notif_addfd add = {trap->id, SECCOMP_ADDFD_FLAG_SETFD, (__u32)fd,
-                                      (__u32)number, trap->flags & O_CLOEXEC};
+    struct seccomp_notif_addfd add = {
+        trap->id, SECCOMP_ADDFD_FLAG_SETFD | (returns_it ? SECCOMP_ADDFD_FLAG_SEND : 0),
+        (__u32)fd, (__u32)number, trap->flags & O_CLOEXEC};
+    sigset_t all, earlier;
+    int result;
 
-    return ioctl(trap->listener, SECCOMP_IOCTL_NOTIF_ADDFD, &add) >= 0;
+    /* If this thread were interrupted, the call would return 0 without the descriptor. */
+    sigfillset(&all);
+    if (returns_it) pthread_sigmask(SIG_BLOCK, &all, &earlier);
+    while ((result = ioctl(trap->listener, SECCOMP_IOCTL_NOTIF_ADDFD, &add)) < 0 &&
+           errno == EINTR)
+        continue;
+    if (returns_it) pthread_sigmask(SIG_SETMASK, &earlier, NULL);
+    return result >= 0;
+}
+
+/* The caller starts with an interruptible sleep, and changes to a killable one only when it
+ * wakes. A descriptor with an impossible number wakes it, and has no other effect. */
+bool trap_hold(const struct trap *trap, int any_fd)
+{
+    (void)trap_add_fd(trap, any_fd, INT_MAX, false);
+    return trap_is_waiting(trap);
 }
 
 int trap_open_proc(const struct trap *trap, const char *name, int flags)
@@ -170,8 +189,11 @@ bool trap_read_open_how(struct trap *trap)
     if (trap_read(trap, &how, sizeof how, trap->open_how) < 0) return false;
     trap->flags = (int)how.flags;
     trap->mode = (mode_t)how.mode;
-    trap->is_in_root = how.resolve & RESOLVE_IN_ROOT;
-    return true;
+    trap->resolve = how.resolve;
+    if (!(trap->flags & (O_ACCMODE | O_TRUNC))) return true;
+    /* The kernel checks the flags before it finds that the path is empty. */
+    return syscall(SYS_openat2, -1, "", &how, MIN(trap->count, sizeof how)) < 0 &&
+           errno != EINVAL && errno != E2BIG && errno != EAGAIN;
 }
 
 void trap_fd_link(const struct trap *trap, char out[TRAP_LINK_MAX])
@@ -179,8 +201,7 @@ void trap_fd_link(const struct trap *trap, char out[TRAP_LINK_MAX])
     snprintf(out, TRAP_LINK_MAX, "/proc/%d/fd/%d", trap->thread, trap->fd);
 }
 
-static bool trap_read_text(const struct trap *trap, const char *name, char *out,
-                           size_t size)
+bool trap_read_text(const struct trap *trap, const char *name, char *out, size_t size)
 {
     int fd = trap_open_proc(trap, name, O_RDONLY);
 
@@ -192,8 +213,7 @@ static bool trap_read_text(const struct trap *trap, const char *name, char *out,
     return n > 0;
 }
 
-/* The text after a label of a file in /proc; empty if it is missing. */
-static char *trap_field(char *text, const char *label)
+char *trap_field(char *text, const char *label)
 {
     char *at = strstr(text, label);
 
@@ -230,7 +250,7 @@ ssize_t trap_read_data(const struct trap *trap, void *out, size_t capacity)
                                                                        : -1;
 }
 
-static unsigned trap_filesystem_id(char *ids)
+unsigned trap_filesystem_id(char *ids)
 {
     unsigned long id = 0;
 
@@ -238,96 +258,12 @@ static unsigned trap_filesystem_id(char *ids)
     return (unsigned)id;
 }
 
-enum { GROUPS_MAX = 256 };
-
-static _Thread_local struct {
-    bool is_acting;
-    int n_groups;
-    gid_t groups[GROUPS_MAX];
-} own;
-
-/* Unlike the C library's function, the system call affects only this thread. */
-static bool trap_set_groups(int n, const gid_t *groups)
-{
-    return !syscall(SYS_setgroups, n, groups);
-}
-
-bool trap_act_as_caller(const struct trap *trap, mode_t *umask)
-{
-    char status[4096];
-    gid_t groups[GROUPS_MAX];
-    int n = 0;
-
-    if (!trap_read_text(trap, "status", status, sizeof status)) return false;
-    *umask = (mode_t)strtoul(trap_field(status, "\nUmask:"), NULL, 8);
-    uid_t user = trap_filesystem_id(trap_field(status, "\nUid:"));
-    gid_t group = trap_filesystem_id(trap_field(status, "\nGid:"));
-
-    if (geteuid() != 0 || (user == 0 && group == getegid())) return true;
-    for (char *at = trap_field(status, "\nGroups:"), *end; n < GROUPS_MAX; at = end) {
-        groups[n] = (gid_t)strtoul(at, &end, 10);
-        if (end == at) break;
-        n++;
-    }
-    if ((own.n_groups = getgroups(GROUPS_MAX, own.groups)) < 0 ||
-        !trap_set_groups(n, groups))
-        return false;
-    setfsgid(group);
-    setfsuid(user);
-    own.is_acting = true;
-    return true;
-}
-
-void trap_end_acting(void)
-{
-    if (!own.is_acting) return;
-    int error = errno;
-
-    setfsuid(0);
-    setfsgid(getegid());
-    trap_set_groups(own.n_groups, own.groups);
-    own.is_acting = false;
-    errno = error;
-}
-
-struct trap_visit {
-    int user_namespace;
-    void (*run)(void *);
-    void *context;
-};
-
-static int trap_visit(void *context)
-{
-    struct trap_visit *visit = context;
-
-    if (!setns(visit->user_namespace, CLONE_NEWUSER)) visit->run(visit->context);
-    return 0;
-}
-
-/* Only a process with one thread can change its user namespace. */
-void trap_run_in_namespace(const struct trap *trap, void (*run)(void *), void *context)
-{
-    struct trap_visit visit = {trap_open_proc(trap, "ns/user", O_RDONLY), run, context};
-    _Alignas(16) char stack[128 << 10];
-    struct stat ours, theirs;
-
-    if (visit.user_namespace < 0) return;
-    if (!fstat(visit.user_namespace, &theirs) && !stat("/proc/self/ns/user", &ours) &&
-        ours.st_ino != theirs.st_ino) {
-        pid_t child = clone(trap_visit, stack + sizeof stack,
-                            CLONE_VM | CLONE_FILES | CLONE_VFORK, &visit);
-
-        if (child > 0) waitpid(child, NULL, __WCLONE);
-    }
-    close(visit.user_namespace);
-}
-
-bool trap_exchange_fd_limit(const struct trap *trap, const struct rlimit *next,
-                            struct rlimit *previous)
+bool trap_exchange_limit(const struct trap *trap, int resource, const struct rlimit *next,
+                         struct rlimit *previous)
 {
     char status[4096];
 
-    if (!prlimit(trap->thread, RLIMIT_NOFILE, next, previous)) return true;
+    if (!prlimit(trap->thread, resource, next, previous)) return true;
     if (errno != EPERM || geteuid() != 0 ||
         !trap_read_text(trap, "status", status, sizeof status))
         return false;
@@ -338,7 +274,7 @@ bool trap_exchange_fd_limit(const struct trap *trap, const struct rlimit *next,
                          -1, -1) &&
                 !syscall(SYS_setresuid, trap_filesystem_id(trap_field(status, "\nUid:")),
                          -1, -1) &&
-                !prlimit(trap->thread, RLIMIT_NOFILE, next, previous);
+                !prlimit(trap->thread, resource, next, previous);
 
     (void)syscall(SYS_setresuid, user, -1, -1);
     (void)syscall(SYS_setresgid, group, -1, -1);

@@ -16,6 +16,7 @@
 
 struct trap {
     enum trap_type type;
+    int number; /* of the system call */
     pid_t thread;
     int fd; /* -1 for a call by name */
     int flags;
@@ -30,27 +31,37 @@ struct trap {
     } paths[2];
     uint64_t buffer, count, open_how;
     bool is_vector;
-    bool is_in_root; /* its directory is also the root of its path */
+    uint64_t resolve; /* the flags of openat2() */
 };
 
 /* Waits for a call. Fails if interrupted, or if the call was withdrawn. */
 bool trap_receive(struct trap *trap, int listener);
 bool trap_is_waiting(const struct trap *trap);
 
-/* Exactly one of these ends the call. */
-void trap_continue(const struct trap *trap);
-void trap_return(const struct trap *trap, int error);
-void trap_return_value(const struct trap *trap, int value);
+/* Exactly one of these ends the call. False if a signal has withdrawn it. */
+bool trap_continue(const struct trap *trap);
+bool trap_return(const struct trap *trap, int error);
+bool trap_return_value(const struct trap *trap, int value);
+/* Makes sure that the caller receives the response. Otherwise a signal can discard it, and the
+ * kernel restarts the call. Needs filter_holds_calls(). False if the call was withdrawn. */
+bool trap_hold(const struct trap *trap, int any_fd);
 
-/* Gives the caller a copy of fd. It replaces a descriptor that has that number. */
-bool trap_add_fd(const struct trap *trap, int fd, int number);
-/* As prlimit() for RLIMIT_NOFILE. */
-bool trap_exchange_fd_limit(const struct trap *trap, const struct rlimit *next,
-                            struct rlimit *previous);
+/* Gives the caller a copy of fd. It replaces a descriptor that has that number. With
+ * `returns_it`, that also ends the call, atomically. */
+bool trap_add_fd(const struct trap *trap, int fd, int number, bool returns_it);
+/* As prlimit(). */
+bool trap_exchange_limit(const struct trap *trap, int resource, const struct rlimit *next,
+                         struct rlimit *previous);
 
 /* Opens an entry of the caller's directory in /proc. */
 int trap_open_proc(const struct trap *trap, const char *name, int flags);
-/* Completes the flags of openat2(). */
+/* Reads the start of one, as a string. */
+bool trap_read_text(const struct trap *trap, const char *name, char *out, size_t size);
+/* What follows a label in such a text; empty if it is missing. */
+char *trap_field(char *text, const char *label);
+/* Of the field Uid or Gid. */
+unsigned trap_filesystem_id(char *ids);
+/* Completes the flags of openat2(). EINVAL, E2BIG, EAGAIN: the kernel rejects them. */
 bool trap_read_open_how(struct trap *trap);
 /* One of its paths, as the caller wrote it. */
 bool trap_read_path(const struct trap *trap, int which, char out[PATH_MAX]);
@@ -60,12 +71,5 @@ void trap_fd_link(const struct trap *trap, char out[TRAP_LINK_MAX]);
 bool trap_read_fd_state(const struct trap *trap, int64_t *position, int *flags);
 /* The bytes of a write. They are copied only if they fit. Returns their number, or -1. */
 ssize_t trap_read_data(const struct trap *trap, void *out, size_t capacity);
-
-/* The calling thread uses files as the trapped one would, until trap_end_acting(). */
-bool trap_act_as_caller(const struct trap *trap, mode_t *umask);
-void trap_end_acting(void);
-/* Runs a function in the caller's user namespace, with this process's memory and descriptors.
- * Does nothing if that is the launcher's own namespace, or cannot be entered. */
-void trap_run_in_namespace(const struct trap *trap, void (*run)(void *), void *context);
 
 #endif

@@ -9,6 +9,9 @@
 #include "clients/run/pages/commit/outside.h"
 #include "clients/run/pages/intercept/intercept_calls.h"
 #include "clients/run/pages/monitor/monitor.h"
+#include "clients/run/pages/tree/calls.h"
+
+enum { STALE_ATTEMPTS = 4 };
 
 void intercept_report(struct intercept *in, const char *path, enum verdict verdict,
                       const struct why *why)
@@ -37,28 +40,28 @@ int intercept_unreadable(const struct trap *trap)
     return EPERM;
 }
 
+void intercept_acquire(struct intercept *in)
+{
+    pthread_mutex_lock(&in->mutex);
+    if (in->flight.n_places) calls_end_rename(in->barrier, flight_finish(&in->flight));
+}
+
+void intercept_release(struct intercept *in)
+{
+    pthread_mutex_unlock(&in->mutex);
+}
+
 bool intercept_lock(struct intercept *in, const struct trap *trap)
 {
     hook_begin_waiting(&in->hook);
-    pthread_mutex_lock(&in->mutex);
+    intercept_acquire(in);
     return trap_is_waiting(trap) && !lease_is_lost(in->lease);
 }
 
 void intercept_unlock(struct intercept *in)
 {
-    pthread_mutex_unlock(&in->mutex);
+    intercept_release(in);
     hook_end_waiting(&in->hook);
-}
-
-bool intercept_move(const struct trap *trap, const struct place *from,
-                    const struct place *to, unsigned flags)
-{
-    mode_t umask;
-    bool moved = trap_act_as_caller(trap, &umask) &&
-                 !renameat2(from->directory, from->name, to->directory, to->name, flags);
-
-    trap_end_acting();
-    return moved;
 }
 
 int intercept_respond(struct intercept *in, const char *path, enum verdict verdict,
@@ -70,28 +73,6 @@ int intercept_respond(struct intercept *in, const char *path, enum verdict verdi
         return verdict == VERDICT_DONE ? RETURN_ZERO : CONTINUE;
     if (why->code == ERR_NO_SPACE && in->barrier) return ENOSPC;
     return why->code == ERR_UNSUPPORTED ? EPERM : EIO;
-}
-
-int intercept_give(struct intercept *in, const struct trap *trap, const char *path,
-                   int flags, bool is_log)
-{
-    char real[PATH_MAX];
-    mode_t umask = 0;
-
-    if (!trap_act_as_caller(trap, &umask)) return errno;
-    int fd = open(path, flags | O_CLOEXEC | O_NOFOLLOW, trap->mode & 0777 & ~umask);
-
-    trap_end_acting();
-    if (fd < 0) return errno;
-    bool sent = fd_range_return(in->range, trap, fd, is_log);
-
-    close(fd);
-    if (sent || !trap_is_waiting(trap)) return NO_RESPONSE;
-    report_warning(
-        "cannot give the program a descriptor for %s: it has reached its hard limit, "
-        "or has lowered ulimit -n below %d",
-        realpath(path, real) ? real : path, in->range.low);
-    return EMFILE;
 }
 
 int intercept_read_write(const struct trap *trap, enum file_kind kind,
@@ -115,9 +96,9 @@ int intercept_read_write(const struct trap *trap, enum file_kind kind,
 
 /* Sets the response and returns false if the path leads nowhere. */
 static bool intercept_find(struct place *out, const struct trap *trap, int which,
-                           bool follow, int *response)
+                           int *response)
 {
-    enum place_result result = place_find(out, trap, which, follow);
+    enum place_result result = place_find(out, trap, which);
 
     if (result != PLACE_FOUND)
         *response = result == PLACE_INVALID ? errno : intercept_unreadable(trap);
@@ -138,13 +119,16 @@ static int intercept_check_log(struct intercept *in, const struct trap *trap,
     bool is_link =
         strcmp(database.name, name) != 0 ||
         !outside_is_same_file(&database.directory_info, &place->directory_info);
-    bool is_ours =
-        intercept_file_named(in, &database) || intercept_tree_contains(in, &database);
+    bool is_named = intercept_file_named(in, &database);
+    bool is_ours = is_named || intercept_tree_contains(in, &database);
+    bool is_refused =
+        is_ours && is_link &&
+        (is_named || intercept_tree_may_be_database(&database, trap->flags));
 
     if (!is_ours && database.exists) unused_on_other_database(&in->unused, &database);
     place_describe(&database, path);
     place_close(&database);
-    if (!is_ours || !is_link) return UNRELATED;
+    if (!is_refused) return UNRELATED;
     place_describe(place, link);
     report_warning("refused a change to %s: the program keeps its journal or WAL beside "
                    "the link %.*s; make it open the database by its real path",
@@ -174,17 +158,33 @@ static int intercept_by_name(struct intercept *in, struct trap *trap)
 
     if (!trap_read_open_how(trap)) return intercept_unreadable(trap);
     bool is_open = trap->type == TRAP_OPEN;
-    bool follows = is_open ? !(trap->flags & O_NOFOLLOW) &&
-                                 (trap->flags & (O_CREAT | O_EXCL)) != (O_CREAT | O_EXCL)
-                           : trap->type == TRAP_TRUNCATE;
 
     if (is_open && (!(trap->flags & (O_ACCMODE | O_TRUNC)) || trap->flags & O_PATH))
         return CONTINUE;
-    while (found < n && intercept_find(&places[found], trap, found, follows, &response))
-        found++;
+    while (found < n && intercept_find(&places[found], trap, found, &response)) found++;
     if (found == n) response = intercept_at(in, trap, places);
     while (found > 0) place_close(&places[--found]);
     return response;
+}
+
+static int intercept_confine(struct intercept *in)
+{
+    if (!atomic_exchange(&in->has_warned_of_landlock, true))
+        report("warning: the program uses Landlock; its rules do not apply to writable "
+               "opens of replicated databases, which rqlite-run performs");
+    return CONTINUE;
+}
+
+static void intercept_on_withdrawal(struct intercept *in, const struct trap *trap)
+{
+    if (filter_holds_calls() || kill(trap->thread, 0) ||
+        atomic_exchange(&in->has_warned_of_signals, true))
+        return;
+    report(
+        "warning: a signal has interrupted a file operation of process %d; before Linux "
+        "5.19, that can fail a commit with EINTR unless the handler has SA_RESTART, and "
+        "frequent signals delay syncs",
+        trap->thread);
 }
 
 static int intercept_dispatch(struct intercept *in, struct trap *trap)
@@ -192,7 +192,13 @@ static int intercept_dispatch(struct intercept *in, struct trap *trap)
     int response = UNRELATED;
 
     if (trap->type >= TRAP_SYNC) return intercept_tree_sync(in, trap);
-    if (trap->fd < 0) return intercept_by_name(in, trap);
+    if (trap->type == TRAP_CONFINE) return intercept_confine(in);
+    if (trap->fd < 0) {
+        /* Its path may come to lead elsewhere while it is examined. */
+        for (int i = 0; i < STALE_ATTEMPTS; i++)
+            if ((response = intercept_by_name(in, trap)) != ESTALE) break;
+        return response;
+    }
     if (!fd_range_contains(in->range, trap->fd)) return intercept_tree_resize(in, trap);
     if (in->group.n_files > 0) response = intercept_file_descriptor(in, trap);
     return response == UNRELATED && in->barrier ? intercept_tree_descriptor(in, trap)
@@ -203,6 +209,7 @@ void intercept_handle(void *intercept, struct trap *trap)
 {
     int response = NO_RESPONSE;
 
+    flight_on_trap(&((struct intercept *)intercept)->flight, trap);
     if (trap->type != TRAP_FOREIGN) {
         response = intercept_dispatch(intercept, trap);
     } else if (trap_is_waiting(trap)) {
@@ -210,6 +217,7 @@ void intercept_handle(void *intercept, struct trap *trap)
                        trap->thread);
         kill(trap->thread, SIGKILL);
     }
-    if (response == CONTINUE || response == UNRELATED) trap_continue(trap);
-    if (response >= 0) trap_return(trap, response);
+    if (response != NO_RESPONSE &&
+        !(response < 0 ? trap_continue(trap) : trap_return(trap, response)))
+        intercept_on_withdrawal(intercept, trap);
 }

@@ -8,6 +8,7 @@
 #define CLIENTS_RUN_PAGES_INTERCEPT_H
 
 #include "clients/run/pages/commit/commit.h"
+#include "clients/run/pages/intercept/flight.h"
 #include "clients/run/pages/hook/hook.h"
 #include "clients/run/pages/cluster/lease.h"
 #include "clients/run/pages/tree/barrier.h"
@@ -17,16 +18,23 @@ struct intercept {
     struct hook hook;
     struct fd_range range;
     struct lease *lease;
-    pthread_mutex_t mutex; /* for the group and the barrier, except their paths */
+    pthread_mutex_t mutex; /* take it with intercept_acquire() */
     struct commit_group group;
     struct barrier *barrier; /* of the directory, or NULL */
     struct unused unused;
+    struct flight flight; /* the last rename in the directory */
     bool has_warned_of_sync_flag;
+    atomic_bool has_warned_of_signals, has_warned_of_landlock;
 };
 
 /* The hook's handler. Once the lease is lost, calls on the databases get no response:
  * SQLite ignores some errors, and the program is about to be killed. */
 void intercept_handle(void *intercept, struct trap *trap);
+
+/* The lock for the group and the barrier, except their paths. It also waits for the end of
+ * the program's last rename, so its holder never sees a part of one. */
+void intercept_acquire(struct intercept *in);
+void intercept_release(struct intercept *in);
 
 /* Reports a refusal, or gives up the lease if the file is displaced. Without a path, it
  * concerns the directory. */

@@ -22,11 +22,19 @@ void intercept_unlock(struct intercept *in);
 int intercept_respond(struct intercept *in, const char *path, enum verdict verdict,
                       const struct why *why);
 
-/* Opens a file as the caller would, and ends the call with a trapped descriptor. */
-int intercept_give(struct intercept *in, const struct trap *trap, const char *path,
-                   int flags, bool is_log);
-bool intercept_move(const struct trap *trap, const struct place *from,
-                    const struct place *to, unsigned flags);
+/* Reads the caller's credentials, and checks that they reach the call's places. */
+bool intercept_identify(struct identity *out, const struct trap *trap,
+                        const struct place *places);
+/* These return RETURN_ZERO if the kernel would allow the call, and otherwise the response.
+ * ftruncate() has no place. */
+int intercept_check_write(const struct trap *trap, const struct place *place);
+int intercept_check_truncate(const struct trap *trap, const struct place *place);
+/* Opens a file as the caller would, and ends the call with a trapped descriptor. `own_path` is
+ * the launcher's path for a file of --db, or NULL. */
+int intercept_give(struct intercept *in, const struct trap *trap,
+                   const struct place *place, const char *own_path, bool is_log);
+bool intercept_move(const struct identity *caller, const struct place places[2],
+                    unsigned flags);
 
 struct intercept_write {
     struct file_op op;
@@ -50,6 +58,8 @@ int intercept_tree_descriptor(struct intercept *in, const struct trap *trap);
 /* ftruncate() or fallocate() on a descriptor outside the ranges. */
 int intercept_tree_resize(struct intercept *in, const struct trap *trap);
 int intercept_tree_sync(struct intercept *in, const struct trap *trap);
+/* Is it a database, or may it be a new or encrypted one whose log has these open flags? */
+bool intercept_tree_may_be_database(const struct place *place, int log_flags);
 bool intercept_tree_contains(const struct intercept *in, const struct place *place);
 
 #endif

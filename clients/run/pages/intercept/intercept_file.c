@@ -70,15 +70,30 @@ static int intercept_open(struct intercept *in, const struct trap *trap,
         intercept_is_empty(in, trap, target.file))
         return CONTINUE;
     if (flags & O_TRUNC) {
-        int response = intercept_observe(in, trap, target,
-                                         (struct file_op){OP_TRUNCATE, .offset = 0});
+        int response = intercept_check_write(trap, place);
 
+        if (!response)
+            response = intercept_observe(in, trap, target,
+                                         (struct file_op){OP_TRUNCATE, .offset = 0});
         if (response > 0 || response == NO_RESPONSE) return response;
     }
-    /* This serves touch(1), and no duplicate of it can write. */
-    if ((flags & O_ACCMODE) == O_WRONLY) flags &= ~O_WRONLY;
-    return intercept_give(in, trap, intercept_path(in, target.file, target.kind), flags,
+    return intercept_give(in, trap, place, intercept_path(in, target.file, target.kind),
                           target.kind != FILE_DB);
+}
+
+/* The tracker itself truncates a database that is idle. */
+static int intercept_truncate(struct intercept *in, const struct trap *trap,
+                              struct target target, const struct place *place)
+{
+    const int response = place || target.kind == FILE_DB
+                             ? intercept_check_truncate(trap, place)
+                             : RETURN_ZERO;
+
+    return response
+               ? response
+               : intercept_observe(
+                     in, trap, target,
+                     (struct file_op){OP_TRUNCATE, .offset = (uint64_t)trap->offset});
 }
 
 static int intercept_unlink(struct intercept *in, const struct trap *trap,
@@ -104,7 +119,7 @@ static int intercept_unlink(struct intercept *in, const struct trap *trap,
  * Locked. Only the kernel knows whether a rename succeeds, so it comes first. An exchange
  * keeps the old file until the cluster has the new one.
  */
-static int intercept_replace_with(struct intercept *in, const struct trap *trap,
+static int intercept_replace_with(struct intercept *in, const struct identity *caller,
                                   size_t file, const struct place places[2], int fd)
 {
     const struct place *from = &places[0], *to = &places[1];
@@ -114,9 +129,10 @@ static int intercept_replace_with(struct intercept *in, const struct trap *trap,
         in, path, commit_check_replacement(&in->group.files[file], fd, &why), &why);
 
     if (response != CONTINUE) return response;
-    bool exchanged = intercept_move(trap, from, to, RENAME_EXCHANGE);
+    if (!trap_hold(caller->trap, fd)) return NO_RESPONSE;
+    bool exchanged = intercept_move(caller, places, RENAME_EXCHANGE);
 
-    if (!exchanged && !intercept_move(trap, from, to, 0)) return errno;
+    if (!exchanged && !intercept_move(caller, places, 0)) return errno;
     enum verdict verdict = commit_replace(&in->group, &in->group.files[file], &why);
 
     if (verdict == VERDICT_PASS && exchanged) unlinkat(from->directory, from->name, 0);
@@ -129,11 +145,13 @@ static int intercept_replace_with(struct intercept *in, const struct trap *trap,
                              &why);
 }
 
-static int intercept_replace(struct intercept *in, const struct trap *trap, size_t file,
-                             const struct place places[2])
+static int intercept_replace(struct intercept *in, const struct identity *caller,
+                             size_t file, const struct place places[2])
 {
+    const struct trap *trap = caller->trap;
     char from[PLACE_PATH_MAX];
 
+    if (trap->flags & ~RENAME_NOREPLACE) return EINVAL;
     if (trap->flags & RENAME_NOREPLACE && places[1].exists) return EEXIST;
     if (outside_is_same_file(&places[0].info, &places[1].info)) return CONTINUE;
     int fd = openat(places[0].directory, places[0].name,
@@ -144,9 +162,17 @@ static int intercept_replace(struct intercept *in, const struct trap *trap, size
 
     if (local_has_log(place_path(&places[0], from))) {
         response = intercept_refuse(in, (struct target){.file = file}, EPERM, ONE_FILE);
+    } else if (!filter_holds_calls()) {
+        /* A restart would find its source gone. A first copy is published like an outside one. */
+        response =
+            intercept_is_empty(in, trap, file)
+                ? CONTINUE
+                : intercept_refuse(in, (struct target){.file = file}, EPERM,
+                                   "replacing it by a rename needs Linux 5.19 or later; "
+                                   "use --dir, or --reset and then --import the copy");
     } else {
         if (intercept_lock(in, trap))
-            response = intercept_replace_with(in, trap, file, places, fd);
+            response = intercept_replace_with(in, caller, file, places, fd);
         intercept_unlock(in);
     }
     close(fd);
@@ -159,6 +185,7 @@ static int intercept_rename(struct intercept *in, const struct trap *trap,
     struct target source = target_of_tree(&in->group, &places[0]);
     struct target destination = target_of_tree(&in->group, &places[1]);
     struct target ours = source.relation ? source : destination;
+    struct identity caller;
 
     if (!ours.relation) return UNRELATED;
     if (!places[0].exists) return ENOENT;
@@ -169,7 +196,11 @@ static int intercept_rename(struct intercept *in, const struct trap *trap,
     if (destination.relation == TARGET_PARENT) return CONTINUE; /* which is not empty */
     if (source.relation) return intercept_refuse(in, ours, EPERM, TRACKER_STAYS);
     if (destination.kind != FILE_DB) return intercept_refuse(in, ours, EPERM, ONE_FILE);
-    return intercept_replace(in, trap, ours.file, places);
+    if (!intercept_identify(&caller, trap, places)) return errno;
+    const int response = intercept_replace(in, &caller, ours.file, places);
+
+    identity_fini(&caller);
+    return response;
 }
 
 int intercept_file_at(struct intercept *in, const struct trap *trap,
@@ -185,9 +216,7 @@ int intercept_file_at(struct intercept *in, const struct trap *trap,
         return target.relation == TARGET_FILE && !places->exists
                    ? intercept_refuse(in, target, EPERM, LOCAL_IS_NO_LINK)
                    : CONTINUE;
-    return intercept_observe(
-        in, trap, target,
-        (struct file_op){OP_TRUNCATE, .offset = (uint64_t)trap->offset});
+    return intercept_truncate(in, trap, target, places);
 }
 
 static int intercept_write(struct intercept *in, const struct trap *trap,
@@ -244,10 +273,7 @@ int intercept_file_descriptor(struct intercept *in, const struct trap *trap)
                                 "the program has a deleted or replaced file open");
     if (trap->type == TRAP_WRITE) return intercept_write(in, trap, target);
     if (trap->type == TRAP_DUPLICATE) return intercept_duplicate(in, trap, target);
-    if (trap->type == TRAP_TRUNCATE)
-        return intercept_observe(
-            in, trap, target,
-            (struct file_op){OP_TRUNCATE, .offset = (uint64_t)trap->offset});
+    if (trap->type == TRAP_TRUNCATE) return intercept_truncate(in, trap, target, NULL);
     if (trap->type == TRAP_ALLOCATE && trap->flags == FALLOC_FL_KEEP_SIZE &&
         target.kind == FILE_DB && intercept_is_empty(in, trap, target.file))
         return CONTINUE;

@@ -44,6 +44,25 @@ bool intercept_tree_contains(const struct intercept *in, const struct place *pla
     return true;
 }
 
+bool intercept_tree_may_be_database(const struct place *place, int log_flags)
+{
+    enum { PAGE_BYTES_MIN = 512 };
+    struct writers writers = {0};
+
+    if (!S_ISREG(place->info.st_mode)) return false;
+    int fd = openat(place->directory, place->name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+
+    if (fd < 0) return true;
+    const bool may_be =
+        format_db_size(format_reader(&fd), 0, 0).has_header ||
+        ((log_flags & O_ACCMODE) == O_RDWR && place->info.st_size % PAGE_BYTES_MIN == 0 &&
+         writers_exist(&writers, fd, false));
+
+    writers_forget(&writers);
+    close(fd);
+    return may_be;
+}
+
 static bool intercept_is_above(const struct intercept *in, const struct place *place)
 {
     char path[PATH_MAX];
@@ -108,7 +127,6 @@ static int intercept_open(struct intercept *in, const struct trap *trap,
 {
     const int flags = trap->flags;
     enum connections_role role;
-    char path[PATH_MAX];
     struct why why;
 
     if (node->type && (!S_ISREG(node->type) || flags & O_EXCL)) return CONTINUE;
@@ -121,7 +139,7 @@ static int intercept_open(struct intercept *in, const struct trap *trap,
     if (lease_is_lost(in->lease)) return NO_RESPONSE;
     if (role == ROLE_PLAIN) return CONTINUE;
     in->unused.has_used_any = true;
-    return intercept_give(in, trap, place_path(place, path), flags, role == ROLE_LOG);
+    return intercept_give(in, trap, place, NULL, role == ROLE_LOG);
 }
 
 static int intercept_unlink(struct intercept *in, const struct trap *trap,
@@ -134,51 +152,32 @@ static int intercept_unlink(struct intercept *in, const struct trap *trap,
     return intercept_conclude(in, node, calls_unlink(in->barrier, node, &why), &why);
 }
 
-/* A place does not keep the slash that requires a new name to be a directory's. */
-static bool intercept_target_has_slash(const struct trap *trap)
-{
-    char path[PATH_MAX];
-
-    return trap_read_path(trap, 1, path) && *path && path[strlen(path) - 1] == '/';
-}
-
-/* The launcher renames, so that no barrier sees one name changed and not yet the other. */
+/* A rename, or the removal of the root. The lock's next holder waits for its end. */
 static int intercept_rename(struct intercept *in, const struct trap *trap,
                             const struct place places[2], bool concerns_root)
 {
-    struct tree_node *nodes[2] = {intercept_find_node(in, &places[0], false),
-                                  intercept_find_node(in, &places[1], false)};
+    struct tree_node *nodes[2] = {NULL, NULL};
 
-    if (!places[0].exists || outside_is_same_file(&places[0].info, &places[1].info))
-        return CONTINUE;
-    if (!places[1].exists && !S_ISDIR(places[0].info.st_mode) &&
-        intercept_target_has_slash(trap))
-        return ENOTDIR;
-    bool moved = intercept_move(trap, &places[0], &places[1], (unsigned)trap->flags);
-
-    /* The kernel may give the caller a permission that the launcher lacks. */
-    if (!moved && errno != EACCES && errno != EPERM) return errno;
-    calls_begin_rename(nodes);
-    if (!moved) return CONTINUE;
-    calls_end_rename(in->barrier, nodes, concerns_root);
-    return RETURN_ZERO;
+    if (trap->type == TRAP_RENAME) {
+        if (!places[0].exists || outside_is_same_file(&places[0].info, &places[1].info))
+            return CONTINUE;
+        for (int i = 0; i < 2; i++) nodes[i] = intercept_find_node(in, &places[i], false);
+    }
+    if (!flight_start(&in->flight, trap, places)) return errno;
+    calls_begin_rename(in->barrier, nodes, concerns_root);
+    return NO_RESPONSE;
 }
 
-static int intercept_remove_root(struct intercept *in, const struct trap *trap,
-                                 const struct place *place)
-{
-    mode_t umask;
-    bool removed = trap_act_as_caller(trap, &umask) &&
-                   !unlinkat(place->directory, place->name, AT_REMOVEDIR);
-
-    trap_end_acting();
-    if (removed) barrier_expect_move(in->barrier);
-    return removed ? RETURN_ZERO : CONTINUE;
-}
-
+/* `place` is NULL for a descriptor. */
 static int intercept_resize(struct intercept *in, const struct trap *trap,
-                            struct tree_node *node)
+                            struct tree_node *node, const struct place *place)
 {
+    /* The tracker itself truncates a database that is idle. */
+    const int refusal = trap->type == TRAP_TRUNCATE && node->database
+                            ? intercept_check_truncate(trap, place)
+                            : RETURN_ZERO;
+
+    if (refusal) return refusal;
     struct why why;
     const enum verdict verdict =
         trap->type == TRAP_TRUNCATE
@@ -204,9 +203,7 @@ static int intercept_linked(struct intercept *in, const struct trap *trap,
 static int intercept_locked_at(struct intercept *in, const struct trap *trap,
                                const struct place places[2], bool concerns_root)
 {
-    if (concerns_root && trap->type == TRAP_REMOVE_DIRECTORY)
-        return intercept_remove_root(in, trap, places);
-    if (trap->type == TRAP_RENAME)
+    if (concerns_root || trap->type == TRAP_RENAME)
         return intercept_rename(in, trap, places, concerns_root);
     struct tree_node *node =
         places->is_nameless
@@ -219,7 +216,7 @@ static int intercept_locked_at(struct intercept *in, const struct trap *trap,
     if (!node) return CONTINUE;
     if (trap->type == TRAP_OPEN) return intercept_open(in, trap, places, node);
     if (trap->type != TRAP_TRUNCATE) return intercept_unlink(in, trap, node);
-    return S_ISREG(node->type) ? intercept_resize(in, trap, node) : CONTINUE;
+    return S_ISREG(node->type) ? intercept_resize(in, trap, node, places) : CONTINUE;
 }
 
 int intercept_tree_at(struct intercept *in, const struct trap *trap,
@@ -303,7 +300,7 @@ static int intercept_locked_descriptor(struct intercept *in, const struct trap *
             tree_absolute(in->barrier->tree, node, path), trap->fd);
     }
     return trap->type == TRAP_WRITE ? intercept_write(in, trap, node)
-                                    : intercept_resize(in, trap, node);
+                                    : intercept_resize(in, trap, node, NULL);
 }
 
 /* Returns UNRELATED, or a response if the descriptor cannot be examined. */

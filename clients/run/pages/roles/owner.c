@@ -10,6 +10,7 @@
 #include "clients/run/pages/intercept/intercept.h"
 #include "clients/run/pages/monitor/monitor.h"
 #include "clients/run/pages/program/program.h"
+#include "clients/run/pages/program/workdir.h"
 #include "clients/run/pages/tree/audit.h"
 #include "clients/run/pages/tree/connections.h"
 #include "clients/run/pages/cluster/upload.h"
@@ -108,7 +109,7 @@ static void *owner_maintain(void *context)
     if (poll_ms > POLL_MS_MAX) poll_ms = POLL_MS_MAX;
     for (uint64_t pause_ms = o->intercept.barrier ? BARRIER_TICK_MS : poll_ms;
          lease_pause(&o->lease, pause_ms, &o->stops_maintenance);) {
-        pthread_mutex_lock(&o->intercept.mutex);
+        intercept_acquire(&o->intercept);
         pause_ms = o->intercept.barrier ? owner_tick(o) : poll_ms;
         bool polls = lease_now_ms() + 1 >= next_poll_ms;
 
@@ -119,7 +120,8 @@ static void *owner_maintain(void *context)
         }
         if (polls || sweeps) sweeps = owner_sweep(o);
         if (sweeps && pause_ms > SWEEP_PAUSE_MS) pause_ms = SWEEP_PAUSE_MS;
-        pthread_mutex_unlock(&o->intercept.mutex);
+        intercept_release(&o->intercept);
+        tally_update(&o->app->tally, o->app->options, o->app->store.name, false);
     }
     return NULL;
 }
@@ -158,7 +160,8 @@ static enum err owner_run_program(struct owner *o, struct why *why)
     struct hook *hook = &o->intercept.hook;
     pthread_t maintenance;
 
-    if (program_start(&o->program, o->app->options, o->intercept.range, why))
+    if (workdir_enter(o->app->options, why) ||
+        program_start(&o->program, o->app->options, o->intercept.range, why))
         return why->code;
     *hook =
         (struct hook){o->program.listener, intercept_handle, .context = &o->intercept};
@@ -171,9 +174,11 @@ static enum err owner_run_program(struct owner *o, struct why *why)
     hook_stop(hook);
     lease_wake(&o->lease, &o->stops_maintenance);
     if (!e) pthread_join(maintenance, NULL);
+    intercept_acquire(&o->intercept);
     /* The first poll may only note that the program has committed. */
     owner_poll_files(o);
     owner_poll_files(o);
+    intercept_release(&o->intercept);
     unused_on_exit(&o->intercept.unused);
     return e ? e : owner_publish_rest(o, why);
 }

@@ -14,6 +14,7 @@
 
 #include "clients/run/common/child.h"
 #include "clients/run/common/placeholder.h"
+#include "clients/run/pages/program/workdir.h"
 #include "clients/run/pages/report.h"
 
 enum { SCRIPT_LINE_BYTES = 256, INTERPRETERS_MAX = 5 };
@@ -161,6 +162,7 @@ int preflight_command(const struct pages_options *options, struct why *why)
     char path[PATH_MAX], interpreter[PATH_MAX] = "";
     bool is_searched;
 
+    workdir_refresh();
     if (!command || preflight_is_replicated(options)) return 0;
     char files[INTERPRETERS_MAX][PATH_MAX];
     int error = preflight_find(command, path), n_files = 0;

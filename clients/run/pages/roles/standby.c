@@ -371,6 +371,8 @@ static enum err standby_step(struct standby *s, bool *is_owner, struct why *why)
                     is_waiting && (stays || !app->options->program_notifies));
     if (is_waiting) standby_report(s, true);
     if (!is_current) return ERR_OK;
+    if (is_waiting && app->store.app.exists)
+        tally_update(&app->tally, app->options, app->store.name, false);
     if (app->store.app.token == s->token) {
         *is_owner = app->store.has_owners || s->has_added_owners;
         if (!*is_owner) store_add_owners(&app->store);
@@ -403,6 +405,7 @@ enum err standby_run(struct application *app, struct why *why)
         poll(NULL, 0, POLL_MS);
     }
     standby_report(&s, false);
+    tally_update(&app->tally, app->options, app->store.name, true);
     app->last_token = s.token;
     return ERR_OK;
 }

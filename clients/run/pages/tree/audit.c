@@ -46,7 +46,10 @@ static bool audit_has_attributes(const struct barrier *b, const struct tree_node
     struct stat info;
 
     if (!tree_stat(b->tree, node, &info)) return errno != ESTALE;
-    return entry->mode == names_mode(&info) && entry->user == info.st_uid &&
+    const mode_t mode =
+        entry->acl_mode ? (entry->mode & ~(mode_t)0777) | entry->acl_mode : entry->mode;
+
+    return mode == names_mode(&info) && entry->user == info.st_uid &&
            entry->group == info.st_gid &&
            (!node->file || node->file->state != STATE_UNCHANGED ||
             tree_has_stamp(&info, entry->seen));

@@ -100,6 +100,7 @@ static void barrier_begin(void *context)
 {
     struct barrier *b = context;
 
+    CHECK(!b->rename.is_running);
     b->commits.n = b->undo.n = 0;
     b->has_rows = false;
     b->progress = (struct progress){0};

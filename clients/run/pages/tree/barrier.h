@@ -62,13 +62,18 @@ struct barrier {
     uint64_t restore_since_ms, restore_until_ms, removals_until_ms, retry_at_ms;
     uint64_t open_files_at_ms; /* 0 while there are none */
     struct writers writers;
+    /* Between calls_begin_rename() and calls_end_rename(). No barrier may run. */
+    struct {
+        struct tree_node *nodes[2];
+        bool is_running, moves_root;
+    } rename;
     /* Changes that were published while the program had reached no barrier. */
     struct {
         uint64_t since_ms;
         unsigned n;
         bool is_over;
     } unsynced;
-    bool is_catching_up, has_warned_of_size, has_warned_of_attributes;
+    bool is_catching_up, has_warned_of_size, has_warned_of_attributes, has_warned_of_acls;
 
     /* The current publication. */
     struct barrier_changes commits, undo;

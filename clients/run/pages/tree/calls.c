@@ -150,23 +150,29 @@ enum verdict calls_unlink(struct barrier *b, struct tree_node *node, struct why 
     return verdict;
 }
 
-void calls_begin_rename(struct tree_node *const nodes[2])
+void calls_begin_rename(struct barrier *b, struct tree_node *const nodes[2],
+                        bool moves_root)
 {
-    for (int i = 0; i < 2; i++)
-        if (nodes[i] && nodes[i]->removal == REMOVAL_NONE)
-            nodes[i]->removal = REMOVAL_EXPECTED;
+    b->rename.is_running = true;
+    b->rename.moves_root = moves_root;
+    memcpy(b->rename.nodes, nodes, sizeof b->rename.nodes);
 }
 
-void calls_end_rename(struct barrier *b, struct tree_node *const nodes[2],
-                      bool moves_root)
+void calls_end_rename(struct barrier *b, bool has_moved)
 {
+    struct tree_node *const *nodes = b->rename.nodes;
     bool has_database[2];
     struct why why;
 
-    for (int i = 0; i < 2; i++)
+    b->rename.is_running = false;
+    if (!has_moved) return;
+    for (int i = 0; i < 2; i++) {
+        if (nodes[i] && nodes[i]->removal == REMOVAL_NONE)
+            nodes[i]->removal = REMOVAL_EXPECTED;
         has_database[i] = nodes[i] && databases_displace(b, nodes[i]);
+    }
     if (has_database[0] && !has_database[1]) barrier_expect_restore(b);
-    if (moves_root) barrier_expect_move(b);
+    if (b->rename.moves_root && !watch_is_in_place(b->tree)) barrier_expect_move(b);
     barrier_refresh(b, &why);
     for (int i = 0; i < 2; i++)
         if (nodes[i] && nodes[i]->type && nodes[i]->removal == REMOVAL_EXPECTED)

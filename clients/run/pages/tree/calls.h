@@ -33,10 +33,10 @@ enum verdict calls_allocate(struct barrier *b, struct tree_node *node, int mode,
                             struct why *why);
 enum verdict calls_unlink(struct barrier *b, struct tree_node *node, struct why *why);
 
-/* The nodes are the source and the target. Either may be NULL. Call the second function only
- * if the names have changed, and before the next barrier. */
-void calls_begin_rename(struct tree_node *const nodes[2]);
-void calls_end_rename(struct barrier *b, struct tree_node *const nodes[2],
-                      bool moves_root);
+/* The nodes are the source and the target. Either may be NULL. Nothing else may use the barrier
+ * until the kernel has ended the call, and the second function has its result. */
+void calls_begin_rename(struct barrier *b, struct tree_node *const nodes[2],
+                        bool moves_root);
+void calls_end_rename(struct barrier *b, bool has_moved);
 
 #endif

@@ -3,31 +3,52 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "clients/run/pages/commit/rules.h"
+#include "clients/run/pages/tree/acl.h"
 #include "clients/run/pages/tree/adoption.h"
 #include "clients/run/pages/tree/contents.h"
 #include "clients/run/pages/tree/databases.h"
 #include "clients/run/pages/tree/names.h"
 
-static void capture_check_attributes(struct barrier *b, const struct tree_node *node,
-                                     int fd)
+/* Returns false if the node certainly has no ACL. */
+static bool capture_check_attributes(struct barrier *b, const struct tree_node *node)
 {
     char names[1024], path[PATH_MAX];
-    ssize_t len = b->has_warned_of_attributes ? 0 : flistxattr(fd, names, sizeof names);
+    const ssize_t len = acl_list_attributes(b->tree, node, names, sizeof names);
+    bool may_have_acl = len < 0 && errno != ENOTSUP;
 
     for (const char *name = names; len > 0 && name < names + len;
          name += strlen(name) + 1) {
-        if (!strncmp(name, "security.", 9) && strcmp(name, "security.capability") != 0)
+        const bool is_acl = !strncmp(name, "system.posix_acl_", 17);
+        bool *has_warned = is_acl ? &b->has_warned_of_acls : &b->has_warned_of_attributes;
+
+        may_have_acl |= is_acl;
+        if (*has_warned ||
+            (!strncmp(name, "security.", 9) && strcmp(name, "security.capability") != 0))
             continue;
-        report(
-            "warning: extended attributes and ACLs are not replicated, such as %s of %s",
-            name, tree_absolute(b->tree, node, path));
-        b->has_warned_of_attributes = true;
-        return;
+        report("warning: extended attributes and ACLs are not replicated, such as %s of "
+               "%s%s",
+               name, tree_absolute(b->tree, node, path),
+               is_acl ? "; other hosts get a mode that grants no more than the ACL" : "");
+        *has_warned = true;
     }
+    return may_have_acl;
+}
+
+static void capture_mode(struct barrier *b, const struct tree_node *node,
+                         const struct stat *info)
+{
+    struct entry *entry = node->entry;
+
+    entry->mode = names_mode(info);
+    if (!entry->has_no_acl)
+        entry->has_no_acl = S_ISLNK(node->type) || !capture_check_attributes(b, node);
+    const bool has_acl =
+        !entry->has_no_acl && acl_reduce(b->tree, node, info->st_uid, &entry->mode);
+
+    entry->acl_mode = has_acl ? info->st_mode & 0777 : 0;
 }
 
 static enum err capture_failed(struct barrier *b, struct tree_node *node, struct why *why)
@@ -56,7 +77,6 @@ static enum err capture_file(struct barrier *b, struct tree_node *node,
     enum err e = adoption_check_use(b, node, fd, why);
 
     if (!e && !databases_wake(b, node)) {
-        if (!node->entry) capture_check_attributes(b, node, fd);
         e = contents_capture(b, node, fd, why);
         if (!e && node->file->state != STATE_UNCHANGED)
             tree_enqueue_links(b->tree, node, QUEUE_OPEN);
@@ -156,7 +176,7 @@ static enum err capture_present(struct barrier *b, struct tree_node *node,
         return why->code;
     if (!node->entry) return ERR_OK;
     if (!node->parent) entry_set_text(&node->entry->text, b->options.settings);
-    node->entry->mode = names_mode(&info);
+    capture_mode(b, node, &info);
     node->entry->user = info.st_uid;
     node->entry->group = info.st_gid;
     return ERR_OK;

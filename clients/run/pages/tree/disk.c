@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "clients/run/pages/tree/acl.h"
+#include "clients/run/pages/tree/relocate.h"
 #include "clients/run/pages/tree/watch.h"
 
 enum { LINK_BYTES = 32 };
@@ -73,11 +75,13 @@ enum err disk_move(struct mirror *m, struct tree_node *node, struct tree_node *d
     bool failed =
         to < 0 || (renameat2(from, tree_name(node), to, name, RENAME_NOREPLACE) &&
                    (errno != EINVAL || renameat(from, tree_name(node), to, name)));
-    enum err e = disk_finish(m, node, from, failed, "move", why);
+    const bool is_copied =
+        failed && errno == EXDEV && relocate_node(m->tree, node, directory, name);
+    enum err e = disk_finish(m, node, from, failed && !is_copied, "move", why);
 
     if (to >= 0) close(to);
     errno = ESTALE;
-    return e || (node->type && node->parent == directory)
+    return e || is_copied || (node->type && node->parent == directory)
                ? e
                : disk_failed(m, node, "move", why);
 }
@@ -107,24 +111,40 @@ static const char *disk_link(char out[LINK_BYTES], int fd)
     return out;
 }
 
-void disk_allow(const struct mirror *m, const struct tree_node *node, mode_t bits)
+bool disk_allow(const struct mirror *m, const struct tree_node *node, mode_t bits)
 {
     int fd = tree_open(m->tree, node, O_PATH);
     char link[LINK_BYTES];
     struct stat info;
 
-    if (fd < 0) return;
-    if (!fstat(fd, &info) && (info.st_mode & bits) != bits)
-        chmod(disk_link(link, fd), (info.st_mode & 07777) | bits);
+    if (fd < 0) return false;
+    const bool has_changed = !fstat(fd, &info) && (info.st_mode & bits) != bits &&
+                             !chmod(disk_link(link, fd), (info.st_mode & 07777) | bits);
+
     close(fd);
+    return has_changed;
+}
+
+/* A file that has a like ACL here, perhaps an inherited one, gets the mask that it had. */
+static mode_t disk_granted_mode(const struct mirror *m, const struct entry *entry)
+{
+    const mode_t original = (entry->mode & ~(mode_t)0777) | entry->acl_mode;
+    mode_t reduced = original;
+
+    return entry->acl_mode && acl_reduce(m->tree, entry->node, entry->user, &reduced) &&
+                   !(reduced & ~entry->mode)
+               ? original
+               : entry->mode;
 }
 
 /* A standby must be able to change any directory, and to read any file. */
 static mode_t disk_mode(const struct mirror *m, const struct entry *entry)
 {
-    if (geteuid() == 0) return entry->mode;
-    if (entry->data.type != ENTRY_DIRECTORY) return entry->mode | S_IRUSR;
-    return entry->mode | (m->is_promoting && m->is_current ? S_IRUSR | S_IXUSR : S_IRWXU);
+    const mode_t mode = disk_granted_mode(m, entry);
+
+    if (geteuid() == 0) return mode;
+    if (entry->data.type != ENTRY_DIRECTORY) return mode | S_IRUSR;
+    return mode | (m->is_promoting && m->is_current ? S_IRUSR | S_IXUSR : S_IRWXU);
 }
 
 static bool disk_has_mode(const struct mirror *m, const struct entry *entry,
@@ -219,6 +239,22 @@ static enum err disk_clear_name(struct mirror *m, struct tree_node *node, struct
     return disk_set_aside(m, node, "a process outside rqlite-run has changed it", why);
 }
 
+/* The launcher's own file gets another name with the same number, until it is judged. */
+static enum err disk_clear_staged(struct mirror *m, struct tree_node *node,
+                                  struct why *why)
+{
+    char name[NAME_MAX + 1];
+
+    if (!node || !node->type || node->entry || !(m->is_cold || S_ISDIR(node->type)))
+        return disk_clear_name(m, node, why);
+    for (unsigned n = 1;; n++) {
+        snprintf(name, sizeof name, "%u.%u%.220s", disk_staged_number(m, node), n,
+                 strchrnul(tree_name(node), '-'));
+        if (!tree_find(m->tree, node->parent, name)) break;
+    }
+    return disk_move(m, node, node->parent, name, why);
+}
+
 enum err disk_stage(struct mirror *m, struct entry *entry, struct why *why)
 {
     struct tree *tree = m->tree;
@@ -238,7 +274,7 @@ enum err disk_stage(struct mirror *m, struct entry *entry, struct why *why)
     struct tree_node *occupant = tree_find(tree, staging, name);
 
     if (node && node == occupant) return ERR_OK;
-    if (disk_clear_name(m, occupant, why)) return why->code;
+    if (disk_clear_staged(m, occupant, why)) return why->code;
     return node ? disk_move(m, node, staging, name, why)
                 : disk_create(m, staging, name, entry, ENTRY_FILE, why);
 }

@@ -17,6 +17,7 @@ enum err disk_failed(const struct mirror *m, const struct tree_node *node,
 MUST_USE enum err disk_create(struct mirror *m, struct tree_node *directory,
                               const char *name, struct entry *entry, enum entry_type type,
                               struct why *why);
+/* An entry may have another node afterwards. */
 MUST_USE enum err disk_move(struct mirror *m, struct tree_node *node,
                             struct tree_node *directory, const char *name,
                             struct why *why);
@@ -25,8 +26,8 @@ MUST_USE enum err disk_remove(struct mirror *m, struct tree_node *node, struct w
 MUST_USE enum err disk_set_aside(struct mirror *m, struct tree_node *node,
                                  const char *reason, struct why *why);
 
-/* Adds permissions for the node's owner. */
-void disk_allow(const struct mirror *m, const struct tree_node *node, mode_t bits);
+/* Adds permissions for the node's owner. Returns true if it lacked some. */
+bool disk_allow(const struct mirror *m, const struct tree_node *node, mode_t bits);
 /* Has the node the entry's mode, owner and time, as far as this launcher can set them? */
 bool disk_has_attributes(const struct mirror *m, const struct entry *entry,
                          const struct stat *info);

@@ -108,6 +108,7 @@ void entry_bind(struct entry *entry, struct tree_node *node)
 {
     entry->node = node;
     node->entry = entry;
+    entry->has_no_acl = false;
 }
 
 void entry_unbind(struct entry *entry)
@@ -152,7 +153,7 @@ size_t entry_encode(const struct entry *entry, uint8_t out[ENTRY_BYTES_MAX])
     out[AT_BLOCK_BITS] = (uint8_t)__builtin_ctz(
         data->content.pages ? data->content.page_size : (uint32_t)ENTRY_BLOCK_BYTES);
     out[AT_NAME_LEN] = (uint8_t)name_len;
-    put_le32(out + AT_MODE, entry->mode);
+    put_le32(out + AT_MODE, entry->mode | entry->acl_mode << 16);
     put_le32(out + AT_PARENT, entry->parent);
     put_le32(out + AT_USER, entry->user);
     put_le32(out + AT_GROUP, entry->group);
@@ -217,6 +218,7 @@ static bool entry_decode_fields(struct entries *entries, struct entry *entry,
                    (struct entry_data){(enum entry_type)type, content, size,
                                        (int64_t)get_le64(bytes + AT_MTIME)});
     /* A file never gets the bits for setuid and setgid. */
+    entry->acl_mode = get_le32(bytes + AT_MODE) >> 16 & 0777;
     entry->mode = get_le32(bytes + AT_MODE) & (type == ENTRY_DIRECTORY ? 07777 : 01777);
     entry->parent = get_le32(bytes + AT_PARENT);
     entry->user = get_le32(bytes + AT_USER);

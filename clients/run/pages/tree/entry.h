@@ -31,6 +31,7 @@ struct entry {
     uint32_t number, parent;
     struct entry_data data; /* change it with entry_set_data() */
     mode_t mode;
+    mode_t acl_mode; /* the permission bits that went with an ACL, or 0 */
     uid_t user;
     gid_t group;
     char *name;
@@ -45,6 +46,7 @@ struct entry {
     struct tree_node *node;
     struct page_map map;
     struct tree_stamp seen;
+    bool has_no_acl; /* known on the owner, until the file's attributes change */
 
     /* For a standby. */
     int64_t held_version; /* the file has all rows up to this one */

@@ -443,6 +443,25 @@ static enum err mirror_reconcile(struct mirror *m, struct why *why)
     return m->is_current && m->is_promoting ? mirror_end_promotion(m, why) : ERR_OK;
 }
 
+static int mirror_open_current(void *context, const char *relative)
+{
+    const struct mirror *m = context;
+    char path[PATH_MAX];
+
+    for (const struct entry *entry = NULL; (entry = entry_next(m->entries, entry));)
+        if (entry_is_file(entry) && entry->node &&
+            !strcmp(entry->name, basename(relative)) &&
+            entry_path(m->entries, entry, path) && !strcmp(path, relative))
+            return tree_open(m->tree, entry->node, O_RDONLY);
+    return -1;
+}
+
+void mirror_fini(struct mirror *m)
+{
+    mirror_pause(m);
+    aside_compare(&m->aside, NULL, NULL);
+}
+
 enum err mirror_settle(struct mirror *m, int64_t version, struct why *why)
 {
     m->version = version;
@@ -452,5 +471,6 @@ enum err mirror_settle(struct mirror *m, int64_t version, struct why *why)
     aside_end(&m->aside);
     m->progress = (struct progress){0};
     m->is_current = !e && m->is_current && STAILQ_EMPTY(&m->entries->pending);
+    if (m->is_current) aside_compare(&m->aside, mirror_open_current, m);
     return e == ERR_CANCELLED ? ERR_OK : e;
 }

@@ -50,6 +50,8 @@ struct mirror {
 
 /* The first three members are set, and the rest is zero. The tree is open. */
 void mirror_init(struct mirror *m);
+/* Also for a zeroed mirror. */
+void mirror_fini(struct mirror *m);
 
 /* Takes the row of a version after the cursor. `data` is empty for a block that was not
  * requested. Call mirror_pause() after the last row of a response. */

@@ -70,6 +70,7 @@ struct entry *names_bind(struct barrier *b, struct tree_node *node)
         entry_set_data(b->entries, entry, (struct entry_data){.type = names_type(node)});
         entry_set_text(&entry->text, NULL);
         entry->mode = 0700;
+        entry->acl_mode = 0;
         entry->user = geteuid();
         entry->group = getegid();
     }

@@ -11,6 +11,9 @@
 #include "clients/run/pages/tree/watch.h"
 
 static const char UNKNOWN[] = "the cluster does not know its content";
+static const char UNREPLICATED[] =
+    "the cluster does not know its content: this host wrote it after its last "
+    "replication, as before a crash";
 /* A rollback does not restore free pages, and only the checksum of the whole file is recorded. */
 static const char ROLLED_BACK[] =
     "it differs from the cluster's copy after the rollback of an interrupted "
@@ -134,6 +137,20 @@ static enum err stray_reuse(struct mirror *m, struct tree_node *node,
     return disk_stage(m, entry, why);
 }
 
+static enum err stray_set_aside(struct mirror *m, struct tree_node *node, struct why *why)
+{
+    const bool was_written = m->is_cold && m->history->token && S_ISREG(node->type);
+    char relative[PATH_MAX];
+
+    if (node->stray == STRAY_ROLLED_BACK)
+        return disk_set_aside(m, node, ROLLED_BACK, why);
+    tree_relative(node, relative);
+    if (disk_set_aside(m, node, was_written ? UNREPLICATED : UNKNOWN, why))
+        return why->code;
+    if (was_written) aside_compare_later(&m->aside, relative);
+    return ERR_OK;
+}
+
 static enum err stray_judge_file(struct mirror *m, struct tree_node *node,
                                  struct entry *preferred, struct why *why)
 {
@@ -155,8 +172,7 @@ static enum err stray_judge_file(struct mirror *m, struct tree_node *node,
     else if (!e && staged && m->is_cold && m->history->token)
         e = stray_reuse(m, node, history_find_number(m->history, staged), &content, why);
     else if (!e)
-        e = disk_set_aside(m, node,
-                           node->stray == STRAY_ROLLED_BACK ? ROLLED_BACK : UNKNOWN, why);
+        e = stray_set_aside(m, node, why);
     page_map_clear(&content.map);
     return e;
 }
@@ -274,6 +290,44 @@ static enum err stray_recover_database(struct mirror *m, struct tree_node *node,
     return ERR_OK;
 }
 
+/* The program may have left directories that their owner cannot list. Placing their entries
+ * restores the modes. */
+static enum err stray_scan(struct mirror *m, struct why *why)
+{
+    while (watch_drain(m->tree, why)) {
+        bool has_changed = false;
+
+        for (const struct tree_node *node = TAILQ_FIRST(&m->tree->stale);
+             node && m->history->token; node = TAILQ_NEXT(node, stale))
+            has_changed |= (node->parent && disk_allow(m, node->parent, S_IRWXU)) ||
+                           (S_ISDIR(node->type) && disk_allow(m, node, S_IRWXU));
+        if (!has_changed) return why->code;
+    }
+    return ERR_OK;
+}
+
+static bool stray_has_log(const struct mirror *m, const struct tree_node *node)
+{
+    for (enum file_kind kind = FILE_WAL; kind < FILE_KINDS; kind++)
+        if (databases_log(m->tree, node, kind)) return true;
+    return false;
+}
+
+/* Recovery removes files, also from a directory that the program has made read-only. */
+static enum err stray_recover_in_place(struct mirror *m, struct tree_node *node,
+                                       stray_recover recover, struct why *why)
+{
+    const int directory = tree_open(m->tree, node->parent, O_RDONLY);
+    struct stat info;
+    const bool was_closed = directory >= 0 && !fstat(directory, &info) &&
+                            disk_allow(m, node->parent, S_IRWXU);
+    const enum err e = stray_recover_database(m, node, recover, why);
+
+    if (was_closed) (void)fchmod(directory, info.st_mode & 07777);
+    if (directory >= 0) close(directory);
+    return e;
+}
+
 enum err stray_survey(struct mirror *m, int64_t version, stray_recover recover,
                       struct why *why)
 {
@@ -282,11 +336,11 @@ enum err stray_survey(struct mirror *m, int64_t version, stray_recover recover,
     history_index(m->history, m->entries, version);
     for (const struct entry *entry = NULL; (entry = entry_next(m->entries, entry));)
         m->total_bytes += entry->data.size;
-    if (watch_drain(m->tree, why)) return why->code;
+    if (stray_scan(m, why)) return why->code;
     /* What vanishes meanwhile keeps its node. */
     for (struct tree_node *node = root; node; node = tree_next(root, node))
-        if (stray_is_candidate(node) && stray_recover_database(m, node, recover, why) &&
-            why->code != ERR_CANCELLED)
+        if (stray_is_candidate(node) && stray_has_log(m, node) &&
+            stray_recover_in_place(m, node, recover, why) && why->code != ERR_CANCELLED)
             return why->code;
     return ERR_OK;
 }

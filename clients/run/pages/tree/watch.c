@@ -110,11 +110,20 @@ static void watch_move(struct watch_pass *pass, struct tree_node *directory,
         tree_mark_stale(tree, below);
 }
 
+static void watch_doubt_acl(struct tree_node *first)
+{
+    for (struct tree_node *node = first; node; node = node->next_link) {
+        if (node->entry) node->entry->has_no_acl = false;
+        if (node->next_link == first) break;
+    }
+}
+
 /* A write by a known writer can wait. Anything else makes the node due. */
 static void watch_note(struct tree *tree, struct tree_node *node, uint32_t mask)
 {
     bool can_wait = false;
 
+    if (mask & IN_ATTRIB) watch_doubt_acl(node);
     if (mask & (IN_MODIFY | IN_CLOSE_WRITE) && (!node->type || node->file)) {
         can_wait =
             mask == IN_MODIFY && node->file && node->file->state != STATE_UNCHANGED;
@@ -309,6 +318,7 @@ static bool watch_refresh(struct watch_pass *pass, struct tree_node *node)
         (node->file->state != STATE_UNCHANGED ||
          info.stx_ctime.tv_sec >= tree->drained_at_s - 1))
         tree_doubt(tree, node);
+    watch_doubt_acl(node);
     node->needs_scan |= pass->has_lost_events;
     node->is_mount = node->parent && info.stx_attributes & STATX_ATTR_MOUNT_ROOT;
     node->is_excluded = node->parent &&

@@ -78,9 +78,8 @@ void program_rename(struct model *m, const char *from, const char *to, unsigned 
     struct tree_node *nodes[2] = {program_find(m, from, false),
                                   program_find(m, to, false)};
 
-    if (renameat2(AT_FDCWD, from, AT_FDCWD, to, flags)) return;
-    calls_begin_rename(nodes);
-    calls_end_rename(&m->owner->barrier, nodes, false);
+    calls_begin_rename(&m->owner->barrier, nodes, false);
+    calls_end_rename(&m->owner->barrier, !renameat2(AT_FDCWD, from, AT_FDCWD, to, flags));
 }
 
 void program_remove(struct model *m, const char *path)
