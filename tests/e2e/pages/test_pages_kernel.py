@@ -26,7 +26,7 @@ def as_before_5_19():
 
 KERNELS = pytest.mark.parametrize("kernel", [pytest.param(None, id="current"), pytest.param(as_before_5_19, id="5.14")])
 PRELUDE = """
-import ctypes, os, resource, signal, sqlite3, threading, time
+import ctypes, os, resource, signal, sqlite3, time
 libc = ctypes.CDLL(None, use_errno=True)
 def put(name, content):
     with open(name, "wb") as file: file.write(content)
@@ -82,14 +82,15 @@ def test_replacing_a_database_is_refused_before_5_19(site):
 
 
 def test_barriers_wait_for_renames_but_not_for_a_thread_whose_rename_has_failed(wiki):
-    done = create(wiki).run(*python("""os.chdir("data"); os.makedirs("full/d"); os.mkdir("d"); top = os.open(".", 0); ends = False
+    done = create(wiki).run(*python("""os.chdir("data"); os.makedirs("full/d"); os.mkdir("d"); top = os.open(".", 0)
 def sync():
-    while not ends: os.fsync(top)
-thread = threading.Thread(target=sync); thread.start()
+    if child := os.fork(): return child
+    while True: os.fsync(top)
+children = [sync() for _ in range(3)]
 for i in range(20):
     db = sqlite3.connect("app.db"); db.execute("INSERT INTO t VALUES(1)"); db.commit(); db.close()
-    os.rename("app.db", "away.db"); os.rename("away.db", "app.db")
-ends = True; thread.join()
+    for _ in range(5): os.rename("app.db", "../away.db"); os.fsync(top); os.rename("../away.db", "app.db"); os.fsync(top)
+for child in children: os.kill(child, 9)
 for wait in "while True: pass", "time.sleep(999)":
     read, write = os.pipe()
     if not (child := os.fork()): libc.rename(b"d", b"full"); os.write(write, b"x"); exec(wait)
