@@ -142,6 +142,8 @@ def measure_directory(base: Path, nodes: str, seconds: float, files: int, report
     single.time(SCHEMA % (1000, 10))
     for program in owner, single:
         program.time("PRAGMA synchronous=NORMAL")
+    ratio, note = compare(owner, single, f"append {seconds / ROUNDS}")
+    report.add("a line to an open log and a WAL commit there, x the same with --db", ratio, "", note)
     ratio, note = compare(owner, single, f"commit {seconds / ROUNDS}")
     report.add("WAL commit in that directory, x the same with --db", ratio, "<= 1.1 x", note)
     ratio, note = compare(owner, owner, f"upload {seconds / ROUNDS}", f"commit {seconds / ROUNDS}")

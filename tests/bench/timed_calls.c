@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 static sqlite3 *db;
-static int other;
+static int other, log_file;
 static char page[4096];
 
 static double now(void)
@@ -64,7 +64,8 @@ static void call(char name, long n)
 
     if (name == 'p') run(&select, "SELECT name FROM t WHERE id = ?", n);
     if (name == 'u') upload(n);
-    if (name == 'c' || name == 'u')
+    if (name == 'a') check(write(log_file, bytes, sizeof bytes) > 0);
+    if (name == 'c' || name == 'u' || name == 'a')
         run(&insert, "INSERT INTO t(name) VALUES('name ' || ?)", n);
     if (name == 'l') run(&large, "REPLACE INTO t VALUES(?, ?)", n);
     if (name == 'r') check(pread(other, bytes, sizeof bytes, 0) >= 0);
@@ -77,6 +78,7 @@ int main(void)
     static char line[1 << 20];
 
     other = open("other", O_RDWR | O_CREAT, 0600);
+    log_file = open("log", O_WRONLY | O_CREAT | O_APPEND, 0600);
     check(!sqlite3_open("app.db", &db) &&
           !sqlite3_exec(db, "SELECT 1 FROM sqlite_master", NULL, NULL, NULL));
     for (puts("ready"); !fflush(stdout) && fgets(line, sizeof line, stdin);) {
