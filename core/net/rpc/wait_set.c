@@ -23,10 +23,12 @@ static int wait_set_add(const struct event_base *base, const struct event *event
                         void *arg)
 {
     struct wait_set *set = arg;
-    const int what = event_pending(event, EV_READ | EV_WRITE | EV_TIMEOUT, NULL);
+    /* event_pending() would take the base's lock again, for each event of each turn. */
+    const int lists = event->ev_evcallback.evcb_flags;
+    const int what = lists & EVLIST_INSERTED ? event->ev_events : 0;
 
     (void)base;
-    if (what & EV_TIMEOUT) {
+    if (lists & EVLIST_TIMEOUT) {
         const int64_t at_us =
             (int64_t)event->ev_timeout.tv_sec * 1000000 + event->ev_timeout.tv_usec;
 
@@ -35,7 +37,7 @@ static int wait_set_add(const struct event_base *base, const struct event *event
     if (!(what & (EV_READ | EV_WRITE))) return 0;
     if (set->n_fds == WAIT_SET_FDS) return 1;
     set->fds[set->n_fds++] =
-        (struct pollfd){.fd = event_get_fd(event),
+        (struct pollfd){.fd = event->ev_fd,
                         .events = (short)((what & EV_READ ? POLLIN : 0) |
                                           (what & EV_WRITE ? POLLOUT : 0))};
     return 0;
