@@ -259,6 +259,7 @@ static bool contents_find_writer(struct barrier *b, struct tree_node *node, int 
                   databases_page_size(node->entry, fd, (uint64_t)info->st_size)
                       ? EVENT_SQLITE_WRITER
                       : EVENT_ANY_WRITER);
+    if (!file->watch && writers_may_be_hidden(fd)) file->was_closed = true;
     if (!watch_file(b->tree, file, fd)) tree_note(b->tree, node, EVENT_OPEN_MAP);
     return has_writer;
 }
@@ -301,7 +302,7 @@ static enum err contents_read_file(struct barrier *b, struct tree_node *node,
         if (contents_read_link(b, link, plan, why)) return why->code;
     contents_count_waste(b, node, plan->unchanged_bytes, (uint64_t)info->st_size);
     if (barrier_now_ms(b) >= file->cutting_until_ms) file->intact_bytes = UINT64_MAX;
-    if (!plan->is_partial) tree_note(b->tree, node, EVENT_READ);
+    tree_note(b->tree, node, plan->is_partial ? EVENT_WRITE : EVENT_READ);
     return ERR_OK;
 }
 

@@ -46,7 +46,7 @@ struct tree_file {
     enum file_state state; /* change it with tree_note() */
     struct tree_inode inode;
     int watch;       /* while it has a writer, or 0 */
-    bool was_closed; /* by some writer, since it was last unchanged */
+    bool was_closed; /* its last writer may have gone without a further event */
 
     /* The program's opens that no close has followed. Until that time, one may still be
      * on its way through the kernel. */

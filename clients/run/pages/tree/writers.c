@@ -101,8 +101,8 @@ static int writers_try_lease_as_owner(int fd, uid_t owner)
     return result;
 }
 
-/* There, a mapping holds the file of the layer below, which a lease does not see. */
-static bool writers_is_overlay(int fd)
+/* On overlayfs, a mapping holds the file of the layer below. */
+bool writers_may_be_hidden(int fd)
 {
     struct statfs system;
 
@@ -118,7 +118,7 @@ bool writers_exist(struct writers *w, int fd, bool may_be_mapped)
     if (result == EACCES && geteuid() == 0)
         result = writers_try_lease_as_owner(fd, info.st_uid);
     if (result == EAGAIN) return true;
-    if (!result && !(may_be_mapped && writers_is_overlay(fd))) return false;
+    if (!result && !(may_be_mapped && writers_may_be_hidden(fd))) return false;
     const uint64_t inode = info.st_ino;
 
     if (w->scanned < (result ? SCANNED_DESCRIPTORS : SCANNED_MAPPINGS))

@@ -22,5 +22,7 @@ void writers_forget(struct writers *w);
  * since, and one that it did not show raises an event when it closes it.
  */
 bool writers_exist(struct writers *w, int fd, bool may_be_mapped);
+/* Does a mapping of this file escape a lease, and end without an event? */
+bool writers_may_be_hidden(int fd);
 
 #endif

@@ -199,6 +199,10 @@ void cluster_compare(const struct cluster *c, const char *top,
             difference = "content";
         if (difference)
             model_fail("the %s of %s differs from the cluster's", difference, path);
+        for (const struct entry *other = entry; (other = entry_next(&c->entries, other));)
+            if (other->data.type && other->parent == entry->parent &&
+                !strcmp(other->name, entry->name))
+                model_fail("two entries have the name %s", path);
         names++;
     }
     names_on_disk = 0;

@@ -115,6 +115,14 @@ static void step_close(struct model *m)
     program_close(program_handle(m));
 }
 
+/* On overlayfs, the end of a mapping raises no event, so a running barrier cannot notice it. */
+static void step_close_descriptor(struct model *m)
+{
+    struct handle *h = program_handle(m);
+
+    if (program_has_descriptor(h)) program_close(h);
+}
+
 static void step_create(struct model *m)
 {
     char path[PATH_BYTES];
@@ -153,8 +161,8 @@ static void step_chmod(struct model *m)
 
 static void program_interfere(void *model)
 {
-    static void (*const STEPS[])(struct model *) = {step_write, step_close, step_create,
-                                                    step_link, step_chmod};
+    static void (*const STEPS[])(struct model *) = {step_write, step_close_descriptor,
+                                                    step_create, step_link, step_chmod};
     struct model *m = model;
 
     model_log("meanwhile:");
