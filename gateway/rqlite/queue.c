@@ -805,7 +805,7 @@ void queue_request(struct http_exchange *x, const struct params *p)
     struct why why;
 
     if (!params_has(p, PARAM_noleader) &&
-        !router_has_leader(backend_of(x)->router, &why)) {
+        !router_expects_leader(backend_of(x)->router, &why)) {
         metrics_add(api_metrics(x), METRIC_http_leader_not_found, 1);
         http_respond_text(x, 503, why.text);
         return;

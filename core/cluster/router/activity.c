@@ -181,7 +181,7 @@ static void activity_probe(struct probe *p, const struct raft_member *member,
 
     message.local = as_voter;
     if (targets_use(&p->target, q->router, member->id, &why) ||
-        targets_channel(&channel, p->target, member->addr, NET_CALL, &why) ||
+        targets_channel(&channel, p->target, member->addr, TARGET_CALLS, &why) ||
         net_request_start(&p->exchange, channel, &o, &why))
         activity_probe_failed(p, &why);
     else

@@ -143,7 +143,7 @@ static void borrow_deliver(struct mail *mail, void *node)
     enum err e = borrow_is_cancelled(b)
                      ? ERR_CANCELLED
                      : targets_use(&b->target, b->router, b->from->id, &why);
-    if (!e) e = targets_channel(&channel, b->target, b->from->addr, NET_BULK, &why);
+    if (!e) e = targets_channel(&channel, b->target, b->from->addr, TARGET_FILES, &why);
     if (!e) e = net_request_start(&b->exchange, channel, &o, &why);
     if (e)
         borrow_end(b, e, why.text);

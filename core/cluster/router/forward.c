@@ -619,7 +619,10 @@ static enum err forward_start_exchange(struct forward *f, struct why *why)
 
     if (!e)
         e = targets_channel(&f->channel, f->target, f->leader.addr,
-                            f->large ? NET_BULK : NET_CALL, why);
+                            forward_in_pieces(f) ? TARGET_FILES
+                            : f->large           ? TARGET_LARGE_CALLS
+                                                 : TARGET_CALLS,
+                            why);
     if (!e && k->keeps_answer) e = forward_give_id(f, o.meta.call_id, why);
     if (e) return e;
     if (k->reads) router_tick(f->router); /* its caller may leave */

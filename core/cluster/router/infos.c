@@ -128,7 +128,7 @@ static void infos_start_ask(struct ask *a)
                                     .user = a};
     struct net_channel *ch;
     struct why why = {0};
-    enum err e = targets_channel(&ch, a->target, a->addr, NET_CALL, &why);
+    enum err e = targets_channel(&ch, a->target, a->addr, TARGET_CALLS, &why);
     bool up = !e && net_channel_up(ch);
     struct node_progress mine;
 

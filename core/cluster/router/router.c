@@ -196,6 +196,15 @@ bool router_has_leader(struct router *router, struct why *why)
     return false;
 }
 
+bool router_expects_leader(struct router *router, struct why *why)
+{
+    /* In this order, an election that ends in between is no refusal. */
+    return router_has_leader(router, why) ||
+           (atomic_load(&router->open) &&
+            state_awaits_successor(node_state(router->node))) ||
+           router_has_leader(router, why);
+}
+
 bool router_is_leader(struct router *router)
 {
     return atomic_load(&router->open) && state_is_leader(node_state(router->node));

@@ -93,9 +93,10 @@ struct membership *router_membership(struct router *router);
  */
 void router_submit(struct router *router, struct request *q);
 
-/* Is a leader known right now (queued writes ask before they are taken)?  If not, why says
- * so.  Does not block. */
+/* Is a leader known right now?  If not, why says so.  Does not block. */
 bool router_has_leader(struct router *router, struct why *why);
+/* Also true during a transfer of leadership.  Queued writes ask before they are taken. */
+bool router_expects_leader(struct router *router, struct why *why);
 
 /* Whether this node is the leader. Only a hint: it may change at any time. */
 bool router_is_leader(struct router *router);

@@ -19,11 +19,18 @@ static void targets_on_state(void *arg, bool up, const struct why *why)
     t->up = up;
 }
 
+static void targets_close_channels(struct target *t)
+{
+    for (size_t lane = 0; lane < TARGET_LANES; lane++) {
+        net_channel_free(t->channels[lane]);
+        t->channels[lane] = NULL;
+    }
+}
+
 static void targets_target_free(struct target *t)
 {
     list_remove(&t->link);
-    net_channel_free(t->call);
-    net_channel_free(t->bulk);
+    targets_close_channels(t);
     free(t);
 }
 
@@ -77,16 +84,16 @@ void targets_drop(struct target *t)
 }
 
 enum err targets_channel(struct net_channel **out, struct target *t, const char *addr,
-                         enum net_class class, struct why *why)
+                         enum target_lane lane, struct why *why)
 {
-    struct net_channel **ch = class == NET_BULK ? &t->bulk : &t->call;
+    struct net_channel **ch = &t->channels[lane];
     struct net_channel_options o = {.address = addr,
-                                    .class = class,
+                                    .class = lane == TARGET_CALLS ? NET_CALL : NET_BULK,
                                     .expect_id = t->id,
                                     .member = true,
                                     .connect_ms = t->router->o.connect_ms,
                                     .on_state =
-                                        class == NET_CALL ? targets_on_state : NULL,
+                                        lane == TARGET_CALLS ? targets_on_state : NULL,
                                     .arg = t};
     enum err e;
 
@@ -120,32 +127,29 @@ void targets_status(const struct router *router, struct doc *root)
 
     for (struct list *l = router->targets.next; l != &router->targets; l = l->next) {
         const struct target *t = LIST_ITEM(l, struct target, link);
-        const struct net_channel *known = t->call ? t->call : t->bulk;
+        const struct net_channel *known = NULL;
         unsigned open = 0;
         struct doc *d;
 
+        for (size_t lane = 0; lane < TARGET_LANES; lane++) {
+            if (!known) known = t->channels[lane];
+            open += t->channels[lane] && net_channel_up(t->channels[lane]);
+        }
         if (!known || (into && doc_get(into, net_channel_address(known)))) continue;
         if (!into)
             into = doc_add_object(doc_add_object(doc_add_object(root, "http"), "cluster"),
                                   "conn_pool_stats");
-        if (t->call && net_channel_up(t->call)) open++;
-        if (t->bulk && net_channel_up(t->bulk)) open++;
         d = doc_add_object(into, net_channel_address(known));
         doc_add_uint(d, "idle", t->users == 0 ? open : 0);
-        doc_add_uint(d, "max_open_connections", 2);
+        doc_add_uint(d, "max_open_connections", open > 2 ? open : 2);
         doc_add_uint(d, "open_connections", open);
     }
 }
 
 void targets_close(struct router *router)
 {
-    for (struct list *l = router->targets.next; l != &router->targets; l = l->next) {
-        struct target *t = LIST_ITEM(l, struct target, link);
-
-        net_channel_free(t->call);
-        net_channel_free(t->bulk);
-        t->call = t->bulk = NULL;
-    }
+    for (struct list *l = router->targets.next; l != &router->targets; l = l->next)
+        targets_close_channels(LIST_ITEM(l, struct target, link));
 }
 
 void targets_free(struct router *router)

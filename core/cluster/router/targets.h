@@ -17,11 +17,19 @@
 struct router;
 struct doc;
 
+/* Each has its own connection, so that none waits behind the bytes of another. */
+enum target_lane {
+    TARGET_CALLS,
+    TARGET_LARGE_CALLS,
+    TARGET_FILES, /* backups, loads and copies */
+    TARGET_LANES
+};
+
 struct target {
     struct list link;
     struct router *router;
     char id[RAFT_ID_MAX + 1];
-    struct net_channel *call, *bulk; /* owned; made when first asked for */
+    struct net_channel *channels[TARGET_LANES]; /* owned; made when first asked for */
     unsigned users;
     bool up;   /* the connection for calls */
     bool lost; /* it broke, and nobody has called since */
@@ -33,10 +41,10 @@ MUST_USE enum err targets_use(struct target **out, struct router *router, const 
                               struct why *why);
 void targets_drop(struct target *t); /* NULL is allowed */
 
-/* NET_CALL or NET_BULK; to this address from now on.  Valid as long as the use.
+/* To this address from now on.  Valid as long as the use.
  * ERR_INVALID (no such form of address), ERR_NOMEM. */
 MUST_USE enum err targets_channel(struct net_channel **out, struct target *t,
-                                  const char *addr, enum net_class class,
+                                  const char *addr, enum target_lane lane,
                                   struct why *why);
 
 /* Word a failure to reach a node as clients know it: "dial tcp 10.0.0.2:4002: connect:

@@ -25,11 +25,12 @@ enum {
     DATABASE_LOOK_MS = 100, /* between two attempts to write to the database */
     CALL_LOOK_MS = 1000,    /* between two looks at whether it is still at its disk */
     AGAIN_MS = 2000,        /* after a transfer that came to nothing */
-    LEAD_MS = 60000, /* who comes to lead again, without room still, goes on so long:
+    LEAD_MS = 60000,   /* who comes to lead again, without room still, goes on so long:
                         two nodes must not toss leadership to and fro */
-    HEARD_MS = 2000, /* a voter that was silent for so long is none to lead */
-    HANGS_MS = 1500, /* a disk that was silent for so long may be so for ever */
-    GONE_MS = 15000, /* and after so long no more writes wait for it */
+    HEARD_MS = 2000,   /* a voter that was silent for so long is none to lead */
+    HANGS_MS = 1500,   /* a disk that was silent for so long may be so for ever */
+    OVERDUE_MS = 5000, /* a former leader then gives up on the results of its writes */
+    GONE_MS = 15000,   /* and after so long no more writes wait for it */
     FILES_LOOK_MS = 2000
 };
 
@@ -78,7 +79,7 @@ static bool room_log_hangs(const struct room *r)
 
 bool room_log_progresses(const struct room *r)
 {
-    return atomic_load(&r->log_since_ns) && !room_log_hangs(r);
+    return atomic_load(&r->log_since_ns) && !room_log_is_silent(r, OVERDUE_MS);
 }
 
 bool room_hangs(const struct room *r)

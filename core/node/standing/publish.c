@@ -39,6 +39,7 @@ void standing_publish(struct standing *s)
                            .has_leader = !s->halted && raft_leader(r)[0] != '\0',
                            .caught_up = leader && member_caught_up(s->parts.member),
                            .replaced = raft_is_replaced(r),
+                           .handed_over = !raft_leader(r)[0] && raft_is_handed_over(r),
                            .turned_away = raft_is_turned_away(r)};
 
     f.leader_commit = raft_leader_commit(r, &f.leader_commit_ms);

@@ -172,6 +172,14 @@ uint64_t state_commit_index(const struct node_state *s)
     return f.commit;
 }
 
+bool state_awaits_successor(const struct node_state *s)
+{
+    struct node_facts f;
+
+    state_read(s, &f);
+    return f.handed_over && state_had_leader(s);
+}
+
 bool state_had_leader(const struct node_state *s)
 {
     uint64_t lost_ms = atomic_load(&s->leader_lost_ms);

@@ -53,6 +53,8 @@ struct node_facts {
     bool leader, has_leader;
     bool caught_up;             /* leader: all entries of earlier terms are applied */
     bool replaced, turned_away; /* raft_is_replaced(), raft_is_turned_away() */
+    bool
+        handed_over; /* the election that follows a transfer of leadership is under way */
 };
 
 /* Node loop, or before it starts. */
@@ -69,6 +71,8 @@ uint64_t state_term(const struct node_state *s);
 uint64_t state_commit_index(const struct node_state *s);
 /* Whether the leader was lost so recently that an election is probably under way. */
 bool state_had_leader(const struct node_state *s);
+/* The same, but only after a transfer of leadership. */
+bool state_awaits_successor(const struct node_state *s);
 /* Whether the leader was heard within half an election timeout. */
 bool state_hears_leader(const struct node_state *s);
 /* Node loop: since when a leader has been known. */

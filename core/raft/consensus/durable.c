@@ -61,11 +61,11 @@ static void durable_end_sample(struct raft *r)
 struct raft_disk raft_disk(const struct raft *r)
 {
     const struct raft_syncs *s = &r->syncs;
-    struct raft_disk disk = {.sync_ms = UINT32_MAX,
+    struct raft_disk disk = {.sync_ms = s->took_ms[0],
                              .lagging_syncs = s->lagging,
                              .lagging_since_ms = s->lagging_since_ms};
 
-    for (size_t i = 0; i < SYNC_SAMPLES; i++)
+    for (size_t i = 1; i < MIN(s->count, SYNC_SAMPLES); i++)
         disk.sync_ms = MIN(disk.sync_ms, s->took_ms[i]);
     if (s->sample.ticket) disk.busy_ms = (uint32_t)(r->now_ms - s->sample.began_ms);
     return disk;

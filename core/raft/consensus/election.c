@@ -211,6 +211,7 @@ void election_campaign(struct raft *r, bool transfer)
 {
     election_adopt_term(r, election_next_term(r));
     r->campaigned = true;
+    if (transfer) r->transfer_term = r->term;
     raft_copy_id(r->vote, r->id);
     r->role = RAFT_CANDIDATE;
     election_set_leader(r, "");
@@ -437,6 +438,7 @@ void election_on_vote(struct raft *r, const struct raft_message *m)
         return;
     }
     if (m->term > r->term) election_follow(r, m->term, "");
+    if (m->transfer) r->transfer_term = r->term;
     granted = election_may_vote_for(r, m) && election_log_is_current(r, m);
     if (!granted) {
         election_reply(r, &r->now, m, RAFT_MSG_VOTE_REPLY, r->term, false);

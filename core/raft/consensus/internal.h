@@ -179,7 +179,7 @@ enum { INFLIGHT_MAX = 256 };
 /* More than this in flight can delay a heartbeat: a thin link takes long to carry it, and
  * TCP's slow start needs several round trips. */
 enum { BACKLOG_BYTES = 8 << 10 };
-enum { GRACE_ROUND_TRIPS = 3 };
+enum { GRACE_ROUND_TRIPS = 3, FAILED_SENDS_MAX = 2 };
 
 /*
  *               agrees on a position              its log ends before ours begins
@@ -213,7 +213,9 @@ struct progress {
     uint64_t prompt_ms;   /* the same, other than behind a backlog */
     uint64_t commit_sent; /* newest commit index it was told */
     uint64_t lost_ms;     /* when its connection last broke; 0 = never */
-    bool lost;            /* its connection was, since it answered last */
+    uint32_t
+        failed_sends; /* connections that broke with entries in flight, since match last grew */
+    bool lost;        /* its connection was, since it answered last */
     bool waiting;         /* PROBE: the probe is not answered yet */
     bool bare;            /* PROBE: no entries with the probe, agreement is doubtful */
     bool loading;         /* PIPELINE: entries are being read from disk for it */
@@ -347,6 +349,7 @@ struct raft {
     enum raft_role role;
     char leader[RAFT_ID_MAX + 1]; /* "" = not known */
     uint64_t contact_ms;          /* when the leader was last heard; 0 = never */
+    uint64_t transfer_term;       /* the latest that a transfer of leadership began */
     uint32_t patience_ms;         /* so long after that it is still believed to lead */
     uint64_t leader_ms;           /* its clock's time then, or a little less */
     uint64_t in_touch_ms;         /* see raft_in_touch_ms() */

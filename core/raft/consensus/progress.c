@@ -91,7 +91,10 @@ void progress_sent(const struct raft *r, struct progress *p, uint64_t last, size
 
 void progress_match(struct progress *p, uint64_t match)
 {
-    if (match > p->match) p->match = match;
+    if (match > p->match) {
+        p->match = match;
+        p->failed_sends = 0;
+    }
     if (p->next <= p->match) p->next = p->match + 1;
     while (p->flight_n > 0 && p->flight[p->flight_head].last <= p->match) {
         p->flight_bytes -= p->flight[p->flight_head].bytes;
@@ -119,7 +122,9 @@ bool progress_is_backlogged(const struct raft *r, const struct progress *p)
 {
     const uint64_t heard_ms = p->heard_ms > r->since_ms ? p->heard_ms : r->since_ms;
 
-    if (raft_mutated(RAFT_MUT_NO_EXPRESS)) return false;
+    /* A path that drops large packets passes heartbeats, which must not keep this node leading. */
+    if (p->failed_sends >= FAILED_SENDS_MAX || raft_mutated(RAFT_MUT_NO_EXPRESS))
+        return false;
     return p->flight_bytes > BACKLOG_BYTES ||
            r->now_ms - heard_ms >= 2 * (uint64_t)r->interval_ms;
 }

@@ -570,6 +570,8 @@ bool raft_is_replaced(const struct raft *r);
 /* The same, or this directory is a copy that does not count yet: whatever this node
  * answers is dropped, so it does not follow, though it hears a leader. */
 bool raft_is_turned_away(const struct raft *r);
+/* Did a transfer of leadership begin this term? */
+bool raft_is_handed_over(const struct raft *r);
 
 /* Does this term's leader lack what was committed here?  Only if old copies of disks were
  * put back, and a majority has forgotten it. */

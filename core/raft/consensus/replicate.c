@@ -282,6 +282,7 @@ void replicate_on_peer_lost(struct raft *r, const char *peer)
     trace(r, TRACE_PEER_LOST, peer, p->match, p->next);
     p->lost = true;
     p->lost_ms = r->now_ms;
+    p->failed_sends += p->flight_n > 0;
     if (p->mode == PROGRESS_SNAPSHOT) return; /* streamed over a connection of its own */
     progress_probe(r, p, p->next, true);
     p->waiting =

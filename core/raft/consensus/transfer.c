@@ -13,6 +13,11 @@ bool transfer_active(const struct raft *r)
     return r->transfer.to[0] != 0;
 }
 
+bool raft_is_handed_over(const struct raft *r)
+{
+    return r->term > 0 && r->transfer_term == r->term;
+}
+
 /* The voter that would need the least; among equals, the one that was heard last. */
 static struct progress *transfer_best(struct raft *r)
 {

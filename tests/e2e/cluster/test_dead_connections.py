@@ -140,3 +140,15 @@ def test_standby_takes_over_when_the_host_of_the_owner_and_the_leader_vanishes(w
     print(f"the takeover took {time.monotonic() - start:.1f} s")
     assert worker("SELECT v FROM t") == [(1,), (2,)]
     wan.check(elections=1)
+
+
+def test_leader_whose_large_packets_are_dropped_is_replaced(wan):
+    leader, *followers = wan.start(**LINK)
+    if leader.machine.run(["tc", "qdisc", "add", "dev", "tun0", "root", "tbf", "rate", "100mbit", "burst", "1300", "limit", "200000"], check=False).returncode:
+        pytest.skip("needs the queueing discipline tbf")
+    client = Client(leader, "queue")
+    client.write(5000)
+    client.close()
+    wait_until(wan.elections, "an election", timeout=30)
+    followers[0].write("INSERT INTO t VALUES(1)")
+    leader.kill()  # its large responses are dropped too

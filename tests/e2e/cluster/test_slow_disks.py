@@ -3,11 +3,12 @@ import time
 
 import pytest
 from pages_hosts import SHORT_LEASE, empty_site  # noqa: F401
+from traffic import repeating
 from wan import SLOW_MS, every_variant, unmixed_variants, variant, wan  # noqa: F401
 
 
 @every_variant
-@pytest.mark.parametrize("sync_ms", [SLOW_MS, 300])
+@pytest.mark.parametrize("sync_ms", [SLOW_MS, 300, 2600])
 def test_leader_with_a_slow_disk_hands_over(wan, variant, sync_ms):
     leader, *followers = wan.start(sync_ms=0, rtt_ms=2)
     with wan.steady_writes():
@@ -18,6 +19,17 @@ def test_leader_with_a_slow_disk_hands_over(wan, variant, sync_ms):
     assert followers[0].one("SELECT count(*) FROM t") == len(wan.clients)
     if variant != "leases":  # a lease holder's disk delays every write
         assert min(wan.durations()[-4:]) < sync_ms / 1000
+
+
+def test_queued_writes_are_accepted_during_a_handover(wan):
+    leader, *followers = wan.start(sync_ms=0, rtt_ms=80)
+    with repeating(*(wan.client(node, "queue").write for node in wan.nodes), pause=0.02):
+        leader.disk.set(300)
+        wan.wait_leader(*followers)
+    for node in wan.nodes:
+        wan.client(node, "queue&wait").write()
+    wan.check(elections=1)
+    assert leader.one("SELECT count(*) FROM t") == len(wan.durations())
 
 
 @every_variant

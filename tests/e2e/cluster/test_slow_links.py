@@ -147,6 +147,19 @@ def test_forwarded_backup_beside_small_requests(wan, link):
     assert min(len(backup), wan.net.delivered_bytes(leader, follower) - before) > 5 * MB
 
 
+def test_large_forwarded_write_overtakes_a_forwarded_backup(wan):
+    leader, follower, _ = wan.start(rtt_ms=20, mbit=10)
+    fill(wan, leader, 8 * MB)
+    before = wan.net.delivered_bytes(leader, follower)
+    finish = background(wan.client(follower, "timeout=120s").request, "/db/backup")
+    wait_until(lambda: wan.net.delivered_bytes(leader, follower) > before + MB, "the backup to be under way")
+    wan.client(follower).write(40 * KB)
+    delivered = wan.net.delivered_bytes(leader, follower) - before
+    finish()
+    wan.check()
+    assert delivered < 4 * MB
+
+
 @every_variant
 @every_transfer_link
 def test_join_by_snapshot_beside_small_requests(wan, link):

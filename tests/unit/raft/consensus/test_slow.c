@@ -113,6 +113,20 @@ static void only_a_disk_behind_the_majority_lags(void **state)
     assert_int_equal(raft_disk(m->r).lagging_syncs, 0);
 }
 
+static void a_single_sync_shows_a_slow_disk(void **state)
+{
+    struct raft_options o = machine_options("a");
+    struct machine m;
+
+    (void)state;
+    machine_open_with(&m, &o, NULL);
+    machine_bootstrap(&m, "a b c");
+    m.now += SLOW_SYNC_MS;
+    machine_sync(&m);
+    assert_int_equal(raft_disk(m.r).sync_ms, SLOW_SYNC_MS);
+    machine_close(&m);
+}
+
 static void a_transfer_waits_for_pending_writes_to_commit(void **state)
 {
     struct machine *m = *state;
@@ -201,6 +215,7 @@ int main(void)
         TEST(a_read_round_overtakes_entries),
         TEST(an_overtaken_append_does_not_lower_the_leaders_commit_index),
         TEST(only_a_disk_behind_the_majority_lags),
+        cmocka_unit_test(a_single_sync_shows_a_slow_disk),
         TEST(a_transfer_waits_for_pending_writes_to_commit),
         TEST(a_transfer_lasts_while_the_successor_catches_up),
         TEST(a_transfer_to_any_voter_follows_the_priorities),
