@@ -564,16 +564,17 @@ static const struct link *catalog_oldest_kept(const struct catalog_chain *h,
         const struct link *l = &h->links[i];
 
         if (l->kind == LINK_BASE && l->whole && ++bases >= keep->bases &&
-            catalog_is_old(l, &since, now_ns))
+            catalog_is_old(l, &since, now_ns) &&
+            (!keep->base_sum || l->sum == keep->base_sum))
             return l;
         if (i > 0) catalog_lapse_add(&since, l);
     }
     return NULL;
 }
 
-void catalog_expire(const struct catalog *c, const struct catalog_chain *own,
-                    const struct catalog_keep *keep, uint64_t now_ns,
-                    bool (*drop)(void *arg, const struct link *l), void *arg)
+uint64_t catalog_expire(const struct catalog *c, const struct catalog_chain *own,
+                        const struct catalog_keep *keep, uint64_t now_ns,
+                        bool (*drop)(void *arg, const struct link *l), void *arg)
 {
     const struct link *kept = catalog_oldest_kept(own, keep, now_ns);
 
@@ -588,8 +589,9 @@ void catalog_expire(const struct catalog *c, const struct catalog_chain *own,
         }
         for (const struct link *l = c->links + c->chained; l < c->links + c->n; l++)
             if (l->history == h.links->history && l->number < before && !drop(arg, l))
-                return;
+                return kept->sum;
         for (const struct link *l = h.links; l < h.links + h.n && l->number < before; l++)
-            if (!drop(arg, l)) return;
+            if (!drop(arg, l)) return kept->sum;
     }
+    return kept ? kept->sum : 0;
 }

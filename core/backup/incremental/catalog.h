@@ -82,12 +82,13 @@ struct catalog_keep {
     uint64_t for_ns;    /* all moments that are not older; 0: none for their age */
     uint64_t bases;     /* and all since so many bases, at least 1 */
     uint64_t rested_ns; /* the history has not grown for so long, by a monotonic clock */
+    uint64_t base_sum;  /* if not 0: all, unless this base may be the oldest kept */
 };
 
 /* Calls drop() for what who writes the history own may remove, the oldest of each history
- * first, until that says false. */
-void catalog_expire(const struct catalog *c, const struct catalog_chain *own,
-                    const struct catalog_keep *keep, uint64_t now_ns,
-                    bool (*drop)(void *arg, const struct link *l), void *arg);
+ * first, until that says false.  Returns the checksum of the oldest kept base; 0: all is kept. */
+uint64_t catalog_expire(const struct catalog *c, const struct catalog_chain *own,
+                        const struct catalog_keep *keep, uint64_t now_ns,
+                        bool (*drop)(void *arg, const struct link *l), void *arg);
 
 #endif

@@ -63,6 +63,7 @@ struct incremental {
     uint64_t
         vouched_sum; /* the link of it that it has written, or compared with its log */
     uint64_t damaged_sum; /* one that it could not read */
+    uint64_t kept_sum;    /* the base before which everything has expired; 0 = none */
     struct image_job job;
     struct past_mark job_mark; /* at which its image was begun */
     uint64_t job_began_ns;
@@ -633,21 +634,25 @@ static bool incremental_remove(void *arg, const struct link *l)
     return m->n < REMOVED_AT_LEAST || chore_now_ns() < m->until_ns;
 }
 
-static enum err incremental_expire(struct incremental *k, struct why *why)
+/* While an image is in progress or failing, a listed base may be corrupt and must not displace a
+ * good one. So only a settled round expires more, and the others continue its deletions. */
+static enum err incremental_expire(struct incremental *k, bool settled, struct why *why)
 {
     const struct archive_config *c = k->r->config;
     struct catalog_keep keep = {.for_ns = (uint64_t)c->keep_for_ns,
-                                .bases = c->keep_bases};
+                                .bases = c->keep_bases,
+                                .base_sum = settled ? 0 : k->kept_sum};
     struct removal m = {.k = k,
                         .until_ns = chore_now_ns() + (uint64_t)c->interval_ns / 2};
 
+    if (!settled && !k->kept_sum) return ERR_OK;
     if (k->end_sum != catalog_last(&k->chain)->sum) {
         k->end_sum = catalog_last(&k->chain)->sum;
         k->end_seen_ns = chore_now_ns();
     }
     keep.rested_ns = chore_now_ns() - k->end_seen_ns;
-    catalog_expire(&k->catalog, &k->chain, &keep, k->mark.time_ns, incremental_remove,
-                   &m);
+    k->kept_sum = catalog_expire(&k->catalog, &k->chain, &keep, k->mark.time_ns,
+                                 incremental_remove, &m);
     incremental_say_removed(&m);
     if (m.n > 0) catalog_forget_removed(&k->catalog);
     if (!m.why.code) return ERR_OK;
@@ -681,8 +686,11 @@ static enum err incremental_round(struct uploader_round *r, struct why *why)
     if (!e && k->mark.changed_index > 0) {
         e = incremental_go_on(k, why);
         if (!e) r->index = catalog_last(&k->chain)->to;
-        /* A listed base may yet fail its read-back, and must not displace a good one. */
-        if (!e && k->job.step == IMAGE_IDLE) e = incremental_expire(k, why);
+        /* Every round that adds objects also deletes, or expired ones would pile up. */
+        if (!e)
+            e = incremental_expire(k, k->job.step == IMAGE_IDLE, why);
+        else if (e != ERR_NOT_LEADER && r->bytes > 0 && k->listed_term)
+            (void)incremental_expire(k, false, &(struct why){0});
     }
     if (e) k->listed_term = 0;
     if (!e && r->bytes == 0)

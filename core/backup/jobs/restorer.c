@@ -139,8 +139,16 @@ static enum err restorer_fetch(struct restorer *r, struct why *why)
     e = r->config.mode == ARCHIVE_FULL ? full_fetch(f, why) : incremental_fetch(f, why);
     if (e && encryption_last_fault(f->store)) f->mistaken = true;
     text_duration(timeout, limit_ns);
-    if (e == ERR_TIMEOUT && chore_now_ns() - began_ns >= (uint64_t)limit_ns)
-        (void)err_wrap(why, e, "not done within the \"timeout\" of %s", timeout);
+    if (e == ERR_TIMEOUT && chore_now_ns() - began_ns >= (uint64_t)limit_ns) {
+        const struct why cause = *why;
+
+        /* Released text: programs match it, also when no timeout is set. */
+        (void)why_set(
+            why, e, "not done within the \"timeout\" of %s: %s%s", timeout, cause.text,
+            r->config.timeout_ns ? ""
+                                 : " (no \"timeout\" is set: the limit applies to a "
+                                   "silent store, not to the whole restore)");
+    }
     return e ? err_wrap(why, e, "%s", f->where) : ERR_OK;
 }
 

@@ -12,7 +12,7 @@ import pytest
 
 import conftest
 from buckets import S3, S3Double, s3_error
-from conftest import BRISK, wait_until
+from conftest import BRISK, Answer, wait_until
 from test_history import Backup, Link, Model
 
 ALWAYS_A_BASE = {"base_interval": "1ns", "keep_for": "0s", "keep_bases": 1}
@@ -245,6 +245,35 @@ def test_logs_continue_while_old_objects_are_deleted(node, backup):
     assert "PUT" in methods[deletes[0]:deletes[-1]]
 
 
+@pytest.mark.parametrize("next_base", ["slow", "refused", "corrupt"])
+def test_deletions_continue_when_bases_run_back_to_back(node, backup, next_base):
+    model = Model().begin(node.start(*backup.flags), backup)
+    backup.write(model, node, 20)
+    old, good = set(backup.links()), backup.hold("PUT", "base")
+    node.restart("-auto-backup", backup.config(**ALWAYS_A_BASE))
+    good.wait()
+    backup.write(model, node, 1)
+    if next_base == "slow":
+        backup.hold("PUT", "base")
+
+    def answer(q, pass_on):
+        time.sleep(0.03 * (q.method == "DELETE"))
+        if q.path.endswith(".base") and not q.path.endswith(good.name):
+            if (next_base, q.method) == ("refused", "PUT"):
+                return s3_error(400, "Refused")
+            if (next_base, q.method) == ("corrupt", "GET"):
+                got = pass_on()
+                return Answer(got.status, got.headers, bytes(len(got.body)))
+        return backup.answer(q, pass_on)
+    backup.bucket.fault = answer
+    good.release()
+    wait_until(lambda: model.write(node) or not old & set(backup.links()), "the deletions")
+    backup.write(model, node)
+    assert backup.has(good.name) and node.log().count("has a new base") <= 2
+    if next_base != "corrupt":
+        assert backup.restore() == model.rows
+
+
 # --- which chain is restored -----------------------------------------------------------------
 
 
@@ -329,4 +358,6 @@ def test_without_a_timeout_only_silence_ends_a_restore(make_node, directory):
         nodes = [make_node().launch(*flags) for flags in (slow, silent, limited)]
         assert nodes[0].wait_ready().query("SELECT * FROM t") == [[42]]
         assert nodes[1].wait_end() == 1 and "no byte came or went for 30000 ms" in nodes[1].log()
+        assert 'not done within the "timeout" of 30s: ' in nodes[1].log() and 'no "timeout" is set' in nodes[1].log()
         assert nodes[2].wait_end() == 1 and 'not done within the "timeout" of 2s' in nodes[2].log()
+        assert 'no "timeout" is set' not in nodes[2].log()

@@ -157,7 +157,7 @@ static void assert_dropped(const struct catalog *c, uint64_t for_s, uint64_t bas
 
     buf_init(&dropped, 0);
     assert_true(catalog_next(c, &own));
-    catalog_expire(c, &own, &(struct catalog_keep){for_s * S, bases, 3 * S}, 110 * S,
+    catalog_expire(c, &own, &(struct catalog_keep){for_s * S, bases, 3 * S, 0}, 110 * S,
                    note, &dropped);
     buf_append_u8(&dropped, 0);
     assert_string_equal((char *)dropped.data, expected);
@@ -235,7 +235,7 @@ static bool count(void *n, const struct link *l)
 /* How many objects go, if a week is kept and the clock shows the time of the last? */
 static int expired(const struct catalog *c, uint64_t rested_s)
 {
-    const struct catalog_keep keep = {7 * DAY * S, 2, rested_s * S};
+    const struct catalog_keep keep = {7 * DAY * S, 2, rested_s * S, 0};
     struct catalog_chain own = {0};
     int n = 0;
 
