@@ -184,6 +184,14 @@ static void flags_append_quoted(struct buf *out, const char *s)
     buf_append_u8(out, '"');
 }
 
+/* Such as 0.5 or 500m. */
+static bool flags_has_fraction_or_unit(const char *value)
+{
+    const size_t digits = strspn(value, "0123456789");
+
+    return digits > 0 && strspn(value + digits, ".kKmMgG") > 0;
+}
+
 static enum flags_end flags_refuse_value(struct buf *text, const struct flag *f,
                                          const char *value, enum reading why)
 {
@@ -195,6 +203,8 @@ static enum flags_end flags_refuse_value(struct buf *text, const struct flag *f,
     buf_append_str(text, why == READ_RANGE ? ": value out of range" : ": parse error");
     if (f->type == FLAG_DURATION && why != READ_RANGE)
         buf_append_str(text, ", as a time has a unit: 5s, 1m30s, 200ms");
+    if (f->type == FLAG_UINT && why != READ_RANGE && flags_has_fraction_or_unit(value))
+        buf_append_str(text, ", expected a whole number without a unit");
     return FLAGS_WRONG;
 }
 

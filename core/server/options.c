@@ -56,7 +56,7 @@ UINT("skip-entry", skip_entry, "", WORKS, "Mark the log entry with this index as
 TEXT("node-id", node_id, "", WORKS, "Unique ID for this node. If not set, the one stored in the data directory, or else the advertised Raft address"),
 BOOL("fk", fk, "", WORKS, "Enable SQLite foreign key constraints on every connection. Must be the same on all nodes"),
 TEXT("extensions-path", extensions_path, "", WORKS, "Comma-delimited list of SQLite extension files, or directories, zip or tar.gz archives of them, to load"),
-UINT("cpus", cpus, "", WORKS, "Number of CPUs for which threads are started. If not set, the smaller of the CPU affinity and the cgroup's CPU quota. At most 1/32 of the limit on open files"),
+UINT("cpus", cpus, "", WORKS, "Whole number of CPUs for which threads are started; round a fractional quota up. If not set, the smaller of the CPU affinity and the cgroup's CPU quota. At most 1/32 of the limit on open files"),
 INT("db-max-ro-conns", db_max_ro_conns, "256", WORKS, "Maximum number of reads that run at once; others wait. 0 means no limit"),
 TIME("db-max-read-time", db_max_read_time_ns, "10m", WORKS, "Longest time a read may take; db_timeout can only shorten it"),
 UINT("db-max-read-memory", db_max_read_memory, "", WORKS, "Memory limit of one read, in bytes. Its temporary files may use 16 times this, and all reads together 4 times. If not set, the smaller of 268435456 and 1/16 of system memory"),

@@ -81,7 +81,8 @@ static void server_size_threads(struct server *s)
 
     if (size.cores != process_visible_cores())
         logger_info(s->logger, "rqlited",
-                    "threads are sized for %u of %u CPUs, because of %s", size.cores,
+                    "threads are sized for %u %s %u CPUs, because of %s", size.cores,
+                    size.cores < process_visible_cores() ? "of" : "instead of",
                     process_visible_cores(), size.limited_by);
 }
 

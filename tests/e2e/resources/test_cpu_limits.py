@@ -75,6 +75,18 @@ def test_the_flag_overrides_the_quota(node, start, quota):
     assert runtime(node)["GOMAXPROCS"] == 3
 
 
+def test_the_flag_may_exceed_the_visible_cpus(node):
+    visible = len(os.sched_getaffinity(0))
+    node.start("-cpus", str(visible + 1))
+    assert "sized for %d instead of %d CPUs, because of -cpus" % (visible + 1, visible) in node.log()
+
+
+@pytest.mark.parametrize("value", ["0.5", "500m"])
+def test_a_fraction_of_a_cpu_is_refused(node, value):
+    status, _, err = run("-cpus", value, node.data)
+    assert status != 0 and "-cpus: parse error, expected a whole number" in err
+
+
 def test_an_absurd_number_of_cpus_is_refused(node):
     status, _, err = run("-cpus", str(2**32), node.data)
     assert status != 0 and "-cpus must be at most" in err

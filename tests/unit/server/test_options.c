@@ -156,9 +156,9 @@ static void integers_in_every_base(void **state)
         {"18446744073709551615", UINT64_MAX},
         {"0xffffffffffffffff", UINT64_MAX},
     };
-    static const char *const bad[] = {
-        "abc",  "1.5", "",   "+1", "-1",  "_1", "1_", "1__0", "0x",  "0xg1", "0b12",
-        "0o18", "08",  "1 ", " 1", "1e3", "0b", "0o", "0x_",  "--1", "0x1_"};
+    static const char *const bad[] = {"abc", "",     "+1",   "-1",   "_1",  "1_",  "1__0",
+                                      "0x",  "0xg1", "0b12", "0o18", "08",  "1 ",  " 1",
+                                      "1e3", "0b",   "0o",   "0x_",  "--1", "0x1_"};
     char line[200];
 
     (void)state;
@@ -173,6 +173,10 @@ static void integers_in_every_base(void **state)
                  "invalid value \"%s\" for flag -raft-snap: parse error", bad[i]);
         assert_usage_error(line);
     }
+    parse("-raft-snap=1.5", "d");
+    assert_usage_error(
+        "invalid value \"1.5\" for flag -raft-snap: parse error, expected a "
+        "whole number without a unit");
     parse("-raft-snap=18446744073709551616", "d");
     assert_usage_error(
         "invalid value \"18446744073709551616\" for flag -raft-snap: value out of range");
