@@ -8,7 +8,7 @@ import urllib.request
 
 import pytest
 from conftest import VARIANT, free_ports, wait_until
-from directory_hosts import create, export, stored, wiki  # noqa: F401 (fixture)
+from directory_hosts import create, export, shell, stored, stored_on_return, wiki  # noqa: F401 (fixture)
 from pages_hosts import PYTHON, USER, empty_site, site  # noqa: F401 (fixtures)
 
 PRELUDE = """
@@ -50,6 +50,8 @@ open("f", "r+b").close(); commit(); m[:1] = b"2"; libc.syncfs(f.fileno())""",
     "truncated-with-o-append": f'MODE = "ab"{SAVE}',
     "o-append-cleared": """f = open("f", "ab", 0); f.write(bytes(4 << 20)); os.fsync(f.fileno())
 fcntl.fcntl(f, fcntl.F_SETFL, 0); os.pwrite(f.fileno(), b"2", 0); os.fsync(f.fileno())""",
+    "o-append-cleared-and-closed": """f = open("f", "ab", 0); f.write(bytes(100000)); commit()
+fcntl.fcntl(f, fcntl.F_SETFL, 0); os.pwrite(f.fileno(), b"2", 0); f.close(); commit()""",
     "descriptor-in-a-child": 'f = open("f", "wb"); commit()\nif os.fork() == 0: time.sleep(99)\nf.write(b"2"); f.close(); commit()',
     "sync-through-another-name": 'put("f", b"1"); os.link("f", "g"); commit(); fd = os.open("g", os.O_WRONLY); os.write(fd, b"2"); os.fsync(fd)',
     "write-through-a-removed-name": """put("g", b"1"); os.link("g", "f"); fd = os.open("g", os.O_WRONLY); open("g", "r+b").close(); commit()
@@ -69,6 +71,34 @@ def test_a_barrier_has_the_files_content(wiki, name):
 def test_a_commit_includes_what_was_appended_to_an_open_file(wiki, mode):
     script = f'f = open("f", "{mode}", 0)\nfor i in range(10): f.write(bytes([i]) * 100000); commit()'
     assert run_and_crash(create(wiki), script)["f"] == b"".join(bytes([i]) * 100000 for i in range(10))
+
+
+def test_another_process_edits_a_log_that_the_program_has_open(wiki):
+    host = create(wiki).start()
+    worker = host.connect()
+    worker.evaluate(f"(f := open('data/log', 'ab', 0)).write(bytes({4 * MB})), os.fsync(f.fileno())")
+    with open(host / "data/log", "r+b") as log:
+        log.write(b"2")
+    assert stored_on_return(host, worker, "f.write(b'x'), os.fsync(f.fileno())")["log"][:1] == b"2"
+
+
+def test_a_database_stays_protected_after_its_removal_was_refused(wiki):
+    host = create(wiki, "cp app.db other.db").start()
+    shell(host.connect(), "chmod 555 .; ! rm -f other.db 2>/dev/null; chmod 755 .; sync .")
+    (host / "data/other.db").unlink()
+    host.wait_log("a process outside rqlite-run has removed")
+    assert "other.db" in stored(wiki)
+
+
+def test_signals_and_leases_fail_no_truncation_and_no_open(wiki):
+    run_and_crash(create(wiki), """import signal, threading
+put("f", bytes(1 << 20)); commit(); fd = os.open("f", os.O_WRONLY)
+def sync():
+    for _ in range(200): os.fsync(os.open(".", 0))
+thread = threading.Thread(target=sync); thread.start()
+while thread.is_alive(): os.close(os.open("f", os.O_WRONLY | os.O_NONBLOCK))
+signal.signal(signal.SIGALRM, lambda *_: None); signal.setitimer(signal.ITIMER_REAL, .0002, .0002)
+assert not any(libc.ftruncate(fd, ctypes.c_long(1 << 20)) for _ in range(20000))""")
 
 
 def test_a_large_mapped_file_follows_without_a_barrier(wiki):
@@ -108,11 +138,11 @@ for i in range(9999): put("f%d" % i, b"x"); time.sleep(.2)"""
 
 def test_a_synced_log_costs_what_it_gains_and_holes_are_not_read(wiki):
     host = create(wiki)
-    found = run_and_crash(host, f"""log = open("log", "ab", 0); log.write(os.urandom({MB})); os.fsync(log.fileno())
+    found = run_and_crash(host, f"""log = open("log", "ab", 0); log.write(os.urandom({16 * MB})); os.fsync(log.fileno())
 f = os.open("journal", os.O_RDWR | os.O_CREAT); os.ftruncate(f, {32 * MB}); os.fsync(f); before = bytes_read()
 for i in range(20): os.pwrite(f, b"x" * 1000, i * 1000); os.fdatasync(f); log.write(b"x"); os.fsync(log.fileno())
 put("cost", b"%d" % (bytes_read() - before)); commit()""")
-    assert int(found["cost"]) < 8 * MB and found["journal"] == b"x" * 20000 + bytes(32 * MB - 20000)
+    assert int(found["cost"]) < 160 * MB and found["journal"] == b"x" * 20000 + bytes(32 * MB - 20000)
     assert host.log().count("again and again") == 1 and "data/journal is read" in host.log()
 
 
@@ -120,6 +150,14 @@ def test_a_log_without_o_append_gets_a_warning_that_names_the_remedies(wiki):
     host = create(wiki)
     run_and_crash(host, f'f = open("log", "wb", 0); f.write(os.urandom({4 * MB}))\nfor _ in range(40): f.write(b"x"); os.fsync(f.fileno())')
     assert all(host.log().count(text) == 1 for text in ("data/log is read", "O_APPEND", "--exclude"))
+
+
+def test_a_log_that_the_program_inherits_becomes_cheap(wiki):
+    host = create(wiki, f"head -c {4 * MB} /dev/zero > out")
+    with open(host / "data/out", "ab") as out:
+        host.start(PYTHON, "-c", PRELUDE + 'for _ in range(60): os.write(1, b"x"); os.fsync(1)', stdout=out)
+    assert host.process.wait(120) == 0 and "again and again" not in host.log()
+    assert stored(wiki)["out"] == bytes(4 * MB) + b"x" * 60
 
 
 def test_a_program_that_never_reaches_a_barrier_gets_a_warning(wiki):

@@ -54,12 +54,6 @@ bool fd_range_next(struct fd_range *range)
     return true;
 }
 
-bool fd_range_contains(struct fd_range first, int number)
-{
-    while (number >= first.high && fd_range_next(&first)) continue;
-    return number >= first.low && number < first.high;
-}
-
 enum fd_parity { PARITY_EVEN, PARITY_ODD, PARITY_ANY };
 
 static bool fd_range_fits(int number, enum fd_parity parity)

@@ -45,9 +45,9 @@ static const struct filter_call CALLS[] = {
     {SYS_openat2, TRAP_OPEN, {ARG_DIRECTORY, ARG_PATH, ARG_OPEN_HOW, ARG_COUNT}},
     {SYS_pwritev, TRAP_WRITE, {ARG_FD, ARG_VECTOR, ARG_COUNT, ARG_OFFSET}},
     {SYS_pwritev2, TRAP_WRITE, {ARG_FD, ARG_VECTOR, ARG_COUNT, ARG_OFFSET}},
-    {SYS_ftruncate, TRAP_TRUNCATE, {ARG_RESIZED_FD, ARG_OFFSET}},
+    {SYS_ftruncate, TRAP_TRUNCATE, {ARG_FD, ARG_OFFSET}},
     {SYS_truncate, TRAP_TRUNCATE, {ARG_PATH, ARG_OFFSET}},
-    {SYS_fallocate, TRAP_ALLOCATE, {ARG_RESIZED_FD, ARG_FLAGS}},
+    {SYS_fallocate, TRAP_ALLOCATE, {ARG_FD, ARG_FLAGS}},
     {SYS_unlinkat, TRAP_UNLINK, {ARG_DIRECTORY, ARG_PATH, ARG_UNLINK_FLAGS}},
     {SYS_renameat2,
      TRAP_RENAME,
@@ -179,11 +179,8 @@ static bool filter_compile_call(struct filter_program *p, const struct filter_ca
         return false;
     }
     for (size_t i = 0; i < 6; i++) {
-        if (call->arguments[i] == ARG_FD ||
-            (call->arguments[i] == ARG_RESIZED_FD && !range.has_directory))
-            fd = i;
-        if (call->arguments[i] <= ARG_RESIZED_FD || call->arguments[i] >= ARG_DIRECTORY)
-            continue;
+        if (call->arguments[i] == ARG_FD) fd = i;
+        if (call->arguments[i] <= ARG_FD || call->arguments[i] >= ARG_DIRECTORY) continue;
         filter_load_argument(p, i);
         filter_test(p, call->arguments[i], range.has_directory);
     }

@@ -37,7 +37,6 @@ enum trap_type {
 enum argument {
     ARG_UNUSED,
     ARG_FD,
-    ARG_RESIZED_FD, /* with a directory, any descriptor is trapped */
     ARG_SYNCED_FD,
     ARG_OPEN_FLAGS,
     ARG_UNLINK_FLAGS,

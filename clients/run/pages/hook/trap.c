@@ -28,7 +28,6 @@ static void trap_decode(struct trap *trap, const struct seccomp_data *data)
 
         switch (call->arguments[i]) {
         case ARG_FD:
-        case ARG_RESIZED_FD:
         case ARG_SYNCED_FD:
         case ARG_ANY_FD: trap->fd = (int)value; break;
         case ARG_DIRECTORY: trap->paths[n_paths].directory = (int)value; break;

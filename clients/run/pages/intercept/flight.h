@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A rename or rmdir that the kernel is performing for the program [directories#barriers].
+ * A rename or removal that the kernel is performing for the program [directories#barriers].
  * seccomp does not report a call's end, so this infers it.
  *
  * One thread at a time, except for flight_on_trap(). A zeroed flight is inactive.

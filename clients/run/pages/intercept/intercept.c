@@ -199,7 +199,6 @@ static int intercept_dispatch(struct intercept *in, struct trap *trap)
             if ((response = intercept_by_name(in, trap)) != ESTALE) break;
         return response;
     }
-    if (!fd_range_contains(in->range, trap->fd)) return intercept_tree_resize(in, trap);
     if (in->group.n_files > 0) response = intercept_file_descriptor(in, trap);
     return response == UNRELATED && in->barrier ? intercept_tree_descriptor(in, trap)
                                                 : response;

@@ -143,12 +143,17 @@ static int intercept_open(struct intercept *in, const struct trap *trap,
 }
 
 static int intercept_unlink(struct intercept *in, const struct trap *trap,
-                            struct tree_node *node)
+                            const struct place *place, struct tree_node *node)
 {
     struct why why;
 
     if (!node->type || S_ISDIR(node->type) != (trap->type == TRAP_REMOVE_DIRECTORY))
         return CONTINUE;
+    if (place->exists && calls_removal_needs_result(node)) {
+        if (!flight_start(&in->flight, trap, place)) return errno;
+        calls_begin_rename(in->barrier, (struct tree_node *[]){node, NULL}, false);
+        return NO_RESPONSE;
+    }
     return intercept_conclude(in, node, calls_unlink(in->barrier, node, &why), &why);
 }
 
@@ -195,8 +200,7 @@ static int intercept_linked(struct intercept *in, const struct trap *trap,
 
     if (node)
         calls_add_linked_writer(in->barrier, node,
-                                trap->type == TRAP_OPEN ? trap->flags
-                                                        : O_WRONLY | O_TRUNC);
+                                trap->type == TRAP_OPEN ? trap->flags : O_WRONLY);
     return UNRELATED;
 }
 
@@ -215,7 +219,7 @@ static int intercept_locked_at(struct intercept *in, const struct trap *trap,
         return intercept_linked(in, trap, places);
     if (!node) return CONTINUE;
     if (trap->type == TRAP_OPEN) return intercept_open(in, trap, places, node);
-    if (trap->type != TRAP_TRUNCATE) return intercept_unlink(in, trap, node);
+    if (trap->type != TRAP_TRUNCATE) return intercept_unlink(in, trap, places, node);
     return S_ISREG(node->type) ? intercept_resize(in, trap, node, places) : CONTINUE;
 }
 
@@ -291,7 +295,7 @@ static int intercept_locked_descriptor(struct intercept *in, const struct trap *
         calls_add_writer(in->barrier, node, O_RDWR);
         return CONTINUE;
     }
-    if (trap->fd % 2 && fd_range_contains(in->range, trap->fd) && !node->is_excluded &&
+    if (trap->fd % 2 && !node->is_excluded &&
         connections_kind(in->barrier, node) == FILE_DB && !node->is_reported) {
         node->is_reported = true;
         report_warning(
@@ -344,18 +348,6 @@ static bool intercept_is_elsewhere(const struct intercept *in, const struct trap
            !pages_is_inside(text, in->barrier->tree->path) &&
            (S_ISDIR(info->st_mode) || info->st_nlink == 1) && !lstat(text, &named) &&
            outside_is_same_file(&named, info) && !access(in->barrier->tree->path, F_OK);
-}
-
-int intercept_tree_resize(struct intercept *in, const struct trap *trap)
-{
-    char link[TRAP_LINK_MAX];
-    struct stat info;
-
-    trap_fd_link(trap, link);
-    if (stat(link, &info) || info.st_nlink == 0 ||
-        intercept_is_elsewhere(in, trap, &info))
-        return CONTINUE;
-    return intercept_tree_descriptor(in, trap);
 }
 
 struct intercept_msync {

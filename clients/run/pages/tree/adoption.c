@@ -43,7 +43,8 @@ bool adoption_is_empty(struct barrier *b, const struct tree_node *node, bool is_
     if (fd < 0) return false;
     writers_forget(&b->writers);
     bool matches =
-        lseek(fd, 0, SEEK_END) == 0 && writers_exist(&b->writers, fd, false) == is_open;
+        lseek(fd, 0, SEEK_END) == 0 && (tree_is_opening(node->file, barrier_now_ms(b)) ||
+                                        writers_exist(&b->writers, fd, false)) == is_open;
 
     close(fd);
     return matches;

@@ -37,7 +37,7 @@ static bool audit_applies(const struct barrier *b, const struct tree_node *node)
            node->removal != REMOVAL_OUTSIDE && !databases_tracked(b, node) &&
            (!node->file || node->file->state == STATE_UNCHANGED ||
             (file_state_only_appends(node->file->state) &&
-             node->file->intact_bytes == UINT64_MAX));
+             tripwire_intact_bytes(&node->file->wire) > 0));
 }
 
 static bool audit_has_attributes(const struct barrier *b, const struct tree_node *node)

@@ -77,7 +77,7 @@ void barrier_include(struct barrier *b, struct tree_node *node)
 {
     b->unsynced.is_over = true;
     if (!node->file || !rules_hold("synced-file")) return;
-    if (file_state_only_appends(node->file->state)) {
+    if (contents_trusts_appends(b, node)) {
         tree_note(b->tree, node, EVENT_WRITE);
         tree_enqueue_links(b->tree, node, QUEUE_DUE);
     } else {
@@ -89,11 +89,15 @@ void barrier_include_open(struct barrier *b)
 {
     b->unsynced.is_over = true;
     for (enum tree_queue queue = QUEUE_OPEN; queue <= QUEUE_DUE; queue++)
-        for (const struct tree_node *node = TAILQ_FIRST(&b->tree->queues[queue]); node;
-             node = TAILQ_NEXT(node, queued))
-            if (node->file && node->file->state != STATE_WRITABLE &&
-                file_state_changes_in_place(node->file->state) && rules_hold("sync-all"))
-                node->file->intact_bytes = 0;
+        for (struct tree_node *node = TAILQ_FIRST(&b->tree->queues[queue]); node;
+             node = TAILQ_NEXT(node, queued)) {
+            if (!node->file || node->file->state == STATE_WRITABLE ||
+                !file_state_changes_in_place(node->file->state) ||
+                !rules_hold("sync-all"))
+                continue;
+            tree_note(b->tree, node, EVENT_WRITE);
+            tripwire_clear(&node->file->wire);
+        }
 }
 
 static void barrier_begin(void *context)
@@ -192,7 +196,7 @@ static bool barrier_needs_open(const struct barrier *b, const struct tree_node *
         return true;
     if (file->state != STATE_MAPPABLE)
         return file_state_is_written(file->state) && rules_hold("open-file");
-    if (file->was_closed || file->intact_bytes == 0) return true;
+    if (file->was_closed) return true;
     const uint64_t size = node->entry->data.size, cost = MAX(size, MAPPED_FILE_BYTES_MIN);
 
     if (size == 0 || size > b->options.small_bytes || cost > *budget) return false;

@@ -2,10 +2,9 @@
 #include "clients/run/pages/tree/calls.h"
 
 #include <fcntl.h>
-#include <sys/param.h>
-#include <unistd.h>
 
 #include "clients/run/pages/commit/rules.h"
+#include "clients/run/pages/tree/contents.h"
 #include "clients/run/pages/tree/databases.h"
 #include "clients/run/pages/tree/watch.h"
 
@@ -39,43 +38,14 @@ struct tree_node *calls_find(struct barrier *b, const struct stat *directory,
     return node;
 }
 
-/* What follows this size may change, although the file's writers only append. */
-static void calls_cut(struct barrier *b, struct tree_node *node, uint64_t size)
-{
-    if (!rules_hold("cut")) return;
-    node->file->intact_bytes = MIN(node->file->intact_bytes, size);
-    node->file->cutting_until_ms = barrier_now_ms(b) + IN_FLIGHT_MS;
-}
-
 enum verdict calls_empty(struct barrier *b, struct tree_node *node, struct why *why)
 {
-    enum verdict verdict = VERDICT_PASS;
-
+    if (databases_displace(b, node)) barrier_expect_restore(b);
     /* Otherwise a file that is rewritten again and again might only be published empty. */
-    if (databases_displace(b, node))
-        barrier_expect_restore(b);
     else if (node->queue == QUEUE_DUE && !node->is_excluded && !barrier_is_restoring(b) &&
              rules_hold("truncating-open"))
-        verdict = barrier_run(b, why);
-    if (node->file) calls_cut(b, node, 0);
-    return verdict;
-}
-
-/* A writer that has gone must not make a log expensive for as long as it is open. */
-static void calls_forget_closed_writers(struct barrier *b, struct tree_node *node)
-{
-    const struct tree_file *file = node->file;
-
-    if (!node->type || !file_state_changes_in_place(file->state) ||
-        tree_is_opening(file, barrier_now_ms(b)))
-        return;
-    const int fd = tree_open(b->tree, node, O_RDONLY);
-
-    if (fd < 0) return;
-    writers_forget(&b->writers);
-    if (!writers_exist(&b->writers, fd, file_state_may_be_mapped(file->state)))
-        tree_note(b->tree, node, EVENT_NO_WRITER);
-    close(fd);
+        return barrier_run(b, why);
+    return VERDICT_PASS;
 }
 
 void calls_add_writer(struct barrier *b, struct tree_node *node, int flags)
@@ -83,7 +53,7 @@ void calls_add_writer(struct barrier *b, struct tree_node *node, int flags)
     const enum file_event event = file_state_event_of_open(flags);
 
     if (databases_wake(b, node)) return;
-    if (event == EVENT_OPEN_APPEND) calls_forget_closed_writers(b, node);
+    if (node->type) contents_expect_writer(b, node, event);
     tree_note(b->tree, node, rules_hold("open-mode") ? event : EVENT_OPEN_APPEND);
     node->file->opens++;
     node->file->opening_until_ms = barrier_now_ms(b) + IN_FLIGHT_MS;
@@ -92,7 +62,6 @@ void calls_add_writer(struct barrier *b, struct tree_node *node, int flags)
 
 void calls_add_linked_writer(struct barrier *b, struct tree_node *node, int flags)
 {
-    if (flags & O_TRUNC) calls_cut(b, node, 0);
     if (rules_hold("outside-link")) calls_add_writer(b, node, flags);
 }
 
@@ -121,19 +90,22 @@ enum verdict calls_truncate(struct barrier *b, struct tree_node *node, uint64_t 
             &(struct file_op){OP_TRUNCATE, connections_kind(b, node), .offset = size},
             why);
     if (size == 0 && databases_displace(b, node)) barrier_expect_restore(b);
-    calls_cut(b, node, size);
     return VERDICT_PASS;
 }
 
 enum verdict calls_allocate(struct barrier *b, struct tree_node *node, int mode,
                             struct why *why)
 {
-    if (mode & ~FALLOC_FL_KEEP_SIZE)
-        calls_cut(b, node, 0);
-    else if (node->database)
+    if (node->database && !(mode & ~FALLOC_FL_KEEP_SIZE))
         return connections_observe(b, node,
                                    &(struct file_op){OP_ALLOCATE, .kind = FILE_DB}, why);
     return VERDICT_PASS;
+}
+
+bool calls_removal_needs_result(const struct tree_node *node)
+{
+    return S_ISDIR(node->type) ||
+           (node->entry && node->entry->data.type == ENTRY_DATABASE);
 }
 
 enum verdict calls_unlink(struct barrier *b, struct tree_node *node, struct why *why)
@@ -144,8 +116,6 @@ enum verdict calls_unlink(struct barrier *b, struct tree_node *node, struct why 
         verdict = connections_observe(
             b, node, &(struct file_op){OP_UNLINK, .kind = connections_kind(b, node)},
             why);
-    else if (S_ISREG(node->type) && databases_displace(b, node))
-        barrier_expect_restore(b);
     if (verdict == VERDICT_PASS) node->removal = REMOVAL_EXPECTED;
     return verdict;
 }

@@ -31,6 +31,9 @@ enum verdict calls_truncate(struct barrier *b, struct tree_node *node, uint64_t 
 /* fallocate() with this mode. */
 enum verdict calls_allocate(struct barrier *b, struct tree_node *node, int mode,
                             struct why *why);
+/* If the kernel refuses the removal of a database or a directory, it must stay protected against
+ * other processes. So that is announced as a rename without a target, and any other as follows. */
+bool calls_removal_needs_result(const struct tree_node *node);
 enum verdict calls_unlink(struct barrier *b, struct tree_node *node, struct why *why);
 
 /* The nodes are the source and the target. Either may be NULL. Nothing else may use the barrier

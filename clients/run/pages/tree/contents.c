@@ -2,6 +2,7 @@
 #include "clients/run/pages/tree/contents.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <sys/param.h>
 #include <unistd.h>
 
@@ -14,9 +15,12 @@
 enum {
     /* The pause after a large file was read completely. It keeps hashing at a few percent of a CPU. */
     PAUSE_BYTES_PER_MS = 50000,
+    /* A descriptor can lose O_APPEND, so even a log is read completely at a sync or a close,
+     * after this many such pauses. */
+    LOG_PAUSES = 10,
     READ_ATTEMPTS = 3,
     /* Rereading unchanged data faster than this, beyond an allowance, gets a warning. */
-    WASTE_BYTES_PER_MS = 2000,
+    WASTE_BYTES_PER_MS = PAUSE_BYTES_PER_MS / (LOG_PAUSES - 2),
     WASTE_ALLOWED_BYTES = 64 << 20,
     WASTE_ALLOWED_READS = 4
 };
@@ -34,8 +38,6 @@ struct contents_plan {
 struct contents_reading {
     struct barrier *b;
     struct entry *entry;
-    uint32_t witness; /* a block that appending cannot change */
-    bool has_witness_changed;
     uint64_t unchanged_bytes;
 };
 
@@ -64,28 +66,8 @@ static enum err contents_on_block(void *context, const struct page_view *view,
 {
     struct contents_reading *reading = context;
 
-    reading->has_witness_changed |= data && block == reading->witness;
     if (!data) reading->unchanged_bytes += view->page_size;
     return contents_add_block(reading->b, reading->entry, view, block, data, why);
-}
-
-/* Unless the file lags, a change in the block before `from` shows that another process has
- * truncated it. */
-static enum err contents_compare_tail(struct contents_reading *reading,
-                                      const struct page_view *view, uint64_t from,
-                                      bool lags, struct why *why)
-{
-    struct page_map *map = &reading->entry->map;
-    const uint32_t whole = (uint32_t)(from / view->page_size);
-
-    if (!lags && rules_hold("append-witness")) reading->witness = whole;
-    page_map_touch(map, reading->witness);
-    for (uint64_t block = whole + 1ULL; block <= MIN(map->content.pages, view->pages);
-         block++)
-        page_map_touch(map, block);
-    if (page_map_compare(map, view, contents_on_block, reading, why)) return why->code;
-    page_map_accept(map);
-    return ERR_OK;
 }
 
 static enum err contents_compare(struct barrier *b, struct entry *entry,
@@ -93,18 +75,18 @@ static enum err contents_compare(struct barrier *b, struct entry *entry,
                                  struct contents_plan *plan, struct why *why)
 {
     struct contents_reading reading = {b, .entry = entry};
-    struct tree_file *file = entry->node->file;
+    struct page_map *map = &entry->map;
 
-    if (from > 0 && contents_compare_tail(&reading, view, from, plan->lags, why))
-        return why->code;
+    if (from == 0) page_map_touch_all(map);
+    for (uint64_t block = from / view->page_size + 1;
+         from > 0 && block <= map->content.pages; block++)
+        page_map_touch(map, block);
+    if (page_map_compare(map, view, contents_on_block, &reading, why)) return why->code;
+    page_map_accept(map);
     plan->is_partial |= from > 0 && plan->lags;
-    if (from > 0 && !reading.has_witness_changed) return ERR_OK;
-    page_map_touch_all(&entry->map);
-    if (page_map_compare(&entry->map, view, contents_on_block, &reading, why))
-        return why->code;
-    page_map_accept(&entry->map);
+    if (from > 0) return ERR_OK;
     plan->unchanged_bytes += reading.unchanged_bytes;
-    file->full_read_at_ms = barrier_now_ms(b) + view->end / PAUSE_BYTES_PER_MS;
+    entry->node->file->read_all_ms = barrier_now_ms(b);
     return ERR_OK;
 }
 
@@ -221,6 +203,24 @@ static enum err contents_read_link(struct barrier *b, struct tree_node *link,
     return ERR_OK;
 }
 
+static uint64_t contents_next_read_ms(const struct tree_node *node, unsigned pauses)
+{
+    const uint64_t size = node->entry ? node->entry->data.size : 0;
+
+    return node->file->read_all_ms + pauses * size / PAUSE_BYTES_PER_MS;
+}
+
+bool contents_trusts_appends(const struct barrier *b, const struct tree_node *node)
+{
+    return file_state_only_appends(node->file->state) &&
+           barrier_now_ms(b) <= contents_next_read_ms(node, LOG_PAUSES);
+}
+
+static bool contents_is_large(const struct barrier *b, const struct entry *entry)
+{
+    return entry && entry->data.size > b->options.small_bytes;
+}
+
 /*
  * The one exception to the rule: a large file with a writer that may change it in place is read
  * completely only in the background. A part of a database would be useless.
@@ -228,59 +228,117 @@ static enum err contents_read_link(struct barrier *b, struct tree_node *link,
 static bool contents_may_lag(const struct barrier *b, const struct tree_node *node,
                              const struct stat *info)
 {
-    const struct tree_file *file = node->file;
-
-    if (!file_state_changes_in_place(file->state) ||
-        MIN(file->intact_bytes, contents_base(node->entry, info)) <=
-            b->options.small_bytes ||
-        (node->entry->data.type == ENTRY_DATABASE && file->state != STATE_MAPPABLE))
+    if (!contents_base(node->entry, info) || !contents_is_large(b, node->entry) ||
+        (node->entry->data.type == ENTRY_DATABASE && node->file->state != STATE_MAPPABLE))
         return false;
-    return !b->reads_large_files || barrier_now_ms(b) < file->full_read_at_ms ||
+    return !b->reads_large_files || barrier_now_ms(b) < contents_next_read_ms(node, 1) ||
            contents_takes_a_step(b, node->entry, info);
 }
 
-/* Brings the state up to date. Returns true if the file has a writer. */
+static void contents_doubt(struct barrier *b, struct tree_node *node)
+{
+    tree_note(b->tree, node, EVENT_WRITE);
+    tripwire_clear(&node->file->wire);
+}
+
+static void contents_note_no_writer(struct barrier *b, struct tree_node *node)
+{
+    if (file_state_only_appends(node->file->state) &&
+        !(contents_is_large(b, node->entry) && contents_trusts_appends(b, node)))
+        tripwire_clear(&node->file->wire);
+    tree_note(b->tree, node, EVENT_NO_WRITER);
+}
+
+/* Brings the state up to date. Returns true if the file has a writer, or is about to. */
 static bool contents_find_writer(struct barrier *b, struct tree_node *node, int fd,
                                  const struct stat *info)
 {
     struct tree_file *file = node->file;
     /* The kernel does not yet know of an open that is on its way, and a lease could fail it. */
     const bool is_opening = tree_is_opening(file, barrier_now_ms(b));
-    const bool has_writer =
-        (is_opening && !contents_may_lag(b, node, info)) ||
-        writers_exist(&b->writers, fd, file_state_may_be_mapped(file->state));
 
-    if (!has_writer && !is_opening) {
-        tree_note(b->tree, node, EVENT_NO_WRITER);
+    if (!is_opening &&
+        !writers_exist(&b->writers, fd, file_state_may_be_mapped(file->state))) {
+        contents_note_no_writer(b, node);
         return false;
+    }
+    if (is_opening && file->was_closed && file_state_changes_in_place(file->state))
+        contents_doubt(b, node);
+    /* Its writer is still there, so the close that was counted for it was another process's. */
+    if (file->opens == 0 && file_state_only_appends(file->state)) {
+        file->opens = 1;
+        contents_doubt(b, node);
     }
     if (file->state == STATE_UNKNOWN || file->state == STATE_CLOSED)
         tree_note(b->tree, node,
                   databases_page_size(node->entry, fd, (uint64_t)info->st_size)
                       ? EVENT_SQLITE_WRITER
                       : EVENT_ANY_WRITER);
-    if (!file->watch && writers_may_be_hidden(fd)) file->was_closed = true;
     if (!watch_file(b->tree, file, fd)) tree_note(b->tree, node, EVENT_OPEN_MAP);
-    return has_writer;
+    return true;
+}
+
+void contents_expect_writer(struct barrier *b, struct tree_node *node,
+                            enum file_event event)
+{
+    struct tree_file *file = node->file;
+    const bool is_kept =
+        file->state == STATE_UNCHANGED && contents_is_large(b, node->entry);
+    /* A writer that has gone must not make a log expensive for as long as it is open. */
+    const bool asks = event == EVENT_OPEN_APPEND &&
+                      file_state_changes_in_place(file->state) &&
+                      !tree_is_opening(file, barrier_now_ms(b));
+    const int fd = is_kept || asks ? tree_open(b->tree, node, O_RDONLY) : -1;
+
+    if (fd < 0) return;
+    writers_forget(&b->writers);
+    if (is_kept && watch_file(b->tree, file, fd))
+        tripwire_move(&file->wire, fd, node->entry->data.size);
+    if (asks && !writers_exist(&b->writers, fd, file_state_may_be_mapped(file->state)))
+        tree_note(b->tree, node, EVENT_NO_WRITER);
+    close(fd);
 }
 
 static void contents_count_waste(struct barrier *b, struct tree_node *node,
-                                 uint64_t bytes, uint64_t size)
+                                 const struct contents_plan *plan)
 {
-    const uint64_t now_ms = barrier_now_ms(b);
+    const uint64_t now_ms = barrier_now_ms(b), size = node->entry->data.size;
     const uint64_t allowed_ms =
         (WASTE_ALLOWED_BYTES + WASTE_ALLOWED_READS * size) / WASTE_BYTES_PER_MS;
     struct tree_file *file = node->file;
     char path[PATH_MAX];
 
     if (file->waste_until_ms == UINT64_MAX) return;
-    file->waste_until_ms = MAX(file->waste_until_ms, now_ms) + bytes / WASTE_BYTES_PER_MS;
+    file->waste_until_ms =
+        MAX(file->waste_until_ms, now_ms) + plan->unchanged_bytes / WASTE_BYTES_PER_MS;
     if (file->waste_until_ms - now_ms <= allowed_ms) return;
-    file->waste_until_ms = UINT64_MAX;
-    report("warning: %s is read completely again and again, because it may be changed in "
-           "place; if it only grows, have it opened with O_WRONLY and O_APPEND, or else "
-           "consider --exclude",
-           tree_absolute(b->tree, node, path));
+    file->waste_until_ms = 0;
+    /* It may be an inherited log, or have lost its other writers. */
+    if (file_state_changes_in_place(file->state) && !tree_is_opening(file, now_ms) &&
+        writers_only_append(plan->fd)) {
+        tree_note(b->tree, node, EVENT_ONLY_APPENDERS);
+        tripwire_clear(&file->wire);
+        file->opens = 1;
+    } else if (contents_is_large(b, node->entry)) {
+        file->waste_until_ms = UINT64_MAX;
+        report(
+            "warning: %s is read completely again and again, because it may be changed "
+            "in "
+            "place; if it only grows, have it opened with O_WRONLY and O_APPEND, or else "
+            "consider --exclude",
+            tree_absolute(b->tree, node, path));
+    }
+}
+
+static enum err contents_read_names(struct barrier *b, struct tree_node *node,
+                                    struct contents_plan *plan, struct why *why)
+{
+    enum err e = contents_read_name(b, node, plan, why);
+
+    for (struct tree_node *link = node->next_link;
+         !e && link != node && rules_hold("hard-links"); link = link->next_link)
+        e = contents_read_link(b, link, plan, why);
+    return e;
 }
 
 static enum err contents_read_file(struct barrier *b, struct tree_node *node,
@@ -289,20 +347,26 @@ static enum err contents_read_file(struct barrier *b, struct tree_node *node,
 {
     struct tree_file *file = node->file;
     const bool in_place = file_state_changes_in_place(file->state);
+    const bool needs_wire = plan->has_writer && (!in_place || (uint64_t)info->st_size >
+                                                                  b->options.small_bytes);
 
-    plan->lags = plan->has_writer && contents_may_lag(b, node, info);
-    plan->from = in_place && !plan->lags ? 0 : file->intact_bytes;
+    plan->from =
+        tripwire_move(&file->wire, plan->fd, needs_wire ? (uint64_t)info->st_size : 0);
+    plan->lags = in_place && plan->from > 0 && contents_may_lag(b, node, info);
+    if (in_place && !plan->lags) plan->from = 0;
     if (plan->lags && b->reads_large_files)
-        b->open_files_at_ms = MIN(b->open_files_at_ms, file->full_read_at_ms);
-    if (plan->lags && MIN(plan->from, node->entry->data.size) >= (uint64_t)info->st_size)
+        b->open_files_at_ms = MIN(b->open_files_at_ms, contents_next_read_ms(node, 1));
+    if (plan->lags && tree_has_stamp(info, node->entry->seen) &&
+        file->state == STATE_MAPPABLE)
         return ERR_OK;
-    if (contents_read_name(b, node, plan, why)) return why->code;
-    for (struct tree_node *link = node->next_link;
-         link != node && rules_hold("hard-links"); link = link->next_link)
-        if (contents_read_link(b, link, plan, why)) return why->code;
-    contents_count_waste(b, node, plan->unchanged_bytes, (uint64_t)info->st_size);
-    if (barrier_now_ms(b) >= file->cutting_until_ms) file->intact_bytes = UINT64_MAX;
+    if (contents_read_names(b, node, plan, why)) {
+        tripwire_clear(&file->wire);
+        return why->code;
+    }
     tree_note(b->tree, node, plan->is_partial ? EVENT_WRITE : EVENT_READ);
+    if (plan->is_partial) return ERR_OK;
+    file->was_closed = file->state == STATE_MAPPABLE && writers_may_be_hidden(plan->fd);
+    contents_count_waste(b, node, plan);
     return ERR_OK;
 }
 

@@ -14,6 +14,11 @@ bool contents_is_current(struct barrier *b, struct tree_node *node,
 /* Reads what the file's state requires, for all its names. No tracker may follow the node. */
 MUST_USE enum err contents_capture(struct barrier *b, struct tree_node *node, int fd,
                                    struct why *why);
+/* The program is about to open a file that exists. */
+void contents_expect_writer(struct barrier *b, struct tree_node *node,
+                            enum file_event event);
+/* May a sync read only the end of the file? */
+bool contents_trusts_appends(const struct barrier *b, const struct tree_node *node);
 /* As page_callback. */
 enum err contents_add_block(struct barrier *b, struct entry *entry,
                             const struct page_view *view, uint32_t block,

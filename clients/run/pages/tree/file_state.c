@@ -74,6 +74,7 @@ enum file_state file_state_next(enum file_state state, enum file_event event)
     case EVENT_NO_WRITER: return state == STATE_UNCHANGED ? state : STATE_CLOSED;
     case EVENT_ANY_WRITER: return has_no_known_writer ? STATE_MAPPABLE_WRITTEN : state;
     case EVENT_SQLITE_WRITER: return has_no_known_writer ? STATE_WRITTEN : state;
+    case EVENT_ONLY_APPENDERS: return STATE_APPENDED;
     case EVENT_READ: return file_state_after_read(state);
     default: return STATE_UNKNOWN;
     }

@@ -36,6 +36,7 @@ enum file_event {
     EVENT_NO_WRITER,
     EVENT_ANY_WRITER,
     EVENT_SQLITE_WRITER,
+    EVENT_ONLY_APPENDERS,
 
     EVENT_READ, /* after that result, all that may differ was read */
     FILE_EVENTS

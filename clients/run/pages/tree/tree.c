@@ -225,6 +225,7 @@ static void tree_index_inode(struct tree *tree, struct tree_node *node)
 
 static void tree_unwatch_file(struct tree *tree, struct tree_file *file)
 {
+    tripwire_clear(&file->wire);
     if (!file->watch) return;
     map_remove(&tree->file_by_watch, &file->watch, sizeof file->watch);
     inotify_rm_watch(tree->inotify, file->watch);
@@ -296,7 +297,7 @@ void tree_note(struct tree *tree, struct tree_node *node, enum file_event event)
     /* The next state no longer says where its writers could write. */
     if (event == EVENT_NO_WRITER && file_state_changes_in_place(file->state) &&
         rules_hold("closed-file"))
-        file->intact_bytes = 0;
+        tripwire_clear(&file->wire);
     file->state = file_state_next(file->state, event);
     if (file->state != STATE_UNCHANGED) return;
     tree_unwatch_file(tree, file);
@@ -307,7 +308,7 @@ void tree_note(struct tree *tree, struct tree_node *node, enum file_event event)
 void tree_doubt(struct tree *tree, struct tree_node *node)
 {
     tree_note(tree, node, EVENT_WRITE);
-    node->file->intact_bytes = 0;
+    tripwire_clear(&node->file->wire);
     tree_enqueue_links(tree, node, QUEUE_DUE);
 }
 
@@ -320,7 +321,6 @@ void tree_settle(struct tree *tree, struct tree_node *node)
 {
     tree_note(tree, node, EVENT_NO_WRITER);
     tree_note(tree, node, EVENT_READ);
-    node->file->intact_bytes = UINT64_MAX;
 }
 
 void tree_enqueue_links(struct tree *tree, struct tree_node *node, enum tree_queue queue)

@@ -16,6 +16,7 @@
 #include <sys/stat.h>
 
 #include "clients/run/pages/tree/file_state.h"
+#include "clients/run/pages/tree/tripwire.h"
 #include "core/base/map.h"
 
 /* Where a standby keeps what is not in its place, at the top of the directory. */
@@ -52,12 +53,11 @@ struct tree_file {
      * on its way through the kernel. */
     uint32_t opens;
     uint64_t opening_until_ms;
-    /* Apart from what `state` allows, it has the cluster's bytes up to here. Until that
-     * time, a truncation may still be on its way. */
-    uint64_t intact_bytes, cutting_until_ms;
+    /* Up to there, it has the cluster's bytes, apart from what `state` allows. If it is not set,
+     * all of the file must be read. */
+    struct tripwire wire;
 
-    uint64_t
-        full_read_at_ms; /* a large file with a writer is not read again before this */
+    uint64_t read_all_ms;    /* when it was last read completely */
     uint64_t waste_until_ms; /* for the warning about repeated reads */
 };
 

@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <linux/magic.h>
 #include <signal.h>
 #include <stdio.h>
@@ -17,6 +18,11 @@
 #include "clients/run/pages/commit/rules.h"
 #include "clients/run/pages/tree/mappings.h"
 #include "clients/run/pages/tree/tree.h"
+
+enum {
+    TEXT_BYTES = 512,
+    FIELDS_BEFORE_START = 20 /* in /proc/PID/stat, from the state */
+};
 
 void writers_forget(struct writers *w)
 {
@@ -36,51 +42,136 @@ static void writers_add(struct writers *w, uint64_t inode)
     w->inodes[w->n++] = inode;
 }
 
-static void writers_on_mapping(void *context, const struct mapping *mapping)
+struct writers_scan {
+    struct writers *found;
+    bool with_descriptors;
+    uint64_t log; /* unless 0, descriptors that only append to this inode are not added */
+    bool has_appender; /* there is such a descriptor */
+    int process;       /* its directory in /proc */
+};
+
+/* The permissions of a link in /proc/PID/fd or map_files are the file's access mode. */
+static mode_t writers_access(int directory, const char *name)
 {
     struct stat info;
 
-    if (!mapping->is_writable) return;
-    writers_add(context, mapping->inode);
-    if (!lstat(mapping->path, &info)) writers_add(context, info.st_ino);
+    return !fstatat(directory, name, &info, AT_SYMLINK_NOFOLLOW) && S_ISLNK(info.st_mode)
+               ? info.st_mode & (S_IRUSR | S_IWUSR)
+               : 0;
 }
 
-static void writers_scan_descriptors(struct writers *w, int fd)
+static void writers_on_mapping(void *context, const struct mapping *mapping)
 {
+    const struct writers_scan *scan = context;
+    struct stat info;
+    char name[64];
+
+    /* mprotect() can make it writable. */
+    snprintf(name, sizeof name, "map_files/%" PRIx64 "-%" PRIx64, mapping->start,
+             mapping->end);
+    if (!mapping->is_writable && !(writers_access(scan->process, name) & S_IWUSR)) return;
+    writers_add(scan->found, mapping->inode);
+    if (!lstat(mapping->path, &info)) writers_add(scan->found, info.st_ino);
+}
+
+static bool writers_read_text(int process, const char *name, char out[TEXT_BYTES])
+{
+    const int fd = openat(process, name, O_RDONLY | O_CLOEXEC);
+    const ssize_t len = fd < 0 ? -1 : read(fd, out, TEXT_BYTES - 1);
+
+    if (fd >= 0) close(fd);
+    out[len > 0 ? len : 0] = 0;
+    return len > 0;
+}
+
+static bool writers_appends(int process, const char *descriptor)
+{
+    char name[NAME_MAX + 8], text[TEXT_BYTES];
+
+    snprintf(name, sizeof name, "fdinfo/%s", descriptor);
+    const char *flags =
+        writers_read_text(process, name, text) ? strstr(text, "flags:") : NULL;
+
+    return flags && file_state_event_of_open((int)strtol(flags + strlen("flags:"), NULL,
+                                                         8)) == EVENT_OPEN_APPEND;
+}
+
+static void writers_scan_descriptors(struct writers_scan *scan)
+{
+    const int fd = openat(scan->process, "fd", O_RDONLY | O_CLOEXEC);
     DIR *listing = fd < 0 ? NULL : fdopendir(fd);
     struct stat info;
 
     if (!listing) return;
-    /* The permissions of a link there are the descriptor's access mode. */
-    for (const struct dirent *link; (link = readdir(listing));)
-        if (!fstatat(fd, link->d_name, &info, AT_SYMLINK_NOFOLLOW) &&
-            S_ISLNK(info.st_mode) && info.st_mode & S_IWUSR &&
-            !fstatat(fd, link->d_name, &info, 0) && S_ISREG(info.st_mode))
-            writers_add(w, info.st_ino);
+    for (const struct dirent *link; (link = readdir(listing));) {
+        if (!(writers_access(fd, link->d_name) & S_IWUSR) ||
+            fstatat(fd, link->d_name, &info, 0) || !S_ISREG(info.st_mode))
+            continue;
+        if (info.st_ino == scan->log && writers_appends(scan->process, link->d_name))
+            scan->has_appender = true;
+        else
+            writers_add(scan->found, info.st_ino);
+    }
     closedir(listing);
 }
 
-/* A process that the launcher may not inspect cannot be the program. */
-static void writers_scan(struct writers *w, bool with_descriptors)
+/* In clock ticks since the boot, or 0. */
+static uint64_t writers_start_time(int process, const char *stat_file)
 {
-    DIR *processes = opendir("/proc");
-    char path[NAME_MAX + 8];
+    char text[TEXT_BYTES];
+    const char *at =
+        writers_read_text(process, stat_file, text) ? strrchr(text, ')') : NULL;
 
-    w->scanned = with_descriptors ? SCANNED_DESCRIPTORS : SCANNED_MAPPINGS;
+    for (int field = 0; at && field < FIELDS_BEFORE_START; field++)
+        at = strchr(at + 1, ' ');
+    return at ? strtoull(at, NULL, 10) : 0;
+}
+
+/* The program is no older than the launcher, and the launcher may inspect it. */
+static void writers_scan(struct writers_scan *scan)
+{
+    const uint64_t since =
+        scan->log ? 0 : writers_start_time(AT_FDCWD, "/proc/self/stat");
+    DIR *processes = opendir("/proc");
+    struct writers *w = scan->found;
+
+    w->scanned = scan->with_descriptors ? SCANNED_DESCRIPTORS : SCANNED_MAPPINGS;
     if (!processes) return;
     for (const struct dirent *process; (process = readdir(processes));) {
-        if (process->d_name[0] < '1' || process->d_name[0] > '9') continue;
-        /* A process maps a file before it closes it. */
-        snprintf(path, sizeof path, "%s/fd", process->d_name);
-        if (with_descriptors)
-            writers_scan_descriptors(
-                w, openat(dirfd(processes), path, O_RDONLY | O_CLOEXEC));
-        snprintf(path, sizeof path, "%s/maps", process->d_name);
-        mappings_each_shared(openat(dirfd(processes), path, O_RDONLY | O_CLOEXEC),
-                             writers_on_mapping, w);
+        if (process->d_name[0] < '1' || process->d_name[0] > '9' ||
+            (scan->process =
+                 openat(dirfd(processes), process->d_name, O_PATH | O_CLOEXEC)) < 0)
+            continue;
+        if (writers_start_time(scan->process, "stat") >= since) {
+            /* A process maps a file before it closes it. */
+            if (scan->with_descriptors) writers_scan_descriptors(scan);
+            mappings_each_shared(openat(scan->process, "maps", O_RDONLY | O_CLOEXEC),
+                                 writers_on_mapping, scan);
+        }
+        close(scan->process);
     }
     closedir(processes);
     if (w->n) qsort(w->inodes, w->n, sizeof *w->inodes, writers_compare);
+}
+
+static bool writers_has(const struct writers *w, uint64_t inode)
+{
+    return w->n && bsearch(&inode, w->inodes, w->n, sizeof inode, writers_compare);
+}
+
+bool writers_only_append(int fd)
+{
+    struct writers others = {0};
+    struct stat info;
+
+    if (fstat(fd, &info)) return false;
+    struct writers_scan scan = {&others, true, .log = info.st_ino};
+
+    writers_scan(&scan);
+    const bool has_others = writers_has(&others, info.st_ino);
+
+    writers_forget(&others);
+    return scan.has_appender && !has_others;
 }
 
 /* Returns 0 if the kernel grants a read lease, EAGAIN if the file has a writer, or another error. */
@@ -119,9 +210,7 @@ bool writers_exist(struct writers *w, int fd, bool may_be_mapped)
         result = writers_try_lease_as_owner(fd, info.st_uid);
     if (result == EAGAIN) return true;
     if (!result && !(may_be_mapped && writers_may_be_hidden(fd))) return false;
-    const uint64_t inode = info.st_ino;
-
     if (w->scanned < (result ? SCANNED_DESCRIPTORS : SCANNED_MAPPINGS))
-        writers_scan(w, result);
-    return w->n && bsearch(&inode, w->inodes, w->n, sizeof inode, writers_compare);
+        writers_scan(&(struct writers_scan){w, .with_descriptors = result});
+    return writers_has(w, info.st_ino);
 }

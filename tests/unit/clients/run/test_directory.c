@@ -69,11 +69,10 @@ static void a_seed_passes_where_leases_are_refused(void **state)
 static void each_broken_rule_is_caught(void **state)
 {
     static const char *const RULES[] = {
-        "rounds",          "undo",        "open-file",  "mapped-file",
-        "closed-file",     "synced-file", "sync-all",   "lag",
-        "open-mode",       "opening",     "cut",        "append-witness",
-        "truncating-open", "hard-links",  "file-watch", "outside-close",
-        "outside-link"};
+        "rounds",      "undo",        "open-file",     "mapped-file",
+        "closed-file", "synced-file", "sync-all",      "lag",
+        "open-mode",   "opening",     "tripwire",      "truncating-open",
+        "hard-links",  "file-watch",  "outside-close", "outside-link"};
 
     (void)state;
     for (size_t i = 0; i < sizeof RULES / sizeof *RULES; i++)
@@ -212,7 +211,8 @@ static void no_event_hides_a_write(void **state)
                 assert_true(file_state_is_written(to));
             if (to == STATE_UNCHANGED)
                 assert_true(from == to || (from == STATE_CLOSED && event == EVENT_READ));
-            if (file_state_changes_in_place(from) && event != EVENT_NO_WRITER)
+            if (file_state_changes_in_place(from) && event != EVENT_NO_WRITER &&
+                event != EVENT_ONLY_APPENDERS)
                 assert_true(file_state_changes_in_place(to));
         }
 }

@@ -54,19 +54,6 @@ int program_open(struct model *m, const char *path, int flags)
     return open(path, flags, 0644);
 }
 
-void program_truncate(struct model *m, int fd, off_t size)
-{
-    struct tree_node *node = program_find_descriptor(m, fd);
-    struct why why;
-
-    model_log("truncate descriptor %d to %d", fd, (int)size);
-    if (node)
-        EXPECT(calls_truncate(&m->owner->barrier, node, (uint64_t)size, &why) ==
-               VERDICT_PASS);
-    program_continue(m);
-    EXPECT(!ftruncate(fd, size));
-}
-
 void program_rename(struct model *m, const char *from, const char *to, unsigned flags)
 {
     struct stat source, target = {0};
@@ -90,6 +77,11 @@ void program_remove(struct model *m, const char *path)
     calls_enter(&m->owner->barrier);
     struct tree_node *node = program_find(m, path, false);
 
+    if (node && node->type && calls_removal_needs_result(node)) {
+        calls_begin_rename(&m->owner->barrier, (struct tree_node *[]){node, NULL}, false);
+        calls_end_rename(&m->owner->barrier, !remove(path));
+        return;
+    }
     if (node && node->type)
         EXPECT(calls_unlink(&m->owner->barrier, node, &why) == VERDICT_PASS);
     program_continue(m);

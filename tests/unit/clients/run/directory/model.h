@@ -114,7 +114,6 @@ void model_take_over(struct model *m);
 
 /* The program's calls. They return what the system call does. */
 int program_open(struct model *m, const char *path, int flags);
-void program_truncate(struct model *m, int fd, off_t size);
 void program_rename(struct model *m, const char *from, const char *to, unsigned flags);
 void program_remove(struct model *m, const char *path);
 void program_sync(struct model *m, int fd);

@@ -201,9 +201,8 @@ static void step_store(struct model *m)
 
     if (!h->inode || (h->flags & O_ACCMODE) != O_RDWR) return;
     if (!h->mapping)
-        h->mapping =
-            mmap(NULL, FILE_BYTES_MAX, PROT_READ | PROT_WRITE, MAP_SHARED, h->fd, 0);
-    EXPECT(h->mapping != MAP_FAILED);
+        h->mapping = mmap(NULL, FILE_BYTES_MAX, PROT_READ, MAP_SHARED, h->fd, 0);
+    EXPECT(!mprotect(h->mapping, FILE_BYTES_MAX, PROT_READ | PROT_WRITE));
     const off_t size = h->fd < 0 ? 0 : program_size(h->fd);
     const unsigned at = size ? model_below(m, (unsigned)size) : 0;
     int ends[2];
@@ -214,6 +213,7 @@ static void step_store(struct model *m)
     if (read(ends[0], h->mapping + at, 1) == 1) program_note_edit(m, h->inode);
     close(ends[0]);
     close(ends[1]);
+    EXPECT(!mprotect(h->mapping, FILE_BYTES_MAX, PROT_READ));
     if (h->fd < 0 || model_below(m, 4)) return;
     model_log("close descriptor %d, and keep its mapping", h->fd);
     close(h->fd);
@@ -224,9 +224,11 @@ static void step_truncate(struct model *m)
 {
     const struct handle *h = program_handle(m);
 
-    if (program_has_descriptor(h))
-        program_truncate(m, h->fd,
-                         model_below(m, 2) ? model_below(m, FILE_BYTES_MAX) : 0);
+    const off_t size = model_below(m, 2) ? model_below(m, FILE_BYTES_MAX) : 0;
+
+    if (!program_has_descriptor(h)) return;
+    model_log("truncate descriptor %d to %d", h->fd, (int)size);
+    EXPECT(!ftruncate(h->fd, size));
 }
 
 static void step_put(struct model *m)
