@@ -38,7 +38,6 @@ LINK_pgo    := $(LINK_release)
 # See deploy/build/dist.mk.
 OPT_cross   := $(OPT_release)
 LINK_cross  := $(LINK_release)
-OPT_cov     := -O0 --coverage
 # Our own SQLite, where the build has its sources (see below).
 SQLITE_LIB = $(if $(wildcard build/sqlite/sqlite3.c),$(or $(SQLITE_OUT),build/sqlite)/libsqlite3.a)
 FLAGS    := -std=c17 -D_GNU_SOURCE -g -fno-omit-frame-pointer -pthread $(OPT_$(VARIANT)) \
