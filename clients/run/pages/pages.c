@@ -219,7 +219,7 @@ enum err pages_main(const struct pages_options *options, int *status, struct why
                  : options->n_paths ? basename(options->paths[0])
                                     : "");
     if (*options->command && options->http &&
-        monitor_serve(options->http, options->lease_ms, why))
+        monitor_serve(options->http, options->lease_ms, options->directory.path, why))
         return why->code;
     enum err e = pages_start(&app, status, why);
 

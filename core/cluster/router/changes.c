@@ -372,7 +372,9 @@ static void changes_rows_done(struct request *q)
 
 static void changes_ask_rows(struct follower *f)
 {
-    changes_beat(f, f->sent_ms);
+    /* A client takes that message for the start of a snapshot, so none precedes a refusal. */
+    if (!state_obstacle(node_state(f->hub->router->node), ACCESS_BACKUP_LOCAL))
+        changes_beat(f, f->sent_ms);
     f->busy = true;
     f->rows.base.kind = REQUEST_BACKUP;
     f->rows.base.from_node = f->rows.base.no_leader = f->rows.placed = true;

@@ -184,7 +184,7 @@ def test_http_shows_the_owner_the_standby_and_refused_writes(site):
     assert [get(port, path)[0] for path in ("/owner", "/live", "/other") for port in ports] == [200, 503, 200, 200, 404, 404]
     assert get(ports[0], "/owner", "HEAD") == (200, "") and "cannot listen" in site.host().run("true", flags=["--http", f"127.0.0.1:{ports[0]}"], status=125).stderr
     assert worker.evaluate("os.system('rm app.db 2>/dev/null')") != 0
-    assert metrics(ports[0]) == {"owner": 1, "audit_differences_total": 0, "healthy": 1, "standby": 0, "standby_lag_seconds": 0, "commits_total": 1, "refused_writes_total": 1,
+    assert metrics(ports[0]) == {"owner": 1, "healthy": 1, "standby": 0, "standby_lag_seconds": 0, "commits_total": 1, "refused_writes_total": 1,
                                  "program_starts_total": 1}
     with contextlib.ExitStack() as stack:
         for _ in range(300):

@@ -467,6 +467,17 @@ def test_following_goes_on_in_the_middle_of_an_entry_and_a_snapshot_begins_anew(
         assert line + take(1) == ["insert %d t n=0 x=0" % c, "whole %d" % c]
 
 
+def test_a_node_that_still_applies_its_log_announces_no_snapshot(cluster, follow):
+    cluster.start(3)
+    written(cluster.leader(), "CREATE TABLE t AS WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 2000000) SELECT max(i) n FROM n")
+    cluster.wait_same("SELECT count(*) FROM t")
+    for node in cluster.nodes:
+        node.kill()
+    for node in cluster.nodes:
+        node.launch()
+    assert [line.split()[0] for line in follow(cluster.nodes, "snapshot")(3)] == ["snapshot", "insert", "ready"]
+
+
 def test_following_finds_the_node_that_has_the_changes(cluster, follow):
     small, none, large = (cluster.add("-changes-max-size", str(size)) for size in (1 << 20, 0, 1 << 26))
     a, b = written(small, "CREATE TABLE t(n, x)"), written(small, many(500))

@@ -37,6 +37,7 @@ void monitor_health(bool is_healthy);
 void monitor_lease(uint64_t until_ms);
 
 /* Serves /owner, /live and /metrics from a thread, until the process exits. */
-MUST_USE enum err monitor_serve(const char *address, int64_t lease_ms, struct why *why);
+MUST_USE enum err monitor_serve(const char *address, int64_t lease_ms, bool has_directory,
+                                struct why *why);
 
 #endif

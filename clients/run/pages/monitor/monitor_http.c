@@ -19,6 +19,7 @@ enum { CONNECTIONS_MAX = 64, HEADER_BYTES_MAX = 8192, TIMEOUT_S = 60 };
 struct monitor_server {
     struct event_base *base;
     uint64_t lease_ms;
+    bool has_directory;
     /* The latest connections. Each holds a reference, so it can be closed if still open. */
     struct bufferevent *connections[CONNECTIONS_MAX];
     size_t n_accepted;
@@ -117,8 +118,10 @@ static void monitor_on_metrics(struct evhttp_request *request, void *context)
          "Changes in the directory that only the audit noticed.",
          (double)state.counters[MONITOR_AUDIT_DIFFERENCES]}};
 
-    for (size_t i = 0; evhttp_request_get_command(request) != EVHTTP_REQ_HEAD &&
-                       i < sizeof metrics / sizeof *metrics;
+    /* The last one is only for a directory. */
+    const size_t n = sizeof metrics / sizeof *metrics - !server->has_directory;
+
+    for (size_t i = 0; evhttp_request_get_command(request) != EVHTTP_REQ_HEAD && i < n;
          i++)
         monitor_add_metric(evhttp_request_get_output_buffer(request), state.application,
                            metrics[i].name, metrics[i].help, metrics[i].value);
@@ -149,7 +152,8 @@ static enum err monitor_check_host(const char *host, struct why *why)
     return ERR_OK;
 }
 
-enum err monitor_serve(const char *address, int64_t lease_ms, struct why *why)
+enum err monitor_serve(const char *address, int64_t lease_ms, bool has_directory,
+                       struct why *why)
 {
     static struct monitor_server server;
     struct hostport parts;
@@ -165,6 +169,7 @@ enum err monitor_serve(const char *address, int64_t lease_ms, struct why *why)
     if (*host && monitor_check_host(host, why)) return why->code;
     event_set_log_callback(monitor_ignore_log);
     server.lease_ms = (uint64_t)lease_ms;
+    server.has_directory = has_directory;
     struct evhttp *http =
         (server.base = event_base_new()) ? evhttp_new(server.base) : NULL;
 
