@@ -331,6 +331,11 @@ bool router_has_leader(struct router *router, struct why *why)
     return !f->no_leader;
 }
 
+bool router_expects_leader(struct router *router, struct why *why)
+{
+    return router_has_leader(router, why);
+}
+
 bool router_has_older_nodes(struct router *router, uint32_t rules)
 {
     (void)router, (void)rules;
