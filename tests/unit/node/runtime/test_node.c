@@ -581,8 +581,11 @@ static void who_may_have_been_deposed_answers_no_weak_read(void **state)
     assert_int_equal(a->done, 0);
     pthread_mutex_unlock(&a->lock);
     from(&o, "3",
-         (struct raft_message){
-             .type = RAFT_MSG_APPEND_REPLY, .term = 3, .accepted = true, .match = 3});
+         (struct raft_message){.type = RAFT_MSG_APPEND_REPLY,
+                               .term = 3,
+                               .accepted = true,
+                               .match = 2,
+                               .read = 1});
     assert_int_equal(asked_wait(a), ERR_OK);
     asked_free(a);
     one_end(&o);
