@@ -154,4 +154,4 @@ def test_incremental_backup_works_where_conditions_get_400(s3, config, make_node
     path = config(s3, mode="incremental")
     back_up_rows(make_node(), path, 3)
     assert make_node().start("-auto-restore", path).one("SELECT count(*) FROM t") == 3
-    assert sum("if-none-match" in headers for _, _, headers in s3.seen) == 1
+    assert sum("if-none-match" in headers for _, _, headers in s3.seen) == 2  # once for bases, and once for logs
