@@ -145,7 +145,7 @@ BAD = {
     "a hello of zeros": (PREFACE + frame(HELLO, bytes(40)), "."),
     "a hello cut within its name": (PREFACE + frame(HELLO, hello()[HEADER:][:18] + struct.pack("<H", 200) + b"abcdef"), "."),
     "a name with control characters": (PREFACE + hello(name=b"\x1b[31mred\n[rqlited] forged"), "."),
-    "a version of the future": (PREFACE + hello(low=7, high=9), r"protocol versions 7 to 9 of test and 1 to 1 of .* have nothing in common"),
+    "a version of the future": (PREFACE + hello(low=7, high=9), r"protocol versions 7 to 9 of test and 1 to 2 of .* have nothing in common"),
     "a version of nobody": (PREFACE + hello(low=2, high=1), "."),
     "no class": (PREFACE + hello(kind=0), "."),
     "an unknown class": (PREFACE + hello(kind=77), "."),

@@ -348,7 +348,7 @@ def test_a_retry_does_not_depend_on_unused_temp_tables(db):
 @pytest.mark.parametrize("sql, rows", [("BEGIN; INSERT INTO n VALUES(1); COMMIT", 2), ("INSERT INTO n VALUES(1); INSERT INTO n VALUES(2)", 3),
                                        ("DELETE FROM n", 1)])
 def test_a_retry_of_a_request_that_found_a_loss_changes_nothing(db, sql, rows):
-    db.run("CREATE TABLE n AS SELECT 0", "CREATE TEMP TABLE t(a)")
+    db.run("CREATE TABLE n AS SELECT 0", "CREATE TEMP TABLE t(a)", "INSERT INTO t VALUES(1)")
     db.node.restart()
     db.send(sql)
     db.retry()
