@@ -54,6 +54,7 @@ struct stage {
     struct sim *w;
     const struct fault *fault;
     struct host *members[HOSTS];
+    const struct host *successor; /* of the first leader */
     size_t n_members;
     uint64_t elections; /* of the run, when the fault began */
     bool may_hand_over;
@@ -150,6 +151,22 @@ static void check_request(const struct stage *s, const struct op *o)
                      s->fault->name, kind, o->id, o->host->id, bound_us(s, o) / MS);
 }
 
+/* The preferred voter may have been unable to take over at first, as while it awaited a verdict of
+ * the slow leader. A successor that then hands over to it makes no needless change. */
+static void excuse_second_handover(struct stage *s)
+{
+    const struct host *leader = sim_leader(s->w);
+    const uint64_t elections = s->w->stats.elections - s->elections;
+
+    if (leader == NULL || !s->may_hand_over) return;
+    if (elections == 1) s->successor = leader;
+    if (elections == 2 && s->successor && leader->priority > s->successor->priority &&
+        leader->sync_us <= majority_sync_us(s)) {
+        s->elections++;
+        s->successor = leader;
+    }
+}
+
 static void check_progress(struct stage *s)
 {
     struct sim *w = s->w;
@@ -157,6 +174,7 @@ static void check_progress(struct stage *s)
     for (size_t i = 0; i < s->n_members; i++)
         if (!s->members[i]->up)
             sim_violated(w, "%s: %s has exited", s->fault->name, s->members[i]->id);
+    excuse_second_handover(s);
     if (w->stats.elections - s->elections > s->may_hand_over ||
         (!s->may_hand_over && sim_leader(w) == NULL))
         sim_violated(w, "%s: a needless change of leader", s->fault->name);
