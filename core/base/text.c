@@ -350,6 +350,15 @@ size_t text_real(char out[TEXT_REAL_MAX], double v)
     return n;
 }
 
+bool text_is_near(const char *name, const char *word, int edits)
+{
+    while (*name && !strncasecmp(name, word, 1)) name++, word++;
+    if (!*name && !*word) return true;
+    return edits > 0 && ((*name && text_is_near(name + 1, word, edits - 1)) ||
+                         (*word && text_is_near(name, word + 1, edits - 1)) ||
+                         (*name && *word && text_is_near(name + 1, word + 1, edits - 1)));
+}
+
 bool text_is_plain(const char *text)
 {
     const uint8_t *p = (const uint8_t *)text, *end = p + strlen(text);

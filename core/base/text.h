@@ -41,6 +41,10 @@ void text_brief(char out[TEXT_BRIEF_MAX], const char *text);
 /* UTF-8 without control characters?  Then it stands as it is in lines and in JSON. */
 bool text_is_plain(const char *text);
 
+/* Whether at most so many inserted, deleted or replaced characters make the two equal, ignoring
+ * case. The cost is exponential in `edits`. */
+bool text_is_near(const char *name, const char *word, int edits);
+
 /* Does it begin with the byte-order mark of UTF-16, as what PowerShell's ">" has written? */
 bool text_is_utf16(const void *text, size_t n);
 /* Such a text in UTF-8, without its mark; out has room for 3 bytes for each 2.  False: it has

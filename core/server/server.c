@@ -189,6 +189,8 @@ enum err server_load_certificates(struct server *s, struct why *why)
                     "enabling node-to-node encryption with cert: %s, key: %s%s",
                     node.cert, node.key, text);
     }
+    s->status.certificates = (struct certificates){s->http_tls, s->node_tls};
+    certificates_check(&s->status.certificates, NULL);
     return ERR_OK;
 }
 
@@ -761,6 +763,20 @@ static bool server_wait_for_end(struct server *s, int timeout_ms)
     return fds[0].revents || fds[1].revents;
 }
 
+/* The same, and it checks the certificates meanwhile. A negative timeout is none. */
+static bool server_watch(struct server *s, int timeout_ms)
+{
+    enum { CHECK_MS = 2000 };
+
+    while (s->http_tls || s->node_tls) {
+        certificates_check(&s->status.certificates, node_state(s->node));
+        if (timeout_ms >= 0 && timeout_ms <= CHECK_MS) break;
+        if (server_wait_for_end(s, CHECK_MS)) return true;
+        if (timeout_ms > 0) timeout_ms -= CHECK_MS;
+    }
+    return server_wait_for_end(s, timeout_ms);
+}
+
 static bool server_has_failed(struct server *s)
 {
     uint64_t n;
@@ -789,13 +805,13 @@ enum err server_run(struct server *s, struct why *why)
 
     for (int ms = 0; ms < READY_WAIT_MS && !ended; ms += 50) {
         if (state_wait_ready(node_state(s->node), 50)) break;
-        ended = server_wait_for_end(s, 0);
+        ended = server_watch(s, 0);
     }
     if (!ended) {
         signals_started(s->signals);
         s->serving = true;
         server_announce(s);
-        while (!server_wait_for_end(s, server_come_back(s))) continue;
+        while (!server_watch(s, server_come_back(s))) continue;
     }
     notify_send("STOPPING=1\nSTATUS=stopping");
     if (!server_has_failed(s)) return ERR_OK;

@@ -197,6 +197,7 @@ void status_add(void *source, struct doc *root)
     discover_status(s->discover, root);
     otlp_status(s->otlp, root);
     cdc_status(s->cdc, root);
+    certificates_status(&s->certificates, root);
     if (!atomic_load(&s->open)) return;
     if (*s->upgrade_warning)
         doc_add_text(doc_add_object(root, "upgrade"), "warning", s->upgrade_warning);

@@ -8,6 +8,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "core/server/certificates.h"
+
 struct cdc;
 struct discover;
 struct doc;
@@ -24,8 +26,9 @@ struct status_source {
     struct discover *discover; /* NULL without -disco-mode */
     struct uploader *uploader; /* may be NULL, as the next */
     struct restorer *restorer;
-    struct cdc *cdc;             /* NULL without -cdc-config */
-    struct otlp *otlp;           /* NULL without -otlp-endpoint */
+    struct cdc *cdc;   /* NULL without -cdc-config */
+    struct otlp *otlp; /* NULL without -otlp-endpoint */
+    struct certificates certificates;
     const char *raft_bound;      /* where the Raft port really is */
     const char *upgrade_warning; /* "" if there is none */
     uint64_t started_wall_ns, started_mono_ns;

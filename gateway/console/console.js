@@ -851,7 +851,8 @@ async function restore() {
 
 const tabs = [...document.querySelectorAll('[role=tab]')];
 const nameOf = tab => tab.id.slice(4);
-const loaders = {schema: loadSchema, activity: () => Activity.poll(true), nodes: loadNodes, status: loadStatus};
+const loaders = {schema: loadSchema, activity: () => Activity.poll(true), applications: () => Applications.poll(true),
+  nodes: loadNodes, status: loadStatus};
 let current = 'query', maySeeNode = true;
 
 function select(name, focus) {
@@ -869,11 +870,11 @@ function select(name, focus) {
 }
 
 function onTabKey(e) {
-  const i = tabs.indexOf(e.target);
-  const to = {ArrowRight: i + 1, ArrowLeft: i - 1, Home: 0, End: tabs.length - 1}[e.key];
+  const shown = tabs.filter(t => !t.hidden), i = shown.indexOf(e.target);
+  const to = {ArrowRight: i + 1, ArrowLeft: i - 1, Home: 0, End: shown.length - 1}[e.key];
   if (to === undefined) return;
   e.preventDefault();
-  select(nameOf(tabs[(to + tabs.length) % tabs.length]), true);
+  select(nameOf(shown[(to + shown.length) % shown.length]), true);
 }
 
 /* --- putting it together ---------------------------------------------------------------------- */

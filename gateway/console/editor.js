@@ -1,4 +1,4 @@
-/* Colours and completion for the text area [console#the-editor].  It stays a text area, with the browser's undo and selection:
+/* Colours and completion for the text area [console#web-console].  It stays a text area, with the browser's undo and selection:
  * its letters are transparent, and a coloured copy lies behind them. */
 'use strict';
 
@@ -22,6 +22,7 @@ const Editor = {
       // A statement for each, as that of a broken view fails.
       const columns = tables.length ? await results(tables.map(t => 'SELECT name FROM pragma_table_xinfo(' + quoteText(t) + ')')) : [];
       if (lesson !== this.lessons) return;
+      Applications.offer(tables);
       this.names = namesOf(tables.map((t, i) => [t, rows(columns[i]).flat()]), rows(functions).flat());
     } catch {
       return;

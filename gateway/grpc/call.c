@@ -36,6 +36,22 @@ static const char *grpc_message_of(struct grpc_call *c, const char *text)
     return c->short_message;
 }
 
+/* Only after a recovery, and only for a client that has proved a password or needs none. */
+static struct http_header *grpc_add_lineage(struct grpc_call *c, struct http_header *t)
+{
+    const struct lineage lineage = router_lineage(backend_of(c->x)->router);
+    const bool split = router_is_split(backend_of(c->x)->router);
+
+    if (!lineage.recoveries && !split && !c->replaced) return t;
+    if (!c->x->proved && !(auth_everybody(c->x->thread->gateway->options.auth) &
+                           (AUTH_QUERY | AUTH_EXECUTE)))
+        return t;
+    lineage_format(c->lineage, lineage);
+    *t++ = (struct http_header){LINEAGE_HEADER, c->lineage};
+    if (split) *t++ = (struct http_header){"rqlite-split", "1"};
+    return t;
+}
+
 /* Does not touch the arena once the call has expired, since it may still be busy. */
 void grpc_set_trailers(struct grpc_call *c, struct grpc_status status)
 {
@@ -58,6 +74,7 @@ void grpc_set_trailers(struct grpc_call *c, struct grpc_status status)
     }
     if (router_leader_address(backend_of(c->x)->router, c->leader))
         *t++ = (struct http_header){"rqlite-leader", c->leader};
+    t = grpc_add_lineage(c, t);
     c->x->trailers = c->trailers;
     c->x->n_trailers = (size_t)(t - c->trailers);
     c->x->outcome = grpc_status_to_http(status.code);

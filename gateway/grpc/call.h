@@ -11,6 +11,7 @@
 #ifndef GATEWAY_GRPC_CALL_H
 #define GATEWAY_GRPC_CALL_H
 
+#include "core/base/lineage.h"
 #include "gateway/common/backend.h"
 #include "gateway/grpc/frame.h"
 #include "gateway/grpc/status.h"
@@ -28,6 +29,7 @@ struct grpc_call {
     size_t buffered_max;              /* peak of request.body while the client streams */
     bool gzip, admitting, authorized;
     bool busy, expired, finished;
+    bool replaced; /* the client has used a cluster that was recovered from this one */
 
     struct request *request; /* submitted and not yet done, or NULL */
     grpc_callback *on_done;
@@ -39,7 +41,8 @@ struct grpc_call {
 
     struct http_stream *stream; /* from the first grpc_send() */
     struct mail last;
-    struct http_header trailers[5];
+    struct http_header trailers[7];
+    char lineage[LINEAGE_TEXT_BYTES];
     char code_text[4], sqlite_text[12], leader[REQUEST_ADDR_MAX];
     char short_message[128]; /* for grpc-message when the arena is exhausted */
 };

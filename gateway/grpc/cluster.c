@@ -144,13 +144,63 @@ void grpc_step_down(struct grpc_call *c)
     grpc_submit(c, &q->base, grpc_membership_done);
 }
 
+static void grpc_put_health(struct buf *out, struct router *router, bool in_full)
+{
+    enum {
+        HEALTH_VOTERS = 1,
+        HEALTH_SPARE,
+        HEALTH_UNAVAILABLE,
+        HEALTH_SPLIT,
+        HEALTH_EXPIRY,
+        HEALTH_EXPIRY_NODE,
+        HEALTH_WRONG_CLOCKS,
+        HEALTH_TIME
+    };
+    enum { VOTER_ID = 1, VOTER_FULL, VOTER_LASTING };
+    struct node_vitals v;
+
+    router_vitals(router, &v);
+    grpc_put_number(out, HEALTH_TIME, (uint64_t)v.time_unix_ms);
+    if (!in_full) return;
+    grpc_put_number(out, HEALTH_VOTERS, v.voters);
+    grpc_put_number(
+        out, HEALTH_SPARE, /* a sint32 */
+        (uint64_t)(v.spare_voters < 0 ? -2 * v.spare_voters - 1 : 2 * v.spare_voters));
+    grpc_put_number(out, HEALTH_SPLIT, v.split);
+    grpc_put_number(out, HEALTH_EXPIRY, (uint64_t)v.expiry_unix);
+    for (const struct vitals_note *n = v.notes; n < v.notes + v.n_notes; n++) {
+        if (n->flags & VITALS_EXPIRES_FIRST)
+            grpc_put_string(out, HEALTH_EXPIRY_NODE, n->id);
+        if (n->flags & VITALS_WRONG_CLOCK)
+            grpc_put_string(out, HEALTH_WRONG_CLOCKS, n->id);
+        if (!(n->flags & VITALS_UNAVAILABLE)) continue;
+        size_t voter = grpc_field_open(out, HEALTH_UNAVAILABLE);
+
+        grpc_put_string(out, VOTER_ID, n->id);
+        grpc_put_number(out, VOTER_FULL, (n->flags & VITALS_FULL) != 0);
+        grpc_put_number(out, VOTER_LASTING, (n->flags & VITALS_LASTING) != 0);
+        grpc_field_close(out, voter);
+    }
+}
+
 static void grpc_put_identity(struct grpc_call *c, struct buf *out)
 {
-    enum { IDENTITY_CLUSTER = 1, IDENTITY_FREE_BYTES };
+    enum {
+        IDENTITY_CLUSTER = 1,
+        IDENTITY_FREE_BYTES,
+        IDENTITY_HEALTH,
+        IDENTITY_GENERATION
+    };
     const struct request_ready *q = c->state;
+    struct router *router = backend_of(c->x)->router;
 
     grpc_put_number(out, IDENTITY_CLUSTER, q->cluster_id);
     grpc_put_number(out, IDENTITY_FREE_BYTES, q->free_bytes);
+    grpc_put_number(out, IDENTITY_GENERATION, router_lineage(router).recoveries + 1);
+    size_t health = grpc_field_open(out, IDENTITY_HEALTH);
+
+    grpc_put_health(out, router, c->x->granted & (AUTH_EXECUTE | AUTH_STATUS));
+    grpc_field_close(out, health);
 }
 
 static void grpc_identify_done(struct grpc_call *c)

@@ -32,7 +32,7 @@ static const struct grpc_method methods[] = {
     {"/rqlite.v1.Database/Cancel", &rqlite__v1__cancel_request__descriptor,
      grpc_cancel_activity, METRIC_COUNT, .wants = ACTIVITY_PERMISSIONS, .needs_any = true},
     {"/rqlite.v1.Database/Identify", &rqlite__v1__identify_request__descriptor,
-     grpc_identify, METRIC_COUNT, .needs = AUTH_QUERY},
+     grpc_identify, METRIC_COUNT, .needs = AUTH_QUERY, .wants = AUTH_EXECUTE | AUTH_STATUS},
     {"/rqlite.v1.Cluster/Nodes", &rqlite__v1__nodes_request__descriptor,
      grpc_nodes, METRIC_COUNT, .needs = AUTH_STATUS},
     {"/rqlite.v1.Cluster/Status", &rqlite__v1__status_request__descriptor,
@@ -121,6 +121,15 @@ static enum err grpc_check_origin(const struct grpc_call *c, struct why *why)
                         !(grpc_needs(c) & ~auth_everybody(o->auth)), why);
 }
 
+/* Has the client used a cluster that was recovered from this one? */
+static bool grpc_is_replaced(const struct grpc_call *c)
+{
+    const char *newest = http_header(&c->x->request, LINEAGE_HEADER);
+
+    return newest && lineage_is_older(router_lineage(backend_of(c->x)->router),
+                                      lineage_parse(newest));
+}
+
 /* Check the headers of an authenticated call. The status may borrow from why. */
 static struct grpc_status grpc_check(struct grpc_call *c, struct why *why)
 {
@@ -134,6 +143,8 @@ static struct grpc_status grpc_check(struct grpc_call *c, struct why *why)
     if (grpc_check_origin(c, why))
         return GRPC_STATUS(PERMISSION_DENIED, REJECTED, why->text);
     if (grpc_needs(c) & ~x->granted) return grpc_denied(c);
+    c->replaced = grpc_is_replaced(c);
+    if (c->replaced) return GRPC_STATUS(UNAVAILABLE, NOT_EXECUTED, LINEAGE_REFUSAL);
     c->gzip = encoding && strcmp(encoding, "gzip") == 0;
     if (encoding && !c->gzip && strcmp(encoding, "identity") != 0)
         return GRPC_STATUS(UNIMPLEMENTED, REJECTED,

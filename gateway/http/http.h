@@ -123,7 +123,7 @@ struct http_response {
     int status;
     const char *content_type; /* NULL = none */
     bool bare; /* HTTP/2: omit Content-Length and the headers that every response has */
-    struct http_header headers[8];
+    struct http_header headers[10];
     size_t n_headers;
 };
 

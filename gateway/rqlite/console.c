@@ -22,6 +22,8 @@ struct file {
 static const struct file files[] = {
     FILE_OF("", "text/html; charset=utf-8", console_index_html),
     FILE_OF("static/activity.js", "text/javascript; charset=utf-8", console_activity_js),
+    FILE_OF("static/applications.js", "text/javascript; charset=utf-8",
+            console_applications_js),
     FILE_OF("static/charts.js", "text/javascript; charset=utf-8", console_charts_js),
     FILE_OF("static/console.css", "text/css; charset=utf-8", console_console_css),
     FILE_OF("static/console.js", "text/javascript; charset=utf-8", console_console_js),

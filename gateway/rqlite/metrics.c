@@ -37,6 +37,14 @@ static const struct figure figures[] = {
     {"store.figures.split", "rqlite_replica_split", PROM_GAUGE, "1 on a leader whose voters have diverged with no majority in agreement."},
     {"store.skipped_entries", "rqlite_raft_skipped_entries", PROM_GAUGE, "Log entries that were permanently skipped."},
 
+    {"store.health.voters", "rqlite_cluster_voters", PROM_GAUGE, "Voters in the cluster. This and the next five are absent without a leader."},
+    {"store.health.spare_voters", "rqlite_cluster_spare_voters", PROM_GAUGE, "How many more voters can fail before writes stop."},
+    {"store.health.missing_voters", "rqlite_cluster_missing_voters", PROM_GAUGE, "Voters that do not respond to the leader, or whose disk hangs."},
+    {"store.health.full_voters", "rqlite_cluster_full_voters", PROM_GAUGE, "Voters whose disk or memory is full."},
+    {"store.health.wrong_clocks", "rqlite_cluster_wrong_clocks", PROM_GAUGE, "Members whose clock is more than 5 s from that of the majority of the voters."},
+    {"store.health.certificate_seconds", "rqlite_cluster_certificate_remaining_seconds", PROM_GAUGE, "Time until the first certificate or authority of any member expires, by the majority's clock; absent without TLS."},
+    {"store.health.split", "rqlite_cluster_split", PROM_GAUGE, "1 while nodes from before and after a recovery from quorum loss are both running."},
+
     {"store.raft.voter", "rqlite_raft_voter", PROM_GAUGE, "1 if the node votes, 0 if it is a read replica or not in a cluster."},
     {"store.figures.leader_known", "rqlite_raft_leader_known", PROM_GAUGE, "1 if the node is the leader or knows one."},
     {"store.raft.term", "rqlite_raft_term", PROM_GAUGE, "Raft term."},
@@ -344,6 +352,27 @@ static const char *metrics_doc_text(struct doc *root, const char *path)
     return d && d->type == DOC_TEXT ? d->v.text.s : "";
 }
 
+static void metrics_put_certificates(struct buf *b, const struct doc *list)
+{
+    static const char name[] = "rqlite_tls_certificate_expiry_timestamp_seconds";
+
+    if (!list) return;
+    prom_family(b, name, PROM_GAUGE,
+                "When a certificate or authority that this node has loaded expires.");
+    for (struct doc *d = list->v.kids.first; d; d = d->next) {
+        const struct doc *expires = doc_get(d, "expires_unix");
+        const struct prom_label labels[] = {
+            {"port", metrics_doc_text(d, "port")},
+            {"file", metrics_doc_text(d, "file")},
+            {"subject", metrics_doc_text(d, "subject")},
+            {"fingerprint", metrics_doc_text(d, "fingerprint")},
+        };
+
+        if (expires)
+            prom_int(b, name, labels, sizeof labels / sizeof *labels, expires->v.i);
+    }
+}
+
 static void metrics_put_build(struct buf *b, struct doc *root)
 {
     const struct prom_label labels[] = {
@@ -415,6 +444,7 @@ static void metrics_answer(struct api_call *a)
     metrics_put_build(&body, root);
     metrics_put_figures(&body, root);
     metrics_put_role(&body, root);
+    metrics_put_certificates(&body, doc_get(root, "certificates"));
     metrics_put_peers(&body, json_doc_at(root, "store.figures.peers"), peer_figures);
     if (metrics_text_is(json_doc_at(root, "store.raft.state"), "Leader"))
         metrics_put_peers(&body, json_doc_at(root, "store.read_lease.holders"),

@@ -7,6 +7,7 @@
 
 #include "core/backup/age/keys.h"
 #include "core/base/fields.h"
+#include "core/base/text.h"
 
 enum { RECIPIENT_LEN = 62, RECIPIENTS_EDITS = 2 };
 
@@ -52,15 +53,18 @@ static bool config_holds_key(const struct doc *member)
     return false;
 }
 
-/* Whether at most so many inserted, deleted or replaced characters make the two equal. */
-static bool config_is_near(const char *name, const char *word, int edits)
+/* The value, or one in its list, begins like a public key or names a file. An e-mail address
+ * does not count. */
+static bool config_resembles_key(const struct doc *d)
 {
-    while (*name && !strncasecmp(name, word, 1)) name++, word++;
-    if (!*name && !*word) return true;
-    return edits > 0 &&
-           ((*name && config_is_near(name + 1, word, edits - 1)) ||
-            (*word && config_is_near(name, word + 1, edits - 1)) ||
-            (*name && *word && config_is_near(name + 1, word + 1, edits - 1)));
+    if (d->type == DOC_TEXT)
+        return !strncmp(d->v.text.s, "ssh-", 4) ||
+               (!fnmatch("@(age1*|*/*|*.@(pub|key|txt))", d->v.text.s, FNM_EXTMATCH) &&
+                !strchr(d->v.text.s, '@'));
+    if (d->type < DOC_ARRAY) return false;
+    for (const struct doc *item = d->v.kids.first; item; item = item->next)
+        if (config_resembles_key(item)) return true;
+    return false;
 }
 
 /* "recipient" and "recipients_file" do, but not "recipient_email" or "recipe". */
@@ -68,11 +72,11 @@ static bool config_names_recipients(const struct doc *member)
 {
     return config_key_matches(member, "age_rec[ei]p*") ||
            (config_key_matches(member, "rec[ei]p*") &&
-            (config_is_near(member->key, "recipients", RECIPIENTS_EDITS) ||
-             config_is_near(member->key, "recipient", RECIPIENTS_EDITS) ||
-             config_key_matches(member, "rec[ei]p*n*@(file|path|key|list)?(s)") ||
-             (member->type == DOC_TEXT &&
-              !fnmatch("@(age1|ssh-)*", member->v.text.s, FNM_EXTMATCH))));
+            (text_is_near(member->key, "recipients", RECIPIENTS_EDITS) ||
+             text_is_near(member->key, "recipient", RECIPIENTS_EDITS) ||
+             config_key_matches(member, "rec[ei]p?(s)") ||
+             config_key_matches(member, "*@(file|path|dir|url|from|env|key|pub|list)*") ||
+             config_resembles_key(member)));
 }
 
 /* Keys such as "server_side_encryption", "encrypted_volume" and "age_days" mean something else. */

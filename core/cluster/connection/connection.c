@@ -285,7 +285,8 @@ static bool connection_replan(struct connection *c, enum err code)
     if (stale_schema) output_error(c, CODE_SCHEMA, c->call->request.base.why.text);
     if (stale_schema || code == ERR_LOCKED || !c->state->temp) return true;
     temp_lose(c);
-    if (c->options->retry && b->may_commit) connection_fail_retry(c);
+    if (c->options->retry && b->may_commit && !temp_loss_keeps_plan(c))
+        connection_fail_retry(c);
     return true;
 }
 
@@ -366,6 +367,19 @@ static void connection_finish_commit(struct connection *c, const char *token)
     if (c->group && failed) connection_fail_implicit(c);
 }
 
+static void connection_finish_reach(struct connection *c, const struct why *why)
+{
+    bool spares_sources = reach_finish(c);
+
+    if (why->code && why->code != ERR_UNSUPPORTED) {
+        connection_fail(c, why, c->options->retry);
+        if (c->state->phase == PHASE_OPEN) c->state->phase = PHASE_ABORTED;
+        if (c->opened && *c->state->token) c->abandoned = c->state->token;
+    } else if (!spares_sources && c->options->retry && state_is_autocommit(c->state)) {
+        connection_fail_retry(c);
+    }
+}
+
 static void connection_finish(struct connection *c)
 {
     struct connection_call *call = c->call;
@@ -375,6 +389,10 @@ static void connection_finish(struct connection *c)
     if (q->kind == REQUEST_EXECUTE) blob_unref(call->request.execute.request);
     if (b->action != DO_CLEAN_UP) c->activity_id = q->identity.id;
     c->interrupted |= request_is_interrupted(q);
+    if (b->action == DO_REACH) {
+        connection_finish_reach(c, &q->why);
+        return;
+    }
     /* A function has written in a transaction that seemed to only read. */
     if (b->action == DO_CLEAN_UP && q->why.code == ERR_INVALID) control_fail_aborted(c);
     if (b->action == DO_CLEAN_UP || connection_replan(c, q->why.code)) return;

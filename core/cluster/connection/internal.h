@@ -7,6 +7,7 @@
  *     span.c        which steps share a request
  *     control.c     BEGIN, COMMIT, ROLLBACK and savepoints
  *     temp.c        which steps need the TEMP database, and what follows its loss
+ *     reach.c       whether a write can reach a source of a lost TEMP table
  *     send.c        builds database requests
  *     output.c      turns their results into those of the call
  *     legacy.c      counters during a rolling upgrade
@@ -54,6 +55,7 @@ enum action {
     DO_CONTINUE,
     DO_COMMIT,
     DO_HEARTBEAT,
+    DO_REACH,   /* see reach.c */
     DO_CLEAN_UP /* its outcome does not matter */
 };
 
@@ -94,6 +96,16 @@ struct batch { /* one database request */
     bool incomplete;  /* it took effect, but its results do not show how */
 };
 
+enum { REACH_ROOTS_MAX = 64 }; /* with more sources, every write may reach one */
+
+struct reach {
+    size_t first; /* of the steps that were checked */
+    bool spares_sources;
+    uint64_t missing; /* sources that are not in the schema, and may have a new name */
+    int64_t roots[REACH_ROOTS_MAX];
+    size_t n_roots;
+};
+
 struct connection {
     struct connection_call *call;
     Rqlite__ConnectionState *state;
@@ -102,8 +114,10 @@ struct connection {
 
     struct step *steps;
     size_t n_steps, at;
-    size_t commits_until;  /* no step from here on can commit */
-    size_t attaches_until; /* likewise, for ATTACH */
+    size_t commits_until;   /* no step from here on can commit */
+    size_t attaches_until;  /* likewise, for ATTACH */
+    size_t uses_lost_until; /* likewise, for lost TEMP objects; 0: not computed yet */
+    struct reach *reach;    /* the latest check, or NULL */
     bool creates_temp;
     struct why unbound; /* a parameter error */
 
@@ -178,13 +192,29 @@ void temp_restore_lost(struct connection *c);
 void temp_lose(struct connection *c);
 /* Whether a call that names no TEMP object may be refused or grouped otherwise after a loss. */
 bool temp_loss_changes_plan(const struct connection *c);
-/* True: a step before end has failed, or the current one has succeeded, due to lost objects. */
+/* After a loss: whether the call is still one log entry, which only reach.c may refuse. */
+bool temp_loss_keeps_plan(struct connection *c);
+/* Whether the step is refused unless it spares the sources of the lost tables. */
+bool temp_needs_reach(const struct connection *c, const struct step *s);
+/* True: due to lost objects, a step before end has failed, the current one has succeeded, or
+ * a check is sent first. */
 bool temp_handle_lost(struct connection *c, size_t end);
 void temp_end_transaction(struct connection *c, bool committed);
+
+/* reach.c */
+#define REACH_SCHEMA                                                                     \
+    "SELECT name, rootpage, iif(type = 'view', sql, '') FROM main.sqlite_schema "        \
+    "WHERE type IN ('table', 'view') "                                                   \
+    "UNION ALL VALUES('sqlite_master', 1, ''), ('sqlite_schema', 1, '')"
+void reach_begin(struct connection *c, size_t end);
+void reach_note_row(struct connection *c, const struct db_value *row, size_t n);
+/* Whether the steps are certain to spare the sources. */
+bool reach_finish(struct connection *c);
 
 /* send.c: each sets batch.action. Steps are those from the current one up to end. */
 void send_autocommit(struct connection *c, size_t end, bool atomic);
 void send_entry(struct connection *c, size_t end);
+void send_reach(struct connection *c, size_t end);
 void send_in_transaction(struct connection *c, size_t end);
 void send_commit(struct connection *c);
 void send_rollback(struct connection *c);

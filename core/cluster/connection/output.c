@@ -87,6 +87,8 @@ static bool output_on_row(struct row_sink *sink, const struct db_value *values, 
     c->batch.n_rows++;
     if (output_is_shown(c))
         c->blocked = !c->out->ops->row(output_sink(c), values, n);
+    else if (c->batch.action == DO_REACH)
+        reach_note_row(c, values, n);
     else if (output_role(c, 0) == ROLE_ROWID && n == 1)
         legacy_note_rowid(c, values->u.i);
     else if (output_role(c, 0) == ROLE_PROBE && n == 1)
@@ -153,6 +155,7 @@ static void output_on_failed(struct row_sink *sink, bool read_side, const char *
     if (c->batch.failed || c->batch.action == DO_CLEAN_UP) return;
     c->batch.failed = true;
     c->batch.cancelled = output_is_cancel(sink, text, len);
+    if (c->batch.action == DO_REACH && !c->batch.cancelled) return;
     c->batch.half_done =
         sink->sqlite_code == CODE_MISMATCH || sink->sqlite_code == CODE_TOOBIG;
     if (c->batch.action == DO_COMMIT && c->group) { /* it replaces the steps' results */
@@ -190,7 +193,9 @@ static void output_on_settings(struct row_sink *sink, uint64_t settings)
 {
     struct connection *c = output_of(sink);
 
-    if (c->batch.action == DO_CLEAN_UP || c->call->in->describe) return;
+    if (c->batch.action == DO_CLEAN_UP || c->batch.action == DO_REACH ||
+        c->call->in->describe)
+        return;
     if (c->call->in->no_keys) /* for this request only */
         settings =
             conn_settings_with(settings, CONN_FOREIGN_KEYS,
@@ -211,6 +216,7 @@ static void output_on_counters(struct row_sink *sink, struct db_counted counters
     const struct connection *c = output_of(sink);
     Rqlite__ConnectionState *s = c->state;
 
+    if (c->batch.action == DO_REACH) return;
     s->total_changes = counters.total;
     /* A virtual table's writes at commit overwrite changes(), but an autocommit statement
      * sets it after its commit. */

@@ -53,6 +53,8 @@ static void send_begin(struct connection *c, enum action action, size_t max_stat
     m->conn_settings = s->settings | (in->conn_settings & CONN_DISCARD_TEMP);
     if (c->legacy) return;
     m->conn_settings |= CONN_STATEFUL | (temp_is_kept(c) ? CONN_DISCARD_TEMP : 0);
+    m->conn_settings |= in->conn_settings & CONN_DIALECT;
+    if (action == DO_REACH) return;
     /* Outside a transaction it only detects a loss, which would fail a retry. But an earlier
      * attempt that saw the loss must have sent the same entry, with the same key. */
     if (s->temp &&
@@ -62,7 +64,6 @@ static void send_begin(struct connection *c, enum action action, size_t max_stat
     m->replay = in->replay;
     m->time_ns = in->time_ns;
     m->seed = in->seed;
-    m->conn_settings |= in->conn_settings & CONN_DIALECT;
     send_add_snapshot(c);
     /* An earlier request or attempt may have changed the schema itself. */
     if (action <= DO_OPEN && !c->committed && !c->options->retry && !in->freshness_ns)
@@ -281,6 +282,25 @@ void send_entry(struct connection *c, size_t end)
         for (size_t i = c->at; i < end; i++) send_add_step(c, &c->steps[i]);
     }
     send_request(c, kind);
+}
+
+void send_reach(struct connection *c, size_t end)
+{
+    Rqlite__QueryRequest *m = &c->batch.message;
+
+    send_begin(c, DO_REACH, 1 + end - c->at);
+    /* The latest schema, whatever the client's own reads ask for. */
+    m->level = RQLITE__LEVEL__LINEARIZABLE;
+    m->transaction = true;
+    send_add(c, ROLE_HIDDEN, NULL, STATS_SKIP REACH_SCHEMA);
+    for (size_t i = c->at; i < end; i++) {
+        const struct step *s = &c->steps[i];
+
+        if ((i == c->at || s->class != s[-1].class) && temp_needs_reach(c, s))
+            send_add(c, ROLE_HIDDEN, s->message,
+                     arena_printf(c->arena, STATS_SKIP "EXPLAIN %s", s->message->sql));
+    }
+    send_request(c, REQUEST_QUERY);
 }
 
 /* --- in a transaction ----------------------------------------------------------------- */

@@ -267,9 +267,14 @@ static void temp_note_values(struct connection *c, const struct step *s)
 
     if (!c->creates_temp && temp_live_objects(c).n == 0 && class->verb != SQL_ROLLBACK_TO)
         return;
+    bool redefines =
+        class->verb == SQL_ALTER ||
+        (class->verb == SQL_CREATE && sql_token_names(&class->type, "trigger"));
+
     /* These can restore, rename or fill any table. */
-    if (class->verb == SQL_ROLLBACK_TO || class->verb == SQL_ALTER ||
-        (class->verb == SQL_CREATE && sql_token_names(&class->type, "trigger")) ||
+    if (class->verb == SQL_ROLLBACK_TO ||
+        (redefines && (c->creates_temp || class->temp ||
+                       temp_is_mentioned(temp_live_objects(c), s, false))) ||
         (sql_verb_writes(class->verb) && temp_has_trigger(temp_live_objects(c))))
         c->batch.client_filled = TABLE_SET_ALL;
     else if (sql_verb_writes(class->verb) &&
@@ -296,6 +301,28 @@ void temp_set_next(struct connection *c, Rqlite__TempSchema *next)
     c->state->next_temp = next;
 }
 
+/* The names that the statement may define in a WITH clause. */
+static uint64_t temp_common_tables(const char *sql)
+{
+    const char *end = sql + strlen(sql);
+    uint64_t names = 0;
+
+    for (struct db_token t, last = {.at = ""}; sql_token(&sql, end, &t); last = t)
+        if (sql_token_is(&last, "with") || sql_token_is(&last, "recursive") ||
+            (sql_token_is(&last, ",") && sql_take(&sql, end, "as") &&
+             sql_take(&sql, end, "(")))
+            names |= table_set_of(&t);
+    return names;
+}
+
+/* Whether reach.c would miss the change: it knows sources by name, and only committed triggers. */
+static bool temp_hides_sources(const struct connection *c, const struct step *s)
+{
+    if (s->class->verb == SQL_ALTER) return sql_has_word(s->message->sql, "rename");
+    return c->state->n_lost > 0 && !state_is_autocommit(c->state) &&
+           sql_token_names(&s->class->type, "trigger");
+}
+
 void temp_note_sources(struct connection *c, const struct step *s)
 {
     Rqlite__ConnectionState *state = c->state;
@@ -304,6 +331,8 @@ void temp_note_sources(struct connection *c, const struct step *s)
     state->tables_read |= s->tables;
     temp_note_values(c, s);
     if (!sql_verb_writes(verb)) return;
+    if (state->temp_sources && temp_hides_sources(c, s))
+        state->temp_sources_unknown = true;
     /* The leader cannot resolve a view that is gone. */
     if (verb == SQL_DROP && sql_token_names(&s->class->type, "view") &&
         !temp_spares_main(c, s) &&
@@ -315,6 +344,8 @@ void temp_note_sources(struct connection *c, const struct step *s)
         return;
     }
     state->temp_sources |= table_set_read_by(s->message->sql);
+    state->temp_local_names |= temp_common_tables(s->message->sql);
+    if (s->class->temp) state->temp_local_names |= table_set_of(&s->class->name);
     /* The values may come from the client's own queries. */
     if (verb < SQL_CREATE) state->temp_sources |= state->tables_read;
     c->batch.message.temp_sources = state->temp_sources;
@@ -335,6 +366,8 @@ void temp_lose(struct connection *c)
     s->lost_limit = s->temp ? s->temp->exceeded_limit : 0;
     s->temp = NULL;
     s->loss_reported = false;
+    c->uses_lost_until = 0;
+    c->reach = NULL;
 }
 
 /* True: the statement drops or creates a lost object, which then counts as gone. */
@@ -387,36 +420,14 @@ static bool temp_includes(struct objects all, const char *type)
     return false;
 }
 
-static bool temp_protects(const struct connection *c, struct objects all,
-                          const struct step *s)
-{
-    for (size_t i = 0; i < all.n; i++) {
-        const Rqlite__TempObject *o = all.list[i];
-
-        if (!temp_is_table(o) || o->claimed) continue;
-        /* The client may have read its values from any table, on any connection. */
-        if (temp_holds_client_values(o) && !c->call->lenient_temp_loss) return true;
-        /* After an error, the program may believe that it has filled an empty one. */
-        if ((!o->empty || c->state->loss_reported) &&
-            table_set_has(c->state->temp_sources, &s->class->name))
-            return true;
-    }
-    return false;
-}
-
+/* A client can fill a TEMP table with rows that it read at any time, on any connection, so
+ * the recorded sources are only a guess. */
 static bool temp_may_be_source(const struct connection *c, const struct step *s)
 {
-    return temp_protects(c, temp_lost_objects(c), s) ||
-           temp_protects(c, temp_objects_of(c->state->temp), s);
-}
-
-static bool temp_held_nothing(struct objects all)
-{
-    for (size_t i = 0; i < all.n; i++)
-        if (!all.list[i]->claimed && !all.list[i]->empty &&
-            strcmp(all.list[i]->type, "index") != 0)
-            return false;
-    return true;
+    if (table_set_has(c->state->temp_sources, &s->class->name)) return true;
+    return !c->call->lenient_temp_loss &&
+           (temp_includes(temp_lost_objects(c), "table") ||
+            temp_includes(temp_objects_of(c->state->temp), "table"));
 }
 
 /* The keyword, not the function of that name. */
@@ -465,13 +476,84 @@ static bool temp_interrupts_rebuild(const struct connection *c, const struct ste
          s->class->verb == SQL_ALTER))
         return true;
     if (!discards) return false;
-    if (c->state->lost_limit ||
-        (relied_on && (c->state->loss_reported || !temp_held_nothing(lost))))
-        return true;
+    if (relied_on || c->state->lost_limit) return true;
     while (++s < c->steps + c->n_steps)
         if (temp_is_mentioned(lost, s, false))
             return s->class->verb < SQL_CREATE || !temp_target(lost, s->class);
     return false;
+}
+
+static bool temp_holds_rows(const Rqlite__TempObject *o)
+{
+    return temp_is_table(o) && !o->empty;
+}
+
+static bool temp_any_lost(const struct connection *c,
+                          bool (*test)(const Rqlite__TempObject *))
+{
+    for (size_t i = 0; i < c->state->n_lost; i++)
+        if (!c->state->lost[i]->claimed && test(c->state->lost[i])) return true;
+    return false;
+}
+
+/* Whether a later step names a lost object, other than to drop or create it. */
+static bool temp_is_used_after(struct connection *c, const struct step *s)
+{
+    struct objects lost = temp_lost_objects(c);
+
+    for (size_t end = c->n_steps; !c->uses_lost_until; end--) {
+        const struct step *last = &c->steps[end - 1];
+        bool claims =
+            (last->class->verb == SQL_DROP || last->class->verb == SQL_CREATE) &&
+            temp_target(lost, last->class);
+
+        if (end == 1 || (!claims && temp_is_mentioned(lost, last, false)))
+            c->uses_lost_until = end;
+    }
+    return s + 1 < c->steps + c->uses_lost_until;
+}
+
+/* The one exception to temp_interrupts_rebuild(): the lost tables held only rows of known
+ * sources, and the step changes rows elsewhere. Where that needs the schema, it holds until
+ * reach.c has reported otherwise. */
+static bool temp_is_unrelated(struct connection *c, const struct step *s)
+{
+    const char *sql = s->message->sql;
+
+    if (c->state->temp_sources_unknown || temp_any_lost(c, temp_holds_client_values) ||
+        table_set_has(c->state->temp_sources, &s->class->name) ||
+        s->class->verb == SQL_ALTER || temp_discards_rows(s) || temp_is_used_after(c, s))
+        return false;
+    /* The client may be about to store these rows in the lost table. */
+    if (sql_has_word(sql, "delete") && sql_has_word(sql, "returning")) return false;
+    if (!temp_any_lost(c, temp_holds_rows)) return true;
+    if (c->legacy || !c->call->may_read || temp_is_needed(c, s)) return false;
+    return !c->reach || c->reach->first != c->at || c->reach->spares_sources;
+}
+
+bool temp_needs_reach(const struct connection *c, const struct step *s)
+{
+    return !c->call->in->describe && temp_any_lost(c, temp_holds_rows) &&
+           !temp_spares_main(c, s) && temp_interrupts_rebuild(c, s);
+}
+
+/* Whether the step can change what a later one writes. */
+static bool temp_changes_programs(const struct step *s)
+{
+    return s->class->verb == SQL_PRAGMA || s->class->verb == SQL_CREATE ||
+           s->class->verb == SQL_ATTACH;
+}
+
+bool temp_loss_keeps_plan(struct connection *c)
+{
+    if (c->legacy || c->call->lenient_temp_loss ||
+        (c->n_steps > 1 && !c->call->in->transaction))
+        return false;
+    for (const struct step *s = c->steps; s < c->steps + c->n_steps; s++)
+        if (temp_changes_programs(s) ||
+            (temp_interrupts_rebuild(c, s) && !temp_is_unrelated(c, s)))
+            return false;
+    return true;
 }
 
 static const char *temp_cause_of_loss(struct connection *c)
@@ -486,17 +568,24 @@ static const char *temp_cause_of_loss(struct connection *c)
         (double)c->state->lost_limit / (1 << 20));
 }
 
-static bool temp_refuse(struct connection *c, const struct step *s)
+/* strict: make no exception for an unrelated table. */
+static bool temp_refuse(struct connection *c, const struct step *s, bool strict)
 {
     struct objects lost = temp_lost_objects(c);
     size_t i = 0;
 
     while (i < lost.n && lost.list[i]->claimed) i++;
     if (i == lost.n || sql_verb_is_control(s->class->verb)) return false;
-    if (!temp_is_mentioned(lost, s, false) &&
+    bool names_lost = temp_is_mentioned(lost, s, false);
+
+    if (!names_lost &&
         (temp_spares_main(c, s) ||
-         !(temp_includes(lost, "trigger") || temp_interrupts_rebuild(c, s))))
+         !(temp_includes(lost, "trigger") ||
+           (temp_interrupts_rebuild(c, s) && (strict || !temp_is_unrelated(c, s))))))
         return false;
+    /* A program that ignores the error believes that it has filled the table. */
+    c->state->temp_sources_unknown |=
+        (names_lost && sql_verb_writes(s->class->verb)) || temp_is_used_after(c, s);
     for (size_t k = lost.n, first = i;
          k-- > first;) /* prefer one that the statement names */
         if (temp_is_mentioned((struct objects){&lost.list[k], 1}, s, false)) i = k;
@@ -513,6 +602,7 @@ static bool temp_refuse(struct connection *c, const struct step *s)
 bool temp_handle_lost(struct connection *c, size_t end)
 {
     Rqlite__TempObject **before = c->state->lost;
+    bool needs_reach = false, programs_changed = false;
 
     if (c->state->n_lost == 0) return false;
     for (size_t i = c->at; i < end; i++) {
@@ -528,12 +618,19 @@ bool temp_handle_lost(struct connection *c, size_t end)
             output_success(c);
             return true;
         }
-        if (temp_refuse(c, &c->steps[i])) {
+        bool checks = temp_needs_reach(c, &c->steps[i]);
+
+        if (temp_refuse(c, &c->steps[i], checks && programs_changed)) {
             c->state->lost = before;
             return true;
         }
+        needs_reach |= checks;
+        programs_changed |= temp_changes_programs(&c->steps[i]);
     }
-    return false;
+    if (!needs_reach || (c->reach && c->reach->first == c->at)) return false;
+    c->state->lost = before;
+    reach_begin(c, end);
+    return true;
 }
 
 static void temp_settle_lost(struct connection *c, bool committed)
@@ -567,5 +664,7 @@ void temp_end_transaction(struct connection *c, bool committed)
     s->temp_outlived |= committed && s->temp && !c->group;
     if (s->n_lost > 0) temp_settle_lost(c, committed);
     if (s->temp && s->temp->exceeded_limit) temp_lose(c);
-    if (!s->temp && s->n_lost == 0) s->temp_sources = 0;
+    if (s->temp || s->n_lost > 0) return;
+    s->temp_sources = s->temp_local_names = 0;
+    s->temp_sources_unknown = false;
 }

@@ -95,6 +95,7 @@ struct router {
     bool ticking;
     struct evbuffer *packed; /* owned; empty between uses */
     struct lane *spool;      /* owned; NULL until used */
+    struct list decoding;    /* each connection's latest work on the spool's thread */
     struct {                 /* the leader's HTTP address, as it told us */
         char id[RAFT_ID_MAX + 1], addr[RAFT_ADDR_MAX + 1];
         char url[REQUEST_ADDR_MAX];

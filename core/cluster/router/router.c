@@ -205,6 +205,23 @@ bool router_expects_leader(struct router *router, struct why *why)
            router_has_leader(router, why);
 }
 
+struct lineage router_lineage(struct router *router)
+{
+    return atomic_load(&router->open) ? state_lineage(node_state(router->node))
+                                      : (struct lineage){0};
+}
+
+bool router_is_split(struct router *router)
+{
+    return atomic_load(&router->open) && state_is_split(node_state(router->node));
+}
+
+void router_vitals(struct router *router, struct node_vitals *out)
+{
+    *out = (struct node_vitals){0};
+    if (atomic_load(&router->open)) (void)state_vitals(node_state(router->node), out);
+}
+
 bool router_is_leader(struct router *router)
 {
     return atomic_load(&router->open) && state_is_leader(node_state(router->node));
@@ -288,6 +305,7 @@ enum err router_new(struct router **out)
     list_init(&router->large_calls.serials);
     list_init(&router->asks);
     list_init(&router->served);
+    list_init(&router->decoding);
     list_init(&router->untaken);
     list_init(&router->loads);
     list_init(&router->permits);

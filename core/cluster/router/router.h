@@ -14,6 +14,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "core/base/lineage.h"
+#include "core/fsm/request/node_vitals.h"
 #include "core/fsm/request/request.h"
 
 struct auth;
@@ -98,6 +100,10 @@ bool router_has_leader(struct router *router, struct why *why);
 /* Also true during a transfer of leadership.  Queued writes ask before they are taken. */
 bool router_expects_leader(struct router *router, struct why *why);
 
+/* state_lineage(), state_is_split() and state_vitals(). All are zero until router_start(). Any thread. */
+struct lineage router_lineage(struct router *router);
+bool router_is_split(struct router *router);
+void router_vitals(struct router *router, struct node_vitals *out);
 /* Whether this node is the leader. Only a hint: it may change at any time. */
 bool router_is_leader(struct router *router);
 

@@ -494,6 +494,8 @@ static struct work *serve_work_new(struct router *router, enum request_kind kind
     list_init(&a->entry.in_session);
     list_init(&a->entry.in_order);
     list_push_back(&router->served, &a->link);
+    list_init(&w->decoding);
+    w->peer = net_call_peer(c);
     w->answer = a;
     w->u.base.kind = kind;
     w->u.base.from_node = true;
@@ -662,6 +664,7 @@ static void serve_start(struct spool_job *j)
     struct work *w = LIST_ITEM(j, struct work, reading);
     struct router *router = w->router;
 
+    list_remove(&w->decoding);
     if (!j->why.code && atomic_load(&router->stopping))
         (void)why_set(&j->why, ERR_CLOSED, "the node is shutting down");
     if (j->why.code) {
@@ -710,6 +713,29 @@ static bool serve_take_message(struct work *w, struct net_call *c, struct why *w
     return true;
 }
 
+/* A client's pipelined requests start in order, so a small one queues behind a large one.
+ * Those that a node forwards are independent. */
+static void serve_decode(struct work *w, bool is_forwarded)
+{
+    struct list *decoding = &w->router->decoding, *earlier = decoding->next;
+    struct why why = {0};
+
+    while (earlier != decoding &&
+           LIST_ITEM(earlier, struct work, decoding)->peer != w->peer)
+        earlier = earlier->next;
+    w->reading.work = serve_read_message;
+    w->reading.done = serve_start;
+    if (w->packed->len <= READ_HERE_BYTES && earlier == decoding) {
+        serve_read_message(&w->reading);
+        serve_start(&w->reading);
+    } else if (spool_submit(w->router, &w->reading, &why)) {
+        serve_refuse(w, &why);
+    } else if (!is_forwarded) {
+        if (earlier != decoding) list_remove(earlier);
+        list_push_back(decoding, &w->decoding);
+    }
+}
+
 /* A large message is read aside, since heartbeats go out from here.  But its call has its
  * place among the answers at once: they go by the order in which calls come. */
 static void serve(struct net_call *c, enum request_kind kind, uint32_t granted)
@@ -734,14 +760,7 @@ static void serve(struct net_call *c, enum request_kind kind, uint32_t granted)
         return;
     }
     serve_give_to(w, c, has_id ? &id : NULL);
-    w->reading.work = serve_read_message;
-    w->reading.done = serve_start;
-    if (w->packed->len <= READ_HERE_BYTES) {
-        serve_read_message(&w->reading);
-        serve_start(&w->reading);
-    } else if (spool_submit(router, &w->reading, &why)) {
-        serve_refuse(w, &why);
-    }
+    serve_decode(w, net_call_meta(c)->forwarded);
 }
 
 /* --- the service ------------------------------------------------------------------ */

@@ -22,19 +22,21 @@ struct work {         /* from the start of a request until it is done */
         struct request_query query;
         struct request_load load; /* fd: owned */
     } u;
-    struct arena arena;       /* what u points to */
-    struct blob *packed;      /* owned; the message, also in u.execute */
-    struct share asked;       /* covers the two: they stay when the caller has left */
-    struct share disk;        /* covers the file of a load */
-    struct hold hold;         /* and its descriptor */
-    struct spool_job reading; /* of the message, as the next two */
-    uint32_t granted;         /* to the caller */
-    const char *own_keys;     /* the user whose idempotency keys it may name; "" */
-    bool any_key;             /* everybody's */
-    bool refused;             /* it had no effect */
-    bool is_run;              /* of Database.Run */
-    bool run_started;         /* until then, run may belong to the spool thread */
-    struct serve_run *run;    /* in the arena */
+    struct arena arena;          /* what u points to */
+    struct blob *packed;         /* owned; the message, also in u.execute */
+    struct share asked;          /* covers the two: they stay when the caller has left */
+    struct share disk;           /* covers the file of a load */
+    struct hold hold;            /* and its descriptor */
+    struct list decoding;        /* router->decoding, or nowhere */
+    const struct net_peer *peer; /* identifies its connection; only compared */
+    struct spool_job reading;    /* of the message, as the next two */
+    uint32_t granted;            /* to the caller */
+    const char *own_keys;        /* the user whose idempotency keys it may name; "" */
+    bool any_key;                /* everybody's */
+    bool refused;                /* it had no effect */
+    bool is_run;                 /* of Database.Run */
+    bool run_started;            /* until then, run may belong to the spool thread */
+    struct serve_run *run;       /* in the arena */
     uint64_t life_ms; /* of a load: when the caller was last told that it goes on */
     struct results_writer writer; /* whoever runs the statements, as the next */
     struct share memory;          /* of router->results */

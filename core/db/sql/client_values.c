@@ -10,13 +10,6 @@
 #define IS_ONE_OF(t, ...)                                                                \
     client_values_is_one_of(t, (const char *const[]){__VA_ARGS__, NULL})
 
-/* One item of a select list, of SET or of FROM. */
-struct item {
-    int depth; /* in parentheses, relative to its list */
-    bool has_literal, has_column;
-    bool ends_operand; /* the last token did, so a name after it is an alias */
-};
-
 static bool client_values_is_one_of(const struct db_token *t, const char *const *words)
 {
     while (*words && !sql_token_is(t, *words)) words++;
@@ -40,45 +33,50 @@ static void client_values_skip_clause(const char **at, const char *end,
     }
 }
 
-static void client_values_add(struct item *item, const struct db_token *t,
-                              const char *rest, const char *end)
+/* Moves past the parentheses of EXISTS or count(), whose values are not stored. */
+static void client_values_skip_arguments(const char **at, const char *end)
 {
-    bool is_blob = t->len == 1 && tolower((unsigned char)*t->at) == 'x' && *rest == '\'';
-    bool is_literal = *t->at == '\'' || isdigit((unsigned char)*t->at) || is_blob;
-    bool is_name =
-        !is_literal &&
-        (t->quoted || (sql_lex_is_word(*t->at) && !sql_lex_is_reserved(t->at, t->len)));
+    int depth = 0;
 
-    item->has_literal |= is_literal;
-    item->has_column |= is_name && !item->ends_operand && !sql_take(&rest, end, "(");
-    item->has_column |= sql_token_is(t, "*") && !item->ends_operand;
-    if (sql_token_is(t, "=")) item->has_column = false; /* it may be assigned to */
-    item->depth += sql_token_is(t, "(") - sql_token_is(t, ")");
-    item->ends_operand = is_literal || is_name || IS_ONE_OF(t, ")", "as");
+    for (struct db_token t; sql_token(at, end, &t);)
+        if ((depth += sql_token_is(&t, "(") - sql_token_is(&t, ")")) <= 0) return;
+}
+
+static bool client_values_ends_operand(const struct db_token *t)
+{
+    return t->quoted || sql_token_is(t, ")") ||
+           (sql_lex_is_word(*t->at) && !sql_lex_is_reserved(t->at, t->len));
 }
 
 bool client_values_in(const char *sql)
 {
     const char *end = sql + strlen(sql);
-    struct item item = {0};
-    bool has_list = false; /* not before SELECT or SET, as in a table's definition */
+    bool selects = false;  /* not yet in a table's definition */
+    bool operates = false; /* after a binary operator, whose left operand has passed */
+    int depth = 0;         /* inside a function whose numbers are not stored */
 
-    for (struct db_token t; sql_token(&sql, end, &t);) {
-        bool filters = IS_ONE_OF(&t, "where", "on", "having", "group", "order", "limit",
-                                 "returning");
-        bool begins_list = IS_ONE_OF(&t, "select", "set");
+    for (struct db_token t, last = {.at = ""}; sql_token(&sql, end, &t); last = t) {
+        bool is_number = isdigit((unsigned char)*t.at);
+        const char *rest = sql;
 
-        if (sql_token_is(&t, "values") || strchr("?:@$#", *t.at)) return true;
-        if (filters) client_values_skip_clause(&sql, end, sql_token_is(&t, "on"));
-        if (!filters && !begins_list &&
-            !IS_ONE_OF(&t, "from", "join", "union", "except", "intersect") &&
-            !(item.depth == 0 && IS_ONE_OF(&t, ",", ")"))) {
-            client_values_add(&item, &t, sql, end);
-            continue;
-        }
-        if (has_list && item.has_literal && !item.has_column) return true;
-        has_list |= begins_list;
-        item = (struct item){.ends_operand = sql_token_is(&t, ")")};
+        if (IS_ONE_OF(&t, "values", "set") || strchr("?:@$#", *t.at)) return true;
+        if (selects && (*t.at == '\'' ||
+                        (is_number && !operates && (depth == 0 || *last.at == '('))))
+            return true;
+        selects |= sql_token_is(&t, "select");
+        if (strchr("+-*/%<>=!", *t.at))
+            operates |= client_values_ends_operand(&last);
+        else if (!is_number && *t.at != '.')
+            operates = false;
+        if (depth > 0)
+            depth += sql_token_is(&t, "(") - sql_token_is(&t, ")");
+        else if (IS_ONE_OF(&last, "sum", "round", "substr"))
+            depth = sql_token_is(&t, "(");
+        if (IS_ONE_OF(&t, "where", "on", "having", "group", "order", "limit",
+                      "returning"))
+            client_values_skip_clause(&sql, end, sql_token_is(&t, "on"));
+        else if (IS_ONE_OF(&t, "exists", "count") && sql_take(&rest, end, "("))
+            client_values_skip_arguments(&sql, end);
     }
-    return has_list && item.has_literal && !item.has_column;
+    return false;
 }

@@ -5,8 +5,9 @@
 
 #include <stdbool.h>
 
-/* Whether the statement may store values that the client supplied: a VALUES list, a parameter,
- * or an expression of literals alone. Those that only filter, group or sort rows do not count. */
+/* Whether the statement may store values that the client supplied: VALUES, SET, a parameter or a
+ * literal. Those that only filter, group or sort rows do not count, and neither do numbers that
+ * compute with a column, as in v * 2 or round(v, 2). */
 bool client_values_in(const char *sql);
 
 #endif

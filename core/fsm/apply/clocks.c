@@ -128,6 +128,22 @@ const char *clocks_dispute(const struct clocks *c, uint64_t wall_ns, uint64_t no
     return h->id;
 }
 
+bool clocks_differs(const struct clocks *c, const char *id, int64_t limit_ns,
+                    uint64_t wall_ns, uint64_t now_ms)
+{
+    const struct clock_heard *h = id        ? clocks_find(c, id)
+                                  : c->only ? &c->heard[c->only - 1]
+                                            : NULL;
+    int64_t own_ahead_ns;
+    uint64_t agreed_ns = clocks_now(c, wall_ns, now_ms, &own_ahead_ns);
+
+    if (id && !h) return false;
+    uint64_t by =
+        (h ? now_ms * (uint64_t)NS_PER_MS + (uint64_t)h->ahead_ns : wall_ns) - agreed_ns;
+
+    return by > (uint64_t)limit_ns && -by > (uint64_t)limit_ns;
+}
+
 static uint64_t clocks_pause_of(uint64_t ns)
 {
     return ns < PAUSE_NS ? ns : PAUSE_NS;

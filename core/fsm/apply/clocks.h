@@ -56,6 +56,11 @@ uint64_t clocks_now(const struct clocks *c, uint64_t wall_ns, uint64_t now_ms,
 const char *clocks_dispute(const struct clocks *c, uint64_t wall_ns, uint64_t now_ms,
                            int64_t *ahead_ns);
 
+/* Is that member's clock, or ours if id is NULL, further than limit_ns from clocks_now()? If only
+ * two voters' clocks are known and they are that far apart, both are. */
+bool clocks_differs(const struct clocks *c, const char *id, int64_t limit_ns,
+                    uint64_t wall_ns, uint64_t now_ms);
+
 /* --- the log's half --------------------------------------------------------------- */
 
 struct log_time {

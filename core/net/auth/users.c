@@ -176,10 +176,11 @@ static enum err users_read_user(struct auth_users *all, struct auth_user *u,
 
 /* --- the file --------------------------------------------------------------------- */
 
+#define AGAIN "takes the place of an earlier one of the same name"
+
 static enum err users_add_user(struct auth_users *all, struct auth_user *u,
                                struct why *why)
 {
-    static const char again[] = "takes the place of an earlier one of the same name";
     void *old;
 
     if (u->name == NULL || u->name[0] == '\0') { /* never valid */
@@ -187,14 +188,17 @@ static enum err users_add_user(struct auth_users *all, struct auth_user *u,
         return ERR_OK;
     }
     if (strcmp(u->name, "*") == 0) {
-        if (all->has_everybody) users_doubt(all, u->index, again);
+        if (all->has_everybody) users_doubt(all, u->index, AGAIN);
         all->has_everybody = true;
         all->everybody = u->permissions;
         return ERR_OK;
     }
     if (map_put(&all->by_name, u->name, strlen(u->name), u, &old))
         return why_set(why, ERR_NOMEM, "out of memory");
-    if (old) users_doubt(all, u->index, again);
+    if (old)
+        users_doubt(all, u->index,
+                    AGAIN ", so only its password works; see "
+                          "docs/guides/authentication.md#changing-a-password");
     if (u->hashed) all->any_hash = u->password;
     return ERR_OK;
 }

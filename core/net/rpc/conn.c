@@ -545,6 +545,15 @@ static enum err conn_check_hello(struct conn *c, struct why *why)
     if (h->cluster_id != 0 && mine->cluster_id != 0 &&
         h->cluster_id != mine->cluster_id) {
         if (c->accepted && c->ops->on_foreign) c->ops->on_foreign(c);
+        if (frame_are_kin(h->cluster_id, mine->cluster_id)) {
+            c->net->stats.refused_related++;
+            if (c->accepted) { /* so that the dialer knows of the split too */
+                c->class = h->class;
+                conn_send_hello(c);
+            } else {
+                c->state = CONN_PROOF; /* the refusal follows */
+            }
+        }
         return conn_refuse_cluster(h, mine, why);
     }
     if (!c->accepted && h->class != c->class)

@@ -20,6 +20,7 @@
 
 #include "core/base/arena.h"
 #include "core/base/err.h"
+#include "core/base/lineage.h"
 
 enum {
     FRAME_PREFACE_BYTES = 8,
@@ -125,7 +126,7 @@ struct
 
 /* Clusters that share these bits of their ids are one and the same, before and after it
  * was recovered by hand (core/node/startup/recover.c). */
-#define FRAME_CLUSTER_KIN (~(uint64_t)0 << 40)
+#define FRAME_CLUSTER_KIN LINEAGE_FAMILY
 
 static inline bool frame_are_kin(uint64_t cluster, uint64_t other)
 {

@@ -117,6 +117,7 @@ struct net_options {
 struct net_stats { /* since net_new(), unless "now" */
     uint64_t dialed, dial_failed, accepted,
         refused;                   /* connections; refused = at hello or limit */
+    uint64_t refused_related;      /* hellos from the other side of a recovery */
     uint64_t connections, streams; /* now */
     uint64_t lost;                 /* open connections that broke */
     uint64_t bad_peers;            /* of refused and lost: what they sent was wrong */

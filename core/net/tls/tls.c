@@ -7,12 +7,13 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "core/net/tls/cert_expiry.h"
 #include "core/base/clock.h"
 #include "core/base/logger.h"
 #include "core/net/tls/internal.h"
 #include "core/net/tls/trust.h"
 
-enum { LINES_PER_SECOND = 10, FILES = 3 };
+enum { LINES_PER_SECOND = 10, FILES = 3, DAY_SECONDS = 24 * 3600 };
 
 struct stamp { /* tells whether a file is another one than it was */
     dev_t dev;
@@ -40,6 +41,8 @@ struct tls {
     struct stamps loaded, failed; /* of the files in use; of those last refused */
     uint64_t second;              /* of the lines counted */
     unsigned lines, left_out;
+    struct cert_expiries expiries;
+    int64_t warned_unix; /* of their expiry; 0 = not since the load */
 };
 
 /* --- errors ----------------------------------------------------------------------- */
@@ -205,6 +208,11 @@ static enum err tls_load(struct tls *t, struct why *why)
     SSL_CTX_free(t->client);
     t->server = server;
     t->client = client;
+    t->expiries.n = 0;
+    t->warned_unix = 0;
+    cert_expiries_add(&t->expiries, t->files[0]);
+    if (t->verify_client || (client && !t->no_verify))
+        cert_expiries_add(&t->expiries, t->files[2]);
     return ERR_OK;
 }
 
@@ -243,6 +251,42 @@ void tls_reload(struct tls *t)
     pthread_mutex_lock(&t->lock);
     tls_take_stamps(t, &now);
     tls_read_again(t, &now, true);
+    pthread_mutex_unlock(&t->lock);
+}
+
+/* With the lock held. */
+static void tls_warn_of_expiry(struct tls *t, int64_t now_unix)
+{
+    const struct cert_expiry *each = t->expiries.list, *end = each + t->expiries.n;
+
+    for (; each < end && each->at_unix - now_unix < CERT_WARNING_SECONDS; each++) {
+        logger_warn(t->logger, t->component,
+                    "certificate %s in %s %s at %s; replace it, because connections that "
+                    "depend on it cannot be opened after that",
+                    each->subject, each->path,
+                    each->at_unix > now_unix ? "expires" : "expired", each->date);
+        t->warned_unix = now_unix;
+    }
+}
+
+int64_t tls_check_expiry(struct tls *t, int64_t now_unix)
+{
+    if (!t) return 0;
+    pthread_mutex_lock(&t->lock);
+    tls_look_at_files(t);
+    int64_t first = t->expiries.n ? t->expiries.list[0].at_unix : 0;
+
+    if (llabs(now_unix - t->warned_unix) >= DAY_SECONDS ||
+        (t->warned_unix < first && first <= now_unix))
+        tls_warn_of_expiry(t, now_unix);
+    pthread_mutex_unlock(&t->lock);
+    return first;
+}
+
+void tls_expiries(struct tls *t, struct cert_expiries *out)
+{
+    pthread_mutex_lock(&t->lock);
+    *out = t->expiries;
     pthread_mutex_unlock(&t->lock);
 }
 

@@ -28,6 +28,7 @@
 #include "core/base/err.h"
 #include "core/base/metrics.h"
 
+struct cert_expiries;
 struct logger;
 struct tls; /* opaque, both */
 struct tls_session;
@@ -54,6 +55,12 @@ void tls_free(struct tls *t);
 
 /* Read the files again now, changed or not, and log how that went.  NULL is allowed. */
 void tls_reload(struct tls *t);
+
+/* Read the files again if they have changed. If a certificate or authority expires soon, warn
+ * once after each load and once a day. Returns when the first does, or 0. NULL is allowed. */
+int64_t tls_check_expiry(struct tls *t, int64_t now_unix);
+/* Of the files in use, without the system's authorities. The paths live as long as t. */
+void tls_expiries(struct tls *t, struct cert_expiries *out);
 
 /* Log that a handshake failed, s may be NULL; what outsiders can cause in any number is
  * limited to a few lines per second. */

@@ -349,6 +349,14 @@ bool room_is_full_at(const struct room *r, const char *id)
     return false;
 }
 
+bool room_lacks_space_at(const struct room *r, const char *id)
+{
+    for (size_t i = 0; i < r->n_told; i++)
+        if (strcmp(r->told[i].id, id) == 0)
+            return r->told[i].full && r->told[i].full != FULL_HANGS;
+    return false;
+}
+
 /* The voter with room that lacks the least; who did not come to lead the last time comes
  * after the others, for its disk may not answer either.  NULL: there is none, or with it
  * there would be no majority that has room. */

@@ -135,6 +135,8 @@ void room_hand_over(struct room *r);
 void room_displace(struct room *r, const char *id);
 /* Has that member said that it has no room? */
 bool room_is_full_at(const struct room *r, const char *id);
+/* The same, but not if the reason was a disk that hangs. */
+bool room_lacks_space_at(const struct room *r, const char *id);
 /* A transfer of leadership has ended, or (closing) the node does. */
 void room_handed_over(struct room *r, bool closing);
 

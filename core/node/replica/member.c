@@ -540,6 +540,12 @@ uint64_t member_wall_ns(const struct member *m, uint64_t now_ms)
     return clocks_now(&m->clocks, m->ports->wall_ns(m->host), now_ms, &ahead_ns);
 }
 
+bool member_clock_differs(const struct member *m, const char *id, int64_t limit_ns,
+                          uint64_t now_ms)
+{
+    return clocks_differs(&m->clocks, id, limit_ns, m->ports->wall_ns(m->host), now_ms);
+}
+
 /* The time for new entries (clocks.h). */
 static uint64_t member_entry_time(struct member *m, uint64_t now_ms)
 {

@@ -193,5 +193,8 @@ uint64_t member_strong_read_term(const struct member *m);
 
 /* The wall clock as a majority has it (clocks.h): entries bear that time. */
 uint64_t member_wall_ns(const struct member *m, uint64_t now_ms);
+/* On the leader: clocks_differs(). */
+bool member_clock_differs(const struct member *m, const char *id, int64_t limit_ns,
+                          uint64_t now_ms);
 
 #endif

@@ -533,6 +533,7 @@ static void node_attach_standing(struct node *n)
     const struct standing_parts parts = {.member = n->member,
                                          .db = n->db,
                                          .heal = n->heal,
+                                         .room = &n->room,
                                          .loop = n->loop,
                                          .blame = n->blame,
                                          .readers = &n->readers,

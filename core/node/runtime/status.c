@@ -12,6 +12,7 @@
 #include "core/base/doc.h"
 #include "core/fsm/transaction/transactions.h"
 #include "core/node/duties/maintenance.h"
+#include "core/node/duties/vitals.h"
 #include "core/node/repair/scrub.h"
 #include "core/node/snapshotter/snapshots.h"
 #include "core/node/startup/restart.h"
@@ -134,6 +135,7 @@ static void status_from_node(struct node *n, struct doc *store)
     applier_progress(n->applier, &index, &hash);
     doc_add_bool(store, "open", true);
     room_status(&n->room, store);
+    vitals_status(n->state, store);
     versions_status(n->versions, store);
     holder_status(n->holder, versions_supports_read_leases(n->versions), store);
     transactions_status(serve_transactions(n->serve), store);

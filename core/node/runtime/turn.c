@@ -9,6 +9,7 @@
 #include "core/node/duties/maintenance.h"
 #include "core/node/duties/placement.h"
 #include "core/node/duties/verdicts.h"
+#include "core/node/duties/vitals.h"
 #include "core/node/repair/salvage.h"
 #include "core/node/replica/sharing.h"
 #include "core/node/snapshotter/snapshots.h"
@@ -94,6 +95,12 @@ enum err node_schedule_duties(struct node *n, struct why *why)
                                                 .room = &n->room,
                                                 .versions = n->versions,
                                                 .serve = n->serve};
+    const struct vitals_options vitals = {.node = &n->o,
+                                          .state = n->state,
+                                          .raft = n->raft,
+                                          .member = n->member,
+                                          .room = &n->room,
+                                          .net = &n->net};
     const unsigned halt_events = n->o.shutdown_on_remove ? ON_TURN : 0;
     struct salvage *salvage = salvage_is_needed(n->salvage) ? n->salvage : NULL;
     /* clang-format off */
@@ -124,6 +131,8 @@ enum err node_schedule_duties(struct node *n, struct why *why)
         {"salvage", salvage, AFTER_PUBLISH, ON_TURN, .run = turn_run_salvage},
         {"diagnosis", n->standing, AFTER_PUBLISH, ON_LEADER | ON_TURN_WHILE_PENDING,
          .run = standing_run_diagnosis},
+        {"vitals", vitals_new(&vitals), AFTER_PUBLISH, ON_LEADER,
+         .run = vitals_run, .seal = vitals_seal, .receive = vitals_receive, .destroy = free},
         {"snapshots", n->snapshots, AFTER_PUBLISH, ON_TURN, .run = turn_run_snapshots},
         {"maintenance", n->maintenance, AFTER_PUBLISH, .run = maintenance_run},
         {"transactions", n->serve, AFTER_PUBLISH, ON_TURN, .run = serve_run_transactions},

@@ -8,6 +8,7 @@
 
 #include "core/net/rpc/resolve.h"
 #include "core/node/repair/heal.h"
+#include "core/node/repair/room.h"
 #include "core/node/repair/salvage.h"
 #include "core/node/startup/identity.h"
 #include "core/raft/transport/peers.h"
@@ -244,6 +245,26 @@ static void diagnosis_say_unelected(const struct standing *s, char *out, size_t 
             "has, " NAME_ALL);
 }
 
+/* A voter that is running but out of space, if the others that respond are no majority. */
+static const char *diagnosis_full_voter(const struct standing *s)
+{
+    const struct raft_config *c = raft_config(s->o.raft);
+    const char *full = NULL;
+    size_t able = 0;
+
+    for (size_t i = 0; i < c->n; i++) {
+        const struct raft_member *m = &c->members[i];
+
+        if (!m->voter || diagnosis_is_silent(s, m)) continue;
+        if (strcmp(m->id, s->o.node->id) == 0 ? room_is_low(s->parts.room)
+                                              : room_lacks_space_at(s->parts.room, m->id))
+            full = m->id;
+        else
+            able++;
+    }
+    return able <= raft_config_voters(c) / 2 ? full : NULL;
+}
+
 static void diagnosis_say_unproven(const struct standing *s, char *out, size_t size)
 {
     snprintf(
@@ -323,6 +344,12 @@ void standing_diagnose(struct standing *s)
         diagnosis_say_out_of_reach(s, names, why, sizeof why);
     else if (leaderless && raft_unproven(s->o.raft)[0] && diagnosis_misses_a_voter(s))
         diagnosis_say_unproven(s, why, sizeof why);
+    else if (leaderless && !raft_owes(s->o.raft) && diagnosis_full_voter(s))
+        snprintf(why, sizeof why,
+                 "the disk or memory of voter %s is full, and the other voters that "
+                 "respond are no majority. Free or add space there, or start the missing "
+                 "voters. No recovery is needed",
+                 diagnosis_full_voter(s));
     else if (leaderless)
         diagnosis_say_unelected(s, why, sizeof why);
     if (strcmp(why, s->diagnosis.text) == 0) return;

@@ -37,6 +37,7 @@ struct standing_parts {
     struct member *member;
     struct db *db;
     struct heal *heal;
+    struct room *room;
     struct loop *loop;
     struct blame *blame;            /* may be NULL */
     struct readers *const *readers; /* set before the first turn */

@@ -27,12 +27,14 @@ struct node_state {
 
     atomic_uint conditions; /* one bit per stored condition */
     _Atomic uint64_t unfilled_to;
-    atomic_bool voter;
+    atomic_bool voter, split;
+    _Atomic int64_t certificate_expiry_unix;
 
     pthread_mutex_t lock;          /* guards the rest */
     pthread_cond_t leader_changed; /* or caught up */
     char leader_id[RAFT_ID_MAX + 1], leader_addr[RAFT_ADDR_MAX + 1];
     struct raft_config members;
+    struct node_vitals vitals;
     char reasons[STORED_CONDITIONS][sizeof((struct why){0}).text];
     char diagnosis[STATE_DIAGNOSIS_MAX], waiting_for[500];
 };

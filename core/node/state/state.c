@@ -284,6 +284,57 @@ bool state_wait_ready(struct node_state *s, unsigned timeout_ms)
     return ready;
 }
 
+/* --- the cluster's health ---------------------------------------------------------- */
+
+void state_publish_vitals(struct node_state *s, const struct node_vitals *vitals)
+{
+    pthread_mutex_lock(&s->lock);
+    s->vitals = *vitals;
+    pthread_mutex_unlock(&s->lock);
+}
+
+bool state_vitals(struct node_state *s, struct node_vitals *out)
+{
+    pthread_mutex_lock(&s->lock);
+    *out = s->vitals;
+    pthread_mutex_unlock(&s->lock);
+    const uint64_t now_ms = state_now_ms(s);
+
+    out->time_unix_ms =
+        (int64_t)((uint64_t)out->time_unix_ms + now_ms - out->published_ms);
+    if (now_ms >= out->valid_until_ms) *out = (struct node_vitals){0};
+    out->split |= state_is_split(s);
+    return out->voters > 0;
+}
+
+void state_set_split(struct node_state *s, bool split)
+{
+    atomic_store(&s->split, split);
+}
+
+bool state_is_split(const struct node_state *s)
+{
+    return atomic_load(&s->split);
+}
+
+void state_set_certificate_expiry(struct node_state *s, int64_t at_unix)
+{
+    atomic_store(&s->certificate_expiry_unix, at_unix);
+}
+
+int64_t state_certificate_expiry(const struct node_state *s)
+{
+    return atomic_load(&s->certificate_expiry_unix);
+}
+
+struct lineage state_lineage(const struct node_state *s)
+{
+    struct node_facts f;
+
+    state_read(s, &f);
+    return lineage_at(s->identity.cluster_id, f.last_index);
+}
+
 /* --- why there is no leader ------------------------------------------------------- */
 
 static void state_copy_text(struct node_state *s, char *to, size_t size, const char *from)

@@ -17,11 +17,11 @@
 #include <stdint.h>
 
 #include "core/base/err.h"
+#include "core/base/lineage.h"
+#include "core/fsm/request/node_vitals.h"
 
 struct clock;
 struct node_state; /* opaque */
-struct raft_config;
-struct raft_member;
 
 struct state_options { /* all borrowed */
     const char *id;
@@ -108,6 +108,19 @@ bool state_is_voter(const struct node_state *s); /* in the configuration */
 bool state_wants_to_vote(const struct node_state *s);
 /* Block until a leader is known and, on the leader, caught up. False on timeout or failure. */
 bool state_wait_ready(struct node_state *s, unsigned timeout_ms);
+
+/* --- the cluster's health (core/node/duties/vitals.h) ------------------------------ */
+
+void state_publish_vitals(struct node_state *s, const struct node_vitals *vitals);
+/* False if there is no current assessment. Then all is zero but what this node knows of a split. */
+bool state_vitals(struct node_state *s, struct node_vitals *out);
+/* Whether this node has lately met one from the other side of a recovery. */
+void state_set_split(struct node_state *s, bool split);
+bool state_is_split(const struct node_state *s);
+/* Of this node's first certificate; 0 = none. */
+void state_set_certificate_expiry(struct node_state *s, int64_t at_unix);
+int64_t state_certificate_expiry(const struct node_state *s);
+struct lineage state_lineage(const struct node_state *s);
 
 /* --- why there is no leader ------------------------------------------------------- */
 

@@ -188,6 +188,16 @@ struct raft_fitness {
     enum raft_health health;
 };
 
+/* Opaque here; see core/node/duties/vitals.h. */
+enum { RAFT_VITALS_NOTES = 16 };
+struct raft_vitals {
+    uint64_t config_index; /* 0 = the message has no vitals */
+    int64_t time_unix_ms, expiry_unix;
+    bool split;
+    uint8_t n_notes;
+    uint32_t notes[RAFT_VITALS_NOTES];
+};
+
 struct raft_message {
     enum raft_message_type type;
     char to[RAFT_ID_MAX + 1], from[RAFT_ID_MAX + 1];
@@ -259,6 +269,7 @@ struct raft_message {
     uint32_t rules;                   /* and for core/node/versions/versions.h */
     struct raft_fitness fitness;      /* in responses; the leader keeps the latest */
     uint64_t awaited, cancelled;      /* and for core/node/duties/verdicts.h */
+    struct raft_vitals vitals;
 };
 
 /* --- events ------------------------------------------------------------------------- */

@@ -18,7 +18,7 @@ enum {
     REFERENCE_ABOVE = 2048, /* bytes; what is smaller is quicker copied */
     LEAVE_ABOVE = 64 << 10, /* a received message */
     ENTRY_HEAD_MAX = 64,
-    HEAD_MAX = 1452,  /* two ids and all numbers */
+    HEAD_MAX = 1600,  /* two ids and all numbers */
     ENTRY_FIELDS = 8, /* four, and room for those of later versions */
     FIELDS_MAX = 256 + RAFT_WIRE_ENTRIES_MAX * 5,
     ENTRIES_TAG = 16 << 3 | WIRE_BYTES,
@@ -61,12 +61,36 @@ static bool wire_add_entry(struct evbuffer *out, const struct raft_entry *e)
     return evbuffer_add(out, e->payload->data, e->payload->len) == 0;
 }
 
+static Rqlite__Vitals *wire_pack_vitals(Rqlite__Vitals *out, const struct raft_vitals *in)
+{
+    rqlite__vitals__init(out);
+    out->config_index = in->config_index;
+    out->time_unix_ms = in->time_unix_ms;
+    out->expiry_unix = in->expiry_unix;
+    out->split = in->split;
+    out->notes = (uint32_t *)in->notes;
+    out->n_notes = in->n_notes;
+    return out;
+}
+
+static void wire_unpack_vitals(struct raft_vitals *out, const Rqlite__Vitals *in)
+{
+    out->config_index = in->config_index;
+    out->time_unix_ms = in->time_unix_ms > 0 ? in->time_unix_ms : 0;
+    out->expiry_unix = in->expiry_unix > 0 ? in->expiry_unix : 0;
+    out->split = in->split;
+    for (size_t i = 0; i < in->n_notes && i < RAFT_VITALS_NOTES; i++)
+        out->notes[out->n_notes++] = in->notes[i];
+}
+
 bool raft_wire_encode(struct evbuffer *out, const struct raft_message *m)
 {
     Rqlite__RaftMessage w = RQLITE__RAFT_MESSAGE__INIT;
+    Rqlite__Vitals vitals;
     uint8_t head[HEAD_MAX];
     size_t len;
 
+    if (m->vitals.config_index) w.vitals = wire_pack_vitals(&vitals, &m->vitals);
     w.type = (uint32_t)m->type;
     w.to = (char *)m->to;
     w.from = (char *)m->from;
@@ -320,6 +344,7 @@ enum err raft_wire_decode(struct raft_message *out, struct arena *a,
     out->fitness = (struct raft_fitness){
         in->priority, in->sync_ms, in->health < RAFT_UNFIT ? in->health : RAFT_UNFIT};
     out->lease_period_ms = in->lease_period_ms;
+    if (in->vitals) wire_unpack_vitals(&out->vitals, in->vitals);
     return wire_copy_entries(out, a, in, why);
 }
 

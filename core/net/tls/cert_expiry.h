@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: MIT */
+/* When the certificates in PEM files expire. Any thread. */
+#ifndef CORE_NET_TLS_CERT_EXPIRY_H
+#define CORE_NET_TLS_CERT_EXPIRY_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+enum { CERT_EXPIRIES_MAX = 16, CERT_WARNING_SECONDS = 21 * 24 * 3600 };
+
+/* The earliest first. When it is full, the latest is dropped. Zero is empty. */
+struct cert_expiries {
+    struct cert_expiry {
+        int64_t at_unix;
+        char date[24];    /* the same, as in RFC 3339 */
+        const char *path; /* borrowed */
+        char subject[128];
+        char fingerprint[17]; /* the start of its SHA-256 */
+    } list[CERT_EXPIRIES_MAX];
+    size_t n;
+};
+
+/* Adds those that are not listed yet. A path that is NULL or unreadable adds none. */
+void cert_expiries_add(struct cert_expiries *all, const char *path);
+
+#endif

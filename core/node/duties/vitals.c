@@ -1,0 +1,283 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/node/duties/vitals.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/base/doc.h"
+#include "core/net/rpc/net.h"
+#include "core/node/repair/room.h"
+#include "core/node/replica/member.h"
+#include "core/node/startup/options.h"
+#include "core/node/state/state.h"
+
+enum {
+    INTERVAL_MS = 1000,
+    VALID_MS = 4000,    /* a report, beyond the heartbeat timeout */
+    RESTART_MS = 15000, /* a voter that is unavailable for longer is VITALS_LASTING */
+    SPLIT_MS = 15000,   /* a node that was refused dials again within ten seconds */
+    NOTE_SHIFT = 8      /* a note is a position in the configuration, then flags */
+};
+#define CLOCK_TOLERANCE_NS INT64_C(5000000000)
+
+struct vitals {
+    struct vitals_options o;
+    uint64_t config_index;
+    struct vitals_member { /* by position in that configuration */
+        uint64_t sent_ms, unavailable_since_ms, split_until_ms;
+        int64_t expiry_unix;
+    } members[RAFT_MEMBERS_MAX];
+    uint64_t related_refusals, split_until_ms; /* of this node */
+    uint64_t led_term;
+    struct raft_vitals report; /* the leader's latest */
+};
+
+struct vitals *vitals_new(const struct vitals_options *o)
+{
+    struct vitals *v = calloc(1, sizeof *v);
+
+    if (v) v->o = *o;
+    return v;
+}
+
+static const struct raft_config *vitals_config(struct vitals *v)
+{
+    const struct raft_config *c = raft_config(v->o.raft);
+
+    if (c->index != v->config_index) memset(v->members, 0, sizeof v->members);
+    v->config_index = c->index;
+    return c;
+}
+
+/* NULL if it is not listed. */
+static struct vitals_member *vitals_member(struct vitals *v, const char *id)
+{
+    const struct raft_config *c = vitals_config(v);
+    const struct raft_member *m = raft_config_find(c, id);
+
+    return m ? &v->members[m - c->members] : NULL;
+}
+
+static void vitals_publish(struct vitals *v, const struct raft_vitals *report,
+                           uint64_t now_ms)
+{
+    const struct raft_config *c = vitals_config(v);
+    struct node_vitals out = {.published_ms = now_ms,
+                              .valid_until_ms =
+                                  now_ms + VALID_MS + v->o.node->heartbeat_ms,
+                              .voters = (unsigned)raft_config_voters(c),
+                              .split = report->split,
+                              .expiry_unix = report->expiry_unix,
+                              .time_unix_ms = report->time_unix_ms};
+
+    out.spare_voters = (int)out.voters - ((int)out.voters / 2 + 1);
+    for (size_t i = 0; i < report->n_notes; i++) {
+        size_t position = report->notes[i] >> NOTE_SHIFT;
+
+        if (position >= c->n) continue;
+        struct vitals_note *note = &out.notes[out.n_notes++];
+
+        snprintf(note->id, sizeof note->id, "%s", c->members[position].id);
+        note->flags = report->notes[i] & ((1 << NOTE_SHIFT) - 1);
+        out.spare_voters -= (note->flags & VITALS_UNAVAILABLE) != 0;
+    }
+    state_publish_vitals(v->o.state, &out);
+}
+
+/* --- on the leader ------------------------------------------------------------------ */
+
+static int64_t vitals_time_ms(const struct vitals *v, uint64_t now_ms)
+{
+    return (int64_t)(member_wall_ns(v->o.member, now_ms) / 1000000);
+}
+
+static unsigned vitals_availability(struct vitals *v, const struct raft_peer_view *peer)
+{
+    if (!peer) return room_is_low(v->o.room) ? VITALS_FULL : 0;
+    if (!peer->answers) return VITALS_MISSING;
+    if (room_lacks_space_at(v->o.room, peer->id)) return VITALS_FULL;
+    return room_is_full_at(v->o.room, peer->id) ? VITALS_MISSING : 0; /* its disk hangs */
+}
+
+/* peer is NULL for the leader itself. Returns the member's flags. */
+static unsigned vitals_assess_member(struct vitals *v, size_t position,
+                                     const struct raft_peer_view *peer, uint64_t now_ms)
+{
+    const struct raft_member *m = &raft_config(v->o.raft)->members[position];
+    struct vitals_member *known = &v->members[position];
+    unsigned flags = m->voter ? vitals_availability(v, peer) : 0;
+
+    if (!flags)
+        known->unavailable_since_ms = 0;
+    else if (!known->unavailable_since_ms)
+        known->unavailable_since_ms = now_ms;
+    else if (now_ms - known->unavailable_since_ms >= RESTART_MS)
+        flags |= VITALS_LASTING;
+    if ((!peer || peer->answers) && member_clock_differs(v->o.member, peer ? m->id : NULL,
+                                                         CLOCK_TOLERANCE_NS, now_ms))
+        flags |= VITALS_WRONG_CLOCK;
+    return flags;
+}
+
+static void vitals_add_notes(struct raft_vitals *report, const struct raft_config *c,
+                             const unsigned *flags, bool of_voters)
+{
+    for (size_t i = 0; i < c->n && report->n_notes < RAFT_VITALS_NOTES; i++)
+        if (flags[i] && c->members[i].voter == of_voters)
+            report->notes[report->n_notes++] = (uint32_t)i << NOTE_SHIFT | flags[i];
+}
+
+static void vitals_assess(struct vitals *v, uint64_t now_ms)
+{
+    const struct raft_config *c = vitals_config(v);
+    struct vitals_member *self = vitals_member(v, v->o.node->id);
+    struct raft_vitals *report = &v->report;
+    unsigned flags[RAFT_MEMBERS_MAX] = {0};
+    struct raft_peer_view peer;
+    size_t first_expiry = 0;
+
+    if (!self) return;
+    self->expiry_unix = state_certificate_expiry(v->o.state);
+    self->split_until_ms = v->split_until_ms;
+    flags[self - v->members] =
+        vitals_assess_member(v, (size_t)(self - v->members), NULL, now_ms);
+    for (size_t i = 0; raft_peer(v->o.raft, i, &peer); i++) {
+        const struct vitals_member *m = vitals_member(v, peer.id);
+
+        if (m)
+            flags[m - v->members] =
+                vitals_assess_member(v, (size_t)(m - v->members), &peer, now_ms);
+    }
+    *report = (struct raft_vitals){.config_index = c->index,
+                                   .time_unix_ms = vitals_time_ms(v, now_ms)};
+    for (size_t i = 0; i < c->n; i++) {
+        int64_t expiry = v->members[i].expiry_unix;
+
+        report->split |= now_ms < v->members[i].split_until_ms;
+        if (!expiry || (report->expiry_unix && expiry >= report->expiry_unix)) continue;
+        report->expiry_unix = expiry;
+        first_expiry = i;
+    }
+    if (report->expiry_unix) flags[first_expiry] |= VITALS_EXPIRES_FIRST;
+    vitals_add_notes(report, c, flags, true);
+    vitals_add_notes(report, c, flags, false);
+    vitals_publish(v, report, now_ms);
+}
+
+/* --- the duty ----------------------------------------------------------------------- */
+
+static void vitals_look_for_split(struct vitals *v, uint64_t now_ms)
+{
+    struct net_stats stats = {0};
+
+    if (*v->o.net) net_stats(*v->o.net, &stats);
+    if (stats.refused_related != v->related_refusals)
+        v->split_until_ms = now_ms + SPLIT_MS;
+    v->related_refusals = stats.refused_related;
+    state_set_split(v->o.state, now_ms < v->split_until_ms);
+}
+
+uint64_t vitals_run(void *vitals, uint64_t now_ms)
+{
+    struct vitals *v = vitals;
+    const uint64_t term = raft_role(v->o.raft) == RAFT_LEADER ? raft_term(v->o.raft) : 0;
+
+    vitals_look_for_split(v, now_ms);
+    /* A new leader first gives the others time to respond. */
+    if (term && (term == v->led_term || raft_config(v->o.raft)->n == 1))
+        vitals_assess(v, now_ms);
+    else
+        v->report.config_index = 0;
+    v->led_term = term;
+    return now_ms + INTERVAL_MS;
+}
+
+void vitals_seal(void *vitals, struct raft_message *messages, size_t count)
+{
+    struct vitals *v = vitals;
+    const uint64_t now_ms = state_now_ms(v->o.state);
+
+    for (struct raft_message *m = messages; m < messages + count; m++) {
+        bool reports = m->type == RAFT_MSG_APPEND && v->report.config_index;
+
+        if (!reports && m->type != RAFT_MSG_APPEND_REPLY) continue;
+        struct vitals_member *to = vitals_member(v, m->to);
+
+        if (!to || now_ms < to->sent_ms + INTERVAL_MS) continue;
+        to->sent_ms = now_ms;
+        m->vitals = reports ? v->report
+                            : (struct raft_vitals){
+                                  .config_index = v->config_index,
+                                  .expiry_unix = state_certificate_expiry(v->o.state),
+                                  .split = now_ms < v->split_until_ms};
+        if (reports) m->vitals.time_unix_ms = vitals_time_ms(v, now_ms);
+    }
+}
+
+/* A follower keeps how long each voter has been unavailable, since it may lead next. */
+static void vitals_follow(struct vitals *v, const struct raft_vitals *report,
+                          uint64_t now_ms)
+{
+    unsigned flags[RAFT_MEMBERS_MAX] = {0};
+
+    for (size_t i = 0; i < report->n_notes; i++)
+        if (report->notes[i] >> NOTE_SHIFT < RAFT_MEMBERS_MAX)
+            flags[report->notes[i] >> NOTE_SHIFT] = report->notes[i];
+    for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
+        uint64_t *since_ms = &v->members[i].unavailable_since_ms;
+
+        if (!(flags[i] & VITALS_UNAVAILABLE))
+            *since_ms = 0;
+        else if (flags[i] & VITALS_LASTING)
+            *since_ms = now_ms - RESTART_MS;
+        else if (!*since_ms)
+            *since_ms = now_ms;
+    }
+    vitals_publish(v, report, now_ms);
+}
+
+void vitals_receive(void *vitals, const struct raft_message *m)
+{
+    struct vitals *v = vitals;
+
+    if (!m->vitals.config_index || m->term < raft_term(v->o.raft)) return;
+    const uint64_t now_ms = state_now_ms(v->o.state);
+    struct vitals_member *from = vitals_member(v, m->from);
+
+    if (m->type == RAFT_MSG_APPEND && m->vitals.config_index == v->config_index) {
+        vitals_follow(v, &m->vitals, now_ms);
+    } else if (m->type == RAFT_MSG_APPEND_REPLY && from) {
+        from->expiry_unix = m->vitals.expiry_unix;
+        from->split_until_ms = m->vitals.split ? now_ms + VALID_MS : 0;
+    }
+}
+
+/* --- /status ------------------------------------------------------------------------ */
+
+static void vitals_add_list(struct doc *health, const char *key,
+                            const struct node_vitals *vitals, unsigned flag)
+{
+    struct doc *list = doc_add_array(health, key);
+
+    for (size_t i = 0; i < vitals->n_notes; i++)
+        if (vitals->notes[i].flags & flag) doc_add_text(list, NULL, vitals->notes[i].id);
+}
+
+void vitals_status(struct node_state *state, struct doc *store)
+{
+    struct doc *health = doc_add_object(store, "health");
+    struct node_vitals vitals;
+    bool known = state_vitals(state, &vitals);
+
+    doc_add_bool(health, "split", vitals.split);
+    if (!known) return;
+    doc_add_uint(health, "voters", vitals.voters);
+    doc_add_int(health, "spare_voters", vitals.spare_voters);
+    vitals_add_list(health, "missing_voters", &vitals, VITALS_MISSING);
+    vitals_add_list(health, "full_voters", &vitals, VITALS_FULL);
+    vitals_add_list(health, "wrong_clocks", &vitals, VITALS_WRONG_CLOCK);
+    if (vitals.expiry_unix)
+        doc_add_int(health, "certificate_seconds",
+                    vitals.expiry_unix - vitals.time_unix_ms / 1000);
+}
