@@ -107,6 +107,7 @@ void call_place_later(struct rqlite_call *c)
 {
     uint64_t now = client_now_ns(), ns = (uint64_t)c->pause_ms * 1000000;
 
+    counters_keep_place(c);
     c->pause_ms = c->pause_ms ? c->pause_ms * 2 : PAUSE_MIN_MS;
     if (c->pause_ms > PAUSE_MAX_MS) c->pause_ms = PAUSE_MAX_MS;
     if (c->deadline_ns <= now)
@@ -122,6 +123,8 @@ static void call_give_up(struct rqlite_call *c)
 
     if (c->doubt)
         call_end(c, RQLITE_TIMEOUT, true, c->last.text);
+    else if (f->replaced && f->going)
+        call_end(c, RQLITE_UNREACHABLE, false, LINEAGE_REFUSAL);
     else if (c->last.code)
         call_end(c, c->last.code, false, c->last.text);
     else if (f->no_leader)
@@ -281,7 +284,7 @@ static void call_on_message(struct net_request *r, const ProtobufCMessage *messa
 /* --- an attempt ------------------------------------------------------------------- */
 
 /* Any leader recognizes a retry of the other kinds. */
-static bool call_needs_id(const struct rqlite_call *c)
+bool call_needs_id(const struct rqlite_call *c)
 {
     return c->kind == CALL_EXECUTE || c->kind == CALL_SCRIPT;
 }
@@ -339,7 +342,8 @@ static enum err call_start(struct rqlite_call *c, struct node *n, uint64_t left_
 static struct node *call_next_node(struct rqlite_call *c)
 {
     if (c->doubt && call_needs_id(c)) return c->node;
-    if (c->follow && c->node) return nodes_after(c->node);
+    if (c->follow && c->node && nodes_is_current(nodes_after(c->node)))
+        return nodes_after(c->node);
     return nodes_pick(c->db, c->any_node);
 }
 
@@ -361,6 +365,7 @@ void call_place(struct rqlite_call *c)
         left = c->deadline_ns - now;
     }
     if (n == NULL) {
+        counters_keep_place(c);
         if (admitted) list_push_back(&c->db->waiting, &c->waiting);
         if (left) call_arm(c, left);
         return;
@@ -370,6 +375,7 @@ void call_place(struct rqlite_call *c)
         call_place_later(c);
         return;
     }
+    counters_on_sent(c);
     e = call_start(c, n, left, &why);
     if (e) call_end(c, code_of(e), c->doubt, why.text);
 }

@@ -7,6 +7,9 @@
  * does, it is held until then, and so are the writes after it. Otherwise it declares the counters unknown,
  * so that a trigger that was added meanwhile fails rather than sees another client's.
  *
+ * A write that cannot be sent yet, or that a node has refused, is held too, so that later
+ * ones do not overtake it.
+ *
  * The schema is queried once for each run of overlapping writes, while the first is in flight.
  */
 #include <event2/buffer.h>
@@ -21,20 +24,21 @@
     "sqlite_master WHERE " NAMES_COUNTER ") AND (" NAMES_COUNTER " OR rootpage = 0 OR "  \
     "sql LIKE '%references%')"
 
-/* Is a write before this position in db->calls still without its response? */
-static bool counters_are_pending(const struct rqlite *db, const struct list *before)
+/* The latest write before this position in db->calls that lacks its response, or NULL. */
+static const struct rqlite_call *counters_find_pending(const struct rqlite *db,
+                                                       const struct list *before)
 {
     for (const struct list *l = before->prev; l != &db->calls; l = l->prev) {
         const struct rqlite_call *c = LIST_ITEM(l, const struct rqlite_call, all);
 
-        if (c->sets_counters && !c->over && !c->answer.done) return true;
+        if (c->sets_counters && !c->over && !c->answer.done) return c;
     }
-    return false;
+    return NULL;
 }
 
 bool counters_are_current(const struct rqlite *db)
 {
-    return !counters_are_pending(db, &db->calls) && !db->counters_unknown;
+    return !counters_find_pending(db, &db->calls) && !db->counters_unknown;
 }
 
 static void counters_free_probe(struct rqlite *db)
@@ -112,6 +116,18 @@ static void counters_track_schema(struct rqlite_call *c, const struct rqlite_req
             reach_add_names(&c->pipelined.tables, r->statements[i].sql);
 }
 
+/* A script takes longer to reach the log. So does a large write on a leader of v1.2.0, which
+ * matters to programs that rely on that release's order in a schema that reads a counter. */
+static bool counters_could_overtake(const struct rqlite_call *c)
+{
+    enum { LARGE_BYTES = 15 << 10 };
+    const struct rqlite_call *earlier = counters_find_pending(c->db, &c->all);
+
+    return earlier &&
+           (earlier->kind == CALL_SCRIPT ||
+            (c->db->schema.reach.readers.len > 0 && earlier->packed->len > LARGE_BYTES));
+}
+
 /* Must it wait for the responses to all earlier writes? */
 static bool counters_are_needed(const struct rqlite_call *c)
 {
@@ -119,7 +135,8 @@ static bool counters_are_needed(const struct rqlite_call *c)
 
     return p->reads_counters ||
            (p->appends && (c->db->schema.state != SCHEMA_KNOWN ||
-                           reach_includes(&c->db->schema.reach, &p->tables)));
+                           reach_includes(&c->db->schema.reach, &p->tables) ||
+                           counters_could_overtake(c)));
 }
 
 void counters_on_error(struct rqlite_call *c, const char *text)
@@ -132,6 +149,22 @@ static void counters_hold(struct rqlite_call *c, struct list *before)
 {
     c->pipelined.waiting_since_ns = client_now_ns();
     list_insert(before->prev, &c->pipelined.held, before);
+}
+
+void counters_keep_place(struct rqlite_call *c)
+{
+    struct list *after = &c->db->held;
+
+    if (!call_needs_id(c) || c->doubt || !list_empty(&c->pipelined.held)) return;
+    for (struct list *l = c->all.prev; l != &c->db->calls; l = l->prev) {
+        struct rqlite_call *earlier = LIST_ITEM(l, struct rqlite_call, all);
+
+        if (call_needs_id(earlier) && !list_empty(&earlier->pipelined.held)) {
+            after = &earlier->pipelined.held;
+            break;
+        }
+    }
+    counters_hold(c, after->next);
 }
 
 void counters_place_in_order(struct rqlite_call *c)
@@ -155,7 +188,7 @@ void counters_place(struct rqlite_call *c, const struct rqlite_request *r)
     bool is_logged = c->sets_counters || r->level == RQLITE_STRONG;
 
     p->appends =
-        c->sets_counters && !db->cluster_pragmas && counters_are_pending(db, &c->all);
+        c->sets_counters && !db->cluster_pragmas && counters_find_pending(db, &c->all);
     p->reads_counters = p->appends && (!r || request_mentions_counters(r));
     p->settings = db->conn_settings;
     rqlite__counters__init(&p->sent);
@@ -210,14 +243,19 @@ bool counters_admit(struct rqlite_call *c)
     counters_extend_deadline(c);
     if (db->held.next != &p->held) return false;
     if (counters_are_needed(c)) {
-        bool are_pending = counters_are_pending(db, &c->all);
+        bool are_pending = counters_find_pending(db, &c->all);
 
         if (are_pending && !counters_are_deadlocked(db)) return false;
         if (!are_pending && !db->counters_unknown) p->sent = db->counters;
     }
-    list_remove(&p->held);
-    counters_release(db);
     return true;
+}
+
+void counters_on_sent(struct rqlite_call *c)
+{
+    if (list_empty(&c->pipelined.held)) return;
+    list_remove(&c->pipelined.held);
+    counters_release(c->db);
 }
 
 bool counters_attempt(const struct rqlite_call *c, struct evbuffer *packed)

@@ -43,6 +43,7 @@
 #include "core/base/buf.h"
 #include "core/base/clock.h"
 #include "core/base/conn_settings.h"
+#include "core/base/lineage.h"
 #include "core/base/list.h"
 #include "core/net/rpc/client.h"
 #include "core/net/rpc/resolve.h"
@@ -168,6 +169,8 @@ void nodes_on_changed(struct rqlite *db);
 struct node *nodes_pick(struct rqlite *db, bool any);
 /* All that are known have their turn; after the last, the first. */
 struct node *nodes_after(struct node *n);
+/* After a recovery: false unless the node is known not to be from before it. */
+bool nodes_is_current(const struct node *n);
 size_t nodes_count(const struct rqlite *db);
 enum err nodes_channel(struct node *n, struct why *why);
 /* A node takes large messages from those only who have logged in.  False: that is under
@@ -243,6 +246,8 @@ void call_end(struct rqlite_call *c, enum rqlite_code code, bool unknown,
               const char *text);
 enum rqlite_code call_take(struct rqlite_call *c, void *event);
 bool call_transient(enum err e);
+/* Is it a write outside connections and transactions? */
+bool call_needs_id(const struct rqlite_call *c);
 
 /* --- counters (counters.c) --------------------------------------------------------- */
 
@@ -259,6 +264,10 @@ void counters_place_in_order(struct rqlite_call *c);
 void counters_release(struct rqlite *db);
 /* False if the call is held, and has to keep waiting. */
 bool counters_admit(struct rqlite_call *c);
+/* The call has to wait for a node. If it is a write that has not run, so do later writes. */
+void counters_keep_place(struct rqlite_call *c);
+/* An attempt has started, so the call is no longer held. */
+void counters_on_sent(struct rqlite_call *c);
 /* Append a pipelined write's counters to the packed request. False: out of memory. */
 bool counters_attempt(const struct rqlite_call *c, struct evbuffer *packed);
 /* Fill in what the server could not know. */
@@ -328,9 +337,14 @@ struct rqlite {
     struct resolver *resolver; /* owned; NULL until a name is looked up */
     struct node *target;       /* where calls go; NULL: being looked for, or not yet */
     bool target_leads;
-    uint64_t found_ns; /* when target was last confirmed */
+    uint64_t found_ns;     /* when target was last confirmed */
+    struct lineage newest; /* the latest recovered cluster; older ones are not used */
+    uint64_t searched_ns;  /* when all nodes were last probed for one; 0: never */
     struct find {
         bool going;
+        bool
+            replaced; /* since the last leader was found, a node was from before a recovery */
+        bool searching;   /* this round only looks for a recovered cluster */
         bool no_leader;   /* in this round, a node answered that it knows none */
         bool heard;       /* ... a node answered anything */
         struct node *via; /* ... a node that answered, if its leader cannot be reached */

@@ -10,8 +10,9 @@ enum {
     ROUND_MS = 100,  /* between rounds of probes */
     PROBE_MS = 3000, /* for one probe */
     SMALL_BYTES =
-        8 << 10,    /* of a message that anybody may send (core/net/rpc/DESIGN.md) */
-    SHUN_MS = 2000, /* a node that failed is not gone back to for so long ... */
+        8 << 10,       /* of a message that anybody may send (core/net/rpc/DESIGN.md) */
+    SHUN_MS = 2000,    /* a node that failed is not gone back to for so long ... */
+    SEARCH_MS = 30000, /* between searches for a recovered cluster, during a split */
     CHECK_LEADER_MS = 5000, /* who leads is asked again, while there are calls: of the
                                leader */
     CHECK_OTHER_MS = 500    /* and of a node that forwards to it */
@@ -85,6 +86,7 @@ static void nodes_on_state(void *arg, bool up, const struct why *why)
     (void)up;
     (void)why;
     n->introduced = false;
+    if (n == n->db->target) n->db->found_ns = 0; /* it may have been recovered */
 }
 
 enum err nodes_channel(struct node *n, struct why *why)
@@ -196,6 +198,7 @@ static void nodes_on_find_timer(evutil_socket_t fd, short what, void *arg)
     (void)what;
     if (!db->find.going) return;
     if (nodes_round_over(db)) {
+        db->find.searching = false;
         if (list_empty(&db->waiting))
             db->find.going = false;
         else
@@ -217,7 +220,7 @@ static void nodes_found(struct rqlite *db, struct node *n, bool leads)
     db->target = n;
     db->target_leads = leads;
     db->found_ns = client_now_ns();
-    db->find.going = false;
+    db->find.going = db->find.searching = db->find.replaced = false;
     event_del(&db->find.timer);
     for (struct list *l = db->nodes.next; l != &db->nodes; l = l->next) {
         struct node *other = nodes_node_at(l);
@@ -239,11 +242,39 @@ static void nodes_end_round(struct rqlite *db)
         nodes_arm_find(db, ROUND_MS);
 }
 
+/* A client that has a target keeps using it meanwhile. */
+static void nodes_search_recovered(struct rqlite *db, const struct node *reporter)
+{
+    if (db->searched_ns && !nodes_older_than(db->searched_ns, SEARCH_MS)) return;
+    db->searched_ns = client_now_ns();
+    db->find.searching = db->find.going;
+    for (struct list *l = db->nodes.next; l != &db->nodes && !db->find.going; l = l->next)
+        if (nodes_node_at(l) != reporter && !nodes_node_at(l)->probe)
+            nodes_send_probe(nodes_node_at(l));
+}
+
+/* False if the rest of the node's response must be ignored. */
+static bool nodes_note_cluster(struct node *n, const Rqlite__NodeInfo *info)
+{
+    struct rqlite *db = n->db;
+    const struct lineage seen = lineage_at(info->cluster_id, info->commit_index);
+
+    if (lineage_advance(&db->newest, seen) && db->target != n) db->target = NULL;
+    if (lineage_is_older(seen, db->newest)) {
+        db->find.replaced = true;
+        if (db->target == n) db->target = NULL;
+        return false;
+    }
+    if (info->split) nodes_search_recovered(db, n);
+    return !db->find.searching;
+}
+
 static void nodes_on_info(struct node *n, const Rqlite__NodeInfo *info)
 {
     struct rqlite *db = n->db;
     struct node *leader = NULL;
 
+    if (!nodes_note_cluster(n, info)) return;
     if (info->leader_addr[0]) leader = nodes_node_for(db, info->leader_addr, "");
     if (leader && (leader == n || !nodes_shunned(leader))) {
         if (db->find.going || leader != db->target)
@@ -315,10 +346,20 @@ bool nodes_takes(struct node *n, size_t len)
 
 /* --- where calls go --------------------------------------------------------------- */
 
+bool nodes_is_current(const struct node *n)
+{
+    if (!n->db->newest.recoveries) return true;
+    return n->channel && net_channel_up(n->channel) &&
+           !lineage_is_older(
+               (struct lineage){net_channel_peer(n->channel)->hello.cluster_id, 0},
+               n->db->newest);
+}
+
 static struct node *nodes_any_up(struct rqlite *db)
 {
     for (struct list *l = db->nodes.next; l != &db->nodes; l = l->next)
-        if (nodes_node_at(l)->channel && net_channel_up(nodes_node_at(l)->channel))
+        if (nodes_node_at(l)->channel && net_channel_up(nodes_node_at(l)->channel) &&
+            nodes_is_current(nodes_node_at(l)))
             return nodes_node_at(l);
     return NULL;
 }

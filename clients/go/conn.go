@@ -70,6 +70,7 @@ func (c *conn) attempt(ctx context.Context, t *transport, message []byte, lazyBe
 	if err := r.prefetch(lazyBegin || c.inTransaction()); err != nil {
 		return r, err
 	}
+	t.noteCluster(call)
 	if t != c.local {
 		t.noteLeader(call, c.level(ctx))
 	}

@@ -41,6 +41,7 @@ type hostList struct {
 	lookupTimeout time.Duration
 	last          atomic.Pointer[host] // new connections start at the host that responded last
 	count         atomic.Int32
+	lineage       lineage
 
 	knownMutex sync.Mutex
 	known      [][]*host // by name. Addresses keep their order, because name servers shuffle theirs

@@ -32,6 +32,7 @@ type transport struct {
 	maxSilence time.Duration
 	leader     string // as named by the current node
 	movedAt    time.Time
+	split      bool // likewise reported
 }
 
 func newTransport(c *connector) *transport {
@@ -40,6 +41,14 @@ func newTransport(c *connector) *transport {
 
 // connect finds a node that responds.
 func (t *transport) connect(ctx context.Context) error {
+	err := t.connectAny(ctx)
+	if err == nil && t.split {
+		t.searchRecovered(ctx)
+	}
+	return err
+}
+
+func (t *transport) connectAny(ctx context.Context) error {
 	if t.leader != "" {
 		t.moveToLeader(ctx)
 	}
@@ -72,22 +81,33 @@ func (t *transport) startAt(h *host) {
 	t.hosts.last.Store(h)
 }
 
-// moveTo replaces the channel if the host passes a health check. Without the
+// open returns a channel if the host passes a health check. Without the
 // check, a proxy whose node is down would make the outcome of a write unknown.
-func (t *transport) moveTo(parent context.Context, h *host) error {
-	ctx, cancel := context.WithTimeout(parent, t.ConnectTimeout)
-	defer cancel()
-	started, authorization := time.Now(), ""
+func (t *transport) open(ctx context.Context, h *host) (*rpc.Conn, error) {
+	authorization := ""
 	if t.User != "" {
 		authorization = "Basic " + base64.StdEncoding.EncodeToString([]byte(t.User+":"+t.Password))
 	}
 	channel, err := rpc.Dial(ctx, t.Hosts[h.name], h.address, t.TLS, authorization)
-	if err == nil {
-		check := channel.Start(ctx, nil, "/grpc.health.v1.Health/Check", appendString(nil, 1, "liveness"), t.ConnectTimeout)
-		if err = check.Finish(ctx); err != nil {
-			channel.Release()
-		}
+	if err != nil {
+		return nil, err
 	}
+	channel.SetHeader(clusterHeader, t.hosts.lineage.header())
+	check := channel.Start(ctx, nil, "/grpc.health.v1.Health/Check", appendString(nil, 1, "liveness"), t.ConnectTimeout)
+	if err = check.Finish(ctx); err != nil {
+		channel.Release()
+		return nil, err
+	}
+	t.noteCluster(check)
+	return channel, nil
+}
+
+// moveTo replaces the channel if the host is healthy.
+func (t *transport) moveTo(parent context.Context, h *host) error {
+	ctx, cancel := context.WithTimeout(parent, t.ConnectTimeout)
+	defer cancel()
+	started := time.Now()
+	channel, err := t.open(ctx, h)
 	if h.unreachable.Store(err != nil); err != nil {
 		// A caller's short deadline is too little evidence to move established connections.
 		if waited := time.Since(started); waited > moveTime/2 || waited >= t.ConnectTimeout {
@@ -168,6 +188,7 @@ func (t *transport) leave(e *Error) {
 func (t *transport) start(ctx context.Context, method string, request []byte) *rpc.Call {
 	spare := t.spare
 	t.spare = nil
+	t.channel.SetHeader(clusterHeader, t.hosts.lineage.header())
 	return t.channel.Start(ctx, spare, method, request, t.maxSilence)
 }
 

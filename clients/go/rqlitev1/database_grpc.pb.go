@@ -62,8 +62,8 @@ type DatabaseClient interface {
 	// the permission "leader-ops". The statement may still finish. Otherwise it
 	// fails with SQLITE_INTERRUPT.
 	Cancel(ctx context.Context, in *CancelRequest, opts ...grpc.CallOption) (*CancelResponse, error)
-	// Names the cluster of the node that receives the call. Needs the permission
-	// "query".
+	// Names the cluster of the node that receives the call, and reports its
+	// health. Needs the permission "query".
 	Identify(ctx context.Context, in *IdentifyRequest, opts ...grpc.CallOption) (*IdentifyResponse, error)
 }
 
@@ -326,8 +326,8 @@ type DatabaseServer interface {
 	// the permission "leader-ops". The statement may still finish. Otherwise it
 	// fails with SQLITE_INTERRUPT.
 	Cancel(context.Context, *CancelRequest) (*CancelResponse, error)
-	// Names the cluster of the node that receives the call. Needs the permission
-	// "query".
+	// Names the cluster of the node that receives the call, and reports its
+	// health. Needs the permission "query".
 	Identify(context.Context, *IdentifyRequest) (*IdentifyResponse, error)
 	mustEmbedUnimplementedDatabaseServer()
 }

@@ -117,6 +117,8 @@ class Channel:
         self.ready = True
         #: Seconds for which the peer may ignore a ping, and the monotonic time at which any wait fails.
         self.patience = self.deadline = math.inf
+        #: The value of the header that set_cluster() has added.
+        self.cluster = ""
         self._socket, self._headers = connected, headers
         self._heads: dict[str, _Head] = {}  # by path
         self._input, self._output = b"", _PREFACE
@@ -129,6 +131,10 @@ class Channel:
         self._used = monotonic()
         self._envelope: _Envelope | None = None
         self._header_block = b""  # of the latest response
+
+    def set_cluster(self, name: str, value: str) -> None:
+        self.cluster, self._heads = value, {}
+        self._headers = [*(header for header in self._headers if header[0] != name), (name, value)]
 
     def close(self) -> None:
         self.ready, self._closed = False, True

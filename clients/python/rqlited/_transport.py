@@ -25,7 +25,7 @@ from urllib.parse import unquote
 
 from google.protobuf.message import DecodeError
 
-from . import _hosts, errors
+from . import _hosts, _lineage, errors
 from . import database_pb2 as pb
 from ._http2 import Call, Channel, Refused
 from ._options import Options
@@ -136,6 +136,8 @@ class Transport:
         self._patience = _LONG_PATIENCE
         self._leader = ""  # as a follower reported it
         self._next_move = 0.0
+        self._lineage = _lineage.of(options.hosts)
+        self._search_due = False
         self._level = options.level  # for which the host was chosen
         self._parked: tuple[_hosts.Hosts, Channel | None] | None = None  # for the other kind of read level
 
@@ -192,6 +194,7 @@ class Transport:
             self._channels.add(channel)
             self.check_open()
             channel.deadline = time.monotonic() + timeout
+            self._name_cluster(channel)
             call = await channel.start(RUN, pb.RunRequest(settings=options.settings()).SerializeToString())
             while call.trailers is None:
                 await channel.receive(call)
@@ -213,6 +216,21 @@ class Transport:
         self._hosts.responded(host)
         await self._settle()
         self._channel = channel
+
+    def _name_cluster(self, channel: Channel) -> None:
+        if channel.cluster != self._lineage.newest:
+            channel.set_cluster(_lineage.HEADER, self._lineage.newest)
+
+    async def _search_recovered(self) -> None:
+        """Contact every host, because the current one has reported a split cluster."""
+        async def greet(host: _hosts.Host) -> None:
+            await self._open(host, _LEADER_CONNECT_SECONDS)
+            raise ConnectionError  # so that the next host is tried too
+
+        current = self._hosts.current
+        await self._hosts.try_each(greet)
+        self._lineage.searched()
+        self._hosts.current, self._channel, self._leader, self._search_due = current, None, "", False
 
     async def _settle(self) -> None:
         channel = self._channel
@@ -246,6 +264,10 @@ class Transport:
         if not (self._channel and self._channel.ready):
             if failures := await self._hosts.try_each(partial(self._open, timeout=self.options.connect_timeout)):
                 raise errors.Unavailable("cannot connect to a node's HTTP port: " + "; ".join(failures))
+        if self._search_due:
+            await self._search_recovered()
+            return await self.connect()
+        self._name_cluster(cast(Channel, self._channel))
         return cast(Channel, self._channel)
 
     async def next_host(self) -> None:
@@ -271,6 +293,8 @@ class Transport:
         """Like start(), unless that needs a wait."""
         channel = self._channel
         if not (channel and channel.ready) or self._leader or self.options.level is not self._level:
+            return None
+        if self._search_due or channel.cluster != self._lineage.newest:
             return None
         channel.patience = self._patience
         try:
@@ -318,6 +342,8 @@ class Transport:
         if call.messages or not trailers or trailers.get("grpc-status") != "0":
             return False
         self._leader = trailers.get("rqlite-leader", "")
+        if _lineage.HEADER in trailers:
+            self._search_due = self._lineage.note(trailers) and self.host_count > 1
         return True
 
     async def read(self, call: Call, response_type: Any, repeatable: bool = True) -> Any:

@@ -476,9 +476,43 @@ class IdentifyRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class IdentifyResponse(_message.Message):
-    __slots__ = ("cluster_id", "free_bytes")
+    __slots__ = ("cluster_id", "free_bytes", "health", "generation")
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     FREE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    HEALTH_FIELD_NUMBER: _ClassVar[int]
+    GENERATION_FIELD_NUMBER: _ClassVar[int]
     cluster_id: int
     free_bytes: int
-    def __init__(self, cluster_id: _Optional[int] = ..., free_bytes: _Optional[int] = ...) -> None: ...
+    health: ClusterHealth
+    generation: int
+    def __init__(self, cluster_id: _Optional[int] = ..., free_bytes: _Optional[int] = ..., health: _Optional[_Union[ClusterHealth, _Mapping]] = ..., generation: _Optional[int] = ...) -> None: ...
+
+class ClusterHealth(_message.Message):
+    __slots__ = ("voters", "spare_voters", "unavailable", "split", "certificate_expiry_unix", "certificate_node", "wrong_clocks", "time_unix_ms")
+    VOTERS_FIELD_NUMBER: _ClassVar[int]
+    SPARE_VOTERS_FIELD_NUMBER: _ClassVar[int]
+    UNAVAILABLE_FIELD_NUMBER: _ClassVar[int]
+    SPLIT_FIELD_NUMBER: _ClassVar[int]
+    CERTIFICATE_EXPIRY_UNIX_FIELD_NUMBER: _ClassVar[int]
+    CERTIFICATE_NODE_FIELD_NUMBER: _ClassVar[int]
+    WRONG_CLOCKS_FIELD_NUMBER: _ClassVar[int]
+    TIME_UNIX_MS_FIELD_NUMBER: _ClassVar[int]
+    voters: int
+    spare_voters: int
+    unavailable: _containers.RepeatedCompositeFieldContainer[UnavailableVoter]
+    split: bool
+    certificate_expiry_unix: int
+    certificate_node: str
+    wrong_clocks: _containers.RepeatedScalarFieldContainer[str]
+    time_unix_ms: int
+    def __init__(self, voters: _Optional[int] = ..., spare_voters: _Optional[int] = ..., unavailable: _Optional[_Iterable[_Union[UnavailableVoter, _Mapping]]] = ..., split: bool = ..., certificate_expiry_unix: _Optional[int] = ..., certificate_node: _Optional[str] = ..., wrong_clocks: _Optional[_Iterable[str]] = ..., time_unix_ms: _Optional[int] = ...) -> None: ...
+
+class UnavailableVoter(_message.Message):
+    __slots__ = ("id", "full", "lasting")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    FULL_FIELD_NUMBER: _ClassVar[int]
+    LASTING_FIELD_NUMBER: _ClassVar[int]
+    id: str
+    full: bool
+    lasting: bool
+    def __init__(self, id: _Optional[str] = ..., full: bool = ..., lasting: bool = ...) -> None: ...

@@ -103,6 +103,19 @@ func Dial(ctx context.Context, name, address string, security *tls.Config, autho
 	return c, nil
 }
 
+// SetHeader adds a header to all later calls, or replaces the one that it added last. An empty value changes nothing.
+func (c *Conn) SetHeader(name, value string) {
+	w, field := &c.encoder, hpack.HeaderField{Name: name, Value: value}
+	last := len(w.common) - 1
+	if value == "" || w.common[last] == field {
+		return
+	}
+	if w.common[last].Name == name {
+		w.common = w.common[:last]
+	}
+	w.common, w.cachedMethod = append(w.common, field), ""
+}
+
 func handshake(ctx context.Context, stream net.Conn, name string, config *tls.Config) (net.Conn, error) {
 	config.NextProtos = []string{http2.NextProtoTLS}
 	if config.ServerName == "" {
