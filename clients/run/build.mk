@@ -29,7 +29,7 @@ $(call RUN_OBJ,* */*): FLAGS := $(filter-out -Ibuild/sqlite,$(FLAGS))
 RUN_TLS := -mtls-dialect=gnu2 -mgeneral-regs-only
 $(PIC)/clients/run/forward/api/api.o: FLAGS += $(shell $(CC) $(RUN_TLS) -E -x c /dev/null >/dev/null 2>&1 && echo $(RUN_TLS))
 
-$(RUN_COMMON): $(call RUN_OBJ,common) $(RUN_GEN:$(GEN)/%.c=$(PIC)/gen/%.o) $(patsubst %.c,$(PIC)/%.o,$(wildcard core/base/*.c))
+$(RUN_COMMON): $(call RUN_OBJ,common) $(RUN_GEN:$(GEN)/%.c=$(PIC)/gen/%.o) $(patsubst %.c,$(PIC)/%.o,$(wildcard core/base/*.c) core/net/tls/cert_expiry.c)
 	@rm -f $@; $(AR) rcs $@ $^
 
 # Every process loads this, partly before a sanitizer has started, and so it is never instrumented.

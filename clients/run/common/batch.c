@@ -196,6 +196,26 @@ static bool batch_may_finish(void *context)
     return !batch->may_finish || batch->may_finish(batch->context);
 }
 
+/* Returns true if this refusal is final. */
+static bool batch_note_refusal(struct batch_refusals *refusals)
+{
+    if (!refusals) return false;
+    refusals->has_occurred = true;
+    if (!refusals->since_ms) refusals->since_ms = clock_real_ms();
+    return clock_real_ms() - refusals->since_ms >= refusals->limit_ms;
+}
+
+static enum err batch_explain_rejection(const struct call_outcome *out, struct why *why)
+{
+    if (out->status == GRPC_PERMISSION_DENIED)
+        return why_set(why, ERR_INVALID,
+                       "%s; rqlite-run needs the permissions query and execute",
+                       out->why.text);
+    return why_set(why,
+                   out->status == GRPC_UNAUTHENTICATED ? ERR_UNAUTHORIZED : ERR_INVALID,
+                   "%s", out->why.text);
+}
+
 static enum err batch_call(struct batch *batch, const char *method, struct why *why)
 {
     Pb__Request request = PB__REQUEST__INIT;
@@ -224,6 +244,9 @@ static enum err batch_call(struct batch *batch, const char *method, struct why *
         if (out->status != GRPC_CANCELLED) batch->failure = out->why;
         batch->may_be_applied |= out->failure == PB__FAILURE__OUTCOME_UNKNOWN ||
                                  out->failure == PB__FAILURE__EXECUTED;
+        if (out->awaits_files && batch_note_refusal(batch->source->refusals))
+            return batch_explain_rejection(out, why);
+        if (batch->source->tries_once && retry.failures + 1 >= nodes_count()) break;
         if (!batch->stops_when_full || out->status != GRPC_RESOURCE_EXHAUSTED ||
             out->failure != PB__FAILURE__NOT_EXECUTED)
             continue;
@@ -231,16 +254,13 @@ static enum err batch_call(struct batch *batch, const char *method, struct why *
         if (clock_real_ms() >= full_until_ms || config.timeout_ms <= FULL_RETRY_MS)
             return why_set(why, ERR_NO_SPACE, "%s", out->why.text);
     } while (out->status == GRPC_CANCELLED || nodes_should_retry(&retry, &call));
-    if (out->status == GRPC_UNAUTHENTICATED)
-        return why_set(why, ERR_UNAUTHORIZED, "%s", out->why.text);
-    if (out->status == GRPC_PERMISSION_DENIED)
-        return why_set(why, ERR_INVALID,
-                       "%s; rqlite-run needs the permissions query and execute",
+    if (channel_is_refusal(out) && out->failure == PB__FAILURE__NOT_EXECUTED)
+        return why_set(why, ERR_UNREACHABLE, "the cluster refuses the credentials: %s",
                        out->why.text);
-    bool is_rejected =
-        out->failure > PB__FAILURE__NOT_EXECUTED || out->why.code == ERR_INVALID;
-
-    return why_set(why, is_rejected ? ERR_INVALID : ERR_UNREACHABLE, "%s", out->why.text);
+    if (channel_is_refusal(out) || out->failure > PB__FAILURE__NOT_EXECUTED ||
+        out->why.code == ERR_INVALID)
+        return batch_explain_rejection(out, why);
+    return why_set(why, ERR_UNREACHABLE, "%s", out->why.text);
 }
 
 static enum err batch_run(struct batch *batch, const char *method, struct why *why)

@@ -9,12 +9,21 @@
 #include "clients/run/common/channel.h"
 #include "core/base/arena.h"
 
-/* Any thread, unless it is a backup. */
+/* Limits the wait for a new password or certificate, across requests. */
+struct batch_refusals {
+    uint64_t limit_ms; /* after this long, a refusal is final */
+    uint64_t since_ms; /* set by a refusal if it is 0 */
+    bool has_occurred; /* set by each refusal */
+};
+
+/* Any thread, unless it has a backup or refusals. */
 struct batch_source {
     struct sqlite3 *backup; /* NULL for the cluster */
     /* Optional. True ends a request and its retries. */
     bool (*is_cancelled)(void *context);
     void *context;
+    struct batch_refusals *refusals; /* optional */
+    bool tries_once;                 /* at each node, instead of retrying for --timeout */
 };
 
 struct batch_row {

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "clients/run/common/config.h"
+#include "clients/run/common/credentials.h"
 #include "core/base/clock.h"
 #include "core/base/pb.h"
 #include "core/base/percent.h"
@@ -29,7 +30,8 @@ struct channel {
     struct call *call; /* NULL once its stream has ended */
     struct buf request, response, frames;
     size_t request_sent;
-    int32_t held; /* the stream whose last byte is held back, or 0 */
+    int32_t held;                     /* the stream whose last byte is held back, or 0 */
+    char lineage[LINEAGE_TEXT_BYTES]; /* empty if any will do */
     struct arena arena;
     uint8_t input[CHUNK_BYTES];
 };
@@ -138,6 +140,8 @@ static int channel_on_header(nghttp2_session *http, const nghttp2_frame *frame,
         out->sqlite_code = (int)strtol(value, NULL, 10);
     } else if (!strcmp(name, "rqlite-leader")) {
         snprintf(out->leader, sizeof out->leader, "%s", value);
+    } else if (!strcmp(name, LINEAGE_HEADER)) {
+        out->lineage = lineage_parse(value);
     } else if (!strcmp(name, "rqlite-error")) {
         const ProtobufCEnumValue *known =
             protobuf_c_enum_descriptor_get_value_by_name(&pb__failure__descriptor, value);
@@ -190,6 +194,16 @@ struct channel *channel_open(const char *name, struct socket_addresses *to,
     return NULL;
 }
 
+struct channel *channel_open_another(const struct channel *ch, struct why *why)
+{
+    struct socket_addresses to = {.n = 1};
+
+    if (!getpeername(ch->socket.fd, &to.list[0].any, &(socklen_t){sizeof to.list[0]}))
+        return channel_open(ch->address, &to, why);
+    why_set(why, ERR_UNREACHABLE, "%s: the connection was closed", ch->address);
+    return NULL;
+}
+
 void channel_close(struct channel *ch)
 {
     nghttp2_session_del(ch->http);
@@ -199,6 +213,11 @@ void channel_close(struct channel *ch)
     buf_fini(&ch->frames);
     arena_fini(&ch->arena);
     free(ch);
+}
+
+void channel_require(struct channel *ch, struct lineage newest)
+{
+    if (newest.recoveries) lineage_format(ch->lineage, newest);
 }
 
 /* Gathers frames, so that a small request takes one system call. */
@@ -241,17 +260,20 @@ static nghttp2_nv channel_header(const char *name, const char *value)
 static bool channel_submit(struct channel *ch, const struct call *call)
 {
     const nghttp2_data_provider body = {.read_callback = channel_read_body};
-    const nghttp2_nv headers[] = {
+    const struct credentials *credentials = call->outcome.credentials;
+    nghttp2_nv headers[8] = {
         channel_header(":method", "POST"),
         channel_header(":scheme", config.tls ? "https" : "http"),
         channel_header(":authority", ch->address),
         channel_header(":path", call->method),
         channel_header("content-type", "application/grpc"),
         channel_header("te", "trailers"),
-        channel_header("authorization", config.authorization),
     };
-    size_t n = sizeof headers / sizeof *headers - !config.authorization;
+    size_t n = 6;
 
+    if (credentials)
+        headers[n++] = channel_header("authorization", credentials->authorization);
+    if (*ch->lineage) headers[n++] = channel_header(LINEAGE_HEADER, ch->lineage);
     return channel_encode(ch, call->request) &&
            nghttp2_submit_request(ch->http, NULL, headers, n, &body, NULL) > 0;
 }
@@ -303,7 +325,8 @@ bool channel_call(struct channel *ch, struct call *call)
 {
     struct call_outcome *out = &call->outcome;
 
-    *out = (struct call_outcome){.status = GRPC_NO_STATUS};
+    *out = (struct call_outcome){.status = GRPC_NO_STATUS,
+                                 .credentials = credentials_current()};
     if (!channel_submit(ch, call)) {
         out->failure = PB__FAILURE__REJECTED;
         why_set(&out->why, ERR_TOO_BIG, "not enough memory for the request");

@@ -5,6 +5,7 @@
 
 #include "clients/run/common/socket.h"
 #include "core/base/buf.h"
+#include "core/base/lineage.h"
 #include "proto/run/database.pb-c.h"
 
 #define CHANNEL_METHOD(name) "/rqlite.v1.Database/" name
@@ -19,6 +20,7 @@ enum grpc_status {
     GRPC_PERMISSION_DENIED = 7,
     GRPC_RESOURCE_EXHAUSTED = 8,
     GRPC_UNIMPLEMENTED = 12,
+    GRPC_UNAVAILABLE = 14,
     GRPC_UNAUTHENTICATED = 16
 };
 
@@ -27,8 +29,17 @@ struct call_outcome {
     Pb__Failure failure;
     int sqlite_code;
     char leader[256];
+    struct lineage lineage;                /* of the node, if it has reported one */
+    const struct credentials *credentials; /* that were sent */
+    bool awaits_files; /* a refusal that a new password or certificate may end */
     struct why why;
 };
+
+static inline bool channel_is_refusal(const struct call_outcome *outcome)
+{
+    return outcome->status == GRPC_UNAUTHENTICATED ||
+           outcome->status == GRPC_PERMISSION_DENIED;
+}
 
 struct call {
     const char *method;
@@ -50,7 +61,11 @@ struct channel;
 /* Connects as socket_open() does. The name must outlive the channel. NULL on failure. */
 struct channel *channel_open(const char *name, struct socket_addresses *to,
                              struct why *why);
+/* The same, to the address of an open channel. */
+struct channel *channel_open_another(const struct channel *channel, struct why *why);
 void channel_close(struct channel *channel);
+/* Later calls are refused by a node whose cluster is older than this one. */
+void channel_require(struct channel *channel, struct lineage newest);
 /* Is an idle channel still open at both ends? */
 bool channel_is_usable(struct channel *channel);
 /* Fills call->outcome. Returns false if the channel must be closed. */

@@ -21,8 +21,9 @@ const struct config_option config_options[CONFIG_KEYS] = {
                    "with --pages."},
     [CONFIG_USER] = {"user", "RQLITE_RUN_USER", "NAME:PASSWORD",
                      "Credentials. Other local users can see a flag."},
-    [CONFIG_USER_FILE] = {"user-file", "RQLITE_RUN_USER_FILE", "FILE",
-                          "Read NAME:PASSWORD from this file instead."},
+    [CONFIG_USER_FILE] =
+        {"user-file", "RQLITE_RUN_USER_FILE", "FILE",
+         "Read NAME:PASSWORD from this file instead, and again after a refusal."},
     [CONFIG_TLS] = {"tls", "RQLITE_RUN_TLS", NULL,
                     "Use TLS. Implied by any certificate option."},
     [CONFIG_CA_CERT] = {"ca-cert", "RQLITE_RUN_CA_CERT", "FILE",
@@ -77,6 +78,9 @@ const struct config_option config_options[CONFIG_KEYS] = {
     [CONFIG_PROGRAM_NOTIFIES] =
         {"program-notifies", "RQLITE_RUN_PROGRAM_NOTIFIES", NULL,
          "With --pages: on the owner, leave READY=1 for systemd to the program."},
+    [CONFIG_PRIORITY] = {"priority", "RQLITE_RUN_PRIORITY", "N",
+                         "With --pages: the ready standby with the highest number takes "
+                         "over. From -1000 to 1000; default 0."},
 };
 
 static char *config_trim(char *text)
@@ -208,10 +212,20 @@ static enum err config_parse_switches(struct why *why)
     return ERR_OK;
 }
 
+char *config_authorization(const char *user)
+{
+    struct buf header = {0};
+
+    buf_append_str(&header, "Basic ");
+    base64_encode(&header, user, strlen(user), 0);
+    buf_append_u8(&header, 0);
+    if (header.error) buf_fini(&header);
+    return (char *)header.data;
+}
+
 static enum err config_parse_security(struct why *why)
 {
     const char *user = config.text[CONFIG_USER];
-    struct buf header = {0};
 
     if (!config.text[CONFIG_CLIENT_CERT] != !config.text[CONFIG_CLIENT_KEY])
         return why_set(why, ERR_INVALID,
@@ -221,11 +235,8 @@ static enum err config_parse_security(struct why *why)
     if (!user) return ERR_OK;
     if (!strchr(user, ':'))
         return why_set(why, ERR_INVALID, "credentials must be NAME:PASSWORD");
-    buf_append_str(&header, "Basic ");
-    base64_encode(&header, user, strlen(user), 0);
-    buf_append_u8(&header, 0);
-    config.authorization = (char *)header.data;
-    return header.error ? why_set(why, ERR_NOMEM, "out of memory") : ERR_OK;
+    config.authorization = config_authorization(user);
+    return config.authorization ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
 }
 
 enum err config_read(char *(*get)(const char *variable), struct why *why)

@@ -35,6 +35,7 @@ enum config_key {
     CONFIG_HEALTH,
     CONFIG_HEALTH_TIMEOUT,
     CONFIG_PROGRAM_NOTIFIES,
+    CONFIG_PRIORITY,
     CONFIG_KEYS
 };
 enum { CONFIG_NODES_MAX = 64 };
@@ -55,7 +56,7 @@ struct config {
     char *text[CONFIG_KEYS]; /* NULL if unset */
     char *nodes[CONFIG_NODES_MAX];
     int n_nodes;
-    char *authorization; /* header value, or NULL */
+    char *authorization; /* header value at the start, or NULL; see credentials.h */
     char *addresses;     /* of the nodes, when the launcher started; or NULL */
     bool tls, legacy_locking;
     uint64_t timeout_ms, local_limit_bytes;
@@ -69,6 +70,8 @@ bool config_is_on(enum config_key key);
 bool config_is_off(enum config_key key);
 /* What to append to the error for an invalid duration. It may be empty. */
 const char *config_unit_hint(const char *duration);
+/* The header value for NAME:PASSWORD, for free(). NULL when out of memory. */
+char *config_authorization(const char *user);
 /* Requires no option. */
 MUST_USE enum err config_read(char *(*get)(const char *variable), struct why *why);
 /* Requires --nodes and --db. */

@@ -2,13 +2,24 @@
 #include "clients/run/common/nodes.h"
 
 #include <poll.h>
+#include <stdatomic.h>
 #include <strings.h>
 
 #include "clients/run/common/config.h"
+#include "clients/run/common/known_cluster.h"
+#include "clients/run/common/launcher_link.h"
 #include "clients/run/common/resolver.h"
 #include "core/base/clock.h"
 
 enum { IDLE_MAX = 32, AVOID_MS = 10000, MOVE_INTERVAL_MS = 1000, PAUSE_MAX_MS = 200 };
+
+/* The methods that are used for as long as the program runs. */
+enum nodes_method {
+    METHOD_OTHER = 1,
+    METHOD_RUN = 2,
+    METHOD_QUERY = 4,
+    METHOD_EXECUTE = 8
+};
 
 /* One of config.nodes. */
 struct nodes_name {
@@ -34,6 +45,9 @@ static struct {
     struct channel *idle[IDLE_MAX]; /* to the preferred node; any more are closed */
     int n_idle;
     uint64_t next_leader_lookup_ms;
+    uint64_t cluster_id;   /* the known one, when the idle channels were admitted */
+    atomic_bool met_older; /* a node from before the recovery, since the last success */
+    atomic_uint worked;    /* enum nodes_method */
 } nodes = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
 static void nodes_lock(void)
@@ -130,18 +144,37 @@ static struct channel *nodes_open(struct nodes_route *route,
     return channel;
 }
 
-static struct channel *nodes_acquire(struct nodes_route *route, struct why *why)
+static struct channel *nodes_admit(struct channel *channel, struct call_outcome *out)
 {
+    if (channel && known_cluster_admit(channel, out)) return channel;
+    if (channel) {
+        channel_close(channel);
+        return NULL;
+    }
+    out->failure = PB__FAILURE__NOT_EXECUTED;
+    /* Certificates that have worked are being replaced, or will be. */
+    out->awaits_files = out->why.code == ERR_INVALID && nodes.worked &&
+                        !credentials_file_is_fixed(config.text[CONFIG_CA_CERT]);
+    if (out->awaits_files) out->why.code = ERR_UNREACHABLE;
+    return NULL;
+}
+
+static struct channel *nodes_acquire(struct nodes_route *route, struct call_outcome *out)
+{
+    const uint64_t cluster_id = known_cluster_get().cluster_id;
+
     for (;;) {
         struct socket_addresses known;
 
         nodes_lock();
+        if (cluster_id != nodes.cluster_id) nodes_prefer(nodes.preferred);
+        nodes.cluster_id = cluster_id;
         struct channel *channel = nodes.n_idle ? nodes.idle[--nodes.n_idle] : NULL;
 
         *route = (struct nodes_route){.name = nodes.preferred, .epoch = nodes.epoch};
         if (!channel) known = nodes.names[route->name].order;
         nodes_unlock();
-        if (!channel) return nodes_open(route, &known, why);
+        if (!channel) return nodes_admit(nodes_open(route, &known, &out->why), out);
         if (channel_is_usable(channel)) return channel;
         channel_close(channel);
     }
@@ -203,17 +236,64 @@ static void nodes_follow_by_address(const struct nodes_route *route, const char 
     nodes_unlock();
 }
 
-bool nodes_call(struct call *call)
+static enum nodes_method nodes_method_of(const struct call *call)
+{
+    return !strcmp(call->method, CHANNEL_METHOD("Run"))       ? METHOD_RUN
+           : !strcmp(call->method, CHANNEL_METHOD("Query"))   ? METHOD_QUERY
+           : !strcmp(call->method, CHANNEL_METHOD("Execute")) ? METHOD_EXECUTE
+                                                              : METHOD_OTHER;
+}
+
+/* Run is also refused for a statement that this user has never been allowed. */
+static bool nodes_awaits_credentials(const struct call *call, bool launcher_worked)
+{
+    const enum nodes_method method = nodes_method_of(call);
+
+    if (!credentials_may_change()) return false;
+    if (method != METHOD_RUN) return method != METHOD_OTHER && nodes.worked & method;
+    return call->outcome.status == GRPC_UNAUTHENTICATED &&
+           (launcher_worked || nodes.worked & method);
+}
+
+/* The reason for refusing the old nodes is reported whichever node is tried last. */
+static void nodes_note_cluster(struct call_outcome *out)
+{
+    known_cluster_note(out->lineage);
+    if (out->status == GRPC_OK)
+        nodes.met_older = false;
+    else if (lineage_is_older(out->lineage, known_cluster_get()))
+        nodes.met_older = true;
+    else if (nodes.met_older && out->status == GRPC_NO_STATUS) {
+        const struct why cause = out->why;
+
+        why_set(&out->why, cause.code, "%.200s; another responds: " LINEAGE_REFUSAL,
+                cause.text);
+    }
+}
+
+/* may_repeat: set if a refusal should be followed at once by an attempt with other credentials. */
+static void nodes_attempt(struct call *call, bool *may_repeat)
 {
     struct call_outcome *out = &call->outcome;
     struct nodes_route route;
-    bool looks_up_leader = false;
+    bool looks_up_leader = false, launcher_worked = launcher_link_refresh();
 
     *out = (struct call_outcome){.status = GRPC_NO_STATUS};
-    struct channel *channel = nodes_acquire(&route, &out->why);
+    struct channel *channel = nodes_acquire(&route, out);
+
+    if (channel) channel_require(channel, known_cluster_get());
     bool keep = channel && channel_call(channel, call);
 
-    if (!channel) out->failure = PB__FAILURE__NOT_EXECUTED;
+    nodes_note_cluster(out);
+    if (out->status == GRPC_OK) nodes.worked |= nodes_method_of(call);
+    bool is_refused = channel_is_refusal(out) && out->failure == PB__FAILURE__REJECTED;
+    bool is_replaced = is_refused && credentials_replace(out->credentials);
+
+    *may_repeat &= is_replaced;
+    if (is_refused && !*may_repeat && nodes_awaits_credentials(call, launcher_worked)) {
+        out->failure = PB__FAILURE__NOT_EXECUTED;
+        out->awaits_files = true;
+    }
     if (out->status == GRPC_UNIMPLEMENTED) {
         out->failure = PB__FAILURE__NOT_EXECUTED;
         why_set(&out->why, ERR_INVALID, "%s is too old: upgrade the servers first",
@@ -229,10 +309,18 @@ bool nodes_call(struct call *call)
     nodes_unlock();
     if (channel && !keep) channel_close(channel);
     if (looks_up_leader) nodes_follow_by_address(&route, out->leader);
-    return out->status == GRPC_OK;
 }
 
-static unsigned nodes_count(void)
+bool nodes_call(struct call *call)
+{
+    bool may_repeat = !call->next_request;
+
+    nodes_attempt(call, &may_repeat);
+    if (may_repeat) nodes_attempt(call, &(bool){false});
+    return call->outcome.status == GRPC_OK;
+}
+
+unsigned nodes_count(void)
 {
     int count = config.n_nodes;
 

@@ -15,8 +15,14 @@ struct nodes_retry { /* zero before the first attempt */
     uint64_t deadline_ms;
 };
 
-/* Make one attempt at the preferred node. Returns true if its status is OK. */
+/*
+ * Make one attempt at the preferred node, and another if it refuses the credentials and there are
+ * new ones. Returns true if its status is OK. If a method has worked before, a refusal is
+ * NOT_EXECUTED rather than REJECTED, so it is retried like an unavailable cluster.
+ */
 bool nodes_call(struct call *call);
+/* Of the addresses that are known so far. */
+unsigned nodes_count(void);
 /* Could another attempt succeed, and is there time for it? Pauses before returning true. */
 bool nodes_should_retry(struct nodes_retry *retry, const struct call *call);
 /* Fetch the cluster's ID, which needs the permission "query". Without retry: one attempt. */

@@ -14,6 +14,8 @@
 #define PLACEHOLDER_MARKER_VARIABLE "RQLITE_RUN_MARKER"
 /* Names a file that a process opens to show the launcher that it uses the database. */
 #define PLACEHOLDER_WITNESS_VARIABLE "RQLITE_RUN_WITNESS"
+/* Beside a database: the launcher's record of a recovered cluster. */
+#define CLUSTER_RECORD_SUFFIX "-rqlite-cluster"
 #define PLACEHOLDER_REMEDY                                                               \
     "rebuild the SQLite driver against the system's shared libsqlite3, or use a "        \
     "client library (see docs/guides/sqlite-applications.md); with --pages, the "        \

@@ -15,6 +15,8 @@ static const char *const *const RELEASES[] = {
     (const char *const[]){"--legacy-locking", "--dir", "--exclude", "--max-size",
                           "--state", "--exec", "--json", "--check", "--http", "--health",
                           "--health-timeout", NULL},
+    (const char *const[]){"--program-notifies", "--priority", "--strict", "--move-to",
+                          "--env-file", NULL},
 };
 
 const char *abbreviation_expand(const char *text, size_t len)

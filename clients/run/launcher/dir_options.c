@@ -60,6 +60,7 @@ static enum err dir_read_excludes(struct directory_options *dir, struct why *why
     char *rest = dir->n_excludes ? NULL : config.text[CONFIG_EXCLUDE];
     size_t len = strlen(dir->path);
 
+    dir->has_exclude_option = dir->n_excludes > 0;
     for (char *item; (item = strsep(&rest, ":"));) {
         bool is_empty = !*item;
         const char *pattern = dir_trim(item);

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /* The command line, its help and the manual page. */
+#include <errno.h>
+#include <fnmatch.h>
 #include <getopt.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "cli/man.h"
 #include "clients/run/launcher/launcher.h"
@@ -17,7 +21,10 @@ enum {
     OPTION_RESET,
     OPTION_JSON,
     OPTION_CHECK,
+    OPTION_STRICT,
     OPTION_EXEC,
+    OPTION_MOVE_TO,
+    OPTION_ENV_FILE,
     OPTION_HELP,
     OPTION_MAN,
     OPTION_VERSION,
@@ -51,11 +58,22 @@ static const struct config_option *options_get(int index)
                  "its data as FILE.reset-N."},
         {.flag = "json", .help = "With --status: print JSON."},
         {.flag = "check",
-         .help = "With --status: exit with 1 if no standby is ready, and with 2 if there "
-                 "is no owner."},
+         .help = "With --status: exit with 1 if no standby is ready, 2 if there is no "
+                 "owner, and 3 "
+                 "if the owner cannot write or replicate."},
+        {.flag = "strict", .help = "With --check: exit with 4 if there is a warning."},
         {.flag = "exec",
          .help = "Run COMMAND beside the owner's program on this host. Needs only the "
                  "launcher's --state, or else its --dir or --db."},
+        {.flag = "move-to",
+         .argument = "HOST",
+         .help =
+             "With --pages: hand the application to the standby on this host, and wait "
+             "until it runs there."},
+        {.flag = "env-file",
+         .argument = "PATH",
+         .help = "Read RQLITE_RUN_ variables from a systemd unit's file, such as "
+                 "/etc/default/rqlite-run@NAME."},
         {.flag = "help", .help = "Print this list."},
         {.flag = "man", .help = "Print the manual page."},
         {.flag = "version", .help = "Print the version."},
@@ -100,7 +118,55 @@ static void options_print_man(void)
     man_close(out);
 }
 
-/* The application may change its directory. */
+/* The application may change its directory, or rename it. getcwd() returns no symbolic links, so a
+ * leading ".." only removes its last name. */
+bool options_make_absolute(const char *path, char out[PATH_MAX])
+{
+    char directory[PATH_MAX] = "";
+
+    if (*path != '/' && !getcwd(directory, sizeof directory)) return false;
+    if (!strcmp(directory, "/")) *directory = 0;
+    while (!strncmp(path, "./", 2) || !strncmp(path, "../", 3)) {
+        char *last = strrchr(directory, '/');
+
+        if (path[1] == '.' && last) *last = 0;
+        path += strspn(path, ".");
+        path += strspn(path, "/");
+    }
+    errno = ENAMETOOLONG;
+    return snprintf(out, PATH_MAX, "%s%s%s", directory, *path == '/' ? "" : "/", path) <
+           PATH_MAX;
+}
+
+/* May every user search the directories on this absolute path? */
+static bool options_is_public(const char *path)
+{
+    char directory[PATH_MAX];
+    struct stat info;
+
+    for (const char *slash = path; slash; slash = strchr(slash + 1, '/')) {
+        snprintf(directory, sizeof directory, "%.*s", (int)(slash - path + 1), path);
+        if (stat(directory, &info) || !(info.st_mode & S_IXOTH)) return false;
+    }
+    return true;
+}
+
+/* An application that drops its privileges may reach a certificate, but not the link to it. */
+static void options_bypass_private_links(void)
+{
+    static const enum config_key KEYS[] = {CONFIG_CA_CERT, CONFIG_CLIENT_CERT,
+                                           CONFIG_CLIENT_KEY};
+    char target[PATH_MAX];
+
+    for (size_t i = 0; geteuid() == 0 && i < sizeof KEYS / sizeof *KEYS; i++) {
+        const char *path = config.text[KEYS[i]];
+
+        if (path && !options_is_public(path) && realpath(path, target) &&
+            options_is_public(target))
+            setenv(config_options[KEYS[i]].variable, target, 1);
+    }
+}
+
 static enum err options_resolve_files(struct why *why)
 {
     for (int key = 0; key < CONFIG_KEYS; key++) {
@@ -110,7 +176,13 @@ static enum err options_resolve_files(struct why *why)
 
         if (!value || !*value || !o->argument || strcmp(o->argument, "FILE") != 0)
             continue;
-        if (!placeholder_resolve(value, path) || setenv(o->variable, path, 1))
+        /* A link to a certificate may be changed later. /dev/fd/3 means nothing to a child. */
+        bool keeps_links = (key == CONFIG_CA_CERT || key == CONFIG_CLIENT_CERT ||
+                            key == CONFIG_CLIENT_KEY) &&
+                           fnmatch("/@(dev/fd/|dev/stdin|proc/)*", value, FNM_EXTMATCH);
+
+        if (!(keeps_links ? options_make_absolute : placeholder_resolve)(value, path) ||
+            setenv(o->variable, path, 1))
             return why_errno(why, "--%s %s", o->flag, value);
     }
     return ERR_OK;
@@ -132,13 +204,17 @@ static enum err options_add_path(struct pages_options *pages, const char *path,
 static enum err options_set_action(struct pages_options *pages, int key, struct why *why)
 {
     if (pages->action != PAGES_RUN)
-        return why_set(why, ERR_INVALID,
-                       "give only one of --export, --status and --reset, or --exec");
-    pages->action = key == OPTION_EXPORT   ? PAGES_EXPORT
-                    : key == OPTION_STATUS ? PAGES_STATUS
-                    : key == OPTION_EXEC   ? PAGES_EXEC
-                                           : PAGES_RESET;
-    pages->export_path = optarg;
+        return why_set(
+            why, ERR_INVALID,
+            "give only one of --export, --status and --reset, or --exec or --move-to");
+    pages->action = key == OPTION_EXPORT    ? PAGES_EXPORT
+                    : key == OPTION_STATUS  ? PAGES_STATUS
+                    : key == OPTION_EXEC    ? PAGES_EXEC
+                    : key == OPTION_MOVE_TO ? PAGES_MOVE
+                                            : PAGES_RESET;
+    if (key == OPTION_MOVE_TO && !*optarg)
+        return why_set(why, ERR_INVALID, "--move-to needs a host's name");
+    *(key == OPTION_MOVE_TO ? &pages->move_to : &pages->export_path) = optarg;
     return ERR_OK;
 }
 
@@ -154,6 +230,9 @@ static enum err options_take(struct pages_options *pages, int key, struct why *w
     case OPTION_FROM: pages->backup_path = optarg; return ERR_OK;
     case OPTION_JSON: pages->json = true; return ERR_OK;
     case OPTION_CHECK: pages->check = true; return ERR_OK;
+    case OPTION_STRICT: pages->strict = true; return ERR_OK;
+    case OPTION_ENV_FILE: return ERR_OK; /* it is read after the flags */
+    case OPTION_MOVE_TO:
     case OPTION_EXEC:
     case OPTION_EXPORT:
     case OPTION_STATUS:
@@ -185,6 +264,8 @@ static enum err options_check_forwarding(const struct pages_options *pages,
         return why_set(why, ERR_INVALID, "--http and --health need --pages");
     if (config_is_on(CONFIG_PROGRAM_NOTIFIES))
         return why_set(why, ERR_INVALID, "--program-notifies needs --pages");
+    if (config.text[CONFIG_PRIORITY])
+        return why_set(why, ERR_INVALID, "--priority needs --pages");
     if (!config.text[CONFIG_NODES] || !config.text[CONFIG_DB])
         return why_set(why, ERR_INVALID, CONFIG_REQUIRED);
     if (config.text[CONFIG_REPLICA_REPORT] && !config.text[CONFIG_REPLICA])
@@ -219,6 +300,19 @@ static enum err options_check_monitoring(struct pages_options *pages, struct why
     return ERR_OK;
 }
 
+static enum err options_check_priority(struct pages_options *pages, struct why *why)
+{
+    enum { PRIORITY_MAX = 1000 };
+    char *end;
+
+    if (!config.text[CONFIG_PRIORITY]) return ERR_OK;
+    pages->priority = strtoll(config.text[CONFIG_PRIORITY], &end, 10);
+    return *end || pages->priority < -PRIORITY_MAX || pages->priority > PRIORITY_MAX
+               ? why_set(why, ERR_INVALID, "--priority must be an integer from -%d to %d",
+                         PRIORITY_MAX, PRIORITY_MAX)
+               : ERR_OK;
+}
+
 static enum err options_check_action(const struct pages_options *pages, struct why *why)
 {
     bool only_reads = pages->action == PAGES_EXPORT || pages->action == PAGES_STATUS;
@@ -230,6 +324,8 @@ static enum err options_check_action(const struct pages_options *pages, struct w
                    : why_set(why, ERR_INVALID,
                              "--exec takes a command, and the running launcher's --dir, "
                              "--state or --db");
+    if (pages->action == PAGES_MOVE && (*pages->command || pages->import))
+        return why_set(why, ERR_INVALID, "--move-to takes no command, and no --import");
     if (pages->action != PAGES_RUN && (*pages->command || pages->import))
         return why_set(why, ERR_INVALID,
                        "--export, --status and --reset take no command, and no --import");
@@ -239,7 +335,9 @@ static enum err options_check_action(const struct pages_options *pages, struct w
         !(config.text[CONFIG_NODES] && pages->n_paths))
         return why_set(why, ERR_INVALID, CONFIG_REQUIRED);
     if (!config.text[CONFIG_NODES] && !pages->backup_path)
-        return why_set(why, ERR_INVALID, "--nodes is required");
+        return why_set(why, ERR_INVALID,
+                       "--nodes is required; for a systemd unit, give --env-file "
+                       "/etc/default/rqlite-run@NAME");
     if (pages->action != PAGES_STATUS && !pages->n_paths && !pages->app)
         return why_set(why, ERR_INVALID, "--db or --app is required");
     return ERR_OK;
@@ -269,7 +367,7 @@ static enum err options_check_pages(struct options *options, struct why *why)
         options_add_path(pages, config.text[CONFIG_DB], why))
         return why->code;
     if (dir_options_read(options, why) || options_check_monitoring(pages, why) ||
-        options_check_action(pages, why))
+        options_check_priority(pages, why) || options_check_action(pages, why))
         return why->code;
     /* The program has no use for the credentials. */
     for (int key = 0; key < CONFIG_KEYS; key++) unsetenv(config_options[key].variable);
@@ -309,22 +407,33 @@ enum err options_parse(struct options *out, int argc, char **argv, struct why *w
 {
     struct option known[OPTIONS + 1] = {0};
     struct pages_options *pages = &out->pages;
+    bool is_given[CONFIG_KEYS] = {false};
+    const char *env_file = NULL;
 
     if (!(out->db_values = calloc((size_t)argc + 1, sizeof *out->db_values)))
         return why_set(why, ERR_NOMEM, "out of memory");
-    out->db_values[0] = getenv(CONFIG_DB_VARIABLE);
     for (int i = 0; i < OPTIONS; i++)
         known[i] = (struct option){options_get(i)->flag, options_get(i)->argument != NULL,
                                    NULL, i};
+    out->db_values[0] = getenv(CONFIG_DB_VARIABLE);
     for (int key; (key = options_next(argc, argv, known)) >= 0;) {
         if (key == CONFIG_DB && *optarg) out->db_values[pages->n_paths] = optarg;
+        if (key < CONFIG_KEYS) is_given[key] = true;
+        if (key == OPTION_ENV_FILE && env_file)
+            return why_set(why, ERR_INVALID, "give --env-file only once");
+        if (key == OPTION_ENV_FILE) env_file = optarg;
         if (options_take(pages, key, why)) return why->code;
     }
+    for (char **each = environ; *each; each++) misspelling_warn(*each);
+    if (env_file && env_file_export(env_file, is_given, why)) return why->code;
+    if (env_file && !is_given[CONFIG_DB]) out->db_values[0] = getenv(CONFIG_DB_VARIABLE);
     pages->command = argv + optind;
     if (!*pages->command && !pages->import && pages->action == PAGES_RUN)
         return why_set(why, ERR_INVALID, "no command; usage: %s", USAGE);
     if ((pages->json || pages->check) && pages->action != PAGES_STATUS)
         return why_set(why, ERR_INVALID, "--json and --check need --status");
+    if (pages->strict && !pages->check)
+        return why_set(why, ERR_INVALID, "--strict needs --status and --check");
     const char *user_file = pages->action == PAGES_EXEC
                                 ? NULL
                                 : getenv(config_options[CONFIG_USER_FILE].variable);
@@ -334,11 +443,15 @@ enum err options_parse(struct options *out, int argc, char **argv, struct why *w
         options_resolve_files(why) || config_read(getenv, why))
         return why->code;
     out->uses_pages = config_is_on(CONFIG_PAGES) || pages->action == PAGES_EXEC ||
+                      pages->action == PAGES_MOVE ||
+                      (pages->action == PAGES_STATUS && !config.text[CONFIG_DB] &&
+                       !config_is_off(CONFIG_PAGES)) ||
                       pages->json || pages->check || config.text[CONFIG_DIR] ||
                       (config.text[CONFIG_APP] && pages->action != PAGES_RUN);
     if (out->uses_pages
             ? options_check_pages(out, why)
             : dir_options_read(out, why) || options_check_forwarding(pages, why))
         return why->code;
+    if (!out->uses_pages) options_bypass_private_links();
     return options_check_values(out, why);
 }

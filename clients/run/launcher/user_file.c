@@ -3,15 +3,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "clients/run/launcher/launcher.h"
+#include "clients/run/pages/report.h"
 #include "core/base/text.h"
 
 enum { FILE_BYTES = 4096 };
+_Static_assert(CREDENTIALS_BYTES > FILE_BYTES / 2 * 3, "UTF-16 grows by half");
 
-enum err user_file_export(const char *path, struct why *why)
+static char file_path[PATH_MAX]; /* empty without --user-file */
+
+static enum err user_file_read(const char *path, char text[CREDENTIALS_BYTES],
+                               struct why *why)
 {
-    char bytes[FILE_BYTES], text[FILE_BYTES / 2 * 3 + 1];
+    char bytes[FILE_BYTES];
     FILE *file = fopen(path, "re");
 
     if (!file) return why_errno(why, "--user-file %s", path);
@@ -33,6 +39,43 @@ enum err user_file_export(const char *path, struct why *why)
                        "--user-file %s contains NUL bytes; save it as UTF-8", path);
     *end = 0;
     if (!*line) return why_set(why, ERR_INVALID, "--user-file %s is empty", path);
+    memmove(text, line, strlen(line) + 1);
+    return ERR_OK;
+}
+
+static bool user_file_read_again(char user[CREDENTIALS_BYTES])
+{
+    struct why why;
+    enum err e = user_file_read(file_path, user, &why);
+
+    if (!e && !strchr(user, ':'))
+        e = why_set(&why, ERR_INVALID, "--user-file %s must hold NAME:PASSWORD",
+                    file_path);
+    if (e) report_warning("%s; keeping the previous credentials", why.text);
+    return !e;
+}
+
+credentials_source *user_file_source(void)
+{
+    return *file_path ? user_file_read_again : NULL;
+}
+
+bool user_file_can_change(void)
+{
+    return *file_path && !credentials_file_is_fixed(file_path);
+}
+
+enum err user_file_export(const char *path, struct why *why)
+{
+    char line[CREDENTIALS_BYTES];
+    struct stat info;
+
+    if (user_file_read(path, line, why)) return why->code;
+    /* A pipe can be read only once. */
+    if (stat(path, &info) || !S_ISREG(info.st_mode) ||
+        !options_make_absolute(path, file_path))
+        *file_path = 0;
+    credentials_set_source(user_file_source());
     unsetenv(config_options[CONFIG_USER_FILE].variable);
     return setenv(config_options[CONFIG_USER].variable, line, 1)
                ? why_errno(why, "--user-file")

@@ -3,7 +3,6 @@
 #ifndef CLIENTS_RUN_PAGES_APPLICATION_H
 #define CLIENTS_RUN_PAGES_APPLICATION_H
 
-#include "clients/run/pages/cluster/tally.h"
 #include "clients/run/pages/copies/directory.h"
 #include "clients/run/pages/copies/local.h"
 #include "clients/run/pages/options.h"
@@ -16,10 +15,12 @@ struct application {
     struct replica *replicas;
     size_t n_files;
     struct directory *directory; /* the store's next file, or NULL */
-    struct tally_reporter tally;
     uint64_t
         unhealthy_at_ms; /* when its last term ended with a failed health check, or 0 */
+    bool has_moved;      /* its last term ended with a move */
     int64_t last_token;  /* 0 until this launcher has been the owner */
+    /* The row at the start, if the command could not run then. Otherwise zero. */
+    struct store_app without_command;
 };
 
 #endif

@@ -15,24 +15,33 @@ struct directory_options {
     char **excludes; /* a pattern for a path starts with a slash */
     size_t n_excludes;
     size_t n_given_excludes; /* the others are this host's files of --pages */
+    bool has_exclude_option; /* so the variable is not used */
     char **databases;        /* those of --db that are inside it */
     size_t n_databases;
     uint64_t max_bytes;
 };
 
 struct pages_options {
-    enum { PAGES_RUN, PAGES_STATUS, PAGES_EXPORT, PAGES_RESET, PAGES_EXEC } action;
+    enum {
+        PAGES_RUN,
+        PAGES_STATUS,
+        PAGES_EXPORT,
+        PAGES_RESET,
+        PAGES_EXEC,
+        PAGES_MOVE
+    } action;
     char **paths; /* absolute, without links */
     size_t n_paths;
     struct directory_options directory;
     const char *app; /* NULL for the default */
-    int64_t lease_ms;
+    int64_t lease_ms, priority;
     bool import;
     char **command; /* empty to import only */
     const char *export_path, *backup_path;
-    bool json, check; /* for PAGES_STATUS */
-    const char *http; /* an address, or NULL */
-    char *health;     /* a shell command, or NULL */
+    const char *move_to;      /* for PAGES_MOVE */
+    bool json, check, strict; /* for PAGES_STATUS */
+    const char *http;         /* an address, or NULL */
+    char *health;             /* a shell command, or NULL */
     uint64_t health_timeout_ms;
     bool program_notifies;
 };

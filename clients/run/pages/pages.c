@@ -8,12 +8,14 @@
 #include <sys/stat.h>
 
 #include "clients/run/common/child.h"
+#include "clients/run/common/cluster_health.h"
 #include "clients/run/common/config.h"
 #include "clients/run/common/placeholder.h"
 #include "clients/run/pages/report.h"
 #include "clients/run/pages/commands/commands.h"
 #include "clients/run/pages/program/exec.h"
 #include "clients/run/pages/hook/hook.h"
+#include "clients/run/pages/monitor/inspector.h"
 #include "clients/run/pages/monitor/monitor.h"
 #include "clients/run/pages/roles/owner.h"
 #include "clients/run/pages/roles/preflight.h"
@@ -116,12 +118,14 @@ static enum err pages_run(struct application *app, struct fd_range range, int *s
     if (!e && app->options->directory.path)
         e = directory_open(app->directory = &directory, app->options, app->n_files, why);
     if (!e && *app->options->command) exec_listen(app->options);
+    if (!e && *app->options->command) e = inspector_start(app->options, why);
     while (!e && !(e = standby_run(app, why)) &&
            (e = owner_run(app, range, status, why)) == ERR_CLOSED) {
         report("stopped the program, and standing by: %s", why->text);
         program_resume_signals();
         e = ERR_OK;
     }
+    inspector_stop();
     /* A WAL that the program has left would be applied to any file that replaced this one. */
     for (size_t i = 0; !e && i < app->n_files; i++)
         if (local_has_log(app->locals[i].path))
@@ -179,10 +183,21 @@ static enum err pages_start(struct application *app, int *status, struct why *wh
                                         : commands_run(store, options, status, why);
 }
 
-/* Is another host the owner, or expected to import? Then this one has time to get its command. */
-static bool pages_would_stand_by(const struct pages_options *options)
+/* Without the voters' time, only standing by for a lease shows whether the owner is alive. */
+static bool pages_may_have_owner(const struct store *store)
 {
-    struct store store = {0};
+    struct cluster_health health;
+
+    cluster_health_read(&store->source, &health);
+    return store_is_leased(&store->app, health.time_unix_ms ? health.time_unix_ms / 1000
+                                                            : store->app.renewed_at);
+}
+
+/* Is another host the owner, or expected to import? Then this one has time to get its command. */
+static bool pages_would_stand_by(struct application *app)
+{
+    const struct pages_options *options = app->options;
+    struct store store = {.source.tries_once = true};
     struct catalog catalog;
     struct why why;
     bool is_known = !pages_name_files(&store, options, &why) &&
@@ -193,7 +208,8 @@ static bool pages_would_stand_by(const struct pages_options *options)
     for (size_t i = 0; i < options->n_paths; i++)
         awaits_import &= !local_has_data(options->paths[i]);
     free(store.files);
-    return is_known && (store.app.lease_ms || awaits_import);
+    app->without_command = store.app;
+    return is_known && (awaits_import || pages_may_have_owner(&store));
 }
 
 enum err pages_main(const struct pages_options *options, int *status, struct why *why)
@@ -208,13 +224,10 @@ enum err pages_main(const struct pages_options *options, int *status, struct why
     mallopt(M_ARENA_MAX, 1);
     program_init_signals();
     workdir_record();
-    int failure = preflight_command(options, why);
-
-    if (failure) report("%s", why->text);
-    if (failure && !pages_would_stand_by(options)) {
-        *status = failure;
-        return ERR_OK;
-    }
+    monitor_init(options->http);
+    *status = preflight_command(options, why);
+    if (*status) report("%s", why->text);
+    if (*status && !pages_would_stand_by(&app)) return ERR_OK;
     monitor_name(options->app       ? options->app
                  : options->n_paths ? basename(options->paths[0])
                                     : "");

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "clients/run/common/config.h"
+#include "clients/run/common/placeholder.h"
 #include "clients/run/pages/copies/local.h"
 #include "clients/run/pages/pages.h"
 #include "clients/run/pages/report.h"
@@ -39,7 +40,8 @@ static bool survey_is_state_file(const FTSENT *entry)
 static enum err survey_exclude_companions(struct directory_options *dir,
                                           const char *state, struct why *why)
 {
-    static const char *const SUFFIXES[] = {STATE_SUFFIX, "-standby", ".reset-[1-9]*",
+    static const char *const SUFFIXES[] = {STATE_SUFFIX, CLUSTER_RECORD_SUFFIX,
+                                           "-standby", ".reset-[1-9]*",
                                            ".set-aside-[1-9]*"};
     int len = (int)(strlen(state) - strlen(STATE_SUFFIX));
     size_t n = sizeof SUFFIXES / sizeof *SUFFIXES;
@@ -65,9 +67,17 @@ static enum err survey_exclude_companions(struct directory_options *dir,
     return ERR_OK;
 }
 
-static void survey_warn(const char *pattern)
+/* A space in a flag was quoted on purpose, and brackets may hold any character. */
+static void survey_warn(const struct directory_options *dir, const char *pattern)
 {
-    if (strpbrk(pattern, ",;:| \t{}\"'"))
+    const char *separators = dir->has_exclude_option ? ",;:|{}\"" : ",;:|{}\"' \t";
+    bool is_list = false;
+
+    for (const char *at = pattern; *at; at++) {
+        if (*at == '[' && strchr(at, ']')) at = strchr(at, ']');
+        is_list |= strchr(separators, *at) != NULL;
+    }
+    if (is_list)
         report("warning: the exclude pattern \"%s\" matches nothing in --dir; separate "
                "patterns with a colon in %s, or repeat --exclude",
                pattern, config_options[CONFIG_EXCLUDE].variable);
@@ -92,7 +102,7 @@ enum err pages_survey(struct directory_options *dir, struct why *why)
     }
     if (walk) fts_close(walk);
     for (size_t i = 0; !e && i < dir->n_given_excludes; i++)
-        if (!has_matched[i]) survey_warn(dir->excludes[i]);
+        if (!has_matched[i]) survey_warn(dir, dir->excludes[i]);
     free(has_matched);
     return e;
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "clients/run/common/config.h"
+#include "clients/run/common/launcher_link.h"
 #include "clients/run/common/placeholder.h"
 #include "clients/run/forward/api/api.h"
 #include "clients/run/forward/api/auto_extension.h"
@@ -23,6 +24,7 @@ __attribute__((constructor)) static void open_init(void)
 
     if (path) snprintf(witness, sizeof witness, "%s", path);
     read_counts_attach(environment_of_rqlite_run(READ_COUNTS_VARIABLE));
+    launcher_link_open(environment_of_rqlite_run(LAUNCHER_LINK_VARIABLE));
     if (!config_load(environment_of_rqlite_run, &config_error))
         config_error.code = ERR_OK;
 }

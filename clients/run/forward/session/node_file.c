@@ -8,6 +8,8 @@
 #include <unistd.h>
 
 #include "clients/run/common/config.h"
+#include "clients/run/common/known_cluster.h"
+#include "clients/run/common/launcher_link.h"
 #include "clients/run/common/nodes.h"
 #include "clients/run/forward/session/background.h"
 #include "core/base/clock.h"
@@ -235,11 +237,19 @@ static enum read_route node_file_register(struct node_file *f)
     return READ_LOCAL;
 }
 
+/* A node from before a recovery can hold a read lease in its own cluster. */
+static bool node_file_is_replaced(const struct node_file *f)
+{
+    (void)launcher_link_refresh();
+    return lineage_is_older((struct lineage){f->cluster, 0}, known_cluster_get());
+}
+
 /* This also checks the user's permission, which reading the file would bypass. */
 static bool node_file_is_of_cluster(struct node_file *f)
 {
     uint64_t cluster = f->page->cluster;
 
+    if (node_file_is_replaced(f)) f->cluster = 0;
     if (f->cluster != cluster && clock_real_ms() >= f->next_identify_ms &&
         (nodes_identify(&f->cluster, NULL, NULL) || f->cluster != cluster))
         f->next_identify_ms = clock_real_ms() + TICK_MS;
@@ -298,7 +308,9 @@ static bool node_file_load_schema(struct node_file *f)
 enum read_route node_file_pin(struct node_file *f)
 {
     enum read_route route =
-        node_file_is_current(f) && !f->revoked ? READ_LOCAL : node_file_open(f);
+        node_file_is_current(f) && !f->revoked && !node_file_is_replaced(f)
+            ? READ_LOCAL
+            : node_file_open(f);
     uint64_t index;
 
     if (route) return route;

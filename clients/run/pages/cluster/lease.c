@@ -25,6 +25,11 @@ uint64_t lease_now_ms(void)
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
+bool lease_is_past(void *deadline_ms)
+{
+    return lease_now_ms() > *(uint64_t *)deadline_ms;
+}
+
 int64_t lease_new_token(void)
 {
     return (int64_t)(rand_entropy() >> 1) | 1;
@@ -173,7 +178,7 @@ static bool lease_has_expired(void *context)
     return lease_now_ms() > ((struct lease *)context)->deadline_ms;
 }
 
-void lease_stop(struct lease *lease, bool release)
+void lease_stop(struct lease *lease, const struct term_cause *cause, bool hands_over)
 {
     struct batch_source *source = &lease->store->source;
     struct why why;
@@ -181,7 +186,9 @@ void lease_stop(struct lease *lease, bool release)
     lease_wake(lease, &lease->stopping);
     if (lease->has_thread) pthread_join(lease->thread, NULL);
     source->is_cancelled = lease_has_expired;
-    enum err e = release ? store_release(lease->store, lease->token, &why) : ERR_OK;
+    enum err e =
+        cause ? succession_release(lease->store, lease->token, cause, hands_over, &why)
+              : ERR_OK;
 
     if (e && !lease->is_lost)
         report("cannot release the lease, so it must expire: %s", why.text);

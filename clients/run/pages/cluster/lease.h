@@ -12,7 +12,7 @@
 
 #include <pthread.h>
 
-#include "clients/run/pages/cluster/store.h"
+#include "clients/run/pages/cluster/succession.h"
 
 struct lease {
     struct store *store;
@@ -31,13 +31,16 @@ struct lease {
 
 /* Milliseconds that also pass while the machine is suspended. */
 uint64_t lease_now_ms(void);
+/* An is_cancelled() for a batch_source, whose context is a uint64_t of lease_now_ms(). */
+bool lease_is_past(void *deadline_ms);
 int64_t lease_new_token(void);
 
 /* The store shows this launcher's claim. Until lease_stop(), its requests are cancelled
  * when the lease is lost. A lease that cannot start is lost from the beginning. */
 void lease_start(struct lease *lease, struct store *store);
-/* A release lets a standby take over at once. */
-void lease_stop(struct lease *lease, bool release);
+/* With a cause, it releases the lease: a standby may take over at once. After a move,
+ * only the successor may. */
+void lease_stop(struct lease *lease, const struct term_cause *cause, bool hands_over);
 
 bool lease_is_lost(struct lease *lease);
 /* Ends the lease for a reason, and sends SIGCHLD to wake the supervising thread. */

@@ -29,7 +29,7 @@ enum {
 static const char *const SCHEMA[] = {
     "CREATE TABLE IF NOT EXISTS _rqlite_apps(name TEXT NOT NULL PRIMARY KEY, format, "
     "token NOT NULL, serial DEFAULT 0, beat DEFAULT 0, lease_ms, host, renewed, "
-    "imported_rows) WITHOUT ROWID",
+    "imported_rows, standbys, reports) WITHOUT ROWID",
     "CREATE TABLE IF NOT EXISTS _rqlite_terms(token INTEGER PRIMARY KEY, app, serial)",
     "CREATE TABLE IF NOT EXISTS _rqlite_files(id INTEGER PRIMARY KEY CHECK(id < 32768), "
     "app, name, page_size, pages, checksum_0, checksum_1, mode, version DEFAULT 0, "
@@ -66,11 +66,13 @@ bool store_is_directory(const struct store_file *file)
 void store_add_reads(const struct store *store, struct batch *batch)
 {
     CHECK(batch->n_statements == 0);
-    batch_add(batch,
-              UNCOUNTED
-              "SELECT format, token, serial, beat, lease_ms, unixepoch() - renewed, "
-              "host FROM _rqlite_apps WHERE name = ?",
-              "t", store->name);
+    batch_add(
+        batch,
+        UNCOUNTED
+        "SELECT format, token, serial, beat, lease_ms, unixepoch() - renewed, "
+        "host, (SELECT serial ->> 'state' FROM _rqlite_terms WHERE token = -a.token), "
+        "renewed FROM _rqlite_apps a WHERE name = ?",
+        "t", store->name);
     batch_add(batch, UNCOUNTED "SELECT * FROM _rqlite_files WHERE app = ? ORDER BY id",
               "t", store->name);
 }
@@ -100,7 +102,9 @@ static enum err store_on_app(struct store *store, const struct batch_row *row,
                                     .serial = batch_integer(row, 2),
                                     .beat = batch_integer(row, 3),
                                     .lease_ms = batch_integer(row, 4),
-                                    .idle_s = batch_integer(row, 5)};
+                                    .idle_s = batch_integer(row, 5),
+                                    .term_state = batch_integer(row, 7),
+                                    .renewed_at = batch_integer(row, 8)};
     batch_text(row, 6, store->app.host, sizeof store->app.host);
     return ERR_OK;
 }
@@ -183,11 +187,10 @@ enum err store_includes(const struct store *store, int64_t token, int64_t serial
     return batch_query_once(&batch, why);
 }
 
-enum err store_claim(const struct store *store, int64_t token, int64_t lease_ms,
-                     struct why *why)
+void store_add_claim(const struct store *store, struct batch *batch, int64_t token,
+                     int64_t lease_ms)
 {
     const struct store_app *seen = &store->app;
-    struct batch batch = {.source = &store->source, .stops_when_full = true};
     char owner[STORE_NAME_MAX];
     enum store_format format = STORE_FILES;
 
@@ -195,12 +198,12 @@ enum err store_claim(const struct store *store, int64_t token, int64_t lease_ms,
         if (store_is_directory(&store->files[i])) format = STORE_WITH_DIRECTORY;
     store_describe_host(owner);
     for (size_t i = 0; !seen->exists && i < sizeof SCHEMA / sizeof *SCHEMA; i++)
-        batch_add(&batch, SCHEMA[i], "");
-    batch_add(&batch,
+        batch_add(batch, SCHEMA[i], "");
+    batch_add(batch,
               UNCOUNTED
               "INSERT OR IGNORE INTO _rqlite_apps(name, format, token) VALUES(?, ?, 0)",
               "ti", store->name, (int64_t)format);
-    batch_add(&batch,
+    batch_add(batch,
               UNCOUNTED
               "UPDATE _rqlite_apps SET token = CASE WHEN (token, serial, beat) = "
               "(?2, ?3, ?4) THEN ?5 END, beat = beat + 1, lease_ms = ?6, host = ?7, "
@@ -208,21 +211,29 @@ enum err store_claim(const struct store *store, int64_t token, int64_t lease_ms,
               "tiiiiit", store->name, seen->token, seen->serial, seen->beat, token,
               lease_ms, owner);
     if (seen->exists)
-        batch_add(&batch, UNCOUNTED "REPLACE INTO _rqlite_terms VALUES(?, ?, ?)", "iti",
+        batch_add(batch, UNCOUNTED "REPLACE INTO _rqlite_terms VALUES(?, ?, ?)", "iti",
                   seen->token, store->name, seen->serial);
     /* A new file may get the ID of one whose removal was interrupted (reset.h). */
-    batch_add(&batch,
+    batch_add(batch,
               UNCOUNTED
               "DELETE FROM _rqlite_pages WHERE id > (SELECT (ifnull(max(id), 0) << ?1) + "
               "((1 << ?1) - 1) FROM _rqlite_files)",
               "i", (int64_t)STORE_VERSION_BITS);
     for (const struct store_file *file = store->files;
          file < store->files + store->n_files; file++)
-        batch_add(&batch,
+        batch_add(batch,
                   UNCOUNTED
                   "INSERT INTO _rqlite_files(app, name, importing) VALUES(?, ?, ?3) "
                   "ON CONFLICT DO UPDATE SET importing = ?3",
                   "tti", store->name, file->name, (int64_t)file->importing);
+}
+
+enum err store_claim(const struct store *store, int64_t token, int64_t lease_ms,
+                     struct why *why)
+{
+    struct batch batch = {.source = &store->source, .stops_when_full = true};
+
+    store_add_claim(store, &batch, token, lease_ms);
     return batch_execute_once(&batch, why);
 }
 
@@ -255,7 +266,7 @@ void store_record_import(const struct store *store, size_t file, int64_t rows)
     }
 }
 
-static enum err store_on_integer(void *out, const struct batch_row *row, struct why *why)
+enum err store_on_integer(void *out, const struct batch_row *row, struct why *why)
 {
     (void)why;
     *(int64_t *)out = batch_integer(row, 0);
@@ -271,8 +282,7 @@ enum err store_read_past(const struct store *store, size_t file, struct store_pa
                          .context = &out->imported_rows};
 
     *out = (struct store_past){0};
-    batch_add(&terms, UNCOUNTED "SELECT count(*) + 1 FROM _rqlite_terms WHERE app = ?",
-              "t", store->name);
+    batch_add(&terms, STORE_COUNT_OWNERS_SQL, "t", store->name);
     if (batch_query_once(&terms, why)) return why->code;
     batch_add(&rows,
               UNCOUNTED
@@ -291,18 +301,6 @@ void store_add_renewal(const struct store *store, struct batch *batch, int64_t t
               "UPDATE _rqlite_apps SET beat = beat + 1, renewed = unixepoch() WHERE "
               "name = ? AND token = ? AND serial >= ? AND lease_ms > 0",
               "tii", store->name, token, serial);
-}
-
-enum err store_release(const struct store *store, int64_t token, struct why *why)
-{
-    struct batch batch = {.source = &store->source};
-
-    batch_add(&batch,
-              UNCOUNTED
-              "UPDATE _rqlite_apps SET beat = beat + 1, lease_ms = 0 WHERE name = ? "
-              "AND token = ?",
-              "ti", store->name, token);
-    return batch_execute_once(&batch, why);
 }
 
 enum err store_delete_rows(const struct store *store, const struct store_app *seen,

@@ -20,6 +20,10 @@
               "AND serial >= ?3) OR EXISTS(SELECT 1 FROM _rqlite_terms WHERE token = "   \
               "?2 AND app = ?1 AND serial >= ?3)"
 
+/* The number of owners that an application has had, with the latest. */
+#define STORE_COUNT_OWNERS_SQL                                                           \
+    UNCOUNTED "SELECT count(*) + 1 FROM _rqlite_terms WHERE token > 0 AND app = ?"
+
 enum { STORE_NAME_MAX = CATALOG_NAME_MAX, STORE_OWNERS_MAX = 200 };
 
 /* The name of the one file that stands for a directory. No other can have it. */
@@ -42,13 +46,21 @@ struct store_file {
 struct store_app {
     bool exists;
     enum store_format format;
-    int64_t token;    /* random, for each time that a launcher becomes the owner */
-    int64_t serial;   /* counts writes to files and pages */
-    int64_t beat;     /* counts those, renewals and releases */
-    int64_t lease_ms; /* 0 once it is released */
-    int64_t idle_s;   /* since the last renewal; only for display */
+    int64_t token;      /* random, for each time that a launcher becomes the owner */
+    int64_t serial;     /* counts writes to files and pages */
+    int64_t beat;       /* counts those, renewals and releases */
+    int64_t lease_ms;   /* 0 once it is released */
+    int64_t idle_s;     /* since the last renewal, by one node's clock */
+    int64_t renewed_at; /* in Unix seconds, by the voters' time */
+    int64_t term_state; /* an enum term_state of succession.h */
     char host[STORE_NAME_MAX];
 };
+
+/* `now` is in Unix seconds, by the voters' time. */
+static inline bool store_is_leased(const struct store_app *app, int64_t now)
+{
+    return app->lease_ms && (now - app->renewed_at) * 1000 <= app->lease_ms + 1000;
+}
 
 struct store {
     struct batch_source source;
@@ -73,6 +85,8 @@ enum { STORE_READS = 2 };
 void store_add_reads(const struct store *store, struct batch *batch);
 void store_on_attempt(void *store);
 enum err store_on_row(void *store, const struct batch_row *row, struct why *why);
+/* An on_row() that stores the first column in an int64_t. */
+enum err store_on_integer(void *out, const struct batch_row *row, struct why *why);
 /* Also succeeds if the tables do not exist. */
 MUST_USE enum err store_query(struct store *store, struct batch *batch, struct why *why);
 MUST_USE enum err store_includes(const struct store *store, int64_t token, int64_t serial,
@@ -85,6 +99,8 @@ MUST_USE enum err store_includes(const struct store *store, int64_t token, int64
  */
 MUST_USE enum err store_claim(const struct store *store, int64_t token, int64_t lease_ms,
                               struct why *why);
+void store_add_claim(const struct store *store, struct batch *batch, int64_t token,
+                     int64_t lease_ms);
 /* Adds the columns of `has_owners`. The next read shows whether that succeeded. */
 void store_add_owners(const struct store *store);
 
@@ -101,8 +117,6 @@ MUST_USE enum err store_read_past(const struct store *store, size_t file,
 /* Any thread. It changes no row if the cluster has another owner or an earlier serial. */
 void store_add_renewal(const struct store *store, struct batch *batch, int64_t token,
                        int64_t serial);
-MUST_USE enum err store_release(const struct store *store, int64_t token,
-                                struct why *why);
 /* Deletes the application without its pages, if its token and serial are still those seen. */
 MUST_USE enum err store_delete_rows(const struct store *store,
                                     const struct store_app *seen, struct why *why);

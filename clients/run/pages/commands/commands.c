@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "clients/run/pages/commands/export_directory.h"
+#include "clients/run/pages/commands/move.h"
 #include "clients/run/pages/copies/local.h"
 #include "clients/run/pages/program/program.h"
 #include "clients/run/pages/cluster/reset.h"
@@ -262,7 +263,8 @@ static enum err commands_reset(struct store *store, const struct pages_options *
         e = commands_keep_copy(store, options, why);
         if (!e) e = commands_delete_pages(&lease, why);
         if (!e) e = store_delete_rows(store, &store->app, why);
-        lease_stop(&lease, e != ERR_OK);
+        lease_stop(&lease, e ? &(struct term_cause){"--reset failed", true} : NULL,
+                   false);
         /* The sweep does not reach the pages of an upload that was never committed. */
         if (!e) e = reset_delete_orphans(store, why);
         if (e == ERR_NOTHING) e = ERR_OK;
@@ -326,6 +328,7 @@ enum err commands_run(struct store *store, const struct pages_options *options,
         has_data |= store->files[i].version > 0;
     }
     if (options->action == PAGES_RESET) return commands_reset(store, options, why);
+    if (options->action == PAGES_MOVE) return move_run(store, options->move_to, why);
     if (options->action == PAGES_STATUS) return status_print(store, options, status, why);
     return has_data ? commands_export(store, options, n, options->export_path, why)
                     : why_set(why, ERR_NOT_FOUND, "%s has no data of %s yet", source,

@@ -7,7 +7,7 @@
 #include "clients/run/pages/cluster/store.h"
 
 /* Prints the application that the store has read, or all if it has no name. With --check,
- * the exit status is 1 if one lacks a standby that is ready, and 2 if one lacks an owner. */
+ * the exit status is that of the worst trouble of any. */
 MUST_USE enum err status_print(struct store *store, const struct pages_options *options,
                                int *exit_status, struct why *why);
 

@@ -407,15 +407,23 @@ bool local_is_intact(const struct local *local, const struct replica *replica)
             outside_is_same_version(&now, &local->stamp));
 }
 
+static void local_apply_owners(struct local *local, const struct replica *replica)
+{
+    if (local->keeps_owners) return;
+    enum ownership_deferred deferred =
+        ownership_apply(local->owners, local->path, replica->fd, local->is_new_directory);
+
+    if (deferred > local->deferred) local->deferred = deferred;
+}
+
 void local_prepare(struct local *local, const struct replica *replica,
                    const struct store_file *file)
 {
     if (replica->fd < 0 || replica->is_read_only) return;
     if (strcmp(local->owners, file->owners) != 0) {
         memcpy(local->owners, file->owners, sizeof local->owners);
-        if (!local->keeps_owners)
-            ownership_apply(file->owners, local->path, replica->fd,
-                            local->is_new_directory);
+        local->deferred = DEFERRED_NOTHING;
+        local_apply_owners(local, replica);
     }
     bool has_intruder = local_has_data(local->path) || local_has_log(local->path);
 
@@ -452,8 +460,8 @@ enum err local_promote(struct local *local, struct replica *replica,
         return why->code;
     local_remove_logs(local->path);
     /* An operator may have changed the directory since the warning. */
-    if (!local->keeps_owners)
-        ownership_apply(file->owners, local->path, replica->fd, local->is_new_directory);
+    memcpy(local->owners, file->owners, sizeof local->owners);
+    local_apply_owners(local, replica);
     /* Installers take a missing file to mean that they must create the schema. */
     if (content->pages == 0)
         unlink(local->standby_path);

@@ -15,6 +15,7 @@
 #include <limits.h>
 #include <sys/stat.h>
 
+#include "clients/run/pages/copies/ownership.h"
 #include "clients/run/pages/copies/replica.h"
 
 #define LOCAL_IS_NO_LINK                                                                 \
@@ -30,6 +31,7 @@ struct local {
     char owners[STORE_OWNERS_MAX]; /* that the replica's file was given */
     bool keeps_owners;             /* because it was this host's own database */
     bool is_new_directory;         /* this launcher created it */
+    enum ownership_deferred deferred;
     bool has_reported_intruder;
     int64_t imported_rows; /* see first_start.h */
 };

@@ -59,6 +59,15 @@ static const struct filter_call CALLS[] = {
     {SYS_splice, TRAP_BYPASS, {[2] = ARG_FD}},
     {SYS_copy_file_range, TRAP_BYPASS, {[2] = ARG_FD}},
     {SYS_landlock_restrict_self, TRAP_CONFINE, {ARG_UNUSED}},
+    {SYS_setuid, TRAP_CHANGE_USER, {ARG_USER}},
+    {SYS_setreuid, TRAP_CHANGE_USER, {[1] = ARG_USER}},
+    {SYS_setresuid, TRAP_CHANGE_USER, {[1] = ARG_USER}},
+    {SYS_setfsuid, TRAP_CHANGE_USER, {ARG_USER}},
+    {SYS_setgid, TRAP_CHANGE_GROUP, {ARG_GROUP}},
+    {SYS_setregid, TRAP_CHANGE_GROUP, {[1] = ARG_GROUP}},
+    {SYS_setresgid, TRAP_CHANGE_GROUP, {[1] = ARG_GROUP}},
+    {SYS_setfsgid, TRAP_CHANGE_GROUP, {ARG_GROUP}},
+    {SYS_setgroups, TRAP_CHANGE_GROUP, {ARG_COUNT, ARG_BUFFER}},
     {SYS_fsync, TRAP_SYNC, {ARG_SYNCED_FD}},
     {SYS_fdatasync, TRAP_SYNC, {ARG_SYNCED_FD}},
     {SYS_msync, TRAP_SYNC_MAPPING, {ARG_BUFFER, ARG_COUNT, ARG_MSYNC_FLAGS}},
@@ -204,6 +213,9 @@ static void filter_compile(struct filter_program *p, struct fd_range range)
         unsigned short start = p->n;
 
         if (call->type > TRAP_BYPASS && !range.has_directory) continue;
+        if ((call->type == TRAP_CHANGE_USER || call->type == TRAP_CHANGE_GROUP) &&
+            !range.traps_users)
+            continue;
         filter_emit(p, BPF_JMP | BPF_JEQ | BPF_K, (uint32_t)call->number, 0, 0);
         if (filter_compile_call(p, call, range)) jumps[n_jumps++] = p->n - 1;
         p->code[start].jf = (__u8)(p->n - start - 1);

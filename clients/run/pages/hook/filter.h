@@ -25,7 +25,9 @@ enum trap_type {
     TRAP_ALLOCATE,
     TRAP_DUPLICATE,
     TRAP_CONFINE,
-    TRAP_BYPASS, /* changes a file with data that the launcher cannot see */
+    TRAP_CHANGE_USER,  /* only with traps_users */
+    TRAP_CHANGE_GROUP, /* likewise */
+    TRAP_BYPASS,       /* changes a file with data that the launcher cannot see */
     /* These only with a directory. */
     TRAP_REMOVE_DIRECTORY,
     TRAP_SYNC,
@@ -51,6 +53,8 @@ enum argument {
     ARG_OPEN_HOW,
     ARG_FLAGS,
     ARG_MODE,
+    ARG_USER,
+    ARG_GROUP,
     ARG_BUFFER,
     ARG_VECTOR,
     ARG_COUNT,

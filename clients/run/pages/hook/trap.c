@@ -37,6 +37,8 @@ static void trap_decode(struct trap *trap, const struct seccomp_data *data)
         case ARG_UNLINK_FLAGS:
         case ARG_FLAGS: trap->flags = (int)value; break;
         case ARG_MODE: trap->mode = (mode_t)value; break;
+        case ARG_USER: trap->user = (uid_t)value; break;
+        case ARG_GROUP: trap->group = (gid_t)value; break;
         case ARG_VECTOR:
         case ARG_BUFFER:
             trap->buffer = value;
@@ -193,6 +195,15 @@ bool trap_read_open_how(struct trap *trap)
     /* The kernel checks the flags before it finds that the path is empty. */
     return syscall(SYS_openat2, -1, "", &how, MIN(trap->count, sizeof how)) < 0 &&
            errno != EINVAL && errno != E2BIG && errno != EAGAIN;
+}
+
+bool trap_read_group(const struct trap *trap, size_t index, gid_t *out)
+{
+    *out = trap->group;
+    if (trap->number != SYS_setgroups) return index == 0;
+    return index < MIN((uint32_t)trap->count, NGROUPS_MAX) &&
+           trap_read(trap, out, sizeof *out, trap->buffer + index * sizeof *out) ==
+               sizeof *out;
 }
 
 void trap_fd_link(const struct trap *trap, char out[TRAP_LINK_MAX])

@@ -21,6 +21,8 @@ struct trap {
     int fd; /* -1 for a call by name */
     int flags;
     mode_t mode;
+    uid_t user;
+    gid_t group;
     int64_t offset; /* for TRAP_TRUNCATE, the size; -1 for the descriptor's position */
 
     int listener;
@@ -65,6 +67,8 @@ unsigned trap_filesystem_id(char *ids);
 bool trap_read_open_how(struct trap *trap);
 /* One of its paths, as the caller wrote it. */
 bool trap_read_path(const struct trap *trap, int which, char out[PATH_MAX]);
+/* One of the groups of TRAP_CHANGE_GROUP. False after the last. */
+bool trap_read_group(const struct trap *trap, size_t index, gid_t *out);
 /* A link to the file of trap->fd. */
 enum { TRAP_LINK_MAX = 48 };
 void trap_fd_link(const struct trap *trap, char out[TRAP_LINK_MAX]);

@@ -9,6 +9,7 @@
 #include "clients/run/pages/commit/outside.h"
 #include "clients/run/pages/intercept/intercept_calls.h"
 #include "clients/run/pages/monitor/monitor.h"
+#include "clients/run/pages/monitor/problem.h"
 #include "clients/run/pages/tree/calls.h"
 
 enum { STALE_ATTEMPTS = 4 };
@@ -24,6 +25,10 @@ void intercept_report(struct intercept *in, const char *path, enum verdict verdi
         report_warning("refused a change to %s: %s", path, why->text);
     else
         report_warning("cannot replicate the directory: %s", why->text);
+    /* One operation that is not allowed does not keep others from being replicated. */
+    if (why->code != ERR_UNSUPPORTED && why->code != ERR_BUSY)
+        problem_raise(PROBLEM_NOT_REPLICATING, "changes to %s are refused: %s",
+                      path ? path : "the directory", why->text);
 }
 
 int intercept_unreadable(const struct trap *trap)
@@ -175,6 +180,24 @@ static int intercept_confine(struct intercept *in)
     return CONTINUE;
 }
 
+static int intercept_change_user(struct intercept *in, const struct trap *trap)
+{
+    if (intercept_lock(in, trap)) in->on_user(in->context, trap->user);
+    intercept_unlock(in);
+    return CONTINUE;
+}
+
+static int intercept_change_group(struct intercept *in, const struct trap *trap)
+{
+    gid_t group;
+
+    if (intercept_lock(in, trap))
+        for (size_t i = 0; trap_read_group(trap, i, &group) && trap_is_waiting(trap); i++)
+            in->on_group(in->context, group);
+    intercept_unlock(in);
+    return CONTINUE;
+}
+
 static void intercept_on_withdrawal(struct intercept *in, const struct trap *trap)
 {
     if (filter_holds_calls() || kill(trap->thread, 0) ||
@@ -193,6 +216,8 @@ static int intercept_dispatch(struct intercept *in, struct trap *trap)
 
     if (trap->type >= TRAP_SYNC) return intercept_tree_sync(in, trap);
     if (trap->type == TRAP_CONFINE) return intercept_confine(in);
+    if (trap->type == TRAP_CHANGE_USER) return intercept_change_user(in, trap);
+    if (trap->type == TRAP_CHANGE_GROUP) return intercept_change_group(in, trap);
     if (trap->fd < 0) {
         /* Its path may come to lead elsewhere while it is examined. */
         for (int i = 0; i < STALE_ATTEMPTS; i++)

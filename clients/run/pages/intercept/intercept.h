@@ -23,6 +23,10 @@ struct intercept {
     struct barrier *barrier; /* of the directory, or NULL */
     struct unused unused;
     struct flight flight; /* the last rename in the directory */
+    /* With range.traps_users: a process is about to become this user. Locked. */
+    void (*on_user)(void *context, uid_t user);
+    void (*on_group)(void *context, gid_t group); /* or to join this group */
+    void *context;
     bool has_warned_of_sync_flag;
     atomic_bool has_warned_of_signals, has_warned_of_landlock;
 };

@@ -9,15 +9,35 @@
 #include <unistd.h>
 
 #include "clients/run/pages/commit/format.h"
+#include "clients/run/pages/monitor/problem.h"
 #include "clients/run/pages/report.h"
 #include "core/base/clock.h"
 
-enum { LISTING_MS = 10000, LISTED_MAX = 1000 };
+enum { LISTING_MS = 10000, LISTED_MAX = 1000, CLOCK_LAG_MAX_MS = 50 };
+
+static int64_t unused_now_ns(clockid_t clock)
+{
+    struct timespec now;
+
+    clock_gettime(clock, &now);
+    return now.tv_sec * 1000000000 + now.tv_nsec;
+}
+
+/* File times come from the coarse clock, which lags by a few milliseconds. Until it has
+ * caught up, a new file would seem older than the start. */
+static void unused_mark_start(struct unused *unused)
+{
+    unused->started_ns = unused_now_ns(CLOCK_REALTIME);
+    for (int ms = 0; ms < CLOCK_LAG_MAX_MS; ms++) {
+        if (unused_now_ns(CLOCK_REALTIME_COARSE) >= unused->started_ns) return;
+        usleep(1000);
+    }
+}
 
 void unused_init(struct unused *unused, const struct pages_options *options)
 {
     unused->options = options;
-    clock_gettime(CLOCK_REALTIME, &unused->started);
+    if (!options->directory.path) unused_mark_start(unused);
     unused->next_listing_ms = clock_real_ms() + LISTING_MS;
 }
 
@@ -42,12 +62,14 @@ void unused_on_other_database(struct unused *unused, const struct place *place)
     if (!path || atomic_exchange(&unused->has_warned, true)) return;
     place_describe(place, unused->other);
     if (directory)
-        report("warning: the program uses the database %s, which is outside %s and not "
-               "replicated; check --dir, or add --db",
-               unused->other, directory);
+        problem_raise(PROBLEM_UNREPLICATED_DATABASE,
+                      "the program uses the database %s, which is outside %s and not "
+                      "replicated; check --dir, or add --db",
+                      unused->other, directory);
     else
-        report(
-            "warning: the program uses the database %s, which is not replicated, and has "
+        problem_raise(
+            PROBLEM_UNREPLICATED_DATABASE,
+            "the program uses the database %s, which is not replicated, and has "
             "not opened %s for writing; check --db",
             unused->other, path);
 }
@@ -84,9 +106,7 @@ static bool unused_is_new_neighbour(const struct unused *unused, DIR *listing,
     struct statx_timestamp born =
         info.stx_mask & STATX_BTIME ? info.stx_btime : info.stx_ctime;
 
-    return born.tv_sec > unused->started.tv_sec ||
-           (born.tv_sec == unused->started.tv_sec &&
-            born.tv_nsec >= unused->started.tv_nsec);
+    return born.tv_sec * 1000000000 + born.tv_nsec >= unused->started_ns;
 }
 
 static void unused_list(struct unused *unused)
@@ -114,6 +134,8 @@ static void unused_list(struct unused *unused)
 
 void unused_check_neighbours(struct unused *unused)
 {
+    if (unused->has_warned && !unused->options->directory.path && !unused_find(unused))
+        problem_clear(PROBLEM_UNREPLICATED_DATABASE);
     if (clock_real_ms() < unused->next_listing_ms) return;
     unused->next_listing_ms = clock_real_ms() + LISTING_MS;
     unused_list(unused);

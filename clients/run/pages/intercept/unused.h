@@ -18,7 +18,7 @@ struct unused {
     atomic_bool has_used_any; /* replicated database; the caller sets it */
     atomic_bool has_warned;
     char other[PATH_MAX]; /* once it has warned */
-    struct timespec started;
+    int64_t started_ns;
     uint64_t next_listing_ms;
     bool has_mentioned_dir;
 };
@@ -28,7 +28,8 @@ void unused_init(struct unused *unused, const struct pages_options *options);
 void unused_on_open(struct unused *unused, const struct place *place, int flags);
 /* It opens the journal or WAL of such a file. */
 void unused_on_other_database(struct unused *unused, const struct place *place);
-/* Looks for new files beside the databases. One thread at a time, now and then. */
+/* Looks for new files beside the databases, and ends the problem once the program uses its --db.
+ * One thread at a time, now and then. */
 void unused_check_neighbours(struct unused *unused);
 /* Repeats the warning if it still holds. Call after the hook has stopped. */
 void unused_on_exit(struct unused *unused);

@@ -2,10 +2,14 @@
 #include "clients/run/pages/monitor/monitor.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "clients/run/pages/cluster/lease.h"
+#include "clients/run/pages/monitor/problem.h"
 #include "core/base/notify.h"
+
+enum { ONE_SHOT_MS = 15000 };
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct monitor_state state;
@@ -17,6 +21,26 @@ struct monitor_state monitor_read(void)
 
     pthread_mutex_unlock(&mutex);
     return copy;
+}
+
+void monitor_init(bool has_http)
+{
+    pthread_mutex_lock(&mutex);
+    state.is_service = has_http || getenv("NOTIFY_SOCKET");
+    state.started_ms = lease_now_ms();
+    pthread_mutex_unlock(&mutex);
+}
+
+bool monitor_is_one_shot(void)
+{
+    const struct monitor_state now = monitor_read();
+
+    return !now.is_service && lease_now_ms() - now.started_ms < ONE_SHOT_MS;
+}
+
+bool monitor_is_owner(const struct monitor_state *launcher)
+{
+    return launcher->is_running && lease_now_ms() <= launcher->lease_until_ms;
 }
 
 void monitor_name(const char *application)
@@ -41,10 +65,18 @@ static void monitor_notify(const char *message)
     if (message != last) notify_send(last = message);
 }
 
+static void monitor_end_term(void)
+{
+    monitor_directory(0, 0);
+    problem_clear_scope(SCOPE_OWNER);
+}
+
 void monitor_standby(const struct store_app *app, bool is_current, bool is_ready)
 {
+    monitor_end_term();
     pthread_mutex_lock(&mutex);
     snprintf(state.owner, sizeof state.owner, "%s", app->lease_ms ? app->host : "");
+    state.is_service |= is_ready;
     if (is_current) state.current_at_ms = lease_now_ms();
     pthread_mutex_unlock(&mutex);
     if (is_ready) monitor_notify("READY=1\nSTATUS=standby");
@@ -52,6 +84,7 @@ void monitor_standby(const struct store_app *app, bool is_current, bool is_ready
 
 void monitor_waiting(void)
 {
+    monitor_end_term();
     monitor_notify("STATUS=waiting for the cluster");
 }
 
@@ -72,6 +105,7 @@ void monitor_program_started(bool is_healthy, bool is_ready)
     *state.owner = 0;
     state.counters[MONITOR_TERMS]++;
     pthread_mutex_unlock(&mutex);
+    problem_clear_scope(SCOPE_STANDBY);
     monitor_notify(is_ready ? "READY=1\nSTATUS=owner" : "STATUS=owner");
 }
 
@@ -93,5 +127,21 @@ void monitor_lease(uint64_t until_ms)
 {
     pthread_mutex_lock(&mutex);
     state.lease_until_ms = until_ms;
+    pthread_mutex_unlock(&mutex);
+}
+
+void monitor_directory(uint64_t file_bytes, uint64_t max_bytes)
+{
+    pthread_mutex_lock(&mutex);
+    state.file_bytes = file_bytes;
+    state.max_bytes = max_bytes;
+    pthread_mutex_unlock(&mutex);
+}
+
+void monitor_history(int64_t n_owners, int64_t owner_at)
+{
+    pthread_mutex_lock(&mutex);
+    state.n_owners = n_owners;
+    state.owner_at = owner_at;
     pthread_mutex_unlock(&mutex);
 }

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "clients/run/common/child.h"
-#include "clients/run/pages/cluster/lease.h"
+#include "clients/run/pages/monitor/exposition.h"
 #include "clients/run/pages/monitor/monitor.h"
 #include "core/base/hostport.h"
 
@@ -55,11 +55,6 @@ static void monitor_reply_text(struct evhttp_request *request, int status,
     monitor_reply(request, status, "text/plain");
 }
 
-static bool monitor_is_owner(const struct monitor_state *state)
-{
-    return state->is_running && lease_now_ms() <= state->lease_until_ms;
-}
-
 static void monitor_on_owner(struct evhttp_request *request, void *context)
 {
     struct monitor_state state = monitor_read();
@@ -78,53 +73,13 @@ static void monitor_on_live(struct evhttp_request *request, void *context)
     monitor_reply_text(request, HTTP_OK, "live");
 }
 
-static void monitor_add_metric(struct evbuffer *out, const char *application,
-                               const char *name, const char *help, double value)
-{
-    evbuffer_add_printf(out, "# HELP %s %s\n# TYPE %s %s\n%s{application=\"", name, help,
-                        name, strstr(name, "_total") ? "counter" : "gauge", name);
-    for (const char *at = application; *at; at++)
-        evbuffer_add_printf(out, strchr("\\\"\n", *at) ? "\\%c" : "%c",
-                            *at == '\n' ? 'n' : *at);
-    evbuffer_add_printf(out, "\"} %.15g\n", value);
-}
-
 static void monitor_on_metrics(struct evhttp_request *request, void *context)
 {
     const struct monitor_server *server = context;
-    struct monitor_state state = monitor_read();
-    uint64_t lag_ms = state.current_at_ms ? lease_now_ms() - state.current_at_ms : 0;
-    bool is_owner = monitor_is_owner(&state);
-    const struct {
-        const char *name, *help;
-        double value;
-    } metrics[] = {
-        {"rqlite_run_owner", "1 if this launcher runs the program.", is_owner},
-        {"rqlite_run_healthy", "1 if it does, and the last health check passed.",
-         is_owner && state.is_healthy},
-        {"rqlite_run_standby",
-         "1 if it is a standby that had everything within the last lease.",
-         state.current_at_ms && lag_ms <= server->lease_ms},
-        {"rqlite_run_standby_lag_seconds", "Time since this standby last had everything.",
-         (double)lag_ms / 1000},
-        {"rqlite_run_commits_total",
-         "Commits and barriers that changed the cluster's copy.",
-         (double)state.counters[MONITOR_COMMITS]},
-        {"rqlite_run_refused_writes_total", "Changes that could not be replicated.",
-         (double)state.counters[MONITOR_REFUSALS]},
-        {"rqlite_run_program_starts_total", "Times that this launcher became the owner.",
-         (double)state.counters[MONITOR_TERMS]},
-        {"rqlite_run_audit_differences_total",
-         "Changes in the directory that only the audit noticed.",
-         (double)state.counters[MONITOR_AUDIT_DIFFERENCES]}};
 
-    /* The last one is only for a directory. */
-    const size_t n = sizeof metrics / sizeof *metrics - !server->has_directory;
-
-    for (size_t i = 0; evhttp_request_get_command(request) != EVHTTP_REQ_HEAD && i < n;
-         i++)
-        monitor_add_metric(evhttp_request_get_output_buffer(request), state.application,
-                           metrics[i].name, metrics[i].help, metrics[i].value);
+    if (evhttp_request_get_command(request) != EVHTTP_REQ_HEAD)
+        exposition_write(evhttp_request_get_output_buffer(request), server->lease_ms,
+                         server->has_directory);
     monitor_reply(request, HTTP_OK, "text/plain; version=0.0.4");
 }
 

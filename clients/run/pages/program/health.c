@@ -8,6 +8,7 @@
 
 #include "clients/run/common/child.h"
 #include "clients/run/pages/cluster/lease.h"
+#include "clients/run/pages/monitor/host_checks.h"
 #include "clients/run/pages/monitor/monitor.h"
 #include "clients/run/pages/report.h"
 #include "clients/run/pages/cluster/roster.h"
@@ -45,7 +46,8 @@ void health_on_exit(struct health *health, pid_t child, int status)
     kill(-child, SIGKILL);
     health->check = 0;
     health->next_ms = lease_now_ms() + PAUSE_MS;
-    health_note(health, status == 0);
+    /* The command only reads, so it cannot notice this. */
+    health_note(health, status == 0 && !host_disk_is_full());
 }
 
 static void health_run_check(struct health *health, const sigset_t *command_mask)
@@ -73,16 +75,10 @@ static void health_run_check(struct health *health, const sigset_t *command_mask
     health->check_until_ms = lease_now_ms() + health->options->health_timeout_ms;
 }
 
-static bool health_is_late(void *deadline_ms)
-{
-    return lease_now_ms() > *(uint64_t *)deadline_ms;
-}
-
 static bool health_has_successor(const struct health *health)
 {
     uint64_t deadline_ms = lease_now_ms() + ROSTER_MS;
-    struct batch_source source = {.is_cancelled = health_is_late,
-                                  .context = &deadline_ms};
+    struct batch_source source = {.is_cancelled = lease_is_past, .context = &deadline_ms};
     struct roster roster = {0};
     struct why why;
     bool found = false;

@@ -14,6 +14,8 @@
 #include "clients/run/pages/report.h"
 
 enum { CHECK_NS = 50000000 };
+/* For a program to save its state. Kubernetes allows as much. */
+enum { MOVE_GRACE_MS = 30000 };
 
 static const int STOP_SIGNALS[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP};
 static sigset_t original_mask, stop_signals;
@@ -108,6 +110,12 @@ static bool program_reap(struct program *program, struct health *health)
     return false;
 }
 
+void program_request_move(struct program *program)
+{
+    program->must_move = true;
+    kill(getpid(), SIGCHLD);
+}
+
 void program_supervise(struct program *program, const struct pages_options *options,
                        struct lease *lease)
 {
@@ -120,14 +128,26 @@ void program_supervise(struct program *program, const struct pages_options *opti
     while (!program_reap(program, &health)) {
         siginfo_t info;
 
-        if (!is_killed && !program->is_unhealthy && !program->stop_signal &&
-            health_step(&health, &original_mask)) {
-            program->is_unhealthy = true;
-            kill_at_ms = lease_now_ms() + (uint64_t)lease->period_ms;
-            kill(program->guard, SIGTERM);
+        if (!is_killed && kill_at_ms == UINT64_MAX && !program->stop_signal) {
+            program->has_moved = program->must_move;
+            program->is_unhealthy =
+                !program->has_moved && health_step(&health, &original_mask);
+            if (program->has_moved || program->is_unhealthy) {
+                kill_at_ms =
+                    lease_now_ms() +
+                    (program->has_moved ? MOVE_GRACE_MS : (uint64_t)lease->period_ms);
+                kill(program->guard, SIGTERM);
+            }
         }
+        program->phase = !options->health || health.has_passed ? PROGRAM_RUNNING
+                         : health.has_warned                   ? PROGRAM_FAILING
+                                                               : PROGRAM_STARTING;
         if (!is_killed &&
             (is_killed = lease_is_lost(lease) || lease_now_ms() >= kill_at_ms)) {
+            if (program->has_moved && !lease_is_lost(lease))
+                report(
+                    "warning: the program has not exited %d s after SIGTERM; killing it",
+                    MOVE_GRACE_MS / 1000);
             monitor_program_ended();
             kill(program->guard, GUARD_KILL_SIGNAL);
             kill(program->guard, SIGCONT);

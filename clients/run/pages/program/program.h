@@ -9,14 +9,21 @@
 #include "clients/run/pages/cluster/lease.h"
 #include "clients/run/pages/options.h"
 
+/* With --health, it runs once the check has passed, and is failing if that is overdue. */
+enum program_phase { PROGRAM_STARTING, PROGRAM_RUNNING, PROGRAM_FAILING };
+
 struct program {
     pid_t guard;
     int listener;      /* of its filter; the caller closes it */
     bool has_exited;   /* and was not killed for the lease */
     int status;        /* as wait() gives it */
     bool is_unhealthy; /* it was stopped for that */
+    bool has_moved;    /* it was stopped for a move */
     int stop_signal;   /* one that was forwarded to end it, or 0 */
     sigset_t signals;
+    /* Any thread. */
+    _Atomic enum program_phase phase;
+    _Atomic bool must_move;
 };
 
 /* Until a program starts, and after it has ended: signals that end a process end the
@@ -34,8 +41,10 @@ MUST_USE enum err program_start(struct program *program,
                                 const struct pages_options *options,
                                 struct fd_range range, struct why *why);
 /* Forwards signals until the program ends. Has it killed if the lease is lost, and
- * stops it if it fails its health check. */
+ * stops it if it fails its health check or must move. */
 void program_supervise(struct program *program, const struct pages_options *options,
                        struct lease *lease);
+/* Any thread. */
+void program_request_move(struct program *program);
 
 #endif

@@ -1,16 +1,21 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/pages/roles/owner.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 
 #include "clients/run/common/child.h"
+#include "clients/run/pages/cluster/roster.h"
 #include "clients/run/pages/commit/rules.h"
 #include "clients/run/pages/copies/first_start.h"
+#include "clients/run/pages/copies/ownership.h"
 #include "clients/run/pages/intercept/intercept.h"
+#include "clients/run/pages/monitor/host_checks.h"
 #include "clients/run/pages/monitor/monitor.h"
 #include "clients/run/pages/program/program.h"
 #include "clients/run/pages/program/workdir.h"
+#include "clients/run/pages/roles/handover.h"
 #include "clients/run/pages/tree/audit.h"
 #include "clients/run/pages/tree/connections.h"
 #include "clients/run/pages/cluster/upload.h"
@@ -19,7 +24,8 @@ enum {
     POLLS_PER_LEASE = 20,
     POLL_MS_MAX = 500,
     SWEEP_PAUSE_MS = 10,
-    EXCESS_RANGES = 256
+    EXCESS_RANGES = 256,
+    PARTING_MS = 500
 };
 
 struct owner {
@@ -30,6 +36,7 @@ struct owner {
     struct barrier barrier;
     struct audit audit;
     struct program program;
+    struct handover handover;
     bool stops_maintenance;
 };
 
@@ -42,6 +49,25 @@ static void owner_on_commit(void *context, size_t file)
         directory_record_commit(app->directory, &app->store);
     else
         local_record(&app->locals[file], replica_position_of(&app->store, file), true);
+}
+
+static void owner_on_user(void *context, uid_t user)
+{
+    struct application *app = context;
+
+    for (struct local *local = app->locals; local < app->locals + app->n_files; local++)
+        if (local->deferred &&
+            ownership_grant(local->owners, local->path, user, local->deferred))
+            local->deferred = DEFERRED_NOTHING;
+}
+
+static void owner_on_group(void *context, gid_t group)
+{
+    struct application *app = context;
+
+    for (struct local *local = app->locals; local < app->locals + app->n_files; local++)
+        if (local->deferred == DEFERRED_DIRECTORY)
+            ownership_grant_group(local->owners, local->path, group);
 }
 
 /* Locked. */
@@ -96,6 +122,7 @@ static uint64_t owner_tick(struct owner *o)
 
     intercept_report(&o->intercept, NULL, barrier_tick(&o->barrier, &why), &why);
     if (audit_tick(&o->audit, &o->barrier)) monitor_count(MONITOR_AUDIT_DIFFERENCES);
+    host_check_size(&o->barrier);
     directory_compact_history(o->app->directory, &o->app->store);
     return o->barrier.is_catching_up ? 1 : BARRIER_TICK_MS;
 }
@@ -121,7 +148,6 @@ static void *owner_maintain(void *context)
         if (polls || sweeps) sweeps = owner_sweep(o);
         if (sweeps && pause_ms > SWEEP_PAUSE_MS) pause_ms = SWEEP_PAUSE_MS;
         intercept_release(&o->intercept);
-        tally_update(&o->app->tally, o->app->options, o->app->store.name, false);
     }
     return NULL;
 }
@@ -158,6 +184,7 @@ static enum err owner_publish_rest(struct owner *o, struct why *why)
 static enum err owner_run_program(struct owner *o, struct why *why)
 {
     struct hook *hook = &o->intercept.hook;
+    bool is_arriving = o->app->store.app.term_state == TERM_STARTING;
     pthread_t maintenance;
 
     if (workdir_enter(o->app->options, why) ||
@@ -170,7 +197,9 @@ static enum err owner_run_program(struct owner *o, struct why *why)
     if (!e && !child_start_thread(&maintenance, owner_maintain, o))
         e = why_set(why, ERR_NOMEM, "cannot start a thread");
     if (e) lease_give_up(&o->lease, "%s", why->text);
+    handover_start(&o->handover, &o->lease, &o->program, is_arriving);
     program_supervise(&o->program, o->app->options, &o->lease);
+    handover_stop(&o->handover);
     hook_stop(hook);
     lease_wake(&o->lease, &o->stops_maintenance);
     if (!e) pthread_join(maintenance, NULL);
@@ -193,6 +222,7 @@ static enum err owner_serve(struct owner *o, struct why *why)
         if (app->replicas[i].fd >= 0 &&
             local_promote(&app->locals[i], &app->replicas[i], &app->store.files[i], why))
             return why->code;
+        o->intercept.range.traps_users |= app->locals[i].deferred != DEFERRED_NOTHING;
         if (!app->store.files[i].version) page_map_clear(&app->replicas[i].map);
     }
     if (!(group->files = calloc(app->n_files + 1, sizeof *group->files)))
@@ -213,12 +243,85 @@ static enum err owner_serve(struct owner *o, struct why *why)
     if (!e && *app->options->command && !lease_is_lost(&o->lease))
         e = owner_run_program(o, why);
     /* A handover must not wait, and the next owner goes on with this. */
-    while (!e && !o->program.stop_signal && !o->program.is_unhealthy && owner_sweep(o))
+    while (!e && !o->program.stop_signal && !o->program.is_unhealthy &&
+           !o->program.has_moved && owner_sweep(o))
         continue;
     for (size_t i = 0; i < group->n_files; i++) tracker_fini(&group->files[i].tracker);
+    if (!e && app->directory) host_check_size(&o->barrier);
     if (app->directory) barrier_fini(&o->barrier);
     free(group->files);
     return e;
+}
+
+/* A job is meant to end, however long it takes. A service, or a program with standbys, is not. */
+static bool owner_runs_job(const struct owner *o)
+{
+    uint64_t deadline_ms = lease_now_ms() + PARTING_MS;
+    const struct batch_source source = {.is_cancelled = lease_is_past,
+                                        .context = &deadline_ms};
+    struct roster roster = {0};
+    struct why why;
+
+    if (monitor_read().is_service) return false;
+    bool has_standby =
+        !roster_read(&source, o->app->store.name, &roster, &why) && roster.n > 0;
+
+    free(roster.list);
+    return !has_standby;
+}
+
+/* `failure` is NULL unless the launcher itself has failed. */
+static struct term_cause owner_find_ending(const struct owner *o,
+                                           const struct why *failure)
+{
+    const struct program *program = &o->program;
+    struct term_cause cause = {.is_planned = false};
+    char *out = cause.reason;
+    int size = sizeof cause.reason;
+
+    if (failure)
+        snprintf(out, (size_t)size, "%.*s", size - 1, failure->text);
+    else if (!*o->app->options->command)
+        cause = (struct term_cause){"the import had finished", true};
+    else if (program->has_moved)
+        cause = (struct term_cause){"it was moved with --move-to", true};
+    else if (program->is_unhealthy)
+        cause = (struct term_cause){"the program failed its health check", false};
+    else if ((cause.is_planned = program->stop_signal))
+        snprintf(out, (size_t)size, "the launcher was stopped with SIG%s",
+                 sigabbrev_np(program->stop_signal));
+    else if (!program->has_exited)
+        snprintf(out, (size_t)size, "%.*s", size - 1, o->lease.loss.text);
+    else if (!program->status)
+        cause =
+            (struct term_cause){"the program exited with status 0", owner_runs_job(o)};
+    else if (WIFSIGNALED(program->status))
+        snprintf(out, (size_t)size, "the program was killed by signal %d (%s)",
+                 WTERMSIG(program->status), strsignal(WTERMSIG(program->status)));
+    else
+        snprintf(out, (size_t)size, "the program exited with status %d",
+                 WEXITSTATUS(program->status));
+    return cause;
+}
+
+/* A standby leaves the roster after its claim, so the order of the reads matters. */
+static void owner_warn_of_outage(struct store *store)
+{
+    uint64_t deadline_ms = lease_now_ms() + PARTING_MS;
+    struct store now = {
+        .source = {.is_cancelled = lease_is_past, .context = &deadline_ms}};
+    struct roster roster = {0};
+    struct why why;
+    bool is_down = !roster_read(&now.source, store->name, &roster, &why) && roster.n > 0;
+
+    for (size_t i = 0; i < roster.n; i++) is_down &= !roster.list[i].is_ready;
+    memcpy(now.name, store->name, sizeof now.name);
+    if (is_down && !store_read(&now, &why) && !now.app.lease_ms)
+        report("warning: no standby is ready, so %s is down until %s has caught up; "
+               "--move-to would have refused",
+               store->name, roster.list[0].host);
+    free(now.files);
+    free(roster.list);
 }
 
 enum err owner_run(struct application *app, struct fd_range range, int *status,
@@ -227,8 +330,12 @@ enum err owner_run(struct application *app, struct fd_range range, int *status,
     struct owner o = {.app = app};
     const struct program *program = &o.program;
 
-    o.intercept = (struct intercept){
-        .range = range, .lease = &o.lease, .mutex = PTHREAD_MUTEX_INITIALIZER};
+    o.intercept = (struct intercept){.range = range,
+                                     .lease = &o.lease,
+                                     .mutex = PTHREAD_MUTEX_INITIALIZER,
+                                     .on_user = owner_on_user,
+                                     .on_group = owner_on_group,
+                                     .context = app};
     unused_init(&o.intercept.unused, app->options);
     lease_start(&o.lease, &app->store);
     enum err e = upload_init(&o.upload, &o.lease, why);
@@ -239,12 +346,21 @@ enum err owner_run(struct application *app, struct fd_range range, int *status,
     o.upload.n_paths = app->n_files;
     if (!e) e = owner_serve(&o, why);
     upload_fini(&o.upload);
-    lease_stop(&o.lease, true);
+    struct term_cause ending = owner_find_ending(&o, e ? why : NULL);
+
+    app->has_moved = !e && program->has_moved;
+    lease_stop(&o.lease, &ending, app->has_moved);
+    if (!e && program->stop_signal && !app->has_moved) owner_warn_of_outage(&app->store);
     *status = program->has_exited ? program->status : W_EXITCODE(0, program->stop_signal);
     app->unhealthy_at_ms = program->is_unhealthy ? lease_now_ms() : 0;
-    if (!e && program->is_unhealthy && !program->stop_signal)
+    if (e || !*app->options->command || program->stop_signal) return e;
+    if (program->is_unhealthy)
         return why_set(why, ERR_CLOSED, "it has failed its health check");
-    if (e || !*app->options->command || program->has_exited || program->stop_signal)
-        return e;
-    return why_set(why, ERR_CLOSED, "%s", o.lease.loss.text);
+    if (program->has_moved)
+        return why_set(why, ERR_CLOSED, "it was moved to %s", o.handover.term.successor);
+    if (!program->has_exited) return why_set(why, ERR_CLOSED, "%s", o.lease.loss.text);
+    /* A shell says nothing either when the reader of a pipe has left. */
+    if (program->status && WTERMSIG(program->status) != SIGPIPE)
+        report("%s", ending.reason);
+    return ERR_OK;
 }

@@ -5,34 +5,30 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "clients/run/common/config.h"
 #include "clients/run/pages/copies/first_start.h"
 #include "clients/run/pages/cluster/lease.h"
+#include "clients/run/pages/monitor/host_checks.h"
 #include "clients/run/pages/monitor/monitor.h"
 #include "clients/run/pages/program/program.h"
+#include "clients/run/pages/roles/candidacy.h"
 #include "clients/run/pages/roles/preflight.h"
-#include "clients/run/pages/cluster/roster.h"
 #include "clients/run/pages/cluster/space.h"
 
-enum {
-    POLL_MS = 100,
-    REPORTS_PER_LEASE = 3,
-    REPORT_MS_MAX = 5000,
-    UNHEALTHY_MS = 3600000
-};
+enum { POLL_MS = 100, SUCCESSOR_POLL_MS = 10, REFUSED_TIMEOUTS = 4 };
 
 struct standby {
     struct application *app;
-    int64_t token; /* with which it claims */
-    bool has_checked_history;
-    /* The owner's last sign of life, and when it was first read. */
-    int64_t seen_token, seen_beat, seen_lease_ms;
-    uint64_t seen_at_ms, not_before_ms;
-    int64_t announced_token;
-    uint64_t next_report_ms; /* 0 until it is on the roster */
-    bool has_seen_renewal;   /* so another host is the owner, and alive */
-    bool lacks_command;
+    struct candidacy candidacy;
+    struct batch_refusals refusals;
+    bool has_checked_history, lacks_command, lacks_cluster;
     bool announced_import, has_added_owners;
 };
+
+static bool standby_has_claimed(const struct standby *s)
+{
+    return s->app->store.app.token == s->candidacy.token;
+}
 
 /* How many of the store's files are this launcher's. */
 static size_t standby_n_files(const struct application *app)
@@ -200,46 +196,22 @@ static struct standby_plan standby_plan(const struct application *app)
     return plan;
 }
 
-static bool standby_has_failed(const struct application *app)
+static enum err standby_may_claim(struct standby *s, struct standby_plan plan, bool *out,
+                                  struct why *why)
 {
-    return app->unhealthy_at_ms && lease_now_ms() - app->unhealthy_at_ms < UNHEALTHY_MS;
-}
-
-static bool standby_may_claim(struct standby *s, struct standby_plan plan)
-{
-    const struct application *app = s->app;
-    const struct store_app *now = &app->store.app;
+    const struct store *store = &s->app->store;
     /* A host that starts at the same time, and has the data, goes first. */
-    bool defers = !now->exists && !plan.imports;
-    int64_t wait_ms = defers ? app->options->lease_ms : now->lease_ms;
+    bool defers = !store->app.exists && !plan.imports;
 
-    /* After a restore, the row no longer shows an owner that may still be running. */
-    if (now->beat < s->seen_beat)
-        s->not_before_ms = lease_now_ms() + (uint64_t)s->seen_lease_ms;
-    s->seen_lease_ms = now->lease_ms;
-    s->has_seen_renewal |= s->seen_at_ms && now->lease_ms && now->beat > s->seen_beat;
-    if (!s->seen_at_ms || now->token != s->seen_token || now->beat != s->seen_beat) {
-        s->seen_token = now->token;
-        s->seen_beat = now->beat;
-        s->seen_at_ms = lease_now_ms();
-    }
-    /* After a failed health check, other hosts go first. */
-    if (now->token && now->token == app->last_token)
-        wait_ms = app->unhealthy_at_ms ? app->options->lease_ms : 0;
-    else if (!wait_ms && standby_has_failed(app))
-        wait_ms = app->options->lease_ms / 2;
-    if (wait_ms && now->token != s->announced_token && now->token != s->token &&
-        now->token != app->last_token)
-        report("standing by for %s, whose owner is %s", app->store.name, now->host);
-    s->announced_token = now->token;
+    if (candidacy_is_due(&s->candidacy, defers, out, why)) return why->code;
     if ((plan.awaits_import || defers) && !s->announced_import)
         report(plan.awaits_import ? "waiting for another host to import %s"
                                   : "%s is new; it starts empty after one lease, unless "
                                     "another host imports it",
-               app->store.name);
+               store->name);
     s->announced_import |= plan.awaits_import || defers;
-    return !plan.awaits_import && lease_now_ms() >= s->not_before_ms &&
-           lease_now_ms() >= s->seen_at_ms + (uint64_t)wait_ms;
+    *out &= !plan.awaits_import;
+    return ERR_OK;
 }
 
 static enum err standby_claim(struct standby *s, struct why *why)
@@ -251,7 +223,7 @@ static enum err standby_claim(struct standby *s, struct why *why)
             !app->store.files[i].version && standby_has_data(app, i);
     first_start_measure(app);
     if (space_check_import(app, why)) return why->code;
-    enum err e = store_claim(&app->store, s->token, app->options->lease_ms, why);
+    enum err e = candidacy_claim(&s->candidacy, why);
 
     if (e == ERR_NO_SPACE) return why->code = ERR_UNREACHABLE;
     return e == ERR_CONFLICT ? ERR_OK : e; /* another host was first */
@@ -280,31 +252,6 @@ static enum err standby_fetch(struct application *app, struct why *why)
     return e;
 }
 
-/* Tells the cluster that this launcher stands by, or no longer does. */
-static void standby_report(struct standby *s, bool stands_by)
-{
-    const struct application *app = s->app;
-    uint64_t now_ms = lease_now_ms(), current_at_ms = monitor_read().current_at_ms;
-    uint64_t pause_ms = (uint64_t)app->options->lease_ms / REPORTS_PER_LEASE;
-    struct roster_standby standby = {
-        .lag_ms = current_at_ms ? (int64_t)(now_ms - current_at_ms) : -1,
-        .has_failed = standby_has_failed(app)};
-    char key[STORE_NAME_MAX + PATH_MAX];
-
-    if (stands_by ? now_ms < s->next_report_ms || !app->store.app.exists
-                  : !s->next_report_ms)
-        return;
-    store_describe_host(standby.host);
-    snprintf(key, sizeof key, "%.*s:%s", (int)strcspn(standby.host, ","), standby.host,
-             app->directory ? app->directory->tree.path : app->locals[0].path);
-    roster_report(app->store.name, key, stands_by ? &standby : NULL,
-                  app->options->lease_ms);
-    /* The first report that it is current comes soon. */
-    s->next_report_ms = now_ms + (!current_at_ms && pause_ms > 1000 ? 1000
-                                  : pause_ms < REPORT_MS_MAX        ? pause_ms
-                                                                    : REPORT_MS_MAX);
-}
-
 /* A host whose command cannot run follows the cluster, but is no candidate for a takeover. */
 static bool standby_lacks_command(struct standby *s)
 {
@@ -312,17 +259,31 @@ static bool standby_lacks_command(struct standby *s)
     bool lacked = s->lacks_command;
     struct why why;
 
-    s->lacks_command =
-        s->app->store.app.token != s->token && preflight_command(options, &why);
+    s->lacks_command = !standby_has_claimed(s) && preflight_command(options, &why);
     if (lacked && !s->lacks_command) report("%s can now run", *options->command);
     if (!s->lacks_command) return false;
     if (!lacked)
         report("warning: %s; this host cannot take over until the command can run",
                why.text);
     monitor_lacks_command();
-    standby_report(s, false);
-    s->next_report_ms = 0;
+    candidacy_report(&s->candidacy, false);
     return true;
+}
+
+/* A launcher that started without its command stays only if the owner has shown a sign of life. */
+static enum err standby_await_command(const struct application *app, bool may_claim,
+                                      struct why *why)
+{
+    const struct store_app *first = &app->without_command, *now = &app->store.app;
+
+    if (may_claim && first->exists && now->token == first->token &&
+        now->beat == first->beat) {
+        report("exiting: the owner's lease has expired, and the command cannot run");
+        return why_set(why, ERR_NOTHING, "no owner to stand by for");
+    }
+    program_report_ignored_signals();
+    if (standby_is_current(app)) poll(NULL, 0, POLL_MS);
+    return ERR_OK;
 }
 
 static enum err standby_step(struct standby *s, bool *is_owner, struct why *why)
@@ -350,30 +311,23 @@ static enum err standby_step(struct standby *s, bool *is_owner, struct why *why)
                    : why_set(why, ERR_NOTHING, "already imported");
     for (size_t i = 0; i < app->n_files; i++)
         if (standby_update_file(app, i, why)) return why->code;
-    if (app->directory && directory_follow(app->directory, &app->store,
-                                           app->store.app.token == s->token, why))
+    if (app->directory &&
+        directory_follow(app->directory, &app->store, standby_has_claimed(s), why))
         return why->code;
-    bool may_claim = standby_may_claim(s, plan);
+    bool may_claim, is_current = standby_is_current(app);
 
-    bool is_current = standby_is_current(app);
-
-    if (standby_lacks_command(s)) {
-        program_report_ignored_signals();
-        if (is_current) poll(NULL, 0, POLL_MS);
-        return ERR_OK;
-    }
-    bool is_waiting =
-        !may_claim && app->store.app.token != s->token && *app->options->command;
+    if (standby_may_claim(s, plan, &may_claim, why)) return why->code;
+    if (standby_lacks_command(s)) return standby_await_command(app, may_claim, why);
+    bool is_waiting = !may_claim && !standby_has_claimed(s) && *app->options->command;
     /* Otherwise it may only be waiting out a lease, and is about to start the program. */
-    bool stays = s->has_seen_renewal || plan.awaits_import;
+    bool stays = s->candidacy.has_seen_renewal || plan.awaits_import;
 
     monitor_standby(&app->store.app, is_current,
                     is_waiting && (stays || !app->options->program_notifies));
-    if (is_waiting) standby_report(s, true);
+    if (is_waiting) candidacy_report(&s->candidacy, true);
     if (!is_current) return ERR_OK;
-    if (is_waiting && app->store.app.exists)
-        tally_update(&app->tally, app->options, app->store.name, false);
-    if (app->store.app.token == s->token) {
+    host_check_standby(app);
+    if (standby_has_claimed(s)) {
         *is_owner = app->store.has_owners || s->has_added_owners;
         if (!*is_owner) store_add_owners(&app->store);
         s->has_added_owners = true;
@@ -381,31 +335,80 @@ static enum err standby_step(struct standby *s, bool *is_owner, struct why *why)
     }
     program_report_ignored_signals();
     if (may_claim) return standby_claim(s, why);
-    poll(NULL, 0, POLL_MS);
+    if (candidacy_accept_move(&s->candidacy, why)) return why->code;
+    poll(NULL, 0, candidacy_is_successor(&s->candidacy) ? SUCCESSOR_POLL_MS : POLL_MS);
     return ERR_OK;
 }
 
-enum err standby_run(struct application *app, struct why *why)
+static enum err standby_restart(struct application *app, struct why *why)
 {
-    struct standby s = {.app = app, .token = lease_new_token()};
-
-    if (app->last_token) monitor_waiting(); /* it is no longer the owner */
     for (size_t i = 0; i < app->n_files; i++) {
         page_map_clear(&app->replicas[i].map);
         replica_start(&app->replicas[i], -1, (struct position){0});
     }
-    if (app->directory && directory_restart(app->directory, why)) return why->code;
-    for (bool is_owner = false; !is_owner;) {
-        enum err e = standby_step(&s, &is_owner, why);
+    return app->directory ? directory_restart(app->directory, why) : ERR_OK;
+}
 
-        if (e && e != ERR_UNREACHABLE) return e;
-        if (!e) continue;
-        monitor_waiting();
-        report_warning("waiting for the cluster: %s", why->text);
+/* After a failed write. While another host is the owner, it stays on the roster so that the
+ * operator sees why it is not ready. Then it examines its copies as after a crash. */
+static enum err standby_await_space(struct standby *s, struct why *why)
+{
+    struct application *app = s->app;
+
+    host_check_disks(app->options);
+    if (!*app->options->command || !app->store.app.lease_ms || standby_has_claimed(s) ||
+        !host_disk_is_full())
+        return why->code;
+    report("waiting for free disk space: %s", why->text);
+    monitor_standby(&app->store.app, false, true);
+    while (host_disk_is_full()) {
+        candidacy_report(&s->candidacy, true);
+        program_report_ignored_signals();
         poll(NULL, 0, POLL_MS);
     }
-    standby_report(&s, false);
-    tally_update(&app->tally, app->options, app->store.name, true);
-    app->last_token = s.token;
+    for (size_t i = 0; i < app->n_files; i++)
+        if (app->replicas[i].fd >= 0) close(app->replicas[i].fd);
+    return standby_restart(app, why);
+}
+
+/* The password or the authority may be a copy that only a restart renews, so refusals are not
+ * waited out for ever. A node that is down does not interrupt the refusals of the others. */
+static enum err standby_try_step(struct standby *s, bool *is_owner, struct why *why)
+{
+    s->refusals.limit_ms = REFUSED_TIMEOUTS * (uint64_t)config.timeout_ms;
+    s->refusals.has_occurred = false;
+    s->app->store.source.refusals = &s->refusals;
+    enum err e = standby_step(s, is_owner, why);
+
+    s->app->store.source.refusals = NULL;
+    if (!e || !s->refusals.has_occurred) s->refusals.since_ms = 0;
+    return e;
+}
+
+enum err standby_run(struct application *app, struct why *why)
+{
+    struct standby s = {app, .candidacy = {app, .token = lease_new_token()}};
+
+    if (app->last_token) monitor_waiting(); /* it is no longer the owner */
+    if (standby_restart(app, why)) return why->code;
+    for (bool is_owner = false; !is_owner;) {
+        enum err e = standby_try_step(&s, &is_owner, why);
+
+        if (e == ERR_NO_SPACE) e = standby_await_space(&s, why);
+        if (e && e != ERR_UNREACHABLE) return e;
+        if (!e && s.lacks_cluster) report("the cluster is available again");
+        if (!(s.lacks_cluster = e)) continue;
+        monitor_waiting();
+        if (s.refusals.since_ms)
+            report_warning("waiting for the cluster: %s; this launcher exits once it has "
+                           "been refused for %g s",
+                           why->text, (double)s.refusals.limit_ms / 1000);
+        else
+            report_warning("waiting for the cluster: %s", why->text);
+        poll(NULL, 0, POLL_MS);
+    }
+    if (*s.candidacy.takeover) report("%s", s.candidacy.takeover);
+    candidacy_report(&s.candidacy, false);
+    app->last_token = s.candidacy.token;
     return ERR_OK;
 }

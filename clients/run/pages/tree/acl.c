@@ -2,7 +2,9 @@
 #include "clients/run/pages/tree/acl.h"
 
 #include <fcntl.h>
+#include <grp.h>
 #include <linux/posix_acl.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/xattr.h>
@@ -12,6 +14,7 @@
 
 /* A version, and then entries: a tag, permissions and an ID (linux/posix_acl_xattr.h). */
 enum { HEADER_BYTES = 4, ENTRY_BYTES = 8 };
+enum { LOOKUP_BYTES = 16384 };
 
 /* Lists the attributes if `name` is NULL. */
 static ssize_t acl_read(const struct tree *tree, const struct tree_node *node,
@@ -38,8 +41,24 @@ ssize_t acl_list_attributes(const struct tree *tree, const struct tree_node *nod
     return acl_read(tree, node, NULL, names, size);
 }
 
+bool acl_is_member(uid_t uid, gid_t gid, bool if_unknown)
+{
+    char user_text[LOOKUP_BYTES], group_text[LOOKUP_BYTES];
+    struct passwd user, *has_user = NULL;
+    struct group group, *has_group = NULL;
+
+    getpwuid_r(uid, &user, user_text, sizeof user_text, &has_user);
+    if (!has_user) return false;
+    if (user.pw_gid == gid) return true;
+    if (getgrgid_r(gid, &group, group_text, sizeof group_text, &has_group))
+        return if_unknown;
+    for (char **name = has_group ? group.gr_mem : NULL; name && *name; name++)
+        if (!strcmp(*name, user.pw_name)) return true;
+    return false;
+}
+
 bool acl_reduce(const struct tree *tree, const struct tree_node *node, uid_t owner,
-                mode_t *mode)
+                gid_t owning_group, mode_t *mode)
 {
     uint8_t acl[XATTR_SIZE_MAX];
     const ssize_t len = acl_read(tree, node, "system.posix_acl_access", acl, sizeof acl);
@@ -49,10 +68,13 @@ bool acl_reduce(const struct tree *tree, const struct tree_node *node, uid_t own
     for (ssize_t at = HEADER_BYTES; at + ENTRY_BYTES <= len; at += ENTRY_BYTES) {
         const uint32_t tag = get_le32(acl + at) & 0xffff;
         const mode_t granted = get_le32(acl + at) >> 16 & mask;
-        /* Without the ACL, a named user may count as a member of the group, or as any other. */
-        const bool is_named_user = tag == ACL_USER && get_le32(acl + at + 4) != owner;
+        const uid_t user = get_le32(acl + at + 4);
+        /* Without the ACL, a named user counts as a member of the group, or as any other. */
+        const bool is_named_user = tag == ACL_USER && user != owner;
 
-        if (is_named_user || tag == ACL_GROUP_OBJ) group &= granted;
+        if (tag == ACL_GROUP_OBJ || (is_named_user && group & ~granted &&
+                                     acl_is_member(user, owning_group, true)))
+            group &= granted;
         if (is_named_user || tag == ACL_GROUP) others &= granted;
     }
     *mode = (*mode & ~(mode_t)077) | group << 3 | others;

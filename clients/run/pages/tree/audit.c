@@ -146,6 +146,18 @@ static const struct entry *audit_find(struct audit *audit, struct audit_step *st
     return NULL;
 }
 
+/*
+ * A complete read has published whatever differed, so a later difference is another one. Reading
+ * only a log's end leaves the suspicion.
+ */
+static bool audit_was_resolved(const struct audit *audit, const struct barrier *b)
+{
+    const struct entry *entry = entry_find(b->entries, audit->next.number);
+
+    return audit->is_suspicious && entry && entry->node && entry->node->file &&
+           entry->node->file->read_all_ms > audit->step_at_ms - CONFIRM_MS;
+}
+
 bool audit_tick(struct audit *audit, struct barrier *b)
 {
     const uint64_t now_ms = barrier_now_ms(b);
@@ -155,6 +167,8 @@ bool audit_tick(struct audit *audit, struct barrier *b)
     if (now_ms < audit->step_at_ms || !STAILQ_EMPTY(&b->entries->pending) ||
         barrier_is_restoring(b) || b->retry_at_ms || b->tree->root->removal)
         return false;
+    if (audit_was_resolved(audit, b))
+        audit->next = (struct audit_position){before.number + 1, 0};
     const struct entry *entry = audit_find(audit, &step);
     const bool is_confirmed = entry && audit->is_suspicious &&
                               before.number == audit->next.number &&

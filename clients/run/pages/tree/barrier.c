@@ -304,7 +304,6 @@ static void barrier_accept(struct barrier *b, const struct content *total)
             b->trimmed_number = entry->number - 1;
     }
     b->restore_until_ms = b->retry_at_ms = 0;
-    quota_warn(b);
 }
 
 /* Names stay pending. Files that were read go back to what the cluster has. */

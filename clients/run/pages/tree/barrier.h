@@ -73,7 +73,7 @@ struct barrier {
         unsigned n;
         bool is_over;
     } unsynced;
-    bool is_catching_up, has_warned_of_size, has_warned_of_attributes, has_warned_of_acls;
+    bool is_catching_up, has_warned_of_attributes, has_warned_of_acls;
 
     /* The current publication. */
     struct barrier_changes commits, undo;

@@ -45,8 +45,8 @@ static void capture_mode(struct barrier *b, const struct tree_node *node,
     entry->mode = names_mode(info);
     if (!entry->has_no_acl)
         entry->has_no_acl = S_ISLNK(node->type) || !capture_check_attributes(b, node);
-    const bool has_acl =
-        !entry->has_no_acl && acl_reduce(b->tree, node, info->st_uid, &entry->mode);
+    const bool has_acl = !entry->has_no_acl && acl_reduce(b->tree, node, info->st_uid,
+                                                          info->st_gid, &entry->mode);
 
     entry->acl_mode = has_acl ? info->st_mode & 0777 : 0;
 }

@@ -323,9 +323,8 @@ static void contents_count_waste(struct barrier *b, struct tree_node *node,
         file->waste_until_ms = UINT64_MAX;
         report(
             "warning: %s is read completely again and again, because it may be changed "
-            "in "
-            "place; if it only grows, have it opened with O_WRONLY and O_APPEND, or else "
-            "consider --exclude",
+            "in place; if it only grows, have it opened with O_WRONLY and O_APPEND "
+            "(mode \"a\", not \"a+\"), or else consider --exclude",
             tree_absolute(b->tree, node, path));
     }
 }

@@ -131,7 +131,9 @@ static mode_t disk_granted_mode(const struct mirror *m, const struct entry *entr
     const mode_t original = (entry->mode & ~(mode_t)0777) | entry->acl_mode;
     mode_t reduced = original;
 
-    return entry->acl_mode && acl_reduce(m->tree, entry->node, entry->user, &reduced) &&
+    return entry->acl_mode &&
+                   acl_reduce(m->tree, entry->node, entry->user, entry->group,
+                              &reduced) &&
                    !(reduced & ~entry->mode)
                ? original
                : entry->mode;

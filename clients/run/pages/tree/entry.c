@@ -238,7 +238,7 @@ bool entry_decode(struct entries *entries, struct entry *entry, const uint8_t *b
     entry_count(&entries->total, entry->hash, hash);
     entry->hash = hash;
     if (len) return entry_decode_fields(entries, entry, bytes, len);
-    entry_set_data(entries, entry, (struct entry_data){ENTRY_NONE});
+    entry_set_data(entries, entry, (struct entry_data){.type = ENTRY_NONE});
     return true;
 }
 

@@ -102,14 +102,7 @@ enum err quota_check(struct barrier *b, struct why *why)
     return ERR_NO_SPACE;
 }
 
-void quota_warn(struct barrier *b)
+void quota_describe_stored(const struct barrier *b, struct why *out)
 {
-    uint64_t bytes = b->entries->file_bytes, tenth = b->options.max_bytes / 10;
-    struct why text;
-
-    if (bytes < 7 * tenth) b->has_warned_of_size = false;
-    if (bytes <= 8 * tenth || b->has_warned_of_size) return;
-    b->has_warned_of_size = true;
-    quota_describe(b, (struct quota_sum){.bytes = bytes}, &text);
-    report("warning: %s", text.text);
+    quota_describe(b, (struct quota_sum){.bytes = b->entries->file_bytes}, out);
 }

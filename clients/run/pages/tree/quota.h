@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The limit on a directory's files other than databases. For barrier.c. */
+/* The limit on a directory's files other than databases. */
 #ifndef CLIENTS_RUN_PAGES_TREE_QUOTA_H
 #define CLIENTS_RUN_PAGES_TREE_QUOTA_H
 
@@ -8,7 +8,7 @@
 /* ERR_NO_SPACE: the files that are due would grow the directory beyond it. Adds their
  * sizes, and those of databases, to b->total_bytes. */
 MUST_USE enum err quota_check(struct barrier *b, struct why *why);
-/* Warns once when the entries reach 80 % of it. */
-void quota_warn(struct barrier *b);
+/* Says what the entries take of it, and which is the largest. It visits them all. */
+void quota_describe_stored(const struct barrier *b, struct why *out);
 
 #endif

@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: MIT */
+#include "clients/run/common/cluster_health.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "clients/run/common/config.h"
+#include "clients/run/common/nodes.h"
+#include "core/net/tls/cert_expiry.h"
+
+PRINTF_LIKE(2, 3)
+static void finding_add(struct cluster_finding *finding, const char *format, ...)
+{
+    size_t len = strlen(finding->detail);
+    va_list arguments;
+
+    if (len && len + 2 < sizeof finding->detail) {
+        memcpy(finding->detail + len, "; ", 3);
+        len += 2;
+    }
+    va_start(arguments, format);
+    vsnprintf(finding->detail + len, sizeof finding->detail - len, format, arguments);
+    va_end(arguments);
+    finding->answer = CLUSTER_YES;
+}
+
+static void cluster_health_count_voters(struct cluster_health *out,
+                                        const Pb__ClusterHealth *in)
+{
+    out->no_spare.answer = CLUSTER_NO;
+    out->spare_voters = in->spare_voters;
+    for (size_t i = 0; i < in->n_unavailable; i++)
+        out->spare_voters += !in->unavailable[i]->lasting;
+    if (out->spare_voters > 0) return;
+    if (in->voters < 3)
+        finding_add(&out->no_spare, "the cluster has only %u voter%s", in->voters,
+                    in->voters == 1 ? "" : "s");
+    for (size_t i = 0; i < in->n_unavailable; i++)
+        finding_add(&out->no_spare, "voter %s %s", in->unavailable[i]->id,
+                    in->unavailable[i]->full ? "is full" : "does not respond");
+}
+
+/* `free_bytes` would not do: a full follower reports 0 while the others go on. */
+static void cluster_health_check_space(struct cluster_finding *full,
+                                       const Pb__ClusterHealth *in)
+{
+    full->answer = CLUSTER_NO;
+    for (size_t i = 0; in->spare_voters < 0 && i < in->n_unavailable; i++)
+        if (in->unavailable[i]->full)
+            finding_add(full, "voter %s is full", in->unavailable[i]->id);
+}
+
+static void cluster_health_note_expiry(struct cluster_health *out, int64_t seconds,
+                                       const char *kind, const char *name)
+{
+    if (seconds >= out->certificate_seconds) return;
+    out->certificate_seconds = seconds;
+    out->expiring = (struct cluster_finding){.answer = CLUSTER_NO};
+    if (seconds < CERT_WARNING_SECONDS)
+        finding_add(&out->expiring, "a certificate %s %s %s", kind, name,
+                    seconds > 0 ? "expires soon" : "has expired");
+}
+
+static void cluster_health_check_own_files(struct cluster_health *out, int64_t now_unix)
+{
+    struct cert_expiries own = {0};
+
+    cert_expiries_add(&own, config.text[CONFIG_CLIENT_CERT]);
+    cert_expiries_add(&own, config.text[CONFIG_CA_CERT]);
+    const int64_t before = out->certificate_seconds;
+
+    if (own.n)
+        cluster_health_note_expiry(out, own.list[0].at_unix - now_unix, "in",
+                                   own.list[0].path);
+    out->is_own_certificate = out->certificate_seconds != before;
+}
+
+struct cluster_health_call {
+    const struct batch_source *source;
+    struct cluster_health *out;
+};
+
+static bool cluster_health_is_cancelled(void *context)
+{
+    const struct batch_source *source = ((struct cluster_health_call *)context)->source;
+
+    return source->is_cancelled && source->is_cancelled(source->context);
+}
+
+static bool cluster_health_on_response(void *context, const void *message)
+{
+    const Pb__IdentifyResponse *identity = message;
+    const Pb__ClusterHealth *in = identity->health;
+    struct cluster_health *out = ((struct cluster_health_call *)context)->out;
+
+    if (!in) return true;
+    out->time_unix_ms = in->time_unix_ms;
+    out->voters = in->voters;
+    if (in->split)
+        finding_add(&out->split,
+                    "nodes from before and after a recovery are both running");
+    if (!in->voters) return true;
+    if (!in->split) out->split.answer = CLUSTER_NO;
+    cluster_health_count_voters(out, in);
+    cluster_health_check_space(&out->full, in);
+    out->expiring.answer = out->wrong_clock.answer = CLUSTER_NO;
+    if (in->certificate_expiry_unix)
+        cluster_health_note_expiry(out,
+                                   in->certificate_expiry_unix - in->time_unix_ms / 1000,
+                                   "of node", in->certificate_node);
+    cluster_health_check_own_files(out, in->time_unix_ms / 1000);
+    for (size_t i = 0; i < in->n_wrong_clocks; i++)
+        finding_add(&out->wrong_clock, "the clock of node %s differs from the others",
+                    in->wrong_clocks[i]);
+    return true;
+}
+
+void cluster_health_read(const struct batch_source *source, struct cluster_health *out)
+{
+    Pb__IdentifyRequest request = PB__IDENTIFY_REQUEST__INIT;
+    struct call call = {.method = CHANNEL_METHOD("Identify"),
+                        .request = &request.base,
+                        .response_type = &pb__identify_response__descriptor,
+                        .context = &(struct cluster_health_call){source, out},
+                        .is_cancelled = cluster_health_is_cancelled,
+                        .on_response = cluster_health_on_response};
+
+    *out = (struct cluster_health){.certificate_seconds = INT64_MAX};
+    if (nodes_call(&call)) out->refused.answer = CLUSTER_NO;
+    if (channel_is_refusal(&call.outcome))
+        finding_add(&out->refused, "%s", call.outcome.why.text);
+    if (out->expiring.answer != CLUSTER_UNKNOWN) return;
+    /* The servers' certificates are unknown, so this launcher's own cannot show that all is well. */
+    cluster_health_check_own_files(out, time(NULL));
+    if (out->expiring.answer == CLUSTER_NO) out->expiring.answer = CLUSTER_UNKNOWN;
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The newest recovered cluster that this process knows of (core/base/lineage.h). Every request
+ * names it, and a node of an older cluster then refuses. Servers up to v1.2 neither do that nor
+ * report their lineage, so new channels are checked too. Any thread.
+ */
+#ifndef CLIENTS_RUN_COMMON_KNOWN_CLUSTER_H
+#define CLIENTS_RUN_COMMON_KNOWN_CLUSTER_H
+
+#include "clients/run/common/channel.h"
+#include "core/base/lineage.h"
+
+/* Zero if there has been no recovery. */
+struct lineage known_cluster_get(void);
+void known_cluster_note(struct lineage seen);
+/* Before any request. It is called after each change, on the thread that made it. */
+void known_cluster_observe(void (*on_change)(void));
+
+/* Finds out the lineage of the channel's node; unknown with v1.0. On failure, sets the outcome. */
+bool known_cluster_probe(struct channel *channel, struct lineage *out,
+                         struct call_outcome *outcome);
+/* The servers are too old to report their lineage, so each new channel must be probed. */
+void known_cluster_expect_old_servers(bool are_old);
+bool known_cluster_has_old_servers(void);
+/* May a new channel be used? If not, sets an outcome with which nothing was executed. */
+bool known_cluster_admit(struct channel *channel, struct call_outcome *outcome);
+
+#endif
