@@ -51,6 +51,37 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The leader does not reach the member {{ $labels.peer }}."
+      - alert: RqliteNoSpareVoter
+        # A single voter is a deliberate choice.
+        expr: min by (namespace, job) (rqlite_cluster_spare_voters and rqlite_cluster_voters > 1) < 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} stops taking writes if it loses one more voter; store.health in /status names those that are missing or full."
+      - alert: RqliteClusterSplit
+        expr: max by (namespace, job) (rqlite_cluster_split) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Nodes of {{ $labels.job }} from before and after a recovery are both running."
+      - alert: RqliteClockWrong
+        expr: max by (namespace, job) (rqlite_cluster_wrong_clocks) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clocks of {{ $labels.job }} disagree; store.health in /status names the nodes."
+      - alert: RqliteCertificateExpiresSoon
+        expr: min by (namespace, job) (rqlite_cluster_certificate_remaining_seconds) < 21 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate or authority of {{ $labels.job }} expires in {{ $value | humanizeDuration }}."
+      - alert: RqliteCertificateExpires
+        # By Prometheus's clock, because a cluster whose certificates have expired may have no leader.
+        expr: rqlite_tls_certificate_expiry_timestamp_seconds - time() < 3 * 86400
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.subject }} in {{ $labels.file }} on {{ $labels.instance }} expires within three days, or has expired."
       - alert: RqliteMemberLags
         expr: max by (namespace, job, peer) (rqlite_raft_peer_lag_entries and rqlite_raft_peer_connected == 1) > 5000
         for: 10m

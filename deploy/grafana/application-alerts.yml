@@ -1,6 +1,6 @@
 # Prometheus alert rules for the metrics of `rqlite-run --http`. Scrape every launcher of an application.
 # Do not put "rqlite" in that job's name: alerts.yml would take it for a cluster.
-# Runbook: docs/guides/operating-applications.md#alerts
+# Runbook: docs/guides/application-status.md#alerts
 groups:
   - name: rqlite-run
     rules:
@@ -26,3 +26,19 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot replicate changes of {{ $labels.application }}."
+      # The label `problem` is a row of docs/guides/application-status.md#problems.
+      - alert: RqliteRunFailure
+        expr: rqlite_run_problem{level="failure"} == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.application }} cannot write or replicate on {{ $labels.instance }}: {{ $labels.problem }}."
+          description: "rqlite-run --app {{ $labels.application }} --status says since when, and what to do."
+      - alert: RqliteRunWarning
+        # The range covers launchers that restart, as in a crash loop.
+        expr: max_over_time(rqlite_run_problem{level="warning"}[2m]) == 1
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} warns about {{ $labels.application }}: {{ $labels.problem }}."
+          description: "rqlite-run --app {{ $labels.application }} --status says since when, and what to do."

@@ -181,6 +181,6 @@ config:
       extra: {} # further keys of the file, such as mode: incremental
     autoRestore: # only a new cluster does; it has timestamp, mode and the store of autoBackup
       enabled: false
-      timeout: null # for each object, such as 5m; null fails only after 30 s without progress
+      timeout: 5m # for each object; null allows any time, but fails after 30 s without progress
       continueOnFailure: false
       extra: {} # such as until: "2026-12-17T14:32:00Z"; remove that after the restore
