@@ -1,15 +1,21 @@
 # Tests, checks and benchmarks. The top Makefile includes this file if it exists.
 
 PACKAGES_BROWSER := chromium chromium-headless-shell chromium-driver python3-selenium $(shell command -v node >/dev/null || echo nodejs)
-PACKAGES_TEST := $(PACKAGES) libcmocka-dev clang-format python3 python3-pytest python3-venv sqlite3 sqlcipher \
-            nghttp2-client curl git zip openssl age python3-yaml python3-jsonschema dnsmasq-base iproute2 mold valgrind $(PACKAGES_BROWSER)
+# Only small packages: no browser, no third-party server and no other compiler.
+PACKAGES_TEST := $(PACKAGES) libcmocka-dev python3 python3-pip python3-pytest python3-yaml python3-jsonschema sqlite3 \
+    nghttp2-client curl openssl age iproute2 mold
+PACKAGES_EXHAUSTIVE := $(PACKAGES_TEST) $(PACKAGES_BROWSER) python3-venv git zip sqlcipher dnsmasq-base valgrind
 PACKAGES_FUZZ := clang 'libclang-rt-14-dev|libclang-rt-19-dev|libclang-rt-dev'
-PACKAGES_LINT := libcmocka-dev clang-tidy shellcheck git python3-venv $$(command -v go >/dev/null || echo golang-go)
+PACKAGES_LINT := libcmocka-dev clang-format clang-tidy shellcheck git python3-venv $$(command -v go >/dev/null || echo golang-go)
 
-test: deps-test ## install dependencies, build, test every mechanism (T=name filters by name)
+test: deps-test ## install dependencies, build, run the quick tier (T=name filters by name)
 	@TIER=quick VARIANT=$(VARIANT) T="$(T)" UPDATE="$(UPDATE)" bash tests/lib/run-tests
-test-exhaustive: deps-fuzz ## what `make test` leaves out: exhaustive and mixed-version cases, fuzzing, mutants (T=name)
+test-exhaustive: deps-exhaustive ## what `make test` leaves out: exhaustive and mixed-version cases, fuzzing, mutants (T=name)
 	@TIER=exhaustive VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-tests
+test-soak: deps-exhaustive ## the whole soak tier, once, as before a release (T=name)
+	@T="$(T)" bash tests/lib/run-soak
+test-soak-share: deps-exhaustive ## the share of the soak tier that the commit chooses (SHARE=n names another)
+	@T="$(T)" bash tests/lib/run-soak $(or $(SHARE),commit)
 
 include tests/clients/clients.mk
 include tests/dist/dist.mk
@@ -21,10 +27,17 @@ test-released-clients: ## run the latest release's client tests, with its client
 
 deps-test: ; @bash deploy/build/install-packages $(PACKAGES_TEST)
 deps-fuzz: deps-test ; @bash deploy/build/install-packages $(PACKAGES_FUZZ)
-deps-ci: ; @bash deploy/build/install-packages $(PACKAGES_TEST) $(PACKAGES_FUZZ) $(PACKAGES_LINT) $(PACKAGES_CLIENTS) $(PACKAGES_DIST)
+deps-exhaustive: ; @bash deploy/build/install-packages $(PACKAGES_EXHAUSTIVE) $(PACKAGES_FUZZ)
+deps-ci: ; @bash deploy/build/install-packages $(PACKAGES_EXHAUSTIVE) $(PACKAGES_FUZZ) $(PACKAGES_LINT) $(PACKAGES_CLIENTS) $(PACKAGES_DIST)
 deps-console: ; @bash deploy/build/install-packages $(PACKAGES_BROWSER)
 deps-packaging: ## install dependencies of the image and package tests
 	@bash deploy/build/install-packages buildah mmdebstrap lintian procps systemd-container
+
+# All that `make test` takes from PyPI. Debian's protobuf is too old for the Python driver.
+build/python-driver/installed: clients/python/pyproject.toml
+	rm -rf $(@D)
+	/usr/bin/python3 -m pip install -q --disable-pip-version-check --no-compile --retries 1 --target $(@D) 'hpack>=4.0' 'protobuf>=4.25'
+	touch $@
 
 # For tests/e2e/upgrades/test_upgrades.py: the same node with the SQLite that the system has.
 $(BUILD)/tests/rqlited-system-sqlite: $(BUILD)/core/server/main.o $(filter-out $(SQLITE_LIB),$(NODE_ARCHIVES))
@@ -80,65 +93,21 @@ $(BUILD)/tests/liveness-mutants: $(SERVER_MUTANT_SRC:%.c=$(BUILD)/mutants/%.o) $
 $(BUILD)/tests/sim/sim-mutants: $(MUTANT_SRC:%.c=$(BUILD)/mutants/%.o) $(patsubst %.c,$(BUILD)/%.o,$(filter-out $(MUTANT_SRC),$(SIM_SRC))) $(NODE_ARCHIVES)
 	$(LINK) $(SIM_WRAP) $(NODE_LIBS)
 
-# --- fuzzing (clang's libFuzzer): tests/fuzz/fuzz_*.c -------------------------------------------
-FUZZ_SRC := $(wildcard tests/fuzz/fuzz_*.c)
-FUZZ_BIN := $(FUZZ_SRC:%.c=build/fuzz/%)
-FUZZ_CLIENT := $(addprefix $(BUILD)/clients/run/pages/commit/,format.o wal_index.o)
-fuzz-build:
-	@$(MAKE) --no-print-directory VARIANT=release build/fuzz/objects.txt
-	@$(MAKE) --no-print-directory CC=clang VARIANT=fuzz fuzz-bin
-fuzz-bin: $(FUZZ_BIN)
-ifneq ($(VARIANT),fuzz)
-# The targets reach less than half of the server, and instrumented code compiles slowly. A trial link of the ordinary
-# build lists the objects that they need: the line "(.../lib/core-db-sql.a)x.o" stands for core/db/sql/x.o.
-$(BUILD)/tests/fuzz/%.o: WARN := -O0 -g0 -w
-build/fuzz/objects.txt: $(FUZZ_SRC:%.c=$(BUILD)/%.o) $(FUZZ_CLIENT) $(NODE_ARCHIVES)
-	@mkdir -p $(@D); set -e -o pipefail; for target in $(filter %.o,$^); do \
-	    ld.bfd -r -S -t -t -o /dev/null $$target --start-group $(filter $(BUILD)/lib/%,$^) --end-group; \
-	done | sed -nE '/\.pb-c\.o/d; s,^\(.*/lib/((core|gateway)-.*)\.a\),\1/,p' | tr - / | sort -u >$@
-else
-build/fuzz/lib/reached.a: $(FUZZ_CLIENT) $(addprefix build/fuzz/,$(file <build/fuzz/objects.txt)) $(GRPC_GEN:$(GEN)/%.c=build/fuzz/gen/%.o)
-$(FUZZ_BIN): build/fuzz/%: build/fuzz/%.o $(call ARCHIVES,reached proto llhttp) $(SQLITE_LIB)
-	$(LINK) -fsanitize=fuzzer $(NODE_LIBS) $(CLI_LIBS)
-endif
-fuzz: fuzz-build ## run the fuzz targets (T=name, SECONDS_EACH=n)
-	@T="$(T)" SECONDS_EACH=$(or $(SECONDS_EACH),10) bash tests/lib/run-fuzz
+include tests/fuzz/fuzz.mk
+include tests/lib/sanitizers.mk
+include tests/lib/lint.mk
 
 # --- other targets ------------------------------------------------------------------------------
-# -O2 merges byte loads into words. Checking each byte separately would dominate the storage tests.
-build/asan/core/base/crc32c.o build/tsan/core/base/crc32c.o: WARN += -O2
-asan tsan: deps-test ## the tests of `make test` under sanitizers (TIER=exhaustive for the others)
-	@TIER=$(or $(TIER),quick) VARIANT=$@ T="$(T)" bash tests/lib/run-tests
-# -Og with line tables compiles in less than half the time. Warnings are left to the other builds.
-SANITIZED := EXTRA_FLAGS='-Og -g1 -w' SELECTION=sanitized.txt
-test-sanitizers: deps-test ## unit tests, simulator seeds and tests/sanitized.txt under ASan and UBSan, and that list under TSan
-	@status=0; for variant in asan tsan; do \
-	    $(SANITIZED) TIER=quick VARIANT=$$variant T="$(T)" bash tests/lib/run-tests || status=1; \
-	done; exit $$status
-# What test-sanitizers would compile, so that .ci/run can do it while other stages wait.
-build-sanitizers:
-	@$(SANITIZED) $(MAKE) --no-print-directory VARIANT=asan $(addprefix build/asan/,bin/rqlited bin/rqlite-run tests/sim/sim) unit-build
-	@$(SANITIZED) $(MAKE) --no-print-directory VARIANT=tsan $(addprefix build/tsan/bin/,rqlited rqlite-run)
-ifdef SELECTION
-# UBSan would double the time to compile the tests' own code.
-$(patsubst %.c,build/asan/%.o,$(filter %.c,$(UNIT_QUICK))): WARN += -O0 -fno-sanitize=undefined
-endif
 check: export TIER := quick
 check: unit check-shape check-docs ## before a commit: quick unit tests, format, layering, call cycles, naming, links
 	@python3 tests/lib/check-includes $(BUILD)
+	@bash deploy/build/install-packages clang-format
 	@git ls-files '*.c' '*.h' | xargs -r clang-format --dry-run -Werror
-lint: ## run clang-tidy, ruff, shellcheck, go vet and mypy on files that are not exempt (FILES=paths)
-	@bash deploy/build/install-packages $(PACKAGES) $(PACKAGES_LINT)
-	@$(MAKE) --no-print-directory lint-files
-lint-files: build/lint/installed $(GENERATED) $(SQLITE_LIB)
-	@PATH="$(CURDIR)/build/lint/bin:$$PATH" \
-	    LINT_CFLAGS='$(filter -std% -D% -I%,$(FLAGS) $(PKG_CFLAGS) $(SQLITE_FLAGS)) -Iclients/c/include' python3 tests/lib/lint $(FILES)
-build/lint/installed: tests/lib/lint-requirements.txt
-	python3 -m venv $(@D) && $(@D)/bin/pip install -q --disable-pip-version-check --no-compile -r $< && touch $@
 check-includes: ; @python3 tests/lib/check-includes
 check-shape: ; @python3 tests/lib/check-shape
 check-docs: ; @python3 tests/lib/check-docs
 format: ## clang-format every source
+	@bash deploy/build/install-packages clang-format
 	@git ls-files '*.c' '*.h' | xargs -r clang-format -i
 docs: all ## regenerate the flags, metrics and shell pages in docs/reference
 	@python3 tests/lib/generate-docs --write
@@ -150,9 +119,9 @@ bench: ## run the benchmarks (ARGS=--help lists options)
 test-pgo bench-pgo: deps ## `make test` and `make bench` with the profile-guided server
 	@$(MAKE) --no-print-directory pgo
 	@RQLITED=$(CURDIR)/$(PGO_SERVER) $(MAKE) --no-print-directory $(@:-pgo=)
-soak: deps-fuzz ## run the simulator, fuzzers and crash tests until interrupted
+soak: deps-exhaustive ## run the simulator, fuzzers and crash tests with new seeds until interrupted
 	@$(MAKE) --no-print-directory all
 	@bash tests/lib/soak
 
-.PHONY: lint lint-files test test-exhaustive test-sanitizers build-sanitizers test-released-clients deps-test deps-fuzz deps-ci deps-console deps-packaging unit unit-build fuzz fuzz-build fuzz-bin asan tsan check check-includes \
-    check-shape check-docs format docs flags bench test-pgo bench-pgo soak
+.PHONY: test test-exhaustive test-soak test-soak-share test-released-clients deps-test deps-fuzz deps-exhaustive deps-ci deps-console \
+    deps-packaging unit unit-build check check-includes check-shape check-docs format docs flags bench test-pgo bench-pgo soak

@@ -5,8 +5,8 @@
 PGO_SERVER   := build/pgo/bin/rqlited
 PGO_PACKAGES := python3 python3-hpack python3-protobuf
 PGO_SUPPORTED = $(call takes,-fprofile-partial-training)
-# The caller has built SQLite.
-PGO_MAKE = $(MAKE) --no-print-directory $(PARALLEL) -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a VARIANT=pgo $(PGO_SERVER)
+# The caller has built SQLite. A cached object could write its profile into another checkout, so ccache is off.
+PGO_MAKE = CCACHE_DISABLE=1 $(MAKE) --no-print-directory $(PARALLEL) -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a VARIANT=pgo $(PGO_SERVER)
 
 deps-pgo: ; @bash deploy/build/install-packages $(PGO_PACKAGES)
 

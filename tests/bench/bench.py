@@ -20,6 +20,7 @@ The other modes measure this build beside the machine's limits.
     make bench ARGS="--mode large"   imports, large commits and JSON batches, see large_writes.py
     make bench ARGS="--mode footprint"  a node's memory and disk space with 1 GB of data
     make bench ARGS="--mode network" slow links, slow disks and dead connections, see slow_links.py; about five minutes
+    make bench ARGS="--mode far-application"  round trips, takeovers and idle writes of rqlite-run --dir; about eight minutes
 
 Nothing is asserted: machines are noisy, so look at the ratios.  The load comes from
 build/bin/rqbench, which shares the processors with the node.
@@ -39,6 +40,7 @@ import time
 import big
 import cancel
 import changes
+import far_application
 import footprint
 import grpc_server
 import hot_row
@@ -301,7 +303,7 @@ def main():
     ap.add_argument("--seconds", type=float, help="length of one run (default 4; in the comparison 5, and rounded up)")
     ap.add_argument("--only", default="", help="workloads of the comparison, separated by commas, with * as a wildcard: "
                     + ", ".join(compare.WORKLOADS) + ". Any other word selects workloads of --mode all")
-    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "cancel", "stats", "run", "leases", "pages", "large", "footprint", "network", "all", "compare"],
+    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "cancel", "stats", "run", "leases", "pages", "large", "footprint", "network", "far-application", "all", "compare"],
                     help="all is the first four")
     ap.add_argument("--megabytes", type=int, default=500, help="size of the database of --mode big and pages")
     ap.add_argument("--where", choices=["disk", "memory", "both"], default="both", help="its nodes keep it there")
@@ -321,6 +323,8 @@ def main():
     try:
         if opts.mode == "network":
             return slow_links.run_network(base, opts)
+        if opts.mode == "far-application":
+            return far_application.run_application(base, opts)
         sync_rate = rewrite_sync_rate(base, 2)
         print("this machine: %.0f rewrites of 4 KiB + fdatasync per second, %.0f SQLite rows per second from Python, %d processors"
               % (sync_rate, sqlite_rate(), len(os.sched_getaffinity(0))))

@@ -6,9 +6,9 @@ PACKAGES_CLIENTS  := python3-venv git openssl ca-certificates nginx haproxy \
     $$(command -v go >/dev/null || echo golang-go) $$(command -v npm >/dev/null || echo npm) \
     sqlite3 php-cli php-sqlite3 php-intl php-mbstring php-xml ruby-activerecord ruby-sqlite3 libdbd-sqlite3-perl \
     fossil musl-tools libxerial-sqlite-jdbc-java $$(command -v javac >/dev/null || echo default-jdk-headless)
-RUN_TEST_SOURCES  := build/clients/django/unpacked build/clients/mediawiki/unpacked
-PAGES_PROGRAMS    := $(addprefix build/clients/pages/,modernc musl better-sqlite3/installed)
-DIR_PROGRAMS      := build/clients/pocketbase/base $(if $(RUN_FULL),build/clients/gitea/bin/gitea build/clients/home-assistant/installed)
+RUN_TEST_SOURCES  := build/clients/django build/clients/mediawiki
+PAGES_PROGRAMS    := $(addprefix build/clients/pages/,modernc musl better-sqlite3)
+DIR_PROGRAMS      := build/clients/pocketbase $(if $(RUN_FULL),build/clients/gitea build/clients/home-assistant)
 
 test-clients: ## install dependencies, build, test the drivers and third-party clients (T=name)
 	@bash deploy/build/install-packages $(PACKAGES) $(PACKAGES_CLIENTS)
@@ -22,59 +22,61 @@ build/clients/installed: tests/clients/requirements.txt
 	for site in $(@D)/lib/*/site-packages; do echo ../../../../../clients/python >$$site/rqlited.pth; done
 	touch $@
 
-# Compiling grpcurl takes minutes, so prefer a binary. Debian 12's Go compiles 1.9.1.
-build/clients/bin/grpcurl: | build/clients/installed
-	if command -v grpcurl; then ln -sf "$$(command -v grpcurl)" $@; \
-	elif command -v micromamba && micromamba create -y -q -p "$(CLIENTS_ENV)/conda" -c conda-forge grpcurl; then \
-	    ln -sf ../conda/bin/grpcurl $@; \
-	else GOBIN="$(CLIENTS_ENV)/bin" go install github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.1; fi
-
 # Several test files build Go programs at once. With an empty cache, each would compile gRPC and the standard library.
 go-cache:
 	@cd tests/clients/go && go build -buildvcs=false ./... && go test -c -vet=off -o /dev/null .
 
+# `PINS | $(CACHED) 'COMMAND'` links the target to a directory in the user's cache. The command fills that directory, $OUT.
+# It runs again when its own text or the output of PINS changes.
+CACHED = python3 -B tests/e2e/tool_cache.py $@
+
+# Compiling grpcurl takes minutes, so prefer a binary. Debian 12's Go compiles 1.9.1.
+build/clients/grpcurl: FORCE
+	@command -v grpcurl | $(CACHED) 'if command -v grpcurl; then cp "$$(command -v grpcurl)" "$$OUT"; \
+	    elif command -v micromamba && micromamba create -y -q -p "$$OUT/env" -c conda-forge grpcurl; then ln -s env/bin/grpcurl "$$OUT"; \
+	    else GOBIN=$$OUT go install github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.1; fi'
+build/clients/bin/grpcurl: build/clients/grpcurl | build/clients/installed ; @ln -sf ../grpcurl/grpcurl $@
+
 # Only Django's source package has its tests.
-build/clients/django/unpacked: build/clients/installed
-	rm -rf $(@D)
-	build/clients/bin/pip download -q --disable-pip-version-check --no-deps --no-binary Django -d $(@D) \
-	    $$(grep ^Django= tests/clients/requirements.txt)
-	tar -xf $(@D)/*.tar.gz -C $(@D) --no-same-owner --strip-components=1 --wildcards '*/tests/*'
-	touch $@
+build/clients/django: FORCE | build/clients/installed
+	@$(CACHED) </dev/null 'build/clients/bin/pip download -q --disable-pip-version-check --no-deps --no-binary Django -d "$$OUT" \
+	    $(shell grep ^Django= tests/clients/requirements.txt); \
+	    tar -xf "$$OUT"/*.tar.gz -C "$$OUT" --no-same-owner --strip-components=1 --wildcards "*/tests/*"'
 
 # Installing MediaWiki would add a web server and a job runner.
-build/clients/mediawiki/unpacked:
-	rm -rf $(@D) && mkdir -p $(@D)
-	cd $(@D) && apt-get download -qq mediawiki mediawiki-classes && for deb in *.deb; do dpkg -x $$deb . && rm $$deb || exit; done
-	find $(@D) -lname '/*' -delete
-	touch $@
+build/clients/mediawiki: FORCE
+	@apt-cache show --no-all-versions mediawiki | grep ^Filename: | $(CACHED) 'cd "$$OUT"; apt-get download -qq mediawiki mediawiki-classes; \
+	    for deb in *.deb; do dpkg -x $$deb .; rm $$deb; done; find . -lname "/*" -delete'
 
 # Programs with a SQLite of their own, unoptimised to compile quickly.
-build/clients/pages/modernc: $(wildcard tests/clients/pages/modernc/*)
-	cd $(<D) && CGO_ENABLED=0 go build -buildvcs=false -gcflags='all=-N -l' -o $(CURDIR)/$@
-build/clients/pages/musl: tests/clients/pages/counter.c
-	@mkdir -p $(@D)
-	musl-gcc -static -w -Ibuild/sqlite -o $@ $< build/sqlite/sqlite3.c
-build/clients/pages/better-sqlite3/installed: $(wildcard tests/clients/pages/better-sqlite3/*)
-	rm -rf $(@D) && mkdir -p $(@D) && cp $^ $(@D)
-	cd $(@D) && MAKEFLAGS= CFLAGS=-O0 CXXFLAGS=-O0 npm install --no-audit --no-fund --silent
-	touch $@
+build/clients/modernc: FORCE
+	@{ go version; sha256sum tests/clients/pages/modernc/*; } | \
+	    $(CACHED) 'cd tests/clients/pages/modernc; CGO_ENABLED=0 go build -buildvcs=false -gcflags="all=-N -l" -o "$$OUT/modernc"'
+build/clients/musl: FORCE
+	@{ musl-gcc --version; dpkg-query -W musl-dev; sha256sum tests/clients/pages/counter.c build/sqlite/sqlite3.[ch]; } | \
+	    $(CACHED) 'musl-gcc -static -w -Ibuild/sqlite -o "$$OUT/musl" tests/clients/pages/counter.c build/sqlite/sqlite3.c'
+build/clients/pages/modernc build/clients/pages/musl: build/clients/pages/%: build/clients/% FORCE
+	@mkdir -p $(@D); ln -sf ../$*/$* $@
+build/clients/pages/better-sqlite3: FORCE
+	@{ node --version; sha256sum tests/clients/pages/better-sqlite3/*; } | $(CACHED) 'cp tests/clients/pages/better-sqlite3/* "$$OUT"; \
+	    cd "$$OUT"; MAKEFLAGS= CFLAGS=-O0 CXXFLAGS=-O0 npm install --no-audit --no-fund --silent'
 
 # Servers for --dir. PocketBase needs Go 1.25, and shares its unoptimised standard library with modernc.
-build/clients/pocketbase/base: | build/clients/pages/modernc
-	CGO_ENABLED=0 GOBIN="$(CURDIR)/$(@D)" go install -gcflags='all=-N -l' -ldflags='-s -w' github.com/pocketbase/pocketbase/examples/base@v0.36.8
-build/clients/gitea/bin/gitea:
-	if command -v gitea; then mkdir -p $(@D) && cp "$$(command -v gitea)" $@; \
-	else micromamba create -y -q -p "$(CLIENTS_ENV)/gitea" -c conda-forge --no-deps gitea=1.25.5; fi
-build/clients/home-assistant/installed: tests/clients/home-assistant.txt | build/clients/installed
-	rm -rf $(@D)
-	build/clients/bin/pip install -q --disable-pip-version-check --no-compile --no-deps --target $(@D) -r $<
-	touch $@
+build/clients/pocketbase: FORCE | build/clients/modernc
+	@go version | $(CACHED) 'CGO_ENABLED=0 GOBIN=$$OUT \
+	    go install -gcflags="all=-N -l" -ldflags="-s -w" github.com/pocketbase/pocketbase/examples/base@v0.36.8'
+build/clients/gitea: FORCE
+	@gitea --version 2>/dev/null | $(CACHED) 'if command -v gitea; then install -D -t "$$OUT/bin" "$$(command -v gitea)"; \
+	    else rmdir "$$OUT"; micromamba create -y -q -p "$$OUT" -c conda-forge --no-deps gitea=1.25.5; fi'
+build/clients/home-assistant: FORCE | build/clients/installed
+	@{ build/clients/bin/python --version; cat tests/clients/home-assistant.txt; } | $(CACHED) 'build/clients/bin/pip install -q \
+	    --disable-pip-version-check --no-compile --no-deps --target "$$OUT" -r tests/clients/home-assistant.txt'
 
 test-rqlite-run: ## test rqlite-run with Gitea, Home Assistant, more of Django's tests and all --replica variants, then under ASan and TSan
-	@RUN_FULL=1 $(MAKE) --no-print-directory test-clients T=test_run_
+	@RUN_FULL=1 SOAK=1 $(MAKE) --no-print-directory test-clients T=test_run_
 	@for variant in asan tsan; do \
 	    $(MAKE) --no-print-directory -j$$(nproc) VARIANT=$$variant rqlite-run && \
-	    RUN_FULL=1 RQLITED=$${RQLITED:-$(CURDIR)/build/bin/rqlited} PYTHON="$(CLIENTS_ENV)/bin/python" SUITE=clients VARIANT=$$variant \
+	    RUN_FULL=1 SOAK=1 RQLITED=$${RQLITED:-$(CURDIR)/build/bin/rqlited} PYTHON="$(CLIENTS_ENV)/bin/python" SUITE=clients VARIANT=$$variant \
 	        bash tests/lib/run-e2e $(CURDIR)/tests/clients/test_run_{changed_tables,legacy_locking,library,locking,replica,transactions}.py || exit; \
 	done
 

@@ -69,7 +69,9 @@ class Service:
         self.launch(self.standby)
 
     def warnings(self):
-        return [line for host in self.site.hosts for line in host.log().splitlines() if line.startswith("rqlite-run: warning")]
+        """Leaves out the one for a program that writes files for two seconds before its first commit, as a slow start does."""
+        return [line for host in self.site.hosts for line in host.log().splitlines()
+                if line.startswith("rqlite-run: warning") and "has never synced" not in line]
 
 
 class Browser:

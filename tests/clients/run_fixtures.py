@@ -87,8 +87,8 @@ def each_route(request, launcher, monkeypatch):
 
 
 def costly(value):
-    """A parameter that only make test-rqlite-run uses."""
-    return pytest.param(value, marks=pytest.mark.only_with("RUN_FULL"))
+    """A parameter of the soak tier."""
+    return pytest.param(value, marks=pytest.mark.soak)
 
 
 costly_with_replica = pytest.mark.parametrize("each_route", ["network", costly("replica")], indirect=True)

@@ -94,7 +94,7 @@ def proxy(name, nodes, directory, without=""):
         yield f"127.0.0.1:{port}"
 
 
-@pytest.mark.parametrize("restarts", [9, pytest.param(50, marks=pytest.mark.only_with("SOAK"))])
+@pytest.mark.parametrize("restarts", [9, pytest.param(50, marks=pytest.mark.soak)])
 def test_rolling_restarts_hang_no_client_and_apply_each_write_once(brisk, cluster, go_writer, restarts):
     nodes = cluster.start().nodes
     restart_under_load(nodes, restarts, hosts(*nodes) + "?tls=false", go_writer, stubs=True)

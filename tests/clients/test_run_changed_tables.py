@@ -119,6 +119,7 @@ def test_a_write_that_leaves_the_rows_as_they_were_stops_no_loop(app, node):
     check_the_loop_of_a_small_table(app, node)
 
 
+@pytest.mark.soak
 def test_servers_that_cannot_tell_have_their_tables_compared(launcher, node):
     node.program = released_binary(FIFTH)
     launcher.nodes = [node.start()]

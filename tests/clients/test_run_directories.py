@@ -2,8 +2,10 @@
 
 docs/guides/whole-directory.md lists the --exclude patterns that are used here.
 """
+import os
+
 import pytest
-from conftest import basic, wait_until
+from conftest import ROOT, basic, wait_until
 from directory_fixtures import Browser, Clone, content, service  # noqa: F401 (fixture)
 from pages_hosts import PYTHON, empty_site, site  # noqa: F401 (fixtures)
 
@@ -26,15 +28,18 @@ def test_pocketbase_keeps_logins_and_uploads_and_restores_its_backup(service):
     records = "/api/collections/notes/records"
     pocketbase = service.program("pocketbase") / "base", "--dir=data", "--dev=false", "--automigrate=false"
     service.owner.outside(*pocketbase, "superuser", "create", EMAIL, PASSWORD)
-    service.start(*pocketbase, "serve", f"--http=127.0.0.1:{service.port}")
+    service.start(*pocketbase, "serve", f"--http=127.0.0.1:{service.port}", exclude=["backups"])
     admin = log_in()
     admin.post("/api/collections", name="notes", fields=[{"name": "title", "type": "text"}, {"name": "file", "type": "file"}])
     upload("saved.txt")
     admin.post("/api/backups", name="backup.zip")
     upload("before.txt")
+    backup = (service.owner / "data/backups/backup.zip").read_bytes()
 
     service.take_over()
     service.rejoin()
+    assert not (service.owner / "data/backups/backup.zip").exists()
+    service.owner.outside("sh", "-c", "mkdir -p data/backups; cat > data/backups/backup.zip", input=backup.decode("latin-1"), encoding="latin-1")
     upload("after.txt")
     assert uploads() == {"saved.txt", "before.txt", "after.txt"}
 
@@ -138,7 +143,8 @@ ENABLED = false
 """
 
 
-@pytest.mark.only_with("RUN_FULL")
+@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.skipif(not os.path.exists(f"{ROOT}/build/clients/gitea"), reason="make test-rqlite-run installs gitea")
 def test_gitea_keeps_tokens_repositories_and_attachments(service, tmp_path):
     def attach(name):
         return user.upload(f"{project}/issues/1/assets", "attachment", name)["uuid"]
@@ -185,7 +191,8 @@ media_source:
 """
 
 
-@pytest.mark.only_with("RUN_FULL")
+@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.skipif(not os.path.exists(f"{ROOT}/build/clients/home-assistant"), reason="make test-rqlite-run installs home-assistant")
 def test_home_assistant_keeps_its_owner_history_and_media(service):
     def authorize(**grant):
         tokens = browser.submit("/auth/token", client_id=service.url, **grant)

@@ -55,6 +55,7 @@ def test_a_path_that_is_never_opened_gets_a_warning(app):
     assert app.run("/usr/bin/sqlite3", "app.db", "SELECT 1").stderr == ""
 
 
+@pytest.mark.soak
 def test_servers_without_sqlites_locking_get_a_warning(launcher, node):
     node.program = released_binary(FOURTH)
     launcher.nodes = [node.start()]

@@ -79,6 +79,7 @@ def test_writes_wait_if_a_transaction_has_just_written(cluster, change, statemen
     assert_reserved(cluster, change, statement)
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("old", ["1", "2", "3"], ids=["leader", "successor", "voter"])
 def test_writes_wait_beside_a_node_of_v1_1_0(cluster, old):
     assert_reserved(with_old_node(cluster, released_binary(FIFTH), old), lambda _, leader: transfer(cluster, leader, cluster[2]), INSERT)

@@ -154,6 +154,7 @@ def test_the_check_needs_the_permission_to_query(node, directory):
     assert failure(lambda: describe(db, JOBS, since)) == ("INVALID_ARGUMENT", "REJECTED")
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("old", ["1", "2"], ids=["leader", "follower"])
 def test_v1_1_0_reports_unchecked(cluster, old):
     follower = with_old_node(cluster, released_binary(FIFTH), old).start(2).follower()

@@ -20,6 +20,7 @@ def trainer(tmp_path):
     process.wait()
 
 
+@pytest.mark.soak
 def test_the_workload_succeeds(trainer):
     assert trainer.wait() == 0
 

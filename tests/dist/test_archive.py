@@ -74,9 +74,10 @@ def test_it_has_the_programs_units_and_licences(bare):
     assert {"libssl3", "libevent-2.1-7", "libedit2", "libc6", "llhttp"} <= set(os.listdir(bare.top / "licenses"))
 
 
-def test_the_readmes_examples_run(root, node, tmp_path, monkeypatch):
+@pytest.mark.parametrize("page", ["README.md", "docs/getting-started/first-cluster.md"])
+def test_the_first_examples_run(root, node, tmp_path, monkeypatch, page):
     monkeypatch.setattr(test_manual, "BIN", root.bin)
-    test_manual.test_the_examples_succeed_and_print_what_the_page_shows("README.md", serve(node, root), tmp_path)
+    test_manual.test_the_examples_succeed_and_print_what_the_page_shows(page, serve(node, root), tmp_path)
 
 
 def test_the_server_needs_only_glibc_and_loads_an_extension(bare, node, tmp_path):

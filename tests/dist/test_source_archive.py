@@ -10,7 +10,7 @@ from old_system import NAME, unpack
 def test_it_builds_offline_with_the_pinned_sqlite_and_packs_itself_again(tmp_path):
     top = unpack("source", tmp_path / "source")
     assert top.name == NAME
-    env = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "RQLITED_CACHE": str(tmp_path / "cache")}
+    env = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "RQLITED_CACHE": str(tmp_path / "cache"), "CCACHE_DISABLE": "1"}
     # The whole build would take minutes. dist-source refuses any other SQLite than the pinned one.
     subprocess.check_call(["unshare", "--map-root-user", "--net", "make", "-s", "-j2", "CFLAGS=-O0 -g0 -w -U_FORTIFY_SOURCE",
                            "dist-source", "build/bin/rqlite"], cwd=top, env=env)

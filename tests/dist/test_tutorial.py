@@ -1,125 +1,70 @@
-"""The tutorial's commands, on four hosts that are namespaces. `systemctl.py` runs the archive's units in place of systemd."""
-import contextlib
-import os
-import platform
+"""The commands of the tutorial, and of the page that adds a second application."""
 import re
-import shutil
-import signal
-import subprocess
-import sys
 from pathlib import Path
 
-import pytest
-from conftest import PATIENCE, ROOT, wait_until
+from conftest import ROOT, wait_until
+from machines import hosts  # noqa: F401 (fixture)
 
-HERE = Path(__file__).parent
-ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64"}[platform.machine()]
-ARCHIVE = Path(ROOT, "build/dist", f"rqlited-{os.environ.get('DIST_VERSION')}-linux-{ARCHITECTURE}.tar.gz")
-NAMES = "balancer", "host1", "host2", "host3"
-# Process 1 of a host. Its changes to the system's directories stay in its own directory.
-BOOT = """
-set -e; hostname $1; cd $2; mount -t tmpfs none layers
-for path in etc usr/local opt var/lib run; do
-    mkdir -p layers/$path/{upper,work}
-    mount -t overlay -o lowerdir=/$path,upperdir=$PWD/layers/$path/upper,workdir=$PWD/layers/$path/work none /$path
-done
-cp ../hosts /etc/hosts; ip link set lo up; touch booted; exec sleep infinity
+ADDRESS = "192.0.2.10"
+NOTES_UNIT = """[Service]
+User=notes
+Environment=PORT=8081
+StateDirectory=notes
+ExecStart=/opt/notes/server
+ProtectSystem=strict
 """
-# It writes until it has been acknowledged by two owners, and then checks everything through the load balancer.
-CLIENT = """if 1:
-    import http.client, itertools, sys, time, urllib.request
-    def call(path, data=None):
-        return urllib.request.build_opener(urllib.request.ProxyHandler({})).open('http://localhost' + path, data, 60).read().decode()
-    owners = {}
-    for n in itertools.count():
-        try:
-            owners[n] = call(f'/{n}', b'upload %d' % n)
-        except (OSError, http.client.HTTPException):
-            time.sleep(0.1)
-            continue
-        if len(owners) == 20:
-            print('writing', flush=True)
-        if sum(owner != 'host1' for owner in owners.values()) == 20:
-            break
-    print(call('/key'), all(call(f'/{n}') == f'upload {n}' for n in owners))"""
 
 
-class Host:
-    def __init__(self, top, name):
-        self.name, self.home = name, top / name
-        (self.home / "layers").mkdir(parents=True)
-        self.env = {"PATH": f"{top}/bin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": str(self.home), "TOP": str(top)}
-        self.process = subprocess.Popen(["unshare", "--net", "--uts", "--mount", "--pid", "--kill-child", "--mount-proc", "bash", "-c", BOOT, "boot", name, self.home],
-                                        env=self.env)
-        wait_until(lambda: (self.home / "booted").exists() or self.process.poll() is not None, f"{name} to boot")
-        assert self.process.poll() is None
-        self.pid = int(Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text())
-
-    def command(self, *words):
-        return ["nsenter", "--target", str(self.pid), "--net", "--uts", "--mount", "--pid", "env", "-C", self.home, *words]
-
-    def run(self, script):
-        done = subprocess.run(self.command("bash", "-ec", script), env=self.env, capture_output=True, text=True, timeout=PATIENCE, check=False)
-        assert done.returncode == 0, script + done.stdout + done.stderr
-        return done.stdout
-
-    def cut_power(self):
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(self.pid, signal.SIGKILL)
-        self.process.wait(PATIENCE)
+def blocks(page, language="sh"):
+    return re.findall(rf"```{language}\n(.*?)```", Path(ROOT, "docs", page).read_text(), re.S)
 
 
-@pytest.fixture
-def hosts(directory):
-    if os.geteuid() != 0 or subprocess.run(["unshare", "--net", "--mount", "--pid", "--fork", "true"], check=False).returncode:
-        pytest.skip("needs root and namespaces")
-    top, made = Path(directory), []
-    (top / "hosts").write_text("127.0.0.1 localhost\n" + "".join(f"10.9.0.{number} {name}\n" for number, name in enumerate(NAMES, 1)))
-    (top / "bin").mkdir()
-    for name, text in {"systemctl": f'exec {sys.executable} {HERE}/systemctl.py "$@"', "scp": 'cp "$1" "$2" "$TOP/${3%:}"'}.items():
-        (top / "bin" / name).write_text(f"#!/bin/sh\n{text}\n")
-        (top / "bin" / name).chmod(0o755)
-    try:
-        made += (Host(top, name) for name in NAMES)
-        made[0].run("ip link add bridge type bridge; ip address add 10.9.0.1/24 dev bridge; ip link set bridge up")
-        for number, host in enumerate(made[1:], 2):
-            subprocess.run(["nsenter", "--target", str(made[0].pid), "--net", "ip", "link", "add", f"to{number}", "up", "master", "bridge", "type", "veth",
-                            "peer", "name", "eth0", "netns", str(host.pid)], check=True)
-            host.run(f"ip address add 10.9.0.{number}/24 dev eth0; ip link set eth0 up")
-        yield made
-    finally:
-        for host in made:
-            host.cut_power()
-            for log in host.home.glob("*.log"):
-                print(f"--- {log}\n{log.read_text()[-3000:]}")
+def has_address(host):
+    return f"{ADDRESS}/" in host.run("ip address")
 
 
-def test_the_tutorials_application_loses_no_acknowledged_write(hosts):
-    text = Path(ROOT, "docs/getting-started/application-failover.md").read_text()
-    install, secrets, cluster, application, haproxy, status = re.findall(r"```sh\n(.*?)```", text, re.S)
-    expected = ".*".join(map(re.escape, re.search(r"```text\n(.*?)```", text, re.S)[1].split("...")))
-    assert len(re.findall(r"^## \d", text, re.M)) == 5
-    balancer, *servers = hosts
+def add_second_application(servers):
+    """Returns the key in its data, and the command that moves it."""
+    secrets, cluster, application, haproxy, move = blocks("guides/second-application.md")
+    key, _, _ = [host.install_application("notes", has_data=host is servers[0]) for host in servers]
+    servers[0].run(secrets)
+    for step in f"echo '{NOTES_UNIT}' > /usr/local/lib/systemd/system/notes.service", cluster, application, haproxy:
+        for host in servers:
+            host.run(step)
+    assert not servers[0].run("systemd-analyze verify --man=no notes.service 2>&1")
+    return key, move
+
+
+def test_the_tutorials_applications_survive_the_host_that_has_the_owner_and_the_address(hosts):
+    page = "getting-started/application-failover.md"
+    install, secrets, cluster, application, routing, status = blocks(page)
+    expected = ".*".join(map(re.escape, blocks(page, "text")[0].split("...")))
+    client, *servers = hosts
     for host in servers:
-        shutil.copy(ARCHIVE, host.home)
-        host.run(f"useradd --system wiki; install -D {HERE}/wiki_server.py /opt/wiki/server")
-        host.run(install)
-    servers[0].run("install -d -o wiki /var/lib/wiki; setpriv --reuid wiki --regid wiki --clear-groups /opt/wiki/server install")
-    key = servers[0].run("cat /var/lib/wiki/key")
+        host.install_archive(install)
+    key, _, _ = [host.install_application("wiki", has_data=host is servers[0]) for host in servers]
     servers[0].run(secrets)
     for host in servers:
         host.run(cluster.replace("self=host1", f"self={host.name}"))
     for host in servers:
         host.run(application)
-    balancer.run(haproxy)
-    with subprocess.Popen(balancer.command(sys.executable, "-c", CLIENT), stdout=subprocess.PIPE, text=True) as client:
-        try:
-            assert client.stdout.readline() == "writing\n"
-            servers[0].run("rqlite-run --state /var/lib/rqlite-run/wiki --exec -- touch /var/lib/wiki/by-exec")
-            servers[0].run("ip link set eth0 down")
-            servers[0].cut_power()
-            assert client.communicate(timeout=PATIENCE)[0] == f"{key} True\n"
-        finally:
-            client.kill()
-    wait_until(lambda: re.fullmatch(expected, servers[1].run(status), re.S), "the status in the tutorial")
-    servers[1].run("test -e /var/lib/wiki/by-exec")
+    servers[0].run(routing)
+    wait_until(lambda: has_address(servers[0]), "host1 to take the address")
+    for host in servers[1:]:
+        host.run(routing)
+    assert servers[0].run("cd /proc/$(cat /run/haproxy.pid); stat -c %U:%G .; readlink root") == "haproxy:haproxy\n/var/lib/haproxy\n"
+    notes_key, move = add_second_application(servers)
+    wait_until(lambda: servers[1].run(f"{move.strip()} && echo moved || true"), "the move")
+    assert servers[0].run("""rqlite-run --env-file /etc/default/rqlite-run@wiki --nodes host1:4011 --timeout 0 --status 2>/dev/null || echo $?""") == "125\n"
+    holder = wait_until(lambda: next(filter(has_address, servers), None), "a host to have the address")
+    survivor = next(host for host in servers if host is not holder)
+    survivor.run(f"rqlite-run --env-file /etc/default/rqlite-run@wiki --move-to {holder.name}")
+    wait_until(lambda: survivor.run(f"{move.strip().replace('host3', holder.name)} && echo moved || true"), "the move to the address")
+    for port in 4080, 4081:
+        wait_until(lambda port=port: holder.run(f"curl -fs localhost:{port}/owner || true"), "one host to own both applications")
+    with client.keep_writing(key, f"http://{ADDRESS}"):
+        holder.run("rqlite-run --env-file /etc/default/rqlite-run@wiki --exec -- touch /var/lib/wiki/by-exec")
+        holder.cut_power()
+    wait_until(lambda: re.fullmatch(expected, survivor.run(status), re.S), "the status in the tutorial")
+    survivor.run("test -e /var/lib/wiki/by-exec")
+    wait_until(lambda: client.run(f"curl -s http://{ADDRESS}:81/key || true") == notes_key, "the second application")

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The application of test_tutorial.py. POST /NAME stores a file and a row that names it. GET /NAME needs both."""
+"""The application of test_tutorial.py, as /opt/APPLICATION/server. POST /NAME stores a file and a row that names it. GET /NAME needs both."""
 import os
 import socket
 import sqlite3
@@ -7,7 +7,7 @@ import sys
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
-os.chdir("/var/lib/wiki")
+os.chdir(Path("/var/lib", Path(__file__).parent.name))
 db = sqlite3.connect("wiki.db", isolation_level=None)
 if sys.argv[1:] == ["install"]:
     Path("key").write_text(os.urandom(8).hex())
@@ -35,4 +35,4 @@ class Handler(BaseHTTPRequestHandler):
         pass
 
 
-HTTPServer(("", 8080), Handler).serve_forever()
+HTTPServer(("", int(os.environ.get("PORT", "8080"))), Handler).serve_forever()

@@ -65,14 +65,14 @@ class Authority:
         with open(self.path + ".serial", "w", encoding="ascii") as f:
             f.write("01\n")
 
-    def issue(self, name, cn=None, sans="DNS:localhost,IP:127.0.0.1", expired=False):
+    def issue(self, name, cn=None, sans="DNS:localhost,IP:127.0.0.1", expired=False, days=30):
         """A certificate that is good for servers and clients."""
         pair = Pair(os.path.join(self.directory, name))
         extra = ["-addext", "subjectAltName=" + sans] if sans else []
         openssl("req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", pair.key,
                 "-out", pair.cert + ".csr", "-subj", "/CN=" + (cn or name), *extra)
         dates = (["-startdate", "20200101000000Z", "-enddate", "20200201000000Z"] if expired else
-                 ["-days", "30"])
+                 ["-days", str(days)])
         openssl("ca", "-batch", "-notext", "-config", self.path + ".cnf", "-in", pair.cert + ".csr", "-out", pair.cert,
                 *dates)
         return pair

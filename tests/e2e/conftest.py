@@ -24,7 +24,7 @@ import urllib.parse
 
 import pytest
 
-from tiers import pytest_collection_modifyitems, pytest_configure, tier_id  # noqa: F401 (hooks)
+from tiers import pytest_collection_modifyitems, pytest_configure, pytest_pycollect_makeitem, pytest_runtest_protocol  # noqa: F401 (hooks)
 
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 E2E = os.path.join(ROOT, "tests", "e2e")
@@ -40,12 +40,6 @@ RQLITED = os.environ.get("RQLITED") or os.path.join(BIN, "rqlited")
 RQLITE = os.environ.get("RQLITE") or os.path.join(BIN, "rqlite")
 # Seconds that any condition may take on a busy machine.  Who works on a test that fails sets fewer.
 PATIENCE = int(os.environ.get("PATIENCE") or (240 if SANITIZED else 120))
-
-# One more form of what `make test` proves already, and a costly one.
-IN_SOAK = pytest.mark.only_with("SOAK")
-# In the place of mode, for a costly test to which the place of the database makes little difference.
-ON_DISK_IN_SOAK = pytest.mark.parametrize("mode", [pytest.param([], id="memory"),
-                                                   pytest.param(["-on-disk"], id="disk", marks=IN_SOAK)])
 
 # The timeouts of a node whose test names none.  CALM: nobody is deposed because a busy machine let it wait for two seconds.
 CALM = ["-raft-heartbeat-timeout", "4s", "-raft-election-timeout", "4s", "-raft-leader-lease-timeout", "4s"]
@@ -471,17 +465,6 @@ def read_all(s):
 
 
 @pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_protocol(item):
-    """Append each test's CPU seconds (with its child processes) and elapsed seconds to the file TEST_COSTS."""
-    before = os.times()
-    yield
-    after = os.times()
-    if os.environ.get("TEST_COSTS"):
-        with open(os.environ["TEST_COSTS"], "a", encoding="utf-8") as f:
-            f.write("%.2f %.2f %s\n" % (sum(after[:4]) - sum(before[:4]), after.elapsed - before.elapsed, tier_id(item)[:300]))
-
-
-@pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item):
     """Add each node's last response and log lines to a failure, because the directories are removed afterwards."""
     report = (yield).get_result()
@@ -671,14 +654,14 @@ def running(node, mode):
 
 @pytest.fixture(scope="session")
 def previous_release():
-    """The latest release's rqlited, for Node.program. Tests that use it run in the exhaustive tier."""
+    """The latest release's rqlited, for Node.program. Not for quick tests."""
     import releases
     return releases.released_binary(releases.LATEST)
 
 
 @pytest.fixture(scope="session")
 def previous_launcher():
-    """The latest release's rqlite-run, for released_pages.install(). Tests that use it run in the exhaustive tier."""
+    """The latest release's rqlite-run, for released_pages.install(). Not for quick tests."""
     import releases
     return releases.released_launcher(releases.LATEST)
 

@@ -39,6 +39,7 @@ from typing import Any
 import pytest
 from conftest import Cluster, Node
 from namespaces import UNPRIVILEGED, Host, Network, SlowDisk, privileged, raise_priority, unavailable
+from tiers import nested_environment
 
 
 class HostedNode(Node):
@@ -118,7 +119,7 @@ class HostedCluster(Cluster):
 def _in_user_namespace(item: pytest.Item) -> Callable[[], None]:
     def run() -> None:
         test = f"{item.path}::{item.nodeid.partition('::')[2]}"
-        env = {key: value for key, value in os.environ.items() if key not in ("TIER", "TEST_COSTS", "SELECTION")}
+        env = nested_environment(SOAK="1")
         done = subprocess.run([*UNPRIVILEGED, sys.executable, "-m", "pytest", "-q", "-rs", test], env=env, check=False,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
         if done.returncode:

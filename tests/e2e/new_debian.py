@@ -1,6 +1,6 @@
 """A minimal Debian, made by mmdebstrap, for the long tests of the image and of the packages.
 
-They run with PACKAGING=1, as root, after `make deps-packaging`.  PACKAGING_CACHE=DIR keeps the systems and the image's layers
+They are in the soak tier, and need root and `make deps-packaging`.  PACKAGING_CACHE=DIR keeps the systems and the image's layers
 from run to run.  MIRROR names another mirror.
 """
 import os
@@ -15,9 +15,7 @@ MIRROR = os.environ.get("MIRROR") or "http://deb.debian.org/debian"
 
 
 def needs(*programs):
-    """The mark of a long test."""
-    if not os.environ.get("PACKAGING"):
-        return pytest.mark.only_with("PACKAGING")
+    """Skips a test without root or these programs."""
     missing = [p for p in programs if shutil.which(p) is None]
     why = ("the ordinary binaries are packed" if SANITIZED else
            "needs root" if os.geteuid() != 0 else

@@ -3,6 +3,7 @@ import ast
 import contextlib
 import functools
 import os
+import re
 import shutil
 import signal
 import socket
@@ -19,6 +20,8 @@ SQLITE3 = "/usr/bin/sqlite3"
 LAUNCHER = Path(BIN, "rqlite-run")
 USER = {"user": 65534, "group": 65534, "extra_groups": []} if os.geteuid() == 0 else {}
 AUDIT_SPOKE = "the audit found"
+# These recall earlier events, and appear only if a launcher lives long enough. Other lines report the events themselves.
+REMINDER = re.compile(r"^.*(?: \[(?:frequent_takeovers|files_set_aside): |(?:frequent_takeovers|files_set_aside) has ended).*\n", re.MULTILINE)
 # For a test in which no lease may expire, and for one that waits until one does.
 LONG_LEASE, SHORT_LEASE = ("--lease", "120s"), ("--lease", "5s")
 
@@ -88,6 +91,7 @@ class Host:
         self.log_path = site.directory / f"{name}.log"
         self.log_path.touch()
         self.process, self.ports, self.expects_audit = None, None, False
+        self.shows_reminders = False
 
     def __truediv__(self, name):
         return self.directory / name
@@ -103,6 +107,7 @@ class Host:
                               check=False, **{"preexec_fn": self.site.before_exec} | user | options)
         assert status in (None, done.returncode) and not SANITIZER_SPOKE.search(done.stderr), done.stdout[-2000:] + done.stderr
         assert AUDIT_SPOKE not in done.stderr
+        done.stderr = REMINDER.sub("", done.stderr)
         return done
 
     def run(self, *words, flags=(), **options):
@@ -143,7 +148,8 @@ class Host:
         self.process.wait(PATIENCE)
 
     def log(self):
-        return self.log_path.read_text()
+        text = self.log_path.read_text()
+        return text if self.shows_reminders else REMINDER.sub("", text)
 
     def wait_log(self, text):
         wait_until(lambda: text in self.log(), f"{text!r} in the launcher's log")

@@ -15,6 +15,7 @@ import zlib
 
 import pytest
 
+import tiers
 from conftest import BRISK, CALM, ROOT, Cluster, Node, wait_until
 import version17  # after conftest, which makes the test files importable
 import version18
@@ -73,9 +74,8 @@ def released_launcher(release):
 
 
 def build(release, program):
-    if "PYTEST_CURRENT_TEST" in os.environ and not os.environ.get("SOAK"):
-        assert release == LATEST, f"CI compiles only the latest release: put this test of {release} in the soak tier"
-        assert os.environ.get("TIER") != "quick", "the quick tier compiles no release: use previous_release or previous_launcher"
+    tiers.not_in_quick(f"release {release}, which is built from git history")
+    assert release == LATEST or tiers.running_tier() in ("soak", None), f"a test of the older release {release} belongs in the soak tier"
     done = subprocess.run(["bash", f"{ROOT}/tests/lib/old-build", release, program], capture_output=True, text=True, check=False)
     if done.returncode == 77:
         pytest.skip(done.stderr.strip())

@@ -1,34 +1,35 @@
-"""Programs from package registries that some tests need, installed once below the build directory.
+"""Programs from package registries that some tests need, installed once in the user's cache (tool_cache.py).
 
 A test whose tools cannot be had (no toolchain, no registry) is skipped with a message, or fails if REQUIRE_TOOLS is set.
 """
-import fcntl
 import glob
+import inspect
 import os
 import shutil
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
-from conftest import ROOT
+import tool_cache
+from tiers import not_in_quick
 
-HOME = os.path.join(ROOT, "build", "tools")
 _unavailable = pytest.fail if os.environ.get("REQUIRE_TOOLS") else pytest.skip
 
 
-def _once(name, make):
-    """The directory build/tools/<name>, filled by make(directory) if it is not there yet."""
-    os.makedirs(HOME, exist_ok=True)
-    final = os.path.join(HOME, name)
-    with open(final + ".lock", "w", encoding="ascii") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not os.path.exists(os.path.join(final, "complete")):
-            shutil.rmtree(final, ignore_errors=True)
-            os.mkdir(final)
-            make(final)
-            open(os.path.join(final, "complete"), "w", encoding="ascii").close()
-    return final
+def _once(name, make, *pins):
+    """The directory that make(directory) fills. A change of the pins, or of make's code, fills another one."""
+    not_in_quick(name)
+    return tool_cache.install(name, (inspect.getsource(make), pins), make)
+
+
+def _output(*command):
+    return subprocess.run(command, capture_output=True, check=False).stdout
+
+
+def _files(directory):
+    return sorted((str(path.relative_to(directory)), path.read_bytes()) for path in Path(directory).rglob("*") if path.is_file())
 
 
 def _run(command, what, **more):
@@ -47,15 +48,19 @@ def _site_packages(environment):
 
 def python_with(name, *requirements):
     """A Python interpreter that has these packages of PyPI."""
+    def make_pip(directory):
+        _run([sys.executable, "-m", "venv", directory], "no virtual environment")
+
+    # Installing pip costs more than most packages do, so all environments share one copy.
+    shared = _once("pip", make_pip, os.path.realpath(sys.executable), sys.version)
+
     def make(directory):
-        # Installing pip costs more than most packages do, so all environments share one copy.
-        shared = _once("pip", lambda path: _run([sys.executable, "-m", "venv", path], "no virtual environment"))
         _run([sys.executable, "-m", "venv", "--without-pip", directory], "no virtual environment")
         with open(os.path.join(_site_packages(directory), "shared-pip.pth"), "w", encoding="utf-8") as f:
             f.write("import site; site.addsitedir(%r)\n" % _site_packages(shared))
         _run([os.path.join(directory, "bin", "python"), "-m", "pip", "install", "-q", "--disable-pip-version-check", "--no-compile",
               *requirements], "PyPI")
-    return os.path.join(_once(name, make), "bin", "python")
+    return os.path.join(_once(name, make, shared, requirements), "bin", "python")
 
 
 def python_source(name, python, requirement):
@@ -63,11 +68,12 @@ def python_source(name, python, requirement):
     def make(directory):
         _run([python, "-m", "pip", "download", "-q", "--disable-pip-version-check", "--no-deps", "--no-binary",
               requirement.partition("==")[0], "-d", directory, requirement], "PyPI")
-    return glob.glob(os.path.join(_once(name, make), "*.tar.gz"))[0]
+    return glob.glob(os.path.join(_once(name, make, requirement), "*.tar.gz"))[0]
 
 
 def go_program(name, source):
     """A program built from a directory with a go.mod."""
+    not_in_quick(name)
     if shutil.which("go") is None:
         _unavailable("there is no Go toolchain")
 
@@ -76,11 +82,12 @@ def go_program(name, source):
         env = dict(os.environ, GOFLAGS="-mod=mod", GOTOOLCHAIN="local")
         _run(["go", "build", "-o", os.path.join(directory, "program"), "."], "Go", env=env,
              cwd=os.path.join(directory, "src"))
-    return os.path.join(_once(name, make), "program")
+    return os.path.join(_once(name, make, _files(source), _output("go", "version")), "program")
 
 
 def node_program(name, source, main):
     """The command of a program in a directory with a package.json."""
+    not_in_quick(name)
     if shutil.which("node") is None or shutil.which("npm") is None:
         _unavailable("there is no Node.js with npm")
 
@@ -88,11 +95,12 @@ def node_program(name, source, main):
         shutil.copytree(source, os.path.join(directory, "src"))
         _run(["npm", "install", "--no-audit", "--no-fund", "--ignore-scripts"], "npm",
              cwd=os.path.join(directory, "src"))
-    return ["node", os.path.join(_once(name, make), "src", main)]
+    return ["node", os.path.join(_once(name, make, _files(source), _output("node", "--version")), "src", main)]
 
 
 def conda_program(name, package):
     """A program that Debian lacks: the one on the PATH, or else conda-forge's, where there is micromamba."""
+    not_in_quick(name)
     if shutil.which(name):
         return shutil.which(name)
     if shutil.which("micromamba") is None:
@@ -107,6 +115,7 @@ def conda_program(name, package):
 def debian_program(name, *packages, where="usr/bin"):
     """The one on the PATH, or else out of the first of these packages that has it.  That is unpacked, not installed:
     installing would start a service."""
+    not_in_quick(name)
     if shutil.which(name):
         return shutil.which(name)
 
@@ -114,7 +123,8 @@ def debian_program(name, *packages, where="usr/bin"):
         script = ('for p; do apt-get download "$p" && dpkg-deb --fsys-tarfile "$p"_*.deb | tar -x ./%s/%s && '
                   'rm ./*.deb && exit; done; exit 1' % (where, name))
         _run(["sh", "-c", script, "sh", *packages], "Debian's " + name, cwd=directory)
-    return os.path.join(_once(name, make), where, name)
+    versions = _output("sh", "-c", 'apt-cache show --no-all-versions "$@" | grep ^Filename:', "sh", *packages)
+    return os.path.join(_once(name, make, where, versions), where, name)
 
 
 def sqlean():
@@ -129,4 +139,4 @@ def sqlean():
         subprocess.run(["tar", "-xf", archive, "--strip-components=1"], cwd=directory, check=True)
         subprocess.run(["cc", "-w", "-shared", "-fPIC", "-Isqlite", "-o", "sqlean.so", *(f"sqlite/sqlean-{m}.c" for m in modules),
                         "-x", "c", "-"], input=entry, text=True, cwd=directory, check=True)
-    return os.path.join(_once("sqlean", make), "sqlean.so")
+    return os.path.join(_once("sqlean", make, _output("cc", "--version")), "sqlean.so")

@@ -4,14 +4,13 @@ import subprocess
 
 import pytest
 from conftest import ROOT, VARIANT
+from tiers import nested_environment
 
 
 def run_unit_program(name, directory, timeout=None, **variables):
     program = os.path.join(ROOT, "build", VARIANT, "tests", "unit", name)
     if not os.path.exists(program):
         pytest.skip("make unit-build has not run")
-    # The caller's tier would deselect the program's tests, and the caller's cost includes theirs.
-    env = {key: value for key, value in os.environ.items() if key not in ("TIER", "TEST_COSTS")}
-    done = subprocess.run([program], env=env | variables, cwd=directory, capture_output=True, text=True, errors="replace",
+    done = subprocess.run([program], env=nested_environment(**variables), cwd=directory, capture_output=True, text=True, errors="replace",
                           check=False, timeout=timeout)
     assert done.returncode == 0 and "[       OK ]" in done.stdout, f"{variables}: {(done.stderr + done.stdout)[-4000:]}"

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Wraps cmocka's runner in every unit test program. It deselects the tests of other
- * tiers (tests/tiers.txt) and those that the list SELECTION skips. It skips those that an
- * evaluation build cannot run (tests/evaluation.txt), and appends the cost of each test
- * to the file TEST_COSTS.
+ * Wraps cmocka's runner in every unit test program. It selects tests by their markers
+ * (unit_tiers.h) and by the variables that tests/e2e/tiers.py describes. It skips those
+ * that an evaluation build cannot run (tests/evaluation.txt), and appends the cost of
+ * each test to the file TEST_COSTS.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -19,6 +19,7 @@
 #include <string.h>
 #include <sys/times.h>
 #include <unistd.h>
+#include <zlib.h>
 
 typedef int tiers_runner(const char *group, const struct CMUnitTest *tests, size_t count,
                          CMFixtureFunction setup, CMFixtureFunction teardown);
@@ -28,7 +29,7 @@ tiers_runner tiers_run_cmocka __asm__("__real__cmocka_run_group_tests");
 /* cmocka passes no context to a test besides the test's own state. */
 static char root[PATH_MAX];
 static const char *program;
-static const struct CMUnitTest *current;
+static const struct CMUnitTest *table, *current;
 
 /* The executable is <root>/build/<variant>/tests/<program>. */
 static void tiers_locate(void)
@@ -68,16 +69,54 @@ static void tiers_look_up(char found[WORD_MAX], const char *file, const char *na
     fclose(rules);
 }
 
-static bool tiers_select(const char *name)
+static bool tiers_is_marker(const struct CMUnitTest *entry)
 {
-    const char *wanted = getenv("TIER"), *selection = getenv("SELECTION");
-    char tier[WORD_MAX] = "quick", action[WORD_MAX] = "run";
+    return entry->name && !entry->test_func && !entry->setup_func &&
+           !entry->teardown_func;
+}
 
-    if (selection && *selection) tiers_look_up(action, selection, name);
-    if (strcmp(action, "skip") == 0) return false;
-    tiers_look_up(tier, "tiers.txt", name);
-    if (strcmp(tier, "soak") == 0) return getenv("SOAK") != NULL;
-    return wanted == NULL || *wanted == '\0' || strcmp(tier, wanted) == 0;
+static const char *tiers_of(const struct CMUnitTest *test)
+{
+    return test > table && tiers_is_marker(test - 1) ? test[-1].name : "quick";
+}
+
+/* An empty variable counts as unset. */
+static const char *tiers_variable(const char *name)
+{
+    const char *value = getenv(name);
+
+    return value && *value ? value : NULL;
+}
+
+/* The same division as share_of() in tests/e2e/tiers.py. */
+static bool tiers_in_share(const char *name)
+{
+    const char *text = tiers_variable("SOAK_SHARE");
+    unsigned long share, shares;
+    char id[512], *slash;
+
+    if (text == NULL) return true;
+    share = strtoul(text, &slash, 10);
+    shares = *slash == '/' ? strtoul(slash + 1, NULL, 10) : 0;
+    if (shares == 0) {
+        fprintf(stderr, "SOAK_SHARE must look like 3/16, not %s\n", text);
+        exit(1);
+    }
+    snprintf(id, sizeof id, "%s::%s", program, name);
+    return crc32(0, (const Bytef *)id, (uInt)strlen(id)) % shares + 1 == share;
+}
+
+static bool tiers_select(const struct CMUnitTest *test)
+{
+    const char *wanted = tiers_variable("TIER"), *selection = tiers_variable("SELECTION");
+    const char *tier = tiers_of(test);
+    char action[WORD_MAX] = "";
+
+    if (selection) tiers_look_up(action, selection, test->name);
+    if (*action) return strcmp(action, "run") == 0;
+    if (wanted && strcmp(tier, wanted) != 0) return false;
+    if (strcmp(tier, "soak") != 0) return true;
+    return (wanted || tiers_variable("SOAK")) && tiers_in_share(test->name);
 }
 
 static bool tiers_lacks_sqlite(const char *name)
@@ -120,9 +159,9 @@ static void tiers_measure(void **state)
     end = times(&after);
     costs = path ? fopen(path, "ae") : NULL;
     if (costs == NULL) return;
-    fprintf(costs, "%.2f %.2f %s::%s\n",
+    fprintf(costs, "%.2f %.2f %s %s::%s\n",
             (double)(tiers_cpu_ticks(&after) - tiers_cpu_ticks(&before)) / hz,
-            (double)(end - start) / hz, program, current->name);
+            (double)(end - start) / hz, tiers_of(current), program, current->name);
     fclose(costs);
 }
 
@@ -135,8 +174,10 @@ int tiers_run(const char *group, const struct CMUnitTest *tests, size_t count,
 
     if (selected == NULL) abort();
     tiers_locate();
+    table = tests;
     for (size_t i = 0; i < count; i++) {
-        if (tests[i].name == NULL || !tiers_select(tests[i].name)) continue;
+        if (!tests[i].name || tiers_is_marker(&tests[i]) || !tiers_select(&tests[i]))
+            continue;
         selected[n] = tests[i];
         if (tiers_lacks_sqlite(tests[i].name)) {
             selected[n] =

@@ -1,6 +1,7 @@
 """Exit with 1 if the released tests could behave differently from the current ones: released_changes.py RELEASE PATHSPEC...
 
 New files do not count. Nor do new definitions in a Python file of the tests, because the released ones cannot use them.
+Nor do tier markers, which only choose when a test runs.
 """
 import ast
 import subprocess
@@ -10,6 +11,34 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 # A released test with one of these would compile a still earlier release, so it is never run. The soak tier has its current form.
 EARLIER_RELEASE_FIXTURES = {"previous_release", "previous_launcher"}
+TIER_MARKERS = {f"pytest.mark.{name}" for name in ("quick", "exhaustive", "soak", "only_with")} | {"IN_SOAK"}
+# With these, the release's conftest.py selects tests and records their costs.
+TIER_DEFINITIONS = {"IN_SOAK", "ON_DISK_IN_SOAK", "tier_id", "pytest_runtest_protocol"}
+
+
+def is_tier_marker(node):
+    name = node.func if isinstance(node, ast.Call) else node
+    return isinstance(name, ast.Attribute | ast.Name) and isinstance(name.ctx, ast.Load) and ast.unparse(name) in TIER_MARKERS
+
+
+class WithoutTiers(ast.NodeTransformer):
+    """Removes tier markers from decorators, from pytestmark and from pytest.param(). Also removes docstrings."""
+
+    def visit(self, node):
+        if is_tier_marker(node):
+            return None
+        if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
+            return None
+        node = self.generic_visit(node)
+        if isinstance(node, ast.Assign | ast.keyword | ast.Expr) and not hasattr(node, "value"):
+            return None
+        if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "pytestmark" and isinstance(node.value, ast.List):
+            marks = node.value.elts
+            node.value = marks[0] if len(marks) == 1 else node.value
+            return node if marks else None
+        if isinstance(node, ast.Call) and ast.unparse(node.func) == "pytest.param" and not node.keywords:
+            return node.args[0] if len(node.args) == 1 else ast.Tuple(node.args, ast.Load())
+        return node
 
 
 def git(*words):
@@ -26,7 +55,7 @@ def definitions(body, scope=""):
             yield from definitions(node.body, f"{scope}{node.name}.")
         elif isinstance(node, ast.Import | ast.ImportFrom):
             yield from ((scope + (alias.asname or alias.name), (getattr(node, "module", None), alias.name)) for alias in node.names)
-        elif not (isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)):  # a docstring
+        else:
             code, name = ast.unparse(node), getattr(node, "name", "")
             if isinstance(node, ast.Assign) and isinstance(node.targets[0], ast.Name):
                 name = node.targets[0].id
@@ -35,7 +64,8 @@ def definitions(body, scope=""):
 
 
 def is_extension(old_source, new_source):
-    old, new = (list(definitions(ast.parse(source).body)) for source in (old_source, new_source))
+    trees = (WithoutTiers().visit(ast.parse(source)) for source in (old_source, new_source))
+    old, new = ([(name, code) for name, code in definitions(tree.body) if name not in TIER_DEFINITIONS] for tree in trees)
     names = {name for name, _ in old} | {None}
     return old == [(name, code) for name, code in new if name in names]
 

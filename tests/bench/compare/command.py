@@ -31,7 +31,9 @@ APPLICATIONS = {
     "app-freeze": drivers.frozen_leader,
 }
 STANDALONE = {
-    "linearizable-1": rates.linearizable, "delete": statements.delete, "build": statements.build, "reads": statements.reads,
+    **{f"{name}-{connections}": partial(rates.three_nodes, sql=sql, connections=connections)
+       for name, sql in (("replicated", rates.INSERT), ("linearizable", rates.SELECT)) for connections in (1, 64)},
+    "backup": lifecycle.backup, "delete": statements.delete, "build": statements.build, "reads": statements.reads,
     "boot-join": lifecycle.boot_join, "restart": lifecycle.restart, "failover": lifecycle.failover,
     "run-failover": leader_change.write_pauses,
     "elections": lifecycle.elections, "footprint": lifecycle.footprint, "instructions": instructions.per_operation,
@@ -72,7 +74,7 @@ def is_requested(parser: argparse.ArgumentParser, opts: argparse.Namespace) -> b
     add_options(own)
     given = [name for name, default in vars(own.parse_args([])).items() if getattr(opts, name) != default]
     if opts.mode not in (None, "compare"):
-        given = [name for name in given if opts.mode != "network" or name not in ("baseline", "rqlite")]
+        given = [name for name in given if name not in {"network": ("baseline", "rqlite"), "far-application": ("baseline",)}.get(opts.mode, ())]
         if given:
             parser.error(f"--{given[0]} applies only to --mode compare")
         return False

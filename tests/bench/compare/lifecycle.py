@@ -1,4 +1,4 @@
-"""Boot, join, restart, failover, and the cost of an idle node."""
+"""Boot, join, backup, restart, failover, and the cost of an idle node."""
 import json
 import os
 import signal
@@ -53,6 +53,21 @@ def boot_join(run: Run) -> None:
     large = transfer(run, 10 * megabytes) if run.full else []
     for name, before, after in zip(("`/boot`", "Adding a node"), small, large):
         run.add(growth(f"{name}, cost of 10 × the size", before, after))
+
+
+def backup(run: Run) -> None:
+    source = run.directory / "boot.sqlite"
+    make_file(source, run.scaled(100) * ROWS_PER_MB)
+    size = source.stat().st_size
+    seconds, memory = (run.add(Row(f"{name}, {size / 1e6:,.0f} MB", unit)) for name, unit in (("Backup", "s"), ("Memory after it", "MiB")))
+    for system in interleave(run.binaries, run.long_rounds):
+        with run.scratch() as scratch:
+            node = run.node(system, scratch)
+            big.send(node, "/boot", source)
+            node.settle()
+            seconds.record(system, big.fetch(node, "/db/backup", size)[0])
+            memory.record(system, node.rss_mb())
+    source.unlink()
 
 
 def kill(node: Node) -> None:

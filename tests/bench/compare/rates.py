@@ -81,8 +81,9 @@ def single_node(run: Run, names: list[str]) -> None:
                 verify(f"point SELECT on {system}", each.value(SELECT.replace("?", str(key))), f"name {key}")
 
 
-def linearizable(run: Run) -> None:
-    row = run.add(Row("Linearizable read, 3 nodes, 1 connection", RATE))
+def three_nodes(run: Run, sql: str, connections: int) -> None:
+    title, path = ("INSERT", "/db/execute") if sql == INSERT else ("Linearizable read", "/db/query?level=linearizable")
+    row = run.add(Row(f"{title}, 3 nodes, {connections} connection{'s' * (connections > 1)}", RATE))
     with run.scratch() as scratch:
         leaders = {system: run.cluster(system, scratch).leader()[0] for system in run.binaries}
         for system, leader in leaders.items():
@@ -90,4 +91,7 @@ def linearizable(run: Run) -> None:
             verify(f"linearizable read on {system}", leader.value([SELECT, KEYS], "linearizable"), f"name {KEYS}")
             leader.settle()
         for system in interleave(leaders, run.long_rounds):
-            row.record(system, **load(leaders[system], "/db/query?level=linearizable", SELECT, 1, run.seconds))
+            row.record(system, **load(leaders[system], path, sql, connections, run.seconds))
+        for system, leader in leaders.items():
+            inserted = int(sum(row.values(system, "requests"))) * (sql == INSERT)
+            verify(f"rows inserted into {system}", leader.value("SELECT count(*) FROM events"), inserted)

@@ -215,6 +215,7 @@ def test_an_oversized_body_is_refused_before_it_is_sent(ready):
         assert status_of(reply) == 413 and b"text/plain" in reply, path
 
 
+@pytest.mark.exhaustive
 def test_an_oversized_chunked_body_is_refused(ready):
     before = ready.rss()
     piece = b"100000\r\n" + b" " * MIB + b"\r\n"
@@ -235,6 +236,7 @@ def wait_memory(node, limit):
         wait_until(lambda: node.rss() <= limit, "memory to come back below %d MiB: now %d MiB" % (limit // MIB, node.rss() // MIB), 20)
 
 
+@pytest.mark.exhaustive
 def test_a_body_of_100_mb_is_served_and_its_memory_comes_back(ready):
     text = "x" * 100_000_000
     before = ready.rss()
@@ -245,6 +247,7 @@ def test_a_body_of_100_mb_is_served_and_its_memory_comes_back(ready):
     wait_memory(ready, before + 64 * MIB)
 
 
+@pytest.mark.soak
 def test_a_write_of_100_mb(node):
     node.start("-on-disk")
     node.execute("CREATE TABLE big(x)")
@@ -310,6 +313,7 @@ def test_a_client_that_has_stopped_sending_still_gets_its_answer(ready):
     assert status_of(reply) == 200 and b"fiona" in reply
 
 
+@pytest.mark.exhaustive
 def test_clients_that_leave_in_the_middle(ready):
     big = b"POST /db/execute HTTP/1.1\r\n" + HOST + b"Content-Length: 1000\r\n\r\n[[\"INSERT INTO foo(name) VALUES('half a request')\""
     slow = b"GET /db/query?level=none&q=" + (b"WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x%2B1 FROM c) SELECT count(*) FROM c"
@@ -360,6 +364,7 @@ def closed_after(s, limit, feed=None):
     return None
 
 
+@pytest.mark.exhaustive
 def test_slow_clients_are_dropped_and_block_nobody(ready):
     """Headers have 10 s; a body or a response that makes no progress has 60 s, or as told [flags]."""
     ready.restart("-http-stall-timeout", "15s")

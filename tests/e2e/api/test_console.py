@@ -11,7 +11,8 @@ import time
 
 import pytest
 
-from conftest import E2E, IN_SOAK, wait_until
+from conftest import E2E, PATIENCE, wait_until
+from tiers import not_in_quick
 
 try:
     from selenium import webdriver
@@ -27,6 +28,7 @@ CHROMIUM, DRIVER = shutil.which("chromium-headless-shell") or shutil.which("chro
 FILES = {"": "text/html; charset=utf-8", "static/console.css": "text/css; charset=utf-8",
          "static/console.js": "text/javascript; charset=utf-8", "static/sql.js": "text/javascript; charset=utf-8",
          "static/editor.js": "text/javascript; charset=utf-8", "static/transaction.js": "text/javascript; charset=utf-8",
+         "static/applications.js": "text/javascript; charset=utf-8",
          "static/activity.js": "text/javascript; charset=utf-8", "static/charts.js": "text/javascript; charset=utf-8",
          "static/live.js": "text/javascript; charset=utf-8", "static/theme.js": "text/javascript; charset=utf-8", "static/icon.svg": "image/svg+xml"}
 
@@ -50,6 +52,7 @@ def test_what_is_served_may_load_nothing_else(node):
 
 def by_console(expression, value):
     """What sql.js makes of a value, which the expression calls `it`."""
+    not_in_quick("Node.js")
     if not shutil.which("node"):
         pytest.skip("needs Node.js")
     script = os.path.join(E2E, "../../gateway/console/sql.js")
@@ -59,10 +62,12 @@ def by_console(expression, value):
     return json.loads(done.stdout)
 
 
+@pytest.mark.exhaustive
 def test_csv_has_null_as_the_shell_reads_it():
     assert by_console("toCsv(['a'], it)", [[None], ["NULL"], [""], ["sep=;"]]) == 'a\r\nNULL\r\n"NULL"\r\n\r\n"sep=;"\r\n'
 
 
+@pytest.mark.exhaustive
 def test_a_trigger_stays_whole():
     """What it would do one day must not be run now."""
     triggers = ["CREATE TRIGGER r AFTER INSERT ON t BEGIN SELECT 1%s; DELETE FROM t;%sEND" % ends
@@ -73,12 +78,14 @@ def test_a_trigger_stays_whole():
     assert by_console("it.map(splitStatements)", ["\ufeff%s; SELECT 1" % t for t in triggers]) == [[t, "SELECT 1"] for t in triggers]
 
 
+@pytest.mark.exhaustive
 def test_an_attached_database_must_be_detached():
     refused = "it.map(text => !!whyApart([{list: splitStatements(text).map((sql, number) => ({sql, number}))}]))"
     texts = ["ATTACH '' AS 'a''b'; " + rest for rest in ("SELECT 1", "DETACH b", "DETACH DATABASE [a'b]")]
     assert by_console(refused, texts) == [True, True, False]
 
 
+@pytest.mark.soak
 def test_long_texts_are_read():
     """A write whose answer could not be read would seem to have failed."""
     for text in ("a" * 10_000_000, "'\"\\\n" * 2_000_000):
@@ -88,6 +95,7 @@ def test_long_texts_are_read():
             assert by_console("splitStatements(it + '; SELECT 2').map(s => s.length)", sql) == [len(sql), 8]
 
 
+@pytest.mark.exhaustive
 def test_a_large_blob_costs_little_beside_other_values():
     """Its bytes come as numbers, none of which has to be kept as it was written."""
     plain, exact, *value = by_console("""(() => {
@@ -105,6 +113,7 @@ def test_a_large_blob_costs_little_beside_other_values():
 NAMES = "namesOf([['people', ['id', 'name', 'order']], ['pet shop', ['nick']]], ['count', 'nullif', '->'])"
 
 
+@pytest.mark.exhaustive
 def test_what_is_offered_fits_the_place():
     offered = {"sel|": ["select"], "SELECT * FROM pe|": ["people", '"pet shop"'], "SELECT p.| FROM people AS p": ["id", "name", '"order"'],
                'SELECT s.n| FROM people, "pet shop" s': ["nick"], "SELECT NA| FROM people": ["name", "NATURAL"], "SELECT ni|": ["nick"],
@@ -114,6 +123,7 @@ def test_what_is_offered_fits_the_place():
     assert dict(zip(offered, by_console(ask, list(offered)))) == offered
 
 
+@pytest.mark.exhaustive
 def test_only_names_of_the_schema_are_coloured():
     text = "select count(ID), nmae, 'it''s', 1.5e3 FROM [pet shop] -- people\n\"open"
     pieces = by_console("colours(it, %s)" % NAMES, text)
@@ -143,6 +153,7 @@ class Browser:
         self.downloads = downloads
         self.expected = ()
         self.driver = webdriver.Chrome(options=options, service=Service(DRIVER))
+        self.driver.set_script_timeout(PATIENCE)
         self.driver.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": downloads})
 
     def open(self, node, tab="", login=""):
@@ -204,6 +215,7 @@ class Browser:
 @pytest.fixture(scope="module")
 def one_browser():
     """Started once: that takes longer than the tests."""
+    not_in_quick("a browser")
     if webdriver is None or not CHROMIUM or not DRIVER:
         pytest.skip("no chromium, chromium-driver or python3-selenium: make deps-console")
     with tempfile.TemporaryDirectory(prefix="console.") as directory:
@@ -223,6 +235,7 @@ def browser(one_browser):
     assert b.errors() == []
 
 
+@pytest.mark.exhaustive
 def test_queries_show_every_kind_of_value(node, browser):
     node.start()
     node.execute("CREATE TABLE t (i INTEGER, r REAL, s TEXT, b BLOB)",
@@ -236,6 +249,7 @@ def test_queries_show_every_kind_of_value(node, browser):
     assert [c[0] for c in second] == ["NULL"] * 4 and all("null" in c[1].split() for c in second)
 
 
+@pytest.mark.exhaustive
 def test_values_are_shown_as_they_are_stored(node, browser):
     node.start()
     node.execute("CREATE TABLE t (d DATETIME, b BOOLEAN, r REAL, x)",
@@ -252,6 +266,7 @@ def test_values_are_shown_as_they_are_stored(node, browser):
     assert "blobs have become text" in card.text
 
 
+@pytest.mark.exhaustive
 def test_default_csv_has_no_formulas_and_exact_csv_is_unchanged(node, browser):
     node.start()
     browser.open(node)
@@ -269,6 +284,7 @@ def test_default_csv_has_no_formulas_and_exact_csv_is_unchanged(node, browser):
         os.remove(path)
 
 
+@pytest.mark.exhaustive
 def test_nothing_is_run_after_what_failed(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a)", "INSERT INTO t VALUES (1)")
@@ -285,6 +301,7 @@ def test_nothing_is_run_after_what_failed(node, browser):
         assert "error in statement" in cards[0].text and len(cards) == 1 + text.startswith("PRAGMA")
 
 
+@pytest.mark.exhaustive
 def test_an_error_of_a_whole_request_says_what_was_done(node, browser):
     node.start()
     node.execute("CREATE TABLE p(a PRIMARY KEY)", "CREATE TABLE c(a REFERENCES p DEFERRABLE INITIALLY DEFERRED)")
@@ -296,6 +313,7 @@ def test_an_error_of_a_whole_request_says_what_was_done(node, browser):
     assert ["last insert ID" in c.text for c in cards] == [True, False]
 
 
+@pytest.mark.exhaustive
 def test_a_pragma_that_only_reads_ends_no_transaction(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a)", "INSERT INTO t VALUES (1)")
@@ -305,6 +323,7 @@ def test_a_pragma_that_only_reads_ends_no_transaction(node, browser):
     assert node.one("SELECT count(*) FROM t") == 1
 
 
+@pytest.mark.exhaustive
 def test_keys_are_deferred_for_the_transaction_that_comes_next(node, browser):
     node.start()
     node.execute("PRAGMA foreign_keys=ON")
@@ -316,6 +335,7 @@ def test_keys_are_deferred_for_the_transaction_that_comes_next(node, browser):
     assert node.one("SELECT count(*) FROM k") == 2
 
 
+@pytest.mark.exhaustive
 def test_only_what_is_selected_is_run(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a)", "INSERT INTO t VALUES (1)")
@@ -329,6 +349,7 @@ def test_only_what_is_selected_is_run(node, browser):
     wait_until(lambda: browser.id("run-what").text == "Run", "the button as before")
 
 
+@pytest.mark.exhaustive
 def test_a_draft_comes_back_after_browse(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a)")
@@ -343,6 +364,7 @@ def test_a_draft_comes_back_after_browse(node, browser):
     assert browser.id("sql").get_attribute("value") == "SELECT 'a draft'"
 
 
+@pytest.mark.exhaustive
 def test_nothing_is_run_after_what_failed_behind_a_rollback(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a)", "INSERT INTO t VALUES (1)")
@@ -355,6 +377,7 @@ def test_nothing_is_run_after_what_failed_behind_a_rollback(node, browser):
         assert node.one("SELECT count(*) FROM t") == 1
 
 
+@pytest.mark.exhaustive
 def test_nothing_is_run_after_what_ended_its_transaction(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a UNIQUE)", "INSERT INTO t VALUES (1)")
@@ -365,6 +388,7 @@ def test_nothing_is_run_after_what_ended_its_transaction(node, browser):
         assert "UNIQUE constraint failed" in cards[0].text
 
 
+@pytest.mark.exhaustive
 def test_no_statement_is_taken_for_what_it_only_begins_as(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a)", "CREATE TABLE arch (a)", "INSERT INTO t VALUES (1)")
@@ -382,6 +406,7 @@ def test_no_statement_is_taken_for_what_it_only_begins_as(node, browser):
     assert browser.all("#results > .result") == []
 
 
+@pytest.mark.exhaustive
 def test_nothing_stays_behind_a_beginning_or_an_end_that_failed(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a UNIQUE)", "INSERT INTO t VALUES (1)")
@@ -398,7 +423,7 @@ def test_nothing_stays_behind_a_beginning_or_an_end_that_failed(node, browser):
     assert "error in statement 4" in browser.all("#results > .result")[0].text
 
 
-@IN_SOAK
+@pytest.mark.soak
 def test_there_may_be_more_results_than_a_call_has_arguments(node, browser):
     node.start()
     browser.open(node)
@@ -408,6 +433,7 @@ def test_there_may_be_more_results_than_a_call_has_arguments(node, browser):
     assert browser.id("outcome").text == "Nothing was done, as statement %d failed." % (many + 1)
 
 
+@pytest.mark.exhaustive
 def test_a_migration_that_failed_is_not_marked_as_done(node, browser):
     node.start()
     browser.open(node)
@@ -416,6 +442,7 @@ def test_a_migration_that_failed_is_not_marked_as_done(node, browser):
         assert node.one("PRAGMA " + mark) == 2
 
 
+@pytest.mark.exhaustive
 def test_what_was_set_for_a_text_is_set_back_though_it_fails(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a)", "PRAGMA foreign_keys=ON")
@@ -427,6 +454,7 @@ def test_what_was_set_for_a_text_is_set_back_though_it_fails(node, browser):
     assert (node.one("PRAGMA foreign_keys"), node.one("SELECT count(*) FROM sqlite_schema")) == (1, 1)
 
 
+@pytest.mark.exhaustive
 def test_transactions_do_what_they_say(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a INTEGER PRIMARY KEY, b)")
@@ -439,6 +467,7 @@ def test_transactions_do_what_they_say(node, browser):
     assert node.query("SELECT a FROM t") == [[1], [8]]
 
 
+@pytest.mark.exhaustive
 def test_counters_and_temp_objects_last_between_runs(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a)")
@@ -455,6 +484,7 @@ def test_counters_and_temp_objects_last_between_runs(node, browser):
     assert browser.value("PRAGMA journal_mode=WAL") == "wal"
 
 
+@pytest.mark.exhaustive
 def test_settings_belong_to_the_page_and_status_shows_effective_values(node, browser):
     node.start("-fk")
     browser.open(node)
@@ -467,6 +497,7 @@ def test_settings_belong_to_the_page_and_status_shows_effective_values(node, bro
     wait_until(lambda: "Foreign keys\ndisabled" in browser.id("figures").text, "the cluster's new value")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("query, kind", [("compress", "a SQLite database"), ("compress&fmt=sql", "SQL text")])
 def test_a_compressed_backup_is_restored(node, browser, tmp_path, query, kind):
     node.start()
@@ -483,6 +514,7 @@ def test_a_compressed_backup_is_restored(node, browser, tmp_path, query, kind):
     assert node.one("SELECT a FROM t") == 7
 
 
+@pytest.mark.exhaustive
 def test_a_dump_that_fails_leaves_foreign_keys_as_they_were(node, browser):
     node.start("-fk")
     node.execute("CREATE TABLE t (a)")
@@ -492,6 +524,7 @@ def test_a_dump_that_fails_leaves_foreign_keys_as_they_were(node, browser):
         assert ("has set it back" in browser.paste(text), node.one("PRAGMA foreign_keys")) == ("BEGIN" in text, 1)
 
 
+@pytest.mark.exhaustive
 def test_savepoints_end_as_in_sqlite(node, browser):
     browser.expect("400")  # the nested BEGIN
     node.start()
@@ -514,6 +547,7 @@ def test_savepoints_end_as_in_sqlite(node, browser):
         assert "Nothing was done" in browser.id("outcome").text and node.query("SELECT a FROM t") == [[1]]
 
 
+@pytest.mark.exhaustive
 def test_only_what_writes_rows_tells_of_them(node, browser):
     node.start()
     browser.open(node)
@@ -522,6 +556,7 @@ def test_only_what_writes_rows_tells_of_them(node, browser):
     assert "last insert ID" not in cards[2].text
 
 
+@pytest.mark.exhaustive
 def test_several_statements_have_a_result_each(node, browser):
     node.start()
     browser.open(node)
@@ -538,6 +573,7 @@ def test_several_statements_have_a_result_each(node, browser):
     assert node.one("SELECT count(*) FROM sqlite_master WHERE type = 'trigger'") == 1
 
 
+@pytest.mark.exhaustive
 def test_nothing_from_the_database_is_taken_for_html(node, browser):
     node.start()
     evil = "<img src=x onerror=\"window.evil=1\"><script>window.evil=1</script>"
@@ -559,6 +595,7 @@ def test_nothing_from_the_database_is_taken_for_html(node, browser):
     assert browser.all("main img") == [] and browser.all("main script") == []
 
 
+@pytest.mark.exhaustive
 def test_large_results_are_shown_in_part(node, browser):
     node.start()
     browser.open(node)
@@ -572,6 +609,7 @@ def test_large_results_are_shown_in_part(node, browser):
     assert "50,000 characters in all" in card.text and len(card.text) < 3000
 
 
+@pytest.mark.exhaustive
 def test_many_results_are_shown_in_part(node, browser):
     node.start()
     browser.open(node)
@@ -584,6 +622,7 @@ def test_many_results_are_shown_in_part(node, browser):
     assert len(browser.all("#results > .result")) == 250 and not more.is_displayed()
 
 
+@pytest.mark.exhaustive
 def test_level_and_endpoint_are_what_was_chosen(node, browser):
     node.start()
     browser.open(node)
@@ -596,6 +635,7 @@ def test_level_and_endpoint_are_what_was_chosen(node, browser):
     assert "0 rows changed" in card.text
 
 
+@pytest.mark.exhaustive
 def test_the_history_is_kept_and_brought_back(node, browser):
     node.start()
     browser.open(node)
@@ -608,6 +648,7 @@ def test_the_history_is_kept_and_brought_back(node, browser):
     assert browser.id("sql").get_attribute("value") == "SELECT 1"
 
 
+@pytest.mark.exhaustive
 def test_schema_tells_of_columns_indexes_and_keys(node, browser):
     node.start()
     node.execute("CREATE TABLE p (id INTEGER PRIMARY KEY, name VARCHAR(10) NOT NULL DEFAULT 'x', up REFERENCES p (id))",
@@ -629,6 +670,7 @@ def test_schema_tells_of_columns_indexes_and_keys(node, browser):
     assert [b.text.split("\n")[0] for b in browser.all("#schema-list button")] == ["v"]
 
 
+@pytest.mark.exhaustive
 def test_a_broken_view_does_not_show_the_table_before_it(node, browser):
     node.start()
     node.execute("CREATE TABLE p (a)", "CREATE TABLE gone (a)", "CREATE VIEW v AS SELECT * FROM gone", "DROP TABLE gone")
@@ -640,6 +682,7 @@ def test_a_broken_view_does_not_show_the_table_before_it(node, browser):
     assert browser.id("schema-detail").text == ""
 
 
+@pytest.mark.exhaustive
 def test_schema_knows_which_keys_take_null(node, browser):
     node.start()
     browser.open(node)
@@ -650,6 +693,7 @@ def test_schema_knows_which_keys_take_null(node, browser):
             arguments[1](document.querySelector('#schema-detail td:nth-child(3)').textContent))""", "t%d" % i), columns
 
 
+@pytest.mark.exhaustive
 def test_nodes_and_status(cluster, browser):
     cluster.start(2)
     leader = cluster.leader()
@@ -675,6 +719,7 @@ def test_nodes_and_status(cluster, browser):
     browser.expect("readyz", "503")
 
 
+@pytest.mark.exhaustive
 def test_the_nodes_tab_shows_read_lease_holders_and_their_delay(cluster, browser):
     leader, replica = cluster.add(), cluster.add("-raft-non-voter", "-read-lease=10s")
     wait_until(lambda: replica.get("/status?key=store.read_lease.held").json, "a read lease")
@@ -684,6 +729,7 @@ def test_the_nodes_tab_shows_read_lease_holders_and_their_delay(cluster, browser
     assert (holder, period, expires[:3], expiries, delay[-1]) == ("2", "10.00 s", "in ", "0", "s")
 
 
+@pytest.mark.exhaustive
 def test_a_backup_is_downloaded(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a)", "INSERT INTO t VALUES (42)")
@@ -696,6 +742,7 @@ def test_a_backup_is_downloaded(node, browser):
         assert db.execute("SELECT a FROM t").fetchall() == [(42,)]
 
 
+@pytest.mark.exhaustive
 def test_a_restore_asks_first(node, browser, directory):
     node.start()
     node.execute("CREATE TABLE before (a)")
@@ -728,6 +775,7 @@ def test_a_restore_asks_first(node, browser, directory):
     assert "What ran before this stays" in browser.id("restore-outcome").text
 
 
+@pytest.mark.exhaustive
 def test_the_keyboard_is_enough_and_colours_stay(node, browser):
     node.start()
     browser.open(node)
@@ -748,6 +796,7 @@ def test_the_keyboard_is_enough_and_colours_stay(node, browser):
     assert unnamed == []
 
 
+@pytest.mark.exhaustive
 def test_it_fits_a_narrow_window(node, browser):
     node.start()
     node.execute("CREATE TABLE wide (%s)" % ", ".join("column_%d" % i for i in range(30)))
@@ -765,6 +814,7 @@ def test_it_fits_a_narrow_window(node, browser):
         browser.driver.execute_cdp_cmd("Emulation.clearDeviceMetricsOverride", {})
 
 
+@pytest.mark.exhaustive
 def test_a_running_query_can_be_cancelled(node, browser):
     node.start()
     browser.open(node)
@@ -792,6 +842,7 @@ def begin_to_write(browser):
     wait_until(lambda: browser.id("cancel").is_displayed(), "the button")
 
 
+@pytest.mark.exhaustive
 def test_a_cancelled_write_holds_up_others_no_longer_than_it_may(node, browser):
     node.start("-db-max-write-time", "1h")
     browser.open(node)
@@ -804,6 +855,7 @@ def test_a_cancelled_write_holds_up_others_no_longer_than_it_may(node, browser):
     node.execute("CREATE TABLE other(a)")
 
 
+@pytest.mark.exhaustive
 def test_a_write_whose_answer_is_lost_may_have_been_carried_out(node, browser, directory):
     node.start()
     browser.open(node)
@@ -823,6 +875,7 @@ def test_a_write_whose_answer_is_lost_may_have_been_carried_out(node, browser, d
     browser.expect("ERR_")
 
 
+@pytest.mark.exhaustive
 def test_what_only_reads_is_known(node, browser):
     """So that no write is warned of when it is cancelled."""
     node.start()
@@ -840,6 +893,7 @@ def test_what_only_reads_is_known(node, browser):
         assert not reads(sql), sql
 
 
+@pytest.mark.exhaustive
 def test_a_comment_alone_has_no_results(node, browser):
     """Those of the statement before would be taken for its own."""
     node.start()
@@ -849,6 +903,7 @@ def test_a_comment_alone_has_no_results(node, browser):
     assert browser.id("outcome").text == "There is no statement, only a comment."
 
 
+@pytest.mark.exhaustive
 def test_what_fails_is_what_one_sees(node, browser):
     node.start()
     browser.open(node)
@@ -871,6 +926,7 @@ def start_with_user(node, directory, name, *perms):
     node.start("-auth", users)
 
 
+@pytest.mark.exhaustive
 def test_a_user_may_stand_in_the_address(node, browser, directory):
     start_with_user(node, directory, "bob", "all")
     browser.open(node, login="bob:secret@")
@@ -878,6 +934,7 @@ def test_a_user_may_stand_in_the_address(node, browser, directory):
     assert [c[0] for c in browser.rows(card)[0]] == ["42"]
 
 
+@pytest.mark.exhaustive
 def test_who_may_only_read_can_read(node, browser, directory):
     start_with_user(node, directory, "eve", "query", "status", "ui")
     browser.open(node, login="eve:secret@")
@@ -895,6 +952,7 @@ def test_who_may_only_read_can_read(node, browser, directory):
     browser.expect("403")
 
 
+@pytest.mark.exhaustive
 def test_who_may_only_write_can_write(node, browser, directory):
     start_with_user(node, directory, "eve", "execute", "status", "ui")
     browser.open(node, login="eve:secret@")
@@ -903,6 +961,7 @@ def test_who_may_only_write_can_write(node, browser, directory):
     browser.expect("403")
 
 
+@pytest.mark.exhaustive
 def test_who_may_not_see_the_status_is_told_so_once(node, browser, directory):
     start_with_user(node, directory, "eve", "query", "ui")
     # The page's clock is ours.
@@ -923,6 +982,7 @@ def test_who_may_not_see_the_status_is_told_so_once(node, browser, directory):
     browser.expect("403")
 
 
+@pytest.mark.exhaustive
 def test_what_failed_among_several_is_shown_first(node, browser):
     node.start()
     browser.open(node)
@@ -932,6 +992,7 @@ def test_what_failed_among_several_is_shown_first(node, browser):
     assert "error" in browser.id("outcome").get_attribute("class")
 
 
+@pytest.mark.exhaustive
 def test_names_are_completed_as_the_schema_changes(node, browser):
     node.start()
     node.execute("CREATE TABLE gone (a)", "CREATE VIEW broken AS SELECT * FROM gone", "DROP TABLE gone")
@@ -948,6 +1009,7 @@ def test_names_are_completed_as_the_schema_changes(node, browser):
     assert [c.text for c in browser.all("#sql-colours .table, #sql-colours .column")] == ["people", "nation"]
 
 
+@pytest.mark.exhaustive
 def test_the_first_visit_has_an_example(node, browser):
     node.start()
     browser.open(node)
@@ -961,6 +1023,7 @@ def test_the_first_visit_has_an_example(node, browser):
     wait_until(lambda: browser.id("example-sql").text == "SELECT * FROM people LIMIT 10;", "an example that only reads")
 
 
+@pytest.mark.exhaustive
 def test_rows_are_copied_as_json(node, browser):
     node.start()
     browser.open(node)
@@ -972,6 +1035,7 @@ def test_rows_are_copied_as_json(node, browser):
     assert json.loads(copied, parse_float=str) == [{"a": 9223372036854775807, "a:1": "1.0", "s": 'x"', "n": None, "b": [0, 255]}]
 
 
+@pytest.mark.exhaustive
 def test_freshness_goes_with_level_none_only(node, browser):
     node.start()
     browser.open(node)
@@ -1003,6 +1067,7 @@ def begun(node, browser):
     return browser
 
 
+@pytest.mark.exhaustive
 def test_begin_delete_rollback_one_by_one_leave_everything(node, begun):
     assert (begun.value("SELECT count(*) FROM t"), node.one("SELECT count(*) FROM t")) == ("0", 1)
     begun.paste("ROLLBACK")
@@ -1013,6 +1078,7 @@ def test_begin_delete_rollback_one_by_one_leave_everything(node, begun):
         assert (begun.transaction(), node.one("SELECT count(*) FROM t")) == ("", left)
 
 
+@pytest.mark.exhaustive
 def test_an_error_leaves_the_transaction_open_and_stops_the_text(node, begun):
     assert begun.paste("INSERT INTO t VALUES (2); nope; COMMIT") == "Nothing was done, as statement 2 failed."
     assert begun.paste("BEGIN; INSERT INTO t VALUES (2)") == "Nothing was done, as statement 1 failed."
@@ -1024,6 +1090,7 @@ def test_an_error_leaves_the_transaction_open_and_stops_the_text(node, begun):
     assert (begun.transaction(), node.query("SELECT a FROM t")) == (OPEN, [[3], [5], [6]])
 
 
+@pytest.mark.exhaustive
 def test_a_conflict_ends_the_transaction(node, begun):
     node.execute("INSERT INTO t VALUES (2)")
     assert begun.paste("COMMIT; DELETE FROM t").startswith("transaction conflict")
@@ -1031,6 +1098,7 @@ def test_a_conflict_ends_the_transaction(node, begun):
     begun.expect("409")
 
 
+@pytest.mark.exhaustive
 def test_a_lost_transaction_refuses_everything_until_rollback(node, begun):
     assert begun.paste("INSERT OR ROLLBACK INTO t VALUES (2), (2); DELETE FROM t").startswith("transaction lost")
     for text in "DELETE FROM t", "SELECT 1", "COMMIT", "BEGIN", "DELETE FROM t; ROLLBACK":
@@ -1039,6 +1107,7 @@ def test_a_lost_transaction_refuses_everything_until_rollback(node, begun):
     begun.expect("409")
 
 
+@pytest.mark.exhaustive
 def test_a_transaction_that_was_to_begin_and_has_not_is_lost(node, begun):
     node.execute("INSERT INTO t VALUES (2)")
     for text in ("COMMIT; BEGIN", "BEGIN TRANSACTON", "START TRANSACTION", "begn", "selct 1; BEGIN", "select 1\nBEGIN;", "\u200bBEGIN", "SAVEPOINT a", "SAVEPOINT",
@@ -1053,6 +1122,7 @@ def test_a_transaction_that_was_to_begin_and_has_not_is_lost(node, begun):
     begun.expect("409")
 
 
+@pytest.mark.exhaustive
 def test_what_needs_a_transaction_asks_for_begin(node, begun):
     begun.paste("ROLLBACK")
     for text, why in (("DELETE FROM t; ROLLBACK", "statement 2 has no transaction to roll back. Run"),
@@ -1062,6 +1132,7 @@ def test_what_needs_a_transaction_asks_for_begin(node, begun):
         assert (begun.paste(text), node.one("SELECT count(*) FROM t")) == ("Nothing was run: %s BEGIN first." % why, 1)
 
 
+@pytest.mark.exhaustive
 def test_savepoints_and_commit_are_sent_as_the_node_takes_them(node, begun):
     """The former not among others that stand or fall together, the latter not as a query."""
     assert begun.paste("""SAVEPOINT a; SAVEPOINT b; INSERT INTO t VALUES (2); ROLLBACK TO b; RELEASE a; INSERT INTO t VALUES (3);
@@ -1071,6 +1142,7 @@ def test_savepoints_and_commit_are_sent_as_the_node_takes_them(node, begun):
     assert (begun.transaction(), node.query("SELECT a FROM t")) == ("", [[3]])
 
 
+@pytest.mark.exhaustive
 def test_commit_and_roll_back_stay_side_by_side(begun):
     try:
         for width in range(320, 521, 20):
@@ -1083,6 +1155,7 @@ def test_commit_and_roll_back_stay_side_by_side(begun):
     begun.paste("ROLLBACK")
 
 
+@pytest.mark.exhaustive
 def test_without_its_node_a_transaction_is_lost_and_none_begins(node, begun):
     node.kill()
     for text in "SELECT 1", "BEGIN":
@@ -1092,6 +1165,7 @@ def test_without_its_node_a_transaction_is_lost_and_none_begins(node, begun):
     begun.expect("ERR_")
 
 
+@pytest.mark.exhaustive
 def test_a_commit_without_an_answer_is_asked_again(node, begun):
     begun.paste("INSERT INTO t VALUES (random())")
     begun.driver.execute_script("""const real = fetch;
@@ -1107,12 +1181,14 @@ def test_a_commit_without_an_answer_is_asked_again(node, begun):
     assert (begun.transaction(), node.one("SELECT count(*) FROM t WHERE a <> 1")) == ("", 1)
 
 
+@pytest.mark.exhaustive
 def test_leaving_the_page_rolls_back(node, begun):
     begun.driver.refresh()
     wait_until(lambda: node.get("/status").json["store"]["transactions"]["open"] == 0, "the end of the transaction")
     assert (begun.transaction(), node.one("SELECT count(*) FROM t")) == ("", 1)
 
 
+@pytest.mark.exhaustive
 def test_a_live_table_keeps_itself_up_to_date(node, browser, directory):
     node.login = "bob:secret"
     start_with_user(node, directory, "bob", "all")

@@ -6,6 +6,8 @@ from activity import ENDLESS_WRITE, listed, wait_listed
 from conftest import wait_until
 from test_console import browser, one_browser, start_with_user  # noqa: F401
 
+pytestmark = pytest.mark.exhaustive
+
 MARKUP = "<img src=x><b>bold</b>"
 
 

@@ -45,6 +45,7 @@ def test_others_are_served_when_a_short_statement_becomes_endless(cluster, size,
     cluster.kill()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("size", [1, 3])
 def test_a_client_reads_its_writes_while_loops_change_threads(cluster, size):
     cluster.start(size)

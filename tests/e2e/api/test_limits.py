@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import test_grpc_wire as grpc
-from conftest import IN_SOAK, RQLITE, SANITIZED, wait_until
+from conftest import RQLITE, SANITIZED, wait_until
 from test_big import LONG, peak
 
 MIB = 1 << 20
@@ -28,6 +28,7 @@ def start_limited(node, mib):
     return node.launch(command=["prlimit", f"--as={mib * MIB}", *node.command()]).wait_ready()
 
 
+@pytest.mark.exhaustive
 def test_large_compressed_dump_loads_through_a_follower_and_survives_a_crash(cluster):
     cluster.start(3)
     follower = cluster.follower()
@@ -40,6 +41,7 @@ def test_large_compressed_dump_loads_through_a_follower_and_survives_a_crash(clu
     assert cluster.wait_same("SELECT count(*), (SELECT a FROM kept), (SELECT a FROM f('word')) FROM t") == [[ROWS, 7, "word"]]
 
 
+@pytest.mark.exhaustive
 def test_failed_large_load_changes_nothing(running):
     running.execute("CREATE TABLE kept AS SELECT 1 a")
     script = ("DROP TABLE kept;" + large_script()).encode()
@@ -62,7 +64,7 @@ def test_concurrent_large_loads_in_either_encoding(node):
 
 
 @MEASURES_MEMORY
-@IN_SOAK
+@pytest.mark.soak
 def test_dump_of_a_gigabyte_loads_in_bounded_memory(node):
     node.start("-on-disk")
     rows = gzip.compress(f"INSERT INTO t VALUES(X'{'ab' * 5000}');\n".encode() * 1000)
@@ -91,6 +93,7 @@ def test_nofk_applies_to_one_load(node):
     assert "FOREIGN KEY" in node.post("/db/load", b"INSERT INTO t VALUES(2, 9);").text
 
 
+@pytest.mark.exhaustive
 @MEASURES_MEMORY
 def test_node_with_little_address_space_writes_and_names_its_limits(node):
     start_limited(node, 512)
@@ -106,6 +109,7 @@ def test_node_with_little_address_space_writes_and_names_its_limits(node):
     assert node.one("SELECT count(*) FROM t") == 4
 
 
+@pytest.mark.exhaustive
 @MEASURES_MEMORY
 def test_concurrent_reads_leave_address_space_for_writes(node):
     start_limited(node, 512).execute("CREATE TABLE t(a)")
@@ -136,6 +140,7 @@ def test_million_parameters_take_under_64_mib(node, path):
     assert peak(node) - before < 64 * MIB
 
 
+@pytest.mark.exhaustive
 def test_many_parameters_keep_their_values(cluster):
     cluster.start(2)
     values = [[i, str(i), i + 0.5, None][i % 4] for i in range(20000)]
@@ -163,6 +168,7 @@ def test_harmless_input_is_accepted(node):
     assert node.one("SELECT count(*) FROM t") == 0
 
 
+@pytest.mark.exhaustive
 def test_grpc_loads_large_compressed_sql(node):
     data = gzip.compress(large_script().encode())
     assert grpc.status(node.start(), grpc.LOAD, grpc.frame(grpc.field(1, data))) == 0

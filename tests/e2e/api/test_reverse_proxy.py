@@ -11,6 +11,7 @@ import test_console
 import toolbox
 from conftest import E2E, Answer, free_ports, wait_until
 from test_other_origins import shared  # noqa: F401 (a fixture)
+from tiers import not_in_quick
 
 PROXIES = {"default": "", "host": "proxy_set_header Host $host;",
            "forwarded": "proxy_set_header X-Forwarded-Host $http_host;"}
@@ -36,6 +37,7 @@ def nginx(shared, tmp_path_factory):
 @pytest.fixture(scope="module")
 def browser(tmp_path_factory):
     """Unlike localhost, "nas" is not a secure context, so Chromium sends it no Sec-Fetch-Site."""
+    not_in_quick("a browser")
     if not (test_console.webdriver and test_console.CHROMIUM and test_console.DRIVER):
         pytest.skip("needs chromium, chromium-driver and python3-selenium")
     b = test_console.Browser(str(tmp_path_factory.mktemp("browser")), "--no-proxy-server",
@@ -44,6 +46,7 @@ def browser(tmp_path_factory):
     b.driver.quit()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("proxy", PROXIES)
 def test_console_works_behind_nginx_and_another_page_does_not(proxy, nginx, browser, shared):
     url = f"http://nas:{nginx[proxy]}"
@@ -64,6 +67,7 @@ def test_console_works_behind_nginx_and_another_page_does_not(proxy, nginx, brow
     assert shared.one("SELECT x FROM t") == proxy
 
 
+@pytest.mark.exhaustive
 def test_large_backup_downloads_behind_nginx(nginx, browser):
     browser.driver.get(f"http://nas:{nginx['default']}/console/")
     browser.driver.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": browser.downloads})
@@ -93,11 +97,13 @@ def test_preflight_allows_no_header_that_proves_the_origin(shared):
     assert not any(name in allowed for name in ("*", "x-requested-with", "x-forwarded"))
 
 
+@pytest.mark.exhaustive
 def test_kubernetes_service_names_are_served(shared):
     for host, status in ("rqlite.apps.svc:4001", 200), ("rqlite.svc.example:4001", 403):
         assert shared.get("/status", headers={"Host": host, "User-Agent": "Mozilla/5.0 (monitor)"}).status == status
 
 
+@pytest.mark.exhaustive
 def test_go_client_follows_a_redirect_to_the_leader(cluster):
     program = toolbox.go_program("redirect", os.path.join(E2E, "clients", "redirect"))
     cluster.start(2)

@@ -78,6 +78,7 @@ def test_a_large_result_costs_little_memory(node, more):
     assert node.one("SELECT 1") == 1
 
 
+@pytest.mark.exhaustive
 def test_every_form_is_streamed(node):
     node.start()
     n = 50000
@@ -114,6 +115,7 @@ def test_a_small_answer_has_its_length(node):
     assert node.get(path(rows(100))).headers["Content-Length"] is not None
 
 
+@pytest.mark.exhaustive
 def test_a_follower_passes_rows_on(cluster):
     cluster.start(3)
     leader, follower = cluster.leader(), cluster.follower()
@@ -138,6 +140,7 @@ def test_an_error_before_the_first_bytes_is_told_as_ever(node):
     assert (infinite.status, infinite.text) == (500, "unsupported value: +Inf\n")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("through", ["leader", "follower"])
 def test_an_error_after_the_first_bytes_stands_behind_the_rows(cluster, through):
     cluster.start(1 if through == "leader" else 2)
@@ -161,6 +164,7 @@ def test_an_error_after_the_first_bytes_stands_behind_the_rows(cluster, through)
     assert begun["results"][1] == {"columns": ["i", "t"], "types": ["integer", "text"], "values": plain}
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("through", ["leader", "follower"])
 def test_a_row_that_came_long_before_the_error_does_not_hide_it(cluster, through):
     cluster.start(1 if through == "leader" else 2)
@@ -218,6 +222,7 @@ def test_a_client_that_does_not_read_is_cut_off(cluster, through):
                     raise EOFError
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("through", ["leader", "follower"])
 def test_clients_that_do_not_read_cannot_keep_all_readers(cluster, through):
     """Long before the stall timeout: when others wait for the readers."""
@@ -280,6 +285,7 @@ def test_a_node_that_ends_waits_for_no_endless_answer(node):
         assert node.wait_end() == 0
 
 
+@pytest.mark.exhaustive
 def test_what_is_kept_in_memory_has_a_budget(node):
     node.start("-http-max-memory", str(4 << 20))
     node.execute("CREATE TABLE t(x)")
@@ -316,6 +322,7 @@ def test_sql_text_to_load_counts_as_what_it_takes(node):
         assert alone.status == 413 and "this request alone takes more memory" in alone.text
 
 
+@pytest.mark.exhaustive
 def test_what_a_follower_has_given_up_counts_on_the_leader(cluster, directory):
     """There it waits on: here for a write that takes long."""
     boom = Boom(directory)

@@ -170,10 +170,12 @@ def times(n, wanted, fault):
 # --- when all goes well --------------------------------------------------------------------------
 
 
+@pytest.mark.exhaustive
 def test_a_bucket_keeps_what_a_store_promises(bucket, config, directory):
     run_unit_program("backup/store/test_store", directory, timeout=5 * PATIENCE, STORE_CONFIG=config(bucket))
 
 
+@pytest.mark.quick("file")
 def test_what_is_backed_up_is_restored(store, config, make_node, directory):
     flags = ["-auto-backup", config(store), "-auto-restore", config(store, continue_on_failure=True)]
     first = make_node().start(*flags)
@@ -210,6 +212,7 @@ def test_what_is_backed_up_is_restored(store, config, make_node, directory):
     assert second.query("SELECT v FROM t") == [[1], ["two"], [3]]
 
 
+@pytest.mark.exhaustive
 def test_incremental_ones_are_kept_in_buckets_too(bucket, config, make_node):
     """All else about them is in test_history.py."""
     path = config(bucket, mode="incremental")
@@ -256,6 +259,7 @@ def set_aside(node):
     return re.findall(r"it was set aside as .*(\.replaced-[0-9a-f]{8})", node.log())
 
 
+@pytest.mark.quick("file")
 def test_a_new_cluster_sets_the_backup_of_another_aside_once(store, config, make_node, directory):
     good = gzip.compress(database(directory))
     store.put(good)
@@ -331,6 +335,7 @@ def test_two_clusters_on_one_path_lose_no_backup(file, config, make_node, direct
                pause=0.03)
 
 
+@pytest.mark.exhaustive
 def test_what_has_taken_the_place_of_the_restored_backup_is_set_aside(s3, config, node, directory):
     s3.put(database(directory))
     other = database(directory, "CREATE TABLE t(v); INSERT INTO t VALUES('new')")  # as many bytes
@@ -339,6 +344,7 @@ def test_what_has_taken_the_place_of_the_restored_backup_is_set_aside(s3, config
     assert kept(s3, directory, node) == [["new"]] and values_in(s3.get(), directory) == ["old"]
 
 
+@pytest.mark.exhaustive
 def test_a_backup_that_comes_during_the_upload_is_set_aside(s3, config, node, directory):
     node.start("-auto-backup", config(s3))
     for value in ("where there was none", "over its own"):
@@ -350,6 +356,7 @@ def test_a_backup_that_comes_during_the_upload_is_set_aside(s3, config, node, di
         assert [value] in kept(s3, directory, node)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("status", [400, 412, 501])
 def test_a_store_that_refuses_all_conditions_gets_its_backups(status, s3, config, node, directory):
     s3.fault = lambda q, pass_on: (buckets.s3_error(status, "No") if {"if-match", "if-none-match"} & set(q.headers)
@@ -363,6 +370,7 @@ def test_a_store_that_refuses_all_conditions_gets_its_backups(status, s3, config
     assert values_in(s3.get(), directory) == [1, 2]
 
 
+@pytest.mark.exhaustive
 def test_a_backup_that_cannot_be_set_aside_stays(s3, config, node, directory):
     s3.put(database(directory))
     s3.fault = times(-1, lambda q: s3.is_upload(q) and ".replaced-" in q.path, lambda *_: buckets.s3_error(403, "AccessDenied"))
@@ -371,6 +379,7 @@ def test_a_backup_that_cannot_be_set_aside_stays(s3, config, node, directory):
     assert values_in(s3.get(), directory) == ["old"]
 
 
+@pytest.mark.exhaustive
 def test_keys_for_the_one_object_alone_go_on_working(s3, config, node, directory):
     s3.put(database(directory))
     s3.fault = lambda q, pass_on: buckets.s3_error(403, "AccessDenied") if ".replaced-" in q.path else pass_on()
@@ -379,6 +388,7 @@ def test_keys_for_the_one_object_alone_go_on_working(s3, config, node, directory
     assert values_in(s3.get(), directory) == [1] and "is replaced without a copy" in node.log()
 
 
+@pytest.mark.exhaustive
 def test_a_group_that_begins_anew_with_the_same_names_is_another_cluster(file, config, cluster, directory):
     launch_group(cluster, "-auto-backup", config(file))
     for value in ("precious", "other"):
@@ -393,6 +403,7 @@ def test_a_group_that_begins_anew_with_the_same_names_is_another_cluster(file, c
     assert [values_in(file.get(n), directory) for n in os.listdir(file.dir) if ".replaced-" in n] == [["precious"]]
 
 
+@pytest.mark.quick("file-kind0-\"timestamp\": true")
 @pytest.mark.parametrize("kind,words", [({"timestamp": True}, '"timestamp": true'), ({"mode": "incremental"}, '"mode": "incremental"')])
 def test_an_old_backup_beside_a_newer_one_of_another_kind_is_refused(store, kind, words, config, make_node, directory):
     store.put(database(directory))
@@ -416,6 +427,7 @@ def test_a_backup_is_not_older_for_having_arrived_after_the_second_in_its_name(f
     assert 'set "timestamp": true' in last_words(node, "-auto-restore", config(file))
 
 
+@pytest.mark.exhaustive
 def test_an_old_backup_is_restored_by_its_whole_name_and_by_keys_that_cannot_list(s3, config, make_node, directory):
     s3.put(database(directory))
     s3.name = "a b+c/20200101000000_db.gz"
@@ -428,6 +440,7 @@ def test_an_old_backup_is_restored_by_its_whole_name_and_by_keys_that_cannot_lis
     node.wait_log('unknown keys, which are ignored: "untill"')
 
 
+@pytest.mark.exhaustive
 def test_an_empty_database_is_not_backed_up_to_a_store_that_does_not_answer(s3, config, node):
     s3.fault = lambda q, pass_on: Answer(500, {}, b"")
     wait_failure(node.start("-auto-backup", config(s3)), "HTTP 500")
@@ -447,6 +460,7 @@ def peak_memory(node):
         return int(re.search(r"VmHWM:\s+(\d+) kB", f.read())[1]) << 10
 
 
+@pytest.mark.exhaustive
 def test_a_large_one_goes_in_parts_and_comes_back_though_connections_break(bucket, config, make_node):
     node = make_node().start("-on-disk")
     node.execute("CREATE TABLE t(v)")
@@ -469,6 +483,7 @@ def test_a_large_one_goes_in_parts_and_comes_back_though_connections_break(bucke
     assert restored.query(sums) == wanted
 
 
+@pytest.mark.exhaustive
 def test_a_bucket_is_asked_by_its_own_host_name_and_only_if_its_certificate_is_trusted(s3_server, config, make_node, directory):
     pair = self_signed(directory, "store", sans="DNS:*.s3.localhost")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -483,6 +498,7 @@ def test_a_bucket_is_asked_by_its_own_host_name_and_only_if_its_certificate_is_t
     s3.close()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("source", ["environment", "file", "web identity", "container", "instance"])
 def test_keys_are_found_where_amazons_programs_find_them(source, s3, config, node, directory):
     def keys(q):
@@ -518,6 +534,7 @@ def test_keys_are_found_where_amazons_programs_find_them(source, s3, config, nod
 # --- stores that fail ----------------------------------------------------------------------------
 
 
+@pytest.mark.exhaustive
 def test_a_backup_that_fails_says_so_and_the_next_one_makes_up_for_it(bucket, config, node, directory):
     node.start("-auto-backup", config(bucket))
     bucket.fault = times(2, bucket.is_upload, lambda q, pass_on: Answer(503, {}, b""))
@@ -545,6 +562,7 @@ def test_a_backup_that_fails_says_so_and_the_next_one_makes_up_for_it(bucket, co
     assert metric(node, "backups_failed_total") >= 3 and metric(node, "backup_consecutive_failures") == 0
 
 
+@pytest.mark.exhaustive
 def test_wrong_keys_are_told_but_not_shown(s3, config, make_node):
     wrong = config(s3, {"secret_access_key": "$OUR_SECRET"})
     node = make_node().start("-auto-backup", wrong, env=dict(os.environ, OUR_SECRET="hunter2"))
@@ -556,6 +574,7 @@ def test_wrong_keys_are_told_but_not_shown(s3, config, make_node):
     assert "NoSuchBucket" in last_words(make_node(), "-auto-restore", config(s3, {"bucket": "other"}))
 
 
+@pytest.mark.exhaustive
 def test_keys_that_may_only_write_need_that_said(s3, config, node, directory):
     s3.fault = lambda q, pass_on: pass_on() if s3.is_upload(q) else buckets.s3_error(403, "AccessDenied")
     fill(node.start("-auto-backup", config(s3)), 1)
@@ -566,6 +585,7 @@ def test_keys_that_may_only_write_need_that_said(s3, config, node, directory):
     assert counter(node, "num_uploads_fail") == 0 and values_in(s3.get(), directory) == [1, 2]
 
 
+@pytest.mark.exhaustive
 def test_a_token_is_kept_until_it_is_refused(gcs, config, node):
     node.start("-auto-backup", config(gcs))
     fill(node, 1)
@@ -578,6 +598,7 @@ def test_a_token_is_kept_until_it_is_refused(gcs, config, node):
     wait_backed_up(node)
 
 
+@pytest.mark.exhaustive
 def test_a_store_that_is_down_slow_or_silent_holds_up_nobody(s3, config, make_node, network, directory):
     how = config(s3, {"endpoint": "http://127.0.0.1:%d" % network.add("store", s3.port)})
     node = make_node().start("-auto-backup", how)
@@ -606,6 +627,7 @@ def test_a_store_that_is_down_slow_or_silent_holds_up_nobody(s3, config, make_no
     over.set()
 
 
+@pytest.mark.exhaustive
 def test_parts_of_an_upload_that_failed_are_dropped(s3, config, node):
     s3.fault = lambda q, pass_on: (Answer(200, {}, buckets.s3_error(200, "InternalError").body)
                                    if q.method == "POST" and "uploadId" in q.query else pass_on())
@@ -615,6 +637,7 @@ def test_parts_of_an_upload_that_failed_are_dropped(s3, config, node):
     assert s3.get() is None and any(method == "DELETE" and "uploadId=" in target for method, target, _ in s3.seen)
 
 
+@pytest.mark.exhaustive
 def test_the_next_leader_backs_up_when_one_is_killed_in_the_middle(s3, config, cluster, network, directory):
     cluster.start(3, "-auto-backup", config(s3, {"endpoint": "http://127.0.0.1:%d" % network.add("store", s3.port)},
                                             no_compress=True))
@@ -654,6 +677,7 @@ def test_what_is_no_whole_database_never_makes_a_node_ready(file, config, make_n
     assert node.start().one("SELECT v FROM t") == "old"
 
 
+@pytest.mark.exhaustive
 def test_a_node_that_goes_on_without_its_backup_says_so(bucket, config, node):
     node.start("-auto-restore", config(bucket, continue_on_failure=True))
     assert "HTTP 404" in node.wait_log(", continuing with node startup anyway")
@@ -661,6 +685,7 @@ def test_a_node_that_goes_on_without_its_backup_says_so(bucket, config, node):
     assert counter(node, "num_downloads_fail", "downloader") == 1
 
 
+@pytest.mark.exhaustive
 def test_halves_of_two_backups_are_not_put_together(s3, config, node, directory):
     def replace(q, pass_on):
         a = pass_on()
@@ -694,6 +719,7 @@ def launch_group(cluster, *flags):
         node.launch("-bootstrap-expect", "3", "-join", ",".join("127.0.0.1:%d" % n.raft for n in cluster.nodes), *flags)
 
 
+@pytest.mark.exhaustive
 def test_a_restore_undoes_no_write_and_a_node_that_lost_its_disk_brings_back_no_old_data(file, config, cluster, directory):
     file.put(database(directory, megabytes=4))
     launch_group(cluster, "-auto-restore", config(file))
@@ -716,6 +742,7 @@ def test_a_restore_undoes_no_write_and_a_node_that_lost_its_disk_brings_back_no_
     assert cluster.wait_same("SELECT v, (SELECT count(*) FROM early) FROM t") == [["new", 0]]
 
 
+@pytest.mark.exhaustive
 def test_a_restore_is_finished_though_who_began_it_is_killed(file, config, cluster, directory):
     file.put(gzip.compress(database(directory, megabytes=BACKUP_MB), 1))
     launch_group(cluster, "-auto-restore", config(file))
@@ -747,6 +774,7 @@ def test_a_restore_that_may_still_be_taken_back_is_no_data_yet(file, config, nod
     assert "initiating download" in node.log() and "auto-restored successfully" not in node.log()
 
 
+@pytest.mark.exhaustive
 def test_the_others_wait_as_long_as_the_leader_restores(file, config, cluster, disk, directory):  # noqa: F811
     file.put(database(directory))
     flags = ["-auto-restore", config(file), "-bootstrap-expect", "3"]
@@ -801,6 +829,7 @@ def test_a_node_does_not_wait_for_ever_for_a_leader_that_has_no_backup(file, con
     assert late.wait_ready().get("/status").json["auto_restore"]["state"] == "failed" and metric(late, "restore_failed") == 1
 
 
+@pytest.mark.exhaustive
 def test_the_first_round_does_not_wait_for_a_long_interval(node, file, config):
     node.start("-auto-backup", config(file, interval="24h"))
     node.wait_log("the first round is in 5m0s")

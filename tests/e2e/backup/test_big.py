@@ -21,7 +21,7 @@ import zlib
 import pytest
 
 import toolbox
-from conftest import IN_SOAK, PATIENCE, ROOT, SANITIZED, free_ports, wait_until
+from conftest import PATIENCE, ROOT, SANITIZED, free_ports, wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "tests", "lib"))
 from bigdb import make_database  # noqa: E402
@@ -132,6 +132,7 @@ def peak(node):
 # --- one write ---------------------------------------------------------------------------------
 
 
+@pytest.mark.soak
 def test_a_large_write_costs_nobody_his_office(cluster):
     cluster.start(3, "-raft-heartbeat-timeout", "3s", "-raft-election-timeout", "3s")  # a busy machine is no reason, either
     leader = cluster.leader()
@@ -147,7 +148,9 @@ def test_a_large_write_costs_nobody_his_office(cluster):
 # --- load, backup, join, restart ---------------------------------------------------------------
 
 
-@pytest.mark.parametrize("way, mode", [("leader", ["-on-disk"]), pytest.param("follower", ["-on-disk"], marks=IN_SOAK),
+@pytest.mark.exhaustive
+@pytest.mark.soak("leader-mode0")
+@pytest.mark.parametrize("way, mode", [("leader", ["-on-disk"]), pytest.param("follower", ["-on-disk"], marks=pytest.mark.soak),
                                        ("follower", [])])
 def test_a_cluster_takes_it_gives_it_back_and_passes_it_on(cluster, big, directory, way, mode):
     path, rows = big
@@ -179,6 +182,7 @@ def test_a_cluster_takes_it_gives_it_back_and_passes_it_on(cluster, big, directo
     wait_equal(cluster.nodes, rows - 1, directory)
 
 
+@pytest.mark.exhaustive
 def test_boot_and_restart(running, big, directory):
     path, rows = big
     assert send(running, "/boot", path) == (200, "")
@@ -194,6 +198,7 @@ def test_boot_and_restart(running, big, directory):
     assert scratch(running) == []
 
 
+@pytest.mark.exhaustive
 def test_a_file_that_is_none_changes_nothing(cluster, big, directory):
     path, _ = big
     cluster.start(3)
@@ -229,6 +234,8 @@ def test_a_file_that_is_none_changes_nothing(cluster, big, directory):
     assert all(scratch(n) == [] for n in cluster.nodes)
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("disk")
 def test_sql_text_may_exceed_a_log_entry(running):
     line = b"-- " + b"x" * (PIECE - 4) + b"\n"
 
@@ -273,6 +280,8 @@ def half_loaded(node):
         return False
 
 
+@pytest.mark.exhaustive
+@pytest.mark.soak("stopped")
 @pytest.mark.parametrize("how", ["killed", "stopped", "deposed"])
 def test_a_load_cut_in_the_middle_leaves_the_old_data(cluster, big, how):
     path, rows = big
@@ -310,6 +319,7 @@ def test_a_load_cut_in_the_middle_leaves_the_old_data(cluster, big, how):
     assert cluster.wait_same("SELECT count(*) FROM Copies") == [[rows]]
 
 
+@pytest.mark.exhaustive
 def test_two_loads_at_once_leave_one_of_them(cluster, big, directory):
     path, rows = big
     other = os.path.join(directory, "other.sqlite")
@@ -326,6 +336,7 @@ def test_two_loads_at_once_leave_one_of_them(cluster, big, directory):
     wait_equal(cluster.nodes, got)
 
 
+@pytest.mark.exhaustive
 def test_writes_joins_and_snapshots_go_on_while_it_loads(cluster, big, directory):
     path, rows = big
     cluster.start(3, "-raft-snap", "20", "-raft-snap-int", "200ms")
@@ -381,6 +392,8 @@ def rest(s):
         s.close()
 
 
+@pytest.mark.exhaustive
+@pytest.mark.soak("disk-", "memory-?compress")
 @pytest.mark.parametrize("params", ["", "?compress"])
 def test_a_client_notices_that_a_backup_was_cut(running, big, params):
     path, rows = big
@@ -396,6 +409,8 @@ def test_a_client_notices_that_a_backup_was_cut(running, big, params):
     assert count(running) == rows
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("disk")
 def test_a_backup_is_one_state_however_slowly_it_is_read(running, big, directory):
     path, rows = big
     load(running, path)
@@ -414,6 +429,8 @@ def test_a_backup_is_one_state_however_slowly_it_is_read(running, big, directory
     check_sqlite(out, rows, b"\2\2")
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("disk-*")
 @pytest.mark.parametrize("how", ["--http1.0", "--http1.1", "--http2-prior-knowledge"])
 def test_a_backup_is_whole_by_any_protocol(running, big, directory, how):
     path, rows = big
@@ -423,6 +440,7 @@ def test_a_backup_is_whole_by_any_protocol(running, big, directory, how):
     check_sqlite(out, rows, b"\2\2")
 
 
+@pytest.mark.exhaustive
 def test_clients_that_leave_harm_nobody(cluster, big, directory):
     path, rows = big
     cluster.start(3)
@@ -446,6 +464,7 @@ def test_clients_that_leave_harm_nobody(cluster, big, directory):
     check_sqlite(out, rows, b"\2\2")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("brisk")
 def test_a_leader_that_dies_leaves_no_forwarded_backup_hanging(cluster, big):
     path, _ = big
@@ -480,6 +499,7 @@ def test_a_leader_that_dies_leaves_no_forwarded_backup_hanging(cluster, big):
     leader.start()
 
 
+@pytest.mark.exhaustive
 def test_a_backup_costs_little_memory(cluster, big, directory):
     if SANITIZED:
         pytest.skip("a sanitizer's memory is no measure")
@@ -498,6 +518,7 @@ def test_a_backup_costs_little_memory(cluster, big, directory):
             assert all(g <= 16 for g in grown.values()), (node.id, params, grown)
 
 
+@pytest.mark.exhaustive
 def test_a_database_in_memory_takes_little_more_than_its_size(node, big, directory):
     if SANITIZED:
         pytest.skip("a sanitizer's memory is no measure")
@@ -532,6 +553,7 @@ class Writing(threading.Thread):
         self.join()
 
 
+@pytest.mark.soak
 def test_t3_dumps_that_come_together_do_not_all_run_together(node):
     """Each holds a large row several times, as text."""
     node.start()
@@ -544,6 +566,7 @@ def test_t3_dumps_that_come_together_do_not_all_run_together(node):
     assert SANITIZED or grown < 500, grown  # a dump: 60 to 100
 
 
+@pytest.mark.exhaustive
 def test_the_shell_reads_the_file_under_load(node, big):
     path, rows = big
     node.start("-on-disk")
@@ -570,6 +593,7 @@ def datasette():
     return os.path.join(os.path.dirname(toolbox.python_with("datasette", "datasette")), "datasette")
 
 
+@pytest.mark.soak
 def test_datasette_serves_the_file_under_load(node, big, datasette):
     path, rows = big
     node.start("-on-disk")

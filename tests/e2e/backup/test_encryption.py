@@ -71,6 +71,8 @@ def other(directory):
 # --- full backups --------------------------------------------------------------------------------
 
 
+@pytest.mark.quick("file")
+@pytest.mark.soak("gcs")
 def test_age_decrypts_a_full_backup_and_a_node_restores_it(store, config, make_node, directory, key, other):
     path = config(store, **{**key.settings, "recipients": [other.public, key.public]})
     value = os.urandom(100_000).hex()
@@ -119,6 +121,7 @@ def test_an_idle_database_is_uploaded_again_only_for_new_recipients(file, config
     assert "set aside" not in node.log()
 
 
+@pytest.mark.exhaustive
 def test_a_failed_decryption_stops_the_node_before_it_has_data(file, config, node, directory, key, other):
     plain = database(directory, "PRAGMA page_size=65536; CREATE TABLE t(v); INSERT INTO t VALUES('old')")
     good = key.encrypt(plain)
@@ -163,7 +166,7 @@ def test_unusable_settings_fail_startup_without_quoting_a_key(file, config, node
 
 
 def test_a_setting_that_only_begins_like_recipients_is_a_warning(file, config, node):
-    node.start("-auto-backup", config(file, recipient_email="ops@example.org", recipient_id=7, recipe="nightly"))
+    node.start("-auto-backup", config(file, recipient_email="ops@example.org", recipient_id=7, recipient_contact="age1@example.org", recipe="nightly"))
     assert 'unknown keys, which are ignored: "recipient_email"' in node.log()
 
 
@@ -172,7 +175,9 @@ def test_a_misplaced_encryption_setting_fails_startup(file, config, node, key):
     for settings in [{"recipient": key.public, "no_read_back": True}, {"sub": {"recipients": [key.public], "identity_file": key.path}},
                      {"recipents": [key.public], "recipients": []}, {"age": {"identity_file": key.path}}, {"Encrypt": True}, {"key": secret},
                      {"idenity_file": key.path}, {"identity": key.path}, {"recipients_file": key.path},
-                     {"recepient": "ops"}, {"recipient_backup": key.public}]:
+                     {"recepient": "ops"}, {"recipient_backup": key.public}, {"recipients_extra": ["ssh-ed25519 AAAA"]},
+                     {"recipients_filename": "ops"}, {"recipients_env": "OPS"}, {"recips": "ops"}, {"recipient_ops": "/etc/ops"},
+                     {"recipient_ops": "ops.pub"}]:
         assert "would not be encrypted" in last_words(node, "-auto-backup", config(file, **settings))
     assert secret not in node.log()
 
@@ -200,11 +205,13 @@ def test_loading_an_encrypted_backup_names_encryption(node, directory, key):
     assert (response.status, "encrypted" in response.text) == (400, True)
 
 
+@pytest.mark.soak
 def test_a_release_without_encryption_refuses_to_upload_plaintext(file, config, node, key):
     node.program = released_binary(FOURTH)
     assert "invalid version" in last_words(node, "-auto-backup", config(file, **key.settings))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.skipif(SANITIZED, reason="sanitizers hold freed memory")
 def test_memory_does_not_grow_with_the_backup(file, config, make_node, directory, key):
     def peak_after_restore_and_backup(**settings):
@@ -227,6 +234,7 @@ def test_memory_does_not_grow_with_the_backup(file, config, make_node, directory
 # --- incremental backups -------------------------------------------------------------------------
 
 
+@pytest.mark.quick("file")
 def test_an_incremental_backup_is_restored_from_every_store(store, config, make_node, key):
     path = config(store, mode="incremental", **key.settings)
     first = make_node().start("-auto-backup", path)

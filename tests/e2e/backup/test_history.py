@@ -229,6 +229,7 @@ def forge(backup, link, old, new):
 # --- any moment ------------------------------------------------------------------------------
 
 
+@pytest.mark.exhaustive
 def test_fifty_random_moments_are_as_the_model_says(node, directory):
     backup = Backup(directory, delta_interval="150ms")
     model = Model().begin(node.start("-on-disk", *backup.flags), backup)
@@ -253,6 +254,7 @@ def test_a_moment_whose_hash_the_node_had_forgotten_is_compared_all_the_same(nod
     assert len(backup.links("base")) == 1
 
 
+@pytest.mark.exhaustive
 def test_leaders_go_on_where_the_last_one_stopped(cluster, directory):
     backup = Backup(directory, delta_interval="50ms")
     model = Model().begin(cluster.add(*QUICK, *backup.flags), backup, 2000000)  # alone: two leaders might make a first base each
@@ -278,6 +280,7 @@ def test_leaders_go_on_where_the_last_one_stopped(cluster, directory):
     assert backup.links("base") == bases and backup.links("delta") and "gap" not in backup.listing()
 
 
+@pytest.mark.exhaustive
 def test_two_leaders_that_go_on_from_the_same_object_spoil_nothing(cluster, directory):
     """The first one's last uploads arrive when the second has made its own."""
     late, backup = Backup(directory, "late", delta_interval="1ns"), Backup(directory)
@@ -341,6 +344,7 @@ def test_an_entry_that_was_skipped_is_skipped_again(node, directory):
 # --- what is lost ----------------------------------------------------------------------------
 
 
+@pytest.mark.exhaustive
 def test_whichever_object_is_lost_or_damaged_a_restore_is_right_or_names_the_gap(node, directory):
     backup = Backup(directory)
     model = Model().begin(node.start(*backup.flags), backup, 200000)
@@ -462,6 +466,7 @@ def test_a_store_that_never_answers_holds_neither_files_nor_the_node(node, direc
 # --- other clusters --------------------------------------------------------------------------
 
 
+@pytest.mark.exhaustive
 def test_a_restored_cluster_backs_up_to_the_same_place(make_node, directory):
     backup = Backup(directory)
     old = make_node().start(*backup.flags)
@@ -549,6 +554,7 @@ def test_a_leader_that_cannot_tell_whose_a_history_is_adds_nothing_to_it(cluster
     assert [link for link in backup.links() if link.history == history] == links
 
 
+@pytest.mark.exhaustive
 def test_what_is_old_goes_by_count_and_by_age(make_node, directory):
     backup = Backup(directory, base_interval="1ns", keep_for="0s", keep_bases=2)
     other = make_node().start(*backup.flags)
@@ -611,7 +617,7 @@ def test_what_cannot_be_restored_is_said(directory, settings, words, status, tex
 # --- long ones -------------------------------------------------------------------------------
 
 
-@pytest.mark.only_with("HISTORY_KILLS")
+@pytest.mark.soak
 def test_no_moment_is_lost_while_leaders_are_killed_and_suspended_under_load(cluster, directory):
     backup, rnd = Backup(directory, interval="100ms", delta_interval="700ms", base_interval="10s"), random.Random(SEED)
     cluster.start(3, *QUICK, "-raft-snap", "50", "-raft-snap-int", "100ms", *backup.flags)
@@ -636,7 +642,7 @@ def test_no_moment_is_lost_while_leaders_are_killed_and_suspended_under_load(clu
     for w in writers:
         w.start()
     try:
-        for _ in range(int(os.environ["HISTORY_KILLS"])):
+        for _ in range(int(os.environ.get("HISTORY_KILLS") or 5)):
             go_on()
             old = cluster.leader()
             if rnd.random() < 0.5:
@@ -663,9 +669,9 @@ def test_no_moment_is_lost_while_leaders_are_killed_and_suspended_under_load(clu
         assert not any(k in rows for k, _, sent, _ in written if sent > moment + 10**6)
 
 
-@pytest.mark.only_with("HISTORY_MB")
+@pytest.mark.soak
 def test_a_hundredth_of_a_large_database_costs_a_hundredth(node, directory):
-    rows, backup = int(os.environ["HISTORY_MB"]) * 3900, Backup(directory, interval="1s")
+    rows, backup = int(os.environ.get("HISTORY_MB") or 50) * 3900, Backup(directory, interval="1s")
     text = "printf('%08d shipped to customer %d by the usual way; %s %.120c', i, i % 9973, hex(randomblob(32)), '.')"
 
     def seconds(what):
@@ -719,7 +725,7 @@ def test_a_hundredth_of_a_large_database_costs_a_hundredth(node, directory):
         assert db.execute("SELECT count(*) FROM t").fetchall() == [(rows,)]
 
 
-@pytest.mark.only_with("HISTORY_MB")
+@pytest.mark.soak
 def test_the_log_stays_bounded_however_long_the_store_is_down(node, directory):
     backup = Backup(directory, interval="1s")
     model = Model().begin(node.start("-on-disk", "-raft-snap-int", "1s", *backup.flags), backup)

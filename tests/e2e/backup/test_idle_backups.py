@@ -19,6 +19,7 @@ def wait_idle_rounds(node, n):
     wait_count(node, "num_uploads_skipped", counter(node, "num_uploads_skipped") + n)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("settings", MODES, ids=["full", "incremental"])
 def test_an_idle_leader_checks_the_store_ever_less_often(s3, config, node, settings):
     fill(node.start("-auto-backup", config(s3, interval="5ms", **settings)), "a")
@@ -29,6 +30,7 @@ def test_an_idle_leader_checks_the_store_ever_less_often(s3, config, node, setti
     assert len(s3.seen) - before < 20
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("settings", MODES, ids=["full", "incremental"])
 def test_only_lease_renewals_are_not_uploaded(s3, config, node, settings):
     def uploads_after(*statements):

@@ -51,12 +51,14 @@ def interrupt(s3, backup, into, number):
         released.set()
 
 
+@pytest.mark.exhaustive
 def test_a_signal_removes_the_partial_database(s3, backup, node):
     for number in signal.SIGINT, signal.SIGTERM:
         interrupt(s3, backup, node.in_data(), number)
         assert os.listdir(node.in_data()) == []
 
 
+@pytest.mark.exhaustive
 def test_a_node_refuses_the_directory_of_a_killed_restore_until_it_is_repeated(s3, backup, node):
     interrupt(s3, backup, node.in_data(), signal.SIGKILL)
     assert "repeat `rqlited restore`" in last_words(node)

@@ -83,6 +83,7 @@ def test_a_transaction_reads_the_value_of_foreign_keys_as_sqlite_does(node):
             assert "error" not in text if enforced else "move it to the start" in text, pragma
 
 
+@pytest.mark.exhaustive
 def test_db_timeout_ends_a_load_at_every_replay(target):
     endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) INSERT INTO t SELECT max(i) FROM n;"
     assert "error" not in target.post("/db/load?db_timeout=5s", INSERT).text

@@ -13,7 +13,7 @@ import time
 import pytest
 
 from certificates import Authority
-from conftest import IN_SOAK, PATIENCE, die_with_us, run, wait_until
+from conftest import PATIENCE, die_with_us, run, wait_until
 from followers import WHOLE, Copy, Stream, Writer
 from test_disk_faults import disk, library  # noqa: F401 (fixtures)
 
@@ -185,6 +185,7 @@ def test_standard_output_gets_a_line_for_each_batch(node):
         node.stop()
 
 
+@pytest.mark.exhaustive
 def test_a_large_commit_is_not_held_in_memory(node, directory, endpoint):
     node.start("-on-disk", *configured(directory, endpoint.url, transmit_timeout="%ds" % PATIENCE)).execute("CREATE TABLE t(a)")
     endpoint.answer = lambda path: (307, "/moved") if path == "/hook" else 200
@@ -339,7 +340,8 @@ def test_the_next_leader_goes_on_at_the_mark(cluster, directory, endpoint, brisk
     assert [(g["index"], e["new_row_id"]) for g in from_successor()[0]["payload"] for e in g["events"]] == [(index, 2)]
 
 
-@pytest.mark.parametrize("away", [False, pytest.param(True, marks=IN_SOAK)], ids=["here", "away-for-long"])
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("away", [False, pytest.param(True, marks=pytest.mark.soak)], ids=["here", "away-for-long"])
 def test_a_leader_that_was_sent_a_snapshot_has_older_changes_from_others(cluster, directory, endpoint, away):
     flags = configured(directory, endpoint.url, max_batch_size=50)
     leader = cluster.start(1, *flags).leader()
@@ -434,6 +436,7 @@ class Consumer:
         return self.last[0]
 
 
+@pytest.mark.exhaustive
 def test_a_copy_is_equal_through_kills_of_leaders_and_of_the_endpoint(cluster, directory, endpoint, brisk):
     wanted, seed = int(os.environ.get("CHANGES", 500)), int(os.environ.get("SEED", 1))
     rand, kills = random.Random(seed), 0

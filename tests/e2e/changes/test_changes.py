@@ -14,7 +14,7 @@ import time
 
 import pytest
 
-from conftest import IN_SOAK, SANITIZED, Node, basic, wait_until
+from conftest import SANITIZED, Node, basic, wait_until
 from followers import WHOLE, Copy, Follower, Stream, Writer
 from test_disk_faults import disk, library  # noqa: F401 (fixtures)
 
@@ -401,7 +401,8 @@ def test_a_node_that_stops_says_so(node, http2):
         assert [(m.event, m.data) for m in s] == [("error", {"error": "the node is shutting down"})]
 
 
-@pytest.mark.parametrize("stay", [False, pytest.param(True, marks=IN_SOAK)], ids=["they-go", "they-stay"])
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("stay", [False, pytest.param(True, marks=pytest.mark.soak)], ids=["they-go", "they-stay"])
 def test_readers_who_take_nothing_hold_up_nobody(node, stay):
     """Those who stay have the ten seconds that each response has when the node stops."""
     fill(node.start(), 12, 1000000)
@@ -415,7 +416,8 @@ def test_readers_who_take_nothing_hold_up_nobody(node, stay):
     node.stop()
 
 
-@pytest.mark.parametrize("to_the_end", [False, pytest.param(True, marks=IN_SOAK)], ids=["heartbeat", "error"])
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("to_the_end", [False, pytest.param(True, marks=pytest.mark.soak)], ids=["heartbeat", "error"])
 def test_without_a_leader_come_heartbeats_that_move_the_id_on_and_then_an_error(cluster, to_the_end):
     leader, node = cluster.start(1, *QUICK)[1], cluster.add("-raft-non-voter", *QUICK)
     with Stream(node, "tables=none") as s:
@@ -428,6 +430,7 @@ def test_without_a_leader_come_heartbeats_that_move_the_id_on_and_then_an_error(
     node.kill()
 
 
+@pytest.mark.exhaustive
 def test_a_slow_reader_is_told_and_has_no_gap(node):
     with Stream(node.start(*SMALL), window=4096) as s:
         ids = fill(node, 300, 40000)
@@ -464,7 +467,7 @@ def test_a_snapshot_is_followed_by_what_came_after_it(running, http2):
     assert briefly(change.data["events"]) == [("DELETE", "t", 5000)]
 
 
-@IN_SOAK
+@pytest.mark.soak
 def test_snapshots_count_among_the_backups_under_way(node):
     fill(node.start(), 12, 1000000)
     held = []
@@ -488,6 +491,7 @@ def test_the_latest_are_kept_and_the_oldest_given_up(node):
     assert refused.status == 410 and refused.text.startswith("too old") and "/db/backup?raft_index" in refused.text
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("end", ["kill", "stop"])
 def test_the_stream_is_the_same_after_a_restart(running, end):
     for snapshots in (False, True, False):
@@ -551,6 +555,7 @@ def test_a_bad_file_costs_the_older_changes_and_leaves_no_gap(node, harm):
     assert [m.id for m in history(node, first, ids[-1], "")] == [i for i in ids if i > first]
 
 
+@pytest.mark.exhaustive
 def test_a_full_disk_fails_no_write(node, disk):  # noqa: F811
     fill(node.start(env=disk.env()), 4)
     disk.fail("write", "ENOSPC", "/changes/")
@@ -590,6 +595,7 @@ def test_a_recovery_gives_up_all(node):
 
 # --- clusters -------------------------------------------------------------------------------------
 
+@pytest.mark.exhaustive
 def test_a_leader_takes_an_index_that_it_has_and_is_still_applying(node):
     index = mark(node.start()) + 1
     with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -598,6 +604,7 @@ def test_a_leader_takes_an_index_that_it_has_and_is_still_applying(node):
         assert slow.result() == index
 
 
+@pytest.mark.exhaustive
 def test_each_node_knows_an_index_of_another_cluster_from_one_that_it_has_yet_to_get(cluster):
     leader = cluster.start(1)[1]
     node = cluster.add("-raft-non-voter")
@@ -628,6 +635,7 @@ def test_all_nodes_tell_the_same_and_one_that_was_sent_a_snapshot_tells_what_cam
         assert first > last and history(node, first, end) == history(cluster[1], first, end)
 
 
+@pytest.mark.exhaustive
 def test_entries_that_wait_for_room_in_the_database_are_told_once(cluster, disk):  # noqa: F811
     leader = cluster.start(1)[1]
     node = cluster.make_node("2").start("-join", "127.0.0.1:%d" % leader.raft, "-raft-non-voter", "-on-disk", env=disk.env())
@@ -644,6 +652,7 @@ def test_entries_that_wait_for_room_in_the_database_are_told_once(cluster, disk)
     assert history(node, since, last) == history(leader, since, last)
 
 
+@pytest.mark.exhaustive
 def test_nodes_with_and_without_a_tap_end_writes_at_the_same_place(cluster):
     cluster.start(1)
     cluster.add("-changes-max-size=0", "-raft-non-voter")
@@ -658,6 +667,7 @@ def test_nodes_with_and_without_a_tap_end_writes_at_the_same_place(cluster):
     cluster.wait_same("SELECT sum(a), (SELECT group_concat(name) FROM sqlite_schema) FROM t")
 
 
+@pytest.mark.exhaustive
 def test_a_copy_stays_equal_through_kills_of_leaders_and_of_itself(cluster, monkeypatch):
     """The proof: Chinook, and CHANGES changes at random."""
     monkeypatch.setattr(Node, "timeouts", QUICK)

@@ -6,7 +6,7 @@ import time
 import pytest
 
 import peer as p
-from conftest import IN_SOAK, SANITIZED, wait_until
+from conftest import SANITIZED, wait_until
 from peer import Peer, field, hello
 
 SNAPSHOT = field(1, 2)
@@ -126,7 +126,7 @@ def test_quiet_streams_hear_how_far_the_node_is_and_that_it_stops(start):
         assert last is None or b"shutting down" in last[3]
 
 
-@IN_SOAK
+@pytest.mark.soak
 def test_a_node_without_a_leader_ends_its_streams(cluster):
     cluster.start(2)
     left = cluster.follower()

@@ -197,6 +197,7 @@ def test_a_replica_tells_what_it_applies_and_a_snapshot_that_it_is_sent(make_nod
     assert w.next() == [[3]]
 
 
+@pytest.mark.exhaustive
 def test_a_slow_client_gets_the_newest_and_holds_up_nobody(node, watch):
     node.start()
     node.execute("CREATE TABLE t(a)", "INSERT INTO t VALUES(0)")
@@ -214,6 +215,7 @@ def test_a_slow_client_gets_the_newest_and_holds_up_nobody(node, watch):
     assert slow.next()[0][0] == 3
 
 
+@pytest.mark.exhaustive
 def test_endless_queries_starve_nobody_and_end_with_their_watchers(node, watch):
     node.start()
     node.execute("CREATE TABLE t(a)")
@@ -228,6 +230,7 @@ def test_endless_queries_starve_nobody_and_end_with_their_watchers(node, watch):
     wait_until(lambda: [figures(node)[k] for k in ("queries", "running")] == [1, 0], "them to end")
 
 
+@pytest.mark.exhaustive
 def test_users_take_turns(node, watch, directory):
     with open(os.path.join(directory, "users.json"), "w", encoding="ascii") as f:
         json.dump([{"username": name, "password": "x", "perms": ["all"]} for name in "ab"], f)
@@ -257,6 +260,7 @@ def test_what_has_run_out_of_time_is_tried_again_without_a_commit(node, watch):
     wait_until(lambda: figures(node)["evaluations"] > 1, "another evaluation")
 
 
+@pytest.mark.exhaustive
 def test_results_are_bounded_and_counted_for_their_users(node, watch, directory):
     users = os.path.join(directory, "users.json")
     with open(users, "w", encoding="ascii") as f:

@@ -20,7 +20,7 @@ import urllib.request
 
 import pytest
 
-from conftest import PATIENCE, RQLITE, shared_data
+from conftest import PATIENCE, RQLITE, free_ports, shared_data
 
 pytestmark = pytest.mark.skipif(not os.path.exists(RQLITE), reason="rqlite is not built")
 
@@ -231,9 +231,7 @@ def results(*entries):
 
 
 def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
+    return free_ports(1)[0]
 
 
 USERS = {"columns": ["id", "name"], "types": ["integer", "text"], "values": [[1, "fiona"], [2, "a"]]}

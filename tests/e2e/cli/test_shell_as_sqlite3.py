@@ -97,6 +97,7 @@ def deferring_lines(r):
     return lines
 
 
+@pytest.mark.exhaustive
 def test_random_scripts_defer_keys_as_in_sqlite3_or_are_refused(server, tmp_path):
     rounds, seed, done = int(os.environ.get("ROUNDS", 20)), int(os.environ.get("SEED", 1)), 0
     for n in range(rounds):
@@ -137,6 +138,7 @@ def some_lines(r, weights, n, depth=0):
     return lines
 
 
+@pytest.mark.exhaustive
 def test_random_scripts_end_as_in_sqlite3_or_are_refused(server, tmp_path):
     rounds, seed, done = int(os.environ.get("ROUNDS", 40)), int(os.environ.get("SEED", 1)), 0
     for n in range(rounds):

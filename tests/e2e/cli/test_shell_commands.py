@@ -122,6 +122,7 @@ def test_neither_a_dash_nor_a_command_is_taken_for_a_file(server, tmp_path):
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.exhaustive
 def test_further_words_make_no_file(server, tmp_path):
     for words in ("x -- y", "x.db extra", "main x y", "'x y' z", "x; SELECT 1", "'x"):
         names = (".backup", ".output", ".once", ".sysdump")

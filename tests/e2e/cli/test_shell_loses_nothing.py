@@ -1020,6 +1020,7 @@ def test_a_script_knows_what_it_changed(server, tmp_path):
     assert server.query("SELECT n FROM c") == [[1], [1]], out
 
 
+@pytest.mark.quick("BEGIN;--*")
 @pytest.mark.parametrize("before", ["SELECT changes();", "CREATE TEMP TABLE x(a);", "ATTACH ':memory:' AS m;", "SELECT last_insert_rowid(), changes();"])
 @pytest.mark.parametrize("begin, end", [("BEGIN;", ""), ("SAVEPOINT s;", ""), ("BEGIN;\nSAVEPOINT s;", "RELEASE s;\n"), ("BEGIN;", ".quit\nCOMMIT;\n")])
 def test_a_script_that_was_cut_off_does_nothing(table, terminal, tmp_path, before, begin, end):
@@ -1211,6 +1212,7 @@ def test_rows_of_a_write_that_are_no_true_copy_are_told_as_too_late(table, tmp_p
     assert (status, table.count(), "does not undo the write" in out, ".dump" in out) == (1, 0, True, False), out
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("command", ["", ".headers on", ".mode csv", ".timer on", ".tables", ".nodes", ".read empty.sql", "SELECT 1;\n.mode csv"])
 @pytest.mark.parametrize("first, second, total", [
     ("UPDATE t SET b='n' WHERE a=1;", "INSERT INTO t(b) SELECT 'new' WHERE changes()=0;", [6]),
@@ -1364,6 +1366,7 @@ def test_a_pipe_that_does_not_block_is_waited_for(table):
         assert p.returncode == 0
 
 
+@pytest.mark.exhaustive
 def test_writes_go_on_where_nobody_reads_the_output(table, tmp_path):
     def run(text, end):
         (tmp_path / "s.sql").write_text(text)
@@ -1717,6 +1720,7 @@ def test_output_that_is_no_true_copy_is_told_wherever_it_goes(table, tmp_path, v
     assert (done.returncode, done.stderr.startswith("Warning: the output is no true copy")) == (0, True), done.stderr
 
 
+@pytest.mark.exhaustive
 def test_no_write_is_sent_before_the_export_in_front_of_it_is_written(table, tmp_path):
     """However the shell comes to gather them."""
     def run(text, to):

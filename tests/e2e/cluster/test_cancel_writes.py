@@ -90,6 +90,7 @@ def test_a_request_of_many_short_statements_stops_between_two(node):
     assert len(values(node)) == 3 * done
 
 
+@pytest.mark.exhaustive
 def test_a_short_write_needs_no_verdict_and_a_long_one_needs_one(node):
     node.start().execute(TABLE)
     first, second, third = (node.post("/db/execute?raft_index", [insert("x", n)]).json["raft_index"] for n in (1, 2000000, 1))
@@ -138,6 +139,7 @@ def test_the_rest_of_a_cancelled_queued_request_does_not_run(node, first):
     assert "rest" not in values(node)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("before, length", [([1], -1), ([100000], 400000), ([100000] * 4, -1)])
 def test_cancelling_a_waiting_batch_stops_only_its_long_statement(node, before, length):
     node.start("-write-queue-timeout", "1m", "-write-queue-batch-size", str(len(before) + 2)).execute(TABLE)
@@ -193,6 +195,7 @@ def test_a_write_without_a_quorum_is_listed_as_waiting(cluster):
     leader.kill()
 
 
+@pytest.mark.exhaustive
 def test_a_read_behind_a_long_write_names_it(node):
     node.start().execute(TABLE)
     background(node.post, "/db/execute", [ENDLESS])
@@ -237,6 +240,7 @@ def kill_with_entries(node, *writes):
     node.kill()
 
 
+@pytest.mark.exhaustive
 def test_recovery_by_hand_obeys_verdicts_and_finishes_an_undecided_write(node, directory):
     boom = Boom(directory)
     node.start(*boom.flags, "-db-max-write-time", "1h").execute(TABLE, insert("long", 400000))
@@ -255,6 +259,7 @@ def test_recovery_by_hand_obeys_verdicts_and_finishes_an_undecided_write(node, d
     assert "has no outcome in this log" in node.log()
 
 
+@pytest.mark.exhaustive
 def test_db_timeout_is_time_on_the_leader(cluster):
     leader = cluster.start(2, *CALM).leader()
     leader.write(TABLE)
@@ -271,6 +276,7 @@ def test_db_timeout_is_time_on_the_leader(cluster):
     assert [v for _, v in cluster.wait_same(ROWS)] == ["fast"] * 3 + ["before"]
 
 
+@pytest.mark.exhaustive
 def test_a_new_leader_cancels_an_inherited_write(cluster):
     old = cluster.start(3).leader()
     old.write(TABLE)
@@ -283,6 +289,7 @@ def test_a_new_leader_cancels_an_inherited_write(cluster):
     assert cluster.wait_same(ROWS) == [[1, "after"]]
 
 
+@pytest.mark.exhaustive
 def test_a_follower_whose_verdict_was_compacted_takes_a_snapshot(cluster):
     leader, follower = cluster.start(3).leader(), cluster.follower()
     index = leader.post("/db/execute?raft_index", [TABLE]).json["raft_index"]
@@ -302,6 +309,7 @@ def test_a_follower_whose_verdict_was_compacted_takes_a_snapshot(cluster):
     assert [v for _, v in cluster.wait_same(ROWS)] == ["after"] * 6
 
 
+@pytest.mark.exhaustive
 def test_random_cancels_leave_equal_contents_everywhere(cluster, directory):
     print("SEED =", SEED)
     dice, backup = random.Random(SEED), Backup(directory)

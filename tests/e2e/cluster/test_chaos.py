@@ -71,6 +71,7 @@ def victims_of(cluster, who, rand):
             "leader and another": [leader, rand.choice(others)]}[who]
 
 
+@pytest.mark.soak("all", "two-of-five")
 @pytest.mark.parametrize("n,who,flags", [
     (3, "leader", []), (3, "follower", SNAPSHOTS), (3, "majority", SNAPSHOTS), (3, "all", []),
     (3, "all", ["-on-disk", *SNAPSHOTS]), (5, "leader and another", ["-on-disk"]), (5, "majority", SNAPSHOTS)],
@@ -98,6 +99,7 @@ def test_killed(make_cluster, rand, n, who, flags):
     load.finish()
 
 
+@pytest.mark.exhaustive
 def test_killed_while_it_joins_again(make_cluster, rand):
     """A node that dies again and again at any moment of its start."""
     cluster = make_cluster(3, *SNAPSHOTS)
@@ -112,6 +114,7 @@ def test_killed_while_it_joins_again(make_cluster, rand):
     load.finish()
 
 
+@pytest.mark.exhaustive
 def test_a_leader_that_was_suspended(make_cluster, rand):
     """SIGSTOP for longer than it takes to elect another.  What it holds is old when it goes on; requests
     that wait in its sockets must not be answered from it, nor be acknowledged and lost."""
@@ -169,6 +172,7 @@ class late_request:
             self.s.close()
 
 
+@pytest.mark.exhaustive
 def test_suspended_followers(make_cluster, rand):
     cluster = make_cluster(5)
     load = make_cluster.load(cluster)
@@ -204,6 +208,7 @@ def test_leader_cut_off(make_cluster):
     load.finish()
 
 
+@pytest.mark.exhaustive
 def test_nobody_waits_for_a_leader_that_vanished(make_cluster):
     """As when its machine loses power: no connection to it breaks, and none can be made."""
     cluster = make_cluster(3, "-cluster-connect-timeout", "10m")
@@ -240,6 +245,7 @@ def test_nobody_waits_for_a_leader_that_vanished(make_cluster):
         assert [n["id"] for n in absent] == [old.id]
 
 
+@pytest.mark.exhaustive
 def test_a_write_is_not_sent_to_a_leader_that_has_fallen_silent(make_cluster):
     """Its outcome would be unknown for ever."""
     cluster = make_cluster(3)
@@ -278,6 +284,7 @@ def test_one_way(make_cluster, how):
     load.finish()
 
 
+@pytest.mark.exhaustive
 def test_flapping_links(make_cluster, rand):
     cluster = make_cluster(3)
     load = make_cluster.load(cluster)
@@ -295,6 +302,7 @@ def test_flapping_links(make_cluster, rand):
     load.finish()
 
 
+@pytest.mark.exhaustive
 def test_delays(make_cluster, rand):
     """A slow network is slow, and nothing else: the leader stays."""
     cluster = make_cluster(3)
@@ -306,6 +314,7 @@ def test_delays(make_cluster, rand):
     load.finish()
 
 
+@pytest.mark.exhaustive
 def test_a_bridge(make_cluster):
     """Five nodes in two halves of two, which both reach the fifth, and each other not."""
     cluster = make_cluster(5)
@@ -321,6 +330,7 @@ def test_a_bridge(make_cluster):
 # --- members -------------------------------------------------------------------------------------
 
 
+@pytest.mark.soak
 def test_churn(make_cluster, rand):
     """Nodes come and go, come back with and without data, as voters and as replicas, while clients work."""
     cluster = make_cluster(3, *SNAPSHOTS)
@@ -352,6 +362,7 @@ def test_churn(make_cluster, rand):
     load.finish()
 
 
+@pytest.mark.exhaustive
 def test_leadership_goes_round(make_cluster, rand):
     cluster = make_cluster(3)
     load = make_cluster.load(cluster)
@@ -369,6 +380,7 @@ def test_leadership_goes_round(make_cluster, rand):
 # --- restarts ------------------------------------------------------------------------------------
 
 
+@pytest.mark.exhaustive
 def test_rolling_restart(make_cluster):
     """SIGTERM to one after the other: the leader hands over, and writes hardly pause."""
     cluster = make_cluster(3)
@@ -388,6 +400,7 @@ def test_rolling_restart(make_cluster):
     load.finish()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("flags", [[], ["-on-disk"]], ids=["memory", "disk"])
 def test_a_follower_that_needs_a_snapshot(make_cluster, flags):
     """Down for longer than the log is kept; caught up while writes go on; killed while it is sent one."""
@@ -416,6 +429,7 @@ def test_a_follower_that_needs_a_snapshot(make_cluster, flags):
     load.finish()
 
 
+@pytest.mark.exhaustive
 def test_a_slow_follower_slows_nobody(make_cluster):
     cluster = make_cluster(3)
     load = make_cluster.load(cluster)
@@ -430,6 +444,8 @@ def test_a_slow_follower_slows_nobody(make_cluster):
 # --- everything ----------------------------------------------------------------------------------
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("disk")
 @pytest.mark.parametrize("flags", [SNAPSHOTS, ["-on-disk", *SNAPSHOTS]], ids=["memory", "disk"])
 def test_anything_at_any_time(make_cluster, rand, flags):
     """Five nodes; some are dead, suspended or cut off at any time, now and then the majority."""
@@ -484,6 +500,7 @@ def quietly(f, *args):
 # --- figures -------------------------------------------------------------------------------------
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("how", ["killed", "stopped"])
 def test_the_gap_when_the_leader_goes(make_cluster, how):
     """Printed for those who look; the bound is far from the target, so that a busy machine passes."""

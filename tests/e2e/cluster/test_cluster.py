@@ -327,6 +327,7 @@ def test_a_group_forms_itself(make_node, cluster):
     assert cluster.wait_same("SELECT * FROM foo") == [[1, "a"]]
 
 
+@pytest.mark.exhaustive
 def test_silent_addresses_do_not_hold_up_a_group(make_node, cluster):
     silent = [socket.create_server(("127.0.0.1", 0)) for _ in range(3)]  # they take connections, and say nothing
     cluster.nodes = [make_node(str(i + 1)) for i in range(3)]
@@ -364,6 +365,7 @@ def test_nodes_that_were_started_alone_do_not_pass_for_a_group(make_node):
         assert "Back up what it holds, empty %s and start again" % node.data in node.log().splitlines()[-1]
 
 
+@pytest.mark.exhaustive
 def test_more_nodes_than_expected_form_one_cluster(make_node, cluster):
     cluster.nodes = group(make_node, 5, expect=3)
     for node in cluster.nodes:
@@ -602,6 +604,7 @@ def test_leadership_goes_where_it_is_sent(cluster):
         assert (answer.status, answer.text.strip()) == (500, "stepdown: " + text)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("leads", [True, False], ids=["leader", "follower"])
 def test_a_node_that_was_paused_does_not_take_its_data_for_fresh(cluster, leads):
     cluster.start(3).leader().execute("CREATE TABLE t(v)", "INSERT INTO t VALUES('old')")
@@ -800,6 +803,7 @@ def recover_all(cluster, *members):
         node.launch()
 
 
+@pytest.mark.exhaustive
 def test_a_recovery_may_be_done_again_after_a_node_has_led(cluster):
     cluster.start(3)
     second, third = cluster[2], cluster[3]
@@ -835,6 +839,7 @@ def a_stranger_speaks_for(ahead, behind):
     behind.kill()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("had_a_leader", [True, False])
 def test_who_missed_all_writes_since_a_recovery_is_only_behind_at_the_next(cluster, had_a_leader):
     """If it had no leader in between, it may also have more: then the other says what it has."""
@@ -883,6 +888,7 @@ def write_and_snapshot(nodes):
         wait_until(lambda: node.post("/snapshot").status in (200, 204), "a snapshot")  # one that was sent to it has all
 
 
+@pytest.mark.exhaustive
 def test_a_recovered_voter_puts_its_data_aside_if_the_leader_cannot_compare(cluster):
     cluster.start(3)
     late, early = cluster[3], [cluster[1], cluster[2]]
@@ -917,6 +923,7 @@ def test_a_recovered_voter_puts_its_data_aside_if_the_leader_cannot_compare(clus
     assert cluster.wait_same("SELECT name FROM foo") == [["a"], ["c"]]
 
 
+@pytest.mark.exhaustive
 def test_a_recovered_read_only_node_keeps_what_the_voters_lack(cluster):
     cluster.start(3)
     second, reader = cluster[2], cluster.add("-raft-non-voter")
@@ -935,6 +942,7 @@ def test_a_recovered_read_only_node_keeps_what_the_voters_lack(cluster):
     assert cluster.wait_same("SELECT name FROM foo") == [["a"], ["b"]]
 
 
+@pytest.mark.exhaustive
 def test_a_recovered_voter_that_came_late_keeps_its_data_over_restarts(cluster):
     """Also when the leader, after a snapshot, can no longer tell what it began with."""
     cluster.start(5)
@@ -1103,6 +1111,7 @@ def test_a_taken_raft_port_is_an_early_error(make_node):
 # --- much data -------------------------------------------------------------------------------
 
 
+@pytest.mark.exhaustive
 def test_chinook_loaded_through_a_follower_is_the_same_everywhere(cluster, mode):
     cluster.start(3, *mode)
     with open(shared_data("chinook.sql"), "rb") as f:

@@ -32,6 +32,7 @@ def use_every_connection(wan):
     wan.check()
 
 
+@pytest.mark.soak("five", "leases", "tls")
 @unmixed_variants
 def test_election_succeeds_although_the_followers_connections_are_dead(wan):
     leader, *followers = wan.start(**LINK)
@@ -41,6 +42,8 @@ def test_election_succeeds_although_the_followers_connections_are_dead(wan):
     assert seconds_until_write(followers[0]) < 0.7 * PING_S
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("one-follower-tls")
 @unmixed_variants
 @pytest.mark.parametrize("dropped", ["one-follower", "all"])
 def test_follower_serves_writes_after_its_connections_to_the_leader_die(wan, dropped):
@@ -53,6 +56,7 @@ def test_follower_serves_writes_after_its_connections_to_the_leader_die(wan, dro
         wan.check()
 
 
+@pytest.mark.soak
 @unmixed_variants
 def test_replication_resumes_after_the_leaders_connections_to_a_follower_die(wan):
     leader, follower, *_ = wan.start(**LINK)
@@ -64,6 +68,8 @@ def test_replication_resumes_after_the_leaders_connections_to_a_follower_die(wan
     wan.check()
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("follower-8-plain")
 @unmixed_variants
 @pytest.mark.parametrize("seconds", [8, 27, 36])
 @pytest.mark.parametrize("victim", ["follower", "leader"])
@@ -81,6 +87,7 @@ def test_node_serves_writes_soon_after_a_cut_ends(wan, victim, seconds):
     wan.check(elections=int(victim == "leader"))
 
 
+@pytest.mark.soak
 @every_variant
 def test_idle_cluster_works_behind_a_firewall_that_forgets_connections(wan):
     leader, *followers = wan.start(**LINK)
@@ -92,6 +99,8 @@ def test_idle_cluster_works_behind_a_firewall_that_forgets_connections(wan):
     assert seconds_until_write(followers[0]) < 0.7 * PING_S
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("leader-plain")
 @every_variant
 @pytest.mark.parametrize("victim", ["follower", "leader"])
 def test_node_returns_at_another_address_after_its_host_vanished(wan, victim):
@@ -108,6 +117,8 @@ def test_node_returns_at_another_address_after_its_host_vanished(wan, victim):
     use_every_connection(wan)
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("tls")
 @every_variant
 def test_killed_leader_is_replaced_without_a_timeout_after_large_writes(wan):
     """Large writes open further connections. The followers must still notice that the leader's process has exited."""
@@ -122,6 +133,7 @@ def test_killed_leader_is_replaced_without_a_timeout_after_large_writes(wan):
         assert wan.cluster.wait_same("SELECT count(*) FROM t") == [[2 * count]]
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("rtt_ms", [20, 80])
 def test_standby_takes_over_when_the_host_of_the_owner_and_the_leader_vanishes(wan, empty_site, rtt_ms):
     leader, follower, *_ = wan.start(rtt_ms=rtt_ms, mbit=100)
@@ -142,6 +154,7 @@ def test_standby_takes_over_when_the_host_of_the_owner_and_the_leader_vanishes(w
     wan.check(elections=1)
 
 
+@pytest.mark.exhaustive
 def test_leader_whose_large_packets_are_dropped_is_replaced(wan):
     leader, *followers = wan.start(**LINK)
     if leader.machine.run(["tc", "qdisc", "add", "dev", "tun0", "root", "tbf", "rate", "100mbit", "burst", "1300", "limit", "200000"], check=False).returncode:

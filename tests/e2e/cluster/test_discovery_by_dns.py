@@ -18,6 +18,7 @@ import pytest
 
 from certificates import Authority
 from conftest import die_with_us, run, wait_until
+from tiers import nested_environment
 
 DNSMASQ = shutil.which("dnsmasq", path=os.environ["PATH"] + ":/usr/sbin")
 INSIDE = os.environ.get("RQ_OWN_DNS")
@@ -118,8 +119,7 @@ BY_NAME = ["-disco-mode", "dns", "-disco-config", '{"name": "db"}']
 BY_SRV = ["-disco-mode", "dns-srv", "-disco-config", '{"name": "db", "service": "raft"}']
 
 
-@pytest.mark.skipif(INSIDE, reason="these are the namespaces")
-def test_with_a_name_server():
+def run_in_namespaces(tier):
     apart = ["unshare", "--map-root-user", "--net", "--mount"]
     if DNSMASQ is None:
         pytest.skip("there is no dnsmasq")
@@ -128,12 +128,25 @@ def test_with_a_name_server():
             capture_output=True, check=False).returncode:
         pytest.skip("no namespaces can be made here")
     done = subprocess.run([*apart, sys.executable, "-m", "pytest", "-q", "-s", "--tb=short", "-p", "no:cacheprovider",
-                           __file__ + "::TestInNamespaces"], env=dict(os.environ, RQ_OWN_DNS="1", TIER=""), text=True,
+                           __file__ + "::TestInNamespaces"], env=nested_environment(RQ_OWN_DNS="1", TIER=tier), text=True,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, preexec_fn=die_with_us, check=False)
     print(done.stdout)
     assert done.returncode == 0
 
 
+@pytest.mark.exhaustive
+@pytest.mark.skipif(INSIDE, reason="these are the namespaces")
+def test_with_a_name_server():
+    run_in_namespaces("exhaustive")
+
+
+@pytest.mark.soak
+@pytest.mark.skipif(INSIDE, reason="these are the namespaces")
+def test_slow_cases_with_a_name_server():
+    run_in_namespaces("soak")
+
+
+@pytest.mark.exhaustive
 class TestInNamespaces:
     __test__ = bool(INSIDE)
 
@@ -168,7 +181,7 @@ class TestInNamespaces:
         c.start()
         cluster.wait_members(a, lambda m: m["3"]["addr"] == addr(c) and m["3"]["voter"], "the new address")
 
-    @pytest.mark.only_with("ROUNDS")
+    @pytest.mark.soak
     def test_a_silent_name_server_holds_up_no_member_and_no_end(self, dns, make_node, cluster):
         cluster.nodes = [machine(make_node, i).launch(*BY_NAME, "-bootstrap-expect", "3") for i in (1, 2, 3)]
         dns.serve(*a_records("db", *(n.host for n in cluster.nodes)))
@@ -204,7 +217,7 @@ class TestInNamespaces:
         dns.serve(*hosts, *srv_records(*named, gone[0]))
         wait_formed(cluster)
 
-    @pytest.mark.only_with("ROUNDS")
+    @pytest.mark.soak
     @pytest.mark.parametrize("flags", [BY_NAME, BY_SRV], ids=["dns", "dns-srv"])
     @pytest.mark.parametrize("again", range(5))
     def test_seconds_to_a_leader(self, dns, make_node, cluster, flags, again):
@@ -244,7 +257,7 @@ def test_two_groups_that_share_a_node_make_one_cluster(make_node, cluster, seed)
     assert len({n.wait_log("cluster bootstrap successful").partition("servers")[2] for n in nodes if founded(n)}) == 1
 
 
-@pytest.mark.only_with("ROUNDS")
+@pytest.mark.soak
 def test_new_nodes_found_nothing_while_the_cluster_is_down(make_node, cluster):
     old, new = cluster.nodes = [make_node("2"), make_node("1")]
     launch(old, [old], expect=1).wait_ready().execute("CREATE TABLE t(v)")
@@ -257,7 +270,7 @@ def test_new_nodes_found_nothing_while_the_cluster_is_down(make_node, cluster):
     assert not founded(new) and new.query("SELECT count(*) FROM t", params="?level=none") == [[0]]
 
 
-@pytest.mark.only_with("ROUNDS")
+@pytest.mark.soak(too_long_for_ci=True)
 def test_a_machine_that_comes_ten_minutes_late_ends_nobody(make_node, cluster):
     nodes = cluster.nodes = [make_node(str(i + 1)) for i in range(3)]
     for node in nodes[:2]:
@@ -268,6 +281,7 @@ def test_a_machine_that_comes_ten_minutes_late_ends_nobody(make_node, cluster):
     wait_formed(cluster)
 
 
+@pytest.mark.exhaustive
 def test_a_node_that_names_a_leader_is_ready_or_says_why_not(make_node, cluster, directory):
     ca = Authority(directory)
     pair = ca.issue("node")

@@ -1,4 +1,4 @@
-"""-disco-mode consul-kv and etcd-kv [discovery].  With ROUNDS the real Consul is there, too."""
+"""-disco-mode consul-kv and etcd-kv [discovery].  The soak tier uses the real Consul, too."""
 import json
 import os
 import socket
@@ -9,7 +9,7 @@ import pytest
 from certificates import Authority
 from conftest import CALM, basic, run, wait_until
 from key_stores import SECRET, Consul, ConsulDouble, Etcd
-from test_discovery_by_dns import ROUNDS, addr, disco, wait_formed, wait_says
+from test_discovery_by_dns import addr, disco, wait_formed, wait_says
 
 FIRST = "node registered as leader using discovery service"
 
@@ -35,7 +35,9 @@ def wait_reported(store, leader):
     return wait_until(named, "the key to name the leader", pause=0.05)
 
 
-@pytest.mark.parametrize("kind", [Etcd] + ([ConsulDouble, Consul] if ROUNDS else []))
+@pytest.mark.soak
+@pytest.mark.exhaustive("Etcd")
+@pytest.mark.parametrize("kind", [Etcd, ConsulDouble, Consul])
 def test_the_life_of_a_cluster(make_store, make_node, cluster, kind):
     store = make_store(kind)
     store.start()
@@ -77,7 +79,9 @@ def test_the_life_of_a_cluster(make_store, make_node, cluster, kind):
     wait_reported(store, cluster.leader)
 
 
-@pytest.mark.parametrize("kind", [Etcd, ConsulDouble] + ([Consul] if ROUNDS else []))
+@pytest.mark.exhaustive("Etcd")
+@pytest.mark.soak("Consul")
+@pytest.mark.parametrize("kind", [Etcd, ConsulDouble, Consul])
 def test_tls_and_logins(make_store, make_node, cluster, directory, kind):
     store = make_store(kind, Authority(directory))
     store.start()
@@ -113,6 +117,7 @@ def test_a_first_node_that_misses_the_answer_or_ends_still_founds(make_store, ma
     second.wait_ready().wait_log("successfully joined cluster at " + addr(first))
 
 
+@pytest.mark.exhaustive
 def test_nonsense_from_the_store_founds_nothing(make_store, node):
     store = make_store(ConsulDouble)
     store.start()
@@ -171,7 +176,7 @@ def test_a_wrong_configuration_is_refused(node, mode, config, text):
     assert status == 1 and text in log.splitlines()[-1] and SECRET not in log
 
 
-@pytest.mark.only_with("ROUNDS")
+@pytest.mark.soak
 @pytest.mark.parametrize("kind", [Etcd, Consul])
 def test_seconds_to_a_leader(make_store, make_node, cluster, kind):
     store = make_store(kind)

@@ -54,6 +54,7 @@ def test_killed_leader_is_replaced_and_rejoins(cluster, directory, tls):
         assert term(killed) == elected
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("victim", [1, 2], ids=["leader", "follower"])
 def test_restart_that_the_peer_did_not_notice_restores_the_quorum(cluster, victim):
     create_table(cluster.start(2, *NO_TIMEOUTS, "-raft-shutdown-stepdown=false"))

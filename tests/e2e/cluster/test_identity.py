@@ -146,6 +146,7 @@ def test_a_node_alone_with_another_number_says_what_to_do(node):
 # --- a voter that lost its disk --------------------------------------------------------------
 
 
+@pytest.mark.exhaustive
 def test_a5_a_voter_without_its_disk_elects_nobody_while_its_join_hangs(cluster, hanging):
     cluster.start(3)
     first, second, third = cluster.nodes
@@ -170,6 +171,7 @@ def test_a5_a_voter_without_its_disk_elects_nobody_while_its_join_hangs(cluster,
     assert cluster.wait_same("SELECT x FROM t") == [["acknowledged"]]
 
 
+@pytest.mark.exhaustive
 def test_a5_two_lost_disks_of_three_are_no_silent_loss(cluster):
     """Nobody leads, and everybody says why and what to do."""
     cluster.start(3)
@@ -221,6 +223,7 @@ def kept_by(node):
         return [x for x, in copy.execute("SELECT x FROM t")]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("brisk")
 def test_who_has_more_than_a_majority_of_old_copies_keeps_it(cluster):
     *old, last = cluster.start(3).nodes
@@ -264,6 +267,7 @@ def test_who_is_recovered_with_other_data_than_the_leader_keeps_them(cluster):
     cluster.nodes = [behind, ahead]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("mode", [[], ["-on-disk"]])
 def test_no_node_shows_a_mixture_of_two_histories(cluster, mode):
     """An old copy of a disk is put back while nobody is there who could tell what it lacks."""
@@ -350,6 +354,7 @@ def test_a5_who_comes_back_beside_a_copy_of_its_directory_has_no_vote(cluster, m
     assert cluster.members(copy)[copy.id]["addr"] == addr(copy)
 
 
+@pytest.mark.exhaustive
 def test_a5_a_copy_has_no_vote_while_its_original_could_make_a_majority(cluster, make_node):
     cluster.start(3)
     first, second, third = cluster.nodes
@@ -394,6 +399,7 @@ def test_a5_a_directory_that_is_no_copy_keeps_its_vote_elsewhere(cluster, upgrad
         second.write("INSERT INTO t VALUES(1)")
 
 
+@pytest.mark.exhaustive
 def test_a5_an_old_copy_elsewhere_says_what_it_waits_for(cluster, make_node):
     cluster.start(3)
     third, copy = cluster[3], make_node("3")
@@ -463,6 +469,7 @@ def test_a_member_that_has_lost_its_disk_does_not_go_on_as_a_cluster_of_its_own(
     assert cluster.wait_same("SELECT x FROM t") == [["old"], ["new"]]
 
 
+@pytest.mark.exhaustive
 def test_a_member_that_has_lost_its_disk_remembers_that_nobody_has_called_yet(cluster):
     cluster.start(3)
     first, others = cluster[1], cluster.nodes[1:]
@@ -482,6 +489,7 @@ def test_a_member_that_has_lost_its_disk_remembers_that_nobody_has_called_yet(cl
         assert b"kept" in first.get("/db/backup?fmt=sql" + how).body
 
 
+@pytest.mark.exhaustive
 def test_a_node_that_is_in_use_goes_on_when_an_old_cluster_wakes_up(cluster):
     """It has the address and the ID of one of the members."""
     cluster.start(3)
@@ -542,6 +550,7 @@ def test_a_new_cluster_where_a_member_was_goes_on_only_when_told_to(cluster, dec
     first.execute("CREATE TABLE another(x)")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("joins", [True, False])
 def test_a5_a_voter_whose_disk_was_set_back_has_to_be_let_in_again(cluster, joins):
     cluster.start(3)
@@ -589,6 +598,7 @@ def become_copy(node):
     os.rename(node.data + "-copy", node.data)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("brisk")
 @pytest.mark.parametrize("old", ["copy", "original", "original of a replica", "original of a copy that was vouched for",
                                  "original of a vouched for replica"])
@@ -629,6 +639,7 @@ def test_a5_old_files_elect_nobody_with_a_voter_that_was_away(cluster, old):
     assert cluster.wait_same("SELECT x FROM t") == [["acknowledged"]]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("brisk")
 def test_a5_copies_are_as_good_as_their_originals_once_they_have_had_a_leader(cluster):
     *two, third = cluster.start(3).nodes
@@ -673,6 +684,7 @@ def come_back_anew(node, others):
     return flags
 
 
+@pytest.mark.quick("joiner")
 @pytest.mark.parametrize("who", ["founder", "joiner", "leader", "replica"])
 def test_a5_whose_former_directory_comes_back_is_let_in_again(cluster, who):
     cluster.start(3)
@@ -742,6 +754,7 @@ def test_a5_nodes_whose_disks_were_swapped_go_on_as_each_other(request, users):
     cluster.wait_members(first, settled, "who is where")
 
 
+@pytest.mark.exhaustive
 def test_a5_a_replica_whose_former_key_is_of_no_use_says_so(cluster):
     """Its key is made of the number of its directory, so the leader cannot even talk to it."""
     cluster.start(3)
@@ -759,6 +772,7 @@ def test_a5_a_replica_whose_former_key_is_of_no_use_says_so(cluster):
     cluster.wait_same("SELECT x FROM t")
 
 
+@pytest.mark.exhaustive
 def test_a5_a_former_directory_that_nobody_can_let_in_says_so(cluster):
     cluster.start(3)
     first, second, third = cluster.nodes
@@ -967,6 +981,7 @@ def write_peers(node, *members):
         json.dump([{"id": m.id, "address": addr(m)} for m in members], f)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("brisk")
 def test_a5_a_copy_with_a_peers_file_in_it_elects_nobody_with_a_voter_that_was_away(cluster):
     knows, forgets, away = cluster.start(3).nodes
@@ -993,6 +1008,7 @@ def test_a5_a_copy_with_a_peers_file_in_it_elects_nobody_with_a_voter_that_was_a
     away.wait_rows("SELECT x FROM t", [["acknowledged"]])
 
 
+@pytest.mark.exhaustive
 def test_a7_the_old_majority_does_not_take_a_recovered_node_back(cluster):
     cluster.start(3)
     first, second, third = cluster.nodes

@@ -8,6 +8,8 @@ from wan import SLOW_MS, unmixed_variants, variant, wan  # noqa: F401
 PREFERRED = "-raft-priority", "1"
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("five")
 @unmixed_variants
 def test_preferred_voter_takes_over_when_it_joins(wan):
     wan.start(rtt_ms=20, mbit=10)
@@ -17,6 +19,7 @@ def test_preferred_voter_takes_over_when_it_joins(wan):
     wan.check(elections=1)
 
 
+@pytest.mark.exhaustive
 def test_distant_voter_leads_only_while_no_other_can(wan):
     wan.net.shape(rtt_ms=80)
     wan.net.shape(wan.hosts[0], wan.hosts[1], rtt_ms=1)
@@ -34,6 +37,7 @@ def test_distant_voter_leads_only_while_no_other_can(wan):
     assert wan.cluster.wait_same("SELECT a FROM t") == [[1], [2]]
 
 
+@pytest.mark.soak
 def test_preferred_voter_with_a_slow_disk_does_not_take_the_leadership_back(wan):
     wan.add(*PREFERRED, sync_ms=0)
     preferred, *others = wan.start(rtt_ms=2)
@@ -47,6 +51,7 @@ def test_preferred_voter_with_a_slow_disk_does_not_take_the_leadership_back(wan)
     wan.check(elections=2)
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("variant", ["five"])
 def test_preferred_voter_that_reaches_only_the_leader_causes_at_most_one_election(wan):
     leader, *followers = wan.start(rtt_ms=2)

@@ -69,6 +69,8 @@ def wait_local_read(node):
     wait_until(lambda: lease(node)["reads_local"] > before, "a local read")
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("disk-*")
 @pytest.mark.parametrize("fault", ["partition", "pause", "kill"])
 def test_reads_stay_fresh(directory, mode, fault):
     print("SEED", chaos.SEED)

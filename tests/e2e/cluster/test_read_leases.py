@@ -115,6 +115,7 @@ def test_a_dead_holder_delays_writes_once_and_is_reported(cluster):
     assert not os.path.exists(replica.in_data("db.sqlite-fresh"))
 
 
+@pytest.mark.exhaustive
 def test_a_rolling_restart_does_not_wait_for_any_lease(cluster):
     cluster.start(3, LONG, "-on-disk")
     cluster.leader().execute("CREATE TABLE t(v)")
@@ -139,6 +140,7 @@ def test_a_single_node_holds_a_lease_and_keeps_it_when_others_join(cluster):
     wait_held(first)
 
 
+@pytest.mark.exhaustive
 def test_a_replica_of_a_read_only_user_cannot_delay_writes(cluster, directory):
     users = os.path.join(directory, "users.json")
     with open(users, "w", encoding="utf-8") as f:

@@ -1,11 +1,13 @@
 """The shell and the C library treat each address of a name as a host. tests/clients/test_one_name.py covers the others."""
 import subprocess
 
+import pytest
 from conftest import PATIENCE, RQLITE
 from one_name import NAME, one_name  # noqa: F401
 from sql_lines import Program, build_c_client
 
 
+@pytest.mark.exhaustive
 def test_shell_passes_addresses_that_are_frozen_or_have_no_leader(one_name):
     frozen, = one_name.start_cluster(1)
     leaderless, (healthy,) = one_name.start_without_leader(), one_name.start_cluster(1)
@@ -16,6 +18,7 @@ def test_shell_passes_addresses_that_are_frozen_or_have_no_leader(one_name):
     assert healthy.one("SELECT count(*) FROM t") == 0
 
 
+@pytest.mark.exhaustive
 def test_shell_leaves_a_frozen_host_but_waits_for_a_slow_statement(make_node):
     frozen, healthy = make_node("1").start(), make_node("2").start("-db-max-read-time", "5s")
     frozen.freeze()

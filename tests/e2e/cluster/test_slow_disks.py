@@ -2,15 +2,21 @@
 import time
 
 import pytest
+from conftest import wait_until
 from pages_hosts import SHORT_LEASE, empty_site  # noqa: F401
 from traffic import repeating
 from wan import SLOW_MS, every_variant, unmixed_variants, variant, wan  # noqa: F401
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("2600-plain", "800-plain")
 @every_variant
 @pytest.mark.parametrize("sync_ms", [SLOW_MS, 300, 2600])
 def test_leader_with_a_slow_disk_hands_over(wan, variant, sync_ms):
     leader, *followers = wan.start(sync_ms=0, rtt_ms=2)
+    # A holder's registration changes the configuration, and no write commits until the leader's own disk has that.
+    if variant == "leases":
+        wait_until(lambda: all(node.get("/status?key=store.read_lease").json["held"] for node in wan.nodes), "read leases")
     with wan.steady_writes():
         leader.disk.set(sync_ms)
         wan.wait_leader(*followers)
@@ -21,6 +27,7 @@ def test_leader_with_a_slow_disk_hands_over(wan, variant, sync_ms):
         assert min(wan.durations()[-4:]) < sync_ms / 1000
 
 
+@pytest.mark.exhaustive
 def test_queued_writes_are_accepted_during_a_handover(wan):
     leader, *followers = wan.start(sync_ms=0, rtt_ms=80)
     with repeating(*(wan.client(node, "queue").write for node in wan.nodes), pause=0.02):
@@ -32,6 +39,8 @@ def test_queued_writes_are_accepted_during_a_handover(wan):
     assert leader.one("SELECT count(*) FROM t") == len(wan.durations())
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("all-plain")
 @every_variant
 @pytest.mark.parametrize("slow", ["all", "followers", "one-follower", "all-but-a-follower"])
 def test_leader_stays_unless_a_majority_is_faster(wan, slow):
@@ -43,6 +52,7 @@ def test_leader_stays_unless_a_majority_is_faster(wan, slow):
     wan.check()
 
 
+@pytest.mark.soak
 def test_equally_slow_disks_keep_their_leader_through_snapshots_and_new_log_segments(wan):
     """Those take several syncs in a row."""
     leader, *_ = wan.start(sync_ms=0, rtt_ms=2)
@@ -56,6 +66,7 @@ def test_equally_slow_disks_keep_their_leader_through_snapshots_and_new_log_segm
     wan.check()
 
 
+@pytest.mark.soak
 def test_slow_leader_hands_over_during_large_writes(wan):
     leader, *followers = wan.start(sync_ms=0, rtt_ms=2)
     with wan.steady_writes():
@@ -66,6 +77,7 @@ def test_slow_leader_hands_over_during_large_writes(wan):
     wan.check(elections=1)
 
 
+@pytest.mark.soak
 @unmixed_variants
 def test_nodes_with_slow_disks_elect_a_leader(wan):
     leader, *followers = wan.start(sync_ms=0, rtt_ms=2)
@@ -80,6 +92,7 @@ def test_nodes_with_slow_disks_elect_a_leader(wan):
     wan.check()
 
 
+@pytest.mark.soak
 def test_one_slow_sync_causes_no_handover(wan):
     leader, *_ = wan.start(sync_ms=0, rtt_ms=2)
     client = wan.client(leader)
@@ -92,6 +105,7 @@ def test_one_slow_sync_causes_no_handover(wan):
     wan.check()
 
 
+@pytest.mark.soak
 def test_application_keeps_running_while_the_leaders_disk_is_slow(wan, empty_site):
     leader, *followers = wan.start(sync_ms=0, rtt_ms=2)
     site = wan.attach(empty_site)

@@ -29,6 +29,8 @@ ROWS = {
 }
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("100B-400ms-2mbit-plain", "1MB-80ms-100mbit-mixed")
 @every_variant
 @pytest.mark.parametrize("profile", ROWS)
 def test_rows_commit_without_an_election(wan, profile):
@@ -44,6 +46,7 @@ def test_rows_commit_without_an_election(wan, profile):
     assert leader.query("SELECT count(*), sum(length(a)) FROM t") == [[2 * writes, 2 * writes * size]]
 
 
+@pytest.mark.soak
 @every_variant
 def test_row_that_takes_longer_than_any_idle_timeout_commits(wan):
     leader, *_ = wan.start(rtt_ms=20, mbit=2)
@@ -52,6 +55,7 @@ def test_row_that_takes_longer_than_any_idle_timeout_commits(wan):
     wan.check()
 
 
+@pytest.mark.soak
 @every_variant
 def test_concurrent_large_writes_cross_each_link_once(wan):
     leader, *followers = wan.start(**THIN)
@@ -63,6 +67,7 @@ def test_concurrent_large_writes_cross_each_link_once(wan):
         assert 9 * 400 * KB > 0.85 * wan.net.delivered_bytes(leader, follower)
 
 
+@pytest.mark.soak("*-five", "*-mixed", "*-tls", "follower-plain", "leader-leases")
 @every_variant
 @pytest.mark.parametrize("entry", ["leader", "follower"])
 def test_linearizable_reads_overtake_a_large_write(wan, variant, entry):
@@ -82,6 +87,7 @@ def test_linearizable_reads_overtake_a_large_write(wan, variant, entry):
     assert delivered < 900 * KB
 
 
+@pytest.mark.soak
 @every_variant
 def test_leader_survives_a_pause_shorter_than_the_heartbeat_timeout(wan):
     leader, *_ = wan.start(rtt_ms=80, mbit=100)
@@ -109,6 +115,7 @@ def fill(wan, leader, size):
     wan.cluster.wait_same("SELECT count(*) FROM loaded")
 
 
+@pytest.mark.soak
 @every_variant
 @every_transfer_link
 @pytest.mark.parametrize("entry", ["leader", "follower"])
@@ -120,6 +127,7 @@ def test_load_beside_small_requests(wan, link, entry):
     assert wan.cluster.wait_same("SELECT sum(length(a)) FROM loaded") == [[5 * MB]]
 
 
+@pytest.mark.exhaustive
 def test_small_writes_do_not_wait_for_most_of_a_load(wan):
     leader, follower, _ = wan.start(rtt_ms=20, mbit=5)
     writer, waited_bytes = wan.client(leader), []
@@ -135,6 +143,7 @@ def test_small_writes_do_not_wait_for_most_of_a_load(wan):
     assert max(waited_bytes) < 2 * MB
 
 
+@pytest.mark.soak
 @every_variant
 @every_transfer_link
 def test_forwarded_backup_beside_small_requests(wan, link):
@@ -147,6 +156,7 @@ def test_forwarded_backup_beside_small_requests(wan, link):
     assert min(len(backup), wan.net.delivered_bytes(leader, follower) - before) > 5 * MB
 
 
+@pytest.mark.exhaustive
 def test_large_forwarded_write_overtakes_a_forwarded_backup(wan):
     leader, follower, _ = wan.start(rtt_ms=20, mbit=10)
     fill(wan, leader, 8 * MB)
@@ -160,6 +170,7 @@ def test_large_forwarded_write_overtakes_a_forwarded_backup(wan):
     assert delivered < 4 * MB
 
 
+@pytest.mark.soak
 @every_variant
 @every_transfer_link
 def test_join_by_snapshot_beside_small_requests(wan, link):
@@ -175,6 +186,8 @@ def test_join_by_snapshot_beside_small_requests(wan, link):
     assert 5 * MB < wan.net.delivered_bytes(leader, joiner) < 10 * MB
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("2MB-10mbit")
 @pytest.mark.parametrize(("size", "mbit"), [(2 * MB, 10), (15 * MB, 20)], ids=["2MB-10mbit", "15MB-20mbit"])
 def test_owner_keeps_its_lease_while_a_large_file_commits(wan, empty_site, size, mbit):
     leader, *_ = wan.start(rtt_ms=20, mbit=mbit)

@@ -49,6 +49,7 @@ def test_leader_reaches_a_member_at_the_address_from_which_it_called(cluster, re
         cluster.wait_voters(3)  # other connections than Raft's reach it too
 
 
+@pytest.mark.exhaustive
 def test_unreached_member_of_a_healthy_cluster_does_not_advise_recovery(restart_at):
     member, start = restart_at
     member.stop()
@@ -87,6 +88,7 @@ def test_members_that_have_both_moved_find_each_other_through_a_third(cluster, p
     assert cluster.leader() is cluster[2]
 
 
+@pytest.mark.exhaustive
 def test_no_recovery_is_advised_while_a_voter_reports_a_leader(cluster):
     with closing(Network()) as network:
         join = []
@@ -102,6 +104,7 @@ def test_no_recovery_is_advised_while_a_voter_reports_a_leader(cluster):
         assert "peers.json" not in cluster[3].log()
 
 
+@pytest.mark.exhaustive
 def test_no_recovery_is_advised_while_dns_may_be_stale_for_all(cluster, pods):
     cluster.kill()
     for node in cluster.nodes:

@@ -36,6 +36,7 @@ def build(tree):
     return done.returncode, done.stderr
 
 
+@pytest.mark.exhaustive
 def test_a_patch_that_does_not_apply_fails_the_build(tree):
     change(tree / "s/sqlite3.c", "if( nCheck==2 ){", "if( 2==nCheck ){")
     change(tree / "s/sqlite3.c", "multiSelectCollSeq", "multiSelectOrder")
@@ -43,6 +44,7 @@ def test_a_patch_that_does_not_apply_fails_the_build(tree):
     assert status == 1 and "PRAGMA optimize" in said and "multiSelectCollSeq()" in said
 
 
+@pytest.mark.exhaustive
 def test_a_mistake_in_our_additions_fails_the_build(tree):
     change(tree / "core/db/sql/sqlite/views.c", "sqliteViewResetAll(", "sqliteViewResetNone(")
     status, said = build(tree)

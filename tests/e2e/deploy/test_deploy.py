@@ -150,6 +150,7 @@ def test_a_real_node_behind_the_entry_point_ends_on_sigterm(directory):
 
 # --- the image --------------------------------------------------------------------------------------
 
+@pytest.mark.exhaustive
 @pytest.mark.skipif(SANITIZED, reason="other libraries are linked then")
 @pytest.mark.skipif(shutil.which("dpkg-query") is None, reason="not a Debian system")
 def test_the_image_installs_every_library_the_binaries_need():
@@ -202,6 +203,7 @@ def test_the_template_unit_differs_only_in_its_name_and_paths():
     assert differing == {"Description", "EnvironmentFile", "ExecStart", "ReadWritePaths", "StateDirectory", "StateDirectoryMode"}
 
 
+@pytest.mark.exhaustive
 @pytest.mark.skipif(SANITIZED, reason="make install takes the ordinary ones")
 def test_an_installed_unit_starts_what_was_installed(directory):
     # What is built is there: nothing is built here.
@@ -218,8 +220,8 @@ def test_an_installed_unit_starts_what_was_installed(directory):
 def test_no_page_names_the_image_of_another_product():
     for top, _, names in os.walk(DEPLOY):
         for name in names:
-            with open(os.path.join(top, name), encoding="utf-8") as f:
-                assert "rqlite/rqlite" not in f.read(), name
+            with open(os.path.join(top, name), "rb") as f:  # a source archive has SQLite's archive here
+                assert b"rqlite/rqlite" not in f.read(), name
 
 
 def test_the_unit_keeps_what_drop_ins_build_on():

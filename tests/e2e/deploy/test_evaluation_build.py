@@ -24,6 +24,7 @@ def check_refused(node, program):
     assert files(node.data) == before
 
 
+@pytest.mark.exhaustive
 def test_only_an_evaluation_build_is_labelled(node, evaluation):
     for program in (evaluation, RQLITED):
         node.program = program
@@ -35,6 +36,7 @@ def test_only_an_evaluation_build_is_labelled(node, evaluation):
         node.stop()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("kind", ["memory-clean", "memory-killed", "disk-clean", "disk-killed"])
 def test_a_released_directory_is_refused_untouched(node, directory, evaluation, kind):
     unpack(f"{SECOND}-{kind}", directory)

@@ -37,6 +37,8 @@ def objects(request):
     return made(request.param)
 
 
+@pytest.mark.exhaustive
+@pytest.mark.soak("overlays")
 @pytest.mark.parametrize("variants", [["base"], manifests.OVERLAYS, [v for v in VARIANTS if v.startswith("chart")]],
                          ids=["base", "overlays", "chart"])
 def test_they_fit_the_schemas(variants):
@@ -47,6 +49,7 @@ def test_they_fit_the_schemas(variants):
     assert all(len(o["metadata"]["name"]) <= (52 if o["kind"] == "StatefulSet" else 63) for o in each_once)
 
 
+@pytest.mark.exhaustive
 def test_their_flags_are_ours_and_their_names_agree(objects):
     for statefulset in of_kind(objects, "StatefulSet"):
         spec = statefulset["spec"]
@@ -72,6 +75,7 @@ def test_their_flags_are_ours_and_their_names_agree(objects):
                     and s["spec"]["selector"].items() <= labels.items()] == [own]
 
 
+@pytest.mark.exhaustive
 def test_no_stranger_reaches_the_raft_port_and_no_pod_the_api(objects):
     templates = [statefulset["spec"]["template"] for statefulset in of_kind(objects, "StatefulSet")]
     for template in templates:
@@ -82,6 +86,7 @@ def test_no_stranger_reaches_the_raft_port_and_no_pod_the_api(objects):
         assert template["spec"]["securityContext"]["runAsNonRoot"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("variant", VARIANTS)
 def test_labelled_c_clients_reach_the_raft_port_only_where_enabled(variant):
     objects = made(variant)
@@ -92,11 +97,13 @@ def test_labelled_c_clients_reach_the_raft_port_only_where_enabled(variant):
         assert 4002 in [port["port"] for port in named(objects, "Service", statefulset["spec"]["serviceName"])["spec"]["ports"]]
 
 
+@pytest.mark.exhaustive
 def test_the_base_lists_all_its_files():
     assert sorted(o["kind"] + o["metadata"]["name"] for o in manifests.kustomized("base")) == sorted(
         o["kind"] + o["metadata"]["name"] for o in made("base"))
 
 
+@pytest.mark.exhaustive
 def test_the_chart_lets_everybody_probe_beside_what_he_may_do():
     data = named(made("chart-everything"), "Secret", "db-rqlite")["data"]
     users = json.loads(base64.b64decode(data["users.json"]))
@@ -104,12 +111,14 @@ def test_the_chart_lets_everybody_probe_beside_what_he_may_do():
     assert sorted(u["username"] for u in users) == ["*", "_system_metrics", "_system_rqlite", "you"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("args", [[], ["--set", "image.tag=null"]], ids=["default", "null"])
 def test_the_chart_defaults_to_the_image_that_make_builds(args):
     voters, = of_kind(manifests.chart(*args), "StatefulSet")
     assert voters["spec"]["template"]["spec"]["containers"][0]["image"] == "rqlited:latest"
 
 
+@pytest.mark.exhaustive
 def test_more_voters_restart_no_pod():
     few, many = (named(manifests.chart("--set", "replicaCount=%d" % n), "StatefulSet", "db-rqlite") for n in (3, 5))
     assert few["spec"]["template"] == many["spec"]["template"]
@@ -122,6 +131,7 @@ def backup_values(*values):
 WRITE_ONLY = ("autoBackup.enabled=true", "autoBackup.extra.no_read_back=true", "encryption.recipients={age1a}")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("values,words", [
     ("config.tls.node.enabled=true,config.tls.node.secretName=s", "verifyServerName"),
     ("config.backup.autobackup.enabled=true", "there is no config.backup.autobackup"),
@@ -149,6 +159,7 @@ def chart_file(name, values):
     return json.loads(base64.b64decode(named(manifests.chart("--set", values), "Secret", "db-rqlite")["data"][name]))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("values,kind", [
     ("autoBackup.timestamp=true", (True, None)), ("autoBackup.extra.mode=incremental", (False, "incremental")),
     ("autoBackup.timestamp=true,config.backup.autoRestore.extra.timestamp=false", (False, None))])
@@ -157,11 +168,13 @@ def test_the_chart_restores_the_kind_that_it_backs_up(values, kind):
     assert (restore["timestamp"], restore.get("mode")) == kind
 
 
-def test_the_chart_limits_a_restore_only_on_request():
-    assert "timeout" not in chart_file("restore.json", backup_values("autoRestore.enabled=true"))
-    assert chart_file("restore.json", backup_values("autoRestore.enabled=true", "autoRestore.timeout=5m"))["timeout"] == "5m"
+@pytest.mark.exhaustive
+def test_the_chart_keeps_its_released_restore_timeout_unless_it_is_null():
+    assert "timeout" not in chart_file("restore.json", backup_values("autoRestore.enabled=true", "autoRestore.timeout=null"))
+    assert chart_file("restore.json", backup_values("autoRestore.enabled=true"))["timeout"] == "5m"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("source,secret", [("identity=private", "db-rqlite"), ("secretName=keys", "keys")])
 def test_the_chart_gives_the_backup_keys_to_the_voters(source, secret):
     values = ["autoBackup.enabled=true", "autoRestore.enabled=true", "encryption.recipients={age1a,age1b}", "encryption." + source]
@@ -177,16 +190,19 @@ def test_the_chart_gives_the_backup_keys_to_the_voters(source, secret):
     assert json.dumps(objects).count('"secretName": "keys"') == (secret == "keys")  # not on the read replicas
 
 
+@pytest.mark.exhaustive
 def test_the_chart_accepts_one_key_where_that_suffices():
     assert "identity_file" not in chart_file("backup.json", backup_values(*WRITE_ONLY))
     assert "recipients" not in chart_file("restore.json", backup_values("autoRestore.enabled=true", "encryption.secretName=s"))
 
 
+@pytest.mark.exhaustive
 def test_the_component_keeps_more_than_one_backup():
     files, = (m["data"] for m in of_kind(made("backup-s3"), "ConfigMap") if "backup.json" in m["data"])
     assert [json.loads(text)["mode"] for text in files.values()] == ["incremental"] * 2
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("args,fk", [("-on-disk", "-fk=true"), ("-fk=false", "-fk=false")])
 def test_other_flags_leave_foreign_keys_as_they_are_on_all_nodes(args, fk):
     objects = manifests.chart("--set", "extraArgs={%s},readonly.replicaCount=1,readonly.extraArgs={-on-disk}" % args)
@@ -194,6 +210,7 @@ def test_other_flags_leave_foreign_keys_as_they_are_on_all_nodes(args, fk):
             for s in of_kind(objects, "StatefulSet")] == [[fk], [fk]]
 
 
+@pytest.mark.exhaustive
 def test_a_text_that_became_a_number_is_a_text_again_or_refused():
     assert {"username": "7", "password": "123456"} in chart_file("users.json", "config.users[0].username=7,config.users[0].password=123456")
     for values in ("image: {tag: 1.10}", "config: {users: [{username: a, password: 123456}]}", "extraArgs: [-raft-snap, 1000000]",
@@ -203,6 +220,7 @@ def test_a_text_that_became_a_number_is_a_text_again_or_refused():
         assert done.returncode != 0 and "put it in quotes" in done.stderr, done.stderr
 
 
+@pytest.mark.exhaustive
 def test_chart_renders_templates_in_values_and_is_repeatable_with_system_passwords(tmp_path):
     template, path = "{{ .Release.Name }}-x", tmp_path / "values.json"
     path.write_text(json.dumps({

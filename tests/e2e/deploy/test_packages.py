@@ -21,7 +21,7 @@ pytestmark = [pytest.mark.skipif(SANITIZED, reason="the ordinary binaries are pa
 
 def make_deb(out, **env):
     """The packages by their names.  What is built is there: nothing is built here."""
-    if not os.environ.get("PACKAGING"):
+    if not os.environ.get("SOAK"):
         env["DPKG_DEB_COMPRESSOR_TYPE"] = "none"  # in a third of the time
     check("make", "-C", ROOT, "-o", "all", "deb", "PGO=0", "DEB_OUT=%s" % out, umask=0o077, env={**os.environ, **env})
     return {path.name.split("_")[0]: path for path in out.iterdir()}
@@ -53,6 +53,7 @@ def contents(deb):
     return {words[5][1:]: (words[0], words[1]) for words in map(str.split, check("dpkg-deb", "-c", deb).splitlines())}
 
 
+@pytest.mark.exhaustive
 def test_a_compiler_without_gccs_profiles_packs_the_ordinary_server(tmp_path):
     compiler = tmp_path / "cc"
     compiler.write_text('#!/bin/sh\ncase "$*" in *-fprofile-partial-training*) exit "$REJECTS";; esac\n')
@@ -65,6 +66,7 @@ def test_a_compiler_without_gccs_profiles_packs_the_ordinary_server(tmp_path):
 
 # --- what they hold -------------------------------------------------------------------------------
 
+@pytest.mark.exhaustive
 def test_each_package_holds_its_files(debs):
     assert sorted(debs) == PACKAGES
     lib = "/usr/lib/%s/" % check("dpkg-architecture", "-qDEB_HOST_MULTIARCH").strip()
@@ -90,6 +92,7 @@ def test_each_package_holds_its_files(debs):
                             "-rw-r--r--"), path
 
 
+@pytest.mark.exhaustive
 def test_the_packages_name_what_they_need(debs):
     for name, library in (("rqlited", "libnghttp2"), ("rqlite", "libedit"), ("librqlite0", "libprotobuf-c")):
         assert library in field(debs[name], "Depends")
@@ -99,6 +102,7 @@ def test_the_packages_name_what_they_need(debs):
     check("dpkg", "--compare-versions", version, "lt", re.fullmatch(r"rqlite \(>= (.*)\)", field(debs["rqlited"], "Conflicts"))[1])
 
 
+@pytest.mark.exhaustive
 def test_versions_sort_after_those_of_earlier_releases(debs, unpacked):
     for deb in debs.values():
         # Their packages end in the commit's time and hash.
@@ -110,6 +114,7 @@ def test_versions_sort_after_those_of_earlier_releases(debs, unpacked):
     check("pkg-config", "--exists", "librqlite > 1.0.0-dev", env=env)
 
 
+@pytest.mark.exhaustive
 def test_the_packed_server_is_the_one_that_was_built_and_has_its_symbols(debs, unpacked):
     said = check(unpacked / "usr/bin/rqlited", "-version")
     assert said == check(os.path.join(BIN, "rqlited"), "-version")
@@ -118,6 +123,7 @@ def test_the_packed_server_is_the_one_that_was_built_and_has_its_symbols(debs, u
     assert " T main\n" in check("nm", unpacked / ("usr/lib/debug/.build-id/%s/%s.debug" % build.groups()))
 
 
+@pytest.mark.exhaustive
 def test_the_unit_reads_the_defaults_whose_flags_are_ours(unpacked):
     unit = (unpacked / "usr/lib/systemd/system/rqlited.service").read_text()
     assert "\nEnvironmentFile=-/etc/default/rqlited\nExecStart=/usr/bin/rqlited $RQLITED_FLAGS /var/lib/rqlite/data\n" in unit
@@ -143,6 +149,7 @@ def script(unpacked, tmp_path):
     return run
 
 
+@pytest.mark.exhaustive
 def test_installing_starts_nothing_and_an_upgrade_stops_nothing(script, tmp_path):
     made = ["systemd-sysusers rqlite.conf", "systemd-tmpfiles --create rqlite.conf"]
     assert script("postinst", "configure", "") == made
@@ -153,6 +160,7 @@ def test_installing_starts_nothing_and_an_upgrade_stops_nothing(script, tmp_path
     assert done == made + ["systemctl daemon-reload", "systemctl is-active rqlited.service"] and "one node" in advice
 
 
+@pytest.mark.exhaustive
 def test_removing_stops_the_service_and_even_a_purge_keeps_the_data(script, tmp_path):
     assert script("prerm", "remove") == ["systemctl disable rqlited.service"]
     (tmp_path / "run/systemd/system").mkdir(parents=True)
@@ -178,6 +186,7 @@ def complete(unpacked, tmp_path):
     return offered
 
 
+@pytest.mark.exhaustive
 def test_every_flag_that_does_something_is_offered(complete):
     rows = re.findall(r"^\| `(-\S+)` \|(.*)", check(os.path.join(BIN, "rqlited"), "-flags-markdown"), re.M)
     working = sorted(flag for flag, row in rows if not re.search("Legacy:|without effect", row))
@@ -185,6 +194,7 @@ def test_every_flag_that_does_something_is_offered(complete):
     assert complete("rqlite", "--ba") == ["--bail", "--batch"] and complete("rqbench", "-m") == ["-m", "-man"]
 
 
+@pytest.mark.exhaustive
 def test_values_are_offered_by_their_kind(complete):
     assert complete("rqlited", "a") == complete("rqlited", "-fk", "a") == ["a directory"]
     for words in (["rqlited", "-auth", "a"], ["rqlited", "-auth", "="], ["rqlited", "-auth", "=", "a"], ["rqlite", "-f", "a"]):
@@ -197,11 +207,13 @@ def test_values_are_offered_by_their_kind(complete):
         assert choices and all(choice in meaning for choice in choices)
 
 
+@pytest.mark.exhaustive
 def test_restore_has_flags_of_its_own(complete):
     assert complete("rqlited", "res") == ["restore"] and complete("rqlited", "restore", "-u") == ["-until"]
     assert complete("rqlited", "restore", "-from", "a") == ["a directory", "a file"]
 
 
+@pytest.mark.exhaustive
 def test_completion_knows_which_options_of_the_shell_take_a_value(complete):
     page = check(os.path.join(BIN, "rqlite"), "--man").split(".SH OPTIONS")[1].split(".SH")[0].replace("\\-", "-")
     options = re.findall(r"^\\fB.*?(--[a-z-]+)\\fR( \\fI)?", page, re.M)
@@ -212,11 +224,13 @@ def test_completion_knows_which_options_of_the_shell_take_a_value(complete):
 
 # --- on a new system --------------------------------------------------------------------------------
 
+@pytest.mark.soak(too_long_for_ci=True)
 @new_debian.needs("lintian")
 def test_lintian_finds_no_error(debs):
     check("lintian", "--fail-on", "error", *debs.values())
 
 
+@pytest.mark.soak(too_long_for_ci=True)
 @new_debian.needs()
 def test_the_same_files_give_the_same_packages(debs, tmp_path):
     for name, again in make_deb(tmp_path).items():
@@ -297,6 +311,7 @@ def root(tmp_path):
     check("rm", "-rf", "--one-file-system", tmp_path / "root")
 
 
+@pytest.mark.soak(too_long_for_ci=True)
 @new_debian.needs("mmdebstrap")
 def test_the_packages_bring_all_they_need_to_a_system_without_systemd(debs, root, tmp_path_factory):
     bring(debs, new_system(tmp_path_factory, root), "debs")
@@ -312,6 +327,7 @@ def test_the_packages_bring_all_they_need_to_a_system_without_systemd(debs, root
     assert run("find /etc /usr /var/lib -name '*rqlite*'") == ""
 
 
+@pytest.mark.soak(too_long_for_ci=True)
 @new_debian.needs("mmdebstrap", "systemd-nspawn")
 def test_the_service_is_installed_started_upgraded_and_removed(debs, root, tmp_path, tmp_path_factory):
     bring(debs, new_system(tmp_path_factory, root, "systemd", "procps"), "old")
@@ -364,6 +380,7 @@ def test_the_service_is_installed_started_upgraded_and_removed(debs, root, tmp_p
         assert "kept" in ask("SELECT * FROM t")
 
 
+@pytest.mark.soak(too_long_for_ci=True)
 @new_debian.needs("mmdebstrap", "systemd-nspawn")
 def test_instances_of_the_template_unit_are_separate_databases(debs, root, tmp_path_factory):
     bring(debs, new_system(tmp_path_factory, root, "systemd", "procps"), "debs")

@@ -54,6 +54,7 @@ def test_it_needs_only_glibc_and_the_applications_sqlite(bundle):
     assert needed(bundle / "lib/rqlite-run/preload.so.0") == {"libc.so.6", "libsqlite3-system.so"}
 
 
+@pytest.mark.exhaustive
 def test_the_example_runs_in_an_empty_image_with_tls_credentials_and_a_host_name(bundle, counter, node, empty_site, tmp_path):
     pod = next(yaml.safe_load_all((EXAMPLE / "application.yaml").read_text()))["spec"]["template"]["spec"]
     (init,), (app,) = pod["initContainers"], pod["containers"]
@@ -85,6 +86,7 @@ def test_the_example_runs_in_an_empty_image_with_tls_credentials_and_a_host_name
     assert "needs glibc" in in_root(root, *forwarding, *app["args"], env=env).stderr
 
 
+@pytest.mark.exhaustive
 def test_the_examples_service_reaches_only_a_pod_whose_program_listens():
     deployment, service = manifests.kustomized("application")[::-1]
     pod = deployment["spec"]["template"]
@@ -115,6 +117,7 @@ def own_sqlite(tmp_path):
     return path.parent
 
 
+@pytest.mark.exhaustive
 def test_forwarding_uses_the_sqlite_that_the_application_would_load(bundle, forward, counter, own_sqlite, node, tmp_path):
     (bundle / "lib/rqlite-run/libsqlite3-system.so").unlink()
     assert forward(counter(tmp_path / "counter", "-lsqlite3", f"-Wl,-rpath,{own_sqlite}")).stdout == "0\n1\n"

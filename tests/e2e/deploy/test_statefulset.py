@@ -1,6 +1,6 @@
 """The life of the StatefulSets of deploy/, under load: no acknowledged write is lost.  With -s the longest gaps are told.
 
-`make test-exhaustive` plays the base and an upgrade, in haste.  `make soak` plays all, in real time: KUBE_PACE=1.
+`make test-exhaustive` plays the base and an upgrade, in haste.  `make test-soak` plays all, in real time: KUBE_PACE=1.
 """
 import itertools
 import json
@@ -13,8 +13,6 @@ import manifests
 from certificates import Authority
 from conftest import PATIENCE, RQLITED, wait_until
 from kube import DOMAIN, Pod, Writer, play, secret, sh
-
-long_form = pytest.mark.only_with("KUBE_PACE")
 
 
 def wait_members(kube, voters, others=0):
@@ -44,6 +42,7 @@ def scale_down(kube, statefulset, replicas):
     wait_members(kube, replicas)
 
 
+@pytest.mark.exhaustive
 def test_the_life_of_the_base(directory):
     objects = manifests.base()
 
@@ -74,6 +73,7 @@ def test_the_life_of_the_base(directory):
     play(directory, story)
 
 
+@pytest.mark.exhaustive
 def test_a_name_is_followed_while_its_old_address_is_silent(directory):
     objects = manifests.base()
     manifests.named(objects, "StatefulSet", "rqlite")["spec"]["template"]["spec"]["containers"][0]["args"] += [
@@ -91,7 +91,7 @@ def test_a_name_is_followed_while_its_old_address_is_silent(directory):
     play(directory, story)
 
 
-@long_form
+@pytest.mark.soak(too_long_for_ci=True)
 @pytest.mark.parametrize("order", list(itertools.permutations(range(3)))[::2])
 def test_pods_start_in_any_order_and_come_back_from_anything(directory, order):
     objects = manifests.base()
@@ -120,7 +120,7 @@ def test_pods_start_in_any_order_and_come_back_from_anything(directory, order):
     play(directory, story)
 
 
-@long_form
+@pytest.mark.soak(too_long_for_ci=True)
 def test_five_nodes_that_start_at_once_are_one_cluster(directory):
     objects = manifests.kustomized("overlays/five-nodes")
 
@@ -134,7 +134,7 @@ def test_five_nodes_that_start_at_once_are_one_cluster(directory):
     play(directory, story)
 
 
-@long_form
+@pytest.mark.soak(too_long_for_ci=True)
 def test_one_node_grows_by_applying_the_base(directory):
     one, three = manifests.kustomized("overlays/one-node"), manifests.base()
 
@@ -155,6 +155,7 @@ def state_machine_version(node, program):
     return node.start().get("/status").json["store"]["rules"]["newest"]
 
 
+@pytest.mark.exhaustive
 def test_a_rolling_upgrade_and_back(previous_release, make_node, directory):
     new, old = manifests.base(), manifests.base()
     container = manifests.named(old, "StatefulSet", "rqlite")["spec"]["template"]["spec"]["containers"][0]
@@ -203,7 +204,7 @@ def live_with_replicas(kube, objects, service, voters, replicas):
     wait_members(kube, 3)
 
 
-@long_form
+@pytest.mark.soak(too_long_for_ci=True)
 def test_all_components_together(directory):
     ca, cert, key = certificates(directory)
     with open(os.path.join(manifests.KUBERNETES, "components", "tls-users", "kustomization.yaml"), encoding="utf-8") as f:
@@ -215,7 +216,7 @@ def test_all_components_together(directory):
     play(directory, lambda kube: live_with_replicas(kube, objects, "rqlite-svc", "rqlite", "rqlite-readonly"))
 
 
-@long_form
+@pytest.mark.soak(too_long_for_ci=True)
 def test_the_chart_with_all_switched_on(directory):
     ca, cert, key = certificates(directory)
     objects = manifests.chart("-f", manifests.EVERYTHING, "--set-json", "config.tls.node.ca=" + json.dumps(ca))
@@ -233,7 +234,7 @@ def lose_two_volumes(kube, statefulset):
     wait_until(lambda: all(getattr(p.said, "status", 0) == 503 for p in kube.pods.values()), "pods without a majority")
 
 
-@long_form
+@pytest.mark.soak(too_long_for_ci=True)
 def test_the_chart_grows_and_recovers_from_a_lost_majority(directory):
     one, three = manifests.chart(), manifests.chart("--set", "replicaCount=3")
     mistaken, recovering = (manifests.chart("--set", "replicaCount=3,useStaticPeers=" + v) for v in ("true", "{2}"))
@@ -265,7 +266,7 @@ def test_the_chart_grows_and_recovers_from_a_lost_majority(directory):
     play(directory, story)
 
 
-@long_form
+@pytest.mark.soak(too_long_for_ci=True)
 def test_the_base_recovers_from_a_lost_majority(directory):
     objects = manifests.base()
 

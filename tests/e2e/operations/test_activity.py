@@ -134,6 +134,7 @@ def test_cancelling_a_transaction_stops_its_read(db):
     assert (cancel(db, transaction), error(), c.info["autocommit"]) == (202, CANCELLED, True)
 
 
+@pytest.mark.exhaustive
 def test_cancelled_transaction_is_remembered_on_a_busy_node(db):
     c = Connection(db)
     c.run("BEGIN", "INSERT INTO t VALUES(1)")
@@ -144,6 +145,7 @@ def test_cancelled_transaction_is_remembered_on_a_busy_node(db):
     assert c.error("COMMIT").startswith("transaction cancelled")
 
 
+@pytest.mark.exhaustive
 def test_long_write_of_every_front_end_is_cancelled(cluster):
     leader, follower = cluster.start(2, *CALM).leader(), cluster.follower()
     leader.execute("CREATE TABLE t(a)")
@@ -157,6 +159,7 @@ def test_long_write_of_every_front_end_is_cancelled(cluster):
     assert cluster.wait_same("SELECT a FROM t") == [[2]]
 
 
+@pytest.mark.exhaustive
 def test_requests_behind_a_long_write_are_cancelled(db):
     long_write = background(db.post, "/db/execute", [[ENDLESS_WRITE + " WHERE ?", 7]])
     wait_until(lambda: wait_listed(db)["elapsed"] > 1.5, "the leader to stop proposing")
@@ -188,6 +191,7 @@ def login(user):
     return {"headers": {"Authorization": basic(f"{user}:pw")}}
 
 
+@pytest.mark.exhaustive
 def test_every_node_shows_and_cancels_what_the_user_may(make_node, tmp_path):
     users = {"root": "all", "ann": "query", "bob": "query", "viewer": "status", "operator": "leader-ops", "other": "backup"}
     (tmp_path / "users").write_text(json.dumps([{"username": u, "password": "pw", "perms": [p]} for u, p in users.items()]))
@@ -240,6 +244,7 @@ def test_cancelled_read_waits_for_the_leader_to_end_it(cluster):
     cancelled()
 
 
+@pytest.mark.soak
 def test_older_leader_is_reported(cluster):
     old = add(cluster, released_binary(THIRD), *CALM)
     new = add(cluster, RQLITED, *CALM, via=old)

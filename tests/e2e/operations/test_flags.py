@@ -3,7 +3,7 @@ import os
 import re
 import subprocess
 
-from conftest import RQLITED, free_ports, run
+from conftest import NAMES_A_TIMEOUT, RQLITED, free_ports, run
 
 LOG = r"\[rqlited\] \d{4}/\d\d/\d\d \d\d:\d\d:\d\d "
 
@@ -130,8 +130,22 @@ def test_flags_without_effect_are_logged(node):
     assert not os.path.exists("f")
 
 
-def test_defaults_given_explicitly_change_nothing(node):
-    node.start("-join=", "-auto-optimize-int=24h", "-bootstrap-expect", "0", "-disco-mode=")
+def test_defaults_given_explicitly_change_nothing(make_node):
+    def settings(*flags):
+        """What a new node reports about its configuration, and the kinds of lines that it logs at startup."""
+        node = make_node().start(*flags)
+        node.wait_log("visit the rqlite console")
+        status = node.get("/status").json
+        store = status["store"]
+        log = {re.sub(r"\d+", "", line) for line in node.log().splitlines() if not re.search("launch command|has no effect|Leader", line)}
+        return (sorted(status), status["http"]["queue"], store["db_conf"], store["raft"]["config"], store["raft"]["voter"], store["reap_timeout"],
+                store["apply_timeout"], store["sqlite3"]["conn_pool_stats"]["ro"]["max_open_connections"], log)
+
+    # The fixture chooses the addresses and the timeouts of elections.
+    stated = dict(re.findall(r'^  (-\S+).*\n.*\(default "?([^")]*)"?\)$', "".join(run("-h")[1:]), re.MULTILINE))
+    defaults = [f"{flag}={value}" for flag, value in stated.items() if not flag.endswith("-addr") and not NAMES_A_TIMEOUT.match(flag)]
+    assert "-auto-optimize-int=24h0m0s" in defaults and len(defaults) > 20
+    assert settings("-join=", "-bootstrap-expect", "0", "-disco-mode=", *defaults) == settings()
 
 
 def test_legacy_routes_can_be_switched_off(node):

@@ -6,6 +6,7 @@ import subprocess
 import sys
 import time
 
+import pytest
 import toolbox
 from conftest import ROOT, wait_until
 from test_healing import begin, tamper, wait_healed, write  # noqa: F401 (tamper is a fixture)
@@ -81,6 +82,7 @@ def silent(but=()):
     return 'absent(ALERTS{alertname!~"%s"})' % "|".join(but)
 
 
+@pytest.mark.exhaustive
 def test_the_rules_are_sound_and_each_is_explained():
     status, said = promtool("check", "rules", ALERTS)
     assert status == 0, said
@@ -96,6 +98,7 @@ def backup_flags(directory, interval):
     return ["-auto-backup", path]
 
 
+@pytest.mark.exhaustive
 def test_a_cluster_that_is_well_fills_each_panel_and_fires_nothing_until_it_loses_nodes(cluster, directory):
     promtool("--version")
     calm = ["-raft-heartbeat-timeout", "5s", "-raft-election-timeout", "5s", "-raft-leader-lease-timeout", "5s"]
@@ -103,6 +106,7 @@ def test_a_cluster_that_is_well_fills_each_panel_and_fires_nothing_until_it_lose
     leader = cluster.leader()
     leader.execute("CREATE TABLE t (a)")
     wait_until(lambda: Page(leader.get("/metrics").text).get("rqlite_backups_total"), "a backup", pause=0.05)
+    wait_until(lambda: all("rqlite_cluster_spare_voters 1" in n.get("/metrics").text for n in cluster.nodes), "a spare voter")
     before = scrape(cluster.nodes)
     leader.execute("INSERT INTO t VALUES (1)")
     cluster.wait_same("SELECT * FROM t")
@@ -113,13 +117,14 @@ def test_a_cluster_that_is_well_fills_each_panel_and_fires_nothing_until_it_lose
     page = leader.get("/metrics").text
     status, said = promtool("check", "metrics", text=page)  # those of /debug/vars have the reference's names
     assert status in (0, 3) and not [line for line in said.splitlines() if not line.startswith("rqlite_vars_")], said
-    known = {name for name, _ in Page(page).samples} | set(re.findall(r'"(rqlite_restore_\w+)"', read("gateway", "rqlite", "metrics.c")))
+    known = {name for name, _ in Page(page).samples} | set(re.findall(r'"(rqlite_(?:restore|tls|cluster_certificate)_\w+)"', read("gateway", "rqlite", "metrics.c")))
     assert names_in(read(ALERTS)) - known == set()
 
     cluster.follower().stop()
     wait_until(lambda: Page(cluster.leader().get("/metrics").text).total("rqlite_raft_peer_connected") == 1, "a member that is missed")
-    one_down = scrape(cluster.nodes)
-    holds(directory, series(one_down, one_down), *firing("NodeDown", "MemberUnreachable"), silent(but=["NodeDown", "MemberUnreachable"]))
+    wait_until(lambda: Page(cluster.leader().get("/metrics").text).get("rqlite_cluster_spare_voters") == 0, "no spare voter")
+    one_down, missed = scrape(cluster.nodes), ["NodeDown", "MemberUnreachable", "NoSpareVoter"]
+    holds(directory, series(one_down, one_down), *firing(*missed), silent(but=missed))
 
     last = cluster.follower()
     cluster.leader().kill()
@@ -136,6 +141,7 @@ def answers(node):
         return False
 
 
+@pytest.mark.exhaustive
 def test_a_replica_that_differed_is_told_of(cluster, directory, tamper):  # noqa: F811
     promtool("--version")
     begin(cluster, flags=tamper.flags)
@@ -150,13 +156,16 @@ def test_a_replica_that_differed_is_told_of(cluster, directory, tamper):  # noqa
           *(t if "other data than the majority" in n.log() else "absent(%s)" % t for t, n in zip(told, cluster.nodes)))
 
 
+@pytest.mark.exhaustive
 def test_each_other_rule_fires_at_what_it_is_for(directory):
     """Made-up figures, for what takes a broken machine."""
     def row(name, values, labels=""):
         return {"series": '%s{job="rqlite",instance="1"%s}' % (name, labels), "values": "%sx%d" % (values, MINUTES)}
     execute = ',endpoint="/db/execute"'
     rows = [row("rqlite_" + n, "1+0") for n in ("replica_split", "replica_healing", "backup_consecutive_failures", "restore_failed",
-                                                "store_full", "disk_damaged_places_total", "raft_pending_entries")]
+                                                "store_full", "disk_damaged_places_total", "raft_pending_entries", "cluster_split",
+                                                "cluster_wrong_clocks", "cluster_certificate_remaining_seconds",
+                                                "tls_certificate_expiry_timestamp_seconds")]
     rows += [row("rqlite_" + n, "0+1") for n in ("raft_leader_changes_total", "raft_skipped_entries", "snapshots_failed_total")]
     rows += [row("rqlite_raft_state", "1+0", ',state="Leader",copy="%d"' % i) for i in range(2)]
     rows += [row("rqlite_raft_peer_lag_entries", "9000+0", ',peer="2"'), row("rqlite_raft_peer_connected", "1+0", ',peer="2"'),
@@ -169,9 +178,10 @@ def test_each_other_rule_fires_at_what_it_is_for(directory):
     holds(directory, rows, *firing(
         "SeveralLeaders", "LeaderChangesOften", "MemberLags", "AppliesLate", "ReplicasDiffer", "HealingTakesLong", "EntrySkipped",
         "BackupFails", "RestoreFailed", "Full", "DiskFills", "DatabaseOutgrowsItsRoom", "DiskDamaged", "DiskSlow", "SnapshotsFail",
-        "SlowQueries", "RequestsFail"))
+        "SlowQueries", "RequestsFail", "ClusterSplit", "ClockWrong", "CertificateExpiresSoon", "CertificateExpires"))
 
 
+@pytest.mark.exhaustive
 def test_a_cluster_whose_targets_vanish_is_missed(directory):
     def up(job, values):
         return {"series": 'up{job="%s",instance="1"}' % job, "values": values}
@@ -185,6 +195,7 @@ def test_no_backup_at_all_is_not_green():
     assert panel["fieldConfig"]["defaults"]["thresholds"]["steps"][0] == {"color": "red", "value": None}  # that of no value
 
 
+@pytest.mark.exhaustive
 def test_restarts_do_not_hide_that_rare_backups_are_missed(directory):
     """One in three days is wanted, none is taken, and the node is restarted every other day."""
     def row(name, values):

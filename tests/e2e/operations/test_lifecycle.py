@@ -546,6 +546,7 @@ def start_query(node, sql):
     return thread, box
 
 
+@pytest.mark.exhaustive
 def test_a_request_in_flight_is_answered_before_the_end(node):
     node.start()
     thread, box = start_query(node, slow_query(2_000_000))
@@ -554,6 +555,7 @@ def test_a_request_in_flight_is_answered_before_the_end(node):
     assert box[0].results == [{"columns": ["count(*)"], "types": ["integer"], "values": [[2000000]]}]
 
 
+@pytest.mark.exhaustive
 def test_new_connections_are_refused_while_stopping(node):
     node.start()
     thread, _ = start_query(node, slow_query(20_000_000))
@@ -572,6 +574,7 @@ def test_new_connections_are_refused_while_stopping(node):
     thread.join()
 
 
+@pytest.mark.exhaustive
 def test_an_endless_request_is_cut_off(node):
     node.start()
     thread, _ = start_query(node, ENDLESS)
@@ -579,6 +582,7 @@ def test_an_endless_request_is_cut_off(node):
     thread.join()
 
 
+@pytest.mark.exhaustive
 def test_a_second_signal_ends_at_once(node):
     node.start()
     thread, _ = start_query(node, ENDLESS)

@@ -40,16 +40,18 @@ def make_workspace(path, node):
             "RQLITE_HOST": f"localhost:{node.http}", "no_proxy": "*"}
 
 
+@pytest.mark.quick
+@pytest.mark.exhaustive("docs/guides/vector-search.md")
 @pytest.mark.parametrize("page", PAGES)
 def test_the_examples_succeed_and_print_what_the_page_shows(page, node, tmp_path):
     commands, expected = zip(*EXAMPLE.findall(TEXTS[page]), strict=True)
-    ports = dict(zip(range(4001, 4007), [node.http, node.raft, *free_ports(4)], strict=True))
+    ports = dict(zip([*range(4001, 4007), 4080], [node.http, node.raft, *free_ports(5)], strict=True))
     script = f"echo '{SEPARATOR}'\n".join(map(textwrap.dedent, commands))
-    script = re.sub(r"\b400[1-6]\b", lambda m: str(ports[int(m[0])]), script)
+    script = re.sub(r"\b40(0[1-6]|80)\b", lambda m: str(ports[int(m[0])]), script)
     endless = "# Ctrl-C" in commands[-1]
     if endless:
         expected = (*expected[:-1], f"...{expected[-1]}...")
-    if "--pages" in script and pages_hosts.missing_support():
+    if re.search("--pages|--dir", script) and pages_hosts.missing_support():
         pytest.skip(pages_hosts.missing_support())
     if "vec/sqlite_vec" in script:
         environment = Path(toolbox.python_with("sqlite-vec", "sqlite-vec==0.1.9")).parents[1]

@@ -11,7 +11,7 @@ import pytest
 
 import toolbox
 from certificates import Authority
-from conftest import E2E, IN_SOAK, PATIENCE, die_with_us, free_ports, read_all, run, wait_until
+from conftest import E2E, PATIENCE, die_with_us, free_ports, read_all, run, wait_until
 
 FAILED = "error exporting metrics: "
 OFTEN, NEVER = ("-otlp-interval", "50ms"), ("-otlp-interval", "1h")
@@ -89,6 +89,7 @@ def failures(node):
 # --- what is sent --------------------------------------------------------------------------------
 
 
+@pytest.mark.exhaustive
 def test_the_last_push_has_every_number_of_debug_vars(node, collector):
     before = time.time_ns()
     node.start(*collector.at("clear"), "-otlp-insecure", *NEVER)
@@ -135,6 +136,7 @@ def test_the_last_push_has_every_number_of_debug_vars(node, collector):
     assert {name: push.form(name) for name in forms} == forms
 
 
+@pytest.mark.exhaustive
 def test_pushes_come_in_each_interval_and_count_from_the_start(node, collector):
     flag, address = collector.at("clear")
     node.start(flag, address, "-otlp-insecure", *OFTEN)
@@ -154,6 +156,7 @@ def test_without_an_endpoint_there_is_nothing_of_it(node):
     assert "otlp-metrics" not in node.stop().log()
 
 
+@pytest.mark.exhaustive
 def test_the_resource_names_the_node_and_has_what_the_environment_adds(node, collector):
     node.start(*collector.at("clear", host=""), "-otlp-insecure", *OFTEN, env=with_attributes(
         "region=us, team = a%2Cb%3d%C3%A4+ ,region=eu,,alone,=x,empty=,sum=1=1,odd=%zz%00%4,latin=%E4,service.name=other"))
@@ -167,6 +170,7 @@ def test_the_resource_names_the_node_and_has_what_the_environment_adds(node, col
 # --- TLS -----------------------------------------------------------------------------------------
 
 
+@pytest.mark.exhaustive
 def test_a_collector_is_trusted_by_its_ca_or_unseen(node, collector):
     for n, flags in enumerate([("-otlp-ca-cert", collector.ca.cert), ("-otlp-no-verify",)], 1):
         node.start(*collector.at("tls"), *NEVER, *flags).wait_log("reporting metrics")
@@ -176,6 +180,7 @@ def test_a_collector_is_trusted_by_its_ca_or_unseen(node, collector):
         assert len(collector.pushes(node)) == n
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("case", ["system's CAs", "another CA", "another name", "no certificate", "clear text there",
                                   "clear text here"])
 def test_nothing_is_sent_where_tls_does_not_fit(node, collector, directory, case):
@@ -192,6 +197,7 @@ def test_nothing_is_sent_where_tls_does_not_fit(node, collector, directory, case
     assert not collector.pushes(node)
 
 
+@pytest.mark.exhaustive
 def test_the_node_shows_its_certificate_as_it_is_now(node, collector):
     pair = collector.ca.issue("first")
     node.start(*collector.at("mutual"), "-otlp-ca-cert", collector.ca.cert, "-otlp-cert", pair.cert, "-otlp-key", pair.key,
@@ -213,6 +219,7 @@ def test_files_that_are_of_no_use_end_the_start(directory):
 # --- collectors that fail ------------------------------------------------------------------------
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("answer, said", [
     ("refusal", "rpc error: code = ResourceExhausted desc = 100% voll, überall"),
     ("late refusal", "rpc error: code = Unavailable desc = not now"),
@@ -311,6 +318,7 @@ def test_whatever_a_collector_answers_is_one_line_of_the_log(node, listener):
         node.execute("CREATE TABLE t(x)")
 
 
+@pytest.mark.exhaustive
 def test_a_collector_that_hangs_holds_up_the_shutdown_for_one_push_and_nothing_else(node, listener):
     with take_request(listener):
         node.execute("CREATE TABLE t(x)")
@@ -325,7 +333,7 @@ def test_a_collector_that_hangs_holds_up_the_shutdown_for_one_push_and_nothing_e
     assert FAILED in after and "canceled" not in after and "rqlite server stopped" in after, after
 
 
-@IN_SOAK
+@pytest.mark.soak
 def test_a_push_that_hangs_is_given_up_for_the_next(node, listener):
     with take_request(listener), take_request(listener):
         assert "timed out" in failures(node)[0]

@@ -48,6 +48,7 @@ def test_files_are_replicated_without_a_barrier_even_if_they_stay_open(wiki):
     wait_until(lambda: stored(wiki)["index"][:2] == b"ab", "a second write to the same page")
 
 
+@pytest.mark.exhaustive
 def test_a_large_open_file_is_sent_in_steps_and_not_again_when_it_is_closed(wiki, node):
     host = create(wiki).start()
     worker = host.connect()
@@ -58,6 +59,7 @@ def test_a_large_open_file_is_sent_in_steps_and_not_again_when_it_is_closed(wiki
     assert node.one(ROWS_SENT) - before < 10
 
 
+@pytest.mark.exhaustive
 def test_a_commit_warns_while_it_waits_for_a_large_file(wiki):
     host = create(wiki)
     with contextlib.closing(Gate(wiki.nodes)) as gate:
@@ -102,6 +104,7 @@ def test_a_crash_during_a_restore_leaves_the_old_state(wiki):
     assert stored(wiki) == {"key": b"old\n", "app.db": []}
 
 
+@pytest.mark.exhaustive
 def test_a_removed_database_is_published_once_the_directory_is_quiet(wiki):
     shell(create(wiki).start(flags=["--lease", "4s"]).connect(), "rm app.db")
     wait_until(lambda: stored(wiki) == {}, "the removal")
@@ -150,6 +153,7 @@ def test_an_outside_removal_of_a_database_is_not_replicated(wiki, script):
     assert listing(host / "data") == before and "a process outside rqlite-run has removed" in host.log()
 
 
+@pytest.mark.exhaustive
 def test_other_outside_changes_are_replicated(wiki):
     host = create(wiki, "mkdir a; echo x > a/f; echo y > g; echo z > h").start(flags=["--lease", "4s"])
     worker = host.connect()
@@ -203,6 +207,7 @@ def test_files_that_only_look_like_sqlites_are_plain_files(wiki):
     assert stored(wiki) == listing(host / "data") and stored(wiki)["a-journal"] == b"Not sqlite!" + bytes(9)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.skipif(not shutil.which("sqlcipher"), reason="needs sqlcipher")
 def test_an_encrypted_database_is_recognised_by_its_wal(wiki, node):
     key = f"PRAGMA key=\"x'{'ab' * 32}'\""
@@ -378,11 +383,17 @@ def test_a_standby_deletes_only_what_the_cluster_had(wiki):
     assert listing(first / "data-rqlite/set-aside-1") == {"d": {}, "d/new": b"mine\n", "kept": b"edited\n", "link": "nowhere"}
 
 
-@pytest.mark.parametrize("rule, case", zip(RULES_OF_CASES, [
-    test_a_crash_during_a_restore_leaves_the_old_state, lambda wiki: test_an_outside_removal_of_a_database_is_not_replicated(wiki, "rm data/app.db"),
-    test_a_database_that_is_written_outside_is_never_published_torn, test_a_standby_deletes_only_what_the_cluster_had], strict=True), ids=RULES_OF_CASES)
-def test_a_mistake_in_a_rule_is_caught(wiki, rule, case):
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("rule", RULES_OF_CASES)
+def test_a_mistake_in_a_rule_is_caught(wiki, rule):
+    case, arguments, assertion = {
+        "restore": (test_a_crash_during_a_restore_leaves_the_old_state, [], 'assert stored(wiki) == {"key": b"old'),
+        "outside-removal": (test_an_outside_removal_of_a_database_is_not_replicated, ["rm data/app.db"], "assert stored(wiki) == before"),
+        "database-in-use": (test_a_database_that_is_written_outside_is_never_published_torn, [], '["new.db"] in (None, [1])'),
+        "set-aside": (test_a_standby_deletes_only_what_the_cluster_had, [], 'done.stderr.count("warning: moved") == 3'),
+    }[rule]
     wiki.use_mistake(rule)
     with pytest.raises(AssertionError) as caught:
-        case(wiki)
-    assert "waited" not in str(caught.value)
+        case(wiki, *arguments)
+    failed = caught.traceback[-1]
+    assert failed.name == case.__name__ and assertion in str(failed.statement), caught.value

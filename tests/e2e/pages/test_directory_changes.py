@@ -67,12 +67,14 @@ def test_a_barrier_has_the_files_content(wiki, name):
     assert run_and_crash(create(wiki), CHANGES[name])["f"][:1] == b"2"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("mode", ["ab", "wb", "a+b"])
 def test_a_commit_includes_what_was_appended_to_an_open_file(wiki, mode):
     script = f'f = open("f", "{mode}", 0)\nfor i in range(10): f.write(bytes([i]) * 100000); commit()'
     assert run_and_crash(create(wiki), script)["f"] == b"".join(bytes([i]) * 100000 for i in range(10))
 
 
+@pytest.mark.exhaustive
 def test_another_process_edits_a_log_that_the_program_has_open(wiki):
     host = create(wiki).start()
     worker = host.connect()
@@ -82,6 +84,7 @@ def test_another_process_edits_a_log_that_the_program_has_open(wiki):
     assert stored_on_return(host, worker, "f.write(b'x'), os.fsync(f.fileno())")["log"][:1] == b"2"
 
 
+@pytest.mark.exhaustive
 def test_a_database_stays_protected_after_its_removal_was_refused(wiki):
     host = create(wiki, "cp app.db other.db").start()
     shell(host.connect(), "chmod 555 .; ! rm -f other.db 2>/dev/null; chmod 755 .; sync .")
@@ -90,6 +93,7 @@ def test_a_database_stays_protected_after_its_removal_was_refused(wiki):
     assert "other.db" in stored(wiki)
 
 
+@pytest.mark.exhaustive
 def test_signals_and_leases_fail_no_truncation_and_no_open(wiki):
     run_and_crash(create(wiki), """import signal, threading
 put("f", bytes(1 << 20)); commit(); fd = os.open("f", os.O_WRONLY)
@@ -101,6 +105,7 @@ signal.signal(signal.SIGALRM, lambda *_: None); signal.setitimer(signal.ITIMER_R
 assert not any(libc.ftruncate(fd, ctypes.c_long(1 << 20)) for _ in range(20000))""")
 
 
+@pytest.mark.exhaustive
 def test_a_large_mapped_file_follows_without_a_barrier(wiki):
     script = 'put("f", bytes(1 << 20)); f = open("f", "r+b"); m = mmap.mmap(f.fileno(), 0); m[:1] = b"1"\n' \
              'open("f", "r+b").close(); commit(); m[:1] = b"2"; time.sleep(99)'
@@ -108,12 +113,14 @@ def test_a_large_mapped_file_follows_without_a_barrier(wiki):
     wait_until(lambda: stored(wiki).get("f", b"")[:1] == b"2", "the store")
 
 
+@pytest.mark.exhaustive
 def test_a_file_and_a_directory_are_exchanged(wiki):
     script = """put("x", b""); os.mkdir("d"); commit()
 put("f", b"2"); assert libc.renameat2(-100, b"x", -100, b"d", 2) == 0; os.rename("f", "x/f"); commit()"""
     assert run_and_crash(create(wiki), script) == {"app.db": [1, 1], "d": b"", "x": {}, "x/f": b"2"}
 
 
+@pytest.mark.exhaustive
 def test_all_names_of_a_file_get_its_mode_and_time(wiki):
     run_and_crash(create(wiki), """put("f", b"1"); put("h", b""); commit(); os.link("f", "g"); os.chmod("g", 0o600)
 libc.utimensat(-100, b"h", (ctypes.c_long * 4)(0, (1 << 30) - 2, 1234, 0), 0); commit()""")
@@ -121,12 +128,14 @@ libc.utimensat(-100, b"h", (ctypes.c_long * 4)(0, (1 << 30) - 2, 1234, 0), 0); c
     assert ((out / "f").stat().st_mode & 0o777, (out / "h").stat().st_mtime) == (0o600, 1234)
 
 
+@pytest.mark.exhaustive
 def test_a_file_with_a_journals_name_beside_an_empty_file_is_replicated(wiki):
     script = """put("notes", b""); put("notes-journal", b"1"); commit()
 fd = os.open("notes-journal", os.O_RDWR); os.pwrite(fd, b"2", 1); os.fsync(fd); os.close(fd); commit()"""
     assert run_and_crash(create(wiki), script)["notes-journal"] == b"12"
 
 
+@pytest.mark.exhaustive
 def test_removing_a_database_does_not_suspend_replication_for_good(wiki):
     script = """sqlite3.connect("old.db").executescript("CREATE TABLE t(v)").connection.close(); commit(); os.unlink("old.db")
 for i in range(9999): put("f%d" % i, b"x"); time.sleep(.2)"""
@@ -136,6 +145,7 @@ for i in range(9999): put("f%d" % i, b"x"); time.sleep(.2)"""
 
 # --- costs and warnings ---
 
+@pytest.mark.exhaustive
 def test_a_synced_log_costs_what_it_gains_and_holes_are_not_read(wiki):
     host = create(wiki)
     found = run_and_crash(host, f"""log = open("log", "ab", 0); log.write(os.urandom({16 * MB})); os.fsync(log.fileno())
@@ -146,12 +156,22 @@ put("cost", b"%d" % (bytes_read() - before)); commit()""")
     assert host.log().count("again and again") == 1 and "data/journal is read" in host.log()
 
 
+@pytest.mark.exhaustive
 def test_a_log_without_o_append_gets_a_warning_that_names_the_remedies(wiki):
     host = create(wiki)
     run_and_crash(host, f'f = open("log", "wb", 0); f.write(os.urandom({4 * MB}))\nfor _ in range(40): f.write(b"x"); os.fsync(f.fileno())')
     assert all(host.log().count(text) == 1 for text in ("data/log is read", "O_APPEND", "--exclude"))
 
 
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("step", ["os.fsync(f.fileno())", 'f.close(); commit(); f = open("log", "a+b", 0)'], ids=["synced", "reopened"])
+def test_a_log_that_is_also_open_for_reading_gets_a_warning_that_names_the_mode(wiki, step):
+    host = create(wiki, f"head -c {8 * MB} /dev/urandom > log")
+    run_and_crash(host, f'f = open("log", "a+b", 0)\nfor _ in range(40): f.write(b"x"); {step}')
+    assert all(host.log().count(text) == 1 for text in ("data/log is read", 'not "a+"', "--exclude"))
+
+
+@pytest.mark.exhaustive
 def test_a_log_that_the_program_inherits_becomes_cheap(wiki):
     host = create(wiki, f"head -c {4 * MB} /dev/zero > out")
     with open(host / "data/out", "ab") as out:
@@ -160,11 +180,13 @@ def test_a_log_that_the_program_inherits_becomes_cheap(wiki):
     assert stored(wiki)["out"] == bytes(4 * MB) + b"x" * 60
 
 
+@pytest.mark.exhaustive
 def test_a_program_that_never_reaches_a_barrier_gets_a_warning(wiki):
     host = create(wiki).start("sh", "-c", "while :; do date > data/new; mv data/new data/n; sleep .2; done")
     host.wait_log("never synced")
 
 
+@pytest.mark.exhaustive
 def test_a_refused_commit_is_not_blamed_on_another_process(wiki):
     host = create(wiki)
     run_and_crash(host, """commit(); db.execute("PRAGMA wal_checkpoint(truncate)"); put("big", bytes(2000000))
@@ -174,6 +196,7 @@ os.remove("big"); time.sleep(.5); commit()""", flags=["--max-size", "1MB", "--le
     assert (host / "data/refused").exists() and "outside rqlite-run" not in host.log()
 
 
+@pytest.mark.exhaustive
 def test_the_audit_replicates_and_counts_what_raised_no_event(wiki):
     host, port = create(wiki, "echo 1 > f; ln f ../g"), free_ports(1)[0]
     host.expects_audit = True
@@ -219,6 +242,7 @@ assert ctypes.CFUNCTYPE(ctypes.c_int, *[ctypes.c_void_p] * 3)(vfs[X_SET_SYSTEM_C
 """
 
 
+@pytest.mark.exhaustive
 def test_no_commit_is_lost_where_file_times_have_whole_seconds(host_on):
     found = run_and_crash(host_on("mkfs.ext4", "-q", "-I", "128"), OPEN_WITHOUT_NOFOLLOW + """
 new = sqlite3.connect("new.db", isolation_level=None); new.executescript("PRAGMA locking_mode=EXCLUSIVE; CREATE TABLE t(v)")
@@ -226,6 +250,7 @@ for i in range(9): new.execute("INSERT INTO t VALUES(?)", (i,))""")
     assert found["new.db"] == list(range(9))
 
 
+@pytest.mark.exhaustive
 def test_barriers_work_in_nested_subvolumes_and_linked_mappings_of_btrfs(host_on):
     found = run_and_crash(host_on("mkfs.btrfs", "-q"), """
 assert os.system("btrfs -q subvolume create s && btrfs -q subvolume create s/t") == 0
@@ -241,6 +266,7 @@ SLOW_WATCH = """
 int inotify_add_watch(int fd, const char *path, unsigned mask) { usleep(5000); return syscall(SYS_inotify_add_watch, fd, path, mask); }"""
 
 
+@pytest.mark.exhaustive
 @pytest.mark.skipif(VARIANT != "release", reason="a sanitizer must be the first library")
 def test_btrfs_lists_the_names_that_appear_before_the_watch(wiki, host_on):
     host, library = host_on("mkfs.btrfs", "-q"), wiki.directory / "slow.so"
@@ -250,6 +276,7 @@ def test_btrfs_lists_the_names_that_appear_before_the_watch(wiki, host_on):
     assert len(found) == 102
 
 
+@pytest.mark.exhaustive
 def test_a_former_owner_moves_files_between_its_subvolumes(wiki, host_on):
     host = host_on("mkfs.btrfs")
     host.run("sh", "-ec", "cd data; btrfs subvolume create s; echo 1 > s/f; sqlite3 s/x.db 'CREATE TABLE t(v)'")

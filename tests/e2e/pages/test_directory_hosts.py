@@ -132,6 +132,7 @@ def test_a_restored_cluster_stops_the_owner_and_loses_no_local_file(wiki, node):
     assert sorted(map(rows, (standby / "data-rqlite").glob("set-aside-*/.rqlite-standby/*app.db*"))) == [[1]]
 
 
+@pytest.mark.exhaustive
 def test_the_first_start_never_replaces_real_data(wiki):
     empty = wiki.host().start(flags=["--import"])
     empty.wait_log("waiting for another host to import")
@@ -187,6 +188,16 @@ def test_status_export_and_reset_work_on_a_directory(wiki, node):
     assert stored(wiki) == listing(host / "data") and sorted(os.listdir(host.directory)) == ["data", "data-rqlite", "data.reset-1"]
 
 
+def test_a_file_beside_the_database_is_new_exactly_if_the_program_creates_it(wiki):
+    """File times advance once in each tick of the kernel, so the rounds start the program at many points of a tick."""
+    wiki.flags = ["--app", "wiki", "--db", "data/app.db"]
+    host = create(wiki)
+    for i in range(25):
+        assert f"/new{i} was created beside the database" in host.run("touch", f"data/new{i}").stderr
+        (host / f"data/old{i}").touch()
+        assert "beside the database" not in host.run("true").stderr
+
+
 def test_converting_an_application_takes_a_reset(wiki):
     directory, file = wiki.flags, ["--app", "wiki", "--db", "data/app.db"]
     wiki.flags = file
@@ -201,6 +212,7 @@ def test_converting_an_application_takes_a_reset(wiki):
     assert "was imported with --dir" in host.run("true", status=125).stderr
 
 
+@pytest.mark.soak
 def test_the_launcher_of_v1_1_0_refuses_a_directory_application(wiki):
     host = create(wiki)
     shutil.copy(released_launcher(FIFTH), wiki.directory / "previous")
@@ -236,6 +248,12 @@ def test_an_exclude_list_with_another_separator_gets_a_warning(wiki):
     for value in "cache,*.log", "cache *.log", "cache; *.log", "{cache,*.log}", "cache:*.log # note", '"cache:*.log"':
         wiki.env["RQLITE_RUN_EXCLUDE"] = value
         assert "separate patterns with a colon" in host.run("true").stderr, value
+
+
+def test_an_exclude_flag_with_a_space_or_a_class_is_not_taken_for_a_list(wiki):
+    host = create(wiki, "touch kept")
+    assert "colon" not in host.run("true", flags=["--exclude", "Crash Reports", "--exclude", "log.[[:digit:]]"]).stderr
+    assert "colon" in host.run("true", flags=["--exclude", "*.[ao],*.[ch]"]).stderr
 
 
 def test_a_conversion_leaves_out_the_files_of_pages(site):

@@ -1,7 +1,9 @@
 """What a host of --dir finds when it starts again or takes over: modes, layers, its own files and its working directory."""
 import json
 import os
+import pwd
 import shutil
+import struct
 import subprocess
 
 import pytest
@@ -52,8 +54,25 @@ def test_an_acl_grants_nothing_on_the_next_host_and_stays_on_this_one(wiki):
         pytest.skip("needs setfacl, and a file system with ACLs")
     assert "ACLs are not replicated" in host.run("sh", "-ec", "cd data; sync .; setfacl -m u:1:r key d; setfacl -m u:1:- denied").stderr
     out = export(wiki)
-    assert [(out / name).stat().st_mode & 0o777 for name in ("key", "denied", "d")] == [0o600, 0o600, 0o700]
+    assert [(out / name).stat().st_mode & 0o777 for name in ("key", "denied", "d")] == [0o600, 0o640, 0o700]
     assert host.run("stat", "-c", "%a", "data/key", "data/denied", "data/d").stdout.split() == ["640", "644", "740"]
+
+
+@pytest.mark.skipif(not USER, reason="needs root")
+def test_a_reader_in_an_acl_limits_the_group_only_as_its_member(wiki):
+    host, reader = create(wiki), pwd.getpwnam("daemon")
+    entries = (1, 6, -1), (2, 4, reader.pw_uid), (4, 6, -1), (16, 6, -1), (32, 0, -1)  # mode 660, and u:daemon:r
+    acl = struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in entries)
+    for name, group in ("member", reader.pw_gid), ("other", 1500):
+        (host / name).touch()
+        os.chown(host / name, USER["user"], group)
+        try:
+            os.setxattr(host / name, "system.posix_acl_access", acl)
+        except OSError:
+            pytest.skip("needs a file system with ACLs")
+    host.run("mv", "member", "other", "data")
+    out = export(wiki)
+    assert [(out / name).stat().st_mode & 0o777 for name in ("member", "other")] == [0o640, 0o660]
 
 
 @pytest.mark.parametrize("mode", ["555", "0"])
@@ -100,16 +119,21 @@ def status(site):
     return json.loads(site.operator.run(flags=["--status", "--json"]).stdout)["applications"][0]
 
 
+def set_aside(site):
+    return [each for each in status(site)["problems"] if each["name"] == "files_set_aside"]
+
+
+@pytest.mark.exhaustive
 def test_a_log_that_was_written_after_its_replication_is_explained_and_counted(wiki):
     host = create(wiki, "head -c 50000 /dev/urandom > app.log")
     host.outside("sh", "-c", "echo last line >> data/app.log")
     log = host.run("true").stderr
     assert "this host wrote it after its last replication" in log and "10 bytes differ" in log
-    assert status(wiki)["set_aside"] == [{"host": os.uname().nodename, "path": str(host / "data"), "files": 1, "bytes": 50010}]
-    assert "1 files, 50010 bytes" in wiki.operator.run(flags=["--status"]).stdout
-    shutil.rmtree(host / "data-rqlite/set-aside-1")
     host.start()
-    wait_until(lambda: "set_aside" not in status(wiki), "the count to be withdrawn", pause=1)
+    (found,) = wait_until(lambda: set_aside(wiki), "the count", pause=0.5)
+    assert found["detail"] == f"1 file of 50010 bytes was set aside as {host / 'data-rqlite/set-aside-1/app.log'}"
+    shutil.rmtree(host / "data-rqlite/set-aside-1")
+    wait_until(lambda: not set_aside(wiki), "the count to be withdrawn", pause=1)
 
 
 @pytest.mark.parametrize(("name", "magic"), [("FUSE", 0x65735546), ("9p", 0x01021997)])

@@ -20,6 +20,8 @@ def far_site(empty_site, monkeypatch):  # noqa: F811
     return use_directory(empty_site)
 
 
+@pytest.mark.exhaustive
+@pytest.mark.soak("250-2s")
 @pytest.mark.parametrize("rtt_ms,lease", [(250, "2s"), (550, "5s")])
 def test_a_far_launcher_connects(net, net_cluster, far_site, rtt_ms, lease):
     far_site.nodes, far = [net_cluster.add()], net.host()
@@ -30,6 +32,7 @@ def test_a_far_launcher_connects(net, net_cluster, far_site, rtt_ms, lease):
     assert rows(export(far_site) / "app.db") == [1]
 
 
+@pytest.mark.soak
 def test_a_lease_that_is_too_short_for_the_distance_is_named(net, net_cluster, far_site):
     far_site.nodes, far = [net_cluster.add()], net.host()
     host = create(far_site)
@@ -39,6 +42,7 @@ def test_a_lease_that_is_too_short_for_the_distance_is_named(net, net_cluster, f
     host.wait_log("so raise --lease")
 
 
+@pytest.mark.exhaustive
 def test_a_large_file_is_uploaded_on_several_connections_at_once(net, net_cluster, far_site):
     far_site.nodes, far = [net_cluster.add()], net.host()
     host = create(far_site)
@@ -53,6 +57,7 @@ def test_a_large_file_is_uploaded_on_several_connections_at_once(net, net_cluste
     assert (export(far_site) / "upload").read_bytes() == (host / "data/upload").read_bytes()
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("place", ["apart", "leader", "follower"])
 def test_the_owner_keeps_its_lease_while_20_mb_cross_10_mbit(net, net_cluster, far_site, place):
     leader = net_cluster.start(3).leader()

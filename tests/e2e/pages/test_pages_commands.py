@@ -25,6 +25,7 @@ def test_an_empty_host_lets_the_host_with_data_go_first(site, flags):
     assert empty.connect()("SELECT v FROM t") == [(5,)]
 
 
+@pytest.mark.exhaustive
 def test_an_empty_host_waits_for_an_import_that_failed(site, node):
     site.files = ["other.db"]
     site.create()
@@ -54,6 +55,7 @@ def test_an_import_that_is_not_possible_changes_nothing(site):
     assert query(host / "app.db", "SELECT name FROM sqlite_master") == [("mine",)]
 
 
+@pytest.mark.exhaustive
 def test_a_restored_file_never_gets_the_wal_of_the_one_that_it_replaces(site, node):
     host = site.create("PRAGMA journal_mode=WAL", "CREATE TABLE t AS SELECT 1 v")
     for ends in host.stop, host.crash:
@@ -104,7 +106,8 @@ def test_files_and_applications_share_a_cluster(site):
     assert run(second, "two", "x/data.db", sql="SELECT v FROM t").stdout == "3\n"
     assert "also has the file" in run(second, "one", "x/b/data.db", sql="", status=125).stderr
     status = second.run(flags=["--status"]).stdout
-    assert [line.split(":")[0] for line in status.splitlines()] == ["one", "  a/data.db", "  b/data.db", "two", "  data.db"]
+    lines = [line for line in status.splitlines() if not line.startswith(("    ", "  latest owners", "  warning"))]
+    assert [line.split(":")[0] for line in lines] == ["one", "  a/data.db", "  b/data.db", "two", "  data.db"]
     assert query(site.export("--app", "one") / "b_data.db", "SELECT v FROM t") == [(2,)]
     second.run(flags=["--app", "one", "--reset"])
     assert query(site.export("--app", "two") / "data.db", "SELECT v FROM t") == [(3,)]

@@ -129,6 +129,7 @@ def test_the_advice_for_a_process_that_is_not_dumpable_works(site):
     assert site.stored() == [1]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.skipif(HARD_LIMIT < 20000, reason="needs a hard limit of 20,000 descriptors")
 @pytest.mark.parametrize("held", [16380, 17000, 19900])
 def test_a_program_with_many_descriptors_commits_and_keeps_them(site, held):
@@ -159,6 +160,7 @@ def test_a_process_with_a_lower_soft_limit_commits_and_keeps_it(site, changes_us
     assert done.stdout == "100\n" and site.stored() == [1]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.skipif(HARD_LIMIT < 20000, reason="needs a hard limit of 20,000 descriptors")
 def test_a_program_can_have_five_thousand_connections(site):
     with_soft_limit(site.create(), f"import sqlite3; held = [sqlite3.connect('app.db') for _ in range(5000)]; {INSERT}")
@@ -214,6 +216,7 @@ def test_the_empty_wal_of_a_reader_does_not_prevent_a_replacement(site):
     assert site.stored() == [2, 3]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.skipif(not shutil.which("sqlcipher"), reason="needs sqlcipher")
 def test_an_encrypted_database_shrinks(site):
     """Debian 12's SQLCipher has no cipher_plaintext_header_size, and ignores it."""

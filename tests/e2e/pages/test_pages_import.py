@@ -44,6 +44,7 @@ def assert_stored(site, node, host):
     assert rows(node) == len(image) // 4096
 
 
+@pytest.mark.quick("changed")
 @pytest.mark.parametrize(("change", "differing"), [
     ("SELECT 1", 0),
     ("PRAGMA user_version = 7", 1),
@@ -60,6 +61,7 @@ def test_a_killed_import_sends_only_what_the_cluster_lacks(site, node, change, d
         assert node.one("SELECT n FROM written") == rows(node) - staged + differing
 
 
+@pytest.mark.exhaustive
 def test_a_resumed_import_replaces_missing_and_corrupt_rows(site, node):
     host = site.host()
     host.outside(SQLITE3, "app.db", FILL)
@@ -106,6 +108,7 @@ def lose_steps(gate, node):
     gate.open()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("is_resumed", [False, True], ids=["new", "resumed"])
 def test_an_import_notices_a_restore_between_its_steps(site, node, is_resumed):
     host = site.host()
@@ -121,6 +124,7 @@ def test_an_import_notices_a_restore_between_its_steps(site, node, is_resumed):
     assert_stored(site, node, host)
 
 
+@pytest.mark.exhaustive
 def test_a_large_commit_notices_a_restore_between_its_steps(site, node):
     host = site.create()
     with contextlib.closing(Gate([node])) as gate:

@@ -58,6 +58,7 @@ for i in range({rounds}):
     assert stored(wiki) == {"app.db": [], f"a{rounds}": b"a", "x": b"x", "y": b"y"}
 
 
+@pytest.mark.exhaustive
 @KERNELS
 @pytest.mark.parametrize("mode", ["--db", "--dir"])
 def test_opens_and_commits_are_harmless_to_restart(site, request, kernel, mode):
@@ -81,6 +82,7 @@ def test_replacing_a_database_is_refused_before_5_19(site):
     assert site.stored() == [] and (host / "new.db").exists()
 
 
+@pytest.mark.exhaustive
 def test_barriers_wait_for_renames_but_not_for_a_thread_whose_rename_has_failed(wiki):
     done = create(wiki).run(*python("""os.chdir("data"); os.makedirs("full/d"); os.mkdir("d"); top = os.open(".", 0)
 def sync():

@@ -61,6 +61,7 @@ def test_an_abbreviation_keeps_the_meaning_that_it_first_had(launch):
     assert "ambiguous" in launch("--c", "x", "true")
 
 
+@pytest.mark.exhaustive
 def test_a_value_that_is_no_file_name_is_refused(site, node, launch):
     site.operator.outside("sh", "-c", "mkdir tenants; touch tenants/a.db")
     run = "--pages", "--lease", "1s", "--nodes", f"127.0.0.1:{node.http}", "true"

@@ -230,11 +230,14 @@ def play(brisk, cluster, empty_site):
         host.gate.close()
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("1")
 @pytest.mark.parametrize("seed", [int(os.environ["SEED"])] if os.environ.get("SEED") else range(1, 5))
 def test_the_rebuilt_files_hold_every_acknowledged_commit(play, seed):
     play(seed, int(os.environ.get("ROUNDS") or 32))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("rule", RULES)
 def test_a_mistake_in_a_commit_rule_is_caught(play, empty_site, rule):
     empty_site.use_mistake(rule)

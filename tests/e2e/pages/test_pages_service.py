@@ -41,13 +41,14 @@ def get(port, path, method="GET"):
 
 
 def metrics(port):
-    lines = [line.split() for line in get(port, "/metrics")[1].splitlines() if line[0] != "#"]
+    lines = [line.split() for line in get(port, "/metrics")[1].splitlines() if not line.startswith(("#", "rqlite_run_problem", "rqlite_run_owner_"))]
     return {name.split("{")[0].removeprefix("rqlite_run_"): float(value) for name, value in lines}
 
 
 def status(host):
     done = host.run(flags=["--status", "--json", "--check"], status=None)
-    return done.returncode, json.loads(done.stdout)["applications"][0]
+    found = json.loads(done.stdout)["applications"][0]
+    return done.returncode, {key: found[key] for key in ("name", "owner", "standbys", "files", "directory")}
 
 
 def test_a_command_beside_the_owner_waits_for_the_cluster(site):
@@ -162,6 +163,7 @@ def test_a_command_is_refused_on_a_standby_without_a_launcher_and_for_other_user
     assert not (standby / "ran").exists() and not (owner / "ran").exists()
 
 
+@pytest.mark.exhaustive
 def test_the_status_lists_standbys_and_reports_trouble(site):
     owner = site.create()
     assert status(owner) == (2, {"name": "app.db", "owner": None, "standbys": [], "directory": None, "files": [{"name": "app.db", "bytes": 8192, "version": 2}]})
@@ -201,6 +203,7 @@ def test_a_mistyped_option_is_named(empty_site, flags, message):
     assert message in empty_site.host().run("true", flags=["--nodes", "127.0.0.1:0", *flags], status=125).stderr
 
 
+@pytest.mark.exhaustive
 def test_a_program_that_hangs_is_handed_over(site):
     port = free_ports(1)[0]
     check = f"{PYTHON} -S -c \"import socket; s = socket.socket(1); s.connect('app.sock'); s.recv(1)\""
@@ -216,6 +219,7 @@ def test_a_program_that_hangs_is_handed_over(site):
         worker.receive()
 
 
+@pytest.mark.exhaustive
 def test_a_program_that_fails_everywhere_is_tried_once_on_each_host(site):
     flags = *LEASE, "--health", "false", "--health-timeout", "100ms"
     first = site.create().start(flags=flags)
@@ -229,6 +233,7 @@ def test_a_program_that_fails_everywhere_is_tried_once_on_each_host(site):
     assert worker("SELECT 1") == [(1,)] and first.log().count("stopped the program") == 1 and "stopped" not in second.log()
 
 
+@pytest.mark.exhaustive
 def test_a_host_on_which_the_program_has_failed_lets_others_go_first(site):
     failing = "--health", "false", "--health-timeout", "100ms"
     first = site.create().start(flags=failing)
@@ -247,6 +252,7 @@ def test_a_check_that_never_passes_shows_its_error(site, check, message):
     assert message in host.log()
 
 
+@pytest.mark.exhaustive
 def test_systemd_hears_of_the_owner_and_of_a_standby(site, node):
     owner = site.create()
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
@@ -303,6 +309,7 @@ def test_the_unit_is_valid(empty_site):
     assert done.returncode == 0 and "rqlite-run" not in done.stdout + done.stderr, done
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("first, second, refused, firing", [
     ("1 1 0", "0 0 1", 0, set()), ("1 1 0", "0 0 0", 0, {"NoStandby"}), ("1 0 0", "0 0 1", 0, {"NoOwner"}), (None, None, 0, {"NoOwner"}),
     ("1 1 0", "0 0 1", 1, {"RefusedWrites"})])

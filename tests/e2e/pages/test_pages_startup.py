@@ -107,16 +107,85 @@ def test_a_takeover_gives_nothing_to_an_unrelated_user(site, mode, place, user):
 
 
 @needs_root
-def test_a_new_directory_goes_to_the_user_of_the_same_name(site):
+@pytest.mark.parametrize(("mode", "place"), [(600, (0, 0, 0o700)), (660, (0, 0, 0o750))])
+def test_a_private_directory_goes_to_the_other_hosts_user_once_the_program_becomes_that_user(site, mode, place):
+    first, second = hosts_of_two_users(site, mode, place)
+    first.run(flags=["--import"], user={})
+    second.run(*as_user(1001), SQLITE3, "data/app.db", "INSERT INTO t VALUES(1)", user={})
+    assert [attributes(second / path) for path in ("data", "data/app.db")] == [attributes(first / path) for path in ("data", "data/app.db")]
+
+
+@needs_root
+@pytest.mark.parametrize(("mode", "place", "prefix"), [
+    (644, (0, 2000, 0o2775), ("setpriv", "--reuid=1001", "--regid=1001", "--groups=2000")), (660, (0, 1001, 0o2775), as_user(1001)),
+    (600, (0, 0, 0o755), ("sh", "-c", 'chown 1001 data; exec "$@"', "sh", *as_user(1001)))])
+def test_the_file_in_a_used_directory_goes_to_the_other_hosts_user_once_the_program_becomes_that_user(site, mode, place, prefix):
+    first, second = hosts_of_two_users(site, mode, place)
+    (second / "data/settings").touch()
+    first.run(flags=["--import"], user={})
+    second.run(*prefix, SQLITE3, "data/app.db", "INSERT INTO t VALUES(1)", user={})
+    assert attributes(second / "data/app.db")[0] == 1001 and attributes(second / "data")[1:] == place[1:]
+
+
+@needs_root
+@pytest.mark.parametrize("runs_as", [1002, 1001])
+def test_a_new_directory_goes_to_the_user_of_the_same_name_unless_the_program_keeps_the_number(site, runs_as):
     if subprocess.run(["unshare", "--mount", "true"], check=False).returncode:
         pytest.skip("mounting is not allowed here")
     for host, user in zip(hosts_of_two_users(site, 660, None), (1001, 1002)):
         (host / "passwd").write_text(f"app:x:{user}:{user}::/:/bin/sh\n")
         (host / "group").write_text(f"app:x:{user}:\n")
         script = 'mount --bind passwd /etc/passwd; mount --bind group /etc/group; umask 077; exec "$@"'
-        command = host.command([*as_user(user), SQLITE3, "data/app.db", "INSERT INTO t VALUES(1)"], [])
+        command = host.command([*as_user(min(user, runs_as)), SQLITE3, "data/app.db", "INSERT INTO t VALUES(1)"], [])
         done = host.outside("unshare", "--mount", "sh", "-ec", script, "sh", *command, user={})
-    assert attributes(host / "data/app.db") == (1002, 1002, 0o660) and done.stderr.count("to 1002:1002") == 2
+    assert attributes(host / "data/app.db") == (runs_as, runs_as, 0o660) and done.stderr.count("to 1002:1002") == 2
+
+
+@needs_root
+@pytest.mark.parametrize("mode", [660, 644])
+def test_a_directory_that_was_prepared_for_a_group_keeps_it(site, mode):
+    first, second = hosts_of_two_users(site, mode, (0, 1601, 0o2770))
+    first.outside("sh", "-ec", "chown 0:1600 data; chmod 2770 data; chgrp 1600 data/app.db", user={})
+    first.run(flags=["--import"], user={})
+    second.run("setpriv", "--reuid=1001", "--regid=1001", "--groups=1601", SQLITE3, "data/app.db", "INSERT INTO t VALUES(1)", user={})
+    assert attributes(second / "data") == (0, 1601, 0o2770) and attributes(second / "data/app.db")[:2] == (1001, 1601)
+
+
+@needs_root
+def test_the_file_keeps_its_owners_in_a_directory_with_the_same_owners(site):
+    first, second = hosts_of_two_users(site, 660, (1002, 1600, 0o775))
+    os.chown(first / "data", 1002, 1600)
+    first.run(flags=["--import"], user={})
+    second.run("true", user={})
+    assert attributes(second / "data/app.db") == (1001, 1001, 0o660)
+
+
+@needs_root
+@pytest.mark.parametrize("groups", [("--regid=1002", "--groups=7,1001"), ("--regid=1001", "--clear-groups")])
+def test_a_private_directory_goes_only_to_the_other_hosts_group_once_the_program_joins_it(site, groups):
+    first, second = hosts_of_two_users(site, 660, (0, 0, 0o750))
+    (first / "data").chmod(0o775)
+    first.run(flags=["--import"], user={})
+    second.run("setpriv", "--reuid=1002", *groups, SQLITE3, "data/app.db", "INSERT INTO t VALUES(1)", user={})
+    assert attributes(second / "data") == (0, 1001, 0o770) and attributes(second / "data/app.db") == (0, 1001, 0o660)
+
+
+@needs_root
+def test_the_warning_of_a_private_directory_has_the_commands_that_restore_the_owners(site):
+    first, second = hosts_of_two_users(site, 640, (0, 0, 0o700))
+    first.run(flags=["--import"], user={})
+    commands = second.run("true", user={}).stderr.split(", run: ")[1].splitlines()[0]
+    second.outside("sh", "-ec", commands, user={})
+    assert all(attributes(second / path) == attributes(first / path) for path in ("data", "data/app.db"))
+
+
+@needs_root
+def test_an_empty_directory_of_the_same_group_goes_to_the_programs_user(site):
+    first, second = hosts_of_two_users(site, 644, (0, 1600, 0o775))
+    os.chown(first / "data", 1001, 1600)
+    first.run(flags=["--import"], user={})
+    second.run(*as_user(1001), SQLITE3, "data/app.db", "INSERT INTO t VALUES(1)", user={})
+    assert attributes(second / "data") == attributes(first / "data")
 
 
 @needs_root
@@ -153,6 +222,7 @@ def test_a_standby_warns_of_a_directory_that_the_program_could_not_write(site, n
     assert second.directory.stat().st_uid == 0
 
 
+@pytest.mark.exhaustive
 @pytest.mark.skipif(not shutil.which("sqlcipher"), reason="needs sqlcipher")
 def test_an_encrypted_database_with_small_pages_and_a_wal_is_imported_and_reused(site):
     def sqlcipher(*statements):

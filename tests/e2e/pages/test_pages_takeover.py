@@ -126,6 +126,7 @@ def test_an_owner_whose_cluster_was_restored_stops_and_keeps_its_file(site, node
     assert query(owner / "app.db.set-aside-1", "SELECT v FROM t") == [(1,), (2,)]
 
 
+@pytest.mark.exhaustive
 def test_a_standby_waits_for_the_owner_that_a_restore_has_hidden(site, node):
     owner = site.create()
     backup = node.get("/db/backup").body

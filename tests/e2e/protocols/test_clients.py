@@ -20,7 +20,7 @@ import xml.etree.ElementTree
 import pytest
 
 import toolbox
-from conftest import E2E, IN_SOAK, PATIENCE, ROOT, Cluster, die_with_us, shared_data, wait_until
+from conftest import E2E, PATIENCE, ROOT, Cluster, die_with_us, shared_data, wait_until
 
 CLIENTS = os.path.join(E2E, "clients")
 TABLES = ("Genre", "Artist", "Album", "Track")
@@ -66,6 +66,8 @@ def hosts(nodes):
     return ",".join("127.0.0.1:%d" % n.http for n in nodes)
 
 
+@pytest.mark.exhaustive
+@pytest.mark.soak("sqlalchemy")
 def test_a_client_fills_and_reads_chinook(program, tables, make_node, directory):
     node = make_node().start()
     path = os.path.join(directory, "tables.json")
@@ -80,6 +82,8 @@ def test_a_client_fills_and_reads_chinook(program, tables, make_node, directory)
     assert node.one("SELECT count(*) FROM Track") == len(tables["Track"]["rows"])
 
 
+@pytest.mark.exhaustive
+@pytest.mark.soak("sqlalchemy")
 @pytest.mark.usefixtures("brisk")
 def test_a_client_goes_on_through_a_failover(program, make_node, directory):
     cluster = Cluster(make_node)
@@ -116,6 +120,7 @@ def test_a_client_goes_on_through_a_failover(program, make_node, directory):
     assert len(missing) <= 1, sorted(missing)
 
 
+@pytest.mark.exhaustive
 def test_sessions_of_sqlalchemy_are_transactions(node):
     command = [toolbox.python_with("sqlalchemy", *SQLALCHEMY), os.path.join(CLIENTS, "with_transactions.py")]
     node.start("-fk")
@@ -158,7 +163,7 @@ EXCLUDED = {
 }
 
 
-@IN_SOAK
+@pytest.mark.soak
 def test_sqlalchemy_passes_its_own_tests(node, directory):
     python = toolbox.python_with("sqlalchemy-suite", *SQLALCHEMY, "pytest==8.3.3")
     with tarfile.open(toolbox.python_source("sqlalchemy-source", python, SQLALCHEMY[0])) as source:

@@ -99,6 +99,7 @@ def test_streams_round_trip_with_gzip(node):
     assert len(nghttp(node, QUERY, frame(query), [GZIP])) < 100_000
 
 
+@pytest.mark.exhaustive
 def test_cancelling_calls_that_have_a_response_keeps_the_connection(node):
     headers = frames.request("/" + QUERY, "POST", ("content-type", "application/grpc"))
     with frames.Client(node.start().http) as c:
@@ -193,6 +194,7 @@ def test_oversized_message_is_refused_at_its_length_prefix(node):
         assert b"still open" in c.answer(3)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.skipif(SANITIZED, reason="sanitizers need more address space")
 def test_request_that_exhausts_its_memory_gets_advice(node):
     node.start(command=["prlimit", f"--as={1 << 30}", *node.command()])

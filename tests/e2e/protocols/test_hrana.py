@@ -133,6 +133,7 @@ def test_cursor(s):
     assert s(AUTOCOMMIT) == [False]
 
 
+@pytest.mark.exhaustive
 def test_a_cursor_streams(cluster):
     for node in cluster.start(2).nodes:
         connection = node.connect()

@@ -3,7 +3,7 @@ import re
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from conftest import IN_SOAK, wait_until
+from conftest import wait_until
 from hrana import AUTOCOMMIT, CLOSE, INSERT, TABLE, Stream, batch, describe, ok, sequence, store, transaction
 
 BUSY, ERROR = "SQLITE_BUSY", "SQLITE_ERROR"
@@ -192,7 +192,7 @@ def test_forwarded_writes_apply_once_across_a_failover(brisk, cluster):
     assert not {value: outcome for value, outcome in outcomes.items() if stored.get(value, 0) not in allowed[outcome]}
 
 
-@pytest.mark.parametrize("before, write", [([], INSERT), pytest.param([], transaction(INSERT), marks=IN_SOAK),
+@pytest.mark.parametrize("before, write", [([], INSERT), pytest.param([], transaction(INSERT), marks=pytest.mark.soak),
                                            (["BEGIN", INSERT], "COMMIT")])
 def test_an_unknown_outcome_is_not_retryable(cluster, before, write):
     s = Stream(cluster.start(2).leader())

@@ -104,6 +104,7 @@ def test_the_header_is_fit_for_c_and_cpp_alone(tree, tmp_path):
               "/dev/null")
 
 
+@pytest.mark.exhaustive
 def test_chinook_on_one_node(node, chinook):
     node.start()
     nodes = [node]
@@ -121,6 +122,7 @@ def test_chinook_on_one_node(node, chinook):
     assert "attempt to change database" in chinook(nodes, "query", "DELETE FROM Track", status=1)[0]
 
 
+@pytest.mark.exhaustive
 def test_types_come_back_as_they_are(node, shared_chinook):
     node.start()
     out = shared_chinook([node], "query", "SELECT 9223372036854775807, -0.5, NULL, x'00ff', '', 'é', typeof(?)", "x")
@@ -139,6 +141,7 @@ def test_users_and_passwords(node, shared_chinook, directory):
     assert "unauthorized" in shared_chinook([node], "sell", "1", **bob)[0]
 
 
+@pytest.mark.exhaustive
 def test_a_follower_leads_to_the_leader(cluster, chinook):
     cluster.start(3)
     chinook([cluster.follower()], "load", shared_data("chinook.sql"))
@@ -153,6 +156,7 @@ def rest_of(process):
     return lines
 
 
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("brisk")
 def test_the_leader_is_killed_under_writes(cluster, shared_chinook):
     total = 600
@@ -175,6 +179,7 @@ def test_the_leader_is_killed_under_writes(cluster, shared_chinook):
     assert {i for i in said if said[i] == "sold"} <= set(stored)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("brisk")
 def test_the_leader_is_killed_under_an_event_loop(cluster, shared_chinook):
     cluster.start(3)
@@ -205,6 +210,7 @@ def sell_while_the_leader_stops(cluster, chinook, **settings):
     assert len(lines) == 400
 
 
+@pytest.mark.exhaustive
 def test_a_leader_that_stops_in_order_costs_no_write(cluster, shared_chinook):
     cluster.start(3)
     shared_chinook(cluster.nodes, "load", shared_data("chinook.sql"))
@@ -332,6 +338,7 @@ def client_of(ca, name="client"):
     return {"RQLITE_CA": ca.cert, "RQLITE_CERT": pair.cert, "RQLITE_KEY": pair.key}
 
 
+@pytest.mark.exhaustive
 def test_a_cluster_with_mutual_tls(cluster, directory, chinook):
     ca = Authority(directory)
     cluster.start(3, *encrypted(ca))
@@ -343,6 +350,7 @@ def test_a_cluster_with_mutual_tls(cluster, directory, chinook):
     assert chinook(cluster.alive(), "stock", "50", **client) == ["50 stocked, 0 failed"]
 
 
+@pytest.mark.exhaustive
 def test_who_is_not_trusted_is_told_why(node, directory, shared_chinook):
     ca, other = Authority(directory), Authority(directory, "other")
     node.start(*encrypted(ca))
@@ -442,6 +450,7 @@ def test_changes_come_with_their_types_and_entries(node, follow, how):
                             "ddl %d.1 CREATE TABLE u(y)" % b, "insert %d.2 u y=<1>" % b, *of_t[1:]]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("brisk")
 def test_following_goes_on_in_the_middle_of_an_entry_and_a_snapshot_begins_anew(cluster, follow):
     cluster.start(3)
@@ -467,6 +476,7 @@ def test_following_goes_on_in_the_middle_of_an_entry_and_a_snapshot_begins_anew(
         assert line + take(1) == ["insert %d t n=0 x=0" % c, "whole %d" % c]
 
 
+@pytest.mark.exhaustive
 def test_a_node_that_still_applies_its_log_announces_no_snapshot(cluster, follow):
     cluster.start(3)
     written(cluster.leader(), "CREATE TABLE t AS WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 2000000) SELECT max(i) n FROM n")

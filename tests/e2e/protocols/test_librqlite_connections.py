@@ -4,6 +4,7 @@ import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from itertools import product
 from types import SimpleNamespace
 
 import peer
@@ -139,6 +140,28 @@ def test_writes_that_reach_no_counter_do_not_wait_for_each_other(node, connect):
 
 
 @pytest.mark.parametrize("default", ["0", "changes()"])
+def test_a_small_write_overtakes_neither_a_large_one_nor_a_script(cluster, connect, default):
+    """A new client's write of 10 KB waits for the login, and the leader decodes larger ones on another thread."""
+    leader = cluster.start(2).leader()
+    leader.write("CREATE TABLE t(v)", f"CREATE TABLE log(v DEFAULT ({default}))")
+    for node, position, (kind, size) in product(cluster.nodes, (0, 1), [("", 10000), ("", 100000), ("", 2000000), ("!", 0)]):
+        writes = [f"INSERT INTO t VALUES ({n})" for n in range(4)]
+        writes[position] = f"{kind}{writes[position]} -- {'x' * size}"
+        assert not connect(node).run(".pipeline " + "|".join(writes)).error
+        assert leader.query("SELECT v FROM t") == [[n] for n in range(4)], (kind, size)
+        leader.write("DELETE FROM t")
+
+
+@pytest.mark.exhaustive
+def test_a_released_leader_keeps_the_order_where_the_schema_reads_a_counter(node, connect, previous_release):
+    node.program = previous_release
+    node.start().write("CREATE TABLE t(v)", "CREATE TABLE log(v DEFAULT (changes()))")
+    for _ in range(10):
+        assert not connect(node).run(f".pipeline DELETE FROM t|INSERT INTO t VALUES ('{'x' * 30000}')|UPDATE t SET v = 1").error
+        assert node.one("SELECT length(v) FROM t") == 1
+
+
+@pytest.mark.parametrize("default", ["0", "changes()"])
 def test_a_connection_does_not_overtake_pipelined_writes(node, connect, default):
     node.start().write("CREATE TABLE t(v)", f"CREATE TABLE log(v DEFAULT ({default}))")
     assert not connect(node).run(".pipeline INSERT INTO t VALUES ('a')|INSERT INTO t VALUES ('b')|@UPDATE t SET v = upper(v)").error
@@ -153,6 +176,7 @@ def test_a_connection_does_not_release_a_write_that_waits_for_its_counter(node, 
     assert node.query("SELECT v FROM log") == [[30]]
 
 
+@pytest.mark.exhaustive
 def test_writes_that_wait_for_each_other_do_not_use_up_their_timeouts(node, connect):
     with closing(Network()) as network:
         port = network.add("1", node.raft)
@@ -246,6 +270,7 @@ def test_a_follower_returns_the_state_and_does_not_forward(cluster):
     assert cluster.leader().one("SELECT count(*) FROM sqlite_master") == 0
 
 
+@pytest.mark.exhaustive
 def test_writes_are_applied_once_while_leaders_exit(brisk, cluster, connect):
     cluster.start(3).leader().write(TABLE)
     db, stop, written = connect(*cluster.alive()), threading.Event(), []

@@ -13,7 +13,7 @@ import struct
 import pytest
 
 from chaos import SEED, TIMING, Cluster
-from conftest import IN_SOAK, PATIENCE, SANITIZED, wait_until
+from conftest import PATIENCE, SANITIZED, wait_until
 from proxy import HEADER, PREFACE
 
 HELLO, CALL, MESSAGE, END, CANCEL, WINDOW, PING, PONG, GOAWAY = range(1, 10)
@@ -257,6 +257,7 @@ def test_a_silent_connection_is_closed(node):
     closed_with_a_line(node, PREFACE, "no hello in time")
 
 
+@pytest.mark.exhaustive
 def test_replayed_raft_messages_change_nothing(cluster, node):
     """The very bytes that nodes sent one another, once more, as often as one likes."""
     conversations = [data for frm, to, kind, data in cluster.network.captured() if kind == "raft" and frm != "?"]
@@ -270,6 +271,7 @@ def test_replayed_raft_messages_change_nothing(cluster, node):
         peer.s.close()
 
 
+@pytest.mark.exhaustive
 def test_a_replayed_call_is_not_run_again(cluster, node):
     """A write that was forwarded, its connection recorded and sent again: the row is there once."""
     cluster.network.capture()
@@ -291,7 +293,7 @@ def test_a_replayed_call_is_not_run_again(cluster, node):
 
 
 @pytest.mark.skipif(SANITIZED, reason="a sanitizer's memory is no measure")
-@IN_SOAK
+@pytest.mark.soak
 def test_memory_comes_back(node):
     """Hundreds of connections full of what is not finished: bounded while they last, gone afterwards."""
     def fill():

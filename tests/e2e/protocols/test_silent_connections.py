@@ -25,6 +25,7 @@ def test_both_ends_of_the_shells_connection_have_keepalive(net, server):
         wait_keepalive(far, server.machine)
 
 
+@pytest.mark.exhaustive
 def test_both_ends_of_the_c_clients_connection_have_keepalive(net, server, tree):  # noqa: F811
     far = net.host()
     with line_client(far, [compiled(tree, "transfer"), f"{server.host}:{server.raft}", "60000"]) as run:
@@ -32,6 +33,7 @@ def test_both_ends_of_the_c_clients_connection_have_keepalive(net, server, tree)
         wait_keepalive(far, server.machine)
 
 
+@pytest.mark.soak
 def test_a_late_response_passes_a_firewall_that_forgets_idle_connections(net, net_cluster):
     node, far = net_cluster.add("-write-queue-timeout", "25s"), net.host()
     node.write("CREATE TABLE t(v)")
@@ -40,6 +42,7 @@ def test_a_late_response_passes_a_firewall_that_forgets_idle_connections(net, ne
         assert node.post("/db/execute?queue&wait&timeout=60s", ["INSERT INTO t VALUES(1)"], timeout=45).status == 200
 
 
+@pytest.mark.exhaustive
 def test_a_stream_ends_if_its_reader_is_gone_but_not_if_it_pauses(net, server):
     server.write("CREATE TABLE t(v)")
     gone, paused = net.host(), net.host()
@@ -59,6 +62,7 @@ def test_a_stream_ends_if_its_reader_is_gone_but_not_if_it_pauses(net, server):
     kept.close()
 
 
+@pytest.mark.soak
 def test_an_idle_timeout_spares_a_response_that_is_still_arriving(net, net_cluster):
     """The response fits into the socket's buffer, and the client sends a frame for each part."""
     node, far = net_cluster.add("-http-idle-timeout", "1s"), net.host()
@@ -76,6 +80,7 @@ def test_an_idle_timeout_spares_a_response_that_is_still_arriving(net, net_clust
     assert last
 
 
+@pytest.mark.exhaustive
 def test_the_shell_names_its_timeout_when_a_result_is_cut_short(net, server):
     far = net.host()
     net.shape(mbit=1)
@@ -84,6 +89,7 @@ def test_the_shell_names_its_timeout_when_a_result_is_cut_short(net, server):
     assert re.search(r"\d+ bytes had arrived, but -t limits the whole request", done.stderr)
 
 
+@pytest.mark.exhaustive
 def test_the_c_client_names_its_timeout_when_a_result_is_cut_short(net, net_cluster, tree):  # noqa: F811
     node, far = net_cluster.add(), net.host()
     net.shape(mbit=1)

@@ -72,6 +72,7 @@ def insert(node):
     return node.post("/db/execute", ["INSERT INTO t(b) VALUES (1)"]).json.get("error", "")
 
 
+@pytest.mark.exhaustive
 def test_a4_a_disk_filled_by_writes_is_freed_by_deleting(make_node, small_disk):
     node = small_disk(make_node()).start()
     node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
@@ -93,6 +94,8 @@ def test_a4_a_disk_filled_by_writes_is_freed_by_deleting(make_node, small_disk):
     assert node.one("SELECT count(*) FROM t WHERE n < 10") == 10
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("disk")
 def test_a4_a_disk_filled_by_others_leaves_room_for_deletes_and_a_snapshot(make_node, small_disk, mode):
     node = small_disk(make_node()).start(*mode, "-raft-snap", "0")
     node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
@@ -119,6 +122,7 @@ def test_a4_a_disk_filled_by_others_leaves_room_for_deletes_and_a_snapshot(make_
     wait_until(lambda: insert(node) == "", "writes to be taken again")
 
 
+@pytest.mark.exhaustive
 def test_a4_a_database_that_was_emptied_gives_its_room_back_to_a_full_disk(make_node, small_disk):
     node = small_disk(make_node()).start("-on-disk")
     node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
@@ -135,6 +139,8 @@ def test_a4_a_database_that_was_emptied_gives_its_room_back_to_a_full_disk(make_
     wait_until(lambda: node.post("/reap") and insert(node) == "", "writes to be taken again")
 
 
+@pytest.mark.exhaustive
+@pytest.mark.soak("1")
 @pytest.mark.parametrize("voters", [1, 3])
 def test_a4_a_vacuum_in_memory_whose_copy_would_not_fit_the_disks_stops_nobody(make_node, small_disk, voters):
     cluster = Cluster(make_node)
@@ -165,6 +171,7 @@ def test_a4_a_vacuum_in_memory_whose_copy_would_not_fit_the_disks_stops_nobody(m
     assert cluster.wait_same("SELECT count(*) FROM t") == [[10]]
 
 
+@pytest.mark.exhaustive
 def test_a4_the_feed_gives_way_to_a_snapshot_when_the_reserve_is_gone(make_node, small_disk):
     node = small_disk(make_node()).start("-raft-snap", "0")
     node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
@@ -179,6 +186,7 @@ def test_a4_the_feed_gives_way_to_a_snapshot_when_the_reserve_is_gone(make_node,
     node.wait_log("are given up: the disk is full")
 
 
+@pytest.mark.exhaustive
 def test_a4_a_snapshot_that_cannot_fit_says_so_and_is_not_tried_for_ever(make_node, small_disk):
     node = small_disk(make_node()).start("-raft-snap", "0", "-changes-max-size", "0")
     node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
@@ -193,6 +201,7 @@ def test_a4_a_snapshot_that_cannot_fit_says_so_and_is_not_tried_for_ever(make_no
     assert answer.status == 500 and "No space left" in answer.text, answer
 
 
+@pytest.mark.exhaustive
 def test_a4_the_log_takes_no_room_ahead_on_a_disk_that_is_nearly_full(make_node, small_disk):
     node = small_disk(make_node()).start("-raft-snap", "0")
     node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
@@ -205,6 +214,8 @@ def test_a4_the_log_takes_no_room_ahead_on_a_disk_that_is_nearly_full(make_node,
                 assert os.stat(node.in_data("wal/" + name)).st_size <= 1 << 20, name
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("disk")
 def test_a4_a_snapshot_larger_than_the_usual_reserve_has_room_on_a_full_disk(make_node, small_disk, mode):
     node = small_disk(make_node()).start(*mode, "-raft-snap", "0", "-raft-snap-wal-size", "0")
     node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
@@ -226,6 +237,7 @@ def test_a4_a_snapshot_larger_than_the_usual_reserve_has_room_on_a_full_disk(mak
     wait_until(lambda: insert(node) == "", "writes to be taken again")
 
 
+@pytest.mark.exhaustive
 def test_a4_a_cluster_goes_on_with_one_full_follower_which_catches_up(make_node, small_disk):
     cluster = Cluster(make_node)
     full = None
@@ -265,6 +277,7 @@ def database_file(directory, megabytes):
         return f.read()
 
 
+@pytest.mark.exhaustive
 def test_a4_a_load_for_which_a_majority_has_no_room_is_not_begun(cluster, small_disk, directory):
     leader = cluster.add()
     for name in "23":
@@ -280,6 +293,7 @@ def test_a4_a_load_for_which_a_majority_has_no_room_is_not_begun(cluster, small_
     assert cluster.wait_same("SELECT length(b) FROM t") == [[15 << 20]]
 
 
+@pytest.mark.exhaustive
 def test_a4_a_load_that_is_refused_half_way_is_in_nobody_s_way(node, small_disk, disk, directory):  # noqa: F811
     """Somebody else fills the disk while the first part is applied."""
     small_disk(node).start("-raft-snap", "0", env=disk.env())

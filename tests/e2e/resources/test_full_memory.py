@@ -8,7 +8,7 @@ import threading
 
 import pytest
 
-from conftest import IN_SOAK, SANITIZED, Cluster, wait_until
+from conftest import SANITIZED, Cluster, wait_until
 from test_healing import fill as fill_big
 from test_healing import limit_memory
 
@@ -73,6 +73,7 @@ def test_a4_memory_filled_by_writes_is_freed_by_deleting(make_node):
     assert "could not apply" not in node.log()
 
 
+@pytest.mark.soak
 def test_a4_a_load_that_does_not_fit_into_memory_stays_out_of_the_log(make_node, directory):
     cluster = three(make_node)
     body = database(directory, 200)
@@ -88,7 +89,7 @@ def test_a4_a_load_that_does_not_fit_into_memory_stays_out_of_the_log(make_node,
     cluster.wait_same("SELECT count(*) FROM big")
 
 
-@IN_SOAK
+@pytest.mark.soak
 def test_a4_what_changes_more_than_fits_into_memory_is_applied(make_node, directory):
     """What SQLite's WAL holds of it, beside what there is, goes to the disk."""
     cluster = three(make_node)
@@ -117,6 +118,7 @@ def test_a4_what_changes_more_than_fits_into_memory_is_applied(make_node, direct
     assert all("could not apply" not in node.log() for node in cluster.nodes)
 
 
+@pytest.mark.exhaustive
 def test_a4_a_vacuum_that_does_not_fit_into_memory_stays_out_of_the_log(make_node):
     node = make_node().start()
     node.execute("CREATE TABLE t (i INTEGER PRIMARY KEY, b)")
@@ -130,6 +132,7 @@ def test_a4_a_vacuum_that_does_not_fit_into_memory_stays_out_of_the_log(make_nod
     assert "could not apply" not in node.log()
 
 
+@pytest.mark.exhaustive
 def test_a4_files_that_may_not_grow_further_are_a_full_disk(make_node):
     def limited(node):
         size = 40 << 20
@@ -149,6 +152,7 @@ def test_a4_files_that_may_not_grow_further_are_a_full_disk(make_node):
     assert node.one("SELECT count(*) FROM t") >= 11
 
 
+@pytest.mark.exhaustive
 def test_a4_a_write_beyond_a_containers_memory_does_not_end_its_node(make_node):
     """The kernel would, and again at each start."""
     node = make_node()
@@ -175,6 +179,7 @@ def test_a4_a_write_beyond_a_containers_memory_does_not_end_its_node(make_node):
     assert node.one("SELECT count(*) FROM t WHERE length(b) = 1000001") == 170
 
 
+@pytest.mark.exhaustive
 def test_a4_address_space_that_a_vacuum_has_emptied_is_used_again(make_node):
     node = make_node().start()
     node.execute("CREATE TABLE t (i INTEGER PRIMARY KEY, b)")

@@ -10,7 +10,7 @@ import time
 import pytest
 
 from chaos import ROUNDS, Cluster
-from conftest import IN_SOAK, SANITIZED, wait_until
+from conftest import SANITIZED, wait_until
 
 pytestmark = pytest.mark.skipif(SANITIZED, reason="a sanitizer's memory is no measure")
 
@@ -61,8 +61,8 @@ def cluster(directory):
     c.close()
 
 
-@pytest.mark.parametrize("how", ["suspended", *[pytest.param(how, marks=IN_SOAK) for how in ("dead", "cut off", "slow")]])
-@IN_SOAK
+@pytest.mark.parametrize("how", ["suspended", *[pytest.param(how, marks=pytest.mark.soak) for how in ("dead", "cut off", "slow")]])
+@pytest.mark.soak
 def test_a_follower_that_takes_nothing_costs_bounded_memory(cluster, how):
     leader = cluster.wait_leader()
     follower = cluster.followers(leader)[0]
@@ -96,7 +96,7 @@ def test_a_follower_that_takes_nothing_costs_bounded_memory(cluster, how):
         assert node.rss() < max(before.values()) + ALLOWED + 32 * MB, (node.id, before, node.rss())
 
 
-@pytest.mark.only_with("ROUNDS")
+@pytest.mark.soak
 def test_memory_stays_flat_over_a_long_run(cluster):
     """No growth from one part of a run to the next, on any node."""
     writers = Writers(cluster.wait_leader())
@@ -104,7 +104,7 @@ def test_memory_stays_flat_over_a_long_run(cluster):
         writers.more(WRITES)
         sizes = []
         for _ in range(10):
-            writers.more(WRITES * ROUNDS // 10)
+            writers.more(WRITES * max(1, ROUNDS) // 10)
             sizes.append([n.rss() // MB for n in cluster.nodes])
         print("memory in MB, by node: %s" % sizes)
         for node in zip(*sizes):
@@ -114,6 +114,7 @@ def test_memory_stays_flat_over_a_long_run(cluster):
     cluster.wait_same()
 
 
+@pytest.mark.exhaustive
 def test_reads_leave_no_memory_behind(node):
     """Of many small pieces, too: the limit for all reads together would mean little."""
     node.start("-db-max-read-memory", str(64 * MB))

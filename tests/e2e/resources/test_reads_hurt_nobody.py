@@ -73,6 +73,7 @@ def test_a8_an_endless_strong_read_holds_up_no_write(node):
     assert request["results"][0]["values"] == [[2]] and request["raft_index"] > 0
 
 
+@pytest.mark.soak
 def test_a8_reads_leave_enough_files_to_writes(node):
     node.launch(command=["prlimit", "--nofile=128:128", *node.command()]).wait_ready()
     writer = node.connect()
@@ -98,6 +99,7 @@ def answer(client):
     return r.status, r.read().decode()
 
 
+@pytest.mark.exhaustive
 def test_a8_reads_that_want_all_memory_get_little_of_it(node):
     node.start("-db-max-read-memory", str(32 << 20))
     node.execute("CREATE TABLE t(x)")
@@ -124,6 +126,7 @@ def test_a8_a_text_of_very_many_short_reads_has_a_time_limit(node):
         assert "timeout" in node.post(path + "?db_timeout=10ms", ["SELECT 1;" * 1000000]).text, path
 
 
+@pytest.mark.exhaustive
 def test_a8_a_read_has_a_time_limit(node):
     node.start("-db-max-read-time", "300ms")
     for more in ("", "&level=strong", "&db_timeout=1h"):
@@ -164,6 +167,7 @@ def test_a8_a_read_ends_when_its_client_leaves(node, naps, ask):
     wait_until(lambda: running(node) == 0, "its end", 10)
 
 
+@pytest.mark.exhaustive
 def test_a8_so_does_one_that_was_forwarded(cluster, naps):
     cluster.start(3, *naps)
     leader, follower = cluster.leader(), cluster.follower()
@@ -193,6 +197,7 @@ def test_a8_so_does_a_dump_of_rows_that_take_long_to_compute(node):
     node.stop()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.skipif(SANITIZED, reason="a sanitizer keeps what is freed")
 def test_a8_a_dump_has_little_memory_for_computed_columns(node):
     node.start().execute("CREATE TABLE u(a)", "INSERT INTO u VALUES(1)",
@@ -202,6 +207,7 @@ def test_a8_a_dump_has_little_memory_for_computed_columns(node):
         assert int(re.search(r"VmHWM:\s+(\d+)", f.read()).group(1)) < 900 << 10  # kB; all at once would be twice that
 
 
+@pytest.mark.exhaustive
 def test_a8_the_echo_of_a_statement_counts_as_an_answer(node):
     node.start("-http-max-memory", "100000000")
     assert node.post("/db/sql", ["SELECT 1 --" + "<" * 100000]).status == 200
@@ -258,6 +264,7 @@ def test_a8_so_does_one_whose_few_steps_take_long(node, directory):
     wait_until(lambda: running(node) == 0, "its end", 10)
 
 
+@pytest.mark.exhaustive
 def test_a8_a_user_without_a_reader_does_not_wait_for_all_of_another(node, directory):
     with open(os.path.join(directory, "users"), "w", encoding="ascii") as f:
         json.dump([{"username": "*", "perms": ["query"]}, {"username": "root", "password": "x", "perms": ["all"]}], f)
@@ -273,6 +280,7 @@ def test_a8_a_user_without_a_reader_does_not_wait_for_all_of_another(node, direc
         assert len(select.select([c.sock for c in clients], [], [], 0)[0]) < 150
 
 
+@pytest.mark.exhaustive
 def test_a8_endless_reads_do_not_use_up_all_readers(node, naps):
     node.start("-db-max-ro-conns", "20", *naps)
     node.execute("CREATE TABLE t(x)")
@@ -301,6 +309,7 @@ def test_a8_a_node_stops_though_a_read_never_ends(node, directory, mode):
     assert node.one("SELECT sum(x) FROM t") == 3
 
 
+@pytest.mark.soak
 def test_large_values_count_before_they_are_written(cluster):
     """As JSON such a text is six times as long; 300 MB would be wanted."""
     cluster.start(2, "-http-max-memory", str(25 << 20))
@@ -317,6 +326,7 @@ def test_large_values_count_before_they_are_written(cluster):
         assert node.rss() - before[0] < 150 << 20 and leader.rss() - before[1] < 150 << 20
 
 
+@pytest.mark.exhaustive
 def test_a8_a_large_body_is_not_read_by_a_thread_that_others_need(node):
     def cpu_aside():
         for task in glob.glob("/proc/%d/task/*/stat" % node.process.pid):
@@ -332,6 +342,7 @@ def test_a8_a_large_body_is_not_read_by_a_thread_that_others_need(node):
     assert node.post("/db/execute", b'["SELECT 1",' + b" " * 2000000 + b"x]").status == 400
 
 
+@pytest.mark.exhaustive
 def test_a8_clients_take_turns_with_large_bodies(node):
     node.start()
     body = b'[["SELECT ?",' + b"1e-300," * 1000000 + b"1]]"

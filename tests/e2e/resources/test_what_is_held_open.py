@@ -13,7 +13,7 @@ import pytest
 
 import frames
 import peer as p
-from conftest import IN_SOAK, ON_DISK_IN_SOAK, PATIENCE, basic, wait_until
+from conftest import PATIENCE, basic, wait_until
 from peer import Peer, Thief, field, hello, node_part, prove, statements
 from test_strangers_on_the_raft_port import as_member, raft, raft_message, reader_keys
 
@@ -144,7 +144,8 @@ def test_t3_a_user_leaves_connections_to_others(start):
     assert node.get("/status").status == 200
 
 
-@ON_DISK_IN_SOAK
+@pytest.mark.exhaustive
+@pytest.mark.soak("disk-*")
 @pytest.mark.parametrize("left", [0, 1, 2])
 def test_a9_a_node_without_descriptors_waits(node, mode, left):
     c, pid = node.start(*mode).connect(), node.process.pid
@@ -228,7 +229,8 @@ def test_t3_a_read_only_node_has_only_so_many_connections(start):
     assert first.ask(p.SERVICE_CLUSTER, p.INFO)[1] == "closed"
 
 
-@pytest.mark.parametrize("why", ["no member any more", "changes faster", pytest.param("nothing was taken", marks=IN_SOAK)])
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("why", ["no member any more", "changes faster", pytest.param("nothing was taken", marks=pytest.mark.soak)])
 def test_t3_a_read_only_node_does_not_keep_snapshots_from_being_folded(start, why):
     reader = Reader(start)
     leader = reader.leader

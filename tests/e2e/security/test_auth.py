@@ -303,6 +303,7 @@ def test_requests_wait_in_order_behind_one_that_is_hashed(guarded):
     assert "[[1]]" in answers[1] and "[[2]]" in answers[2] and "[[4]]" in answers[4]
 
 
+@pytest.mark.exhaustive
 def test_guesses_leave_with_their_clients(guarded):
     slow = "$2b$12$aaaaaaaaaaaaaaaaaaaaaOMbA/EFAqFclRWspqQoHe5M/8MiYf65G"
     node = guarded([ADMIN, user("s", slow, "query")])
@@ -348,6 +349,7 @@ def test_a_missing_file_is_fatal_before_anything_else(directory):
 # --- the file changes ---------------------------------------------------------------------------
 
 
+@pytest.mark.exhaustive
 def test_a_changed_file_is_taken_up_while_requests_run(guarded, users_file):
     node = guarded([ADMIN, user("b", BCRYPT, "query"), user("p", "old", "query")])
     stop, wrong = threading.Event(), []
@@ -493,6 +495,7 @@ def test_writes_keep_coming_while_passwords_are_hashed_at_the_leader(guarded_clu
     assert follower.one("SELECT count(*) FROM t") == 60
 
 
+@pytest.mark.exhaustive
 def test_joining_needs_the_permission(guarded_cluster):
     c = guarded_cluster
     leader = c.add(users=[user("replica", "r", "join-read-replica"), user("other", "o", "query")])
@@ -551,6 +554,7 @@ def test_a_node_leaves_as_the_user_it_joined_as(guarded_cluster):
     c.wait_members(leader, lambda m: set(m) == {"1"}, "one member")
 
 
+@pytest.mark.exhaustive
 def test_join_of_v5_to_v7(guarded_cluster):
     c = guarded_cluster
     leader = c.add(users=[user("replica", "r", "join-read-only"), user("q", "q", "query")])

@@ -72,6 +72,7 @@ def hashed_users(directory, *names):
     return path
 
 
+@pytest.mark.exhaustive
 def test_t3_guessing_is_slowed_down_and_logged_and_locks_nobody_out(node, directory):
     node.login = "ann:secret"
     node.start("-auth", hashed_users(directory, "ann", "bob", "eve"))
@@ -112,6 +113,7 @@ def test_a_name_cannot_forge_a_line_of_the_log(guarded):
     assert 'user="x\\n[raft] all is lost\\u001b[2J\\u009b user=admin" client=127.0.0.1:' in line
 
 
+@pytest.mark.exhaustive
 def test_a_refusal_that_waits_does_not_hold_up_the_end(guarded):
     results = []
     threads = [threading.Thread(target=lambda i=i: results.append(login(guarded, "bob:%d" % i))) for i in range(16)]
@@ -135,6 +137,7 @@ def test_t3_a_few_bytes_of_headers_do_not_stand_for_megabytes(guarded, times, se
     assert guarded.post("/db/execute", ["SELECT 1"]).status == 200
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("addresses", [1, 20])
 def test_t3_strangers_get_a_part_of_the_memory(node, directory, addresses):
     """Headers that never end, from one machine or several; those who are known go on meanwhile."""

@@ -332,6 +332,7 @@ def test_t3_bodies_that_never_end_leave_memory_to_others(shared, logins):
         s.close()
 
 
+@pytest.mark.exhaustive
 def test_t3_no_user_shares_his_memory_with_another_by_chance(node, directory):
     path = os.path.join(directory, "users.json")
     names = ["u%d" % i for i in range(1500)]
@@ -348,6 +349,7 @@ def test_t3_no_user_shares_his_memory_with_another_by_chance(node, directory):
         s.close()
 
 
+@pytest.mark.quick("POST /snapshot")
 @pytest.mark.parametrize("line", [b"GET /readyz", b"GET /db/query?q=SELECT%201", b"POST /snapshot", b"POST /"])
 def test_t3_a_body_that_nobody_wants_takes_no_memory(shared, line):
     before = shared.rss()
@@ -378,6 +380,7 @@ def test_t3_many_requests_in_a_connection_leave_memory_to_others(shared):
         c.s.close()
 
 
+@pytest.mark.exhaustive
 def test_t3_a_body_that_comes_too_slowly_is_ended(node):
     """A byte now and then is not enough; a slow line is."""
     node.start("-http-stall-timeout", "1s")
@@ -401,6 +404,7 @@ def test_t3_a_body_that_comes_too_slowly_is_ended(node):
         assert honest.recv(4096).startswith(b"HTTP/1.1 200 ")
 
 
+@pytest.mark.exhaustive
 def test_idle_connections_cost_little(running_node):
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     n = min(2000, (hard if hard > 0 else 4096) - 200)

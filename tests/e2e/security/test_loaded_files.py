@@ -10,7 +10,6 @@ import unicodedata
 
 import pytest
 
-from conftest import IN_SOAK, ON_DISK_IN_SOAK
 
 
 def make_file(path, *statements, encoding="UTF-8", page_size=4096):
@@ -81,6 +80,7 @@ def test_no_text_of_a_row_is_a_command_of_the_shell(running, directory):
     assert not os.path.exists(touched)
 
 
+@pytest.mark.exhaustive
 def test_files_of_any_shape_stay_what_they_were(cluster, directory):
     cluster.start(3)
     follower, leader = cluster.follower(), cluster.leader()
@@ -116,8 +116,7 @@ def test_files_of_any_shape_stay_what_they_were(cluster, directory):
 
 @pytest.mark.parametrize("view, status", [("SELECT max(%s) FROM t" % ",".join("a" * 1001), 400),
                                           ("SELECT 1 /* %s */" % ("x" * (68 << 20)), 200)], ids=["arguments", "length"])
-@ON_DISK_IN_SOAK
-@IN_SOAK
+@pytest.mark.soak
 def test_a_schema_that_a_write_could_not_read_is_refused(running, directory, view, status):
     """The write connection has lower limits than SQLite's own, and must open what is loaded, at each start, too."""
     file = make_file(os.path.join(directory, "file"), "CREATE TABLE t(a); CREATE VIEW v AS SELECT 1;")
@@ -140,6 +139,7 @@ def test_what_is_compressed_twice_is_refused_by_name(running):
         assert answer.status == 400 and "gunzip" in answer.text, answer
 
 
+@pytest.mark.exhaustive
 def test_a_backup_loads_however_full_its_first_page_is(running):
     for n in range(30):
         running.execute("CREATE TABLE tab%d(id INTEGER PRIMARY KEY, name TEXT UNIQUE, u INT)" % n, "CREATE INDEX tab%d_u ON tab%d(u)" % (n, n))
@@ -213,10 +213,9 @@ def test_a_dump_may_be_in_any_encoding_that_windows_writes(running, encoding):
 
 
 @pytest.mark.parametrize("encoding, unit, times", [
-    pytest.param("UTF-8", "'x'", 68000000, marks=IN_SOAK), ("UTF-16le", "char(120, 13)", 14000000),
-    pytest.param("UTF-16be", "char(20013)", 23000000, marks=IN_SOAK)])
-@ON_DISK_IN_SOAK
-@IN_SOAK
+    pytest.param("UTF-8", "'x'", 68000000, marks=pytest.mark.soak), ("UTF-16le", "char(120, 13)", 14000000),
+    pytest.param("UTF-16be", "char(20013)", 23000000, marks=pytest.mark.soak)])
+@pytest.mark.soak
 def test_a_dump_says_which_rows_only_a_file_brings_back(running, directory, encoding, unit, times):
     rows = "CREATE TABLE t(id INTEGER PRIMARY KEY, a); INSERT INTO t VALUES(1, 'small'), (2, replace(hex(zeroblob(%d)), '00', %s));" % (times, unit)
     assert load(running, make_file(os.path.join(directory, "file"), rows, encoding=encoding)).status == 200
@@ -231,10 +230,9 @@ def test_a_dump_says_which_rows_only_a_file_brings_back(running, directory, enco
 
 
 @pytest.mark.parametrize("encoding, line, times", [
-    pytest.param("UTF-8", "char(120, 13, 10)", 22000000, marks=IN_SOAK), ("UTF-8", "char(13, 0)", 33000000),
-    pytest.param("UTF-16le", "char(120, 13, 10)", 8700000, marks=IN_SOAK)])
-@ON_DISK_IN_SOAK
-@IN_SOAK
+    pytest.param("UTF-8", "char(120, 13, 10)", 22000000, marks=pytest.mark.soak), ("UTF-8", "char(13, 0)", 33000000),
+    pytest.param("UTF-16le", "char(120, 13, 10)", 8700000, marks=pytest.mark.soak)])
+@pytest.mark.soak
 def test_the_largest_texts_come_back_whatever_their_lines_end_with(running, directory, encoding, line, times):
     file = make_file(os.path.join(directory, "file"), "CREATE TABLE t(a); INSERT INTO t VALUES(replace(hex(zeroblob(%d)), '00', %s))" % (times, line),
                      encoding=encoding)
@@ -429,6 +427,7 @@ def test_indexes_of_a_file_are_what_the_extensions_make_of_them(node, mode, sort
     assert_finds_rows(node)
 
 
+@pytest.mark.exhaustive
 def test_e7_indexes_are_made_anew_when_the_extension_comes_later(cluster, sorted_file, extension):
     cluster.start(3)
     assert load(cluster.leader(), sorted_file).status == 200
@@ -496,6 +495,7 @@ def test_a_unique_index_that_was_made_with_case_sensitive_like_comes_back(node):
     assert node.query("SELECT a FROM p INDEXED BY i WHERE a LIKE 'a'") == [["a"]]
 
 
+@pytest.mark.exhaustive
 def test_a1_a_search_index_of_very_many_levels_ends_no_node(node, directory):
     """SQLite has a call of a function for each."""
     file = make_file(os.path.join(directory, "file"), "CREATE VIRTUAL TABLE f USING fts5(a)", "INSERT INTO f(f, rank) VALUES('pgsz', 64)",

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from conftest import PATIENCE, ROOT
 from test_transactions import begin
+from tiers import not_in_quick
 
 SQLITE = Path(ROOT, "build/sqlite")
 NUMBERS = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d) "
@@ -19,6 +20,7 @@ NUMBERS = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d) "
 @pytest.fixture(scope="module")
 def memcheck(tmp_path_factory):
     """Runs statements on one connection, and returns the lines of their rows and errors."""
+    not_in_quick("valgrind")
     if not shutil.which("valgrind"):
         pytest.skip("needs valgrind")
     program = tmp_path_factory.mktemp("sqlite") / "lines"
@@ -33,6 +35,7 @@ def memcheck(tmp_path_factory):
     return run
 
 
+@pytest.mark.exhaustive
 def test_an_fts5_prefix_query_merges_negative_and_positive_rowids_within_its_buffer(memcheck):
     counts = [51, 55, 115, 119]  # the two lists just fit into 64 or 128 bytes
     script = ("CREATE VIRTUAL TABLE f USING fts5(a, detail=none); %s INSERT INTO f(rowid, a) SELECT i, 'aa' FROM n;"
@@ -40,6 +43,7 @@ def test_an_fts5_prefix_query_merges_negative_and_positive_rowids_within_its_buf
     assert memcheck(*(script % (NUMBERS % n) for n in counts)) == [f"{n + 1},{n}" for n in counts]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("function, expected", [
     ("snippet(f)", "'<b>a</b> <b>b</b> <b>c</b> <b>x</b>'"),
     ("replace(hex(matchinfo(f, 's')), '0', '')", "'2'"),
@@ -49,6 +53,7 @@ def test_fts3_keeps_position_lists_while_a_near_group_restarts(memcheck, functio
                     f"""SELECT {function} FROM f WHERE f MATCH '(q AND ("a b" NEAR c NEAR d)) OR x'""") == [expected]
 
 
+@pytest.mark.exhaustive
 def test_an_rtree_node_that_gets_no_number_is_not_used_after_it_is_freed(memcheck):
     """The trigger leaves last_insert_rowid() at 0 when the 52nd row splits the root."""
     assert memcheck("CREATE VIRTUAL TABLE r USING rtree(id, low, high)",
@@ -57,6 +62,7 @@ def test_an_rtree_node_that_gets_no_number_is_not_used_after_it_is_freed(memchec
                     "SELECT count(*) FROM r") == ["end 267 1 database disk image is malformed"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("corrupt", [
     "block || unhex(replace(hex(zeroblob(200)), '00', '87FFFFFF7F'))",
     "unhex(replace(hex(block), '106262626262626262', 'FFFFFFFFFFFFFFFFFF'))",
@@ -77,6 +83,7 @@ DEEP = {
 }
 
 
+@pytest.mark.exhaustive
 def test_deeply_nested_queries_fail_without_exhausting_the_stack(node):
     node.start()
     for name, sql in DEEP.items():

@@ -554,6 +554,7 @@ def test_founders_come_to_one_secret(make_node):
     leader.execute("CREATE TABLE t(x)")
 
 
+@pytest.mark.exhaustive
 def test_a_cluster_whose_nodes_have_all_forgotten_the_secret_draws_another(make_node):
     """So a voter that was removed knows it no more."""
     def settled():
@@ -692,6 +693,7 @@ def test_t3_answers_that_nobody_reads_are_counted(make_node):
         wait_until(lambda: c.send(p.frame(p.PING, bytes(8))) or c.over, "the node to hang up")
 
 
+@pytest.mark.exhaustive
 def test_t3_a_large_request_is_taken_after_a_login(node):
     large = statements("SELECT '%s'" % ("x" * 100000))
     with Peer(node, hello()) as c:
@@ -703,6 +705,7 @@ def test_t3_a_large_request_is_taken_after_a_login(node):
 # --- settings --------------------------------------------------------------------------------
 
 
+@pytest.mark.exhaustive
 def test_e7_nodes_with_another_fk_refuse_each_other(make_node):
     c = Cluster(make_node)
     first = c.add()
@@ -726,6 +729,7 @@ def test_e7_nodes_with_another_fk_refuse_each_other(make_node):
     other.start("-fk=false")
 
 
+@pytest.mark.exhaustive
 def test_e7_fk_is_changed_with_all_nodes_stopped(make_node):
     c = Cluster(make_node)
     c.start(3)
@@ -743,6 +747,7 @@ def test_e7_fk_is_changed_with_all_nodes_stopped(make_node):
     assert "FOREIGN KEY" in result.get("error", ""), result
 
 
+@pytest.mark.exhaustive
 def test_e7_fk_is_changed_while_clients_write_and_a_node_is_down(make_node):
     """Whoever has which writes in its log then, each is applied as it was acknowledged."""
     c = Cluster(make_node)

@@ -76,6 +76,7 @@ def test_every_version_of_http_is_served(https, ca, version, shown):
     assert status == "200" and text.count("00" * 500) == rows
 
 
+@pytest.mark.exhaustive
 def test_large_bodies_go_both_ways(https):
     blob = os.urandom(3 << 20).hex()
     https.execute("CREATE TABLE t (a)")
@@ -343,6 +344,7 @@ def test_hangup_reads_all_files_again(node, ca):
     assert node.one("SELECT 1") == 1
 
 
+@pytest.mark.exhaustive
 def test_hangup_while_requests_are_served(https, ca):
     https.execute("CREATE TABLE t (a)")
     with concurrent.futures.ThreadPoolExecutor(3) as pool:
@@ -384,6 +386,7 @@ def test_a_changed_ca_decides_about_new_connections(node, ca, directory):
     assert not is_served(alice) and is_served(bob)
 
 
+@pytest.mark.exhaustive
 def test_no_request_fails_while_certificates_change(https, ca):
     in_use = ca.issue("in-use")
     pairs = [ca.issue("pair-%d" % i) for i in range(3)]
@@ -421,6 +424,7 @@ def mutual_flags(ca, name="node"):
             *node_flags(pair, ca, "-node-verify-client", "-node-verify-common-name", name)]
 
 
+@pytest.mark.exhaustive
 def test_a_cluster_with_mutual_tls_on_both_ports(cluster, ca):
     flags = [*mutual_flags(ca), "-raft-snap", "50", "-raft-snap-int", "100ms"]
     context = ca.context(ca.issue("client"))
@@ -552,6 +556,7 @@ def test_strangers_at_the_encrypted_raft_port(first):
     assert first.one("SELECT 1") == 1
 
 
+@pytest.mark.exhaustive
 def test_a_cluster_changes_its_ca_without_a_restart(cluster, ca, directory):
     other = Authority(directory, "other")
     trusted = os.path.join(directory, "trusted")

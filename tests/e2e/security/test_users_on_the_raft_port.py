@@ -33,6 +33,7 @@ def login(node, user):
     return c, who
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("user,method,count", [("query", p.QUERY, 3000000), ("execute", p.EXECUTE, 9000000)])
 def test_a8_others_are_heard_while_a_request_is_read(start, user, method, count):
     """What is refused for its last field has been read as a whole; heartbeats would wait as this ping does."""
@@ -75,6 +76,7 @@ def peak(node):
         return next(int(line.split()[1]) << 10 for line in f if line.startswith("VmHWM"))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("user,method", [("execute", p.EXECUTE), ("load", p.SCRIPT)])
 def test_t3_a_request_counts_until_it_is_done(start, directory, user, method):
     """A script also when its caller has left; a write that has not begun leaves with him."""

@@ -179,6 +179,7 @@ def test_what_a_dump_of_rqlite_brought_is_searched_and_goes_on(running, director
         running.restart()
 
 
+@pytest.mark.exhaustive
 def test_a_dump_is_the_same_on_all_nodes(cluster, directory):
     """Those who write, those who read, and those who start again later: all see the schema that a dump describes."""
     cluster.start(3)
@@ -204,6 +205,7 @@ def test_a_dump_is_the_same_on_all_nodes(cluster, directory):
         leader = cluster.leader()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("brisk")
 def test_half_a_dump_leaves_no_half_of_an_index(cluster, directory):
     """Without BEGIN what ran before an error stays, on all nodes and when they start again: but only what can be used, dropped and dumped."""
@@ -844,6 +846,7 @@ def test_triggers_on_what_is_behind_a_virtual_table_come_in(shared, memory, made
     assert shared.query("SELECT * FROM counts") == [["f", 1]]
 
 
+@pytest.mark.exhaustive
 def test_the_shell_reads_restores_and_dumps(running, directory):
     """What sqlite3 wrote, what it has recovered, and what our own shell dumps."""
     def shell(*lines):
@@ -869,6 +872,7 @@ def test_the_shell_reads_restores_and_dumps(running, directory):
             shell(again)
 
 
+@pytest.mark.exhaustive
 def test_reals_come_back_bit_for_bit(shared, memory):
     """SQLite 3.40 rounds twice when it reads a number, and three times below 1e-290; 3.50 misses many beyond 1e100."""
     dice, n = random.Random(1), int(os.environ.get("REALS", 2000))

@@ -111,6 +111,7 @@ def test_a_dump_restores_in_sqlite(running, directory):
     check_file(path)
 
 
+@pytest.mark.exhaustive
 def test_a_backup_restores_in_another_node(running, make_node):
     load_sql(running)
     backup = running.get("/db/backup").body
@@ -159,6 +160,7 @@ def test_writes_to_the_loaded_database(running):
     assert running.one("SELECT count(*) FROM PlaylistTrack") == 8715 - 3290
 
 
+@pytest.mark.exhaustive
 def test_the_file_is_read_live_while_writes_go_on(node):
     node.start("-on-disk")
     load_sql(node)

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 import toolbox
-from conftest import IN_SOAK, PATIENCE
+from conftest import PATIENCE
 from test_clients import CLIENTS, SQLALCHEMY, WITH_ADAPTER
 
 SWITCHES = ("foreign_keys", "defer_foreign_keys", "recursive_triggers", "ignore_check_constraints",
@@ -89,7 +89,9 @@ def assert_no_divergence(cluster):
         assert "differ" not in node.log()
 
 
-@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(n, marks=IN_SOAK) for n in range(2, 20))])
+@pytest.mark.exhaustive
+@pytest.mark.soak("1")
+@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(n, marks=pytest.mark.soak) for n in range(2, 20))])
 def test_random_connection_scripts_match_sqlite(cluster, directory, seed):
     rng, keys = random.Random(seed), seed % 2
     cluster.start(3, *["-fk"] * keys)
@@ -200,6 +202,7 @@ def test_a_node_local_read_after_a_write_conflicts_only_if_it_may_differ(node, w
     assert node.post("/db/request?tx=" + tx, ["COMMIT"]).status == status
 
 
+@pytest.mark.exhaustive
 def test_a_temp_object_that_shadows_a_real_one_does_not_end_silently(cluster):
     node = cluster.start(3).follower()
     node.execute(*SCHEMA)
@@ -248,6 +251,7 @@ def test_a_large_temp_table_ends_with_its_transaction(running):
     assert db("DELETE FROM big") == "no such table: big"
 
 
+@pytest.mark.exhaustive
 def test_alembic_and_sqlite3_programs_match_sqlite_on_three_nodes(cluster):
     python = toolbox.python_with("alembic", *SQLALCHEMY, "alembic==1.14.0")
     port = cluster.start(3, "-fk").follower().http

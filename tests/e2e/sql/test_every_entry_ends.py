@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from conftest import IN_SOAK, ON_DISK_IN_SOAK, VARIANT, run, wait_until
+from conftest import VARIANT, run, wait_until
 from test_entries_that_end_nodes import Boom
 
 ENDLESS = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c) SELECT "
@@ -21,6 +21,7 @@ def all_equal(cluster):
     return len({str(s) for s in seen}) == 1 and seen[0]
 
 
+@pytest.mark.soak
 def test_a1_an_endless_write_ends_on_every_node_and_is_not_repeated(cluster):
     cluster.start(3, "-db-max-write-time", "3s")
     leader = cluster[1]
@@ -62,6 +63,7 @@ def test_a_write_that_holds_up_all_others_is_told_of(node, directory):
     node.wait_log("entry %d has ended after " % told["index"])
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("sql", [
     "INSERT INTO ft " + ENDLESS + "'word' || i FROM c",
     "INSERT INTO t " + ENDLESS + "count(*) FROM c",
@@ -86,6 +88,7 @@ def test_a1_every_kind_of_endless_write_ends(node, sql):
     node.execute("INSERT INTO t VALUES(3)")
 
 
+@pytest.mark.exhaustive
 def test_e4_used_up_rowids_are_the_statements_fault(cluster):
     cluster.start(3)
     cluster[1].execute("CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT, x UNIQUE)", "INSERT INTO t(x) VALUES(1)")
@@ -101,8 +104,8 @@ def test_e4_used_up_rowids_are_the_statements_fault(cluster):
 
 
 @pytest.mark.skipif(os.environ.get("VARIANT", "release") != "release", reason="sanitizers want all addresses")
-@pytest.mark.parametrize("nodes", [1, pytest.param(3, marks=IN_SOAK)])
-@IN_SOAK
+@pytest.mark.parametrize("nodes", [1, pytest.param(3, marks=pytest.mark.soak)])
+@pytest.mark.soak
 def test_a1_no_entry_fills_the_memory_of_its_nodes(cluster, nodes):
     for _ in range(nodes):
         node = cluster.add("-raft-snap-int", "100ms", launch=True)
@@ -128,8 +131,7 @@ def doubling(levels):
     return "WITH %s SELECT x FROM c%d" % (", ".join(parts), levels)
 
 
-@ON_DISK_IN_SOAK
-@IN_SOAK
+@pytest.mark.soak
 def test_a1_what_is_endless_to_prepare_is_refused(running):
     """No step of the virtual machine is run then."""
     chain = "WITH c0(x) AS (SELECT 1)" + "".join(", c%d(x) AS (SELECT x FROM c%d)" % (i, i - 1) for i in range(1, 20000))
@@ -143,7 +145,7 @@ def test_a1_what_is_endless_to_prepare_is_refused(running):
     assert running.one("SELECT count(*) FROM t") == 1
 
 
-@IN_SOAK
+@pytest.mark.soak
 def test_a1_a_condition_on_very_many_values_does_not_take_their_square(node):
     sql = "SELECT * FROM (VALUES" + ",".join("((SELECT %d))" % i for i in range(200000)) + ") WHERE column1 = 3"
     for path in "/db/execute", "/db/query":
@@ -151,6 +153,7 @@ def test_a1_a_condition_on_very_many_values_does_not_take_their_square(node):
         node.kill()
 
 
+@pytest.mark.exhaustive
 def test_a1_functions_that_go_through_large_values_are_counted(node):
     node.start("-db-max-write-time", "300ms")
     node.execute("CREATE TABLE t(a)")
@@ -186,8 +189,8 @@ def test_a1_a_node_stops_in_the_middle_of_an_entry(node, directory, mode):
     assert node.query("SELECT x FROM t") == [[1]]
 
 
-@pytest.mark.parametrize("nodes", [1, pytest.param(3, marks=IN_SOAK)])
-@IN_SOAK
+@pytest.mark.parametrize("nodes", [1, pytest.param(3, marks=pytest.mark.soak)])
+@pytest.mark.soak
 def test_a1_statements_that_are_nested_without_end_are_refused_by_every_node(cluster, nodes):
     """While SQLite prepares them it calls itself for each level, until the stack ends, and the process with it."""
     cluster.start(nodes)
@@ -221,6 +224,7 @@ def noted(n):
         for i in range(n))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("script", [
     lambda: noted(60000),
     lambda: noted(20000) + "INSERT INTO t VALUES(1);" * 20000,
@@ -233,6 +237,7 @@ def test_a1_what_is_noted_of_a_script_counts(node, script):
     assert "starts anew" not in node.log()
 
 
+@pytest.mark.exhaustive
 def test_a_check_that_runs_out_of_time_has_found_no_damage(node):
     node.start().execute("CREATE VIRTUAL TABLE f USING fts4(a)", *["INSERT INTO f VALUES(replace(hex(randomblob(300)), 'A', ' '))"] * 30)
     for us in range(50, 4000, 25):

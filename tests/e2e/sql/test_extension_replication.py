@@ -67,6 +67,7 @@ def test_an_entry_point_that_writes_loads_and_changes_nothing(node, directory, m
     assert node.one("PRAGMA user_version") == 0
 
 
+@pytest.mark.exhaustive
 def test_a_transaction_and_the_writer_load_an_extension_without_deadlock(node, directory):
     node.start("-on-disk", *build(directory, COUNT % 300000 + "SELECT count(*) FROM n; SELECT * FROM sqlite_schema"))
     node.execute(NOTES)
@@ -86,6 +87,7 @@ def test_every_wall_clock_is_the_same_on_replay(node, directory, options):
     assert node.kill().start().query("SELECT a FROM t") == rows
 
 
+@pytest.mark.exhaustive
 def test_acknowledged_keys_are_on_every_node(cluster, sqlean):
     leader = cluster.start(3, *sqlean).leader()
     insert = "INSERT INTO t(n) VALUES(1), (2) RETURNING *"
@@ -98,11 +100,13 @@ def test_acknowledged_keys_are_on_every_node(cluster, sqlean):
     assert cluster.wait_same("SELECT * FROM t") == [row for result in results for row in result["values"]]
 
 
+@pytest.mark.exhaustive
 def test_random_keys_of_one_statement_differ(node, sqlean):
     node.start(*sqlean).execute("CREATE TABLE t AS " + COUNT % 100 + "SELECT uuid4() a, uuid4() b FROM n")
     assert node.one("SELECT count(*) FROM (SELECT a FROM t UNION SELECT b FROM t)") == 200
 
 
+@pytest.mark.exhaustive
 def test_sqlean_defines_functions_on_all_connections(node, mode, sqlean):
     def assert_undefined():
         for route in "/db/execute", "/db/query":

@@ -69,6 +69,7 @@ def compare(node, plain, path, statements):
         assert more or same(w, g), "%s\n%s" % (sql, difference(w, g))
 
 
+@pytest.mark.soak("2", "3", "4")
 @pytest.mark.parametrize("seed", range(SEED, SEED + 4))
 def test_random_statements_give_the_same(node, plain, seed):
     node.start()

@@ -12,7 +12,7 @@ import time
 
 import pytest
 
-from conftest import IN_SOAK, PATIENCE, SANITIZED, wait_until
+from conftest import PATIENCE, SANITIZED, wait_until
 from sql_generator import BASE, Generator, Plans, Views
 from unit_program import run_unit_program
 
@@ -185,6 +185,7 @@ def tell(cluster, seed, rounds):
     return story, rows
 
 
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("brisk")
 def test_e1_the_same_log_gives_the_same_data(cluster):
     story, rows = tell(cluster, SEED, ROUNDS)
@@ -204,6 +205,7 @@ def without_numbers(found):
     return {table: [len(rows)] for table, rows in in_any_order(found).items() if not table.startswith("sqlite_")}
 
 
+@pytest.mark.exhaustive
 def test_whatever_was_written_comes_back_from_each_kind_of_backup(make_node):
     node, other = make_node().start(), make_node().start()
     generator = Generator(random.Random(SEED), *listed(node))
@@ -238,13 +240,15 @@ def replay(directory, seed, requests):
     run_unit_program("db/engine/test_replay", directory, REPLAY=name, SEED=str(seed))
 
 
-@pytest.mark.parametrize("seed", [pytest.param(SEED, marks=IN_SOAK), *range(SEED + 1, SEED + (2 if SANITIZED else 3))])
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("seed", [pytest.param(SEED, marks=pytest.mark.soak), *range(SEED + 1, SEED + (2 if SANITIZED else 3))])
 def test_e5_batches_and_restarts_change_nothing(node, directory, seed):
     """Within one process, and so thousands of requests in a second."""
     generator = Generator(random.Random(seed), *listed(node.start()))
     replay(directory, seed, (generator.request() if i % 150 else ("", BASE) for i in range(REPLAYED)))
 
 
+@pytest.mark.exhaustive
 def test_e5_nor_do_they_change_a_plan(directory):
     for seed in range(SEED, SEED + PLANNED):
         rnd = random.Random(seed)
@@ -258,6 +262,7 @@ def test_e5_nor_do_they_change_a_plan(directory):
         replay(directory, seed, [plans.begin()] + [request() for _ in range(300)])
 
 
+@pytest.mark.exhaustive
 def test_e1_nor_what_a_statement_costs(directory):
     for seed in range(SEED, SEED + PLANNED):
         rnd = random.Random(seed)

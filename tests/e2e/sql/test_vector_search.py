@@ -10,6 +10,8 @@ from test_cdc import configured, endpoint  # noqa: F401 (fixture)
 from test_changes import QUICK, history, snapshot, told, write
 from test_transactions import Tx
 
+pytestmark = pytest.mark.exhaustive
+
 NEAREST = "SELECT rowid, distance FROM %s WHERE v MATCH '[0, 0]' AND k = 3 ORDER BY distance"
 LARGE = "CREATE TABLE doc(id INTEGER PRIMARY KEY)", "CREATE VIRTUAL TABLE emb USING vec0(v float[768])"
 PAIR = "INSERT INTO doc DEFAULT VALUES", "INSERT INTO emb(v) VALUES(zeroblob(3072))"

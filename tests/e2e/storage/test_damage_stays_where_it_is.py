@@ -136,6 +136,7 @@ def test_a3_an_emptied_segment_is_missed_also_where_indexes_have_jumped(node, no
     assert node.wait_end() == 1
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("how", ["zeroed", "cut"])
 def test_a3_nobody_leads_without_what_the_end_of_a_log_had(cluster, how):
     """Two have acknowledged the writes.  One of them has lost them and meets the third, which never had them."""
@@ -158,6 +159,7 @@ def test_a3_nobody_leads_without_what_the_end_of_a_log_had(cluster, how):
     assert len(cluster.wait_same("SELECT * FROM t")) == 5
 
 
+@pytest.mark.exhaustive
 def test_a3_an_empty_log_founds_no_cluster_that_others_follow(cluster):
     """The first node has no -join, so it would."""
     cluster.start(3, *SNAPSHOTS_ONLY_WHEN_ASKED)
@@ -412,6 +414,7 @@ def test_a3_nor_if_the_voter_has_only_a_snapshot_to_give(cluster, terms):
     replica.wait_rows("SELECT count(*) FROM t", [[30]])
 
 
+@pytest.mark.exhaustive
 def test_a3_the_copy_has_all_of_a_long_log(cluster):
     voter, replica = outlive_an_image(cluster, slow=True)
     replica.kill()
@@ -454,6 +457,7 @@ def end_with_five_rows(cluster, first, others):
         n.kill()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("last, joined", [(40, False), (11, False), (40, True)], ids=["ahead", "behind", "joined by another"])
 def test_a5_an_image_from_when_a_voter_was_alone_takes_no_others_back(cluster, brisk, last, joined):
     first = cluster.add()
@@ -475,6 +479,7 @@ def test_a5_an_image_from_when_a_voter_was_alone_takes_no_others_back(cluster, b
     assert all(rows(n) == [1, 2, 3, 4, 5] for n in others)
 
 
+@pytest.mark.exhaustive
 def test_a5_nor_those_that_had_no_vote_in_it(cluster, brisk):
     first = cluster.add()
     first.execute("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
@@ -525,6 +530,7 @@ def test_a3_nor_after_a_start_that_has_applied_nothing(cluster):
     assert found(node, path + "-found") == [1, 2, 3]
 
 
+@pytest.mark.exhaustive
 def test_a3_a_second_recovery_is_a_new_one_also_for_who_has_lost_the_log_since_the_first(cluster):
     nodes = cluster.start(2, *SNAPSHOTS_ONLY_WHEN_ASKED).nodes
     nodes[0].write("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
@@ -541,6 +547,7 @@ def test_a3_a_second_recovery_is_a_new_one_also_for_who_has_lost_the_log_since_t
     assert cluster.wait_same("SELECT n FROM t") == [[1], [2]]
 
 
+@pytest.mark.exhaustive
 def test_a3_a_voter_keeps_a_log_from_before_a_recovery(cluster):
     nodes = cluster.start(3, *SNAPSHOTS_ONLY_WHEN_ASKED).nodes
     node = nodes[1]
@@ -610,6 +617,7 @@ def test_a3_an_older_manifest_costs_no_snapshot(node):
     assert rows(node.start()) == [1, 2, 3]
 
 
+@pytest.mark.exhaustive
 def test_a3_a_log_that_was_put_back_makes_no_majority_without_what_it_lacks(cluster):
     a, b, c = cluster.start(3, "-on-disk", *SNAPSHOTS_ONLY_WHEN_ASKED).nodes
     a.write("CREATE TABLE t(n INTEGER PRIMARY KEY, x)")
@@ -820,6 +828,7 @@ def test_a_node_that_is_killed_again_and_again_takes_its_file_for_its_own(node, 
 
 # --- one of three -----------------------------------------------------------------------------------
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("who,row", [("leader", 60), ("follower", 1), ("follower", 60)])
 def test_a3_what_one_member_has_lost_it_gets_from_the_others(cluster, who, row):
     cluster.start(3, *SNAPSHOTS_ONLY_WHEN_ASKED)
@@ -911,6 +920,7 @@ def test_a3_a_cluster_of_two_heals_too(cluster, row):
     fill(cluster.leader(), 21, 22)
 
 
+@pytest.mark.exhaustive
 def test_a3_what_the_leaders_log_cannot_give_is_sent_as_a_snapshot(cluster):
     """The entries that the follower lacks are no longer in the leader's memory, and damaged on its disk."""
     cluster.start(3, *SNAPSHOTS_ONLY_WHEN_ASKED)

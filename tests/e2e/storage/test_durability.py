@@ -143,6 +143,7 @@ def test_acknowledged_writes_survive_kill_exactly_once(node, mode):
     story.check(node.query("SELECT client, n FROM log"))
 
 
+@pytest.mark.exhaustive
 def test_queued_writes_are_flushed_by_an_orderly_stop(running):
     running.execute("CREATE TABLE q(n INTEGER)")
     for n in range(500):

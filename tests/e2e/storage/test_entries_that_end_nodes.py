@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from conftest import IN_SOAK, ON_DISK_IN_SOAK, PATIENCE, SANITIZED, wait_until
+from conftest import PATIENCE, SANITIZED, wait_until
 from test_healing import QUICK, last_index, store, wait_healed, write
 
 pytestmark = pytest.mark.skipif(SANITIZED, reason="a sanitizer reports the crash")
@@ -138,7 +138,8 @@ def test_a1_a_single_node_goes_past_an_entry_that_crashes_it(node, boom, mode, h
     assert node.query("SELECT x FROM t") == [["kept"], ["after"]]
 
 
-@pytest.mark.parametrize("how", ["fault", pytest.param("endless", marks=IN_SOAK)])
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("how", ["fault", pytest.param("endless", marks=pytest.mark.soak)])
 def test_a1_a_cluster_goes_past_an_entry_that_ends_every_node(cluster, boom, how):
     cluster.start(3, *QUICK, *boom.flags, "-db-max-write-time", "100ms")
     cluster.leader().write("CREATE TABLE t(x)", "INSERT INTO t VALUES('kept')")
@@ -157,6 +158,7 @@ def test_a1_a_cluster_goes_past_an_entry_that_ends_every_node(cluster, boom, how
     assert store(late)["skipped_entries"] == [index] and "does not end" not in late.log()
 
 
+@pytest.mark.exhaustive
 def test_a1_nobody_goes_past_it_while_a_voter_is_missing(cluster, boom):
     cluster.start(3, *QUICK, *boom.flags, "-raft-snap-int", "100ms")
     cluster.leader().write("CREATE TABLE t(x)", "INSERT INTO t VALUES('kept')")
@@ -187,7 +189,7 @@ def test_a9_a_recovery_names_the_entry_that_has_ended_the_node(node, boom):
     assert "rqlited -skip-entry %d " % index in node.log()
 
 
-@IN_SOAK
+@pytest.mark.soak
 def test_a1_a_reader_that_joins_meanwhile_does_not_hinder(cluster, boom):
     cluster.start(3, *QUICK, *boom.flags, "-db-max-write-time", "100ms")
     cluster.leader().write("CREATE TABLE t(x)", "INSERT INTO t VALUES('kept')")
@@ -201,6 +203,7 @@ def test_a1_a_reader_that_joins_meanwhile_does_not_hinder(cluster, boom):
     supervise(voters, skipped(index), "nodes that have gone past it")
 
 
+@pytest.mark.exhaustive
 def test_a1_what_was_acknowledged_is_never_left_out(cluster, boom):
     cluster.start(3, *QUICK, *boom.flags)
     cluster.leader().write("CREATE TABLE t(x)")
@@ -226,7 +229,8 @@ def test_a1_what_was_acknowledged_is_never_left_out(cluster, boom):
     assert cluster.leader().query("SELECT x FROM t") == [["fault"], ["after"]]
 
 
-@ON_DISK_IN_SOAK
+@pytest.mark.exhaustive
+@pytest.mark.soak("disk")
 def test_a1_a_long_write_is_applied_however_often_its_node_is_killed(node, mode):
     node.start(*mode)
     node.execute("CREATE TABLE t(x)")
@@ -248,7 +252,8 @@ def blocked_signals(node):
         return next(line for line in status if line.startswith("SigBlk:"))
 
 
-@pytest.mark.parametrize("how, sql", [pytest.param("endless", ONCE, marks=IN_SOAK), ("slow", OFTEN)])
+@pytest.mark.soak
+@pytest.mark.parametrize("how, sql", [pytest.param("endless", ONCE, marks=pytest.mark.soak), ("slow", OFTEN)])
 def test_a1_an_entry_that_never_ends_is_skipped(node, boom, how, sql):
     node.start(*boom.flags, "-db-max-write-time", "100ms")
     node.execute("CREATE TABLE t(x)", "INSERT INTO t VALUES('kept')")
@@ -264,7 +269,7 @@ def test_a1_an_entry_that_never_ends_is_skipped(node, boom, how, sql):
     assert node.query("SELECT x FROM t") == [["kept"], ["after"]]
 
 
-@IN_SOAK
+@pytest.mark.soak
 def test_a1_an_entry_that_was_applied_before_may_take_longer(node, boom):
     node.start(*boom.flags, "-db-max-write-time", "100ms")
     node.execute("CREATE TABLE t(x)", "INSERT INTO t VALUES(boom('late'))")

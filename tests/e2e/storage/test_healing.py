@@ -142,6 +142,8 @@ def snapshot(node):
     assert node.post("/snapshot").status in (200, 204)
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("leader")
 @pytest.mark.parametrize("whose", ["leader", "follower"])
 def test_a2_flipped_pages_of_a_database_in_use(cluster, whose):
     begin(cluster)
@@ -161,6 +163,7 @@ def test_a2_flipped_pages_of_a_database_in_use(cluster, whose):
     assert bad.query("SELECT count(*) FROM big", params="?level=none") == [[6400]]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("part", [".sqlite", ".sums", ".delta", "manifest"])
 def test_a2_a_damaged_snapshot_is_replaced_by_another_nodes(cluster, part):
     begin(cluster)
@@ -198,6 +201,7 @@ def last_index(node):
     return store(node)["raft"]["last_log_index"]
 
 
+@pytest.mark.exhaustive
 def test_a1_all_nodes_can_be_told_to_skip_an_entry(cluster, mode):
     cluster.start(3, *mode)
     cluster.leader().execute("CREATE TABLE t(x)", "INSERT INTO t VALUES(1)")
@@ -264,6 +268,7 @@ def test_a1_who_has_applied_what_a_snapshot_skips_keeps_it(cluster):
         assert kept.execute("SELECT x FROM t").fetchall() == [("acknowledged",)]
 
 
+@pytest.mark.exhaustive
 def test_a1_who_alone_was_told_to_skip_an_entry_shows_no_data_without_it(cluster):
     told, other, third = cluster.start(3, *QUICK).nodes
     index = end_after_a_write(cluster)
@@ -366,6 +371,7 @@ def stop_all_at_an_entry(cluster):
     return index
 
 
+@pytest.mark.exhaustive
 def test_a9_all_nodes_that_stop_at_an_entry_say_how_to_go_past_it(cluster):
     index = stop_all_at_an_entry(cluster)
     advice = [re.search("`rqlited (.*?)`", node.get("/readyz").text).group(1) for node in cluster.nodes]
@@ -383,6 +389,7 @@ def test_a9_all_nodes_that_stop_at_an_entry_say_how_to_go_past_it(cluster):
     assert cluster.leader().one("SELECT max(times) FROM big") == 0
 
 
+@pytest.mark.soak
 def test_a9_all_nodes_go_on_when_their_disks_do(cluster):
     stop_all_at_an_entry(cluster)
     for node in cluster.nodes:
@@ -394,6 +401,8 @@ def test_a9_all_nodes_go_on_when_their_disks_do(cluster):
     assert cluster.leader().one("SELECT min(times) FROM big") == 1
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("disk")
 def test_a9_a_write_waits_until_its_temporary_files_can_be_made(node, mode):
     node.start(*mode)
     scratch = os.path.join(node.data, "scratch")
@@ -418,6 +427,7 @@ def limit_memory(node, more):
     resource.prlimit(node.process.pid, resource.RLIMIT_AS, (resource.RLIM_INFINITY if more is None else has + more, resource.RLIM_INFINITY))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.skipif(SANITIZED, reason="a sanitizer reserves memory for itself")
 @pytest.mark.parametrize("on_disk", [False, True])
 def test_a9_who_has_no_memory_for_an_entry_waits_for_some(cluster, on_disk):
@@ -454,6 +464,7 @@ def test_a2_two_voters_that_differ_each_look_at_their_own_snapshot_and_log(clust
     assert cluster.leader() is leader  # whose data clients have seen
 
 
+@pytest.mark.exhaustive
 def test_a2_where_nobody_can_tell_who_is_right_nothing_is_given_up(cluster, tamper):
     begin(cluster, 2, flags=tamper.flags)
     bad = cluster.follower()
@@ -471,6 +482,7 @@ def test_a2_where_nobody_can_tell_who_is_right_nothing_is_given_up(cluster, tamp
     assert "VALUES(7,1)" in wait_healed(cluster, *cluster.nodes)
 
 
+@pytest.mark.exhaustive
 def test_a2_a_node_killed_while_it_heals_starts_again(cluster, tamper):
     begin(cluster, flags=tamper.flags)
     chance = random.Random(5)
@@ -544,6 +556,7 @@ def test_a2_damage_that_leads_past_a_page_is_noticed(node, what, first):
     assert node.query("SELECT t.a, u.a FROM t, u") == [[200, "u"]] and (first != "write" or node.one("SELECT a FROM v") == 200)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("at", [16, 96])  # the number of frames, and of those that are copied back
 def test_a2_and_so_is_damage_to_the_index_during_a_write(node, at):
     node.start("-on-disk")
@@ -567,6 +580,7 @@ def test_a2_the_index_is_not_left_to_the_disk(node):
         assert " lo " in re.search(r"db\.sqlite-shm\n.*?VmFlags:([^\n]*)", f.read(), re.S)[1]
 
 
+@pytest.mark.exhaustive
 def test_a2_who_asks_for_a_snapshot_while_one_is_restored_gets_an_answer(node):
     node.start("-on-disk").execute("CREATE TABLE t(a)", "INSERT INTO t VALUES(zeroblob(30000000))")
     snapshot(node)
@@ -577,6 +591,7 @@ def test_a2_who_asks_for_a_snapshot_while_one_is_restored_gets_an_answer(node):
     assert read_when_healed(node, "SELECT count(*) FROM t") == [[3]]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.skipif(SANITIZED, reason="the sanitizers' stack frames are larger")
 @pytest.mark.parametrize("views, accepted", [(2, True), (4, False)], ids=["accepted", "refused"])
 def test_a2_a_result_near_the_stack_limit_is_reported_only_if_a_majority_has_it(cluster, tamper, views, accepted):

@@ -3,7 +3,9 @@ import contextlib
 import os
 import re
 
-from conftest import IN_SOAK, wait_until
+import pytest
+
+from conftest import wait_until
 from test_damage_stays_where_it_is import SNAPSHOTS_ONLY_WHEN_ASKED, fill, place_of, segments
 
 QUICK = [x for t in ("heartbeat", "election", "leader-lease") for x in ("-raft-%s-timeout" % t, "200ms")]
@@ -53,6 +55,7 @@ def test_a3_every_log_is_damaged_at_another_entry(cluster):
     all_have(cluster, 40)
 
 
+@pytest.mark.exhaustive
 def test_a3_every_log_has_lost_another_block_and_shows_no_old_data_meanwhile(cluster):
     begin(cluster, 5)
     assert [node.post("/snapshot").status for node in cluster.nodes] == [200] * 3
@@ -84,12 +87,13 @@ def two_have_more(cluster, *rows):
     return others
 
 
+@pytest.mark.exhaustive
 def test_a3_the_only_whole_log_is_behind(cluster):
     two_have_more(cluster, 20, 25)
     all_have(cluster, 30)
 
 
-@IN_SOAK
+@pytest.mark.soak
 def test_a3_an_entry_that_nobody_has_is_named_and_the_advice_leaves_nobody_out(cluster):
     node, _ = two_have_more(cluster, 25, 25)
     node.wait_readyz("No voter that answers has entry")

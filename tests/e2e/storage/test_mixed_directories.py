@@ -147,6 +147,8 @@ def parted(cluster, request):
     return copies
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("whole log")
 def test_a2_a_member_that_is_a_copy_takes_nobody_with_it(cluster, parted, request):
     first, second, third = cluster.nodes
     swap(third.data, parted[2])
@@ -160,6 +162,7 @@ def test_a2_a_member_that_is_a_copy_takes_nobody_with_it(cluster, parted, reques
     assert os.path.exists(third.in_data("outvoted.sqlite")) and not os.path.exists(first.in_data("outvoted.sqlite"))
 
 
+@pytest.mark.exhaustive
 def test_a2_an_image_of_the_only_voter_deposes_no_leader_again_and_again(cluster):
     image = write(cluster.add(*QUICK), 1)
     wait_until(lambda: os.path.exists(image.in_data("cluster-secret")), "its secret")

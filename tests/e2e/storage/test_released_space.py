@@ -31,6 +31,7 @@ def test_every_node_releases_disk_space_after_a_vacuum(cluster):
     assert leader.kill().start("-on-disk") and cluster.leader().one("SELECT count(*) FROM t") == 10
 
 
+@pytest.mark.exhaustive
 def test_space_that_a_reader_held_is_released_without_another_write(node):
     def snapshots():
         return node.get("/debug/vars").json["store"]["num_snapshots"]
@@ -48,6 +49,7 @@ def test_space_that_a_reader_held_is_released_without_another_write(node):
     assert node.kill().start("-on-disk").one("SELECT count(*) FROM t") == 10
 
 
+@pytest.mark.exhaustive
 @pytest.mark.skipif(SANITIZED, reason="sanitizers keep freed memory")
 def test_a_node_releases_memory_after_a_vacuum(node):
     fill(node.start(), 48)

@@ -69,6 +69,7 @@ class Writer(threading.Thread):
             self.acked.append(n)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("flags", [OFTEN, ["-on-disk", *OFTEN]], ids=["memory", "disk"])
 def test_killed_at_random_moments_it_goes_on_from_snapshot_and_log(node, flags):
     print("SEED=%d" % SEED)
@@ -215,6 +216,7 @@ def test_others_can_read_the_file_and_not_write_to_it(node):
     assert dump(node) == before
 
 
+@pytest.mark.exhaustive
 def test_a_program_that_waits_to_write_changes_nothing(node):
     """It is let in, if ever, while the node opens the file anew."""
     node.start("-on-disk", *OFTEN)
@@ -247,6 +249,7 @@ def test_the_data_directory_alone_is_enough(node, directory):
         check(node)
 
 
+@pytest.mark.exhaustive
 def test_the_mode_may_change_at_every_start(node):
     rand = random.Random(SEED)
     print("SEED=%d" % SEED)

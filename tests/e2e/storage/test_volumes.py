@@ -71,6 +71,7 @@ def test_a1_what_was_acknowledged_is_never_left_out(node, boom, volume):  # noqa
     assert node.query("SELECT x FROM t") == [["fault"]]
 
 
+@pytest.mark.exhaustive
 def test_a_file_that_may_have_lost_rows_is_made_anew(node, volume):
     node.start("-on-disk")
     node.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, n INTEGER, filler BLOB)",

@@ -17,6 +17,7 @@ def dirty_pages(path):
     return counts[1]
 
 
+@pytest.mark.exhaustive
 def test_a_large_snapshot_flushes_the_database_file_and_keeps_its_locks(node):
     node.syncs = True
     node.start("-on-disk")

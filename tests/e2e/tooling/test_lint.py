@@ -31,6 +31,7 @@ def lint(tree, *args):
                           env=dict(os.environ, PATH=f"{TOOLS}:{os.environ['PATH']}"), check=False)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("name, text, finding", [
     ("new.c", "int f(int a) { return a == a; }\n", "misc-redundant-expression"),
     ("tests/test_new.py", "import os\n", "F401"),
@@ -44,6 +45,7 @@ def test_an_error_in_a_new_file_fails(tree, name, text, finding):
     assert done.returncode == 1 and finding in done.stdout, done
 
 
+@pytest.mark.exhaustive
 def test_a_released_file_stays_exempt_when_it_moves(tree):
     subprocess.run(["git", "mv", "released.sh", "moved.sh"], cwd=tree, check=True)
     assert lint(tree).returncode == 0

@@ -210,6 +210,7 @@ def test_an_oversized_temp_table_stops_a_rebuild_before_the_drop(node):
     assert db.run("SELECT length(a) FROM t") == [[3000000]]
 
 
+@pytest.mark.exhaustive
 def test_after_a_leader_change_lost_temp_names_never_reach_main(cluster):
     cluster.start()
     db, other = Connection(cluster.follower()), Connection(cluster.follower())
@@ -258,6 +259,7 @@ def test_a_large_result_in_a_transaction_is_streamed(db):
     wait_until(lambda: transactions(db.node)["open"] == 0, "the end of the transaction")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("flags", [["-tx-max-open", "3"], ["-tx-max-memory", str(16 << 20)]])
 def test_transactions_beyond_the_limits_wait_instead_of_failing(node, flags):
     def work(n):
@@ -281,6 +283,7 @@ def test_a_transaction_holds_many_parameters(node):
     assert db.run("COMMIT; SELECT count(*) FROM t") == [[20000]]
 
 
+@pytest.mark.exhaustive
 def test_a_retry_after_eviction_reports_an_unknown_outcome(db):
     def flood(key):
         head = f"POST /db/execute?connection HTTP/1.1\r\nHost: x\r\nAuthorization: {basic(node.login)}\r\nContent-Length: 17\r\n"

@@ -43,6 +43,7 @@ class Http:
         self.handle = self.post("/v2/pipeline", {"baton": self.handle or None, "requests": [request]})["baton"]
 
 
+@pytest.mark.soak("download-*", "upload-True-hrana", "upload-True-state")
 @pytest.mark.parametrize("protocol", ["tx", "state", "hrana"])
 @pytest.mark.parametrize("transfer,reuses", [("upload", True), ("upload", False), ("download", True)])
 def test_an_http_transfer_keeps_the_lease(net, net_cluster, protocol, transfer, reuses):
@@ -50,6 +51,8 @@ def test_an_http_transfer_keeps_the_lease(net, net_cluster, protocol, transfer, 
     check_keeps_lease(leader, getattr(Http(far, leader, reuses), protocol), transfer)
 
 
+@pytest.mark.exhaustive
+@pytest.mark.soak("upload")
 @pytest.mark.parametrize("transfer", TRANSFERS)
 def test_an_http2_transfer_keeps_the_lease(net, net_cluster, transfer):
     leader, far = start(net, net_cluster)
@@ -64,6 +67,7 @@ def test_an_http2_transfer_keeps_the_lease(net, net_cluster, transfer):
     check_keeps_lease(leader, run, transfer)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("transfer", TRANSFERS)
 def test_a_transfer_of_the_c_client_keeps_the_lease(net, net_cluster, tree, transfer):  # noqa: F811
     leader, far = start(net, net_cluster)
@@ -71,6 +75,8 @@ def test_a_transfer_of_the_c_client_keeps_the_lease(net, net_cluster, tree, tran
         check_keeps_lease(leader, run, transfer)
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("upload-follower")
 @pytest.mark.parametrize("slow", ["client", "follower"])
 @pytest.mark.parametrize("transfer", TRANSFERS)
 def test_a_transfer_through_a_follower_keeps_the_lease(net, net_cluster, transfer, slow):
@@ -81,6 +87,7 @@ def test_a_transfer_through_a_follower_keeps_the_lease(net, net_cluster, transfe
     check_keeps_lease(leader, Http(far if slow == "client" else net.local, follower).tx, transfer)
 
 
+@pytest.mark.exhaustive
 def test_heartbeats_from_a_follower_carry_the_clients_credentials(net, net_cluster, tmp_path):
     users = tmp_path / "users.json"
     users.write_text(json.dumps([{"username": "app", "password": "secret", "perms": ["query", "execute"]},
@@ -94,6 +101,7 @@ def test_heartbeats_from_a_follower_carry_the_clients_credentials(net, net_clust
     check_keeps_lease(leader, client.tx, "upload")
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("transfer", TRANSFERS)
 def test_a_transfer_outlasts_the_idle_timeout_of_transactions(net, net_cluster, transfer):
     leader, far = start(net, net_cluster, "-tx-idle-timeout", "2s")
@@ -115,6 +123,8 @@ def trickle(client, until):
     wait_until(sent, "the end of the upload", pause=0.02)
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("cut")
 @pytest.mark.parametrize("how", ["cut", "stalled"])
 def test_a_holder_that_vanishes_in_mid_request_loses_the_lease(net, net_cluster, how):
     leader, far = start(net, net_cluster)
@@ -131,6 +141,7 @@ def test_a_holder_that_vanishes_in_mid_request_loses_the_lease(net, net_cluster,
     assert lease(leader)["expiries"] == 1
 
 
+@pytest.mark.exhaustive
 def test_uploads_on_other_connections_do_not_keep_an_idle_holders_lease(net, net_cluster):
     leader, far = start(net, net_cluster)
     holder, other = Http(far, leader), Http(far, leader)
@@ -141,6 +152,7 @@ def test_uploads_on_other_connections_do_not_keep_an_idle_holders_lease(net, net
         trickle(other, done.is_set)
 
 
+@pytest.mark.exhaustive
 def test_a_series_of_uploads_on_a_shared_connection_does_not_keep_an_idle_holders_lease(net, net_cluster):
     leader, far = start(net, net_cluster)
     client = Http(far, leader)
@@ -149,6 +161,7 @@ def test_a_series_of_uploads_on_a_shared_connection_does_not_keep_an_idle_holder
         wait_until(lambda: client.post("/db/query", [["SELECT length(?)", "x" * 100_000]]) and done.is_set(), "the other write")
 
 
+@pytest.mark.soak
 def test_an_endless_upload_ends_with_the_lease_timeout(net, net_cluster):
     leader, far = start(net, net_cluster, "-tx-lease-timeout", "2s")
     client = Http(far, leader)

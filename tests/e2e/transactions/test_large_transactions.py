@@ -6,7 +6,7 @@ import sqlite3
 import pytest
 
 from chaos import SEED
-from conftest import CALM, IN_SOAK
+from conftest import CALM
 from test_transactions import COUNT, FOR_EVER, TABLE, begin, figures
 
 SMALL = ["-tx-max-memory", str(16 << 20)]
@@ -14,7 +14,8 @@ WIDE_ROWS = COUNT % 1500 + "INSERT INTO t SELECT i, printf('%2000d', i) FROM n"
 CHECKSUM = "SELECT count(*), sum(id * length(v)), sum(id * CAST(v AS INTEGER)) FROM t"
 
 
-@pytest.mark.parametrize("rows, flags", [(100000, ["-tx-max-memory", str(32 << 20)]), pytest.param(5000000, [], marks=IN_SOAK)])
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("rows, flags", [(100000, ["-tx-max-memory", str(32 << 20)]), pytest.param(5000000, [], marks=pytest.mark.soak)])
 def test_a_rebuild_an_update_and_an_index_commit(node, rows, flags):
     node.start(*flags).execute(TABLE, COUNT % rows + "INSERT INTO t SELECT i, printf('%%80d', i * 7919 %% %d) FROM n" % rows, timeout=1800)
     tx = begin(node, timeout=1800)
@@ -29,6 +30,7 @@ def test_a_rebuild_an_update_and_an_index_commit(node, rows, flags):
     assert figures(node)["disk"] == 0
 
 
+@pytest.mark.exhaustive
 def test_savepoints_and_failed_statements_match_sqlite_after_a_spill(cluster):
     print("SEED=%d" % SEED)
     rand = random.Random(SEED)
@@ -59,6 +61,7 @@ def test_savepoints_and_failed_statements_match_sqlite_after_a_spill(cluster):
                 node.wait_rows(CHECKSUM, [list(model.execute(CHECKSUM).fetchone())])
 
 
+@pytest.mark.exhaustive
 def test_a_large_parent_table_can_be_emptied_or_dropped_with_foreign_keys_on(node):
     rows = 5000000 // 16  # SMALL is a sixteenth of the default
     node.start(*SMALL, "-fk").execute(TABLE, "CREATE TABLE child(t REFERENCES t)", COUNT % rows + "INSERT INTO t SELECT i, 0 FROM n")
@@ -70,6 +73,7 @@ def test_a_large_parent_table_can_be_emptied_or_dropped_with_foreign_keys_on(nod
     assert "-tx-max-memory" in begin(node).refused(413, "transaction too large", "CREATE TABLE u AS SELECT randomblob(13000000)")
 
 
+@pytest.mark.exhaustive
 def test_generated_rowids_do_not_fill_the_memory(node):
     node.start(*SMALL).execute(TABLE)
     tx = begin(node)

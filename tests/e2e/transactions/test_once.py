@@ -159,6 +159,7 @@ OF_NODES = ["EXPLAIN SELECT * FROM json_each('[1]')", "EXPLAIN QUERY PLAN SELECT
             "PRAGMA function_list", "PRAGMA module_list", "PRAGMA page_count", "PRAGMA freelist_count", "PRAGMA cache_size"]
 
 
+@pytest.mark.exhaustive
 def test_answers_that_tell_of_a_node_are_no_difference_between_nodes(cluster):
     cluster.start(2)
     cluster.add("-on-disk")

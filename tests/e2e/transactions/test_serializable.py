@@ -54,7 +54,8 @@ FAULTS = [kill_leader, cut_off_leader, deafen_leader, break_connections]
 SLOW_FAULTS = [pause_leader, cut_off_follower, kill_all]
 
 
-@pytest.mark.parametrize("flags", [[], pytest.param(["-on-disk"], marks=pytest.mark.only_with("ROUNDS"))],
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("flags", [[], pytest.param(["-on-disk"], marks=pytest.mark.soak)],
                          ids=["memory", "disk"])
 @pytest.mark.parametrize("leases", [False, True], ids=["optimistic", "leases"])
 def test_lists_a_bank_and_doctors_under_faults(make_cluster, flags, leases):

@@ -146,8 +146,17 @@ def test_what_comes_with_commit_runs_once_and_its_error_undoes_all(db):
 
 def test_the_timeout_of_a_commit_is_for_what_comes_with_it(db):
     long = "INSERT INTO t(v) " + COUNT % 50000 + "SELECT count(*) FROM n"
-    begin(db, long).run("DELETE FROM t WHERE id = 1", "COMMIT", params="&db_timeout=1ms")
-    assert begin(db).error(long, "COMMIT", params="&db_timeout=1ms") == "execute timeout"
+
+    def commit(earlier, last):
+        """The leader prepares the statement first. That counts by the clock, so a pause of its thread can use up the timeout."""
+        tx = begin(db, *earlier)
+        results = tx.send(last, "COMMIT", params="&db_timeout=1ms").results
+        if tx.open:
+            tx.run("ROLLBACK")
+        return results[0].get("error") != "query timeout" and results
+
+    assert not any("error" in result for result in wait_until(lambda: commit([long], "DELETE FROM t WHERE id = 1"), "the commit"))
+    assert wait_until(lambda: commit([], long), "the commit")[-1]["error"] == "execute timeout"
     assert db.query("SELECT v FROM t") == [[20], [50000]]
 
 
@@ -216,6 +225,7 @@ def test_a_cached_read_depends_on_the_tables_of_the_current_schema(db):
         tx.refused(409, "transaction conflict")
 
 
+@pytest.mark.exhaustive
 def test_it_sees_one_state_whatever_others_do(running):
     fill = COUNT % 3000 + "INSERT INTO t SELECT i, printf('%.900c', 'a') FROM n"
     running.execute(TABLE, fill)
@@ -315,6 +325,7 @@ def test_an_idle_one_is_lost(node):
     tx.refused(409, "transaction lost: it was idle")
 
 
+@pytest.mark.exhaustive
 def test_memory_is_bounded(node):
     node.start(*IMPATIENT, "-tx-max-memory", str(16 << 20)).execute(TABLE, COUNT % 3000 + "INSERT INTO t SELECT i, zeroblob(4000) FROM n")
     begin(node).refused(413, "transaction too large", *[["SELECT length(?)", "x" * 500000]] * 10)
@@ -370,6 +381,7 @@ def test_who_keeps_all_of_his_busy_locks_nobody_out(node):
         other.close()
 
 
+@pytest.mark.exhaustive
 def test_zeros_that_find_no_memory_end_no_node(node):
     node.start("-tx-max-memory", str(32 << 20)).execute(TABLE, "CREATE INDEX i ON t(v)")
     for size in range(1500000, 4000000, 100000):

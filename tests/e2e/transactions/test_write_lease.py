@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from conftest import CALM, IN_SOAK, wait_until
+from conftest import CALM, wait_until
 from test_transactions import COUNT, FOR_EVER, TABLE, Tx, begin, figures
 
 PATIENT = ["-tx-busy-timeout", "5m", "-tx-lease-timeout", "5m"]
@@ -157,7 +157,7 @@ def test_the_busy_error_is_forwarded_and_waiters_follow_a_new_leader(cluster, po
     assert follower.query("SELECT v FROM t") == [[2], [3]]
 
 
-@IN_SOAK
+@pytest.mark.soak
 def test_a_forwarded_request_outlasts_the_default_timeout_of_30_seconds(cluster):
     cluster.start(2, *CALM)
     with held(cluster.leader()):

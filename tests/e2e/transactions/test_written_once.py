@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from conftest import IN_SOAK, PATIENCE, RQLITE, wait_until
+from conftest import PATIENCE, RQLITE, wait_until
 
 TABLE = "CREATE TABLE t(n INTEGER PRIMARY KEY, v)"
 
@@ -43,7 +43,9 @@ LARGE = ("INSERT INTO s WITH RECURSIVE r(i) AS (SELECT 1 UNION ALL SELECT i + 1 
          " RETURNING hex(zeroblob(50000))")
 
 
-@pytest.mark.parametrize("leader", [pytest.param("stays", marks=IN_SOAK), "hands over", "is killed"])
+@pytest.mark.soak
+@pytest.mark.exhaustive("is killed")
+@pytest.mark.parametrize("leader", [pytest.param("stays", marks=pytest.mark.soak), "hands over", "is killed"])
 @pytest.mark.usefixtures("brisk")
 def test_a10_what_is_queued_behind_a_slow_write_is_written_once(cluster, leader):
     """Also if the results of that, or of all together, are larger than nodes send or keep."""
@@ -63,6 +65,7 @@ def test_a10_what_is_queued_behind_a_slow_write_is_written_once(cluster, leader)
     assert node.query("SELECT count(*), count(DISTINCT v) FROM t") == [[1500, 1500]]
 
 
+@pytest.mark.exhaustive
 def test_a10_a_queued_string_of_several_statements_is_run_once(node):
     node.start("-write-queue-timeout", "300ms", "-db-max-write-time", "500ms")
     node.execute(TABLE, "CREATE TABLE s(x)")
@@ -190,6 +193,7 @@ def test_a_bad_number_is_refused(running, serial):
     assert (answer.status, answer.text) == (400, "Idempotency-Serial needs an Idempotency-Key\n")
 
 
+@pytest.mark.exhaustive
 def test_numbered_requests_do_not_push_out_other_keys(running):
     running.execute(TABLE)
     assert running.post("/db/execute", ["INSERT INTO t(v) VALUES('user')"], headers={"Idempotency-Key": "user"}).status == 200

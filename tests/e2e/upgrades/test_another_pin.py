@@ -111,6 +111,7 @@ def test_peers_with_different_pins_refuse_each_other(make_node, pins):
     assert list(leader.get("/nodes?nonvoters").json) == ["1"]
 
 
+@pytest.mark.exhaustive
 def test_a_member_that_lagged_gets_a_snapshot_instead_of_the_old_entries(cluster, brisk, later):
     cluster.start(3).leader().write(*SCHEMA)
     cluster.wait_same("SELECT name FROM sqlite_schema")

@@ -6,6 +6,8 @@ from json_connection import Connection
 from releases import FOURTH, SECOND, THIRD, released_binary
 from test_old_build import CALM, add, lead
 
+pytestmark = pytest.mark.soak
+
 
 def start(cluster, release, leader, *flags):
     old = add(cluster, release, *CALM, *flags)

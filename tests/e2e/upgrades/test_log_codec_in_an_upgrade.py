@@ -2,6 +2,7 @@
 import subprocess
 from pathlib import Path
 
+import pytest
 from conftest import RQLITED, wait_until
 from releases import FIFTH, released_binary
 from test_old_build import CALM, add
@@ -20,6 +21,7 @@ def restart_as(node, program):
     node.start(*CALM)
 
 
+@pytest.mark.soak
 def test_a_node_can_be_rolled_back_until_all_are_upgraded(cluster):
     release = released_binary(FIFTH)
     old = add(cluster, release, *CALM)

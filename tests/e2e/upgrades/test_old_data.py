@@ -73,6 +73,7 @@ def test_a_directory_of_an_earlier_build_opens(node, directory, build, kind):
     assert node.one("SELECT count(*) FROM people") == 11
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("build", BUILDS)
 def test_a_cluster_of_an_earlier_build_goes_on(cluster, directory, addresses, build):
     unpack(build + "-cluster", directory)
@@ -106,6 +107,7 @@ def test_a_log_of_an_unreleased_version_is_refused_before_any_file_changes(node,
     assert releases.files(node.data) == original
 
 
+@pytest.mark.soak
 def test_a_release_converts_the_log_of_an_unreleased_version(cluster, directory):
     unpack("version8", directory)
     node = cluster.make_node("1")

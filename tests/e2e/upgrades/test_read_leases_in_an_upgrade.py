@@ -7,6 +7,7 @@ from test_old_build import CALM, lead
 from test_read_leases import LONG, VALUE, holders, is_local, lease, wait_held
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("leader", ["old", "new"])
 def test_leases_begin_with_the_last_upgrade(cluster, leader):
     old, new = start(cluster, released_binary(FOURTH), leader)
@@ -23,6 +24,7 @@ def test_leases_begin_with_the_last_upgrade(cluster, leader):
     wait_until(lambda: is_local(replica, lambda: replica.query(VALUE)), "a local read")
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("leader", ["old", "new"])
 def test_a_holder_restarts_although_one_side_knows_no_release(cluster, leader):
     old, new = start(cluster, released_binary(FIFTH), leader, "-read-lease=1s")

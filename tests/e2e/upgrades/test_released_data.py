@@ -10,7 +10,7 @@ import releases
 import test_old_data
 import version17
 import version20
-from conftest import IN_SOAK, run, wait_until
+from conftest import run, wait_until
 from releases import FIFTH, FIRST, FOURTH, MODES, SECOND, SIXTH, THIRD, files, released_binary, rows, unpack
 from test_old_build import upgrade_under_writes
 
@@ -94,7 +94,7 @@ def test_a_tail_is_not_replayed_without_a_copy(node, directory):
     assert files(node.data) == original
 
 
-@IN_SOAK
+@pytest.mark.soak
 @pytest.mark.parametrize("kind", MODES)
 def test_the_migration_in_the_warning_is_exact(node, directory, kind):
     expected = open_fixture(node, directory, f"{FIRST}-{kind}-killed")
@@ -124,6 +124,7 @@ def test_an_incremental_backup_is_restored(node, directory, release):
     assert rows(node.start()) == expected
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("release", [FIFTH, SIXTH])
 def test_encrypted_backups_are_restored(make_node, directory, release):
     expected = unpack(f"{release}-encrypted", directory)
@@ -136,6 +137,7 @@ def test_encrypted_backups_are_restored(make_node, directory, release):
     assert rows(node.start()) == expected
 
 
+@pytest.mark.quick("c8efc4fb")
 @pytest.mark.parametrize("release", [FIFTH, SIXTH])
 def test_a_configuration_keeps_its_read_lease_holders(addresses, cluster, directory, release):
     def lease(node):
@@ -169,7 +171,7 @@ def test_e6_equal_hashes_mean_equal_rows_after_an_upgrade(addresses, cluster, di
     assert [node.id for node in cluster.nodes if "made anew" in node.log()] == repaired
 
 
-@IN_SOAK
+@pytest.mark.soak
 def test_a_rolling_upgrade_from_the_first_release_names_the_remedy_and_can_be_undone(addresses, cluster, directory):
     expected = unpack(f"{FIRST}-lagging-cluster", directory)
     cluster.nodes += [releases.place(cluster.make_node(i), directory) for i in "123"]
@@ -183,6 +185,8 @@ def test_a_rolling_upgrade_from_the_first_release_names_the_remedy_and_can_be_un
     upgraded.start().wait_rows("SELECT rowid, * FROM t", expected["t"])
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("c8efc4fb-disk-order1-kill")
 @pytest.mark.parametrize("kind, order, end", [("memory", (1, 2, 3), "stop"), ("disk", (3, 2, 1), "kill")])
 @pytest.mark.parametrize("release", [SECOND, THIRD, FOURTH, FIFTH, SIXTH])
 def test_e7_a_rolling_upgrade_under_writes_keeps_replicas_equal(cluster, brisk, release, kind, order, end):

@@ -16,6 +16,7 @@ def set_aside(host):
     return [path for path in host.directory.rglob("*") if "set-aside" in str(path.relative_to(host.directory))]
 
 
+@pytest.mark.quick("c8efc4fb-killed-standby")
 @pytest.mark.parametrize("role", ["owner", "standby", "new"])
 @pytest.mark.parametrize("end", ["clean", "killed"])
 @pytest.mark.parametrize("release", [SIXTH])
@@ -36,6 +37,7 @@ def test_a_host_takes_over_the_directory_of_a_release(empty_site, node, release,
     assert not set_aside(host), host.log()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("release", [SIXTH])
 def test_a_standby_without_its_state_directory_sets_outdated_files_aside(empty_site, node, release):
     """This shows that the test above depends on reading the release's state directory."""
@@ -46,6 +48,7 @@ def test_a_standby_without_its_state_directory_sets_outdated_files_aside(empty_s
     assert "obsolete" in [path.name for path in set_aside(standby)]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("end", ["stop", "crash"])
 def test_the_previous_launcher_and_this_one_share_a_directory(wiki, node, previous_launcher, end):
     new, old = wiki.launcher, released_pages.install(wiki, previous_launcher)

@@ -8,6 +8,7 @@ from releases import FIFTH, SIXTH
 # ruff: noqa: F811 (fixtures are imported)
 
 
+@pytest.mark.quick("c8efc4fb-clean-standby")
 @pytest.mark.parametrize("role", ["owner", "standby", "new"])
 @pytest.mark.parametrize("end", ["clean", "killed"])
 @pytest.mark.parametrize("release", [FIFTH, SIXTH])
@@ -24,6 +25,7 @@ def test_a_host_takes_over_the_pages_of_a_release(empty_site, node, release, end
     assert not list(host.directory.glob("*set-aside*")), host.log()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("end", ["clean", "killed"])
 @pytest.mark.parametrize("release", [FIFTH, SIXTH])
 def test_the_owner_of_a_release_reuses_its_files(empty_site, node, release, end):
@@ -33,6 +35,8 @@ def test_the_owner_of_a_release_reuses_its_files(empty_site, node, release, end)
     assert done.stdout.split() == [f"{rowid}|{value}" for name in FILES for rowid, value in expected[name]]
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("WAL-*")
 @pytest.mark.parametrize("mode, end", [("WAL", "stop"), ("WAL", "crash"), ("DELETE", "crash")])
 def test_the_previous_launcher_and_this_one_take_over_from_each_other(site, previous_launcher, mode, end):
     def start(host, launcher):

@@ -64,6 +64,7 @@ def cancel_an_endless_write(cluster):
     assert cluster[1].query("SELECT * FROM t WHERE v = 'endless'") == []
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("release, kind, order, end", [
     (THIRD, "memory", (1, 2, 3), "stop"), (THIRD, "disk", (3, 2, 1), "kill"),
     (FOURTH, "memory", (3, 2, 1), "kill"), (FOURTH, "disk", (1, 2, 3), "kill")])
@@ -73,6 +74,7 @@ def test_e7_every_acknowledged_write_is_applied_once_on_every_node(cluster, bris
     cancel_an_endless_write(cluster)
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("leader, status", [(1, 503), (2, 202)], ids=["old_leader", "new_leader"])
 def test_a_running_write_is_cancelled_only_once_all_members_are_upgraded(cluster, leader, status):
     old = add(cluster, released_binary(THIRD), *CALM)

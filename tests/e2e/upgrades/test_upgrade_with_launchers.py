@@ -1,4 +1,4 @@
-"""The upgrade guide's order, nodes and then launchers, with every process killed while an application commits."""
+"""The upgrade guide's order, nodes and then launchers, and its way back, with every process killed while an application commits."""
 import pytest
 import released_pages
 from conftest import wait_until
@@ -25,9 +25,11 @@ with open('acknowledged', 'a', buffering=1) as acknowledged:
 """
 
 
-@pytest.mark.parametrize("kind, journal", [("disk", "WAL"), ("memory", "DELETE")])
+@pytest.mark.soak
+@pytest.mark.exhaustive("disk-WAL-False")
+@pytest.mark.parametrize("kind, journal, rolls_back", [("disk", "WAL", False), ("disk", "WAL", True), ("memory", "DELETE", True)])
 def test_no_commit_is_lost_while_nodes_and_launchers_are_killed_and_upgraded(
-        cluster, brisk, empty_site, previous_release, previous_launcher, kind, journal):
+        cluster, brisk, empty_site, previous_release, previous_launcher, kind, journal, rolls_back):
     flags = [*MODES[kind], "-raft-snap", "100", "-raft-snap-int", "100ms"]
     first = add(cluster, previous_release, *flags)
     first.execute(*SCHEMA)
@@ -47,25 +49,37 @@ def test_no_commit_is_lost_while_nodes_and_launchers_are_killed_and_upgraded(
         goals = {host: len(acknowledged(host)) + 25 for host in hosts}
         return wait_until(lambda: next((host for host in hosts if len(acknowledged(host)) >= goals[host]), None), "commits")
 
+    def replace_nodes(program):
+        leader = cluster.leader()
+        for node in sorted(cluster.nodes, key=lambda node: node is not leader):
+            node.kill()
+            wait_commits()
+            node.program = program
+            node.start()
+            wait_commits()
+        wait_until(lambda: "held_back_by" not in cluster.leader().get("/status").json["store"]["rules"], "one state machine version")
+
+    def standby_first():
+        owner = wait_commits()
+        return sorted(hosts, key=lambda host: host is owner)
+
+    def replace_launchers(launcher):
+        site.launcher = launcher
+        for host in standby_first():
+            host.crash()
+            wait_commits()
+            host.start(PYTHON, "-c", APPLICATION, flags=SHORT_LEASE)
+
     for host in hosts:
         host.start(PYTHON, "-c", APPLICATION, flags=SHORT_LEASE)
     wait_commits()
-    leader = cluster.leader()
-    for node in sorted(cluster.nodes, key=lambda node: node is not leader):
-        node.kill()
-        wait_commits()
-        node.program = NEW
-        node.start()
-        owner = wait_commits()
-    wait_until(lambda: "held_back_by" not in cluster.leader().get("/status").json["store"]["rules"], "the new state machine version")
-
-    site.launcher = new_launcher
-    for host in sorted(hosts, key=lambda host: host is owner):
-        host.crash()
-        wait_commits()
-        host.start(PYTHON, "-c", APPLICATION, flags=SHORT_LEASE)
-    owner = wait_commits()
-    for host in sorted(hosts, key=lambda host: host is owner):
+    old_launcher = site.launcher
+    replace_nodes(NEW)
+    replace_launchers(new_launcher)
+    if rolls_back:
+        replace_launchers(old_launcher)
+        replace_nodes(previous_release)
+    for host in standby_first():
         host.crash()
 
     exported = site.export() / "app.db"

@@ -32,6 +32,7 @@ def has_all(node, leader):
     wait_until(lambda: rows(node) == rows(leader), "equal rows on node " + node.id)
 
 
+@pytest.mark.exhaustive
 def test_e7_a_node_with_an_older_sqlite_ends_nobody(cluster, other):
     cluster.start(3)
     leader = cluster.leader()
@@ -65,6 +66,7 @@ def test_e7_a_node_with_an_older_sqlite_ends_nobody(cluster, other):
     has_all(third, leader)
 
 
+@pytest.mark.exhaustive
 def test_e6_a_node_whose_vacuum_gives_rows_other_numbers_is_noticed(cluster, other):
     """A DELETE has only the number in the hash: it would take another row there, for good."""
     cluster.start(3)
@@ -80,6 +82,7 @@ def test_e6_a_node_whose_vacuum_gives_rows_other_numbers_is_noticed(cluster, oth
     assert leader.query("SELECT rowid, id FROM t") == [[3, "z"]]
 
 
+@pytest.mark.exhaustive
 def test_e6_nodes_with_plain_sqlite_agree_with_others_where_they_have_the_same(cluster, other):
     cluster.start(3)
     third = cluster.follower().stop()
@@ -94,6 +97,7 @@ def test_e6_nodes_with_plain_sqlite_agree_with_others_where_they_have_the_same(c
     assert "differ" not in third.log()
 
 
+@pytest.mark.exhaustive
 def test_e7_a_node_that_is_upgraded_finds_its_rows(node, other, mode):
     """SQLite's text of a real number had 15 digits, and has 17."""
     new, node.program = node.program, other
@@ -135,6 +139,7 @@ def changes(leader):
     return "error" not in results[0]
 
 
+@pytest.mark.exhaustive
 def test_e7_entries_follow_the_newest_rules_that_all_members_know(cluster):
     """An older version would come to other data with them, or stop."""
     cluster.start(3)

@@ -9,6 +9,7 @@ from test_old_build import CALM, lead
 from test_temp_pages import FILL
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("leader", ["old", "new"])
 def test_timeouts_and_temp_reads_have_one_effect_on_both_versions(cluster, leader):
     def write():

@@ -40,6 +40,7 @@
 
 #include "core/net/rpc/server.h"
 #include "proto/cluster.pb-c.h"
+#include "tests/lib/ports.h"
 
 enum { FAKE_IDS = 64, FAKE_ROW_BYTES = 1024 };
 
@@ -424,9 +425,7 @@ static inline void fake_up(struct fake *f)
     if (!f->o.no_cluster)
         assert_int_equal(net_server_add(f->server, &net_service_cluster, fake_cluster, f),
                          ERR_OK);
-    if (net_server_listen(f->server, f->address[0] ? f->address : "127.0.0.1:0", &why))
-        fail_msg("%s", why.text);
-    snprintf(f->address, sizeof f->address, "127.0.0.1:%u", net_server_port(f->server));
+    if (net_server_listen(f->server, f->address, &why)) fail_msg("%s", why.text);
 }
 
 static inline void fake_down(struct fake *f)
@@ -515,6 +514,7 @@ static inline void fake_open(struct fake *f, const struct fake_options *o)
     f->breaking = event_new(f->base, -1, 0, fake_on_break, f);
     event_add(f->woken, NULL);
     sem_init(&f->done, 0, 0);
+    snprintf(f->address, sizeof f->address, "127.0.0.1:%u", free_port());
     fake_up(f);
     snprintf(f->leader, sizeof f->leader, "%s", f->address);
     assert_int_equal(pthread_create(&f->thread, NULL, fake_main, f), 0);

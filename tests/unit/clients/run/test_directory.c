@@ -141,6 +141,23 @@ static void the_audit_finds_a_name_without_an_event(void **state)
     expect_one_audit_difference(m);
 }
 
+static void the_audit_ignores_changes_whose_events_are_on_their_way(void **state)
+{
+    struct model *m = *state;
+
+    program_put(m, "own/f", 1, 10);
+    for (int ms = 0; ms < AUDIT_MS; ms += 100) {
+        m->now_ms += 100;
+        assert_true(model_barrier(m));
+        const int fd = open("own/f", O_WRONLY | O_APPEND);
+
+        assert_int_equal(write(fd, "x", 1), 1);
+        close(fd);
+        assert_false(audit_tick(&m->owner->audit, &m->owner->barrier));
+    }
+    assert_true(m->owner->audit.passes > 0);
+}
+
 static void a_log_costs_what_it_gains(void **state)
 {
     struct model *m = *state;
@@ -230,6 +247,7 @@ int main(int argc, char **argv)
         CASE(the_audit_finds_a_store_of_another_process),
         CASE(the_audit_finds_a_change_through_an_outside_link),
         CASE(the_audit_finds_a_name_without_an_event),
+        CASE(the_audit_ignores_changes_whose_events_are_on_their_way),
         CASE(a_log_costs_what_it_gains),
         CASE(a_restore_pauses_the_background_for_two_leases_at_most),
         CASE(a_barrier_that_finds_no_quiet_moment_warns),

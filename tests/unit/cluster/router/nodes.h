@@ -35,6 +35,7 @@
 #include "core/cluster/router/router.h"
 #include "core/node/runtime/node.h"
 #include "core/raft/consensus/raft.h"
+#include "tests/lib/ports.h"
 
 /* Long enough for a busy machine: a follower answers when its disk has. */
 #if defined(__SANITIZE_THREAD__) || defined(__SANITIZE_ADDRESS__)
@@ -76,21 +77,6 @@ static inline uint64_t now_ms(void)
             usleep(2000);                                                                \
         }                                                                                \
     } while (0)
-
-/* The socket stays bound, so that the kernel gives the port to no other process. A node
- * can still listen on it, because both reuse the address. */
-static inline uint16_t free_port(void)
-{
-    struct sockaddr_in a = {.sin_family = AF_INET};
-    socklen_t len = sizeof a;
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-
-    a.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)), 0);
-    assert_int_equal(bind(fd, (struct sockaddr *)&a, sizeof a), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)&a, &len), 0);
-    return ntohs(a.sin_port);
-}
 
 static inline struct auth *auth_of(const struct member_node *m)
 {

@@ -4,6 +4,7 @@
  * places: they end up equal, whoever had more and whoever is elected (rule A7).
  */
 #include "core/node/startup/identity.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/cluster/router/nodes.h"
 
 #include "core/cluster/membership/recover.h"
@@ -199,9 +200,10 @@ static void a7_who_comes_late_with_less_gets_what_the_others_have(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a7_nodes_of_all_lengths_end_up_equal),
-        cmocka_unit_test(a7_who_comes_late_with_more_keeps_it),
-        cmocka_unit_test(a7_who_comes_late_with_less_gets_what_the_others_have),
+        EXHAUSTIVE(cmocka_unit_test(a7_nodes_of_all_lengths_end_up_equal)),
+        EXHAUSTIVE(cmocka_unit_test(a7_who_comes_late_with_more_keeps_it)),
+        EXHAUSTIVE(
+            cmocka_unit_test(a7_who_comes_late_with_less_gets_what_the_others_have)),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

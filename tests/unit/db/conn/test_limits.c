@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* No statement needs more memory than a small node has [A1]. */
 #include "core/db/engine/internal.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/db/engine/db_test.h"
 
 #define assert_says(text, part)                                                          \
@@ -755,23 +756,23 @@ int main(void)
         cmocka_unit_test(a1_words_that_are_compared_with_each_phrase_count),
         cmocka_unit_test(a1_a_value_that_is_written_has_a_limit),
         cmocka_unit_test(a_text_that_is_loaded_is_told_which_row_is_too_large),
-        cmocka_unit_test(a_script_may_have_any_number_of_rows_in_an_insert),
-        cmocka_unit_test(a_long_insert_counts_and_fails_as_a_whole),
+        EXHAUSTIVE(cmocka_unit_test(a_script_may_have_any_number_of_rows_in_an_insert)),
+        EXHAUSTIVE(cmocka_unit_test(a_long_insert_counts_and_fails_as_a_whole)),
         cmocka_unit_test(no_row_of_a_long_insert_sees_others_by_a_function_in_quotes),
         cmocka_unit_test(who_loads_a_long_text_is_told_where_it_fails),
-        cmocka_unit_test(larger_ones_that_are_there_can_be_read_and_removed),
+        EXHAUSTIVE(cmocka_unit_test(larger_ones_that_are_there_can_be_read_and_removed)),
         cmocka_unit_test(a1_many_values_at_a_time_have_one_too_and_cost_nobody_else),
         cmocka_unit_test(a1_they_have_less_where_little_is_free),
-        cmocka_unit_test(a1_so_have_the_words_of_a_text),
+        SOAK(cmocka_unit_test(a1_so_have_the_words_of_a_text)),
         cmocka_unit_test(a1_large_values_use_up_the_steps_of_an_entry),
         cmocka_unit_test(a1_the_text_of_a_statement_has_a_limit),
         cmocka_unit_test(all_rows_of_a_table_fit_into_one_insert),
         cmocka_unit_test(a_chain_of_rows_is_deleted_as_a_whole),
-        cmocka_unit_test(a1_small_values_of_many_triggers_count),
-        cmocka_unit_test(a1_cursors_of_many_triggers_count),
-        cmocka_unit_test(a1_so_do_the_rows_that_they_are_to_change),
+        SOAK(cmocka_unit_test(a1_small_values_of_many_triggers_count)),
+        SOAK(cmocka_unit_test(a1_cursors_of_many_triggers_count)),
+        SOAK(cmocka_unit_test(a1_so_do_the_rows_that_they_are_to_change)),
         cmocka_unit_test(a1_so_does_what_a_search_keeps),
-        cmocka_unit_test(a1_so_do_the_pages_of_temporary_trees),
+        SOAK(cmocka_unit_test(a1_so_do_the_pages_of_temporary_trees)),
         cmocka_unit_test(a1_like_counts_what_it_works),
         cmocka_unit_test(the_text_of_the_largest_value_fits),
         cmocka_unit_test(a1_a_transaction_has_so_many_savepoints_at_most),

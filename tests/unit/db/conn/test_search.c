@@ -3,6 +3,7 @@
 #include "core/base/clock.h"
 #include "core/base/rand.h"
 #include "core/db/engine/internal.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/db/engine/db_test.h"
 
 /* What an expression comes to, as SQL; or the error. */
@@ -119,8 +120,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(they_do_what_sqlite_does, fixture_setup,
                                         fixture_teardown),
-        cmocka_unit_test_setup_teardown(a1_large_arguments_end, fixture_setup,
-                                        fixture_teardown),
+        EXHAUSTIVE(cmocka_unit_test_setup_teardown(a1_large_arguments_end, fixture_setup,
+                                                   fixture_teardown)),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* What dumps say of the schema table: done, and nothing more. */
 #include "core/db/engine/internal.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/db/engine/db_test.h"
 
 /* /db/load of the text, which may take so many steps. */
@@ -1997,7 +1998,7 @@ int main(void)
         cmocka_unit_test(e7_checking_a_search_index_takes_the_released_steps),
         cmocka_unit_test(t2_what_follows_our_own_sql_is_never_that_of_others),
         cmocka_unit_test(e5_the_cleanup_after_a_failed_script_deletes_no_child_rows),
-        cmocka_unit_test(a2_triggers_of_a_list_count_as_others),
+        EXHAUSTIVE(cmocka_unit_test(a2_triggers_of_a_list_count_as_others)),
         cmocka_unit_test(a_virtual_table_comes_with_what_is_behind_it),
         cmocka_unit_test(a_virtual_table_may_come_anew),
         cmocka_unit_test(nothing_else_is_written_into_the_schema),

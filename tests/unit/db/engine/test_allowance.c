@@ -4,6 +4,7 @@
 
 #include "core/base/clock.h"
 #include "core/db/engine/internal.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/db/engine/db_test.h"
 
 enum { MIB = 1 << 20, LIMIT = 32 * MIB };
@@ -511,9 +512,9 @@ int main(void)
         BOTH(a_statement_yields_its_thread_only_after_its_grace),
         BOTH(a8_what_needs_too_much_memory_fails_alone),
         BOTH(a_reader_that_is_closed_has_freed_its_memory),
-        BOTH(what_stays_from_one_read_to_the_next_is_little),
+        EXHAUSTIVE(BOTH(what_stays_from_one_read_to_the_next_is_little)),
         BOTH(who_comes_next_finds_memory),
-        BOTH(what_is_larger_is_sorted_on_disk),
+        EXHAUSTIVE(BOTH(what_is_larger_is_sorted_on_disk)),
         BOTH(temporary_files_have_an_end),
         BOTH(a8_a_read_ends_within_one_instruction),
         BOTH(a8_a_read_ends_when_its_time_is_up),

@@ -5,6 +5,7 @@
 
 #include "core/db/engine/internal.h"
 #include "core/db/file/dbfile.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/db/engine/db_test.h"
 
 #define assert_says(text, part)                                                          \
@@ -62,7 +63,7 @@ static void a2_a_plan_that_a_running_statement_needs(void **state)
     assert_says(
         execute(&f, "INSERT INTO t SELECT count(*) FROM pragma_table_info('v6')", NULL),
         "error");
-    assert_text(execute(&f, "INSERT INTO t SELECT count(*) FROM pragma_table_info('v2')",
+    assert_text(execute(&f, "INSERT INTO t SELECT count(*) FROM pragma_table_info('v1')",
                         "INSERT INTO t SELECT a FROM t", NULL),
                 "id=1 n=1 | id=2 n=1");
     fixture_close(&f);
@@ -1008,36 +1009,36 @@ static void a1_names_that_are_compared_count(void **state)
 static void *run_all(void *arg)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a2_a_plan_that_a_running_statement_needs),
+        SOAK(cmocka_unit_test(a2_a_plan_that_a_running_statement_needs)),
         cmocka_unit_test(a1_each_attempt_at_a_plan_is_paid_for),
-        cmocka_unit_test(a2_views_that_double_on_each_level),
-        cmocka_unit_test(a2_common_table_expressions_that_double_on_each_level),
-        cmocka_unit_test(a2_expressions_that_double_on_each_level),
-        cmocka_unit_test(a1_expressions_that_are_deeper_on_each_level),
+        EXHAUSTIVE(cmocka_unit_test(a2_views_that_double_on_each_level)),
+        SOAK(cmocka_unit_test(a2_common_table_expressions_that_double_on_each_level)),
+        SOAK(cmocka_unit_test(a2_expressions_that_double_on_each_level)),
+        EXHAUSTIVE(cmocka_unit_test(a1_expressions_that_are_deeper_on_each_level)),
         cmocka_unit_test(a1_columns_that_are_computed_from_each_other),
         cmocka_unit_test(a_text_with_many_apostrophes_is_one_word),
         cmocka_unit_test(a_table_of_many_words_and_a_computed_one_can_be_loaded_again),
-        cmocka_unit_test(a1_a_table_has_so_many_indexes_at_most),
+        EXHAUSTIVE(cmocka_unit_test(a1_a_table_has_so_many_indexes_at_most)),
         cmocka_unit_test(a1_joins_of_many_tables_count),
-        cmocka_unit_test(a1_small_joins_of_many_tables_count),
+        EXHAUSTIVE(cmocka_unit_test(a1_small_joins_of_many_tables_count)),
         cmocka_unit_test(a1_constants_take_no_longer_the_more_there_are),
-        cmocka_unit_test(a1_expressions_that_are_compared_count),
-        cmocka_unit_test(a1_long_constants_that_begin_alike_count),
-        cmocka_unit_test(a1_a_name_is_changed_in_a_time_that_grows_with_the_text),
+        EXHAUSTIVE(cmocka_unit_test(a1_expressions_that_are_compared_count)),
+        EXHAUSTIVE(cmocka_unit_test(a1_long_constants_that_begin_alike_count)),
+        SOAK(cmocka_unit_test(a1_a_name_is_changed_in_a_time_that_grows_with_the_text)),
         cmocka_unit_test(a_changed_name_stands_where_sqlite_puts_it),
         cmocka_unit_test(a1_long_lists_of_a_schema_are_not_gone_through_for_each_item),
         cmocka_unit_test(a_trigger_may_give_all_columns_to_a_function),
         cmocka_unit_test(a1_expressions_have_a_height_whatever_is_in_them),
-        cmocka_unit_test(a1_columns_that_are_looked_for_count),
-        cmocka_unit_test(a1_so_do_columns_of_joins_and_windows),
-        cmocka_unit_test(a1_any_number_of_queries_in_a_row),
-        cmocka_unit_test(a1_common_table_expressions_are_looked_for),
-        cmocka_unit_test(a2_a_schema_takes_so_much_memory),
+        SOAK(cmocka_unit_test(a1_columns_that_are_looked_for_count)),
+        SOAK(cmocka_unit_test(a1_so_do_columns_of_joins_and_windows)),
+        EXHAUSTIVE(cmocka_unit_test(a1_any_number_of_queries_in_a_row)),
+        SOAK(cmocka_unit_test(a1_common_table_expressions_are_looked_for)),
+        SOAK(cmocka_unit_test(a2_a_schema_takes_so_much_memory)),
         cmocka_unit_test(a1_chains_of_triggers_views_and_foreign_keys),
-        cmocka_unit_test(a2_preparing_uses_up_the_steps_of_an_entry),
-        cmocka_unit_test(a2_so_does_preparing_many_that_differ),
-        cmocka_unit_test(a_text_may_grow_by_a_byte_at_a_time),
-        cmocka_unit_test(a1_names_that_are_compared_count),
+        EXHAUSTIVE(cmocka_unit_test(a2_preparing_uses_up_the_steps_of_an_entry)),
+        SOAK(cmocka_unit_test(a2_so_does_preparing_many_that_differ)),
+        EXHAUSTIVE(cmocka_unit_test(a_text_may_grow_by_a_byte_at_a_time)),
+        EXHAUSTIVE(cmocka_unit_test(a1_names_that_are_compared_count)),
     };
 
     *(int *)arg = cmocka_run_group_tests(tests, NULL, NULL);

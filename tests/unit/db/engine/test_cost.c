@@ -3,6 +3,7 @@
 #include "core/db/engine/internal.h"
 #include "core/db/file/dbfile.h"
 #include "core/db/sql/cost.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/db/engine/db_test.h"
 
 #define assert_says(text, part)                                                          \
@@ -461,20 +462,20 @@ int main(void)
 #define WITH_ONE(test)                                                                   \
     cmocka_unit_test_setup_teardown(test, fixture_setup, fixture_teardown)
     const struct CMUnitTest tests[] = {
-        WITH_ONE(a1_a_schema_that_would_take_too_long_to_read_is_not_made),
-        WITH_ONE(a1_nor_does_a_change_make_it_so),
-        WITH_ONE(a1_constraints_count_before_their_table_is_there),
-        WITH_ONE(a1_thousands_of_triggers_count_for_what_it_takes_to_find_them),
+        SOAK(WITH_ONE(a1_a_schema_that_would_take_too_long_to_read_is_not_made)),
+        EXHAUSTIVE(WITH_ONE(a1_nor_does_a_change_make_it_so)),
+        SOAK(WITH_ONE(a1_constraints_count_before_their_table_is_there)),
+        SOAK(WITH_ONE(a1_thousands_of_triggers_count_for_what_it_takes_to_find_them)),
         WITH_ONE(a1_reindex_counts_though_it_finds_nothing_to_do),
         WITH_ONE(a1_numbered_parameters_count_as_they_are_looked_for),
         WITH_ONE(a1_so_does_analyze),
         WITH_ONE(a_long_with_is_no_generated_column),
         WITH_ONE(the_tables_of_sqlite_itself_cost_nothing),
-        WITH_ONE(a1_one_of_an_older_version_stays_and_can_shrink),
-        cmocka_unit_test(a1_nor_is_a_file_with_one_loaded),
+        SOAK(WITH_ONE(a1_one_of_an_older_version_stays_and_can_shrink)),
+        SOAK(cmocka_unit_test(a1_nor_is_a_file_with_one_loaded)),
         WITH_ONE(a1_who_has_it_read_pays_what_it_costs),
-        cmocka_unit_test(a1_what_takes_the_square_of_its_length_costs_that),
-        cmocka_unit_test(e1_the_cost_follows_from_the_schema_alone),
+        EXHAUSTIVE(cmocka_unit_test(a1_what_takes_the_square_of_its_length_costs_that)),
+        EXHAUSTIVE(cmocka_unit_test(e1_the_cost_follows_from_the_schema_alone)),
         cmocka_unit_test(e1_and_not_from_the_rules_under_which_it_was_read),
     };
 

@@ -7,6 +7,7 @@
 #include "core/db/engine/internal.h"
 #include "core/db/engine/snapshot.h"
 #include "core/db/file/dbfile.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/db/engine/db_test.h"
 #include "tests/unit/db/engine/mix.h"
 
@@ -376,7 +377,7 @@ int main(void)
         cmocka_unit_test(one_statement_sees_one_now_and_random_differs_from_row_to_row),
         cmocka_unit_test(local_time_is_utc),
         cmocka_unit_test(readers_have_the_real_clock_and_real_random_numbers),
-        cmocka_unit_test(batches_do_not_change_any_result),
+        EXHAUSTIVE(cmocka_unit_test(batches_do_not_change_any_result)),
         cmocka_unit_test(an_explain_does_not_say_where_things_lie_in_memory),
         cmocka_unit_test(e5_no_plan_follows_from_what_was_asked_before),
         cmocka_unit_test(older_entries_find_the_rows_that_they_found),

@@ -4,6 +4,7 @@
 #include <sys/resource.h>
 
 #include "core/db/engine/internal.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/db/engine/db_test.h"
 
 static const char *fails(struct fixture *f, const char *sql)
@@ -217,7 +218,7 @@ int main(void)
         cmocka_unit_test(e4_an_index_that_does_not_fit_is_the_statements),
         cmocka_unit_test(e4_a_damaged_page_is_the_nodes),
         cmocka_unit_test(e4_more_memory_than_any_node_gives_is_the_statements),
-        cmocka_unit_test(e4_a_lost_scratch_directory_is_made_again),
+        EXHAUSTIVE(cmocka_unit_test(e4_a_lost_scratch_directory_is_made_again)),
         cmocka_unit_test(e4_a_temporary_file_that_cannot_be_opened_is_the_nodes),
         cmocka_unit_test(a8_the_last_descriptors_are_for_writes),
     };

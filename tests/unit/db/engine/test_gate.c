@@ -3,6 +3,7 @@
 #include "core/base/conn_settings.h"
 #include "core/db/engine/internal.h"
 #include "core/fsm/apply/recorder.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/db/engine/mix.h"
 
 #define SERIES(n) "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT " #n ") "
@@ -244,7 +245,7 @@ static void a_stop_stays_in_a_queued_request_that_was_resumed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_stop_has_one_effect_whenever_it_arrives),
+        EXHAUSTIVE(cmocka_unit_test(a_stop_has_one_effect_whenever_it_arrives)),
         cmocka_unit_test_setup_teardown(a_replica_that_ran_past_a_stop_abandons_the_entry,
                                         fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(a_stop_stays_in_a_queued_request_that_was_resumed,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* What one entry may add is limited, at the same place on every node. */
 #include "core/db/engine/internal.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/db/engine/db_test.h"
 
 #define ENDLESS "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c) "
@@ -307,7 +308,7 @@ static void what_cannot_share_may_be_the_last_of_many(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(e2_an_entry_adds_no_more_than_it_may),
+        EXHAUSTIVE(cmocka_unit_test(e2_an_entry_adds_no_more_than_it_may)),
         cmocka_unit_test(a4_an_entry_changes_no_more_than_it_may),
         cmocka_unit_test(
             a4_statements_that_commit_by_themselves_do_not_all_lie_in_the_wal),
@@ -315,7 +316,7 @@ int main(void)
         cmocka_unit_test(databases_in_memory_count_too),
         cmocka_unit_test(databases_in_memory_have_what_values_may_have),
         cmocka_unit_test(each_entry_has_its_own_limit),
-        cmocka_unit_test(entries_that_wait_do_not_all_lie_in_the_wal),
+        EXHAUSTIVE(cmocka_unit_test(entries_that_wait_do_not_all_lie_in_the_wal)),
         cmocka_unit_test(what_deleted_rows_leave_is_known),
         cmocka_unit_test(an_entry_has_one_limit_from_its_start_to_its_end),
         cmocka_unit_test(what_cannot_share_may_be_the_last_of_many),

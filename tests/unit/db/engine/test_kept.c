@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* What virtual tables keep in memory has a bound, the same on every node (rule A1). */
 #include "core/db/engine/internal.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/db/engine/db_test.h"
 
 enum { MIB = 1 << 20, TABLES = 100, MOST = 64 * MIB };
@@ -204,15 +205,15 @@ static void a1_an_entry_of_an_older_version_is_not_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(a1_names_from_the_content_go_between_statements),
+        EXHAUSTIVE(TEST(a1_names_from_the_content_go_between_statements)),
         TEST(a1_so_do_statements_on_a_view),
-        TEST(a1_one_statement_is_refused_on_every_node),
+        EXHAUSTIVE(TEST(a1_one_statement_is_refused_on_every_node)),
         TEST(a1_a_transaction_holds_on_to_those_that_it_has_written),
         TEST(a1_what_arguments_make_counts),
         TEST(a1_no_setting_has_fts5_keep_more),
-        TEST(a1_no_value_stays_with_them),
+        EXHAUSTIVE(TEST(a1_no_value_stays_with_them)),
         TEST(a1_fts4_repeats_no_long_name_for_each_column),
-        TEST(a1_whatever_else_they_hold_on_to_counts),
+        EXHAUSTIVE(TEST(a1_whatever_else_they_hold_on_to_counts)),
         TEST(a1_those_of_an_attached_database_too),
         TEST(a1_an_entry_of_an_older_version_is_not_refused),
     };

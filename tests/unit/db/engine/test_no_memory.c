@@ -3,6 +3,7 @@
  * too much; a write is too much to prepare.  Whatever it has half built by then, the
  * statement fails, and nothing else. */
 #include "core/db/engine/internal.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/db/engine/db_test.h"
 
 enum way {
@@ -215,7 +216,7 @@ static void a1_a_statement_without_memory_fails_alone(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a1_a_statement_without_memory_fails_alone),
+        SOAK(cmocka_unit_test(a1_a_statement_without_memory_fails_alone)),
     };
     return cmocka_run_group_tests(tests, refuse_memory, NULL);
 }

@@ -4,6 +4,7 @@
 #include "core/db/engine/internal.h"
 #include "core/db/file/dbfile.h"
 #include "core/db/sql/figures.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/db/engine/db_test.h"
 
 #define ENDLESS                                                                          \
@@ -721,20 +722,20 @@ int main(void)
         cmocka_unit_test(a_module_says_which_tables_are_behind_its_own),
         cmocka_unit_test(a1_a_file_has_tables_where_modules_read_them),
         cmocka_unit_test(a1_connecting_a_virtual_table_ends),
-        cmocka_unit_test(
-            a1_virtual_tables_are_connected_within_one_bound_and_who_needs_it_pays),
+        EXHAUSTIVE(cmocka_unit_test(
+            a1_virtual_tables_are_connected_within_one_bound_and_who_needs_it_pays)),
         cmocka_unit_test(a1_a_commit_ends_whatever_a_virtual_table_does_then),
         cmocka_unit_test(a1_no_table_gets_a_name_with_which_the_schema_cannot_be_read),
         cmocka_unit_test(a1_a_table_may_be_called_like_one_that_an_index_would_make),
         cmocka_unit_test(a_virtual_table_is_not_made_where_others_have_its_names),
-        cmocka_unit_test(a1_the_planners_figures_are_small),
+        SOAK(cmocka_unit_test(a1_the_planners_figures_are_small)),
         cmocka_unit_test(a1_nor_does_a_row_of_the_figures_and_yet_all_are_counted),
         cmocka_unit_test(a1_the_figures_of_attached_databases_count_too),
         cmocka_unit_test(
             a1_nor_does_the_look_at_virtual_tables_whatever_the_planner_is_told),
         cmocka_unit_test(a1_those_of_a_file_are_not_read_before_it_is_checked),
         cmocka_unit_test(the_figures_of_a_primary_key_are_read),
-        cmocka_unit_test(what_optimize_leaves_can_be_loaded),
+        SOAK(cmocka_unit_test(what_optimize_leaves_can_be_loaded)),
         cmocka_unit_test(a1_optimize_takes_no_longer_for_a_table_beside_many),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

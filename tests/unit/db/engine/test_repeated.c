@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "core/db/engine/internal.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/db/engine/db_test.h"
 
 /* In both texts [PART~BETWEEN] stands for n parts in a row, {PART~OPERATOR} for a tree of
@@ -420,7 +421,7 @@ static void tell_slow(int parts)
 static void *run_all(void *failed)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a1_what_is_compared_with_all_others_counts),
+        SOAK(cmocka_unit_test(a1_what_is_compared_with_all_others_counts)),
         cmocka_unit_test(a1_a_few_of_anything_are_no_matter),
     };
     const char *parts = getenv("PARTS");

@@ -6,6 +6,7 @@
 
 #include "core/base/process.h"
 #include "core/db/engine/internal.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/db/engine/db_test.h"
 
 static void an_in_memory_database_is_whole_after_many_changes(void **state)
@@ -467,7 +468,7 @@ int main(void)
         cmocka_unit_test(readers_see_whole_transactions_only),
         cmocka_unit_test(readers_see_whole_transactions_only_on_disk),
         cmocka_unit_test(two_databases_do_not_meet),
-        cmocka_unit_test(a_database_may_be_larger_than_two_gigabytes),
+        SOAK(cmocka_unit_test(a_database_may_be_larger_than_two_gigabytes)),
         cmocka_unit_test(the_files_exist_from_the_start_and_others_may_read_them),
         cmocka_unit_test(a_path_that_cannot_be_made_is_an_error),
     };

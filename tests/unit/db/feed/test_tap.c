@@ -7,6 +7,7 @@
 #include "core/db/engine/internal.h"
 #include "core/db/feed/feed.h"
 #include "core/db/feed/tap.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/db/engine/mix.h"
 
 enum { EACH_ENTRY, BATCHED, NEVER_SHARED, TOO_SMALL, UNTAPPED, NODES };
@@ -195,8 +196,8 @@ static void a_tap_takes_none_of_the_memory_of_an_entry(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(all_come_to_the_same_records_and_results),
-        cmocka_unit_test(a_tap_takes_none_of_the_memory_of_an_entry),
+        EXHAUSTIVE(cmocka_unit_test(all_come_to_the_same_records_and_results)),
+        EXHAUSTIVE(cmocka_unit_test(a_tap_takes_none_of_the_memory_of_an_entry)),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

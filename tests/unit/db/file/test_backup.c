@@ -6,6 +6,7 @@
 #include "core/base/doc.h"
 #include "core/base/logger.h"
 #include "core/db/file/internal.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/db/engine/db_test.h"
 
 static const char SOME[] =
@@ -1764,9 +1765,9 @@ int main(void)
         cmocka_unit_test(file_backups_from_disk),
         cmocka_unit_test(a_backup_can_be_written_to_a_file_without_a_name),
         cmocka_unit_test(a_backup_that_nobody_wants_ends),
-        cmocka_unit_test(thousands_of_tables_are_dumped),
+        SOAK(cmocka_unit_test(thousands_of_tables_are_dumped)),
         cmocka_unit_test(a_backup_is_one_state_while_writes_go_on),
-        cmocka_unit_test(a_backup_that_takes_long_does_not_keep_the_wal),
+        EXHAUSTIVE(cmocka_unit_test(a_backup_that_takes_long_does_not_keep_the_wal)),
         cmocka_unit_test(a_backup_tells_how_much_of_it_is_there),
         cmocka_unit_test(t3_backups_leave_room_on_the_disk),
         cmocka_unit_test(t3_a_dump_much_larger_than_the_database_leaves_room),

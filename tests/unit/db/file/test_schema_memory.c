@@ -4,6 +4,7 @@
 
 #include "core/db/engine/internal.h"
 #include "core/db/file/dbfile.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/db/engine/db_test.h"
 
 enum { MIB = 1 << 20, OLD_RULES = DB_RULES_UNTOLD };
@@ -218,12 +219,12 @@ static void a1_to_rename_takes_little_longer_than_to_read(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(a2_no_statement_makes_the_schema_too_large),
-        TEST(a_schema_that_is_too_large_already_works_and_shrinks),
+        SOAK(TEST(a2_no_statement_makes_the_schema_too_large)),
+        SOAK(TEST(a_schema_that_is_too_large_already_works_and_shrinks)),
         TEST(a_backup_has_the_memory_of_a_read_beside_the_schema),
-        TEST(a2_columns_that_double_come_in_no_way),
+        EXHAUSTIVE(TEST(a2_columns_that_double_come_in_no_way)),
         TEST(an_index_costs_no_more_among_many_tables),
-        TEST(a1_to_rename_takes_little_longer_than_to_read),
+        SOAK(TEST(a1_to_rename_takes_little_longer_than_to_read)),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

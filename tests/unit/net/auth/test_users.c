@@ -169,7 +169,8 @@ static void what_is_hardly_meant_is_told(void **state)
          "entry 2 has no \"username\""},
         {"[{\"username\":\"a\",\"password\":\"p\"},{\"username\":\"a\",\"password\":"
          "\"p\"}]",
-         "entry 2 takes the place of an earlier one of the same name"},
+         "entry 2 takes the place of an earlier one of the same name, so only its "
+         "password works; see docs/guides/authentication.md#changing-a-password"},
         {"[{\"username\":\"a\",\"pasword\":\"b\"}]", "entry 1 has no \"password\""},
         {"[{\"username\":\"*\",\"perms\":[\"all\"]},{\"username\":\"*\"}]",
          "entry 2 takes the place of an earlier one of the same name"},

@@ -32,6 +32,7 @@
 #include "core/net/rpc/server.h"
 #include "proto/cluster.pb-c.h"
 #include "proto/raft.pb-c.h"
+#include "tests/lib/ports.h"
 #ifdef HARNESS_TLS
 #include "tests/unit/net/tls/certs.h"
 /* For tests whose other side is a socket that speaks frames itself. cmocka ignores an
@@ -153,10 +154,7 @@ static inline void world_listen(struct world *w)
     struct why why;
 
     assert_int_equal(net_server_new(&w->server, w->there.net, NULL, &why), ERR_OK);
-    assert_int_equal(
-        net_server_listen(w->server, w->address[0] ? w->address : "127.0.0.1:0", &why),
-        ERR_OK);
-    snprintf(w->address, sizeof w->address, "127.0.0.1:%u", net_server_port(w->server));
+    assert_int_equal(net_server_listen(w->server, w->address, &why), ERR_OK);
 }
 
 static inline struct net_channel *world_channel(struct world *w, enum net_class class)
@@ -184,6 +182,7 @@ static inline void world_open_keys(struct world *w, const struct net_limits *her
     event_add(w->tick, &tick);
     side_open(w, &w->here, here, here_keys, "1", 7);
     side_open(w, &w->there, there, there_keys, "2", 7);
+    snprintf(w->address, sizeof w->address, "127.0.0.1:%u", free_port());
     world_listen(w);
     w->channel = world_channel(w, NET_CALL);
 }

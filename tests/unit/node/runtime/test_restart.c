@@ -3,6 +3,7 @@
  * One node that ends, in order or not, and starts again: what it takes up from where, and
  * that nothing is lost or done twice whatever became of its database file.
  */
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/node/runtime/bad_disk.h"
 #include "tests/unit/node/runtime/one_node.h"
 
@@ -1077,12 +1078,14 @@ int main(void)
         cmocka_unit_test(deltas_are_folded_when_there_are_many),
         cmocka_unit_test(what_cannot_be_folded_does_not_pile_up),
         cmocka_unit_test(a_large_wal_is_a_reason_for_a_snapshot),
-        cmocka_unit_test(a_node_alone_keeps_its_damaged_snapshots),
+        EXHAUSTIVE(cmocka_unit_test(a_node_alone_keeps_its_damaged_snapshots)),
         cmocka_unit_test(a_whole_log_replaces_damaged_snapshots),
         cmocka_unit_test(a_good_file_replaces_a_damaged_snapshot),
         cmocka_unit_test(a_rotten_file_replaces_no_damaged_snapshot),
-        cmocka_unit_test(a_file_that_nothing_can_replace_is_used_if_it_holds_together),
-        cmocka_unit_test(a_file_that_nothing_can_replace_is_left_alone_if_it_does_not),
+        EXHAUSTIVE(cmocka_unit_test(
+            a_file_that_nothing_can_replace_is_used_if_it_holds_together)),
+        EXHAUSTIVE(cmocka_unit_test(
+            a_file_that_nothing_can_replace_is_left_alone_if_it_does_not)),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

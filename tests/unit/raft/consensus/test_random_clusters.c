@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #include "tests/unit/raft/consensus/sim.c"
+#include "tests/lib/unit_tiers.h"
 
 enum { SEEDS = 300 };
 
@@ -66,7 +67,7 @@ static void safe_at_every_step_and_live_after_healing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(safe_at_every_step_and_live_after_healing),
+        EXHAUSTIVE(cmocka_unit_test(safe_at_every_step_and_live_after_healing)),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -13,6 +13,7 @@
 
 #include "core/base/blob.h"
 #include "core/raft/snapshot/internal.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/lib/faulty_io.c"
 #include "tests/unit/raft/snapshot/harness.c"
 
@@ -467,10 +468,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(after_a_crash_there_is_the_old_state_or_the_new),
-        cmocka_unit_test(a_crash_while_recovering_does_no_harm),
-        cmocka_unit_test(after_an_error_the_content_of_before_stays),
-        cmocka_unit_test(an_error_and_then_a_crash_leave_one_of_both),
-        cmocka_unit_test(errors_one_after_another_do_no_harm),
+        EXHAUSTIVE(cmocka_unit_test(a_crash_while_recovering_does_no_harm)),
+        EXHAUSTIVE(cmocka_unit_test(after_an_error_the_content_of_before_stays)),
+        SOAK(cmocka_unit_test(an_error_and_then_a_crash_leave_one_of_both)),
+        EXHAUSTIVE(cmocka_unit_test(errors_one_after_another_do_no_harm)),
     };
 
     mallopt(M_MMAP_THRESHOLD, 1 << 30); /* thousands of disks, made and thrown away */

@@ -11,6 +11,7 @@
 
 #include "core/base/io.h"
 #include "core/raft/snapshot/snapshot.h"
+#include "tests/lib/unit_tiers.h"
 
 enum { PAGES = SNAPSHOT_LOCK_PAGE + 2, PIECE = 512 };
 
@@ -118,7 +119,7 @@ static void the_page_of_the_locks_may_be_left_out(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_page_of_the_locks_may_be_left_out),
+        EXHAUSTIVE(cmocka_unit_test(the_page_of_the_locks_may_be_left_out)),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "core/base/blob.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/lib/faulty_io.c"
 #include "tests/unit/raft/wal/harness.c"
 
@@ -489,8 +490,8 @@ int main(void)
         cmocka_unit_test(a_crash_at_any_operation_loses_nothing_synced),
         cmocka_unit_test(one_log_survives_crash_after_crash),
         cmocka_unit_test(a_failed_operation_ends_the_log_with_a_clear_error),
-        cmocka_unit_test(a4_a_full_disk_makes_the_log_wait_and_loses_nothing),
-        cmocka_unit_test(a4_a_record_cut_by_a_full_disk_is_written_again),
+        EXHAUSTIVE(cmocka_unit_test(a4_a_full_disk_makes_the_log_wait_and_loses_nothing)),
+        EXHAUSTIVE(cmocka_unit_test(a4_a_record_cut_by_a_full_disk_is_written_again)),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

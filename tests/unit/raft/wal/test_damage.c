@@ -11,6 +11,7 @@
 
 #include "core/base/blob.h"
 #include "core/raft/wal/segment.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/lib/faulty_io.c"
 #include "tests/unit/raft/wal/harness.c"
 
@@ -292,7 +293,7 @@ static void whatever_is_damaged_nothing_is_forgotten_unnoticed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(whatever_is_damaged_nothing_is_forgotten_unnoticed),
+        EXHAUSTIVE(cmocka_unit_test(whatever_is_damaged_nothing_is_forgotten_unnoticed)),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -11,6 +11,7 @@
 #include "core/base/bytes.h"
 #include "core/base/crc32c.h"
 #include "core/raft/wal/segment.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/lib/faulty_io.c"
 #include "tests/unit/raft/wal/harness.c"
 
@@ -847,7 +848,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(any_bad_byte_is_noticed),
         cmocka_unit_test(entries_after_adjacent_corrupt_records_survive_every_restart),
-        cmocka_unit_test(a_flipped_bit_is_turned_back),
+        EXHAUSTIVE(cmocka_unit_test(a_flipped_bit_is_turned_back)),
         cmocka_unit_test(a_file_cut_short_is_corruption_unless_only_zeroes_are_gone),
         cmocka_unit_test(a_torn_last_batch_is_cut_off_wherever_it_is_torn),
         cmocka_unit_test(what_was_cut_off_never_comes_back),
@@ -858,7 +859,7 @@ int main(void)
         cmocka_unit_test(no_vote_is_given_twice_after_a_crash_and_damage),
         cmocka_unit_test(an_old_note_is_still_true),
         cmocka_unit_test(a_half_written_note_leaves_the_one_before),
-        cmocka_unit_test(a_bad_byte_in_an_older_segment_is_corruption),
+        EXHAUSTIVE(cmocka_unit_test(a_bad_byte_in_an_older_segment_is_corruption)),
         cmocka_unit_test(a_bad_header_costs_no_entry),
         cmocka_unit_test(a_segment_of_which_nothing_is_left_is_missed),
         cmocka_unit_test(a_snapshot_does_not_stand_for_such_a_segment),
