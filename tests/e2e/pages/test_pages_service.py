@@ -197,6 +197,16 @@ def test_http_shows_the_owner_the_standby_and_refused_writes(site):
     assert get(ports[1], "/owner")[0] == 200
 
 
+def test_a_closed_http_connection_takes_no_bytes_of_a_later_one(site):
+    """The later one gets the same descriptor, and its request needs two reads."""
+    port = free_ports(1)[0]
+    site.create().start(flags=["--http", f"127.0.0.1:{port}"]).connect()
+    for path, status_line in [("/live", b"HTTP/1.1 200"), ("/other", b"HTTP/1.1 404")] * 3:
+        with socket.create_connection(("127.0.0.1", port), PATIENCE) as client:
+            client.sendall(f"GET {path} HTTP/1.1\r\nCookie: {'x' * 6000}\r\n\r\n".encode())
+            assert client.makefile("rb").read().startswith(status_line)
+
+
 @pytest.mark.parametrize("flags, message", [(["--http", "4080"], "HOST:PORT"), (["--http", "no..name:4080"], "cannot resolve no..name"),
                                             (["--health", "true", "--health-timeout", "10ms"], "at least 100ms")])
 def test_a_mistyped_option_is_named(empty_site, flags, message):

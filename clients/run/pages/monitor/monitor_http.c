@@ -25,6 +25,31 @@ struct monitor_server {
     size_t n_accepted;
 };
 
+/* Ends a connection, unless evhttp has, and then closes its socket. */
+static void monitor_close(struct bufferevent **slot)
+{
+    const evutil_socket_t fd = bufferevent_getfd(*slot);
+
+    bufferevent_trigger_event(*slot, BEV_EVENT_READING | BEV_EVENT_EOF, 0);
+    /* libevent would close it only after it has accepted all waiting connections. */
+    bufferevent_setfd(*slot, -1);
+    evutil_closesocket(fd);
+    bufferevent_decref(*slot);
+    *slot = NULL;
+}
+
+/* evhttp does not report the end of a connection, but removes its callbacks. */
+static void monitor_close_ended(struct monitor_server *server)
+{
+    for (size_t i = 0; i < CONNECTIONS_MAX; i++) {
+        bufferevent_event_cb on_event;
+
+        if (!server->connections[i]) continue;
+        bufferevent_getcb(server->connections[i], NULL, NULL, &on_event, NULL);
+        if (!on_event) monitor_close(&server->connections[i]);
+    }
+}
+
 /* A new connection ends the oldest, so clients cannot use up the launcher's descriptors. */
 static struct bufferevent *monitor_on_accept(struct event_base *base, void *context)
 {
@@ -32,11 +57,10 @@ static struct bufferevent *monitor_on_accept(struct event_base *base, void *cont
     struct bufferevent **slot =
         &server->connections[server->n_accepted++ % CONNECTIONS_MAX];
 
-    if (*slot) {
-        bufferevent_trigger_event(*slot, BEV_EVENT_READING | BEV_EVENT_EOF, 0);
-        bufferevent_decref(*slot);
-    }
-    if ((*slot = bufferevent_socket_new(base, -1, 0))) bufferevent_incref(*slot);
+    if (*slot) monitor_close(slot);
+    /* Without this option evhttp closes the socket, which our reference goes on reading. */
+    *slot = bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
+    if (*slot) bufferevent_incref(*slot);
     return *slot;
 }
 
@@ -85,7 +109,9 @@ static void monitor_on_metrics(struct evhttp_request *request, void *context)
 
 static void *monitor_run(void *context)
 {
-    event_base_dispatch(((struct monitor_server *)context)->base);
+    struct monitor_server *server = context;
+
+    while (!event_base_loop(server->base, EVLOOP_ONCE)) monitor_close_ended(server);
     return NULL;
 }
 
