@@ -97,9 +97,9 @@ def test_a_program_can_restore_its_own_backup(wiki, script):
     assert done.stderr == "" and listing(other / "data") == {"key": b"new\n", "app.db": [5, 6]}
 
 
-def test_a_crash_during_a_restore_leaves_the_old_state(wiki):
+def test_a_crash_during_a_restore_leaves_the_old_state(wiki, seconds=0.3):
     host = create(wiki, "echo old > key").start()
-    shell(host.connect(), "rm app.db key; echo new > other; sleep 0.3")
+    shell(host.connect(), f"rm app.db key; echo new > other; sleep {seconds}")
     host.crash()
     assert stored(wiki) == {"key": b"old\n", "app.db": []}
 
@@ -163,19 +163,22 @@ def test_other_outside_changes_are_replicated(wiki):
     assert worker("SELECT v FROM t") == [(7,)]
 
 
-def test_a_database_that_is_written_outside_is_never_published_torn(wiki):
+@pytest.mark.parametrize("path", ["data/new.db", "new.db"], ids=["in-place", "moved-in"])
+def test_a_database_that_is_written_outside_is_never_published_torn(wiki, path):
+    """The launcher may see a database change while it reads it. One that is moved in has only its lock to show that it is in use."""
     host = create(wiki).start()
     worker = host.connect()
     program = """if 1:
-        import sqlite3, sys
-        db = sqlite3.connect('data/new.db', isolation_level=None)
+        import os, sqlite3, sys
+        db = sqlite3.connect(sys.argv[1], isolation_level=None)
         db.executescript('''PRAGMA journal_mode=MEMORY; PRAGMA cache_size=2; CREATE TABLE t AS SELECT 1 v; CREATE TABLE u(v);
             WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 200) INSERT INTO u SELECT zeroblob(900) FROM n;
             BEGIN; UPDATE t SET v = 2; UPDATE u SET v = zeroblob(3000)''')
+        os.rename(sys.argv[1], 'data/new.db')
         open('data/new.db.note', 'w').close()
         print(flush=True), sys.stdin.read()
         db.execute('COMMIT')"""
-    with subprocess.Popen([PYTHON, "-c", program], cwd=host.directory, stdin=subprocess.PIPE, stdout=subprocess.PIPE, **USER) as writer:
+    with subprocess.Popen([PYTHON, "-c", program, path], cwd=host.directory, stdin=subprocess.PIPE, stdout=subprocess.PIPE, **USER) as writer:
         writer.stdout.readline()
         assert stored_on_return(host, worker, "os.fsync(os.open('data', 0)), os.chmod('data/new.db', 0o600), os.fsync(os.open('data', 0))")["new.db"] in (None, [1])
     wait_until(lambda: stored(wiki)["new.db"] == [2], "the outside commit")
@@ -387,9 +390,9 @@ def test_a_standby_deletes_only_what_the_cluster_had(wiki):
 @pytest.mark.parametrize("rule", RULES_OF_CASES)
 def test_a_mistake_in_a_rule_is_caught(wiki, rule):
     case, arguments, assertion = {
-        "restore": (test_a_crash_during_a_restore_leaves_the_old_state, [], 'assert stored(wiki) == {"key": b"old'),
+        "restore": (test_a_crash_during_a_restore_leaves_the_old_state, [3], 'assert stored(wiki) == {"key": b"old'),
         "outside-removal": (test_an_outside_removal_of_a_database_is_not_replicated, ["rm data/app.db"], "assert stored(wiki) == before"),
-        "database-in-use": (test_a_database_that_is_written_outside_is_never_published_torn, [], '["new.db"] in (None, [1])'),
+        "database-in-use": (test_a_database_that_is_written_outside_is_never_published_torn, ["new.db"], '["new.db"] in (None, [1])'),
         "set-aside": (test_a_standby_deletes_only_what_the_cluster_had, [], 'done.stderr.count("warning: moved") == 3'),
     }[rule]
     wiki.use_mistake(rule)
