@@ -27,6 +27,7 @@
  *     hold N, free N      N's log is written and synced no more, or again
  *     hold N readers, free N readers    the same for its reader threads
  *     slow MS             each sync takes up to so long from now on
+ *     disk N MS           each sync of N takes that long from now on
  *     small               who starts from now on sends entries one by one
  *     small cache         the same, and it reads them from its disk
  *     small segments      the same, and its log has segments of 4 KiB
@@ -626,6 +627,13 @@ static void verb_slow(struct story *s)
     s->w->c.sync_us = (uint32_t)(strtoul(word(s, 1), NULL, 10) * MS);
 }
 
+static void verb_disk_speed(struct story *s)
+{
+    struct host *h = host_named(s, word(s, 1));
+
+    if (h) h->sync_us = (uint32_t)(strtoul(word(s, 2), NULL, 10) * MS);
+}
+
 static void verb_lasting(struct story *s)
 {
     if (!lasting_tell(s->w, word(s, 1), strtoull(word(s, 2), NULL, 10)))
@@ -660,6 +668,7 @@ static const struct {
     {"hold", verb_hold},
     {"free", verb_hold},
     {"slow", verb_slow},
+    {"disk", verb_disk_speed},
     {"die", verb_die},
     {"lose", verb_disk},
     {"copy", verb_disk},

@@ -316,6 +316,11 @@ static void forward_try_failed(struct forward *f, bool not_run, bool up)
 
     /* A longer timeout than the request's applies only while the leader is connected. */
     if (f->until_ms > s.now_ms + router_timeout_ms(f->request)) forward_moves(f);
+    /* The leader may have held the request for longer than that, until its handover. */
+    if (not_run && f->last.code == ERR_NOT_LEADER && !f->was_refused) {
+        f->was_refused = true;
+        s.patience_ms = f->patience_ms = s.now_ms + PATIENCE_MS;
+    }
     s.not_run = not_run;
     s.up = up;
     targets_drop(f->target);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Lists and cancels open transactions. The lease's lock is taken inside the table's. */
 #include <string.h>
+#include <sys/param.h>
 
 #include "core/fsm/transaction/internal.h"
 
@@ -29,6 +30,29 @@ void transactions_visit(struct transactions *ts, const char *user,
                                          .lease = lease_is_held_by(ts->o.lease, t->id)});
     }
     pthread_mutex_unlock(&ts->lock);
+}
+
+struct transactions_usage transactions_usage(struct transactions *ts)
+{
+    struct transactions_usage usage = {0};
+
+    pthread_mutex_lock(&ts->lock);
+    uint64_t now_ms = ts->o.now_ms(ts->o.host);
+
+    for (struct list *l = ts->open.next; l != &ts->open; l = l->next) {
+        const struct transaction *t = LIST_ITEM(l, struct transaction, link);
+
+        usage.has_open = true;
+        /* Without its running request, which may be a COMMIT that waits for a slow disk. */
+        usage.longest_ms = MAX(usage.longest_ms, t->used_ms - t->begun_ms);
+        if (!t->busy)
+            usage.longest_idle_ms = MAX(usage.longest_idle_ms, now_ms - t->used_ms);
+    }
+    pthread_mutex_unlock(&ts->lock);
+    /* Last, because a transaction stores these before it ends. */
+    usage.has_temp = !temp_store_is_empty(&ts->temps);
+    usage.has_snapshots = kept_views_count(ts->kept) > 0;
+    return usage;
 }
 
 bool transactions_cancel(struct transactions *ts, const char *user, uint64_t id)

@@ -59,6 +59,14 @@ void temp_store_clear(struct temp_store *s)
     pthread_mutex_unlock(&s->lock);
 }
 
+bool temp_store_is_empty(struct temp_store *s)
+{
+    pthread_mutex_lock(&s->lock);
+    bool empty = list_empty(&s->by_use);
+    pthread_mutex_unlock(&s->lock);
+    return empty;
+}
+
 void temp_store_fini(struct temp_store *s)
 {
     temp_store_clear(s);

@@ -31,6 +31,7 @@ void temp_store_init(struct temp_store *s, struct db_privates *memory,
                      uint64_t max_bytes);
 void temp_store_fini(struct temp_store *s);
 void temp_store_clear(struct temp_store *s);
+bool temp_store_is_empty(struct temp_store *s);
 
 /* Takes its own reference. If memory runs out, the image is not stored. */
 void temp_store_put(struct temp_store *s, uint64_t id, const char *user,

@@ -71,6 +71,13 @@ bool transactions_refuse_lost_temp(struct transactions *ts, struct request_query
 bool transactions_keep_memory(const struct transactions *ts);
 void transactions_sweep(struct transactions *ts, const struct transactions_now *now);
 
+struct transactions_usage {
+    bool has_open, has_temp, has_snapshots;
+    uint64_t longest_ms, longest_idle_ms; /* among the open transactions */
+};
+
+struct transactions_usage transactions_usage(struct transactions *ts);
+
 enum { TRANSACTION_SQL_MAX = 256 };
 
 struct transaction_view { /* texts are borrowed for the visit */

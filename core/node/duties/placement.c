@@ -24,7 +24,10 @@ enum {
     SLOW_SYNCS = 3,       /* this many consecutive syncs must lag a majority, */
     SLOW_FOR_MS = 2000,   /* over at least this time */
     STEADY_MS = 1500,     /* a preferred voter must stay eligible for this long */
-    QUIET_WAIT_MS = 2000, /* then a move waits for a moment without transactions */
+    QUIET_WAIT_MS = 2000, /* then it waits for a moment without client state */
+    DRAIN_MS = 3000,      /* for a short transaction and two slow syncs */
+    PAUSED_CHECK_MS = 10, /* between the leader's checks while it holds requests */
+    REMIND_MS = 60000,    /* between log lines about a postponed handover */
     NEARER_MS = 10,       /* smaller differences in round trips are noise */
     BACKOFF_MIN_MS = 5000,
     BACKOFF_SLOW_DISK_MS = 60000,
@@ -50,8 +53,12 @@ struct placement {
     /* As the leader. */
     uint64_t check_ms;
     uint64_t choice,
-        choice_ms;        /* a hash of the successor's ID, and since when; 0 = none */
-    struct backoff retry; /* after a transfer, in case it fails */
+        choice_ms;           /* a hash of the successor's ID, and since when; 0 = none */
+    struct backoff retry;    /* after a transfer, in case it fails */
+    uint64_t drain_until_ms; /* new transactions may be held until then */
+    struct backoff drain;    /* between such attempts */
+    uint64_t remind_ms;
+    bool paused; /* by serve_pause() */
 };
 
 struct placement *placement_new(const struct placement_options *o)
@@ -185,7 +192,6 @@ static struct raft_peer_view placement_choose(const struct placement *p,
     return best;
 }
 
-/* A change of leader ends loads and interactive transactions. */
 static bool placement_is_due(struct placement *p, const char *id, bool slow,
                              uint64_t now_ms)
 {
@@ -193,12 +199,51 @@ static bool placement_is_due(struct placement *p, const char *id, bool slow,
 
     if (choice != p->choice) p->choice_ms = now_ms + (slow ? 0 : STEADY_MS);
     p->choice = choice;
-    if (now_ms < p->choice_ms || now_ms < p->retry.until_ms) return false;
-    if (serve_is_loading(p->o.serve)) return false;
-    return now_ms >= p->choice_ms + QUIET_WAIT_MS || !serve_has_transactions(p->o.serve);
+    return now_ms >= p->choice_ms && now_ms >= p->retry.until_ms;
 }
 
-static void placement_check(struct placement *p, uint64_t now_ms)
+/* If there is no state, new requests are held, so that none appears before the transfer ends. */
+static struct client_state placement_survey(struct placement *p)
+{
+    const struct client_state clients = serve_client_state(p->o.serve);
+
+    if (clients.what) return clients;
+    serve_pause(p->o.serve);
+    return serve_client_state(p->o.serve);
+}
+
+/* An operator has set the priorities, so only a load delays such a handover for long. */
+static bool placement_may_interrupt(struct placement *p, uint64_t now_ms)
+{
+    return now_ms >= p->choice_ms + QUIET_WAIT_MS && !serve_is_loading(p->o.serve);
+}
+
+/* Short transactions may always overlap. They end if no new ones begin for a moment. */
+static bool placement_drains(struct placement *p, struct client_state clients,
+                             uint64_t now_ms)
+{
+    if (!clients.is_brief) return false;
+    if (now_ms >= p->drain.until_ms) {
+        p->drain_until_ms = now_ms + DRAIN_MS;
+        placement_back_off(&p->drain, BACKOFF_MIN_MS, now_ms);
+    }
+    return p->drain_until_ms > now_ms;
+}
+
+static void placement_remind(struct placement *p, const struct raft_disk *disk,
+                             const char *obstacle, uint64_t now_ms)
+{
+    if (now_ms < p->remind_ms) return;
+    p->remind_ms = now_ms + REMIND_MS;
+    logger_warn(p->o.node->logger, "store",
+                "this node's disk takes %" PRIu32 " ms for a sync, and a majority is "
+                "faster, but the leadership transfer waits for %s; to transfer now and "
+                "lose that state, run .stepdown in the shell",
+                disk->sync_ms, obstacle);
+}
+
+/* True: new transactions must stay held. */
+static bool placement_check(struct placement *p, uint64_t now_ms)
 {
     const struct raft_disk disk = raft_disk(p->o.raft);
     const bool lags = placement_disk_lags(&disk, now_ms);
@@ -206,7 +251,16 @@ static void placement_check(struct placement *p, uint64_t now_ms)
     const bool slow = to.id && lags && placement_is_faster(&to, &disk);
 
     if (!to.id) p->choice = 0;
-    if (!to.id || !placement_is_due(p, to.id, slow, now_ms)) return;
+    if (!to.id || !placement_is_due(p, to.id, slow, now_ms)) return false;
+    const struct client_state clients = placement_survey(p);
+
+    if (clients.what &&
+        !(placement_is_preferred(p, &to, &disk) && placement_may_interrupt(p, now_ms))) {
+        if (!slow) return false;
+        if (placement_drains(p, clients, now_ms)) return true;
+        placement_remind(p, &disk, clients.what, now_ms);
+        return false;
+    }
     if (slow)
         logger_warn(p->o.node->logger, "store",
                     "this node's disk takes %" PRIu32 " ms for a sync, and a majority is "
@@ -220,6 +274,7 @@ static void placement_check(struct placement *p, uint64_t now_ms)
     p->was_slow = slow;
     placement_back_off(&p->retry, BACKOFF_MIN_MS, now_ms);
     room_displace(p->o.room, to.id);
+    return true;
 }
 
 uint64_t placement_run(void *placement, uint64_t now_ms)
@@ -229,20 +284,32 @@ uint64_t placement_run(void *placement, uint64_t now_ms)
 
     if (raft_role(r) != RAFT_LEADER) {
         placement_note_loss(p, now_ms);
+        serve_end_pause(p->o.serve);
         return SCHEDULE_NEVER;
     }
     if (p->led_term != raft_term(r)) {
         p->led_term = raft_term(r);
         p->was_slow = false;
         p->choice = 0;
-        p->retry = (struct backoff){0};
+        p->retry = p->drain = (struct backoff){0};
+        p->paused = false;
     }
-    if (raft_config_voters(raft_config(r)) < 2) return SCHEDULE_NEVER;
-    if (now_ms >= p->check_ms) {
-        p->check_ms = now_ms + CHECK_MS;
+    const bool has_peers = raft_config_voters(raft_config(r)) > 1;
+
+    if (!has_peers) {
+        p->paused = false;
+    } else if (now_ms >= p->check_ms) {
         /* Until this disk has a new configuration, no write commits, and a transfer would fail them. */
-        if (member_caught_up(p->o.member) && raft_config(r)->index <= raft_commit(r))
-            placement_check(p, now_ms);
+        const bool stable =
+            member_caught_up(p->o.member) && raft_config(r)->index <= raft_commit(r);
+
+        if (!room_is_displacing(p->o.room))
+            p->paused = stable && placement_check(p, now_ms);
+        p->check_ms = now_ms + (p->paused ? PAUSED_CHECK_MS : CHECK_MS);
     }
-    return p->check_ms;
+    if (p->paused)
+        serve_pause(p->o.serve);
+    else
+        serve_end_pause(p->o.serve);
+    return has_peers ? p->check_ms : SCHEDULE_NEVER;
 }

@@ -4,7 +4,7 @@
  *
  * Each follower reports its priority, its disk's speed and its health. The leader hands over if
  * its own disk stays much slower than a majority's, or if a healthy, current voter has a higher
- * priority.
+ * priority. No operator has requested the first kind, so it waits until clients would lose nothing.
  *
  * Leadership does not flap, because both rules compare disks in the same way, and because a node
  * that has lost leadership does not claim it for a while. That hold-down is kept by the node

@@ -393,6 +393,11 @@ void room_displace(struct room *r, const char *id)
         room_handed_over(r, false);
 }
 
+bool room_is_displacing(const struct room *r)
+{
+    return r->displaced.under_way;
+}
+
 void room_hand_over(struct room *r)
 {
     uint64_t now = room_now_ms(r), term = raft_term(r->o.raft);

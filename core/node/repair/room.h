@@ -133,6 +133,7 @@ bool room_refuse(struct room *r, struct request *c);
 void room_hand_over(struct room *r);
 /* This voter is to lead, for whatever reason; writes wait until it does, or has not. */
 void room_displace(struct room *r, const char *id);
+bool room_is_displacing(const struct room *r);
 /* Has that member said that it has no room? */
 bool room_is_full_at(const struct room *r, const char *id);
 /* The same, but not if the reason was a disk that hangs. */

@@ -41,9 +41,16 @@ struct transact {
     atomic_bool sweeps, wakes; /* the job or the mail is in flight */
 };
 
+struct pause {
+    atomic_bool on;
+    atomic_uint running;  /* requests between pause_enter() and pause_leave() */
+    struct request *held; /* node loop: the newest first */
+};
+
 struct serve {
     struct serve_options o;
     struct transact tx;
+    struct pause pause;
     struct turns backups, loads;
     /* A leased read timed out at this applied index, as behind a long write. Others do not wait. */
     _Atomic uint64_t stalled_at;
@@ -116,6 +123,11 @@ bool leased_begin(struct serve *s, struct request_query *c);
 /* On the reader thread. True if the request has been failed. */
 bool leased_refuse(struct serve *s, struct request_query *c);
 void leased_settle(struct serve *s, struct request_query *c); /* after it has run */
+
+/* pause.c, on a reader thread: bracket a request that may create state on the leader.
+ * False: it is held instead, until request.resume or a failure. */
+bool pause_enter(struct serve *s, struct request_query *c);
+void pause_leave(struct serve *s);
 
 /* read.c, on any thread: resume c once this leader has applied its first entry, or fail it. */
 void read_await_catch_up(struct serve *s, struct request *c);

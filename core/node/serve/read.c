@@ -15,9 +15,15 @@ static struct request_query *read_query_of(struct request *c)
 
 /* --- reads ------------------------------------------------------------------------ */
 
-static void read_now(struct reader_job *j, struct db_reader *r)
+static Rqlite__Level read_resolve_level(const struct serve *s, Rqlite__Level level)
 {
-    struct request_query *c = LIST_ITEM(j, struct request_query, base.job);
+    if (level != RQLITE__LEVEL__AUTO) return level;
+    return s->o.node->non_voter && !state_is_voter(s->o.state) ? RQLITE__LEVEL__NONE
+                                                               : RQLITE__LEVEL__WEAK;
+}
+
+static void read_run(struct request_query *c, struct db_reader *r)
+{
     const struct db_stop stop = job_stop_of(&c->base);
     struct db_request req;
 
@@ -39,6 +45,18 @@ static void read_now(struct reader_job *j, struct db_reader *r)
         leased_settle(c->base.owner, c);
     else
         c->base.settled(&c->base);
+}
+
+static void read_now(struct reader_job *j, struct db_reader *r)
+{
+    struct request_query *c = LIST_ITEM(j, struct request_query, base.job);
+    struct serve *s = c->base.owner;
+    const Rqlite__Level level = read_resolve_level(s, c->request->level);
+    const bool keeps = c->request->keep_snapshot && level != RQLITE__LEVEL__NONE;
+
+    if (keeps && !pause_enter(s, c)) return;
+    read_run(c, r);
+    if (keeps) pause_leave(s);
 }
 
 /* Member's resume: what the read had to wait for has been applied. */
@@ -202,13 +220,6 @@ static void read_at_level(struct serve *s, struct request_query *c, Rqlite__Leve
                                                  : read_deliver_linearizable;
     }
     read_post(s, &c->base, deliver);
-}
-
-static Rqlite__Level read_resolve_level(const struct serve *s, Rqlite__Level level)
-{
-    if (level != RQLITE__LEVEL__AUTO) return level;
-    return s->o.node->non_voter && !state_is_voter(s->o.state) ? RQLITE__LEVEL__NONE
-                                                               : RQLITE__LEVEL__WEAK;
 }
 
 static void read_unknown_index_verified(struct request *c, void *host, bool leads)

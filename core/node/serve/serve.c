@@ -32,6 +32,7 @@ void serve_fail_waiting(struct serve *s)
     members_fail_changes(s);
     ready_recheck(s, true);
     confirm_close(s);
+    serve_end_pause(s);
 }
 
 void serve_destroy(struct serve *s)
@@ -47,20 +48,6 @@ void serve_destroy(struct serve *s)
 bool serve_is_loading(struct serve *s)
 {
     return turns_are_taken(&s->loads);
-}
-
-static void serve_note_transaction(void *found, const struct transaction_view *t)
-{
-    (void)t;
-    *(bool *)found = true;
-}
-
-bool serve_has_transactions(struct serve *s)
-{
-    bool found = false;
-
-    transactions_visit(s->tx.all, NULL, serve_note_transaction, &found);
-    return found;
 }
 
 void serve_on_transfer(struct serve *s, bool succeeded)

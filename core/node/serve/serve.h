@@ -108,9 +108,21 @@ bool serve_sets_conn_settings(const Rqlite__QueryRequest *q);
 
 /* --- node loop -------------------------------------------------------------------- */
 
-/* Whether a change of leader would end a load, or an interactive transaction. */
+enum { SERVE_BRIEF_MS = 2000 };
+
+/* What clients would lose in a change of leader. */
+struct client_state {
+    const char *what; /* for the log; NULL = nothing */
+    bool is_brief;    /* only transactions, active for less than SERVE_BRIEF_MS */
+};
+
+struct client_state serve_client_state(struct serve *s);
 bool serve_is_loading(struct serve *s);
-bool serve_has_transactions(struct serve *s);
+/* Hold the requests that would open a transaction or keep a snapshot. The front ends' limits on
+ * requests in flight bound them. */
+void serve_pause(struct serve *s);
+/* Serve them here, or pass them to the next leader. Also call it when this node starts to lead. */
+void serve_end_pause(struct serve *s);
 /* A leadership transfer has ended. */
 void serve_on_transfer(struct serve *s, bool succeeded);
 

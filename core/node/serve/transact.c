@@ -41,10 +41,8 @@ static bool transact_await_catch_up(struct serve *s, struct request_query *c,
     return true;
 }
 
-void transact_on_reader(struct reader_job *j, struct db_reader *r)
+static void transact_serve(struct serve *s, struct request_query *c, struct db_reader *r)
 {
-    struct request_query *c = LIST_ITEM(j, struct request_query, base.job);
-    struct serve *s = c->base.owner;
     const struct transactions_now now = transact_now(s);
     struct db_stop stop = job_stop_of(&c->base);
     struct db_request req;
@@ -67,6 +65,17 @@ void transact_on_reader(struct reader_job *j, struct db_reader *r)
     else if (!serve_refuse(s, &c->base, ACCESS_DATABASE) &&
              !transact_await_catch_up(s, c, &now) && job_view_query(&req, c, r))
         transactions_serve(s->tx.all, c, &req, r, &stop, &now);
+}
+
+void transact_on_reader(struct reader_job *j, struct db_reader *r)
+{
+    struct request_query *c = LIST_ITEM(j, struct request_query, base.job);
+    struct serve *s = c->base.owner;
+    const bool opens = c->request->tx_opens;
+
+    if (opens && !pause_enter(s, c)) return;
+    transact_serve(s, c, r);
+    if (opens) pause_leave(s);
 }
 
 static void transact_again(void *host, struct request_query *c)

@@ -1,11 +1,18 @@
 """A leader whose disk is much slower than a majority's hands over once, and no write fails. Timeouts are the defaults."""
+import struct
 import time
+from functools import partial
 
+import frames
 import pytest
 from conftest import wait_until
+from json_connection import Connection
 from pages_hosts import SHORT_LEASE, empty_site  # noqa: F401
+from peer import field, statements
 from traffic import repeating
 from wan import SLOW_MS, every_variant, unmixed_variants, variant, wan  # noqa: F401
+
+POSTPONED = "the leadership transfer waits for "
 
 
 @pytest.mark.soak
@@ -25,6 +32,83 @@ def test_leader_with_a_slow_disk_hands_over(wan, variant, sync_ms):
     assert followers[0].one("SELECT count(*) FROM t") == len(wan.clients)
     if variant != "leases":  # a lease holder's disk delays every write
         assert min(wan.durations()[-4:]) < sync_ms / 1000
+
+
+def grpc_send(node, path, message):
+    with frames.Client(node.http, host=node.host) as client:
+        headers = frames.request(path, "POST", ("content-type", "application/grpc"))
+        client.send(frames.frame(frames.HEADERS, frames.END_HEADERS, 1, headers),
+                    frames.frame(frames.DATA, frames.END_STREAM, 1, struct.pack(">BI", 0, len(message)) + message))
+        client.answer(1)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("obstacle, create, use, release", [
+    ("open transactions", "BEGIN CONCURRENT; INSERT INTO own VALUES(7)", "SELECT a FROM own", "COMMIT"),
+    ("connections' TEMP objects", "CREATE TEMP TABLE x AS SELECT 7 AS a", "SELECT a FROM x", "INSERT INTO own SELECT a FROM x; DROP TABLE x"),
+], ids=["transaction", "temp"])
+def test_slow_leader_stays_while_a_client_would_lose_its_state(wan, obstacle, create, use, release):
+    leader, *followers = wan.start(sync_ms=0, rtt_ms=2)
+    leader.write("CREATE TABLE own(a)")
+    db = Connection(followers[0])
+    db.run(create)
+    with wan.steady_writes():
+        leader.disk.set(300)
+        wait_until(lambda: POSTPONED in leader.log() or wan.elections(), "the leader's decision")
+        wan.wait_requests(12)
+        assert db.run(use) == [[7]]
+        assert ".stepdown" in leader.wait_log(POSTPONED + obstacle)
+        db.run(release)
+        wan.wait_leader(*followers)
+    wan.check(elections=1)
+    assert db.run("SELECT a FROM own") == [[7]]
+
+
+@pytest.mark.exhaustive
+def test_slow_leader_stays_while_it_keeps_a_read_snapshot(wan):
+    leader, *followers = wan.start(sync_ms=0, rtt_ms=2)
+    run = statements("SELECT count(*) FROM t") + field(5, "reader") + field(12, 1) + field(30, 1)  # connection_id, serial, keep_snapshot
+    with wan.steady_writes():
+        with repeating(lambda: grpc_send(followers[0], "/rqlite.v1.Database/Run", run)):
+            leader.disk.set(300)
+            wait_until(lambda: POSTPONED + "the read snapshots" in leader.log() or wan.elections(), "the leader's decision")
+            assert wan.elections() == 0
+        wan.wait_leader(*followers)
+    wan.check(elections=1)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("reason", ["hung disk", "priority"])
+def test_temp_objects_delay_no_other_handover(wan, reason):
+    leader, *followers = wan.start(sync_ms=0, rtt_ms=2)
+    Connection(leader).run("CREATE TEMP TABLE x(a)")
+    with wan.steady_writes():
+        if reason == "priority":
+            followers = [wan.add("-raft-priority", "1")]
+        else:
+            leader.disk.set(2600)
+        wan.wait_leader(*followers)
+    wan.check(elections=1)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("begin", ["BEGIN CONCURRENT", "BEGIN IMMEDIATE"])
+def test_slow_leader_hands_over_between_overlapping_transactions(wan, begin):
+    leader, *followers = wan.start(sync_ms=0, rtt_ms=2)
+    replica = wan.add("-raft-non-voter")
+    responses = []
+
+    def transact(db):
+        for sql in (begin, *["INSERT INTO t VALUES(1)"] * 8, "COMMIT"):
+            responses.append(db.send(sql))
+            time.sleep(0 if sql == "COMMIT" else 0.06)  # the application's work
+
+    with repeating(*(partial(transact, Connection(node)) for node in (leader, *followers, replica)), pause=0):
+        leader.disk.set(SLOW_MS)
+        wan.wait_leader(*followers, timeout=90)
+    assert [body for body in responses if "error" in body or "error" in body["results"][0]] == []
+    wan.check(elections=1)
+    assert leader.one("SELECT count(*) FROM t") == 8 * len(responses) // 10
 
 
 @pytest.mark.exhaustive
