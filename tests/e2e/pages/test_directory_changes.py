@@ -9,7 +9,8 @@ import urllib.request
 import pytest
 from conftest import VARIANT, free_ports, wait_until
 from directory_hosts import create, export, shell, stored, stored_on_return, wiki  # noqa: F401 (fixture)
-from pages_hosts import PYTHON, USER, empty_site, site  # noqa: F401 (fixtures)
+from pages_hosts import PYTHON, USER, Failed, empty_site, site  # noqa: F401 (fixtures)
+from problem_signals import start, wait_start
 
 PRELUDE = """
 import ctypes, fcntl, mmap, os, sqlite3, time
@@ -194,6 +195,19 @@ try: commit()
 except sqlite3.Error: time.sleep(1.5); put("refused", b"")
 os.remove("big"); time.sleep(.5); commit()""", flags=["--max-size", "1MB", "--lease", "4s"])
     assert (host / "data/refused").exists() and "outside rqlite-run" not in host.log()
+
+
+@pytest.mark.exhaustive
+def test_an_open_file_beyond_the_size_limit_is_reported_and_fails_only_its_sync(wiki):
+    host = start(create(wiki), flags=["--max-size", "1MB"])
+    worker = host.connect("PRAGMA journal_mode=WAL")
+    worker.evaluate(f"(f := open('data/upload', 'wb', 0)).write(bytes({2 * MB}))")
+    worker("INSERT INTO t VALUES(1)")
+    assert "data/upload is not replicated" in host.log()
+    assert "data/upload is not replicated" in wait_start(host, "not_replicating")["detail"]
+    with pytest.raises(Failed, match="No space"):
+        worker.evaluate("os.fsync(f.fileno())")
+    assert stored_on_return(host, worker, "os.unlink('data/upload'), sql('INSERT INTO t VALUES(2)')") == {"app.db": [1, 2]}
 
 
 @pytest.mark.exhaustive

@@ -119,13 +119,17 @@ void host_check_set_aside(const struct pages_options *options)
 void host_check_size(const struct barrier *barrier)
 {
     enum { STEPS = 20, WARNING_STEP = 16, ENDING_STEP = 15 }; /* of the limit */
-    static uint64_t described_step;
+    static uint64_t described_step, excess_at_ms;
     const uint64_t bytes = barrier->entries->file_bytes,
                    limit = barrier->options.max_bytes;
     const uint64_t step = bytes / (limit / STEPS + 1);
     struct why text;
 
     monitor_directory(bytes, limit);
+    if (barrier->excess.at_ms > excess_at_ms) {
+        excess_at_ms = barrier->excess.at_ms;
+        problem_raise(PROBLEM_NOT_REPLICATING, "%s", barrier->excess.why.text);
+    }
     if (step < ENDING_STEP) problem_clear(PROBLEM_NEAR_SIZE_LIMIT);
     if (step < WARNING_STEP ||
         (step == described_step && problem_is_active(PROBLEM_NEAR_SIZE_LIMIT)))

@@ -77,6 +77,7 @@ void barrier_include(struct barrier *b, struct tree_node *node)
 {
     b->unsynced.is_over = true;
     if (!node->file || !rules_hold("synced-file")) return;
+    tree_require(node->file);
     if (contents_trusts_appends(b, node)) {
         tree_note(b->tree, node, EVENT_WRITE);
         tree_enqueue_links(b->tree, node, QUEUE_DUE);
@@ -92,7 +93,10 @@ void barrier_include_open(struct barrier *b)
         for (struct tree_node *node = TAILQ_FIRST(&b->tree->queues[queue]); node;
              node = TAILQ_NEXT(node, queued)) {
             if (!node->file || node->file->state == STATE_WRITABLE ||
-                !file_state_changes_in_place(node->file->state) ||
+                node->file->state == STATE_APPENDABLE)
+                continue;
+            tree_require(node->file);
+            if (!file_state_changes_in_place(node->file->state) ||
                 !rules_hold("sync-all"))
                 continue;
             tree_note(b->tree, node, EVENT_WRITE);

@@ -73,6 +73,11 @@ struct barrier {
         unsigned n;
         bool is_over;
     } unsynced;
+    /* The latest open file that was left out, because its growth does not fit. */
+    struct {
+        uint64_t at_ms; /* 0 if there was none */
+        struct why why;
+    } excess;
     bool is_catching_up, has_warned_of_attributes, has_warned_of_acls;
 
     /* The current publication. */

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "clients/run/pages/commit/rules.h"
@@ -174,6 +175,9 @@ static enum err capture_present(struct barrier *b, struct tree_node *node,
     if (S_ISLNK(node->type) && capture_link(b, node, why)) return why->code;
     if (S_ISREG(node->type) && !is_tracked && capture_file(b, node, &info, why))
         return why->code;
+    if (node->file && !node->is_stale)
+        node->file->required_bytes =
+            MIN(node->file->required_bytes, (uint64_t)info.st_size);
     if (!node->entry) return ERR_OK;
     if (!node->parent) entry_set_text(&node->entry->text, b->options.settings);
     capture_mode(b, node, &info);

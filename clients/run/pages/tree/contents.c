@@ -387,6 +387,7 @@ enum err contents_capture(struct barrier *b, struct tree_node *node, int fd,
     if (fstat(fd, &info)) return why_errno(why, "cannot read the size of a file");
     if (file->state != STATE_UNCHANGED)
         plan.has_writer = contents_find_writer(b, node, fd, &info);
+    if (file->excess_bytes) return ERR_OK;
     if (file_state_is_written(file->state) || file->state == STATE_MAPPABLE)
         /* The last writer may have gone just before the kernel was asked. */
         return fstat(fd, &info) ? why_errno(why, "cannot read the size of a file")

@@ -8,12 +8,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/inotify.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "clients/run/common/child.h"
 #include "clients/run/pages/commit/rules.h"
 #include "clients/run/pages/commit/tracker.h"
 #include "clients/run/pages/report.h"
+#include "clients/run/pages/tree/entry.h"
 #include "core/base/rand.h"
 
 /* The bytes of a key are the address of the parent, and the name. */
@@ -294,6 +296,8 @@ void tree_note(struct tree *tree, struct tree_node *node, enum file_event event)
     if (!node->file) node->file = tree_allocate(sizeof *node->file);
     struct tree_file *file = node->file;
 
+    if (file->state == STATE_UNCHANGED && node->entry)
+        file->required_bytes = MAX(file->required_bytes, node->entry->data.size);
     /* The next state no longer says where its writers could write. */
     if (event == EVENT_NO_WRITER && file_state_changes_in_place(file->state) &&
         rules_hold("closed-file"))
@@ -310,6 +314,11 @@ void tree_doubt(struct tree *tree, struct tree_node *node)
     tree_note(tree, node, EVENT_WRITE);
     tripwire_clear(&node->file->wire);
     tree_enqueue_links(tree, node, QUEUE_DUE);
+}
+
+void tree_require(struct tree_file *file)
+{
+    file->required_bytes = UINT64_MAX; /* until capture_node() has its size */
 }
 
 bool tree_is_opening(const struct tree_file *file, uint64_t now_ms)

@@ -57,6 +57,10 @@ struct tree_file {
      * all of the file must be read. */
     struct tripwire wire;
 
+    /* For quota.c. Its size at its last sync, close or rename: only so much can fail a barrier. */
+    uint64_t required_bytes;
+    uint64_t excess_bytes; /* growth that does not fit; unless 0, the file is not read */
+
     uint64_t read_all_ms;    /* when it was last read completely */
     uint64_t waste_until_ms; /* for the warning about repeated reads */
 };
@@ -153,6 +157,8 @@ void tree_free_discarded(struct tree *tree);
 void tree_note(struct tree *tree, struct tree_node *node, enum file_event event);
 /* All of the file must be read, and all its names are due. */
 void tree_doubt(struct tree *tree, struct tree_node *node);
+/* The next barrier must publish the file at the size that it then has, or fail. */
+void tree_require(struct tree_file *file);
 /* May the kernel still be performing an open of the program? */
 bool tree_is_opening(const struct tree_file *file, uint64_t now_ms);
 /* The user knows the file's content, and no writer can change it without an event. */

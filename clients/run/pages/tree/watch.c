@@ -104,6 +104,8 @@ static void watch_move(struct watch_pass *pass, struct tree_node *directory,
     tree_move(tree, node, directory, name);
     watch_check_old_name(tree, from, old_name, node);
     pass->moved = NULL;
+    /* It may replace a file that the cluster has whole. */
+    if (node->file) tree_require(node->file);
     /* A pattern may match the paths below it differently now. */
     for (struct tree_node *below = node; tree->n_excludes && below;
          below = tree_next(node, below))
@@ -129,6 +131,7 @@ static void watch_note(struct tree *tree, struct tree_node *node, uint32_t mask)
             mask == IN_MODIFY && node->file && node->file->state != STATE_UNCHANGED;
         if (mask & IN_MODIFY || !node->file) tree_note(tree, node, EVENT_WRITE);
         node->file->was_closed |= mask & IN_CLOSE_WRITE;
+        if (mask & IN_CLOSE_WRITE) tree_require(node->file);
         tree->n_writes++;
     }
     tree_enqueue_links(tree, node, can_wait ? QUEUE_OPEN : QUEUE_DUE);

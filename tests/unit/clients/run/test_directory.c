@@ -176,6 +176,100 @@ static void a_log_costs_what_it_gains(void **state)
     close(fd);
 }
 
+enum { LIMIT_BYTES = 6 * BLOCK };
+
+static uint64_t stored_bytes(const struct model *m, const char *name)
+{
+    const struct tree *tree = &m->owner->tree;
+    const struct entry *entry = tree_find(tree, tree->root, name)->entry;
+
+    return entry ? entry_find(&m->cluster.entries, entry->number)->data.size : 0;
+}
+
+static enum err commit(struct model *m)
+{
+    struct why why;
+
+    return barrier_run(&m->owner->barrier, &why) == VERDICT_PASS ? ERR_OK : why.code;
+}
+
+/* The cluster gets its first five blocks. */
+static int open_beyond_the_limit(struct model *m)
+{
+    const int fd = program_open(m, "own/upload", O_WRONLY | O_CREAT);
+
+    m->owner->barrier.options.max_bytes = LIMIT_BYTES;
+    program_write(fd, 1, 5ULL * BLOCK);
+    assert_true(model_barrier(m));
+    program_write(fd, 2, 5ULL * BLOCK);
+    assert_int_equal(commit(m), ERR_OK);
+    assert_int_equal(stored_bytes(m, "upload"), 5 * BLOCK);
+    return fd;
+}
+
+static void an_open_file_beyond_the_limit_holds_back_no_other_file(void **state)
+{
+    struct model *m = *state;
+    const int log = program_open(m, "own/log", O_WRONLY | O_CREAT | O_APPEND);
+    const int closed = program_open(m, "own/closed", O_WRONLY | O_CREAT);
+    const int more = program_open(m, "own/more", O_WRONLY | O_CREAT);
+    const int fd = open_beyond_the_limit(m);
+
+    assert_true(model_count_warnings("upload is not replicated") > 0);
+    program_write(log, 3, 100);
+    model_wait(m, AUDIT_MS);
+    assert_int_equal(stored_bytes(m, "log"), 100);
+    program_write(closed, 4, 3ULL * BLOCK);
+    close(closed);
+    assert_int_equal(commit(m), ERR_OK);
+    assert_int_equal(stored_bytes(m, "closed"), 3 * BLOCK);
+    program_write(more, 4, 4ULL * BLOCK);
+    close(more);
+    assert_int_equal(commit(m), ERR_NO_SPACE);
+    program_rename(m, "own/upload", "out/upload", 0);
+    program_rename(m, "own/more", "out/more", 0);
+    close(fd);
+    close(log);
+    assert_true(model_barrier(m));
+    assert_int_equal(m->audit_differences, 0);
+}
+
+static void an_open_file_catches_up_once_it_fits(void **state)
+{
+    struct model *m = *state;
+
+    program_put(m, "own/old", 1, BLOCK);
+    const int fd = open_beyond_the_limit(m);
+
+    assert_int_equal(ftruncate(fd, LIMIT_BYTES), 0);
+    assert_int_equal(commit(m), ERR_OK);
+    program_rename(m, "own/old", "out/old", 0);
+    assert_true(model_barrier(m));
+    model_check_all(m);
+    close(fd);
+}
+
+static void a_sync_close_or_rename_makes_an_open_file_count(void **state)
+{
+    enum { SYNC, SYNC_ALL, RENAME, CLOSE, CALLS };
+    struct model *m = *state;
+    struct barrier *b = &m->owner->barrier;
+
+    for (int call = 0; call < CALLS; call++) {
+        const int fd = open_beyond_the_limit(m);
+
+        if (call == SYNC) barrier_include(b, tree_find(b->tree, b->tree->root, "upload"));
+        if (call == SYNC_ALL) barrier_include_open(b);
+        if (call == RENAME) program_rename(m, "own/upload", "own/done", 0);
+        if (call == CLOSE) close(fd);
+        assert_int_equal(commit(m), ERR_NO_SPACE);
+        assert_int_equal(commit(m), ERR_NO_SPACE);
+        program_rename(m, call == RENAME ? "own/done" : "own/upload", "out/f", 0);
+        if (call != CLOSE) close(fd);
+        assert_true(model_barrier(m));
+    }
+}
+
 static void a_restore_pauses_the_background_for_two_leases_at_most(void **state)
 {
     struct model *m = *state;
@@ -249,6 +343,9 @@ int main(int argc, char **argv)
         CASE(the_audit_finds_a_name_without_an_event),
         CASE(the_audit_ignores_changes_whose_events_are_on_their_way),
         CASE(a_log_costs_what_it_gains),
+        CASE(an_open_file_beyond_the_limit_holds_back_no_other_file),
+        CASE(an_open_file_catches_up_once_it_fits),
+        CASE(a_sync_close_or_rename_makes_an_open_file_count),
         CASE(a_restore_pauses_the_background_for_two_leases_at_most),
         CASE(a_barrier_that_finds_no_quiet_moment_warns),
     };
