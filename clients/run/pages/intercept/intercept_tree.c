@@ -44,10 +44,10 @@ bool intercept_tree_contains(const struct intercept *in, const struct place *pla
     return true;
 }
 
+/* It runs without the lock, so a lease could fail another thread's open. */
 bool intercept_tree_may_be_database(const struct place *place, int log_flags)
 {
     enum { PAGE_BYTES_MIN = 512 };
-    struct writers writers = {0};
 
     if (!S_ISREG(place->info.st_mode)) return false;
     int fd = openat(place->directory, place->name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
@@ -56,9 +56,8 @@ bool intercept_tree_may_be_database(const struct place *place, int log_flags)
     const bool may_be =
         format_db_size(format_reader(&fd), 0, 0).has_header ||
         ((log_flags & O_ACCMODE) == O_RDWR && place->info.st_size % PAGE_BYTES_MIN == 0 &&
-         writers_exist(&writers, fd, false));
+         writers_in_program(fd));
 
-    writers_forget(&writers);
     close(fd);
     return may_be;
 }

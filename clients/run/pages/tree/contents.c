@@ -255,7 +255,7 @@ static bool contents_find_writer(struct barrier *b, struct tree_node *node, int 
 {
     struct tree_file *file = node->file;
     /* The kernel does not yet know of an open that is on its way, and a lease could fail it. */
-    const bool is_opening = tree_is_opening(file, barrier_now_ms(b));
+    const bool is_opening = !tree_may_lease(file, barrier_now_ms(b));
 
     if (!is_opening &&
         !writers_exist(&b->writers, fd, file_state_may_be_mapped(file->state))) {
@@ -274,8 +274,13 @@ static bool contents_find_writer(struct barrier *b, struct tree_node *node, int 
                   databases_page_size(node->entry, fd, (uint64_t)info->st_size)
                       ? EVENT_SQLITE_WRITER
                       : EVENT_ANY_WRITER);
-    if (!watch_file(b->tree, file, fd)) tree_note(b->tree, node, EVENT_OPEN_MAP);
-    return true;
+    /* It probably has none. Many copied files would use up the watches, and go in steps. */
+    const bool is_left =
+        is_opening && file->opens == 0 && file->was_closed && !file->watch;
+
+    if (is_left || !watch_file(b->tree, file, fd))
+        tree_note(b->tree, node, EVENT_OPEN_MAP);
+    return !is_left;
 }
 
 void contents_expect_writer(struct barrier *b, struct tree_node *node,
@@ -287,7 +292,7 @@ void contents_expect_writer(struct barrier *b, struct tree_node *node,
     /* A writer that has gone must not make a log expensive for as long as it is open. */
     const bool asks = event == EVENT_OPEN_APPEND &&
                       file_state_changes_in_place(file->state) &&
-                      !tree_is_opening(file, barrier_now_ms(b));
+                      tree_may_lease(file, barrier_now_ms(b));
     const int fd = is_kept || asks ? tree_open(b->tree, node, O_RDONLY) : -1;
 
     if (fd < 0) return;
@@ -297,6 +302,20 @@ void contents_expect_writer(struct barrier *b, struct tree_node *node,
     if (asks && !writers_exist(&b->writers, fd, file_state_may_be_mapped(file->state)))
         tree_note(b->tree, node, EVENT_NO_WRITER);
     close(fd);
+}
+
+/* Returns true if the file has turned out to be a log. This is slow. */
+static bool contents_find_log(struct barrier *b, struct tree_node *node, int fd)
+{
+    struct tree_file *file = node->file;
+
+    if (!file_state_changes_in_place(file->state) ||
+        tree_is_opening(file, barrier_now_ms(b)) || !writers_only_append(fd))
+        return false;
+    tree_note(b->tree, node, EVENT_ONLY_APPENDERS);
+    tripwire_clear(&file->wire);
+    file->opens = 1;
+    return true;
 }
 
 static void contents_count_waste(struct barrier *b, struct tree_node *node,
@@ -314,12 +333,7 @@ static void contents_count_waste(struct barrier *b, struct tree_node *node,
     if (file->waste_until_ms - now_ms <= allowed_ms) return;
     file->waste_until_ms = 0;
     /* It may be an inherited log, or have lost its other writers. */
-    if (file_state_changes_in_place(file->state) && !tree_is_opening(file, now_ms) &&
-        writers_only_append(plan->fd)) {
-        tree_note(b->tree, node, EVENT_ONLY_APPENDERS);
-        tripwire_clear(&file->wire);
-        file->opens = 1;
-    } else if (contents_is_large(b, node->entry)) {
+    if (!contents_find_log(b, node, plan->fd) && contents_is_large(b, node->entry)) {
         file->waste_until_ms = UINT64_MAX;
         report(
             "warning: %s is read completely again and again, because it may be changed "
@@ -365,6 +379,11 @@ static enum err contents_read_file(struct barrier *b, struct tree_node *node,
     tree_note(b->tree, node, plan->is_partial ? EVENT_WRITE : EVENT_READ);
     if (plan->is_partial) return ERR_OK;
     file->was_closed = file->state == STATE_MAPPABLE && writers_may_be_hidden(plan->fd);
+    /* The program may have opened a rotated log while a writer was only assumed. */
+    if (file->shared_until_ms && tree_may_lease(file, barrier_now_ms(b))) {
+        file->shared_until_ms = 0;
+        contents_find_log(b, node, plan->fd);
+    }
     contents_count_waste(b, node, plan);
     return ERR_OK;
 }

@@ -32,13 +32,13 @@ static void quota_note_size(struct quota_sum *sum, const struct tree_node *node,
 /* May the cluster keep what it has of a file that has grown? A database needs all its files. */
 static bool quota_may_omit(struct barrier *b, const struct tree_node *node, int fd)
 {
-    const struct tree_file *file = node->file;
+    struct tree_file *file = node->file;
     enum file_kind kind;
 
     return file->required_bytes <= quota_stored(node) && file->state != STATE_UNCHANGED &&
            !b->is_importing && !(b->adopted && b->adopted->file == file) &&
            !databases_of_log(b->tree, node, &kind) &&
-           (tree_is_opening(file, barrier_now_ms(b)) ||
+           (!tree_may_lease(file, barrier_now_ms(b)) ||
             writers_exist(&b->writers, fd, false));
 }
 

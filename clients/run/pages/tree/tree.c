@@ -18,6 +18,9 @@
 #include "clients/run/pages/tree/entry.h"
 #include "core/base/rand.h"
 
+/* How long another process is expected to open a file again. */
+enum { SHARED_MS = 1000 };
+
 /* The bytes of a key are the address of the parent, and the name. */
 struct tree_key {
     const struct tree_node *parent;
@@ -307,6 +310,7 @@ void tree_note(struct tree *tree, struct tree_node *node, enum file_event event)
     tree_unwatch_file(tree, file);
     file->was_closed = false;
     file->opens = 0;
+    file->shared_until_ms = 0;
 }
 
 void tree_doubt(struct tree *tree, struct tree_node *node)
@@ -324,6 +328,14 @@ void tree_require(struct tree_file *file)
 bool tree_is_opening(const struct tree_file *file, uint64_t now_ms)
 {
     return file->opens > 0 && now_ms < file->opening_until_ms && rules_hold("opening");
+}
+
+bool tree_may_lease(struct tree_file *file, uint64_t now_ms)
+{
+    if (file->shared_until_ms == UINT64_MAX) file->shared_until_ms = now_ms + SHARED_MS;
+    /* A log would stay cheap to read, although that process may have changed it in place. */
+    return !tree_is_opening(file, now_ms) &&
+           (now_ms >= file->shared_until_ms || file_state_only_appends(file->state));
 }
 
 void tree_settle(struct tree *tree, struct tree_node *node)

@@ -53,6 +53,8 @@ struct tree_file {
      * on its way through the kernel. */
     uint32_t opens;
     uint64_t opening_until_ms;
+    /* Another process has closed it, and may open it again. UINT64_MAX until tree_may_lease(). */
+    uint64_t shared_until_ms;
     /* Up to there, it has the cluster's bytes, apart from what `state` allows. If it is not set,
      * all of the file must be read. */
     struct tripwire wire;
@@ -161,6 +163,8 @@ void tree_doubt(struct tree *tree, struct tree_node *node);
 void tree_require(struct tree_file *file);
 /* May the kernel still be performing an open of the program? */
 bool tree_is_opening(const struct tree_file *file, uint64_t now_ms);
+/* A lease fails a concurrent open with O_NONBLOCK. If one is likely, assume a writer instead. */
+bool tree_may_lease(struct tree_file *file, uint64_t now_ms);
 /* The user knows the file's content, and no writer can change it without an event. */
 void tree_settle(struct tree *tree, struct tree_node *node);
 /* Queues all names of the node's inode, unless they are in a later queue. */

@@ -140,12 +140,14 @@ static void watch_note(struct tree *tree, struct tree_node *node, uint32_t mask)
 /* A writer that the launcher did not see may have stored through a mapping, unless it is SQLite. */
 static void watch_count_close(struct tree *tree, struct tree_node *node)
 {
-    if (!node->file) return;
-    if (node->file->opens > 0)
+    if (node->type && !node->file) return;
+    if (node->file && node->file->opens > 0) {
         node->file->opens--;
-    else if (!(node->entry && node->entry->data.type == ENTRY_DATABASE) &&
-             rules_hold("outside-close"))
+    } else if (!(node->entry && node->entry->data.type == ENTRY_DATABASE) &&
+               rules_hold("outside-close")) {
         tree_doubt(tree, node);
+        node->file->shared_until_ms = UINT64_MAX;
+    }
 }
 
 static void watch_apply_to_file(struct tree *tree, const struct inotify_event *event)

@@ -159,6 +159,19 @@ static bool writers_has(const struct writers *w, uint64_t inode)
     return w->n && bsearch(&inode, w->inodes, w->n, sizeof inode, writers_compare);
 }
 
+bool writers_in_program(int fd)
+{
+    struct writers found = {0};
+    struct stat info;
+
+    if (fstat(fd, &info)) return true;
+    writers_scan(&(struct writers_scan){&found, .with_descriptors = true});
+    const bool has_writer = writers_has(&found, info.st_ino);
+
+    writers_forget(&found);
+    return has_writer;
+}
+
 bool writers_only_append(int fd)
 {
     struct writers others = {0};

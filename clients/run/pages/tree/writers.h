@@ -22,6 +22,8 @@ void writers_forget(struct writers *w);
  * since, and one that it did not show raises an event when it closes it.
  */
 bool writers_exist(struct writers *w, int fd, bool may_be_mapped);
+/* The same for the program's processes, without a lease. This is slow. */
+bool writers_in_program(int fd);
 /* Does /proc show a descriptor with O_WRONLY and O_APPEND, and no other writer? This is slow. */
 bool writers_only_append(int fd);
 /* Does a mapping of this file escape a lease, and end without an event? */

@@ -176,6 +176,40 @@ static void a_log_costs_what_it_gains(void **state)
     close(fd);
 }
 
+/* Only a lease can make it count as unchanged. */
+static void a_file_gets_no_lease_while_another_process_keeps_opening_it(void **state)
+{
+    struct model *m = *state;
+    const struct tree *tree = &m->owner->tree;
+
+    for (int i = 0; i < 20; i++) {
+        const int fd = open("own/f", O_WRONLY | O_CREAT | O_NONBLOCK, 0644);
+
+        if (i > 0) program_write(fd, i, (size_t)i * BLOCK / 2);
+        close(fd);
+        model_wait(m, 500);
+        model_check_all(m);
+        assert_int_not_equal(tree_find(tree, tree->root, "f")->file->state,
+                             STATE_UNCHANGED);
+    }
+    model_wait(m, 3000);
+    assert_int_equal(tree_find(tree, tree->root, "f")->file->state, STATE_UNCHANGED);
+}
+
+static void a_log_that_another_process_has_just_created_becomes_cheap(void **state)
+{
+    struct model *m = *state;
+
+    close(open("own/log", O_WRONLY | O_CREAT, 0644));
+    const int fd = program_open(m, "own/log", O_WRONLY | O_APPEND);
+
+    program_write(fd, 1, 8ULL * BLOCK);
+    model_wait(m, AUDIT_MS);
+    assert_true(file_state_only_appends(
+        tree_find(&m->owner->tree, m->owner->tree.root, "log")->file->state));
+    close(fd);
+}
+
 enum { LIMIT_BYTES = 6 * BLOCK };
 
 static uint64_t stored_bytes(const struct model *m, const char *name)
@@ -343,6 +377,8 @@ int main(int argc, char **argv)
         CASE(the_audit_finds_a_name_without_an_event),
         CASE(the_audit_ignores_changes_whose_events_are_on_their_way),
         CASE(a_log_costs_what_it_gains),
+        CASE(a_file_gets_no_lease_while_another_process_keeps_opening_it),
+        CASE(a_log_that_another_process_has_just_created_becomes_cheap),
         CASE(an_open_file_beyond_the_limit_holds_back_no_other_file),
         CASE(an_open_file_catches_up_once_it_fits),
         CASE(a_sync_close_or_rename_makes_an_open_file_count),
