@@ -8,10 +8,16 @@
 
 enum { ID_DIGITS = 16, COUNT_DIGITS_MAX = 8 };
 
+/*
+ * A new recovery of old directories is refused too, if it has the lower count. It can have the
+ * same ID and log as an earlier recovery whose nodes return. A timestamp would not separate
+ * them: a clock may be ahead, and a listed node may act on its peers.json days later.
+ */
 bool lineage_advance(struct lineage *newest, struct lineage seen)
 {
-    if (!seen.recoveries || seen.cluster_id == newest->cluster_id ||
-        lineage_is_older(seen, *newest))
+    if (!seen.recoveries || lineage_is_older(seen, *newest)) return false;
+    /* A member that lags can report too low a count, which a later response corrects. */
+    if (seen.cluster_id == newest->cluster_id && seen.recoveries <= newest->recoveries)
         return false;
     *newest = seen;
     return true;

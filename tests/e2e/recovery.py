@@ -2,25 +2,60 @@
 import json
 import os
 import re
+import shutil
 
 from conftest import wait_until
 
 REFUSAL = "was replaced by a recovery"
 
 
-def recover(node):
-    """Recover a stopped node as a cluster of its own."""
-    os.makedirs(node.in_data("raft"), exist_ok=True)
-    with open(node.in_data("raft", "peers.json"), "w", encoding="ascii") as file:
-        json.dump([{"id": node.id, "address": f"127.0.0.1:{node.raft}"}], file)
-    return node.start("-raft-snap", "8192")  # any flag, to drop -join
+def recover(*nodes):
+    """Recover stopped nodes as one cluster. Return the first."""
+    for node in nodes:
+        os.makedirs(node.in_data("raft"), exist_ok=True)
+        with open(node.in_data("raft", "peers.json"), "w", encoding="ascii") as file:
+            json.dump([{"id": each.id, "address": f"127.0.0.1:{each.raft}"} for each in nodes], file)
+        node.launch("-raft-snap", "8192")  # any flag, to drop -join
+    for node in nodes:
+        node.wait_ready()
+    return nodes[0]
+
+
+def stop_level(nodes):
+    """Stop the nodes of a cluster, once each has all of its writes."""
+    index = max(node.get("/status").json["store"]["raft"]["commit_index"] for node in nodes)
+    wait_until(lambda: all(node.get("/status").json["store"]["raft"]["last_log_index"] >= index for node in nodes), "equal logs")
+    for node in nodes:
+        node.freeze()
+    for node in nodes:
+        node.kill()
+
+
+def recover_again(*nodes):
+    """The runbook's "Returning to the old cluster", for running nodes."""
+    nodes[0].write("DROP TABLE IF EXISTS no_such_table")
+    stop_level(nodes)
+    return recover(*nodes)
+
+
+def save_images(nodes, name):
+    """Leaves the nodes stopped, as restore_images() does."""
+    stop_level(nodes)
+    for node in nodes:
+        shutil.copytree(node.data, f"{node.data}-{name}")
+
+
+def restore_images(nodes, name):
+    for node in nodes:
+        if node.alive():
+            node.kill()
+        shutil.rmtree(node.data)
+        shutil.copytree(f"{node.data}-{name}", node.data)
 
 
 def lose_two(cluster):
     """Return the lost nodes, which are down, and the recovered one. The lost ones have all earlier writes."""
-    index = cluster.leader().get("/status").json["store"]["raft"]["commit_index"]
-    wait_until(lambda: all(node.get("/status").json["store"]["raft"]["last_log_index"] >= index for node in cluster.nodes), "equal logs")
-    cluster.kill()
+    stop_level(cluster.nodes)
     return cluster.nodes[:2], recover(cluster[3])
 
 

@@ -22,7 +22,8 @@
 static struct {
     pthread_mutex_t mutex;
     char path[PATH_MAX + 32]; /* empty if nothing is to be written */
-    uint64_t saved_id, reported_id;
+    struct lineage saved;
+    uint64_t reported_id;
     int error; /* of the last attempt to write it */
 } record = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
@@ -57,9 +58,10 @@ void cluster_record_save(void)
     pthread_mutex_lock(&record.mutex);
     const struct lineage newest = known_cluster_get();
 
-    if (*record.path && newest.cluster_id != record.saved_id) {
+    if (*record.path && (newest.cluster_id != record.saved.cluster_id ||
+                         newest.recoveries != record.saved.recoveries)) {
         record.error = cluster_record_write(newest) ? 0 : errno;
-        if (!record.error) record.saved_id = newest.cluster_id;
+        if (!record.error) record.saved = newest;
     }
     pthread_mutex_unlock(&record.mutex);
 }
@@ -117,7 +119,7 @@ static enum err cluster_record_load(const char *path, struct why *why)
                        "from before a recovery is running, and remove it",
                        path);
     if (!applies) return ERR_OK;
-    record.saved_id = stored.cluster_id;
+    record.saved = stored;
     known_cluster_note(stored);
     return ERR_OK;
 }

@@ -39,8 +39,10 @@ static void *cluster_watch_search_name(void *context)
         struct channel *channel = channel_open(searcher->name, &one, &outcome.why);
 
         if (!channel) continue;
+        /* The cluster in use counts too: an old server shows its recoveries only to a probe. */
         if (known_cluster_probe(channel, &found, &outcome) &&
             (!searcher->preferred.cluster_id ||
+             searcher->preferred.cluster_id == found.cluster_id ||
              lineage_is_older(searcher->preferred, found)))
             known_cluster_note(found);
         channel_close(channel);

@@ -5,7 +5,7 @@ import pytest
 import released_pages
 from conftest import PATIENCE, wait_until
 from pages_hosts import SHORT_LEASE, SQLITE3, empty_site  # noqa: F401 (fixture)
-from recovery import REFUSAL, lose_two, recover, revive
+from recovery import REFUSAL, lose_two, recover, recover_again, restore_images, revive, save_images, stop_level
 
 pytestmark = pytest.mark.usefixtures("brisk")
 QUICK = ["--timeout", "1s"]
@@ -26,6 +26,17 @@ def values(host, *statements):
     return host.run(SQLITE3, "app.db", *statements, "SELECT group_concat(v) FROM t").stdout.strip()
 
 
+def wait_record(host):
+    """With old servers, the search for the count may outlast a short program."""
+    wait_until(lambda: host.run("true") and (host / "app.db-rqlite-cluster").exists(), "the record")
+
+
+def wait_refusal(host, node):
+    """An attempt may time out before the node responds, but none may succeed."""
+    flags = [*QUICK, "--nodes", f"127.0.0.1:{node.http}"]
+    wait_until(lambda: REFUSAL in host.run("true", flags=flags, status=125).stderr, "the refusal")
+
+
 def test_a_launcher_remembers_the_recovered_cluster_until_its_record_is_removed(site, cluster):
     host, sleeper = site.create("CREATE TABLE t(v)", "INSERT INTO t VALUES (1)"), site.host()
     assert values(sleeper) == "1" and not (sleeper / "app.db-rqlite-cluster").exists()
@@ -35,12 +46,58 @@ def test_a_launcher_remembers_the_recovered_cluster_until_its_record_is_removed(
     assert values(sleeper, "INSERT INTO t VALUES (3)") == "1,2,3", "it was down during the recovery, and lists an old node first"
     recovered.kill()
     for each in host, sleeper:
-        assert REFUSAL in each.run("true", flags=[*QUICK, "--nodes", f"127.0.0.1:{old[0].http}"], status=125).stderr
+        wait_refusal(each, old[0])
     recover(recovered)
-    assert values(host) == "1,2,3" and (host / "app.db-rqlite-cluster").read_text().splitlines()[0].endswith("-2")
+    record = host / "app.db-rqlite-cluster"
+    assert values(host) == "1,2,3" and record.read_text().splitlines()[0].endswith("-2")
     recovered.kill()
-    (host / "app.db-rqlite-cluster").unlink()
+    record.unlink()
     assert values(host) == "1"
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("survivors, missed", [(1, 1), (1, 3), (3, 2)])
+def test_a_launcher_follows_disk_images_once_they_have_as_many_recoveries(site, cluster, survivors, missed):
+    host, nodes = site.create("CREATE TABLE t(v)", "INSERT INTO t VALUES (1)"), cluster.nodes[:survivors]
+    save_images(cluster.nodes, "first")
+    recover(*nodes)
+    for _ in range(missed - 1):
+        recover_again(*nodes)
+    assert values(host, "INSERT INTO t VALUES (2)") == "1,2"
+    wait_record(host)
+    restore_images(nodes, "first")
+    recover(*nodes)
+    for _ in range(missed - 1):
+        wait_refusal(host, nodes[0])
+        recover_again(*nodes)
+    assert values(host, "INSERT INTO t VALUES (3)") == "1,3"
+
+
+@pytest.mark.exhaustive
+def test_a_launcher_refuses_an_earlier_recovered_cluster_that_it_never_used(site, cluster):
+    host, (abandoned, kept, _) = site.create("CREATE TABLE t(v)", "INSERT INTO t VALUES (1)"), cluster.nodes
+    stop_level(cluster.nodes)
+    recover(abandoned).stop()
+    save_images([recover(kept)], "ancestor")
+    recover_again(kept.start())
+    assert values(host, "INSERT INTO t VALUES (2)") == "1,2"
+    wait_record(host)
+    restore_images([kept], "ancestor")
+    wait_refusal(host, kept.start())
+    wait_refusal(host, abandoned.start())
+
+
+@pytest.mark.exhaustive
+def test_a_launcher_follows_the_old_side_of_a_split_once_that_is_recovered(site, cluster):
+    host = site.create("CREATE TABLE t(v)", "INSERT INTO t VALUES (1)")
+    old, recovered = lose_two(cluster)
+    assert values(host, "INSERT INTO t VALUES (2)") == "1,2"
+    wait_record(host)
+    recovered.stop()
+    revive(old)
+    wait_refusal(host, old[0])
+    recover_again(*old)
+    assert values(host, "INSERT INTO t VALUES (3)") == "1,3"
 
 
 @pytest.mark.exhaustive
@@ -82,6 +139,16 @@ def test_the_previous_launcher_opens_the_files_after_a_recovery(node, empty_site
     assert values(host, "INSERT INTO t VALUES (1)") == "1" and (host / "app.db-rqlite-cluster").exists()
     empty_site.launcher = released_pages.install(empty_site, previous_launcher)
     assert values(host, "INSERT INTO t VALUES (2)") == "1,2" and not list(host.directory.glob("*set-aside*"))
+
+
+@pytest.mark.exhaustive
+def test_a_launcher_corrects_the_count_from_a_lagging_member(node, empty_site):  # noqa: F811
+    empty_site.nodes = [recover_again(recover(node.start().stop()))]
+    host = empty_site.create()
+    record = host / "app.db-rqlite-cluster"
+    record.write_text(record.read_text().replace("-2\n", "-1\n"))
+    host.run("true")
+    assert record.read_text().splitlines()[0].endswith("-2")
 
 
 @pytest.mark.exhaustive

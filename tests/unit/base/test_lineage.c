@@ -42,6 +42,19 @@ static void a_client_keeps_the_latest_recovered_cluster(void **state)
     assert_int_equal(newest.cluster_id, AGAIN.cluster_id);
 }
 
+/* A member that missed the writes before a recovery has the new ID before it has the new log. */
+static void a_lagging_member_does_not_lower_the_count(void **state)
+{
+    const struct lineage lagging = {AGAIN.cluster_id, RECOVERED.recoveries};
+    struct lineage newest = RECOVERED;
+
+    (void)state;
+    assert_true(lineage_advance(&newest, lagging));
+    assert_true(lineage_advance(&newest, AGAIN));
+    assert_false(lineage_advance(&newest, lagging));
+    assert_true(lineage_is_older(RECOVERED, newest));
+}
+
 static void only_its_own_text_is_parsed(void **state)
 {
     static const char *const malformed[] = {NULL,
@@ -68,6 +81,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_fewer_recoveries_in_one_family_are_older),
         cmocka_unit_test(a_client_keeps_the_latest_recovered_cluster),
+        cmocka_unit_test(a_lagging_member_does_not_lower_the_count),
         cmocka_unit_test(only_its_own_text_is_parsed),
     };
 
