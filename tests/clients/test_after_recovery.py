@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from conftest import BIN, ROOT, SANITIZED, wait_until
 from driver_fixtures import hosts
-from recovery import REFUSAL, lose_two, revive, wait_health
+from recovery import REFUSAL, lose_two, recover, recover_again, revive, stop_level, wait_health
 from run_fixtures import PYTHON, launcher  # noqa: F401 (fixture)
 from test_restarts_and_proxies import HERE, process
 
@@ -53,6 +53,10 @@ def test_no_client_writes_to_the_old_cluster(brisk, cluster, tmp_path):
         assert result != "ok", name
         return REFUSAL in result
 
+    def all_are_refused():
+        with ThreadPoolExecutor(len(clients)) as pool:
+            list(pool.map(lambda name: wait_until(lambda: is_refused(name), f"the reason from {name}"), clients))
+
     def all_insert(phase):
         for name in clients:
             wait_until(lambda name=name: insert(name, phase) == "ok", f"a write of {name}")
@@ -68,11 +72,21 @@ def test_no_client_writes_to_the_old_cluster(brisk, cluster, tmp_path):
         clients |= start("late")
         all_insert("split")
         recovered.kill()
-        with ThreadPoolExecutor(len(clients)) as pool:
-            list(pool.map(lambda name: wait_until(lambda: is_refused(name), f"the reason from {name}"), clients))
+        all_are_refused()
         recovered.start()
         all_insert("back")
-    assert old[0].query("SELECT DISTINCT phase FROM t") == [["before"]]
+        assert old[0].query("SELECT DISTINCT phase FROM t") == [["before"]]
+
+        # Directories that missed two recoveries need two, and the clients need no restart.
+        stop_level(old)
+        recover_again(recovered)
+        all_insert("second")
+        recovered.kill()
+        recovered = recover(*old)
+        all_are_refused()
+        recover_again(*old)
+        all_insert("images")
+        assert recovered.query("SELECT DISTINCT phase FROM t ORDER BY 1") == [["before"], ["images"]]
 
 
 @pytest.mark.exhaustive
