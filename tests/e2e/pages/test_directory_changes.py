@@ -210,6 +210,31 @@ def test_an_open_file_beyond_the_size_limit_is_reported_and_fails_only_its_sync(
     assert stored_on_return(host, worker, "os.unlink('data/upload'), sql('INSERT INTO t VALUES(2)')") == {"app.db": [1, 2]}
 
 
+WRITE_AND_SYNC = f"os.write(fd, bytes({2 * MB})), os.fsync(fd)"
+SYNCED_OUTSIDE = f"os.mkdir('out'), (fd := os.open('out/f', os.O_WRONLY | os.O_CREAT)), {WRITE_AND_SYNC}"
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("steps", [
+    f"{SYNCED_OUTSIDE}, os.rename('out/f', 'data/doc')", f"{SYNCED_OUTSIDE}, os.link('out/f', 'data/new')", f"{SYNCED_OUTSIDE}, os.rename('out', 'data/new')",
+    f"(fd := os.open('data', os.O_WRONLY | os.O_TMPFILE)), {WRITE_AND_SYNC}, os.link(f'/proc/self/fd/{{fd}}', 'new', dst_dir_fd=os.open('data', 0))",
+    f"os.write(os.open('data/new', os.O_WRONLY | os.O_CREAT | os.O_SYNC), bytes({2 * MB}))"], ids=["rename", "link", "directory", "tmpfile", "o_sync"])
+def test_a_synced_file_beyond_the_size_limit_fails_a_commit_although_it_is_open(wiki, steps):
+    worker = create(wiki, "echo old > doc").start(flags=["--max-size", "1MB"]).connect("PRAGMA journal_mode=WAL")
+    worker.evaluate(steps)
+    with pytest.raises(Failed, match="disk is full"):
+        worker("INSERT INTO t VALUES(1)")
+
+
+@pytest.mark.exhaustive
+def test_a_file_of_the_last_owner_may_outgrow_the_size_limit_while_it_is_open(wiki):
+    create(wiki, "echo old > log")
+    worker = wiki.host().start(flags=["--max-size", "1MB"]).connect("PRAGMA journal_mode=WAL")
+    worker.evaluate(f"(f := open('data/log', 'ab', 0)).write(bytes({2 * MB}))")
+    worker("INSERT INTO t VALUES(1)")
+    assert stored(wiki) == {"app.db": [1], "log": b"old\n"}
+
+
 @pytest.mark.exhaustive
 def test_the_audit_replicates_and_counts_what_raised_no_event(wiki):
     host, port = create(wiki, "echo 1 > f; ln f ../g"), free_ports(1)[0]

@@ -55,6 +55,7 @@ void calls_add_writer(struct barrier *b, struct tree_node *node, int flags)
     if (databases_wake(b, node)) return;
     if (node->type) contents_expect_writer(b, node, event);
     tree_note(b->tree, node, rules_hold("open-mode") ? event : EVENT_OPEN_APPEND);
+    node->file->syncs_writes |= flags & O_DSYNC;
     node->file->opens++;
     node->file->opening_until_ms = barrier_now_ms(b) + IN_FLIGHT_MS;
     tree_enqueue_links(b->tree, node, QUEUE_OPEN);

@@ -269,6 +269,7 @@ static void tree_join_inode(struct tree *tree, struct tree_node *node,
     other->next_link = node;
     node->file = other->file;
     if (had_file && node->file) tree_note(tree, node, EVENT_FORGET);
+    if (node->file) tree_require(node->file);
     tree_enqueue_links(tree, node, QUEUE_DUE);
 }
 
@@ -292,6 +293,8 @@ void tree_set_inode(struct tree *tree, struct tree_node *node, struct tree_inode
     if (!S_ISREG(type)) return;
     tree_note(tree, node, EVENT_WRITE);
     node->file->inode = inode;
+    /* Unless the program has just created it here, it may have been synced under another name. */
+    if (node->file->opens == 0) tree_require(node->file);
 }
 
 void tree_note(struct tree *tree, struct tree_node *node, enum file_event event)
@@ -308,7 +311,7 @@ void tree_note(struct tree *tree, struct tree_node *node, enum file_event event)
     file->state = file_state_next(file->state, event);
     if (file->state != STATE_UNCHANGED) return;
     tree_unwatch_file(tree, file);
-    file->was_closed = false;
+    file->was_closed = file->syncs_writes = false;
     file->opens = 0;
     file->shared_until_ms = 0;
 }
@@ -342,6 +345,7 @@ void tree_settle(struct tree *tree, struct tree_node *node)
 {
     tree_note(tree, node, EVENT_NO_WRITER);
     tree_note(tree, node, EVENT_READ);
+    node->file->required_bytes = 0;
 }
 
 void tree_enqueue_links(struct tree *tree, struct tree_node *node, enum tree_queue queue)

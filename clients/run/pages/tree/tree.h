@@ -61,6 +61,7 @@ struct tree_file {
 
     /* For quota.c. Its size at its last sync, close or rename: only so much can fail a barrier. */
     uint64_t required_bytes;
+    bool syncs_writes;     /* a writer has O_SYNC or O_DSYNC, so all of it is required */
     uint64_t excess_bytes; /* growth that does not fit; unless 0, the file is not read */
 
     uint64_t read_all_ms;    /* when it was last read completely */

@@ -131,7 +131,7 @@ static void watch_note(struct tree *tree, struct tree_node *node, uint32_t mask)
             mask == IN_MODIFY && node->file && node->file->state != STATE_UNCHANGED;
         if (mask & IN_MODIFY || !node->file) tree_note(tree, node, EVENT_WRITE);
         node->file->was_closed |= mask & IN_CLOSE_WRITE;
-        if (mask & IN_CLOSE_WRITE) tree_require(node->file);
+        if (mask & IN_CLOSE_WRITE || node->file->syncs_writes) tree_require(node->file);
         tree->n_writes++;
     }
     tree_enqueue_links(tree, node, can_wait ? QUEUE_OPEN : QUEUE_DUE);
