@@ -499,6 +499,7 @@ static struct work *serve_work_new(struct router *router, enum request_kind kind
     w->answer = a;
     w->u.base.kind = kind;
     w->u.base.from_node = true;
+    w->u.base.timeout_ns = (int64_t)net_call_meta(c)->timeout_ns;
     w->u.base.done = serve_work_done;
     w->u.base.sink = &w->writer.sink;
     if (net_call_meta(c)->user)

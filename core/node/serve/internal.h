@@ -45,6 +45,8 @@ struct pause {
     atomic_bool on;
     atomic_uint running;  /* requests between pause_enter() and pause_leave() */
     struct request *held; /* node loop: the newest first */
+    _Atomic uint64_t
+        short_timeouts_until_ms; /* until then, a pause could fail requests */
 };
 
 struct serve {

@@ -9,8 +9,12 @@
 
 #include "core/fsm/transaction/transactions.h"
 
-/* An idle client may be waiting for a held request of its own, and must keep its write lease. */
-enum { BRIEF_IDLE_MS = LEASE_SILENCE_MS / 2 };
+enum {
+    /* An idle client may be waiting for a held request of its own, and must keep its write lease. */
+    BRIEF_IDLE_MS = LEASE_SILENCE_MS / 2,
+    SHORT_TIMEOUT_MS = 5000, /* a pause and its transfer may outlast a shorter timeout */
+    SHORT_TIMEOUT_RECALL_MS = 10000 /* further such requests are expected for this long */
+};
 
 static void pause_release(struct serve *s, struct request *c)
 {
@@ -38,6 +42,9 @@ static void pause_deliver_held(struct mail *m, void *host)
 
 bool pause_enter(struct serve *s, struct request_query *c)
 {
+    if (request_wait_ms(c->base.timeout_ns, SHORT_TIMEOUT_MS) < SHORT_TIMEOUT_MS)
+        atomic_store(&s->pause.short_timeouts_until_ms,
+                     serve_now_ms(s) + SHORT_TIMEOUT_RECALL_MS);
     atomic_fetch_add(&s->pause.running, 1);
     if (!atomic_load(&s->pause.on)) return true;
     pause_leave(s);
@@ -88,6 +95,8 @@ struct client_state serve_client_state(struct serve *s)
     if (usage.has_temp) return (struct client_state){.what = "connections' TEMP objects"};
     if (usage.has_snapshots)
         return (struct client_state){.what = "the read snapshots of rqlite-run"};
+    if (serve_now_ms(s) < atomic_load(&s->pause.short_timeouts_until_ms))
+        return (struct client_state){.what = "transactions with a timeout under 5 s"};
     if (!usage.has_open && !running) return (struct client_state){0};
     return (struct client_state){.what = "open transactions",
                                  .is_brief = usage.longest_ms < SERVE_BRIEF_MS &&

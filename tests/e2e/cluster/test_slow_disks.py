@@ -78,6 +78,19 @@ def test_slow_leader_stays_while_it_keeps_a_read_snapshot(wan):
 
 
 @pytest.mark.exhaustive
+def test_slow_leader_stays_while_a_pause_could_outlast_a_timeout(wan):
+    leader, *followers = wan.start(sync_ms=0, rtt_ms=2)
+    db = Connection(followers[0])
+    with wan.steady_writes():
+        with repeating(lambda: [db.send(sql, params="timeout=4s") for sql in ("BEGIN CONCURRENT; SELECT count(*) FROM t", "COMMIT")]):
+            leader.disk.set(300)
+            wait_until(lambda: POSTPONED + "transactions with a timeout" in leader.log() or wan.elections(), "the leader's decision")
+            assert wan.elections() == 0
+        wan.wait_leader(*followers)
+    wan.check(elections=1)
+
+
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("reason", ["hung disk", "priority"])
 def test_temp_objects_delay_no_other_handover(wan, reason):
     leader, *followers = wan.start(sync_ms=0, rtt_ms=2)
