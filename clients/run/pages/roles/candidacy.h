@@ -26,8 +26,8 @@ struct candidacy { /* the first two are set, and the others zero */
     int64_t accepted_token; /* of the owner whose move it has accepted */
     int64_t announced_token;
     uint64_t next_report_ms; /* 0 until it is on the roster */
-    char takeover[2 * STORE_NAME_MAX +
-                  SUCCESSION_REASON_MAX]; /* for the log; may be empty */
+    /* For the log; may be empty. Two names, a reason, and the words and time between them. */
+    char takeover[2 * STORE_NAME_MAX + SUCCESSION_REASON_MAX + 400];
 };
 
 /* `defers`: the application is new, and another host may be about to import it. */
