@@ -38,7 +38,9 @@ def test_no_commit_is_lost_while_nodes_and_launchers_are_killed_and_upgraded(
     cluster.wait_secret()
     site, new_launcher = empty_site, empty_site.launcher
     site.nodes, site.launcher = cluster.nodes, released_pages.install(site, previous_launcher)
-    hosts = [site.create(f"PRAGMA journal_mode={journal}", "CREATE TABLE t(v); CREATE TABLE latest(id PRIMARY KEY, v, filler)"), site.host()]
+    # A rollback does not restore free pages, so a kill that meets their reuse would rightly set the file aside.
+    settings = f"PRAGMA auto_vacuum={'FULL' if journal == 'DELETE' else 'NONE'}; PRAGMA journal_mode={journal}"
+    hosts = [site.create(settings, "CREATE TABLE t(v); CREATE TABLE latest(id PRIMARY KEY, v, filler)"), site.host()]
 
     def acknowledged(host):
         path = host / "acknowledged"
