@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { DB_RULES = 20 };
+enum { DB_RULES = 21 };
 
 /* The first version with each behaviour. */
 enum {
@@ -267,6 +267,11 @@ enum {
 
     /* A node's log may hold entries that are compressed with Zstandard. */
     DB_RULES_ZSTD_LOG = 20,
+
+    /* The cluster records which members an operator has removed. */
+    DB_RULES_REMOVALS = 21,
+    /* PRAGMA optimize samples the keys of a large table before it counts the rows. */
+    DB_RULES_SAMPLED_SIZES = 21,
 };
 
 static inline bool db_rules_are_unreleased(uint32_t rules)
