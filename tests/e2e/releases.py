@@ -24,7 +24,8 @@ import version20
 
 FIXTURES = pathlib.Path(__file__).parent / "released"
 FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH = "71987386", "7fe330a1", "bd2b8d2c", "32af3084", "8b46ee7d", "c8efc4fb"
-LATEST = SIXTH
+SEVENTH = "eb5470b8"
+LATEST = SEVENTH
 MODES = {"memory": [], "disk": ["-on-disk"]}
 # A cluster's configuration holds its addresses.
 HOSTS = ["127.113.0.1", "127.113.0.2", "127.113.0.3"]
@@ -301,6 +302,9 @@ def main():
         import released_directory
         for end in "clean", "killed":
             released_directory.make(program, released_launcher(release), f"{release}-directory-{end}", end == "killed")
+    if release not in (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH):
+        import released_records
+        released_records.make(program, released_launcher(release), f"{release}-records")
     if release == SECOND:
         make_converted(program)
         make_clusters(released_binary(FIRST), program)

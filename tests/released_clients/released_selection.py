@@ -1,4 +1,4 @@
-"""A pytest plugin that applies excluded.txt to the tests of a release."""
+"""A pytest plugin that applies excluded.txt and tiers.txt to the tests of a release."""
 import os
 from pathlib import Path
 
@@ -23,6 +23,13 @@ def exclusions():
 
 def names(item):
     return {f"{item.path.name}::{name}" for name in (item.name, item.originalname)}
+
+
+def pytest_itemcollected(item):
+    import tiers  # noqa: PLC0415 (the release's own module, which its conftest.py makes importable)
+
+    if tiers.look_up(Path(__file__).with_name("tiers.txt"), tiers.tier_id(item), None) == "soak":
+        item.stash[tiers.TIER] = "soak"
 
 
 def pytest_collection_modifyitems(config, items):

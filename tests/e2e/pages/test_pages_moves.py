@@ -13,6 +13,7 @@ import released_pages
 from conftest import E2E, PATIENCE, wait_until
 from test_healing import build_library
 from pages_hosts import PYTHON, SHORT_LEASE, USER, empty_site, site  # noqa: F401 (fixtures)
+from releases import SIXTH, released_launcher
 
 LEASE = "--lease", "10s"
 
@@ -141,10 +142,10 @@ def test_an_owner_refuses_a_move_that_would_lose_files(named):
     assert (standby / "data/small").stat().st_size == 1
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("old_role", ["owner", "standby"])
-def test_a_move_fails_if_it_involves_the_previous_launcher_and_passes_it_otherwise(named, previous_launcher, old_role):
-    new, old = named.launcher, released_pages.install(named, previous_launcher)
+def test_a_move_fails_if_it_involves_a_launcher_without_moves_and_passes_it_otherwise(named, old_role):
+    new, old = named.launcher, released_pages.install(named, released_launcher(SIXTH))
     hosts = {"owner": named.create(), "standby": named.host(), "third": named.host()}
     for role, host in hosts.items():
         named.launcher = old if role == old_role else new

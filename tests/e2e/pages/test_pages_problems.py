@@ -14,6 +14,7 @@ from pages_hosts import SQLITE3, Failed, empty_site, site  # noqa: F401 (fixture
 from problem_signals import (LEASE, SAMPLE, exported, filled, listed, metric, mount_small_disk, scrape, start, status, wait_check, wait_end,
                              wait_start)
 from released_pages import install
+from releases import SIXTH, released_launcher
 
 MODES = pytest.mark.parametrize("has_directory", [False, True], ids=["pages", "dir"])
 
@@ -215,9 +216,9 @@ def test_a_problem_is_written_once_and_again_if_the_cluster_loses_it(site, node)
     wait_start(host, "files_set_aside")
 
 
-@pytest.mark.exhaustive
-def test_problems_are_published_beside_a_launcher_of_the_last_release(site, previous_launcher):
-    current, site.launcher = site.launcher, install(site, previous_launcher)
+@pytest.mark.soak
+def test_problems_are_published_beside_a_launcher_that_knows_none(site):
+    current, site.launcher = site.launcher, install(site, released_launcher(SIXTH))
     owner = site.create().start()
     owner.connect()
     released, site.launcher = site.launcher, current

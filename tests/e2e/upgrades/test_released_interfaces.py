@@ -13,6 +13,7 @@ import tempfile
 import pytest
 
 from conftest import BIN, Node, free_ports, wait_until
+from directory_hosts import create, wiki  # noqa: F401 (fixture)
 from pages_hosts import empty_site, site  # noqa: F401 (fixtures)
 from releases import FIXTURES
 from test_pages_service import get
@@ -63,15 +64,16 @@ def test_every_released_route_responds(node):
         assert str(node.ask(method, path).status) in statuses.split("|"), line
 
 
-def test_the_launcher_serves_its_released_routes_and_metrics(site):  # noqa: F811 (a fixture)
+def test_the_launcher_serves_its_released_routes_and_metrics(wiki):  # noqa: F811 (a fixture)
     port, = free_ports(1)
-    site.create().start(flags=["--http", f"127.0.0.1:{port}"]).connect()
+    create(wiki).start(flags=["--http", f"127.0.0.1:{port}", "--max-size", "1MB"]).connect()
     wait_until(lambda: get(port, "/owner")[0] == 200, "the owner check")
     for line in sorted(released("launcher-routes")):
         method, path, status = line.split()
         assert get(port, path, method)[0] == int(status), line
     expected = released("launcher-metrics")
-    assert expected and not expected - set(re.findall(r"^# TYPE (\S+)", get(port, "/metrics")[1], re.M))
+    assert expected
+    wait_until(lambda: expected <= set(re.findall(r"^# TYPE (\S+)", get(port, "/metrics")[1], re.M)), "the released metrics")
 
 
 def test_a_body_that_names_no_node_transfers_leadership_to_any(cluster):

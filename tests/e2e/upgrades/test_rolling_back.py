@@ -3,7 +3,7 @@ import shutil
 
 import pytest
 from conftest import RQLITED, wait_until
-from releases import FIFTH, released_binary
+from releases import FIFTH, SEVENTH, released_binary
 from test_old_build import CALM, add
 
 TOTAL = "SELECT count(*), sum(length(v)) FROM t"
@@ -11,12 +11,13 @@ TEXT = "a large write " * 20000
 
 
 @pytest.mark.soak
-def test_emptied_nodes_return_to_a_release_that_cannot_read_their_log(cluster):
-    release = released_binary(FIFTH)
+@pytest.mark.parametrize("commit", [FIFTH, SEVENTH])
+def test_emptied_nodes_return_to_a_release_that_cannot_read_their_log(cluster, commit):
+    release = released_binary(commit)
     first = add(cluster, RQLITED, *CALM)
     for _ in range(2):
         add(cluster, RQLITED, *CALM, via=first)
-    wait_until(lambda: all(node.get("/status").json["store"]["rules"]["in_use"] >= 20 for node in cluster.nodes), "version 20")
+    wait_until(lambda: all(node.get("/status").json["store"]["rules"]["in_use"] >= 21 for node in cluster.nodes), "version 21")
     first.write("CREATE TABLE t(v)", ["INSERT INTO t VALUES(?)", TEXT])
     for rows, node in enumerate(cluster.nodes, 2):
         node.stop()

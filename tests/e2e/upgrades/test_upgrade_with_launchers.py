@@ -1,4 +1,6 @@
 """The upgrade guide's order, nodes and then launchers, and its way back, with every process killed while an application commits."""
+import shutil
+
 import pytest
 import released_pages
 from conftest import wait_until
@@ -57,7 +59,12 @@ def test_no_commit_is_lost_while_nodes_and_launchers_are_killed_and_upgraded(
             node.kill()
             wait_commits()
             node.program = program
-            node.start()
+            if program == previous_release:  # which cannot apply the newer entries of this log
+                shutil.rmtree(node.data)
+                node.start(*flags, "-join", ",".join(f"127.0.0.1:{other.raft}" for other in cluster.nodes if other is not node))
+                cluster.wait_voters(3)
+            else:
+                node.start()
             wait_commits()
         wait_until(lambda: "held_back_by" not in cluster.leader().get("/status").json["store"]["rules"], "one state machine version")
 
