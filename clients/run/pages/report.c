@@ -48,7 +48,8 @@ void report_progress(struct progress *progress, const char *verb, const char *na
 
     if (now_ms < progress->next_ms) return;
     if (progress->next_ms)
-        report("%s %s: %" PRIu64 " of %" PRIu64 " MiB", verb, name, done_bytes >> 20,
-               total_bytes >> 20);
+        report("%s %s: %" PRIu64 " of %" PRIu64 " MiB%s%s", verb, name, done_bytes >> 20,
+               total_bytes >> 20, progress->advice ? "; " : "",
+               progress->advice ? progress->advice : "");
     progress->next_ms = now_ms + PROGRESS_MS;
 }

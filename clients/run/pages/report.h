@@ -14,6 +14,7 @@ void report_warning(const char *format, ...) PRINTF_LIKE(1, 2);
 
 struct progress { /* zero at the start of an operation */
     uint64_t next_ms;
+    const char *advice; /* unless NULL, it ends each line */
 };
 
 /* Prints a line every second, from the end of the first. */

@@ -73,6 +73,7 @@ def test_a_commit_warns_while_it_waits_for_a_large_file(wiki):
         gate.open()
         worker.receive()
         host.wait_log(f"commits wait for {host / 'data/large'}")
+        assert "MiB; use --exclude" in host.log()
         host.stop()
 
 

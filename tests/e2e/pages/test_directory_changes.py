@@ -1,8 +1,12 @@
 """Changes that raise no event, or a misleading one, and what files cost that stay open.
 
 tests/unit/clients/run/test_directory.c checks the same rules at random, without the hook."""
+import ctypes
+import errno
 import os
+import platform
 import shutil
+import struct
 import subprocess
 import urllib.request
 
@@ -47,6 +51,11 @@ CHANGES = {
     "syncfs-of-a-large-mapping": """put("f", bytes(1 << 20)); commit(); f = open("f", "r+b"); m = mmap.mmap(f.fileno(), 0); m[:1] = b"1"
 open("f", "r+b").close(); commit(); m[:1] = b"2"; libc.syncfs(f.fileno())""",
     "mapping-with-o-append": 'f = open("f", "a+b"); f.truncate(4 << 20); m = mmap.mmap(f.fileno(), 0)\nfor b in b"1", b"2": m[:1] = b; m.flush()',
+    "brief-mapping-of-a-log": """put("f", bytes(1 << 20)); commit(); f = open("f", "a+b", 0); f.write(b"x"); os.fsync(f.fileno())
+m = mmap.mmap(f.fileno(), 32768); m[:1] = b"2"; m.close(); f.write(b"x"); os.fsync(f.fileno())""",
+    "read-only-mapping-of-a-log-made-writable": """f = open("f", "a+b", 0); f.write(bytes(100000)); commit(); libc.mmap.restype = ctypes.c_void_p
+at = ctypes.c_void_p(libc.mmap(None, 4096, mmap.PROT_READ, mmap.MAP_SHARED, f.fileno(), ctypes.c_long(0))); commit()
+libc.mprotect(at, 4096, mmap.PROT_WRITE); ctypes.memset(at, ord("2"), 1); commit()""",
     "truncated-with-o-rdwr-and-o-append": f'MODE = "a+b"{SAVE}',
     "truncated-with-o-append": f'MODE = "ab"{SAVE}',
     "o-append-cleared": """f = open("f", "ab", 0); f.write(bytes(4 << 20)); os.fsync(f.fileno())
@@ -164,12 +173,40 @@ def test_a_log_without_o_append_gets_a_warning_that_names_the_remedies(wiki):
     assert all(host.log().count(text) == 1 for text in ("data/log is read", "O_APPEND", "--exclude"))
 
 
+def kill_at_process_vm_writev():
+    """A sandbox that also fails process_vm_readv."""
+    readv = {"x86_64": 310, "aarch64": 270}[platform.machine()]
+    load, equals, end, fail, kill, allow = 0x20, 0x15, 6, 0x50000 | errno.EPERM, 0x80000000, 0x7fff0000
+    code = ctypes.create_string_buffer(struct.pack(
+        "HBBI" * 6, load, 0, 0, 0, equals, 0, 1, readv, end, 0, 0, fail, equals, 0, 1, readv + 1, end, 0, 0, kill, end, 0, 0, allow))
+    libc = ctypes.CDLL(None)
+    libc.prctl(38, *map(ctypes.c_ulong, (1, 0, 0, 0)))
+    assert libc.prctl(22, ctypes.c_ulong(2), struct.pack("HP", 6, ctypes.addressof(code))) == 0
+
+
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("step", ["os.fsync(f.fileno())", 'f.close(); commit(); f = open("log", "a+b", 0)'], ids=["synced", "reopened"])
-def test_a_log_that_is_also_open_for_reading_gets_a_warning_that_names_the_mode(wiki, step):
-    host = create(wiki, f"head -c {8 * MB} /dev/urandom > log")
-    run_and_crash(host, f'f = open("log", "a+b", 0)\nfor _ in range(40): f.write(b"x"); {step}')
-    assert all(host.log().count(text) == 1 for text in ("data/log is read", 'not "a+"', "--exclude"))
+@pytest.mark.parametrize(("mode", "step", "sandbox"), [
+    ("a+b", "os.fsync(f.fileno())", None), ("a+b", 'f.close(); f = open("log", "a+b", 0)', None), ("ab", "pass", kill_at_process_vm_writev)],
+    ids=["synced", "reopened", "sandbox"])
+def test_commits_beside_a_log_read_what_it_gains(wiki, mode, step, sandbox):
+    size = 8 * MB
+    host = create(wiki, f"head -c {size} /dev/zero | tr '\\0' x > log")
+    wiki.before_exec = sandbox
+    found = run_and_crash(host, f"""f = open("log", "{mode}", 0); before, start = bytes_read(), time.monotonic()
+for _ in range(40): f.write(b"x"); {step}; commit()
+put("cost", b"%d %f" % (bytes_read() - before, time.monotonic() - start)); commit()""")
+    cost, seconds = map(float, found["cost"].split())
+    background = seconds * 7 * MB  # the audit, and the paced rereading of a log
+    assert cost < 2 * size + background and found["log"] == b"x" * (size + 40) and "again and again" not in host.log()
+
+
+@pytest.mark.exhaustive
+def test_a_signal_does_not_interrupt_the_mapping_of_a_wal_index(wiki):
+    run_and_crash(create(wiki), """import signal
+commit(); db.execute("PRAGMA mmap_size=1000000"); signal.signal(signal.SIGALRM, lambda *_: None); db.close()
+signal.setitimer(signal.ITIMER_REAL, .0005, .0005)
+for _ in range(100):
+    db = sqlite3.connect("app.db"); db.execute("SELECT * FROM t").fetchall(); db.close()""")
 
 
 @pytest.mark.exhaustive

@@ -54,6 +54,12 @@ bool fd_range_next(struct fd_range *range)
     return true;
 }
 
+bool fd_range_contains(struct fd_range first, int fd)
+{
+    while (fd >= first.high && fd_range_next(&first)) continue;
+    return fd >= first.low && fd < first.high;
+}
+
 enum fd_parity { PARITY_EVEN, PARITY_ODD, PARITY_ANY };
 
 static bool fd_range_fits(int number, enum fd_parity parity)

@@ -27,6 +27,8 @@ struct fd_range {
 MUST_USE enum err fd_range_reserve(struct fd_range *out, struct why *why);
 /* Advances to the next range. Returns false after the last. */
 bool fd_range_next(struct fd_range *range);
+/* Is the number in any of the ranges? */
+bool fd_range_contains(struct fd_range first, int fd);
 
 /* Ends the call with a copy of fd, in one of the ranges. The syncs of a log are not
  * trapped. If it fails, the call still waits. */

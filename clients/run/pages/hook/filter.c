@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -175,6 +176,32 @@ static void filter_test_ranges(struct filter_program *p, struct fd_range range,
     filter_return(p, otherwise);
 }
 
+/*
+ * With a directory, any ordinary descriptor may be a log's, and mprotect() can make a mapping
+ * writable. SQLite does not retry after EINTR, so its own mappings pass: a read-only one of a
+ * database, and a region of a -shm file, which has an odd descriptor.
+ */
+static void filter_compile_mapping(struct filter_program *p, struct fd_range range)
+{
+    enum { LENGTH = 1, PROTECTION, FLAGS, FD, SHM_REGION_BYTES = 32768 };
+
+    filter_load_argument(p, FLAGS);
+    filter_allow_if(p, BPF_JSET, MAP_SHARED, false);
+    filter_allow_if(p, BPF_JSET, MAP_ANONYMOUS, true);
+    filter_load_argument(p, PROTECTION);
+    const unsigned short jump = p->n;
+
+    filter_emit(p, BPF_JMP | BPF_JSET | BPF_K, PROT_WRITE, 0, 0);
+    filter_load_argument(p, LENGTH);
+    filter_if(p, BPF_JEQ, (uint32_t)MAX(SHM_REGION_BYTES, getpagesize()), false,
+              SECCOMP_RET_USER_NOTIF);
+    filter_load_argument(p, FD);
+    filter_if(p, BPF_JSET, 1, false, SECCOMP_RET_USER_NOTIF);
+    p->code[jump].jf = (__u8)(p->n - jump - 1);
+    filter_load_argument(p, FD);
+    filter_test_ranges(p, range, SECCOMP_RET_ALLOW, SECCOMP_RET_USER_NOTIF);
+}
+
 /* Returns true if it ends with a jump, for which it has loaded the descriptor. */
 static bool filter_compile_call(struct filter_program *p, const struct filter_call *call,
                                 struct fd_range range)
@@ -185,6 +212,10 @@ static bool filter_compile_call(struct filter_program *p, const struct filter_ca
         filter_load_argument(p, 0);
         filter_if(p, BPF_JSET, 1, false, SECCOMP_RET_USER_NOTIF);
         filter_test_ranges(p, range, SECCOMP_RET_ALLOW, SECCOMP_RET_USER_NOTIF);
+        return false;
+    }
+    if (call->number == SYS_mmap && range.has_directory) {
+        filter_compile_mapping(p, range);
         return false;
     }
     for (size_t i = 0; i < 6; i++) {

@@ -215,6 +215,8 @@ static int intercept_dispatch(struct intercept *in, struct trap *trap)
     int response = UNRELATED;
 
     if (trap->type >= TRAP_SYNC) return intercept_tree_sync(in, trap);
+    if (trap->type == TRAP_BYPASS && !fd_range_contains(in->range, trap->fd))
+        return intercept_tree_mapping(in, trap);
     if (trap->type == TRAP_CONFINE) return intercept_confine(in);
     if (trap->type == TRAP_CHANGE_USER) return intercept_change_user(in, trap);
     if (trap->type == TRAP_CHANGE_GROUP) return intercept_change_group(in, trap);

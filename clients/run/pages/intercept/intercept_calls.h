@@ -55,6 +55,8 @@ const char *intercept_file_named(const struct intercept *in, const struct place 
 int intercept_tree_at(struct intercept *in, const struct trap *trap,
                       const struct place places[2]);
 int intercept_tree_descriptor(struct intercept *in, const struct trap *trap);
+/* mmap() on a descriptor outside the reserved ranges. It is never refused. */
+int intercept_tree_mapping(struct intercept *in, const struct trap *trap);
 int intercept_tree_sync(struct intercept *in, const struct trap *trap);
 /* Is it a database, or may it be a new or encrypted one whose log has these open flags? */
 bool intercept_tree_may_be_database(const struct place *place, int log_flags);

@@ -349,6 +349,41 @@ static bool intercept_is_elsewhere(const struct intercept *in, const struct trap
            outside_is_same_file(&named, info) && !access(in->barrier->tree->path, F_OK);
 }
 
+/* Can a mapping of this descriptor change a file in the directory? It needs no lock. */
+static bool intercept_may_store(const struct intercept *in, const struct trap *trap,
+                                const struct stat *info)
+{
+    int64_t position;
+    int flags;
+
+    return S_ISREG(info->st_mode) && info->st_nlink > 0 &&
+           !intercept_is_elsewhere(in, trap, info) &&
+           (!trap_read_fd_state(trap, &position, &flags) ||
+            (flags & O_ACCMODE) == O_RDWR);
+}
+
+int intercept_tree_mapping(struct intercept *in, const struct trap *trap)
+{
+    char link[TRAP_LINK_MAX];
+    struct stat info;
+
+    trap_fd_link(trap, link);
+    const bool is_known = !stat(link, &info);
+
+    if (is_known ? !intercept_may_store(in, trap, &info) : errno == ENOENT)
+        return CONTINUE;
+    const bool has_entered = intercept_enter(in, trap);
+    const struct tree *tree = in->barrier->tree;
+    struct tree_node *node =
+        has_entered && is_known ? tree_find_inode(tree, &info) : NULL;
+
+    /* A stale node may not have its inode yet. */
+    if (has_entered && (node || !is_known || !TAILQ_EMPTY(&tree->stale)))
+        calls_map(in->barrier, node);
+    intercept_unlock(in);
+    return has_entered ? CONTINUE : NO_RESPONSE;
+}
+
 struct intercept_msync {
     struct intercept *in;
     const struct trap *trap;

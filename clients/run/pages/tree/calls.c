@@ -56,6 +56,7 @@ void calls_add_writer(struct barrier *b, struct tree_node *node, int flags)
     if (node->type) contents_expect_writer(b, node, event);
     tree_note(b->tree, node, rules_hold("open-mode") ? event : EVENT_OPEN_APPEND);
     node->file->syncs_writes |= flags & O_DSYNC;
+    node->file->may_get_mapping |= (flags & O_ACCMODE) == O_RDWR;
     node->file->opens++;
     node->file->opening_until_ms = barrier_now_ms(b) + IN_FLIGHT_MS;
     tree_enqueue_links(b->tree, node, QUEUE_OPEN);
@@ -64,6 +65,27 @@ void calls_add_writer(struct barrier *b, struct tree_node *node, int flags)
 void calls_add_linked_writer(struct barrier *b, struct tree_node *node, int flags)
 {
     if (rules_hold("outside-link")) calls_add_writer(b, node, flags);
+}
+
+static void calls_map_file(struct barrier *b, struct tree_node *node)
+{
+    if (!node->file || node->file->state == STATE_UNCHANGED || databases_tracked(b, node))
+        return;
+    tree_note(b->tree, node, EVENT_OPEN_MAP);
+    node->file->mapping_until_ms = barrier_now_ms(b) + IN_FLIGHT_MS;
+}
+
+void calls_map(struct barrier *b, struct tree_node *node)
+{
+    if (!rules_hold("mapped-log")) return;
+    if (node) {
+        calls_map_file(b, node);
+        return;
+    }
+    for (enum tree_queue queue = QUEUE_OPEN; queue <= QUEUE_DUE; queue++)
+        for (node = TAILQ_FIRST(&b->tree->queues[queue]); node;
+             node = TAILQ_NEXT(node, queued))
+            if (node->file && node->file->may_get_mapping) calls_map_file(b, node);
 }
 
 enum verdict calls_open(struct barrier *b, struct tree_node *node, int flags,

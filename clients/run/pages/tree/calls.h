@@ -25,6 +25,9 @@ enum verdict calls_open(struct barrier *b, struct tree_node *node, int flags,
 void calls_add_writer(struct barrier *b, struct tree_node *node, int flags);
 /* It opens the file through a name that is not in the tree. */
 void calls_add_linked_writer(struct barrier *b, struct tree_node *node, int flags);
+/* It creates a shared mapping through a descriptor with O_RDWR. If the node is NULL, that may
+ * concern any file that has such a descriptor. */
+void calls_map(struct barrier *b, struct tree_node *node);
 
 enum verdict calls_truncate(struct barrier *b, struct tree_node *node, uint64_t size,
                             struct why *why);

@@ -58,8 +58,9 @@ enum verdict connections_open(struct barrier *b, struct tree_node *node, bool no
     enum file_kind kind;
     struct tree_node *database = adoption_recognise(b, node, &kind);
 
-    *out = database && kind != FILE_SHM ? ROLE_LOG : ROLE_PLAIN;
-    if (database) return *out ? connections_adopt(b, database, why) : VERDICT_PASS;
+    *out = database ? ROLE_LOG : ROLE_PLAIN;
+    if (database)
+        return kind == FILE_SHM ? VERDICT_PASS : connections_adopt(b, database, why);
     if (node->is_excluded || (node->type && names_ignores(b, node))) return VERDICT_PASS;
     if (no_follow || adoption_is_known(b, node) || adoption_has_header(b, node)) {
         node->sqlite = SQLITE_LIKELY;

@@ -11,6 +11,7 @@
 
 #include "clients/run/pages/tree/barrier.h"
 
+/* ROLE_LOG is for a WAL, a journal or a -shm file. */
 enum connections_role { ROLE_PLAIN, ROLE_DATABASE, ROLE_LOG };
 
 /* The program opens a file for reading and writing, without O_EXCL, O_TRUNC and O_APPEND.

@@ -49,6 +49,9 @@ enum err contents_add_block(struct barrier *b, struct entry *entry,
     char path[PATH_MAX];
 
     b->done_bytes += page_view_bytes(view, block);
+    b->progress.advice = b->is_importing
+                             ? NULL
+                             : "use --exclude if the next owner does not need this file";
     if (clock_coarse_ms() >= b->progress.next_ms)
         report_progress(&b->progress,
                         b->is_importing ? "importing" : "warning: commits wait for",
@@ -297,6 +300,8 @@ void contents_expect_writer(struct barrier *b, struct tree_node *node,
 
     if (fd < 0) return;
     writers_forget(&b->writers);
+    /* This host verified it as a standby. */
+    if (is_kept && !file->read_all_ms) file->read_all_ms = barrier_now_ms(b);
     if (is_kept && watch_file(b->tree, file, fd))
         tripwire_move(&file->wire, fd, node->entry->data.size);
     if (asks && !writers_exist(&b->writers, fd, file_state_may_be_mapped(file->state)))
@@ -310,11 +315,13 @@ static bool contents_find_log(struct barrier *b, struct tree_node *node, int fd)
     struct tree_file *file = node->file;
 
     if (!file_state_changes_in_place(file->state) ||
-        tree_is_opening(file, barrier_now_ms(b)) || !writers_only_append(fd))
+        tree_is_opening(file, barrier_now_ms(b)) ||
+        barrier_now_ms(b) < file->mapping_until_ms || !writers_only_append(fd))
         return false;
     tree_note(b->tree, node, EVENT_ONLY_APPENDERS);
     tripwire_clear(&file->wire);
     file->opens = 1;
+    file->may_get_mapping = true;
     return true;
 }
 
@@ -337,8 +344,8 @@ static void contents_count_waste(struct barrier *b, struct tree_node *node,
         file->waste_until_ms = UINT64_MAX;
         report(
             "warning: %s is read completely again and again, because it may be changed "
-            "in place; if it only grows, have it opened with O_WRONLY and O_APPEND "
-            "(mode \"a\", not \"a+\"), or else consider --exclude",
+            "in place; if it only grows, have it opened with O_APPEND "
+            "(mode \"a\") and not mapped, or else consider --exclude",
             tree_absolute(b->tree, node, path));
     }
 }

@@ -26,8 +26,8 @@ bool file_state_may_be_mapped(enum file_state state)
 
 enum file_event file_state_event_of_open(int flags)
 {
-    if ((flags & O_ACCMODE) == O_RDWR) return EVENT_OPEN_MAP;
-    return flags & O_APPEND ? EVENT_OPEN_APPEND : EVENT_OPEN_WRITE;
+    if (flags & O_APPEND) return EVENT_OPEN_APPEND;
+    return (flags & O_ACCMODE) == O_RDWR ? EVENT_OPEN_MAP : EVENT_OPEN_WRITE;
 }
 
 static enum file_state file_state_after_write(enum file_state state)

@@ -14,7 +14,7 @@ enum file_state {
     STATE_CLOSED,  /* it has no writer, and has not been read since */
 
     /* Each kind of writer has a pair: without and with a write since the file was read. */
-    STATE_APPENDABLE, /* every writer has O_WRONLY and O_APPEND */
+    STATE_APPENDABLE, /* every writer has O_APPEND, and none has mapped it */
     STATE_APPENDED,
     STATE_WRITABLE, /* every write raises an event */
     STATE_WRITTEN,
@@ -27,7 +27,7 @@ enum file_event {
     /* The program is about to open it. */
     EVENT_OPEN_APPEND,
     EVENT_OPEN_WRITE,
-    EVENT_OPEN_MAP,
+    EVENT_OPEN_MAP, /* or to map it */
 
     EVENT_WRITE,
     EVENT_FORGET, /* what was known about its writers may be wrong */
@@ -43,7 +43,7 @@ enum file_event {
 };
 
 enum file_state file_state_next(enum file_state state, enum file_event event);
-/* For an open with these flags. */
+/* For an open by the program with these flags. A log that it maps gets EVENT_OPEN_MAP then. */
 enum file_event file_state_event_of_open(int flags);
 
 /* Has it changed since it was read, as far as events tell? */

@@ -311,7 +311,7 @@ void tree_note(struct tree *tree, struct tree_node *node, enum file_event event)
     file->state = file_state_next(file->state, event);
     if (file->state != STATE_UNCHANGED) return;
     tree_unwatch_file(tree, file);
-    file->was_closed = file->syncs_writes = false;
+    file->was_closed = file->syncs_writes = file->may_get_mapping = false;
     file->opens = 0;
     file->shared_until_ms = 0;
 }

@@ -53,6 +53,8 @@ struct tree_file {
      * on its way through the kernel. */
     uint32_t opens;
     uint64_t opening_until_ms;
+    bool may_get_mapping;      /* a writer may have O_RDWR */
+    uint64_t mapping_until_ms; /* likewise for a mapping, which /proc does not yet show */
     /* Another process has closed it, and may open it again. UINT64_MAX until tree_may_lease(). */
     uint64_t shared_until_ms;
     /* Up to there, it has the cluster's bytes, apart from what `state` allows. If it is not set,

@@ -2,27 +2,35 @@
 #include "clients/run/pages/tree/tripwire.h"
 
 #include <sys/mman.h>
-#include <sys/uio.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "clients/run/pages/commit/rules.h"
 #include "core/base/rand.h"
 
-/* The page may be beyond the end of the file. These calls then fail, where an access would be fatal. */
-static bool tripwire_store_marker(struct tripwire *wire)
+/*
+ * Copies a marker through the kernel, which fails if the page is beyond the end of the file. A
+ * direct access would raise SIGBUS. Sandboxes often forbid process_vm_writev() and pipe().
+ */
+static bool tripwire_copy(void *to, const void *from)
 {
-    const struct iovec from = {&wire->marker, sizeof wire->marker},
-                       to = {wire->page, from.iov_len};
+    const ssize_t len = sizeof(uint64_t);
+    int ends[2];
 
-    return process_vm_writev(getpid(), &from, 1, &to, 1, 0) > 0;
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends)) return false;
+    const bool is_copied =
+        write(ends[0], from, len) == len && read(ends[1], to, len) == len;
+
+    close(ends[0]);
+    close(ends[1]);
+    return is_copied;
 }
 
 static bool tripwire_has_marker(const struct tripwire *wire)
 {
     uint64_t found = 0;
-    const struct iovec to = {&found, sizeof found}, from = {wire->page, to.iov_len};
 
-    return process_vm_readv(getpid(), &to, 1, &from, 1, 0) > 0 && found == wire->marker;
+    return tripwire_copy(&found, wire->page) && found == wire->marker;
 }
 
 uint64_t tripwire_intact_bytes(const struct tripwire *wire)
@@ -50,7 +58,7 @@ uint64_t tripwire_move(struct tripwire *wire, int fd, uint64_t size)
         next.marker = rand_entropy() | 1;
         if (next.page == MAP_FAILED) next.page = NULL;
     }
-    if (!next.page || !tripwire_store_marker(&next)) tripwire_clear(&next);
+    if (!next.page || !tripwire_copy(next.page, &next.marker)) tripwire_clear(&next);
     /* The old one is checked last, so that no truncation falls between the two. */
     const uint64_t intact_bytes = tripwire_intact_bytes(wire);
 

@@ -21,7 +21,10 @@
 
 enum {
     TEXT_BYTES = 512,
-    FIELDS_BEFORE_START = 20 /* in /proc/PID/stat, from the state */
+    /* Fields of /proc/PID/stat, counted from the state. */
+    FIELD_PARENT = 2,
+    FIELD_START = 20, /* in clock ticks since the boot */
+    ANCESTORS_MAX = 64
 };
 
 void writers_forget(struct writers *w)
@@ -84,16 +87,42 @@ static bool writers_read_text(int process, const char *name, char out[TEXT_BYTES
     return len > 0;
 }
 
+/* Returns 0 if the process has ended. */
+static uint64_t writers_stat_field(int process, const char *stat_file, int field)
+{
+    char text[TEXT_BYTES];
+    const char *at =
+        writers_read_text(process, stat_file, text) ? strrchr(text, ')') : NULL;
+
+    for (; at && field > 0; field--) at = strchr(at + 1, ' ');
+    return at ? strtoull(at, NULL, 10) : 0;
+}
+
+/* Is it a descendant of the launcher, so that the hook sees its mappings? */
+static bool writers_is_program(int process)
+{
+    uint64_t parent = writers_stat_field(process, "stat", FIELD_PARENT);
+    char path[48];
+
+    for (int i = 0; parent && i < ANCESTORS_MAX; i++) {
+        if (parent == (uint64_t)getpid()) return true;
+        snprintf(path, sizeof path, "/proc/%" PRIu64 "/stat", parent);
+        parent = writers_stat_field(AT_FDCWD, path, FIELD_PARENT);
+    }
+    return false;
+}
+
 static bool writers_appends(int process, const char *descriptor)
 {
     char name[NAME_MAX + 8], text[TEXT_BYTES];
 
     snprintf(name, sizeof name, "fdinfo/%s", descriptor);
-    const char *flags =
+    const char *field =
         writers_read_text(process, name, text) ? strstr(text, "flags:") : NULL;
+    const long flags = field ? strtol(field + strlen("flags:"), NULL, 8) : 0;
 
-    return flags && file_state_event_of_open((int)strtol(flags + strlen("flags:"), NULL,
-                                                         8)) == EVENT_OPEN_APPEND;
+    return flags & O_APPEND &&
+           ((flags & O_ACCMODE) == O_WRONLY || writers_is_program(process));
 }
 
 static void writers_scan_descriptors(struct writers_scan *scan)
@@ -115,23 +144,11 @@ static void writers_scan_descriptors(struct writers_scan *scan)
     closedir(listing);
 }
 
-/* In clock ticks since the boot, or 0. */
-static uint64_t writers_start_time(int process, const char *stat_file)
-{
-    char text[TEXT_BYTES];
-    const char *at =
-        writers_read_text(process, stat_file, text) ? strrchr(text, ')') : NULL;
-
-    for (int field = 0; at && field < FIELDS_BEFORE_START; field++)
-        at = strchr(at + 1, ' ');
-    return at ? strtoull(at, NULL, 10) : 0;
-}
-
 /* The program is no older than the launcher, and the launcher may inspect it. */
 static void writers_scan(struct writers_scan *scan)
 {
     const uint64_t since =
-        scan->log ? 0 : writers_start_time(AT_FDCWD, "/proc/self/stat");
+        scan->log ? 0 : writers_stat_field(AT_FDCWD, "/proc/self/stat", FIELD_START);
     DIR *processes = opendir("/proc");
     struct writers *w = scan->found;
 
@@ -142,7 +159,7 @@ static void writers_scan(struct writers_scan *scan)
             (scan->process =
                  openat(dirfd(processes), process->d_name, O_PATH | O_CLOEXEC)) < 0)
             continue;
-        if (writers_start_time(scan->process, "stat") >= since) {
+        if (writers_stat_field(scan->process, "stat", FIELD_START) >= since) {
             /* A process maps a file before it closes it. */
             if (scan->with_descriptors) writers_scan_descriptors(scan);
             mappings_each_shared(openat(scan->process, "maps", O_RDONLY | O_CLOEXEC),

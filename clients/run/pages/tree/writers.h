@@ -24,7 +24,8 @@ void writers_forget(struct writers *w);
 bool writers_exist(struct writers *w, int fd, bool may_be_mapped);
 /* The same for the program's processes, without a lease. This is slow. */
 bool writers_in_program(int fd);
-/* Does /proc show a descriptor with O_WRONLY and O_APPEND, and no other writer? This is slow. */
+/* Does /proc show a descriptor with O_APPEND, and no other writer? Outside the program, it must
+ * also have O_WRONLY. This is slow. */
 bool writers_only_append(int fd);
 /* Does a mapping of this file escape a lease, and end without an event? */
 bool writers_may_be_hidden(int fd);

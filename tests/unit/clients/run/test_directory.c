@@ -68,11 +68,12 @@ static void a_seed_passes_where_leases_are_refused(void **state)
 
 static void each_broken_rule_is_caught(void **state)
 {
-    static const char *const RULES[] = {
-        "rounds",      "undo",        "open-file",     "mapped-file",
-        "closed-file", "synced-file", "sync-all",      "lag",
-        "open-mode",   "opening",     "tripwire",      "truncating-open",
-        "hard-links",  "file-watch",  "outside-close", "outside-link"};
+    static const char *const RULES[] = {"rounds",       "undo",        "open-file",
+                                        "mapped-file",  "closed-file", "synced-file",
+                                        "sync-all",     "lag",         "open-mode",
+                                        "opening",      "tripwire",    "truncating-open",
+                                        "hard-links",   "file-watch",  "outside-close",
+                                        "outside-link", "mapped-log"};
 
     (void)state;
     for (size_t i = 0; i < sizeof RULES / sizeof *RULES; i++)
@@ -158,12 +159,10 @@ static void the_audit_ignores_changes_whose_events_are_on_their_way(void **state
     assert_true(m->owner->audit.passes > 0);
 }
 
-static void a_log_costs_what_it_gains(void **state)
+static void expect_a_cheap_log(struct model *m, int access)
 {
-    struct model *m = *state;
-
     program_put(m, "own/log", 1, 8ULL * BLOCK);
-    const int fd = program_open(m, "own/log", O_WRONLY | O_APPEND);
+    const int fd = program_open(m, "own/log", access | O_APPEND);
 
     assert_true(model_barrier(m));
     for (int i = 0; i < 10; i++) {
@@ -174,6 +173,16 @@ static void a_log_costs_what_it_gains(void **state)
         assert_int_equal(m->owner->barrier.done_bytes, 0);
     }
     close(fd);
+}
+
+static void a_log_costs_what_it_gains(void **state)
+{
+    expect_a_cheap_log(*state, O_WRONLY);
+}
+
+static void a_log_that_is_also_open_for_reading_costs_what_it_gains(void **state)
+{
+    expect_a_cheap_log(*state, O_RDWR);
 }
 
 /* Only a lease can make it count as unchanged. */
@@ -377,6 +386,7 @@ int main(int argc, char **argv)
         CASE(the_audit_finds_a_name_without_an_event),
         CASE(the_audit_ignores_changes_whose_events_are_on_their_way),
         CASE(a_log_costs_what_it_gains),
+        CASE(a_log_that_is_also_open_for_reading_costs_what_it_gains),
         CASE(a_file_gets_no_lease_while_another_process_keeps_opening_it),
         CASE(a_log_that_another_process_has_just_created_becomes_cheap),
         CASE(an_open_file_beyond_the_limit_holds_back_no_other_file),

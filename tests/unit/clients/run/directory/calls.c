@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "tests/unit/clients/run/directory/model.h"
@@ -100,6 +101,17 @@ void program_sync(struct model *m, int fd)
         if (m->edited[i] == node->inode.number) m->edited[i] = 0;
     cluster_compare(&m->cluster, m->owner->path, program_may_lag, m);
     m->barriers++;
+}
+
+uint8_t *program_map(struct model *m, int fd)
+{
+    struct tree_node *node = program_find_descriptor(m, fd);
+
+    model_log("map descriptor %d", fd);
+    /* The hook cannot inspect every process. */
+    if (node) calls_map(&m->owner->barrier, model_below(m, 4) ? node : NULL);
+    program_continue(m);
+    return mmap(NULL, FILE_BYTES_MAX, PROT_READ, MAP_SHARED, fd, 0);
 }
 
 void program_write(int fd, int byte, size_t len)

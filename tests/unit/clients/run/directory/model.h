@@ -117,6 +117,7 @@ int program_open(struct model *m, const char *path, int flags);
 void program_rename(struct model *m, const char *from, const char *to, unsigned flags);
 void program_remove(struct model *m, const char *path);
 void program_sync(struct model *m, int fd);
+uint8_t *program_map(struct model *m, int fd); /* read-only, of FILE_BYTES_MAX */
 void program_write(int fd, int byte, size_t len);
 void program_put(struct model *m, const char *path, int byte, size_t len);
 

@@ -200,8 +200,7 @@ static void step_store(struct model *m)
     const uint8_t byte = (uint8_t)(3 + model_below(m, 200));
 
     if (!h->inode || (h->flags & O_ACCMODE) != O_RDWR) return;
-    if (!h->mapping)
-        h->mapping = mmap(NULL, FILE_BYTES_MAX, PROT_READ, MAP_SHARED, h->fd, 0);
+    if (!h->mapping) h->mapping = program_map(m, h->fd);
     EXPECT(!mprotect(h->mapping, FILE_BYTES_MAX, PROT_READ | PROT_WRITE));
     const off_t size = h->fd < 0 ? 0 : program_size(h->fd);
     const unsigned at = size ? model_below(m, (unsigned)size) : 0;
@@ -214,7 +213,13 @@ static void step_store(struct model *m)
     close(ends[0]);
     close(ends[1]);
     EXPECT(!mprotect(h->mapping, FILE_BYTES_MAX, PROT_READ));
-    if (h->fd < 0 || model_below(m, 4)) return;
+    if (h->fd < 0 || model_below(m, 2)) return;
+    if (model_below(m, 2)) {
+        model_log("unmap descriptor %d", h->fd);
+        munmap(h->mapping, FILE_BYTES_MAX);
+        h->mapping = NULL;
+        return;
+    }
     model_log("close descriptor %d, and keep its mapping", h->fd);
     close(h->fd);
     h->fd = -1;
