@@ -319,9 +319,11 @@ assert ctypes.CFUNCTYPE(ctypes.c_int, *[ctypes.c_void_p] * 3)(vfs[X_SET_SYSTEM_C
 
 
 @pytest.mark.exhaustive
-def test_no_commit_is_lost_where_file_times_have_whole_seconds(host_on):
-    found = run_and_crash(host_on("mkfs.ext4", "-q", "-I", "128"), OPEN_WITHOUT_NOFOLLOW + """
-new = sqlite3.connect("new.db", isolation_level=None); new.executescript("PRAGMA locking_mode=EXCLUSIVE; CREATE TABLE t(v)")
+@pytest.mark.parametrize("journal", ["DELETE", "MEMORY"])
+def test_no_commit_is_lost_where_file_times_have_whole_seconds(host_on, journal):
+    found = run_and_crash(host_on("mkfs.ext4", "-q", "-I", "128"), OPEN_WITHOUT_NOFOLLOW + f"""
+time.sleep(1.02 - time.time() % 1); new = sqlite3.connect("new.db", isolation_level=None)
+new.executescript("PRAGMA journal_mode={journal}; PRAGMA locking_mode=EXCLUSIVE; CREATE TABLE t(v)")
 for i in range(9): new.execute("INSERT INTO t VALUES(?)", (i,))""")
     assert found["new.db"] == list(range(9))
 

@@ -130,7 +130,7 @@ enum verdict commit_flush(struct commit_group *group, struct why *why)
 }
 
 enum verdict commit_sync(struct commit_group *group, struct commit_file *file,
-                         struct why *why)
+                         bool is_observed, struct why *why)
 {
     struct tracker *t = &file->tracker;
 
@@ -139,6 +139,8 @@ enum verdict commit_sync(struct commit_group *group, struct commit_file *file,
     enum verdict verdict = outside_check(t, why);
 
     if (verdict != VERDICT_PASS || t->wal.page_size || t->journal_is_hot) return verdict;
+    /* A file's time can hide a write, unless the launcher is allowed to backdate it. */
+    if (!is_observed) outside_note_change(t);
     if (t->unpublished && rules_hold("bare-sync")) commit_select(group, file);
     return commit_publish(group, true, why);
 }

@@ -60,9 +60,10 @@ enum verdict commit_unlink_super_journal(struct commit_group *group, const char 
 enum verdict commit_check_replacement(struct commit_file *file, int fd, struct why *why);
 enum verdict commit_replace(struct commit_group *group, struct commit_file *file,
                             struct why *why);
-/* The program syncs the database. That is a commit point only if it has no log. */
+/* The program syncs the database. That is a commit point only if it has no log. `is_observed`:
+ * the writes of that descriptor have gone through commit_observe(). */
 enum verdict commit_sync(struct commit_group *group, struct commit_file *file,
-                         struct why *why);
+                         bool is_observed, struct why *why);
 /* A publication without a database, for a sink that adds files of its own. */
 enum verdict commit_flush(struct commit_group *group, struct why *why);
 /* Publishes the files that the maps lack. Call before the program starts. */

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 bool outside_is_same_file(const struct stat *a, const struct stat *b)
@@ -44,6 +45,17 @@ static enum outside_change outside_reopen(struct tracked_file *file)
     return change;
 }
 
+/* File times advance every few milliseconds, or every second. From a nanosecond earlier, the
+ * next write changes them even within that period. */
+static void outside_backdate(struct tracked_file *db)
+{
+    struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, db->info.st_mtim};
+
+    if (times[1].tv_nsec-- == 0)
+        times[1] = (struct timespec){times[1].tv_sec - 1, 999999999};
+    if (!futimens(db->fd, times)) (void)fstat(db->fd, &db->info);
+}
+
 void outside_stamp(struct tracker *t)
 {
     struct tracked_file *db = &t->files[FILE_DB];
@@ -52,17 +64,11 @@ void outside_stamp(struct tracker *t)
     if (db->fd < 0 || fstat(db->fd, &db->info) ||
         outside_is_same_version(&t->stamp, &db->info))
         return;
-    /* File times advance every few milliseconds, or every second. From a nanosecond earlier,
-     * the next write changes them even within that period. */
-    struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, db->info.st_mtim};
-
-    if (times[1].tv_nsec-- == 0)
-        times[1] = (struct timespec){times[1].tv_sec - 1, 999999999};
-    if (!futimens(db->fd, times)) (void)fstat(db->fd, &db->info);
+    outside_backdate(db);
     t->stamp = db->info;
 }
 
-static void outside_note_change(struct tracker *t)
+void outside_note_change(struct tracker *t)
 {
     page_map_touch_all(t->map);
     t->unpublished = true;
@@ -71,8 +77,13 @@ static void outside_note_change(struct tracker *t)
 
 void outside_init(struct tracker *t)
 {
-    outside_reopen(&t->files[FILE_DB]);
-    t->stamp = t->files[FILE_DB].info;
+    enum { COARSEST_TIME_S = 2 };
+    struct tracked_file *db = &t->files[FILE_DB];
+
+    outside_reopen(db);
+    if (db->fd >= 0 && db->info.st_mtim.tv_sec >= time(NULL) - COARSEST_TIME_S)
+        outside_backdate(db);
+    t->stamp = db->info;
     t->had_header = tracker_db_size(t).has_header;
     t->unpublished = t->map->content.pages == 0 && t->stamp.st_size > 0;
 }

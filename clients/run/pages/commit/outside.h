@@ -9,6 +9,8 @@
 #include "clients/run/pages/commit/tracker.h"
 
 void outside_init(struct tracker *t);
+/* Any page may have changed. */
+void outside_note_change(struct tracker *t);
 /* Looks at the files again. Passes unless they are displaced or unreadable. */
 enum verdict outside_check(struct tracker *t, struct why *why);
 /* Call when the program's writes to the database file so far have been performed. */

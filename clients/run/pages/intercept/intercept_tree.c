@@ -446,7 +446,10 @@ static int intercept_locked_sync(struct intercept *in, const struct trap *trap,
 
         if (!node || node->is_excluded) return CONTINUE;
         intercept_check_appending(in, trap, node);
-        return intercept_conclude(in, node, connections_sync(b, node, &why), &why);
+        const bool is_observed = fd_range_contains(in->range, trap->fd);
+
+        return intercept_conclude(in, node, connections_sync(b, node, is_observed, &why),
+                                  &why);
     }
     if (trap->type == TRAP_SYNC_ALL)
         barrier_include_open(b);

@@ -140,7 +140,8 @@ static enum verdict connections_check_size(struct tracker *t, bool *is_irregular
     return VERDICT_PASS;
 }
 
-enum verdict connections_sync(struct barrier *b, struct tree_node *node, struct why *why)
+enum verdict connections_sync(struct barrier *b, struct tree_node *node, bool is_observed,
+                              struct why *why)
 {
     struct tree_node *tracked = databases_tracked(b, node);
     int fd = tracked || !S_ISREG(node->type) ? -1 : tree_open(b->tree, node, O_RDONLY);
@@ -156,7 +157,7 @@ enum verdict connections_sync(struct barrier *b, struct tree_node *node, struct 
 
     if (verdict != VERDICT_PASS) return verdict;
     if (is_irregular) databases_release(b, node);
-    if (node->database) return commit_sync(b->group, node->database, why);
+    if (node->database) return commit_sync(b->group, node->database, is_observed, why);
     if (databases_tracked(b, node)) return VERDICT_PASS;
     barrier_include(b, node);
     return barrier_run(b, why);

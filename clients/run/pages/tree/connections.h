@@ -22,8 +22,9 @@ enum verdict connections_open(struct barrier *b, struct tree_node *node, bool no
 enum file_kind connections_kind(struct barrier *b, const struct tree_node *node);
 enum verdict connections_observe(struct barrier *b, struct tree_node *node,
                                  const struct file_op *op, struct why *why);
-/* It syncs any file or directory. */
-enum verdict connections_sync(struct barrier *b, struct tree_node *node, struct why *why);
+/* It syncs any file or directory. `is_observed`: the writes of that descriptor are trapped. */
+enum verdict connections_sync(struct barrier *b, struct tree_node *node, bool is_observed,
+                              struct why *why);
 
 /* Publishes what was written without a commit that the launcher saw. Call a few times a
  * second. Stops at the first verdict other than VERDICT_PASS. */

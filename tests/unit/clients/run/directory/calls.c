@@ -96,7 +96,7 @@ void program_sync(struct model *m, int fd)
 
     model_log("sync descriptor %d", fd);
     if (!node) return;
-    EXPECT(connections_sync(&m->owner->barrier, node, &why) == VERDICT_PASS);
+    EXPECT(connections_sync(&m->owner->barrier, node, false, &why) == VERDICT_PASS);
     for (size_t i = 0; i < m->n_edited; i++)
         if (m->edited[i] == node->inode.number) m->edited[i] = 0;
     cluster_compare(&m->cluster, m->owner->path, program_may_lag, m);
