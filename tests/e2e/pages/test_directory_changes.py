@@ -62,6 +62,13 @@ libc.mprotect(at, 4096, mmap.PROT_WRITE); ctypes.memset(at, ord("2"), 1); commit
 fcntl.fcntl(f, fcntl.F_SETFL, 0); os.pwrite(f.fileno(), b"2", 0); os.fsync(f.fileno())""",
     "o-append-cleared-and-closed": """f = open("f", "ab", 0); f.write(bytes(100000)); commit()
 fcntl.fcntl(f, fcntl.F_SETFL, 0); os.pwrite(f.fileno(), b"2", 0); f.close(); commit()""",
+    "write-lease": """import signal, threading
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGIO]); f = open("f", "wb", 0); f.write(b"1"); commit()
+def release():
+    signal.sigwait([signal.SIGIO]); time.sleep(.1); fcntl.fcntl(f, fcntl.F_SETLEASE, fcntl.F_UNLCK)
+threading.Thread(target=release).start()
+while libc.fcntl(f.fileno(), fcntl.F_SETLEASE, fcntl.F_WRLCK): time.sleep(.01)
+os.pwrite(f.fileno(), b"2", 0); commit()""",
     "descriptor-in-a-child": 'f = open("f", "wb"); commit()\nif os.fork() == 0: time.sleep(99)\nf.write(b"2"); f.close(); commit()',
     "sync-through-another-name": 'put("f", b"1"); os.link("f", "g"); commit(); fd = os.open("g", os.O_WRONLY); os.write(fd, b"2"); os.fsync(fd)',
     "write-through-a-removed-name": """put("g", b"1"); os.link("g", "f"); fd = os.open("g", os.O_WRONLY); open("g", "r+b").close(); commit()

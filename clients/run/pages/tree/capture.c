@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <sys/param.h>
 #include <unistd.h>
 
@@ -12,6 +13,8 @@
 #include "clients/run/pages/tree/contents.h"
 #include "clients/run/pages/tree/databases.h"
 #include "clients/run/pages/tree/names.h"
+
+enum { LEASE_POLL_MS = 5, LEASE_PATIENCE_MS = 1000 };
 
 /* Returns false if the node certainly has no ACL. */
 static bool capture_check_attributes(struct barrier *b, const struct tree_node *node)
@@ -61,15 +64,43 @@ static enum err capture_failed(struct barrier *b, struct tree_node *node, struct
         tree_mark_stale(b->tree, node);
         return ERR_OK;
     }
+    if (errno == EAGAIN)
+        return why_set(why, ERR_IO, "cannot read %s: a process holds a write lease on it",
+                       tree_absolute(b->tree, node, path));
     return why_set(why, ERR_IO, "cannot read %s: %s; make it readable, or use --exclude",
                    tree_absolute(b->tree, node, path), strerror(errno));
+}
+
+/*
+ * A write lease fails the open with EAGAIN, and its holder gets a signal. The kernel revokes the
+ * lease after fs.lease-break-time. The background gives up early, because the holder may have to
+ * make a trapped call first.
+ */
+static int capture_open(const struct barrier *b, const struct tree_node *node)
+{
+    const uint64_t slow_at_ms = clock_real_ms() + LEASE_PATIENCE_MS;
+    char path[PATH_MAX];
+    int fd;
+
+    while ((fd = tree_open(b->tree, node, O_RDONLY)) < 0 && errno == EAGAIN) {
+        const bool is_slow = clock_real_ms() >= slow_at_ms;
+
+        if (is_slow && b->is_background) break;
+        if (is_slow)
+            report_warning(
+                "warning: commits wait for %s, on which a process holds a write lease; "
+                "use --exclude if the next owner does not need this file",
+                tree_absolute(b->tree, node, path));
+        poll(NULL, 0, LEASE_POLL_MS);
+    }
+    return fd;
 }
 
 static enum err capture_file(struct barrier *b, struct tree_node *node,
                              const struct stat *info, struct why *why)
 {
     if (contents_is_current(b, node, info)) return ERR_OK;
-    int fd = tree_open(b->tree, node, O_RDONLY);
+    int fd = capture_open(b, node);
 
     /* An empty file needs no permission. tar creates some with mode 0, in place of links. */
     if (fd < 0 && errno == EACCES && info->st_size == 0)
