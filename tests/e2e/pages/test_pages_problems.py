@@ -1,4 +1,5 @@
 """Problems of a launcher's own host, and the table that they come from."""
+import contextlib
 import datetime
 import json
 import re
@@ -109,13 +110,23 @@ def test_a_full_disk_fails_the_health_check(request, site):
 
 
 @pytest.mark.exhaustive
-def test_the_only_host_keeps_its_program_running_on_a_full_disk(request, site):
-    site.create()
-    owner = start(small_host(request, site), flags=["--lease", "2s", "--health", "true", "--health-timeout", "100ms"])
+@pytest.mark.parametrize("has_standby", [False, True], ids=["alone", "full-standby"])
+def test_a_full_disk_passes_the_health_check_while_no_standby_has_space(request, site, has_standby):
+    checks = site.create() / "checks"
+    owner = start(small_host(request, site), flags=["--health", f"echo >> {checks}"])
     wait_until(lambda: metric(owner, "healthy"), "a check to pass")
-    with filled(owner.directory, leaving=40000):
-        owner.wait_log("it keeps running")
-    wait_until(lambda: metric(owner, "healthy"), "a check to pass again")
+    with contextlib.ExitStack() as stack:
+        if has_standby:
+            standby = start(small_host(request, site), flags=LEASE)
+            wait_check(site, 0)
+            stack.enter_context(filled(standby.directory))
+            wait_start(standby, "standby_disk_full")
+            wait_check(site, 1)
+        stack.enter_context(filled(owner.directory, leaving=40000))
+        wait_start(owner, "owner_disk_full")
+        before = checks.stat().st_size
+        wait_until(lambda: checks.stat().st_size >= before + 2, "two more checks")
+        assert metric(owner, "healthy") and "health check has failed" not in owner.log() and status(site)[0] == 3
 
 
 @pytest.mark.exhaustive

@@ -40,14 +40,31 @@ static void health_note(struct health *health, bool has_passed)
     monitor_health(has_passed);
 }
 
+static bool health_has_successor(const struct health *health)
+{
+    uint64_t deadline_ms = lease_now_ms() + ROSTER_MS;
+    struct batch_source source = {.is_cancelled = lease_is_past, .context = &deadline_ms};
+    struct roster roster = {0};
+    struct why why;
+    bool found = false;
+
+    if (!roster_read(&source, health->application, &roster, &why))
+        for (size_t i = 0; i < roster.n; i++)
+            found |= roster.list[i].is_ready && !roster.list[i].has_failed;
+    free(roster.list);
+    return found;
+}
+
 void health_on_exit(struct health *health, pid_t child, int status)
 {
     if (child != health->check) return;
     kill(-child, SIGKILL);
     health->check = 0;
     health->next_ms = lease_now_ms() + PAUSE_MS;
-    /* The command only reads, so it cannot notice this. */
-    health_note(health, status == 0 && !host_disk_is_full());
+    /* The command only reads, so it cannot notice a full disk. Unless a standby has space, the
+     * program is more useful running: it can still serve reads and deletions. */
+    health_note(health,
+                status == 0 && !(host_disk_is_full() && health_has_successor(health)));
 }
 
 static void health_run_check(struct health *health, const sigset_t *command_mask)
@@ -73,21 +90,6 @@ static void health_run_check(struct health *health, const sigset_t *command_mask
     if (child > 0) setpgid(health->check = child, 0);
     health->next_ms = lease_now_ms() + PAUSE_MS;
     health->check_until_ms = lease_now_ms() + health->options->health_timeout_ms;
-}
-
-static bool health_has_successor(const struct health *health)
-{
-    uint64_t deadline_ms = lease_now_ms() + ROSTER_MS;
-    struct batch_source source = {.is_cancelled = lease_is_past, .context = &deadline_ms};
-    struct roster roster = {0};
-    struct why why;
-    bool found = false;
-
-    if (!roster_read(&source, health->application, &roster, &why))
-        for (size_t i = 0; i < roster.n; i++)
-            found |= roster.list[i].is_ready && !roster.list[i].has_failed;
-    free(roster.list);
-    return found;
 }
 
 bool health_step(struct health *health, const sigset_t *command_mask)

@@ -4,7 +4,8 @@
  *
  * A program that was healthy and then keeps failing is stopped. One that has never been
  * healthy is stopped only for a standby on which it has not failed. So a program that fails
- * everywhere stays on one host. Thread: the main one.
+ * everywhere stays on one host. A full disk fails the check only while there is such a
+ * standby. Thread: the main one.
  */
 #ifndef CLIENTS_RUN_PAGES_HEALTH_H
 #define CLIENTS_RUN_PAGES_HEALTH_H
