@@ -8,6 +8,7 @@
 #include "clients/run/launcher/launcher.h"
 
 #define UNIT_PREFIX "rqlite-run@"
+#define UTF8_MARK   "\xef\xbb\xbf"
 
 /* Decodes a value in place, up to the end of its line. Returns the rest of the text. */
 static char *env_file_decode(char *value)
@@ -46,54 +47,143 @@ static void env_file_add_unit(char *values[CONFIG_KEYS], const char *name)
     snprintf(values[CONFIG_STATE] = state, PATH_MAX, "/var/lib/rqlite-run/%s", name);
 }
 
-/* Returns false if the text sets none of the launcher's variables. */
-static bool env_file_parse(char *text, char *values[CONFIG_KEYS])
+static int env_file_key(const char *name)
+{
+    int key = 0;
+
+    while (key < CONFIG_KEYS && strcmp(name, config_options[key].variable) != 0) key++;
+    return key;
+}
+
+/* The first of the launcher's variables that starts within `len` bytes, and is followed by one of
+ * the `followers` or by the end of the text. */
+static const char *env_file_find_variable(const char *text, size_t len,
+                                          const char *followers)
+{
+    for (const char *at = text; at < text + len; at++) {
+        if (at > text && (isalnum((unsigned char)at[-1]) || at[-1] == '_')) continue;
+        for (int key = 0; key < CONFIG_KEYS; key++) {
+            const char *variable = config_options[key].variable;
+            const size_t n = strlen(variable);
+
+            if (!strncmp(at, variable, n) && strchr(followers, at[n])) return variable;
+        }
+    }
+    return NULL;
+}
+
+/*
+ * For a line that sets nothing. It stays ignored, as in systemd. Its value is not printed,
+ * because that may be a password.
+ */
+static void env_file_warn_of_line(const char *path, const char *text, const char *line,
+                                  size_t len)
+{
+    const bool has_mark = !strncmp(line, UTF8_MARK, strlen(UTF8_MARK));
+    const char *start = has_mark ? line + strlen(UTF8_MARK) : line;
+    const size_t name_len = strcspn(line, "=\n");
+    const char *variable = env_file_find_variable(line, name_len, "=: \t\r\n");
+    unsigned number = 1;
+
+    if (*start == '#' || *start == ';' || !strncmp(line, "COMMAND=", strlen("COMMAND=")))
+        return;
+    if (!variable && !(variable = env_file_find_variable(line, len, "="))) return;
+    for (; text < line; text++) number += *text == '\n';
+    fprintf(stderr, "rqlite-run: warning: %s:%u is ignored, so it does not set %s; %s\n",
+            path, number, variable,
+            has_mark ? "remove the byte-order mark before it"
+                     : "write NAME=VALUE at the start of a line, without \"export\"");
+}
+
+/* Decodes `text` in place. `original` is a copy of it. Returns false if it sets none of the
+ * launcher's variables. */
+static bool env_file_parse(const char *path, const char *original, char *text,
+                           char *values[CONFIG_KEYS])
 {
     bool has_setting = false;
 
-    while (*(text += strspn(text, " \t\r\n"))) {
-        char *name = text;
-        size_t len = strcspn(name, " \t=\n");
+    for (char *at = text; *(at += strspn(at, " \t\r\n"));) {
+        char *name = at;
+        const size_t len = strcspn(name, " \t=\n");
+        int key = CONFIG_KEYS;
 
-        text += strcspn(text, *text == '#' || *text == ';' ? "\n" : "=\n");
-        if (*text != '=') continue;
-        char *value = text + 1;
+        at += strcspn(at, *at == '#' || *at == ';' ? "\n" : "=\n");
+        if (*at == '=') {
+            char *value = at + 1;
 
-        text = env_file_decode(value);
-        name[len] = 0;
-        misspelling_warn(name);
-        for (int key = 0; key < CONFIG_KEYS; key++) {
-            if (strcmp(name, config_options[key].variable) != 0) continue;
-            values[key] = value;
-            has_setting = true;
+            at = env_file_decode(value);
+            name[len] = 0;
+            misspelling_warn(name);
+            if ((key = env_file_key(name)) < CONFIG_KEYS) values[key] = value;
         }
+        if (key < CONFIG_KEYS)
+            has_setting = true;
+        else
+            env_file_warn_of_line(path, original, original + (name - text),
+                                  (size_t)(at - name));
     }
     return has_setting;
+}
+
+/* What keeps lines of the file from being read, or NULL. The text ends at its first NUL byte,
+ * which `len` includes. */
+static const char *env_file_check_encoding(const char *text, size_t len)
+{
+    if (!strncmp(text, "\xff\xfe", 2) || !strncmp(text, "\xfe\xff", 2))
+        return "is in UTF-16 or UTF-32; save it as UTF-8";
+    if (!text[len - 1])
+        return "has a NUL byte, as in UTF-16, and the rest is ignored; save it as UTF-8";
+    for (const char *at = text; (at = strchr(at, '\r'));) {
+        at += strspn(at, " \t\r");
+        if (env_file_find_variable(at, 1, "= \t"))
+            return "has CR line ends; convert them to LF";
+    }
+    return NULL;
+}
+
+/* Reads the file into `*text`, at which the values point. */
+static enum err env_file_read(const char *path, bool needs_setting, char **text,
+                              char *values[CONFIG_KEYS], struct why *why)
+{
+    FILE *file = fopen(path, "re");
+    size_t size = 0;
+    const ssize_t len = file ? getdelim(text, &size, 0, file) : -1;
+    char *original = len > 0 ? strdup(*text) : NULL;
+    enum err e = !file || ferror(file) || (len > 0 && !original)
+                     ? why_errno(why, "--env-file %s", path)
+                     : ERR_OK;
+    const char *fault = original ? env_file_check_encoding(*text, (size_t)len) : NULL;
+
+    if (!e && !(original && env_file_parse(path, original, *text, values)) &&
+        needs_setting)
+        e = why_set(why, ERR_INVALID,
+                    "--env-file %s has no setting of rqlite-run; write lines such as "
+                    "%s=HOST:PORT, without \"export\"%s%s",
+                    path, config_options[CONFIG_NODES].variable,
+                    fault ? "; the file " : "", fault ? fault : "");
+    if (!e && fault)
+        fprintf(stderr, "rqlite-run: warning: --env-file %s %s\n", path, fault);
+    if (file) fclose(file);
+    free(original);
+    return e;
 }
 
 enum err env_file_export(const char *path, const bool is_given[CONFIG_KEYS],
                          struct why *why)
 {
-    FILE *file = fopen(path, "re");
+    const bool has_nodes =
+        is_given[CONFIG_NODES] || getenv(config_options[CONFIG_NODES].variable);
     char *text = NULL, *values[CONFIG_KEYS] = {0};
-    size_t size = 0;
-    ssize_t len = file ? getdelim(&text, &size, 0, file) : -1;
-    enum err e = !file || ferror(file) ? why_errno(why, "--env-file %s", path) : ERR_OK;
 
     if (!strncmp(basename(path), UNIT_PREFIX, strlen(UNIT_PREFIX)))
         env_file_add_unit(values, basename(path) + strlen(UNIT_PREFIX));
-    if (!e && !(len > 0 && env_file_parse(text, values)) && !is_given[CONFIG_NODES] &&
-        !getenv(config_options[CONFIG_NODES].variable))
-        e = why_set(why, ERR_INVALID,
-                    "--env-file %s has no setting of rqlite-run; write lines such as "
-                    "%s=HOST:PORT, without \"export\"",
-                    path, config_options[CONFIG_NODES].variable);
+    enum err e = env_file_read(path, !has_nodes, &text, values, why);
+
     if (is_given[CONFIG_USER]) values[CONFIG_USER_FILE] = NULL;
     for (int key = 0; !e && key < CONFIG_KEYS; key++)
         if (values[key] && !is_given[key] &&
             setenv(config_options[key].variable, values[key], 1))
             e = why_errno(why, "--env-file %s", path);
-    if (file) fclose(file);
     free(text);
     return e;
 }

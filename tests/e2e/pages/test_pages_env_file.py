@@ -1,4 +1,6 @@
 """Actions on a host that a systemd unit's file configures."""
+import re
+
 import pytest
 from conftest import wait_until
 from directory_hosts import create, wiki  # noqa: F401 (fixture)
@@ -46,3 +48,28 @@ def test_values_are_read_as_systemd_reads_them(site, node, written, meant):
     (site.operator / "env").write_text(f";RQLITE_RUN_APP=comment\n  RQLITE_RUN_APP ={written}\nRQLITE_RUN_NODES=127.0.0.1:{node.http}\n")
     error = launch(site.operator, "--env-file", "env", "--status", status=125).stderr
     assert f"no application {meant};" in error.replace("\\\\", "\\")
+
+
+def test_each_ignored_line_with_a_variable_is_a_warning(site, node):
+    (site.operator / "env").write_text(f"""\ufeffRQLITE_RUN_TLS=true
+RQLITE_RUN_NODES=127.0.0.1:{node.http}
+export RQLITE_RUN_USER=a:secret
+# RQLITE_RUN_LEASE=1s
+COMMAND="env RQLITE_RUN_APP=a
+b"
+RQLITE_RUN_PAGES: true
+Environment="RQLITE_RUN_EXCLUDE=*.key"
+OTHER=$RQLITE_RUN_DIR
+MY_RQLITE_RUN_DIR=a
+RQLITE_RUN_APP=missing""")
+    error = launch(site.operator, "--env-file", "env", "--status", status=125).stderr
+    assert re.findall(r"env:(\d+) is ignored, so it does not set RQLITE_RUN_(\w+)", error) == [("1", "TLS"), ("3", "USER"), ("7", "PAGES"), ("8", "EXCLUDE")]
+    assert "byte-order mark" in error and "secret" not in error and "no application missing;" in error
+
+
+def test_a_file_in_another_encoding_is_named_as_such(empty_site):
+    text = "RQLITE_RUN_APP=wiki\nRQLITE_RUN_NODES=127.0.0.1:1\n"
+    for content, cause in [(text.encode("utf-16"), "UTF-16"), (text.encode("utf-16-le"), "UTF-16"), (text.encode("utf-16-be"), "UTF-16"),
+                           (text.replace("\n", "\r").encode(), "CR line ends"), (f"# a\n{text}".replace("\n", "\r").encode(), "CR line ends")]:
+        (empty_site.operator / "env").write_bytes(content)
+        assert cause in launch(empty_site.operator, "--env-file", "env", "--status", status=125).stderr
