@@ -66,7 +66,7 @@ def test_a_restored_file_never_gets_the_wal_of_the_one_that_it_replaces(site, no
         site.operator.run(flags=["--reset"])
         (host / "good.db").rename(host / "app.db")
         if ends == host.crash:
-            assert "delete that log" in host.run(flags=["--import"], status=125).stderr
+            assert "move that log away and keep it" in host.run(flags=["--import"], status=125).stderr
             (host / "app.db-wal").unlink()
         host.run(flags=["--import"])
         assert site.stored() == [1]
@@ -75,7 +75,7 @@ def test_a_restored_file_never_gets_the_wal_of_the_one_that_it_replaces(site, no
 def test_importing_a_changed_file_again_is_refused(site):
     host = site.create()
     host.outside(SQLITE3, "app.db", "INSERT INTO t VALUES(1)")
-    assert "use --reset first" in host.run(flags=["--import"], status=125).stderr
+    assert "use --reset first; --reset keeps the cluster's copy" in host.run(flags=["--import"], status=125).stderr
 
 
 def test_an_added_file_does_not_start_the_application_empty(site):

@@ -196,9 +196,10 @@ enum err directory_check_history(const struct directory *d, const struct store *
         "the cluster was restored to an earlier state, and lacks changes of %s; the "
         "directory is unchanged; %s",
         d->tree.path,
-        store->files[d->row].version ? "start again to set those aside and use the "
-                                       "cluster's copy, or --reset and then --import it"
-                                     : "add --import to upload it");
+        store->files[d->row].version
+            ? "start again to set those aside and use the "
+              "cluster's copy, or --reset and then --import it" REPORT_RESET_KEEPS
+            : "add --import to upload it");
 }
 
 bool directory_has_data(struct directory *d)
@@ -222,7 +223,9 @@ static enum err directory_check_import(struct directory *d, struct why *why)
         return why_set(
             why, ERR_EXISTS,
             "the cluster has no copy of %s, but this host was a standby for one, and "
-            "lacks its databases; check --nodes and --app, or empty the directory",
+            "lacks its databases; check --nodes and --app, or move its contents away and "
+            "keep them, because " TREE_STAGING
+            " may hold the only copy of those databases",
             d->tree.path);
     if (d->was_replicated && !d->options->import)
         return why_set(
@@ -257,13 +260,12 @@ static enum err directory_check_first_start(struct directory *d,
         stray_find_unknown(&d->mirror, &unknown, why))
         return why->code;
     if (!unknown) return ERR_OK;
-    return why_set(
-        why, ERR_EXISTS,
-        "the cluster already has %s, but not this host's %s; nothing was imported; to "
-        "use "
-        "the cluster's copy, empty the directory; to replace that copy, stop the other "
-        "hosts and use --reset first",
-        store->name, tree_absolute(&d->tree, unknown, path));
+    return why_set(why, ERR_EXISTS,
+                   "the cluster already has %s, but not this host's %s; nothing was "
+                   "imported; to use the cluster's copy, move the directory's contents "
+                   "away and keep them; to replace that copy, stop the other hosts and "
+                   "use --reset first" REPORT_RESET_KEEPS,
+                   store->name, tree_absolute(&d->tree, unknown, path));
 }
 
 static const char *directory_stored_settings(const struct directory *d)
@@ -311,8 +313,9 @@ enum err directory_check(struct directory *d, const struct store *store, struct 
     if (!page_content_equal(&d->entries.total, &file->content))
         return why_set(
             why, ERR_CORRUPT,
-            "the cluster's copy of %s does not match its checksum; restore the cluster "
-            "from a backup, or --reset it and import a good directory",
+            "the cluster's copy of %s does not match its checksum; " REPORT_KEEP_CORRUPT
+            "restore the cluster from a backup, or --reset it and import a good "
+            "directory",
             d->tree.path);
     if (d->is_surveyed) return ERR_OK;
     d->is_surveyed = true;

@@ -124,6 +124,6 @@ enum err first_start_check(struct application *app, size_t file, struct why *why
         why, ERR_EXISTS,
         "the cluster already has %s, but %s holds more and was never replicated; "
         "nothing was changed; to use the cluster's copy, move the file away; to "
-        "import it, stop the other hosts and use --reset first",
+        "import it, stop the other hosts and use --reset first" REPORT_RESET_KEEPS,
         app->store.files[file].name, local->path);
 }

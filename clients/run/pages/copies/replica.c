@@ -116,12 +116,12 @@ static enum err replica_end(struct replica *r, const struct store *store, size_t
     if (!page_content_equal(&r->map.content, &now.content)) {
         r->state = REPLICA_DIVERGED;
         return r->is_from_scratch && now.version
-                   ? why_set(
-                         why, ERR_CORRUPT,
-                         "the cluster's copy of %s does not match its checksum; restore "
-                         "the cluster from a backup, or --reset it and import a good "
-                         "file",
-                         store->files[i].name)
+                   ? why_set(why, ERR_CORRUPT,
+                             "the cluster's copy of %s does not match its "
+                             "checksum; " REPORT_KEEP_CORRUPT
+                             "restore the cluster from a backup, or --reset it and "
+                             "import a good file",
+                             store->files[i].name)
                    : ERR_OK;
     }
     r->position = now;

@@ -169,7 +169,8 @@ static int intercept_replace(struct intercept *in, const struct identity *caller
                 ? CONTINUE
                 : intercept_refuse(in, (struct target){.file = file}, EPERM,
                                    "replacing it by a rename needs Linux 5.19 or later; "
-                                   "use --dir, or --reset and then --import the copy");
+                                   "use --dir, or --reset and then --import the "
+                                   "copy" REPORT_RESET_KEEPS);
     } else {
         if (intercept_lock(in, trap))
             response = intercept_replace_with(in, caller, file, places, fd);

@@ -54,8 +54,8 @@ const struct problem_type problem_types[PROBLEMS] = {
         {"unreplicated_database", PROBLEM_WARNING, SCOPE_OWNER,
          "replicate that database, unless a takeover may lose it"},
     [PROBLEM_WRITTEN_ON_STANDBY] = {"written_on_standby", PROBLEM_WARNING, SCOPE_STANDBY,
-                                    "repeat the command on the owner with --exec, and "
-                                    "delete the file on the standby",
+                                    "repeat the command on the owner with --exec, check "
+                                    "its result, and then delete the standby's file",
                                     .delay_s = 2},
 };
 

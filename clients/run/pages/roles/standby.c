@@ -64,7 +64,7 @@ static enum err standby_check_history(struct standby *s, struct why *why)
                 "%s; the file is unchanged; %s",
                 app->locals[i].path,
                 file->version ? "start again to set it aside and use the cluster's copy, "
-                                "or --reset and then --import it"
+                                "or --reset and then --import it" REPORT_RESET_KEEPS
                               : "add --import to upload it");
     }
     if (app->last_token && !s->has_checked_history && app->directory &&
@@ -81,7 +81,8 @@ static enum err standby_check_files(const struct application *app, struct why *w
         return why_set(
             why, ERR_INVALID,
             "the application %s was imported %s --dir; nothing was changed; to "
-            "convert it, stop all hosts, --reset it, and --import it again",
+            "convert it, stop all hosts, --reset it, and --import it "
+            "again" REPORT_RESET_KEEPS,
             app->store.name, app->directory ? "without" : "with");
     for (size_t i = standby_n_files(app); i < app->store.n_files; i++)
         if (app->store.files[i].version || app->store.files[i].importing)
@@ -115,7 +116,8 @@ static enum err standby_check_import(struct application *app, size_t i, struct w
     if (local->latest.version && local_has_log(local->path))
         return why_set(why, ERR_EXISTS,
                        "%s has a WAL or journal from when it was replicated; nothing was "
-                       "imported; if you have replaced the file, delete that log; "
+                       "imported; if you have replaced the file, move that log away and "
+                       "keep it with the old file; "
                        "otherwise open and close the database once",
                        local->path);
     return local_recover(local->path, why)
@@ -162,11 +164,11 @@ static enum err standby_check_already_imported(struct application *app, struct w
 {
     for (size_t i = 0; app->options->import && i < app->n_files; i++)
         if (app->store.files[i].version && standby_would_import(app, i))
-            return why_set(
-                why, ERR_EXISTS,
-                "the cluster already has %s; nothing was imported; to use the "
-                "cluster's copy, move %s away; to replace it, use --reset first",
-                app->store.files[i].name, app->locals[i].path);
+            return why_set(why, ERR_EXISTS,
+                           "the cluster already has %s; nothing was imported; to use the "
+                           "cluster's copy, move %s away; to replace it, use --reset "
+                           "first" REPORT_RESET_KEEPS,
+                           app->store.files[i].name, app->locals[i].path);
     return ERR_OK;
 }
 

@@ -25,11 +25,11 @@ static enum err mirror_corrupt(const struct mirror *m, const struct entry *entry
     char path[PATH_MAX] = "";
 
     if (entry) entry_path(m->entries, entry, path);
-    return why_set(
-        why, ERR_CORRUPT,
-        "the cluster's copy of %s/%s is corrupt; restore the cluster from a backup, "
-        "or --reset the application and import a good directory",
-        m->tree->path, path);
+    return why_set(why, ERR_CORRUPT,
+                   "the cluster's copy of %s/%s is corrupt; " REPORT_KEEP_CORRUPT
+                   "restore the cluster from a backup, or --reset the application and "
+                   "import a good directory",
+                   m->tree->path, path);
 }
 
 /* Unbinds the entry if another process has changed its node. Sets `info` otherwise. */
