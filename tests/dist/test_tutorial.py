@@ -53,6 +53,10 @@ def test_the_tutorials_applications_survive_the_host_that_has_the_owner_and_the_
     for host in servers[1:]:
         host.run(routing)
     assert servers[0].run("cd /proc/$(cat /run/haproxy.pid); stat -c %U:%G .; readlink root") == "haproxy:haproxy\n/var/lib/haproxy\n"
+    # A new HAProxy takes the standbys for up until it has checked them.
+    requests = "systemctl restart haproxy; for _ in {1..9}; do curl -fsS http://host2/client; echo; done"
+    wait_until(lambda: servers[0].run("curl -fs localhost:4080/owner || true"), "the first health check")
+    assert servers[1].run(requests).split() == ["192.0.2.3"] * 9
     notes_key, move = add_second_application(servers)
     wait_until(lambda: servers[1].run(f"{move.strip()} && echo moved || true"), "the move")
     assert servers[0].run("""rqlite-run --env-file /etc/default/rqlite-run@wiki --nodes host1:4011 --timeout 0 --status 2>/dev/null || echo $?""") == "125\n"

@@ -23,6 +23,9 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def do_GET(self):
+        if self.path == "/client":
+            self.reply(self.headers.get("X-Forwarded-For", "").encode())
+            return
         rows = db.execute("SELECT name FROM files WHERE name = ?", [self.path[1:]]).fetchall()
         self.reply(Path(rows[0][0]).read_bytes() if rows else b"")
 
