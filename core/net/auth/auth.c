@@ -362,6 +362,20 @@ static uint64_t auth_who_of(const struct auth *a, const char *user, uint64_t fro
     return auth_name_of(&d, from);
 }
 
+/* A login from that address whose identical password is still being checked; NULL if none. */
+static const struct auth_login *auth_find_twin(struct auth *a, const struct digest *d,
+                                               uint64_t from)
+{
+    struct auth_job *j = auth_find_job(&a->waiting, d);
+
+    if (j == NULL) j = auth_find_job(&a->hashing, d);
+    if (j == NULL) return NULL;
+    for (struct list *l = j->logins.prev; l != &j->logins; l = l->prev)
+        if (LIST_ITEM(l, struct auth_login, link)->from == from)
+            return LIST_ITEM(l, struct auth_login, link);
+    return NULL;
+}
+
 /* Before the outcome is told.  False: nobody is to look. */
 static bool auth_guard_admits(struct auth *a, const char *user, const struct digest *d,
                               enum outcome o, struct auth_login *l)
@@ -375,6 +389,11 @@ static bool auth_guard_admits(struct auth *a, const char *user, const struct dig
         return true;
     }
     if (o != RIGHT && guard_was(g, login, GUARD_WRONG)) return true;
+    const struct auth_login *twin = o == UNKNOWN ? auth_find_twin(a, d, l->from) : NULL;
+    if (twin) { /* the same guess again */
+        l->wait_ms = twin->wait_ms;
+        return true;
+    }
     who = auth_who_of(a, user, l->from);
     if (!guard_try(g, auth_address_of(a, l->from), who, now, &l->wait_ms)) return false;
     if (o == RIGHT) guard_take_back(g, auth_address_of(a, l->from), who, now);
@@ -389,7 +408,7 @@ static void auth_guard_learns(struct auth *a, const struct auth_job *j, enum out
     uint64_t now = clock_real_ms(), login = auth_name_of(&j->digest, l->from);
 
     if (l->from == 0 || o == UNKNOWN) return;
-    if (o == RIGHT)
+    if (o == RIGHT && !guard_was(&a->guard, login, GUARD_RIGHT)) /* once for all twins */
         guard_take_back(&a->guard, auth_address_of(a, l->from),
                         auth_who_of(a, j->user, l->from), now);
     guard_note(&a->guard, login, o == RIGHT ? GUARD_RIGHT : GUARD_WRONG, now);
