@@ -5,6 +5,7 @@
 
 #include "core/cluster/router/presence.h"
 #include "gateway/http/auth.h"
+#include "gateway/http/read_slots.h"
 #include "gateway/http/server.h"
 
 struct backend {
@@ -18,14 +19,24 @@ static inline struct backend *backend_of(const struct http_exchange *x)
     return x->app->backend;
 }
 
-/* Submit q on behalf of the client of x. See router_submit(). */
+static inline void backend_start(struct http_exchange *x, void *q)
+{
+    router_submit(backend_of(x)->router, q);
+}
+
+/* Submit q on behalf of the client of x, which the caller holds. See router_submit(). A
+ * transaction needs no read slot, so that nothing delays the holder of the write lease. Nor
+ * does a subscription's probe, which has no sink and would keep its slot indefinitely. */
 static inline void backend_submit(struct http_exchange *x, struct request *q)
 {
     auth_credentials(x, &q->user, &q->password);
     if (!x->thread->gateway->options.auth) q->job.who = x->from;
     if (q->kind == REQUEST_TRANSACT) ((struct request_query *)q)->from = q->job.who;
     q->identity.owned = true;
-    router_submit(backend_of(x)->router, q);
+    if (q->sink && (q->kind == REQUEST_QUERY || q->kind == REQUEST_MIXED))
+        read_slots_acquire(x, backend_start, q);
+    else
+        backend_start(x, q);
 }
 
 /* On the thread of x, once q is done and before the response ends. */

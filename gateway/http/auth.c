@@ -107,6 +107,11 @@ static bool auth_wait(struct question *q)
     return true;
 }
 
+bool auth_is_delayed(const struct http_exchange *x)
+{
+    return x->question && x->question->timer;
+}
+
 void auth_hurry(struct gateway_thread *t)
 {
     while (!list_empty(&t->slowed))

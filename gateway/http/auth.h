@@ -22,6 +22,9 @@ void auth_then(struct http_exchange *x, uint32_t wanted,
 /* x->gone: nobody waits for the answer any more. */
 void auth_gone(struct http_exchange *x);
 
+/* Whether x is serving the delay that follows wrong passwords. */
+bool auth_is_delayed(const struct http_exchange *x);
+
 /* The threads are to end: tell those who are kept waiting for an answer. */
 void auth_hurry(struct gateway_thread *t);
 

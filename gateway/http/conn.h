@@ -100,6 +100,8 @@ struct hconn {
     struct list guest;                /* likewise, until http_conn_welcome() */
     enum hconn_wait wait;
     uint64_t deadline_ms;
+    size_t n_reads; /* read_slots.c's, as is the next */
+    struct list queued_reads;
 
     struct buf in;  /* taken from the socket but not by the protocol */
     struct buf out; /* to be sent: bytes from out_pos */

@@ -92,6 +92,9 @@ void http_accept(struct http_exchange *x, uint32_t needed)
     struct auth *auth = x->thread->gateway->options.auth;
 
     if (x->proved || !auth) http_no_stranger(x);
+    if ((x->proved || (x->granted & (AUTH_QUERY | AUTH_EXECUTE))) && x->transport &&
+        x->transport->authorized)
+        x->transport->authorized(http_exchange_of(x));
     http_welcome(x, auth, needed);
 }
 
@@ -217,6 +220,7 @@ void http_exchange_detach(struct exchange *e)
     http_payload_fini(&e->payload); /* who writes it may go on, and wakes nobody */
     if (list_linked(&e->link)) list_remove(&e->link);
     if (list_linked(&e->expected)) list_remove(&e->expected);
+    read_slots_release(e);
     e->attached = false;
     e->conn = NULL;
     e->x.transport = NULL;

@@ -8,6 +8,12 @@
  * each, all together and against their bytes on the wire, and a block that never ends is
  * cut (HPACK and CONTINUATION bombs), and nghttp2 itself bounds the answers to PING and SETTINGS.  All that it
  * allocates counts as the connection's.
+ *
+ * Concurrency: a connection is offered STREAMS_MAX streams from the start, because some
+ * clients fail instead of queueing. Only STREAMS_MIN of them may be guests: streams that are
+ * not authorized, or not yet. At that number, input pauses while guests can finish or be
+ * authorized without it. Otherwise, or if the node is short of memory, the limit drops to
+ * STREAMS_MIN until the pressure ends. Streams in flight are then refused unexecuted.
  */
 #include "gateway/http/http2.h"
 
@@ -19,13 +25,18 @@
 
 #include "core/base/base64.h"
 #include "core/base/clock.h"
+#include "gateway/http/auth.h"
 #include "gateway/http/conn.h"
 #include "gateway/http/origin.h"
 #include "gateway/http/stream.h"
 #include "gateway/http/transport.h"
 
 enum {
-    STREAMS_MAX = 100, /* no fewer (RFC 9113, 6.5.2): each may have an unread answer */
+    STREAMS_MIN = 100, /* RFC 9113, 6.5.2 */
+    /* More than can wait for the write lease, so that its holder always finds a stream. */
+    STREAMS_MAX = 5000,
+    STREAM_BYTES = 16 * 1024, /* what one costs its connection, rounded up */
+    FRAME_HEADER = 9,
     AHEAD_MAX = 16 * STREAM_PIECE, /* of all answers, but for a piece of each */
     FIRST_WINDOW = 64 * 1024 - 1,  /* of a stream, while nobody knows who sends ... */
     /* ... and when its body is wanted. It is then charged to the budget as it arrives, so
@@ -65,6 +76,10 @@ struct http2 {
     nghttp2_session *session; /* owned */
     struct list streams;      /* exchanges */
     size_t n_streams;
+    size_t guests;        /* of them not authorized */
+    size_t peak_streams;  /* the most that were open at once */
+    bool throttled;       /* the client was told STREAMS_MIN */
+    size_t frame_left;    /* bytes of input until the next frame */
     size_t running;       /* of them at their handlers, or being asked about */
     size_t starved;       /* of them answered, with a handler that has yet to go on */
     bool in_block;        /* a header block has begun and not ended */
@@ -100,6 +115,93 @@ static void http2_moved(const struct http2 *h, struct exchange *e, size_t bytes)
 
     if (e->x.file.holds && n > HOLDS_BACKUPS_EACH) n = HOLDS_BACKUPS_EACH;
     http_conn_moved(e, bytes * n);
+}
+
+/* --- how many streams ------------------------------------------------------------- */
+
+/* Streams beyond STREAMS_MIN may use this much of the memory for connections. */
+static uint64_t http2_spare_bytes(const struct gateway *g)
+{
+    return g->strangers.max / 4;
+}
+
+static uint32_t http2_streams_max(const struct gateway *g)
+{
+    const uint64_t by_memory = http2_spare_bytes(g) / STREAM_BYTES;
+    const uint64_t by_requests = g->options.limits.requests / 2;
+    uint64_t n = STREAMS_MAX;
+
+    if (g->budget.max > 0 && by_memory < n) n = by_memory;
+    if (g->options.limits.requests > 0 && by_requests < n) n = by_requests;
+    return n > STREAMS_MIN ? (uint32_t)n : STREAMS_MIN;
+}
+
+/* Whether the node could carry its present load so many times, and still spare a stream. */
+static bool http2_has_spare(const struct hconn *c, unsigned times)
+{
+    const struct gateway *g = c->set->thread->gateway;
+    const uint64_t requests_max = g->options.limits.requests;
+    const uint64_t uncovered =
+        c->state_bytes > c->memory.held ? c->state_bytes - c->memory.held : 0;
+
+    if (requests_max > 0 && times * atomic_load(&g->requests) > requests_max / 4 * 3)
+        return false;
+    return g->budget.max == 0 ||
+           (times * (atomic_load(&g->strangers.used) + uncovered) <=
+                http2_spare_bytes(g) &&
+            times * atomic_load(&g->budget.used) <= g->budget.max / 2);
+}
+
+static void http2_throttle(struct hconn *c, bool on)
+{
+    struct http2 *h = http2_of(c);
+    const nghttp2_settings_entry limit = {
+        NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS,
+        on ? STREAMS_MIN : http2_streams_max(c->set->thread->gateway)};
+
+    h->throttled = on;
+    if (nghttp2_submit_settings(h->session, NGHTTP2_FLAG_NONE, &limit, 1) != 0)
+        http_conn_break(c);
+}
+
+/* True if there are too many guests, but one will leave without further input. */
+static bool http2_awaits_guests(const struct http2 *h)
+{
+    if (h->guests < STREAMS_MIN || h->throttled) return false;
+    if (nghttp2_session_want_write(h->session)) return true;
+    for (const struct list *l = h->streams.prev; l != &h->streams; l = l->prev) {
+        const struct exchange *e = LIST_ITEM(l, struct exchange, link);
+
+        if (e->guest && (e->asking || e->dispatched) && !e->x.answered &&
+            !auth_is_delayed(&e->x))
+            return true;
+    }
+    return false;
+}
+
+/* Before a HEADERS frame. False: it must wait. */
+static bool http2_make_way(struct hconn *c)
+{
+    struct http2 *h = http2_of(c);
+
+    if (h->n_streams < STREAMS_MIN || h->throttled) return true;
+    if (http2_awaits_guests(h)) return false;
+    if (h->guests >= STREAMS_MIN || !http2_has_spare(c, 1)) http2_throttle(c, true);
+    return true;
+}
+
+static void http2_authorized(struct exchange *e)
+{
+    if (!e->guest) return;
+    e->guest = false;
+    http2_of(e->conn)->guests--;
+    if (e->conn->held) http_conn_mark(e->conn);
+}
+
+/* A connection gets the allowances for headers and resets once per STREAMS_MIN streams. */
+static size_t http2_allowances(size_t streams)
+{
+    return streams > STREAMS_MIN ? (streams + STREAMS_MIN - 1) / STREAMS_MIN : 1;
 }
 
 /* --- answers ---------------------------------------------------------------------- */
@@ -261,6 +363,9 @@ static void http2_add(struct hconn *c, struct exchange *e)
 
     list_push_back(&h->streams, &e->link);
     h->n_streams++;
+    if (h->n_streams > h->peak_streams) h->peak_streams = h->n_streams;
+    e->guest = c->set->thread->gateway->options.auth != NULL;
+    h->guests += e->guest;
     http_conn_begin_one_more(c);
 }
 
@@ -336,7 +441,8 @@ static int http2_on_header(nghttp2_session *session, const nghttp2_frame *frame,
     if (!e || frame->headers.cat != NGHTTP2_HCAT_REQUEST)
         return 0; /* refused, or a trailer */
     e->headers_size += size;
-    if (h->lists_bytes + size > LISTS_FACTOR * max) e->headers_size = max + size;
+    if (h->lists_bytes + size > LISTS_FACTOR * max * http2_allowances(h->n_streams))
+        e->headers_size = max + size;
     if (e->headers_size > max) return 0; /* answered with 431 when all is here */
     h->lists_bytes += size;
     e->lists_bytes += size;
@@ -477,12 +583,13 @@ static void http2_count_reset(struct hconn *c)
 {
     struct http2 *h = http2_of(c);
     uint64_t now = c->set->now_ms;
+    const double cost = 1.0 / (double)http2_allowances(h->peak_streams);
 
     h->resets_left += (double)(now - h->resets_ms) * RESETS_PER_S / 1000;
     if (h->resets_left > RESETS_BURST) h->resets_left = RESETS_BURST;
     h->resets_ms = now;
-    if (h->resets_left >= 1)
-        h->resets_left -= 1;
+    if (h->resets_left >= cost)
+        h->resets_left -= cost;
     else /* out of memory is the only failure, and found as in http2_reset() */
         (void)nghttp2_session_terminate_session(h->session, NGHTTP2_ENHANCE_YOUR_CALM);
 }
@@ -567,6 +674,8 @@ static void http2_drop(struct hconn *c, struct exchange *e)
     struct http2 *h = http2_of(c);
 
     h->n_streams--;
+    h->guests -= e->guest;
+    e->guest = false;
     http_conn_end_one_more(c);
     if (e->asking || (e->dispatched && !e->x.answered)) h->running--;
     if (e->asking)
@@ -593,18 +702,41 @@ static int http2_on_stream_close(nghttp2_session *session, int32_t stream, uint3
 
 /* --- the connection --------------------------------------------------------------- */
 
-static size_t http2_input(struct hconn *c, const uint8_t *data, size_t len)
+static void http2_receive(struct hconn *c, const uint8_t *data, size_t len)
 {
     struct http2 *h = http2_of(c);
     uint64_t max = c->set->thread->gateway->options.limits.header_bytes;
 
-    if (len == 0) return 0;
-    h->quiet = false;
     h->block_bytes = h->in_block ? h->block_bytes + len : 0;
     if (h->block_bytes > BLOCK_FACTOR * max + CONN_SCRATCH ||
         nghttp2_session_mem_recv(h->session, data, len) < 0)
         http_conn_break(c);
-    return len;
+}
+
+/* Frame by frame, because nghttp2 cannot pause before it opens a stream. */
+static size_t http2_input(struct hconn *c, const uint8_t *data, size_t len)
+{
+    struct http2 *h = http2_of(c);
+    size_t at = 0;
+
+    if (len > 0) h->quiet = false;
+    while (at < len && !c->broken) {
+        const uint8_t *p = data + at;
+        size_t n = len - at;
+
+        if (h->frame_left == 0) {
+            if (n < FRAME_HEADER) break;
+            c->held = p[3] == NGHTTP2_HEADERS && !http2_make_way(c);
+            if (c->held) break;
+            h->frame_left =
+                FRAME_HEADER + ((size_t)p[0] << 16 | (size_t)p[1] << 8 | p[2]);
+        }
+        if (n > h->frame_left) n = h->frame_left;
+        http2_receive(c, p, n);
+        h->frame_left -= n;
+        at += n;
+    }
+    return at;
 }
 
 static bool http2_output(struct hconn *c)
@@ -621,6 +753,8 @@ static bool http2_output(struct hconn *c)
                                   NGHTTP2_NO_ERROR, NULL, 0) != 0)
             http_conn_break(c);
     }
+    if (h->throttled && h->guests <= STREAMS_MIN / 2 && http2_has_spare(c, 2))
+        http2_throttle(c, false);
     while (!c->broken && nghttp2_session_want_write(s) &&
            http_conn_unsent(c) < UNSENT_MAX) {
         const uint8_t *data;
@@ -630,6 +764,7 @@ static bool http2_output(struct hconn *c)
         if (n <= 0) break;
         buf_append(http_conn_out(c), data, (size_t)n);
     }
+    if (c->held && !http2_awaits_guests(h)) http_conn_resume(c);
     /* An idle connection in a client's pool is not read, so lingering would be in vain. */
     if ((!nghttp2_session_want_read(s) ||
          (h->drain == DRAIN_FINAL && h->n_streams == 0)) &&
@@ -771,8 +906,10 @@ static int http2_session_new(nghttp2_session **out, struct hconn *c)
 static struct http2 *http2_new(struct hconn *c)
 {
     uint64_t max = c->set->thread->gateway->options.limits.header_bytes;
+    const bool throttled = !http2_has_spare(c, 1);
     nghttp2_settings_entry settings[] = {
-        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, STREAMS_MAX},
+        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS,
+         throttled ? STREAMS_MIN : http2_streams_max(c->set->thread->gateway)},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, FIRST_WINDOW},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE,
          max < UINT32_MAX ? (uint32_t)max : UINT32_MAX},
@@ -781,6 +918,8 @@ static struct http2 *http2_new(struct hconn *c)
 
     if (!h) return NULL;
     list_init(&h->streams);
+    h->throttled = throttled;
+    h->frame_left = HTTP2_PREFACE;
     h->resets_left = RESETS_BURST;
     h->resets_ms = c->set->now_ms;
     if (http2_session_new(&h->session, c) != 0) {
@@ -806,6 +945,7 @@ static void http2_begin(struct hconn *c, struct http2 *h)
     c->transport.resume = http2_resume;
     c->transport.admitted = http2_admitted;
     c->transport.overdue = http2_overdue;
+    c->transport.authorized = http2_authorized;
 }
 
 enum err http2_open(struct hconn *c)

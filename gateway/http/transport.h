@@ -17,6 +17,7 @@
 #include "core/base/err.h"
 #include "core/base/list.h"
 #include "gateway/http/http.h"
+#include "gateway/http/read_slots.h"
 
 struct hconn;
 struct exchange;
@@ -64,6 +65,8 @@ struct http_transport {
     void (*admitted)(struct exchange *e);
     /* The time is over that e's client had (http_conn_expect()).  Did it owe us something? */
     void (*overdue)(struct exchange *e);
+    /* e's client has logged in, or may run SQL without that. May be NULL. */
+    void (*authorized)(struct exchange *e);
 };
 
 /* For stream.c: x is not gone. */
@@ -99,10 +102,17 @@ struct exchange {
     bool ready;          /* HTTP/1: answered, and waiting for those before it */
     bool body_done;      /* HTTP/2: the client's half is complete */
     bool refused;        /* HTTP/2: answered before its body came, which is dropped */
+    bool guest;          /* HTTP/2: the node has users, and this is not authorized */
     int32_t stream;      /* HTTP/2 */
     size_t headers_size; /* HTTP/2: as counted by RFC 9113, 6.5.2 */
     size_t lists_bytes;  /* of that, what is kept; HTTP/1: the header block */
     bool starved;        /* its payload has nothing yet */
+    struct {
+        bool has_slot;
+        struct list link; /* in its connection's queued_reads */
+        read_slots_callback *start;
+        void *arg;
+    } read; /* read_slots.c's */
     size_t headers_cap;
     uint64_t content_length; /* with has_content_length */
     uint8_t *file_block;     /* in the arena: the unwritten end of a large upload */

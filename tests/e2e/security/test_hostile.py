@@ -228,11 +228,8 @@ def test_floods_of_frames_that_want_answers(running_node, make):
 
 
 def test_more_streams_than_allowed(running_node):
-    slow = "/db/query?q=" + urllib.parse.quote(
-        "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c WHERE i<300000) SELECT max(i) FROM c")
     with Client(running_node.http) as c:
-        for i in range(300):
-            c.get(2 * i + 1, slow)
+        c.send(*(frame(HEADERS, END_HEADERS, 2 * i + 1, frames.request("/db/query", "POST")) for i in range(5001)))
         seen, f = c.until(lambda kind, *_: kind in (RST_STREAM, GOAWAY))
         assert f
     fine(running_node)
@@ -245,7 +242,7 @@ def test_answers_that_nobody_reads(running_node):
     with Client(running_node.http, struct.pack(">HI", 4, 0)) as c:  # SETTINGS_INITIAL_WINDOW_SIZE
         for i in range(250):
             c.get(2 * i + 1, large)
-        for _ in range(250):
+        for _ in range(100):  # The others wait for these to be read.
             assert c.until(lambda kind, *_: kind in (HEADERS, RST_STREAM))[1]
         if not SANITIZED:
             assert running_node.rss() - before < 150 << 20
