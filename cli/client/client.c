@@ -865,16 +865,42 @@ static enum err client_send_to_each_address(struct client *c,
     }
 }
 
+/* The first response of a host that executed nothing, kept while the others are tried. */
+struct declined {
+    struct client_reply reply; /* status 0: none */
+    size_t host;
+    enum fate worst; /* until then */
+};
+
+static void client_set_aside(struct client *c, struct client_reply *reply,
+                             enum fate worst, struct declined *first)
+{
+    const char *body = (const char *)reply->body.data;
+
+    logger_warn(c->logger, "client",
+                "host '%s' is unavailable, retrying with the next available host: %.*s",
+                c->hosts[c->target], (int)strcspn(body, "\n"), body);
+    if (first->reply.status) return;
+    *first = (struct declined){*reply, c->target, worst};
+    buf_init(&reply->body, 0);
+}
+
 /* Ask one host after the other.  *worst: what may have become of it at any of them. */
-static enum err client_send_to_any(struct client *c, const struct client_request *request,
-                                   struct client_reply *reply, enum fate *worst,
-                                   struct why *why)
+static enum err client_send_to_each_host(struct client *c,
+                                         const struct client_request *request,
+                                         struct client_reply *reply, enum fate *worst,
+                                         struct declined *first, struct why *why)
 {
     for (size_t i = 0; i < c->n_hosts; i++) {
         size_t host = c->target = (c->current + i) % c->n_hosts;
         struct why cause = {0};
         enum err e = client_send_to_each_address(c, request, reply, worst, &cause);
 
+        if (!e && i + 1 < c->n_hosts && !c->cancelling && client_is_declined(reply) &&
+            (!*worst || client_may_repeat(c, request))) {
+            client_set_aside(c, reply, *worst, first);
+            continue;
+        }
         if (!e) c->current = host;
         if (e != ERR_UNREACHABLE) return e ? why_set(why, e, "%s", cause.text) : ERR_OK;
         if (*worst && !client_may_repeat(c, request))
@@ -887,6 +913,25 @@ static enum err client_send_to_any(struct client *c, const struct client_request
     }
     logger_warn(c->logger, "client", "none of the available hosts are responsive");
     return why_set(why, ERR_UNREACHABLE, "no host available to perform the request");
+}
+
+/* A node's own error says more than "no host available", unless a later attempt may have
+ * executed the request. */
+static enum err client_send_to_any(struct client *c, const struct client_request *request,
+                                   struct client_reply *reply, enum fate *worst,
+                                   struct why *why)
+{
+    struct declined first = {0};
+    const enum err e = client_send_to_each_host(c, request, reply, worst, &first, why);
+
+    if (e != ERR_UNREACHABLE || !first.reply.status || *worst != first.worst) {
+        client_reply_fini(&first.reply);
+        return e;
+    }
+    client_reply_fini(reply);
+    *reply = first.reply;
+    c->current = c->target = first.host;
+    return ERR_OK;
 }
 
 static bool client_runs_sql(const struct client_request *request)

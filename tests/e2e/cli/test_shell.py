@@ -374,6 +374,20 @@ def test_an_alternative_serves_when_the_first_host_is_dead(fake):
     assert f"Connected to http://{server.name} running" in done.stdout
 
 
+def test_an_alternative_serves_after_a_503_that_executed_nothing(fake):
+    route = ("POST", "/db/request")
+    removed, healthy = fake({route: (503, "leader not found\n")}), fake({route: results(USERS)})
+    done = shell("-q", *removed.address, "-a", f"127.0.0.1:{free_port()},{healthy.name}", stdin="SELECT * FROM foo\n")
+    assert (done.returncode, done.stdout) == (0, USERS_TABLE)
+
+    done = shell("-q", *removed.address, "-a", f"127.0.0.1:{free_port()}", stdin="SELECT * FROM foo\n")
+    assert done.returncode == 1 and "Try again in a few seconds" in done.stderr and "no host available to" not in done.stderr
+
+    unsure = fake({route: (503, "leadership lost while committing log\n")})
+    done = shell("-q", *unsure.address, "-a", healthy.name, stdin="DELETE FROM foo\n")
+    assert done.returncode == 1 and b"DELETE" not in healthy.last().body
+
+
 def test_redirects_keep_method_body_and_credentials(fake):
     leader = fake({("POST", "/db/request?redirect"): results(USERS)})
     location = {"Location": f"http://{leader.name}/db/request?redirect"}
