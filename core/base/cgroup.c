@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 /* Reads one limit of the group in dir. */
 typedef uint64_t cgroup_reader(const char *dir);
@@ -60,25 +61,130 @@ static bool cgroup_find(const char *root, const char *controller, char group[PAT
     return is_v1;
 }
 
-/* A container may see the host's path while its own group is mounted as the root. The
- * directories of that path then do not exist, and the root has the limit. */
-static uint64_t cgroup_lowest(const char *root, const char *controller,
-                              cgroup_reader *read_v1, cgroup_reader *read_v2)
+/* mountinfo writes a space, a tab, a newline and a backslash as \ooo. */
+static char *cgroup_unescape(char *path)
 {
-    char group[PATH_MAX], dir[PATH_MAX];
-    const bool is_v1 = cgroup_find(root, controller, group);
+    char *to = path;
+
+    for (const char *at = path; *at; at++) {
+        if (*at == '\\' && strspn(at + 1, "01234567") >= 3) {
+            *to++ = (char)((at[1] - '0') << 6 | (at[2] - '0') << 3 | (at[3] - '0'));
+            at += 3;
+        } else {
+            *to++ = *at;
+        }
+    }
+    *to = '\0';
+    return path;
+}
+
+/* Where this process's group is in the file system. */
+struct cgroup_place {
+    char dir[PATH_MAX];
+    size_t mount_len; /* the start of dir that is the mount point */
+    bool is_v1;
+};
+
+static void cgroup_place_set(struct cgroup_place *place, const char *root,
+                             const char *mount, const char *below)
+{
+    snprintf(place->dir, sizeof place->dir, "%.200s%.800s", root, mount);
+    place->mount_len = strlen(place->dir);
+    snprintf(place->dir + place->mount_len, sizeof place->dir - place->mount_len,
+             "%.3000s", strcmp(below, "/") == 0 ? "" : below);
+}
+
+/* A line of mountinfo is "ID PARENT DEVICE ROOT MOUNT ... - TYPE SOURCE OPTIONS". Returns true
+ * and sets the place if it mounts the group or an ancestor. */
+static bool cgroup_place_by_mount(struct cgroup_place *place, char *line,
+                                  const char *root, const char *controller,
+                                  const char *group)
+{
+    char *tail = strstr(line, " - "), *fields[5];
+
+    if (!tail) return false;
+    *tail = '\0';
+    tail += strlen(" - ");
+    const char *type = strsep(&tail, " ");
+    (void)strsep(&tail, " ");
+    if (strcmp(type, place->is_v1 ? "cgroup" : "cgroup2") != 0 ||
+        (place->is_v1 && !cgroup_lists(strsep(&tail, "\n"), controller)))
+        return false;
+    for (size_t i = 0; i < 5; i++)
+        if (!(fields[i] = strsep(&line, " "))) return false;
+
+    const char *top = cgroup_unescape(fields[3]);
+    const size_t len = strcmp(top, "/") == 0 ? 0 : strlen(top);
+
+    if (strncmp(group, top, len) != 0 || (group[len] && group[len] != '/')) return false;
+    cgroup_place_set(place, root, cgroup_unescape(fields[4]), group + len);
+    return true;
+}
+
+/* A container may see the host's path while its own group is mounted as the root. The usual
+ * directory then does not exist, and mountinfo says which part of the path to leave out. */
+static bool cgroup_locate(struct cgroup_place *place, const char *root,
+                          const char *controller)
+{
+    char group[PATH_MAX], line[PATH_MAX];
+
+    place->is_v1 = cgroup_find(root, controller, group);
+    if (!*group) return false;
+    snprintf(line, sizeof line, "/sys/fs/cgroup/%.20s", place->is_v1 ? controller : "");
+    cgroup_place_set(place, root, line, group);
+    if (access(place->dir, F_OK) == 0) return true;
+
+    snprintf(line, sizeof line, "%s/proc/self/mountinfo", root);
+    FILE *file = fopen(line, "re");
+    if (!file) return true;
+    while (fgets(line, sizeof line, file))
+        if (cgroup_place_by_mount(place, line, root, controller, group) &&
+            access(place->dir, F_OK) == 0)
+            break;
+    fclose(file);
+    return true;
+}
+
+/* Move to the parent. False at the mount point. */
+static bool cgroup_ascend(struct cgroup_place *place)
+{
+    char *slash = strrchr(place->dir + place->mount_len, '/');
+
+    if (slash) *slash = '\0';
+    return slash != NULL;
+}
+
+static uint64_t cgroup_lowest(struct cgroup_place *place, cgroup_reader *read_limit)
+{
     uint64_t lowest = UINT64_MAX;
 
-    if (!*group) return lowest;
-    for (char *slash = group; slash;) {
-        snprintf(dir, sizeof dir, "%.200s/sys/fs/cgroup/%.20s%.3800s", root,
-                 is_v1 ? controller : "", group);
-        const uint64_t limit = is_v1 ? read_v1(dir) : read_v2(dir);
+    do {
+        const uint64_t limit = read_limit(place->dir);
 
         lowest = MIN(lowest, limit);
-        if ((slash = strrchr(group, '/'))) *slash = '\0';
-    }
+    } while (cgroup_ascend(place));
     return lowest;
+}
+
+/* Includes ancestors that are not mounted. The kernel computes the file for the whole subtree,
+ * so only the nearest one is read. */
+static uint64_t cgroup_inherited_memory_v1(struct cgroup_place place)
+{
+    static const char key[] = "hierarchical_memory_limit ";
+    char line[PATH_MAX + 64];
+    uint64_t limit = UINT64_MAX;
+    FILE *file;
+
+    do {
+        snprintf(line, sizeof line, "%s/memory.stat", place.dir);
+        file = fopen(line, "re");
+    } while (!file && cgroup_ascend(&place));
+    if (!file) return limit;
+    while (fgets(line, sizeof line, file))
+        if (strncmp(line, key, strlen(key)) == 0)
+            limit = strtoull(line + strlen(key), NULL, 10);
+    fclose(file);
+    return limit ? limit : UINT64_MAX;
 }
 
 static uint64_t cgroup_memory_v1(const char *dir)
@@ -93,7 +199,27 @@ static uint64_t cgroup_memory_v2(const char *dir)
 
 uint64_t cgroup_memory_bytes(const char *root)
 {
-    return cgroup_lowest(root, "memory", cgroup_memory_v1, cgroup_memory_v2);
+    struct cgroup_place place;
+
+    if (!cgroup_locate(&place, root, "memory")) return UINT64_MAX;
+    if (!place.is_v1) return cgroup_lowest(&place, cgroup_memory_v2);
+    const uint64_t inherited = cgroup_inherited_memory_v1(place);
+    const uint64_t visible = cgroup_lowest(&place, cgroup_memory_v1);
+
+    return MIN(inherited, visible);
+}
+
+static uint64_t cgroup_memory_high(const char *dir)
+{
+    return cgroup_number(dir, "memory.high", 0);
+}
+
+uint64_t cgroup_memory_high_bytes(const char *root)
+{
+    struct cgroup_place place;
+
+    if (!cgroup_locate(&place, root, "memory") || place.is_v1) return UINT64_MAX;
+    return cgroup_lowest(&place, cgroup_memory_high);
 }
 
 static uint64_t cgroup_quota_cpus(uint64_t quota_us, uint64_t period_us)
@@ -117,5 +243,8 @@ static uint64_t cgroup_cpus_v2(const char *dir)
 
 uint64_t cgroup_cpus(const char *root)
 {
-    return cgroup_lowest(root, "cpu", cgroup_cpus_v1, cgroup_cpus_v2);
+    struct cgroup_place place;
+
+    if (!cgroup_locate(&place, root, "cpu")) return UINT64_MAX;
+    return cgroup_lowest(&place, place.is_v1 ? cgroup_cpus_v1 : cgroup_cpus_v2);
 }

@@ -12,7 +12,11 @@
 
 #include <stdint.h>
 
+/* The hard limit, above which the kernel kills the process. */
 uint64_t cgroup_memory_bytes(const char *root);
+
+/* memory.high of v2, above which the kernel only slows the process down. */
+uint64_t cgroup_memory_high_bytes(const char *root);
 
 /* The CPU quota, rounded up to whole CPUs. */
 uint64_t cgroup_cpus(const char *root);

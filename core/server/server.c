@@ -16,6 +16,7 @@
 #include "core/base/hostport.h"
 #include "core/net/auth/auth.h"
 #include "core/base/buf.h"
+#include "core/base/cgroup.h"
 #include "core/base/clock.h"
 #include "core/base/io.h"
 #include "core/base/logger.h"
@@ -86,6 +87,19 @@ static void server_size_threads(struct server *s)
                     process_visible_cores(), size.limited_by);
 }
 
+static void server_warn_of_memory_high(struct server *s)
+{
+    const uint64_t high = cgroup_memory_high_bytes("");
+
+    if (high < process_memory())
+        logger_warn(s->logger, "rqlited",
+                    "the cgroup's memory.high (MemoryHigh=) is %" PRIu64
+                    " MiB; above it, "
+                    "the kernel slows this node down, and no write is refused; set "
+                    "memory.max (MemoryMax=) instead, see docs/guides/sizing.md",
+                    high >> 20);
+}
+
 /* There is something to read again.  A service is not ended by a reload in any case: that
  * is for terminals that go away. */
 static bool server_takes_hangup(const struct options *opt)
@@ -123,6 +137,7 @@ enum err server_begin(struct server *s, const struct options *opt,
     process_return_memory();
     about_greet(s->logger, s->words);
     server_size_threads(s);
+    server_warn_of_memory_high(s);
     server_log_flags_without_effect(s);
     return ERR_OK;
 }

@@ -91,6 +91,47 @@ static void a_container_that_sees_the_hosts_path_uses_the_mounted_group(void **s
     assert_int_equal(cgroup_memory_bytes(root), 4096);
 }
 
+static void v1_reports_the_limit_of_a_parent_that_is_not_mounted(void **state)
+{
+    (void)state;
+    put(GROUPS, "3:memory:/ecs/task/1f\n");
+    put(MOUNT "memory/memory.limit_in_bytes", "9223372036854771712\n");
+    put(MOUNT "memory/memory.stat", "cache 1\nhierarchical_memory_limit 8192\n"
+                                    "hierarchical_memsw_limit 4096\n");
+    assert_int_equal(cgroup_memory_bytes(root), 8192);
+}
+
+static void a_service_in_a_container_is_found_below_the_mounts_root(void **state)
+{
+    (void)state;
+    put(GROUPS, "4:cpu:/lxc/a\\x2db/db.service\n3:memory:/lxc/a\\x2db/db.service\n");
+    put("proc/self/mountinfo",
+        "nonsense\n1 - cgroup\n1 2 - cgroup cgroup memory\n"
+        "7 1 0:1 /lxc/a /wrong rw - cgroup cgroup rw,memory\n"
+        "8 1 0:2 /lxc/a\\134x2db /groups/c rw - cgroup cgroup rw,cpu,cpuacct\n"
+        "9 1 0:3 /lxc/a\\134x2db /sys/fs/cgroup/memory rw master:5 - cgroup x "
+        "rw,memory\n");
+    put(MOUNT "memory/memory.limit_in_bytes", "8192\n");
+    put(MOUNT "memory/db.service/memory.limit_in_bytes", "4096\n");
+    put("groups/c/db.service/cpu.cfs_quota_us", "300000\n");
+    put("groups/c/db.service/cpu.cfs_period_us", "100000\n");
+    assert_int_equal(cgroup_memory_bytes(root), 4096);
+    assert_int_equal(cgroup_cpus(root), 3);
+    put(MOUNT "memory/memory.limit_in_bytes", "1024\n");
+    assert_int_equal(cgroup_memory_bytes(root), 1024);
+}
+
+static void memory_high_is_not_a_hard_limit(void **state)
+{
+    (void)state;
+    put(GROUPS, "0::/system.slice/db.service\n");
+    put(MOUNT "system.slice/db.service/memory.high", "max\n");
+    assert_int_equal(cgroup_memory_high_bytes(root), UINT64_MAX);
+    put(MOUNT "system.slice/memory.high", "4096\n");
+    assert_int_equal(cgroup_memory_high_bytes(root), 4096);
+    assert_int_equal(cgroup_memory_bytes(root), UINT64_MAX);
+}
+
 static void missing_or_malformed_files_mean_no_limit(void **state)
 {
     static const char *const malformed[] = {"", "100000", "100000 0\n", "0 100000\n"};
@@ -116,6 +157,9 @@ int main(void)
         TEST(v2_takes_the_lowest_quota_of_all_ancestors_rounded_up),
         TEST(v1_finds_the_cpu_controller_among_similar_names),
         TEST(a_container_that_sees_the_hosts_path_uses_the_mounted_group),
+        TEST(v1_reports_the_limit_of_a_parent_that_is_not_mounted),
+        TEST(a_service_in_a_container_is_found_below_the_mounts_root),
+        TEST(memory_high_is_not_a_hard_limit),
         TEST(missing_or_malformed_files_mean_no_limit),
     };
 
