@@ -500,6 +500,7 @@ enum err server_listen_http(struct server *s, struct why *why)
         .slow_query_ns = opt->slow_query_ms * UINT64_C(1000000),
         .no_expvar = !opt->expvar,
         .no_pprof = !opt->pprof,
+        .libsql_guard_drop = opt->libsql_guard_drop,
         .queue = {.capacity = (uint64_t)opt->write_queue_capacity,
                   .batch_size = (uint64_t)opt->write_queue_batch_size,
                   .timeout_ns = (uint64_t)opt->write_queue_timeout_ns,

@@ -21,10 +21,8 @@
 #include "core/fsm/request/request.h"
 
 enum { FORMAT = 1, CHECKSUM_BYTES = 8, SAVEPOINTS_MAX = 32, STATE_ID = INT32_MIN };
-enum {
-    HAS_ROLLED_BACK = 1,
-    HAS_CHOSEN_KEYS = 2
-};                  /* one digit, before the encoded state */
+/* One digit, before the encoded state. */
+enum { HAS_ROLLED_BACK = 1, HAS_CHOSEN_KEYS = 2, HAS_FAILED_COMMIT = 4 };
 #define HASHED '\1' /* starts a savepoint name that is only a hash */
 
 void hrana_stream_init(struct hrana_stream *s)
@@ -129,8 +127,9 @@ static void baton_put_state(struct buf *b, const struct hrana_stream *s)
 
     if (!state.data) b->error = ERR_NOMEM;
     baton_put_number(b, STATE_ID);
-    buf_append_i64(b,
-                   s->rolled_back * HAS_ROLLED_BACK + s->keys_chosen * HAS_CHOSEN_KEYS);
+    buf_append_i64(b, s->rolled_back * HAS_ROLLED_BACK +
+                          s->keys_chosen * HAS_CHOSEN_KEYS +
+                          s->commit_failed * HAS_FAILED_COMMIT);
     base64_encode(b, state.data, state.len, BASE64_NO_PADDING);
     buf_append_u8(b, 0);
     arena_fini(&arena);
@@ -205,6 +204,7 @@ static bool baton_adopt_state(struct hrana_stream *s, const char *text,
                               struct arena *arena)
 {
     struct hrana_stream full = {.rolled_back = *text & HAS_ROLLED_BACK,
+                                .commit_failed = *text & HAS_FAILED_COMMIT,
                                 .keys_chosen = *text & HAS_CHOSEN_KEYS,
                                 .keys_off_ignored = s->keys_off_ignored};
     size_t cap = strlen(text);

@@ -357,6 +357,7 @@ enum err hrana_decode(struct hrana_pipeline *out, struct buf *body, bool cursor,
 
     const char *baton =
         decode_member(&root, "baton") ? decode_string(&d, &root, "baton") : "";
+    out->opens = !*baton;
     if (*baton && !baton_decode(&out->stream, baton, user, arena))
         why_set(why, ERR_UNAUTHORIZED,
                 "invalid baton: it was altered or belongs to another user");

@@ -57,6 +57,7 @@ struct hrana_pipeline {
     struct hrana_request *requests;
     size_t n_requests;
     size_t n_steps; /* of all requests; 0 for a cursor */
+    bool opens;     /* it has no baton */
     bool closes;
     uint64_t replication_index; /* see pooled.h; 0 if there is none */
 };

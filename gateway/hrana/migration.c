@@ -3,6 +3,7 @@
  * Schema changes as libSQL's tools send them [libsql#foreign-keys]: guards against a DROP TABLE
  * that cascades because a PRAGMA did not reach it, and ALTER COLUMN.
  */
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "core/base/conn_settings.h"
@@ -16,6 +17,11 @@
 static bool migration_has_keys(const struct hrana_call *c)
 {
     return conn_settings_get(c->pipeline.stream.state.settings, CONN_FOREIGN_KEYS) != 0;
+}
+
+static bool migration_guards_every_drop(const struct hrana_call *c)
+{
+    return c->x->thread->gateway->options.libsql_guard_drop;
 }
 
 static bool migration_drops_table(const struct hrana_statement *s)
@@ -64,12 +70,37 @@ static void migration_warn_of_orphans(struct hrana_call *c)
                 "foreign_keys=OFF; set it to OFF or ON on the same sql.Conn first");
 }
 
+/* DROP TABLE fires no triggers of its own table, so these rows come from ON DELETE actions. */
+void migration_report_cascade(const struct hrana_call *c, const struct hrana_statement *s,
+                              int64_t rows)
+{
+    enum { NAME_SHOWN = 100 };
+    const struct db_token *name = &s->class.name;
+
+    if (!migration_drops_table(s) || c->pipeline.stream.keys_chosen) return;
+    logger_warn(
+        c->x->thread->gateway->logger, "http",
+        "DROP TABLE %.*s deleted or changed %" PRId64 " child rows through ON "
+        "DELETE actions, on a libSQL stream that never set PRAGMA foreign_keys; the "
+        "driver may have sent that on another stream; -libsql-guard-drop refuses "
+        "such statements, see docs/reference/libsql.md",
+        (int)(name->len < NAME_SHOWN ? name->len : NAME_SHOWN), name->at, rows);
+}
+
 static void migration_drop(struct hrana_call *c, bool ok)
 {
     bool at_risk = c->results.rows > 0;
 
     if (!ok) return;
-    if (!at_risk || state_is_autocommit(&c->pipeline.stream.state)) {
+    if (at_risk && migration_guards_every_drop(c) && !c->pipeline.stream.keys_chosen &&
+        !c->pipeline.stream.keys_off_ignored) {
+        hrana_fail(
+            c, "SQLITE_MISUSE",
+            "DROP TABLE was not executed: it would delete or change child rows, and "
+            "this stream has not set PRAGMA foreign_keys (-libsql-guard-drop); send "
+            "one script from PRAGMA foreign_keys=OFF or ON to COMMIT, or use "
+            "migrate()");
+    } else if (!at_risk || state_is_autocommit(&c->pipeline.stream.state)) {
         hrana_call_steps(c, 1);
         if (at_risk && !c->pipeline.stream.keys_off_ignored) migration_warn_of_orphans(c);
         c->message.no_keys = at_risk || c->pipeline.stream.keys_off_ignored;
@@ -173,7 +204,7 @@ bool migration_concerns(const struct hrana_call *c, const struct hrana_statement
     if (migration_drops_table(s))
         return c->pipeline.stream.keys_off_ignored ||
                (migration_has_keys(c) && !c->pipeline.stream.keys_chosen &&
-                pooled_is_driver(c));
+                (pooled_is_driver(c) || migration_guards_every_drop(c)));
     return s->alter_column || pragma_foreign_keys(&s->class) >= 0;
 }
 

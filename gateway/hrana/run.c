@@ -137,13 +137,32 @@ static void run_without_transaction(struct hrana_call *c, enum sql_verb verb)
         hrana_fail(c, "SQLITE_ABORT",
                    "not executed: an earlier statement rolled the transaction back");
     if (verb >= SQL_COMMIT) c->failed_begin = c->pipeline.stream.rolled_back = false;
+    c->pipeline.stream.commit_failed = verb == SQL_COMMIT;
+}
+
+/* SQLite keeps a transaction open after a busy COMMIT, so drivers send ROLLBACK, whose error
+ * would replace the first. Those built on the Rust crate close the stream with COMMIT, and send
+ * ROLLBACK, get_autocommit and close on a new one. A driver that does not ask for autocommit
+ * may have run each statement on its own stream, and must learn that nothing was undone. */
+static bool run_follows_failed_commit(const struct hrana_pipeline *p)
+{
+    return p->stream.commit_failed ||
+           (p->opens && p->closes && p->n_steps == 1 && p->n_requests == 3 &&
+            p->requests[1].type == HRANA_GET_AUTOCOMMIT);
 }
 
 static void run_statement(struct hrana_call *c, struct hrana_statement *s)
 {
     struct hrana_stream *stream = &c->pipeline.stream;
+    const bool autocommit = state_is_autocommit(&stream->state);
 
-    if (s->class.verb == SQL_BEGIN && state_is_autocommit(&stream->state)) {
+    if (s->class.verb == SQL_ROLLBACK && autocommit &&
+        run_follows_failed_commit(&c->pipeline)) {
+        run_without_transaction(c, SQL_ROLLBACK);
+        return;
+    }
+    stream->commit_failed &= s->class.verb == SQL_COMMIT;
+    if (s->class.verb == SQL_BEGIN && autocommit) {
         stream->rolled_back = false;
         if (run_atomic(c)) return;
         if (c->encoder.request->alters_column) /* any concurrent write would conflict */
@@ -275,6 +294,9 @@ static void run_on_done(struct sql_call *s)
     if (error.code && !c->ending) run_report(c, error);
     c->opened |= !*stream->state.token && *s->call.state.token;
     stream->rolled_back |= s->call.rolled_back && !c->wraps_rebuild;
+    stream->commit_failed |= (error.code || c->results.failed) && !s->call.rolled_back &&
+                             !c->wraps_rebuild && !state_is_autocommit(&stream->state) &&
+                             state_is_autocommit(&s->call.state);
     stream->state = s->call.state;
     c->running = false;
     c->then = NULL;

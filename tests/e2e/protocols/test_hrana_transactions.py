@@ -157,6 +157,23 @@ def test_any_node_accepts_any_baton(brisk, cluster):
         assert s.values("SELECT count(*) FROM t") == ["4"]
 
 
+def test_rollback_succeeds_after_a_failed_commit(s, node):
+    node.execute(INSERT)
+
+    def conflict(*end):
+        assert s("BEGIN", "SELECT b FROM t", "UPDATE t SET b = b || 'a'") == ["ok"] * 3
+        node.execute("UPDATE t SET b = b || 'b'")
+        return s(*end)
+
+    assert conflict("COMMIT", AUTOCOMMIT) + s("ROLLBACK") + s("ROLLBACK") == [BUSY, True, "ok", ERROR]
+    assert conflict("COMMIT", "COMMIT", "ROLLBACK") == [BUSY, ERROR, "ok"]
+    assert conflict("COMMIT") + s("BEGIN", SECOND, "ROLLBACK", "ROLLBACK") == [BUSY, "ok", "ok", "ok", ERROR]
+    assert conflict("COMMIT") + s("UPDATE t SET b = b || 'c'", "ROLLBACK") == [BUSY, "ok", ERROR]
+    assert conflict("COMMIT", AUTOCOMMIT, CLOSE) + s(batch("ROLLBACK;"), AUTOCOMMIT, CLOSE) == [BUSY, True, "ok", ["ok"], True, "ok"]
+    assert s("ROLLBACK", CLOSE) == [ERROR, "ok"], "a driver with a stream for each statement has undone nothing"
+    assert node.query("SELECT b FROM t") == [["xbbbbcb"]]
+
+
 def test_the_leaders_death_aborts_a_transaction(brisk, cluster):
     node = cluster.start(3).follower()
     s, committing = Stream(node), Stream(node)
