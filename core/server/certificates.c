@@ -35,6 +35,8 @@ static void certificates_add(struct doc *list, const char *port, struct tls *tls
         doc_add_text(d, "file", each->path);
         doc_add_text(d, "subject", each->subject);
         doc_add_text(d, "fingerprint", each->fingerprint);
+        doc_add_int(d, "starts_unix", each->start_unix);
+        doc_add_text(d, "starts", each->start_date);
         doc_add_int(d, "expires_unix", each->at_unix);
         doc_add_text(d, "expires", each->date);
     }

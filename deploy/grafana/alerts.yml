@@ -71,14 +71,26 @@ groups:
         annotations:
           summary: "The clocks of {{ $labels.job }} disagree; store.health in /status names the nodes."
       - alert: RqliteCertificateExpiresSoon
-        expr: min by (namespace, job) (rqlite_cluster_certificate_remaining_seconds) < 21 * 86400
+        # Unless all that expire so soon are short-lived, and have over a quarter of their lifetime left.
+        expr: >-
+          min by (namespace, job) (rqlite_cluster_certificate_remaining_seconds) < 21 * 86400
+          unless on (namespace, job) (
+            rqlite_tls_certificate_expiry_timestamp_seconds - time() < 21 * 86400
+            unless on (namespace, job) (
+              rqlite_tls_certificate_expiry_timestamp_seconds - time() < 21 * 86400
+              unless rqlite_tls_certificate_expiry_timestamp_seconds - time()
+                > (rqlite_tls_certificate_expiry_timestamp_seconds - rqlite_tls_certificate_start_timestamp_seconds) / 4))
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "A certificate or authority of {{ $labels.job }} expires in {{ $value | humanizeDuration }}."
       - alert: RqliteCertificateExpires
         # By Prometheus's clock, because a cluster whose certificates have expired may have no leader.
-        expr: rqlite_tls_certificate_expiry_timestamp_seconds - time() < 3 * 86400
+        # A short-lived certificate counts only in the last tenth of its lifetime.
+        expr: >-
+          rqlite_tls_certificate_expiry_timestamp_seconds - time() < 3 * 86400
+          unless rqlite_tls_certificate_expiry_timestamp_seconds - time()
+            > (rqlite_tls_certificate_expiry_timestamp_seconds - rqlite_tls_certificate_start_timestamp_seconds) / 10
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.subject }} in {{ $labels.file }} on {{ $labels.instance }} expires within three days, or has expired."

@@ -352,15 +352,13 @@ static const char *metrics_doc_text(struct doc *root, const char *path)
     return d && d->type == DOC_TEXT ? d->v.text.s : "";
 }
 
-static void metrics_put_certificates(struct buf *b, const struct doc *list)
+static void metrics_put_certificate_times(struct buf *b, const struct doc *list,
+                                          const char *key, const char *name,
+                                          const char *help)
 {
-    static const char name[] = "rqlite_tls_certificate_expiry_timestamp_seconds";
-
-    if (!list) return;
-    prom_family(b, name, PROM_GAUGE,
-                "When a certificate or authority that this node has loaded expires.");
+    prom_family(b, name, PROM_GAUGE, help);
     for (struct doc *d = list->v.kids.first; d; d = d->next) {
-        const struct doc *expires = doc_get(d, "expires_unix");
+        const struct doc *at = doc_get(d, key);
         const struct prom_label labels[] = {
             {"port", metrics_doc_text(d, "port")},
             {"file", metrics_doc_text(d, "file")},
@@ -368,9 +366,19 @@ static void metrics_put_certificates(struct buf *b, const struct doc *list)
             {"fingerprint", metrics_doc_text(d, "fingerprint")},
         };
 
-        if (expires)
-            prom_int(b, name, labels, sizeof labels / sizeof *labels, expires->v.i);
+        if (at) prom_int(b, name, labels, sizeof labels / sizeof *labels, at->v.i);
     }
+}
+
+static void metrics_put_certificates(struct buf *b, const struct doc *list)
+{
+    if (!list) return;
+    metrics_put_certificate_times(
+        b, list, "expires_unix", "rqlite_tls_certificate_expiry_timestamp_seconds",
+        "When a certificate or authority that this node has loaded expires.");
+    metrics_put_certificate_times(
+        b, list, "starts_unix", "rqlite_tls_certificate_start_timestamp_seconds",
+        "When a certificate or authority that this node has loaded becomes valid.");
 }
 
 static void metrics_put_build(struct buf *b, struct doc *root)

@@ -55,6 +55,16 @@ def self_signed(directory, name, cn="localhost", sans="DNS:localhost,IP:127.0.0.
     return pair
 
 
+def bundle(path, *certificates):
+    """Replaces the file with those certificates."""
+    with open(path + ".new", "wb") as out:
+        for each in certificates:
+            with open(each, "rb") as f:
+                out.write(f.read())
+    os.rename(path + ".new", path)
+    return path
+
+
 class Authority:
     def __init__(self, directory, name="ca"):
         self.directory, self.path = directory, os.path.join(directory, name)
@@ -65,17 +75,25 @@ class Authority:
         with open(self.path + ".serial", "w", encoding="ascii") as f:
             f.write("01\n")
 
-    def issue(self, name, cn=None, sans="DNS:localhost,IP:127.0.0.1", expired=False, days=30):
-        """A certificate that is good for servers and clients."""
+    def issue(self, name, cn=None, sans="DNS:localhost,IP:127.0.0.1", expired=False, days=30, start=None):
+        """A certificate that is good for servers and clients. start is in the form 20300101000000Z."""
         pair = Pair(os.path.join(self.directory, name))
         extra = ["-addext", "subjectAltName=" + sans] if sans else []
         openssl("req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", pair.key,
                 "-out", pair.cert + ".csr", "-subj", "/CN=" + (cn or name), *extra)
         dates = (["-startdate", "20200101000000Z", "-enddate", "20200201000000Z"] if expired else
-                 ["-days", str(days)])
+                 ["-days", str(days), *(["-startdate", start] if start else [])])
         openssl("ca", "-batch", "-notext", "-config", self.path + ".cnf", "-in", pair.cert + ".csr", "-out", pair.cert,
                 *dates)
         return pair
+
+    def expired_copy(self):
+        """The path of a certificate with this authority's name and key, which expired in 2020."""
+        path = self.path + "-expired.pem"
+        openssl("req", "-new", "-key", self.path + ".key", "-out", path + ".csr", "-subj", "/CN=" + os.path.basename(self.path))
+        openssl("ca", "-batch", "-notext", "-selfsign", "-config", self.path + ".cnf", "-in", path + ".csr", "-out", path,
+                "-startdate", "20200101000000Z", "-enddate", "20200201000000Z")
+        return path
 
     def context(self, pair=None):
         """For clients that trust us, and show this."""

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/common/cluster_health.h"
 
+#include <pthread.h>
 #include <stdio.h>
 #include <time.h>
 
 #include "clients/run/common/config.h"
 #include "clients/run/common/nodes.h"
+#include "core/base/file_stamp.h"
 #include "core/net/tls/cert_expiry.h"
 
 PRINTF_LIKE(2, 3)
@@ -50,29 +52,37 @@ static void cluster_health_check_space(struct cluster_finding *full,
             finding_add(full, "voter %s is full", in->unavailable[i]->id);
 }
 
-static void cluster_health_note_expiry(struct cluster_health *out, int64_t seconds,
+static void cluster_health_note_expiry(struct cluster_finding *out, int64_t seconds,
                                        const char *kind, const char *name)
 {
-    if (seconds >= out->certificate_seconds) return;
-    out->certificate_seconds = seconds;
-    out->expiring = (struct cluster_finding){.answer = CLUSTER_NO};
     if (seconds < CERT_WARNING_SECONDS)
-        finding_add(&out->expiring, "a certificate %s %s %s", kind, name,
+        finding_add(out, "a certificate %s %s %s", kind, name,
                     seconds > 0 ? "expires soon" : "has expired");
 }
 
-static void cluster_health_check_own_files(struct cluster_health *out, int64_t now_unix)
+/* A bundle of authorities takes about 0.1 s to parse, so that is done only when a file changes. */
+static void cluster_health_check_own_files(struct cluster_finding *out, int64_t now_unix)
 {
-    struct cert_expiries own = {0};
+    static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+    static struct file_stamp parsed_chain, parsed_authorities;
+    static struct cert_expiries own;
+    const char *chain_path = config.text[CONFIG_CLIENT_CERT],
+               *authorities_path = config.text[CONFIG_CA_CERT];
+    const struct file_stamp chain = file_stamp_take(chain_path),
+                            authorities = file_stamp_take(authorities_path);
 
-    cert_expiries_add(&own, config.text[CONFIG_CLIENT_CERT]);
-    cert_expiries_add(&own, config.text[CONFIG_CA_CERT]);
-    const int64_t before = out->certificate_seconds;
-
+    pthread_mutex_lock(&mutex);
+    /* Without a result, the files may have been unreadable. */
+    if (!own.n || !file_stamp_equal(&chain, &parsed_chain) ||
+        !file_stamp_equal(&authorities, &parsed_authorities))
+        cert_expiries_load(&own, chain_path, authorities_path, now_unix);
+    parsed_chain = chain;
+    parsed_authorities = authorities;
+    out->answer = CLUSTER_NO;
     if (own.n)
         cluster_health_note_expiry(out, own.list[0].at_unix - now_unix, "in",
                                    own.list[0].path);
-    out->is_own_certificate = out->certificate_seconds != before;
+    pthread_mutex_unlock(&mutex);
 }
 
 struct cluster_health_call {
@@ -105,10 +115,9 @@ static bool cluster_health_on_response(void *context, const void *message)
     cluster_health_check_space(&out->full, in);
     out->expiring.answer = out->wrong_clock.answer = CLUSTER_NO;
     if (in->certificate_expiry_unix)
-        cluster_health_note_expiry(out,
+        cluster_health_note_expiry(&out->expiring,
                                    in->certificate_expiry_unix - in->time_unix_ms / 1000,
                                    "of node", in->certificate_node);
-    cluster_health_check_own_files(out, in->time_unix_ms / 1000);
     for (size_t i = 0; i < in->n_wrong_clocks; i++)
         finding_add(&out->wrong_clock, "the clock of node %s differs from the others",
                     in->wrong_clocks[i]);
@@ -125,12 +134,10 @@ void cluster_health_read(const struct batch_source *source, struct cluster_healt
                         .is_cancelled = cluster_health_is_cancelled,
                         .on_response = cluster_health_on_response};
 
-    *out = (struct cluster_health){.certificate_seconds = INT64_MAX};
+    *out = (struct cluster_health){0};
     if (nodes_call(&call)) out->refused.answer = CLUSTER_NO;
     if (channel_is_refusal(&call.outcome))
         finding_add(&out->refused, "%s", call.outcome.why.text);
-    if (out->expiring.answer != CLUSTER_UNKNOWN) return;
-    /* The servers' certificates are unknown, so this launcher's own cannot show that all is well. */
-    cluster_health_check_own_files(out, time(NULL));
-    if (out->expiring.answer == CLUSTER_NO) out->expiring.answer = CLUSTER_UNKNOWN;
+    cluster_health_check_own_files(&out->own_expiring,
+                                   out->voters ? out->time_unix_ms / 1000 : time(NULL));
 }

@@ -26,11 +26,9 @@ struct cluster_health {
     int spare_voters; /* by the same rule; valid unless no_spare is unknown */
     unsigned voters;  /* 0 if unknown */
     struct cluster_finding split;
-    /* The first certificate or authority, of a server or of this launcher, expires within
-     * three weeks or has expired. */
-    struct cluster_finding expiring;
-    int64_t certificate_seconds; /* until then; INT64_MAX if none is known */
-    bool is_own_certificate;
+    /* A certificate or authority expires within three weeks or has expired: one of a server, and
+     * one of this launcher. */
+    struct cluster_finding expiring, own_expiring;
     struct cluster_finding wrong_clock;
     struct cluster_finding refused; /* this launcher's credentials */
     int64_t time_unix_ms; /* according to the majority of the voters; 0 if unknown */

@@ -5,25 +5,19 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
+#include <time.h>
 
 #include "core/net/tls/cert_expiry.h"
 #include "core/base/clock.h"
+#include "core/base/file_stamp.h"
 #include "core/base/logger.h"
 #include "core/net/tls/internal.h"
 #include "core/net/tls/trust.h"
 
 enum { LINES_PER_SECOND = 10, FILES = 3, DAY_SECONDS = 24 * 3600 };
 
-struct stamp { /* tells whether a file is another one than it was */
-    dev_t dev;
-    ino_t ino;
-    off_t size;
-    struct timespec changed;
-};
-
 struct stamps {
-    struct stamp of[FILES];
+    struct file_stamp of[FILES];
 };
 
 struct tls {
@@ -73,21 +67,14 @@ static enum err tls_bad_file(struct why *why, const char *what, const char *path
 
 static void tls_take_stamps(const struct tls *t, struct stamps *out)
 {
-    memset(out, 0, sizeof *out); /* they are compared as bytes */
-    for (int i = 0; i < FILES; i++) {
-        struct stat st;
-
-        if (!t->files[i] || stat(t->files[i], &st) != 0) continue;
-        out->of[i].dev = st.st_dev;
-        out->of[i].ino = st.st_ino;
-        out->of[i].size = st.st_size;
-        out->of[i].changed = st.st_mtim;
-    }
+    for (int i = 0; i < FILES; i++) out->of[i] = file_stamp_take(t->files[i]);
 }
 
 static bool tls_same(const struct stamps *a, const struct stamps *b)
 {
-    return memcmp(a, b, sizeof *a) == 0;
+    for (int i = 0; i < FILES; i++)
+        if (!file_stamp_equal(&a->of[i], &b->of[i])) return false;
+    return true;
 }
 
 /* Never ask at the terminal. */
@@ -208,11 +195,11 @@ static enum err tls_load(struct tls *t, struct why *why)
     SSL_CTX_free(t->client);
     t->server = server;
     t->client = client;
-    t->expiries.n = 0;
     t->warned_unix = 0;
-    cert_expiries_add(&t->expiries, t->files[0]);
-    if (t->verify_client || (client && !t->no_verify))
-        cert_expiries_add(&t->expiries, t->files[2]);
+    const bool verifies = t->verify_client || (client && !t->no_verify);
+
+    cert_expiries_load(&t->expiries, t->files[0], verifies ? t->files[2] : NULL,
+                       time(NULL));
     return ERR_OK;
 }
 
@@ -257,8 +244,18 @@ void tls_reload(struct tls *t)
 /* With the lock held. */
 static void tls_warn_of_expiry(struct tls *t, int64_t now_unix)
 {
+    enum { CLOCK_SLACK_SECONDS = 10 };
     const struct cert_expiry *each = t->expiries.list, *end = each + t->expiries.n;
+    const struct cert_expiry *last = &t->expiries.last_to_start;
 
+    if (last->start_unix > now_unix + CLOCK_SLACK_SECONDS) {
+        logger_warn(
+            t->logger, t->component,
+            "certificate %s in %s is not valid before %s; connections that depend "
+            "on it cannot be opened until then; replace it, or check the clock",
+            last->subject, last->path, last->start_date);
+        t->warned_unix = now_unix;
+    }
     for (; each < end && each->at_unix - now_unix < CERT_WARNING_SECONDS; each++) {
         logger_warn(t->logger, t->component,
                     "certificate %s in %s %s at %s; replace it, because connections that "

@@ -4,7 +4,7 @@ import os
 from pathlib import Path
 
 import pytest
-from certificates import Authority
+from certificates import Authority, bundle
 from conftest import wait_until
 from pages_hosts import empty_site, site  # noqa: F401 (fixtures)
 from problem_signals import LEASE, exported, filled, listed, mount_small_disk, start, status, wait_check, wait_end, wait_start
@@ -120,15 +120,18 @@ def test_a_certificate_is_a_warning_in_its_last_weeks(empty_site, node, director
     served, own, later = authority.issue("served", days=5), authority.issue("own", days=10), authority.issue("later")
     node.context = authority.context()
     empty_site.nodes = [node.start("-http-cert", served.cert, "-http-key", served.key)]
-    files = [empty_site.install(path) for path in (authority.cert, own.cert, own.key)]
+    trusted = bundle(f"{directory}/bundle.pem", Authority(directory, "unused").expired_copy(), authority.cert)
+    files = [empty_site.install(path) for path in (trusted, own.cert, own.key)]
     files[2].chmod(0o644)
     empty_site.flags = ["--ca-cert", files[0]]
     owner = start(empty_site.create())
     assert "node 1 expires soon" in wait_start(owner, "certificate_expiring")["detail"]
-    later.install(served)
-    wait_end(owner, "certificate_expiring")
+    assert "launcher_certificate_expiring" not in owner.log()
     standby = start(empty_site.host(), flags=["--client-cert", files[1], "--client-key", files[2]])
     assert wait_start(standby, "launcher_certificate_expiring")["host"].endswith(f"process {standby.process.pid}")
+    wait_start(standby, "certificate_expiring")
+    later.install(served)
+    wait_end(owner, "certificate_expiring")
     files[1].write_text(Path(later.cert).read_text())
     files[2].write_text(Path(later.key).read_text())
     wait_end(standby, "launcher_certificate_expiring")

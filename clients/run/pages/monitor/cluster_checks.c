@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/pages/monitor/cluster_checks.h"
 
+#include <stdatomic.h>
+
 #include "clients/run/common/cluster_health.h"
 #include "clients/run/pages/monitor/problem.h"
 
 enum { FREQUENT_TAKEOVERS = 3, FREQUENT_WITHIN_S = 600 };
+
+static atomic_uint known_voters;
 
 static void cluster_note(enum problem problem, const char *meaning,
                          const struct cluster_finding *finding)
@@ -14,14 +18,9 @@ static void cluster_note(enum problem problem, const char *meaning,
     if (finding->answer == CLUSTER_NO) problem_clear(problem);
 }
 
-/* Only the certificate that expires first is known. */
-static void cluster_note_certificate(const struct cluster_health *health)
+unsigned cluster_known_voters(void)
 {
-    const enum problem of_node = PROBLEM_CERTIFICATE_EXPIRING,
-                       own = PROBLEM_LAUNCHER_CERTIFICATE_EXPIRING;
-
-    cluster_note(health->is_own_certificate ? own : of_node, "", &health->expiring);
-    if (health->voters) problem_clear(health->is_own_certificate ? of_node : own);
+    return atomic_load(&known_voters);
 }
 
 int64_t cluster_check_health(const struct batch_source *source)
@@ -29,13 +28,15 @@ int64_t cluster_check_health(const struct batch_source *source)
     struct cluster_health health;
 
     cluster_health_read(source, &health);
+    if (health.voters) atomic_store(&known_voters, health.voters);
     cluster_note(PROBLEM_CLUSTER_FULL, "the cluster refuses writes: ", &health.full);
     /* A single node is a choice, and each start of a program should not repeat that. */
     problem_mute(PROBLEM_NO_SPARE_VOTER, health.voters == 1);
     cluster_note(PROBLEM_NO_SPARE_VOTER,
                  "the cluster cannot lose a node: ", &health.no_spare);
     cluster_note(PROBLEM_CLUSTER_SPLIT, "the cluster is split: ", &health.split);
-    cluster_note_certificate(&health);
+    cluster_note(PROBLEM_CERTIFICATE_EXPIRING, "", &health.expiring);
+    cluster_note(PROBLEM_LAUNCHER_CERTIFICATE_EXPIRING, "", &health.own_expiring);
     cluster_note(PROBLEM_CLOCK_SKEW, "", &health.wrong_clock);
     cluster_note(PROBLEM_CREDENTIALS_REFUSED,
                  "the cluster refuses this launcher: ", &health.refused);

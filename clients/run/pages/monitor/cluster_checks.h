@@ -13,4 +13,7 @@ int64_t cluster_check_health(const struct batch_source *source);
 /* `now` is that time. */
 void cluster_check_history(const struct succession_history *history, int64_t now);
 
+/* As of the last check that learned it; 0 before that. Any thread. */
+unsigned cluster_known_voters(void);
+
 #endif
