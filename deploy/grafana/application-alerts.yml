@@ -36,7 +36,12 @@ groups:
           description: "rqlite-run --app {{ $labels.application }} --status says since when, and what to do."
       - alert: RqliteRunWarning
         # The range covers launchers that restart, as in a crash loop.
-        expr: max_over_time(rqlite_run_problem{level="warning"}[2m]) == 1
+        # A single voter is a deliberate choice.
+        expr: >-
+          max_over_time(rqlite_run_problem{level="warning"}[2m]) == 1
+          unless (
+            max_over_time(rqlite_run_problem{problem="no_spare_voter"}[2m])
+            and on (namespace, job, application) max_over_time(rqlite_run_cluster_voters[2m]) == 1)
         for: 3m
         labels: {severity: warning}
         annotations:

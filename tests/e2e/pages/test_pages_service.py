@@ -41,7 +41,7 @@ def get(port, path, method="GET"):
 
 
 def metrics(port):
-    lines = [line.split() for line in get(port, "/metrics")[1].splitlines() if not line.startswith(("#", "rqlite_run_problem", "rqlite_run_owner_"))]
+    lines = [line.split() for line in get(port, "/metrics")[1].splitlines() if not line.startswith(("#", "rqlite_run_problem", "rqlite_run_owner_", "rqlite_run_cluster_"))]
     return {name.split("{")[0].removeprefix("rqlite_run_"): float(value) for name, value in lines}
 
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "clients/run/pages/cluster/lease.h"
+#include "clients/run/pages/monitor/cluster_checks.h"
 #include "clients/run/pages/monitor/monitor.h"
 #include "clients/run/pages/monitor/problem.h"
 
@@ -42,6 +43,7 @@ void exposition_write(struct evbuffer *out, uint64_t lease_ms, bool has_director
     const struct monitor_state state = monitor_read();
     const uint64_t lag_ms =
         state.current_at_ms ? lease_now_ms() - state.current_at_ms : 0;
+    const unsigned voters = cluster_known_voters();
     const bool is_owner = monitor_is_owner(&state);
     const struct {
         const char *name, *help;
@@ -72,6 +74,7 @@ void exposition_write(struct evbuffer *out, uint64_t lease_ms, bool has_director
          !state.max_bytes},
         {"rqlite_run_directory_max_bytes", "The limit on that size.",
          (double)state.max_bytes, !state.max_bytes},
+        {"rqlite_run_cluster_voters", "Voters of the cluster.", voters, !voters},
         {"rqlite_run_owner_changes_total",
          "Changes of the application's owner, on all hosts.", (double)state.n_owners - 1,
          !state.n_owners},
