@@ -13,14 +13,14 @@ from machines import hosts  # noqa: F401 (fixture)
 COMPOSE = Path(ROOT, "deploy/compose")
 
 
-def resolve(directory):
+def resolve(directory, **env):
     program = toolbox.conda_program("docker-compose", "docker-compose")
     return subprocess.run([program, "config", "--format", "json"], cwd=directory,
-                          env={"PATH": os.environ["PATH"], "HOME": "/nonexistent"}, capture_output=True, text=True, check=False)
+                          env={"PATH": os.environ["PATH"], "HOME": "/nonexistent", **env}, capture_output=True, text=True, check=False)
 
 
-def project(directory):
-    done = resolve(directory)
+def project(directory, **env):
+    done = resolve(directory, **env)
     assert done.returncode == 0 and not done.stderr, done.stderr
     return json.loads(done.stdout)
 
@@ -69,6 +69,17 @@ def test_the_cluster_forms_and_survives_the_loss_of_a_container(hosts):
     wait_until(lambda: "[[42]]" in client.run("curl -s 'node2:4001/db/query?q=SELECT+*+FROM+t&timeout=2s'"), "the row")
 
 
+def test_a_host_variable_of_the_shell_does_not_rename_the_node(tmp_path):
+    def names(line, **env):
+        (tmp_path / ".env").write_text(line)
+        found = project(tmp_path, **env)["services"]["node"]["environment"]
+        return [found[key] for key in ("NODE_ID", "HTTP_ADV_ADDR", "RAFT_ADV_ADDR")]
+
+    shutil.copy(COMPOSE / "application/compose.yaml", tmp_path)
+    ours, expected = "RQLITE_NODE_NAME=host1", ["host1", "host1:4001", "host1:4002"]
+    assert names(ours) == names(ours, HOST="box7") == names("HOST=host1") == expected
+
+
 def test_the_application_survives_the_loss_of_its_host(hosts):
     client, *servers = hosts
     prepare, copy, chown, up, status = readme_steps()
@@ -82,7 +93,7 @@ def test_the_application_survives_the_loss_of_its_host(hosts):
         host.install_archive()
         host.run(f"cp -R {ROOT}/build/bundle/rqlite-run /opt; mkdir /var/lib/wiki; hostname > /var/lib/wiki/from-the-image")
         shutil.copy(COMPOSE / "application/compose.yaml", host.home)
-        assert "set HOST" in resolve(host.home).stderr
+        assert "set RQLITE_NODE_NAME" in resolve(host.home).stderr
         host.run(write_env.replace("host1", host.name))
         resolved = project(host.home)
         assert resolved["volumes"]["data"]["name"] == "wiki_data"

@@ -1,7 +1,7 @@
 # One of an application's three hosts: a node, and the application's own image under rqlite-run.
 # Replace the names wiki, host1, host2 and host3, and the command. Then start in this order, or another host may import the image's files in place of your data:
 #
-# 1. On each host, with its own name: echo HOST=host1 > .env && docker compose up -d node
+# 1. On each host, with its own name: echo RQLITE_NODE_NAME=host1 > .env && docker compose up -d node
 # 2. On the host with the data, copy it into the volume, as deploy/README.md shows. Then: docker compose up -d
 # 3. Wait until this names that host as the owner: docker compose exec wiki /opt/launcher/bin/rqlite-run --status
 # 4. On the other hosts: docker compose up -d
@@ -18,9 +18,10 @@ services:
     network_mode: host
     command: [-on-disk, -bootstrap-expect, "3", -join, "host1:4002,host2:4002,host3:4002"]
     environment:
-      NODE_ID: ${HOST:?set HOST to the name by which the other hosts reach this one}
-      HTTP_ADV_ADDR: ${HOST}:4001
-      RAFT_ADV_ADDR: ${HOST}:4002
+      # HOST is only a fallback, because some shells export it, and that overrides .env.
+      NODE_ID: ${RQLITE_NODE_NAME:-${HOST:?set RQLITE_NODE_NAME to the name by which the other hosts reach this one}}
+      HTTP_ADV_ADDR: ${RQLITE_NODE_NAME:-${HOST}}:4001
+      RAFT_ADV_ADDR: ${RQLITE_NODE_NAME:-${HOST}}:4002
     volumes: ["node:/rqlite/file"]
 
   # Copies the launcher, which needs no library, to where the application's container finds it.
