@@ -831,10 +831,19 @@ static enum err request_send(struct net_request *r, struct blob *bytes)
     return ERR_OK;
 }
 
+static bool has_moves(const struct sim *w)
+{
+    for (int i = 0; i < HOSTS; i++)
+        if (w->hosts[i].moves > 0) return true;
+    return false;
+}
+
 enum err net_request_send(struct net_request *r, const ProtobufCMessage *message)
 {
-    /* Raft never sees a peer report, and there is no DNS here. It would only shift the scenarios. */
-    if (message->descriptor == &rqlite__raft_message__descriptor) return ERR_OK;
+    /* Without DNS, a peer report matters only after a move. It would shift the other scenarios. */
+    if (message->descriptor == &rqlite__raft_message__descriptor &&
+        !has_moves(host_world()))
+        return ERR_OK;
     return net_request_writable(r) ? request_send(r, pack(message)) : ERR_BUSY;
 }
 

@@ -25,17 +25,19 @@ struct peer {
     struct net_request *stream;  /* the open Raft.Step call; NULL while there is none */
     struct net_channel *express; /* owned; for express messages. May be NULL */
     struct net_request *express_stream;
-    struct evbuffer *out;         /* owned; messages of one turn, packed */
-    char addr[RAFT_ADDR_MAX + 1]; /* in the configuration; "" = no member */
-    struct net_call *from;        /* the stream it opened to us; NULL = none */
-    bool closed;                  /* that stream ended with EOF, and none has followed */
-    uint64_t closed_ns;           /* when it ended */
-    bool up;                      /* the channel's last reported state */
-    bool announced;               /* it has opened a stream since that report */
-    bool seen;                    /* still a member (peers_set) */
-    bool stranger;                /* whoever is there now is not the member */
-    bool reads_only;              /* it last spoke to us by a reader's key */
-    bool other_sqlite;            /* it has another version, which was logged */
+    struct evbuffer *out;             /* owned; messages of one turn, packed */
+    char addr[RAFT_ADDR_MAX + 1];     /* in the configuration; "" = no member */
+    char reported[RAFT_ADDR_MAX + 1]; /* where another voter last reached it; "" = none */
+    bool dial_failed;                 /* at the address that the channel has now */
+    struct net_call *from;            /* the stream it opened to us; NULL = none */
+    bool closed;        /* that stream ended with EOF, and none has followed */
+    uint64_t closed_ns; /* when it ended */
+    bool up;            /* the channel's last reported state */
+    bool announced;     /* it has opened a stream since that report */
+    bool seen;          /* still a member (peers_set) */
+    bool stranger;      /* whoever is there now is not the member */
+    bool reads_only;    /* it last spoke to us by a reader's key */
+    bool other_sqlite;  /* it has another version, which was logged */
     char sqlite[FRAME_SOFTWARE_MAX + 1]; /* its version, when it last spoke to us */
     struct net_call *reporter;    /* the open stream of its last report; NULL = none */
     char leader[RAFT_ID_MAX + 1]; /* in that report */
@@ -195,6 +197,7 @@ static void peers_channel_state(void *arg, bool up, const struct why *why)
     const struct peers_options *o = &p->peers->o;
     bool dial_failed = !up && !p->up && why && why->code == ERR_UNREACHABLE;
 
+    p->dial_failed = !up && !p->up;
     p->up = up;
     p->announced = false;
     if (up) {
@@ -329,12 +332,28 @@ enum err peers_set(struct peers *ps, const struct raft_config *c, bool leads)
     return result;
 }
 
+/* A voter that has moved contacts only the voters in its own configuration, which may be outdated.
+ * So a candidate also tries the address at which another voter has reached it. */
+static void peers_try_other_address(struct peer *p, const struct raft_message *m)
+{
+    const char *dialled = net_channel_address(p->channel);
+
+    if (!p->dial_failed || p->from || !p->addr[0] || !p->reported[0]) return;
+    const bool elsewhere = m->type == RAFT_MSG_PRE_VOTE && strcmp(dialled, p->addr) == 0;
+    const char *next = elsewhere ? p->reported : p->addr;
+
+    if (strcmp(dialled, next) == 0) return;
+    p->dial_failed = false;
+    (void)!net_channel_set_address(p->channel, next, NULL);
+}
+
 void peers_send(struct peers *ps, const struct raft_message *messages, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         struct peer *p = peers_find(ps, messages[i].to);
 
         if (p == NULL) continue;
+        peers_try_other_address(p, &messages[i]);
         if (!peers_open_stream(p, p->channel, &p->stream)) continue;
         const bool express =
             messages[i].express && peers_open_stream(p, p->express, &p->express_stream);
@@ -554,7 +573,10 @@ static void peers_take_report(struct peers *ps, struct net_call *c,
         const Rqlite__PeerReport__Route *route = report->routes[i];
         struct peer *p = peers_find(ps, route->id);
 
-        if (p && strcmp(net_channel_address(p->channel), route->address) == 0)
+        if (p == NULL) continue;
+        if (strcmp(p->addr, route->address) != 0)
+            snprintf(p->reported, sizeof p->reported, "%s", route->address);
+        if (strcmp(net_channel_address(p->channel), route->address) == 0)
             net_channel_suggest(p->channel, route->remote);
     }
 }
