@@ -34,7 +34,8 @@ static void claimed(struct claim *c, const Rqlite__NodeInfo *by)
         "was started without data and without -join, and has founded a cluster of "
         "its own, but it is a member of the one that node %.60s at %.100s leads. What "
         "was written here, %" PRIu64 " entries, is in /db/backup. To take it back there, "
-        "stop it, empty its data directory, and start it with -join %.100s. To have it "
+        "save that backup, stop it, move its data directory aside, and start it with "
+        "-join %.100s. To have it "
         "go on alone, remove it there, and then the file " DISOWNED " here",
         by->leader_id, by->leader_addr, mine.last_index, by->leader_addr);
     standing_disown(node_standing(c->o.node), why);
@@ -65,8 +66,8 @@ static void claim_warn_used(struct claim *c, const Rqlite__NodeInfo *by)
         c->o.logger, "cluster",
         "this node has founded a cluster of its own, where it goes on, but the one that "
         "node %.60s at %.100s leads has it for a member: remove it there. If it belongs "
-        "there and has lost its data, stop it, empty its data directory, and start it "
-        "with -join %.100s; what was written here is in /db/backup",
+        "there and has lost its data, first save what was written here from /db/backup. "
+        "Then stop it, move its data directory aside, and start it with -join %.100s",
         by->leader_id, by->leader_addr, by->leader_addr);
     c->told = true;
 }

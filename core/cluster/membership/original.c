@@ -75,7 +75,8 @@ enum err original_look(struct node *n, const char *id, const char *raft_addr,
     return why_set(
         why, ERR_CONFLICT,
         "this data directory is a copy of the one that node %.60s uses at %.100s. "
-        "To move that node here, stop it, and copy its directory anew. To add a "
+        "To move that node here, stop it, and copy its directory anew. Otherwise move "
+        "this one aside. To add a "
         "member to its cluster, start with an empty directory and -join %.100s. "
         "To have a cluster of its own, start with an empty directory and load a "
         "backup",

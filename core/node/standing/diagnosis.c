@@ -326,13 +326,14 @@ void standing_diagnose(struct standing *s)
                  "does not talk to this one. Start it with -join, and it is let in again",
                  s->o.node->id, s->o.node->data_dir);
     else if (s->diagnosis.other_addr[0])
-        snprintf(why, sizeof why,
-                 "node %s is listed at %s with another data directory, perhaps a copy of "
-                 "this one, which has no vote. To add a member here, stop this "
-                 "node, and start it with an empty directory, -join and another "
-                 "-node-id. To have node %s here again, stop the other one, and start "
-                 "this one with -join",
-                 s->o.node->id, s->diagnosis.other_addr, s->o.node->id);
+        snprintf(
+            why, sizeof why,
+            "node %s is listed at %s with another data directory, perhaps a copy of "
+            "this one, which has no vote. To add a member here, stop this "
+            "node, move its data directory aside, and start it with -join and another "
+            "-node-id. To have node %s here again, stop the other one, and start "
+            "this one with -join",
+            s->o.node->id, s->diagnosis.other_addr, s->o.node->id);
     else if (missing)
         snprintf(why, sizeof why,
                  "%zu of %zu voters are back without their data (%s), and the rest is no "

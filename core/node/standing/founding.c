@@ -55,12 +55,13 @@ enum err standing_bootstrap_as(struct standing *s, const struct raft_config *c,
 
     blame_last(s->parts.blame, &applied, &term);
     if (applied > 0)
-        return why_set(why, ERR_CORRUPT,
-                       "entries up to %" PRIu64
-                       " were applied in %s, but its log and its "
-                       "snapshots are gone: put them back, or let it join if other "
-                       "nodes have the data. A new cluster needs an empty directory",
-                       applied, s->o.node->data_dir);
+        return why_set(
+            why, ERR_CORRUPT,
+            "entries up to %" PRIu64 " were applied in %s, but its log and its "
+            "snapshots are gone: put them back, or let it join if other "
+            "nodes have the data. A new cluster needs an empty directory: keep "
+            "this one, and choose another",
+            applied, s->o.node->data_dir);
     e = loop_call(s->parts.loop, &b.mail) ? b.result : ERR_CLOSED;
     if (e) return why_set(why, e, "bootstrap: %s", err_name(e));
     return ERR_OK;
