@@ -51,6 +51,8 @@ enum node_mutations {
     NODE_MUT_PRIORITY_IGNORED,       /* a preferred voter never takes over */
     NODE_MUT_SLOW_DISK_PREFERRED,    /* it takes over although its disk is slow */
     NODE_MUT_NO_HOLD_DOWN,           /* it takes over again right after a loss */
+    NODE_MUT_REMOVALS_NOT_STORED,    /* a restart forgets the operator's removals */
+    NODE_MUT_REMOVALS_NOT_SENT,      /* only the leader knows of them */
     NODE_MUT_LOAD_FILLS_LOG,         /* other writes wait behind megabytes of a load */
     NODE_MUT_ONE_CALL_CONNECTION,    /* reads wait behind a large forwarded write */
     NODE_MUT_NO_REDIAL,              /* a stalled connection or dial is not replaced */

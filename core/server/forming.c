@@ -17,6 +17,7 @@
 #include "core/base/smallfile.h"
 #include "core/cluster/membership/bootstrap.h"
 #include "core/cluster/membership/enroll.h"
+#include "core/cluster/membership/foreign.h"
 #include "core/cluster/router/router.h"
 #include "core/cluster/membership/join.h"
 #include "core/cluster/membership/membership.h"
@@ -303,6 +304,12 @@ static enum err forming_enroll(struct server *s, struct joiner *j, bool member,
 
 /* --- the start -------------------------------------------------------------------- */
 
+/* An operator's removal counts only if it followed the start. After a join, every one has. */
+static uint64_t forming_told_ms(const struct server *s)
+{
+    return s->comeback.joined ? UINT64_MAX : clock_real_ms() - s->comeback.told_ms + 1;
+}
+
 /* One round.  With discovery the targets of o are none, or of the past. */
 static enum err forming_ask_again(struct server *s, const struct join_options *o,
                                   char via[ADDRESS_URL_MAX], struct why *why)
@@ -313,7 +320,7 @@ static enum err forming_ask_again(struct server *s, const struct join_options *o
 
     if (!e) e = forming_add_discovered(s, &j, why);
     now = join_in_round(&j.o, 0);
-    now.told_ms = clock_real_ms() - s->comeback.told_ms + 1;
+    now.told_ms = forming_told_ms(s);
     if (!e) e = join_round(&now, via, why);
     forming_joiner_fini(&j);
     return e;
@@ -377,7 +384,8 @@ static enum err forming_form(struct server *s, bool member, struct why *why)
         e = forming_join(s, &j.o, member, why);
     }
     if (!e) signals_set_failure(s->signals, NULL);
-    if (!e && !member) forming_catch_up(s, &j.o);
+    s->comeback.joined = !e && !member;
+    if (s->comeback.joined) forming_catch_up(s, &j.o);
     forming_joiner_fini(&j);
     return e;
 }
@@ -389,9 +397,40 @@ static enum err forming_refuse_to_join(const struct server *s, struct why *why)
         why, ERR_INVALID,
         "clustering failure: node is the only node in a single-node cluster, "
         "joining other clusters not supported: it has founded its own when it "
-        "was started without -join.  Back up what it holds, empty %s and start "
-        "again; or start it without -join, and let the others join it",
+        "was started without -join. Its data is unchanged. Start it as before, and let "
+        "the others join it. To join their cluster instead, first start it as before and "
+        "take a backup, then move %s aside",
         s->opt->data_dir);
+}
+
+/* A sole voter may restart with a higher -bootstrap-expect before the new nodes have joined it.
+ * It looks only once it listens, so that of two such nodes at least one sees the other. Like
+ * every member, it starts while discovery is down. */
+static enum err forming_check_growth(struct server *s, struct why *why)
+{
+    const struct discover_wait w = {.cancel_fd = signals_fd(s->signals)};
+    const struct discover_found *found;
+    struct node_progress mine;
+    struct why failure;
+    const char *addr = NULL;
+
+    node_progress(s->node, &mine);
+    if (discover_find(s->discover, &w, &found, &failure) == ERR_OK &&
+        foreign_find(&addr, found, mine.cluster_id, s->node_tls))
+        return why_set(why, ERR_NOMEM, "out of memory");
+    if (addr)
+        return why_set(
+            why, ERR_INVALID,
+            "clustering failure: node is the only node in a single-node cluster, "
+            "joining other clusters not supported: discovery found another cluster at "
+            "%.100s. This node's data is unchanged, and -bootstrap-expect=1 serves it. "
+            "To join that cluster, first start it that way and take a backup, then move "
+            "%s aside",
+            addr, s->opt->data_dir);
+    logger_info(s->logger, "rqlited",
+                "this node is the only member of its cluster, and discovery found no "
+                "other cluster: it serves its data, and new nodes can join it");
+    return ERR_OK;
 }
 
 /* Who leaves his cluster when he ends wants to be in it when he starts, with -join or
@@ -427,19 +466,22 @@ enum err server_form_cluster(struct server *s, struct why *why)
     bool member = node_has_peers(s->node);
     bool left = member && forming_has_left(s) && !forming_alone_in_cluster(s, NULL);
     bool joins = *s->opt->join != '\0' || s->discover || left, founded;
-    bool store = discover_is_store(s->opt->disco_mode);
+    bool store = discover_is_store(s->opt->disco_mode), grows = false;
     enum err e;
 
     /* Others find it under the key: that is how such a cluster begins. */
     if (store && forming_alone_in_cluster(s, NULL)) joins = false;
     /* A group of one is alone because it was to be. */
     if (joins && s->opt->bootstrap_expect != 1 && forming_alone_in_cluster(s, &founded)) {
-        if (founded) return forming_refuse_to_join(s, why);
+        grows = founded && s->discover && s->opt->bootstrap_expect > 1;
+        if (founded && !grows) return forming_refuse_to_join(s, why);
         /* It is what is left of a cluster, and whoever starts it need not know. */
-        logger_warn(s->logger, "rqlited",
-                    "this node is all that its cluster has left, after a recovery or "
-                    "because the others were removed: it goes on alone, %s is ignored",
-                    s->discover ? "-disco-mode" : "-join");
+        if (!founded)
+            logger_warn(
+                s->logger, "rqlited",
+                "this node is all that its cluster has left, after a recovery or "
+                "because the others were removed: it goes on alone, %s is ignored",
+                s->discover ? "-disco-mode" : "-join");
         joins = false;
     }
     if (joins) signals_set_failure(s->signals, forming_canceled(s, member));
@@ -452,6 +494,7 @@ enum err server_form_cluster(struct server *s, struct why *why)
     if (joins && !member) state_set(node_state(s->node), NODE_JOINING, NULL);
     e = node_start(s->node, why);
     if (e) return err_wrap(why, e, "failed to open store");
+    if (grows && forming_check_growth(s, why)) return why->code;
     router_start(s->router);
     atomic_store(&s->status.open, true);
     /* A member may come to lead while it still asks those of -join. */
@@ -487,7 +530,7 @@ static enum err forming_ask_back(struct server *s, struct why *why)
     enum err e = forming_joiner_init(&j, s, why);
 
     if (!e) e = forming_add_discovered(s, &j, why);
-    j.o.told_ms = clock_real_ms() - b->told_ms + 1;
+    j.o.told_ms = forming_told_ms(s);
     j.o.served = b->served;
     if (j.o.asker.connect_ms == 0 || j.o.asker.connect_ms > COMEBACK_CONNECT_MS)
         j.o.asker.connect_ms = COMEBACK_CONNECT_MS;

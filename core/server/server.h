@@ -37,6 +37,7 @@ struct comeback { /* of a node that was told to join (server_come_back()) */
     bool wanted;
     bool left;    /* the cluster, when it last ended: it says so until it is back */
     bool served;  /* it has been a member since told_ms */
+    bool joined;  /* a leader has admitted it since then */
     bool refused; /* somebody has removed it for good */
     uint64_t told_ms, next_ms, pause_ms;
     struct repeats said;

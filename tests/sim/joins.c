@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "core/net/rpc/client.h"
+#include "core/cluster/membership/admission.h"
 #include "core/cluster/router/router.h"
 #include "proto/cluster.pb-c.h"
 #include "tests/sim/sim.h"
@@ -40,6 +41,33 @@ enum err joins_open(struct host *h, struct why *why)
 
     CHECK(router_new(&h->router) == ERR_OK);
     return router_open(h->router, &o, why);
+}
+
+struct admission_step __real_admission_next(const struct raft_config *c,
+                                            const char *leader,
+                                            const struct admission_request *q);
+struct admission_step __wrap_admission_next(const struct raft_config *c,
+                                            const char *leader,
+                                            const struct admission_request *q);
+
+/* A node that an operator has removed stays out until it is restarted. A leader whose
+ * configuration is older than the removal can commit nothing. */
+struct admission_step __wrap_admission_next(const struct raft_config *c,
+                                            const char *leader,
+                                            const struct admission_request *q)
+{
+    const struct admission_step step = __real_admission_next(c, leader, q);
+    struct sim *w = host_world();
+    struct host *h = host_find(w, q->id);
+
+    if (!q->again) {
+        h->first_joins++;
+        h->dismissed_at = 0;
+    } else if (step.what == ADMISSION_ADD && h->dismissed_at &&
+               c->index >= h->dismissed_at && !w->forked) {
+        sim_violated(w, "%s admits %s, which an operator has removed", leader, h->id);
+    }
+    return step;
 }
 
 /* --- who asks ------------------------------------------------------------------ */
@@ -134,7 +162,7 @@ static void ask(struct host *h, const struct host *whom)
     q.cluster_id = state_identity(h->node->state)->cluster_id;
     q.directory = state_identity(h->node->state)->directory;
     q.again = h->again;
-    q.told_ms = h->again ? (h->w->now - h->started_at) / MS + 1 : 0;
+    q.told_ms = h->again ? UINT64_MAX : 0;
     q.key.data = (uint8_t *)standing_public_key(node_standing(h->node));
     q.key.len = NODE_KEY_BYTES;
     ro.message = &q.base;

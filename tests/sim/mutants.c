@@ -74,6 +74,9 @@ static const struct mutant mutants[] = {
     {"priority-ignored", RAFT_MUT_NONE, NODE_MUT_PRIORITY_IGNORED},
     {"slow-disk-preferred", RAFT_MUT_NONE, NODE_MUT_SLOW_DISK_PREFERRED},
     {"no-hold-down", RAFT_MUT_NONE, NODE_MUT_NO_HOLD_DOWN},
+    {"removals-not-stored", RAFT_MUT_NONE, NODE_MUT_REMOVALS_NOT_STORED},
+    {"removals-not-sent", RAFT_MUT_NONE, NODE_MUT_REMOVALS_NOT_SENT},
+    {"transfer-never-expires", RAFT_MUT_TRANSFER_NEVER_EXPIRES, NODE_MUT_NONE},
     {"one-call-connection", RAFT_MUT_NONE, NODE_MUT_ONE_CALL_CONNECTION},
 };
 

@@ -16,7 +16,9 @@ struct errand {
     struct host *h;
     const char *what;
     struct arena arena;
-    bool answered, removes;
+    bool answered;
+    struct host *removes; /* may be NULL */
+    uint64_t first_joins; /* of that host, at the beginning */
     union {
         struct request base; /* each begins with it */
         struct request_ready ready;
@@ -34,6 +36,8 @@ static void settled(struct request *c)
     struct errand *e = LIST_ITEM(c, struct errand, u.base);
 
     if (e->removes) e->h->w->removals--;
+    if (e->removes && !c->why.code && e->removes->first_joins == e->first_joins)
+        e->removes->dismissed_at = e->u.remove.change.index;
     if (e->answered) sim_violated(e->h->w, "%s answers \"%s\" twice", e->h->id, e->what);
     e->answered = true;
     e->h->errands--;
@@ -128,7 +132,8 @@ void requests_remove(struct host *h, const struct host *member)
     struct errand *e = begin(h, "remove a member");
 
     h->w->removals++;
-    e->removes = true;
+    e->removes = &h->w->hosts[member->number - 1];
+    e->first_joins = member->first_joins;
     e->u.remove.id = member->id;
     serve_remove(node_serve(h->node), &e->u.base);
 }

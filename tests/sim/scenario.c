@@ -48,6 +48,7 @@
  *     stumble N COUNT     N starts COUNT times, each with an I/O error one operation later
  *     snapshot N [T]      take one, keep T entries before it
  *     join N              N asks to be let in, as if started with -join, until it is
+ *     rejoin N            N asks again by itself, as after it has lost its leader
  *     add N, remove N, transfer N    somebody asks the leader, and N is not told
  *     invite N            the same by POST /join: N is to vote once it can
  *     dismiss N           DELETE /remove, which waits for a change that is under way
@@ -485,6 +486,18 @@ static void verb_join(struct story *s)
     pass(s, 30);
 }
 
+static void verb_rejoin(struct story *s)
+{
+    struct host *h = host_up(s, word(s, 1));
+
+    if (h == NULL) return;
+    h->again = true;
+    joins_ask(h, 1);
+    for (int i = 0; i < STEP_MS && h->up && !h->joined; i++) pass(s, 1);
+    sim_say(s->w, 0, h, h->joined ? "has rejoined" : "stays out");
+    pass(s, 30);
+}
+
 static void verb_snapshot(struct story *s)
 {
     struct host *h = host_up(s, word(s, 1));
@@ -545,25 +558,15 @@ static void verb_invite(struct story *s)
     pass(s, 3);
 }
 
-static void dismissed(struct request *q)
-{
-    free(LIST_ITEM(q, struct request_remove, base));
-}
-
 static void verb_dismiss(struct story *s)
 {
     struct host *leader = sim_leader(s->w), *h = host_named(s, word(s, 1));
-    struct request_remove *q;
 
     if (leader == NULL || h == NULL) {
         complain(s, "nobody leads");
         return;
     }
-    q = calloc(1, sizeof *q);
-    CHECK(q != NULL);
-    q->id = h->id;
-    q->base.settled = dismissed;
-    serve_remove(node_serve(leader->node), &q->base);
+    requests_remove(leader, h);
     pass(s, 3);
 }
 
@@ -684,6 +687,7 @@ static const struct {
     {"show", verb_show},
     {"agree", verb_agree},
     {"join", verb_join},
+    {"rejoin", verb_rejoin},
     {"move", verb_move},
     {"recover", verb_recover},
     {"small", verb_small},

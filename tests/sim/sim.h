@@ -151,11 +151,14 @@ struct host {
     struct net_channel *to_ask;
     struct net_request *asking; /* to be let in; NULL: it is not */
     bool joined, again;         /* it was, since it began to ask; before that */
-    bool disk_held;             /* by a story: what the wal lane is given stays there */
-    bool readers_held;          /* likewise, what the readers are given */
-    bool is_leader;             /* as other threads see it */
-    size_t errands;             /* that it has not answered yet: requests.c */
-    struct {                    /* on its way to the log: transactions.c */
+    uint64_t first_joins;       /* requests from a start that any leader has considered */
+    uint64_t
+        dismissed_at;  /* the index of an operator's removal, since the last; 0 = none */
+    bool disk_held;    /* by a story: what the wal lane is given stays there */
+    bool readers_held; /* likewise, what the readers are given */
+    bool is_leader;    /* as other threads see it */
+    size_t errands;    /* that it has not answered yet: requests.c */
+    struct {           /* on its way to the log: transactions.c */
         struct request_execute *commit; /* NULL: none is */
         uint64_t term, until;
     } held;

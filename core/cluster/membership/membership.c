@@ -22,6 +22,7 @@
 #include "core/cluster/membership/promote.h"
 #include "core/cluster/membership/keep.h"
 #include "core/cluster/membership/reap.h"
+#include "core/db/sql/rules.h"
 #include "core/net/rpc/resolve.h"
 #include "core/node/runtime/node.h"
 #include "core/raft/consensus/raft.h"
@@ -126,6 +127,7 @@ struct joining { /* one request to join, while it is being met */
     bool changing;              /* the change is under way: this is not to be freed */
     bool changed, removed;      /* something; somebody */
     bool added;                 /* nobody had this ID */
+    uint64_t removed_within_ms; /* an operator's removal since then keeps it out */
     uint8_t key[32];            /* for which the cluster's secret is sealed */
     size_t key_len;             /* 0: it is not wanted */
     uint64_t deadline_ms;
@@ -425,6 +427,8 @@ static void membership_joining_step(struct joining *j)
         return;
     }
     j->q.proved = membership_has_proved(j, &c);
+    j->q.dismissed |=
+        standing_has_dismissed(node_standing(j->m->o.node), j->id, j->removed_within_ms);
     j->q.heard = false;
     standing_each_peer(node_standing(j->m->o.node), membership_look_if_up, j);
     j->step = admission_next(&c, j->m->o.id, &j->q);
@@ -455,7 +459,7 @@ static void membership_joining_step(struct joining *j)
     case ADMISSION_REFUSE_TAKEN:
         snprintf(text, sizeof text,
                  "node %s is up at %s: choose another -node-id, with an empty data "
-                 "directory, or stop that one first",
+                 "directory (move the present one aside), or stop that one first",
                  j->id, raft_config_find(&c, j->id)->addr);
         membership_joining_end(j, ERR_EXISTS, text);
         break;
@@ -549,7 +553,8 @@ static enum err membership_check_names(const struct membership *m, const char *i
 /* Takes over the answer to call or http; one of them is NULL. */
 static void membership_begin_joining(struct membership *m, struct net_call *call,
                                      struct request_join *http,
-                                     const struct admission_request *q, const void *key,
+                                     const struct admission_request *q,
+                                     uint64_t removed_within_ms, const void *key,
                                      size_t key_len)
 {
     struct joining *j = calloc(1, sizeof *j);
@@ -574,6 +579,7 @@ static void membership_begin_joining(struct membership *m, struct net_call *call
     j->http = http;
     j->deadline_ms = node_now_ms(m->o.node) + JOIN_MS;
     j->q = *q;
+    j->removed_within_ms = removed_within_ms;
     list_push_back(&m->joinings, &j->link);
     e = membership_check_names(m, q->id, q->addr, &why);
     if (!e && key_len > sizeof j->key)
@@ -595,16 +601,19 @@ static void membership_begin_joining(struct membership *m, struct net_call *call
     if (e) membership_joining_end(j, e, why.text);
 }
 
-/* Who was started with -join is to be a member.  The reaper takes him out for his silence,
- * or he has left when he ended; but if that was decided by somebody, it stays.  A node
- * that was restarted since may not know: where nobody is reaped, it was no reaper. */
+/* Whether the node may not rejoin by itself, even without a record of an operator's removal.
+ * Older releases lose such records, so among them only a reaper of its role explains its absence. */
 static bool membership_is_dismissed(const struct membership *m, struct net_call *call,
                                     const Rqlite__JoinRequest *q)
 {
+    const bool recorded = versions_current(node_versions(m->o.node)) >= DB_RULES_REMOVALS;
+    const bool reaps = recorded
+                           ? m->reaper != NULL
+                           : (q->voter ? m->o.reap_voter_ms : m->o.reap_replica_ms) > 0;
+
     /* A member's key lets in a member; who is none needs a user, as at his start. */
     if (q->told_ms == 0 || net_call_meta(call)->node_authority) return true;
-    return standing_has_dismissed(node_standing(m->o.node), q->id, q->told_ms) ||
-           (q->served && m->reaper == NULL);
+    return q->served && !reaps;
 }
 
 void membership_on_join(struct membership *m, struct net_call *call,
@@ -623,7 +632,10 @@ void membership_on_join(struct membership *m, struct net_call *call,
                                   .dismissed = membership_is_dismissed(m, call, request),
                                   .may_remove = may_remove};
 
-    membership_begin_joining(m, call, NULL, &q, request->key.data, request->key.len);
+    /* If it has been a member since its start, any record is newer, whatever the clocks say. */
+    membership_begin_joining(m, call, NULL, &q,
+                             request->served ? UINT64_MAX : request->told_ms,
+                             request->key.data, request->key.len);
 }
 
 /* --- gathering -------------------------------------------------------------------- */
@@ -864,7 +876,7 @@ static void membership_deliver_http(struct mail *mail, void *node)
     if (c->notify)
         membership_begin_notify(m, NULL, c, c->id, c->addr, c->directory, 0);
     else
-        membership_begin_joining(m, NULL, c, &q, key, keyed ? sizeof key : 0);
+        membership_begin_joining(m, NULL, c, &q, 0, key, keyed ? sizeof key : 0);
 }
 
 void membership_join(struct membership *m, struct request_join *c)

@@ -311,6 +311,8 @@ struct request_change { /* of membership, on the leader */
     /* The index of the configuration that it was decided on; 0 = any.  If the members have
      * changed when its turn comes, it ends with ERR_STALE. */
     uint64_t decided_on;
+    bool by_operator;     /* remove: the node may not rejoin by itself */
+    bool was_member;      /* callee's, of a removal */
     uint64_t index, term; /* callee's: of its entry */
 };
 

@@ -35,19 +35,33 @@ static void members_refuse_change(struct serve *s, struct request_change *x, enu
     request_fail(&x->base, e, why.text);
 }
 
+/* An operator may remove a node that was reaped already. The record of that needs an entry too,
+ * unless no other voter could lead next. */
+static void members_prepare_removal(struct serve *s, struct request_change *x,
+                                    struct raft_change *change)
+{
+    const struct raft_config *c = raft_config(s->o.raft);
+
+    if (raft_role(s->o.raft) != RAFT_LEADER) return;
+    standing_record_removal(s->o.standing, x->id, x->by_operator);
+    x->was_member = raft_config_find(c, x->id) != NULL;
+    if (x->by_operator && !x->was_member && raft_config_voters(c) > 1)
+        change->op = RAFT_CHANGE_NOTHING;
+}
+
 /* False: it has to wait for another change, for an entry of the leader's own term, for a
  * transfer to end, or until a new leader knows who answers. */
 static bool members_begin_change(struct serve *s, struct request *c)
 {
     struct request_change *x = LIST_ITEM(c, struct request_change, base);
-    const struct raft_change change = {.op = x->sets_read_lease ? RAFT_CHANGE_READ_LEASE
-                                             : x->put           ? RAFT_CHANGE_PUT
-                                                                : RAFT_CHANGE_REMOVE,
-                                       .id = x->id,
-                                       .addr = x->addr,
-                                       .voter = x->voter,
-                                       .directory = x->directory,
-                                       .read_lease_ms = x->read_lease_ms};
+    struct raft_change change = {.op = x->sets_read_lease ? RAFT_CHANGE_READ_LEASE
+                                       : x->put           ? RAFT_CHANGE_PUT
+                                                          : RAFT_CHANGE_REMOVE,
+                                 .id = x->id,
+                                 .addr = x->addr,
+                                 .voter = x->voter,
+                                 .directory = x->directory,
+                                 .read_lease_ms = x->read_lease_ms};
     uint64_t index = 0;
     enum err e;
 
@@ -63,6 +77,7 @@ static bool members_begin_change(struct serve *s, struct request *c)
                      "a member runs a release without read leases; upgrade it");
         return true;
     }
+    if (change.op == RAFT_CHANGE_REMOVE) members_prepare_removal(s, x, &change);
     e = member_change_config(s->o.member, &change, &index, serve_now_ms(s));
     if (e == ERR_BUSY || e == ERR_NOT_READY || e == ERR_TRANSFER) return false;
     if (e == ERR_NOT_LEADER) {
@@ -145,9 +160,10 @@ static void members_remove_done(struct request *x)
 
     if (x->why.code == ERR_NOT_FOUND)
         x->why.code = ERR_OK; /* as asked: it is no member */
-    else if (x->why.code == ERR_OK)
+    else if (x->why.code == ERR_OK && c->change.was_member)
         logger_info(s->o.node->logger, "store", "node %s removed successfully", c->id);
-    if (x->why.code == ERR_OK && !c->leaves) standing_dismiss(s->o.standing, c->id);
+    if (x->why.code == ERR_OK && !c->leaves && strcmp(c->id, s->o.node->id) == 0)
+        standing_dismiss_self(s->o.standing);
     c->base.why = x->why;
     c->base.settled(&c->base);
 }
@@ -158,6 +174,7 @@ void serve_remove(struct serve *s, struct request *q)
     serve_begin(s, &c->base);
     logger_info(s->o.node->logger, "store", "received request to remove node %s", c->id);
     c->change.id = c->id;
+    c->change.by_operator = !c->leaves;
     c->change.base.settled = members_remove_done;
     c->change.base.why = (struct why){0};
     c->change.base.owner = s;

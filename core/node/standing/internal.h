@@ -10,11 +10,19 @@
 #include "core/node/startup/options.h"
 #include "core/node/state/state.h"
 
-enum { DISMISSED_MAX = 32 };
+struct removal_list { /* oldest first */
+    size_t n;
+    uint64_t ids[RAFT_REMOVALS_MAX]; /* FNV-1a of each node's ID */
+    uint64_t unix_ms[RAFT_REMOVALS_MAX];
+};
 
-struct dismissal {
-    uint64_t id; /* FNV-1a of the member's ID; 0 = unused */
-    uint64_t ms;
+struct removals {
+    struct removal_list list;
+    uint64_t changes;    /* of the list, in this run */
+    uint64_t next_index; /* of the first entry after the last change */
+    uint64_t retry_ms;   /* of a save that failed; 0 = the file is current */
+    uint64_t heard_term, heard_serial;     /* of the newest list from a leader */
+    uint64_t refresh_ms[RAFT_MEMBERS_MAX]; /* by position in the configuration */
 };
 
 struct recovery {
@@ -49,8 +57,7 @@ struct standing {
     void (*foreign_observer)(void *arg, const struct net_hello *from);
     void *foreign_arg;
 
-    struct dismissal gone[DISMISSED_MAX]; /* a ring */
-    size_t n_gone;
+    struct removals removals;
     atomic_bool dismissed, leader_restores;
 
     struct recovery recovered;
@@ -80,7 +87,12 @@ void recovered_meet(struct standing *s, const struct net_hello *peer);
 /* m is from a leader. False if its data must not replace this node's. */
 bool recovered_may_take_over(struct standing *s, const struct raft_message *m);
 
-/* gossip.c */
-void gossip_forget_members(struct standing *s);
+/* removals.c */
+void removals_load(struct standing *s);
+/* After a change of the configuration: drop the records of nodes that have rejoined. */
+void removals_forget_members(struct standing *s);
+void removals_seal(struct standing *s, struct raft_message *messages, size_t count);
+/* Before Raft sees the message. */
+void removals_receive(struct standing *s, const struct raft_message *m);
 
 #endif

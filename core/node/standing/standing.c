@@ -37,6 +37,7 @@ enum err standing_open(struct standing **out, const struct standing_options *o,
     s->identity->directory = found->directory;
     s->identity->cluster_id = found->fresh ? 0 : cluster_id;
     recovered_load(s);
+    if (!found->fresh) removals_load(s);
     enum err e = standing_settle_cluster_id(s, found, why);
     return e ? e : directory_load(s, found->fresh, why);
 }
@@ -81,7 +82,7 @@ void standing_on_raft_change(struct standing *s, const struct raft_effects *fx)
                     (unsigned long long)fx->truncate_from);
     s->succeeds |= fx->proven;
     if (raft_leader(s->o.raft)[0]) directory_take_place(s);
-    if (fx->config_changed) gossip_forget_members(s);
+    if (fx->config_changed) removals_forget_members(s);
     standing_publish(s);
     if (fx->leader_changed || fx->config_changed) {
         publish_members(s);

@@ -152,11 +152,14 @@ void standing_was_replaced(struct standing *s, const char *addr);
 void standing_has_left(struct standing *s);
 /* Any thread: the node is rejoining by itself, so the diagnosis must not ask for a restart. */
 void standing_set_returning(struct standing *s, bool returning);
-/* An operator has removed that member. Forgotten when it rejoins, and at a restart. */
-void standing_dismiss(struct standing *s, const char *id);
-/* Whether that happened within the last ms, on this leader or an earlier one. */
-bool standing_has_dismissed(const struct standing *s, const char *id, uint64_t ms);
-/* Any thread: whether an operator removed this node while it was the leader. */
+/* On the leader, right before each attempt to append the entry that removes id. Once that entry
+ * has committed, every later leader knows whether an operator caused it, until the node rejoins. */
+void standing_record_removal(struct standing *s, const char *id, bool by_operator);
+/* Whether an operator removed that node within the last within_ms. UINT64_MAX: at any time. */
+bool standing_has_dismissed(const struct standing *s, const char *id, uint64_t within_ms);
+/* An operator has removed this node while it was the leader. */
+void standing_dismiss_self(struct standing *s);
+/* Any thread: whether that has happened, and no leader has been heard since. */
 bool standing_is_dismissed(const struct standing *s);
 
 /* Update the diagnosis of why there is no leader (state_diagnosis()). */

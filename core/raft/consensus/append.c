@@ -46,6 +46,7 @@ static struct raft_message *append_reply(struct raft *r, struct raft_outbox *box
     reply->accepted = accepted;
     reply->read = m->read;
     reply->sent_ms = m->sent_ms;
+    if (box == &r->now) reply->clock_ms = r->now_ms;
     return reply;
 }
 

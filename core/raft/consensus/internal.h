@@ -48,7 +48,8 @@ enum raft_mutations {
     RAFT_MUT_CHANGE_TOO_EARLY,   /* members change before the own term has committed */
     RAFT_MUT_ANY_DIRECTORY,      /* who lost its disk counts like everybody else */
     RAFT_MUT_REPLACED_LATE, /* a node ignores its replacement during a membership change */
-    RAFT_MUT_FORGETFUL,     /* who lacks what it promised goes on as if nothing was */
+    RAFT_MUT_TRANSFER_NEVER_EXPIRES, /* TIMEOUT_NOW outlives its transfer */
+    RAFT_MUT_FORGETFUL, /* who lacks what it promised goes on as if nothing was */
     /* Each breaks one rule of read_lease.c. */
     RAFT_MUT_LEASE_BEFORE_LISTED,
     RAFT_MUT_LEASE_BEFORE_FIRST_COMMIT,
@@ -206,13 +207,15 @@ struct progress {
     uint64_t matched_ms;  /* sending time of the append that match was last proved with */
     uint64_t contact_ms;  /* newest sending time it answered to; 0 = none in this term */
     uint64_t heard_ms;    /* when its last response arrived; 0 likewise */
-    uint64_t read;        /* newest read position it has confirmed ... */
-    uint64_t read_sent;   /* ... and been asked for, other than behind a backlog */
-    bool read_first;      /* it was in the quorum that confirmed the last read round */
-    uint64_t sent_ms;     /* when it was last sent something */
-    uint64_t prompt_ms;   /* the same, other than behind a backlog */
-    uint64_t commit_sent; /* newest commit index it was told */
-    uint64_t lost_ms;     /* when its connection last broke; 0 = never */
+    uint64_t clock_ms;    /* its own clock, as last reported; 0 = not known ... */
+    uint64_t clock_heard_ms; /* ... and when that report arrived */
+    uint64_t read;           /* newest read position it has confirmed ... */
+    uint64_t read_sent;      /* ... and been asked for, other than behind a backlog */
+    bool read_first;         /* it was in the quorum that confirmed the last read round */
+    uint64_t sent_ms;        /* when it was last sent something */
+    uint64_t prompt_ms;      /* the same, other than behind a backlog */
+    uint64_t commit_sent;    /* newest commit index it was told */
+    uint64_t lost_ms;        /* when its connection last broke; 0 = never */
     uint32_t
         failed_sends; /* connections that broke with entries in flight, since match last grew */
     bool lost;        /* its connection was, since it answered last */
@@ -388,8 +391,9 @@ struct raft {
     struct {
         char to[RAFT_ID_MAX + 1]; /* "" = none under way */
         uint64_t deadline_ms;
-        uint64_t match;   /* of the successor, when the deadline was set */
-        uint64_t told_ms; /* when TIMEOUT_NOW was last sent; 0 = not yet */
+        uint64_t match;       /* of the successor, when the deadline was set */
+        uint64_t told_ms;     /* when TIMEOUT_NOW was last sent; 0 = not yet */
+        uint64_t start_by_ms; /* a successor that starts later would miss the deadline */
     } transfer;
 
     /* the step being made */

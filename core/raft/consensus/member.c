@@ -282,6 +282,7 @@ static enum err member_apply_change(struct raft_config *c, const struct raft_eve
     const struct raft_member *m = raft_config_find(c, e->u.change.id);
     enum err error = ERR_OK;
 
+    if (e->u.change.op == RAFT_CHANGE_NOTHING) return ERR_OK;
     if (e->u.change.op == RAFT_CHANGE_REMOVE) {
         if (!raft_config_remove(c, e->u.change.id)) return ERR_NOT_FOUND;
     } else if (e->u.change.op == RAFT_CHANGE_READ_LEASE) {

@@ -198,6 +198,14 @@ struct raft_vitals {
     uint32_t notes[RAFT_VITALS_NOTES];
 };
 
+/* Opaque here; see core/node/standing/removals.c. The arrays are borrowed, like entries. */
+enum { RAFT_REMOVALS_MAX = 128 };
+struct raft_removals {
+    uint64_t serial; /* 0 = the message has no list */
+    size_t n;
+    const uint64_t *ids, *unix_ms;
+};
+
 struct raft_message {
     enum raft_message_type type;
     char to[RAFT_ID_MAX + 1], from[RAFT_ID_MAX + 1];
@@ -243,6 +251,10 @@ struct raft_message {
      * older version) */
     uint64_t match, match_term;
     uint64_t conflict_term, conflict_index; /* refused: where to look next (paper, 5.3) */
+    uint64_t clock_ms; /* the sender's, unless the response waited for a sync; else 0 */
+
+    /* TIMEOUT_NOW: void from this time on, by the receiver's clock; 0 = never */
+    uint64_t expires_ms;
 
     /* Read lease: an append reply requests one, and an append grants it by echoing the stamp. */
     uint64_t lease_stamp;
@@ -265,11 +277,12 @@ struct raft_message {
     uint64_t stopped, skip;
     uint64_t skipped[RAFT_SKIPPED_MAX];
     size_t n_skipped;
-    uint64_t dismissed, dismissed_ms; /* the same, for core/node/standing/gossip.c */
+    uint64_t dismissed, dismissed_ms; /* the same, for core/node/standing/removals.c */
     uint32_t rules;                   /* and for core/node/versions/versions.h */
     struct raft_fitness fitness;      /* in responses; the leader keeps the latest */
     uint64_t awaited, cancelled;      /* and for core/node/duties/verdicts.h */
     struct raft_vitals vitals;
+    struct raft_removals removals;
 };
 
 /* --- events ------------------------------------------------------------------------- */
@@ -308,7 +321,12 @@ enum raft_event_type {
 };
 
 struct raft_change { /* of one member */
-    enum { RAFT_CHANGE_PUT, RAFT_CHANGE_REMOVE, RAFT_CHANGE_READ_LEASE } op;
+    enum {
+        RAFT_CHANGE_PUT,
+        RAFT_CHANGE_REMOVE,
+        RAFT_CHANGE_READ_LEASE,
+        RAFT_CHANGE_NOTHING /* commit the same members again */
+    } op;
     const char *id, *addr; /* addr for put, as the rest */
     bool voter;
     uint64_t directory;     /* 0: the one that is listed */

@@ -262,6 +262,10 @@ void replicate_on_reply(struct raft *r, struct progress *p, const struct raft_me
     p->lost = false;
     p->heard_ms = r->now_ms;
     p->fitness = m->fitness;
+    if (m->clock_ms) {
+        p->clock_ms = m->clock_ms;
+        p->clock_heard_ms = r->now_ms;
+    }
     if (m->sent_ms > p->contact_ms) p->contact_ms = m->sent_ms;
     if (m->read > p->read) p->read = m->read;
     if (replicate_is_forked(r, m))

@@ -3,6 +3,9 @@
  * Handing leadership over (dissertation, 3.10): stop taking proposals, bring the
  * successor up to date, tell it to campaign at once.  If that makes no progress for an
  * election timeout, carry on as before.
+ *
+ * A campaign raises the term, which deposes the leader even after it has cancelled the
+ * transfer. So TIMEOUT_NOW expires before the transfer does.
  */
 #include <string.h>
 
@@ -83,6 +86,16 @@ static bool transfer_awaits_commit(const struct raft *r)
            !raft_mutated(RAFT_MUT_TRANSFER_UNCOMMITTED);
 }
 
+/* The successor's clock has advanced further than this assumes, by the delay of its last
+ * response. That leaves as much time for its vote request. */
+static void transfer_send_timeout_now(struct raft *r, const struct progress *p)
+{
+    struct raft_message *m = raft_post(r, &r->now, RAFT_MSG_TIMEOUT_NOW, p->id);
+
+    if (m && p->clock_ms)
+        m->expires_ms = p->clock_ms + (r->transfer.start_by_ms - p->clock_heard_ms);
+}
+
 void transfer_settle(struct raft *r)
 {
     struct progress *p;
@@ -99,10 +112,12 @@ void transfer_settle(struct raft *r)
     if (p->match < r->log.last || transfer_awaits_commit(r)) return;
     if (r->transfer.told_ms > 0 && r->now_ms - r->transfer.told_ms < r->interval_ms)
         return;
-    raft_post(r, &r->now, RAFT_MSG_TIMEOUT_NOW, p->id);
-    /* The successor syncs its vote before it requests ours. */
-    if (!r->transfer.told_ms)
-        r->transfer.deadline_ms = r->now_ms + r->o.election_ms + p->fitness.sync_ms;
+    if (!r->transfer.told_ms) {
+        r->transfer.start_by_ms = r->now_ms + r->o.election_ms;
+        /* The successor syncs its vote before it requests ours. */
+        r->transfer.deadline_ms = r->transfer.start_by_ms + p->fitness.sync_ms;
+    }
+    transfer_send_timeout_now(r, p);
     r->transfer.told_ms = r->now_ms > 0 ? r->now_ms : 1;
 }
 
@@ -117,6 +132,9 @@ void transfer_on_timeout_now(struct raft *r, const struct raft_message *m)
 {
     if (r->role != RAFT_FOLLOWER || strcmp(r->leader, m->from) != 0) return;
     if (!member_votes(r) || r->reluctant || raft_owes(r)) return;
+    if (m->expires_ms && r->now_ms >= m->expires_ms &&
+        !raft_mutated(RAFT_MUT_TRANSFER_NEVER_EXPIRES))
+        return;
     trace(r, TRACE_TIMEOUT_NOW, m->from, r->term, 0);
     election_campaign(r, true);
 }

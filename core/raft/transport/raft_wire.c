@@ -18,9 +18,10 @@ enum {
     REFERENCE_ABOVE = 2048, /* bytes; what is smaller is quicker copied */
     LEAVE_ABOVE = 64 << 10, /* a received message */
     ENTRY_HEAD_MAX = 64,
-    HEAD_MAX = 1600,  /* two ids and all numbers */
+    HEAD_MAX = 1700 + 20 * RAFT_REMOVALS_MAX, /* two ids and all numbers */
     ENTRY_FIELDS = 8, /* four, and room for those of later versions */
-    FIELDS_MAX = 256 + RAFT_WIRE_ENTRIES_MAX * 5,
+    /* Each byte of a packed list counts as a field. */
+    FIELDS_MAX = 256 + RAFT_WIRE_ENTRIES_MAX * 5 + RAFT_REMOVALS_MAX * 16,
     ENTRIES_TAG = 16 << 3 | WIRE_BYTES,
     INDEX_TAG = 1 << 3 | WIRE_VARINT,
     TERM_TAG = 2 << 3 | WIRE_VARINT,
@@ -141,6 +142,12 @@ bool raft_wire_encode(struct evbuffer *out, const struct raft_message *m)
     w.n_skipped = m->n_skipped;
     w.dismissed = m->dismissed;
     w.dismissed_ms = m->dismissed_ms;
+    w.removals_serial = m->removals.serial;
+    w.removed_ids = (uint64_t *)m->removals.ids;
+    w.removed_unix_ms = (uint64_t *)m->removals.unix_ms;
+    w.n_removed_ids = w.n_removed_unix_ms = m->removals.n;
+    w.clock_ms = m->clock_ms;
+    w.expires_ms = m->expires_ms;
     w.rules = m->rules;
     w.awaited = m->awaited;
     w.cancelled = m->cancelled;
@@ -332,6 +339,12 @@ enum err raft_wire_decode(struct raft_message *out, struct arena *a,
         out->skipped[out->n_skipped++] = in->skipped[i];
     out->dismissed = in->dismissed;
     out->dismissed_ms = in->dismissed_ms;
+    if (in->n_removed_ids == in->n_removed_unix_ms &&
+        in->n_removed_ids <= RAFT_REMOVALS_MAX)
+        out->removals = (struct raft_removals){in->removals_serial, in->n_removed_ids,
+                                               in->removed_ids, in->removed_unix_ms};
+    out->clock_ms = in->clock_ms;
+    out->expires_ms = in->expires_ms;
     out->rules = in->rules;
     out->awaited = in->awaited;
     out->cancelled = in->cancelled;

@@ -362,7 +362,7 @@ def test_nodes_that_were_started_alone_do_not_pass_for_a_group(make_node):
         node.launch("-bootstrap-expect", "3", "-join", where)
     for node in nodes:
         assert node.wait_end() == 1
-        assert "Back up what it holds, empty %s and start again" % node.data in node.log().splitlines()[-1]
+        assert "take a backup, then move %s aside" % node.data in node.log().splitlines()[-1]
 
 
 @pytest.mark.exhaustive

@@ -33,6 +33,8 @@ static enum err there_and_back(struct raft_message *out, struct arena *a,
     return e;
 }
 
+static const uint64_t removed[RAFT_REMOVALS_MAX + 1] = {UINT64_MAX, 1, 2};
+
 static struct raft_message full_message(enum raft_message_type type)
 {
     struct raft_message m = {.type = type,
@@ -75,6 +77,9 @@ static struct raft_message full_message(enum raft_message_type type)
                              .n_skipped = 2,
                              .dismissed = 22,
                              .dismissed_ms = 23,
+                             .clock_ms = 29,
+                             .expires_ms = 30,
+                             .removals = {31, RAFT_REMOVALS_MAX, removed, removed + 1},
                              .rules = 26,
                              .origin_last = 27,
                              .origin_term = 28,
@@ -97,6 +102,9 @@ static void same_message(const struct raft_message *a, const struct raft_message
     SAME(agreed_index), SAME(agreed_hash), SAME(doubted), SAME(wanted), SAME(stopped);
     SAME(skip), SAME(full), SAME(room), SAME(n_entries);
     SAME(n_skipped), SAME(dismissed), SAME(dismissed_ms);
+    SAME(clock_ms), SAME(expires_ms), SAME(removals.serial), SAME(removals.n);
+    for (size_t i = 0; i < a->removals.n; i++)
+        SAME(removals.ids[i]), SAME(removals.unix_ms[i]);
     SAME(source), SAME(lease_process), SAME(lease_released), SAME(replays);
     assert_memory_equal(a->skipped, b->skipped, sizeof a->skipped);
 #undef SAME
