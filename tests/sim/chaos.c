@@ -9,7 +9,7 @@
 
 enum {
     CALM_MS = 60000,     /* a database that was hurt often pauses before it heals */
-    OPERATOR_MS = 20000, /* of calm, after which a split is resolved by hand */
+    OPERATOR_MS = 20000, /* of calm, after which the operator steps in */
     STABLE_MS = 1500,
     MEMBERS_MOST = 7,
     CLOCK_S = 60
@@ -496,7 +496,7 @@ bool chaos_converge(struct sim *w, uint64_t within_ms)
     struct op *o = NULL;
 
     for (; !w->violation[0]; sim_run_until(w, w->now + 20 * MS)) {
-        if (w->now > operator_at && splits_resolve(w)) {
+        if (w->now > operator_at && (splits_resolve(w) || remedies_apply(w))) {
             operator_at = UINT64_MAX;
             end = w->now + within_ms * MS;
         }

@@ -43,6 +43,7 @@
  *     forget              from now on a majority may lack what was acknowledged
  *     hurt N              N's database is not what was agreed any more
  *     resolve             if the leader reports a split, the operator follows the runbook
+ *     remedy              the operator does what a node's diagnosis asks for (remedies.c)
  *     rot N AT            a byte of the first file of N's log changes
  *     truncate N          the last file of N's log is cut to its header
  *     stumble N COUNT     N starts COUNT times, each with an I/O error one operation later
@@ -333,6 +334,11 @@ static void verb_release(struct story *s)
 static void verb_resolve(struct story *s)
 {
     if (!splits_resolve(s->w)) sim_say(s->w, 0, NULL, "no split is reported");
+}
+
+static void verb_remedy(struct story *s)
+{
+    if (!remedies_apply(s->w)) complain(s, "no node asks for one");
 }
 
 static void verb_pace(struct story *s)
@@ -697,6 +703,7 @@ static const struct {
     {"leases", verb_leases},
     {"terminate", verb_terminate},
     {"resolve", verb_resolve},
+    {"remedy", verb_remedy},
     {"fill", verb_fill},
     {"pace", verb_pace},
     {"release", verb_release},

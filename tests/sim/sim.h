@@ -27,6 +27,7 @@
  *     handovers.c  priorities and slow disks amid other faults
  *     settings.c   nodes that are started with other settings
  *     splits.c     the operator resolves a divergence without a majority
+ *     remedies.c   the operator follows a node's diagnosis
  *     shortcuts.c  cheap replacements for costly work at a start
  *     recovery.c   most members are lost, the others go on by hand
  *     chaos.c      a random run: a character, bad luck, then calm and progress
@@ -526,6 +527,11 @@ void settings_calm(struct sim *w); /* all have the same again */
 
 /* If the leader reports a split that involves a copy, follow the runbook. False: it does not. */
 bool splits_resolve(struct sim *w);
+
+/* --- remedies.c ----------------------------------------------------------------- */
+
+/* False: no node asks for anything that only an operator can do. */
+bool remedies_apply(struct sim *w);
 
 /* --- recovery.c ----------------------------------------------------------------- */
 
