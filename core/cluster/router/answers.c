@@ -26,7 +26,9 @@ struct answers_session {
      * make room, or because nobody wants its answer any more, or it began before this
      * session was known here. */
     uint64_t known_from;
-    uint64_t next; /* highest serial seen + 1 */
+    uint64_t next;    /* highest serial seen + 1 */
+    uint64_t turn;    /* if it is ordered: the only serial that may start next */
+    uint64_t refused; /* and the lowest that was refused, or UINT64_MAX */
 };
 
 /* --- ids -------------------------------------------------------------------------- */
@@ -183,6 +185,8 @@ static struct answers_session *answers_add_session(struct answers *a,
         if (!answers_drop_a_session(a)) break;
     s->key = id->session;
     s->known_from = id->serial;
+    s->turn = ANSWERS_ORDERED;
+    s->refused = UINT64_MAX;
     s->owner = answers_owner_of(a, id->owner);
     list_init(&s->entries);
     if (s->owner == NULL || map_put(&a->sessions, &s->key, sizeof s->key, s, NULL)) {
@@ -238,6 +242,11 @@ enum err answers_find(struct answers *a, const struct answers_id *id,
         *found = ANSWERS_KNOWN;
     else if (id->serial >= (id->repeat ? s->known_from : s->next))
         *found = ANSWERS_NEW;
+    if (*found == ANSWERS_NEW && id->serial >= ANSWERS_ORDERED &&
+        (id->serial != s->turn || s->refused != UINT64_MAX)) {
+        *found = ANSWERS_OUT_OF_TURN;
+        if (id->serial < s->refused) s->refused = id->serial;
+    }
     if (id->serial >= s->next) s->next = id->serial + 1;
     return ERR_OK;
 }
@@ -246,10 +255,21 @@ void answers_add(struct answers *a, const struct answers_id *id, struct answers_
 {
     e->session = map_get(&a->sessions, &id->session, sizeof id->session);
     CHECK(e->session != NULL);
+    e->session->turn = id->serial + 1;
     e->serial = id->serial;
     e->bytes = 0;
     list_init(&e->in_order);
     list_push_back(&e->session->entries, &e->in_session);
+}
+
+void answers_refused(struct answers_entry *e)
+{
+    if (e->session && e->serial < e->session->refused) e->session->refused = e->serial;
+}
+
+bool answers_is_out_of_turn(const struct answers_entry *e)
+{
+    return e->session && e->serial >= ANSWERS_ORDERED && e->serial > e->session->refused;
 }
 
 void answers_done(struct answers *a, struct answers_entry *e, size_t bytes)

@@ -17,6 +17,9 @@
  * repeat while it lay in a lost connection's buffers, or is the work of a third party,
  * and is ANSWERS_FORGOTTEN.
  *
+ * A session whose serials start at ANSWERS_ORDERED is ordered: after a gap in its serials, or a
+ * call that was refused, no further call of it runs. Its caller retries them in a new session.
+ *
  * Bounds: ANSWERS_SESSIONS_MAX sessions, and ANSWERS_MAX answers of ANSWERS_BYTES_MAX
  * together.  Whoever has most gives way: his session that was silent longest, or his
  * oldest answer.  So no user pushes out what is kept for a node, or for another.  Neither
@@ -43,6 +46,8 @@ enum {
     ANSWERS_BYTES_MAX = 16 << 20,
     ANSWERS_BACK_MAX = (1 << 23) - 1 /* calls of a session without an answer */
 };
+
+#define ANSWERS_ORDERED (UINT64_C(1) << 39)
 
 /* --- ids: pure -------------------------------------------------------------------- */
 
@@ -79,9 +84,10 @@ struct answers {
 };
 
 enum answers_found {
-    ANSWERS_NEW,      /* run it; answers_add() */
-    ANSWERS_KNOWN,    /* *out is under way or answered */
-    ANSWERS_FORGOTTEN /* it may have been run: nobody knows */
+    ANSWERS_NEW,         /* run it; answers_add() */
+    ANSWERS_KNOWN,       /* *out is under way or answered */
+    ANSWERS_OUT_OF_TURN, /* it has not run, and would overtake an earlier call */
+    ANSWERS_FORGOTTEN    /* it may have been run: nobody knows */
 };
 
 void answers_init(struct answers *a, void (*on_drop)(struct answers_entry *e));
@@ -97,6 +103,11 @@ void answers_add(struct answers *a, const struct answers_id *id, struct answers_
 
 /* It has its answer, of so many bytes; e may be dropped before this returns. */
 void answers_done(struct answers *a, struct answers_entry *e, size_t bytes);
+
+/* It was not run, and its caller may retry it. Call this before answers_remove(). */
+void answers_refused(struct answers_entry *e);
+/* Has an earlier call of its ordered session been refused since it was added? */
+bool answers_is_out_of_turn(const struct answers_entry *e);
 
 /* Take it out, without on_drop(): a call that needs no answer kept (it had no effect, or
  * may be run again).  Does nothing if it is not in. */

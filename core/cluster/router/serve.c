@@ -41,6 +41,8 @@ enum {
     NS_PER_S = 1000 * NS_PER_MS
 };
 
+#define OUT_OF_TURN "an earlier write of this client was refused; nothing was applied"
+
 /* --- the answer ------------------------------------------------------------------- */
 
 static void serve_answer_free(struct answer *a)
@@ -419,6 +421,7 @@ static void serve_finish(struct work *w)
         w->memory = (struct share){0};
     }
     a->not_run = w->refused || serve_had_no_effect(a->code);
+    if (a->not_run) answers_refused(&a->entry);
     if (a->not_run || !serve_writes(w)) /* it may be run again */
         answers_remove(table, &a->entry);
     a->work = NULL;
@@ -564,6 +567,9 @@ static bool serve_is_new(struct router *router, struct net_call *c, struct answe
     case ANSWERS_KNOWN:
         serve_attach(LIST_ITEM(entry, struct answer, entry), c);
         return false;
+    case ANSWERS_OUT_OF_TURN: /* only ERR_NOT_LEADER also clears a first attempt */
+        net_call_refuse(c, id->repeat ? ERR_NOT_LEADER : ERR_BUSY, OUT_OF_TURN);
+        return false;
     case ANSWERS_FORGOTTEN: break;
     }
     net_call_end(c, ERR_LEADERSHIP_LOST,
@@ -654,6 +660,7 @@ static void serve_read_message(struct spool_job *j)
 /* It was not begun. */
 static void serve_refuse(struct work *w, const struct why *why)
 {
+    answers_refused(&w->answer->entry); /* now, since the next call may be waiting */
     w->refused = true;
     w->u.base.why = *why;
     serve_work_done(&w->u.base);
@@ -668,6 +675,8 @@ static void serve_start(struct spool_job *j)
     list_remove(&w->decoding);
     if (!j->why.code && atomic_load(&router->stopping))
         (void)why_set(&j->why, ERR_CLOSED, "the node is shutting down");
+    if (!j->why.code && answers_is_out_of_turn(&w->answer->entry))
+        (void)why_set(&j->why, ERR_BUSY, OUT_OF_TURN);
     if (j->why.code) {
         serve_refuse(w, &j->why);
         return;

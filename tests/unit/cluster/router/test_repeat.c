@@ -53,6 +53,36 @@ static void a_time_out_below_a_millisecond_is_not_none(void **state)
     assert_int_equal(request_wait_ms(0, 7), 7);
 }
 
+static void an_ordered_session_runs_nothing_after_a_refusal_or_a_gap(void **state)
+{
+    const uint64_t first = ANSWERS_ORDERED;
+    struct answers t;
+    struct answers_entry *e;
+    struct one calls[6];
+
+    (void)state;
+    answers_init(&t, note_drop);
+    for (uint64_t i = 0; i < 3; i++) add(&t, 1, first + i, &calls[i]);
+    answers_refused(&calls[1].entry);
+    answers_remove(&t, &calls[1].entry);
+    assert_false(answers_is_out_of_turn(&calls[0].entry));
+    assert_true(answers_is_out_of_turn(&calls[2].entry));
+    assert_int_equal(look(&t, 1, first + 3, 0, false, &e), ANSWERS_OUT_OF_TURN);
+    assert_int_equal(look(&t, 1, first + 1, 0, true, &e), ANSWERS_OUT_OF_TURN);
+    assert_int_equal(look(&t, 1, first, 0, true, &e), ANSWERS_KNOWN);
+
+    add(&t, 2, first, &calls[3]);
+    assert_int_equal(look(&t, 2, first + 2, 0, false, &e), ANSWERS_OUT_OF_TURN);
+    assert_int_equal(look(&t, 3, first + 1, 0, false, &e), ANSWERS_OUT_OF_TURN);
+
+    /* Other sessions carry independent calls. */
+    add(&t, 4, 1, &calls[4]);
+    answers_refused(&calls[4].entry);
+    add(&t, 4, 3, &calls[5]);
+    assert_false(answers_is_out_of_turn(&calls[5].entry));
+    answers_fini(&t);
+}
+
 static void an_id_is_two_numbers(void **state)
 {
     struct answers_id id, out;
@@ -615,6 +645,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_time_out_below_a_millisecond_is_not_none),
         cmocka_unit_test(an_id_is_two_numbers),
+        cmocka_unit_test(an_ordered_session_runs_nothing_after_a_refusal_or_a_gap),
         cmocka_unit_test(a_repeat_finds_its_entry_until_its_caller_needs_it_no_more),
         cmocka_unit_test(what_never_arrived_is_new_and_what_may_have_been_run_is_not),
         cmocka_unit_test(what_arrives_late_is_not_run_again),
