@@ -123,8 +123,8 @@ static void call_give_up(struct rqlite_call *c)
 
     if (c->doubt)
         call_end(c, RQLITE_TIMEOUT, true, c->last.text);
-    else if (f->replaced && f->going)
-        call_end(c, RQLITE_UNREACHABLE, false, LINEAGE_REFUSAL);
+    else if (f->refusal && f->going)
+        call_end(c, RQLITE_UNREACHABLE, false, f->refusal);
     else if (c->last.code)
         call_end(c, c->last.code, false, c->last.text);
     else if (f->no_leader)
@@ -190,6 +190,7 @@ static void call_attempt_failed(struct rqlite_call *c, const struct net_result *
         call_end(c, RQLITE_UNREACHABLE, false, c->last.text);
         return;
     }
+    if (c->serial && c->session == c->node->session) nodes_begin_session(c->node);
     call_forget_id(c);
     if (r->why.code != ERR_BUSY) nodes_failed(c->node);
     call_place_later(c);
@@ -271,7 +272,7 @@ static void call_on_message(struct net_request *r, const ProtobufCMessage *messa
         c->db->conn_settings = m->conn_settings & ~(uint64_t)CONN_COUNTERS;
     if (c->sets_counters) counters_on_message(c, m);
     answer_feed(&c->answer, m);
-    if (c->answer.done || c->db->awaited) counters_release(c->db);
+    if (c->answer.done || c->db->awaited || !c->begun) counters_release(c->db);
     if (m->n_events == 0) { /* the end, or a sign of life */
         c->answer.message = NULL;
         return;
@@ -291,19 +292,18 @@ bool call_needs_id(const struct rqlite_call *c)
 
 static void call_put_id(struct rqlite_call *c, struct node *n, uint64_t out[2])
 {
-    const struct rqlite_call *oldest;
+    uint64_t back = ID_BACK_MAX;
 
     if (c->serial == 0) {
+        c->session = n->session;
         c->serial = ++n->serial;
         list_push_back(&n->writes, &c->writes);
     }
-    oldest = LIST_ITEM(n->writes.next, const struct rqlite_call, writes);
-    out[0] = n->session;
-    out[1] = c->serial << ID_SERIAL_SHIFT | (uint64_t)c->doubt << ID_REPEAT_SHIFT;
-    if (c->serial - oldest->serial <= ID_BACK_MAX)
-        out[1] |= c->serial - oldest->serial;
-    else
-        out[1] |= ID_BACK_MAX;
+    if (c->session == n->session)
+        back = c->serial - LIST_ITEM(n->writes.next, struct rqlite_call, writes)->serial;
+    out[0] = c->session;
+    out[1] = c->serial << ID_SERIAL_SHIFT | (uint64_t)c->doubt << ID_REPEAT_SHIFT |
+             (back < ID_BACK_MAX ? back : ID_BACK_MAX);
 }
 
 static enum err call_start(struct rqlite_call *c, struct node *n, uint64_t left_ns,
@@ -355,6 +355,10 @@ void call_place(struct rqlite_call *c)
     struct why why = {0};
     enum err e;
 
+    if (n && !counters_is_in_turn(c, n)) {
+        admitted = false;
+        n = NULL;
+    }
     event_del(&c->timer);
     list_remove(&c->waiting);
     if (c->deadline_ns != UINT64_MAX) {

@@ -108,8 +108,12 @@ static enum rqlite_code client_keep_options(struct rqlite *db,
 {
     struct net_meta meta = {.user = o->user, .password = o->password};
     const char *cluster_pragmas = secure_getenv("RQLITE_CLUSTER_PRAGMAS");
+    const char *any_cluster = secure_getenv("RQLITE_ANY_CLUSTER");
     struct why why;
 
+    db->any_cluster =
+        any_cluster && (!strcmp(any_cluster, "1") || !strcasecmp(any_cluster, "true") ||
+                        !strcasecmp(any_cluster, "on"));
     if (frame_meta_check(&meta, &why))
         return client_set_error(error, RQLITE_TOO_BIG, "%s", why.text);
     if (o->user) db->user = arena_strdup(&db->texts, o->user);

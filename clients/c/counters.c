@@ -8,7 +8,7 @@
  * so that a trigger that was added meanwhile fails rather than sees another client's.
  *
  * A write that cannot be sent yet, or that a node has refused, is held too, so that later
- * ones do not overtake it.
+ * ones do not overtake it. So is one whose predecessor is in doubt, or with another node.
  *
  * The schema is queried once for each run of overlapping writes, while the first is in flight.
  */
@@ -247,6 +247,20 @@ bool counters_admit(struct rqlite_call *c)
 
         if (are_pending && !counters_are_deadlocked(db)) return false;
         if (!are_pending && !db->counters_unknown) p->sent = db->counters;
+    }
+    return true;
+}
+
+/* A node keeps the order within a session, so the nearest pending write stands for all. */
+bool counters_is_in_turn(const struct rqlite_call *c, const struct node *n)
+{
+    if (!call_needs_id(c) || c->doubt) return true;
+    for (const struct list *l = c->all.prev; l != &c->db->calls; l = l->prev) {
+        const struct rqlite_call *earlier = LIST_ITEM(l, const struct rqlite_call, all);
+
+        if (!call_needs_id(earlier) || earlier->over) continue;
+        return earlier->begun || earlier->answer.done ||
+               (earlier->request && !earlier->doubt && earlier->session == n->session);
     }
     return true;
 }

@@ -28,6 +28,9 @@
  * only goes to the node that had the first try: elsewhere it could overtake that.  Calls of a
  * transaction need no id, and go to whoever leads: its name tells a repeat.
  *
+ * Sessions are ordered: once a node has refused a write, it refuses the rest of that session.
+ * They are all retried, in order, in a new one.
+ *
  * Owner: the thread that has the client.  Nothing locks.
  */
 #ifndef CLIENTS_C_INTERNAL_H
@@ -147,8 +150,10 @@ struct node {
     bool introduced;    /* it has answered on this connection, so it knows our user */
     uint64_t failed_ns; /* when it last failed, and has not answered since; or 0 */
 
+    struct lineage lineage; /* from its latest probe; zero if that failed */
+
     uint64_t session, serial; /* of writes there */
-    struct list writes;       /* calls with an id, by serial */
+    struct list writes;       /* calls with an id of that session, by serial */
 };
 
 /* Make nodes of the list in options. */
@@ -169,13 +174,15 @@ void nodes_on_changed(struct rqlite *db);
 struct node *nodes_pick(struct rqlite *db, bool any);
 /* All that are known have their turn; after the last, the first. */
 struct node *nodes_after(struct node *n);
-/* After a recovery: false unless the node is known not to be from before it. */
+/* May calls go to this node's cluster? After a recovery, false unless that is known. */
 bool nodes_is_current(const struct node *n);
 size_t nodes_count(const struct rqlite *db);
 enum err nodes_channel(struct node *n, struct why *why);
 /* A node takes large messages from those only who have logged in.  False: that is under
  * way. */
 bool nodes_takes(struct node *n, size_t len);
+/* Later writes to the node belong to a new session. */
+void nodes_begin_session(struct node *n);
 /* It could not be reached, or does not lead: look again. */
 void nodes_failed(struct node *n);
 
@@ -214,7 +221,7 @@ struct rqlite_call {
 
     struct node *node;           /* that has it, or had it last; NULL: none yet */
     struct net_request *request; /* NULL: it waits, pauses or is over */
-    uint64_t serial;             /* on node; 0: none */
+    uint64_t session, serial;    /* on node; 0: none */
     bool doubt;                  /* an attempt may have had an effect */
     uint32_t pause_ms;
     struct rqlite_error last; /* how the last attempt failed */
@@ -264,6 +271,8 @@ void counters_place_in_order(struct rqlite_call *c);
 void counters_release(struct rqlite *db);
 /* False if the call is held, and has to keep waiting. */
 bool counters_admit(struct rqlite_call *c);
+/* False if sending it to this node now could overtake an earlier write. */
+bool counters_is_in_turn(const struct rqlite_call *c, const struct node *n);
 /* The call has to wait for a node. If it is a write that has not run, so do later writes. */
 void counters_keep_place(struct rqlite_call *c);
 /* An attempt has started, so the call is no longer held. */
@@ -339,14 +348,14 @@ struct rqlite {
     bool target_leads;
     uint64_t found_ns;     /* when target was last confirmed */
     struct lineage newest; /* the latest recovered cluster; older ones are not used */
+    bool any_cluster;      /* RQLITE_ANY_CLUSTER: lineages are ignored */
     uint64_t searched_ns;  /* when all nodes were last probed for one; 0: never */
     struct find {
         bool going;
-        bool
-            replaced; /* since the last leader was found, a node was from before a recovery */
-        bool searching;   /* this round only looks for a recovered cluster */
-        bool no_leader;   /* in this round, a node answered that it knows none */
-        bool heard;       /* ... a node answered anything */
+        const char *refusal; /* of a node's cluster, since the last leader was found */
+        bool searching;      /* this round only looks for a recovered cluster */
+        bool no_leader;      /* in this round, a node answered that it knows none */
+        bool heard;          /* ... a node answered anything */
         struct node *via; /* ... a node that answered, if its leader cannot be reached */
         struct event timer; /* the next probe, or the next round */
         bool set_up;

@@ -18,6 +18,9 @@ enum {
     CHECK_OTHER_MS = 500    /* and of a node that forwards to it */
 };
 
+/* The first serial of an ordered session (core/cluster/router/answers.h). */
+#define ORDERED_SERIAL (UINT64_C(1) << 39)
+
 static struct node *nodes_node_at(struct list *l)
 {
     return LIST_ITEM(l, struct node, link);
@@ -35,14 +38,21 @@ static bool nodes_shunned(const struct node *n)
 
 /* --- the list --------------------------------------------------------------------- */
 
+void nodes_begin_session(struct node *n)
+{
+    n->session = rand_entropy();
+    n->serial = ORDERED_SERIAL - 1;
+    while (!list_empty(&n->writes)) list_remove(n->writes.next);
+}
+
 static struct node *nodes_node_new(struct rqlite *db, const char *address, const char *ip)
 {
     struct node *n = calloc(1, sizeof *n);
 
     if (n == NULL) return NULL;
     n->db = db;
-    n->session = rand_entropy();
     list_init(&n->writes);
+    nodes_begin_session(n);
     memcpy(n->address, address, strlen(address) + 1);
     snprintf(n->ip, sizeof n->ip, "%s", ip);
     list_push_back(&db->nodes, &n->link);
@@ -83,10 +93,10 @@ static void nodes_on_state(void *arg, bool up, const struct why *why)
 {
     struct node *n = arg;
 
-    (void)up;
     (void)why;
     n->introduced = false;
-    if (n == n->db->target) n->db->found_ns = 0; /* it may have been recovered */
+    /* It may return as a member of another cluster, so no call goes there before a probe. */
+    if (!up && n == n->db->target) n->db->target = NULL;
 }
 
 enum err nodes_channel(struct node *n, struct why *why)
@@ -220,7 +230,8 @@ static void nodes_found(struct rqlite *db, struct node *n, bool leads)
     db->target = n;
     db->target_leads = leads;
     db->found_ns = client_now_ns();
-    db->find.going = db->find.searching = db->find.replaced = false;
+    db->find.going = db->find.searching = false;
+    db->find.refusal = NULL;
     event_del(&db->find.timer);
     for (struct list *l = db->nodes.next; l != &db->nodes; l = l->next) {
         struct node *other = nodes_node_at(l);
@@ -232,10 +243,28 @@ static void nodes_found(struct rqlite *db, struct node *n, bool leads)
         call_place(LIST_ITEM(db->waiting.next, struct rqlite_call, waiting));
 }
 
+/* Every node has had its probe. A name with several addresses counts through those. */
+static void nodes_choose_contested(struct rqlite *db)
+{
+    struct lineage hosts[NODES_MAX];
+    size_t n_hosts = 0;
+
+    for (struct list *l = db->nodes.next; l != &db->nodes; l = l->next) {
+        const struct node *n = nodes_node_at(l);
+
+        if (n->lookup) return;
+        if (n->ip[0] || (n->is_listed && !n->has_several_ips))
+            hosts[n_hosts++] = n->lineage;
+    }
+    (void)lineage_adopt(&db->newest,
+                        lineage_choose_contested(db->newest, hosts, n_hosts));
+}
+
 /* No node named a leader that can be reached. */
 static void nodes_end_round(struct rqlite *db)
 {
     if (!db->find.going) return;
+    if (db->find.refusal) nodes_choose_contested(db);
     if (db->find.via)
         nodes_found(db, db->find.via, false);
     else
@@ -259,14 +288,36 @@ static bool nodes_note_cluster(struct node *n, const Rqlite__NodeInfo *info)
     struct rqlite *db = n->db;
     const struct lineage seen = lineage_at(info->cluster_id, info->commit_index);
 
+    if (db->any_cluster) return true;
+    n->lineage = seen;
     if (lineage_advance(&db->newest, seen) && db->target != n) db->target = NULL;
-    if (lineage_is_older(seen, db->newest)) {
-        db->find.replaced = true;
+    const char *refusal = lineage_refusal(db->newest, seen);
+
+    if (refusal) {
+        db->find.refusal = lineage_is_older(seen, db->newest) ? LINEAGE_REFUSAL
+                               "; this client remembers the recovery until rqlite_close()"
+                                                              : refusal;
         if (db->target == n) db->target = NULL;
         return false;
     }
     if (info->split) nodes_search_recovered(db, n);
     return !db->find.searching;
+}
+
+static bool nodes_is_in_cluster(const struct node *n, uint64_t cluster_id)
+{
+    return n->db->any_cluster || (n->introduced && n->lineage.cluster_id == cluster_id);
+}
+
+/* The leader's own response makes it the target. Failing that, the reporter may be one. */
+static void nodes_verify_leader(struct node *leader, struct node *reporter)
+{
+    struct rqlite *db = leader->db;
+
+    db->find.heard = true;
+    if (!reporter->has_several_ips) db->find.via = reporter;
+    leader->asked = true;
+    if (leader->probe == NULL) nodes_send_probe(leader);
 }
 
 static void nodes_on_info(struct node *n, const Rqlite__NodeInfo *info)
@@ -277,6 +328,11 @@ static void nodes_on_info(struct node *n, const Rqlite__NodeInfo *info)
     if (!nodes_note_cluster(n, info)) return;
     if (info->leader_addr[0]) leader = nodes_node_for(db, info->leader_addr, "");
     if (leader && (leader == n || !nodes_shunned(leader))) {
+        /* That address may have been recovered or restored since this node heard from it. */
+        if (leader != n && !nodes_is_in_cluster(leader, info->cluster_id)) {
+            nodes_verify_leader(leader, n);
+            return;
+        }
         if (db->find.going || leader != db->target)
             nodes_found(db, leader, true);
         else
@@ -297,6 +353,7 @@ static void nodes_on_probe_done(struct net_request *r, const struct net_result *
 
     n->probe = NULL;
     n->introduced = net_channel_up(n->channel);
+    n->lineage = (struct lineage){0};
     if (result->reply) {
         n->failed_ns = 0;
         nodes_on_info(n, (const Rqlite__NodeInfo *)(const void *)result->reply);
@@ -348,11 +405,17 @@ bool nodes_takes(struct node *n, size_t len)
 
 bool nodes_is_current(const struct node *n)
 {
-    if (!n->db->newest.recoveries) return true;
-    return n->channel && net_channel_up(n->channel) &&
-           !lineage_is_older(
-               (struct lineage){net_channel_peer(n->channel)->hello.cluster_id, 0},
-               n->db->newest);
+    const struct rqlite *db = n->db;
+
+    if (db->any_cluster) return true;
+    if (!n->channel || !net_channel_up(n->channel))
+        return !db->newest.recoveries && !lineage_is_contested(n->lineage);
+    /* The greeting has no count of recoveries, so assume the one that refuses more. */
+    const uint64_t id = net_channel_peer(n->channel)->hello.cluster_id;
+
+    return !lineage_is_older((struct lineage){id, 0}, db->newest) &&
+           (id == db->newest.cluster_id ||
+            !lineage_is_contested((struct lineage){id, 1}));
 }
 
 static struct node *nodes_any_up(struct rqlite *db)

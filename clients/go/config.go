@@ -58,6 +58,8 @@ type Config struct {
 	LegacyTransactions bool
 	// Reads outside transactions go to the first host, and everything else to the leader.
 	LocalReads bool
+	// For test systems: use the hosts even if a recovery has replaced their cluster. This can lose writes.
+	AnyCluster bool
 }
 
 // applyEnvironment turns options on for programs that cannot be changed.
@@ -66,6 +68,7 @@ func (c *Config) applyEnvironment() error {
 		"RQLITE_CONCURRENT":          &c.Concurrent,
 		"RQLITE_TRANSACTION_TEMP":    &c.TransactionTemp,
 		"RQLITE_LEGACY_TRANSACTIONS": &c.LegacyTransactions,
+		"RQLITE_ANY_CLUSTER":         &c.AnyCluster,
 	} {
 		switch strings.ToLower(os.Getenv(variable)) {
 		case "1", "true", "on":
@@ -162,6 +165,8 @@ func (c *Config) set(name string, options url.Values) (err error) {
 		c.LegacyTransactions, err = strconv.ParseBool(value)
 	case "local_reads":
 		c.LocalReads, err = strconv.ParseBool(value)
+	case "any_cluster":
+		c.AnyCluster, err = strconv.ParseBool(value)
 	case "interrupt":
 		c.Interrupt, err = strconv.ParseBool(value)
 	case "convert_integers":

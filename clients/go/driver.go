@@ -45,7 +45,7 @@ func (Driver) OpenConnector(dsn string) (driver.Connector, error) {
 func NewConnector(config Config) driver.Connector {
 	c := newConnector(config)
 	if c.LocalReads && len(c.Hosts) > 0 {
-		c.localNode = newLocalNode(c.Config)
+		c.localNode = newLocalNode(c.Config, c.hosts.lineage)
 	}
 	return c
 }

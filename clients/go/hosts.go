@@ -41,7 +41,11 @@ type hostList struct {
 	lookupTimeout time.Duration
 	last          atomic.Pointer[host] // new connections start at the host that responded last
 	count         atomic.Int32
-	lineage       lineage
+	lineage       *lineage
+	borrows       bool // the lineage is that of the whole list, which alone chooses a cluster
+
+	searchMutex sync.Mutex // for a search for a recovered cluster
+	searchedAt  time.Time
 
 	knownMutex sync.Mutex
 	known      [][]*host // by name. Addresses keep their order, because name servers shuffle theirs
@@ -53,7 +57,7 @@ type hostList struct {
 }
 
 func newHostList(names []string, lookupTimeout time.Duration) *hostList {
-	l := &hostList{names: names, lookupTimeout: lookupTimeout}
+	l := &hostList{names: names, lookupTimeout: lookupTimeout, lineage: &lineage{}}
 	for name := range names {
 		l.known = append(l.known, []*host{{name: name}})
 	}

@@ -13,20 +13,31 @@ import (
 	"rqlited/internal/rpc"
 )
 
+// tests/clients/lineage_cases.txt states which cluster a client follows.
+
 const (
-	clusterHeader = "rqlite-cluster" // "ID-RECOVERIES"
-	splitTrailer  = "rqlite-split"
-	familyDigits  = 6 // of the ID, which a recovery keeps
-	searchEvery   = 30 * time.Second
+	clusterHeader   = "rqlite-cluster" // "ID-RECOVERIES"
+	splitTrailer    = "rqlite-split"
+	familyDigits    = 6       // of the ID, which a recovery keeps
+	contestedDigits = "fffff" // after the family
+	searchEvery     = 30 * time.Second
+	replacedText    = "was replaced by a recovery"
+	replacedHint    = "; this pool remembers the recovery until it is opened again"
 )
+
+// A contestedError refuses a cluster that was recovered while the former one had a quorum.
+type contestedError struct{ cluster string }
+
+func (contestedError) Error() string {
+	return "the cluster is split: this node was recovered while the others had a quorum, and may lack their writes; " +
+		"nothing was applied; back up both sides, and see docs/guides/runbooks/quorum-loss.md#recovery-beside-a-running-cluster"
+}
 
 // A lineage is the newest recovered cluster that a pool has used. Every request names it, and a
 // node of the cluster from before the recovery then refuses.
 type lineage struct {
-	newest      atomic.Pointer[string]
-	mutex       sync.Mutex // for changes of newest
-	searchMutex sync.Mutex
-	searchedAt  time.Time
+	newest atomic.Pointer[string]
+	mutex  sync.Mutex // for changes of newest
 }
 
 func (l *lineage) header() string {
@@ -36,27 +47,71 @@ func (l *lineage) header() string {
 	return ""
 }
 
+func clusterID(cluster string) string {
+	id, _, _ := strings.Cut(cluster, "-")
+	return id
+}
+
 func recoveries(cluster string) uint64 {
 	_, count, _ := strings.Cut(cluster, "-")
 	n, _ := strconv.ParseUint(count, 10, 64)
 	return n
 }
 
+func (l *lineage) isBehind(seen string) bool {
+	newest := l.header()
+	return len(seen) >= familyDigits && strings.HasPrefix(newest, seen[:familyDigits]) && recoveries(seen) < recoveries(newest)
+}
+
+func (l *lineage) hasReplaced(seen string) bool {
+	return l.isBehind(seen) && clusterID(seen) != clusterID(l.header())
+}
+
+// contests reports whether this is a contested cluster that has not been chosen.
+func (l *lineage) contests(seen string) bool {
+	return len(seen) >= familyDigits && strings.HasPrefix(seen[familyDigits:], contestedDigits) &&
+		recoveries(seen) > 0 && clusterID(seen) != clusterID(l.header())
+}
+
 func (l *lineage) note(seen string) {
-	if seen == l.header() || len(seen) < familyDigits || recoveries(seen) == 0 {
-		return
+	if seen != l.header() && len(seen) >= familyDigits && recoveries(seen) > 0 && !l.contests(seen) {
+		l.adopt(seen)
 	}
+}
+
+func (l *lineage) adopt(chosen string) {
 	l.mutex.Lock()
 	defer l.mutex.Unlock()
-	if newest := l.header(); !strings.HasPrefix(newest, seen[:familyDigits]) || recoveries(seen) >= recoveries(newest) {
-		kept := seen // so that only this path allocates
-		l.newest.Store(&kept)
+	if !l.isBehind(chosen) {
+		l.newest.Store(&chosen)
 	}
+}
+
+// chooseContested takes a contested cluster if it has most hosts, and no host has another usable
+// cluster. It reports whether that happened.
+func (l *lineage) chooseContested(responses []string, hosts int) bool {
+	chosen, n := "", 0
+	for _, seen := range responses {
+		if l.hasReplaced(seen) {
+			continue
+		}
+		if n++; n > 1 && clusterID(seen) != clusterID(chosen) {
+			return false
+		}
+		if recoveries(seen) >= recoveries(chosen) {
+			chosen = seen
+		}
+	}
+	if 2*n <= hosts || !l.contests(chosen) {
+		return false
+	}
+	l.adopt(chosen)
+	return true
 }
 
 // noteCluster learns from the trailers of a call.
 func (t *transport) noteCluster(call *rpc.Call) {
-	if seen := call.Trailer(clusterHeader); seen != "" {
+	if seen := call.Trailer(clusterHeader); seen != "" && !t.AnyCluster {
 		t.hosts.lineage.note(seen)
 		t.split = call.Trailer(splitTrailer) != ""
 	}
@@ -65,9 +120,9 @@ func (t *transport) noteCluster(call *rpc.Call) {
 // searchRecovered contacts every host, because the current one has reported a split cluster.
 // The pool's other connections wait for the result, so that they do not write to the old side.
 func (t *transport) searchRecovered(parent context.Context) {
-	t.hosts.lineage.searchMutex.Lock()
-	defer t.hosts.lineage.searchMutex.Unlock()
-	if t.split = false; time.Since(t.hosts.lineage.searchedAt) < searchEvery {
+	t.hosts.searchMutex.Lock()
+	defer t.hosts.searchMutex.Unlock()
+	if t.split = false; time.Since(t.hosts.searchedAt) < searchEvery {
 		return
 	}
 	t.hosts.each(parent, t.host, func(h *host, err error) bool {
@@ -81,6 +136,6 @@ func (t *transport) searchRecovered(parent context.Context) {
 		return rpc.ContextError(parent) != nil
 	})
 	if t.split = false; rpc.ContextError(parent) == nil {
-		t.hosts.lineage.searchedAt = time.Now()
+		t.hosts.searchedAt = time.Now()
 	}
 }

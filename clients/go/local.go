@@ -23,10 +23,12 @@ type localNode struct {
 	probing    atomic.Bool
 }
 
-func newLocalNode(config Config) *localNode {
+func newLocalNode(config Config, cluster *lineage) *localNode {
 	config.Hosts, config.LocalReads = config.Hosts[:1], false
 	config.RetryTimeout = time.Nanosecond // one attempt; a negative value would wait longer for a silent node
-	return &localNode{connector: newConnector(config)}
+	c := newConnector(config)
+	c.hosts.lineage, c.hosts.borrows = cluster, true
+	return &localNode{connector: c}
 }
 
 // available never blocks. After a failure, it is false until a probe in the background succeeds.

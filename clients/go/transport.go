@@ -56,12 +56,15 @@ func (t *transport) connectAny(ctx context.Context) error {
 		return nil
 	}
 	t.disconnect()
-	var failures []string
+	var failures, contested []string
 	t.hosts.each(ctx, t.host, func(h *host, err error) bool {
 		if err == nil {
 			err = t.moveTo(ctx, h)
 		} else if h.name == t.host.name {
 			t.startAt(&host{name: (h.name + 1) % len(t.Hosts)})
+		}
+		if refusal := (contestedError{}); errors.As(err, &refusal) {
+			contested = append(contested, refusal.cluster)
 		}
 		if err != nil {
 			failures = append(failures, t.Hosts[h.name]+": "+err.Error())
@@ -71,7 +74,14 @@ func (t *transport) connectAny(ctx context.Context) error {
 	if t.channel != nil {
 		return nil
 	}
+	// A host of any other usable cluster would have been connected.
+	if rpc.ContextError(ctx) == nil && !t.hosts.borrows && t.hosts.lineage.chooseContested(contested, int(t.hosts.count.Load())) {
+		return t.connectAny(ctx)
+	}
 	message := "cannot connect to a node's HTTP port: " + strings.Join(failures, "; ")
+	if strings.Contains(message, replacedText) {
+		message += replacedHint
+	}
 	return &Error{Message: message, kind: ErrUnavailable, cause: rpc.ContextError(ctx)}
 }
 
@@ -97,6 +107,10 @@ func (t *transport) open(ctx context.Context, h *host) (*rpc.Conn, error) {
 	if err = check.Finish(ctx); err != nil {
 		channel.Release()
 		return nil, err
+	}
+	if seen := check.Trailer(clusterHeader); !t.AnyCluster && t.hosts.lineage.contests(seen) {
+		channel.Release()
+		return nil, contestedError{seen}
 	}
 	t.noteCluster(check)
 	return channel, nil

@@ -8,19 +8,47 @@
 
 enum { ID_DIGITS = 16, COUNT_DIGITS_MAX = 8 };
 
+const char *lineage_refusal(struct lineage newest, struct lineage seen)
+{
+    if (lineage_is_older(seen, newest)) return LINEAGE_REFUSAL;
+    return lineage_is_contested(seen) && seen.cluster_id != newest.cluster_id
+               ? LINEAGE_CONTESTED_REFUSAL
+               : NULL;
+}
+
+bool lineage_advance(struct lineage *newest, struct lineage seen)
+{
+    return !lineage_refusal(*newest, seen) && lineage_adopt(newest, seen);
+}
+
 /*
  * A new recovery of old directories is refused too, if it has the lower count. It can have the
  * same ID and log as an earlier recovery whose nodes return. A timestamp would not separate
  * them: a clock may be ahead, and a listed node may act on its peers.json days later.
  */
-bool lineage_advance(struct lineage *newest, struct lineage seen)
+bool lineage_adopt(struct lineage *newest, struct lineage chosen)
 {
-    if (!seen.recoveries || lineage_is_older(seen, *newest)) return false;
+    if (!chosen.recoveries || lineage_is_older(chosen, *newest)) return false;
     /* A member that lags can report too low a count, which a later response corrects. */
-    if (seen.cluster_id == newest->cluster_id && seen.recoveries <= newest->recoveries)
+    if (chosen.cluster_id == newest->cluster_id &&
+        chosen.recoveries <= newest->recoveries)
         return false;
-    *newest = seen;
+    *newest = chosen;
     return true;
+}
+
+struct lineage lineage_choose_contested(struct lineage newest,
+                                        const struct lineage *hosts, size_t n_hosts)
+{
+    struct lineage only = {0};
+    size_t n = 0;
+
+    for (const struct lineage *host = hosts; host < hosts + n_hosts; host++) {
+        if (!host->cluster_id || lineage_is_older(*host, newest)) continue;
+        if (n++ > 0 && host->cluster_id != only.cluster_id) return (struct lineage){0};
+        if (host->recoveries >= only.recoveries) only = *host;
+    }
+    return 2 * n > n_hosts && lineage_is_contested(only) ? only : (struct lineage){0};
 }
 
 void lineage_format(char out[LINEAGE_TEXT_BYTES], struct lineage lineage)

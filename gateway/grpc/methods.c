@@ -121,13 +121,17 @@ static enum err grpc_check_origin(const struct grpc_call *c, struct why *why)
                         !(grpc_needs(c) & ~auth_everybody(o->auth)), why);
 }
 
-/* Has the client used a cluster that was recovered from this one? */
-static bool grpc_is_replaced(const struct grpc_call *c)
+/* Why the client must not use this node's cluster, or NULL. */
+static const char *grpc_cluster_refusal(const struct grpc_call *c)
 {
     const char *newest = http_header(&c->x->request, LINEAGE_HEADER);
+    const bool is_strict = http_header(&c->x->request, LINEAGE_STRICT_HEADER) != NULL;
 
-    return newest && lineage_is_older(router_lineage(backend_of(c->x)->router),
-                                      lineage_parse(newest));
+    if (!newest && !is_strict) return NULL;
+    const struct lineage own = router_lineage(backend_of(c->x)->router);
+
+    if (is_strict) return lineage_refusal(lineage_parse(newest), own);
+    return lineage_is_older(own, lineage_parse(newest)) ? LINEAGE_REFUSAL : NULL;
 }
 
 /* Check the headers of an authenticated call. The status may borrow from why. */
@@ -143,8 +147,10 @@ static struct grpc_status grpc_check(struct grpc_call *c, struct why *why)
     if (grpc_check_origin(c, why))
         return GRPC_STATUS(PERMISSION_DENIED, REJECTED, why->text);
     if (grpc_needs(c) & ~x->granted) return grpc_denied(c);
-    c->replaced = grpc_is_replaced(c);
-    if (c->replaced) return GRPC_STATUS(UNAVAILABLE, NOT_EXECUTED, LINEAGE_REFUSAL);
+    const char *refusal = grpc_cluster_refusal(c);
+
+    c->replaced = refusal != NULL;
+    if (refusal) return GRPC_STATUS(UNAVAILABLE, NOT_EXECUTED, refusal);
     c->gzip = encoding && strcmp(encoding, "gzip") == 0;
     if (encoding && !c->gzip && strcmp(encoding, "identity") != 0)
         return GRPC_STATUS(UNIMPLEMENTED, REJECTED,

@@ -1,4 +1,4 @@
-"""The drivers and statement forwarding prefer a recovered cluster, and never return to the one from before it."""
+"""The drivers and statement forwarding prefer a recovered cluster, unless the one from before it had kept its quorum."""
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -6,9 +6,12 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from conftest import BIN, ROOT, SANITIZED, wait_until
+import rqlited
+from conftest import BIN, ROOT, SANITIZED, Node, wait_until
 from driver_fixtures import hosts
-from recovery import REFUSAL, lose_two, recover, recover_again, revive, stop_level, wait_health
+from recovery import (CONTESTED, REFUSAL, lose_two, recover, recover_again, rejoin_empty, restore_images, revive, save_images, stop_level,
+                      stop_level_one, wait_health)
+from rqlited import _lineage
 from run_fixtures import PYTHON, launcher  # noqa: F401 (fixture)
 from test_restarts_and_proxies import HERE, process
 
@@ -23,70 +26,152 @@ for line in sys.stdin:
 """
 
 
-@pytest.mark.skipif(SANITIZED, reason="the programs would need the sanitizer's runtime")
-def test_no_client_writes_to_the_old_cluster(brisk, cluster, tmp_path):
-    cluster.start(3).leader().write("CREATE TABLE t(client, phase)")
-    nodes, lib = hosts(*cluster.nodes), Path(BIN).with_name("lib")
-    subprocess.check_call(["go", "build", "-buildvcs=false", "-o", tmp_path / "go", "./exec"], cwd=HERE / "go")
-    subprocess.check_call(["cc", HERE / "client_lines.c", f"-I{ROOT}/clients/c/include", f"-L{lib}", f"-Wl,-rpath,{lib}", "-lrqlite",
-                           "-o", tmp_path / "c"])
+class Clients:
+    """A process of each client, which runs the statements that it is given."""
 
-    def start(age):
-        file = tmp_path / f"{age}.db"
+    def __init__(self, programs: Path, directory: Path, stack: ExitStack) -> None:
+        self.programs, self.directory, self.stack = programs, directory, stack
+        self.processes: dict[str, subprocess.Popen[str]] = {}
+
+    def start(self, age: str, nodes: list[Node]) -> None:
+        file, listed = self.directory / f"{age}.db", hosts(*nodes)
         commands = {
-            "c": [tmp_path / "c", ",".join(f"127.0.0.1:{node.raft}" for node in cluster.nodes)],
-            "go": [tmp_path / "go", nodes],
-            "python": [sys.executable, "-c", LINES.format(connect=f"__import__('rqlited').connect({nodes!r}, autocommit=True, retry_timeout=1)")],
+            "c": [self.programs / "c", ",".join(f"127.0.0.1:{node.raft}" for node in nodes)],
+            "go": [self.programs / "go", listed],
+            "python": [sys.executable, "-c", LINES.format(connect=f"__import__('rqlited').connect({listed!r}, autocommit=True, retry_timeout=1)")],
             # Each line has a process of its own, which knows only what its launcher passes on.
-            "run": [Path(BIN, "rqlite-run"), "--nodes", nodes, "--db", file, "--timeout", "2s", "--", "sh", "-c",
+            "run": [Path(BIN, "rqlite-run"), "--nodes", listed, "--db", file, "--timeout", "2s", "--", "sh", "-c",
                     'while read -r line; do echo "$line" | "$0" -c "$1"; done', PYTHON,
                     LINES.format(connect=f"sqlite3.connect('{file}', isolation_level=None)")],
         }
-        return {f"{age}-{name}": stack.enter_context(process(*command)) for name, command in commands.items()}
+        self.processes |= {f"{age}-{name}": self.stack.enter_context(process(*command)) for name, command in commands.items()}
 
-    def insert(name, phase):
-        print(f"INSERT INTO t VALUES ('{name}', '{phase}')", file=clients[name].stdin, flush=True)
-        return clients[name].stdout.readline().strip()
+    def insert(self, name: str, phase: str) -> str:
+        print(f"INSERT INTO t VALUES ('{name}', '{phase}')", file=self.processes[name].stdin, flush=True)
+        return self.processes[name].stdout.readline().strip()
 
-    def is_refused(name):
-        result = insert(name, "down")
-        assert result != "ok", name
-        return REFUSAL in result
+    def all_are_refused(self, reason: str) -> None:
+        def is_refused(name: str) -> bool:
+            result = self.insert(name, "down")
+            assert result != "ok", name
+            return reason in result
 
-    def all_are_refused():
-        with ThreadPoolExecutor(len(clients)) as pool:
-            list(pool.map(lambda name: wait_until(lambda: is_refused(name), f"the reason from {name}"), clients))
+        with ThreadPoolExecutor(len(self.processes)) as pool:
+            list(pool.map(lambda name: wait_until(lambda: is_refused(name), f"the reason from {name}"), self.processes))
 
-    def all_insert(phase):
-        for name in clients:
-            wait_until(lambda name=name: insert(name, phase) == "ok", f"a write of {name}")
-        assert recovered.one("SELECT count(DISTINCT client) FROM t WHERE phase = ?", phase) == len(clients)
+    def all_insert(self, phase: str, node: Node) -> None:
+        for name in self.processes:
+            wait_until(lambda name=name: self.insert(name, phase) == "ok", f"a write of {name}")
+        assert node.one("SELECT count(DISTINCT client) FROM t WHERE phase = ?", phase) == len(self.processes)
 
+
+@pytest.fixture(scope="module")
+def programs(tmp_path_factory):
+    if SANITIZED:
+        pytest.skip("the programs would need the sanitizer's runtime")
+    directory, lib = tmp_path_factory.mktemp("programs"), Path(BIN).with_name("lib")
+    subprocess.check_call(["go", "build", "-buildvcs=false", "-o", directory / "go", "./exec"], cwd=HERE / "go")
+    subprocess.check_call(["cc", HERE / "client_lines.c", f"-I{ROOT}/clients/c/include", f"-L{lib}", f"-Wl,-rpath,{lib}", "-lrqlite",
+                           "-o", directory / "c"])
+    return directory
+
+
+@pytest.fixture
+def clients(programs, tmp_path):
     with ExitStack() as stack:
-        clients, recovered = start("early"), cluster[3]
-        all_insert("before")
-        old, _ = lose_two(cluster)
-        all_insert("recovered")
-        revive(old)
-        wait_health(old, split=True)
-        clients |= start("late")
-        all_insert("split")
-        recovered.kill()
-        all_are_refused()
-        recovered.start()
-        all_insert("back")
-        assert old[0].query("SELECT DISTINCT phase FROM t") == [["before"]]
+        yield Clients(programs, tmp_path, stack)
 
-        # Directories that missed two recoveries need two, and the clients need no restart.
-        stop_level(old)
-        recover_again(recovered)
-        all_insert("second")
-        recovered.kill()
-        recovered = recover(*old)
-        all_are_refused()
-        recover_again(*old)
-        all_insert("images")
-        assert recovered.query("SELECT DISTINCT phase FROM t ORDER BY 1") == [["before"], ["images"]]
+
+def test_the_python_driver_follows_the_shared_cases():
+    lines = [line for line in (HERE / "lineage_cases.txt").read_text().splitlines() if not line.startswith("#")]
+    clusters = {"-": ""} | dict(line.replace(" ", "").split("=") for line in lines if "=" in line)
+    cases = [[column.split() for column in line.split("|")] for line in lines if "|" in line]
+    assert cases
+    for (before,), listed, (after,), usable in cases:
+        lineage, seen = _lineage.Lineage(), [clusters[name] for name in listed]
+        lineage.newest = clusters[before]
+        for cluster in filter(None, seen):
+            lineage.note({_lineage.HEADER: cluster})
+        lineage.choose_contested(list(filter(None, seen)), len(seen))
+        found = ["-" if not cluster else "no" if lineage.has_replaced(cluster) or lineage.contests(cluster) else "yes" for cluster in seen]
+        assert (lineage.newest, found) == (clusters[after], usable), (before, listed)
+
+
+def test_the_go_driver_follows_the_shared_cases():
+    subprocess.check_call(["go", "test", "-buildvcs=false", "-vet=off", "-count=1", "."], cwd=Path(ROOT, "clients", "go"))
+
+
+def test_no_client_writes_to_the_old_cluster(brisk, cluster, clients):
+    cluster.start(3).leader().write("CREATE TABLE t(client, phase)")
+    recovered = cluster[3]
+    clients.start("early", cluster.nodes)
+    clients.all_insert("before", recovered)
+    old, _ = lose_two(cluster)
+    clients.all_insert("recovered", recovered)
+    revive(old)
+    wait_health(old, split=True)
+    clients.start("late", cluster.nodes)
+    clients.all_insert("split", recovered)
+    recovered.kill()
+    clients.all_are_refused(REFUSAL)
+    recovered.start()
+    clients.all_insert("back", recovered)
+    assert old[0].query("SELECT DISTINCT phase FROM t") == [["before"]]
+
+    # Directories that missed two recoveries need two, and the clients need no restart.
+    stop_level(old)
+    recover_again(recovered)
+    clients.all_insert("second", recovered)
+    recovered.kill()
+    recovered = recover(*old)
+    clients.all_are_refused(REFUSAL)
+    recover_again(*old)
+    clients.all_insert("images", recovered)
+    assert recovered.query("SELECT DISTINCT phase FROM t ORDER BY 1") == [["before"], ["images"]]
+
+
+def test_clients_stay_with_a_majority_that_never_failed(brisk, cluster, clients):
+    cluster.start(3).leader().write("CREATE TABLE t(client, phase)")
+    *majority, stale = cluster.nodes
+    clients.start("early", cluster.nodes)
+    clients.all_insert("before", majority[0])
+    stop_level_one(cluster, stale)
+    clients.all_insert("without", majority[0])
+    recover(stale)
+    wait_health(majority, split=True)
+    clients.start("late", [stale, *majority])
+    clients.all_insert("split", majority[0])
+    local = rqlited.connect(hosts(stale, *majority), local_reads=True)
+    assert local.execute("SELECT count(DISTINCT client) FROM t WHERE phase = 'split'").fetchone() == (len(clients.processes),)
+    local.close()
+    stop_level(majority)
+    clients.all_are_refused(CONTESTED)
+    revive(majority)
+    clients.all_insert("back", majority[0])
+    assert stale.query("SELECT DISTINCT phase FROM t") == [["before"]]
+
+    # The operator keeps the recovered side after all.
+    stop_level(majority)
+    rejoin_empty(majority[0], stale)
+    clients.all_insert("chosen", stale)
+
+
+def test_a_copy_from_before_the_recovery_gets_no_write_unless_the_rule_is_off(node, clients, monkeypatch):
+    node.start().write("CREATE TABLE t(client, phase)")
+    save_images([node], "production")
+    recover(node)
+    clients.start("strict", [node])
+    clients.all_insert("staging", node)
+    lenient = Clients(clients.programs, clients.directory, clients.stack)
+    monkeypatch.setenv("RQLITE_ANY_CLUSTER", "1")
+    monkeypatch.setenv("RQLITE_RUN_ANY_CLUSTER", "1")
+    lenient.start("lenient", [node])
+    lenient.all_insert("tunnel", node)
+    restore_images([node], "production")
+    node.start()
+    clients.all_are_refused(REFUSAL)
+    assert node.one("SELECT count(*) FROM t") == 0
+    lenient.all_insert("production", node)
 
 
 @pytest.mark.exhaustive

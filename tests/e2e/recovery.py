@@ -7,6 +7,7 @@ import shutil
 from conftest import wait_until
 
 REFUSAL = "was replaced by a recovery"
+CONTESTED = "was recovered while the others had a quorum"
 
 
 def recover(*nodes):
@@ -29,6 +30,19 @@ def stop_level(nodes):
         node.freeze()
     for node in nodes:
         node.kill()
+
+
+def stop_level_one(cluster, node):
+    """Stop one node once it has all writes, and wait for a leader among the others."""
+    index = cluster.leader().get("/status").json["store"]["raft"]["commit_index"]
+    wait_until(lambda: node.get("/status").json["store"]["raft"]["last_log_index"] >= index, "equal logs")
+    node.kill()
+    return cluster.leader()
+
+
+def rejoin_empty(node, via):
+    shutil.rmtree(node.data)
+    return node.start("-join", f"127.0.0.1:{via.raft}")
 
 
 def recover_again(*nodes):

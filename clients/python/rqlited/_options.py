@@ -12,7 +12,7 @@ from . import database_pb2 as pb
 
 DEFAULT_PORT = 4001
 LEGACY_TRANSACTION_CONTROL = -1
-_FROM_ENVIRONMENT = "concurrent", "transaction_temp", "legacy_transactions"
+_FROM_ENVIRONMENT = "concurrent", "transaction_temp", "legacy_transactions", "any_cluster"
 
 
 @dataclass
@@ -46,6 +46,7 @@ class Options:
     transaction_temp: bool = False
     legacy_transactions: bool = False
     local_reads: bool = False
+    any_cluster: bool = False
 
     def stays_at_node(self) -> bool:
         """Whether the read level shows that the node was chosen on purpose. With local_reads, another transport has that node."""

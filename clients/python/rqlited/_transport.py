@@ -120,7 +120,7 @@ class Transport:
     _lock_type: Any = asyncio.Lock
 
     def __init__(self, options: Options, parent: Transport | None = None) -> None:
-        """`parent` shares its TLS context, because loading certificates is slow."""
+        """`parent` shares its TLS context, because loading certificates is slow, and chooses the cluster."""
         self.options = options
         self.closed = False
         self.pid = os.getpid()
@@ -136,7 +136,9 @@ class Transport:
         self._patience = _LONG_PATIENCE
         self._leader = ""  # as a follower reported it
         self._next_move = 0.0
-        self._lineage = _lineage.of(options.hosts)
+        self._lineage: _lineage.Lineage = parent._lineage if parent else _lineage.of(options.hosts, options.any_cluster)
+        self._chooses_cluster = parent is None
+        self._clusters: dict[_hosts.Host, str] = {}  # of the hosts that have responded to _connect_any()
         self._search_due = False
         self._level = options.level  # for which the host was chosen
         self._parked: tuple[_hosts.Hosts, Channel | None] | None = None  # for the other kind of read level
@@ -203,6 +205,10 @@ class Transport:
             raise
         except UnicodeError as error:
             raise OSError(f"invalid host name: {error}") from None
+        if call.trailers.get("grpc-status") == "0":
+            cluster = self._clusters[host] = call.trailers.get(_lineage.HEADER, _lineage.UNRECOVERED)
+            if self._lineage.contests(cluster):
+                raise ConnectionError(_lineage.CONTESTED_REFUSAL)
         try:
             while (message := await self.read(call, pb.Response)) is not None:
                 self.greeting = message.connection
@@ -250,6 +256,16 @@ class Transport:
                 with suppress(OSError):
                     return await self._open(host, _LEADER_CONNECT_SECONDS)
 
+    async def _connect_any(self) -> None:
+        self._clusters = {}
+        failures = await self._hosts.try_each(partial(self._open, timeout=self.options.connect_timeout))
+        if not failures:
+            return
+        if self._chooses_cluster and self._lineage.choose_contested(list(self._clusters.values()), self.host_count):
+            return await self._connect_any()
+        message = "cannot connect to a node's HTTP port: " + "; ".join(failures)
+        raise errors.Unavailable(message + (_lineage.REPLACED_HINT if _lineage.REPLACED in message else ""))
+
     async def connect(self) -> Channel:
         """Return a channel that accepts a call."""
         self.check_open()
@@ -262,8 +278,7 @@ class Transport:
         if self._leader:
             await self._move_to_leader()
         if not (self._channel and self._channel.ready):
-            if failures := await self._hosts.try_each(partial(self._open, timeout=self.options.connect_timeout)):
-                raise errors.Unavailable("cannot connect to a node's HTTP port: " + "; ".join(failures))
+            await self._connect_any()
         if self._search_due:
             await self._search_recovered()
             return await self.connect()

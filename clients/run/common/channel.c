@@ -31,7 +31,8 @@ struct channel {
     struct buf request, response, frames;
     size_t request_sent;
     int32_t held;                     /* the stream whose last byte is held back, or 0 */
-    char lineage[LINEAGE_TEXT_BYTES]; /* empty if any will do */
+    char lineage[LINEAGE_TEXT_BYTES]; /* empty if none is known */
+    bool is_strict;                   /* channel_require() has been called */
     struct arena arena;
     uint8_t input[CHUNK_BYTES];
 };
@@ -217,6 +218,7 @@ void channel_close(struct channel *ch)
 
 void channel_require(struct channel *ch, struct lineage newest)
 {
+    ch->is_strict = true;
     if (newest.recoveries) lineage_format(ch->lineage, newest);
 }
 
@@ -261,7 +263,7 @@ static bool channel_submit(struct channel *ch, const struct call *call)
 {
     const nghttp2_data_provider body = {.read_callback = channel_read_body};
     const struct credentials *credentials = call->outcome.credentials;
-    nghttp2_nv headers[8] = {
+    nghttp2_nv headers[9] = {
         channel_header(":method", "POST"),
         channel_header(":scheme", config.tls ? "https" : "http"),
         channel_header(":authority", ch->address),
@@ -274,6 +276,7 @@ static bool channel_submit(struct channel *ch, const struct call *call)
     if (credentials)
         headers[n++] = channel_header("authorization", credentials->authorization);
     if (*ch->lineage) headers[n++] = channel_header(LINEAGE_HEADER, ch->lineage);
+    if (ch->is_strict) headers[n++] = channel_header(LINEAGE_STRICT_HEADER, "1");
     return channel_encode(ch, call->request) &&
            nghttp2_submit_request(ch->http, NULL, headers, n, &body, NULL) > 0;
 }

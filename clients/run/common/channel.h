@@ -64,7 +64,7 @@ struct channel *channel_open(const char *name, struct socket_addresses *to,
 /* The same, to the address of an open channel. */
 struct channel *channel_open_another(const struct channel *channel, struct why *why);
 void channel_close(struct channel *channel);
-/* Later calls are refused by a node whose cluster is older than this one. */
+/* Later calls are refused by a node for which lineage_refusal() has a reason. */
 void channel_require(struct channel *channel, struct lineage newest);
 /* Is an idle channel still open at both ends? */
 bool channel_is_usable(struct channel *channel);

@@ -34,6 +34,10 @@ const struct config_option config_options[CONFIG_KEYS] = {
                            "Private key of that certificate."},
     [CONFIG_TIMEOUT] = {"timeout", "RQLITE_RUN_TIMEOUT", "DURATION",
                         "How long to retry an unavailable cluster. Default 30s."},
+    [CONFIG_ANY_CLUSTER] =
+        {"any-cluster", "RQLITE_RUN_ANY_CLUSTER", NULL,
+         "For test systems: use the nodes even if a recovery has replaced "
+         "their cluster. This can lose writes."},
     [CONFIG_LOCAL_LIMIT] =
         {"local-limit", "RQLITE_RUN_LOCAL_LIMIT", "MIB",
          "Most data fetched to run one statement locally. Default 64."},
@@ -81,6 +85,11 @@ const struct config_option config_options[CONFIG_KEYS] = {
     [CONFIG_PRIORITY] = {"priority", "RQLITE_RUN_PRIORITY", "N",
                          "With --pages: the ready standby with the highest number takes "
                          "over. From -1000 to 1000; default 0."},
+    [CONFIG_REFUSAL_TIMEOUT] = {"refusal-timeout", "RQLITE_RUN_REFUSAL_TIMEOUT",
+                                "DURATION",
+                                "With --pages: exit once the credentials or certificates "
+                                "have been refused for this "
+                                "long. Default: four times --timeout."},
 };
 
 static char *config_trim(char *text)
@@ -154,6 +163,21 @@ static enum err config_parse_limits(struct why *why)
                        config_unit_hint(timeout));
     config.local_limit_bytes = mib << 20;
     config.timeout_ms = (uint64_t)timeout_ns / 1000000;
+    return ERR_OK;
+}
+
+static enum err config_parse_refusal_timeout(struct why *why)
+{
+    enum { DEFAULT_TIMEOUTS = 4 };
+    const char *text = config.text[CONFIG_REFUSAL_TIMEOUT];
+    int64_t ns = 0;
+
+    if (text && (!text_parse_duration(text, strlen(text), &ns) || ns < 0))
+        return why_set(why, ERR_INVALID,
+                       "--refusal-timeout must be a duration, such as 5s%s",
+                       config_unit_hint(text));
+    config.refusal_timeout_ms =
+        text ? (uint64_t)ns / 1000000 : DEFAULT_TIMEOUTS * config.timeout_ms;
     return ERR_OK;
 }
 
@@ -251,9 +275,11 @@ enum err config_read(char *(*get)(const char *variable), struct why *why)
     const char *addresses = get(CONFIG_ADDRESSES_VARIABLE);
 
     config.addresses = addresses ? strdup(addresses) : NULL;
-    if (config_parse_switches(why) || config_parse_nodes(why) || config_parse_limits(why))
+    if (config_parse_switches(why) || config_parse_nodes(why) ||
+        config_parse_limits(why) || config_parse_refusal_timeout(why))
         return why->code;
     config.legacy_locking = config_is_on(CONFIG_LEGACY_LOCKING);
+    config.any_cluster = config_is_on(CONFIG_ANY_CLUSTER);
     return config_parse_security(why);
 }
 

@@ -20,6 +20,7 @@ enum config_key {
     CONFIG_CLIENT_CERT,
     CONFIG_CLIENT_KEY,
     CONFIG_TIMEOUT,
+    CONFIG_ANY_CLUSTER,
     CONFIG_LOCAL_LIMIT,
     CONFIG_LEGACY_LOCKING,
     CONFIG_REPLICA,
@@ -36,6 +37,7 @@ enum config_key {
     CONFIG_HEALTH_TIMEOUT,
     CONFIG_PROGRAM_NOTIFIES,
     CONFIG_PRIORITY,
+    CONFIG_REFUSAL_TIMEOUT,
     CONFIG_KEYS
 };
 enum { CONFIG_NODES_MAX = 64 };
@@ -58,8 +60,8 @@ struct config {
     int n_nodes;
     char *authorization; /* header value at the start, or NULL; see credentials.h */
     char *addresses;     /* of the nodes, when the launcher started; or NULL */
-    bool tls, legacy_locking;
-    uint64_t timeout_ms, local_limit_bytes;
+    bool tls, legacy_locking, any_cluster;
+    uint64_t timeout_ms, refusal_timeout_ms, local_limit_bytes;
     int patience_ms; /* a node that ignores a ping for this long counts as failed */
 };
 extern struct config config;

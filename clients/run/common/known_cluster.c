@@ -3,11 +3,19 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdio.h>
+
+#include "clients/run/common/config.h"
+#include "core/base/clock.h"
+
+enum { RIVAL_MS = 15000 }; /* the launcher looks again within that time */
 
 static struct {
     pthread_mutex_t mutex;
     struct lineage newest;
     struct lineage probed; /* last, on an old server */
+    uint64_t rival_id, rival_until_ms;
+    const char *record;
     atomic_bool servers_are_old;
     void (*on_change)(void);
 } known = {.mutex = PTHREAD_MUTEX_INITIALIZER};
@@ -38,12 +46,56 @@ struct lineage known_cluster_get(void)
 
 void known_cluster_note(struct lineage seen)
 {
-    if (!seen.recoveries) return;
+    if (!seen.recoveries || config.any_cluster) return;
     known_cluster_lock();
     bool changed = lineage_advance(&known.newest, seen);
 
+    if (lineage_is_contested(seen) && seen.cluster_id != known.newest.cluster_id) {
+        known.rival_id = seen.cluster_id;
+        known.rival_until_ms = clock_real_ms() + RIVAL_MS;
+    }
     known_cluster_unlock();
     if (changed && known.on_change) known.on_change();
+}
+
+void known_cluster_adopt(struct lineage chosen)
+{
+    if (!chosen.recoveries || config.any_cluster) return;
+    known_cluster_lock();
+    bool changed = lineage_adopt(&known.newest, chosen);
+
+    known_cluster_unlock();
+    if (changed && known.on_change) known.on_change();
+}
+
+bool known_cluster_has_rival(void)
+{
+    known_cluster_lock();
+    bool has_rival = known.rival_id != known.newest.cluster_id &&
+                     clock_real_ms() < known.rival_until_ms;
+
+    known_cluster_unlock();
+    return has_rival;
+}
+
+void known_cluster_set_record(const char *path)
+{
+    known.record = path;
+}
+
+void known_cluster_explain(struct lineage refused, const char *cause, struct why *why)
+{
+    const bool is_replaced = lineage_is_older(refused, known_cluster_get());
+    char text[sizeof why->text];
+
+    snprintf(text, sizeof text, "%.120s%s%s%s%s", cause ? cause : "",
+             cause ? "; another responds: " : "",
+             is_replaced ? LINEAGE_REFUSAL : LINEAGE_CONTESTED_REFUSAL,
+             is_replaced ? "; the recovery is recorded in " : "",
+             !is_replaced   ? ""
+             : known.record ? known.record
+                            : "the launcher, until it restarts");
+    why_set(why, ERR_UNREACHABLE, "%s", text);
 }
 
 void known_cluster_observe(void (*on_change)(void))
@@ -140,13 +192,14 @@ bool known_cluster_admit(struct channel *channel, struct call_outcome *outcome)
 {
     struct lineage found;
 
+    if (config.any_cluster) return true;
     if (!known.servers_are_old && !known_cluster_get().recoveries) return true;
     if (!known_cluster_probe(channel, &found, outcome)) return false;
     known_cluster_note(found);
-    if (!lineage_is_older(found, known_cluster_get())) return true;
+    if (!lineage_refusal(known_cluster_get(), found)) return true;
     *outcome = (struct call_outcome){.status = GRPC_UNAVAILABLE,
                                      .failure = PB__FAILURE__NOT_EXECUTED,
                                      .lineage = found};
-    why_set(&outcome->why, ERR_UNREACHABLE, LINEAGE_REFUSAL);
+    known_cluster_explain(found, NULL, &outcome->why);
     return false;
 }

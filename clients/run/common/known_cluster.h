@@ -12,7 +12,16 @@
 
 /* Zero if there has been no recovery. */
 struct lineage known_cluster_get(void);
+/* Learns from a node's response. Like the next, it does nothing with --any-cluster. */
 void known_cluster_note(struct lineage seen);
+/* Takes a cluster that the launcher has chosen, even if it is contested. */
+void known_cluster_adopt(struct lineage chosen);
+/* Has a node of a contested cluster been refused within the last few seconds? */
+bool known_cluster_has_rival(void);
+/* Names the file that stores the known cluster, for messages. The path is borrowed. */
+void known_cluster_set_record(const char *path);
+/* Sets the reason why a node of this cluster is refused, after the optional cause. */
+void known_cluster_explain(struct lineage refused, const char *cause, struct why *why);
 /* Before any request. It is called after each change, on the thread that made it. */
 void known_cluster_observe(void (*on_change)(void));
 

@@ -182,7 +182,7 @@ __attribute__((noinline)) static void link_refresh(void)
     struct link_response response;
 
     if (!link_exchange(false, &response)) return;
-    known_cluster_note(response.newest);
+    known_cluster_adopt(response.newest);
     /* The environment's may have been replaced long ago. */
     if (!parent.is_same_user) credentials_adopt(response.user);
     parent.is_same_user = response.is_same_user;

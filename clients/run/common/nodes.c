@@ -45,9 +45,9 @@ static struct {
     struct channel *idle[IDLE_MAX]; /* to the preferred node; any more are closed */
     int n_idle;
     uint64_t next_leader_lookup_ms;
-    uint64_t cluster_id;   /* the known one, when the idle channels were admitted */
-    atomic_bool met_older; /* a node from before the recovery, since the last success */
-    atomic_uint worked;    /* enum nodes_method */
+    uint64_t cluster_id;    /* the known one, when the idle channels were admitted */
+    struct lineage refused; /* the latest such cluster since the last success */
+    atomic_uint worked;     /* enum nodes_method */
 } nodes = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
 static void nodes_lock(void)
@@ -255,19 +255,26 @@ static bool nodes_awaits_credentials(const struct call *call, bool launcher_work
            (launcher_worked || nodes.worked & method);
 }
 
-/* The reason for refusing the old nodes is reported whichever node is tried last. */
+/* The reason for refusing a cluster is reported whichever node is tried last. */
 static void nodes_note_cluster(struct call_outcome *out)
 {
     known_cluster_note(out->lineage);
-    if (out->status == GRPC_OK)
-        nodes.met_older = false;
-    else if (lineage_is_older(out->lineage, known_cluster_get()))
-        nodes.met_older = true;
-    else if (nodes.met_older && out->status == GRPC_NO_STATUS) {
-        const struct why cause = out->why;
+    const bool is_refused = out->status == GRPC_UNAVAILABLE && !config.any_cluster &&
+                            lineage_refusal(known_cluster_get(), out->lineage);
 
-        why_set(&out->why, cause.code, "%.200s; another responds: " LINEAGE_REFUSAL,
-                cause.text);
+    nodes_lock();
+    if (is_refused) nodes.refused = out->lineage;
+    if (out->status == GRPC_OK) nodes.refused = (struct lineage){0};
+    const struct lineage refused = nodes.refused;
+
+    nodes_unlock();
+    if (is_refused) {
+        known_cluster_explain(refused, NULL, &out->why);
+    } else if (refused.cluster_id && out->status == GRPC_NO_STATUS) {
+        const enum err code = out->why.code;
+
+        known_cluster_explain(refused, out->why.text, &out->why);
+        out->why.code = code;
     }
 }
 
@@ -281,7 +288,7 @@ static void nodes_attempt(struct call *call, bool *may_repeat)
     *out = (struct call_outcome){.status = GRPC_NO_STATUS};
     struct channel *channel = nodes_acquire(&route, out);
 
-    if (channel) channel_require(channel, known_cluster_get());
+    if (channel && !config.any_cluster) channel_require(channel, known_cluster_get());
     bool keep = channel && channel_call(channel, call);
 
     nodes_note_cluster(out);

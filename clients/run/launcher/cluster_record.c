@@ -120,7 +120,7 @@ static enum err cluster_record_load(const char *path, struct why *why)
                        path);
     if (!applies) return ERR_OK;
     record.saved = stored;
-    known_cluster_note(stored);
+    known_cluster_adopt(stored);
     return ERR_OK;
 }
 
@@ -129,8 +129,9 @@ enum err cluster_record_open(const struct options *options, struct why *why)
     const struct pages_options *pages = &options->pages;
     const char *db = options->uses_pages ? (pages->n_paths ? pages->paths[0] : NULL)
                                          : config.text[CONFIG_DB];
-    char path[sizeof record.path];
+    static char path[sizeof record.path];
 
+    if (config.any_cluster) return ERR_OK;
     if (pages->directory.path)
         snprintf(path, sizeof path, "%s/cluster", pages->directory.state);
     else if (db)
@@ -139,6 +140,7 @@ enum err cluster_record_open(const struct options *options, struct why *why)
         return ERR_OK;
     if (cluster_record_load(path, why)) return why->code;
     if (pages->action == PAGES_RUN) memcpy(record.path, path, sizeof path);
+    known_cluster_set_record(path);
     known_cluster_observe(cluster_record_save);
     return ERR_OK;
 }

@@ -2,7 +2,7 @@
 /*
  * Looks for a recovered cluster among all of --nodes, at the start and every few seconds. A
  * cluster that a recovery has replaced lacks a member, so one request to a complete cluster
- * shows that there is nothing to look for.
+ * shows that there is nothing to look for. Only a search can choose a contested cluster.
  */
 #include <openssl/crypto.h>
 #include <poll.h>
@@ -23,6 +23,9 @@ static struct searcher {
     const char *name;
     struct lineage
         preferred; /* of the node in use; only its family counts, if it is known */
+    struct lineage
+        found[SOCKET_ADDRESSES_MAX]; /* zero until that address has responded */
+    atomic_int n_addresses, n_tried;
     atomic_bool is_running;
 } searchers[CONFIG_NODES_MAX];
 
@@ -31,24 +34,38 @@ static void *cluster_watch_search_name(void *context)
     struct searcher *searcher = context;
     struct socket_addresses all;
     struct call_outcome outcome;
-    struct lineage found;
 
     if (resolver_find(&all, searcher->name, &outcome.why)) all.n = 0;
-    for (int i = 0; i < all.n; i++) {
+    searcher->n_addresses = all.n;
+    for (int i = 0; i < all.n; searcher->n_tried = ++i) {
         struct socket_addresses one = {{all.list[i]}, 1};
         struct channel *channel = channel_open(searcher->name, &one, &outcome.why);
+        struct lineage *found = &searcher->found[i];
 
         if (!channel) continue;
         /* The cluster in use counts too: an old server shows its recoveries only to a probe. */
-        if (known_cluster_probe(channel, &found, &outcome) &&
+        if (known_cluster_probe(channel, found, &outcome) &&
             (!searcher->preferred.cluster_id ||
-             searcher->preferred.cluster_id == found.cluster_id ||
-             lineage_is_older(searcher->preferred, found)))
-            known_cluster_note(found);
+             searcher->preferred.cluster_id == found->cluster_id ||
+             lineage_is_older(searcher->preferred, *found) ||
+             lineage_is_contested(*found)))
+            known_cluster_note(*found);
         channel_close(channel);
     }
     searcher->is_running = false;
     return NULL;
+}
+
+/* A name that does not resolve counts as one silent host. */
+static void cluster_watch_choose_contested(void)
+{
+    static struct lineage hosts[CONFIG_NODES_MAX * SOCKET_ADDRESSES_MAX];
+    size_t n = 0;
+
+    for (const struct searcher *s = searchers; s < searchers + config.n_nodes; s++)
+        for (int i = 0; i == 0 || i < s->n_addresses; i++)
+            hosts[n++] = i < s->n_tried ? s->found[i] : (struct lineage){0};
+    known_cluster_adopt(lineage_choose_contested(known_cluster_get(), hosts, n));
 }
 
 static void cluster_watch_search(struct lineage preferred)
@@ -61,7 +78,8 @@ static void cluster_watch_search(struct lineage preferred)
         pthread_t thread;
 
         if (searcher->is_running) continue;
-        *searcher = (struct searcher){config.nodes[i], preferred, true};
+        *searcher = (struct searcher){
+            .name = config.nodes[i], .preferred = preferred, .is_running = true};
         if (child_start_thread(&thread, cluster_watch_search_name, searcher))
             pthread_detach(thread);
         else
@@ -70,11 +88,12 @@ static void cluster_watch_search(struct lineage preferred)
     for (int i = 0; i < config.n_nodes; i++)
         while (searchers[i].is_running && clock_real_ms() < until_ms)
             poll(NULL, 0, POLL_MS);
+    cluster_watch_choose_contested();
 }
 
 struct cluster_view {
     struct lineage lineage;
-    bool is_complete, is_split, is_refused;
+    bool has_quorum, is_complete, is_split, is_refused;
 };
 
 static bool cluster_watch_on_identity(void *context, const void *message)
@@ -88,13 +107,24 @@ static bool cluster_watch_on_identity(void *context, const void *message)
                         ? known
                         : (struct lineage){identity->cluster_id, 0};
     view->is_split = health && health->split;
+    view->has_quorum = health && health->voters && health->spare_voters >= 0;
     view->is_complete =
         health && health->voters && !health->n_unavailable && !health->split;
     known_cluster_expect_old_servers(!identity->generation);
     return true;
 }
 
-static struct cluster_view cluster_watch_look(void)
+static bool cluster_watch_should_search(const struct cluster_view *view,
+                                        bool only_reports)
+{
+    if (view->is_refused || config.any_cluster) return false;
+    if (known_cluster_has_rival()) return true;
+    /* A recovered member that runs would show as a split, so silent ones are not awaited. */
+    if (only_reports && view->has_quorum && !view->is_split) return false;
+    return !view->is_complete && (nodes_count() > 1 || known_cluster_has_old_servers());
+}
+
+static struct cluster_view cluster_watch_look(bool only_reports)
 {
     Pb__IdentifyRequest request = PB__IDENTIFY_REQUEST__INIT;
     struct cluster_view view = {0};
@@ -106,8 +136,7 @@ static struct cluster_view cluster_watch_look(void)
 
     (void)nodes_call(&call);
     view.is_refused = channel_is_refusal(&call.outcome);
-    if (!view.is_refused && !view.is_complete &&
-        (nodes_count() > 1 || known_cluster_has_old_servers()))
+    if (cluster_watch_should_search(&view, only_reports))
         cluster_watch_search(view.lineage);
     return view;
 }
@@ -118,12 +147,14 @@ static void *cluster_watch_run(void *context)
 
     for (;;) {
         poll(NULL, 0, INTERVAL_MS);
-        const struct cluster_view view = cluster_watch_look();
+        const struct cluster_view view = cluster_watch_look(false);
 
         /* With --pages, the table of problems reports it. */
         if (view.is_refused && !options->uses_pages && user_file_source())
             report_warning("the cluster refuses the credentials; put a password that the "
                            "nodes accept into the file of --user-file");
+        if (known_cluster_has_rival() && !options->uses_pages)
+            report_warning("a listed node is not used: " LINEAGE_CONTESTED_REFUSAL);
         cluster_record_save(); /* its directory may not have existed */
         /* Statement forwarding needs no writable directory. */
         if (options->uses_pages || view.is_split) cluster_record_report();
@@ -137,7 +168,7 @@ void cluster_watch_start(const struct options *options, bool continues)
 
     /* Its cleanup would race with these threads. */
     if (config.tls) OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
-    (void)cluster_watch_look();
+    (void)cluster_watch_look(options->pages.action == PAGES_STATUS);
     if (continues && child_start_thread(&thread, cluster_watch_run, (void *)options))
         pthread_detach(thread);
 }

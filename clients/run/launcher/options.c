@@ -266,6 +266,8 @@ static enum err options_check_forwarding(const struct pages_options *pages,
         return why_set(why, ERR_INVALID, "--program-notifies needs --pages");
     if (config.text[CONFIG_PRIORITY])
         return why_set(why, ERR_INVALID, "--priority needs --pages");
+    if (config.text[CONFIG_REFUSAL_TIMEOUT])
+        return why_set(why, ERR_INVALID, "--refusal-timeout needs --pages");
     if (!config.text[CONFIG_NODES] || !config.text[CONFIG_DB])
         return why_set(why, ERR_INVALID, CONFIG_REQUIRED);
     if (config.text[CONFIG_REPLICA_REPORT] && !config.text[CONFIG_REPLICA])

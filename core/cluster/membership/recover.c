@@ -11,6 +11,7 @@
 #include "core/base/metrics.h"
 #include "core/cluster/membership/address.h"
 #include "core/cluster/membership/json.h"
+#include "core/cluster/membership/majority.h"
 #include "core/raft/consensus/raft.h"
 #include "core/node/startup/recover.h"
 
@@ -133,7 +134,7 @@ static enum err recover(const struct node_options *o, const struct raft_config *
     if (!e && raft_config_find(&sorted, o->id) == NULL)
         e = why_set(why, ERR_INVALID,
                     "it does not name this node, whose ID is \"%s\" (-node-id)", o->id);
-    if (!e) e = recover_with(o, &sorted, why);
+    if (!e) e = recover_with_check(o, &sorted, majority_is_running, why);
     raft_config_fini(&sorted);
     return e ? err_wrap(why, e, "failed to recover node") : ERR_OK;
 }

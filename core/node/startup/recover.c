@@ -30,6 +30,7 @@ enum { BATCH_BYTES = 4 << 20, BATCH_ENTRIES = 4096 };
 struct recovery {
     const struct node_options *o;
     const struct raft_config *config;
+    recover_majority_check *is_running; /* may be NULL */
     struct restarted found;
     struct db *db; /* owned, as the next */
     struct applier *applier;
@@ -119,6 +120,36 @@ static enum err recover_find_cluster(struct recovery *r, struct why *why)
     return e;
 }
 
+static bool recover_keeps_members(const struct recovery *r,
+                                  const struct raft_config *former)
+{
+    for (size_t i = 0; i < former->n; i++)
+        if (!raft_config_find(r->config, former->members[i].id)) return false;
+    return true;
+}
+
+/* Marks the new cluster's ID if clients must not prefer it (core/base/lineage.h). */
+static void recover_mark_contested(struct recovery *r)
+{
+    const struct raft_config *former = raft_config(r->found.raft);
+    const struct snapshot_meta *snapshot = &r->found.snapshot;
+    const uint64_t last = wal_last(r->found.wal);
+    const uint64_t index = last > snapshot->index ? last : snapshot->index;
+    const struct lineage own =
+        lineage_at(r->again ? snapshot->cluster_id : r->from, index);
+
+    /* A repeated recovery no longer knows the members that the first one left out. */
+    if (!(lineage_is_contested(own) && recover_keeps_members(r, former)) &&
+        !(r->is_running && r->is_running(r->o, own, former, r->config)))
+        return;
+    r->cluster_id |= LINEAGE_CONTESTED;
+    logger_warn(
+        r->o->logger, "store",
+        "this node is recovered although its cluster had not lost its quorum. Clients "
+        "that list both sides stay with the other nodes. Back up both sides, and see "
+        "docs/guides/runbooks/quorum-loss.md#recovery-beside-a-running-cluster");
+}
+
 static enum err recover_open_all(struct recovery *r, struct why *why)
 {
     const struct node_options *o = r->o;
@@ -158,6 +189,7 @@ static enum err recover_open_all(struct recovery *r, struct why *why)
         e = settings_keep(&settings, o, r->found.wal, r->found.snapshot.index, &since,
                           why);
     if (e) return e;
+    recover_mark_contested(r);
     dbo.extensions_id = settings.extensions;
     spare =
         wal_first(r->found.wal) == 1 && wal_last(r->found.wal) >= r->found.snapshot.index
@@ -472,9 +504,10 @@ static void recover_remove_scratch(struct recovery *r)
 }
 
 static enum err recover_once(const struct node_options *o, const struct raft_config *c,
-                             bool *log_has_all, struct why *why)
+                             recover_majority_check *is_running, bool *log_has_all,
+                             struct why *why)
 {
-    struct recovery r = {.o = o, .config = c};
+    struct recovery r = {.o = o, .config = c, .is_running = is_running};
     enum err e;
 
     snprintf(r.scratch, sizeof r.scratch, "%.4000s/scratch", o->data_dir);
@@ -488,12 +521,12 @@ static enum err recover_once(const struct node_options *o, const struct raft_con
     return e;
 }
 
-enum err recover_with(const struct node_options *o, const struct raft_config *c,
-                      struct why *why)
+enum err recover_with_check(const struct node_options *o, const struct raft_config *c,
+                            recover_majority_check *is_running, struct why *why)
 {
     struct restart_aside aside;
     bool log_has_all;
-    enum err e = recover_once(o, c, &log_has_all, why);
+    enum err e = recover_once(o, c, is_running, &log_has_all, why);
 
     /* They stay aside whatever follows: new ones may have been made by then. */
     if (log_has_all && restart_put_aside(&aside, o->io, o->data_dir) == ERR_OK) {
@@ -502,8 +535,14 @@ enum err recover_with(const struct node_options *o, const struct raft_config *c,
             "the snapshot is damaged; the log still holds everything, and is applied "
             "again. The snapshots are in %s now",
             aside.now);
-        e = recover_once(o, c, &log_has_all, why);
+        e = recover_once(o, c, is_running, &log_has_all, why);
     }
     if (!e) e = identity_forget(o->io, o->data_dir, DISOWNED, why);
     return e ? e : identity_forget(o->io, o->data_dir, HAS_MORE_THAN, why);
+}
+
+enum err recover_with(const struct node_options *o, const struct raft_config *c,
+                      struct why *why)
+{
+    return recover_with_check(o, c, NULL, why);
 }

@@ -25,6 +25,7 @@
 #define CORE_START_RECOVER_H
 
 #include "core/base/err.h"
+#include "core/base/lineage.h"
 
 struct node_options;
 struct raft_config;
@@ -33,5 +34,14 @@ struct raft_config;
  * there is no data. */
 MUST_USE enum err recover_with(const struct node_options *o, const struct raft_config *c,
                                struct why *why);
+
+/* Do the members of `former` that `next` omits still run with a leader? */
+typedef bool recover_majority_check(const struct node_options *o, struct lineage own,
+                                    const struct raft_config *former,
+                                    const struct raft_config *next);
+/* The same, but if they do, the new cluster is contested (core/base/lineage.h). */
+MUST_USE enum err recover_with_check(const struct node_options *o,
+                                     const struct raft_config *c,
+                                     recover_majority_check *is_running, struct why *why);
 
 #endif

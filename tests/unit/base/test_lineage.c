@@ -5,6 +5,11 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "core/base/lineage.h"
 
@@ -76,12 +81,94 @@ static void only_its_own_text_is_parsed(void **state)
         assert_int_equal(lineage_parse(malformed[i]).cluster_id, 0);
 }
 
+enum { NAMES_MAX = 16, HOSTS_MAX = 8, WORD_BYTES = 40 };
+
+struct named_clusters {
+    char names[NAMES_MAX][WORD_BYTES];
+    struct lineage lineages[NAMES_MAX];
+    size_t n;
+};
+
+static struct lineage cluster_named(const struct named_clusters *all, const char *name)
+{
+    for (size_t i = 0; i < all->n; i++)
+        if (!strcmp(all->names[i], name)) return all->lineages[i];
+    assert_string_equal(name, "-");
+    return (struct lineage){0};
+}
+
+static void check_case(const struct named_clusters *all, const char *line)
+{
+    char before[WORD_BYTES], listed[100], after[WORD_BYTES], expected[100];
+    struct lineage hosts[HOSTS_MAX];
+    size_t n = 0;
+
+    assert_int_equal(
+        sscanf(line, "%39s | %99[^|]| %39s | %99[^\n]", before, listed, after, expected),
+        4);
+    struct lineage newest = cluster_named(all, before);
+
+    for (const char *host = strtok(listed, " "); host; host = strtok(NULL, " ")) {
+        hosts[n] = cluster_named(all, host);
+        (void)lineage_advance(&newest, hosts[n++]);
+    }
+    (void)lineage_adopt(&newest, lineage_choose_contested(newest, hosts, n));
+    const struct lineage remembered = cluster_named(all, after);
+
+    if (memcmp(&newest, &remembered, sizeof newest) != 0)
+        fail_msg("remembered: %s", line);
+    for (size_t i = 0; i < n; i++) {
+        const char *usable = !hosts[i].cluster_id                ? "-"
+                             : lineage_refusal(newest, hosts[i]) ? "no"
+                                                                 : "yes";
+
+        if (strcmp(usable, strtok(i ? NULL : expected, " ")) != 0)
+            fail_msg("host %zu: %s", i + 1, line);
+    }
+}
+
+/* This program is build/VARIANT/tests/unit/base/test_lineage. */
+static FILE *open_cases(void)
+{
+    char *program = realpath("/proc/self/exe", NULL), path[PATH_MAX];
+
+    assert_non_null(program);
+    snprintf(path, sizeof path, "%s/../../../../../tests/clients/lineage_cases.txt",
+             dirname(program));
+    free(program);
+    return fopen(path, "re");
+}
+
+static void the_rule_follows_the_shared_cases(void **state)
+{
+    FILE *table = open_cases();
+    struct named_clusters all = {0};
+    char line[200], text[WORD_BYTES];
+    size_t cases = 0;
+
+    (void)state;
+    assert_non_null(table);
+    while (fgets(line, sizeof line, table)) {
+        if (*line == '#') continue;
+        if (strchr(line, '|')) {
+            check_case(&all, line);
+            cases++;
+        } else if (sscanf(line, "%39s = %39s", all.names[all.n], text) == 2) {
+            all.lineages[all.n++] = lineage_parse(text);
+            assert_true(all.n < NAMES_MAX);
+        }
+    }
+    fclose(table);
+    assert_true(cases > 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_fewer_recoveries_in_one_family_are_older),
         cmocka_unit_test(a_client_keeps_the_latest_recovered_cluster),
         cmocka_unit_test(a_lagging_member_does_not_lower_the_count),
+        cmocka_unit_test(the_rule_follows_the_shared_cases),
         cmocka_unit_test(only_its_own_text_is_parsed),
     };
 

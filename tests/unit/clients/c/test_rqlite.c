@@ -538,6 +538,38 @@ static void a_new_leader_is_found_when_the_old_one_refuses(void **state)
     fake_close(&b);
 }
 
+static void a_write_does_not_overtake_one_that_another_node_has(void **state)
+{
+    struct fake a, b;
+
+    (void)state;
+    fake_open(&a, NULL);
+    fake_open(&b, NULL);
+    fake_set_leader(&b, a.address);
+    setenv("RQLITE_CLUSTER_PRAGMAS", "1", 1); /* the fakes have no schema to query */
+    struct rqlite *db = open_both(&a, &b);
+
+    unsetenv("RQLITE_CLUSTER_PRAGMAS");
+    must_write(db, 1);
+    struct rqlite_call *first = start(db, true, "hang", 0);
+
+    fake_set_leader(&a, b.address);
+    fake_set_leader(&b, b.address);
+    b.refused = true;
+    assert_int_equal(drain(start(db, false, "refuse", 0)).code, RQLITE_OK);
+    assert_string_equal(rqlite_leader(db), b.address);
+    struct rqlite_call *second = start(db, true, "write", 0);
+
+    assert_int_equal(drain(start(db, false, "echo", 0)).code, RQLITE_OK);
+    assert_int_equal(atomic_load(&b.applied), 0);
+    rqlite_free(first);
+    assert_int_equal(drain(second).code, RQLITE_OK);
+    assert_int_equal(atomic_load(&b.applied), 1);
+    rqlite_close(db);
+    fake_close(&a);
+    fake_close(&b);
+}
+
 static void a_leader_that_is_gone_is_replaced(void **state)
 {
     struct fake a, b;
@@ -929,6 +961,7 @@ int main(void)
         cmocka_unit_test(an_interrupt_ends_what_is_waited_for),
         cmocka_unit_test(calls_go_to_the_leader),
         cmocka_unit_test(a_new_leader_is_found_when_the_old_one_refuses),
+        cmocka_unit_test(a_write_does_not_overtake_one_that_another_node_has),
         cmocka_unit_test(a_leader_that_is_gone_is_replaced),
         cmocka_unit_test(a_node_forwards_where_the_leader_cannot_be_reached),
         cmocka_unit_test(a_node_without_the_service_cluster_is_used),
