@@ -4,6 +4,8 @@ from __future__ import annotations
 import contextlib
 import itertools
 import os
+import pathlib
+import re
 import shutil
 from collections.abc import Callable
 
@@ -33,8 +35,8 @@ def lead(node: Node) -> None:
     wait_until(leads, f"node {node.id} to lead")
 
 
-def remove(via: Node, member: Node) -> None:
-    wait_until(lambda: via.ask("DELETE", "/remove", {"id": member.id}).status == 200, f"the removal of node {member.id}")
+def remove(via: Node, node_id: str) -> None:
+    wait_until(lambda: via.ask("DELETE", "/remove", {"id": node_id}).status == 200, f"the removal of node {node_id}")
 
 
 def wait_stays_out(cluster: Cluster, node: Node, via: Node) -> None:
@@ -67,7 +69,7 @@ class Scaler:
         first, gone = self.pods[0], self.cluster.nodes[size:]
         lead(self.pods[leader])
         for pod in reversed(gone):
-            remove(first, pod)
+            remove(first, pod.id)
             self.cluster.nodes.remove(pod)
             if restarts:
                 self.restart_leader(size)
@@ -116,12 +118,11 @@ def test_a_removal_survives_a_crash_of_all_members(cluster: Cluster, reaped_firs
     first, second = cluster.start(2, *flags).nodes
     replica = cluster.add("-raft-non-voter", *flags, via=[first, second])
     cluster.nodes.remove(replica)
-    wait_until(lambda: replica.get("/readyz").status == 200, "the replica")
     replica.freeze()
     if reaped_first:
         wait_until(lambda: replica.id not in cluster.members(first), "the reaper")
     lead(first)
-    remove(first, replica)
+    remove(first, replica.id)
     cluster.kill()
     first.launch()
     second.start()
@@ -144,7 +145,7 @@ def test_removals_pass_between_releases(cluster: Cluster, previous_release: str,
     cluster.wait_voters(3)
     lead(first)
     third.freeze()
-    remove(first, third)
+    remove(first, third.id)
     first.write("CREATE TABLE t(a)")
     lead(second)
     third.wake()
@@ -154,6 +155,24 @@ def test_removals_pass_between_releases(cluster: Cluster, previous_release: str,
     assert os.path.exists(new.in_data("removed-nodes"))
     new.program = previous_release
     new.restart().write("INSERT INTO t VALUES(1)")
+
+
+@pytest.mark.exhaustive
+def test_a_follower_gets_the_newest_removals_again_after_corruption(cluster: Cluster) -> None:
+    first, second = cluster.start(2).nodes
+
+    def stored(node: Node) -> list[str]:
+        return pathlib.Path(node.in_data("removed-nodes")).read_text(encoding="ascii").splitlines()
+
+    for i in range(130):
+        remove(first, f"gone{i}")
+    expected = stored(first)
+    assert sum(bool(re.fullmatch(r"\w{16} \w{16}", line)) for line in expected) == 128
+    lead(first)
+    second.stop()
+    pathlib.Path(second.in_data("removed-nodes")).write_text("corrupt", encoding="ascii")
+    second.start().wait_log("cannot read the list of removed nodes")
+    wait_until(lambda: stored(second) == expected, "the leader's list")
 
 
 def test_a_lone_pod_restarts_after_the_voter_count_is_raised(cluster: Cluster) -> None:
