@@ -38,7 +38,9 @@ static enum err enroll_join(struct enrolment *n, const char *at, struct why *why
         return why_set(
             why, ERR_NO_LEADER,
             "the key names this node's own address, %s, but its data directory "
-            "is new: waiting for another leader to be put there. If that cluster "
+            "is new: waiting for another leader to be put there. Check /readyz on the "
+            "other "
+            "nodes, and keep their data directories. If that cluster "
             "is gone for good, delete the key or choose another -disco-key",
             at);
     if (!address_parse(&n->leader, at, strlen(at)))
