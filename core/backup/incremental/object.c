@@ -8,6 +8,7 @@
  *
  * The checksum begins as zeros.  With each block it becomes the SHA-256 of itself, the 12
  * bytes before the block, and the SHA-256 of the block.
+ * A later version must not begin with a block that is valid in this one.
  *
  *   first block    its name with a sum of 0, NUL; SQLite's version, NUL; image_sum 8,
  *                  extensions 8, foreign_keys 1; of an image: snapshot_meta_encode()
@@ -397,6 +398,21 @@ static enum err object_read_next(struct object_reader *r, const uint8_t *data,
     if (memcmp(data, magic, sizeof magic) == 0) return ERR_OK;
     if (memcmp(data, magic, MAGIC_TEXT) != 0)
         return object_damaged(r, "it does not begin as a backup does", why);
+    r->has_other_version = true;
+    return ERR_OK;
+}
+
+/* No checksum covers the version, so the first block tells a later one from a flipped bit. */
+static enum err object_read_other_version(struct object_reader *r, const uint8_t *data,
+                                          struct why *why)
+{
+    if (r->next == OBJECT_BLOCK) {
+        if (crc32c(0, data, r->wanted) == get_le32(r->frame + 8))
+            return object_damaged(r, "its version is corrupt", why);
+    } else if (!object_read_frame(r, data, NULL) && r->next == OBJECT_BLOCK) {
+        return ERR_OK;
+    }
+    r->damaged = false;
     return why_set(why, ERR_UNSUPPORTED,
                    "object %" PRIu64 " was written by a later version: restore with that",
                    r->link->number);
@@ -417,7 +433,8 @@ enum err object_read(void *reader, const void *data, size_t len, struct why *why
         p += n;
         len -= n;
         if (r->in.len < r->wanted) break;
-        e = object_read_next(r, r->in.data, why);
+        e = r->has_other_version ? object_read_other_version(r, r->in.data, why)
+                                 : object_read_next(r, r->in.data, why);
         buf_clear(&r->in);
     }
     return e;

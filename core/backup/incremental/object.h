@@ -83,6 +83,7 @@ struct object_reader {
     uint8_t frame[12], sum[DIGEST_BYTES];
     uint64_t blocks, count; /* so far; of pages or entries */
     uint32_t last_page;
+    bool has_other_version;
     bool damaged; /* the error was the object's, not the sink's */
 };
 

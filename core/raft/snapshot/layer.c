@@ -11,6 +11,9 @@
  *                         the index 4, id 80 (zeros behind it), crc32c of the 108 bytes
  *                         before 4; then the pages; then the index: the number of each
  *                         page, ascending, and the crc32c of each
+ *
+ * A later version keeps the magic, the version and the head's checksum where they are, so that it
+ * can be told from corruption.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -152,11 +155,11 @@ enum err layer_delta_head_decode(struct delta_head *h, const uint8_t *data, size
 {
     if (len < DELTA_HEAD || memcmp(data, delta_magic, sizeof delta_magic) != 0)
         return why_set(why, ERR_CORRUPT, "is not a delta");
-    if (get_le32(data + 8) > LAYER_VERSION)
-        return why_set(why, ERR_UNSUPPORTED, "was written by a later version");
     h->sum = get_le32(data + DELTA_HEAD - 4);
     if (crc32c(0, data, DELTA_HEAD - 4) != h->sum)
         return why_set(why, ERR_CORRUPT, "has a head that does not match its checksum");
+    if (get_le32(data + 8) > LAYER_VERSION)
+        return why_set(why, ERR_UNSUPPORTED, "was written by a later version");
     h->pages = get_le32(data + 16);
     h->n = get_le32(data + 20);
     h->index_sum = get_le32(data + 24);
@@ -253,12 +256,13 @@ enum err layer_load_sums(struct layer *l, struct why *why)
     if (e) return e;
     if (got != sizeof head || memcmp(head, sums_magic, sizeof sums_magic) != 0)
         return layer_bad(l, why, l->sums_name, "is not a file of checksums");
-    if (get_le32(head + 8) > LAYER_VERSION)
+    bool is_intact = crc32c(0, head, SUMS_HEAD - 4) == get_le32(head + SUMS_HEAD - 4);
+
+    if (is_intact && get_le32(head + 8) > LAYER_VERSION)
         return why_set(why, ERR_UNSUPPORTED, "%s/%s was written by a later version",
                        l->dir, l->sums_name);
-    if (crc32c(0, head, SUMS_HEAD - 4) != get_le32(head + SUMS_HEAD - 4) ||
-        get_le32(head + 8) != LAYER_VERSION || get_le32(head + 12) != l->pages ||
-        get_le32(head + 16) != l->sum)
+    if (!is_intact || get_le32(head + 8) != LAYER_VERSION ||
+        get_le32(head + 12) != l->pages || get_le32(head + 16) != l->sum)
         return layer_bad(l, why, l->sums_name,
                          "is not the one that the manifest speaks of");
     e = layer_read_all(l, l->sums_file, l->sums_name, SUMS_HEAD, (size_t)l->pages * 4,

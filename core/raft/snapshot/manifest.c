@@ -107,10 +107,10 @@ enum err manifest_decode(struct manifest *m, const void *data, size_t len,
     memset(m, 0, sizeof *m);
     if (len < sizeof magic + 8 || memcmp(bytes, magic, sizeof magic) != 0)
         return why_set(why, ERR_CORRUPT, "not a manifest of snapshots");
-    if (get_le32(bytes + 8) > MANIFEST_VERSION)
-        return why_set(why, ERR_UNSUPPORTED, "written by a later version");
     if (crc32c(0, bytes, len - 4) != get_le32(bytes + len - 4))
         return why_set(why, ERR_CORRUPT, "does not match its checksum");
+    if (get_le32(bytes + 8) > MANIFEST_VERSION)
+        return why_set(why, ERR_UNSUPPORTED, "written by a later version");
     reader_init(&r, bytes + 8, len - 12);
     if (read_le32(&r) != MANIFEST_VERSION) goto malformed;
     m->n = read_le32(&r);

@@ -228,12 +228,12 @@ enum err snapshot_meta_decode(struct snapshot_meta *m, const void *data, size_t 
 
     if (len < sizeof magic + 8 || memcmp(bytes, magic, sizeof magic) != 0)
         return why_set(why, ERR_CORRUPT, "not a snapshot's description");
-    if (get_le32(bytes + 8) > META_VERSION)
-        return why_set(why, ERR_UNSUPPORTED,
-                       "the snapshot's description was written by a later version");
     if (crc32c(0, bytes, len - 4) != get_le32(bytes + len - 4))
         return why_set(why, ERR_CORRUPT,
                        "the snapshot's description does not match its checksum");
+    if (get_le32(bytes + 8) > META_VERSION)
+        return why_set(why, ERR_UNSUPPORTED,
+                       "the snapshot's description was written by a later version");
     snapshot_meta_init(&got);
     reader_init(&r, bytes + sizeof magic + 4, len - sizeof magic - 8);
     if (get_le32(bytes + 8) == 0 ||

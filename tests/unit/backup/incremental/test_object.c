@@ -71,9 +71,14 @@ static void check(struct object_writer *w, const char *expected)
     for (size_t at = 0; at < len; at++) {
         assert_int_equal(read_all(&w->link, data, at, len, NULL), ERR_CORRUPT);
         data[at] ^= 1 << at % 8;
-        assert_int_not_equal(read_all(&w->link, data, len, len, expected), ERR_OK);
+        assert_int_equal(read_all(&w->link, data, len, len, expected), ERR_CORRUPT);
         data[at] ^= 1 << at % 8;
     }
+    data[6]++; /* a later version, with other blocks */
+    data[16]++;
+    assert_int_equal(read_all(&w->link, data, len, len, NULL), ERR_UNSUPPORTED);
+    data[6]--;
+    data[16]--;
     other = w->link;
     other.time_ns++;
     assert_int_equal(read_all(&other, data, len, len, NULL), ERR_CORRUPT);

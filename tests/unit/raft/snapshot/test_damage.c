@@ -80,8 +80,8 @@ static bool reads_right(struct fixture *f)
     enum err e = snapshot_reader_open(f->store, &r, &f->why);
 
     if (e) {
-        assert_true(e == ERR_CORRUPT || e == ERR_UNSUPPORTED);
-        assert_non_null(strstr(f->why.text, e == ERR_CORRUPT ? HINT : "later version"));
+        assert_int_equal(e, ERR_CORRUPT);
+        assert_non_null(strstr(f->why.text, HINT));
         return false;
     }
     for (uint32_t p = 1; p <= f->now.pages; p++) {
@@ -148,9 +148,9 @@ static void flip(struct fixture *f, const char *name, size_t at, bool *noticed)
     e = open_store(f);
     *noticed = e != ERR_OK || !reads_right(f);
     if (e) {
-        assert_true(e == ERR_CORRUPT || e == ERR_UNSUPPORTED);
+        assert_int_equal(e, ERR_CORRUPT);
         assert_non_null(strstr(f->why.text, name));
-        assert_true(e == ERR_UNSUPPORTED || strstr(f->why.text, HINT) != NULL);
+        assert_non_null(strstr(f->why.text, HINT));
         assert_false(faulty_changed(f->disk)); /* nothing is made worse */
     }
     snapshot_store_close(f->store);

@@ -10,6 +10,8 @@
 #include <cmocka.h>
 
 #include "core/base/blob.h"
+#include "core/base/bytes.h"
+#include "core/base/crc32c.h"
 #include "core/base/io.h"
 #include "tests/lib/faulty_io.c"
 #include "tests/unit/raft/snapshot/harness.c"
@@ -538,11 +540,12 @@ static void a_description_survives_its_encoding(void **state)
     for (size_t n = 0; n < b->len; n++) {
         assert_int_not_equal(snapshot_meta_decode(&back, b->data, n, NULL), ERR_OK);
         b->data[n] ^= 0x10;
-        assert_int_not_equal(snapshot_meta_decode(&back, b->data, b->len, NULL), ERR_OK);
+        assert_int_equal(snapshot_meta_decode(&back, b->data, b->len, NULL), ERR_CORRUPT);
         b->data[n] ^= 0x10;
         assert_true(same_meta(&back, &i)); /* untouched */
     }
     b->data[8] = 4;
+    put_le32(b->data + b->len - 4, crc32c(0, b->data, b->len - 4));
     assert_int_equal(snapshot_meta_decode(&back, b->data, b->len, NULL), ERR_UNSUPPORTED);
     blob_unref(b);
     snapshot_meta_fini(&m);
