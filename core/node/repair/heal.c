@@ -13,6 +13,7 @@
 #include "core/fsm/apply/blame.h"
 #include "core/node/repair/jury.h"
 #include "core/fsm/apply/skip.h"
+#include "core/node/repair/repair_state.h"
 #include "core/node/repair/standstill.h"
 #include "core/node/startup/identity.h"
 #include "core/raft/snapshot/snapshot.h"
@@ -28,30 +29,20 @@ enum {
     WELL_AGAIN_MS = 600000 /* after which it begins with short pauses once more */
 };
 
-enum heal_state { SOUND, REREADING, CATCHING_UP, ASKING };
-
 struct heal {
     struct heal_options o;
-    enum heal_state state;
+    struct repair_state repair;
     char why[700];
-    bool under_way;    /* REREADING: it has begun */
-    bool doubted_only; /* nobody says that this node is wrong: it may go on leading */
-    bool has_reread; /* since a majority agreed with it, own snapshot and log were used */
-    bool differs;    /* from the majority, since one last agreed with it */
-    bool outvoted;   /* what is here may be right all the same ... */
-    bool copied;     /* ... and has been written to a file */
-    bool disputed;   /* it was party to a split, and no majority has confirmed it since */
-    bool left;       /* heal_has_left() */
-    bool may_keep;   /* there may be an old database file */
+    bool left;           /* heal_has_left() */
+    bool may_keep;       /* there may be an old database file */
     uint64_t vouched_to; /* a majority has the same up to here */
     uint64_t source; /* of its data, while that is an unconfirmed copy (jury.h); else 0 */
-    uint64_t copied_to; /* hashes before this index are not of that copy */
-    uint64_t until;     /* what is wrong is not after this entry */
-    uint64_t next_ms;   /* when to go on */
+    uint64_t copied_to;    /* hashes before this index are not of that copy */
+    uint64_t until;        /* what is wrong is not after this entry */
+    uint64_t next_ms;      /* when to go on */
+    uint64_t caught_up_ms; /* it has all that is to be confirmed; 0 = not yet */
     uint64_t
-        caught_up_ms;   /* CATCHING_UP: it has all that is to be confirmed; 0 = not yet */
-    bool may_pass;      /* the reason for what begins: all nodes may have it at once */
-    uint64_t reread_ms; /* ASKING: when to try again what this node has itself */
+        reread_ms; /* REPAIR_REQUESTING: when to try again what this node has itself */
     uint64_t hand_over_ms;
     uint32_t hand_overs; /* attempts in led_term */
     uint32_t attempts;
@@ -93,7 +84,8 @@ void heal_free(struct heal *h)
 
 bool heal_is_sound(const struct heal *h)
 {
-    return applier_is_trusted(h->o.applier) && h->state != CATCHING_UP && !h->on_trial;
+    return applier_is_trusted(h->o.applier) && !repair_is_catching_up(&h->repair) &&
+           !h->on_trial;
 }
 
 const char *heal_why(const struct heal *h)
@@ -157,15 +149,6 @@ static void heal_try_soon(struct heal *h, const struct why *why, uint64_t now_ms
     if (soon && h->next_ms > now_ms + ROOM_MS) h->next_ms = now_ms + ROOM_MS;
 }
 
-/* What there is now is good, as far as anybody can tell. */
-static void heal_confirmed(struct heal *h)
-{
-    h->has_reread = h->differs = h->outvoted = h->copied = h->disputed = false;
-    h->until = 0;
-    if (h->may_keep) applier_drop_kept(h->o.applier);
-    h->may_keep = false;
-}
-
 /* The newest entry that certainly was applied here. */
 static uint64_t heal_applied_to(const struct heal *h)
 {
@@ -184,33 +167,48 @@ static void heal_distrust(struct heal *h, uint64_t now_ms)
     h->applied_to = heal_applied_to(h);
     applier_distrust(h->o.applier);
     member_hold(h->o.member);
-    member_reluctant(h->o.member, !h->doubted_only && !heal_is_alone(h), now_ms);
+    member_reluctant(h->o.member, !repair_is_recheck(&h->repair) && !heal_is_alone(h),
+                     now_ms);
     h->o.ports->changed(h->o.host);
 }
 
-static void heal_enter(struct heal *h, enum heal_state state, uint64_t now_ms)
+/* Then its majority is one node's word against another's. */
+static bool heal_follows_only_voter(const struct heal *h)
 {
-    if (h->state == SOUND && now_ms - h->healed_ms > WELL_AGAIN_MS) h->attempts = 0;
-    h->state = state;
-    h->under_way = false;
+    return !heal_is_alone(h) && raft_config_voters(raft_config(h->o.raft)) == 1;
+}
+
+/* An event with the facts of this moment. why may be NULL. */
+static struct repair_event heal_event(const struct heal *h, enum repair_event_kind kind,
+                                      const struct why *why)
+{
+    return (struct repair_event){.kind = kind,
+                                 .error = !why                   ? REPAIR_ERROR_LASTING
+                                          : heal_lacks_room(why) ? REPAIR_ERROR_RESOURCES
+                                          : why->code == ERR_IO  ? REPAIR_ERROR_IO
+                                                                 : REPAIR_ERROR_LASTING,
+                                 .is_alone = heal_is_alone(h),
+                                 .follows_sole_voter = heal_follows_only_voter(h),
+                                 .is_forked = raft_is_forked(h->o.raft),
+                                 .is_trusted = applier_is_trusted(h->o.applier)};
+}
+
+/* Schedules the next attempt. The fault is not after index. */
+static void heal_plan_attempt(struct heal *h, uint64_t index, uint64_t now_ms)
+{
+    if (index > h->until) h->until = index;
     h->next_ms = now_ms + heal_pause_ms(h);
     h->attempts++;
 }
 
-/* What is wrong is not after index, and what this node has itself did not help, or will
- * be tried first.  Who has nobody to ask tries it again if the reason may pass. */
-static void heal_begin(struct heal *h, uint64_t index, uint64_t now_ms)
+static void heal_begin(struct heal *h, struct repair_action action, uint64_t index,
+                       uint64_t now_ms)
 {
-    bool ask = h->has_reread && !(h->may_pass && heal_is_alone(h));
-
-    if (index > h->until) h->until = index;
-    h->doubted_only = false;
-    heal_enter(h, ask ? ASKING : REREADING, now_ms);
-    h->reread_ms = h->may_pass ? h->next_ms + REREAD_MS : UINT64_MAX;
-    h->may_pass = false;
-    if (h->state == ASKING) snapshot_distrust(h->o.store);
+    heal_plan_attempt(h, index, now_ms);
+    h->reread_ms = action.retries ? h->next_ms + REREAD_MS : UINT64_MAX;
+    if (action.kind != REPAIR_REBUILD) snapshot_distrust(h->o.store);
     heal_distrust(h, now_ms);
-    if (h->state == ASKING && heal_is_alone(h)) {
+    if (action.kind == REPAIR_EXIT) {
         struct why why;
 
         (void)why_set(
@@ -222,39 +220,80 @@ static void heal_begin(struct heal *h, uint64_t index, uint64_t now_ms)
         return;
     }
     logger_warn(h->o.logger, "store", "this node %s; %s", h->why,
-                h->state == ASKING ? "it asks the leader for a snapshot"
-                                   : "its database is made anew from its own newest "
-                                     "snapshot and log");
+                action.kind == REPAIR_REQUEST
+                    ? "it asks the leader for a snapshot"
+                    : "its database is made anew from its own newest snapshot and log");
 }
 
-/* Then its majority is one node's word against another's. */
-static bool heal_follows_only_voter(const struct heal *h)
+static void heal_begin_recheck(struct heal *h, uint64_t index, uint64_t now_ms)
 {
-    return !heal_is_alone(h) && raft_config_voters(raft_config(h->o.raft)) == 1;
-}
-
-static void heal_is_wrong(struct heal *h, uint64_t index, uint64_t now_ms)
-{
-    snprintf(h->why, sizeof h->why, "has other data than the majority at index %" PRIu64,
+    snprintf(h->why, sizeof h->why,
+             "has other data than another voter at index %" PRIu64
+             ", and no majority can tell who is right",
              index);
-    h->differences++;
-    h->differs = true;
-    if (heal_follows_only_voter(h)) h->outvoted = true;
-    heal_begin(h, index, now_ms);
+    logger_warn(
+        h->o.logger, "store",
+        "this node %s; its database is made anew from its own newest snapshot and "
+        "log, to see whether that makes a difference",
+        h->why);
+    heal_plan_attempt(h, index, now_ms);
 }
 
 static void heal_end(struct heal *h, uint64_t now_ms)
 {
-    h->state = SOUND;
     h->why[0] = '\0';
-    h->doubted_only = false;
     h->healed_ms = now_ms;
     member_reluctant(h->o.member, false, now_ms);
     logger_info(h->o.logger, "store",
                 "the database has been made anew and is in use again at index %" PRIu64,
                 applier_index(h->o.applier));
-    if (heal_is_alone(h)) heal_confirmed(h);
     h->o.ports->changed(h->o.host);
+}
+
+/* Runs the state machine, and performs its action. For a fault, h->why describes it, and it is
+ * not after index. */
+static enum repair_action_kind heal_step(struct heal *h, struct repair_event event,
+                                         uint64_t index, uint64_t now_ms)
+{
+    if (h->repair.phase == REPAIR_SOUND && now_ms - h->healed_ms > WELL_AGAIN_MS)
+        h->attempts = 0;
+    struct repair_action action = repair_next(&h->repair, event);
+
+    if (action.is_confirmed) {
+        h->until = 0;
+        if (h->may_keep) applier_drop_kept(h->o.applier);
+        h->may_keep = false;
+    }
+    switch (action.kind) {
+    case REPAIR_REBUILD:
+    case REPAIR_REQUEST:
+    case REPAIR_EXIT: heal_begin(h, action, index, now_ms); break;
+    case REPAIR_RECHECK: heal_begin_recheck(h, index, now_ms); break;
+    case REPAIR_RETRY:
+        h->attempts++;
+        h->next_ms = now_ms;
+        break;
+    case REPAIR_DISTRUST: heal_distrust(h, now_ms); break;
+    case REPAIR_KEEP: h->why[0] = '\0'; break;
+    case REPAIR_CATCH_UP: h->caught_up_ms = 0; break;
+    case REPAIR_SERVE: heal_end(h, now_ms); break;
+    case REPAIR_NOTHING:
+    case REPAIR_ACTION_KINDS: break;
+    }
+    return action.kind;
+}
+
+/* For an event that needs no further facts. */
+static enum repair_action_kind heal_on(struct heal *h, enum repair_event_kind kind,
+                                       uint64_t index, uint64_t now_ms)
+{
+    return heal_step(h, heal_event(h, kind, NULL), index, now_ms);
+}
+
+/* For evidence, which causes no action. */
+static void heal_record(struct heal *h, enum repair_event_kind kind)
+{
+    CHECK(repair_next(&h->repair, heal_event(h, kind, NULL)).kind == REPAIR_NOTHING);
 }
 
 /* --- an entry that nobody gets past ------------------------------------------------ */
@@ -267,10 +306,9 @@ static void heal_skip(struct heal *h, uint64_t now_ms)
     h->skip_ms = now_ms + ROOM_MS;
     if (!h->o.ports->skip(h->o.host, index, true)) return;
     h->stopped = 0;
-    h->has_reread = false;
     snprintf(h->why, sizeof h->why,
              "skips entry %" PRIu64 " for good, at which every voter had to stop", index);
-    heal_begin(h, index, now_ms);
+    heal_on(h, REPAIR_ON_SKIPPED_ENTRY, index, now_ms);
     h->next_ms = now_ms;
 }
 
@@ -296,7 +334,7 @@ static void heal_hear_skipped(struct heal *h, const struct raft_message *m,
 
         if (skips_has(h->o.skips, index, 0)) continue;
         if (index > raft_snapshot_index(h->o.raft) && index <= heal_applied_to(h))
-            h->outvoted = h->has_reread = true;
+            heal_record(h, REPAIR_ON_OTHERS_SKIPPED);
         else if (m->type == RAFT_MSG_APPEND && !h->o.ports->skip(h->o.host, index, false))
             h->skip_ms = now_ms + ROOM_MS;
     }
@@ -380,29 +418,13 @@ static void heal_compare(struct heal *h, uint64_t index, uint64_t hash, uint64_t
     if (mine == hash && index > h->vouched_to) h->vouched_to = index;
     if (mine == hash && h->source && index >= h->copied_to) heal_forget_source(h);
     if (mine != hash) {
-        heal_is_wrong(h, index, now_ms);
-    } else if (h->state == SOUND && index >= h->until) {
-        heal_confirmed(h);
+        snprintf(h->why, sizeof h->why,
+                 "has other data than the majority at index %" PRIu64, index);
+        h->differences++;
+        heal_on(h, REPAIR_ON_DIVERGENCE, index, now_ms);
+    } else if (index >= h->until) {
+        heal_on(h, REPAIR_ON_CONFIRMED, index, now_ms);
     }
-}
-
-/* Some have other data than this node at index, and no majority can tell who is right. */
-static void heal_look_at_own(struct heal *h, uint64_t index, uint64_t now_ms)
-{
-    h->disputed = true;
-    if (h->state != SOUND || h->has_reread) return;
-    if (index > h->until) h->until = index;
-    snprintf(h->why, sizeof h->why,
-             "has other data than another voter at index %" PRIu64
-             ", and no majority can tell who is right",
-             index);
-    logger_warn(
-        h->o.logger, "store",
-        "this node %s; its database is made anew from its own newest snapshot and "
-        "log, to see whether that makes a difference",
-        h->why);
-    heal_enter(h, REREADING, now_ms);
-    h->doubted_only = true;
 }
 
 static void heal_no_majority(struct heal *h, uint64_t now_ms)
@@ -412,7 +434,7 @@ static void heal_no_majority(struct heal *h, uint64_t now_ms)
 
     h->doubted[0] = '\0';
     if (next && strcmp(next->id, h->o.id) == 0) {
-        heal_look_at_own(h, h->jury.place, now_ms);
+        heal_on(h, REPAIR_ON_DISPUTE, h->jury.place, now_ms);
     } else if (next) {
         snprintf(h->doubted, sizeof h->doubted, "%s", next->id);
     } else if (!h->split_told) {
@@ -504,7 +526,8 @@ static void heal_seal_answer(struct heal *h, struct raft_message *m, uint64_t no
     if (heal_opinion(h, h->place, &m->hash)) m->hash_index = h->place;
     m->source = h->source;
     m->stopped = h->stopped;
-    if (h->state != ASKING || now_ms < h->next_ms || h->o.ports->copying(h->o.host))
+    if (h->repair.phase != REPAIR_REQUESTING || now_ms < h->next_ms ||
+        h->o.ports->copying(h->o.host))
         return;
     m->wanted = h->until;
     if (raft_snapshot_index(h->o.raft) > m->wanted)
@@ -538,7 +561,7 @@ static void heal_hear_past(struct heal *h, const struct raft_message *m)
     uint64_t ours = both ? raft_term_of(h->o.raft, m->term_start) : 0;
 
     if ((ours && ours != m->term) || (from && from->voter && heal_follows_only_voter(h)))
-        h->outvoted = true;
+        heal_record(h, REPAIR_ON_OUTVOTED);
 }
 
 void heal_heard(struct heal *h, const struct raft_message *m, uint64_t now_ms)
@@ -550,7 +573,7 @@ void heal_heard(struct heal *h, const struct raft_message *m, uint64_t now_ms)
         h->place = m->hash_index;
         heal_hear_skipped(h, m, now_ms);
         heal_compare(h, m->agreed_index, m->agreed_hash, now_ms);
-        if (m->doubted) heal_look_at_own(h, m->doubted, now_ms);
+        if (m->doubted) heal_on(h, REPAIR_ON_DISPUTE, m->doubted, now_ms);
         if (m->skip && m->skip == h->stopped) heal_skip(h, now_ms);
     } else if (m->type == RAFT_MSG_SNAPSHOT) {
         heal_hear_skipped(h, m, now_ms);
@@ -575,7 +598,7 @@ bool heal_is_agreed(const struct heal *h, uint64_t index)
 enum heal_verdict heal_may_keep(const struct heal *h, uint64_t index, uint64_t since_ms,
                                 uint64_t now_ms)
 {
-    if (!heal_is_sound(h) || h->state == REREADING) return HEAL_NO;
+    if (!heal_is_sound(h) || repair_is_rebuilding(&h->repair)) return HEAL_NO;
     if (heal_is_agreed(h, index)) return HEAL_YES;
     if (heal_leads(h) && h->jury.differ && !h->split_told) return HEAL_NOT_YET;
     if (raft_leader(h->o.raft)[0] ==
@@ -603,18 +626,13 @@ bool heal_may_spread(const struct heal *h, uint64_t index, uint64_t now_ms)
 void heal_begin_without(struct heal *h, const struct why *why, uint64_t now_ms)
 {
     snprintf(h->why, sizeof h->why, "cannot read its newest snapshot: %s", why->text);
-    h->has_reread = true;
-    heal_begin(h, raft_snapshot_index(h->o.raft), now_ms);
+    heal_on(h, REPAIR_ON_NO_SNAPSHOT, raft_snapshot_index(h->o.raft), now_ms);
 }
 
 void heal_cannot_read(struct heal *h, const struct why *why, uint64_t now_ms)
 {
     snprintf(h->why, sizeof h->why, "%s", why->text);
-    /* Damage stays where it is, and rereading would come to the same place.  A disk that
-     * failed once may have what it had. */
-    h->may_pass = why->code == ERR_IO || heal_lacks_room(why);
-    if (!h->may_pass) h->has_reread = true;
-    heal_begin(h, raft_commit(h->o.raft), now_ms);
+    heal_step(h, heal_event(h, REPAIR_ON_LOG_ERROR, why), raft_commit(h->o.raft), now_ms);
 }
 
 /* A newer version has acknowledged it.  (blame_is_sure() has the same code.) */
@@ -697,12 +715,13 @@ static void heal_say_entry(struct heal *h, uint64_t index, bool ends_us, bool ag
 /* The entry is half applied, and only a snapshot can supply its outcome. */
 static void heal_abandoned(struct heal *h, uint64_t index, uint64_t now_ms)
 {
+    struct repair_event event = heal_event(h, REPAIR_ON_ABANDONED_ENTRY, NULL);
+
     snprintf(h->why, sizeof h->why,
              "fell behind the leader's log during the long write at index %" PRIu64,
              index);
-    h->has_reread = raft_snapshot_index(h->o.raft) < index;
-    h->may_pass = true;
-    heal_begin(h, index, now_ms);
+    event.is_in_snapshot = raft_snapshot_index(h->o.raft) >= index;
+    heal_step(h, event, index, now_ms);
 }
 
 void heal_not_applied(struct heal *h, const struct why *why, uint64_t now_ms)
@@ -717,28 +736,28 @@ void heal_not_applied(struct heal *h, const struct why *why, uint64_t now_ms)
         return;
     }
     h->stopped = ends_us && blame_never_applied(h->o.blame, index) ? index : 0;
-    if (ends_us) h->has_reread = true; /* it was applied anew at each start */
-    again = index && sure && (h->has_reread || index == h->lacked_at);
+    again = index && sure && (ends_us || h->repair.is_exhausted || index == h->lacked_at);
     h->lacked_at = sure && heal_lacks_room(why) ? index : 0;
-    /* Or it has yet to be found out which entry it is. */
-    if (heal_lacks_room(why) || (index && !sure)) h->has_reread = false;
     if (index)
         heal_say_entry(h, index, ends_us, again, why);
     else
         snprintf(h->why, sizeof h->why, "could not make its database anew: %s",
                  why->text);
     if (heal_skip_if_all_stopped(h, now_ms)) return;
-    h->may_pass = !ends_us && !heal_is_too_new(why, ends_us);
-    heal_begin(h, index, now_ms);
+    struct repair_event event = heal_event(h, REPAIR_ON_APPLY_ERROR, why);
+
+    if (heal_is_too_new(why, ends_us)) event.error = REPAIR_ERROR_TOO_NEW;
+    event.crashes = ends_us;
+    event.is_unlocated = index && !sure;
+    heal_step(h, event, index, now_ms);
     heal_try_soon(h, why, now_ms);
 }
 
 void heal_damaged(struct heal *h, const char *what, uint64_t now_ms)
 {
-    if (h->state != SOUND || !applier_is_trusted(h->o.applier)) return; /* at it */
+    if (h->repair.phase != REPAIR_SOUND || !applier_is_trusted(h->o.applier)) return;
     snprintf(h->why, sizeof h->why, "has a damaged disk: %s", what);
-    h->has_reread = false; /* nothing is wrong with what the snapshot and the log say */
-    heal_begin(h, applier_index(h->o.applier), now_ms);
+    heal_on(h, REPAIR_ON_CORRUPTION, applier_index(h->o.applier), now_ms);
 }
 
 /* Has it entries of its own yet to apply, as after a start? */
@@ -750,7 +769,7 @@ static bool heal_is_replaying(const struct heal *h)
 
 void heal_superseded(struct heal *h, uint64_t now_ms)
 {
-    if (h->state == ASKING) return;
+    if (h->repair.phase == REPAIR_REQUESTING) return;
     /* They are to be in the copy.  Each message of the leader brings us here again. */
     if (raft_is_forked(h->o.raft) && heal_is_replaying(h)) return;
     if (raft_is_forked(h->o.raft))
@@ -766,43 +785,34 @@ void heal_superseded(struct heal *h, uint64_t now_ms)
             "was recovered with other data than the leader (its log had ended at %" PRIu64
             "), whose data count",
             raft_config(h->o.raft)->old_last);
-    /* After a recovery it mostly has less than the leader; not if there were two histories. */
-    h->differs = true;
-    if (raft_is_forked(h->o.raft)) h->outvoted = true;
-    h->has_reread = true; /* what is here is sound, but of no use */
-    heal_begin(h, raft_commit(h->o.raft), now_ms);
+    heal_on(h, REPAIR_ON_SUPERSEDED, raft_commit(h->o.raft), now_ms);
 }
 
-/* Who was removed, or has lost its vote, cannot tell that from a leader which has never known
- * of either.  And the only voter has never had another leader. */
-static enum heal_copy heal_copy_wanted(const struct heal *h,
-                                       const struct raft_config *theirs)
+static enum repair_membership heal_membership(const struct heal *h,
+                                              const struct raft_config *theirs)
 {
     const struct raft_config *c = raft_config_at(h->o.raft, raft_commit(h->o.raft));
     const struct raft_member *was = c ? raft_config_find(c, h->o.id) : NULL,
                              *is = raft_config_find(theirs, h->o.id);
 
-    if (h->copied) return HEAL_COPY_NONE;
-    if (h->outvoted || raft_is_forked(h->o.raft)) return HEAL_COPY_SURE;
-    /* Mostly by its own fault.  But a majority may have gone back to old copies. */
-    if (h->differs) return HEAL_COPY_IN_DOUBT;
-    if (h->disputed && applier_is_trusted(h->o.applier)) return HEAL_COPY_IN_DOUBT;
-    if (was == NULL || !applier_is_trusted(h->o.applier)) return HEAL_COPY_NONE;
-    if (heal_is_alone(h)) return HEAL_COPY_SURE;
-    return !h->left && (is == NULL || (was->voter && !is->voter)) ? HEAL_COPY_IN_DOUBT
-                                                                  : HEAL_COPY_NONE;
+    if (was == NULL) return REPAIR_NOT_LISTED;
+    return !h->left && (is == NULL || (was->voter && !is->voter)) ? REPAIR_DROPPED
+                                                                  : REPAIR_LISTED;
 }
 
 enum heal_copy heal_copy_before(const struct heal *h, const struct raft_config *theirs)
 {
-    enum heal_copy kind = heal_copy_wanted(h, theirs);
+    enum repair_copy kind = repair_copy_wanted(
+        &h->repair, heal_event(h, REPAIR_ON_RESTORED, NULL), heal_membership(h, theirs));
 
-    return kind != HEAL_COPY_NONE && heal_is_replaying(h) ? HEAL_COPY_LATER : kind;
+    if (kind == REPAIR_COPY_NONE) return HEAL_COPY_NONE;
+    if (heal_is_replaying(h)) return HEAL_COPY_LATER;
+    return kind == REPAIR_COPY_SURE ? HEAL_COPY_SURE : HEAL_COPY_IN_DOUBT;
 }
 
 void heal_copied(struct heal *h)
 {
-    h->copied = true;
+    heal_record(h, REPAIR_ON_SAVED);
 }
 
 void heal_has_left(struct heal *h)
@@ -812,32 +822,28 @@ void heal_has_left(struct heal *h)
 
 void heal_reread(struct heal *h, const struct why *why, uint64_t now_ms)
 {
-    if (h->state != REREADING) return;
-    h->has_reread = !heal_lacks_room(why);
+    if (!repair_is_rebuilding(&h->repair)) return;
     if (why->code == ERR_OK) {
-        if (applier_is_trusted(h->o.applier)) heal_distrust(h, now_ms);
-    } else if (h->doubted_only) { /* what is in use may be the last good copy */
+        heal_on(h, REPAIR_ON_SNAPSHOT_READ, 0, now_ms);
+        return;
+    }
+    snprintf(h->why, sizeof h->why, "cannot read its newest snapshot: %s", why->text);
+    if (heal_step(h, heal_event(h, REPAIR_ON_SNAPSHOT_ERROR, why),
+                  raft_snapshot_index(h->o.raft), now_ms) == REPAIR_KEEP)
         logger_warn(
             h->o.logger, "store",
             "this node's newest snapshot cannot be read, so its database stays as "
             "it is: %s",
             why->text);
-        h->state = SOUND;
-        h->why[0] = '\0';
-    } else {
-        snprintf(h->why, sizeof h->why, "cannot read its newest snapshot: %s", why->text);
-        heal_begin(h, raft_snapshot_index(h->o.raft), now_ms);
+    else
         heal_try_soon(h, why, now_ms);
-    }
 }
 
 void heal_restored(struct heal *h, uint64_t index, uint64_t now_ms)
 {
     if (index >= h->stopped) h->stopped = 0;
-    if (h->state == SOUND || !applier_is_trusted(h->o.applier)) return;
-    h->state = CATCHING_UP;
-    h->caught_up_ms = 0;
-    heal_tick(h, now_ms);
+    if (heal_on(h, REPAIR_ON_RESTORED, index, now_ms) == REPAIR_CATCH_UP)
+        heal_tick(h, now_ms);
 }
 
 /* What was made anew may be as wrong as before: it is served when a majority has the
@@ -849,9 +855,9 @@ static bool heal_is_confirmed(struct heal *h, uint64_t now_ms)
     if (applier_index(h->o.applier) < h->until) return false;
     if (h->caught_up_ms == 0) h->caught_up_ms = now_ms;
     applier_progress(h->o.applier, &index, &hash);
-    if (h->doubted_only || heal_is_alone(h) || hash == 0) return true;
+    if (repair_is_recheck(&h->repair) || heal_is_alone(h) || hash == 0) return true;
     /* A copy cannot confirm its source, and the leader serves the same data. */
-    if (h->source && !h->differs) return true;
+    if (h->source && h->repair.divergence != REPAIR_DIVERGED) return true;
     return (h->vouched_to && h->vouched_to >= h->until) ||
            now_ms - h->caught_up_ms >= 3 * (uint64_t)h->o.patience_ms;
 }
@@ -862,7 +868,8 @@ static void heal_hand_over(struct heal *h, uint64_t now_ms)
     const struct raft_config *c = raft_config(h->o.raft);
     const struct raft_member *to;
 
-    if (now_ms < h->hand_over_ms || h->doubted_only || heal_is_alone(h)) return;
+    if (now_ms < h->hand_over_ms || repair_is_recheck(&h->repair) || heal_is_alone(h))
+        return;
     h->hand_over_ms = now_ms + HAND_OVER_MS;
     /* That voter may be unable to catch up, so Raft chooses in every second attempt. */
     to = h->hand_overs++ % 2 ? NULL : jury_successor(&h->jury, c, h->o.id);
@@ -890,32 +897,31 @@ void heal_tick(struct heal *h, uint64_t now_ms)
     }
     if (heal_leads(h)) heal_ask_jury(h, now_ms);
     if (h->on_trial) heal_tick_trial(h, now_ms);
-    if (h->state == SOUND) return;
+    if (h->repair.phase == REPAIR_SOUND) return;
     (void)heal_skip_if_all_stopped(h, now_ms);
     if (!heal_is_sound(h) && heal_leads(h)) heal_hand_over(h, now_ms);
-    if (h->state == ASKING && now_ms >= h->reread_ms) {
-        if (h->o.ports->copying(
-                h->o.host)) { /* perhaps with the snapshot that it waits for */
+    if (h->repair.phase == REPAIR_REQUESTING && now_ms >= h->reread_ms) {
+        if (h->o.ports->copying(h->o.host)) /* perhaps the snapshot that it waits for */
             h->reread_ms = now_ms + ASK_MS;
-        } else {
-            heal_enter(h, REREADING, now_ms);
-            h->next_ms = now_ms; /* it has paused */
-        }
+        else
+            heal_on(h, REPAIR_ON_RETRY_TIMER, 0, now_ms);
     }
-    if (h->state == REREADING && !h->under_way && now_ms >= h->next_ms) {
-        h->under_way = h->o.ports->reread(h->o.host);
-        if (!h->under_way) h->next_ms = now_ms + LOOK_MS;
+    if (repair_is_due(&h->repair) && now_ms >= h->next_ms) {
+        if (h->o.ports->reread(h->o.host))
+            heal_on(h, REPAIR_ON_REBUILD_STARTED, 0, now_ms);
+        else
+            h->next_ms = now_ms + LOOK_MS;
     }
-    if (h->state != CATCHING_UP) return;
+    if (!repair_is_catching_up(&h->repair)) return;
     if (heal_is_confirmed(h, now_ms))
-        heal_end(h, now_ms);
+        heal_on(h, REPAIR_ON_CAUGHT_UP, 0, now_ms);
     else
         h->next_ms = now_ms + LOOK_MS;
 }
 
 uint64_t heal_deadline_ms(const struct heal *h)
 {
-    if (h->state == SOUND) return UINT64_MAX;
-    if (h->state == ASKING) return h->reread_ms;
-    return h->state == REREADING && h->under_way ? UINT64_MAX : h->next_ms;
+    if (h->repair.phase == REPAIR_REQUESTING) return h->reread_ms;
+    return repair_is_due(&h->repair) || repair_is_catching_up(&h->repair) ? h->next_ms
+                                                                          : UINT64_MAX;
 }

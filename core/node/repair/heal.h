@@ -3,20 +3,7 @@
  * heal: is this replica's database what was agreed, and what becomes of it if not
  * [A2].
  *
- *             differs from the majority, or cannot apply an entry
- *   SOUND ------------------------------> REREADING ---------> CATCHING_UP ---> SOUND
- *     |                                       |  ^                 |   ^
- *     +----- nobody knows who is right -------|--+                 |   |
- *                                             | cannot be read     |   | restored
- *                                             +----> ASKING <------+---+
- *                                                        differs or fails again
- *
- * REREADING makes it anew from this node's own newest snapshot and log.  If that does not
- * help, ASKING gets a snapshot from the leader.  If the reason may pass (a disk that does
- * not answer), it also rereads now and then: all nodes may have met it, and then nobody
- * has a snapshot to give.  So a node that has nobody to ask only rereads then; for any other
- * reason it stops.  CATCHING_UP ends when a majority has the same, or cannot say for
- * long.
+ * repair_state.h decides; this module supplies its events, its timers and its actions.
  *
  * An entry that ends whoever tries it (blame.h) is no reason to reread.  When all voters
  * have stopped at it, the leader has them all skip it, and they reread for that.  Whoever

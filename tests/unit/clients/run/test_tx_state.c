@@ -6,29 +6,9 @@
  * every reachable state, and every outcome of every action. It keeps its own record of what
  * has been checked, so it does not rely on the state under test.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdlib.h>
-#include <string.h>
 
-#include <cmocka.h>
-
-enum { RULES_MAX = 32 };
-
-static const char *rules[RULES_MAX], *broken_rule;
-static int n_rules;
-
-static int rule_holds(const char *name)
-{
-    int i = 0;
-
-    while (i < n_rules && strcmp(rules[i], name) != 0) i++;
-    assert_true(i < RULES_MAX);
-    if (i == n_rules) rules[n_rules++] = name;
-    return !broken_rule || strcmp(name, broken_rule) != 0;
-}
+#include "tests/lib/rule_mutants.h"
 
 #define TX_RULE(name) rule_holds(name)
 #include "clients/run/forward/session/tx_state.c" /* NOLINT(bugprone-suspicious-include) */
