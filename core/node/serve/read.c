@@ -3,6 +3,7 @@
 #include "core/node/serve/internal.h"
 
 #include "core/base/conn_settings.h"
+#include "core/base/metrics.h"
 #include "core/fsm/transaction/snapshots.h"
 #include "core/fsm/transaction/transactions.h"
 
@@ -107,6 +108,22 @@ static void read_deliver_linearizable(struct mail *m, void *host)
         member_read(s->o.member, &c->base, wait_ms, serve_now_ms(s));
 }
 
+/* It runs as under the lease, without waiting for a write that is still being applied. */
+static void read_weak_verified(struct request *c, void *host, bool leads)
+{
+    struct serve *s = c->owner;
+
+    if (leads) {
+        read_deliver_ready_read(&c->mail, host);
+    } else if (serve_now_ms(s) < c->wait_until_ms) {
+        serve_fail_not_leader(s, c);
+    } else {
+        metrics_add(s->o.node->metrics, METRIC_store_num_verify_leader_failed, 1);
+        request_fail(c, ERR_TIMEOUT,
+                     "failed to verify leader: no majority has answered in time");
+    }
+}
+
 /* Without a lease, as on a slow link or during a transfer, a quorum confirms the leader. */
 static void read_deliver_weak(struct mail *m, void *host)
 {
@@ -114,7 +131,8 @@ static void read_deliver_weak(struct mail *m, void *host)
     struct request_query *c = read_query_of(LIST_ITEM(m, struct request, mail));
 
     (void)host;
-    member_read(s->o.member, &c->base, read_wait_ms(c, DEFAULT_WAIT_MS), serve_now_ms(s));
+    member_verify_leader(s->o.member, &c->base, read_weak_verified,
+                         read_wait_ms(c, DEFAULT_WAIT_MS), serve_now_ms(s));
 }
 
 static void read_post(struct serve *s, struct request *c,

@@ -591,6 +591,34 @@ static void who_may_have_been_deposed_answers_no_weak_read(void **state)
     one_end(&o);
 }
 
+static void a_weak_read_without_a_lease_does_not_wait_for_a_long_write(void **state)
+{
+    struct asked *read = query_asked("SELECT 1", RQLITE__LEVEL__WEAK, false);
+    struct asked *write = execute_asked(
+        "CREATE TABLE t AS WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i FROM c)"
+        " SELECT count(*) FROM c");
+    struct raft_message reply = {
+        .type = RAFT_MSG_APPEND_REPLY, .term = 3, .accepted = true, .match = 3};
+    struct one o;
+
+    (void)state;
+    three_begin(&o);
+    three_lead(&o);
+    WAIT_FOR(state_is_caught_up(o.node->state));
+    serve_write(node_serve(o.node), &write->u.base);
+    WAIT_FOR(progress(&o).last_index == 3);
+    from(&o, "3", reply);
+    WAIT_FOR(progress(&o).commit_index == 3);
+    on_node(&o, read_while_stuck, read);
+    reply.read = 1;
+    from(&o, "3", reply);
+    assert_int_equal(asked_wait(read), ERR_OK);
+    assert_false(asked_is_done(write));
+    one_end(&o);
+    asked_free(read);
+    asked_free(write);
+}
+
 /* It goes through the log, where a write may run for minutes. */
 static void the_first_linearizable_read_waits_no_longer_than_it_may(void **state)
 {
@@ -958,6 +986,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_read_is_not_confirmed_by_what_an_earlier_one_asked),
         cmocka_unit_test(who_may_have_been_deposed_answers_no_weak_read),
+        cmocka_unit_test(a_weak_read_without_a_lease_does_not_wait_for_a_long_write),
         cmocka_unit_test(the_first_linearizable_read_waits_no_longer_than_it_may),
         cmocka_unit_test(a_change_that_another_leader_overwrote_is_not_told_as_made),
         cmocka_unit_test(a_follower_that_lacks_what_its_leader_has_is_stale_if_asked),
