@@ -10,79 +10,7 @@
 
 #include "core/db/engine/internal.h"
 
-enum { WORD_BITS = 64, PIECE_PAGES = 64 };
-
-static bool changes_set_reserve(struct db_page_set *s, uint32_t page)
-{
-    size_t need = (size_t)page / WORD_BITS + 1;
-    uint64_t *grown;
-
-    if (need <= s->words) return true;
-    need += need / 2;
-    grown = realloc(s->bits, need * sizeof *grown);
-    if (!grown) return false;
-    memset(grown + s->words, 0, (need - s->words) * sizeof *grown);
-    s->bits = grown;
-    s->words = need;
-    return true;
-}
-
-static void changes_set_add(struct db_page_set *s, uint32_t page)
-{
-    uint64_t bit = UINT64_C(1) << page % WORD_BITS;
-
-    if (s->unknown) return;
-    if (!changes_set_reserve(s, page)) {
-        s->unknown = true;
-        return;
-    }
-    s->added += (s->bits[page / WORD_BITS] & bit) == 0;
-    s->bits[page / WORD_BITS] |= bit;
-}
-
-static void changes_set_clear(struct db_page_set *s)
-{
-    if (s->words > 0) memset(s->bits, 0, s->words * sizeof *s->bits);
-    s->added = 0;
-    s->unknown = false;
-}
-
-/* Move what is in from over to s. */
-static void changes_set_take(struct db_page_set *s, struct db_page_set *from)
-{
-    if (from->unknown ||
-        (from->words > 0 &&
-         !changes_set_reserve(s, (uint32_t)(from->words - 1) * WORD_BITS)))
-        s->unknown = true;
-    for (size_t i = 0; i < from->words && !s->unknown; i++) s->bits[i] |= from->bits[i];
-    changes_set_clear(from);
-}
-
-/* The first page of the set from page on; 0 if there is none. */
-static uint32_t changes_set_next(const struct db_page_set *s, uint32_t page)
-{
-    for (size_t w = page / WORD_BITS; w < s->words; w++) {
-        uint64_t bits = s->bits[w];
-
-        if (w == page / WORD_BITS) bits &= UINT64_MAX << page % WORD_BITS;
-        if (bits) return (uint32_t)(w * WORD_BITS) + (uint32_t)__builtin_ctzll(bits);
-    }
-    return 0;
-}
-
-static uint32_t changes_set_count(const struct db_page_set *s, uint32_t pages)
-{
-    uint32_t n = 0;
-
-    for (size_t w = 0; w < s->words && w <= pages / WORD_BITS; w++) {
-        uint64_t bits = s->bits[w];
-
-        if (w == pages / WORD_BITS && pages % WORD_BITS != WORD_BITS - 1)
-            bits &= (UINT64_C(2) << pages % WORD_BITS) - 1;
-        n += (uint32_t)__builtin_popcountll(bits);
-    }
-    return n;
-}
+enum { PIECE_PAGES = 64 };
 
 void db_changes_init(struct db_changes *c)
 {
@@ -92,22 +20,25 @@ void db_changes_init(struct db_changes *c)
 
 void db_changes_fini(struct db_changes *c)
 {
-    free(c->set.bits);
-    free(c->fresh.bits);
-    free(c->given.bits);
+    page_set_fini(&c->set);
+    page_set_fini(&c->fresh);
+    page_set_fini(&c->given);
 }
 
 static void changes_add_frame(void *arg, uint32_t page, uint32_t frame)
 {
     (void)frame;
-    changes_set_add(arg, page);
+    page_set_add(arg, page);
 }
 
 void db_changes_look(struct db *d, struct db_wal *wal)
 {
     struct db_changes *c = &d->changes;
 
-    if (d->unguarded) sums_forget(&d->sums);
+    if (d->unguarded) {
+        sums_forget(&d->sums);
+        page_list_drop(d->page_list);
+    }
     if (wal_index_look(d->w->sqlite, wal, NULL) != ERR_OK) {
         memset(wal, 0, sizeof *wal);
         c->fresh.unknown = true;
@@ -138,11 +69,31 @@ void db_changes_none(struct db *d)
     struct db_wal wal;
 
     db_changes_look(d, &wal);
-    changes_set_clear(&d->changes.fresh);
-    changes_set_clear(&d->changes.set);
-    changes_set_clear(&d->changes.given);
+    page_set_clear(&d->changes.fresh);
+    page_set_clear(&d->changes.set);
+    page_set_clear(&d->changes.given);
     d->changes.set.unknown = wal.main == NULL;
     d->changes.pages = d->changes.pages_begun = d->changes.pages_given = wal.pages;
+    if (wal.main) atomic_store_explicit(&d->bytes_since, 0, memory_order_relaxed);
+}
+
+void db_list_pages(struct db *d)
+{
+    struct page_set pages = {0};
+    struct db_wal wal;
+
+    db_changes_look(d, &wal);
+    if (!d->page_list) return;
+    if (!wal.main || !d->guarding ||
+        wal_index_each(&wal, 0, changes_add_frame, &pages, NULL))
+        pages.unknown = true;
+    page_list_extend(d->page_list, &pages, wal.pages);
+    page_set_fini(&pages);
+}
+
+uint64_t db_page_list_epoch(const struct db *d)
+{
+    return page_list_epoch(d->page_list);
 }
 
 /* --- given away --------------------------------------------------------------------- */
@@ -166,13 +117,13 @@ enum err db_changes_begin(struct db *d, uint32_t *pages, uint32_t *changed,
     if (!wal.main) return wal_index_look(d->w->sqlite, &wal, why);
     if (!changes_index_is_sound(d, &wal))
         return why_set(why, ERR_CORRUPT, "snapshot: %s is not what was written", d->file);
-    changes_set_take(&c->set, &c->fresh);
+    page_set_take(&c->set, &c->fresh);
     /* New pages that were never written exist all the same: the one at 1 GiB. */
     for (uint64_t page = (uint64_t)c->pages + 1; page <= wal.pages && !c->set.unknown;
          page++)
-        changes_set_add(&c->set, (uint32_t)page);
+        page_set_add(&c->set, (uint32_t)page);
     c->pages_begun = *pages = wal.pages;
-    *changed = c->set.unknown ? UINT32_MAX : changes_set_count(&c->set, wal.pages);
+    *changed = c->set.unknown ? UINT32_MAX : page_set_count(&c->set, wal.pages);
     return ERR_OK;
 }
 
@@ -201,11 +152,11 @@ uint64_t db_bytes_mapped(const struct db *d)
 void db_captured(struct db *d)
 {
     struct db_changes *c = &d->changes;
-    struct db_page_set cleared = c->given;
+    struct page_set cleared = c->given;
 
     atomic_store_explicit(&d->bytes_since, 0, memory_order_relaxed);
     atomic_store_explicit(&d->steps_since, 0, memory_order_relaxed);
-    changes_set_clear(&cleared);
+    page_set_clear(&cleared);
     c->given = c->set;
     c->set = cleared;
     c->pages_given = c->pages;
@@ -216,21 +167,21 @@ void db_capture_lost(struct db *d)
 {
     struct db_changes *c = &d->changes;
 
-    changes_set_take(&c->set, &c->given);
+    page_set_take(&c->set, &c->given);
     c->pages = c->pages_given;
 }
 
-static enum err changes_put_changed(const struct db_page_set *s, struct db_image *im,
+static enum err changes_put_changed(const struct page_set *s, struct db_image *im,
                                     uint8_t *piece, db_put_pages put, void *arg,
                                     struct why *why)
 {
-    uint32_t first = changes_set_next(s, 1);
+    uint32_t first = page_set_next(s, 1);
     enum err e = ERR_OK;
 
     while (first > 0 && first <= im->pages && !e) {
         uint32_t n = 1, next;
 
-        while ((next = changes_set_next(s, first + n)) == first + n && n < PIECE_PAGES &&
+        while ((next = page_set_next(s, first + n)) == first + n && n < PIECE_PAGES &&
                next <= im->pages)
             n++;
         e = wal_index_image_read(im, first, n, piece, why);

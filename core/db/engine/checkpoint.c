@@ -136,6 +136,7 @@ void db_kept_views(struct db *d)
 void db_replacing(struct db *d)
 {
     d->replacing = true;
+    page_list_drop(d->page_list);
     db_note_whole(d);
     tables_take(&d->tables, NULL, 0);
     views_lose(d->views, VIEW_REPLACED);
@@ -173,10 +174,9 @@ static void checkpoint_end_old_reads(struct db *d)
 static int checkpoint(struct db *d, int mode)
 {
     uint64_t begun_ns = clock_mono_ns(d->clock);
-    struct db_wal wal;
     int frames, copied;
 
-    db_changes_look(d, &wal);
+    db_list_pages(d);
     /* SQLite forgets that a statement was interrupted only when another one begins. */
     (void)dbconn_exec(d->w, "SELECT 1");
     db_keep_views(d);
@@ -260,6 +260,7 @@ static enum err checkpoint_sync_main(struct db *d, struct why *why)
 
     if (rc == SQLITE_OK) rc = f->pMethods->xSync(f, SQLITE_SYNC_NORMAL);
     if (rc == SQLITE_OK) return ERR_OK;
+    page_list_disable(d->page_list);
     return why_set(why, ERR_IO, "sync %s: %s", d->file, sqlite3_errstr(rc));
 }
 

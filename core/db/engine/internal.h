@@ -20,6 +20,7 @@
 #include "core/db/engine/legacy.h"
 #include "core/db/engine/exec_stats.h"
 #include "core/db/engine/extensions.h"
+#include "core/db/engine/page_list.h"
 #include "core/db/engine/snapshot.h"
 #include "core/db/engine/step.h"
 #include "core/db/engine/tables.h"
@@ -49,21 +50,15 @@ struct db_vfs_mem;
 
 /* --- changes.c: which pages have changed -------------------------------------------- */
 
-struct db_page_set {
-    uint64_t *bits; /* owned; bit n is page n */
-    size_t words;
-    uint32_t added; /* since it was cleared */
-    bool unknown;   /* may be any */
-};
 struct db_changes {
-    struct db_page_set set;   /* from the state captured last to db_capture_begin() */
-    struct db_page_set fresh; /* from there on, as far as they are noted */
-    struct db_page_set given; /* set as it was for the state captured last */
-    uint32_t pages;           /* the database had in the state captured last */
-    uint32_t pages_given;     /* and had in the one before */
-    uint32_t pages_begun;     /* and had at db_capture_begin() */
-    uint32_t salt[2];         /* of the WAL that was looked at last */
-    uint32_t noted;           /* frames of it */
+    struct page_set set;   /* from the state captured last to db_capture_begin() */
+    struct page_set fresh; /* from there on, as far as they are noted */
+    struct page_set given; /* set as it was for the state captured last */
+    uint32_t pages;        /* the database had in the state captured last */
+    uint32_t pages_given;  /* and had in the one before */
+    uint32_t pages_begun;  /* and had at db_capture_begin() */
+    uint32_t salt[2];      /* of the WAL that was looked at last */
+    uint32_t noted;        /* frames of it */
 };
 void db_changes_init(struct db_changes *c);
 void db_changes_fini(struct db_changes *c);
@@ -200,6 +195,7 @@ struct db {
     bool guarding;      /* nobody else can make a checkpoint (checkpoint.c) */
     bool unguarded;     /* since changes were looked at last, somebody could */
     struct db_changes changes;
+    struct page_list *page_list; /* owned; NULL in memory */
 
     uint32_t
         indexes_by; /* number of the SQLite that computed what is in them; 0: not known */

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "core/base/clock.h"
+#include "core/base/io.h"
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
 #include "core/db/engine/call_table.h"
@@ -365,7 +366,9 @@ static enum err open_copy_options(struct db *d, const struct db_options *o,
     d->room.on_commit = open_before_visible;
     d->reads.scratch_dir = d->scratch_dir;
     d->extensions = calloc(o->n_extensions + 1, sizeof *d->extensions);
-    bool ok = d->file && (d->path || !o->path) && d->scratch_dir && d->extensions;
+    if (o->path) d->page_list = page_list_new(io_real(), o->path);
+    bool ok = d->file && ((d->path && d->page_list) || !o->path) && d->scratch_dir &&
+              d->extensions;
     for (size_t i = 0; i < o->n_extensions && ok; i++) {
         ok = (d->extensions[i] = strdup(o->extensions[i])) != NULL;
         if (ok) d->n_extensions++;
@@ -573,6 +576,7 @@ void db_close(struct db *d)
     schema_free(&d->schema);
     allowance_reads_fini(&d->reads);
     db_changes_fini(&d->changes);
+    page_list_free(d->page_list);
     db_redo_fini(&d->redo);
     changed_fini(&d->growth.changed);
     sums_fini(&d->sums);

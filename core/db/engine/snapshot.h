@@ -75,6 +75,11 @@ MUST_USE enum err db_reader_look(struct db_reader *r, uint32_t first, uint32_t n
  */
 MUST_USE enum err db_write_back(struct db *d, bool sync, bool *complete, struct why *why);
 
+/* Adds the WAL's pages to the page list (page_list.h). Each checkpoint does that, and a capture
+ * without one must. */
+void db_list_pages(struct db *d);
+uint64_t db_page_list_epoch(const struct db *d); /* any thread */
+
 /* Bytes of the WAL that a write-back would free. */
 uint64_t db_wal_bytes(const struct db *d); /* any thread */
 

@@ -109,11 +109,16 @@ MUST_USE enum err dbfile_restore(struct db *d, const struct db_pages *from,
 /* --- the file that is there already ---------------------------------------------------- */
 
 enum { DB_FINGERPRINT_MAX = 256 };
+enum dbfile_currency {
+    DBFILE_CURRENT,
+    DBFILE_DURABLE, /* also synced, and not written again */
+    DBFILE_BEHIND   /* the WAL has more, so only the page list can make use of the file */
+};
 /* What tells that the main file has not been touched since a complete db_write_back() or
  * a dbfile_rebuild(): identity, size and times of the file, since when its disk is mounted, and
  * whether it was synced.  Returns its length; 0 in memory, and where the file cannot be
- * recognised. durable: it has been synced. */
-size_t dbfile_fingerprint(const struct db *d, bool durable,
+ * recognised. */
+size_t dbfile_fingerprint(const struct db *d, enum dbfile_currency currency,
                           uint8_t out[DB_FINGERPRINT_MAX]);
 
 /*
@@ -125,6 +130,11 @@ size_t dbfile_fingerprint(const struct db *d, bool durable,
  */
 bool dbfile_can_reuse(const struct db_options *o, const uint8_t *fingerprint, size_t len,
                       const struct db_pages *from, struct why *why);
+/* Where dbfile_can_reuse() says no: restores the pages in the file's page list from the snapshot at
+ * index, and empties the WAL in the same way. *n_restored is their number. */
+bool dbfile_repair(const struct db_options *o, const uint8_t *fingerprint, size_t len,
+                   uint64_t index, const struct db_pages *from, uint32_t *n_restored,
+                   struct why *why);
 /* Has somebody put another database in the place of the one that fingerprint (len 0: none)
  * was taken of?  from: what ours was then.  Where nobody can tell, it is ours. */
 bool dbfile_is_foreign(const char *path, const uint8_t *fingerprint, size_t len,

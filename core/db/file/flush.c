@@ -2,23 +2,36 @@
 #include "core/db/file/flush.h"
 
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "core/db/file/internal.h"
 
 /* Through SQLite's VFS, since close() on a descriptor of our own would release its locks. */
-void dbfile_flush(const struct db *d)
+static bool dbfile_sync(const struct db *d)
 {
-    if (!d->path) return;
     sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
     sqlite3_filename name = sqlite3_create_filename(d->path, "", "", 0, NULL);
     sqlite3_file *file = calloc(1, (size_t)vfs->szOsFile);
+    bool ok = false;
 
     if (name && file &&
         vfs->xOpen(vfs, name, file, SQLITE_OPEN_READONLY | SQLITE_OPEN_MAIN_DB, NULL) ==
             SQLITE_OK) {
-        (void)file->pMethods->xSync(file, SQLITE_SYNC_NORMAL | SQLITE_SYNC_DATAONLY);
+        ok = file->pMethods->xSync(file, SQLITE_SYNC_NORMAL | SQLITE_SYNC_DATAONLY) ==
+             SQLITE_OK;
+        if (!ok) page_list_disable(d->page_list);
         (void)file->pMethods->xClose(file);
     }
     free(file);
     sqlite3_free_filename(name);
+    return ok;
+}
+
+void dbfile_flush(const struct db *d, uint64_t epoch, uint64_t index)
+{
+    struct stat st;
+
+    if (d->path && dbfile_sync(d) && index && stat(d->path, &st) == 0)
+        page_list_reset(d->page_list, epoch, (struct page_list_base){st.st_ino, index},
+                        (uint32_t)(st.st_size / DB_PAGE));
 }

@@ -7,6 +7,12 @@
 #include "core/db/engine/internal.h"
 #include "core/db/file/dbfile.h"
 
+/* --- rebuild.c -------------------------------------------------------------------- */
+
+/* from->read(), with the first page checked and put into WAL mode. */
+enum err dbfile_read_image(const struct db_pages *from, uint32_t first, uint32_t n,
+                           void *out, struct why *why);
+
 /* --- rows.c ----------------------------------------------------------------------- */
 
 /* Of a connection to a copy that nobody writes, into fd; each record has that index. */

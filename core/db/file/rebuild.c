@@ -19,11 +19,9 @@
 
 enum { PIECE_PAGES = 256, VERSIONS_AT = 18, WAL_MODE = 2, PAGE_SIZE_AT = 16 };
 
-/* As the pages behind arg, with the first one looked at. */
-static enum err rebuild_read_some(void *arg, uint32_t first, uint32_t n, void *out,
-                                  struct why *why)
+enum err dbfile_read_image(const struct db_pages *from, uint32_t first, uint32_t n,
+                           void *out, struct why *why)
 {
-    const struct db_pages *from = *(const struct db_pages **)arg;
     enum err e = from->read(from->arg, first, n, out, why);
     uint8_t *head = out;
 
@@ -33,6 +31,12 @@ static enum err rebuild_read_some(void *arg, uint32_t first, uint32_t n, void *o
         return why_set(why, ERR_CORRUPT, "the snapshot's first page is no database's");
     memset(head + VERSIONS_AT, WAL_MODE, 2);
     return ERR_OK;
+}
+
+static enum err rebuild_read_some(void *arg, uint32_t first, uint32_t n, void *out,
+                                  struct why *why)
+{
+    return dbfile_read_image(*(const struct db_pages **)arg, first, n, out, why);
 }
 
 static enum err rebuild_write_pages(int fd, const struct db_pages *from, const char *path,

@@ -11,6 +11,10 @@
  *   size           8
  *   mtime, ctime   8 8  in ns
  *   mount         36    the mount_id() of its file system, as text
+ *   since          8    page_list_since(); absent if the file is durable
+ *
+ * Releases before the page list ignore a fingerprint with that field, and write none. So a list
+ * that survives a rollback is never used.
  *
  * Between two write-backs only the WAL changes.  So after a mere crash of the process the
  * file is what the fingerprint was taken of, unless another program has touched it, which
@@ -32,12 +36,14 @@
 #include <unistd.h>
 
 #include "core/base/bytes.h"
+#include "core/base/io.h"
 #include "core/base/mount.h"
 #include "core/db/file/internal.h"
 
 enum {
     VERSION = 1,
     SIZE = 2 + 5 * 8 + MOUNT_ID,
+    LISTED_SIZE = SIZE + 8,
     SAMPLES = 64,     /* pages compared */
     INDEX_HEAD = 136, /* of the wal-index: two headers, checkpoint information */
     LOCKS_AT = 120,   /* its locks: write, checkpoint, recover, five readers */
@@ -73,7 +79,7 @@ size_t dbfile_fingerprint_of(const char *path, const char *mount, bool durable,
     return SIZE;
 }
 
-size_t dbfile_fingerprint(const struct db *d, bool durable,
+size_t dbfile_fingerprint(const struct db *d, enum dbfile_currency currency,
                           uint8_t out[DB_FINGERPRINT_MAX])
 {
     char mount[MOUNT_ID + 1] = "";
@@ -86,7 +92,17 @@ size_t dbfile_fingerprint(const struct db *d, bool durable,
         moved)
         return 0;
     mount_id(d->path, mount);
-    return dbfile_fingerprint_of(d->path, mount, durable, out);
+    size_t len = dbfile_fingerprint_of(d->path, mount, currency == DBFILE_DURABLE, out);
+
+    if (len == 0 || currency == DBFILE_DURABLE) return len;
+    if (currency == DBFILE_BEHIND) memset(out + 26, 0, 16); /* times that never match */
+    put_le64(out + SIZE, page_list_since(d->page_list));
+    return LISTED_SIZE;
+}
+
+static bool reuse_is_fingerprint(const uint8_t *fingerprint, size_t len)
+{
+    return (len == SIZE || len == LISTED_SIZE) && fingerprint[0] == VERSION;
 }
 
 /* False: why says what has changed. */
@@ -102,7 +118,7 @@ static bool reuse_matches(const char *path, const char *mount, const uint8_t *fi
     uint8_t now[DB_FINGERPRINT_MAX];
     const char *what = NULL;
 
-    if (len != SIZE || fingerprint[0] != VERSION)
+    if (!reuse_is_fingerprint(fingerprint, len))
         what = "it has not been recorded how the file was left";
     else if (dbfile_fingerprint_of(path, mount, false, now) == 0)
         what = "it is not there, or its times are in whole seconds";
@@ -164,8 +180,9 @@ static bool reuse_empty_file(const char *path)
     return done;
 }
 
-/* False: another program is in the middle of reading. */
-static bool reuse_empty_wal(const char *path, struct why *why)
+/* False: another program is in the middle of reading. Otherwise *locks, unless it is -1, keeps all
+ * readers out until the caller closes it. */
+static bool reuse_empty_wal(const char *path, int *locks, struct why *why)
 {
     static const uint8_t zeros[INDEX_HEAD];
     char wal[4096 + 8], index[4096 + 8];
@@ -182,33 +199,43 @@ static bool reuse_empty_wal(const char *path, struct why *why)
         done =
             reuse_lock_index(fd) && reuse_empty_file(wal) && fstat(fd, &st) == 0 &&
             (st.st_size < INDEX_HEAD || pwrite(fd, zeros, sizeof zeros, 0) == INDEX_HEAD);
-        close(fd); /* the locks with it */
+        if (!done) close(fd);
     }
+    *locks = done ? fd : -1;
     if (!done) (void)why_set(why, ERR_BUSY, "%s: another program is using it", path);
     return done;
 }
 
 /* --- may it be used? -------------------------------------------------------------- */
 
+static bool reuse_has_file(const char *path, const char *suffix)
+{
+    char name[4096 + 16];
+
+    snprintf(name, sizeof name, "%.4096s%s", path, suffix);
+    return access(name, F_OK) == 0;
+}
+
 bool dbfile_can_reuse_at(const struct db_options *o, const char *mount,
                          const uint8_t *fingerprint, size_t len,
                          const struct db_pages *from, struct why *why)
 {
-    char journal[4096 + 16];
+    int locks;
 
     if (o->path == NULL) {
         (void)why_set(why, ERR_STALE, "the database is in memory");
         return false;
     }
-    snprintf(journal, sizeof journal, "%.4096s-journal", o->path);
-    if (access(journal, F_OK) == 0) {
+    if (reuse_has_file(o->path, "-journal")) {
         (void)why_set(why, ERR_STALE, "%s: another program has written to it", o->path);
         return false;
     }
+    if (!reuse_matches(o->path, mount, fingerprint, len, why) ||
+        !reuse_sample(o->path, from, why) || !reuse_empty_wal(o->path, &locks, why))
+        return false;
+    if (locks >= 0) close(locks);
     /* Once more when nobody can copy the WAL back any more. */
-    return reuse_matches(o->path, mount, fingerprint, len, why) &&
-           reuse_sample(o->path, from, why) && reuse_empty_wal(o->path, why) &&
-           reuse_matches(o->path, mount, fingerprint, len, why);
+    return reuse_matches(o->path, mount, fingerprint, len, why);
 }
 
 bool dbfile_can_reuse(const struct db_options *o, const uint8_t *fingerprint, size_t len,
@@ -218,6 +245,67 @@ bool dbfile_can_reuse(const struct db_options *o, const uint8_t *fingerprint, si
 
     if (o->path) mount_id(o->path, mount);
     return dbfile_can_reuse_at(o, mount, fingerprint, len, from, why);
+}
+
+/* --- restoring listed pages --------------------------------------------------------- */
+
+static enum err reuse_restore_pages(const char *path, const struct page_set *listed,
+                                    const struct db_pages *from, struct why *why)
+{
+    uint8_t data[DB_PAGE];
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    enum err e = fd < 0 ? why_errno(why, "open %s", path) : ERR_OK;
+
+    for (uint32_t page = page_set_next(listed, 1); page && !e;
+         page = page_set_next(listed, page + 1)) {
+        e = dbfile_read_image(from, page, 1, data, why);
+        if (!e && !io_write_all(fd, (int64_t)(page - 1) * DB_PAGE, data, sizeof data))
+            e = why_errno(why, "write %s", path);
+    }
+    if (!e && (ftruncate(fd, (off_t)from->n * DB_PAGE) != 0 || fdatasync(fd) != 0))
+        e = why_errno(why, "write %s", path);
+    if (fd >= 0) close(fd);
+    return e;
+}
+
+/* Apart from the device's number, which may differ after a reboot. */
+static bool reuse_is_unchanged(const char *path, const uint8_t *fingerprint)
+{
+    static const char no_mount[MOUNT_ID + 1];
+    uint8_t now[DB_FINGERPRINT_MAX];
+
+    return dbfile_fingerprint_of(path, no_mount, false, now) &&
+           memcmp(now + 10, fingerprint + 10, 32) == 0;
+}
+
+/* The list covers only this node's writes. With an empty one, any change is another program's. One that
+ * has copied the WAL into the file has usually removed the WAL; else reads notice its pages by their
+ * checksums. */
+bool dbfile_repair(const struct db_options *o, const uint8_t *fingerprint, size_t len,
+                   uint64_t index, const struct db_pages *from, uint32_t *n_restored,
+                   struct why *why)
+{
+    struct page_set listed = {0};
+    struct stat st;
+    int locks = -1;
+
+    if (len != LISTED_SIZE || !reuse_is_fingerprint(fingerprint, len) ||
+        stat(o->path, &st) != 0 || st.st_ino != get_le64(fingerprint + 10) ||
+        reuse_has_file(o->path, "-journal") || !reuse_has_file(o->path, "-wal") ||
+        dbfile_is_foreign(o->path, fingerprint, len, from))
+        return false;
+    bool ok = !page_list_load(&listed, io_real(), o->path,
+                              (struct page_list_base){st.st_ino, index},
+                              get_le64(fingerprint + SIZE), from->n, NULL) &&
+              (listed.added || reuse_is_unchanged(o->path, fingerprint)) &&
+              reuse_empty_wal(o->path, &locks, why) &&
+              (!listed.added || !reuse_restore_pages(o->path, &listed, from, why)) &&
+              reuse_sample(o->path, from, why);
+
+    if (locks >= 0) close(locks);
+    *n_restored = listed.added;
+    page_set_fini(&listed);
+    return ok;
 }
 
 /* --- is it somebody else's? --------------------------------------------------------- */
@@ -251,7 +339,7 @@ bool dbfile_is_foreign(const char *path, const uint8_t *fingerprint, size_t len,
                        const struct db_pages *from)
 {
     static const char MAGIC[16] = "SQLite format 3";
-    bool known = len == SIZE && fingerprint[0] == VERSION, foreign = false, most, all;
+    bool known = reuse_is_fingerprint(fingerprint, len), foreign = false, most, all;
     uint8_t head[20];
     struct stat st;
     int fd = open(path, O_RDONLY | O_CLOEXEC);

@@ -42,6 +42,7 @@ struct take {                     /* one being taken */
     uint64_t room;        /* bytes, where it is written */
     uint64_t peak_bytes;  /* of the database, as in struct snapshots */
     uint64_t bytes;
+    uint64_t list_epoch; /* of the page list, after the write-back */
     size_t marker_len;
     uint8_t marker[DB_FINGERPRINT_MAX];
     bool whole;
@@ -78,23 +79,30 @@ static enum err take_write_back(struct take *t, struct db *d, struct why *why)
     struct snapshots *s = t->way.s;
     uint64_t now = snapshots_now_ms(s);
     struct why local = {0};
-    enum err e;
+    enum err e = ERR_OK;
+    bool is_too_soon = s->marked_ms && now < s->marked_ms + FILE_TICK_MS;
 
-    if (s->marked_ms && now < s->marked_ms + FILE_TICK_MS) {
-        const struct timespec tick = {.tv_nsec = FILE_TICK_MS * 1000000L};
-
-        if (!t->last) return ERR_OK;
-        (void)nanosleep(&tick, NULL);
-    }
-    e = db_write_back(d, t->last, &t->written_back, &local);
+    if (is_too_soon && t->last)
+        (void)nanosleep(&(struct timespec){.tv_nsec = FILE_TICK_MS * 1000000L}, NULL);
+    if (is_too_soon && !t->last)
+        db_list_pages(d);
+    else
+        e = db_write_back(d, t->last, &t->written_back, &local);
     if (e == ERR_CORRUPT) {
         if (why) *why = local;
         return e;
     }
-    if (e) t->written_back = false;
-    if (!t->written_back) return ERR_OK;
-    t->marker_len = dbfile_fingerprint(d, t->last, t->marker);
-    if (t->marker_len) s->marked_ms = snapshots_now_ms(s);
+    if (e) {
+        t->written_back = false;
+        return ERR_OK;
+    }
+    t->list_epoch = db_page_list_epoch(d);
+    t->marker_len = dbfile_fingerprint(d,
+                                       !t->written_back ? DBFILE_BEHIND
+                                       : t->last        ? DBFILE_DURABLE
+                                                        : DBFILE_CURRENT,
+                                       t->marker);
+    if (t->written_back && t->marker_len) s->marked_ms = snapshots_now_ms(s);
     return ERR_OK;
 }
 
@@ -136,7 +144,7 @@ static enum err take_nothing(struct take *t, struct db *d, struct why *why)
     enum err e = ERR_OK;
 
     if (t->last && !t->whole && t->capture.changed == 0) e = take_write_back(t, d, why);
-    if (t->marker_len) {
+    if (t->written_back && t->marker_len) {
         struct snapshot_meta newest;
 
         if (snapshot_newest(store, &newest) == ERR_OK) {
@@ -236,15 +244,13 @@ static void take_write(struct take *t)
     t->why.code = e;
 }
 
-/* After a large checkpoint. A load has written the whole file, which takes too long here. */
 static void take_flush_database(const struct take *t)
 {
-    const struct apply_capture *c = &t->capture;
     struct snapshots *s = t->way.s;
 
-    if (t->committed && !c->replaced && c->changed >= LARGE_PAGES &&
-        c->state.pages >= LARGE_PAGES && !atomic_load(&s->hurry))
-        dbfile_flush(s->o.db);
+    if (t->committed && !atomic_load(&s->hurry))
+        dbfile_flush(s->o.db, t->list_epoch,
+                     t->written_back && t->marker_len ? t->meta.index : 0);
 }
 
 /* --- beginning and ending: the node thread ------------------------------------------ */

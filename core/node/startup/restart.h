@@ -11,6 +11,7 @@
 #define CORE_START_RESTART_H
 
 #include "core/fsm/apply/applier.h"
+#include "core/node/startup/restart_plan.h"
 #include "core/raft/consensus/raft.h"
 #include "core/raft/snapshot/snapshot.h"
 #include "core/raft/wal/wal.h"
@@ -18,9 +19,6 @@
 struct io;
 struct logger;
 struct node_options;
-
-/* A recovery by hand goes on in a later one of such spans of terms than any node had. */
-#define TERM_STEP UINT64_C(1000000)
 
 struct restart_options {
     struct io *io;
@@ -67,6 +65,8 @@ MUST_USE enum err restart_put_aside(struct restart_aside *a, struct io *io,
                                     const char *data_dir);
 void restart_put_back(const struct restart_aside *a);
 
+/* --- restart_database.c --------------------------------------------------------------- */
+
 /* Where the database file is, or was while the database was on disk. */
 void restart_database_file(const struct node_options *o, char *out, size_t size);
 
@@ -96,13 +96,6 @@ struct restarted_database { /* both owned by the caller, also after an error */
     "the database file is used without its checksums, which were lost with the newest "  \
     "snapshot: SQLite finds no fault in it, but nothing tells whether all values are "   \
     "what was written. Compare them with a backup"
-
-/* Who else has what the newest snapshot holds. */
-enum restart_spare {
-    SPARE_NONE,
-    SPARE_LOG,   /* which begins with the first entry: restart_put_aside() */
-    SPARE_OTHERS /* who can send one */
-};
 
 /*
  * A database that is the snapshot m (empty if its index is 0), before the first entry is

@@ -329,7 +329,7 @@ static void restart(struct fixture *f, struct model *m, const struct db_state *s
     struct db_options o = {.path = f->path, .scratch_dir = f->dir};
     struct db_pages from = pages_of_model(m);
     uint8_t fingerprint[DB_FINGERPRINT_MAX];
-    size_t len = dbfile_fingerprint(f->db, false, fingerprint);
+    size_t len = dbfile_fingerprint(f->db, DBFILE_CURRENT, fingerprint);
     struct why why = {0};
     uint32_t changed;
     struct db_state now;
@@ -605,21 +605,21 @@ static void only_a_write_back_changes_the_main_file(void **state)
     whole(f.db, &m, &st);
     assert_true(write_back(&f));
     assert_main_file(&f, &m);
-    size_t len = dbfile_fingerprint(f.db, false, before);
+    size_t len = dbfile_fingerprint(f.db, DBFILE_CURRENT, before);
     for (int i = 0; i < 3000; i++) {
         snprintf(sql, sizeof sql, "UPDATE t SET v=randomblob(900) WHERE id=%d",
                  1 + i % 500);
         execute(&f, sql, NULL);
     }
     assert_true(db_wal_bytes(f.db) > UINT64_C(3000) * 4096);
-    assert_int_equal(dbfile_fingerprint(f.db, false, after), len);
+    assert_int_equal(dbfile_fingerprint(f.db, DBFILE_CURRENT, after), len);
     assert_memory_equal(before, after, len);
     /* But for the WAL getting very large. */
     f.db->wal_valve = 3100;
     for (int i = 0; i < 200; i++)
         execute(&f, "UPDATE t SET v=randomblob(900) WHERE id=600", NULL);
     assert_true(db_wal_bytes(f.db) < UINT64_C(200) * 4120);
-    assert_int_equal(dbfile_fingerprint(f.db, false, after), len);
+    assert_int_equal(dbfile_fingerprint(f.db, DBFILE_CURRENT, after), len);
     assert_memory_not_equal(before, after, len);
     uint32_t n = delta(f.db, &m, &st);
     assert_true(n > 100 && n < 300);
@@ -656,7 +656,7 @@ static void another_program_cannot_copy_the_wal_back(void **state)
     whole(f.db, &m, &st);
     assert_true(write_back(&f));
     for (int round = 0; round < 3; round++) {
-        size_t len = dbfile_fingerprint(f.db, false, before);
+        size_t len = dbfile_fingerprint(f.db, DBFILE_CURRENT, before);
 
         execute(&f, "INSERT INTO t(v) VALUES('from us')", NULL);
         if (round == 1) check(db_writer_reopen(f.db, true, NULL), NULL);
@@ -664,7 +664,7 @@ static void another_program_cannot_copy_the_wal_back(void **state)
         assert_int_equal(atoi(out), 101 + round);
         ask_sqlite3(&f, "PRAGMA wal_checkpoint(TRUNCATE)", out, sizeof out);
         assert_string_equal(out, "1|-1|-1\n");
-        dbfile_fingerprint(f.db, false, after);
+        dbfile_fingerprint(f.db, DBFILE_CURRENT, after);
         assert_memory_equal(before, after, len);
         assert_true(delta(f.db, &m, &st) > 0);
         if (round < 2) assert_true(write_back(&f));

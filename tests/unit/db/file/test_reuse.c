@@ -233,15 +233,15 @@ static void only_the_file_that_is_open_is_recognised(void **state)
     int fd;
 
     assert_int_equal(db_open(&d, &o, &w->why), ERR_OK);
-    assert_int_not_equal(dbfile_fingerprint(d, false, fingerprint), 0);
+    assert_int_not_equal(dbfile_fingerprint(d, DBFILE_CURRENT, fingerprint), 0);
     snprintf(other, sizeof other, "%s-other", w->path);
     fd = open(other, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
     assert_true(fd >= 0 && pwrite(fd, w->pages, DB_PAGE, 0) == DB_PAGE);
     close(fd);
     assert_int_equal(rename(other, w->path), 0);
-    assert_int_equal(dbfile_fingerprint(d, false, fingerprint), 0);
+    assert_int_equal(dbfile_fingerprint(d, DBFILE_CURRENT, fingerprint), 0);
     unlink(w->path);
-    assert_int_equal(dbfile_fingerprint(d, false, fingerprint), 0);
+    assert_int_equal(dbfile_fingerprint(d, DBFILE_CURRENT, fingerprint), 0);
     db_close(d);
 }
 
