@@ -11,10 +11,11 @@
 #include <stdlib.h>
 
 #include "core/db/engine/internal.h"
+#include "core/db/engine/row_estimate.h"
 #include "core/db/sql/figures.h"
 #include "core/db/sql/own_tables.h"
 
-enum { CHANGE = 10 };
+enum { CHANGE = 10, SAMPLED_ABOVE = 1000 /* rows */ };
 
 /* Each table that has an index or figures, and the rows that it had: NULL if there is an index
  * without figures.  A table WITHOUT ROWID is an index of its own name. */
@@ -63,14 +64,44 @@ static int optimize_step(struct db *d, const char *format, const char *table,
     return rc;
 }
 
+/* SQLITE_DONE: a sample shows that the table is far from a tenfold change. SQLITE_ROW: count it. */
+static int optimize_sample(struct db *d, const char *table, int64_t had,
+                           char said[DB_WORDS_MAX])
+{
+    /* A larger sample is more exact, so it needs a smaller margin. */
+    static const struct {
+        unsigned paths;
+        double change;
+    } samples[] = {{8, 2.5}, {128, 7}};
+
+    for (size_t i = 0; i < sizeof samples / sizeof *samples; i++) {
+        double has;
+        int rc = row_estimate(d, table, samples[i].paths, d->ctx.seed + i, &has);
+
+        if (rc != SQLITE_OK && (rc & 0xff) != SQLITE_ERROR) {
+            snprintf(said, DB_WORDS_MAX, "%s", sqlite3_errstr(rc));
+            return rc;
+        }
+        if (rc != SQLITE_OK || has < 0) break;
+        if (has < (double)had * samples[i].change &&
+            (double)had < has * samples[i].change)
+            return SQLITE_DONE;
+    }
+    return SQLITE_ROW;
+}
+
 /* SQLITE_ROW: the table's figures no longer fit; SQLITE_DONE: they do. */
 static int optimize_is_due(struct db *d, const char *table, const char *had_text,
                            char said[DB_WORDS_MAX])
 {
     int64_t has = 0, had = had_text ? strtoll(had_text, NULL, 10) : 0;
-    int rc = optimize_step(d, "SELECT count(*) FROM main.\"%w\" NOT INDEXED", table, &has,
-                           said);
+    int rc = had > SAMPLED_ABOVE && d->ctx.rules >= DB_RULES_SAMPLED_SIZES
+                 ? optimize_sample(d, table, had, said)
+                 : SQLITE_ROW;
 
+    if (rc == SQLITE_ROW)
+        rc = optimize_step(d, "SELECT count(*) FROM main.\"%w\" NOT INDEXED", table, &has,
+                           said);
     if (rc != SQLITE_ROW) return rc;
     if (had > 0 ? has / CHANGE < had && had / CHANGE < has : has == 0) return SQLITE_DONE;
     return SQLITE_ROW;

@@ -24,12 +24,20 @@
 enum {
     BYTES_PER_MS = 4096, /* 4 MB/s */
     PIECE_PAGES = 256,
+    SAVE_PAGES = 1 << 16, /* between two records of its position: about a minute */
     IOPRIO_IDLE = 3 << 13 /* ioprio_set(2) */
 };
+
+/* The file holds the part in its upper half, and the page in the lower. It exists only during a round. */
+#define POSITION_FILE "disk-check"
+enum scrub_part { SCRUB_SNAPSHOTS, SCRUB_LOG, SCRUB_DATABASE };
 
 struct scrub {
     struct scrub_options o;
     pthread_t thread;
+    uint32_t part, pages_done; /* where the round is; its thread only */
+    bool has_position_file;
+    bool is_long; /* there is more than one piece, so its position is worth a file */
     pthread_mutex_t lock; /* guards the next four */
     pthread_cond_t wake;
     bool stop;
@@ -114,6 +122,38 @@ static void scrub_found(struct scrub *s, atomic_bool *where, const struct why *w
         (void)s->o.ports->back(s->o.host, &s->damage.mail, scrub_deliver_damage);
 }
 
+/* --- where it is ------------------------------------------------------------------ */
+
+/* Without the file, a round only starts over. */
+static void scrub_load_position(struct scrub *s)
+{
+    uint64_t position = 0;
+    enum err e = identity_load(s->o.io, s->o.data_dir, POSITION_FILE, &position, NULL);
+
+    s->has_position_file = e || position;
+    if (e || position >> 32 > SCRUB_DATABASE) return;
+    s->part = (uint32_t)(position >> 32);
+    s->pages_done = (uint32_t)position;
+}
+
+static void scrub_save_position(struct scrub *s)
+{
+    uint64_t position = (uint64_t)s->part << 32 | s->pages_done;
+
+    if (position)
+        (void)!identity_save(s->o.io, s->o.data_dir, POSITION_FILE, position, NULL);
+    else if (s->has_position_file)
+        (void)!identity_forget(s->o.io, s->o.data_dir, POSITION_FILE, NULL);
+    s->has_position_file = position != 0;
+}
+
+static void scrub_advance(struct scrub *s)
+{
+    s->pages_done += PIECE_PAGES;
+    s->is_long = true;
+    if (s->pages_done % SAVE_PAGES == 0) scrub_save_position(s);
+}
+
 /* --- a round ---------------------------------------------------------------------- */
 
 /* Nothing is folded while a reader is open, so it is closed after each piece. */
@@ -143,8 +183,10 @@ static void scrub_check_snapshots(struct scrub *s)
     bool more = piece != NULL;
     enum err e = snapshot_look(s->o.store, &why);
 
-    for (uint32_t first = 1; more && !e && scrub_rest(s, 0); first += PIECE_PAGES)
-        e = scrub_read_snapshot(s, first, piece, &more, &why);
+    while (more && !e && scrub_rest(s, 0)) {
+        e = scrub_read_snapshot(s, s->pages_done + 1, piece, &more, &why);
+        if (more && !e) scrub_advance(s);
+    }
     free(piece);
     if (scrub_is_damage(e))
         scrub_found(s, &s->damage.store, &why, "another snapshot is taken");
@@ -176,20 +218,35 @@ static void scrub_check_database(struct scrub *s)
     bool more = true;
 
     if (s->o.db == NULL || db_reader_open(s->o.db, &r, &why) != ERR_OK) return;
-    for (uint32_t first = 1; more && scrub_rest(s, 0); first += PIECE_PAGES) {
-        enum err e = db_reader_look(r, first, PIECE_PAGES, &more, &why);
+    while (more && scrub_rest(s, 0)) {
+        enum err e = db_reader_look(r, s->pages_done + 1, PIECE_PAGES, &more, &why);
 
         scrub_after_piece(s, (size_t)PIECE_PAGES * SNAPSHOT_PAGE);
-        if (e == ERR_BUSY) {
-            first -= PIECE_PAGES;
-            more = true;
-        } else if (e) {
-            break;
-        }
+        if (e && e != ERR_BUSY) break;
+        if (more && !e) scrub_advance(s);
+        more |= e == ERR_BUSY;
     }
     db_reader_close(r);
     if (atomic_load(s->o.faults) != before)
         scrub_note(s, why.code ? why.text : "the database file");
+}
+
+/* False: it was stopped. */
+static bool scrub_finish_round(struct scrub *s)
+{
+    static void (*const check[])(struct scrub *) = {
+        [SCRUB_SNAPSHOTS] = scrub_check_snapshots,
+        [SCRUB_LOG] = scrub_check_log,
+        [SCRUB_DATABASE] = scrub_check_database};
+
+    do {
+        check[s->part](s);
+        if (!scrub_rest(s, 0)) break;
+        s->part = (s->part + 1) % (SCRUB_DATABASE + 1);
+        s->pages_done = 0;
+    } while (s->part != SCRUB_SNAPSHOTS);
+    if (s->is_long || s->has_position_file) scrub_save_position(s);
+    return scrub_rest(s, 0);
 }
 
 static void *scrub_main(void *arg)
@@ -198,12 +255,10 @@ static void *scrub_main(void *arg)
     uint64_t begun_ns, took_ns;
 
     scrub_become_last();
+    scrub_load_position(s);
     do {
         begun_ns = clock_mono_ns(s->o.clock);
-        scrub_check_snapshots(s);
-        scrub_check_log(s);
-        scrub_check_database(s);
-        if (!scrub_rest(s, 0)) break;
+        if (!scrub_finish_round(s)) break;
         atomic_fetch_add(&s->rounds, 1);
         atomic_store(&s->ended_ns, clock_wall_ns(s->o.clock));
         took_ns = clock_mono_ns(s->o.clock) - begun_ns;

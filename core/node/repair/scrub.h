@@ -52,7 +52,7 @@ struct scrub_options {
     void *host;
 };
 
-/* The first round begins at once.  period_ns 0: there is none, and *out is NULL. */
+/* The first round begins at once, where the last process left off.  period_ns 0: there is none, and *out is NULL. */
 MUST_USE enum err scrub_start(struct scrub **out, const struct scrub_options *o,
                               struct why *why);
 /* Before anything that it reads is closed.  NULL is allowed, as for the next two. */

@@ -1,0 +1,78 @@
+"""Routine work on a database costs in proportion to the change, in bytes that the process reads and writes."""
+import os
+from pathlib import Path
+
+import pytest
+from conftest import wait_until
+from large_data import NUMBERS, io_bytes, snapshot
+
+ROWS = 12_000
+# The key's definition, and its values for row i. Some are spread unevenly.
+KEYS = {
+    "rowid": ("k INTEGER PRIMARY KEY, v)", "i"),
+    "sparse": ("k INTEGER PRIMARY KEY, v)", "i * i * i - iif(i % 100, 0, 4000000000000000000)"),
+    "hex": ("k PRIMARY KEY, v) WITHOUT ROWID", "lower(hex(randomblob(16)))"),
+    "nocase": ("k TEXT COLLATE NOCASE PRIMARY KEY DESC, v) WITHOUT ROWID", "iif(i % 2, 'User', 'uSER') || hex(randomblob(8))"),
+    "mixed": ("k PRIMARY KEY, v) WITHOUT ROWID", "CASE i % 3 WHEN 0 THEN i / 7.0 WHEN 1 THEN 'ü' || i ELSE randomblob(9) END"),
+    "composite": ("k, v, tenant DEFAULT (abs(random()) % 3), PRIMARY KEY(tenant, k)) WITHOUT ROWID", "i"),
+}
+STATISTICS = "SELECT max(CAST(stat AS INTEGER)) FROM sqlite_stat1"
+
+
+def insert(node, key, first, last, value):
+    node.execute(f"INSERT INTO t(k, v) SELECT {KEYS[key][1]}, {value} FROM (SELECT i + {first - 1} AS i FROM ({NUMBERS % (last - first + 1)}))")
+
+
+@pytest.mark.quick("hex")
+@pytest.mark.parametrize("key", KEYS)
+def test_an_optimize_with_nothing_to_do_reads_a_small_part(node, key):
+    node.start("-on-disk", "-disk-check-int", "0").execute("CREATE TABLE t(" + KEYS[key][0])
+    insert(node, key, 1, ROWS, "zeroblob(900)")
+    node.execute("ANALYZE")
+    snapshot(node)
+    node.restart()
+    before = io_bytes(node)["rchar"]
+    node.execute("PRAGMA optimize")
+    assert io_bytes(node)["rchar"] - before < os.path.getsize(node.in_data("db.sqlite")) / 4
+    assert node.one(STATISTICS) == ROWS
+
+
+@pytest.mark.parametrize("key", KEYS)
+def test_an_optimize_notices_a_tenfold_change_and_no_smaller_one(node, key):
+    node.start().execute("CREATE TABLE t(" + KEYS[key][0])
+    insert(node, key, 1, 1100, "i")
+    node.execute("ANALYZE")
+    for first, last, expected in (1101, 10_999, 1100), (11_000, 20_000, 20_000):
+        insert(node, key, first, last, "i")
+        node.execute("PRAGMA optimize")
+        assert node.one(STATISTICS) == expected
+    for rows, expected in (2100, 20_000), (1000, 1000):
+        node.execute(f"DELETE FROM t WHERE v > {rows}", "PRAGMA optimize")
+        assert node.one(STATISTICS) == expected
+
+
+def test_a_restart_reserves_no_space_for_a_whole_snapshot(node, mode):
+    node.start(*mode).execute("CREATE TABLE t(v)", f"INSERT INTO t SELECT zeroblob(1000000) FROM ({NUMBERS % 90})")
+    snapshot(node)
+    node.restart().execute("INSERT INTO t VALUES(1)")
+    reserve = Path(node.in_data("reserve"))
+    assert wait_until(lambda: reserve.exists() and reserve.stat().st_size, "the reserve") < 90_000_000
+
+
+def test_the_disk_check_continues_after_a_restart(node):
+    def checked():
+        return node.get("/status").json["store"]["disk_check"]
+
+    node.start().execute("CREATE TABLE t(v)", f"INSERT INTO t SELECT zeroblob(1000000) FROM ({NUMBERS % 30})")
+    snapshot(node)
+    node.restart()
+    wait_until(lambda: checked()["bytes"] > 3 << 20, "some progress")
+    node.stop()
+    pages_done = int(Path(node.in_data("disk-check")).read_text()[8:16], 16)
+    base, = Path(node.in_data("snapshots")).glob("base-*.sqlite")
+    with open(base, "r+b") as file:
+        node.start("-disk-check-int", "0").stop()
+        node.start("-disk-check-int", "24h")
+        for page in pages_done - 1, pages_done + 1000:
+            os.pwrite(file.fileno(), b"corrupt", (page - 1) * 4096 + 100)
+    assert f"page {pages_done + 1000} " in node.wait_log("the disk has damaged")
