@@ -49,6 +49,9 @@ def test_each_problem_fires_one_alert(site, tmp_path):
     problems = table(site)
     series = [{"series": f'rqlite_run_problem{{instance="{host}",problem="{name}",level="{level}"}}', "values": values}
               for name, level in problems for host, values in (("ill", "1x10"), ("well", "0x10"))]
+    series += [{"series": 'rqlite_run_problem{application="single",problem="no_spare_voter",level="warning"}', "values": "1x10"},
+               {"series": 'rqlite_run_cluster_voters{application="single"}', "values": "1x10"},
+               {"series": "rqlite_run_cluster_voters", "values": "2x10"}]
     expected = [{"labels": f'{{alertname="RqliteRun{level.title()}",instance="ill",problem="{name}"}}', "value": 1} for name, level in problems]
     (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [f"{ROOT}/deploy/grafana/application-alerts.yml"], "tests": [{
         "interval": "1m", "input_series": series, "promql_expr_test": [
@@ -223,6 +226,7 @@ def test_a_problem_is_written_once_and_again_if_the_cluster_loses_it(site, node)
     before = node.one("SELECT reports FROM _rqlite_apps")
     time.sleep(7)  # two rounds of checks
     assert node.one("SELECT reports FROM _rqlite_apps") == before and "no_spare_voter" not in host.log()
+    assert metric(host, "cluster_voters") == 1
     node.execute("UPDATE _rqlite_apps SET reports = NULL")
     wait_start(host, "files_set_aside")
 
