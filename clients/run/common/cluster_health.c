@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "clients/run/common/config.h"
+#include "clients/run/common/known_cluster.h"
 #include "clients/run/common/nodes.h"
 #include "core/base/file_stamp.h"
 #include "core/net/tls/cert_expiry.h"
@@ -136,6 +137,9 @@ void cluster_health_read(const struct batch_source *source, struct cluster_healt
 
     *out = (struct cluster_health){0};
     if (nodes_call(&call)) out->refused.answer = CLUSTER_NO;
+    if (known_cluster_has_rival())
+        finding_add(&out->split, "a listed node was recovered while the others had a "
+                                 "quorum, and is not used");
     if (channel_is_refusal(&call.outcome))
         finding_add(&out->refused, "%s", call.outcome.why.text);
     cluster_health_check_own_files(&out->own_expiring,

@@ -111,11 +111,12 @@ def test_a_program_that_drops_privileges_gets_a_certificate_behind_a_private_lin
 
 
 @pytest.mark.exhaustive
-def test_launchers_exit_after_lasting_refusals_although_a_node_is_down(node, make_node, empty_site, tmp_path):  # noqa: F811
+@pytest.mark.parametrize("flags", [["--timeout", "1s"], [*ENDLESS, "--refusal-timeout", "1s"]], ids=["default", "option"])
+def test_launchers_exit_after_lasting_refusals_although_a_node_is_down(node, make_node, empty_site, tmp_path, flags):  # noqa: F811
     (empty_site.directory / "user").write_text("app:old")
     set_password(tmp_path / "users", "old")
     empty_site.nodes = [node.start("-auth", str(tmp_path / "users")), make_node()]
-    empty_site.flags = ["--user-file", "../user", "--timeout", "1s"]
+    empty_site.flags = ["--user-file", "../user", *flags]
     owner = empty_site.create().start(flags=SHORT_LEASE)
     owner.connect()
     standby = empty_site.host().start()
@@ -123,7 +124,7 @@ def test_launchers_exit_after_lasting_refusals_although_a_node_is_down(node, mak
     set_password(tmp_path / "users", "new")
     for host in standby, owner:
         assert host.process.wait(PATIENCE) == 125
-        assert "exits once it has been refused for 4 s" in host.log()
+        assert ("exits once it has been refused for 4 s" in host.log()) != ("--refusal-timeout" in flags)
         assert host.log().endswith("rqlite-run: missing or wrong user name or password\n")
 
 

@@ -23,9 +23,10 @@ const struct problem_type problem_types[PROBLEMS] = {
     [PROBLEM_NO_SPARE_VOTER] =
         {"no_spare_voter", PROBLEM_WARNING, SCOPE_SHARED,
          "stop no node until three voters work and have free space", .is_reminder = true},
-    [PROBLEM_CLUSTER_SPLIT] = {"cluster_split", PROBLEM_WARNING, SCOPE_SHARED,
-                               "stop the nodes of the old cluster, and let them join "
-                               "again with empty directories"},
+    [PROBLEM_CLUSTER_SPLIT] =
+        {"cluster_split", PROBLEM_WARNING, SCOPE_SHARED,
+         "back up both sides first, since each may have writes that the other lacks; "
+         "then follow docs/guides/runbooks/divergence.md#split-cluster"},
     [PROBLEM_CERTIFICATE_EXPIRING] = {"certificate_expiring", PROBLEM_WARNING,
                                       SCOPE_SHARED, "replace its file on that node",
                                       .is_reminder = true},

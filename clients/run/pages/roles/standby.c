@@ -15,7 +15,7 @@
 #include "clients/run/pages/roles/preflight.h"
 #include "clients/run/pages/cluster/space.h"
 
-enum { POLL_MS = 100, SUCCESSOR_POLL_MS = 10, REFUSED_TIMEOUTS = 4 };
+enum { POLL_MS = 100, SUCCESSOR_POLL_MS = 10 };
 
 struct standby {
     struct application *app;
@@ -377,7 +377,7 @@ static enum err standby_await_space(struct standby *s, struct why *why)
  * waited out for ever. A node that is down does not interrupt the refusals of the others. */
 static enum err standby_try_step(struct standby *s, bool *is_owner, struct why *why)
 {
-    s->refusals.limit_ms = REFUSED_TIMEOUTS * (uint64_t)config.timeout_ms;
+    s->refusals.limit_ms = config.refusal_timeout_ms;
     s->refusals.has_occurred = false;
     s->app->store.source.refusals = &s->refusals;
     enum err e = standby_step(s, is_owner, why);
