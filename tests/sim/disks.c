@@ -236,6 +236,11 @@ uint32_t space_growth(uint64_t left)
     return left < UINT32_MAX ? (uint32_t)left : UINT32_MAX;
 }
 
+uint32_t space_growth_on_disk(uint64_t left)
+{
+    return space_growth(left);
+}
+
 /* Its databases are in memory, and none is loaded. */
 uint64_t space_to_change(const struct space *s)
 {
@@ -258,6 +263,11 @@ uint32_t space_copies(uint64_t bytes)
 {
     (void)bytes;
     return 0;
+}
+
+uint64_t space_to_stage(const struct space *s)
+{
+    return space_to_load(s);
 }
 
 uint64_t space_to_load(const struct space *s)

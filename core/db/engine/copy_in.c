@@ -3,6 +3,7 @@
  * copy_in: the content of another database takes the place of ours, through the WAL: whoever
  * reads goes on with the old content meanwhile.
  */
+#include "core/base/progress.h"
 #include "core/db/engine/internal.h"
 
 enum { PIECE_PAGES = 1000 };
@@ -12,9 +13,16 @@ enum err db_copy_in(struct db *d, sqlite3 *from, const struct why *cause, struct
     db_growth_lift(d);
     sqlite3_backup *b = sqlite3_backup_init(d->w->sqlite, "main", from, "main");
     int rc = b ? SQLITE_OK : sqlite3_errcode(d->w->sqlite);
+    struct progress progress = {0};
 
-    while (b && (rc = sqlite3_backup_step(b, PIECE_PAGES)) == SQLITE_OK)
+    while (b && (rc = sqlite3_backup_step(b, PIECE_PAGES)) == SQLITE_OK) {
+        if (!progress.operation)
+            progress_begin(&progress, d->logger, "replacing the database through its WAL",
+                           (uint64_t)sqlite3_backup_pagecount(b) * DB_PAGE);
+        progress_add(&progress, (uint64_t)PIECE_PAGES * DB_PAGE);
         steps_copied(&d->steps, PIECE_PAGES);
+    }
+    progress_end(&progress);
     if (b) {
         db_effect_mix(d, (uint64_t)sqlite3_backup_pagecount(b));
         rc = sqlite3_backup_finish(b);

@@ -20,6 +20,7 @@
 #include "core/base/clock.h"
 #include "core/base/io.h"
 #include "core/base/logger.h"
+#include "core/base/progress.h"
 #include "core/base/text.h"
 #include "core/db/engine/indexes.h"
 #include "core/db/file/internal.h"
@@ -110,22 +111,43 @@ static enum err load_read_header(const char *path, struct header *h, struct why 
     return h->pages > 0 ? ERR_OK : load_invalid(why);
 }
 
-/* Columns and indexes of its own making can keep us busy for as long as they like. */
+/* A limit on CPU time: a file's computed columns and indexes could take any amount. */
 #define CHECK_NS (60 * UINT64_C(1000000000)) /* and for each byte of the file, */
 enum { CHECK_BYTE_NS = 200 };                /* which takes a tenth of that */
 
+/* Rebuilding an index sorts its keys in temporary files. */
+static uint64_t load_max_files(uint64_t memory, uint64_t file_bytes)
+{
+    return memory ? 16 * memory + 2 * file_bytes : 0;
+}
+
 static enum err load_over_allowance(const struct db_allowance *a, struct why *why)
 {
+    char size[TEXT_SIZE_MAX];
+
+    text_size(size, a->max_files);
     switch (a->over) {
     case DB_OVER_LEFT: return why_set(why, ERR_CANCELLED, "the client left");
     case DB_OVER_TIMEOUT:
-        return why_set(why, ERR_INVALID, "the file takes too long to check");
+        return why_set(why, ERR_INVALID,
+                       "the file takes too long to check: its limit is %" PRIu64
+                       " s of CPU time; nothing was loaded",
+                       a->cpu_ns / 1000000000);
     case DB_OVER_DEEP:
         return why_set(why, ERR_INVALID, "the file's tables are too complex");
     case DB_OVER_FILES:
+        return why_set(
+            why, ERR_INVALID,
+            "there is too little room to make the file's indexes anew: temporary "
+            "files reached their limit of %s; nothing was loaded; raise "
+            "-db-max-read-memory",
+            size);
     case DB_OVER_DISK:
-        return why_set(why, ERR_INVALID,
-                       "there is too little room to make the file's indexes anew");
+        return why_set(
+            why, ERR_INVALID,
+            "there is too little room to make the file's indexes anew: temporary "
+            "files may use half of the free disk space; nothing was loaded; free more "
+            "space");
     default:
         return why_set(why, ERR_INVALID,
                        "the file takes more memory to check than a read may use "
@@ -583,6 +605,7 @@ enum err dbfile_check(const char *path, const struct db_reader *r, uint64_t memo
     char dir[4096], *end;
     struct db_reads all = {.memory = memory, .scratch_dir = dir};
     struct db_allowance a, *before;
+    struct progress progress;
     bool odd = false, untidy = false;
     enum err e = load_read_header(path, &h, why);
 
@@ -591,8 +614,10 @@ enum err dbfile_check(const char *path, const struct db_reader *r, uint64_t memo
     if ((end = strrchr(dir, '/'))) *end = '\0';
     allowance_reads_init(&all);
     allowance_init(&a, &all);
-    allowance_begin(&a, &stop,
-                    CHECK_NS + (uint64_t)h.pages * h.page_bytes * CHECK_BYTE_NS);
+    a.max_files = load_max_files(memory, (uint64_t)h.pages * h.page_bytes);
+    progress_begin(&progress, logger, "checking the loaded file", 0);
+    allowance_begin_cpu(&a, &stop,
+                        CHECK_NS + (uint64_t)h.pages * h.page_bytes * CHECK_BYTE_NS);
     before = allowance_enter(&a);
     if (cost_limit) cost_limit(NULL);
     if (figures_ignore) figures_ignore(true);
@@ -611,6 +636,7 @@ enum err dbfile_check(const char *path, const struct db_reader *r, uint64_t memo
     if (cost_unlimit && cost_unlimit())
         e = why_set(why, ERR_INVALID, "invalid SQLite data: " DB_SCHEMA_TOO_SLOW);
     if (e && a.over) e = load_over_allowance(&a, why);
+    progress_end(&progress);
     allowance_end(&a);
     allowance_leave(before);
     allowance_fini(&a);

@@ -16,6 +16,7 @@
 
 #include "core/db/file/internal.h"
 #include "core/base/io.h"
+#include "core/base/progress.h"
 
 enum { PIECE_PAGES = 256, VERSIONS_AT = 18, WAL_MODE = 2, PAGE_SIZE_AT = 16 };
 
@@ -33,10 +34,18 @@ enum err dbfile_read_image(const struct db_pages *from, uint32_t first, uint32_t
     return ERR_OK;
 }
 
+struct rebuild {
+    const struct db_pages *from;
+    struct progress progress;
+};
+
 static enum err rebuild_read_some(void *arg, uint32_t first, uint32_t n, void *out,
                                   struct why *why)
 {
-    return dbfile_read_image(*(const struct db_pages **)arg, first, n, out, why);
+    struct rebuild *r = arg;
+
+    progress_add(&r->progress, (uint64_t)n * DB_PAGE);
+    return dbfile_read_image(r->from, first, n, out, why);
 }
 
 static enum err rebuild_write_pages(int fd, const struct db_pages *from, const char *path,
@@ -141,16 +150,19 @@ static enum err rebuild_memory(struct db *d, const struct db_pages *from,
 enum err dbfile_rebuild(struct db *d, const struct db_pages *from,
                         const struct db_state *state, struct why *why)
 {
-    const struct db_pages checked = {
-        .n = from->n, .read = rebuild_read_some, .arg = &from};
+    struct rebuild r = {.from = from};
+    const struct db_pages checked = {.n = from->n, .read = rebuild_read_some, .arg = &r};
     enum err e;
 
     db_replacing(d);
     db_conn_close(d->w);
     d->w = NULL;
     db_redo_clear(&d->redo); /* of a transaction that ended with it */
+    progress_begin(&r.progress, d->logger, "rebuilding the database",
+                   (uint64_t)from->n * DB_PAGE);
     e = d->mem ? rebuild_memory(d, &checked, state, why)
                : rebuild_file(d, &checked, state, why);
+    progress_end(&r.progress);
     if (!e && from->n == 0) d->changes.pages = 0; /* it has a header nevertheless */
     return e;
 }

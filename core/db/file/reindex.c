@@ -31,8 +31,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/base/clock.h"
 #include "core/base/logger.h"
+#include "core/base/progress.h"
 #include "core/base/text.h"
 #include "core/db/engine/indexes.h"
 #include "core/db/file/internal.h"
@@ -50,6 +50,7 @@ enum err dbfile_invalid(struct why *why, const char *words)
 
 int dbfile_progress(void *allowance)
 {
+    progress_poll();
     return allowance_over(allowance);
 }
 
@@ -483,18 +484,12 @@ struct searched {
 };
 
 /* The second half of a file's time is for what cannot be left undone. */
-static bool reindex_is_late(const struct db_allowance *a)
-{
-    return a->deadline_ns &&
-           clock_mono_ns(clock_real()) > a->began_ns + (a->deadline_ns - a->began_ns) / 2;
-}
-
 static int reindex_search_progress(void *arg)
 {
     struct searched *f = arg;
 
-    return allowance_over(f->allowance) ||
-           (f->reads && (f->left-- <= 0 || reindex_is_late(f->allowance)));
+    return dbfile_progress(f->allowance) ||
+           (f->reads && (f->left-- <= 0 || allowance_cpu_is_half_used(f->allowance)));
 }
 
 /* A view may have no end, or there may be very many, and the file is not to be refused for that: a
@@ -506,7 +501,7 @@ static int reindex_run_for_digits(void *arg, char *sql,
     struct searched *f = arg;
     sqlite3_stmt *s = NULL;
     int rc = !sql ? SQLITE_NOMEM
-             : reindex_is_late(f->allowance)
+             : allowance_cpu_is_half_used(f->allowance)
                  ? SQLITE_INTERRUPT
                  : sqlite3_prepare_v2(f->sqlite, sql, -1, &s, NULL);
 

@@ -399,7 +399,39 @@ void allowance_begin(struct db_allowance *a, const struct db_stop *stop,
     a->timeout = timeout_ns > 0 && (most == 0 || timeout_ns <= most);
     if (!a->timeout) timeout_ns = most;
     a->deadline_ns = timeout_ns ? a->began_ns + timeout_ns : 0;
+    a->cpu_ns = 0;
     a->over = DB_OVER_NOT;
+}
+
+static uint64_t allowance_thread_cpu_ns(void)
+{
+    struct timespec t = {0};
+
+    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
+    return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
+}
+
+void allowance_begin_cpu(struct db_allowance *a, const struct db_stop *stop,
+                         uint64_t cpu_ns)
+{
+    allowance_begin(a, stop, cpu_ns);
+    a->cpu_began_ns = allowance_thread_cpu_ns();
+    a->cpu_ns = cpu_ns;
+}
+
+bool allowance_cpu_is_half_used(const struct db_allowance *a)
+{
+    return a->cpu_ns && allowance_thread_cpu_ns() - a->cpu_began_ns > a->cpu_ns / 2;
+}
+
+/* The deadline is the earliest time at which the CPU time can run out. */
+static bool allowance_extend_deadline(struct db_allowance *a, uint64_t now)
+{
+    uint64_t used = a->cpu_ns ? allowance_thread_cpu_ns() - a->cpu_began_ns : 0;
+
+    if (used >= a->cpu_ns) return false;
+    a->deadline_ns = now + (a->cpu_ns - used);
+    return true;
 }
 
 void allowance_began(struct db_allowance *a, uint64_t began_ns)
@@ -493,14 +525,14 @@ static bool allowance_is_set(const atomic_bool *flag)
     return flag && atomic_load_explicit(flag, memory_order_relaxed);
 }
 
-static enum db_over allowance_look(const struct db_allowance *a, uint64_t now)
+static enum db_over allowance_look(struct db_allowance *a, uint64_t now)
 {
     if (allowance_is_set(a->stop.cancelled)) return DB_OVER_LEFT;
     if (allowance_is_set(a->stop.interrupted)) return DB_OVER_CANCELLED;
     if (a->stop.in_the_way && atomic_load(a->stop.in_the_way) & 1 &&
         (!a->stop.grace_ms || now >= a->began_ns + a->stop.grace_ms * 1000000ULL))
         return DB_OVER_IN_THE_WAY;
-    if (a->deadline_ns && now >= a->deadline_ns)
+    if (a->deadline_ns && now >= a->deadline_ns && !allowance_extend_deadline(a, now))
         return a->timeout ? DB_OVER_TIMEOUT : DB_OVER_LATE;
     if (a->began_ns < atomic_load_explicit(&a->all->old_ns, memory_order_relaxed))
         return DB_OVER_OLD;

@@ -94,11 +94,12 @@ struct db_allowance {
     bool lost;                 /* it had one that was taken from it */
 
     struct db_stop stop;
-    _Atomic uint64_t began_ns; /* 0: no limits */
-    uint64_t deadline_ns;      /* 0: none */
-    bool timeout;              /* which is the client's */
-    _Atomic uint64_t turn_ns;  /* it has had a turn since; 0: it has none */
-    struct db_allowance *next; /* that waits for one, or has one */
+    _Atomic uint64_t began_ns;     /* 0: no limits */
+    uint64_t deadline_ns;          /* 0: none */
+    bool timeout;                  /* which is the client's */
+    uint64_t cpu_began_ns, cpu_ns; /* allowance_begin_cpu(); else 0 */
+    _Atomic uint64_t turn_ns;      /* it has had a turn since; 0: it has none */
+    struct db_allowance *next;     /* that waits for one, or has one */
     pthread_cond_t turn;
     uint64_t awaited_ns; /* blocks since, while others wait */
     enum db_over over;
@@ -142,7 +143,11 @@ struct db_allowance *allowance_here(void);
 /* A request begins, with its db_timeout (0 = none); it ends. */
 void allowance_begin(struct db_allowance *a, const struct db_stop *stop,
                      uint64_t timeout_ns);
-/* After that: it is the part of a request that began earlier. */
+/* The same with a limit on this thread's CPU time, so that waiting for the disk does not count. */
+void allowance_begin_cpu(struct db_allowance *a, const struct db_stop *stop,
+                         uint64_t cpu_ns);
+bool allowance_cpu_is_half_used(const struct db_allowance *a);
+/* After allowance_begin(): it is the part of a request that began earlier. */
 void allowance_began(struct db_allowance *a, uint64_t began_ns);
 /* Work begins that may take any time.  It is over once it was refused memory. */
 void allowance_bind(struct db_allowance *a);

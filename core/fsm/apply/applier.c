@@ -19,6 +19,7 @@
 #include "core/base/logger.h"
 #include "core/base/mutation.h"
 #include "core/base/process.h"
+#include "core/base/progress.h"
 #include "core/db/engine/content_check.h"
 #include "core/db/engine/delivered.h"
 #include "core/db/engine/legacy.h"
@@ -60,7 +61,7 @@ struct applier {
     struct freshness *freshness; /* borrowed; may be NULL */
     struct feed *feed;           /* borrowed; NULL = none */
     struct arena arena;          /* one entry's decoded message */
-    char load_path[4096];
+    char load_path[4096], staged_path[4200];
     struct verdict_table *verdicts; /* borrowed; may be NULL */
     struct load load;
     bool load_ended;   /* the heap still holds the memory of its chunks */
@@ -113,12 +114,20 @@ enum err applier_new(struct applier **out, struct db *d, const char *scratch_dir
         free(a);
         return why_set(why, ERR_TOO_BIG, "data directory path is too long");
     }
+    const char *name = strrchr(scratch_dir, '/');
+    snprintf(a->staged_path, sizeof a->staged_path, "%.*sstaged.sqlite",
+             name ? (int)(name + 1 - scratch_dir) : 0, scratch_dir);
     if (once_new(&a->once) != ERR_OK) {
         free(a);
         return why_set(why, ERR_NOMEM, "out of memory");
     }
     *out = a;
     return ERR_OK;
+}
+
+const char *applier_staged_path(const struct applier *a)
+{
+    return a->staged_path;
 }
 
 static void applier_load_remove(struct applier *a)
@@ -249,14 +258,8 @@ static void applier_load_begin(struct applier *a, uint64_t id, uint64_t term)
     if (a->load.fd < 0) (void)why_errno(&a->load.fault, "create %s", a->load_path);
 }
 
-static void applier_load_add(struct applier *a, const uint8_t *data, size_t len)
+static void applier_load_sum(struct load *l, const uint8_t *data, size_t len)
 {
-    struct load *l = &a->load;
-
-    if (l->fd >= 0 && !io_write_all(l->fd, (int64_t)l->size, data, len)) {
-        (void)why_errno(&l->fault, "write %s", a->load_path);
-        applier_load_remove(a);
-    }
     l->crc = crc32c(l->crc, data, len);
     for (size_t at = 0, n; at < len; at += n) {
         n = DB_PAGE - l->size % DB_PAGE;
@@ -267,7 +270,61 @@ static void applier_load_add(struct applier *a, const uint8_t *data, size_t len)
         buf_append(&l->sums, &l->page_crc, sizeof l->page_crc);
         l->page_crc = 0;
     }
+}
+
+static void applier_load_add(struct applier *a, const uint8_t *data, size_t len)
+{
+    struct load *l = &a->load;
+
+    if (l->fd >= 0 && !io_write_all(l->fd, (int64_t)l->size, data, len)) {
+        (void)why_errno(&l->fault, "write %s", a->load_path);
+        applier_load_remove(a);
+    }
+    applier_load_sum(l, data, len);
     l->age_ns = a->time.age_ns;
+}
+
+static enum err applier_sum_staged(const struct applier *a, struct load *l, uint64_t size,
+                                   struct why *why)
+{
+    uint8_t piece[1 << 16];
+    struct progress progress;
+    int64_t got;
+    int fd = open(a->staged_path, O_RDONLY | O_CLOEXEC);
+
+    if (fd < 0) return why_errno(why, "open %s", a->staged_path);
+    progress_begin(&progress, a->logger, "verifying the loaded file", size);
+    while ((got = io_read_all(fd, (int64_t)l->size, piece, sizeof piece)) > 0) {
+        applier_load_sum(l, piece, (size_t)got);
+        progress_add(&progress, (uint64_t)got);
+    }
+    enum err e = got < 0 ? why_errno(why, "read %s", a->staged_path) : ERR_OK;
+
+    progress_end(&progress);
+    close(fd);
+    if (!e && buf_error(&l->sums)) e = why_set(why, ERR_NOMEM, "out of memory");
+    return e;
+}
+
+/* The load is committed, so a missing or corrupt file is an error, never a refusal. */
+static enum err apply_staged_load(struct applier *a, const struct db_context *ctx,
+                                  const Rqlite__LoadChunk *m, struct why *why)
+{
+    struct load l = {0};
+
+    applier_load_drop(a);
+    buf_init(&l.sums, 0);
+    enum err e = applier_sum_staged(a, &l, m->size, why);
+
+    if (!e && (l.size != m->size || l.crc != m->crc32c))
+        e = why_set(why, ERR_CORRUPT, "%s is not the file that was loaded",
+                    a->staged_path);
+    if (!e) {
+        a->replaced = true;
+        e = dbfile_apply_replace(a->db, ctx, a->staged_path, &l.sums, m->sqlite, why);
+    }
+    buf_fini(&l.sums);
+    return e;
 }
 
 static void applier_use_script_options(struct db_context *ctx,
@@ -556,6 +613,7 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
     case COMMAND_LOAD: {
         struct why refusal = {0};
 
+        if (command_is_staged(&cmd)) return apply_staged_load(a, &ctx, cmd.u.load, why);
         e = apply_load(a, &ctx, cmd.u.load, sink, &refusal, why);
         if (e == ERR_OK && refusal.code && request) request->why = refusal;
         return e;
@@ -582,7 +640,7 @@ static enum err applier_capture(struct applier *a, struct apply_capture *c,
         applier_load_drop(a); /* its next chunk is refused, dropped or not */
     if (c->lost) db_capture_lost(a->db);
     if (a->load.under_way)
-        c->why.code = why_set(&c->why, ERR_BUSY, "load in progress");
+        c->why.code = why_set(&c->why, ERR_BUSY, APPLIER_LOADING);
     else
         c->why.code = db_capture_begin(a->db, &c->state, &c->changed, &c->why);
     if (c->why.code == ERR_OK && once_save(a->once, a->time.age_ns, &c->extra) != ERR_OK)

@@ -31,6 +31,8 @@ struct apply_item {
     struct request *request; /* who waits; NULL = nobody here */
 };
 
+#define APPLIER_LOADING "load in progress" /* why a capture is refused */
+
 /* Asks for the state exactly after the jobs before it, for a snapshot. */
 struct apply_capture {
     bool lost; /* the one before came to nothing */
@@ -83,10 +85,13 @@ void apply_job_free(struct apply_job *j); /* drops payload references; NULL is a
 /* Answer everybody who waits for the job with why, and free it. */
 void apply_job_fail(struct apply_job *j, const struct why *why);
 
-/* d is borrowed; scratch_dir holds files being loaded. */
+/* d is borrowed; scratch_dir holds files being loaded. Its parent holds a staged load. */
 MUST_USE enum err applier_new(struct applier **out, struct db *d, const char *scratch_dir,
                               struct logger *logger, struct why *why);
 void applier_free(struct applier *a); /* NULL is allowed */
+
+/* The file of a staged load (command.h). Any thread. */
+const char *applier_staged_path(const struct applier *a);
 
 /* Before the first run: these entries are not applied, but what they leave is another
  * hash than that of one which does nothing.  Borrowed. */

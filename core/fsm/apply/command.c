@@ -413,3 +413,28 @@ void command_describe(struct buf *said, struct arena *a, const struct raft_entry
     default: break;
     }
 }
+
+bool command_is_staged(const struct command *c)
+{
+    if (c->type != COMMAND_LOAD || c->rules < COMMAND_RULES_STAGED) return false;
+    const Rqlite__LoadChunk *m = c->u.load;
+
+    return m->last && m->offset == 0 && m->data.len == 0 && !m->script &&
+           m->size >= DB_PAGE;
+}
+
+bool command_entry_is_staged(const struct raft_entry *e)
+{
+    enum { MAX_BYTES = 1024 };
+    struct command c;
+    struct arena a;
+
+    if (e->type != COMMAND_LOAD || !e->payload || e->payload->len > MAX_BYTES)
+        return false;
+    arena_init(&a, 0);
+    enum err failure = command_decode(&c, &a, e->type, e->payload, NULL);
+    bool is_staged = failure == ERR_NOMEM || (!failure && command_is_staged(&c));
+
+    arena_fini(&a);
+    return is_staged;
+}

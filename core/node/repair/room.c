@@ -189,6 +189,11 @@ bool room_is_low(struct room *r)
                         s->database.left + (s->database.low ? 0 : s->database.unused),
                         r->o.on_disk ? "for " : "of the memory",
                         r->o.on_disk ? r->o.db_path : "");
+    if (changed && s->database.low && !r->o.on_disk)
+        logger_warn(
+            r->o.logger, "store",
+            "the database is in memory, which is running short: restart this node "
+            "with -on-disk to keep it in a file instead");
     room_publish_free(r);
     return room_has_no_room(r) || room_awaited(r);
 }
@@ -318,6 +323,18 @@ uint64_t room_free_bytes(const struct room *r)
     return atomic_load_explicit(&r->free_bytes, memory_order_relaxed);
 }
 
+/* Temporary files lie in the data directory. Older versions need a third copy of what is added. */
+static uint32_t room_growth(const struct room *r, uint32_t rules, uint64_t left,
+                            uint64_t copy)
+{
+    enum { RULES_CHECKPOINTS_FIRST = 21 };
+    uint64_t least = left / 2 < copy ? left : 2 * copy;
+
+    if (rules < RULES_CHECKPOINTS_FIRST) return space_growth(least);
+    return r->o.on_disk ? space_growth_on_disk(least)
+                        : MIN(space_growth(left), space_growth_on_disk(least));
+}
+
 void room_for_entry(struct room *r, struct db_context *c)
 {
     enum { LOOK_MS = 100 };
@@ -330,8 +347,7 @@ void room_for_entry(struct room *r, struct db_context *c)
                  copy = room_of_majority(r, ROOM_COPY, &whose);
 
         r->entry.look_ms = now + LOOK_MS;
-        r->entry.max_pages = space_growth(
-            left / 2 < copy ? left : 2 * copy); /* temporary files lie there, too */
+        r->entry.max_pages = room_growth(r, c->rules, left, copy);
         r->entry.max_changed = space_changes(change);
         r->entry.max_copied = space_copies(copy);
     }
@@ -526,52 +542,73 @@ static bool room_has_vacuum(const struct request_execute *c)
 
 /* A load and a VACUUM write all of the database, which no entry limits.  What does not fit
  * would be in the log for good, and nobody could go past it. */
+static uint64_t room_load_needs(const struct space *s, uint64_t bytes)
+{
+    return bytes > s->database.bytes ? bytes - s->database.bytes + s->database.least : 0;
+}
+
 static uint64_t room_needs(const struct room *r, const struct request_execute *c)
 {
     const struct space *s = &r->space;
     uint64_t kept = room_in_use(r);
 
-    if (c->load_bytes > s->database.bytes)
-        return c->load_bytes - s->database.bytes + s->database.least;
-    if (c->load_bytes > 0 || kept <= s->database.left) return 0;
+    if (c->load_bytes > 0) return room_load_needs(s, c->load_bytes);
+    if (kept <= s->database.left) return 0;
     return room_has_vacuum(c) && !(s->low && room_vacuum_helps(r)) ? kept : 0;
+}
+
+static enum err room_admit_large(const struct room *r, uint64_t bytes, struct why *why)
+{
+    char left[TEXT_SIZE_MAX], more[TEXT_SIZE_MAX];
+    const char *whose;
+    uint64_t most;
+
+    if (bytes == 0 || (most = room_of_majority(r, ROOM_LEFT, &whose)) >= bytes)
+        return ERR_OK;
+    text_size(left, most);
+    text_size(more, bytes);
+    return why_set(why, ERR_NO_SPACE, "%s: %s is left on node %s, and this takes %s",
+                   r->o.on_disk ? "disk full" : "out of memory", left,
+                   whose ? whose : r->o.id, more);
+}
+
+static enum err room_admit_load(uint64_t bytes, uint64_t most, const char *whose,
+                                struct why *why)
+{
+    char size[TEXT_SIZE_MAX], fits[TEXT_SIZE_MAX];
+
+    if (bytes <= most) return ERR_OK;
+    text_size(size, bytes);
+    text_size(fits, most);
+    return why_set(
+        why, ERR_NO_SPACE,
+        "disk full: the file has %s, and node %s has room to load %s, since a load lies "
+        "on its disk several times for a while",
+        size, whose, fits);
+}
+
+enum err room_admit_staged(struct room *r, uint64_t bytes, struct why *why)
+{
+    r->space.look_ms = r->space.database.look_ms = 0; /* the upload has taken space */
+    (void)room_is_low(r);
+    enum err e = room_admit_large(r, room_load_needs(&r->space, bytes), why);
+
+    return e ? e : room_admit_load(bytes, space_to_stage(&r->space), r->o.id, why);
 }
 
 static bool room_refuse_large(const struct room *r, struct request_execute *c)
 {
-    char left[TEXT_SIZE_MAX], more[TEXT_SIZE_MAX], text[500];
-    uint64_t bytes = room_needs(r, c), most;
-    const char *whose;
+    struct why why;
+    enum err e = room_admit_large(r, room_needs(r, c), &why);
 
-    if (bytes == 0 || (most = room_of_majority(r, ROOM_LEFT, &whose)) >= bytes)
-        return false;
-    text_size(left, most);
-    text_size(more, bytes);
-    snprintf(text, sizeof text, "%s: %s is left on node %s, and this takes %s",
-             r->o.on_disk ? "disk full" : "out of memory", left, whose ? whose : r->o.id,
-             more);
-    request_fail(&c->base, ERR_NO_SPACE, text);
-    return true;
-}
+    if (!e && c->load_bytes) {
+        const char *whose;
+        uint64_t most = room_of_majority(r, ROOM_LOAD, &whose);
 
-static bool room_refuse_load(const struct room *r, struct request_execute *c)
-{
-    char size[TEXT_SIZE_MAX], fits[TEXT_SIZE_MAX], text[500];
-    const char *whose;
-    uint64_t most;
-
-    if (c->load_bytes == 0) return false;
-    most = room_of_majority(r, ROOM_LOAD, &whose);
-    if (c->load_bytes <= most) return false;
-    text_size(size, c->load_bytes);
-    text_size(fits, most);
-    snprintf(
-        text, sizeof text,
-        "disk full: the file has %s, and node %s has room to load %s, since a load lies "
-        "on its disk several times for a while",
-        size, whose ? whose : r->o.id, fits);
-    request_fail(&c->base, ERR_NO_SPACE, text);
-    return true;
+        e = room_admit_load(c->load_bytes, most, whose ? whose : r->o.id, &why);
+    }
+    if (e) request_fail(&c->base, e, why.text);
+    return e != ERR_OK;
 }
 
 static void room_say_low(const struct room *r, char *text, size_t size)
@@ -601,7 +638,7 @@ bool room_refuse(struct room *r, struct request *c)
     char text[300];
 
     if (raft_role(r->o.raft) != RAFT_LEADER) return false;
-    if (room_refuse_large(r, x) || room_refuse_load(r, x)) return true;
+    if (room_refuse_large(r, x)) return true;
     if (!room_majority_full(r, text, sizeof text) && !low && !r->displaced.under_way)
         return false;
     if (low) room_hand_over(r);

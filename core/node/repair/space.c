@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -261,13 +262,23 @@ bool space_database_low(struct space *s, uint64_t now_ms, bool *changed)
 
 enum { LEAST_PAGES = (4 << 20) / DB_PAGE }; /* small writes are taken unless it is low */
 
+/* Rounded down to four significant bits: entries with the same limit can share a transaction. */
+static uint32_t space_round_growth(uint64_t bytes)
+{
+    uint64_t pages = MIN(MAX(bytes / DB_PAGE, LEAST_PAGES), UINT64_C(1) << 31), step = 1;
+
+    while (pages / step >= 16) step *= 2;
+    return (uint32_t)(pages / step * step);
+}
+
 uint32_t space_growth(uint64_t free_bytes)
 {
-    uint64_t bytes = free_bytes / 4, pages = LEAST_PAGES;
+    return space_round_growth(free_bytes / 4);
+}
 
-    /* A power of two: entries with the same limit can share a transaction. */
-    while (pages * 2 <= bytes / DB_PAGE && pages * 2 <= UINT32_MAX) pages *= 2;
-    return (uint32_t)pages;
+uint32_t space_growth_on_disk(uint64_t free_bytes)
+{
+    return space_round_growth(free_bytes / 5 * 2);
 }
 
 uint32_t space_changes(uint64_t bytes)
@@ -307,23 +318,25 @@ static uint64_t space_above(uint64_t bytes, uint64_t least)
     return bytes > least ? bytes - least : 0;
 }
 
-/* A file lies in the log, and beside it, first in the scratch directory and then in a
- * snapshot.  On disk it also goes through the WAL, into the place of the database. */
+/* A load may have to go through the WAL, into the place of the database. */
+uint64_t space_to_stage(const struct space *s)
+{
+    if (s->database.path == NULL || s->database.left == UINT64_MAX) return UINT64_MAX;
+    uint64_t there = space_above(s->database.free, s->database.least);
+
+    return there < s->database.bytes ? there : (there + s->database.bytes) / 2;
+}
+
+/* Besides, a file lies in the log, and beside it, first in the scratch directory and then in a
+ * snapshot. */
 uint64_t space_to_load(const struct space *s)
 {
-    uint64_t free = space_above(s->free_bytes, s->least), most = free / 2, into;
+    uint64_t free = space_above(s->free_bytes, s->least);
 
     if (s->free_bytes == UINT64_MAX) return UINT64_MAX;
-    if (s->database.path == NULL || s->database.left == UINT64_MAX) return most;
-    if (s->database.beside) {
-        most = free / 3;
-        into = (free + s->database.bytes) / 4;
-    } else {
-        uint64_t there = space_above(s->database.free, s->database.least);
-
-        into = there < s->database.bytes ? there : (there + s->database.bytes) / 2;
-    }
-    return into < most ? into : most;
+    if (s->database.beside && s->database.left != UINT64_MAX)
+        return MIN(free / 3, (free + s->database.bytes) / 4);
+    return MIN(free / 2, space_to_stage(s));
 }
 
 /* --- the reserve ---------------------------------------------------------------------- */

@@ -81,6 +81,7 @@ bool space_database_low(struct space *s, uint64_t now_ms, bool *changed);
  * database on disk, and the largest file that can be loaded. */
 uint64_t space_to_change(const struct space *s);
 uint64_t space_to_load(const struct space *s);
+uint64_t space_to_stage(const struct space *s); /* the same for a staged load */
 /* And what a VACUUM may copy to a temporary file: half of what is free for that. */
 uint64_t space_to_copy(const struct space *s);
 
@@ -94,6 +95,9 @@ bool space_is_low(bool was_low, uint64_t free_bytes, uint64_t all_bytes);
  * A quarter, since what is added lies in SQLite's WAL as well, and in the next snapshot.
  */
 uint32_t space_growth(uint64_t free_bytes);
+/* Pure: the same on a disk, two fifths. The pages are in the file, and in either the WAL or the
+ * snapshot, because a snapshot that is short of space checkpoints first. */
+uint32_t space_growth_on_disk(uint64_t free_bytes);
 /* Pure: the same of how many it may change, by space_to_change(); 0: any number. */
 uint32_t space_changes(uint64_t bytes);
 /* Pure: and how many it may copy, by space_to_copy(); the same. */

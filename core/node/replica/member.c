@@ -38,6 +38,7 @@ struct member {
     uint32_t apply_timeout_ms;
     uint64_t limit_steps;
     enum db_keys keys;
+    bool config_frozen;
     struct verdict_table *verdicts; /* borrowed */
     struct holder *holder;          /* borrowed; may be NULL */
 
@@ -1118,9 +1119,15 @@ enum err member_change_config(struct member *m, const struct raft_change *c,
     struct raft_effects fx;
 
     if (m->stopped) return ERR_CLOSED;
+    if (m->config_frozen) return ERR_BUSY;
     member_turn(m, &ev, &fx);
     *index = fx.first_index;
     return fx.refused;
+}
+
+void member_freeze_config(struct member *m, bool frozen)
+{
+    m->config_frozen = frozen;
 }
 
 enum err member_transfer(struct member *m, const char *id, uint64_t now_ms)

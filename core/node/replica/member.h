@@ -136,6 +136,8 @@ void member_tick(struct member *m, uint64_t now_ms);
  * done tells nothing more here. *index is the entry's. */
 enum err member_change_config(struct member *m, const struct raft_change *c,
                               uint64_t *index, uint64_t now_ms);
+/* While frozen, member_change_config() returns ERR_BUSY. */
+void member_freeze_config(struct member *m, bool frozen);
 enum err member_transfer(struct member *m, const char *id, uint64_t now_ms);
 enum err member_bootstrap_config(struct member *m, const struct raft_config *c,
                                  uint64_t now_ms);

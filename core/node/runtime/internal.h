@@ -77,6 +77,7 @@ struct node {
     _Atomic uint64_t corruptions; /* detected in the database file */
     struct why no_snapshot;       /* why the database started empty; code 0: it did not */
     bool damaged_snapshot;
+    uint64_t staged_index; /* as in struct restarted */
     bool unchecked; /* the database file that was found could not be verified */
 
     /* NULL without raft_bind. */

@@ -157,6 +157,7 @@ static enum err node_restart(struct node *n, struct restarted *r, struct why *wh
     n->wal = r->wal;
     wal_time_syncs(n->wal, n->o.metrics, n->o.clock);
     n->raft = r->raft;
+    n->staged_index = r->staged_index;
     r->wal = NULL;
     r->raft = NULL;
     n->store = r->store;
@@ -248,9 +249,17 @@ static enum err node_open_database(struct node *n, const struct snapshot_meta *m
     const struct raft_member *me = raft_config_find(c, n->o.id);
     bool others =
         raft_config_voters(c) > (me && me->voter); /* who can lead, and send it */
-    enum restart_spare spare = others                   ? SPARE_OTHERS
-                               : wal_first(n->wal) == 1 ? SPARE_LOG
-                                                        : SPARE_NONE;
+    enum restart_spare spare = others                                       ? SPARE_OTHERS
+                               : wal_first(n->wal) == 1 && !n->staged_index ? SPARE_LOG
+                                                                            : SPARE_NONE;
+
+    if (o.path)
+        logger_info(n->o.logger, "store", "the database is stored on disk, at %s",
+                    o.path);
+    else
+        logger_info(
+            n->o.logger, "store",
+            "the database is stored in memory; use -on-disk for one that may not fit");
     enum err e = restart_database(&d, &o, n->store, m, n->o.id, spare, why);
 
     if (!e && o.path) e = restart_mark(&d, n->store, m, why);
@@ -330,6 +339,7 @@ static enum err node_new_snapshots(struct node *n, uint64_t last_changed, struct
                                   .cluster_id = &state_identity(n->state)->cluster_id,
                                   .rules = versions_agreed_ref(n->versions),
                                   .last_changed = last_changed,
+                                  .staged_index = n->staged_index,
                                   .damaged = n->damaged_snapshot};
 
     return snapshots_new(&n->snapshots, &o, why);

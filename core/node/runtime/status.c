@@ -10,6 +10,7 @@
 
 #include "core/base/buf.h"
 #include "core/base/doc.h"
+#include "core/base/progress.h"
 #include "core/fsm/transaction/transactions.h"
 #include "core/node/duties/maintenance.h"
 #include "core/node/duties/vitals.h"
@@ -157,6 +158,7 @@ static void status_from_node(struct node *n, struct doc *store)
     doc_add_uint(store, "trailing_logs", snapshots_trailing(&n->o));
     maintenance_status(n->maintenance, store);
     scrub_status(n->scrub, store);
+    progress_status(store);
     doc_add_uint(store, "db_applied_index", db_changed_index(n->db));
     doc_add_uint(store, "fsm_index", index);
     doc_add_uint(store, "fsm_term", raft_term_of(n->raft, index));

@@ -1,18 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/node/serve/load_log.h"
 
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "core/base/crc32c.h"
-#include "core/base/io.h"
-#include "core/base/lane.h"
 #include "core/base/mutation.h"
 #include "core/base/pb.h"
 #include "core/base/process.h"
+#include "core/base/progress.h"
 #include "core/fsm/apply/command.h"
 #include "core/base/rand.h"
 #include "core/node/serve/file_job.h"
@@ -119,7 +115,7 @@ static void load_log_give_up(struct loading *l)
     (void)load_log_propose(l, &m.base, COMMAND_LOAD, NULL);
 }
 
-static void load_log_wait_for_all(struct loading *l)
+void load_log_wait_for_all(struct loading *l)
 {
     pthread_mutex_lock(&l->lock);
     while (l->under_way > 0) pthread_cond_wait(&l->room, &l->lock);
@@ -146,31 +142,13 @@ void load_log_finish(struct loading *l)
     c->base.settled(&c->base);
 }
 
-/* wait: for a pending verdict.  An unfinished load blocks snapshots and other loads, so a
- * very slow check forfeits its early chunks. */
-static bool load_log_is_discarded(struct loading *l, bool wait)
-{
-    enum { WAIT_S = 30 };
-    struct timespec until;
-
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += WAIT_S;
-    pthread_mutex_lock(&l->lock);
-    while (wait && l->verdict == LOAD_PENDING)
-        if (pthread_cond_timedwait(&l->room, &l->lock, &until) != 0 &&
-            l->verdict == LOAD_PENDING)
-            l->verdict = LOAD_DISCARDED;
-    bool discarded = l->verdict == LOAD_DISCARDED;
-    pthread_mutex_unlock(&l->lock);
-    return discarded;
-}
-
 void load_log_chunks(struct loading *l, int fd, uint64_t size,
                      Rqlite__ScriptRequest *script)
 {
     /* A first chunk aborts the load before it, so loads must not interleave. */
     static pthread_mutex_t proposing = PTHREAD_MUTEX_INITIALIZER;
     Rqlite__LoadChunk m = RQLITE__LOAD_CHUNK__INIT;
+    struct progress progress;
     uint32_t crc = 0;
 
     l->bytes = size;
@@ -181,6 +159,8 @@ void load_log_chunks(struct loading *l, int fd, uint64_t size,
         return;
     }
     pthread_mutex_lock(&proposing);
+    progress_begin(&progress, l->serve->o.node->logger, "replicating the loaded file",
+                   size);
     for (uint64_t off = 0; off < size; off += m.data.len) {
         struct why why = {0};
 
@@ -194,7 +174,6 @@ void load_log_chunks(struct loading *l, int fd, uint64_t size,
         }
         crc = crc32c(crc, m.data.data, m.data.len);
         m.last = off + m.data.len == size;
-        if (load_log_is_discarded(l, m.last)) break;
         if (m.last) {
             m.size = script ? 0 : size;
             m.script_size = script ? size : 0;
@@ -205,72 +184,9 @@ void load_log_chunks(struct loading *l, int fd, uint64_t size,
         if (!load_log_propose(l, &m.base, COMMAND_LOAD,
                               m.script ? l->request->base.sink : NULL))
             break;
+        progress_add(&progress, m.data.len);
     }
-    if (load_log_is_discarded(l, true)) load_log_give_up(l);
+    progress_end(&progress);
     pthread_mutex_unlock(&proposing);
     free(m.data.data);
-}
-
-/* Any step of validation may write to the file. The kernel records every write in the
- * modification time, which is first backdated so that its resolution does not matter. */
-enum { UNMODIFIED_S = 1000000000 };
-
-static bool load_log_mark_unmodified(const char *path)
-{
-    const struct timespec times[2] = {{.tv_sec = UNMODIFIED_S}, {.tv_sec = UNMODIFIED_S}};
-
-    return utimensat(AT_FDCWD, path, times, 0) == 0;
-}
-
-static bool load_log_is_unmodified(const char *path)
-{
-    struct stat st;
-
-    return stat(path, &st) == 0 && st.st_mtime == UNMODIFIED_S;
-}
-
-static void *load_log_early(void *arg)
-{
-    struct loading *l = arg;
-
-    load_log_chunks(l, l->input.fd, l->input.size, NULL);
-    return NULL;
-}
-
-bool load_log_start_early(struct loading *l, const char *path, pthread_t *thread)
-{
-    enum { MIN_BYTES = 8 << 20, COPIES = 8 };
-
-    if (!l->request->boot || l->input.size < MIN_BYTES ||
-        io_ask_room(l->serve->o.scratch_dir, COPIES * l->input.size, NULL) != ERR_OK ||
-        !load_log_mark_unmodified(path))
-        return false;
-    l->verdict = LOAD_PENDING;
-    if (lane_thread(thread, "boot", 0, load_log_early, l, NULL) == ERR_OK) return true;
-    l->verdict = LOAD_ACCEPTED;
-    return false;
-}
-
-bool load_log_finish_early(struct loading *l, const char *path, pthread_t thread,
-                           bool valid)
-{
-    bool keep = valid && load_log_is_unmodified(path);
-
-    pthread_mutex_lock(&l->lock);
-    keep &= l->verdict == LOAD_PENDING;
-    l->verdict = keep ? LOAD_ACCEPTED : LOAD_DISCARDED;
-    pthread_cond_signal(&l->room);
-    pthread_mutex_unlock(&l->lock);
-    pthread_join(thread, NULL);
-    if (keep) {
-        /* Frees the upload while the last chunk is applied.  A boot is never retried. */
-        (void)!truncate(path, 0);
-        return true;
-    }
-    load_log_wait_for_all(l);
-    l->why = (struct why){0};
-    l->verdict = LOAD_ACCEPTED;
-    l->begun = l->given_up = false;
-    l->allowed = 1;
-    return false;
 }

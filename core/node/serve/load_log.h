@@ -9,9 +9,6 @@
 
 struct serve;
 
-/* The result of the check, for chunks that are logged while it runs. */
-enum load_verdict { LOAD_ACCEPTED, LOAD_PENDING, LOAD_DISCARDED };
-
 /* A load in progress: the reader thread proposes chunk after chunk and waits here for
  * room. */
 struct loading {
@@ -22,8 +19,7 @@ struct loading {
     pthread_cond_t room;
     unsigned under_way, allowed;
     uint64_t fastest_ns; /* of any chunk, from its proposal until it was applied */
-    enum load_verdict verdict;
-    struct why why; /* of the first chunk that failed */
+    struct why why;      /* of the first chunk that failed */
     uint64_t raft_index;
     uint64_t bytes; /* of the whole, if it becomes the database, until the first chunk */
     bool begun;     /* a chunk has been applied */
@@ -40,14 +36,7 @@ bool load_log_propose(struct loading *l, const ProtobufCMessage *m, uint8_t type
 void load_log_chunks(struct loading *l, int fd, uint64_t size,
                      Rqlite__ScriptRequest *script);
 
-/* A large boot writes all chunks but the last to the log during the check.  Only the last
- * changes the database.  Other loads do not, as they would replicate files that are then
- * rejected.  The disk must have space for a second attempt after a repair. */
-bool load_log_start_early(struct loading *l, const char *path, pthread_t *thread);
-
-/* False: the early chunks were discarded, and l is ready for another attempt. */
-bool load_log_finish_early(struct loading *l, const char *path, pthread_t thread,
-                           bool valid);
+void load_log_wait_for_all(struct loading *l); /* the entries in flight */
 
 /* Wait for the entries in flight, then settle the request. */
 void load_log_finish(struct loading *l);

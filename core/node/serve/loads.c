@@ -10,6 +10,7 @@
 #include "core/db/file/dbfile.h"
 #include "core/node/serve/file_job.h"
 #include "core/node/serve/load_log.h"
+#include "core/node/serve/load_stage.h"
 
 /* --- load ------------------------------------------------------------------------- */
 
@@ -114,21 +115,13 @@ static enum err loads_check(const struct loading *l, struct db_reader *r,
 
 static void loads_check_and_log(struct loading *l, struct db_reader *r, const char *path)
 {
-    struct why why = {0};
     struct stat st;
-    pthread_t thread;
-    bool early = load_log_start_early(l, path, &thread);
-    enum err e = loads_check(l, r, path, &why);
 
-    if (early && load_log_finish_early(l, path, thread, !e)) return;
-    if (e) {
-        (void)why_set(&l->why, e, "%s", why.text);
-        return;
-    }
+    if (loads_check(l, r, path, &l->why)) return;
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0 || fstat(fd, &st) != 0)
         (void)why_errno(&l->why, "open %s", path);
-    else
+    else if (!load_stage(l, fd, path))
         load_log_chunks(l, fd, (uint64_t)st.st_size, NULL);
     if (fd >= 0) close(fd);
 }

@@ -117,6 +117,13 @@ struct snapshots {
     uint64_t fold_first_ms; /* until then, or folding, none is sent to them */
 
     struct incoming *receiving; /* owned; NULL = none */
+    bool installing;            /* that one is becoming the database */
+    bool unmarked;              /* it has, but the database file has no marker yet */
+
+    struct {
+        bool is_proposing;
+        uint64_t index; /* its entry is not after this one; 0 = there is none */
+    } staged;
 };
 
 /* Whether a database has lost enough of its size for a snapshot that releases the space. */
@@ -183,6 +190,12 @@ uint64_t snapshots_oldest_sent(const struct snapshots *s);
 void snapshots_tick_sending(struct snapshots *s, uint64_t now_ms);
 uint64_t snapshots_sending_deadline_ms(const struct snapshots *s);
 void snapshots_free_sending(struct snapshots *s);
+
+/* --- staged loads (staged.c) ------------------------------------------------------- */
+
+void staged_open(struct snapshots *s);
+/* Ends one that a snapshot has. True: it needs that snapshot now. */
+bool staged_tick(struct snapshots *s, uint64_t now_ms);
 
 /* --- receiving (snapshot_receive.c) ------------------------------------------------ */
 

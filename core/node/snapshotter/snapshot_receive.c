@@ -12,6 +12,7 @@
 #include "core/base/crc32c.h"
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
+#include "core/base/progress.h"
 #include "core/node/repair/heal.h"
 #include "core/net/rpc/server.h"
 #include "core/node/startup/belong.h"
@@ -48,6 +49,7 @@ struct incoming {
     uint8_t *inflated; /* owned */
     struct apply_copy copy;
     struct apply_restore restore;
+    struct progress progress;
     uint64_t heard_ms, told_ms;
     bool answered; /* the header */
     bool busy, gone;
@@ -69,7 +71,9 @@ static void receive_free(struct incoming *x)
     snapshot_reader_close(x->reader);
     snapshot_meta_fini(&x->meta);
     free(x->inflated);
+    progress_end(&x->progress);
     x->way.s->receiving = NULL;
+    x->way.s->installing = false;
     free(x);
 }
 
@@ -137,7 +141,12 @@ static enum err receive_header(struct incoming *x, const Rqlite__SnapshotHeader 
     if (mine == 0 || x->meta.cluster_id != mine)
         return why_set(why, ERR_INVALID, "the snapshot is of another cluster");
     x->source = h->source;
-    return snapshot_begin_incoming(o->store, &x->writer, &x->meta, &x->have, why);
+    e = snapshot_begin_incoming(o->store, &x->writer, &x->meta, &x->have, why);
+    if (e) return e;
+    progress_begin(&x->progress, receive_logger(x), "receiving a snapshot",
+                   (uint64_t)x->meta.pages * SNAPSHOT_PAGE);
+    progress_add(&x->progress, (uint64_t)x->have * SNAPSHOT_PAGE);
+    return ERR_OK;
 }
 
 /* The pages of m as they are. */
@@ -173,8 +182,10 @@ static enum err receive_piece(struct incoming *x, const Rqlite__SnapshotChunk *m
     if (crc32c(0, data, (size_t)m->pages * SNAPSHOT_PAGE) != m->crc32c)
         return why_set(why, ERR_CORRUPT, "a chunk does not match its checksum");
     e = snapshot_put(x->writer, m->page, m->pages, data, why);
-    if (!e) x->have += m->pages;
-    return e;
+    if (e) return e;
+    x->have += m->pages;
+    progress_add(&x->progress, (uint64_t)m->pages * SNAPSHOT_PAGE);
+    return ERR_OK;
 }
 
 static enum err receive_message(struct incoming *x, struct why *why)
@@ -380,8 +391,8 @@ static void receive_reread(struct incoming *x)
 
 /* --- into the database --------------------------------------------------------------- */
 
-/* Apply thread.  The WAL is as large as the snapshot now.  There is no marker, for the
- * first page is not quite the snapshot's: readers have to notice the change. */
+/* Apply thread.  The WAL may be as large as the snapshot now.  The first page is not quite the
+ * snapshot's, since readers have to notice the change. So the marker comes with the next one. */
 static void receive_restored(struct apply_restore *r, struct db *d)
 {
     struct incoming *x = LIST_ITEM(r, struct incoming, restore);
@@ -435,6 +446,8 @@ static void receive_install(struct incoming *x)
         return;
     }
     receive_reply(x);
+    progress_end(&x->progress);
+    s->installing = true;
     if (member_snapshot_installed(s->o.member, x->meta.index, x->meta.term,
                                   &x->meta.config, receive_restore(x, job),
                                   snapshots_now_ms(s)))
@@ -466,6 +479,7 @@ static void receive_end(struct incoming *x)
     uint64_t now = snapshots_now_ms(s);
 
     if (!x->restored) s->need_whole = true;
+    s->unmarked = x->restored && s->installing && s->o.node->on_disk;
     member_restored(s->o.member, x->meta.index, x->restored, now);
     if (x->restored) {
         heal_restored(s->o.heal, x->meta.index, now);

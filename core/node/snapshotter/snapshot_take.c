@@ -9,8 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "core/base/mutation.h"
+#include "core/base/progress.h"
 #include "core/db/file/dbfile.h"
 #include "core/db/file/flush.h"
 #include "core/db/feed/feed.h"
@@ -33,6 +35,7 @@ enum take_step { TAKE_JUDGE, TAKE_WRITE, TAKE_END };
 struct take {                     /* one being taken */
     struct apply_capture capture; /* begins it, on the apply thread */
     struct way way;
+    struct progress progress;
     struct snapshot_meta meta;
     struct snapshot_writer *writer; /* owned; of what changed */
     struct db_reader *reader;       /* owned; pinned, of the whole */
@@ -46,6 +49,7 @@ struct take {                     /* one being taken */
     size_t marker_len;
     uint8_t marker[DB_FINGERPRINT_MAX];
     bool whole;
+    bool adopts;       /* the file of a staged load, as its base */
     bool last;         /* on one thread */
     bool unchanged;    /* also if nothing has changed the database */
     bool truncates;    /* it repeats the newest, which could not shrink the main file */
@@ -68,6 +72,7 @@ static enum err take_put(void *arg, uint32_t first, uint32_t n, const void *data
         return why_set(why, ERR_CLOSED, "store not open");
     if (t->until_ms && snapshots_now_ms(s) > t->until_ms)
         return why_set(why, ERR_TIMEOUT, "writing it takes too long");
+    if (t->whole) progress_add(&t->progress, (uint64_t)n * SNAPSHOT_PAGE);
     return snapshot_put(t->writer, first, n, data, why);
 }
 
@@ -125,15 +130,22 @@ static uint64_t take_wall_ms(const struct take *t)
     return clock_wall_ns(t->way.s->o.node->clock) / 1000000;
 }
 
+/* A checkpoint frees the WAL. Where space is short it comes first, so that new pages are never in the
+ * WAL, the delta and the main file at once. */
 static enum err take_changes(struct take *t, struct db *d, struct why *why)
 {
+    bool is_short =
+        t->way.s->o.node->on_disk && t->room / 3 / SNAPSHOT_PAGE < t->capture.changed;
+    enum err e = is_short ? take_write_back(t, d, why) : ERR_OK;
+
+    if (e) return e;
     t->why.code = snapshot_begin_delta(t->way.s->o.store, &t->writer, &t->meta,
                                        take_wall_ms(t), &t->why);
     if (t->why.code == ERR_OK) t->why.code = db_capture(d, take_put, t, &t->why);
     if (t->why.code) return ERR_OK;
     db_captured(d);
     t->captured = true;
-    return take_write_back(t, d, why);
+    return is_short ? ERR_OK : take_write_back(t, d, why);
 }
 
 /* Nothing but membership and the like since the last one.  With the last chance, the main
@@ -196,7 +208,8 @@ static enum err take_capture(struct apply_capture *c, struct db *d, struct why *
         t->meta.extra = c->extra;
         c->extra = NULL;
         if (t->needs_room) (void)feed_give_way(t->way.s->o.feed);
-        if (take_better_whole(t)) t->whole = true;
+        t->adopts &= c->changed > c->state.pages / 2; /* else the load has failed */
+        if (t->adopts || take_better_whole(t)) t->whole = true;
         if (c->state.changed_index <= t->last_changed && !t->unchanged)
             e = take_nothing(t, d, why);
         else
@@ -220,6 +233,23 @@ static void take_name(struct take *t)
     snapshot_meta_fini(&newest);
 }
 
+/* The store gets a second name of the staged file, which a replay needs until the commit. */
+static enum err take_begin_whole(struct take *t)
+{
+    const struct snapshots_options *o = &t->way.s->o;
+    char name[4200];
+
+    snprintf(name, sizeof name, "%.4000s/scratch/adopted.sqlite", o->node->data_dir);
+    if (t->adopts && link(applier_staged_path(o->applier), name) == 0) {
+        enum err e = snapshot_begin_adopting(o->store, &t->writer, &t->meta, name,
+                                             take_wall_ms(t), NULL);
+
+        if (!e) return ERR_OK;
+        unlink(name);
+    }
+    return snapshot_begin_base(o->store, &t->writer, &t->meta, take_wall_ms(t), &t->why);
+}
+
 /* Write what is missing, and make it durable. */
 static void take_write(struct take *t)
 {
@@ -227,9 +257,11 @@ static void take_write(struct take *t)
 
     feed_sync(t->way.s->o.feed); /* the log will not tell these changes again */
     if (t->whole) {
-        e = snapshot_begin_base(t->way.s->o.store, &t->writer, &t->meta, take_wall_ms(t),
-                                &t->why);
+        progress_begin(&t->progress, t->way.s->o.node->logger, "taking a full snapshot",
+                       (uint64_t)t->meta.pages * SNAPSHOT_PAGE);
+        e = take_begin_whole(t);
         if (!e) e = db_reader_pages(t->reader, take_put, t, &t->why);
+        progress_end(&t->progress);
         db_reader_close(t->reader);
         t->reader = NULL;
     }
@@ -388,7 +420,7 @@ static void take_note_terms(struct take *t)
 static enum err take_describe(struct take *t, struct why *why)
 {
     const struct snapshots_options *o = &t->way.s->o;
-    bool same = t->last || t->truncates ||
+    bool same = t->last || t->truncates || t->way.s->unmarked ||
                 atomic_load(&t->way.s->damaged); /* may have the newest's index */
     const struct raft_config *c;
     enum err e;
@@ -438,6 +470,7 @@ static enum err take_new(struct take **out, struct apply_job **job, struct snaps
         apply_job_free(*job);
         return e;
     }
+    t->adopts = s->staged.index && t->meta.index >= s->staged.index;
     t->capture.run = take_capture;
     (*job)->capture = &t->capture;
     (*job)->mail.next = NULL;
@@ -455,7 +488,10 @@ enum err snapshots_take(struct snapshots *s, uint64_t trailing, bool unchanged,
     if (s->receiving) return why_set(why, ERR_BUSY, "a snapshot is being received");
     if (s->folding) return why_set(why, ERR_BUSY, "snapshots are being reaped");
     if (s->taking) return why_set(why, ERR_BUSY, "snapshot already in progress");
+    if (s->staged.is_proposing) return why_set(why, ERR_BUSY, APPLIER_LOADING);
     e = take_new(&t, &job, s, false, why);
+    unchanged |= s->unmarked;
+    s->unmarked = false;
     if (e) return e;
     t->trailing = trailing;
     t->unchanged = unchanged;
@@ -525,6 +561,7 @@ enum err snapshots_write_last(struct snapshots *s, struct why *why)
     enum err e;
 
     if (s->taking) take_end_begun(s, now);
+    if (s->staged.is_proposing) return why_set(why, ERR_BUSY, APPLIER_LOADING);
     if (snapshots_end_receiving(s))
         return why_set(why, ERR_BUSY, "a snapshot was received");
     if (heal_may_keep(s->o.heal, applier_index(a), now, now) == HEAL_NO)

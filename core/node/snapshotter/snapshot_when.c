@@ -77,7 +77,8 @@ void snapshots_stop(struct snapshots *s)
 
 uint64_t snapshots_next_bytes(const struct snapshots *s)
 {
-    if (s == NULL) return 0;
+    /* The content that is replacing the database is already on the disk. */
+    if (s == NULL || s->installing || s->staged.is_proposing || s->staged.index) return 0;
     return snapshots_need_whole(s) ? db_bytes(s->o.db) : db_bytes_since(s->o.db);
 }
 
@@ -167,8 +168,10 @@ static void when_note_taken(struct snapshots *s, const struct snapshot_taken *t)
 
 static void when_note_failed(struct snapshots *s, const struct why *why)
 {
-    logger_warn(s->o.node->logger, "store",
-                "failed to generate application-level snapshot: %s", why->text);
+    bool is_routine = s->when.cause != FOR_USER && !strcmp(why->text, APPLIER_LOADING);
+
+    logger_log(s->o.node->logger, is_routine ? LOGGER_DEBUG : LOGGER_WARN, "store",
+               "failed to generate application-level snapshot: %s", why->text);
     when_count(s, METRIC_store_num_snapshots_failed, 1);
     if (why->code != ERR_BUSY) {
         when_count(s, METRIC_store_num_snapshot_persists_failed, 1);
@@ -448,6 +451,18 @@ static void when_release_space(struct snapshots *s, uint64_t now_ms)
     }
 }
 
+/* After the database was replaced, a snapshot writes only a few pages. */
+static void when_settle_replacement(struct snapshots *s, uint64_t now_ms)
+{
+    struct why why = {0};
+
+    if (!staged_tick(s, now_ms) && !s->unmarked) return;
+    if (snapshots_busy(s) || !heal_is_sound(s->o.heal) || now_ms < s->when.not_before_ms)
+        return;
+    if (when_take(s, FOR_ENTRIES, when_trailing_that_fits(s), &why) != ERR_OK)
+        s->when.not_before_ms = now_ms + AGAIN_MS;
+}
+
 static void when_consider(struct snapshots *s, uint64_t now_ms)
 {
     struct why why = {0};
@@ -493,6 +508,7 @@ static bool when_in_transit(const struct snapshots *s)
 
 void snapshots_tick(struct snapshots *s, uint64_t now_ms)
 {
+    when_settle_replacement(s, now_ms);
     when_release_space(s, now_ms);
     when_consider(s, now_ms);
     if (!snapshots_busy(s)) when_stop_lending(s); /* it was not tried again after all */

@@ -71,6 +71,7 @@ enum err snapshots_new(struct snapshots **out, const struct snapshots_options *o
     snapshot_stats(o->store, &stats);
     s->when.peak_bytes = stats.bytes - stats.delta_bytes;
     snapshots_plan_check(s, snapshots_now_ms(s));
+    staged_open(s);
     *out = s;
     return ERR_OK;
 }

@@ -86,6 +86,7 @@ struct snapshots_options { /* the parts of the node; all borrowed */
     const _Atomic uint32_t
         *rules;            /* the newest that all members know (DB_RULES); node thread */
     uint64_t last_changed; /* changed_index of the newest snapshot; 0 = there is none */
+    uint64_t staged_index; /* of the log's last staged load (staged.h); 0 = none */
     bool damaged;          /* the newest snapshot is: another is to be taken */
 };
 

@@ -11,6 +11,7 @@
 #include "core/base/text.h"
 #include "core/fsm/apply/blame.h"
 #include "core/fsm/apply/command.h"
+#include "core/fsm/apply/command.h"
 #include "core/node/startup/belong.h"
 #include "core/node/startup/identity.h"
 #include "core/raft/wal/members.h"
@@ -21,7 +22,10 @@ enum { COMPRESS_ABOVE = 64 << 10 }; /* bytes of a payload */
 static enum err restart_replay_entry(const struct raft_entry *e, void *arg,
                                      struct why *why)
 {
-    return raft_restore(arg, e, why);
+    struct restarted *out = arg;
+
+    if (command_entry_is_staged(e)) out->staged_index = e->index;
+    return raft_restore(out->raft, e, why);
 }
 
 static void restart_log_log(const struct wal *w, const struct restart_options *o,
@@ -106,8 +110,8 @@ static enum err restart_recall_members(struct startup *s, struct why *why)
 /* A log that refuses to open because it has lost entries is no error here. */
 static enum err restart_open_wal(struct startup *s, struct why *why)
 {
-    enum err e = wal_open(&s->out->wal, &s->wal, &s->found, restart_replay_entry,
-                          s->out->raft, why);
+    enum err e =
+        wal_open(&s->out->wal, &s->wal, &s->found, restart_replay_entry, s->out, why);
     struct blob *logged = s->found.config;
 
     s->found.config = NULL;

@@ -40,8 +40,9 @@ struct restarted { /* all owned by the caller, who may take them one by one */
     uint64_t directory; /* the number of the data directory, which raft knows */
     bool fresh;         /* drawn just now, for an empty one */
     uint64_t
-        lacks_applied; /* the last entry that was applied here, if the log lacks it */
-    bool lossy;        /* accept_loss: entries are lost that nobody will bring back */
+        lacks_applied;     /* the last entry that was applied here, if the log lacks it */
+    uint64_t staged_index; /* of the log's last staged load; 0 = none */
+    bool lossy;            /* accept_loss: entries are lost that nobody will bring back */
 };
 
 /* Damage costs nothing if the snapshot has what the log lacks, or if other voters have

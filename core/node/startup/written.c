@@ -16,7 +16,7 @@ static bool written_ends_a_load(const struct raft_entry *e)
     bool ends;
 
     arena_init(&a, 0);
-    ends = command_decode(&c, &a, e->type, e->payload, NULL) ||
+    ends = command_decode(&c, &a, e->type, e->payload, NULL) || command_is_staged(&c) ||
            (c.u.load->last && c.u.load->offset + c.u.load->data.len == c.u.load->size);
     arena_fini(&a);
     return ends;

@@ -7,6 +7,7 @@
  *   layer.c     one snapshot's files: the base with its sums, a delta with its index
  *   merge.c     which layer has the newest version of each page
  *   store.c     the list of layers, and how one takes the place of another
+ *   base_file.c a base that a writer adopts instead of writing it
  *   writer.c, incoming.c, reader.c, fold.c          as snapshot.h says
  */
 #ifndef CORE_SNAPSHOT_INTERNAL_H
@@ -178,7 +179,7 @@ void store_unlink(struct snapshot_store *s, const char *name); /* errors do not 
 struct state *store_state_ref(struct state *st);
 void store_state_unref(struct state *st);
 struct state *store_state(struct snapshot_store *s); /* a new reference */
-/* As st, with its layers 0 .. n-1 and room for one more; NULL when out of memory. */
+/* As st, with its layers 0 .. n-1 and room for two more; NULL when out of memory. */
 struct state *store_state_clone(const struct state *st, uint32_t n);
 
 /* The damage that was found at the opening, if no whole image has come since. */
@@ -254,6 +255,9 @@ struct snapshot_writer {
     uint32_t *sums;
     uint8_t *buffer; /* of PIECE_PAGES; the last pages put, not yet written */
     uint32_t buffered;
+    bool adopts;           /* a delta that brings its own base */
+    struct layer *adopted; /* that base; its n counts the pages read */
+    uint8_t *compared;     /* PIECE_PAGES of that */
     uint8_t marker[SNAPSHOT_MARKER_MAX];
     uint32_t marker_len;
     struct why failed; /* code is ERR_OK until something has */
@@ -268,6 +272,17 @@ MUST_USE enum err writer_flush(struct snapshot_writer *w, struct why *why);
 /* One more page, which is in the file or will be. */
 MUST_USE enum err writer_count(struct snapshot_writer *w, uint32_t page, uint32_t sum,
                                struct why *why);
+
+MUST_USE enum err writer_put_checked(struct snapshot_writer *w, uint32_t first,
+                                     uint32_t n, const void *data, struct why *why);
+
+/* The steps of snapshot_begin_adopting() that concern the base (base_file.c). */
+MUST_USE enum err base_file_begin(struct snapshot_writer *w, const char *path,
+                                  const char *id, struct why *why);
+MUST_USE enum err base_file_put(struct snapshot_writer *w, uint32_t first, uint32_t n,
+                                const uint8_t *data, struct why *why);
+MUST_USE enum err base_file_seal(struct snapshot_writer *w, struct why *why);
+void base_file_remove(struct snapshot_writer *w, bool unsure);
 
 #define INCOMING_PAGES "incoming.pages"
 #define INCOMING_SUMS  "incoming.sums"

@@ -159,6 +159,12 @@ MUST_USE enum err snapshot_begin_base(struct snapshot_store *s,
                                       struct snapshot_writer **out,
                                       const struct snapshot_meta *m, uint64_t wall_ms,
                                       struct why *why);
+/* The same, for an image that mostly equals the file at path, which is moved into the store. Every
+ * page is put, but only those that differ are written. Nothing modifies the file before the commit. */
+MUST_USE enum err snapshot_begin_adopting(struct snapshot_store *s,
+                                          struct snapshot_writer **out,
+                                          const struct snapshot_meta *m, const char *path,
+                                          uint64_t wall_ms, struct why *why);
 /* Only what changed since the newest snapshot; ERR_NOT_FOUND if there is none. */
 MUST_USE enum err snapshot_begin_delta(struct snapshot_store *s,
                                        struct snapshot_writer **out,

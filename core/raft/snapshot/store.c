@@ -71,7 +71,7 @@ struct state *store_state(struct snapshot_store *s)
 
 struct state *store_state_clone(const struct state *st, uint32_t n)
 {
-    struct state *out = store_state_new(n + 1);
+    struct state *out = store_state_new(n + 2);
 
     if (out == NULL) return NULL;
     if (snapshot_meta_copy(&out->meta, &st->meta) != ERR_OK) {

@@ -21,13 +21,15 @@ static bool writer_id_used(const struct state *st, const char *id)
     return false;
 }
 
-static void writer_make_id(struct snapshot_meta *m, const struct state *st,
-                           uint64_t wall_ms)
+/* Returns the next unused time. */
+static uint64_t writer_make_id(struct snapshot_meta *m, const struct state *st,
+                               uint64_t wall_ms)
 {
     do
         snprintf(m->id, sizeof m->id, "%" PRIu64 "-%" PRIu64 "-%" PRIu64, m->term,
                  m->index, wall_ms++);
     while (writer_id_used(st, m->id));
+    return wall_ms;
 }
 
 enum err writer_new(struct snapshot_store *s, struct snapshot_writer **out,
@@ -72,6 +74,8 @@ void writer_free(struct snapshot_writer *w)
     free(w->numbers);
     free(w->sums);
     free(w->buffer);
+    free(w->compared);
+    layer_unref(w->adopted);
     free(w);
 }
 
@@ -83,7 +87,7 @@ static enum err writer_make_file(struct snapshot_writer *w, struct why *why)
 
     store_path(w->store, path, w->name);
     (void)io->ops->unlink(io, path, NULL);
-    if (w->kind != WRITER_DELTA)
+    if (w->kind != WRITER_DELTA || w->adopts)
         return store_open_whole(w->store, &w->file, path, IO_EXCL, why);
     return io->ops->open(io, &w->file, path, IO_EXCL, why);
 }
@@ -94,7 +98,7 @@ static enum err writer_check_place(const struct snapshot_writer *w,
     if (st->n > 0 && st->meta.index > w->meta.index)
         return why_set(why, ERR_STALE, "there is a newer snapshot, at %" PRIu64,
                        st->meta.index);
-    if (w->kind == WRITER_BASE) return ERR_OK;
+    if (w->kind == WRITER_BASE || w->adopts) return ERR_OK;
     if (st->n == 0)
         return why_set(why, ERR_NOT_FOUND, "there is no snapshot to add changes to");
     if (st->n == LAYERS_MAX)
@@ -102,13 +106,20 @@ static enum err writer_check_place(const struct snapshot_writer *w,
     return store_check(w->store, why);
 }
 
-static enum err writer_start(struct snapshot_writer *w, uint64_t wall_ms, struct why *why)
+/* adopt: the file that becomes the base, or NULL. */
+static enum err writer_start(struct snapshot_writer *w, const char *adopt,
+                             uint64_t wall_ms, struct why *why)
 {
     struct state *st = store_state(w->store);
     enum err e = writer_check_place(w, st, why);
+    char base_id[SNAPSHOT_ID_MAX];
 
+    if (!e && adopt) {
+        wall_ms = writer_make_id(&w->meta, st, wall_ms);
+        memcpy(base_id, w->meta.id, sizeof base_id);
+    }
     if (!e) {
-        writer_make_id(&w->meta, st, wall_ms);
+        (void)writer_make_id(&w->meta, st, wall_ms);
         w->before_pages = st->n > 0 ? st->meta.pages : 0;
         if (w->kind == WRITER_BASE)
             layer_base_name(w->name, w->meta.id);
@@ -118,21 +129,25 @@ static enum err writer_start(struct snapshot_writer *w, uint64_t wall_ms, struct
         if (w->bytes == NULL) e = why_set(why, ERR_NOMEM, "out of memory");
     }
     store_state_unref(st);
-    return e ? e : writer_make_file(w, why);
+    if (!e) e = writer_make_file(w, why);
+    return e || !adopt ? e : base_file_begin(w, adopt, base_id, why);
 }
 
 static enum err writer_begin(struct snapshot_store *s, struct snapshot_writer **out,
                              enum writer_kind kind, const struct snapshot_meta *m,
-                             uint64_t wall_ms, struct why *why)
+                             const char *adopt, uint64_t wall_ms, struct why *why)
 {
     enum err e = writer_new(s, out, kind, m, why);
 
     if (e) return e;
-    e = writer_start(*out, wall_ms, why);
-    if (e) {
+    (*out)->adopts = adopt != NULL;
+    e = writer_start(*out, adopt, wall_ms, why);
+    if (!e) return ERR_OK;
+    if ((*out)->file)
+        snapshot_abort(*out);
+    else
         writer_free(*out);
-        *out = NULL;
-    }
+    *out = NULL;
     return e;
 }
 
@@ -140,14 +155,21 @@ enum err snapshot_begin_base(struct snapshot_store *s, struct snapshot_writer **
                              const struct snapshot_meta *m, uint64_t wall_ms,
                              struct why *why)
 {
-    return writer_begin(s, out, WRITER_BASE, m, wall_ms, why);
+    return writer_begin(s, out, WRITER_BASE, m, NULL, wall_ms, why);
 }
 
 enum err snapshot_begin_delta(struct snapshot_store *s, struct snapshot_writer **out,
                               const struct snapshot_meta *m, uint64_t wall_ms,
                               struct why *why)
 {
-    return writer_begin(s, out, WRITER_DELTA, m, wall_ms, why);
+    return writer_begin(s, out, WRITER_DELTA, m, NULL, wall_ms, why);
+}
+
+enum err snapshot_begin_adopting(struct snapshot_store *s, struct snapshot_writer **out,
+                                 const struct snapshot_meta *m, const char *path,
+                                 uint64_t wall_ms, struct why *why)
+{
+    return writer_begin(s, out, WRITER_DELTA, m, path, wall_ms, why);
 }
 
 /* --- pages -------------------------------------------------------------------------- */
@@ -245,8 +267,8 @@ static enum err writer_fill_lock_page(struct snapshot_writer *w, uint32_t next,
     return writer_put(w, SNAPSHOT_LOCK_PAGE, 1, zeros, why);
 }
 
-static enum err writer_put_checked(struct snapshot_writer *w, uint32_t first, uint32_t n,
-                                   const void *data, struct why *why)
+enum err writer_put_checked(struct snapshot_writer *w, uint32_t first, uint32_t n,
+                            const void *data, struct why *why)
 {
     enum err e;
 
@@ -267,7 +289,8 @@ enum err snapshot_put(struct snapshot_writer *w, uint32_t first, uint32_t n,
 {
     if (n == 0) return ERR_OK;
     if (w->failed.code == ERR_OK)
-        w->failed.code = writer_put_checked(w, first, n, data, &w->failed);
+        w->failed.code = w->adopts ? base_file_put(w, first, n, data, &w->failed)
+                                   : writer_put_checked(w, first, n, data, &w->failed);
     if (w->failed.code == ERR_OK) return ERR_OK;
     return why_set(why, w->failed.code, "write snapshot: %s", w->failed.text);
 }
@@ -349,6 +372,7 @@ static enum err writer_seal(struct snapshot_writer *w, struct layer *l, struct w
     struct io *io = w->store->io;
     enum err e = writer_check_complete(w, why);
 
+    if (!e && w->adopts) e = base_file_seal(w, why);
     if (!e) e = writer_flush(w, why);
     if (!e && w->kind == WRITER_DELTA)
         e = layer_delta_finish(io, w->file, w->meta.id, w->meta.pages, w->n, w->numbers,
@@ -381,13 +405,17 @@ static enum err writer_have_arrays(struct snapshot_writer *w, struct why *why)
     return why_set(why, ERR_NOMEM, "out of memory");
 }
 
+static bool writer_is_whole(const struct snapshot_writer *w)
+{
+    return w->kind != WRITER_DELTA || w->adopts;
+}
+
 /* With s->disk held.  Takes l. */
 static enum err writer_list_it(struct snapshot_writer *w, struct layer *l, bool *unsure,
                                struct why *why)
 {
     struct snapshot_store *s = w->store;
-    struct state *st =
-        store_state_clone(s->state, w->kind == WRITER_DELTA ? s->state->n : 0);
+    struct state *st = store_state_clone(s->state, writer_is_whole(w) ? 0 : s->state->n);
     enum err e = ERR_NOMEM;
 
     if (st != NULL) {
@@ -401,9 +429,10 @@ static enum err writer_list_it(struct snapshot_writer *w, struct layer *l, bool 
     }
     blob_unref(st->bytes);
     st->bytes = blob_ref(w->bytes);
+    if (w->adopts) st->layers[st->n++] = layer_ref(w->adopted);
     st->layers[st->n++] = l;
-    if (w->kind != WRITER_DELTA) {
-        memcpy(st->base, w->meta.id, sizeof st->base);
+    if (writer_is_whole(w)) {
+        memcpy(st->base, st->layers[0]->id, sizeof st->base);
         st->generation = 1;
         st->folding = 0;
     }
@@ -433,6 +462,7 @@ static enum err writer_finish(struct snapshot_writer *w, struct why *why)
     }
     if (e) {
         store_doom(s, w->name, unsure);
+        base_file_remove(w, unsure);
         if (sums[0] != '\0') store_doom(s, sums, unsure);
     }
     return e;
@@ -442,13 +472,12 @@ enum err snapshot_commit(struct snapshot_writer *w, struct why *why)
 {
     struct snapshot_store *s = w->store;
     uint64_t bytes = snapshot_put_bytes(w);
-    enum writer_kind kind = w->kind;
     enum err e = writer_finish(w, why);
 
     if (!e) {
         pthread_mutex_lock(&s->lock);
         s->counts.written_bytes += bytes;
-        if (kind != WRITER_DELTA) {
+        if (writer_is_whole(w)) {
             s->distrusted = false;
             s->damage.code = ERR_OK;
         }
@@ -468,5 +497,6 @@ void snapshot_abort(struct snapshot_writer *w)
         incoming_remove(w->store);
     else
         store_unlink(w->store, w->name);
+    base_file_remove(w, false);
     writer_free(w);
 }

@@ -1,10 +1,19 @@
-"""A large /boot is written to the log while it is still being validated."""
+"""A single node stages a large load beside its log, and writes only the upload and the database."""
+import concurrent.futures
+import contextlib
+import glob
 import os
 import pathlib
+import sqlite3
+import subprocess
 
 import pytest
 
+from conftest import wait_until
+from large_data import io_bytes, snapshot
+from test_disk_faults import disk, library  # noqa: F401 (fixtures)
 from test_loaded_files import make_file
+from test_page_list import cut_power, loop_disk  # noqa: F401 (fixtures)
 
 ROWS = 9000
 FILL = ("CREATE TABLE t(a, b, pad); WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n LIMIT %d)"
@@ -39,3 +48,145 @@ def test_a_rejected_file_changes_nothing_and_blocks_nothing(running, directory, 
     assert running.post("/snapshot").status == 200
     assert running.post("/boot", good).status == 200
     assert running.one("SELECT count(*) FROM t") == ROWS
+
+
+def boot(node, data, path="/boot"):
+    response = node.post(path, data)
+    assert response.status == 200 and "error" not in response.text, response
+    wait_until(lambda: not os.path.exists(node.in_data("staged.sqlite")), "the snapshot of the load")
+    return node
+
+
+@pytest.mark.parametrize("path", ["/boot", "/db/load"])
+def test_a_load_writes_the_upload_and_the_database(node, directory, path):
+    data = large_file(directory)
+    before = io_bytes(node.start("-on-disk", "-disk-check-int", "0"))["wchar"]
+    boot(node, data, path)
+    assert sum(os.path.getsize(name) for name in glob.glob(node.in_data("snapshots", "*.delta"))) < len(data) / 100
+    written = io_bytes(node)["wchar"] - before
+    log = [path.read_bytes() for path in pathlib.Path(node.in_data("wal")).iterdir()]  # mostly zeros, written in advance
+    assert written < 2.3 * len(data) + sum(map(len, log)) and b"SQLite format" not in b"".join(log)
+    assert "stored on disk" in node.log() and "load in progress" not in node.log()
+    assert node.kill().start().one("SELECT count(*) FROM t") == ROWS and "full restore" not in node.log()
+
+
+@pytest.mark.parametrize("restart", [False, True])
+def test_a_node_that_joins_gets_the_file_and_keeps_it_through_a_kill(cluster, directory, restart):
+    leader = boot(cluster.add(), large_file(directory))
+    if restart:  # the load's entry is still in the first segment
+        leader.kill().start()
+    joined = cluster.add("-on-disk")
+    assert cluster.wait_same("SELECT count(*) FROM t") == [[ROWS]] and "staged.sqlite" not in joined.log()
+    wait_until(lambda: os.path.exists(joined.in_data("db.sqlite-dirty")), "the file's marker")
+    joined.kill().start().wait_rows("SELECT count(*) FROM t", [[ROWS]])
+    assert "full restore" not in joined.log()
+
+
+def commit_index(node):
+    return int(node.get("/status").json["store"]["raft"]["commit_index"])
+
+
+def operations(node):
+    return [item["operation"] for item in node.get("/status").json["store"].get("progress", [])]
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("step", ["unsynced", "applying", "snapshot", "manifest"])
+@pytest.mark.parametrize("crash", ["kill", pytest.param("power", marks=pytest.mark.soak)])
+def test_a_crash_at_each_step_leaves_the_old_data_or_the_new(request, node, directory, disk, step, crash):  # noqa: F811
+    if crash == "power":
+        top, remount = request.getfixturevalue("loop_disk")
+        node.data, node.syncs = str(top / "data"), True
+    node.start("-on-disk", env=disk.env()).execute("CREATE TABLE old(a)")
+    snapshot(node)
+    committed = commit_index(node)
+    fault, has_reached = {
+        "unsynced": (("sync", "HANG", "/staged.sqlite"), lambda: operations(node) == ["storing the loaded file"]),
+        "applying": (("write", "HANG", "/db.sqlite"), lambda: commit_index(node) > committed),
+        "snapshot": (("sync", "HANG", "/snapshots/base-"), lambda: len(glob.glob(node.in_data("snapshots", "base-*.sqlite"))) == 2),
+        "manifest": (("sync", "HANG", "/snapshots/manifest"), lambda: len(glob.glob(node.in_data("snapshots", "manifest*"))) == 2),
+    }[step]
+    disk.fail(*fault, node.in_data("staged.sqlite"))
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        pool.submit(node.post, "/boot", large_file(directory))
+        try:
+            wait_until(has_reached, step)
+            if crash == "power":
+                cut_power(top)
+        finally:
+            node.process.kill()
+            node.process.wait()
+    if crash == "power":
+        remount()
+    assert node.start().query("SELECT name FROM sqlite_schema WHERE type = 'table'") == [["old" if step == "unsynced" else "t"]]
+    wait_until(lambda: not os.path.exists(node.in_data("staged.sqlite")), "the staged file to go")
+    assert node.kill().start().one("PRAGMA integrity_check") == "ok"
+    assert step == "unsynced" or node.one("SELECT count(*) FROM t") == ROWS
+
+
+@pytest.mark.exhaustive
+def test_a_join_waits_for_the_snapshot_of_a_load(cluster, directory, disk):  # noqa: F811
+    leader = cluster.make_node("1").start(env=disk.env())
+    cluster.nodes.append(leader)
+    disk.fail("sync", "HANG", "/snapshots/base-")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        booting = pool.submit(boot, leader, large_file(directory))
+        try:
+            wait_until(lambda: glob.glob(leader.in_data("snapshots", "base-*")), "the snapshot")
+            joining = cluster.add(launch=True)
+            joining.wait_log("join")
+            assert len(leader.get("/status").json["store"]["nodes"]) == 1
+        finally:
+            disk.heal()
+        booting.result()
+    joining.wait_ready()
+    assert cluster.wait_same("SELECT count(*) FROM t") == [[ROWS]] and "staged.sqlite" not in joining.log()
+
+
+@pytest.mark.parametrize("is_reading", [False, True])
+def test_another_program_reads_through_a_load(node, directory, is_reading):
+    node.start("-on-disk").execute("CREATE TABLE t(a)", "INSERT INTO t VALUES(1)")
+    with contextlib.closing(sqlite3.connect(f"file:{node.in_data('db.sqlite')}?mode=ro", uri=True, isolation_level=None)) as db:
+        if is_reading:
+            db.execute("BEGIN")
+        assert db.execute("SELECT count(*) FROM t").fetchall() == [(1,)]
+        boot(node, large_file(directory))
+        if is_reading:
+            assert db.execute("SELECT count(*) FROM t").fetchall() == [(1,)]
+            db.execute("COMMIT")
+        assert db.execute("SELECT count(*) FROM t").fetchall() == [(ROWS,)]
+    assert node.kill().start().one("SELECT count(*) FROM t") == ROWS
+
+
+@pytest.mark.exhaustive
+def test_three_times_the_data_allow_a_restore_a_table_rebuild_and_a_vacuum(node, directory):
+    data = large_file(directory, "INSERT INTO t SELECT * FROM t; INSERT INTO t SELECT * FROM t; INSERT INTO t SELECT * FROM t")
+    os.makedirs(node.data)
+    if subprocess.run(["mount", "-t", "tmpfs", "tmpfs", node.data], capture_output=True, check=False).returncode:
+        pytest.skip("mounting is not allowed here")
+
+    def leave_free(times):
+        snapshot(node)
+        node.post("/reap")
+        node.stop()
+        disk_now = os.statvfs(node.data)
+        size = (disk_now.f_blocks - disk_now.f_bfree) * disk_now.f_frsize + int(times * len(data))
+        subprocess.run(["mount", "-o", f"remount,size={size}", node.data], check=True)
+        node.start()
+
+    try:
+        boot(node.start("-on-disk"), data)
+        leave_free(1.8)
+        response = node.post("/boot", data)
+        assert response.status != 200 and "disk full" in response.text, response
+        leave_free(3)
+        boot(node, data)
+        node.execute("CREATE TABLE u(a, b, pad)", "INSERT INTO u SELECT * FROM t", "DROP TABLE t", "ALTER TABLE u RENAME TO t",
+                     "CREATE INDEX i ON t(a)", params="?transaction")
+        snapshot(node)
+        assert node.kill().start().one("SELECT count(*) FROM t") == 8 * ROWS
+        leave_free(3)
+        node.execute("VACUUM")
+        snapshot(node)
+    finally:
+        subprocess.run(["umount", "-l", node.data], check=True)

@@ -300,7 +300,7 @@ def test_a4_a_load_that_is_refused_half_way_is_in_nobody_s_way(node, small_disk,
     node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
     disk.fail("write", "HANG", "/scratch/load.sqlite")
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        answer = pool.submit(node.post, "/db/load", database_file(directory, 10))
+        answer = pool.submit(node.post, "/db/load", database_file(directory, 7))
         wait_until(lambda: os.path.exists(node.in_data("scratch", "load.sqlite")), "the load to begin")
         Filler(node).fill()
         node.wait_log("writes are refused")

@@ -135,7 +135,10 @@ static void an_entry_may_add_a_quarter_of_what_is_free(void **state)
     (void)state;
     assert_int_equal(space_growth(1024 * MB), 256 * MB / 4096);
     assert_int_equal(space_growth(1025 * MB), 256 * MB / 4096);
-    assert_int_equal(space_growth(30 * MB), 4 * MB / 4096);
+    assert_int_equal(space_growth(30 * MB), 30 * MB / 4 / 4096);
+    assert_int_equal(space_growth(1023 * MB), 240 * MB / 4096);
+    assert_int_equal(space_growth_on_disk(1280 * MB), 512 * MB / 4096);
+    assert_int_equal(space_growth(UINT64_MAX), 1u << 31);
     assert_int_equal(space_growth(0), 4 * MB / 4096);
 }
 

@@ -29,7 +29,7 @@ struct life {
 
 /* --- steps -------------------------------------------------------------------------- */
 
-enum verb { BASE, DELTA, FOLD, MARK, UNMARK, REOPEN, RECEIVE, ABORT_RECEIVE };
+enum verb { BASE, DELTA, FOLD, MARK, UNMARK, REOPEN, RECEIVE, ABORT_RECEIVE, ADOPT };
 
 struct step {
     enum verb verb;
@@ -64,6 +64,9 @@ static const struct step script[] = {
     {.verb = ABORT_RECEIVE, .index = 700},
     {.verb = FOLD},
     {DELTA, 540, 13, 1, 3, NULL},
+    {ADOPT, 550, 7, 1, 4, "m550"},
+    {.verb = FOLD},
+    {ADOPT, 560, 12, 2, 5, NULL},
     {.verb = REOPEN},
 };
 
@@ -109,6 +112,33 @@ static enum err do_write(struct life *l, const struct step *s)
     return e;
 }
 
+/* The adopted file has ten pages, of which the snapshot changes some. */
+static enum err do_adopt(struct life *l, const struct step *s)
+{
+    enum { PAGES = 10 };
+    static uint8_t data[PAGES][SNAPSHOT_PAGE];
+    struct image file = image_next(&(struct image){0}, s->index - 1, PAGES, 1, 1);
+    struct image next = image_next(&file, s->index, s->pages, s->first, s->nth);
+    struct snapshot_meta m = image_meta(&next);
+    struct io *io = faulty_io(l->disk);
+    struct snapshot_writer *w;
+
+    for (uint32_t p = 1; p <= PAGES; p++) page_fill(data[p - 1], p, file.version[p]);
+    (void)!io->ops->unlink(io, "scratch/file", NULL);
+    faulty_set(l->disk, "scratch/file", data, sizeof data);
+    if (s->marker != NULL) strcpy(next.marker, s->marker);
+    l->maybe = next;
+    enum err e = snapshot_begin_adopting(l->store, &w, &m, "scratch/file", 1000, &l->why);
+
+    snapshot_meta_fini(&m);
+    if (e) return e;
+    e = put_some(w, &next, 1, next.pages, &l->why);
+    if (!e) assert_in_range(snapshot_put_bytes(w), 1, 4 * SNAPSHOT_PAGE);
+    e = end(w, &next, e, &l->why);
+    if (!e) l->now = next;
+    return e;
+}
+
 static enum err do_mark(struct life *l, const char *marker)
 {
     enum err e;
@@ -139,6 +169,7 @@ static enum err take(struct life *l, const struct step *s)
     switch (s->verb) {
     case BASE:
     case DELTA: return do_write(l, s);
+    case ADOPT: return do_adopt(l, s);
     case FOLD: return snapshot_fold(l->store, NULL, &l->why);
     case MARK: return do_mark(l, "marked");
     case UNMARK: return do_mark(l, "");
