@@ -39,9 +39,9 @@ def text(size=100000):
     return random.randbytes(size // 2).hex()
 
 
-def fill_by_writes(node, limit=3000):
+def fill_by_writes(node, limit=3000, first=0):
     """Rows of 100 KB until one is refused; how many were acknowledged, and the refusal."""
-    for n in range(limit):
+    for n in range(first, limit):
         answer = node.post("/db/execute", [["INSERT INTO t VALUES (?, ?)", n, text()]]).json
         error = answer.get("error") or answer["results"][0].get("error")
         if error:
@@ -82,7 +82,7 @@ def test_a4_a_disk_filled_by_writes_is_freed_by_deleting(make_node, small_disk):
     assert node.one("SELECT count(*) FROM t") == n
     node.restart()
     assert node.one("SELECT count(*) FROM t") == n
-    assert insert(node).startswith("disk full")
+    assert fill_by_writes(node, first=n)[1].startswith("disk full")  # the last snapshot has freed the log
     assert "\nrqlite_store_full 1\n" in node.get("/metrics").text
     node.execute("DELETE FROM t WHERE n >= 10")
     node.execute("VACUUM")
