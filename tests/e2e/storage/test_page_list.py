@@ -1,27 +1,28 @@
 """After a crash, startup restores only the pages of db.sqlite that its page list names."""
-import fcntl
+import contextlib
+import http.client
 import os
 import random
 import re
 import shutil
 import sqlite3
 import struct
-import subprocess
 import threading
 from pathlib import Path
 
 import pytest
 from conftest import wait_until
 from large_data import NUMBERS, io_bytes, snapshot
+from volumes import volume  # noqa: F401 (a fixture)
 
 FLAGS = "-on-disk", "-disk-check-int", "0"
 TOTAL = "SELECT count(*), sum(n) FROM t"
 RESTORED = re.compile(r"restored (\d+) of the database file's")
-EXT4_IOC_SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, 2
+PAGE = 4096
 
 
-def fill(node, *flags):
-    node.start(*FLAGS, *flags).execute("CREATE TABLE t(n, v)", f"INSERT INTO t SELECT 0, randomblob(3000) FROM ({NUMBERS % 3000})")
+def fill(node):
+    node.start(*FLAGS).execute("CREATE TABLE t(n, v)", f"INSERT INTO t SELECT 0, randomblob(3000) FROM ({NUMBERS % 3000})")
     snapshot(node)
     return node
 
@@ -79,63 +80,44 @@ def test_a_list_that_survives_a_rollback_is_ignored(node, previous_release):
     assert "full restore needed" in node.log()
 
 
-@pytest.fixture
-def loop_disk(directory):
-    """An ext4 file system, and a function that mounts it again."""
-    image, top = Path(directory, "disk.img"), Path(directory, "disk")
-    top.mkdir()
-    with open(image, "wb") as file:
-        file.truncate(2 << 30)
-    mount = ["mount", "-o", "loop", image, top]
-    if not shutil.which("mkfs.ext4") or any(subprocess.run(words, capture_output=True, check=False).returncode
-                                            for words in (["mkfs.ext4", "-q", image], mount)):
-        pytest.skip("needs root, mkfs.ext4 and a loop device")
-
-    def remount():
-        subprocess.run(["umount", top], check=True)
-        subprocess.run(mount, check=True)
-
-    yield top, remount
-    subprocess.run(["umount", "--lazy", top], check=False)
-
-
-def cut_power(top):
-    fd = os.open(top, os.O_RDONLY)
-    fcntl.ioctl(fd, EXT4_IOC_SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))
-    os.close(fd)
+def snapshot_image(node):
+    """The newest snapshot's pages, from its base and its deltas."""
+    store = Path(node.in_data("snapshots"))
+    image = bytearray(next(store.glob("base-*.sqlite")).read_bytes())
+    for path in sorted(store.glob("*.delta"), key=lambda path: int(path.name.split("-")[1])):
+        delta = path.read_bytes()
+        size, count = struct.unpack_from("<II", delta, 16)
+        image = image[:size * PAGE].ljust(size * PAGE, b"\0")
+        for position, page in enumerate(struct.unpack_from(f"<{count}I", delta, (count + 1) * PAGE), 1):
+            image[(page - 1) * PAGE:page * PAGE] = delta[position * PAGE:(position + 1) * PAGE]
+    return image
 
 
 @pytest.mark.soak
-def test_power_cuts_leave_a_file_that_equals_its_snapshot(loop_disk, node):
-    """A whole read compares each page that the replay has not changed with the snapshot's checksum."""
+def test_after_each_power_cut_the_file_equals_its_snapshot(node, volume):  # noqa: F811 (a fixture)
     seed = int(os.environ.get("SEED") or random.randrange(1 << 30))
     print(f"SEED={seed}")
-    choose, (top, remount), acknowledged, n_repairs = random.Random(seed), loop_disk, [], 0
-    node.data, node.syncs = str(top / "data"), True
-    fill(node, "-raft-snap", "20", "-raft-snap-int", "30ms").execute("CREATE TABLE log(id)")
+    choose, acknowledged, restored = random.Random(seed), [], []
+    fill(node).execute("CREATE TABLE log(id)")
 
     def write():
-        try:
+        with contextlib.suppress(AssertionError, OSError, ValueError, http.client.HTTPException):
             while True:
                 name = os.urandom(8).hex()
-                node.execute("UPDATE t SET n = n + 1 WHERE rowid = (SELECT abs(random()) % 3000)", f"INSERT INTO log VALUES('{name}')")
+                assert node.execute("UPDATE t SET n = n + 1 WHERE rowid = (SELECT abs(random()) % 3000)", f"INSERT INTO log VALUES('{name}')")
                 acknowledged.append(name)
-        except (AssertionError, OSError, ValueError):
-            pass
 
     rounds = int(os.environ.get("ROUNDS", "8"))
     for _ in range(rounds):
-        goal, writer = len(acknowledged) + choose.randrange(1, 120), threading.Thread(target=write)
+        node.kill().start(*FLAGS, "-raft-snap", "10", "-raft-snap-int", "10ms")
+        goal, writer = len(acknowledged) + choose.randrange(1, 200), threading.Thread(target=write)
         writer.start()
         wait_until(lambda goal=goal: len(acknowledged) >= goal, "writes", pause=0.001)
-        cut_power(top)
-        node.process.kill()
-        node.process.wait()
+        volume.cut_off_and_attach()
         writer.join()
-        remount()
-        node.start()
-        n_repairs += bool(RESTORED.search(node.log()))
-        assert node.one("PRAGMA integrity_check") == "ok" and "damaged disk" not in node.log()
+        node.start(*FLAGS)  # which takes no snapshot, so the replay stays in SQLite's WAL
+        restored += RESTORED.findall(node.log())
+        assert Path(node.in_data("db.sqlite")).read_bytes() == snapshot_image(node)
         assert set(acknowledged) <= {name for name, in node.query("SELECT id FROM log")}
-    print(f"{n_repairs} of {rounds} starts used the page list")
-    assert n_repairs >= rounds / 2
+    print("pages restored:", *restored)
+    assert len(restored) >= rounds / 2

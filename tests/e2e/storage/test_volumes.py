@@ -1,57 +1,14 @@
 """A disk that is cut off and comes back while the machine stays up: what had not been synced is gone."""
-import fcntl
 import os
-import shutil
 import sqlite3
-import struct
 import subprocess
 
 import pytest
 
-from conftest import SANITIZED, wait_until
+from conftest import SANITIZED
 from test_entries_that_end_nodes import boom  # noqa: F401 (fixture)
 from test_healing import last_index, snapshot
-
-FS_IOC_SHUTDOWN, NOLOGFLUSH = 0x8004587d, 2
-
-
-class Volume:
-    """A disk of its own for a node's data directory."""
-
-    def __init__(self, node, image):
-        self.node, self.image = node, image
-        node.syncs = True
-        os.makedirs(node.data)
-        with open(image, "wb") as f:
-            f.truncate(400 << 20)
-        subprocess.run(["mkfs.ext4", "-q", "-F", image], check=True)
-
-    def attach(self):
-        return subprocess.run(["mount", "-o", "loop", self.image, self.node.data], capture_output=True, check=False).returncode == 0
-
-    def detach(self):
-        subprocess.run(["umount", self.node.data], check=True)
-        wait_until(lambda: not subprocess.run(["losetup", "-j", self.image], capture_output=True, check=True).stdout,
-                   "the end of the mount, which somebody else has, too")
-
-    def cut_off_and_attach(self):
-        at = os.open(self.node.data, os.O_RDONLY)
-        fcntl.ioctl(at, FS_IOC_SHUTDOWN, struct.pack("I", NOLOGFLUSH))
-        os.close(at)
-        self.node.kill()
-        self.detach()
-        assert self.attach()
-
-
-@pytest.fixture
-def volume(node, directory):
-    if os.geteuid() != 0 or not shutil.which("mkfs.ext4"):
-        pytest.skip("needs root and mkfs.ext4")
-    made = Volume(node, os.path.join(directory, "image"))
-    if not made.attach():
-        pytest.skip("mounting is not allowed here")
-    yield made
-    subprocess.run(["umount", "-l", node.data], check=True)
+from volumes import volume  # noqa: F401 (fixture)
 
 
 @pytest.mark.skipif(SANITIZED, reason="a sanitizer reports the crash")
@@ -72,7 +29,7 @@ def test_a1_what_was_acknowledged_is_never_left_out(node, boom, volume):  # noqa
 
 
 @pytest.mark.exhaustive
-def test_a_file_that_may_have_lost_rows_is_made_anew(node, volume):
+def test_a_file_that_may_have_lost_rows_is_repaired(node, volume):  # noqa: F811
     node.start("-on-disk")
     node.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, n INTEGER, filler BLOB)",
                  "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c WHERE i < 20000)"
@@ -84,7 +41,7 @@ def test_a_file_that_may_have_lost_rows_is_made_anew(node, volume):
     snapshot(node)
     volume.cut_off_and_attach()
     node.start()
-    assert "full restore needed" in node.log()
+    assert "pages from the snapshot" in node.log()
     db = sqlite3.connect("file:%s?mode=ro" % node.in_data("db.sqlite"), uri=True)
     assert db.execute("SELECT sum(n) FROM t").fetchall() == [(5,)]
     db.close()
