@@ -10,7 +10,7 @@ import subprocess
 import pytest
 
 from conftest import wait_until
-from large_data import io_bytes, snapshot
+from large_data import NUMBERS, io_bytes, snapshot
 from test_disk_faults import disk, library  # noqa: F401 (fixtures)
 from test_loaded_files import make_file
 from test_page_list import cut_power, loop_disk  # noqa: F401 (fixtures)
@@ -190,3 +190,12 @@ def test_three_times_the_data_allow_a_restore_a_table_rebuild_and_a_vacuum(node,
         snapshot(node)
     finally:
         subprocess.run(["umount", "-l", node.data], check=True)
+
+
+@pytest.mark.soak
+def test_an_index_is_rebuilt_although_its_keys_exceed_the_temporary_files_of_a_read(node, directory):
+    """A read may have 256 MiB of them here."""
+    path = make_file(os.path.join(directory, "file"), "CREATE TABLE t(k COLLATE NOCASE)",
+                     f"INSERT INTO t SELECT hex(randomblob(450)) FROM ({NUMBERS % 330000})", "CREATE INDEX i ON t(k)")
+    boot(node.start("-on-disk", "-db-max-read-memory", str(16 << 20)), pathlib.Path(path).read_bytes())
+    assert node.one("SELECT count(*) FROM t") == 330000

@@ -65,6 +65,7 @@ def test_a4_memory_filled_by_writes_is_freed_by_deleting(make_node):
     n, error = fill(node)
     assert error.startswith("out of memory: ") and error.endswith(" is left on the leader"), error
     assert n > 50, n
+    assert "restart this node with -on-disk" in node.log() and "stored in memory" in node.log()
     assert write(node, 1).startswith("out of memory")
     assert node.one("SELECT count(*) FROM t") == n
     node.execute("DELETE FROM t WHERE i > 10")

@@ -501,6 +501,29 @@ static void a8_a_read_that_never_asks_loses_the_database(void **state)
     }
 }
 
+static void a_limit_on_cpu_time_ignores_waiting(void **state)
+{
+    const uint64_t second_ns = 1000000000;
+    struct db_reads all = {0};
+    struct db_allowance a;
+
+    (void)state;
+    allowance_reads_init(&all);
+    allowance_init(&a, &all);
+    allowance_begin_cpu(&a, NULL, 60 * second_ns);
+    a.deadline_ns = a.began_ns; /* as after a minute of waiting for the disk */
+    assert_false(allowance_over(&a));
+    assert_false(allowance_cpu_is_half_used(&a));
+
+    allowance_begin_cpu(&a, NULL, second_ns / 1000);
+    while (!allowance_over(&a)) continue;
+    assert_int_equal(a.over, DB_OVER_TIMEOUT);
+    assert_true(allowance_cpu_is_half_used(&a));
+    allowance_end(&a);
+    allowance_fini(&a);
+    allowance_reads_fini(&all);
+}
+
 #define BOTH(test)                                                                       \
     cmocka_unit_test_setup_teardown(test, in_memory, close_it),                          \
         cmocka_unit_test_setup_teardown(test, on_disk, close_it)
@@ -521,6 +544,7 @@ int main(void)
         BOTH(a8_a_read_with_long_steps_ends_when_its_time_is_up),
         BOTH(a8_a_read_is_asked_while_it_looks_for_words_beside_others),
         BOTH(a8_a_read_that_is_prepared_ends_when_its_time_is_up),
+        cmocka_unit_test(a_limit_on_cpu_time_ignores_waiting),
         BOTH(a8_a_turn_is_not_kept_for_ever),
         BOTH(a8_a_read_does_not_make_the_wal_grow_for_ever),
         BOTH(a8_a_read_that_never_asks_loses_the_database),

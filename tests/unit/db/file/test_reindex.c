@@ -29,10 +29,10 @@ static void make_file(char *path)
     sqlite3_close(s);
 }
 
-/* late: more than half of its time is gone.  As much as the machine has run is left. */
+/* late: more than half of its CPU time is gone. */
 static void reindex(bool late, char warning[DB_WARNING_MAX])
 {
-    const uint64_t now = clock_mono_ns(clock_real());
+    const uint64_t minute_ns = 60 * UINT64_C(1000000000);
     const struct db_stop stop = {0};
     char dir[] = ".";
     struct db_reads all = {.scratch_dir = dir};
@@ -42,8 +42,8 @@ static void reindex(bool late, char warning[DB_WARNING_MAX])
     make_file(path);
     allowance_reads_init(&all);
     allowance_init(&a, &all);
-    allowance_begin(&a, &stop, now / 10 * 9);
-    if (late) a.began_ns = 1;
+    allowance_begin_cpu(&a, &stop, 60 * minute_ns);
+    if (late) a.cpu_began_ns -= 40 * minute_ns;
     before = allowance_enter(&a);
     assert_int_equal(dbfile_reindex(path, NULL, dir, &a, NULL, warning, NULL), ERR_OK);
     allowance_end(&a);
