@@ -19,6 +19,7 @@ The other modes measure this build beside the machine's limits.
     make bench ARGS="--mode pages --megabytes 1000"  rqlite-run --pages: reads, commits, takeovers and memory
     make bench ARGS="--mode large"   imports, large commits and JSON batches, see large_writes.py
     make bench ARGS="--mode footprint"  a node's memory and disk space with 1 GB of data
+    make bench ARGS="--mode maintenance --rqlite BINARY"  boot, backup, join and restarts with 0.5 and 5 GB in 512 MiB; --only 500 chooses one
     make bench ARGS="--mode network" slow links, slow disks and dead connections, see slow_links.py; about five minutes
     make bench ARGS="--mode far-application"  round trips, takeovers and idle writes of rqlite-run --dir; about eight minutes
 
@@ -45,6 +46,7 @@ import footprint
 import grpc_server
 import hot_row
 import large_writes
+import maintenance
 import pages
 import python_client
 import hrana_server
@@ -303,9 +305,9 @@ def main():
     ap.add_argument("--seconds", type=float, help="length of one run (default 4; in the comparison 5, and rounded up)")
     ap.add_argument("--only", default="", help="workloads of the comparison, separated by commas, with * as a wildcard: "
                     + ", ".join(compare.WORKLOADS) + ". Any other word selects workloads of --mode all")
-    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "cancel", "stats", "run", "leases", "pages", "large", "footprint", "network", "far-application", "all", "compare"],
+    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "cancel", "stats", "run", "leases", "pages", "large", "footprint", "maintenance", "network", "far-application", "all", "compare"],
                     help="all is the first four")
-    ap.add_argument("--megabytes", type=int, default=500, help="size of the database of --mode big and pages")
+    ap.add_argument("--megabytes", type=int, default=500, help="size of the database of --mode big, pages and maintenance")
     ap.add_argument("--where", choices=["disk", "memory", "both"], default="both", help="its nodes keep it there")
     compare.add_options(ap)
     slow_links.add_options(ap)
@@ -323,6 +325,8 @@ def main():
     try:
         if opts.mode == "network":
             return slow_links.run_network(base, opts)
+        if opts.mode == "maintenance":
+            return maintenance.run_maintenance(base, opts)
         if opts.mode == "far-application":
             return far_application.run_application(base, opts)
         sync_rate = rewrite_sync_rate(base, 2)

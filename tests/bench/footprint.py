@@ -14,11 +14,13 @@ SAMPLE_S = 0.05
 
 
 def disk_bytes(node: Node) -> int:
-    total = 0
+    """Hard links count once."""
+    blocks = {}
     for path in Path(node.data).rglob("*"):
         with contextlib.suppress(FileNotFoundError):
-            total += path.stat().st_blocks * 512
-    return total
+            info = path.stat()
+            blocks[info.st_ino] = info.st_blocks
+    return sum(blocks.values()) * 512
 
 
 @contextlib.contextmanager
