@@ -2,6 +2,7 @@
 import concurrent.futures
 import contextlib
 import glob
+import json
 import os
 import pathlib
 import sqlite3
@@ -10,10 +11,12 @@ import subprocess
 import pytest
 
 from conftest import wait_until
+from followers import Stream
 from large_data import NUMBERS, io_bytes, snapshot
 from test_disk_faults import disk, library  # noqa: F401 (fixtures)
+from test_history import Backup
 from test_loaded_files import make_file
-from test_page_list import cut_power, loop_disk  # noqa: F401 (fixtures)
+from volumes import volume  # noqa: F401 (a fixture)
 
 ROWS = 9000
 FILL = ("CREATE TABLE t(a, b, pad); WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n LIMIT %d)"
@@ -57,15 +60,19 @@ def boot(node, data, path="/boot"):
     return node
 
 
+def check_written(node, before, most):
+    written = io_bytes(node)["wchar"] - before
+    log = [path.read_bytes() for path in pathlib.Path(node.in_data("wal")).iterdir()]  # mostly zeros, written in advance
+    assert written < most + sum(map(len, log)) and b"SQLite format" not in b"".join(log)
+
+
 @pytest.mark.parametrize("path", ["/boot", "/db/load"])
 def test_a_load_writes_the_upload_and_the_database(node, directory, path):
     data = large_file(directory)
     before = io_bytes(node.start("-on-disk", "-disk-check-int", "0"))["wchar"]
     boot(node, data, path)
     assert sum(os.path.getsize(name) for name in glob.glob(node.in_data("snapshots", "*.delta"))) < len(data) / 100
-    written = io_bytes(node)["wchar"] - before
-    log = [path.read_bytes() for path in pathlib.Path(node.in_data("wal")).iterdir()]  # mostly zeros, written in advance
-    assert written < 2.3 * len(data) + sum(map(len, log)) and b"SQLite format" not in b"".join(log)
+    check_written(node, before, 2.3 * len(data))
     assert "stored on disk" in node.log() and "load in progress" not in node.log()
     assert node.kill().start().one("SELECT count(*) FROM t") == ROWS and "full restore" not in node.log()
 
@@ -94,9 +101,7 @@ def operations(node):
 @pytest.mark.parametrize("step", ["unsynced", "applying", "snapshot", "manifest"])
 @pytest.mark.parametrize("crash", ["kill", pytest.param("power", marks=pytest.mark.soak)])
 def test_a_crash_at_each_step_leaves_the_old_data_or_the_new(request, node, directory, disk, step, crash):  # noqa: F811
-    if crash == "power":
-        top, remount = request.getfixturevalue("loop_disk")
-        node.data, node.syncs = str(top / "data"), True
+    device = request.getfixturevalue("volume") if crash == "power" else None
     node.start("-on-disk", env=disk.env()).execute("CREATE TABLE old(a)")
     snapshot(node)
     committed = commit_index(node)
@@ -111,13 +116,11 @@ def test_a_crash_at_each_step_leaves_the_old_data_or_the_new(request, node, dire
         pool.submit(node.post, "/boot", large_file(directory))
         try:
             wait_until(has_reached, step)
-            if crash == "power":
-                cut_power(top)
+            if device:
+                device.cut_off_and_attach()
         finally:
             node.process.kill()
             node.process.wait()
-    if crash == "power":
-        remount()
     assert node.start().query("SELECT name FROM sqlite_schema WHERE type = 'table'") == [["old" if step == "unsynced" else "t"]]
     wait_until(lambda: not os.path.exists(node.in_data("staged.sqlite")), "the staged file to go")
     assert node.kill().start().one("PRAGMA integrity_check") == "ok"
@@ -199,3 +202,26 @@ def test_an_index_is_rebuilt_although_its_keys_exceed_the_temporary_files_of_a_r
                      f"INSERT INTO t SELECT hex(randomblob(450)) FROM ({NUMBERS % 330000})", "CREATE INDEX i ON t(k)")
     boot(node.start("-on-disk", "-db-max-read-memory", str(16 << 20)), pathlib.Path(path).read_bytes())
     assert node.one("SELECT count(*) FROM t") == 330000
+
+
+@pytest.mark.exhaustive
+def test_a_backup_chain_and_a_change_stream_see_the_load(node, directory):
+    backup = Backup(directory)
+    node.start(*backup.flags).execute("CREATE TABLE t(k, v)", "INSERT INTO t VALUES(1, 'old')")
+    wait_until(lambda: backup.try_restore()[1] == {1: "old"}, "the first upload")
+    with Stream(node, "") as stream:
+        boot(node, large_file(directory, "ALTER TABLE t RENAME TO pad; CREATE TABLE t AS SELECT 2 AS k, 'loaded' AS v"))
+        assert stream.next().event == "load"
+    node.execute("INSERT INTO t VALUES(3, 'later')")
+    wait_until(lambda: backup.try_restore()[1] == {2: "loaded", 3: "later"}, "an upload after the load")
+
+
+@pytest.mark.exhaustive
+def test_an_automatic_restore_is_staged(node, directory):
+    data, config = large_file(directory), pathlib.Path(directory, "restore.json")
+    config.write_text(json.dumps({"version": 1, "type": "file", "sub": {"dir": directory, "name": "file"}}), encoding="utf-8")
+    before = io_bytes(node.launch("-on-disk", "-auto-restore", str(config)))["wchar"]
+    node.wait_ready()
+    wait_until(lambda: not os.path.exists(node.in_data("staged.sqlite")), "the snapshot of the load")
+    check_written(node, before, 3.3 * len(data))  # the download keeps its name, so it is copied
+    assert node.kill().start().one("SELECT count(*) FROM t") == ROWS and pathlib.Path(directory, "file").read_bytes() == data
