@@ -38,6 +38,14 @@ static bool datadir_exists_in(const char *dir, const char *name)
 static enum err datadir_refuse_foreign(const char *dir, struct why *why)
 {
     if (!datadir_exists_in(dir, "raft.db")) return ERR_OK;
+    if (datadir_exists_in(dir, "wal") && datadir_exists_in(dir, "format"))
+        return why_set(
+            why, ERR_INVALID,
+            "%.100s holds data of another rqlite version beside this one's: rqlite was "
+            "started here. To use rqlited's data, move raft.db out of it. Writes "
+            "that rqlite accepted since are not in them; keep a copy of the "
+            "directory if there were any",
+            dir);
     return why_set(
         why, ERR_INVALID,
         "%s holds data of another rqlite version; take a backup there and load it "
@@ -84,6 +92,24 @@ static enum err datadir_refuse_occupied(const char *dir, struct why *why)
     return ERR_OK;
 }
 
+/* A volume that a container image once wrote as root is the usual cause. */
+static enum err datadir_refuse_lock(const char *dir, const char *lock, struct why *why)
+{
+    int error = errno;
+    struct stat st;
+
+    if (error == EACCES && (stat(lock, &st) == 0 || stat(dir, &st) == 0) &&
+        st.st_uid != geteuid())
+        return why_set(why, ERR_IO,
+                       "failed to open lock file %.150s: %s; it belongs to user %u, and "
+                       "this process "
+                       "runs as user %u: run chown -R on the directory, or set fsGroup "
+                       "in Kubernetes",
+                       lock, strerror(error), (unsigned)st.st_uid, (unsigned)geteuid());
+    errno = error;
+    return why_errno(why, "failed to open lock file %s", lock);
+}
+
 static enum err datadir_take_lock(struct datadir *d, struct why *why)
 {
     char *path = datadir_join_path(d->path, "lock");
@@ -92,7 +118,7 @@ static enum err datadir_take_lock(struct datadir *d, struct why *why)
     if (!path) return why_set(why, ERR_NOMEM, "out of memory");
     d->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (d->lock_fd < 0)
-        e = why_errno(why, "failed to open lock file %s", path);
+        e = datadir_refuse_lock(d->path, path, why);
     else if (flock(d->lock_fd, LOCK_EX | LOCK_NB) != 0)
         e = errno == EWOULDBLOCK
                 ? why_set(why, ERR_BUSY, "data directory %s is in use by another process",

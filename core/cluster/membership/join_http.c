@@ -27,6 +27,26 @@ struct exchange {
     struct web_answer answer;
 };
 
+/* Every release of rqlited names its features, or has a version v1.x. */
+static bool join_http_is_rqlite(const struct web_answer *answer)
+{
+    const char *version = web_header(answer, "X-Rqlite-Version");
+
+    return version && !web_header(answer, "X-Rqlite-Features") &&
+           strncmp(version, "v1.", 3) != 0;
+}
+
+/* rqlite would list this node as a voter that it cannot reach, and might lose its quorum. */
+static enum err join_http_refuse_rqlite(const struct exchange *x, struct why *why)
+{
+    if (!join_http_is_rqlite(&x->answer)) return ERR_OK;
+    return why_set(
+        why, ERR_UNREACHABLE,
+        "%s runs rqlite %.40s, which cannot share a cluster with rqlited; no join "
+        "request was sent; see docs/getting-started/migrate-from-rqlite.md",
+        x->t->at, web_header(&x->answer, "X-Rqlite-Version"));
+}
+
 /* ERR_OK: there is an answer, of whatever status. */
 static enum err join_http_run(struct exchange *x, struct why *why)
 {
@@ -80,6 +100,7 @@ static enum err join_http_get(const struct join_options *o, const struct address
     struct exchange x = {.o = o, .t = t, .path = path, .timeout_ms = ANSWER_MS};
     enum err e = join_http_run(&x, why);
 
+    if (!e) e = join_http_refuse_rqlite(&x, why);
     if (!e) e = join_http_check_status(&x, why);
     if (!e) e = read(out, ASK_ADDR_MAX, x.answer.body.data, x.answer.body.len, why);
     web_answer_fini(&x.answer);
@@ -123,6 +144,19 @@ static enum err join_http_take_secret(struct exchange *x, struct why *why)
     return e;
 }
 
+/* Any status will do, since each response has the headers. */
+static enum err join_http_check_server(const struct join_options *o,
+                                       const struct address *t, struct why *why)
+{
+    struct exchange x = {
+        .o = o, .t = t, .path = "/readyz?noleader", .timeout_ms = ANSWER_MS};
+    enum err e = join_http_run(&x, why);
+
+    if (!e) e = join_http_refuse_rqlite(&x, why);
+    web_answer_fini(&x.answer);
+    return e;
+}
+
 static enum err join_http_post_to(const struct join_options *o, const struct address *t,
                                   const char *path, bool joins, struct why *why)
 {
@@ -130,8 +164,9 @@ static enum err join_http_post_to(const struct join_options *o, const struct add
     const uint8_t *key = standing_public_key(node_standing(o->asker.node));
     char hex[2 * NODE_KEY_BYTES + 1] = "", *body;
     struct node_progress mine;
-    enum err e = ERR_OK;
+    enum err e = join_http_check_server(o, t, why);
 
+    if (e) return e;
     if (key) text_hex(hex, key, NODE_KEY_BYTES);
     node_progress(o->asker.node, &mine);
     body = json_join_body(o->id, o->raft_addr, o->voter, mine.directory, hex);

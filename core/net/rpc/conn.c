@@ -103,7 +103,7 @@ static void conn_send_goaway(struct conn *c, enum err code, const char *text)
 void conn_close(struct conn *c, enum err code, const char *text)
 {
     if (c->state >= CONN_LINGER) return;
-    if (text == NULL || c->state == CONN_CONNECTING) {
+    if (text == NULL || c->stays_silent || c->state == CONN_CONNECTING) {
         conn_close_now(c);
         return;
     }
@@ -174,6 +174,17 @@ static void conn_bad_peer(struct conn *c, const struct why *why)
     if (c->state >= CONN_LINGER) return;
     c->net->stats.bad_peers++;
     conn_fail(c, why->code, why->text);
+}
+
+/* rqlite begins with a byte 1 or 2. Its v7 would read our preface as a length, and crash. */
+static void conn_foreign_peer(struct conn *c, const char *expected, const uint8_t *first,
+                              size_t len)
+{
+    struct why why;
+
+    c->stays_silent = len > 0 && (first[0] == 1 || first[0] == 2);
+    why_set(&why, ERR_UNSUPPORTED, "not %s, but %s", expected, frame_guess(first, len));
+    conn_bad_peer(c, &why);
 }
 
 /* --- out -------------------------------------------------------------------------- */
@@ -796,15 +807,12 @@ static bool conn_take_preface(struct conn *c, struct evbuffer *in)
 {
     uint8_t first[FRAME_PREFACE_BYTES];
     ev_ssize_t n = evbuffer_copyout(in, first, sizeof first);
-    struct why why;
 
     if (n < 0) n = 0;
     if (memcmp(first, frame_preface, (size_t)n) != 0) {
         if (n < 4 && first[0] >= 'A' && first[0] <= 'Z')
             return false; /* a few more bytes tell what it is */
-        why_set(&why, ERR_UNSUPPORTED, "not our protocol, but %s",
-                frame_guess(first, (size_t)n));
-        conn_bad_peer(c, &why);
+        conn_foreign_peer(c, "our protocol", first, (size_t)n);
         return false;
     }
     if (n < (ev_ssize_t)sizeof first) return false;
@@ -1032,12 +1040,12 @@ static void conn_on_plain(void *arg)
 
     if (!conn_decrypt(c)) return;
     n = recv(bufferevent_getfd(c->bev), first, sizeof first, MSG_PEEK);
-    if (n > 0 && memcmp(first, frame_preface, (size_t)n) == 0)
-        why_set(&why, ERR_UNSUPPORTED,
-                "this node's Raft port is encrypted, and the connection is not");
-    else
-        why_set(&why, ERR_UNSUPPORTED, "not TLS, but %s",
-                frame_guess(first, n < 0 ? 0 : (size_t)n));
+    if (n <= 0 || memcmp(first, frame_preface, (size_t)n) != 0) {
+        conn_foreign_peer(c, "TLS", first, n < 0 ? 0 : (size_t)n);
+        return;
+    }
+    why_set(&why, ERR_UNSUPPORTED,
+            "this node's Raft port is encrypted, and the connection is not");
     conn_bad_peer(c, &why);
 }
 

@@ -88,7 +88,8 @@ struct conn {
     enum conn_state state;
     bool accepted;
     bool heard_preface, told_hello, was_open;
-    bool blocked; /* somebody found it not writable */
+    bool stays_silent; /* it is closed without a GOAWAY */
+    bool blocked;      /* somebody found it not writable */
     bool flush_asked;
     const char *broken; /* why sending cannot go on; static */
     enum err broken_code;
