@@ -124,7 +124,7 @@ void member_free(struct member *m)
     free(m);
 }
 
-static void member_fail_not_leader(struct member *m, struct request *c)
+void member_fail_not_leader(struct member *m, struct request *c)
 {
     bool known = raft_leader(m->raft)[0] != '\0' && raft_role(m->raft) != RAFT_LEADER;
 

@@ -107,6 +107,8 @@ void member_propose_query(struct member *m, struct request_query *c, uint64_t ti
 void member_verify_leader(struct member *m, struct request *c,
                           void (*verified)(struct request *c, void *host, bool leads),
                           uint64_t timeout_ms, uint64_t now_ms);
+/* "not leader", or "leader not found", by what Raft knows at this moment. */
+void member_fail_not_leader(struct member *m, struct request *c);
 /* A linearizable read (dissertation, 6.4). */
 void member_read(struct member *m, struct request *c, uint64_t timeout_ms,
                  uint64_t now_ms);

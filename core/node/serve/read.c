@@ -116,7 +116,7 @@ static void read_weak_verified(struct request *c, void *host, bool leads)
     if (leads) {
         read_deliver_ready_read(&c->mail, host);
     } else if (serve_now_ms(s) < c->wait_until_ms) {
-        serve_fail_not_leader(s, c);
+        member_fail_not_leader(s->o.member, c);
     } else {
         metrics_add(s->o.node->metrics, METRIC_store_num_verify_leader_failed, 1);
         request_fail(c, ERR_TIMEOUT,
