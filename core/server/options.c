@@ -765,6 +765,7 @@ static void options_complete(struct options *o)
                                : o->raft_heartbeat_timeout_ns;
     if (o->raft_leader_lease_timeout_ns == 0) o->raft_leader_lease_timeout_ns = 500 * MS;
     if (o->raft_commit_timeout_ns == 0) o->raft_commit_timeout_ns = 50 * MS;
+    o->raft_snap_is_default = o->raft_snap == 0 || !options_given(o, "raft-snap");
     if (o->raft_snap == 0) o->raft_snap = 8192;
     if (o->raft_snap_int_ns == 0) {
         o->raft_snap_int_ns = 120 * 1000 * MS;

@@ -79,6 +79,7 @@ struct options {
     int64_t read_lease_ns;
     int64_t raft_timeout_ns; /* legacy name of the heartbeat's */
     uint64_t raft_snap, raft_snap_wal_size;
+    bool raft_snap_is_default;
     int64_t raft_snap_int_ns;
     bool raft_remove_shutdown, raft_cluster_remove_shutdown, raft_shutdown_stepdown;
     int64_t raft_reap_node_timeout_ns, raft_reap_read_only_node_timeout_ns;

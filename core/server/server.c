@@ -722,6 +722,7 @@ enum err server_open_node(struct server *s, struct why *why)
                                 ? server_to_ms(opt->raft_apply_timeout_ns)
                                 : UINT32_MAX,
         .snapshot_entries = opt->raft_snap,
+        .keeps_log_for_members = opt->raft_snap_is_default,
         .snapshot_interval_ns = (uint64_t)opt->raft_snap_int_ns,
         .snapshot_wal_bytes = opt->raft_snap_wal_size,
         .compress_snapshots = opt->compress_snap_transport,

@@ -179,6 +179,7 @@ static enum err open_node(struct host *h, struct why *why)
         .read_lease_ms = read_leases_period_ms(h),
         .apply_timeout_ms = 1000,
         .snapshot_entries = c.trailing + 1,
+        .keeps_log_for_members = !w->story && w->seed % 7 == 4,
         .snapshot_interval_ns =
             (uint64_t)SNAPSHOT_INTERVAL_MS * MS * 1000 * (w->story ? 1000 : 1),
         .compress_snapshots = !w->story && sim_chance(w, 300),
@@ -202,6 +203,8 @@ static enum err open_node(struct host *h, struct why *why)
 
     if (!e) e = standing_move(node_standing(h->node), why);
     if (e) return e;
+    if (o.keeps_log_for_members && w->seed % 2 == 0) /* as for an incremental backup */
+        snapshots_keep_log(h->node->snapshots);
     h->raft = h->node->raft;
     h->db = h->node->db;
     h->applier = h->node->applier;

@@ -16,6 +16,7 @@
 #include "core/db/feed/feed.h"
 #include "core/node/repair/heal.h"
 #include "core/node/repair/room.h"
+#include "core/node/snapshotter/retention.h"
 #include "core/raft/wal/wal.h"
 
 enum {
@@ -115,10 +116,12 @@ static uint64_t when_trailing_that_fits(const struct snapshots *s)
     uint64_t trailing = snapshots_trailing(o->node);
     uint64_t held = raft_last_index(o->raft) - raft_first_index(o->raft) + 1;
     uint64_t kept = when_log_limit(s) / LOG_KEPT_PART;
+    uint64_t needed = retention_for_members(s);
     struct wal_stats log;
 
     wal_stats(o->wal, &log);
     if (o->room->space.low) return 0;
+    if (needed > trailing) trailing = needed;
     if (atomic_load(&s->keep_log) && held > trailing) trailing = held;
     if (log.bytes <= kept) return trailing;
     held = (uint64_t)((double)held * (double)kept / (double)log.bytes);
@@ -474,9 +477,10 @@ static void when_consider(struct snapshots *s, uint64_t now_ms)
         return;
     }
     if (when_wal_full(s, now_ms) && !snapshots_busy(s)) {
-        uint64_t trailing = atomic_load(&s->keep_log) ? when_trailing_that_fits(s)
-                                                      : snapshots_trailing(s->o.node);
+        uint64_t trailing = snapshots_trailing(s->o.node);
 
+        if (atomic_load(&s->keep_log) || retention_for_members(s) > trailing)
+            trailing = when_trailing_that_fits(s);
         if (when_take(s, FOR_WAL, trailing, &why) != ERR_OK)
             s->when.not_before_ms = now_ms + AGAIN_MS;
     }
@@ -510,6 +514,7 @@ void snapshots_tick(struct snapshots *s, uint64_t now_ms)
 {
     when_settle_replacement(s, now_ms);
     when_release_space(s, now_ms);
+    retention_tick(s);
     when_consider(s, now_ms);
     if (!snapshots_busy(s)) when_stop_lending(s); /* it was not tried again after all */
     when_reap_again(s, now_ms);

@@ -65,6 +65,7 @@ struct node_options {
     uint32_t step_down_ms;                    /* as in raft_options */
     uint32_t read_lease_ms;                   /* 0 = this node holds none */
     uint64_t snapshot_entries;                /* -raft-snap */
+    bool keeps_log_for_members;               /* -raft-snap was not given */
     uint64_t snapshot_interval_ns;            /* -raft-snap-int */
     uint64_t snapshot_wal_bytes;              /* -raft-snap-wal-size */
     bool compress_snapshots;                  /* sent to other nodes */

@@ -232,6 +232,7 @@ void append_on_message(struct raft *r, const struct raft_message *m)
 
     if (append_shuns(r, m)) return;
     election_on_leader(r, m);
+    r->needed_from = m->needed_from;
     if (append_forgotten(r, m) && !raft_mutated(RAFT_MUT_FORGETFUL)) {
         trace(r, TRACE_FORGOTTEN, m->from, m->last_index, r->log.last);
         r->fx->forgotten = true;

@@ -329,7 +329,9 @@ struct raft {
     uint64_t owed_index, owed_term; /* raft_restore_owed() */
     bool unproven;                  /* raft_restore_unproven() */
     uint64_t followed_term; /* its leader missed nothing here that it was promised */
-    uint64_t damaged_to;    /* entries up to here cannot be sent to anybody, or must not;
+    struct raft_catch_up catch_up;
+    uint64_t needed_from; /* as last announced by a leader, which may be this node */
+    uint64_t damaged_to;  /* entries up to here cannot be sent to anybody, or must not;
                             they go with the next snapshot that covers them */
 
     /* our disk */

@@ -236,6 +236,7 @@ struct raft_message {
     uint64_t sent_ms; /* sender's clock, echoed: contact is measured from sending */
     uint32_t heartbeat_ms;      /* the leader's; 0 = from an older version */
     uint32_t grace_ms;          /* the link may be silent for this much longer */
+    uint64_t needed_from;       /* the leader's raft_needed_from() */
     uint64_t term_start;        /* its first entry in this term; 0 likewise */
     uint64_t alone_config;      /* index of the one in which it alone votes, or 0 */
     struct raft_entry *entries; /* borrowed until the next raft_step() of the sender; each
@@ -692,6 +693,15 @@ struct raft_peer_view {
 };
 /* Leader only: the i-th other member; false when there are no more. */
 bool raft_peer(const struct raft *r, size_t i, struct raft_peer_view *out);
+
+/* How members catch up. It affects only the cost, and may change at any time. */
+struct raft_catch_up {
+    uint64_t lag_entries;   /* a member lags if it lacks more than this; 0 = none does */
+    bool snapshot_if_empty; /* a member without entries gets the snapshot, not the log */
+};
+void raft_set_catch_up(struct raft *r, struct raft_catch_up policy);
+/* The first entry that a lagging member lacks, or 0. A follower has it from its leader. */
+uint64_t raft_needed_from(const struct raft *r);
 
 /* Newest first, up to max of the last 1,000 trace records, as text; for post-mortems and
  * tests. */

@@ -44,6 +44,7 @@ static struct raft_message *replicate_post(struct raft *r, const struct progress
     m->read = r->read_position;
     m->sent_ms = r->now_ms;
     m->grace_ms = progress_grace_ms(r, p);
+    if (p->voter) m->needed_from = r->needed_from;
     if (p->voter && entries_term(&r->log, p->match)) {
         m->last_index = p->match;
         m->last_term = entries_term(&r->log, p->match);
@@ -142,6 +143,7 @@ static void replicate_pipeline(struct raft *r, struct progress *p)
 
 bool replicate_may_follow(const struct raft *r, uint64_t index)
 {
+    if (index == 0 && r->catch_up.snapshot_if_empty) return false;
     return index >= r->damaged_to && entries_knows(&r->log, index);
 }
 
@@ -380,6 +382,7 @@ enum err replicate_propose(struct raft *r, const struct raft_event *e)
         else
             raft_append_entry(r, r->term, e->u.propose.types[i], payload);
     }
+    if (!error) r->needed_from = raft_needed_from(r);
     if (!error) r->fx->first_index = r->log.last - e->u.propose.n + 1;
     return error;
 }

@@ -19,6 +19,29 @@
  * answers. */
 enum { SNAPSHOT_PATIENCE = 10 };
 
+void raft_set_catch_up(struct raft *r, struct raft_catch_up policy)
+{
+    r->catch_up = policy;
+    if (r->log.snap_index == 0) r->catch_up.snapshot_if_empty = false;
+}
+
+uint64_t raft_needed_from(const struct raft *r)
+{
+    uint64_t from = 0;
+
+    if (r->catch_up.lag_entries == 0) return 0;
+    if (r->role != RAFT_LEADER) return r->needed_from;
+    for (size_t i = 0; i < r->peers.n; i++) {
+        const struct progress *p = &r->peers.at[i];
+
+        if (p->mode == PROGRESS_SNAPSHOT ||
+            p->match + r->catch_up.lag_entries >= r->log.last)
+            continue;
+        if (from == 0 || p->match < from) from = p->match + 1;
+    }
+    return from;
+}
+
 void snapshot_wanted(struct raft *r, struct progress *p)
 {
     trace(r, TRACE_SNAPSHOT_WANTED, p->id, p->next, r->log.base + 1);
@@ -49,6 +72,7 @@ void snapshot_push(struct raft *r, struct progress *p)
 {
     uint64_t least = r->log.base > r->damaged_to ? r->log.base : r->damaged_to;
 
+    if (least == 0 && r->catch_up.snapshot_if_empty) least = r->log.snap_index;
     if (p->streaming || r->now_ms < p->retry_ms || least == 0) return;
     if (!snapshot_is_called_for(r, p)) return;
     if (!raft_room(r, &r->sends, &r->cap_sends, r->fx->n_snapshots, sizeof *r->sends))

@@ -18,7 +18,7 @@ enum {
     REFERENCE_ABOVE = 2048, /* bytes; what is smaller is quicker copied */
     LEAVE_ABOVE = 64 << 10, /* a received message */
     ENTRY_HEAD_MAX = 64,
-    HEAD_MAX = 1700 + 20 * RAFT_REMOVALS_MAX, /* two ids and all numbers */
+    HEAD_MAX = 1712 + 20 * RAFT_REMOVALS_MAX, /* two ids and all numbers */
     ENTRY_FIELDS = 8, /* four, and room for those of later versions */
     /* Each byte of a packed list counts as a field. */
     FIELDS_MAX = 256 + RAFT_WIRE_ENTRIES_MAX * 5 + RAFT_REMOVALS_MAX * 16,
@@ -158,6 +158,7 @@ bool raft_wire_encode(struct evbuffer *out, const struct raft_message *m)
     w.source = m->source;
     w.express = m->express;
     w.grace_ms = m->grace_ms;
+    w.needed_from = m->needed_from;
     w.priority = m->fitness.priority;
     w.sync_ms = m->fitness.sync_ms;
     w.health = m->fitness.health;
@@ -354,6 +355,7 @@ enum err raft_wire_decode(struct raft_message *out, struct arena *a,
     out->source = in->source;
     out->express = in->express;
     out->grace_ms = in->grace_ms;
+    out->needed_from = in->needed_from;
     out->fitness = (struct raft_fitness){
         in->priority, in->sync_ms, in->health < RAFT_UNFIT ? in->health : RAFT_UNFIT};
     out->lease_period_ms = in->lease_period_ms;

@@ -176,6 +176,48 @@ static void a_refusal_that_leads_before_the_log_calls_for_a_snapshot(void **stat
     machine_close(&m);
 }
 
+static void lead_with_whole_log(struct machine *m, struct raft_catch_up policy)
+{
+    machine_open(m, "a");
+    machine_bootstrap(m, "a b c");
+    machine_sync(m);
+    machine_elect(m, b_only, 1);
+    for (int i = 0; i < 8; i++) machine_propose(m, "x");
+    machine_sync(m);
+    machine_ack(m, "c", 10);
+    take(m, 8, 100);
+    raft_set_catch_up(m->r, policy);
+}
+
+static void only_an_empty_follower_gets_the_cheaper_snapshot(void **state)
+{
+    (void)state;
+    for (uint64_t next = 1; next <= 2; next++) {
+        struct machine m;
+
+        lead_with_whole_log(&m, (struct raft_catch_up){.snapshot_if_empty = true});
+        machine_ack(&m, "b", 10);
+        machine_tick(&m, 1);
+        refuse(&m, "b", next);
+        assert_int_equal(m.fx.n_snapshots, next == 1);
+        machine_close(&m);
+    }
+}
+
+static void the_leader_announces_what_a_lagging_member_lacks(void **state)
+{
+    struct machine m;
+
+    (void)state;
+    lead_with_whole_log(&m, (struct raft_catch_up){.lag_entries = 4});
+    machine_ack(&m, "b", 3);
+    machine_propose(&m, "x");
+    assert_int_equal(sent_now(&m, RAFT_MSG_APPEND, "c")->needed_from, 4);
+    machine_ack(&m, "b", 7);
+    assert_int_equal(raft_needed_from(m.r), 0);
+    machine_close(&m);
+}
+
 static void who_is_silent_is_sent_no_snapshot(void **state)
 {
     struct machine m;
@@ -399,6 +441,8 @@ int main(void)
         cmocka_unit_test(configurations_before_the_snapshot_are_forgotten),
         cmocka_unit_test(a_follower_behind_the_log_is_sent_a_snapshot),
         cmocka_unit_test(a_refusal_that_leads_before_the_log_calls_for_a_snapshot),
+        cmocka_unit_test(only_an_empty_follower_gets_the_cheaper_snapshot),
+        cmocka_unit_test(the_leader_announces_what_a_lagging_member_lacks),
         cmocka_unit_test(who_is_silent_is_sent_no_snapshot),
         cmocka_unit_test(after_the_snapshot_appending_goes_on),
         cmocka_unit_test(after_the_snapshot_entries_are_read_at_once),
