@@ -418,6 +418,15 @@ static uint64_t client_timeout_of(const struct client *c,
     return request->timeout_ms > 0 ? request->timeout_ms : c->timeout_ms;
 }
 
+/* A download may take any time, as long as bytes arrive. */
+static void client_limit_silence(const struct client *c,
+                                 const struct client_request *request)
+{
+    curl_easy_setopt(c->easy, CURLOPT_LOW_SPEED_LIMIT, 1L);
+    curl_easy_setopt(c->easy, CURLOPT_LOW_SPEED_TIME,
+                     (long)(client_timeout_of(c, request) + 999) / 1000);
+}
+
 /* After a plain close a node goes on for some seconds, as it may have been only our sending
  * side (gateway/http/conn.h).  A reset tells it at once that nobody waits. */
 static int client_on_close(void *arg, curl_socket_t fd)
@@ -456,14 +465,10 @@ static void client_set_common(struct exchange *x)
     curl_easy_setopt(c->easy, CURLOPT_POSTREDIR, (long)CURL_REDIR_POST_ALL);
     if (timeout_ms > 0) {
         curl_easy_setopt(c->easy, CURLOPT_CONNECTTIMEOUT_MS, (long)timeout_ms);
-        if (x->request
-                ->download) { /* it takes as long as it takes, but not without a byte */
-            curl_easy_setopt(c->easy, CURLOPT_LOW_SPEED_LIMIT, 1L);
-            curl_easy_setopt(c->easy, CURLOPT_LOW_SPEED_TIME,
-                             (long)(timeout_ms + 999) / 1000);
-        } else if (!x->request->no_timeout) {
+        if (x->request->download && !x->request->no_timeout)
+            client_limit_silence(c, x->request);
+        else if (!x->request->no_timeout)
             curl_easy_setopt(c->easy, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
-        }
     }
     if (*c->credentials) {
         curl_easy_setopt(c->easy, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC);
@@ -599,6 +604,14 @@ static bool client_keeps_waiting(struct client *c)
     return c->cancelling && !cancel_repeated();
 }
 
+static bool client_has_downloaded(const struct client *c)
+{
+    curl_off_t bytes = 0;
+
+    curl_easy_getinfo(c->easy, CURLINFO_SIZE_DOWNLOAD_T, &bytes);
+    return bytes > 0;
+}
+
 /* Run what is set up until it is done or Ctrl-C is pressed. */
 static enum err client_perform(struct client *c, const struct client_request *request,
                                CURLcode *result, struct why *why)
@@ -615,6 +628,8 @@ static enum err client_perform(struct client *c, const struct client_request *re
 
         code = curl_multi_perform(c->multi, &running);
         if (code || running == 0 || frozen) break;
+        if (request->download && request->no_timeout && client_has_downloaded(c))
+            client_limit_silence(c, request);
         if (c->pings && !c->cancelling &&
             clock_coarse_ms() - pinged_ms >= PING_AFTER_MS) {
             frozen = client_detect_frozen(c);

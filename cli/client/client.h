@@ -66,7 +66,7 @@ struct client_request {
                        NULL = memory */
     bool
         streams; /* it can't be emptied: when something has come, no other host is asked */
-    bool no_timeout;
+    bool no_timeout;        /* for a download: none until its first byte */
     bool shows_progress;    /* of its file, on standard error if that is a terminal */
     uint64_t guessed_bytes; /* of a download whose answer does not tell; 0 = no guess */
     bool tells;             /* reply.doubtful counts: libcurl repeats nothing by itself */

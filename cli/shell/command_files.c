@@ -122,6 +122,7 @@ static void files_download(struct session *s, const char *request_path,
     }
     FILE *told = file.is_stdout ? stderr : stdout;
     request.download = file.file;
+    request.no_timeout = s->is_patient;
     request.shows_progress = !file.is_stdout || files_is_regular(stdout);
     request.guessed_bytes = files_guess_bytes(s, request_path);
     request.streams = file.scratch == NULL;
@@ -253,6 +254,7 @@ static void files_download_to_output(struct session *s, const char *request_path
     const struct client_request request = {.method = "GET",
                                            .path = request_path,
                                            .download = out,
+                                           .no_timeout = s->is_patient,
                                            .streams = true,
                                            .shows_progress = files_is_regular(out),
                                            .guessed_bytes =

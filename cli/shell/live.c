@@ -50,7 +50,7 @@ static enum tx_outcome live_send(struct session *s, const char *sql, bool commit
         const struct tx_request request = {
             session_has_connection(s) ? &s->connection : NULL, (const char *)body.data,
             (const char *)flags.data + 1, commits,
-            s->untimed_transactions && s->live.state != LIVE_NONE};
+            s->is_patient && s->live.state != LIVE_NONE};
 
         outcome = tx_send(&s->live.tx, s->client, &request, reply, why);
     }

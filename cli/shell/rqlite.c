@@ -234,7 +234,7 @@ int main(int argc, char **argv)
     session.quiet = o.quiet || *o.file || o.n_statements > 0;
     session.bail = o.bail;
     /* Failover needs a timeout. */
-    session.untimed_transactions = !o.timeout_given && !*o.alternatives;
+    session.is_patient = !o.timeout_given && !*o.alternatives;
     session.of_file = *o.file != '\0';
     if (o.n_statements > 0 || !line_is_terminal()) session.errors = stderr;
     if (!e) e = rqlite_set_style(&session, &o, &why);

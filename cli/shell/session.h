@@ -58,9 +58,9 @@ struct session {
     bool typed;         /* the commands are, on a terminal ... */
     struct line *input; /* ... which is this; owned */
     struct live live;
-    bool untimed_transactions; /* a migration or its COMMIT may take minutes */
-    bool gathers;              /* typed transactions, too */
-    bool unbuffered;           /* .gather never */
+    bool is_patient; /* a migration, a COMMIT or the start of a dump may take minutes */
+    bool gathers;    /* typed transactions, too */
+    bool unbuffered; /* .gather never */
     struct transaction transaction;
     struct labels labels;
     struct connection connection;

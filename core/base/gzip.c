@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/base/gzip.h"
 
-#include <errno.h>
 #include <stdbool.h>
 #include <stdlib.h>
-#include <unistd.h>
 #include <zlib.h>
 
 enum {
@@ -14,13 +12,13 @@ enum {
 
 struct gzip {
     z_stream z;
-    int fd;
+    struct readable from;
     uint64_t off, size;
     bool ended;
     uint8_t in[READ_BYTES];
 };
 
-struct gzip *gzip_new(int fd, uint64_t size, bool fastest)
+struct gzip *gzip_new(struct readable from, uint64_t size, bool fastest)
 {
     struct gzip *g = calloc(1, sizeof *g);
 
@@ -30,7 +28,7 @@ struct gzip *gzip_new(int fd, uint64_t size, bool fastest)
         free(g);
         return NULL;
     }
-    g->fd = fd;
+    g->from = from;
     g->size = size;
     return g;
 }
@@ -42,23 +40,19 @@ void gzip_free(struct gzip *g)
     free(g);
 }
 
-static bool gzip_refill(struct gzip *g)
+static bool gzip_refill(struct gzip *g, struct why *why)
 {
     uint64_t left = g->size - g->off;
     size_t want = left < sizeof g->in ? (size_t)left : sizeof g->in;
-    ssize_t n;
 
-    do n = pread(g->fd, g->in, want, (off_t)g->off);
-    while (n < 0 && errno == EINTR);
-    if (n == 0) errno = 0;
-    if (n <= 0) return false;
-    g->off += (uint64_t)n;
+    if (readable_read(g->from, g->off, g->in, want, why)) return false;
+    g->off += want;
     g->z.next_in = g->in;
-    g->z.avail_in = (uInt)n;
+    g->z.avail_in = (uInt)want;
     return true;
 }
 
-ssize_t gzip_read(struct gzip *g, void *out, size_t cap)
+ssize_t gzip_read(struct gzip *g, void *out, size_t cap, struct why *why)
 {
     if (cap > INT32_MAX) cap = INT32_MAX;
     g->z.next_out = out;
@@ -66,12 +60,13 @@ ssize_t gzip_read(struct gzip *g, void *out, size_t cap)
     while (!g->ended && g->z.avail_out > 0) {
         int z;
 
-        if (g->z.avail_in == 0 && g->off < g->size && !gzip_refill(g)) return -1;
+        if (g->z.avail_in == 0 && g->off < g->size && !gzip_refill(g, why)) return -1;
         z = deflate(&g->z, g->off < g->size ? Z_NO_FLUSH : Z_FINISH);
-        if (z == Z_STREAM_END)
-            g->ended = true;
-        else if (z != Z_OK && z != Z_BUF_ERROR)
+        g->ended = z == Z_STREAM_END;
+        if (!g->ended && z != Z_OK && z != Z_BUF_ERROR) {
+            (void)why_set(why, ERR_IO, "compression failed");
             return -1;
+        }
     }
     return (ssize_t)(cap - g->z.avail_out);
 }

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Database.Backup: sends a scratch file, one chunk per turn of the event loop. */
-#include <unistd.h>
-
+/* Database.Backup: sends a backup, one chunk per turn of the event loop. */
 #include "core/base/clock.h"
+#include "core/base/readable.h"
 #include "gateway/grpc/methods.h"
 
 enum { CHUNK_BYTES = STREAM_PIECE - 16 /* with its framing, one piece */ };
@@ -14,18 +13,25 @@ struct download {
     uint64_t sent;
 };
 
+static struct readable grpc_backup_content(const struct request_backup *q)
+{
+    return (struct readable){q->fd, q->image};
+}
+
 static enum err grpc_backup_send(struct download *d, struct why *why)
 {
     Rqlite__V1__Chunk chunk = RQLITE__V1__CHUNK__INIT;
     uint8_t data[CHUNK_BYTES];
     uint64_t left = d->backup.size - d->sent;
-    ssize_t n = pread(d->backup.fd, data, left < sizeof data ? (size_t)left : sizeof data,
-                      (off_t)d->sent);
+    size_t n = left < sizeof data ? (size_t)left : sizeof data;
+    struct why cause = {0};
     struct buf out = {0};
 
-    if (n <= 0) return why_set(why, ERR_IO, "cannot read the backup's scratch file");
-    d->sent += (uint64_t)n;
-    chunk.data = (ProtobufCBinaryData){(size_t)n, data};
+    if (readable_read(grpc_backup_content(&d->backup), d->sent, data, n, &cause))
+        return why_set(why, ERR_IO, "cannot read the backup's %s: %s",
+                       d->backup.image ? "snapshot" : "scratch file", cause.text);
+    d->sent += n;
+    chunk.data = (ProtobufCBinaryData){n, data};
     grpc_frame_put(&out, &chunk.base);
     return grpc_send(d->call, &out) ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
 }
@@ -48,7 +54,7 @@ static void grpc_backup_turn(struct mail *m, void *thread)
         if (http_stream_room(c->stream, grpc_backup_continue, d)) grpc_backup_continue(d);
         return;
     }
-    close(d->backup.fd);
+    readable_close(grpc_backup_content(&d->backup));
     grpc_end(c, grpc_status_of(why.code, why.text, false));
     http_release(c->x);
 }
@@ -60,10 +66,11 @@ bool grpc_backup_is_ready(struct grpc_call *c)
 
     if (!why->code) {
         if (!grpc_is_cancelled(c) &&
-            !holds_leave_room(&c->x->file, c->x->thread->gateway->options.scratch_dir,
-                              q->size, why))
+            (q->image ||
+             !holds_leave_room(&c->x->file, c->x->thread->gateway->options.scratch_dir,
+                               q->size, why)))
             return true;
-        close(q->fd);
+        readable_close(grpc_backup_content(q));
     }
     if (why->code) grpc_fail(c, why);
     return false;
@@ -108,6 +115,7 @@ void grpc_backup(struct grpc_call *c)
         d->turn.deliver = grpc_backup_turn;
         d->backup.format = formats[in->format];
         d->backup.fd = -1;
+        d->backup.streams = true;
         d->backup.base.no_leader = in->local;
         grpc_submit(c, &d->backup.base, grpc_backup_done);
     }

@@ -535,11 +535,10 @@ ssize_t http_payload_read(struct payload *p, void *out, size_t cap)
             if (ready < 0) return (ssize_t)ready;
             left = (uint64_t)ready;
         }
-        do n = pread(p->fd, out, left < cap ? (size_t)left : cap, (off_t)p->done);
-        while (n < 0 && errno == EINTR);
-        if (n == 0) n = -1; /* shorter than was promised */
+        if (left < cap) cap = (size_t)left;
+        n = readable_read(p->file, p->done, out, cap, NULL) ? -1 : (ssize_t)cap;
         break;
-    case PAYLOAD_GZIP: n = gzip_read(p->gzip, out, cap); break;
+    case PAYLOAD_GZIP: n = gzip_read(p->gzip, out, cap, NULL); break;
     case PAYLOAD_STREAM: n = http_stream_read(p->stream, out, cap); break;
     }
     if (n > 0) p->done += (uint64_t)n;
@@ -549,7 +548,7 @@ ssize_t http_payload_read(struct payload *p, void *out, size_t cap)
 void http_payload_fini(struct payload *p)
 {
     if (p->kind == PAYLOAD_MEMORY) free(p->data);
-    if (p->kind == PAYLOAD_FILE || p->kind == PAYLOAD_GZIP) close(p->fd);
+    if (p->kind == PAYLOAD_FILE || p->kind == PAYLOAD_GZIP) readable_close(p->file);
     gzip_free(p->gzip);
     if (p->stream) http_stream_close(p->stream);
     *p = (struct payload){.kind = PAYLOAD_NONE};
@@ -686,19 +685,28 @@ void http_respond_empty(struct http_exchange *x, int status, const char *content
 void http_respond_file(struct http_exchange *x, const struct http_response *r, int fd,
                        uint64_t size, struct http_stream *s)
 {
-    struct payload p = {.kind = PAYLOAD_FILE, .fd = fd, .size = size, .stream = s};
+    struct payload p = {
+        .kind = PAYLOAD_FILE, .file = {.fd = fd}, .size = size, .stream = s};
+
+    http_respond_with(x, r, &p);
+}
+
+void http_respond_readable(struct http_exchange *x, const struct http_response *r,
+                           struct readable file, uint64_t size)
+{
+    struct payload p = {.kind = PAYLOAD_FILE, .file = file, .size = size};
 
     http_respond_with(x, r, &p);
 }
 
 void http_respond_file_gzip(struct http_exchange *x, const struct http_response *r,
-                            int fd, uint64_t size)
+                            struct readable file, uint64_t size)
 {
-    struct payload p = {.kind = PAYLOAD_GZIP, .fd = fd};
+    struct payload p = {.kind = PAYLOAD_GZIP, .file = file};
 
-    p.gzip = gzip_new(fd, size, false);
+    p.gzip = gzip_new(file, size, false);
     if (!p.gzip) {
-        close(fd);
+        readable_close(file);
         http_respond_text(x, 500, err_name(ERR_NOMEM));
         return;
     }
@@ -708,7 +716,13 @@ void http_respond_file_gzip(struct http_exchange *x, const struct http_response 
 void http_respond_stream(struct http_exchange *x, const struct http_response *r,
                          struct http_stream *s)
 {
-    struct payload p = {.kind = PAYLOAD_STREAM, .stream = s};
+    http_respond_sized_stream(x, r, s, 0);
+}
+
+void http_respond_sized_stream(struct http_exchange *x, const struct http_response *r,
+                               struct http_stream *s, uint64_t size)
+{
+    struct payload p = {.kind = PAYLOAD_STREAM, .stream = s, .size = size};
 
     http_respond_with(x, r, &p);
 }

@@ -22,6 +22,7 @@
 #include "core/base/buf.h"
 #include "core/base/budget.h"
 #include "core/base/holds.h"
+#include "core/base/readable.h"
 
 struct gateway_thread;
 struct http_stream;
@@ -143,13 +144,19 @@ void http_respond_empty(struct http_exchange *x, int status, const char *content
  * moves; NULL: all is. */
 void http_respond_file(struct http_exchange *x, const struct http_response *r, int fd,
                        uint64_t size, struct http_stream *s);
+/* The same for a complete file, which may be virtual. */
+void http_respond_readable(struct http_exchange *x, const struct http_response *r,
+                           struct readable file, uint64_t size);
 /* As above, gzip-compressed on the way (length unknown, so chunked). */
 void http_respond_file_gzip(struct http_exchange *x, const struct http_response *r,
-                            int fd, uint64_t size);
+                            struct readable file, uint64_t size);
 
 /* Answer with what is written to s (stream.h), whose reader moves. */
 void http_respond_stream(struct http_exchange *x, const struct http_response *r,
                          struct http_stream *s);
+/* The same with a Content-Length, which is not 0. */
+void http_respond_sized_stream(struct http_exchange *x, const struct http_response *r,
+                               struct http_stream *s, uint64_t size);
 
 /* So much more is about to be kept for x until it is over.  False: that is too much for
  * the budget.  On x's thread, or by whoever x belongs to meanwhile. */

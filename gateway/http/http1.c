@@ -212,7 +212,8 @@ static void http1_produce(struct hconn *c)
     } else if (chunked) {
         buf_append_str(b, "0\r\n\r\n");
     }
-    if (n == 0 || (e->payload.kind == PAYLOAD_FILE && e->payload.done == e->payload.size))
+    if (n == 0 ||
+        (http_payload_has_size(&e->payload) && e->payload.done == e->payload.size))
         http1_finished(c, e);
 }
 
@@ -220,7 +221,7 @@ static void http1_send_payload(struct hconn *c, struct exchange *e)
 {
     struct payload *p = &e->payload;
 
-    if (p->kind == PAYLOAD_FILE || !http_payload_has_size(p)) {
+    if (p->kind != PAYLOAD_NONE && p->kind != PAYLOAD_MEMORY) {
         http1_of(c)->sending = e;
         http1_produce(c);
         return;

@@ -34,17 +34,17 @@ enum payload_kind {
 
 struct payload {
     enum payload_kind kind;
-    uint8_t *data;              /* MEMORY: owned */
-    int fd;                     /* FILE, GZIP: owned */
-    uint64_t size;              /* all but GZIP and STREAM: bytes in all */
-    uint64_t done;              /* bytes read so far */
-    struct gzip *gzip;          /* GZIP: owned */
+    uint8_t *data;        /* MEMORY: owned */
+    struct readable file; /* FILE, GZIP: owned */
+    uint64_t size;        /* bytes in all; 0 for GZIP, or a STREAM of unknown length */
+    uint64_t done;        /* bytes read so far */
+    struct gzip *gzip;    /* GZIP: owned */
     struct http_stream *stream; /* STREAM, a FILE that grows: its reader is here */
 };
 
 static inline bool http_payload_has_size(const struct payload *p)
 {
-    return p->kind != PAYLOAD_GZIP && p->kind != PAYLOAD_STREAM;
+    return p->kind != PAYLOAD_GZIP && (p->kind != PAYLOAD_STREAM || p->size > 0);
 }
 
 enum { PAYLOAD_LATER = -2 };

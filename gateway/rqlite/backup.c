@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <unistd.h>
@@ -48,6 +49,44 @@ static void backup_on_copied(struct request_backup *c, uint64_t bytes)
     if (a->stream) http_stream_grown(a->stream, bytes);
 }
 
+static void backup_begin_relay(struct http_exchange *x, struct http_stream *s, void *arg)
+{
+    const struct api_call *a = arg;
+    const struct http_response r = {.status = 200, .content_type = a->endpoint->type};
+
+    http_respond_sized_stream(x, &r, s, a->c.backup.size);
+}
+
+static bool backup_relay_put(struct request_backup *c, const void *data, size_t len)
+{
+    struct api_call *a = LIST_ITEM(c, struct api_call, c.backup);
+    bool is_first = !a->stream;
+    uint8_t *piece = malloc(len);
+
+    if (piece && is_first) a->stream = http_stream_new(a->x, 0, backup_begin_relay, a);
+    if (!piece || !a->stream) {
+        free(piece);
+        return false;
+    }
+    memcpy(piece, data, len);
+    if (http_stream_put(a->stream, piece, len)) return true;
+    if (is_first) { /* the response has not begun, so it can still be an error */
+        http_stream_close(a->stream);
+        http_stream_end(a->stream, false);
+        a->stream = NULL;
+    }
+    return false;
+}
+
+static bool backup_relay_room(void *request, void (*on_room)(void *arg), void *arg)
+{
+    const struct api_call *a = LIST_ITEM(request, struct api_call, c.backup);
+
+    return http_stream_room(a->stream, on_room, arg);
+}
+
+static const struct backup_relay backup_relay = {backup_relay_put, backup_relay_room};
+
 /* The answer has begun, and the client has what there is of it. */
 static void backup_end(struct api_call *a)
 {
@@ -56,7 +95,7 @@ static void backup_end(struct api_call *a)
     if (why->code)
         logger_warn(a->x->thread->gateway->logger, "http", "a backup was cut off: %s",
                     why->text);
-    else
+    else if (a->c.backup.fd >= 0)
         close(a->c.backup.fd);
     http_stream_end(a->stream, !why->code);
     a->stream = NULL;
@@ -65,6 +104,7 @@ static void backup_end(struct api_call *a)
 static void backup_answer(struct api_call *a)
 {
     struct request_backup *c = &a->c.backup;
+    const struct readable file = {c->fd, c->image};
     char index[24];
     const struct http_response r = {.status = 200,
                                     .content_type = a->endpoint->type,
@@ -72,7 +112,8 @@ static void backup_answer(struct api_call *a)
                                     .n_headers = c->placed};
 
     snprintf(index, sizeof index, "%" PRIu64, c->base.raft_index);
-    if (!c->base.why.code && !a->stream && backup_leaves_room(a, c->size, &c->base.why))
+    if (!c->base.why.code && !a->stream && !c->image &&
+        backup_leaves_room(a, c->size, &c->base.why))
         close(c->fd);
     if (!c->base.why.code)
         atomic_store_explicit(&a->x->thread->gateway->last_backup_ns,
@@ -82,9 +123,9 @@ static void backup_answer(struct api_call *a)
     else if (c->base.why.code)
         errors_respond_failed(a->x, a->params, a->endpoint, &c->base);
     else if (params_has(a->params, PARAM_compress))
-        http_respond_file_gzip(a->x, &r, c->fd, c->size);
+        http_respond_file_gzip(a->x, &r, file, c->size);
     else
-        http_respond_file(a->x, &r, c->fd, c->size, NULL);
+        http_respond_readable(a->x, &r, file, c->size);
 }
 
 /* The name up to the next comma, or as SQL quotes it: "a,b".  Returns what is behind it. */
@@ -156,9 +197,12 @@ void api_backup(struct http_exchange *x, const struct params *p)
                                   : DB_BACKUP_WAL;
     a->c.backup.tables = tables;
     a->c.backup.fd = -1;
+    a->c.backup.streams = true;
     a->c.backup.placed = params_has(p, PARAM_raft_index);
     a->c.base.no_leader |= a->c.backup.placed;
-    if (!params_has(p, PARAM_compress) && !a->c.backup.placed)
+    if (!params_has(p, PARAM_compress) && !a->c.backup.placed) {
         a->c.backup.on_copied = backup_on_copied;
+        if (!sql && !vacuum) a->c.backup.relay = &backup_relay;
+    }
     api_submit(a, REQUEST_BACKUP);
 }

@@ -63,7 +63,10 @@ static void answer(struct http_exchange *x)
     case 0: http_respond_empty(x, 204, NULL); break;
     case 1: http_respond_text(x, 404, r->path); break;
     case 2: http_respond_file(x, &response, dup(zero_fd), 100000, NULL); break;
-    case 3: http_respond_file_gzip(x, &response, dup(zero_fd), 100000); break;
+    case 3:
+        http_respond_file_gzip(x, &response, (struct readable){.fd = dup(zero_fd)},
+                               100000);
+        break;
     default:
         buf_init(&body, 0);
         buf_append(&body, r->target, strlen(r->target));

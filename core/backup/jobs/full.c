@@ -53,7 +53,22 @@ static enum err full_wait_applied(struct chore *c, uint64_t index, struct why *w
     return why_set(why, ERR_CANCELLED, "stopped");
 }
 
-static enum err full_copy(struct uploader_round *r, struct store_put *copy,
+struct full_copy {
+    struct store_put put;
+    struct virtual_file *image; /* instead of put.fd, until it is packed */
+};
+
+static struct readable full_content(const struct full_copy *copy)
+{
+    return (struct readable){copy->put.fd, copy->image};
+}
+
+static bool full_is_packed(const struct uploader_round *r)
+{
+    return !r->config->no_compress || r->config->store.keys;
+}
+
+static enum err full_copy(struct uploader_round *r, struct full_copy *copy,
                           struct why *why)
 {
     enum err e;
@@ -61,11 +76,13 @@ static enum err full_copy(struct uploader_round *r, struct store_put *copy,
     for (int retries = 0;; retries++) {
         struct chore_request q = {
             .backup = {.format = r->config->vacuum ? DB_BACKUP_VACUUM : DB_BACKUP_WAL,
+                       .streams = full_is_packed(r),
                        .fd = -1}};
 
         e = chore_ask(r->chore, serve_backup, &q, why);
-        copy->fd = q.backup.fd;
-        copy->size = q.backup.size;
+        copy->put.fd = q.backup.fd;
+        copy->put.size = q.backup.size;
+        copy->image = q.backup.image;
         if (e == ERR_NOT_LEADER || e == ERR_NO_LEADER) return ERR_NOTHING;
         if ((e != ERR_BUSY && e != ERR_NOT_READY && e != ERR_TIMEOUT) ||
             retries == COPY_RETRIES || !chore_sleep(r->chore, COPY_PAUSE_NS))
@@ -78,7 +95,7 @@ static enum err full_copy(struct uploader_round *r, struct store_put *copy,
     return e ? err_wrap(why, e, "copying the database") : ERR_OK;
 }
 
-static enum err full_pack(struct uploader_round *r, struct store_put *copy, uint64_t *sum,
+static enum err full_pack(struct uploader_round *r, struct full_copy *copy, uint64_t *sum,
                           struct why *why)
 {
     struct packing_file packed = {.dir = node_scratch_dir(r->chore->node),
@@ -86,11 +103,12 @@ static enum err full_pack(struct uploader_round *r, struct store_put *copy, uint
     enum err e = io_scratch_file(&packed.fd, packed.dir, why);
 
     if (e) return e;
-    e = packing_pack(&packed, copy->fd, copy->size, !r->config->no_compress,
+    e = packing_pack(&packed, full_content(copy), copy->put.size, !r->config->no_compress,
                      r->config->store.keys, why);
-    close(copy->fd);
-    copy->fd = packed.fd;
-    copy->size = packed.size;
+    readable_close(full_content(copy));
+    copy->image = NULL;
+    copy->put.fd = packed.fd;
+    copy->put.size = packed.size;
     *sum = full_sum(packed.size, packed.crc32c);
     return e ? err_wrap(why, e, "%s the copy",
                         r->config->no_compress ? "encrypting" : "compressing")
@@ -118,7 +136,7 @@ static enum err full_sum_copy(struct uploader_round *r, const struct store_put *
 /* --- what the store has ----------------------------------------------------------- */
 
 struct likeness {
-    const struct store_put *copy;
+    const struct full_copy *copy;
     uint64_t at;
 };
 
@@ -136,7 +154,7 @@ static enum err full_compare(void *arg, const void *data, size_t len, struct why
 
     for (size_t n; len > 0; len -= n, theirs += n, l->at += n) {
         n = len < sizeof ours ? len : sizeof ours;
-        if (io_read_all(l->copy->fd, (int64_t)l->at, ours, n) != (int64_t)n)
+        if (readable_read(full_content(l->copy), l->at, ours, n, NULL))
             return why_set(why, ERR_CONFLICT, "it is longer");
         for (size_t i = 0; i < n && l->at + i < 100; i++)
             if (full_is_counter(l->at + i)) ours[i] = theirs[i];
@@ -148,7 +166,7 @@ static enum err full_compare(void *arg, const void *data, size_t len, struct why
 /* An index does not prove it: a cluster that was restored counts anew, and an upload may have
  * been found wanting. */
 static bool full_is_there(struct uploader_round *r, struct full *f,
-                          const struct store_put *copy)
+                          const struct full_copy *copy)
 {
     struct likeness l = {.copy = copy};
     char id[STORE_ID_MAX + 1], name[STORE_NAME_MAX + 1];
@@ -162,13 +180,13 @@ static bool full_is_there(struct uploader_round *r, struct full *f,
                     r->where, why.text);
         metrics_add(r->chore->metrics, METRIC_uploader_num_sum_get_fail, 1);
     }
-    if (e || strcmp(id, copy->id) != 0) return false;
+    if (e || strcmp(id, copy->put.id) != 0) return false;
     e = names_newest(r->store, r->config, name, &why);
     if (!e) e = store_version(r->store, name, there.version, &why);
     if (!e)
         e = packing_get(r->store, name, &(struct store_sink){full_compare, &l}, &got,
                         &why);
-    if (e || l.at != copy->size || got.packed == r->config->no_compress ||
+    if (e || l.at != copy->put.size || got.packed == r->config->no_compress ||
         got.stored.encrypted != (r->config->store.keys != NULL))
         return false;
     there.sum = full_sum(got.stored.bytes, got.stored.crc32c);
@@ -345,13 +363,14 @@ static enum err full_name(struct uploader_round *r, const struct full *f,
 }
 
 static enum err full_upload(struct uploader_round *r, struct full *f,
-                            struct store_put *copy, struct why *why)
+                            struct full_copy *content, struct why *why)
 {
+    struct store_put *copy = &content->put;
     struct full_object there = {.sum = 0}, made = {.sum = 0};
     char name[STORE_NAME_MAX + 1];
     const char *version = NULL;
-    bool as_is = r->config->no_compress && !r->config->store.keys;
-    enum err e = as_is ? ERR_OK : full_pack(r, copy, &made.sum, why);
+    bool as_is = !full_is_packed(r);
+    enum err e = as_is ? ERR_OK : full_pack(r, content, &made.sum, why);
 
     if (!e) e = full_make_way(r, f, &there, &version, why);
     if (!e && full_replaces(r)) {
@@ -386,7 +405,7 @@ static enum err full_back_up(struct uploader_round *r, struct full *f, uint64_t 
                              struct why *why)
 {
     char id[STORE_ID_MAX + 1];
-    struct store_put copy = {.fd = -1, .id = id};
+    struct full_copy copy = {.put = {.fd = -1, .id = id}};
     enum err e = full_wait_applied(r->chore, index, why);
 
     full_id(id, index, r->config->store.keys);
@@ -397,7 +416,7 @@ static enum err full_back_up(struct uploader_round *r, struct full *f, uint64_t 
     else
         e = full_upload(r, f, &copy, why);
     f->tried = true;
-    close(copy.fd);
+    readable_close(full_content(&copy));
     if (!e) r->index = index;
     return e;
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/backup/store/packing.h"
 
-#include <errno.h>
 #include <string.h>
 
 #include "core/backup/age/age.h"
@@ -34,38 +33,37 @@ static enum err packing_append(void *file, const void *data, size_t len, struct 
 }
 
 /* As gzip_read(), without compression. *at is the offset of the next byte. */
-static ssize_t packing_read_plain(int fd, uint64_t *at, uint64_t size, void *out,
-                                  size_t len)
+static ssize_t packing_read_plain(struct readable from, uint64_t *at, uint64_t size,
+                                  void *out, size_t len, struct why *why)
 {
     if (len > size - *at) len = (size_t)(size - *at);
-    errno = 0;
-    if (io_read_all(fd, (int64_t)*at, out, len) != (int64_t)len) return -1;
+    if (readable_read(from, *at, out, len, why)) return -1;
     *at += len;
     return (ssize_t)len;
 }
 
-enum err packing_pack(struct packing_file *to, int fd, uint64_t size, bool compress,
-                      const struct age_keys *keys, struct why *why)
+enum err packing_pack(struct packing_file *to, struct readable from, uint64_t size,
+                      bool compress, const struct age_keys *keys, struct why *why)
 {
-    struct gzip *g = compress ? gzip_new(fd, size, true) : NULL;
+    struct gzip *g = compress ? gzip_new(from, size, true) : NULL;
     enum err e = g || !compress ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
     struct age_stream *age = NULL;
     uint8_t piece[32 << 10];
     uint64_t at = 0;
     ssize_t n = 0;
+    struct why failure = {0};
 
     if (!e && keys)
         e = age_encrypt(&age, keys, (struct age_sink){packing_append, to}, why);
     while (!e) {
-        n = g ? gzip_read(g, piece, sizeof piece)
-              : packing_read_plain(fd, &at, size, piece, sizeof piece);
+        n = g ? gzip_read(g, piece, sizeof piece, &failure)
+              : packing_read_plain(from, &at, size, piece, sizeof piece, &failure);
         if (n <= 0) break;
         e = age ? age_write(age, piece, (size_t)n, why)
                 : packing_append(to, piece, (size_t)n, why);
     }
     if (n < 0)
-        e = errno ? why_errno(why, "read what is to be uploaded")
-                  : why_set(why, ERR_IO, "what is to be uploaded has become shorter");
+        e = why_set(why, failure.code, "read what is to be uploaded: %s", failure.text);
     if (!e && age) e = age_finish(age, why);
     age_free(age);
     gzip_free(g);

@@ -5,6 +5,7 @@
 #define CORE_ARCHIVE_PACKING_H
 
 #include "core/backup/store/encryption.h"
+#include "core/base/readable.h"
 
 struct
     packing_file { /* a scratch file that grows, but leaves the node room on its disk */
@@ -19,10 +20,10 @@ struct
 MUST_USE enum err packing_write(void *file, const void *data, size_t len,
                                 struct why *why);
 
-/* size bytes of fd: compressed at the fastest level if compress, then encrypted unless
+/* size bytes of from: compressed at the fastest level if compress, then encrypted unless
  * keys is NULL. */
-MUST_USE enum err packing_pack(struct packing_file *to, int fd, uint64_t size,
-                               bool compress, const struct age_keys *keys,
+MUST_USE enum err packing_pack(struct packing_file *to, struct readable from,
+                               uint64_t size, bool compress, const struct age_keys *keys,
                                struct why *why);
 
 struct packing_object {

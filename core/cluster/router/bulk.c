@@ -177,6 +177,27 @@ static void bulk_piece_written(struct spool_job *j)
     net_request_resume(f->exchange);
 }
 
+static struct request_backup *bulk_backup_of(struct forward *f)
+{
+    return LIST_ITEM(f->request, struct request_backup, base);
+}
+
+/* Pass a piece to the caller, whose client sets the pace. After that, no retry is possible. */
+static void bulk_relay(struct forward *f, const Rqlite__Chunk *m)
+{
+    struct request_backup *c = bulk_backup_of(f);
+
+    if (!f->results.begun) c->size = m->size;
+    f->results.begun = true;
+    f->bulk.offset += m->data.len;
+    if (f->bulk.offset > c->size)
+        forward_finish(f, ERR_IO, "the leader's backup is longer than announced");
+    else if (!c->relay->put(c, m->data.data, m->data.len))
+        forward_finish(f, ERR_CANCELLED, "the backup cannot be passed to the client");
+    else if (f->bulk.offset < c->size && !forward_await_room(f, c->relay->room, c))
+        forward_finish(f, ERR_NOMEM, "out of memory");
+}
+
 static void bulk_backup_message(struct net_request *r, const ProtobufCMessage *message)
 {
     const Rqlite__Chunk *m = (const void *)message;
@@ -185,6 +206,11 @@ static void bulk_backup_message(struct net_request *r, const ProtobufCMessage *m
 
     forward_moves(f);
     if (m->data.len == 0) return; /* a sign of life */
+    if (f->results.begun || (bulk_backup_of(f)->relay && f->bulk.offset == 0 &&
+                             m->size >= REQUEST_BACKUP_STREAM_MIN)) {
+        bulk_relay(f, m);
+        return;
+    }
     piece = realloc(f->bulk.piece, m->data.len);
     if (piece == NULL) {
         forward_finish(f, ERR_NOMEM, "out of memory");
@@ -200,15 +226,22 @@ static void bulk_backup_message(struct net_request *r, const ProtobufCMessage *m
 static void bulk_backup_done(struct net_request *r, const struct net_result *result)
 {
     struct forward *f = net_request_user(r);
-    struct request_backup *c = LIST_ITEM(f->request, struct request_backup, base);
+    struct request_backup *c = bulk_backup_of(f);
+    static const struct why too_short = {
+        .code = ERR_IO, .text = "the leader's backup is shorter than announced"};
 
     if (result->why.code) {
         forward_failed(f, &result->why, result->not_run);
         return;
     }
-    c->fd = f->bulk.fd;
-    c->size = f->bulk.offset;
-    f->bulk.fd = -1;
+    if (!f->results.begun) {
+        c->fd = f->bulk.fd;
+        c->size = f->bulk.offset;
+        f->bulk.fd = -1;
+    } else if (f->bulk.offset < c->size) {
+        forward_failed(f, &too_short, false);
+        return;
+    }
     forward_succeeded(f);
 }
 
@@ -217,7 +250,7 @@ static const struct net_request_events backup_events = {.on_message = bulk_backu
 
 enum err forward_backup(struct forward *f, struct net_request_options *o, struct why *why)
 {
-    const struct request_backup *c = LIST_ITEM(f->request, struct request_backup, base);
+    const struct request_backup *c = bulk_backup_of(f);
     Rqlite__BackupRequest m = RQLITE__BACKUP_REQUEST__INIT;
     enum err e;
 

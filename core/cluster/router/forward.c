@@ -103,17 +103,18 @@ static void forward_room_drop(struct forward_room *room)
     pthread_mutex_unlock(&room->lock);
 }
 
-static bool forward_wait_for_room(struct forward *f, struct row_sink *sink)
+bool forward_await_room(struct forward *f,
+                        bool (*has_room)(void *owner, void (*on_room)(void *arg),
+                                         void *arg),
+                        void *owner)
 {
-    struct forward_room *room;
+    struct forward_room *room = calloc(1, sizeof *room);
 
-    if (!f->results.final || sink == NULL || sink->ops->room == NULL) return true;
-    room = calloc(1, sizeof *room);
     if (room == NULL) return false;
     room->router = f->router;
     room->f = f;
     pthread_mutex_init(&room->lock, NULL);
-    if (sink->ops->room(sink, forward_on_room, room)) {
+    if (has_room(owner, forward_on_room, room)) {
         forward_room_free(room);
         return true;
     }
@@ -121,6 +122,19 @@ static bool forward_wait_for_room(struct forward *f, struct row_sink *sink)
     f->full_ms = router_now_ms(f->router);
     net_request_pause(f->exchange);
     return true;
+}
+
+static bool forward_sink_has_room(void *owner, void (*on_room)(void *arg), void *arg)
+{
+    struct row_sink *sink = owner;
+
+    return sink->ops->room(sink, on_room, arg);
+}
+
+static bool forward_wait_for_room(struct forward *f, struct row_sink *sink)
+{
+    if (!f->results.final || sink == NULL || sink->ops->room == NULL) return true;
+    return forward_await_room(f, forward_sink_has_room, sink);
 }
 
 /* --- the end, continued ----------------------------------------------------------- */
@@ -771,7 +785,8 @@ static void forward_time_out_pieces(struct router *router)
         struct why why;
 
         next = l->next;
-        if (!forward_in_pieces(f) || f->exchange == NULL || f->bulk.busy) continue;
+        if (!forward_in_pieces(f) || f->exchange == NULL || f->bulk.busy || f->room)
+            continue;
         if (router_now_ms(router) < f->until_ms) continue;
         why_set(&why, ERR_TIMEOUT, "no answer from %s in time", f->leader.addr);
         net_request_cancel(f->exchange);

@@ -75,6 +75,12 @@ void forward_failed(struct forward *f, const struct why *why, bool not_run);
 bool forward_job_back(struct forward *f);
 /* Something moves: the time-out of an exchange in pieces starts again. */
 void forward_moves(struct forward *f);
+/* Pause the exchange while has_room(), as a row_sink's room(), is false. False: out of
+ * memory. */
+bool forward_await_room(struct forward *f,
+                        bool (*has_room)(void *owner, void (*on_room)(void *arg),
+                                         void *arg),
+                        void *owner);
 /* A message with results.  False: f is over. */
 bool forward_results(struct forward *f, struct net_request *r);
 /* The end of a request with results. */

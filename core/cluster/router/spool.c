@@ -4,6 +4,7 @@
 #include "core/base/io.h"
 #include "core/base/lane.h"
 #include "core/base/process.h"
+#include "core/base/readable.h"
 #include "core/cluster/router/internal.h"
 
 static void spool_deliver_done(struct mail *m, void *node)
@@ -16,8 +17,6 @@ static void spool_deliver_done(struct mail *m, void *node)
 
 static void spool_carry_out(struct spool_job *j)
 {
-    int64_t got;
-
     if (j->write && j->room > 0 &&
         io_ask_room(node_scratch_dir(j->router->node), j->room, &j->why))
         return;
@@ -26,11 +25,8 @@ static void spool_carry_out(struct spool_job *j)
             (void)why_errno(&j->why, "write a scratch file");
         return;
     }
-    got = io_read_all(j->fd, (int64_t)j->offset, j->data, j->len);
-    if (got < 0)
-        (void)why_errno(&j->why, "read the file");
-    else if ((size_t)got < j->len)
-        (void)why_set(&j->why, ERR_IO, "the file became shorter");
+    (void)!readable_read((struct readable){j->fd, j->file}, j->offset, j->data, j->len,
+                         &j->why);
 }
 
 static int spool_turn(void *owner, struct mail *m)

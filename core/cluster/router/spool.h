@@ -17,6 +17,7 @@
 
 struct router;
 struct lane;
+struct virtual_file;
 
 enum { SPOOL_PIECE_BYTES = 256 << 10 };
 
@@ -26,6 +27,7 @@ struct spool_job {
     void (*work)(struct spool_job *j); /* NULL: the next ones say what is to be done */
     bool write;                        /* data to the file, else the other way round */
     int fd;                            /* borrowed */
+    struct virtual_file *file;         /* borrowed; if set, it is read instead of fd */
     uint64_t offset;
     uint8_t *data; /* borrowed, like the job, until done() */
     size_t len;    /* all of it, or why says */

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "core/base/io.h"
+#include "core/base/readable.h"
 #include "core/cluster/router/kinds.h"
 #include "core/cluster/router/permit.h"
 #include "core/cluster/router/serve.h"
@@ -25,7 +26,8 @@ struct transfer {
     struct list link; /* router->transfers */
     struct router *router;
     struct net_call *call;
-    int fd; /* owned; -1 */
+    int fd;                     /* owned; -1 */
+    struct virtual_file *image; /* owned; a backup may have it instead of fd */
     uint64_t offset;
     uint64_t size;     /* load: as its caller says; 0 = not known */
     struct share disk; /* load: covers the file */
@@ -73,7 +75,7 @@ static struct transfer *transfer_new(struct router *router, struct net_call *c,
 static void transfer_free(struct transfer *t)
 {
     list_remove(&t->link);
-    if (t->fd >= 0) close(t->fd);
+    readable_close((struct readable){t->fd, t->image});
     budget_share_end(&t->disk);
     holds_give(&t->hold);
     free(t->piece);
@@ -108,6 +110,7 @@ static bool transfer_submit(struct transfer *t, size_t len, bool write,
 
     j->write = write;
     j->fd = t->fd;
+    j->file = t->image;
     j->offset = t->offset;
     j->data = t->piece;
     j->len = len;
@@ -325,7 +328,7 @@ static void transfer_backup_writable(struct net_call *c)
 {
     struct transfer *t = net_call_user(c);
 
-    if (t->busy || t->fd < 0) return;
+    if (t->busy || (t->fd < 0 && !t->image)) return;
     if (t->full)
         transfer_send_piece(t);
     else
@@ -344,8 +347,9 @@ static void transfer_deliver_backup(struct mail *m, void *node)
     (void)node;
     t->busy = false;
     t->fd = t->backup.fd;
+    t->image = t->backup.image;
     t->life_ms = router_now_ms(t->router);
-    if (!why.code)
+    if (!why.code && !t->image)
         why.code = holds_leave_room(&t->hold, node_scratch_dir(t->router->node),
                                     t->backup.size, &why);
     if (t->gone) {
@@ -404,6 +408,7 @@ static void transfer_begin_backup(struct net_call *c, const ProtobufCMessage *me
     t->backup.format = transfer_format_of(q->format);
     t->backup.tables = tables;
     t->backup.fd = -1;
+    t->backup.streams = true;
     router_tick(router);
     router_submit(router, &t->backup.base);
 }
@@ -434,7 +439,7 @@ bool transfers_tick(struct router *router)
                 transfer_end_with(t, ERR_TIMEOUT, TOO_LITTLE);
             continue;
         }
-        if (t->fd >= 0) {
+        if (t->fd >= 0 || t->image) {
             if (!t->busy && now - t->life_ms >= router_patience_ms(router, t->call))
                 transfer_end_with(t, ERR_TIMEOUT, "the backup was not taken in time");
             continue;

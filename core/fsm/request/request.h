@@ -248,16 +248,34 @@ struct request_boot { /* POST /boot */
     struct request_snapshot snapshot; /* callee's */
 };
 
+struct request_backup;
+struct virtual_file;
+
+/* A smaller backup is copied first, which is cheaper than a snapshot and can be retried. */
+enum { REQUEST_BACKUP_STREAM_MIN = 8 << 20 };
+
+/* Takes a forwarded backup as it arrives, on the node thread. size is set before the first
+ * put(), and the request ends without a file. */
+struct backup_relay {
+    bool (*put)(struct request_backup *c, const void *data, size_t len); /* false: stop */
+    bool (*room)(void *request, void (*on_room)(void *arg),
+                 void *arg); /* as a row_sink's */
+};
+
 struct request_backup { /* GET /db/backup */
     struct request base;
     enum db_backup_format format;
     const char *const *tables; /* NULL-terminated, may be NULL */
-    bool placed; /* with no_leader: it has just the entries up to raft_index */
+    bool placed;  /* with no_leader: it has just the entries up to raft_index */
+    bool streams; /* the caller accepts image instead of fd */
     int fd; /* result: an unlinked scratch file with the backup; the caller closes it */
+    struct virtual_file *image; /* result: the same, read on demand; or NULL */
     uint64_t size;
     /* NULL, or called before done(), on any thread, as it is written: so much of fd, of
      * size in the end, can be read.  It may still fail. */
     void (*on_copied)(struct request_backup *c, uint64_t bytes);
+    const struct backup_relay *relay; /* or NULL */
+    struct request_snapshot snapshot; /* callee's */
 };
 
 /* An error there: who answers is not the member. */

@@ -253,7 +253,8 @@ static void what_is_packed_comes_back_whole_or_not_at_all(void **state)
     rand_init(&r, 1);
     rand_fill(&r, plain, 20000);
     assert_true(io_write_all(fileno(from), 0, plain, sizeof plain));
-    assert_gives(packing_pack(&packed, fileno(from), sizeof plain, true, NULL, &why),
+    assert_gives(packing_pack(&packed, (struct readable){.fd = fileno(from)},
+                              sizeof plain, true, NULL, &why),
                  ERR_OK);
     buf_init(&b, 0);
     p.size = packed.size;
@@ -265,8 +266,9 @@ static void what_is_packed_comes_back_whole_or_not_at_all(void **state)
     p.size--;
     assert_gives(unpacked(&p, &b), ERR_CORRUPT);
 
-    assert_gives(packing_pack(&packed, fileno(from), 7, true, NULL, &why),
-                 ERR_OK); /* a second member */
+    assert_gives(
+        packing_pack(&packed, (struct readable){.fd = fileno(from)}, 7, true, NULL, &why),
+        ERR_OK); /* a second member */
     p.size = packed.size;
     assert_gives(unpacked(&p, &b), ERR_OK);
     assert_int_equal(b.len, sizeof plain + 7);

@@ -144,7 +144,8 @@ static void gateway_dispatch(struct http_exchange *x)
     } else if (strcmp(path, "/file") == 0) {
         http_respond_file(x, &r, rig_file(seen.file_size), seen.file_size, NULL);
     } else if (strcmp(path, "/gzip") == 0) {
-        http_respond_file_gzip(x, &r, rig_file(seen.file_size), seen.file_size);
+        http_respond_file_gzip(x, &r, (struct readable){.fd = rig_file(seen.file_size)},
+                               seen.file_size);
     } else if (strcmp(path, "/short") == 0) {
         http_respond_file(x, &r, rig_file(seen.file_size / 2), seen.file_size, NULL);
     } else if (strcmp(path, "/big") == 0) {
