@@ -224,11 +224,20 @@ static void when_reap_again(struct snapshots *s, uint64_t now_ms)
     if (!snapshots_busy(s)) when_fold(s);
 }
 
+/* The first explicit number counts, also behind the request of a backup, which has none. */
+static uint64_t when_trailing_asked(const struct snapshots *s)
+{
+    for (struct request *q = s->when.asked; q; q = q->next) {
+        const struct request_snapshot *c = LIST_ITEM(q, struct request_snapshot, base);
+
+        if (c->trailing) return c->trailing;
+    }
+    return when_trailing_that_fits(s);
+}
+
 static void when_take_asked(struct snapshots *s)
 {
-    const struct request_snapshot *c =
-        LIST_ITEM(s->when.asked, struct request_snapshot, base);
-    uint64_t trailing = c->trailing ? c->trailing : when_trailing_that_fits(s);
+    uint64_t trailing = when_trailing_asked(s);
     struct why why = {0};
 
     s->when.waiting = s->when.asked;
