@@ -48,6 +48,7 @@
  *     truncate N          the last file of N's log is cut to its header
  *     stumble N COUNT     N starts COUNT times, each with an I/O error one operation later
  *     snapshot N [T]      take one, keep T entries before it
+ *     archive N           N keeps its log, as for an incremental backup
  *     join N              N asks to be let in, as if started with -join, until it is
  *     rejoin N            N asks again by itself, as after it has lost its leader
  *     add N, remove N, transfer N    somebody asks the leader, and N is not told
@@ -515,6 +516,14 @@ static void verb_snapshot(struct story *s)
         pass(s, 10);
 }
 
+/* The node keeps its log, as for an incremental backup. */
+static void verb_archive(struct story *s)
+{
+    struct host *h = host_up(s, word(s, 1));
+
+    if (h) snapshots_keep_log(h->node->snapshots);
+}
+
 static void verb_members(struct story *s)
 {
     struct host *leader = sim_leader(s->w), *h = host_named(s, word(s, 1));
@@ -686,6 +695,7 @@ static const struct {
     {"hurt", verb_hurt},
     {"rot", verb_rot},
     {"snapshot", verb_snapshot},
+    {"archive", verb_archive},
     {"add", verb_members},
     {"remove", verb_members},
     {"transfer", verb_members},
