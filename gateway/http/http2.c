@@ -9,19 +9,23 @@
  * cut (HPACK and CONTINUATION bombs), and nghttp2 itself bounds the answers to PING and SETTINGS.  All that it
  * allocates counts as the connection's.
  *
- * Concurrency: a connection is offered STREAMS_MAX streams from the start, because some
- * clients fail instead of queueing. Only STREAMS_MIN of them may be guests: streams that are
- * not authorized, or not yet. At that number, input pauses while guests can finish or be
- * authorized without it. Otherwise, or if the node is short of memory, the limit drops to
- * STREAMS_MIN until the pressure ends. Streams in flight are then refused unexecuted.
+ * Concurrency: a connection may have STREAMS_MAX streams. Only STREAMS_MIN of them may be guests:
+ * streams that are not authorized, or not yet. At that number, input pauses while guests can
+ * finish or be authorized without it. Otherwise, or if the node is short of memory, the limit
+ * drops to STREAMS_MIN until the pressure ends. Streams in flight are then refused unexecuted.
+ *
+ * The client is offered less than that limit: STREAMS_MIN, plus its complete requests that hold
+ * little memory. So it queues a burst of large requests, and waiting calls keep out no others.
  */
 #include "gateway/http/http2.h"
 
+#include <arpa/inet.h>
 #include <malloc.h>
 #include <nghttp2/nghttp2.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "core/base/base64.h"
 #include "core/base/clock.h"
@@ -35,6 +39,7 @@ enum {
     STREAMS_MIN = 100, /* RFC 9113, 6.5.2 */
     /* More than can wait for the write lease, so that its holder always finds a stream. */
     STREAMS_MAX = 5000,
+    OFFER_STEP = 50,
     STREAM_BYTES = 16 * 1024, /* what one costs its connection, rounded up */
     FRAME_HEADER = 9,
     AHEAD_MAX = 16 * STREAM_PIECE, /* of all answers, but for a piece of each */
@@ -78,7 +83,10 @@ struct http2 {
     size_t n_streams;
     size_t guests;        /* of them not authorized */
     size_t peak_streams;  /* the most that were open at once */
-    bool throttled;       /* the client was told STREAMS_MIN */
+    bool throttled;       /* the limit is STREAMS_MIN */
+    uint32_t offer;       /* the client is told no higher limit */
+    bool offer_is_stale;  /* a request has started, been authorized or ended since */
+    bool cannot_queue;    /* the client fails calls beyond the offer */
     size_t frame_left;    /* bytes of input until the next frame */
     size_t running;       /* of them at their handlers, or being asked about */
     size_t starved;       /* of them answered, with a handler that has yet to go on */
@@ -136,32 +144,101 @@ static uint32_t http2_streams_max(const struct gateway *g)
     return n > STREAMS_MIN ? (uint32_t)n : STREAMS_MIN;
 }
 
-/* Whether the node could carry its present load so many times, and still spare a stream. */
-static bool http2_has_spare(const struct hconn *c, unsigned times)
+/* Whether the node could carry that percentage of its load, and still spare a stream. */
+static bool http2_has_spare(const struct hconn *c, uint64_t percent)
 {
     const struct gateway *g = c->set->thread->gateway;
     const uint64_t requests_max = g->options.limits.requests;
     const uint64_t uncovered =
         c->state_bytes > c->memory.held ? c->state_bytes - c->memory.held : 0;
 
-    if (requests_max > 0 && times * atomic_load(&g->requests) > requests_max / 4 * 3)
+    if (requests_max > 0 &&
+        atomic_load(&g->requests) * percent / 100 > requests_max / 4 * 3)
         return false;
     return g->budget.max == 0 ||
-           (times * (atomic_load(&g->strangers.used) + uncovered) <=
+           ((atomic_load(&g->strangers.used) + uncovered) * percent / 100 <=
                 http2_spare_bytes(g) &&
-            times * atomic_load(&g->budget.used) <= g->budget.max / 2);
+            atomic_load(&g->budget.used) * percent / 100 <= g->budget.max / 2);
 }
 
-static void http2_throttle(struct hconn *c, bool on)
+static void http2_submit_limit(struct hconn *c)
 {
     struct http2 *h = http2_of(c);
     const nghttp2_settings_entry limit = {
         NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS,
-        on ? STREAMS_MIN : http2_streams_max(c->set->thread->gateway)};
+        h->throttled ? STREAMS_MIN : http2_streams_max(c->set->thread->gateway)};
 
-    h->throttled = on;
     if (nghttp2_submit_settings(h->session, NGHTTP2_FLAG_NONE, &limit, 1) != 0)
         http_conn_break(c);
+}
+
+static void http2_throttle(struct hconn *c, bool on)
+{
+    http2_of(c)->throttled = on;
+    http2_submit_limit(c);
+}
+
+/* The complete, authorized requests that together fit into a small part of the memory. */
+static uint32_t http2_count_light(const struct hconn *c)
+{
+    const struct gateway *g = c->set->thread->gateway;
+    const struct list *streams = &http2_of(c)->streams;
+    uint64_t left = g->budget.max > 0 ? http2_spare_bytes(g) / 4 : UINT64_MAX;
+    uint32_t n = 0;
+
+    for (const struct list *l = streams->next; l != streams; l = l->next) {
+        const struct exchange *e = LIST_ITEM(l, struct exchange, link);
+
+        if (!e->dispatched || e->guest || e->x.memory.held > left) continue;
+        left -= e->x.memory.held;
+        n++;
+    }
+    return n;
+}
+
+/* True if that has queued a frame. The offer stops growing before the node would throttle. */
+static bool http2_update_offer(struct hconn *c)
+{
+    struct http2 *h = http2_of(c);
+    uint32_t offer = h->cannot_queue ? STREAMS_MAX : STREAMS_MIN;
+
+    if (!h->offer_is_stale) return false;
+    h->offer_is_stale = false;
+    if (!h->cannot_queue && h->n_streams >= OFFER_STEP)
+        offer += http2_count_light(c) / OFFER_STEP * OFFER_STEP;
+    if (offer == h->offer) return false;
+    if (offer > h->offer && !h->cannot_queue && !http2_has_spare(c, 125)) return false;
+    h->offer = offer;
+    if (!h->throttled) http2_submit_limit(c);
+    return !h->throttled;
+}
+
+/* nghttp2 enforces a limit as soon as it is submitted, and would refuse streams that are in flight
+ * when the offer falls. So the offer goes only on the wire, in place of a frame's first setting. */
+static void http2_put_frame(struct hconn *c, const uint8_t *data, size_t len)
+{
+    enum { VALUE_AT = FRAME_HEADER + 2, VALUE_END = VALUE_AT + 4 };
+    struct buf *out = http_conn_out(c);
+    uint32_t limit;
+
+    if (len >= VALUE_END && data[3] == NGHTTP2_SETTINGS) {
+        memcpy(&limit, data + VALUE_AT, sizeof limit);
+        limit = htonl(MIN(ntohl(limit), http2_of(c)->offer));
+        buf_append(out, data, VALUE_AT);
+        buf_append(out, &limit, sizeof limit);
+        data += VALUE_END;
+        len -= VALUE_END;
+    }
+    buf_append(out, data, len);
+}
+
+static void http2_note_agent(struct http2 *h, const struct http_request *r)
+{
+    static const char java[] = "Java-http-client/";
+    const char *agent = http_header(r, "user-agent");
+
+    if (!agent || strncmp(agent, java, strlen(java)) != 0) return;
+    h->cannot_queue = h->offer_is_stale = true;
 }
 
 /* True if there are too many guests, but one will leave without further input. */
@@ -186,7 +263,7 @@ static bool http2_make_way(struct hconn *c)
 
     if (h->n_streams < STREAMS_MIN || h->throttled) return true;
     if (http2_awaits_guests(h)) return false;
-    if (h->guests >= STREAMS_MIN || !http2_has_spare(c, 1)) http2_throttle(c, true);
+    if (h->guests >= STREAMS_MIN || !http2_has_spare(c, 100)) http2_throttle(c, true);
     return true;
 }
 
@@ -195,7 +272,8 @@ static void http2_authorized(struct exchange *e)
     if (!e->guest) return;
     e->guest = false;
     http2_of(e->conn)->guests--;
-    if (e->conn->held) http_conn_mark(e->conn);
+    http2_of(e->conn)->offer_is_stale = true;
+    http_conn_mark(e->conn);
 }
 
 /* A connection gets the allowances for headers and resets once per STREAMS_MIN streams. */
@@ -354,6 +432,7 @@ static void http2_overdue(struct exchange *e)
 static void http2_run(struct http2 *h, struct exchange *e)
 {
     h->running++;
+    h->offer_is_stale = true;
     http_exchange_dispatch(e);
 }
 
@@ -537,6 +616,7 @@ static bool http2_begin_request(struct hconn *c, struct exchange *e, bool has_bo
         return false;
     }
     http2_note_length(e);
+    if (!http2_of(c)->cannot_queue) http2_note_agent(http2_of(c), r);
     if (!has_body) return true;
     e->expects = expect != NULL;
     http_exchange_admit(e);
@@ -674,6 +754,7 @@ static void http2_drop(struct hconn *c, struct exchange *e)
     struct http2 *h = http2_of(c);
 
     h->n_streams--;
+    h->offer_is_stale = true;
     h->guests -= e->guest;
     e->guest = false;
     http_conn_end_one_more(c);
@@ -753,16 +834,16 @@ static bool http2_output(struct hconn *c)
                                   NGHTTP2_NO_ERROR, NULL, 0) != 0)
             http_conn_break(c);
     }
-    if (h->throttled && h->guests <= STREAMS_MIN / 2 && http2_has_spare(c, 2))
+    if (h->throttled && h->guests <= STREAMS_MIN / 2 && http2_has_spare(c, 200))
         http2_throttle(c, false);
-    while (!c->broken && nghttp2_session_want_write(s) &&
-           http_conn_unsent(c) < UNSENT_MAX) {
+    while (!c->broken && http_conn_unsent(c) < UNSENT_MAX &&
+           (nghttp2_session_want_write(s) || http2_update_offer(c))) {
         const uint8_t *data;
         ssize_t n = nghttp2_session_mem_send(s, &data);
 
         if (n < 0) http_conn_break(c);
         if (n <= 0) break;
-        buf_append(http_conn_out(c), data, (size_t)n);
+        http2_put_frame(c, data, (size_t)n);
     }
     if (c->held && !http2_awaits_guests(h)) http_conn_resume(c);
     /* An idle connection in a client's pool is not read, so lingering would be in vain. */
@@ -906,7 +987,7 @@ static int http2_session_new(nghttp2_session **out, struct hconn *c)
 static struct http2 *http2_new(struct hconn *c)
 {
     uint64_t max = c->set->thread->gateway->options.limits.header_bytes;
-    const bool throttled = !http2_has_spare(c, 1);
+    const bool throttled = !http2_has_spare(c, 100);
     nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS,
          throttled ? STREAMS_MIN : http2_streams_max(c->set->thread->gateway)},
@@ -919,6 +1000,7 @@ static struct http2 *http2_new(struct hconn *c)
     if (!h) return NULL;
     list_init(&h->streams);
     h->throttled = throttled;
+    h->offer = STREAMS_MIN;
     h->frame_left = HTTP2_PREFACE;
     h->resets_left = RESETS_BURST;
     h->resets_ms = c->set->now_ms;
@@ -985,6 +1067,8 @@ bool http2_upgrade(struct hconn *c, struct exchange *e, const char *settings)
     e->x.request.major = 2;
     e->x.request.minor = 0;
     h->upgraded = e;
+    h->cannot_queue = true; /* it may be Java's, under another name */
+    h->offer = STREAMS_MAX;
     http_conn_mark(c);
     return true;
 }

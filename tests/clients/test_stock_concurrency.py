@@ -40,3 +40,18 @@ def test_subscriptions_do_not_keep_out_other_calls(cluster):
     for each in subscriptions:
         next(each)
     assert Reply(client.db.Run(pb.RunRequest(statements=[{"sql": "SELECT 1"}]), timeout=PATIENCE)).rows == [[1]]
+
+
+def test_a_burst_of_large_writes_queues_in_the_client(cluster):
+    """Together they exceed the node's memory. The small ones before them raise the connection's limit for a while."""
+    node = cluster.start(1, "-http-max-memory", str(48 << 20)).leader()
+    node.execute("CREATE TABLE t(a)")
+    db = Client(node).db
+    for size in 1, 100000:
+        request = pb.RunRequest(statements=[{"sql": "INSERT INTO t VALUES(length(?))", "parameters": [{"text": "x" * size}]}])
+        if size > 1:
+            node.freeze()
+        calls = [db.Run(request, timeout=PATIENCE) for _ in range(WAITERS)]
+        node.wake()
+        assert not any(any(Reply(call).codes) for call in calls)
+    assert node.one("SELECT count(*) FROM t") == 2 * WAITERS

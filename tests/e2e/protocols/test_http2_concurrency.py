@@ -17,6 +17,7 @@ SECRET = "$2b$08$abcdefghijklmnopqrstuuKxCcvB7KZ7.BpDoK0bh6qM7Dl1/xiJa"  # the h
 MAX_CONCURRENT_STREAMS, REFUSED_STREAM, CANCEL = 3, 7, 8
 NO_WINDOW = struct.pack(">HI", 4, 0)
 GRPC = ("content-type", "application/grpc")
+JAVA = ("user-agent", "Java-http-client/17")  # is offered the whole limit
 FENCE = frame(PING, 0, 0, bytes(8))
 
 
@@ -69,9 +70,9 @@ def test_a_burst_of_writes_waits_for_the_first_password_check(node, users):
     node.execute("CREATE TABLE t(a)")
     node.restart(*users, "-http-max-header-bytes", "16384")  # less than all headers together
     with Client(node.http) as c:
-        seen = exchange(c, [post(i, "/db/execute", b'["INSERT INTO t VALUES(1)"]', ("authorization", basic("bob:secret")))
+        seen = exchange(c, [post(i, "/db/execute", b'["INSERT INTO t VALUES(1)"]', ("authorization", basic("bob:secret")), JAVA)
                             for i in streams(1000)])
-        assert limits(seen) == [5000] and refused(seen) == 0
+        assert limits(seen) == [100, 5000] and refused(seen) == 0
         node.login = "bob:secret"
         wait_until(lambda: node.one("SELECT count(*) FROM t") == 1000, "all writes")
 
@@ -86,28 +87,37 @@ def test_an_unauthenticated_client_holds_at_most_100_streams(node, users, reques
     before = node.rss()
     with Client(node.http, NO_WINDOW) as c:
         seen = exchange(c, map(request_on, streams(3000)))
-        assert limits(seen) == [5000, 100] and refused(seen) == 2900
+        assert set(limits(seen)) == {100} and refused(seen) == 2900
         assert SANITIZED or node.rss() - before < 12 << 20  # 3,000 streams would take 30 MB
-        assert limits(exchange(c, [frame(RST_STREAM, 0, i, struct.pack(">I", CANCEL)) for i in streams(100)])) == [5000]
+        exchange(c, [frame(RST_STREAM, 0, i, struct.pack(">I", CANCEL)) for i in streams(100)])
+        assert limits(exchange(c, [post(6001, "/db/execute", None, JAVA)])) == [5000]
 
 
 def test_a_burst_of_probes_needs_no_login(node, users):
     with Client(node.start(*users).http) as c:
         seen = exchange(c, [frame(HEADERS, END_STREAM | END_HEADERS, i, frames.request()) for i in streams(1000)])
-        assert limits(seen) == [5000] and collections.Counter(f[0] for f in seen)[HEADERS] == 1000
+        assert limits(seen) == [100] and collections.Counter(f[0] for f in seen)[HEADERS] == 1000
 
 
 def test_a_node_that_is_short_of_memory_lowers_the_limit_instead_of_closing(node):
     node.start("-http-max-memory", str(64 << 20))
     with Client(node.http) as first, Client(node.http) as second:
-        seen = exchange(first, [post(i, "/db/execute", None) for i in streams(512)])
-        assert limits(seen) == [512] and refused(seen) == 0
-        seen = exchange(second, [post(i, "/db/execute", None) for i in streams(512)])
-        assert limits(seen) == [512, 100] and 0 < refused(seen) <= 412
+        seen = exchange(first, [post(i, "/db/execute", None, JAVA) for i in streams(512)])
+        assert limits(seen) == [100, 512] and refused(seen) == 0
+        seen = exchange(second, [post(i, "/db/execute", None, JAVA) for i in streams(512)])
+        assert limits(seen)[-1] == 100 and 0 < refused(seen) <= 412
         with Client(node.http) as third:
-            assert limits(exchange(third, [])) == [100]
+            assert limits(exchange(third, [post(1, "/db/execute", None, JAVA)])) == [100]
             first.s.close()
             wait_until(lambda: limits(exchange(third, [])) == [512], "the full limit")
+
+
+def test_only_complete_requests_raise_the_offer(node):
+    with Client(node.start().http, NO_WINDOW) as c:
+        assert limits(exchange(c, [post(i, "/db/execute", None) for i in streams(100)])) == [100]
+        assert limits(exchange(c, [frame(DATA, END_STREAM, i, b"[]") for i in streams(100)]))[-1] == 200
+        assert limits(exchange(c, [frame(RST_STREAM, 0, i, struct.pack(">I", CANCEL)) for i in streams(100)]))[-1] == 100
+        assert refused(exchange(c, [post(i, "/db/execute", None) for i in streams(200, first=201)])) == 0  # were in flight
 
 
 def test_many_waiting_calls_can_be_cancelled_at_once(node):

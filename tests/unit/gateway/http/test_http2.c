@@ -291,7 +291,7 @@ static void many_streams_run_at_once(void **state)
     for (int i = 0; i < 300; i++) assert_string_equal(c->answers[i].body, "GET /x");
     assert_int_equal(nghttp2_session_get_remote_settings(
                          c->session, NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS),
-                     5000);
+                     100);
     client_free(c);
 }
 
