@@ -29,7 +29,8 @@ enum err catalog_add(struct catalog *c, const struct link *l, struct why *why)
     if (c->n == CATALOG_LINKS_MAX)
         return why_set(why, ERR_TOO_BIG,
                        "the backup has more than %d objects: remove old histories, and "
-                       "keep less or upload less often",
+                       "keep less or upload less often. Copy them elsewhere first, since "
+                       "a history may be the only copy of its data",
                        CATALOG_LINKS_MAX);
     if (c->n == c->cap) {
         size_t cap = c->cap ? 2 * c->cap : 64;

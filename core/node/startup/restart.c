@@ -191,7 +191,7 @@ static enum err restart_refuse_loss(const struct restart_options *o, const char 
         "%.220s: entries from %" PRIu64
         " on are lost.  If other nodes have them, let this one join with an empty "
         "directory.  Else %s%s: "
-        "docs/operations.md, \"Damaged data\"",
+        "docs/operations.md, \"Damaged data\". Copy this directory first",
         cause, from,
         from > 1
             ? "restore a backup if it is newer, or keep all before them by peers.json"

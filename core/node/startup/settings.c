@@ -164,7 +164,7 @@ static enum err settings_refuse(const struct kept *k, uint64_t now, struct why *
                    "something else now: start as before, take a snapshot, stop the "
                    "node, and change the setting then.  If other nodes are ready with "
                    "the new one, they have all that was acknowledged: join them with an "
-                   "empty directory instead%s",
+                   "empty directory instead%s. Move this one aside, and keep it",
                    fk ? "-fk=" : "other extensions", fk ? settings_word(k->id & 1) : "",
                    doubt);
 }
@@ -247,7 +247,7 @@ enum err settings_know_log(const struct node_options *o, struct wal *wal, uint64
         "the log in %.200s holds writes of a newer version of rqlited, which this "
         "one cannot apply: start the newer version again. If other nodes are "
         "ready with this one, they have all that was acknowledged: join them "
-        "with an empty directory instead",
+        "with an empty directory instead. Move this one aside, and keep it",
         o->data_dir);
 }
 
