@@ -22,24 +22,31 @@ void certificates_check(const struct certificates *c, struct node_state *state)
         state_set_certificate_expiry(state, !raft || (http && http < raft) ? http : raft);
 }
 
+static struct doc *certificates_add_one(struct doc *list, const char *port,
+                                        const struct cert_expiry *one)
+{
+    struct doc *d = doc_add_object(list, NULL);
+
+    doc_add_text(d, "port", port);
+    doc_add_text(d, "file", one->path);
+    doc_add_text(d, "subject", one->subject);
+    doc_add_text(d, "fingerprint", one->fingerprint);
+    doc_add_int(d, "starts_unix", one->start_unix);
+    doc_add_text(d, "starts", one->start_date);
+    doc_add_int(d, "expires_unix", one->at_unix);
+    doc_add_text(d, "expires", one->date);
+    return d;
+}
+
 static void certificates_add(struct doc *list, const char *port, struct tls *tls)
 {
     struct cert_expiries all;
 
     if (!tls) return;
     tls_expiries(tls, &all);
-    for (const struct cert_expiry *each = all.list; each < all.list + all.n; each++) {
-        struct doc *d = doc_add_object(list, NULL);
-
-        doc_add_text(d, "port", port);
-        doc_add_text(d, "file", each->path);
-        doc_add_text(d, "subject", each->subject);
-        doc_add_text(d, "fingerprint", each->fingerprint);
-        doc_add_int(d, "starts_unix", each->start_unix);
-        doc_add_text(d, "starts", each->start_date);
-        doc_add_int(d, "expires_unix", each->at_unix);
-        doc_add_text(d, "expires", each->date);
-    }
+    for (size_t i = 0; i < all.n_obsolete; i++)
+        doc_add_int(certificates_add_one(list, port, &all.obsolete[i]), "obsolete", 1);
+    for (size_t i = 0; i < all.n; i++) certificates_add_one(list, port, &all.list[i]);
 }
 
 void certificates_status(const struct certificates *c, struct doc *root)

@@ -76,8 +76,10 @@ groups:
           min by (namespace, job) (rqlite_cluster_certificate_remaining_seconds) < 21 * 86400
           unless on (namespace, job) (
             rqlite_tls_certificate_expiry_timestamp_seconds - time() < 21 * 86400
+            unless rqlite_tls_certificate_obsolete
             unless on (namespace, job) (
               rqlite_tls_certificate_expiry_timestamp_seconds - time() < 21 * 86400
+              unless rqlite_tls_certificate_obsolete
               unless rqlite_tls_certificate_expiry_timestamp_seconds - time()
                 > (rqlite_tls_certificate_expiry_timestamp_seconds - rqlite_tls_certificate_start_timestamp_seconds) / 4))
         for: 5m
@@ -89,6 +91,7 @@ groups:
         # A short-lived certificate counts only in the last tenth of its lifetime.
         expr: >-
           rqlite_tls_certificate_expiry_timestamp_seconds - time() < 3 * 86400
+          unless rqlite_tls_certificate_obsolete
           unless rqlite_tls_certificate_expiry_timestamp_seconds - time()
             > (rqlite_tls_certificate_expiry_timestamp_seconds - rqlite_tls_certificate_start_timestamp_seconds) / 10
         labels: {severity: critical}

@@ -36,12 +36,22 @@ groups:
           description: "rqlite-run --app {{ $labels.application }} --status says since when, and what to do."
       - alert: RqliteRunWarning
         # The range covers launchers that restart, as in a crash loop.
-        # A single voter is a deliberate choice.
+        # A single voter is a deliberate choice. A short-lived certificate counts only in the last quarter of its lifetime.
+        # That of a node is known only from the nodes' own metrics.
         expr: >-
           max_over_time(rqlite_run_problem{level="warning"}[2m]) == 1
           unless (
             max_over_time(rqlite_run_problem{problem="no_spare_voter"}[2m])
             and on (namespace, job, application) max_over_time(rqlite_run_cluster_voters[2m]) == 1)
+          unless (
+            max_over_time(rqlite_run_problem{problem="launcher_certificate_expiring"}[2m])
+            and ignoring (problem, level) min_over_time(rqlite_run_certificate_lifetime_left_ratio[2m]) > 0.25)
+          unless (
+            max_over_time(rqlite_run_problem{problem="certificate_expiring"}[2m])
+            and on (namespace) min by (namespace) (
+              (rqlite_tls_certificate_expiry_timestamp_seconds - time() < 21 * 86400 unless rqlite_tls_certificate_obsolete)
+              / (rqlite_tls_certificate_expiry_timestamp_seconds - rqlite_tls_certificate_start_timestamp_seconds)) > 0.25
+            unless on (namespace) (rqlite_tls_certificate_expiry_timestamp_seconds unless rqlite_tls_certificate_start_timestamp_seconds))
         for: 3m
         labels: {severity: warning}
         annotations:

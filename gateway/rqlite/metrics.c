@@ -352,7 +352,7 @@ static const char *metrics_doc_text(struct doc *root, const char *path)
     return d && d->type == DOC_TEXT ? d->v.text.s : "";
 }
 
-static void metrics_put_certificate_times(struct buf *b, const struct doc *list,
+static void metrics_put_certificate_field(struct buf *b, const struct doc *list,
                                           const char *key, const char *name,
                                           const char *help)
 {
@@ -373,12 +373,15 @@ static void metrics_put_certificate_times(struct buf *b, const struct doc *list,
 static void metrics_put_certificates(struct buf *b, const struct doc *list)
 {
     if (!list) return;
-    metrics_put_certificate_times(
+    metrics_put_certificate_field(
         b, list, "expires_unix", "rqlite_tls_certificate_expiry_timestamp_seconds",
         "When a certificate or authority that this node has loaded expires.");
-    metrics_put_certificate_times(
+    metrics_put_certificate_field(
         b, list, "starts_unix", "rqlite_tls_certificate_start_timestamp_seconds",
         "When a certificate or authority that this node has loaded becomes valid.");
+    metrics_put_certificate_field(
+        b, list, "obsolete", "rqlite_tls_certificate_obsolete",
+        "1 for an unused authority that had expired before this node loaded it.");
 }
 
 static void metrics_put_build(struct buf *b, struct doc *root)

@@ -62,7 +62,7 @@ static void cluster_health_note_expiry(struct cluster_finding *out, int64_t seco
 }
 
 /* A bundle of authorities takes about 0.1 s to parse, so that is done only when a file changes. */
-static void cluster_health_check_own_files(struct cluster_finding *out, int64_t now_unix)
+static void cluster_health_check_own_files(struct cluster_health *out, int64_t now_unix)
 {
     static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
     static struct file_stamp parsed_chain, parsed_authorities;
@@ -79,10 +79,11 @@ static void cluster_health_check_own_files(struct cluster_finding *out, int64_t 
         cert_expiries_load(&own, chain_path, authorities_path, now_unix);
     parsed_chain = chain;
     parsed_authorities = authorities;
-    out->answer = CLUSTER_NO;
+    out->own_lifetime_left = cert_expiries_lifetime_left(&own, now_unix);
+    out->own_expiring.answer = CLUSTER_NO;
     if (own.n)
-        cluster_health_note_expiry(out, own.list[0].at_unix - now_unix, "in",
-                                   own.list[0].path);
+        cluster_health_note_expiry(&out->own_expiring, own.list[0].at_unix - now_unix,
+                                   "in", own.list[0].path);
     pthread_mutex_unlock(&mutex);
 }
 
@@ -142,6 +143,6 @@ void cluster_health_read(const struct batch_source *source, struct cluster_healt
                                  "quorum, and is not used");
     if (channel_is_refusal(&call.outcome))
         finding_add(&out->refused, "%s", call.outcome.why.text);
-    cluster_health_check_own_files(&out->own_expiring,
+    cluster_health_check_own_files(out,
                                    out->voters ? out->time_unix_ms / 1000 : time(NULL));
 }

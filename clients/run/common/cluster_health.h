@@ -29,6 +29,7 @@ struct cluster_health {
     /* A certificate or authority expires within three weeks or has expired: one of a server, and
      * one of this launcher. */
     struct cluster_finding expiring, own_expiring;
+    double own_lifetime_left; /* see cert_expiries_lifetime_left() */
     struct cluster_finding wrong_clock;
     struct cluster_finding refused; /* this launcher's credentials */
     int64_t time_unix_ms; /* according to the majority of the voters; 0 if unknown */

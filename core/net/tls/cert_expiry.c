@@ -28,16 +28,17 @@ static bool cert_expiry_describe(struct cert_expiry *out, const X509 *certificat
     return true;
 }
 
-static void cert_expiries_insert(struct cert_expiries *all, const struct cert_expiry *one)
+static void cert_expiries_insert(struct cert_expiry *list, size_t *n,
+                                 const struct cert_expiry *one)
 {
     size_t at = 0;
 
-    for (; at < all->n && all->list[at].at_unix <= one->at_unix; at++)
-        if (!strcmp(all->list[at].fingerprint, one->fingerprint)) return;
+    for (; at < *n && list[at].at_unix <= one->at_unix; at++)
+        if (!strcmp(list[at].fingerprint, one->fingerprint)) return;
     if (at == CERT_EXPIRIES_MAX) return;
-    if (all->n < CERT_EXPIRIES_MAX) all->n++;
-    memmove(&all->list[at + 1], &all->list[at], (all->n - 1 - at) * sizeof *one);
-    all->list[at] = *one;
+    if (*n < CERT_EXPIRIES_MAX) (*n)++;
+    memmove(&list[at + 1], &list[at], (*n - 1 - at) * sizeof *one);
+    list[at] = *one;
 }
 
 static void cert_expiries_add(struct cert_expiries *all, const X509 *certificate,
@@ -46,7 +47,7 @@ static void cert_expiries_add(struct cert_expiries *all, const X509 *certificate
     struct cert_expiry one = {.path = path};
 
     if (!cert_expiry_describe(&one, certificate)) return;
-    cert_expiries_insert(all, &one);
+    cert_expiries_insert(all->list, &all->n, &one);
     if (one.start_unix > all->last_to_start.start_unix) all->last_to_start = one;
 }
 
@@ -108,11 +109,29 @@ void cert_expiries_load(struct cert_expiries *all, const char *chain_path,
         cert_expiries_add(all, sk_X509_value(chain, i), chain_path);
     for (int i = 0; i < sk_X509_num(authorities); i++) {
         X509 *each = sk_X509_value(authorities, i);
+        struct cert_expiry one = {.path = authorities_path};
 
         if (!cert_is_obsolete(each, chain, authorities, now_unix))
             cert_expiries_add(all, each, authorities_path);
+        else if (cert_expiry_describe(&one, each))
+            cert_expiries_insert(all->obsolete, &all->n_obsolete, &one);
     }
     sk_X509_pop_free(chain, X509_free);
     sk_X509_pop_free(authorities, X509_free);
     ERR_clear_error();
+}
+
+double cert_expiries_lifetime_left(const struct cert_expiries *all, int64_t now_unix)
+{
+    double least = 1;
+
+    for (const struct cert_expiry *each = all->list; each < all->list + all->n; each++) {
+        const int64_t left = each->at_unix - now_unix;
+        const int64_t lifetime = each->at_unix - each->start_unix;
+
+        if (left <= 0 || left > lifetime) return 0; /* expired, or not valid yet */
+        if (left < CERT_WARNING_SECONDS && (double)left < least * (double)lifetime)
+            least = (double)left / (double)lifetime;
+    }
+    return least;
 }

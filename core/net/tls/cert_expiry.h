@@ -19,13 +19,19 @@ struct cert_expiries {
         char fingerprint[17]; /* the start of its SHA-256 */
     } list[CERT_EXPIRIES_MAX];
     size_t n;
-    struct cert_expiry last_to_start; /* listed or not */
+    struct cert_expiry last_to_start;               /* listed or not */
+    struct cert_expiry obsolete[CERT_EXPIRIES_MAX]; /* in the same order */
+    size_t n_obsolete;
 };
 
 /* Lists a certificate chain and a file of authorities. A path that is NULL or unreadable adds
- * none. An authority that has already expired is left out, as bundles contain many, unless the
+ * none. An authority that has already expired is obsolete, as bundles contain many, unless the
  * chain depends on it or the file has no other kind. */
 void cert_expiries_load(struct cert_expiries *all, const char *chain_path,
                         const char *authorities_path, int64_t now_unix);
+
+/* Of the certificates that are due for a warning, the least share of a lifetime that is left: 0 if
+ * one is not valid now, and 1 if none is due. */
+double cert_expiries_lifetime_left(const struct cert_expiries *all, int64_t now_unix);
 
 #endif

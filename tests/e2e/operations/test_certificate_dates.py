@@ -14,7 +14,7 @@ HOUR, DAY = 3600, 86400
 
 
 def listed(node):
-    return [each["subject"] for each in node.get("/status").json["certificates"]]
+    return [each["subject"] for each in node.get("/status").json["certificates"] if "obsolete" not in each]
 
 
 def test_an_expired_authority_counts_only_if_it_is_needed(node, directory):
@@ -23,6 +23,8 @@ def test_an_expired_authority_counts_only_if_it_is_needed(node, directory):
     path = bundle(f"{directory}/bundle.pem", old_other, old_ca, ca.cert)
     node.start("-node-cert", pair.cert, "-node-key", pair.key, "-node-ca-cert", path)
     assert listed(node) == ["/CN=node", "/CN=ca"] and " expired at" not in node.log()
+    for name in "expiry_timestamp_seconds", "obsolete":
+        assert re.search(rf'^rqlite_tls_certificate_{name}{{.*"/CN=other".*}} [1-9]', node.get("/metrics").text, re.M)
     wait_until(lambda: round(node.get("/status").json["store"].get("health", {}).get("certificate_seconds", 0) / DAY) == 10, "10 days")
 
     bundle(path, old_other, old_ca, other.cert)
@@ -46,8 +48,10 @@ def test_a_certificate_that_is_not_valid_yet_is_reported(node, directory):
 @pytest.mark.exhaustive
 def test_the_alerts_allow_for_a_certificates_lifetime(tmp_path):
     soon, critical, now = "RqliteCertificateExpiresSoon", "RqliteCertificateExpires", 600
+    obsolete = (-100 * DAY, 365 * DAY)
     cases = {  # the time left and the lifetime of each certificate; an older node reports no lifetime
         "fresh": ([(23 * HOUR, DAY), (300 * DAY, 365 * DAY)], []),
+        "fresh-in-a-bundle": ([(23 * HOUR, DAY), obsolete], []),
         "overdue": ([(5 * HOUR, DAY)], [soon]),
         "late": ([(2 * HOUR, DAY)], [soon, critical]),
         "expired": ([(-HOUR, DAY)], [soon, critical]),
@@ -55,18 +59,28 @@ def test_the_alerts_allow_for_a_certificates_lifetime(tmp_path):
         "yearly": ([(2 * DAY, 365 * DAY)], [soon, critical]),
         "older-node": ([(23 * HOUR, None)], [soon, critical])}
     series, expected = {}, []
-    for job, (certificates, alerts) in cases.items():
-        series[f'rqlite_cluster_certificate_remaining_seconds{{job="{job}"}}'] = certificates[0][0]
+    for case, (certificates, alerts) in cases.items():
+        series[f'rqlite_cluster_certificate_remaining_seconds{{namespace="{case}"}}'] = certificates[0][0]
+        series[f'rqlite_run_problem{{namespace="{case}",problem="certificate_expiring",level="warning"}}'] = 1
         for i, (left, lifetime) in enumerate(certificates):
-            name = f'rqlite_tls_certificate_%s_timestamp_seconds{{job="{job}",fingerprint="{i}"}}'
-            series[name % "expiry"] = now + left
+            name = f'rqlite_tls_certificate_%s{{namespace="{case}",fingerprint="{i}"}}'
+            series[name % "expiry_timestamp_seconds"] = now + left
             if lifetime:
-                series[name % "start"] = now + left - lifetime
-        expected += [{"labels": f'{{alertname="{alert}",job="{job}"}}', "value": 1} for alert in alerts]
-    query = 'count by (alertname, job) (ALERTS{alertstate="firing", alertname=~"RqliteCertificate.*"})'
-    Path(tmp_path, "test.yml").write_text(json.dumps({"rule_files": [f"{ROOT}/deploy/grafana/alerts.yml"], "tests": [{
+                series[name % "start_timestamp_seconds"] = now + left - lifetime
+            if (left, lifetime) == obsolete:
+                series[name % "obsolete"] = 1
+        expected += [(alert, case) for alert in alerts] + [("RqliteRunWarning", case)] * bool(alerts)
+    for case, share in ("own-fresh", 0.9), ("own-overdue", 0.2):
+        series[f'rqlite_run_problem{{namespace="{case}",problem="launcher_certificate_expiring",level="warning"}}'] = 1
+        series[f'rqlite_run_certificate_lifetime_left_ratio{{namespace="{case}"}}'] = share
+    series['rqlite_run_problem{namespace="no-nodes",problem="certificate_expiring",level="warning"}'] = 1
+    expected += [("RqliteRunWarning", "own-overdue"), ("RqliteRunWarning", "no-nodes")]
+    samples = [{"labels": f'{{alertname="{alert}",namespace="{case}"}}', "value": 1} for alert, case in expected]
+    rules = [f"{ROOT}/deploy/grafana/{name}.yml" for name in ("alerts", "application-alerts")]
+    query = 'count by (alertname, namespace) (ALERTS{alertstate="firing", alertname=~"RqliteCertificate.*|RqliteRunWarning"})'
+    Path(tmp_path, "test.yml").write_text(json.dumps({"rule_files": rules, "tests": [{
         "interval": "1m", "input_series": [{"series": name, "values": f"{value}+0x10"} for name, value in series.items()],
-        "promql_expr_test": [{"expr": query, "eval_time": f"{now}s", "exp_samples": expected}]}]}))
+        "promql_expr_test": [{"expr": query, "eval_time": f"{now}s", "exp_samples": samples}]}]}))
     done = subprocess.run([toolbox.debian_program("promtool", "promtool", "prometheus"), "test", "rules", tmp_path / "test.yml"],
                           capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr

@@ -7,7 +7,7 @@ import pytest
 from certificates import Authority, bundle
 from conftest import wait_until
 from pages_hosts import empty_site, site  # noqa: F401 (fixtures)
-from problem_signals import LEASE, exported, filled, listed, mount_small_disk, start, status, wait_check, wait_end, wait_start
+from problem_signals import LEASE, exported, filled, listed, metric, mount_small_disk, start, status, wait_check, wait_end, wait_start
 from recovery import lose_two, revive
 from test_clocks import Clock, library  # noqa: F401 (fixture)
 
@@ -129,6 +129,7 @@ def test_a_certificate_is_a_warning_in_its_last_weeks(empty_site, node, director
     assert "launcher_certificate_expiring" not in owner.log()
     standby = start(empty_site.host(), flags=["--client-cert", files[1], "--client-key", files[2]])
     assert wait_start(standby, "launcher_certificate_expiring")["host"].endswith(f"process {standby.process.pid}")
+    assert 0.5 < metric(standby, "certificate_lifetime_left_ratio") <= 1
     wait_start(standby, "certificate_expiring")
     later.install(served)
     wait_end(owner, "certificate_expiring")

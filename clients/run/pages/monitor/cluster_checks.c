@@ -9,6 +9,7 @@
 enum { FREQUENT_TAKEOVERS = 3, FREQUENT_WITHIN_S = 600 };
 
 static atomic_uint known_voters;
+static _Atomic double own_lifetime_left = 1;
 
 static void cluster_note(enum problem problem, const char *meaning,
                          const struct cluster_finding *finding)
@@ -23,12 +24,18 @@ unsigned cluster_known_voters(void)
     return atomic_load(&known_voters);
 }
 
+double cluster_own_lifetime_left(void)
+{
+    return atomic_load(&own_lifetime_left);
+}
+
 int64_t cluster_check_health(const struct batch_source *source)
 {
     struct cluster_health health;
 
     cluster_health_read(source, &health);
     if (health.voters) atomic_store(&known_voters, health.voters);
+    atomic_store(&own_lifetime_left, health.own_lifetime_left);
     cluster_note(PROBLEM_CLUSTER_FULL, "the cluster refuses writes: ", &health.full);
     /* A single node is a choice, and each start of a program should not repeat that. */
     problem_mute(PROBLEM_NO_SPARE_VOTER, health.voters == 1);

@@ -16,4 +16,7 @@ void cluster_check_history(const struct succession_history *history, int64_t now
 /* As of the last check that learned it; 0 before that. Any thread. */
 unsigned cluster_known_voters(void);
 
+/* Of this launcher's certificates at the last check; see cert_expiries_lifetime_left(). Any thread. */
+double cluster_own_lifetime_left(void);
+
 #endif
