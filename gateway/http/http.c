@@ -92,7 +92,7 @@ void http_accept(struct http_exchange *x, uint32_t needed)
     struct auth *auth = x->thread->gateway->options.auth;
 
     if (x->proved || !auth) http_no_stranger(x);
-    if ((x->proved || (x->granted & (AUTH_QUERY | AUTH_EXECUTE))) && x->transport &&
+    if ((x->proved || (x->granted & AUTH_EXECUTE)) && x->transport &&
         x->transport->authorized)
         x->transport->authorized(http_exchange_of(x));
     http_welcome(x, auth, needed);

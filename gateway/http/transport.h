@@ -65,7 +65,7 @@ struct http_transport {
     void (*admitted)(struct exchange *e);
     /* The time is over that e's client had (http_conn_expect()).  Did it owe us something? */
     void (*overdue)(struct exchange *e);
-    /* e's client has logged in, or may run SQL without that. May be NULL. */
+    /* e's client has logged in, or may write without that. May be NULL. */
     void (*authorized)(struct exchange *e);
 };
 

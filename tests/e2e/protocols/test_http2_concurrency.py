@@ -93,6 +93,12 @@ def test_an_unauthenticated_client_holds_at_most_100_streams(node, users, reques
         assert limits(exchange(c, [post(6001, "/db/execute", None, JAVA)])) == [5000]
 
 
+def test_public_reads_get_no_more_streams(node, users):
+    Path(users[1]).write_text(json.dumps([{"username": "*", "perms": ["ready", "query"]}]))
+    with Client(node.start(*users).http, NO_WINDOW) as c:
+        assert refused(exchange(c, [post(i, "/db/query", b'["SELECT 1"]', JAVA) for i in streams(300)])) == 200
+
+
 def test_a_burst_of_probes_needs_no_login(node, users):
     with Client(node.start(*users).http) as c:
         seen = exchange(c, [frame(HEADERS, END_STREAM | END_HEADERS, i, frames.request()) for i in streams(1000)])
