@@ -68,6 +68,9 @@ const struct config_option config_options[CONFIG_KEYS] = {
     [CONFIG_MAX_SIZE] =
         {"max-size", "RQLITE_RUN_MAX_SIZE", "SIZE",
          "With --dir: the limit on its files other than databases. Default 1GiB."},
+    [CONFIG_TRUST_APPEND] =
+        {"trust-append", "RQLITE_RUN_TRUST_APPEND", NULL,
+         "With --dir: read only the new bytes of a log that is open with mode \"a+\"."},
     [CONFIG_STATE] = {"state", "RQLITE_RUN_STATE", "DIRECTORY",
                       "With --dir: where this host keeps its position, and what it sets "
                       "aside. Default: DIRECTORY-rqlite, beside it."},
@@ -280,6 +283,7 @@ enum err config_read(char *(*get)(const char *variable), struct why *why)
         return why->code;
     config.legacy_locking = config_is_on(CONFIG_LEGACY_LOCKING);
     config.any_cluster = config_is_on(CONFIG_ANY_CLUSTER);
+    config.trust_append = config_is_on(CONFIG_TRUST_APPEND);
     return config_parse_security(why);
 }
 

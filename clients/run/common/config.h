@@ -31,6 +31,7 @@ enum config_key {
     CONFIG_DIR,
     CONFIG_EXCLUDE,
     CONFIG_MAX_SIZE,
+    CONFIG_TRUST_APPEND,
     CONFIG_STATE,
     CONFIG_HTTP,
     CONFIG_HEALTH,
@@ -60,7 +61,7 @@ struct config {
     int n_nodes;
     char *authorization; /* header value at the start, or NULL; see credentials.h */
     char *addresses;     /* of the nodes, when the launcher started; or NULL */
-    bool tls, legacy_locking, any_cluster;
+    bool tls, legacy_locking, any_cluster, trust_append;
     uint64_t timeout_ms, refusal_timeout_ms, local_limit_bytes;
     int patience_ms; /* a node that ignores a ping for this long counts as failed */
 };

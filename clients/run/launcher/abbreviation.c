@@ -17,7 +17,7 @@ static const char *const *const RELEASES[] = {
                           "--health-timeout", NULL},
     (const char *const[]){"--program-notifies", "--priority", "--strict", "--move-to",
                           "--env-file", NULL},
-    (const char *const[]){"--any-cluster", "--refusal-timeout", NULL},
+    (const char *const[]){"--any-cluster", "--refusal-timeout", "--trust-append", NULL},
 };
 
 const char *abbreviation_expand(const char *text, size_t len)

@@ -173,6 +173,7 @@ enum err dir_options_read(struct options *options, struct why *why)
     if (dir_resolve("--dir", config.text[CONFIG_DIR], &dir->path, why)) return why->code;
     snprintf(beside, sizeof beside, "%s-rqlite", dir->path);
     dir->has_state_option = state;
+    dir->trusts_append = config.trust_append;
     if (dir_resolve("--state", state ? state : beside, &dir->state, why))
         return why->code;
     if (!dir->path[1] || pages_is_inside(dir->state, dir->path) ||

@@ -19,6 +19,7 @@ struct directory_options {
     char **databases;        /* those of --db that are inside it */
     size_t n_databases;
     uint64_t max_bytes;
+    bool trusts_append;
 };
 
 struct pages_options {

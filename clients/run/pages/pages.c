@@ -164,7 +164,8 @@ static enum err pages_start(struct application *app, int *status, struct why *wh
 {
     const struct pages_options *options = app->options;
     struct store *store = &app->store;
-    struct fd_range range = {.has_directory = options->directory.path};
+    struct fd_range range = {.has_directory = options->directory.path,
+                             .traps_mappings = options->directory.trusts_append};
     struct catalog catalog;
 
     if (options->action == PAGES_RUN && *options->command &&

@@ -62,6 +62,10 @@ libc.mprotect(at, 4096, mmap.PROT_WRITE); ctypes.memset(at, ord("2"), 1); commit
 fcntl.fcntl(f, fcntl.F_SETFL, 0); os.pwrite(f.fileno(), b"2", 0); os.fsync(f.fileno())""",
     "o-append-cleared-and-closed": """f = open("f", "ab", 0); f.write(bytes(100000)); commit()
 fcntl.fcntl(f, fcntl.F_SETFL, 0); os.pwrite(f.fileno(), b"2", 0); f.close(); commit()""",
+    "o-append-cleared-briefly-with-o-rdwr": """f = open("f", "a+b", 0); f.write(bytes(4 << 20)); os.fsync(f.fileno())
+fcntl.fcntl(f, fcntl.F_SETFL, 0); os.pwrite(f.fileno(), b"2", 0); fcntl.fcntl(f, fcntl.F_SETFL, os.O_APPEND); os.fsync(f.fileno())""",
+    "o-append-cleared-with-o-rdwr": """f = open("f", "a+b", 0); f.write(bytes(100000)); commit()
+fcntl.fcntl(f, fcntl.F_SETFL, 0); os.pwrite(f.fileno(), b"2", 0); commit()""",
     "write-lease": """import signal, threading
 signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGIO]); f = open("f", "wb", 0); f.write(b"1"); commit()
 def release():
@@ -82,6 +86,20 @@ os.write(fd, b"2"); os.close(fd); commit()""",
 @pytest.mark.parametrize("name", CHANGES)
 def test_a_barrier_has_the_files_content(wiki, name):
     assert run_and_crash(create(wiki), CHANGES[name])["f"][:1] == b"2"
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("name", ["mapping-with-o-append", "brief-mapping-of-a-log", "read-only-mapping-of-a-log-made-writable",
+                                  "truncated-with-o-rdwr-and-o-append"])
+def test_a_barrier_has_the_content_of_a_trusted_log(wiki, name):
+    assert run_and_crash(create(wiki), CHANGES[name], ["--trust-append"])["f"][:1] == b"2"
+
+
+@pytest.mark.exhaustive
+def test_a_signal_does_not_interrupt_a_shared_mapping(wiki):
+    run_and_crash(create(wiki), """import signal
+f = open("f", "w+b"); f.truncate(4096); signal.signal(signal.SIGALRM, lambda *_: None); signal.setitimer(signal.ITIMER_REAL, .0002, .0002)
+for _ in range(5000): mmap.mmap(f.fileno(), 0).close()""")
 
 
 @pytest.mark.exhaustive
@@ -201,7 +219,7 @@ def test_commits_beside_a_log_read_what_it_gains(wiki, mode, step, sandbox):
     wiki.before_exec = sandbox
     found = run_and_crash(host, f"""f = open("log", "{mode}", 0); before, start = bytes_read(), time.monotonic()
 for _ in range(40): f.write(b"x"); {step}; commit()
-put("cost", b"%d %f" % (bytes_read() - before, time.monotonic() - start)); commit()""")
+put("cost", b"%d %f" % (bytes_read() - before, time.monotonic() - start)); commit()""", ["--trust-append"] if "+" in mode else [])
     cost, seconds = map(float, found["cost"].split())
     background = seconds * 7 * MB  # the audit, and the paced rereading of a log
     assert cost < 2 * size + background and found["log"] == b"x" * (size + 40) and "again and again" not in host.log()
@@ -213,7 +231,14 @@ def test_a_signal_does_not_interrupt_the_mapping_of_a_wal_index(wiki):
 commit(); db.execute("PRAGMA mmap_size=1000000"); signal.signal(signal.SIGALRM, lambda *_: None); db.close()
 signal.setitimer(signal.ITIMER_REAL, .0005, .0005)
 for _ in range(100):
-    db = sqlite3.connect("app.db"); db.execute("SELECT * FROM t").fetchall(); db.close()""")
+    db = sqlite3.connect("app.db"); db.execute("SELECT * FROM t").fetchall(); db.close()""", ["--trust-append"])
+
+
+@pytest.mark.exhaustive
+def test_a_log_that_is_also_open_for_reading_gets_a_warning_that_names_the_option(wiki):
+    host = create(wiki, f"head -c {8 * MB} /dev/urandom > log")
+    run_and_crash(host, 'f = open("log", "a+b", 0)\nfor _ in range(40): f.write(b"x"); os.fsync(f.fileno())')
+    assert all(host.log().count(text) == 1 for text in ("data/log is read", "--trust-append"))
 
 
 @pytest.mark.exhaustive

@@ -379,7 +379,8 @@ static struct barrier directory_barrier(struct directory *d)
 
     return (struct barrier){{options->max_bytes, (uint64_t)d->options->lease_ms,
                              d->settings, options->databases, options->n_databases,
-                             clock_real(), BARRIER_SMALL_BYTES, BARRIER_STEP_BYTES},
+                             clock_real(), BARRIER_SMALL_BYTES, BARRIER_STEP_BYTES,
+                             options->trusts_append},
                             &d->tree,
                             &d->entries,
                             .row = d->row};

@@ -20,7 +20,8 @@ struct fd_range {
     int ceiling;   /* the hard limit, where the last range ends */
     /* Syncs are then trapped on all descriptors but the odd ones in the ranges. */
     bool has_directory;
-    bool traps_users; /* the calls that change a process's user or groups */
+    bool traps_mappings; /* shared ones, also outside the ranges */
+    bool traps_users;    /* the calls that change a process's user or groups */
 };
 
 /* Chooses the first range, and raises this process's limit on descriptors to its end. */

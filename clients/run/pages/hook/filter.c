@@ -177,7 +177,7 @@ static void filter_test_ranges(struct filter_program *p, struct fd_range range,
 }
 
 /*
- * With a directory, any ordinary descriptor may be a log's, and mprotect() can make a mapping
+ * With --trust-append, any ordinary descriptor may be a log's, and mprotect() can make a mapping
  * writable. SQLite does not retry after EINTR, so its own mappings pass: a read-only one of a
  * database, and a region of a -shm file, which has an odd descriptor.
  */
@@ -214,7 +214,7 @@ static bool filter_compile_call(struct filter_program *p, const struct filter_ca
         filter_test_ranges(p, range, SECCOMP_RET_ALLOW, SECCOMP_RET_USER_NOTIF);
         return false;
     }
-    if (call->number == SYS_mmap && range.has_directory) {
+    if (call->number == SYS_mmap && range.traps_mappings) {
         filter_compile_mapping(p, range);
         return false;
     }

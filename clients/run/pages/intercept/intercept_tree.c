@@ -430,7 +430,8 @@ static void intercept_check_appending(struct intercept *in, const struct trap *t
 
     if (node->file && file_state_only_appends(node->file->state) &&
         trap_read_fd_state(trap, &position, &flags) && flags & O_ACCMODE &&
-        file_state_event_of_open(flags) != EVENT_OPEN_APPEND)
+        file_state_event_of_open(flags, in->barrier->options.trusts_append) !=
+            EVENT_OPEN_APPEND)
         calls_add_writer(in->barrier, node, flags);
 }
 

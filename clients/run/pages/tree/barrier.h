@@ -34,6 +34,8 @@ struct barrier_options {
     const struct clock *clock;
     uint64_t small_bytes; /* a file of up to this size never lags */
     uint64_t step_bytes;  /* how much of a growing file the background sends at a time */
+    bool
+        trusts_append; /* O_APPEND makes a log even with O_RDWR, so mappings are trapped */
 };
 
 /* The state of an entry before, or after, the current publication. */

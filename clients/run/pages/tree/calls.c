@@ -50,7 +50,8 @@ enum verdict calls_empty(struct barrier *b, struct tree_node *node, struct why *
 
 void calls_add_writer(struct barrier *b, struct tree_node *node, int flags)
 {
-    const enum file_event event = file_state_event_of_open(flags);
+    const enum file_event event =
+        file_state_event_of_open(flags, b->options.trusts_append);
 
     if (databases_wake(b, node)) return;
     if (node->type) contents_expect_writer(b, node, event);

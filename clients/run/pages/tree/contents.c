@@ -316,7 +316,8 @@ static bool contents_find_log(struct barrier *b, struct tree_node *node, int fd)
 
     if (!file_state_changes_in_place(file->state) ||
         tree_is_opening(file, barrier_now_ms(b)) ||
-        barrier_now_ms(b) < file->mapping_until_ms || !writers_only_append(fd))
+        barrier_now_ms(b) < file->mapping_until_ms ||
+        !writers_only_append(fd, b->options.trusts_append))
         return false;
     tree_note(b->tree, node, EVENT_ONLY_APPENDERS);
     tripwire_clear(&file->wire);
@@ -345,7 +346,8 @@ static void contents_count_waste(struct barrier *b, struct tree_node *node,
         report(
             "warning: %s is read completely again and again, because it may be changed "
             "in place; if it only grows, have it opened with O_APPEND "
-            "(mode \"a\") and not mapped, or else consider --exclude",
+            "(mode \"a\", or \"a+\" with --trust-append) and not mapped, or else "
+            "consider --exclude",
             tree_absolute(b->tree, node, path));
     }
 }

@@ -24,10 +24,12 @@ bool file_state_may_be_mapped(enum file_state state)
     return state == STATE_UNKNOWN || state >= STATE_MAPPABLE;
 }
 
-enum file_event file_state_event_of_open(int flags)
+enum file_event file_state_event_of_open(int flags, bool trusts_append)
 {
-    if (flags & O_APPEND) return EVENT_OPEN_APPEND;
-    return (flags & O_ACCMODE) == O_RDWR ? EVENT_OPEN_MAP : EVENT_OPEN_WRITE;
+    const bool can_map = (flags & O_ACCMODE) == O_RDWR;
+
+    if (flags & O_APPEND && (trusts_append || !can_map)) return EVENT_OPEN_APPEND;
+    return can_map ? EVENT_OPEN_MAP : EVENT_OPEN_WRITE;
 }
 
 static enum file_state file_state_after_write(enum file_state state)

@@ -43,8 +43,9 @@ enum file_event {
 };
 
 enum file_state file_state_next(enum file_state state, enum file_event event);
-/* For an open by the program with these flags. A log that it maps gets EVENT_OPEN_MAP then. */
-enum file_event file_state_event_of_open(int flags);
+/* For an open by the program with these flags. With trusts_append, O_RDWR and O_APPEND make a log,
+ * which gets EVENT_OPEN_MAP only when it is mapped. */
+enum file_event file_state_event_of_open(int flags, bool trusts_append);
 
 /* Has it changed since it was read, as far as events tell? */
 bool file_state_is_written(enum file_state state);

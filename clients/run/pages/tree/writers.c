@@ -47,7 +47,7 @@ static void writers_add(struct writers *w, uint64_t inode)
 
 struct writers_scan {
     struct writers *found;
-    bool with_descriptors;
+    bool with_descriptors, trusts_append;
     uint64_t log; /* unless 0, descriptors that only append to this inode are not added */
     bool has_appender; /* there is such a descriptor */
     int process;       /* its directory in /proc */
@@ -112,17 +112,18 @@ static bool writers_is_program(int process)
     return false;
 }
 
-static bool writers_appends(int process, const char *descriptor)
+static bool writers_appends(const struct writers_scan *scan, const char *descriptor)
 {
     char name[NAME_MAX + 8], text[TEXT_BYTES];
 
     snprintf(name, sizeof name, "fdinfo/%s", descriptor);
     const char *field =
-        writers_read_text(process, name, text) ? strstr(text, "flags:") : NULL;
+        writers_read_text(scan->process, name, text) ? strstr(text, "flags:") : NULL;
     const long flags = field ? strtol(field + strlen("flags:"), NULL, 8) : 0;
 
     return flags & O_APPEND &&
-           ((flags & O_ACCMODE) == O_WRONLY || writers_is_program(process));
+           ((flags & O_ACCMODE) == O_WRONLY ||
+            (scan->trusts_append && writers_is_program(scan->process)));
 }
 
 static void writers_scan_descriptors(struct writers_scan *scan)
@@ -136,7 +137,7 @@ static void writers_scan_descriptors(struct writers_scan *scan)
         if (!(writers_access(fd, link->d_name) & S_IWUSR) ||
             fstatat(fd, link->d_name, &info, 0) || !S_ISREG(info.st_mode))
             continue;
-        if (info.st_ino == scan->log && writers_appends(scan->process, link->d_name))
+        if (info.st_ino == scan->log && writers_appends(scan, link->d_name))
             scan->has_appender = true;
         else
             writers_add(scan->found, info.st_ino);
@@ -189,13 +190,13 @@ bool writers_in_program(int fd)
     return has_writer;
 }
 
-bool writers_only_append(int fd)
+bool writers_only_append(int fd, bool trusts_append)
 {
     struct writers others = {0};
     struct stat info;
 
     if (fstat(fd, &info)) return false;
-    struct writers_scan scan = {&others, true, .log = info.st_ino};
+    struct writers_scan scan = {&others, true, trusts_append, .log = info.st_ino};
 
     writers_scan(&scan);
     const bool has_others = writers_has(&others, info.st_ino);

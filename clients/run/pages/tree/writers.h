@@ -24,9 +24,9 @@ void writers_forget(struct writers *w);
 bool writers_exist(struct writers *w, int fd, bool may_be_mapped);
 /* The same for the program's processes, without a lease. This is slow. */
 bool writers_in_program(int fd);
-/* Does /proc show a descriptor with O_APPEND, and no other writer? Outside the program, it must
- * also have O_WRONLY. This is slow. */
-bool writers_only_append(int fd);
+/* Does /proc show a descriptor with O_APPEND, and no other writer? It must also have O_WRONLY,
+ * except in the program with trusts_append. This is slow. */
+bool writers_only_append(int fd, bool trusts_append);
 /* Does a mapping of this file escape a lease, and end without an event? */
 bool writers_may_be_hidden(int fd);
 

@@ -124,7 +124,8 @@ static void host_own(struct model *m, struct host *host)
                                       .settings = "",
                                       .clock = &m->clock,
                                       .small_bytes = SMALL_BYTES,
-                                      .step_bytes = STEP_BYTES},
+                                      .step_bytes = STEP_BYTES,
+                                      .trusts_append = true},
                                      &host->tree,
                                      &host->entries,
                                      .group = &host->group};
