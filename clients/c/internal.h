@@ -151,6 +151,7 @@ struct node {
     uint64_t failed_ns; /* when it last failed, and has not answered since; or 0 */
 
     struct lineage lineage; /* from its latest probe; zero if that failed */
+    bool has_kept_quorum;   /* likewise */
 
     uint64_t session, serial; /* of writes there */
     struct list writes;       /* calls with an id of that session, by serial */
@@ -348,8 +349,9 @@ struct rqlite {
     bool target_leads;
     uint64_t found_ns;     /* when target was last confirmed */
     struct lineage newest; /* the latest recovered cluster; older ones are not used */
-    bool any_cluster;      /* RQLITE_ANY_CLUSTER: lineages are ignored */
-    uint64_t searched_ns;  /* when all nodes were last probed for one; 0: never */
+    struct lineage_rivals rivals;
+    bool any_cluster;     /* RQLITE_ANY_CLUSTER: lineages are ignored */
+    uint64_t searched_ns; /* when all nodes were last probed for one; 0: never */
     struct find {
         bool going;
         const char *refusal; /* of a node's cluster, since the last leader was found */

@@ -256,14 +256,30 @@ static void nodes_choose_contested(struct rqlite *db)
         if (n->ip[0] || (n->is_listed && !n->has_several_ips))
             hosts[n_hosts++] = n->lineage;
     }
-    (void)lineage_adopt(&db->newest,
-                        lineage_choose_contested(db->newest, hosts, n_hosts));
+    (void)lineage_adopt(
+        &db->newest, lineage_choose_contested(db->newest, &db->rivals, hosts, n_hosts));
+}
+
+/* After a search. Moves to a recovered cluster, unless the former one has kept its quorum. */
+static void nodes_choose_recovered(struct rqlite *db)
+{
+    struct list *all = &db->nodes;
+
+    for (struct list *l = all->next; l != all; l = l->next)
+        for (struct list *k = all->next; k != all; k = k->next)
+            if (nodes_node_at(k)->has_kept_quorum)
+                lineage_compare(db->newest, &db->rivals, nodes_node_at(k)->lineage,
+                                nodes_node_at(l)->lineage);
+    for (struct list *l = all->next; l != all; l = l->next)
+        if (lineage_advance(&db->newest, &db->rivals, nodes_node_at(l)->lineage))
+            db->target = db->find.via = NULL;
 }
 
 /* No node named a leader that can be reached. */
 static void nodes_end_round(struct rqlite *db)
 {
     if (!db->find.going) return;
+    if (db->find.searching) nodes_choose_recovered(db);
     if (db->find.refusal) nodes_choose_contested(db);
     if (db->find.via)
         nodes_found(db, db->find.via, false);
@@ -282,6 +298,16 @@ static void nodes_search_recovered(struct rqlite *db, const struct node *reporte
             nodes_send_probe(nodes_node_at(l));
 }
 
+/* Calls wait until every node has had its probe. */
+static void nodes_search_before_moving(struct rqlite *db)
+{
+    db->target = db->find.via = NULL;
+    db->find.searching = true;
+    if (db->find.going) return;
+    db->find.going = true;
+    nodes_begin_round(db);
+}
+
 /* False if the rest of the node's response must be ignored. */
 static bool nodes_note_cluster(struct node *n, const Rqlite__NodeInfo *info)
 {
@@ -290,8 +316,15 @@ static bool nodes_note_cluster(struct node *n, const Rqlite__NodeInfo *info)
 
     if (db->any_cluster) return true;
     n->lineage = seen;
-    if (lineage_advance(&db->newest, seen) && db->target != n) db->target = NULL;
-    const char *refusal = lineage_refusal(db->newest, seen);
+    n->has_kept_quorum = info->kept_quorum;
+    if ((db->found_ns || db->find.searching || info->split) &&
+        lineage_is_candidate(db->newest, &db->rivals, seen)) {
+        nodes_search_before_moving(db);
+        return false;
+    }
+    if (lineage_advance(&db->newest, &db->rivals, seen) && db->target != n)
+        db->target = NULL;
+    const char *refusal = lineage_refusal(db->newest, &db->rivals, seen);
 
     if (refusal) {
         db->find.refusal = lineage_is_older(seen, db->newest) ? LINEAGE_REFUSAL
@@ -409,13 +442,13 @@ bool nodes_is_current(const struct node *n)
 
     if (db->any_cluster) return true;
     if (!n->channel || !net_channel_up(n->channel))
-        return !db->newest.recoveries && !lineage_is_contested(n->lineage);
+        return !db->newest.recoveries && !lineage_is_rival(&db->rivals, n->lineage);
     /* The greeting has no count of recoveries, so assume the one that refuses more. */
     const uint64_t id = net_channel_peer(n->channel)->hello.cluster_id;
 
     return !lineage_is_older((struct lineage){id, 0}, db->newest) &&
            (id == db->newest.cluster_id ||
-            !lineage_is_contested((struct lineage){id, 1}));
+            !lineage_is_rival(&db->rivals, (struct lineage){id, 1}));
 }
 
 static struct node *nodes_any_up(struct rqlite *db)

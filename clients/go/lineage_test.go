@@ -27,7 +27,16 @@ func TestTheLineageFollowsTheSharedCases(t *testing.T) {
 		l.adopt(clusters[strings.TrimSpace(columns[0])])
 		hosts := strings.Fields(columns[1])
 		var responses, usable []string
+		var kept []string
+		for i, host := range hosts {
+			if hosts[i] = strings.TrimSuffix(host, "*"); hosts[i] != host {
+				kept = append(kept, clusters[hosts[i]])
+			}
+		}
 		for _, host := range hosts {
+			for _, cluster := range kept {
+				l.compare(cluster, clusters[host])
+			}
 			if host != "-" {
 				l.note(clusters[host])
 				responses = append(responses, clusters[host])

@@ -91,28 +91,36 @@ func (t *transport) startAt(h *host) {
 	t.hosts.last.Store(h)
 }
 
+// greet connects to a host, and returns its finished health check.
+func (c *connector) greet(ctx context.Context, h *host) (*rpc.Conn, *rpc.Call, error) {
+	authorization := ""
+	if c.User != "" {
+		authorization = "Basic " + base64.StdEncoding.EncodeToString([]byte(c.User+":"+c.Password))
+	}
+	channel, err := rpc.Dial(ctx, c.Hosts[h.name], h.address, c.TLS, authorization)
+	if err != nil {
+		return nil, nil, err
+	}
+	channel.SetHeader(clusterHeader, c.hosts.lineage.header())
+	check := channel.Start(ctx, nil, "/grpc.health.v1.Health/Check", appendString(nil, 1, "liveness"), c.ConnectTimeout)
+	if err = check.Finish(ctx); err != nil {
+		channel.Release()
+		return nil, nil, err
+	}
+	return channel, check, nil
+}
+
 // open returns a channel if the host passes a health check. Without the
 // check, a proxy whose node is down would make the outcome of a write unknown.
 func (t *transport) open(ctx context.Context, h *host) (*rpc.Conn, error) {
-	authorization := ""
-	if t.User != "" {
-		authorization = "Basic " + base64.StdEncoding.EncodeToString([]byte(t.User+":"+t.Password))
-	}
-	channel, err := rpc.Dial(ctx, t.Hosts[h.name], h.address, t.TLS, authorization)
+	channel, check, err := t.greet(ctx, h)
 	if err != nil {
 		return nil, err
 	}
-	channel.SetHeader(clusterHeader, t.hosts.lineage.header())
-	check := channel.Start(ctx, nil, "/grpc.health.v1.Health/Check", appendString(nil, 1, "liveness"), t.ConnectTimeout)
-	if err = check.Finish(ctx); err != nil {
+	if err = t.admit(ctx, check); err != nil {
 		channel.Release()
 		return nil, err
 	}
-	if seen := check.Trailer(clusterHeader); !t.AnyCluster && t.hosts.lineage.contests(seen) {
-		channel.Release()
-		return nil, contestedError{seen}
-	}
-	t.noteCluster(check)
 	return channel, nil
 }
 

@@ -8,17 +8,54 @@
 
 enum { ID_DIGITS = 16, COUNT_DIGITS_MAX = 8 };
 
-const char *lineage_refusal(struct lineage newest, struct lineage seen)
+static bool lineage_lists(const struct lineage_rivals *rivals, uint64_t cluster_id)
+{
+    for (size_t i = 0; rivals && i < LINEAGE_RIVALS; i++)
+        if (rivals->ids[i] == cluster_id) return true;
+    return false;
+}
+
+void lineage_add_rival(struct lineage_rivals *rivals, uint64_t cluster_id)
+{
+    if (!cluster_id || lineage_lists(rivals, cluster_id)) return;
+    memmove(rivals->ids + 1, rivals->ids, sizeof rivals->ids - sizeof *rivals->ids);
+    rivals->ids[0] = cluster_id;
+}
+
+bool lineage_is_rival(const struct lineage_rivals *rivals, struct lineage seen)
+{
+    return lineage_is_contested(seen) ||
+           (seen.cluster_id && lineage_lists(rivals, seen.cluster_id));
+}
+
+const char *lineage_refusal(struct lineage newest, const struct lineage_rivals *rivals,
+                            struct lineage seen)
 {
     if (lineage_is_older(seen, newest)) return LINEAGE_REFUSAL;
-    return lineage_is_contested(seen) && seen.cluster_id != newest.cluster_id
+    return lineage_is_rival(rivals, seen) && seen.cluster_id != newest.cluster_id
                ? LINEAGE_CONTESTED_REFUSAL
                : NULL;
 }
 
-bool lineage_advance(struct lineage *newest, struct lineage seen)
+bool lineage_is_candidate(struct lineage newest, const struct lineage_rivals *rivals,
+                          struct lineage seen)
 {
-    return !lineage_refusal(*newest, seen) && lineage_adopt(newest, seen);
+    return seen.recoveries && seen.cluster_id != newest.cluster_id &&
+           !lineage_refusal(newest, rivals, seen);
+}
+
+void lineage_compare(struct lineage newest, struct lineage_rivals *rivals,
+                     struct lineage kept, struct lineage seen)
+{
+    if (lineage_is_older(kept, seen) && !lineage_refusal(newest, rivals, kept) &&
+        lineage_is_candidate(newest, rivals, seen))
+        lineage_add_rival(rivals, seen.cluster_id);
+}
+
+bool lineage_advance(struct lineage *newest, const struct lineage_rivals *rivals,
+                     struct lineage seen)
+{
+    return !lineage_refusal(*newest, rivals, seen) && lineage_adopt(newest, seen);
 }
 
 /*
@@ -38,6 +75,7 @@ bool lineage_adopt(struct lineage *newest, struct lineage chosen)
 }
 
 struct lineage lineage_choose_contested(struct lineage newest,
+                                        const struct lineage_rivals *rivals,
                                         const struct lineage *hosts, size_t n_hosts)
 {
     struct lineage only = {0};
@@ -48,7 +86,7 @@ struct lineage lineage_choose_contested(struct lineage newest,
         if (n++ > 0 && host->cluster_id != only.cluster_id) return (struct lineage){0};
         if (host->recoveries >= only.recoveries) only = *host;
     }
-    return 2 * n > n_hosts && lineage_is_contested(only) ? only : (struct lineage){0};
+    return 2 * n > n_hosts && lineage_is_rival(rivals, only) ? only : (struct lineage){0};
 }
 
 void lineage_format(char out[LINEAGE_TEXT_BYTES], struct lineage lineage)

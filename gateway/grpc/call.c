@@ -36,18 +36,22 @@ static const char *grpc_message_of(struct grpc_call *c, const char *text)
     return c->short_message;
 }
 
-/* Only after a recovery, and only for a client that has proved a password or needs none. */
+/* Only for a client that has proved a password or needs none. */
 static struct http_header *grpc_add_lineage(struct grpc_call *c, struct http_header *t)
 {
     const struct lineage lineage = router_lineage(backend_of(c->x)->router);
     const bool split = router_is_split(backend_of(c->x)->router);
+    const bool is_named = lineage.recoveries || split || c->replaced;
+    const bool is_kept =
+        c->reports_quorum && router_has_kept_quorum(backend_of(c->x)->router);
 
-    if (!lineage.recoveries && !split && !c->replaced) return t;
+    if (!is_named && !is_kept) return t;
     if (!c->x->proved && !(auth_everybody(c->x->thread->gateway->options.auth) &
                            (AUTH_QUERY | AUTH_EXECUTE)))
         return t;
     lineage_format(c->lineage, lineage);
-    *t++ = (struct http_header){LINEAGE_HEADER, c->lineage};
+    if (is_named) *t++ = (struct http_header){LINEAGE_HEADER, c->lineage};
+    if (is_kept) *t++ = (struct http_header){LINEAGE_KEPT_TRAILER, c->lineage};
     if (split) *t++ = (struct http_header){"rqlite-split", "1"};
     return t;
 }

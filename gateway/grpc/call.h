@@ -30,6 +30,7 @@ struct grpc_call {
     bool gzip, admitting, authorized;
     bool busy, expired, finished;
     bool replaced; /* the client has used a cluster that was recovered from this one */
+    bool reports_quorum; /* as its method does */
 
     struct request *request; /* submitted and not yet done, or NULL */
     grpc_callback *on_done;
@@ -41,7 +42,7 @@ struct grpc_call {
 
     struct http_stream *stream; /* from the first grpc_send() */
     struct mail last;
-    struct http_header trailers[7];
+    struct http_header trailers[8];
     char lineage[LINEAGE_TEXT_BYTES];
     char code_text[4], sqlite_text[12], leader[REQUEST_ADDR_MAX];
     char short_message[128]; /* for grpc-message when the arena is exhausted */

@@ -32,7 +32,7 @@ static const struct grpc_method methods[] = {
     {"/rqlite.v1.Database/Cancel", &rqlite__v1__cancel_request__descriptor,
      grpc_cancel_activity, METRIC_COUNT, .wants = ACTIVITY_PERMISSIONS, .needs_any = true},
     {"/rqlite.v1.Database/Identify", &rqlite__v1__identify_request__descriptor,
-     grpc_identify, METRIC_COUNT, .needs = AUTH_QUERY, .wants = AUTH_EXECUTE | AUTH_STATUS},
+     grpc_identify, METRIC_COUNT, .needs = AUTH_QUERY, .wants = AUTH_EXECUTE | AUTH_STATUS, .reports_quorum = true},
     {"/rqlite.v1.Cluster/Nodes", &rqlite__v1__nodes_request__descriptor,
      grpc_nodes, METRIC_COUNT, .needs = AUTH_STATUS},
     {"/rqlite.v1.Cluster/Status", &rqlite__v1__status_request__descriptor,
@@ -46,7 +46,7 @@ static const struct grpc_method methods[] = {
     {"/rqlite.v1.Cluster/StepDown", &rqlite__v1__step_down_request__descriptor,
      grpc_step_down, METRIC_COUNT, .needs = AUTH_LEADER_OPS},
     {"/grpc.health.v1.Health/Check", &grpc__health__v1__health_check_request__descriptor,
-     grpc_health_check, METRIC_http_num_readyz, .wants = AUTH_READY},
+     grpc_health_check, METRIC_http_num_readyz, .wants = AUTH_READY, .reports_quorum = true},
     {"/grpc.health.v1.Health/Watch", &grpc__health__v1__health_check_request__descriptor,
      grpc_health_watch, METRIC_COUNT, .needs = 0},
     {"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", &reflection__request__descriptor,
@@ -130,7 +130,7 @@ static const char *grpc_cluster_refusal(const struct grpc_call *c)
     if (!newest && !is_strict) return NULL;
     const struct lineage own = router_lineage(backend_of(c->x)->router);
 
-    if (is_strict) return lineage_refusal(lineage_parse(newest), own);
+    if (is_strict) return lineage_refusal(lineage_parse(newest), NULL, own);
     return lineage_is_older(own, lineage_parse(newest)) ? LINEAGE_REFUSAL : NULL;
 }
 
@@ -150,6 +150,7 @@ static struct grpc_status grpc_check(struct grpc_call *c, struct why *why)
     const char *refusal = grpc_cluster_refusal(c);
 
     c->replaced = refusal != NULL;
+    c->reports_quorum = c->method && c->method->reports_quorum;
     if (refusal) return GRPC_STATUS(UNAVAILABLE, NOT_EXECUTED, refusal);
     c->gzip = encoding && strcmp(encoding, "gzip") == 0;
     if (encoding && !c->gzip && strcmp(encoding, "identity") != 0)

@@ -23,6 +23,7 @@ struct grpc_method {
     bool large;            /* messages up to -http-max-body-bytes; otherwise 64 KiB */
     bool counted;          /* against -http-max-requests */
     bool duplex;
+    bool reports_quorum;       /* with LINEAGE_KEPT_TRAILER */
     grpc_consumer *on_message; /* set if the client streams */
 };
 

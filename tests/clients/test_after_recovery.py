@@ -9,8 +9,8 @@ import pytest
 import rqlited
 from conftest import BIN, ROOT, SANITIZED, Node, wait_until
 from driver_fixtures import hosts
-from recovery import (CONTESTED, REFUSAL, lose_two, recover, recover_again, rejoin_empty, restore_images, revive, save_images, stop_level,
-                      stop_level_one, wait_health)
+from recovery import (CONTESTED, REFUSAL, lose_two, recover, recover_again, recover_offline, rejoin_empty, restore_images, revive, save_images,
+                      stop_level, stop_level_one, wait_health)
 from rqlited import _lineage
 from run_fixtures import PYTHON, launcher  # noqa: F401 (fixture)
 from test_restarts_and_proxies import HERE, process
@@ -62,7 +62,7 @@ class Clients:
     def all_insert(self, phase: str, node: Node) -> None:
         for name in self.processes:
             wait_until(lambda name=name: self.insert(name, phase) == "ok", f"a write of {name}")
-        assert node.one("SELECT count(DISTINCT client) FROM t WHERE phase = ?", phase) == len(self.processes)
+        assert {client for (client,) in node.query("SELECT client FROM t WHERE phase = ?", phase)} == set(self.processes)
 
 
 @pytest.fixture(scope="module")
@@ -88,9 +88,11 @@ def test_the_python_driver_follows_the_shared_cases():
     cases = [[column.split() for column in line.split("|")] for line in lines if "|" in line]
     assert cases
     for (before,), listed, (after,), usable in cases:
-        lineage, seen = _lineage.Lineage(), [clusters[name] for name in listed]
+        lineage, seen = _lineage.Lineage(), [clusters[name.rstrip("*")] for name in listed]
         lineage.newest = clusters[before]
         for cluster in filter(None, seen):
+            for kept in (clusters[name[:-1]] for name in listed if name.endswith("*")):
+                lineage.compare(kept, cluster)
             lineage.note({_lineage.HEADER: cluster})
         lineage.choose_contested(list(filter(None, seen)), len(seen))
         found = ["-" if not cluster else "no" if lineage.has_replaced(cluster) or lineage.contests(cluster) else "yes" for cluster in seen]
@@ -154,6 +156,26 @@ def test_clients_stay_with_a_majority_that_never_failed(brisk, cluster, clients)
     stop_level(majority)
     rejoin_empty(majority[0], stale)
     clients.all_insert("chosen", stale)
+
+
+def test_clients_stay_with_a_majority_that_the_recovered_node_could_not_reach(brisk, cluster, clients):
+    cluster.start(3).leader().write("CREATE TABLE t(client, phase)")
+    *majority, stale = cluster.nodes
+    clients.start("early", [stale, *majority])
+    clients.all_insert("before", majority[0])
+    wait_health(cluster.nodes, kept_quorum=True)
+    stop_level_one(cluster, stale)
+    clients.all_insert("without", majority[0])
+    recover_offline(stale)
+    wait_health(cluster.nodes, split=True)
+    clients.start("late", [stale, *majority])
+    clients.all_insert("split", majority[0])
+    clients.all_insert("again", majority[0])
+    # The early ones may not have met the recovered node yet.
+    clients.processes = {name: each for name, each in clients.processes.items() if name.startswith("late")}
+    stop_level(majority)
+    clients.all_are_refused(CONTESTED)
+    assert stale.query("SELECT DISTINCT phase FROM t") == [["before"]]
 
 
 def test_a_copy_from_before_the_recovery_gets_no_write_unless_the_rule_is_off(node, clients, monkeypatch):

@@ -4,22 +4,40 @@ import os
 import re
 import shutil
 
-from conftest import wait_until
+from conftest import free_ports, wait_until
 
 REFUSAL = "was replaced by a recovery"
 CONTESTED = "was recovered while the others had a quorum"
 
 
+def launch_recovery(node, members):
+    """`members` has the Raft port of each ID."""
+    os.makedirs(node.in_data("raft"), exist_ok=True)
+    with open(node.in_data("raft", "peers.json"), "w", encoding="ascii") as file:
+        json.dump([{"id": name, "address": f"127.0.0.1:{port}"} for name, port in members.items()], file)
+    node.launch("-raft-snap", "8192")  # any flag, to drop -join
+
+
+def wait_recovery(node):
+    wait_until(lambda: not os.path.exists(node.in_data("raft", "peers.json")), "the recovery")
+
+
 def recover(*nodes):
     """Recover stopped nodes as one cluster. Return the first."""
     for node in nodes:
-        os.makedirs(node.in_data("raft"), exist_ok=True)
-        with open(node.in_data("raft", "peers.json"), "w", encoding="ascii") as file:
-            json.dump([{"id": each.id, "address": f"127.0.0.1:{each.raft}"} for each in nodes], file)
-        node.launch("-raft-snap", "8192")  # any flag, to drop -join
+        launch_recovery(node, {each.id: each.raft for each in nodes})
     for node in nodes:
         node.wait_ready()
     return nodes[0]
+
+
+def recover_offline(node):
+    """Recover a stopped node alone, without contact to its cluster: a first attempt replaces the members that it knows."""
+    launch_recovery(node, {node.id: node.raft, "absent": free_ports(1)[0]})
+    wait_recovery(node)
+    node.kill()
+    assert "had not lost its quorum" not in recover(node).log()
+    return node
 
 
 def stop_level(nodes):

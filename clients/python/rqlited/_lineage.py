@@ -3,12 +3,14 @@
 
 Every request names the newest recovered cluster, and a node of the cluster from before the recovery then refuses.
 A contested cluster, which was recovered while the former one had a quorum, is refused when a connection opens.
+Its ID shows that, or else a node of the former cluster does, so the other hosts are contacted before a move.
 """
 from __future__ import annotations
 
 from time import monotonic
 
 HEADER = "rqlite-cluster"  # "ID-RECOVERIES"
+KEPT_TRAILER = "rqlite-kept-quorum"  # of a health check: the node's cluster, if that has kept its quorum
 UNRECOVERED = "0-0"  # stands for the trailer, which such a cluster omits
 REPLACED = "was replaced by a recovery"
 REPLACED_HINT = "; this process remembers the recovery until it exits"
@@ -36,6 +38,8 @@ def _is_contested(cluster: str) -> bool:
 class Lineage:
     def __init__(self) -> None:
         self.newest = ""
+        self.is_in_use = False  # a connection has been opened
+        self._rivals: set[str] = set()  # IDs
         self._next_search = 0.0
 
     def _is_behind(self, seen: str) -> bool:
@@ -46,7 +50,20 @@ class Lineage:
 
     def contests(self, seen: str) -> bool:
         """Whether this is a contested cluster that has not been chosen."""
-        return _is_contested(seen) and _id(seen) != _id(self.newest)
+        return (_is_contested(seen) or _id(seen) in self._rivals) and _id(seen) != _id(self.newest)
+
+    def _is_candidate(self, seen: str) -> bool:
+        return _recoveries(seen) > 0 and _id(seen) != _id(self.newest) and not self.has_replaced(seen) and not self.contests(seen)
+
+    def is_move(self, trailers: dict[str, str]) -> bool:
+        """Whether this node's cluster is recovered and new, and the former one may be running."""
+        return (self.is_in_use or _SPLIT_TRAILER in trailers) and self._is_candidate(trailers.get(HEADER, UNRECOVERED))
+
+    def compare(self, kept: str, seen: str) -> None:
+        """Refuse `seen` from now on if it would replace `kept`, a usable cluster that has kept its quorum."""
+        replaces = kept[:_FAMILY_DIGITS] == seen[:_FAMILY_DIGITS] and _id(kept) != _id(seen) and _recoveries(kept) < _recoveries(seen)
+        if replaces and self._is_candidate(seen) and not self.has_replaced(kept) and not self.contests(kept):
+            self._rivals.add(_id(seen))
 
     def note(self, trailers: dict[str, str]) -> bool:
         """Learn from a response. Return whether a recovered cluster may be among the other hosts."""
@@ -74,6 +91,9 @@ class AnyCluster(Lineage):
     """For the option any_cluster: it learns and refuses nothing."""
 
     def contests(self, seen: str) -> bool:
+        return False
+
+    def is_move(self, trailers: dict[str, str]) -> bool:
         return False
 
     def note(self, trailers: dict[str, str]) -> bool:

@@ -34,6 +34,7 @@ from ._sockets import AsyncSocket, BlockingSocket
 T = TypeVar("T")
 
 RUN = "/rqlite.v1.Database/Run"
+_HEALTH_CHECK, _LIVENESS = "/grpc.health.v1.Health/Check", b"\x0a\x08liveness"
 _CANCEL = "/rqlite.v1.Database/Cancel"
 
 # Seconds of silence, despite a ping, after which a node counts as frozen. The short limit applies only where
@@ -183,8 +184,8 @@ class Transport:
         for channel in list(self._channels):
             channel.close()
 
-    async def _open(self, host: _hosts.Host, timeout: float) -> None:
-        """Connect and send an empty request, which detects a node that is frozen, too old, or down behind a proxy."""
+    async def _greet(self, host: _hosts.Host, timeout: float, path: str, request: bytes) -> tuple[Call, dict[str, str]]:
+        """Connect and make one call. Return it and its trailers."""
         options, (name, port) = self.options, _hosts.split(host.listed)
         headers = [(":scheme", "https" if self._tls else "http"), (":authority", options.tls_server_name or host.listed)]
         if options.user:
@@ -197,7 +198,7 @@ class Transport:
             self.check_open()
             channel.deadline = time.monotonic() + timeout
             self._name_cluster(channel)
-            call = await channel.start(RUN, pb.RunRequest(settings=options.settings()).SerializeToString())
+            call = await channel.start(path, request)
             while call.trailers is None:
                 await channel.receive(call)
         except socket.timeout:
@@ -205,8 +206,27 @@ class Transport:
             raise
         except UnicodeError as error:
             raise OSError(f"invalid host name: {error}") from None
-        if call.trailers.get("grpc-status") == "0":
-            cluster = self._clusters[host] = call.trailers.get(_lineage.HEADER, _lineage.UNRECOVERED)
+        return call, call.trailers
+
+    async def _compare_others(self, candidate: str) -> None:
+        """Find out whether the cluster that a recovered one would replace has kept its quorum."""
+        async def check(host: _hosts.Host) -> None:
+            call, trailers = await self._greet(host, _LEADER_CONNECT_SECONDS, _HEALTH_CHECK, _LIVENESS)
+            call.channel.close()
+            self._lineage.compare(trailers.get(_lineage.KEPT_TRAILER, ""), candidate)
+            if not self._lineage.contests(candidate):
+                raise ConnectionError  # so that the next host is tried too
+
+        await self._new_hosts(True).try_each(check)
+
+    async def _open(self, host: _hosts.Host, timeout: float) -> None:
+        """Connect and send an empty request, which detects a node that is frozen, too old, or down behind a proxy."""
+        call, trailers = await self._greet(host, timeout, RUN, pb.RunRequest(settings=self.options.settings()).SerializeToString())
+        channel = call.channel
+        if trailers.get("grpc-status") == "0":
+            cluster = self._clusters[host] = trailers.get(_lineage.HEADER, _lineage.UNRECOVERED)
+            if self.host_count > 1 and self._lineage.is_move(trailers):
+                await self._compare_others(cluster)
             if self._lineage.contests(cluster):
                 raise ConnectionError(_lineage.CONTESTED_REFUSAL)
         try:
@@ -220,6 +240,7 @@ class Transport:
             raise ConnectionError("the peer is closing the connection")
         channel.deadline = math.inf
         self._hosts.responded(host)
+        self._lineage.is_in_use = True
         await self._settle()
         self._channel = channel
 

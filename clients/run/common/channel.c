@@ -143,6 +143,8 @@ static int channel_on_header(nghttp2_session *http, const nghttp2_frame *frame,
         snprintf(out->leader, sizeof out->leader, "%s", value);
     } else if (!strcmp(name, LINEAGE_HEADER)) {
         out->lineage = lineage_parse(value);
+    } else if (!strcmp(name, LINEAGE_KEPT_TRAILER)) {
+        out->has_kept_quorum = true;
     } else if (!strcmp(name, "rqlite-error")) {
         const ProtobufCEnumValue *known =
             protobuf_c_enum_descriptor_get_value_by_name(&pb__failure__descriptor, value);

@@ -30,6 +30,7 @@ struct call_outcome {
     int sqlite_code;
     char leader[256];
     struct lineage lineage;                /* of the node, if it has reported one */
+    bool has_kept_quorum;                  /* LINEAGE_KEPT_TRAILER */
     const struct credentials *credentials; /* that were sent */
     bool awaits_files; /* a refusal that a new password or certificate may end */
     struct why why;

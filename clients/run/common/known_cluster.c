@@ -13,6 +13,7 @@ enum { RIVAL_MS = 15000 }; /* the launcher looks again within that time */
 static struct {
     pthread_mutex_t mutex;
     struct lineage newest;
+    struct lineage_rivals rivals;
     struct lineage probed; /* last, on an old server */
     uint64_t rival_id, rival_until_ms;
     const char *record;
@@ -48,9 +49,10 @@ void known_cluster_note(struct lineage seen)
 {
     if (!seen.recoveries || config.any_cluster) return;
     known_cluster_lock();
-    bool changed = lineage_advance(&known.newest, seen);
+    bool changed = lineage_advance(&known.newest, &known.rivals, seen);
 
-    if (lineage_is_contested(seen) && seen.cluster_id != known.newest.cluster_id) {
+    if (lineage_is_rival(&known.rivals, seen) &&
+        seen.cluster_id != known.newest.cluster_id) {
         known.rival_id = seen.cluster_id;
         known.rival_until_ms = clock_real_ms() + RIVAL_MS;
     }
@@ -66,6 +68,48 @@ void known_cluster_adopt(struct lineage chosen)
 
     known_cluster_unlock();
     if (changed && known.on_change) known.on_change();
+}
+
+struct lineage_rivals known_cluster_rivals(void)
+{
+    known_cluster_lock();
+    const struct lineage_rivals rivals = known.rivals;
+
+    known_cluster_unlock();
+    return rivals;
+}
+
+void known_cluster_add_rivals(const struct lineage_rivals *rivals)
+{
+    known_cluster_lock();
+    for (size_t i = LINEAGE_RIVALS; i-- > 0;)
+        lineage_add_rival(&known.rivals, rivals->ids[i]);
+    known_cluster_unlock();
+}
+
+const char *known_cluster_refusal(struct lineage seen)
+{
+    known_cluster_lock();
+    const char *refusal = lineage_refusal(known.newest, &known.rivals, seen);
+
+    known_cluster_unlock();
+    return refusal;
+}
+
+bool known_cluster_is_candidate(struct lineage seen)
+{
+    known_cluster_lock();
+    const bool is_candidate = lineage_is_candidate(known.newest, &known.rivals, seen);
+
+    known_cluster_unlock();
+    return is_candidate;
+}
+
+void known_cluster_compare(struct lineage kept, struct lineage seen)
+{
+    known_cluster_lock();
+    lineage_compare(known.newest, &known.rivals, kept, seen);
+    known_cluster_unlock();
 }
 
 bool known_cluster_has_rival(void)
@@ -186,20 +230,4 @@ bool known_cluster_probe(struct channel *channel, struct lineage *out,
     known.probed = *out;
     known_cluster_unlock();
     return true;
-}
-
-bool known_cluster_admit(struct channel *channel, struct call_outcome *outcome)
-{
-    struct lineage found;
-
-    if (config.any_cluster) return true;
-    if (!known.servers_are_old && !known_cluster_get().recoveries) return true;
-    if (!known_cluster_probe(channel, &found, outcome)) return false;
-    known_cluster_note(found);
-    if (!lineage_refusal(known_cluster_get(), found)) return true;
-    *outcome = (struct call_outcome){.status = GRPC_UNAVAILABLE,
-                                     .failure = PB__FAILURE__NOT_EXECUTED,
-                                     .lineage = found};
-    known_cluster_explain(found, NULL, &outcome->why);
-    return false;
 }

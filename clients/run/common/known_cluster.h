@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The newest recovered cluster that this process knows of (core/base/lineage.h). Every request
- * names it, and a node of an older cluster then refuses. Servers up to v1.2 neither do that nor
- * report their lineage, so new channels are checked too. Any thread.
+ * names it, and a node of an older cluster then refuses. cluster_search.h checks new channels.
+ * Any thread.
  */
 #ifndef CLIENTS_RUN_COMMON_KNOWN_CLUSTER_H
 #define CLIENTS_RUN_COMMON_KNOWN_CLUSTER_H
@@ -16,6 +16,13 @@ struct lineage known_cluster_get(void);
 void known_cluster_note(struct lineage seen);
 /* Takes a cluster that the launcher has chosen, even if it is contested. */
 void known_cluster_adopt(struct lineage chosen);
+/* lineage_refusal(), lineage_is_candidate() and lineage_compare(), with what this process knows. */
+const char *known_cluster_refusal(struct lineage seen);
+bool known_cluster_is_candidate(struct lineage seen);
+void known_cluster_compare(struct lineage kept, struct lineage seen);
+/* The launcher passes its rivals on to the program's processes. */
+struct lineage_rivals known_cluster_rivals(void);
+void known_cluster_add_rivals(const struct lineage_rivals *rivals);
 /* Has a node of a contested cluster been refused within the last few seconds? */
 bool known_cluster_has_rival(void);
 /* Names the file that stores the known cluster, for messages. The path is borrowed. */
@@ -31,7 +38,5 @@ bool known_cluster_probe(struct channel *channel, struct lineage *out,
 /* The servers are too old to report their lineage, so each new channel must be probed. */
 void known_cluster_expect_old_servers(bool are_old);
 bool known_cluster_has_old_servers(void);
-/* May a new channel be used? If not, sets an outcome with which nothing was executed. */
-bool known_cluster_admit(struct channel *channel, struct call_outcome *outcome);
 
 #endif

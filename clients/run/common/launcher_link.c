@@ -31,6 +31,8 @@ struct link_response {
     struct lineage newest;
     bool is_same_user;
     char user[CREDENTIALS_BYTES]; /* empty without --user-file */
+    struct lineage_rivals
+        rivals; /* optional, so that the library may be upgraded under a launcher */
 };
 
 static struct {
@@ -61,6 +63,7 @@ static void link_respond(const struct link_request *in, struct link_response *ou
 {
     known_cluster_note(in->newest);
     out->newest = known_cluster_get();
+    out->rivals = known_cluster_rivals();
     out->is_same_user = in->first_user == link_first_user();
     if (!out->is_same_user || !served.user_file) return;
     if (!in->was_refused || !served.user_file(out->user))
@@ -137,7 +140,9 @@ static bool link_exchange(bool was_refused, struct link_response *out)
               !connect(fd, (void *)&address, len) &&
               !setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &wait, sizeof wait) &&
               send(fd, &request, sizeof request, MSG_NOSIGNAL) == sizeof request &&
-              link_await(fd) && recv(fd, out, sizeof *out, MSG_DONTWAIT) == sizeof *out;
+              link_await(fd) &&
+              recv(fd, out, sizeof *out, MSG_DONTWAIT) >=
+                  (ssize_t)offsetof(struct link_response, rivals);
 
     if (fd >= 0) close(fd);
     parent.next_refresh_ms = clock_real_ms() + (ok ? REFRESH_MS : SILENT_REFRESH_MS);
@@ -179,10 +184,11 @@ void launcher_link_open(const char *value)
 /* Not inlined, because the application's threads may have small stacks. */
 __attribute__((noinline)) static void link_refresh(void)
 {
-    struct link_response response;
+    struct link_response response = {0};
 
     if (!link_exchange(false, &response)) return;
     known_cluster_adopt(response.newest);
+    known_cluster_add_rivals(&response.rivals);
     /* The environment's may have been replaced long ago. */
     if (!parent.is_same_user) credentials_adopt(response.user);
     parent.is_same_user = response.is_same_user;

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "clients/run/common/config.h"
+#include "clients/run/common/cluster_search.h"
 #include "clients/run/common/known_cluster.h"
 #include "clients/run/common/launcher_link.h"
 #include "clients/run/common/resolver.h"
@@ -146,7 +147,7 @@ static struct channel *nodes_open(struct nodes_route *route,
 
 static struct channel *nodes_admit(struct channel *channel, struct call_outcome *out)
 {
-    if (channel && known_cluster_admit(channel, out)) return channel;
+    if (channel && cluster_search_admit(channel, nodes_count() > 1, out)) return channel;
     if (channel) {
         channel_close(channel);
         return NULL;
@@ -260,7 +261,7 @@ static void nodes_note_cluster(struct call_outcome *out)
 {
     known_cluster_note(out->lineage);
     const bool is_refused = out->status == GRPC_UNAVAILABLE && !config.any_cluster &&
-                            lineage_refusal(known_cluster_get(), out->lineage);
+                            known_cluster_refusal(out->lineage);
 
     nodes_lock();
     if (is_refused) nodes.refused = out->lineage;

@@ -6,90 +6,15 @@
  */
 #include <openssl/crypto.h>
 #include <poll.h>
-#include <stdatomic.h>
 
 #include "clients/run/common/child.h"
+#include "clients/run/common/cluster_search.h"
 #include "clients/run/common/known_cluster.h"
 #include "clients/run/common/nodes.h"
-#include "clients/run/common/resolver.h"
 #include "clients/run/launcher/launcher.h"
 #include "clients/run/pages/report.h"
-#include "core/base/clock.h"
 
-enum { INTERVAL_MS = 5000, SEARCH_MS = 1000, SEARCH_ROUND_TRIPS = 6, POLL_MS = 2 };
-
-/* A search's thread for one name. It may outlast the search if the host is down. */
-static struct searcher {
-    const char *name;
-    struct lineage
-        preferred; /* of the node in use; only its family counts, if it is known */
-    struct lineage
-        found[SOCKET_ADDRESSES_MAX]; /* zero until that address has responded */
-    atomic_int n_addresses, n_tried;
-    atomic_bool is_running;
-} searchers[CONFIG_NODES_MAX];
-
-static void *cluster_watch_search_name(void *context)
-{
-    struct searcher *searcher = context;
-    struct socket_addresses all;
-    struct call_outcome outcome;
-
-    if (resolver_find(&all, searcher->name, &outcome.why)) all.n = 0;
-    searcher->n_addresses = all.n;
-    for (int i = 0; i < all.n; searcher->n_tried = ++i) {
-        struct socket_addresses one = {{all.list[i]}, 1};
-        struct channel *channel = channel_open(searcher->name, &one, &outcome.why);
-        struct lineage *found = &searcher->found[i];
-
-        if (!channel) continue;
-        /* The cluster in use counts too: an old server shows its recoveries only to a probe. */
-        if (known_cluster_probe(channel, found, &outcome) &&
-            (!searcher->preferred.cluster_id ||
-             searcher->preferred.cluster_id == found->cluster_id ||
-             lineage_is_older(searcher->preferred, *found) ||
-             lineage_is_contested(*found)))
-            known_cluster_note(*found);
-        channel_close(channel);
-    }
-    searcher->is_running = false;
-    return NULL;
-}
-
-/* A name that does not resolve counts as one silent host. */
-static void cluster_watch_choose_contested(void)
-{
-    static struct lineage hosts[CONFIG_NODES_MAX * SOCKET_ADDRESSES_MAX];
-    size_t n = 0;
-
-    for (const struct searcher *s = searchers; s < searchers + config.n_nodes; s++)
-        for (int i = 0; i == 0 || i < s->n_addresses; i++)
-            hosts[n++] = i < s->n_tried ? s->found[i] : (struct lineage){0};
-    known_cluster_adopt(lineage_choose_contested(known_cluster_get(), hosts, n));
-}
-
-static void cluster_watch_search(struct lineage preferred)
-{
-    const uint64_t until_ms = clock_real_ms() + SEARCH_MS +
-                              (uint64_t)socket_round_trip_ms() * SEARCH_ROUND_TRIPS;
-
-    for (int i = 0; i < config.n_nodes; i++) {
-        struct searcher *searcher = &searchers[i];
-        pthread_t thread;
-
-        if (searcher->is_running) continue;
-        *searcher = (struct searcher){
-            .name = config.nodes[i], .preferred = preferred, .is_running = true};
-        if (child_start_thread(&thread, cluster_watch_search_name, searcher))
-            pthread_detach(thread);
-        else
-            searcher->is_running = false;
-    }
-    for (int i = 0; i < config.n_nodes; i++)
-        while (searchers[i].is_running && clock_real_ms() < until_ms)
-            poll(NULL, 0, POLL_MS);
-    cluster_watch_choose_contested();
-}
+enum { INTERVAL_MS = 5000 };
 
 struct cluster_view {
     struct lineage lineage;
@@ -137,7 +62,7 @@ static struct cluster_view cluster_watch_look(bool only_reports)
     (void)nodes_call(&call);
     view.is_refused = channel_is_refusal(&call.outcome);
     if (cluster_watch_should_search(&view, only_reports))
-        cluster_watch_search(view.lineage);
+        cluster_search(view.lineage, (struct lineage){0});
     return view;
 }
 

@@ -95,13 +95,8 @@ bool majority_is_running(const struct node_options *o, struct lineage own,
                          const struct raft_config *former, const struct raft_config *next)
 {
     struct majority_poll p = {.own = own, .quorum = raft_config_voters(former) / 2 + 1};
-    size_t omitted_voters = 0;
 
-    for (size_t i = 0; i < former->n; i++)
-        omitted_voters +=
-            former->members[i].voter && majority_is_omitted(next, &former->members[i]);
-    /* Survivors must all get the same result, even if they are restarted one by one. */
-    if (!o->raft_bind || (next->n > 1 && omitted_voters < p.quorum)) return false;
+    if (!o->raft_bind) return false;
     p.base = event_base_new();
     const struct net_options no = {
         .base = p.base, .tls = o->tls, .limits.max_message_bytes = RESPONSE_BYTES};

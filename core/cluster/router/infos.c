@@ -42,6 +42,7 @@ void infos_answer(struct net_call *c, const ProtobufCMessage *message, uint32_t 
     m.leader_addr = addr;
     m.cluster_id = p.cluster_id;
     m.split = state_is_split(node_state(router->node));
+    m.kept_quorum = state_has_kept_quorum(node_state(router->node));
     m.same_directory =
         q->directory != 0 && raft_same_directory(q->directory, p.directory);
     m.sqlite_version = (char *)db_sqlite_version();

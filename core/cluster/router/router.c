@@ -216,6 +216,11 @@ bool router_is_split(struct router *router)
     return atomic_load(&router->open) && state_is_split(node_state(router->node));
 }
 
+bool router_has_kept_quorum(struct router *router)
+{
+    return atomic_load(&router->open) && state_has_kept_quorum(node_state(router->node));
+}
+
 void router_vitals(struct router *router, struct node_vitals *out)
 {
     *out = (struct node_vitals){0};

@@ -100,9 +100,10 @@ bool router_has_leader(struct router *router, struct why *why);
 /* Also true during a transfer of leadership.  Queued writes ask before they are taken. */
 bool router_expects_leader(struct router *router, struct why *why);
 
-/* state_lineage(), state_is_split() and state_vitals(). All are zero until router_start(). Any thread. */
+/* As the functions of the same names in state.h. All are zero until router_start(). Any thread. */
 struct lineage router_lineage(struct router *router);
 bool router_is_split(struct router *router);
+bool router_has_kept_quorum(struct router *router);
 void router_vitals(struct router *router, struct node_vitals *out);
 /* Whether this node is the leader. Only a hint: it may change at any time. */
 bool router_is_leader(struct router *router);

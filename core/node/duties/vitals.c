@@ -30,6 +30,8 @@ struct vitals {
     } members[RAFT_MEMBERS_MAX];
     uint64_t related_refusals, split_until_ms; /* of this node */
     uint64_t led_term;
+    uint64_t complete_term,
+        complete_since_ms;     /* the term is 0 while a member is missing */
     struct raft_vitals report; /* the leader's latest */
 };
 
@@ -59,6 +61,33 @@ static struct vitals_member *vitals_member(struct vitals *v, const char *id)
     return m ? &v->members[m - c->members] : NULL;
 }
 
+/* A report says nothing of read replicas, so only the leader knows whether they respond. */
+static bool vitals_is_complete(struct vitals *v, const struct node_vitals *vitals)
+{
+    struct raft_peer_view peer;
+
+    for (size_t i = 0; i < vitals->n_notes; i++)
+        if (vitals->notes[i].flags & VITALS_MISSING) return false;
+    for (size_t i = 0; raft_peer(v->o.raft, i, &peer); i++)
+        if (!peer.answers) return false;
+    return raft_role(v->o.raft) == RAFT_LEADER || vitals->voters == vitals_config(v)->n;
+}
+
+/* A new leader presumes for one heartbeat timeout that all members respond. */
+static void vitals_note_quorum(struct vitals *v, const struct node_vitals *vitals,
+                               uint64_t now_ms)
+{
+    const uint64_t term = vitals_is_complete(v, vitals) ? raft_term(v->o.raft) : 0;
+    const uint64_t heartbeat_ms = v->o.node->heartbeat_ms;
+
+    if (term != v->complete_term) v->complete_since_ms = now_ms;
+    v->complete_term = term;
+    if (vitals->spare_voters >= 0 &&
+        (state_has_kept_quorum(v->o.state) ||
+         (term && now_ms - v->complete_since_ms > heartbeat_ms)))
+        state_renew_kept_quorum(v->o.state, now_ms + RESTART_MS + heartbeat_ms);
+}
+
 static void vitals_publish(struct vitals *v, const struct raft_vitals *report,
                            uint64_t now_ms)
 {
@@ -82,6 +111,7 @@ static void vitals_publish(struct vitals *v, const struct raft_vitals *report,
         note->flags = report->notes[i] & ((1 << NOTE_SHIFT) - 1);
         out.spare_voters -= (note->flags & VITALS_UNAVAILABLE) != 0;
     }
+    vitals_note_quorum(v, &out, now_ms);
     state_publish_vitals(v->o.state, &out);
 }
 
@@ -271,6 +301,7 @@ void vitals_status(struct node_state *state, struct doc *store)
     bool known = state_vitals(state, &vitals);
 
     doc_add_bool(health, "split", vitals.split);
+    doc_add_bool(health, "kept_quorum", state_has_kept_quorum(state));
     if (!known) return;
     doc_add_uint(health, "voters", vitals.voters);
     doc_add_int(health, "spare_voters", vitals.spare_voters);

@@ -128,7 +128,8 @@ static bool recover_keeps_members(const struct recovery *r,
     return true;
 }
 
-/* Marks the new cluster's ID if clients must not prefer it (core/base/lineage.h). */
+/* Marks the new cluster's ID if clients must not prefer it (core/base/lineage.h). Several survivors
+ * must arrive at one ID, whatever each can reach when it starts, so theirs is never marked. */
 static void recover_mark_contested(struct recovery *r)
 {
     const struct raft_config *former = raft_config(r->found.raft);
@@ -138,6 +139,7 @@ static void recover_mark_contested(struct recovery *r)
     const struct lineage own =
         lineage_at(r->again ? snapshot->cluster_id : r->from, index);
 
+    if (r->config->n > 1) return;
     /* A repeated recovery no longer knows the members that the first one left out. */
     if (!(lineage_is_contested(own) && recover_keeps_members(r, former)) &&
         !(r->is_running && r->is_running(r->o, own, former, r->config)))

@@ -317,6 +317,18 @@ bool state_is_split(const struct node_state *s)
     return atomic_load(&s->split);
 }
 
+void state_renew_kept_quorum(struct node_state *s, uint64_t until_ms)
+{
+    atomic_store(&s->quorum_kept_until_ms, until_ms);
+}
+
+bool state_has_kept_quorum(struct node_state *s)
+{
+    const uint64_t until_ms = atomic_load(&s->quorum_kept_until_ms);
+
+    return until_ms && state_now_ms(s) < until_ms;
+}
+
 void state_set_certificate_expiry(struct node_state *s, int64_t at_unix)
 {
     atomic_store(&s->certificate_expiry_unix, at_unix);

@@ -117,6 +117,10 @@ bool state_vitals(struct node_state *s, struct node_vitals *out);
 /* Whether this node has lately met one from the other side of a recovery. */
 void state_set_split(struct node_state *s, bool split);
 bool state_is_split(const struct node_state *s);
+/* Has the cluster had a quorum, apart from brief gaps, ever since this node last saw it complete?
+ * Then no member has been recovered after a quorum loss. The answer expires unless it is renewed. */
+void state_renew_kept_quorum(struct node_state *s, uint64_t until_ms);
+bool state_has_kept_quorum(struct node_state *s);
 /* Of this node's first certificate; 0 = none. */
 void state_set_certificate_expiry(struct node_state *s, int64_t at_unix);
 int64_t state_certificate_expiry(const struct node_state *s);

@@ -5,7 +5,8 @@ import socket
 import pytest
 from conftest import PATIENCE, wait_until
 from pages_hosts import SQLITE3, empty_site  # noqa: F401 (fixture)
-from recovery import CONTESTED, REFUSAL, recover, rejoin_empty, restore_images, save_images, stop_level, stop_level_one, wait_health
+from recovery import (CONTESTED, REFUSAL, health, launch_recovery, recover, recover_offline, rejoin_empty, restore_images, revive, save_images,
+                      stop_level, stop_level_one, wait_health, wait_recovery)
 
 pytestmark = pytest.mark.usefixtures("brisk")
 QUICK = ["--timeout", "1s"]
@@ -18,12 +19,14 @@ def site(cluster, empty_site):  # noqa: F811
     return empty_site
 
 
-def test_an_owner_stays_with_the_majority_until_the_stale_node_has_joined_again(site, cluster):
+@pytest.mark.parametrize("is_offline", [False, True], ids=["online", "offline"])
+def test_an_owner_stays_with_the_majority_until_the_stale_node_has_joined_again(site, cluster, is_offline):
     host, stale = site.create().start(), cluster[3]
     worker = host.connect("INSERT INTO t VALUES (1)")
+    wait_health(cluster.nodes, kept_quorum=True)
     stop_level_one(cluster, stale)
     worker("INSERT INTO t VALUES (2)")
-    assert WARNING in recover(stale).log()
+    assert recover_offline(stale) if is_offline else WARNING in recover(stale).log()
     host.wait_log("[cluster_split: back up both sides first")
     worker("INSERT INTO t VALUES (3)")
     site.operator.ports = [stale.http, cluster[1].http, cluster[2].http]
@@ -55,12 +58,39 @@ def test_a_removed_node_never_replaces_the_cluster(site, cluster):
 def test_two_stale_nodes_of_five_form_one_cluster_that_is_refused(site, cluster):
     cluster.start(5)
     host, stale = site.create(), cluster.nodes[3:]
+    wait_health(cluster.nodes, kept_quorum=True)
     for node in stale:
         stop_level_one(cluster, node)
     host.run(SQLITE3, "app.db", "INSERT INTO t VALUES (1)")
     recover(*stale).write("CREATE TABLE repaired(v)")
     host.ports = [node.http for node in reversed(cluster.nodes)]
     assert host.run(SQLITE3, "app.db", "SELECT v FROM t").stdout == "1\n"
+
+
+@pytest.mark.exhaustive
+def test_survivors_form_one_cluster_although_the_majority_stops_between_their_starts(cluster):
+    *majority, first, second = cluster.start(5).nodes
+    for node in (first, second):
+        stop_level_one(cluster, node)
+    members = {node.id: node.raft for node in (first, second)}
+    launch_recovery(first, members)
+    wait_recovery(first)
+    stop_level(majority)
+    launch_recovery(second, members)
+    second.wait_ready().write("CREATE TABLE repaired(v)")
+
+
+@pytest.mark.exhaustive
+def test_voters_that_return_beside_their_recovered_replica_have_not_kept_their_quorum(cluster):
+    voter = cluster.start(1)[1]
+    replica = cluster.add("-raft-non-voter")
+    wait_health([voter], kept_quorum=True)
+    stop_level(cluster.nodes)
+    recover(replica)
+    revive([voter])
+    wait_health([replica], kept_quorum=True)
+    wait_health([voter], split=True, voters=1)
+    assert not health(voter)["kept_quorum"]
 
 
 def test_the_refusal_names_the_record_and_an_option_ignores_it(node, empty_site):  # noqa: F811

@@ -38,12 +38,12 @@ static void a_client_keeps_the_latest_recovered_cluster(void **state)
     struct lineage newest = {0};
 
     (void)state;
-    assert_false(lineage_advance(&newest, FOUNDED));
-    assert_true(lineage_advance(&newest, RECOVERED));
-    assert_false(lineage_advance(&newest, RECOVERED));
-    assert_true(lineage_advance(&newest, AGAIN));
-    assert_false(lineage_advance(&newest, SIBLING));
-    assert_false(lineage_advance(&newest, RESTORED));
+    assert_false(lineage_advance(&newest, NULL, FOUNDED));
+    assert_true(lineage_advance(&newest, NULL, RECOVERED));
+    assert_false(lineage_advance(&newest, NULL, RECOVERED));
+    assert_true(lineage_advance(&newest, NULL, AGAIN));
+    assert_false(lineage_advance(&newest, NULL, SIBLING));
+    assert_false(lineage_advance(&newest, NULL, RESTORED));
     assert_int_equal(newest.cluster_id, AGAIN.cluster_id);
 }
 
@@ -54,9 +54,9 @@ static void a_lagging_member_does_not_lower_the_count(void **state)
     struct lineage newest = RECOVERED;
 
     (void)state;
-    assert_true(lineage_advance(&newest, lagging));
-    assert_true(lineage_advance(&newest, AGAIN));
-    assert_false(lineage_advance(&newest, lagging));
+    assert_true(lineage_advance(&newest, NULL, lagging));
+    assert_true(lineage_advance(&newest, NULL, AGAIN));
+    assert_false(lineage_advance(&newest, NULL, lagging));
     assert_true(lineage_is_older(RECOVERED, newest));
 }
 
@@ -100,27 +100,36 @@ static struct lineage cluster_named(const struct named_clusters *all, const char
 static void check_case(const struct named_clusters *all, const char *line)
 {
     char before[WORD_BYTES], listed[100], after[WORD_BYTES], expected[100];
-    struct lineage hosts[HOSTS_MAX];
-    size_t n = 0;
+    struct lineage hosts[HOSTS_MAX], kept[HOSTS_MAX];
+    struct lineage_rivals rivals = {0};
+    size_t n = 0, n_kept = 0;
 
     assert_int_equal(
         sscanf(line, "%39s | %99[^|]| %39s | %99[^\n]", before, listed, after, expected),
         4);
     struct lineage newest = cluster_named(all, before);
 
-    for (const char *host = strtok(listed, " "); host; host = strtok(NULL, " ")) {
-        hosts[n] = cluster_named(all, host);
-        (void)lineage_advance(&newest, hosts[n++]);
+    for (char *host = strtok(listed, " "); host; host = strtok(NULL, " ")) {
+        char *star = strchr(host, '*');
+
+        if (star) *star = 0;
+        hosts[n++] = cluster_named(all, host);
+        if (star) kept[n_kept++] = hosts[n - 1];
     }
-    (void)lineage_adopt(&newest, lineage_choose_contested(newest, hosts, n));
+    for (size_t i = 0; i < n; i++) {
+        for (size_t k = 0; k < n_kept; k++)
+            lineage_compare(newest, &rivals, kept[k], hosts[i]);
+        (void)lineage_advance(&newest, &rivals, hosts[i]);
+    }
+    (void)lineage_adopt(&newest, lineage_choose_contested(newest, &rivals, hosts, n));
     const struct lineage remembered = cluster_named(all, after);
 
     if (memcmp(&newest, &remembered, sizeof newest) != 0)
         fail_msg("remembered: %s", line);
     for (size_t i = 0; i < n; i++) {
-        const char *usable = !hosts[i].cluster_id                ? "-"
-                             : lineage_refusal(newest, hosts[i]) ? "no"
-                                                                 : "yes";
+        const char *usable = !hosts[i].cluster_id                         ? "-"
+                             : lineage_refusal(newest, &rivals, hosts[i]) ? "no"
+                                                                          : "yes";
 
         if (strcmp(usable, strtok(i ? NULL : expected, " ")) != 0)
             fail_msg("host %zu: %s", i + 1, line);
