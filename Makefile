@@ -66,7 +66,7 @@ include deploy/build/sqlite.mk
 # --- modules, lowest first: each may use only earlier ones of its program (tests/lib/check-includes) ---
 MODULES := core/base \
     core/net/tls core/net/auth core/net/web core/net/rpc \
-    core/db/sql core/db/stats core/db/vfs core/db/conn core/db/import core/db/feed core/db/engine core/db/file \
+    core/db/sql core/db/stats core/db/vfs core/db/conn core/db/import core/db/feed core/db/engine core/db/file core/db/tail \
     core/raft/consensus core/raft/wal core/raft/snapshot core/raft/transport \
     core/fsm/request core/fsm/apply core/fsm/transaction core/fsm/changes \
     core/node/state core/node/schedule core/node/startup core/node/replica core/node/repair core/node/snapshotter \
@@ -74,7 +74,7 @@ MODULES := core/base \
     core/cluster/discovery core/cluster/membership core/cluster/connection core/cluster/router \
     core/backup/age core/backup/store core/backup/incremental core/backup/jobs \
     gateway/json gateway/http gateway/common gateway/rqlite gateway/grpc gateway/hrana gateway/cdc \
-    core/server \
+    core/adoption core/server \
     cli cli/text cli/terminal cli/client cli/shell cli/bench
 
 PROTO_GEN := $(patsubst proto/%.proto,$(GEN)/proto/%.pb-c.c,$(wildcard proto/*.proto))

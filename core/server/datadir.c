@@ -46,11 +46,7 @@ static enum err datadir_refuse_foreign(const char *dir, struct why *why)
             "that rqlite accepted since are not in them; keep a copy of the "
             "directory if there were any",
             dir);
-    return why_set(
-        why, ERR_INVALID,
-        "%s holds data of another rqlite version; take a backup there and load it "
-        "here (see docs/operations.md, \"Moving from rqlite\")",
-        dir);
+    return why_set(why, ERR_INVALID, DATADIR_FOREIGN, dir);
 }
 
 /* Any of these may be lost. */

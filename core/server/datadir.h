@@ -13,6 +13,11 @@
 #include "core/base/err.h"
 #include "core/node/startup/upgrade.h"
 
+/* The refusal of rqlite's directory, as a format that takes its path. */
+#define DATADIR_FOREIGN                                                                  \
+    "%s holds data of another rqlite version; take a backup there and load it here "     \
+    "(see docs/operations.md, \"Moving from rqlite\")"
+
 struct datadir {
     char *path;      /* owned; as given on the command line */
     char *scratch;   /* owned; for spooled bodies and backups */

@@ -4,6 +4,7 @@
 
 #include "core/base/logger.h"
 #include "core/net/tls/tls.h"
+#include "core/server/adoption.h"
 #include "core/server/options.h"
 #include "core/server/restore.h"
 #include "core/server/server.h"
@@ -53,6 +54,8 @@ int main(int argc, char **argv)
     tls_skip_exit_cleanup();
     if (argc > 1 && strcmp(args[1], "restore") == 0)
         return restore_command(argc - 1, args + 1);
+    if (argc == 3 && strcmp(args[1], "revert") == 0 && *args[2] != '-')
+        return adoption_revert(args[2]);
     options_end_init(&end);
     if (options_parse(&opt, argc, args, &end)) return main_say_instead(&end);
 
@@ -67,6 +70,7 @@ int main(int argc, char **argv)
     if (!e) e = server_plan_capture(&server, &why);
     if (!e) e = server_plan_telemetry(&server, &why);
     if (!e) e = server_open_discovery(&server, &why);
+    if (!e) e = adoption_run(&server, &opt, &why);
     if (!e) e = server_take_data_dir(&server, &why);
     if (!e) e = server_listen_peers(&server, &why);
     if (!e) e = server_open_auth(&server, &why);

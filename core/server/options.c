@@ -81,7 +81,7 @@ TEXT("trace-profile", trace_profile, "", NO_EFFECT, "Accepted for compatibility,
 HEADING("Database file"),
 /* Names of v5 to v9, too, but no legacy: the only way to a file that other programs can read. */
 BOOL("on-disk", on_disk, "", WORKS, "Store the SQLite database in a file, readable by other programs, instead of in memory"),
-TEXT("on-disk-path", on_disk_path, "", WORKS, "Path to the database file. If not set, db.sqlite in the data directory. Requires -on-disk"),
+TEXT("on-disk-path", on_disk_path, "", WORKS, "Path to the database file. If not set, db.sqlite in the data directory. Implies -on-disk"),
 
 HEADING("HTTP"),
 TEXT("http-addr", http_addr, "localhost:4001", WORKS, "HTTP server bind address. To listen on all interfaces use 0.0.0.0 as host and set -http-adv-addr"),
@@ -750,6 +750,8 @@ static void options_complete(struct options *o)
 
     if (!options_any(o->http_adv_addr)) o->http_adv_addr = o->http_addr;
     if (!options_any(o->raft_adv_addr)) o->raft_adv_addr = o->raft_addr;
+    /* As in v8, which has no -on-disk. */
+    if (options_any(o->on_disk_path) && !options_given(o, "on-disk")) o->on_disk = true;
     /* As in v5; later versions ignored it. */
     if (o->node_encrypt && !options_any(o->node_cert) && !options_any(o->node_key) &&
         options_exists("cert.pem") && options_exists("key.pem")) {

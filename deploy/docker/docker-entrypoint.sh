@@ -111,7 +111,12 @@ if [ -n "${NODE_ID:-}" ] || [ ! -s "$entry_data/node-id" ]; then
     given node-id "$@" || set -- "-node-id=${NODE_ID:-$(hostname)}" "$@"
 fi
 case $(printf %s "${ENABLE_FK:-no}" | tr '[:upper:]' '[:lower:]') in
-    0 | n | no | off | f | false) ;;
+    0 | n | no | off | f | false)
+        # rqlite's log would be replayed without its cascades.
+        if [ -n "${ENABLE_FK:-}" ] && [ -f "$entry_data/raft.db" ] && ! given fk "$@"; then
+            fail "ENABLE_FK=$ENABLE_FK means on in rqlite, but off here; nothing was changed; set ENABLE_FK=true to adopt $entry_data"
+        fi
+        ;;
     *) given fk "$@" || set -- -fk "$@" ;;
 esac
 

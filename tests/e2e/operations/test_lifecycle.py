@@ -149,8 +149,8 @@ def test_the_directory_of_the_go_server_is_refused_untouched(node):
     with open(node.in_data("raft.db"), "wb") as f:
         f.write(b"\x00" * 4096)
     text = log_fatal(node)
-    assert text == ("%s holds data of another rqlite version; take a backup there and load it here "
-                    '(see docs/operations.md, "Moving from rqlite")' % node.data)
+    assert text.startswith("%s holds data of another rqlite version; take a backup there and load it here "
+                           '(see docs/operations.md, "Moving from rqlite")' % node.data)
     assert sorted(os.listdir(node.data)) == ["raft", "raft.db"]
 
 

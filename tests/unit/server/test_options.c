@@ -586,6 +586,9 @@ static void paths_are_checked(void **state)
     parse("-extensions-path", "/,/", "d");
     assert_fine();
     parse("-on-disk-path", "f", "d");
+    assert_fine();
+    assert_true(p.o.on_disk);
+    parse("-on-disk-path", "f", "-on-disk=false", "d");
     assert_fatal("-on-disk-path is set, but -on-disk is not");
     parse("-on-disk-path", "f", "-on-disk", "d");
     assert_fine();

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: MIT */
+/* release: SQL whose result differs between rqlite's releases, or between them and our SQLite.
+ * Pure. */
+#ifndef CORE_DB_TAIL_RELEASE_H
+#define CORE_DB_TAIL_RELEASE_H
+
+#include "core/db/tail/tail.h"
+
+/* The next function at or after *pos (start with 0) that some of these releases lack, or NULL. */
+const char *release_next_function(enum tail_release release, size_t *pos);
+
+/* Names the syntax in one valid statement that some of these releases reject, or returns NULL. */
+const char *release_find_syntax(enum tail_release release, const char *sql);
+
+/* Does the statement begin with this keyword? */
+bool release_begins_with(const char *sql, const char *keyword);
+
+/* Does every SQLite report this SQLITE_ERROR? Others may come from a limit of our build. */
+bool release_shares_error(const char *message);
+
+#endif

@@ -1,0 +1,436 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/db/tail/tail.h"
+
+#include <sqlite3.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <time.h>
+
+#include "core/base/logger.h"
+#include "core/base/progress.h"
+#include "core/base/sql_lex.h"
+#include "core/db/sql/trust.h"
+#include "core/db/tail/release.h"
+
+enum {
+    RQLITE_MAX_VARIABLES = 32766,
+    POLL_STEPS = 10000,
+    TIMEOUT_MARGIN = 4, /* rqlite may have been so many times slower */
+    DOUBTS_MAX = 64
+};
+static const int64_t UNIX_EPOCH_JULIAN_MS = 210866760000000;
+
+struct tail {
+    sqlite3_vfs vfs; /* first: its clock finds the rest */
+    const struct tail_options *o;
+    sqlite3 *db;
+    const struct tail_request *request;
+    int64_t deadline_ns;              /* of this thread's CPU time; 0 = none */
+    const char *doubtful[DOUBTS_MAX]; /* functions that rqlite may have lacked */
+    size_t n_doubtful;
+    char doubt[80]; /* what the current statement uses of such things */
+    bool zoned;     /* local time is not UTC, which it always is for our SQLite */
+    bool warned_of_random;
+    struct why refusal; /* code 0: none */
+};
+
+static int64_t tail_cpu_ns(void)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
+    return (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
+}
+
+static int tail_now(sqlite3_vfs *vfs, sqlite3_int64 *julian_ms)
+{
+    const struct tail_request *r = ((struct tail *)vfs)->request;
+
+    *julian_ms = UNIX_EPOCH_JULIAN_MS +
+                 (r && r->time_s ? r->time_s * 1000 + r->time_ms : time(NULL) * 1000);
+    return SQLITE_OK;
+}
+
+static int tail_is_late(void *arg)
+{
+    const struct tail *t = arg;
+
+    progress_poll();
+    return t->deadline_ns && tail_cpu_ns() >= t->deadline_ns;
+}
+
+/* Returns false, as a failed statement does. */
+static bool tail_refuse(struct tail *t, const char *what)
+{
+    if (!t->refusal.code)
+        why_set(&t->refusal, ERR_UNSUPPORTED,
+                "it has %s, whose result in rqlite is unknown", what);
+    return false;
+}
+
+/* --- the connection -------------------------------------------------------------------- */
+
+/* The authorizer does not see the functions in column defaults. */
+static void tail_call_doubtful(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    (void)argc, (void)argv;
+    tail_refuse(sqlite3_user_data(ctx), "a function in the schema");
+    sqlite3_result_error(ctx, "unknown function", -1);
+}
+
+/* random() and randomblob(). rqlite replaces most calls before it logs a statement. */
+static void tail_call_random(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    struct tail *t = sqlite3_user_data(ctx);
+    sqlite3_int64 n = argc ? sqlite3_value_int64(argv[0]) : 0;
+
+    if (!t->warned_of_random)
+        logger_warn(
+            t->o->logger, "adoption",
+            "rqlite's log calls random() or randomblob(), as in a column default: "
+            "those values change, as they would at a restart of rqlite");
+    t->warned_of_random = true;
+    if (argc == 0) {
+        sqlite3_randomness(sizeof n, &n);
+        sqlite3_result_int64(ctx, n == INT64_MIN ? 0 : n);
+        return;
+    }
+    if (n < 1) n = 1;
+    if (n > sqlite3_limit(t->db, SQLITE_LIMIT_LENGTH, -1)) {
+        sqlite3_result_error_toobig(ctx);
+        return;
+    }
+    void *blob = sqlite3_malloc64((sqlite3_uint64)n);
+
+    if (blob) {
+        sqlite3_randomness((int)n, blob);
+        sqlite3_result_blob(ctx, blob, (int)n, sqlite3_free);
+    } else {
+        sqlite3_result_error_nomem(ctx);
+    }
+}
+
+static int tail_authorize_pragma(struct tail *t, const char *name)
+{
+    static const char *const storage[] = {
+        "journal_mode",   "synchronous",        "locking_mode",        "mmap_size",
+        "cache_size",     "hard_heap_limit",    "soft_heap_limit",     "threads",
+        "wal_checkpoint", "wal_autocheckpoint", "temp_store_directory"};
+
+    for (size_t i = 0; i < sizeof storage / sizeof *storage; i++)
+        if (strcasecmp(name, storage[i]) == 0) return SQLITE_IGNORE;
+    if (strcasecmp(name, "max_page_count") != 0) return SQLITE_OK;
+    tail_refuse(t, "PRAGMA max_page_count");
+    return SQLITE_DENY;
+}
+
+static int tail_authorize(void *arg, int action, const char *a, const char *b,
+                          const char *schema, const char *trigger)
+{
+    struct tail *t = arg;
+
+    (void)schema, (void)trigger;
+    if (action == SQLITE_PRAGMA) return tail_authorize_pragma(t, a);
+    if (action == SQLITE_ATTACH && (!a || (*a && strcmp(a, ":memory:") != 0))) {
+        tail_refuse(t, "a statement on another file");
+        return SQLITE_DENY;
+    }
+    for (size_t i = 0; action == SQLITE_FUNCTION && i < t->n_doubtful; i++)
+        if (strcasecmp(b, t->doubtful[i]) == 0)
+            snprintf(t->doubt, sizeof t->doubt, "%s()", t->doubtful[i]);
+    return SQLITE_OK;
+}
+
+/* Also true if the query fails. */
+static bool tail_may_exist(struct tail *t, const char *sql, const char *argument)
+{
+    sqlite3_stmt *s = NULL;
+    int rc = sqlite3_prepare_v2(t->db, sql, -1, &s, NULL);
+
+    if (!rc && argument) rc = sqlite3_bind_text(s, 1, argument, -1, SQLITE_STATIC);
+    if (!rc) rc = sqlite3_step(s);
+    sqlite3_finalize(s);
+    return rc != SQLITE_DONE;
+}
+
+static int tail_replace_functions(struct tail *t)
+{
+    static const char loaded[] =
+        "SELECT 1 FROM pragma_function_list WHERE NOT builtin AND name=?";
+    const int flags = SQLITE_UTF8 | SQLITE_INNOCUOUS;
+    const char *name;
+    size_t pos = 0;
+    int rc = SQLITE_OK;
+
+    while (!rc && (name = release_next_function(t->o->release, &pos))) {
+        if (t->o->had_extensions && tail_may_exist(t, loaded, name)) continue;
+        CHECK(t->n_doubtful < DOUBTS_MAX);
+        t->doubtful[t->n_doubtful++] = name;
+        rc = sqlite3_create_function(t->db, name, -1, flags | SQLITE_DETERMINISTIC, t,
+                                     tail_call_doubtful, NULL, NULL);
+    }
+    for (int argc = 0; !rc && argc < 2; argc++)
+        rc = sqlite3_create_function(t->db, argc ? "randomblob" : "random", argc, flags,
+                                     t, tail_call_random, NULL, NULL);
+    return rc;
+}
+
+static int tail_configure(struct tail *t)
+{
+    const struct tail_options *o = t->o;
+    int rc = sqlite3_exec(t->db, "PRAGMA synchronous=OFF; PRAGMA journal_mode=WAL", NULL,
+                          NULL, NULL);
+
+    sqlite3_db_config(t->db, SQLITE_DBCONFIG_ENABLE_FKEY, (int)o->foreign_keys, NULL);
+    sqlite3_db_config(t->db, SQLITE_DBCONFIG_TRUSTED_SCHEMA, 1, NULL);
+#ifdef SQLITE_DBCONFIG_FP_DIGITS
+    if (o->release != TAIL_V10) /* as SQLite converted reals to text before 3.53 */
+        sqlite3_db_config(t->db, SQLITE_DBCONFIG_FP_DIGITS, 15, NULL);
+#endif
+    sqlite3_limit(t->db, SQLITE_LIMIT_VARIABLE_NUMBER, RQLITE_MAX_VARIABLES);
+    sqlite3_db_config(t->db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 1, NULL);
+    for (size_t i = 0; !rc && o->had_extensions && i < o->n_extensions; i++)
+        rc = sqlite3_load_extension(t->db, o->extensions[i], NULL, NULL);
+    sqlite3_db_config(t->db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 0, NULL);
+    if (!rc) rc = trust_seal(t->db);
+    if (!rc) rc = tail_replace_functions(t);
+    sqlite3_set_authorizer(t->db, tail_authorize, t);
+    sqlite3_progress_handler(t->db, POLL_STEPS, tail_is_late, t);
+    return rc;
+}
+
+static enum err tail_fail(const struct tail *t, int rc, struct why *why)
+{
+    return why_set(why, rc == SQLITE_FULL ? ERR_NO_SPACE : ERR_SQL, "%.150s",
+                   sqlite3_errmsg(t->db));
+}
+
+enum err tail_open(struct tail **out, const struct tail_options *o, struct why *why)
+{
+    struct tail *t = *out = calloc(1, sizeof *t);
+
+    if (!t) return why_set(why, ERR_NOMEM, "out of memory");
+    t->o = o;
+    t->vfs = *sqlite3_vfs_find(NULL);
+    t->vfs.zName = "rq-tail";
+    t->vfs.xCurrentTimeInt64 = tail_now;
+    tzset();
+    t->zoned = timezone != 0 || daylight;
+    int rc = sqlite3_vfs_register(&t->vfs, 0);
+
+    if (!rc) rc = sqlite3_open_v2(o->path, &t->db, SQLITE_OPEN_READWRITE, t->vfs.zName);
+    if (!rc) rc = tail_configure(t);
+    return rc ? tail_fail(t, rc, why) : ERR_OK;
+}
+
+enum err tail_finish(struct tail *t, struct why *why)
+{
+    int rc = SQLITE_OK;
+
+    t->deadline_ns = 0;
+    sqlite3_set_authorizer(t->db, NULL, NULL);
+    if (!sqlite3_get_autocommit(t->db))
+        rc = sqlite3_exec(t->db, "ROLLBACK", NULL, NULL, NULL);
+    if (!rc)
+        rc = sqlite3_wal_checkpoint_v2(t->db, "main", SQLITE_CHECKPOINT_TRUNCATE, NULL,
+                                       NULL);
+    return rc ? tail_fail(t, rc, why) : ERR_OK;
+}
+
+void tail_close(struct tail *t)
+{
+    if (!t) return;
+    sqlite3_close(t->db);
+    sqlite3_vfs_unregister(&t->vfs);
+    free(t);
+}
+
+/* --- statements ------------------------------------------------------------------------ */
+
+/* A failure that rqlite need not have had becomes a refusal. */
+static bool tail_succeeded(struct tail *t, int rc)
+{
+    const char *message = sqlite3_errmsg(t->db);
+
+    if (rc == SQLITE_OK || rc == SQLITE_ROW || rc == SQLITE_DONE) return true;
+    if (t->refusal.code || rc == SQLITE_CONSTRAINT || rc == SQLITE_MISMATCH) return false;
+    if (rc == SQLITE_INTERRUPT) return tail_refuse(t, "a timeout");
+    bool is_missing =
+        strstr(message, "no such function") || strstr(message, "unknown function") ||
+        strstr(message, "no such module") || strstr(message, "no such tokenizer") ||
+        strstr(message, "no such collation") ||
+        (t->o->n_extensions == 0 && strstr(message, "no such table"));
+
+    if (rc == SQLITE_ERROR && is_missing && t->o->had_extensions)
+        why_set(&t->refusal, ERR_UNSUPPORTED, "%.80s, but rqlite had extensions",
+                message);
+    else if (rc != SQLITE_ERROR || !release_shares_error(message))
+        tail_fail(t, rc, &t->refusal);
+    return false;
+}
+
+static int tail_bind_value(sqlite3_stmt *s, int at, const struct tail_parameter *p)
+{
+    const void *data = p->len ? p->data : "";
+
+    switch (p->type) {
+    case TAIL_INTEGER: return sqlite3_bind_int64(s, at, p->integer);
+    case TAIL_REAL: return sqlite3_bind_double(s, at, p->real);
+    case TAIL_TEXT:
+        return sqlite3_bind_text64(s, at, data, p->len, SQLITE_STATIC, SQLITE_UTF8);
+    case TAIL_BLOB: return sqlite3_bind_blob64(s, at, data, p->len, SQLITE_STATIC);
+    case TAIL_NULL: break;
+    }
+    return sqlite3_bind_null(s, at);
+}
+
+static int tail_bind_named(sqlite3_stmt *s, const struct tail_parameter *p)
+{
+    char *name = sqlite3_mprintf(":%s", p->name);
+    int rc = name ? SQLITE_OK : SQLITE_NOMEM;
+
+    for (const char *sign = ":@$"; !rc && *sign; sign++) {
+        *name = *sign;
+        int at = sqlite3_bind_parameter_index(s, name);
+
+        if (at > 0) rc = tail_bind_value(s, at, p);
+    }
+    sqlite3_free(name);
+    return rc;
+}
+
+/* The statements of one string consume its parameters in turn. */
+static bool tail_bind(struct tail *t, sqlite3_stmt *s, const struct tail_statement *st,
+                      size_t *used)
+{
+    size_t first = *used, n = (size_t)sqlite3_bind_parameter_count(s);
+    int rc = SQLITE_OK;
+
+    /* Some releases of v10 bind NULL. */
+    if (n > 0 && st->n_parameters == 0 && t->o->release == TAIL_V10 && !st->as_query)
+        return tail_refuse(t, "placeholders without parameters");
+    if (n > st->n_parameters - first) return false;
+    *used += n;
+    for (size_t i = 0; !rc && n > 0 && i < st->n_parameters; i++) {
+        if (*st->parameters[i].name)
+            rc = tail_bind_named(s, &st->parameters[i]);
+        else if (i >= first && i < first + n)
+            rc = tail_bind_value(s, (int)(i - first + 1), &st->parameters[i]);
+    }
+    return tail_succeeded(t, rc);
+}
+
+/* What the prepared statement uses that may have worked differently in rqlite, or NULL. */
+static const char *tail_find_doubt(struct tail *t, const char *sql)
+{
+    static const char local_time[] = "SELECT 1 FROM sqlite_schema WHERE sql LIKE "
+                                     "'%''localtime''%' OR sql LIKE '%''utc''%'";
+    /* rqlite's VACUUM renumbers the rows of these tables, and ours does not. */
+    static const char keyless[] =
+        "SELECT 1 FROM sqlite_schema s WHERE type='table' AND rootpage>0 AND name NOT "
+        "LIKE 'sqlite_%' AND NOT EXISTS(SELECT 1 FROM pragma_table_info(s.name) WHERE "
+        "pk)";
+
+    if (*t->doubt) return t->doubt;
+    if (t->zoned && (strcasestr(sql, "'localtime'") || strcasestr(sql, "'utc'") ||
+                     tail_may_exist(t, local_time, NULL)))
+        return "local time";
+    if (release_begins_with(sql, "VACUUM") && tail_may_exist(t, keyless, NULL))
+        return "a VACUUM of a table without a primary key";
+    return release_find_syntax(t->o->release, sql);
+}
+
+static bool tail_step(struct tail *t, sqlite3_stmt *s, bool all_rows)
+{
+    int rc;
+
+    do rc = sqlite3_step(s);
+    while (rc == SQLITE_ROW && all_rows);
+    return tail_succeeded(t, rc);
+}
+
+/* Runs one string. As a query, only its last statement is executed. */
+static bool tail_run(struct tail *t, const struct tail_statement *st)
+{
+    const char *sql = st->sql;
+    size_t used = 0;
+    bool ok = true;
+
+    while (ok && *sql) {
+        sqlite3_stmt *s = NULL;
+
+        *t->doubt = '\0';
+        ok = tail_succeeded(t, sqlite3_prepare_v2(t->db, sql, -1, &s, &sql));
+        /* A replaced aggregate or a missing name may hide the real outcome. */
+        if (!ok && *t->doubt) tail_refuse(t, t->doubt);
+        if (!s) continue;
+        while (sql_lex_is_space(*sql)) sql++;
+        const char *doubt = tail_find_doubt(t, sqlite3_sql(s));
+
+        ok = doubt ? tail_refuse(t, doubt) : tail_bind(t, s, st, &used);
+        if (ok && !(st->as_query && *sql)) ok = tail_step(t, s, st->as_query);
+        sqlite3_finalize(s);
+    }
+    return ok;
+}
+
+static bool tail_run_text(struct tail *t, const char *sql)
+{
+    return tail_run(t, &(struct tail_statement){.sql = sql});
+}
+
+/* False if the failure of this string, which is what rqlite saw, ends the request. */
+static bool tail_run_in_request(struct tail *t, const struct tail_statement *given)
+{
+    const struct tail_request *r = t->request;
+    struct tail_statement st = *given;
+    bool reads = false;
+
+    if (r->unified) {
+        sqlite3_stmt *first = NULL;
+        const char *rest = "";
+
+        *t->doubt = '\0';
+        if (!tail_succeeded(t, sqlite3_prepare_v2(t->db, st.sql, -1, &first, &rest)))
+            return *t->doubt && r->atomic ? tail_refuse(t, t->doubt) : true;
+        reads = sqlite3_stmt_readonly(first);
+        sqlite3_finalize(first);
+        /* Outside a transaction, a lone SELECT has no effect. */
+        if (!r->atomic && !*rest && release_begins_with(st.sql, "SELECT") &&
+            !t->o->had_extensions)
+            return true;
+    }
+    st.as_query |= reads;
+    if (tail_run(t, &st) || !(r->atomic || (r->roll_back && !r->unified))) return true;
+    if (!st.as_query || t->o->release == TAIL_V10) return false;
+    if (t->o->release == TAIL_V7 && reads) return true;
+    return tail_refuse(t, "a failed query or RETURNING in a transaction");
+}
+
+static void tail_run_request(struct tail *t, const struct tail_request *r)
+{
+    if (r->atomic && !tail_run_text(t, "BEGIN")) return;
+    for (size_t i = 0; i < r->n_statements && !t->refusal.code; i++) {
+        if (tail_run_in_request(t, &r->statements[i])) continue;
+        tail_run_text(t, "ROLLBACK");
+        return;
+    }
+    if (!r->atomic || tail_run_text(t, "COMMIT") || sqlite3_get_autocommit(t->db)) return;
+    /* Early releases left the transaction open. */
+    if (t->o->release == TAIL_V7) tail_refuse(t, "a failed COMMIT");
+    tail_run_text(t, "ROLLBACK");
+}
+
+enum err tail_execute(struct tail *t, const struct tail_request *r, struct why *why)
+{
+    t->request = r;
+    t->deadline_ns =
+        r->timeout_ns > 0 ? tail_cpu_ns() + r->timeout_ns / TIMEOUT_MARGIN : 0;
+    tail_run_request(t, r);
+    if (tail_is_late(t)) tail_refuse(t, "a timeout");
+    t->request = NULL;
+    if (t->refusal.code) *why = t->refusal;
+    return t->refusal.code;
+}
