@@ -201,7 +201,8 @@ enum err datadir_check_database(const struct datadir *d, const char *path,
     return why_set(why, ERR_INVALID,
                    "%s is there, but this node did not write it: choose a path where "
                    "nothing is, and load the file with /db/load if you want its data (if "
-                   "an older version of this node left it there, remove it)",
+                   "an older version of this node left it there, remove it). "
+                   "Copy it first: it may be the only copy of its data",
                    path);
 }
 
