@@ -384,8 +384,9 @@ def test_rqlite_is_replaced_under_load_and_serves_again_after_a_revert(node, sto
     rows = [n for n, in node.wait_ready().query("SELECT n FROM t ORDER BY n")]
     assert set(acknowledged) <= set(rows) and len(rows) == len(set(rows)) <= len(acknowledged) + 2
     node.stop()
-    start(PEER)
-    assert node.wait_end() != 0  # at the fence
+    for _ in range(3):  # as after a rollback of the image
+        start(PEER)
+        assert node.wait_end() != 0
     start(RQLITED)
     assert node.wait_ready().one("SELECT count(*) FROM t") == len(rows)
     assert revert(node.stop()).returncode == 0 and contents(node) == before
