@@ -151,12 +151,14 @@ TEXT("log-format", log_format, "text", WORKS, "Format of log lines: text, or jso
 TEXT("access-log", access_log, "", WORKS, "Where to write a line for each HTTP request: a file, stderr or stdout. If not set, nowhere"),
 BOOL("statement-stats", statement_stats, "true", WORKS, "Collect statement statistics for /db/statements"),
 UINT("slow-query-ms", slow_query_ms, "", WORKS, "Log database requests that take at least this many milliseconds. 0 disables it"),
+TEXT("query-log", query_log, "", WORKS, "rqlite's form of -slow-query-ms, which wins if both are given: stderr logs every database request, and a JSON file sets min_duration in nanoseconds"),
 
 HEADING("Queued writes"),
 INT("write-queue-capacity", write_queue_capacity, "1024", WORKS, "Number of queued requests held; when full, further ones wait"),
 INT("write-queue-batch-size", write_queue_batch_size, "128", WORKS, "Number of queued requests that triggers a flush before -write-queue-timeout. With -write-queue-tx, also the maximum batch size"),
 TIME("write-queue-timeout", write_queue_timeout_ns, "50ms", WORKS, "Age of the oldest queued request at which a part-filled batch is written. 0 means only full batches"),
 BOOL("write-queue-tx", write_queue_tx, "", WORKS, "Run each batch in a transaction"),
+INT("write-queue-retry", write_queue_retry, "", NO_EFFECT, "Accepted for compatibility, without effect"),
 
 HEADING("Change data capture, backups, metrics"),
 UINT("changes-max-size", changes_max_size, "67108864", WORKS, "Size of the change log kept for /db/changes, in bytes, capped at 1/32 of the disk. 0 disables that endpoint"),
@@ -329,6 +331,12 @@ static enum err options_check_tls(const struct options *o, struct options_end *e
     return ERR_OK;
 }
 
+/* As in rqlite, a node that joins no other may advertise just a port. */
+static bool options_may_omit_host(const struct options *o, const char *address)
+{
+    return *address == ':' && !options_any(o->join) && !options_any(o->disco_mode);
+}
+
 static enum err options_refuse_address(struct options_end *end, const char *which,
                                        const char *address)
 {
@@ -355,7 +363,8 @@ static enum err options_check_http_addresses(const struct options *o,
         !options_is_port_or_name(adv.port))
         return options_refuse_address(end, "HTTP advertised HTTP address",
                                       o->http_adv_addr);
-    if (options_is_unspecified(&adv, host, sizeof host))
+    if (!options_may_omit_host(o, o->http_adv_addr) &&
+        options_is_unspecified(&adv, host, sizeof host))
         return options_refuse(
             end,
             "advertised HTTP address is not routable (%s), specify it via "
@@ -376,7 +385,8 @@ static enum err options_check_raft_addresses(const struct options *o,
         return options_refuse(end, "raft bind port not valid");
     if (!options_split_host_port(o->raft_adv_addr, &adv))
         return options_refuse_address(end, "raft advertised address", o->raft_adv_addr);
-    if (options_is_unspecified(&adv, host, sizeof host))
+    if (!options_may_omit_host(o, o->raft_adv_addr) &&
+        options_is_unspecified(&adv, host, sizeof host))
         return options_refuse(
             end,
             "advertised Raft address is not routable (%s), specify it via "

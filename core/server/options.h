@@ -17,7 +17,7 @@
 #include "core/base/buf.h"
 #include "core/base/err.h"
 
-enum { OPTIONS_FLAGS_MAX = 128 };
+enum { OPTIONS_FLAGS_MAX = 160 };
 
 /* One field per flag, by the flag's name.  Texts are never NULL and borrowed from argv;
  * durations
@@ -85,12 +85,13 @@ struct options {
     int64_t raft_reap_node_timeout_ns, raft_reap_read_only_node_timeout_ns;
 
     /* logs */
-    const char *log_format, *access_log;
+    const char *log_format, *access_log, *query_log;
     bool statement_stats;
     uint64_t slow_query_ms;
 
     /* queued writes */
     int64_t write_queue_capacity, write_queue_batch_size, write_queue_timeout_ns;
+    int64_t write_queue_retry;
     bool write_queue_tx;
 
     /* change data capture, backups, metrics */

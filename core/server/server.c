@@ -18,6 +18,7 @@
 #include "core/base/buf.h"
 #include "core/base/cgroup.h"
 #include "core/base/clock.h"
+#include "core/base/fields.h"
 #include "core/base/io.h"
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
@@ -381,6 +382,16 @@ static void server_warn_of_local_http(struct server *s)
         strrchr(http, ':'));
 }
 
+static void server_warn_of_missing_host(struct server *s, const char *flag,
+                                        const char *addr)
+{
+    if (*addr != ':') return;
+    logger_warn(s->logger, "rqlited",
+                "the advertised address %s has no host, so no other machine can use it: "
+                "set -%s-adv-addr before adding nodes",
+                addr, flag);
+}
+
 /* The port is taken, so that nobody else has it; the node listens on it when it can
  * answer.  Until then a connection is better refused than left waiting. */
 enum err server_listen_peers(struct server *s, struct why *why)
@@ -392,6 +403,7 @@ enum err server_listen_peers(struct server *s, struct why *why)
     if (found) freeaddrinfo(found);
     if (e) return err_wrap(why, e, "failed to listen on %s", s->opt->raft_addr);
     server_warn_of_loopback(s, "raft", s->opt->raft_addr, s->raft_bound);
+    server_warn_of_missing_host(s, "raft", s->opt->raft_adv_addr);
     return server_step_end(s, ERR_OK, why);
 }
 
@@ -468,11 +480,32 @@ static void server_log_http(struct server *s)
     logger_info(s->logger, "http", "service listening on %s", addr);
     server_warn_of_loopback(s, "http", o->http_addr, addr);
     server_warn_of_local_http(s);
+    server_warn_of_missing_host(s, "http", o->http_adv_addr);
     logger_info(s->logger, "http",
                 "execute queue processing started with capacity %" PRId64
                 ", batch size %" PRId64 ", timeout %.*s",
                 o->write_queue_capacity, o->write_queue_batch_size,
                 (int)text_duration(timeout, o->write_queue_timeout_ns), timeout);
+}
+
+/* The threshold of the slow-query log that -query-log asks for. */
+static enum err server_read_query_log(const char *target, uint64_t *ns, struct why *why)
+{
+    const struct doc *config;
+    struct arena arena;
+    int64_t least_ns = 0;
+    char *text;
+    enum err e = ERR_OK;
+
+    arena_init(&arena, 0);
+    if (strcmp(target, "stderr") != 0) {
+        e = fields_read_file(&text, &arena, target, why);
+        if (!e) e = fields_parse(&config, &arena, text, strlen(text), why);
+        if (!e) e = fields_duration(&least_ns, config, "min_duration", why);
+    }
+    arena_fini(&arena);
+    *ns = least_ns > 0 ? (uint64_t)least_ns : 1;
+    return e ? err_wrap(why, e, "-query-log must be stderr or a JSON file") : ERR_OK;
 }
 
 enum err server_listen_http(struct server *s, struct why *why)
@@ -516,8 +549,12 @@ enum err server_listen_http(struct server *s, struct why *why)
                    .idle_ms = (uint64_t)opt->http_idle_timeout_ns / 1000000,
                    .stall_ms = (uint64_t)opt->http_stall_timeout_ns / 1000000},
     };
-    enum err e = router_new(&s->router);
+    enum err e = *opt->query_log && !opt->slow_query_ms
+                     ? server_read_query_log(opt->query_log, &o.slow_query_ns, why)
+                     : ERR_OK;
 
+    if (e) return e;
+    e = router_new(&s->router);
     if (e) return why_set(why, e, "out of memory");
     s->backend.router = s->router;
     o.add_status = status_add;

@@ -675,7 +675,9 @@ static void addresses_are_checked(void **state)
     parse("-http-addr=0.0.0.0:4001", "-http-adv-addr=h:4001", "-raft-addr=[::1]:4002",
           "d");
     assert_fine();
-    parse("-http-addr=:4001", "d");
+    parse("-http-addr=:4001", "-raft-addr=:4002", "d");
+    assert_fine();
+    parse("-http-addr=:4001", "-join=h:4002", "d");
     assert_fatal(
         "advertised HTTP address is not routable (no host), specify it via -http-addr or "
         "-http-adv-addr");
