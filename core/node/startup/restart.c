@@ -11,7 +11,6 @@
 #include "core/base/text.h"
 #include "core/fsm/apply/blame.h"
 #include "core/fsm/apply/command.h"
-#include "core/fsm/apply/command.h"
 #include "core/node/startup/belong.h"
 #include "core/node/startup/identity.h"
 #include "core/raft/wal/members.h"
