@@ -9,18 +9,19 @@
 enum {
     FEW_ROWS = 8,    /* a range with fewer is counted */
     COLUMNS_MAX = 8, /* of a key */
-    DEPTH_MAX = 200,
-    PREFIX_MAX = 256 /* bytes that two keys may share */
+    DEPTH_MAX = 200
 };
 
-/* Each key column as an SQL term, and whether it ignores case. */
+enum key_query { KEY_FIRST, KEY_LAST, KEY_BELOW, KEY_FROM, KEY_BETWEEN, KEY_QUERIES };
+
+/* Each key column as an SQL term, and whether it ignores case. A column may hide a name of the rowid. */
 #define KEY_COLUMNS                                                                      \
     "SELECT printf('\"%%w\" COLLATE \"%%w\"', name, coll), upper(coll) = 'NOCASE'"       \
-    " FROM temp.pragma_index_xinfo(%Q, 'main') WHERE key UNION ALL"                      \
-    " SELECT '_rowid_', 0 WHERE NOT EXISTS (SELECT 1 FROM temp.pragma_index_xinfo(%Q, "  \
-    "'main'))"                                                                           \
-    " AND NOT EXISTS (SELECT 1 FROM temp.pragma_table_xinfo(%Q, 'main') WHERE "          \
-    "lower(name) = '_rowid_')"
+    " FROM temp.pragma_index_xinfo(%Q, 'main') WHERE key UNION ALL SELECT * FROM"        \
+    " (SELECT column1, 0 FROM (VALUES ('_rowid_'), ('rowid'), ('oid'))"                  \
+    " WHERE NOT EXISTS (SELECT 1 FROM temp.pragma_index_xinfo(%Q, 'main'))"              \
+    " AND column1 NOT IN (SELECT lower(name) FROM temp.pragma_table_xinfo(%Q, 'main'))"  \
+    " LIMIT 1)"
 
 struct sampler {
     struct db *db;
@@ -32,6 +33,7 @@ struct sampler {
     struct {
         char *term;
         bool ignores_case;
+        sqlite3_stmt *queries[KEY_QUERIES]; /* prepared at their first use */
         sqlite3_value
             *fixed; /* borrowed; in the columns before the one that is being split */
     } columns[COLUMNS_MAX];
@@ -41,6 +43,7 @@ struct sampler {
 struct key_range {
     int column;
     sqlite3_value *low, *high;
+    bool is_newest; /* it is at the end of the keys, where tables usually grow */
 };
 
 static bool estimate_has_ended(const struct sampler *s)
@@ -73,10 +76,24 @@ static bool estimate_step(struct sampler *s, sqlite3_stmt *stmt)
     return rc == SQLITE_ROW;
 }
 
-/* Selects the column from the rows with the fixed values. In the tail, each %s is the column, and ?1 and
- * ?2 are the caller's. */
-static sqlite3_stmt *estimate_select(struct sampler *s, int column, const char *tail)
+/* Short runs must not add up against the entry's budget, which count(*) hardly uses either. */
+static void estimate_reset(sqlite3_stmt *stmt)
 {
+    if (!stmt) return;
+    sqlite3_reset(stmt);
+    (void)sqlite3_stmt_status(stmt, SQLITE_STMTSTATUS_VM_STEP, 1);
+}
+
+/* In a tail, each %s is the column, and ?1 and ?2 are the caller's. */
+static char *estimate_query_text(const struct sampler *s, int column,
+                                 enum key_query query)
+{
+    static const char *const tails[KEY_QUERIES] = {
+        [KEY_FIRST] = " ORDER BY 1 LIMIT 1",
+        [KEY_LAST] = " ORDER BY 1 DESC LIMIT 1",
+        [KEY_BELOW] = " AND %s < ?1 AND %s >= ?2 ORDER BY 1 DESC LIMIT 1",
+        [KEY_FROM] = " AND %s >= ?1 AND %s <= ?2 ORDER BY 1 LIMIT 1",
+        [KEY_BETWEEN] = " AND %s BETWEEN ?1 AND ?2"};
     const char *term = s->columns[column].term;
     sqlite3_str *sql = sqlite3_str_new(NULL);
 
@@ -84,15 +101,22 @@ static sqlite3_stmt *estimate_select(struct sampler *s, int column, const char *
                         s->table);
     for (int i = 0; i < column; i++)
         sqlite3_str_appendf(sql, " AND %s = ?%d", s->columns[i].term, i + 3);
-    sqlite3_str_appendf(sql, tail, term, term);
-    sqlite3_stmt *stmt = estimate_prepare(s, sqlite3_str_finish(sql));
-
-    for (int i = 0; i < column && !estimate_has_ended(s); i++)
-        s->rc = sqlite3_bind_value(stmt, i + 3, s->columns[i].fixed);
-    return stmt;
+    sqlite3_str_appendf(sql, tails[query], term, term);
+    return sqlite3_str_finish(sql);
 }
 
-/* Finalizes the statement. The caller frees its first value, which is NULL if there is no row. */
+/* Selects the column from the rows with the fixed values. The caller resets the statement. */
+static sqlite3_stmt *estimate_select(struct sampler *s, int column, enum key_query query)
+{
+    sqlite3_stmt **stmt = &s->columns[column].queries[query];
+
+    if (!*stmt) *stmt = estimate_prepare(s, estimate_query_text(s, column, query));
+    for (int i = 0; i < column && !estimate_has_ended(s); i++)
+        s->rc = sqlite3_bind_value(*stmt, i + 3, s->columns[i].fixed);
+    return *stmt;
+}
+
+/* Resets the statement. The caller frees its first value, which is NULL if there is no row. */
 static sqlite3_value *estimate_first(struct sampler *s, sqlite3_stmt *stmt)
 {
     sqlite3_value *value = NULL;
@@ -100,20 +124,20 @@ static sqlite3_value *estimate_first(struct sampler *s, sqlite3_stmt *stmt)
     if (estimate_step(s, stmt) &&
         !(value = sqlite3_value_dup(sqlite3_column_value(stmt, 0))))
         s->rc = weight_lacks(SQLITE_NOMEM);
-    sqlite3_finalize(stmt);
+    estimate_reset(stmt);
     return value;
 }
 
 /* Up to FEW_ROWS. */
 static int estimate_count(struct sampler *s, struct key_range range)
 {
-    sqlite3_stmt *stmt = estimate_select(s, range.column, " AND %s BETWEEN ?1 AND ?2");
+    sqlite3_stmt *stmt = estimate_select(s, range.column, KEY_BETWEEN);
     int n = 0;
 
     if (!estimate_has_ended(s)) s->rc = sqlite3_bind_value(stmt, 1, range.low);
     if (!estimate_has_ended(s)) s->rc = sqlite3_bind_value(stmt, 2, range.high);
     while (n < FEW_ROWS && estimate_step(s, stmt)) n++;
-    sqlite3_finalize(stmt);
+    estimate_reset(stmt);
     return n;
 }
 
@@ -124,7 +148,8 @@ static uint8_t estimate_fold(uint8_t byte, bool ignores_case)
     return ignores_case && byte >= 'A' && byte <= 'Z' ? byte + ('a' - 'A') : byte;
 }
 
-/* The common prefix, and a byte between the first ones that differ. */
+/* The common prefix, and a byte between the first ones that differ. Text ends in a control character,
+ * so that numeric affinity cannot convert it and RTRIM cannot shorten it. */
 static int estimate_bind_middle_bytes(sqlite3_stmt *stmt, struct key_range range,
                                       bool ignores_case)
 {
@@ -135,11 +160,13 @@ static int estimate_bind_middle_bytes(sqlite3_stmt *stmt, struct key_range range
                                   : sqlite3_value_blob(range.high);
     int n_low = sqlite3_value_bytes(range.low), n_high = sqlite3_value_bytes(range.high),
         n = 0;
-    uint8_t middle[PREFIX_MAX];
 
     if ((n_low && !low) || (n_high && !high)) return weight_lacks(SQLITE_NOMEM);
+    uint8_t *middle = sqlite3_malloc64((uint64_t)MIN(n_low, n_high) + 2);
+
+    if (!middle) return weight_lacks(SQLITE_NOMEM);
     ignores_case &= is_text;
-    for (bool is_same = true; is_same && n < MIN(n_high, PREFIX_MAX); n++) {
+    for (bool is_same = true; is_same && n < n_high; n++) {
         int a = n < n_low ? estimate_fold(low[n], ignores_case) : -1,
             b = estimate_fold(high[n], ignores_case);
 
@@ -147,8 +174,9 @@ static int estimate_bind_middle_bytes(sqlite3_stmt *stmt, struct key_range range
         if (estimate_fold(middle[n], ignores_case) != middle[n]) middle[n] = 'Z' + 1;
         is_same = a == b;
     }
-    return is_text ? sqlite3_bind_text(stmt, 1, (const char *)middle, n, SQLITE_TRANSIENT)
-                   : sqlite3_bind_blob(stmt, 1, middle, n, SQLITE_TRANSIENT);
+    if (is_text) middle[n++] = 1;
+    return is_text ? sqlite3_bind_text(stmt, 1, (const char *)middle, n, sqlite3_free)
+                   : sqlite3_bind_blob(stmt, 1, middle, n, sqlite3_free);
 }
 
 /* Numbers sort before text, and text before BLOBs. */
@@ -178,9 +206,7 @@ static sqlite3_value *estimate_neighbour(struct sampler *s, struct key_range ran
                                          bool is_below, bool at_high)
 {
     sqlite3_stmt *stmt =
-        estimate_select(s, range.column,
-                        is_below ? " AND %s < ?1 AND %s >= ?2 ORDER BY 1 DESC LIMIT 1"
-                                 : " AND %s >= ?1 AND %s <= ?2 ORDER BY 1 LIMIT 1");
+        estimate_select(s, range.column, is_below ? KEY_BELOW : KEY_FROM);
 
     if (!estimate_has_ended(s))
         s->rc = at_high ? sqlite3_bind_value(stmt, 1, range.high)
@@ -191,8 +217,8 @@ static sqlite3_value *estimate_neighbour(struct sampler *s, struct key_range ran
     return estimate_first(s, stmt);
 }
 
-/* The caller frees halves[0].high and halves[1].low. False: the range has one value. A collation or an
- * affinity may put the middle outside the range, and then only its last value is split off. */
+/* The caller frees halves[0].high and halves[1].low. False: the range has one value. The middle may
+ * fall outside the range, and then only its last value is split off. */
 static bool estimate_split(struct sampler *s, struct key_range range,
                            struct key_range halves[2])
 {
@@ -209,7 +235,8 @@ static bool estimate_split(struct sampler *s, struct key_range range,
 
 /* --- sampling ------------------------------------------------------------------------- */
 
-static double estimate_column(struct sampler *s, int column, unsigned paths, int depth);
+static double estimate_column(struct sampler *s, struct key_range range, unsigned paths,
+                              int depth);
 
 /* The range has at least FEW_ROWS rows. */
 static double estimate_range(struct sampler *s, struct key_range range, unsigned paths,
@@ -221,7 +248,8 @@ static double estimate_range(struct sampler *s, struct key_range range, unsigned
     s->gave_up |= depth > DEPTH_MAX;
     if (!estimate_split(s, range, halves)) {
         s->columns[range.column].fixed = range.low;
-        return estimate_column(s, range.column + 1, paths, depth + 1);
+        range.column++;
+        return estimate_column(s, range, paths, depth + 1);
     }
     int counts[2] = {estimate_count(s, halves[0]), estimate_count(s, halves[1])};
     int larger = counts[1] > counts[0];
@@ -230,27 +258,28 @@ static double estimate_range(struct sampler *s, struct key_range range, unsigned
         rows = counts[0] + counts[1];
     } else if (counts[!larger] < FEW_ROWS) {
         rows = counts[!larger] + estimate_range(s, halves[larger], paths, depth + 1);
-    } else if (paths == 1) {
+    } else if (paths == 1 && !range.is_newest) {
         rows = 2 * estimate_range(s, halves[rand_below(&s->rand, 2)], 1, depth + 1);
     } else {
-        rows = estimate_range(s, halves[0], paths / 2, depth + 1);
-        rows += estimate_range(s, halves[1], paths / 2, depth + 1);
+        halves[0].is_newest = false;
+        rows = estimate_range(s, halves[0], (paths + 1) / 2, depth + 1);
+        rows += estimate_range(s, halves[1], (paths + 1) / 2, depth + 1);
     }
     sqlite3_value_free(halves[0].high);
     sqlite3_value_free(halves[1].low);
     return rows;
 }
 
-/* All rows with the fixed values. */
-static double estimate_column(struct sampler *s, int column, unsigned paths, int depth)
+/* All rows with the fixed values. It finds the range's bounds itself. */
+static double estimate_column(struct sampler *s, struct key_range range, unsigned paths,
+                              int depth)
 {
+    int column = range.column;
+
     s->gave_up |= column == s->n_columns;
     if (estimate_has_ended(s)) return 0;
-    struct key_range range = {.column = column};
-
-    range.low = estimate_first(s, estimate_select(s, column, " ORDER BY 1 LIMIT 1"));
-    range.high =
-        estimate_first(s, estimate_select(s, column, " ORDER BY 1 DESC LIMIT 1"));
+    range.low = estimate_first(s, estimate_select(s, column, KEY_FIRST));
+    range.high = estimate_first(s, estimate_select(s, column, KEY_LAST));
     double rows = range.low && range.high ? estimate_count(s, range) : 0;
 
     if (rows >= FEW_ROWS) rows = estimate_range(s, range, paths, depth);
@@ -276,8 +305,12 @@ int row_estimate(struct db *d, const char *table, unsigned paths, uint64_t seed,
         s.columns[s.n_columns++].ignores_case = sqlite3_column_int(keys, 1);
     }
     sqlite3_finalize(keys);
-    *rows = estimate_column(&s, 0, paths, 0);
+    *rows = estimate_column(&s, (struct key_range){.is_newest = true}, paths, 0);
     if (s.gave_up) *rows = -1;
-    for (int i = 0; i < s.n_columns; i++) sqlite3_free(s.columns[i].term);
+    for (int i = 0; i < s.n_columns; i++) {
+        for (int query = 0; query < KEY_QUERIES; query++)
+            sqlite3_finalize(s.columns[i].queries[query]);
+        sqlite3_free(s.columns[i].term);
+    }
     return s.rc;
 }

@@ -5,7 +5,8 @@
  * SQLite's own estimate depends on the B-tree's layout, which may differ between nodes. This one
  * depends only on the keys and the seed. It is Knuth's estimate of a tree's size ("Estimating the
  * efficiency of backtrack programs", 1975): halve the range of keys, follow one half at random, and
- * double its count. Unevenly spread keys make it less exact.
+ * double its count. Unevenly spread keys make it less exact, so at the end of the keys, where rows are
+ * appended, it follows both halves.
  *
  * Thread: the apply thread, within an entry.
  */
