@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "core/base/clock.h"
+#include "core/base/io.h"
 #include "core/base/logger.h"
 #include "gateway/rqlite/api.h"
 #include "gateway/http/stream.h"
@@ -85,7 +86,15 @@ static bool backup_relay_room(void *request, void (*on_room)(void *arg), void *a
     return http_stream_room(a->stream, on_room, arg);
 }
 
-static const struct backup_relay backup_relay = {backup_relay_put, backup_relay_room};
+static bool backup_relay_fits_on_disk(struct request_backup *c)
+{
+    const struct api_call *a = LIST_ITEM(c, struct api_call, c.backup);
+
+    return !io_ask_room(a->x->thread->gateway->options.scratch_dir, 2 * c->size, NULL);
+}
+
+static const struct backup_relay backup_relay = {backup_relay_fits_on_disk,
+                                                 backup_relay_put, backup_relay_room};
 
 /* The answer has begun, and the client has what there is of it. */
 static void backup_end(struct api_call *a)

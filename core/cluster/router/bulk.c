@@ -164,6 +164,11 @@ enum err forward_load(struct forward *f, struct net_request_options *o, struct w
 
 /* --- backup: the file comes in ---------------------------------------------------- */
 
+static struct request_backup *bulk_backup_of(struct forward *f)
+{
+    return LIST_ITEM(f->request, struct request_backup, base);
+}
+
 static void bulk_piece_written(struct spool_job *j)
 {
     struct forward *f = bulk_forward_of(j);
@@ -174,21 +179,33 @@ static void bulk_piece_written(struct spool_job *j)
         return;
     }
     f->bulk.offset += j->len;
+    if (f->results.begun) {
+        struct request_backup *c = bulk_backup_of(f);
+
+        c->fd = f->bulk.fd; /* lent for the call */
+        c->on_copied(c, f->bulk.offset);
+        c->fd = -1;
+    }
     net_request_resume(f->exchange);
 }
 
-static struct request_backup *bulk_backup_of(struct forward *f)
+/* A large backup reaches the client as it arrives, so no retry is possible. It goes through a file
+ * if that fits, because a slow client then does not depend on the leader. */
+static void bulk_begin_backup(struct forward *f, uint64_t size)
 {
-    return LIST_ITEM(f->request, struct request_backup, base);
+    struct request_backup *c = bulk_backup_of(f);
+
+    if (!c->relay || size < REQUEST_BACKUP_STREAM_MIN) return;
+    c->size = size;
+    f->results.begun = true;
+    f->bulk.relays = !c->relay->fits_on_disk(c);
 }
 
-/* Pass a piece to the caller, whose client sets the pace. After that, no retry is possible. */
+/* Pass a piece to the caller, whose client sets the pace. */
 static void bulk_relay(struct forward *f, const Rqlite__Chunk *m)
 {
     struct request_backup *c = bulk_backup_of(f);
 
-    if (!f->results.begun) c->size = m->size;
-    f->results.begun = true;
     f->bulk.offset += m->data.len;
     if (f->bulk.offset > c->size)
         forward_finish(f, ERR_IO, "the leader's backup is longer than announced");
@@ -206,8 +223,8 @@ static void bulk_backup_message(struct net_request *r, const ProtobufCMessage *m
 
     forward_moves(f);
     if (m->data.len == 0) return; /* a sign of life */
-    if (f->results.begun || (bulk_backup_of(f)->relay && f->bulk.offset == 0 &&
-                             m->size >= REQUEST_BACKUP_STREAM_MIN)) {
+    if (f->bulk.offset == 0) bulk_begin_backup(f, m->size);
+    if (f->bulk.relays) {
         bulk_relay(f, m);
         return;
     }
@@ -234,13 +251,14 @@ static void bulk_backup_done(struct net_request *r, const struct net_result *res
         forward_failed(f, &result->why, result->not_run);
         return;
     }
-    if (!f->results.begun) {
+    if (f->results.begun && f->bulk.offset < c->size) {
+        forward_failed(f, &too_short, false);
+        return;
+    }
+    if (!f->bulk.relays) {
         c->fd = f->bulk.fd;
         c->size = f->bulk.offset;
         f->bulk.fd = -1;
-    } else if (f->bulk.offset < c->size) {
-        forward_failed(f, &too_short, false);
-        return;
     }
     forward_succeeded(f);
 }

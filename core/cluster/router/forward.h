@@ -62,6 +62,7 @@ struct forward {
         enum { BULK_GOES_ON, BULK_FINISHED, BULK_FAILED } then;
         struct why then_why;
         bool then_not_run, then_up;
+        bool relays; /* a backup goes to the client without a file */
     } bulk;
 };
 

@@ -257,6 +257,8 @@ enum { REQUEST_BACKUP_STREAM_MIN = 8 << 20 };
 /* Takes a forwarded backup as it arrives, on the node thread. size is set before the first
  * put(), and the request ends without a file. */
 struct backup_relay {
+    /* Whether the backup can go to a file instead, with on_copied(). */
+    bool (*fits_on_disk)(struct request_backup *c);
     bool (*put)(struct request_backup *c, const void *data, size_t len); /* false: stop */
     bool (*room)(void *request, void (*on_room)(void *arg),
                  void *arg); /* as a row_sink's */

@@ -6,6 +6,7 @@
 #ifndef CORE_COPY_INTERNAL_H
 #define CORE_COPY_INTERNAL_H
 
+#include <pthread.h>
 #include <stdatomic.h>
 
 #include "core/fsm/apply/applier.h"
@@ -95,10 +96,17 @@ struct snapshots {
     uint64_t mended_ms; /* when a damaged one was last to be replaced; 0 = never */
     struct {
         struct way way;
+        bool is_requested;
+        uint64_t free_bytes;
         size_t folded;
         struct why why;
     } fold;
     bool folding;
+    struct {
+        pthread_mutex_t lock;
+        struct list attached; /* that read a snapshot (snapshot_image.h) */
+        _Atomic uint64_t opened;
+    } images;
 
     struct want wants[RAFT_MEMBERS_MAX];
     size_t n_wants;

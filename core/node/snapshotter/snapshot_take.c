@@ -4,6 +4,7 @@
  * end.  And how what was taken bit by bit is folded into one.
  */
 #include "core/node/snapshotter/internal.h"
+#include "core/node/snapshotter/snapshot_image.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -591,6 +592,7 @@ static void take_fold_go(struct way *w)
 
     switch ((enum fold_step)w->step) {
     case FOLD_WRITE: /* aside */
+        snapshot_images_detach(s, s->fold.is_requested, s->fold.free_bytes);
         s->fold.why.code = snapshot_fold(s->o.store, &s->fold.folded, &s->fold.why);
         (void)snapshots_way_home(w, FOLD_END);
         break;
@@ -608,6 +610,8 @@ enum err snapshots_fold(struct snapshots *s, struct why *why)
         return why_set(why, ERR_BUSY, "snapshots are in use");
     memset(&s->fold, 0, sizeof s->fold);
     s->fold.way = (struct way){.s = s, .go = take_fold_go};
+    s->fold.is_requested = s->when.reaping != NULL;
+    s->fold.free_bytes = room_is_low(s->o.room) ? 0 : s->o.room->space.free_bytes;
     s->folding = true;
     s->pinned_bytes = UINT64_MAX;
     s->fold_first_ms = 0;

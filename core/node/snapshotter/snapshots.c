@@ -71,6 +71,8 @@ enum err snapshots_new(struct snapshots **out, const struct snapshots_options *o
     snapshot_stats(o->store, &stats);
     s->when.peak_bytes = stats.bytes - stats.delta_bytes;
     snapshots_plan_check(s, snapshots_now_ms(s));
+    pthread_mutex_init(&s->images.lock, NULL);
+    list_init(&s->images.attached);
     staged_open(s);
     *out = s;
     return ERR_OK;
@@ -92,6 +94,7 @@ void snapshots_free(struct snapshots *s)
     snapshots_free_sending(s);
     snapshots_free_taking(s);
     snapshots_free_receiving(s);
+    pthread_mutex_destroy(&s->images.lock);
     free(s);
 }
 
