@@ -161,7 +161,7 @@ def test_a4_a_vacuum_in_memory_whose_copy_would_not_fit_the_disks_stops_nobody(m
         for node in cluster.nodes[voters > 1:]:
             with open(Filler(node).path, "ab") as f:
                 f.write(b"x" * max(0, shutil.disk_usage(node.data).free - (14 << 20)))
-        return "is full" in leader.post("/db/execute", ["INSERT INTO t VALUES(NULL, zeroblob(5000000)), (1, 'is there')"]).text
+        return "is full" in leader.post("/db/execute", ["INSERT INTO t VALUES(NULL, zeroblob(7000000)), (1, 'is there')"]).text
 
     wait_until(is_known_to_be_scarce, "the leader to know")
     for sql in "VACUUM", "SELECT 1; /* %s */ vacuum main" % ("x" * 2000):
