@@ -7,7 +7,7 @@
 #include "core/db/engine/internal.h"
 
 enum {
-    FEW_ROWS = 8,    /* a range with fewer is counted */
+    FEW_ROWS = 4,    /* a range with fewer is counted */
     COLUMNS_MAX = 8, /* of a key */
     DEPTH_MAX = 200
 };
