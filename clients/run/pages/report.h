@@ -10,8 +10,8 @@
 /* Advice for messages that suggest --reset. */
 #define REPORT_RESET_KEEPS "; --reset keeps the cluster's copy as NAME.reset-N"
 #define REPORT_KEEP_CORRUPT                                                              \
-    "first back up the cluster and each host's files, because --reset cannot keep a "    \
-    "corrupt copy; then "
+    "; before either, back up the cluster and each host's files, because --reset "       \
+    "cannot keep a corrupt copy"
 
 /* A message is one line, and is escaped. */
 void report(const char *format, ...) PRINTF_LIKE(1, 2);

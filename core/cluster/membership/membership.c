@@ -459,7 +459,8 @@ static void membership_joining_step(struct joining *j)
     case ADMISSION_REFUSE_TAKEN:
         snprintf(text, sizeof text,
                  "node %s is up at %s: choose another -node-id, with an empty data "
-                 "directory (move the present one aside), or stop that one first",
+                 "directory, or stop that one first; move the present directory aside "
+                 "instead of deleting it",
                  j->id, raft_config_find(&c, j->id)->addr);
         membership_joining_end(j, ERR_EXISTS, text);
         break;

@@ -66,7 +66,8 @@ def test_a_restored_file_never_gets_the_wal_of_the_one_that_it_replaces(site, no
         site.operator.run(flags=["--reset"])
         (host / "good.db").rename(host / "app.db")
         if ends == host.crash:
-            assert "move that log away and keep it" in host.run(flags=["--import"], status=125).stderr
+            refusal = host.run(flags=["--import"], status=125).stderr
+            assert "delete that log" in refusal and "keep a copy" in refusal
             (host / "app.db-wal").unlink()
         host.run(flags=["--import"])
         assert site.stored() == [1]

@@ -223,8 +223,8 @@ static enum err directory_check_import(struct directory *d, struct why *why)
         return why_set(
             why, ERR_EXISTS,
             "the cluster has no copy of %s, but this host was a standby for one, and "
-            "lacks its databases; check --nodes and --app, or move its contents away and "
-            "keep them, because " TREE_STAGING
+            "lacks its databases; check --nodes and --app, or empty the directory; "
+            "before that, copy it, because " TREE_STAGING
             " may hold the only copy of those databases",
             d->tree.path);
     if (d->was_replicated && !d->options->import)
@@ -260,12 +260,13 @@ static enum err directory_check_first_start(struct directory *d,
         stray_find_unknown(&d->mirror, &unknown, why))
         return why->code;
     if (!unknown) return ERR_OK;
-    return why_set(why, ERR_EXISTS,
-                   "the cluster already has %s, but not this host's %s; nothing was "
-                   "imported; to use the cluster's copy, move the directory's contents "
-                   "away and keep them; to replace that copy, stop the other hosts and "
-                   "use --reset first" REPORT_RESET_KEEPS,
-                   store->name, tree_absolute(&d->tree, unknown, path));
+    return why_set(
+        why, ERR_EXISTS,
+        "the cluster already has %s, but not this host's %s; nothing was "
+        "imported; to use the cluster's copy, empty the directory; to replace that copy, "
+        "stop the other hosts and use --reset first" REPORT_RESET_KEEPS
+        "; copy the directory before you empty it",
+        store->name, tree_absolute(&d->tree, unknown, path));
 }
 
 static const char *directory_stored_settings(const struct directory *d)
@@ -313,9 +314,9 @@ enum err directory_check(struct directory *d, const struct store *store, struct 
     if (!page_content_equal(&d->entries.total, &file->content))
         return why_set(
             why, ERR_CORRUPT,
-            "the cluster's copy of %s does not match its checksum; " REPORT_KEEP_CORRUPT
+            "the cluster's copy of %s does not match its checksum; "
             "restore the cluster from a backup, or --reset it and import a good "
-            "directory",
+            "directory" REPORT_KEEP_CORRUPT,
             d->tree.path);
     if (d->is_surveyed) return ERR_OK;
     d->is_surveyed = true;

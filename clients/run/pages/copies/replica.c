@@ -118,9 +118,9 @@ static enum err replica_end(struct replica *r, const struct store *store, size_t
         return r->is_from_scratch && now.version
                    ? why_set(why, ERR_CORRUPT,
                              "the cluster's copy of %s does not match its "
-                             "checksum; " REPORT_KEEP_CORRUPT
+                             "checksum; "
                              "restore the cluster from a backup, or --reset it and "
-                             "import a good file",
+                             "import a good file" REPORT_KEEP_CORRUPT,
                              store->files[i].name)
                    : ERR_OK;
     }

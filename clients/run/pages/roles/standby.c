@@ -114,12 +114,13 @@ static enum err standby_check_import(struct application *app, size_t i, struct w
             local->path);
     /* SQLite would apply the old database's log to a file that has replaced it. */
     if (local->latest.version && local_has_log(local->path))
-        return why_set(why, ERR_EXISTS,
-                       "%s has a WAL or journal from when it was replicated; nothing was "
-                       "imported; if you have replaced the file, move that log away and "
-                       "keep it with the old file; "
-                       "otherwise open and close the database once",
-                       local->path);
+        return why_set(
+            why, ERR_EXISTS,
+            "%s has a WAL or journal from when it was replicated; nothing was "
+            "imported; if you have replaced the file, delete that log; otherwise open "
+            "and close the database once; before you delete the log, keep a copy, "
+            "because it may hold the old file's last commits",
+            local->path);
     return local_recover(local->path, why)
                ? err_wrap(why, why->code, "cannot import %s", local->path)
                : ERR_OK;

@@ -26,9 +26,9 @@ static enum err mirror_corrupt(const struct mirror *m, const struct entry *entry
 
     if (entry) entry_path(m->entries, entry, path);
     return why_set(why, ERR_CORRUPT,
-                   "the cluster's copy of %s/%s is corrupt; " REPORT_KEEP_CORRUPT
+                   "the cluster's copy of %s/%s is corrupt; "
                    "restore the cluster from a backup, or --reset the application and "
-                   "import a good directory",
+                   "import a good directory" REPORT_KEEP_CORRUPT,
                    m->tree->path, path);
 }
 
