@@ -45,6 +45,7 @@ enum node_mutations {
     NODE_MUT_LEASE_WITH_OLD_MEMBERS, /* it is listed before all members know read leases */
     NODE_MUT_LOST_NOT_STORED,        /* "transaction lost" is said, and forgotten */
     NODE_MUT_SLOW_DISK_IS_SLOW_SQL, /* behind the leader's slow disk, no sync is shared */
+    NODE_MUT_CALLER_UNCONFIRMED,    /* a forwarded write is overtaken without a report */
     NODE_MUT_COMMITTED_IS_LOST,     /* a former leader fails writes that have committed */
     NODE_MUT_SLOW_LEADER_STAYS,     /* a leader with a slow disk never hands over */
     NODE_MUT_HANDOVER_TO_EQUAL_DISK, /* it hands over to a disk that is just as slow */

@@ -33,6 +33,7 @@ static inline void backend_submit(struct http_exchange *x, struct request *q)
     if (!x->thread->gateway->options.auth) q->job.who = x->from;
     if (q->kind == REQUEST_TRANSACT) ((struct request_query *)q)->from = q->job.who;
     q->identity.owned = true;
+    q->caller = &x->caller;
     if (q->sink && (q->kind == REQUEST_QUERY || q->kind == REQUEST_MIXED))
         read_slots_acquire(x, backend_start, q);
     else

@@ -233,6 +233,7 @@ void http_exchange_gone(struct exchange *e)
     bool tell = e->dispatched && (!e->x.answered || streams);
 
     e->x.gone = true;
+    if (e->x.caller.state == CALLER_WAITS) e->x.caller.state = CALLER_UNKNOWN;
     http_payload_fini(&e->payload);
     http_hold(&e->x); /* on_gone() may release its own */
     if (list_linked(&e->link)) list_remove(&e->link);

@@ -20,6 +20,7 @@
 
 #include "core/base/arena.h"
 #include "core/base/buf.h"
+#include "core/base/caller.h"
 #include "core/base/budget.h"
 #include "core/base/holds.h"
 #include "core/base/readable.h"
@@ -100,6 +101,7 @@ struct http_exchange {
     const char *request_id; /* in logs, and sent back; NULL = it has none (observe.h) */
     uint8_t endpoint;       /* for observe.c */
     atomic_bool gone;       /* work that is done aside looks at it, too */
+    struct caller caller;
     bool answered;
     bool own_page;               /* no page of others asks: known before the body */
     bool has_credentials;        /* the next two are set; auth.c's */

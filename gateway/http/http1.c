@@ -66,6 +66,7 @@ struct http1 {
     bool last;   /* no request is taken any more */
     struct exchange *upgrading; /* it wants HTTP/2 (RFC 7540, 3.2) */
     bool draining;
+    uint64_t run_ms; /* when the latest request went to its handler */
 
     /* Set by the parser's callbacks. */
     struct exchange *parsing;   /* its header fields */
@@ -531,6 +532,8 @@ static void http1_refuse_encoding(struct hconn *c, struct exchange *e)
 static void http1_run(struct http1 *h, struct exchange *e)
 {
     h->running++;
+    h->run_ms = e->conn->set->now_ms;
+    if (e->conn->eof) e->x.caller.state = CALLER_UNKNOWN;
     if (!http1_is_safe(e)) h->unsafe = true;
     http_exchange_dispatch(e);
 }
@@ -805,10 +808,27 @@ static bool http1_output(struct hconn *c)
     return http_conn_unsent(c) > 0;
 }
 
+/* A client that gives up has waited first. No request is dropped from a pipeline, because the
+ * later ones would still run. */
+static void http1_note_eof(struct hconn *c)
+{
+    struct http1 *h = http1_of(c);
+    const bool left = h->queued == 1 && h->running == 1 && c->in.len == 0 &&
+                      c->set->now_ms - h->run_ms >= CALLER_NOTICE_MS;
+
+    for (struct list *l = h->queue.next; l != &h->queue; l = l->next) {
+        struct caller *caller = &LIST_ITEM(l, struct exchange, link)->x.caller;
+
+        if (caller->state == CALLER_WAITS)
+            caller->state = left ? CALLER_LEFT : CALLER_UNKNOWN;
+    }
+}
+
 static bool http1_on_eof(struct hconn *c)
 {
     struct http1 *h = http1_of(c);
 
+    http1_note_eof(c);
     if (h->receiving && h->receiving->asking) return true; /* all may be here */
     if (h->receiving) { /* the rest of its body will not come */
         struct exchange *e = h->receiving;

@@ -11,6 +11,7 @@
 
 #include "core/base/conn_settings.h"
 #include "core/base/buf.h"
+#include "core/base/clock.h"
 #include "core/base/crc32c.h"
 #include "core/base/file_map.h"
 #include "core/base/freshness.h"
@@ -39,6 +40,8 @@
 /* A load whose next chunk is so late was given up by whoever sent it.  By the time in the
  * log, so every node gives it up at the same entry. */
 #define LOAD_IDLE_NS (10 * 60 * UINT64_C(1000000000))
+
+enum { TIMED_ENTRIES = 4096 };
 
 struct load { /* a SQLite file or SQL text arriving in chunks */
     uint64_t id;
@@ -79,6 +82,7 @@ struct applier {
     _Atomic uint64_t distrusts; /* times the database was not trusted any more */
     _Atomic uint64_t restored;  /* distrusts, as it was for the newest restore */
     struct divergence effects;  /* written by the apply thread */
+    _Atomic uint32_t took_us[TIMED_ENTRIES]; /* by index */
 };
 
 struct apply_job *apply_job_new(size_t cap)
@@ -750,11 +754,27 @@ static enum err applier_commit(struct applier *a, uint64_t index, struct why *wh
     return e;
 }
 
+/* Returns the current time. */
+static uint64_t applier_time_entry(struct applier *a, uint64_t index, uint64_t begun_ns)
+{
+    const uint64_t now_ns = clock_mono_ns(clock_real()), us = (now_ns - begun_ns) / 1000;
+
+    atomic_store_explicit(&a->took_us[index % TIMED_ENTRIES],
+                          us < UINT32_MAX ? (uint32_t)us : UINT32_MAX,
+                          memory_order_relaxed);
+    return now_ns;
+}
+
+uint32_t applier_took_us(const struct applier *a, uint64_t index)
+{
+    return atomic_load_explicit(&a->took_us[index % TIMED_ENTRIES], memory_order_relaxed);
+}
+
 /* Jobs that hold entries, up to the next that is something else: applied as one batch. */
 static enum err applier_run_entries(struct applier *a, struct mail *jobs,
                                     const struct mail *end, struct why *why)
 {
-    uint64_t index = applier_index(a), term = 0;
+    uint64_t index = applier_index(a), term = 0, begun_ns = clock_mono_ns(clock_real());
     enum err e = ERR_OK;
 
     for (struct mail *m = jobs; m != end && e == ERR_OK; m = m->next) {
@@ -773,6 +793,7 @@ static enum err applier_run_entries(struct applier *a, struct mail *jobs,
             if (a->verdicts) verdict_table_release(a->verdicts);
             index = it->entry.index;
             term = it->entry.term;
+            begun_ns = applier_time_entry(a, index, begun_ns);
             if (e == ERR_OK) applier_record_effects(a);
             if (e == ERR_OK &&
                 (index <= a->alone_to || (a->feed && feed_is_due(a->feed))))

@@ -90,6 +90,9 @@ MUST_USE enum err applier_new(struct applier **out, struct db *d, const char *sc
                               struct logger *logger, struct why *why);
 void applier_free(struct applier *a); /* NULL is allowed */
 
+/* How long one of the latest few thousand applied entries took on this node. Any thread. */
+uint32_t applier_took_us(const struct applier *a, uint64_t index);
+
 /* The file of a staged load (command.h). Any thread. */
 const char *applier_staged_path(const struct applier *a);
 

@@ -17,8 +17,10 @@
 #include <stdint.h>
 
 #include "core/fsm/request/job.h"
+#include "core/fsm/request/ticket.h"
 #include "core/fsm/request/tracking.h"
 #include "core/base/blob.h"
+#include "core/base/caller.h"
 #include "core/base/err.h"
 #include "core/base/mailbox.h"
 #include "core/db/engine/db.h"
@@ -84,6 +86,7 @@ struct request {
     /* For whoever has the request; its caller leaves them alone. */
     struct mail mail;
     struct reader_job job;
+    struct ticket ticket;
     struct request *next; /* its place in a list */
     void *owner;          /* the node that has it */
     uint64_t since_ms;    /* when it began to wait */
@@ -105,6 +108,7 @@ struct request {
     void (*done)(struct request *c); /* from router_end(); any thread; must not block */
     atomic_bool cancelled;           /* the caller left: stop early where that is cheap */
     atomic_bool interrupted;         /* an explicit cancel, which also stops a write */
+    const struct caller *caller;     /* borrowed; NULL if it has no client of its own */
     /* Of an inner write: the submitted request, which outlives it. Otherwise NULL. */
     const struct request *parent;
     /* A cancel must not keep it from the log: an earlier attempt may be there, or other
@@ -161,6 +165,13 @@ static inline bool request_is_withdrawn(const struct request *c)
     return request_is_interrupted(c) && !c->must_log && !request_root(c)->must_log;
 }
 
+/* Its client waited and then closed. Unlike a cancelled request, it may be dropped only in a
+ * backlog, because the client may still be reading. */
+static inline bool request_is_abandoned(const struct request *c)
+{
+    return caller_state(request_root(c)->caller) == CALLER_LEFT;
+}
+
 static inline void request_set_stage(struct request *c, enum request_stage stage)
 {
     atomic_store_explicit(&((struct request *)request_root(c))->tracking.stage,
@@ -175,6 +186,7 @@ struct request_execute {
     bool ends_load;   /* it has the nodes drop the parts of one that has failed */
     bool looked_at;   /* statements_refuse() has passed it */
     bool needs_lease; /* a COMMIT that fails unless it still has the write lease */
+    bool under_lease; /* a COMMIT of the lease holder, which no write may overtake */
     uint64_t busy_until_ms; /* it then fails if the write lease is held; 0: it waits */
     void (*respond)(
         struct request *c);  /* base.settled, while confirm.c stands in for it */

@@ -378,7 +378,8 @@ void lease_submit(struct lease *lease, struct request_execute *write, uint64_t n
     bool passes = true;
 
     pthread_mutex_lock(&lease->lock);
-    if (lease->held && lease->commit == write) {
+    write->under_lease = lease->held && lease->commit == write;
+    if (write->under_lease) {
         if (!lease->outlasts_commit) {
             lease_end(lease);
             behind = lease_take(&lease->deferred); /* they share the COMMIT's fsync */

@@ -18,7 +18,9 @@
 #include "core/node/replica/walworker.h"
 #include "core/raft/consensus/raft.h"
 
+struct doc;
 struct holder;
+struct logger;
 struct member; /* opaque */
 struct metrics;
 
@@ -60,6 +62,7 @@ struct member_ports {
     uint32_t (*rules)(void *host); /* db_context.rules; NULL: DB_RULES */
     /* Is the log at work on a disk that responds?  May be NULL. */
     bool (*log_progresses)(void *host);
+    uint32_t (*took_us)(void *host, uint64_t index); /* applier_took_us() */
 };
 
 struct member_options {
@@ -70,6 +73,7 @@ struct member_options {
     uint64_t limit_steps; /* that an entry may take on every node; 0 = DB_MAX_STEPS */
     bool foreign_keys;    /* for db_context.keys */
     struct metrics *metrics;        /* may be NULL */
+    struct logger *logger;          /* may be NULL */
     struct verdict_table *verdicts; /* borrowed */
     struct holder *holder;          /* borrowed; NULL without a read lease */
 };
@@ -89,10 +93,12 @@ void member_seek_verdict(struct member *m);
 /* What to add to this node's clock for the time that an entry would get. */
 int64_t member_clock_error_ns(const struct member *m, uint64_t now_ms);
 
-/* Queue a proposal; member_flush() takes all that are queued into the log in one step. */
+/* Queue a proposal; member_flush() takes those that scheduler.h admits into the log. */
 void member_propose(struct member *m, struct request_execute *c, uint8_t type,
                     uint64_t now_ms);
 void member_flush(struct member *m, uint64_t now_ms);
+/* Add "write_backlog" to the status. */
+void member_backlog_status(const struct member *m, uint64_t now_ms, struct doc *store);
 
 /* The next four end in c->resume(c, host), possibly at once, or in c->done() with an
  * error: ERR_NOT_LEADER, ERR_NO_LEADER, or ERR_TIMEOUT when timeout_ms have passed
