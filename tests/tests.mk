@@ -113,7 +113,8 @@ docs: all ## regenerate the flags, metrics and shell pages in docs/reference
 	@python3 tests/lib/generate-docs --write
 flags: docs
 bench: ## run the benchmarks (ARGS=--help lists options)
-	@bash deploy/build/install-packages $(PACKAGES) python3 $(if $(findstring stats,$(ARGS)),valgrind) $(if $(findstring network,$(ARGS)),iproute2 openssl)
+	@bash deploy/build/install-packages $(PACKAGES) python3 $(if $(findstring stats,$(ARGS)),valgrind) $(if $(findstring network,$(ARGS)),iproute2 openssl) \
+	    $(if $(findstring overload,$(ARGS)),python3-matplotlib)
 	@$(MAKE) --no-print-directory all
 	@python3 tests/bench/bench.py $(ARGS)
 test-pgo bench-pgo: deps ## `make test` and `make bench` with the profile-guided server

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/resource.h>
 
 #include "cli/bench/reply.h"
 #include "core/base/clock.h"
@@ -11,6 +12,16 @@
 uint64_t bench_now_ns(void)
 {
     return clock_mono_ns(clock_real());
+}
+
+/* As many descriptors as we may have without asking anyone. */
+void bench_raise_file_limit(void)
+{
+    struct rlimit limit;
+
+    if (getrlimit(RLIMIT_NOFILE, &limit) < 0) return;
+    limit.rlim_cur = limit.rlim_max;
+    setrlimit(RLIMIT_NOFILE, &limit); /* a refusal shows as a failed socket() */
 }
 
 bool bench_start_one(struct bench *b, uint64_t now_ns)

@@ -42,6 +42,7 @@ struct bench {
 };
 
 uint64_t bench_now_ns(void);
+void bench_raise_file_limit(void);
 
 /* May another request be sent?  Counts it as sent if so. */
 bool bench_start_one(struct bench *b, uint64_t now_ns);

@@ -11,16 +11,10 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "cli/bench/transfer.h"
 #include "cli/words.h"
 #include "core/base/buf.h"
 #include "version.h"
-
-struct transfer {
-    CURL *easy; /* owned */
-    struct buf reply;
-    uint64_t sent_at_ns;
-    char error[CURL_ERROR_SIZE];
-};
 
 struct driver {
     struct bench *bench;
@@ -51,9 +45,9 @@ static curl_socket_t curl_on_open(void *arg, curlsocktype purpose,
     return socket(to->family, to->socktype | SOCK_CLOEXEC, to->protocol);
 }
 
-static enum err curl_transfer_open(struct driver *d, struct transfer *t, struct why *why)
+enum err curl_transfer_open(const struct bench *b, struct curl_slist *header,
+                            struct transfer *t, struct why *why)
 {
-    struct bench *b = d->bench;
     const char *ca_file = getenv("SSL_CERT_FILE");
 
     buf_init(&t->reply, 0);
@@ -66,7 +60,7 @@ static enum err curl_transfer_open(struct driver *d, struct transfer *t, struct 
     curl_easy_setopt(t->easy, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(t->easy, CURLOPT_ERRORBUFFER, t->error);
     curl_easy_setopt(t->easy, CURLOPT_USERAGENT, "rqbench/" RQ_VERSION);
-    curl_easy_setopt(t->easy, CURLOPT_HTTPHEADER, d->header);
+    curl_easy_setopt(t->easy, CURLOPT_HTTPHEADER, header);
     curl_easy_setopt(t->easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     curl_easy_setopt(t->easy, CURLOPT_POSTFIELDS, b->body);
     curl_easy_setopt(t->easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)b->body_len);
@@ -80,10 +74,10 @@ static enum err curl_transfer_open(struct driver *d, struct transfer *t, struct 
     return ERR_OK;
 }
 
-static enum err curl_transfer_failed(struct driver *d, struct transfer *t, CURLcode code,
-                                     struct why *why)
+static enum err curl_transfer_failed(const struct bench *b, struct transfer *t,
+                                     CURLcode code, struct why *why)
 {
-    const char *addr = d->bench->addr;
+    const char *addr = b->addr;
     char words[WORDS_ERRNO_MAX];
     long os_error = 0;
 
@@ -104,18 +98,18 @@ static enum err curl_transfer_failed(struct driver *d, struct transfer *t, CURLc
         why_set(why, ERR_UNREACHABLE, "%s",
                 *t->error ? words_transfer(t->error) : curl_easy_strerror(code));
     }
-    return err_wrap(why, ERR_UNREACHABLE, "Post \"%s\"", d->bench->url);
+    return err_wrap(why, ERR_UNREACHABLE, "Post \"%s\"", b->url);
 }
 
-static enum err curl_transfer_done(struct driver *d, struct transfer *t, CURLcode code,
-                                   struct why *why)
+enum err curl_transfer_done(struct bench *b, struct transfer *t, CURLcode code,
+                            struct why *why)
 {
     long status = 0;
     enum err e;
 
-    if (code) return curl_transfer_failed(d, t, code, why);
+    if (code) return curl_transfer_failed(b, t, code, why);
     curl_easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, &status);
-    e = bench_done_one(d->bench, bench_now_ns() - t->sent_at_ns, (int)status,
+    e = bench_done_one(b, bench_now_ns() - t->sent_at_ns, (int)status,
                        (const char *)t->reply.data, t->reply.len, why);
     buf_clear(&t->reply);
     return e;
@@ -128,7 +122,7 @@ static enum err curl_run_one(struct driver *d, struct why *why)
 
     while (!e && bench_start_one(d->bench, bench_now_ns())) {
         t->sent_at_ns = bench_now_ns();
-        e = curl_transfer_done(d, t, curl_easy_perform(t->easy), why);
+        e = curl_transfer_done(d->bench, t, curl_easy_perform(t->easy), why);
     }
     return e;
 }
@@ -162,7 +156,7 @@ static enum err curl_run_many(struct driver *d, struct why *why)
             curl_easy_getinfo(easy, CURLINFO_PRIVATE, &t);
             busy--;
             curl_multi_remove_handle(d->multi, easy);
-            e = curl_transfer_done(d, t, result, why);
+            e = curl_transfer_done(d->bench, t, result, why);
             if (!e) e = curl_start_next(d, t, &busy, why);
         }
         if (!e && !code && busy > 0)
@@ -185,7 +179,7 @@ enum err bench_curl_run(struct bench *b, struct why *why)
     if (!d.header || !d.transfers || (b->conns > 1 && !d.multi))
         e = why_set(why, ERR_NOMEM, "out of memory");
     for (unsigned i = 0; i < b->conns && !e; i++)
-        e = curl_transfer_open(&d, &d.transfers[i], why);
+        e = curl_transfer_open(b, d.header, &d.transfers[i], why);
 
     b->begin_ns = bench_now_ns();
     if (!e) e = d.multi ? curl_run_many(&d, why) : curl_run_one(&d, why);

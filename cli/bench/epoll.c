@@ -27,7 +27,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
@@ -393,22 +392,12 @@ static enum err epoll_loop_run(struct loop *l, struct why *why)
     return e;
 }
 
-/* As many descriptors as we may have without asking anyone. */
-static void epoll_raise_limit(void)
-{
-    struct rlimit limit;
-
-    if (getrlimit(RLIMIT_NOFILE, &limit) < 0) return;
-    limit.rlim_cur = limit.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &limit); /* a refusal shows as a failed socket() */
-}
-
 enum err bench_epoll_run(struct bench *b, struct why *why)
 {
     struct loop l = {.bench = b, .epoll = epoll_create1(EPOLL_CLOEXEC), .timer = -1};
     enum err e = ERR_OK;
 
-    epoll_raise_limit();
+    bench_raise_file_limit();
     rand_init(&l.rand, rand_entropy());
     buf_init(&l.request, 0);
     list_init(&l.thinking);

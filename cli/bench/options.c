@@ -10,7 +10,7 @@
 #include "core/base/text.h"
 #include "version.h"
 
-enum flag_type { FLAG_BOOL, FLAG_INT, FLAG_DURATION, FLAG_STRING };
+enum flag_type { FLAG_BOOL, FLAG_INT, FLAG_FLOAT, FLAG_DURATION, FLAG_STRING };
 
 static const struct flag {
     const char *name;
@@ -36,12 +36,19 @@ static const struct flag {
     {"o", FLAG_STRING, FIELD(once), "", "One-shot statement to execute first"},
     {"p", FLAG_STRING, FIELD(path), "/db/execute", "Endpoint to use"},
     {"q", FLAG_BOOL, FIELD(queued), NULL, "Use queued writes"},
+    {"rate", FLAG_FLOAT, FIELD(rate), "0",
+     "Start this many requests a second, without waiting for responses"},
     {"raw", FLAG_BOOL, FIELD(raw), NULL,
      "Use raw sockets for one connection, as for several"},
+    {"retries", FLAG_INT, FIELD(retries), "0",
+     "With -rate, retry a failed request this many times. A write may be applied each "
+     "time"},
     {"s", FLAG_BOOL, FIELD(tls), NULL, "Use https"},
     {"t", FLAG_STRING, FIELD(transport), "http", "Transport to use"},
     {"think", FLAG_DURATION, FIELD(think_ns), "0s",
      "Time between the requests of a transaction of -tx"},
+    {"timeout", FLAG_DURATION, FIELD(timeout_ns), "0s",
+     "With -rate, close the connection of an attempt that takes this long"},
     {"tx", FLAG_BOOL, FIELD(series), NULL,
      "Run all statements as one transaction, a request each"},
     {"u", FLAG_STRING, FIELD(user), "", "Credentials, in the form username:password"},
@@ -109,6 +116,7 @@ static enum err options_flag_set(struct bench_options *o, const struct flag *f,
 {
     void *field = (char *)o + f->offset;
     bool too_big = false;
+    char *end;
 
     switch (f->type) {
     case FLAG_BOOL:
@@ -119,6 +127,10 @@ static enum err options_flag_set(struct bench_options *o, const struct flag *f,
     case FLAG_STRING: memcpy(field, &value, sizeof(value)); return ERR_OK;
     case FLAG_INT:
         if (options_parse_int(value, field, &too_big)) return ERR_OK;
+        break;
+    case FLAG_FLOAT:
+        *(double *)field = strtod(value, &end);
+        if (end != value && *end == '\0') return ERR_OK;
         break;
     case FLAG_DURATION:
         if (text_parse_duration(value, strlen(value), field)) return ERR_OK;
@@ -150,6 +162,22 @@ static enum err options_parse_flag(struct bench_options *o, int argc, char **arg
     return options_flag_set(o, f, argv[*i], why);
 }
 
+static enum err options_check_rate(const struct bench_options *o, struct why *why)
+{
+    if (o->rate == 0)
+        return o->timeout_ns || o->retries
+                   ? why_set(why, ERR_INVALID, "-timeout and -retries need -rate")
+                   : ERR_OK;
+    if (!(o->rate >= 0.001 && o->rate <= 1e6))
+        return why_set(why, ERR_INVALID, "-rate must be between 0.001 and 1000000");
+    if (o->timeout_ns < 0 || o->retries < 0)
+        return why_set(why, ERR_INVALID, "-timeout and -retries must not be negative");
+    if (o->conns > 1 || o->keys || o->raw || o->series)
+        return why_set(why, ERR_INVALID,
+                       "-rate cannot be combined with -c, -keys, -raw or -tx");
+    return ERR_OK;
+}
+
 static enum err options_check(const struct bench_options *o, struct why *why)
 {
     if (strcmp(o->transport, "http") != 0)
@@ -171,7 +199,7 @@ static enum err options_check(const struct bench_options *o, struct why *why)
     if (o->keys < 0) return why_set(why, ERR_INVALID, "-keys must not be negative");
     if (o->keys && (o->tls || o->series || o->queued))
         return why_set(why, ERR_INVALID, "-keys cannot be combined with -q, -s or -tx");
-    return ERR_OK;
+    return options_check_rate(o, why);
 }
 
 enum err bench_options_parse(struct bench_options *o, int argc, char **argv,
@@ -208,6 +236,7 @@ static const char *options_flag_argument(enum flag_type type)
     switch (type) {
     case FLAG_BOOL: return "";
     case FLAG_INT: return "int";
+    case FLAG_FLOAT: return "float";
     case FLAG_DURATION: return "duration";
     case FLAG_STRING: return "string";
     }
@@ -263,6 +292,15 @@ void bench_options_man(FILE *out)
         "that is COMMIT itself. {conn} expands to the connection number, starting at "
         "1. -n, -m and -l count whole transactions. Conflicts are counted separately "
         "and not retried.");
+    man_section(out, "FIXED ARRIVAL RATE");
+    man_text(
+        out,
+        "With -rate, requests start at equal intervals, on as many connections as that "
+        "takes. Latency counts from a request's intended start, and includes its "
+        "retries. "
+        "The first retry waits about 100 ms, and each further one twice as long, up to "
+        "about 3 s. Failures are counted, and the exit status is 1 only if no request "
+        "succeeds. Rates and latencies cover the successful requests.");
     man_section(out, "OPTIONS");
     for (size_t i = 0; i < FLAG_COUNT; i++) {
         char term[16], text[160];

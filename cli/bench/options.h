@@ -29,6 +29,9 @@ struct bench_options {
     const char *user;      /* -u; "" = no credentials */
     int64_t think_ns;      /* -think */
     int64_t keys;          /* -keys; 0 = {key} is not expanded */
+    double rate;           /* -rate; 0 = each connection waits for its response */
+    int64_t timeout_ns;    /* -timeout; 0 = none */
+    int64_t retries;       /* -retries */
     bool series;           /* -tx */
     bool raw;              /* -raw */
     bool transaction;      /* -x */

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/bench/arrivals.h"
 #include "cli/bench/bench.h"
 #include "cli/bench/options.h"
 #include "cli/bench/series.h"
@@ -111,8 +112,9 @@ static void rqbench_print_latency(const struct bench_stats *s)
 
 static void rqbench_print_totals(const struct bench_options *o, const struct bench *b)
 {
-    uint64_t total_ns =
-        b->conns > 1 || o->series || o->keys ? b->end_ns - b->begin_ns : b->stats.sum_ns;
+    uint64_t total_ns = b->conns > 1 || o->series || o->keys || o->rate > 0
+                            ? b->end_ns - b->begin_ns
+                            : b->stats.sum_ns;
     double seconds = (double)total_ns / 1e9;
     double rate = total_ns > 0 ? (double)b->stats.count / seconds : 0;
     char text[TEXT_DURATION_MAX];
@@ -133,6 +135,25 @@ static void rqbench_print_totals(const struct bench_options *o, const struct ben
     if (o->latency) rqbench_print_latency(&b->stats);
 }
 
+static enum err rqbench_run_arrivals(const struct bench_options *o, struct bench *b,
+                                     struct why *why)
+{
+    struct arrivals_result r;
+    char text[TEXT_DURATION_MAX];
+    enum err e = arrivals_run(b, o, &r, why);
+
+    if (e) return e;
+    text_duration(text, (int64_t)r.late_ns);
+    printf("Offered: %" PRIu64 "\nSucceeded: %" PRIu64 "\n", b->started, b->stats.count);
+    printf("Attempts: %" PRIu64 "\nTimeouts: %" PRIu64 "\nErrors: %" PRIu64 "\n",
+           r.attempts, r.timeouts, r.errors);
+    if (r.errors > 0) printf("Last error: %s\n", r.last_error.text);
+    printf("Longest delay of a start: %s\n", text);
+    return b->started > 0 && b->stats.count == 0
+               ? why_set(why, ERR_SQL, "no request succeeded")
+               : ERR_OK;
+}
+
 static enum err rqbench_run(const struct bench_options *o, struct bench *b,
                             struct why *why)
 {
@@ -144,7 +165,10 @@ static enum err rqbench_run(const struct bench_options *o, struct bench *b,
     if (o->queued) puts("using queued write tester");
     printf("Test target: %s\n", b->url);
     fflush(stdout);
-    e = raw ? bench_epoll_run(b, why) : bench_curl_run(b, why);
+    if (o->rate > 0)
+        e = rqbench_run_arrivals(o, b, why);
+    else
+        e = raw ? bench_epoll_run(b, why) : bench_curl_run(b, why);
     if (e || !o->queued) return e;
 
     e = rqbench_send_once(o, o->path, "queue&wait", o->statement, o->batch, false,

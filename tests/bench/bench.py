@@ -20,6 +20,7 @@ The other modes measure this build beside the machine's limits.
     make bench ARGS="--mode large"   imports, large commits and JSON batches, see large_writes.py
     make bench ARGS="--mode footprint"  a node's memory and disk space with 1 GB of data
     make bench ARGS="--mode maintenance --rqlite BINARY"  boot, backup, join and restarts with 0.5 and 5 GB in 512 MiB; --only 500 chooses one
+    make bench ARGS="--mode overload --rqlite BINARY"  successes against offered load, with a chart; as root, about 15 minutes
     make bench ARGS="--mode network" slow links, slow disks and dead connections, see slow_links.py; about five minutes
     make bench ARGS="--mode far-application"  round trips, takeovers and idle writes of rqlite-run --dir; about eight minutes
 
@@ -47,6 +48,7 @@ import grpc_server
 import hot_row
 import large_writes
 import maintenance
+import overload
 import pages
 import python_client
 import hrana_server
@@ -302,10 +304,10 @@ def interrupted(number, _frame):
 
 def main():
     ap = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    ap.add_argument("--seconds", type=float, help="length of one run (default 4; in the comparison 5, and rounded up)")
+    ap.add_argument("--seconds", type=float, help="length of one run (default 4; in --mode overload 20; in the comparison 5, and rounded up)")
     ap.add_argument("--only", default="", help="workloads of the comparison, separated by commas, with * as a wildcard: "
                     + ", ".join(compare.WORKLOADS) + ". Any other word selects workloads of --mode all")
-    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "cancel", "stats", "run", "leases", "pages", "large", "footprint", "maintenance", "network", "far-application", "all", "compare"],
+    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "cancel", "stats", "run", "leases", "pages", "large", "footprint", "maintenance", "overload", "network", "far-application", "all", "compare"],
                     help="all is the first four")
     ap.add_argument("--megabytes", type=int, default=500, help="size of the database of --mode big, pages and maintenance")
     ap.add_argument("--where", choices=["disk", "memory", "both"], default="both", help="its nodes keep it there")
@@ -317,7 +319,7 @@ def main():
         signal.signal(each, interrupted)
     if compare.is_requested(ap, opts):
         return compare.main(opts)
-    opts.mode, opts.seconds = opts.mode or "all", opts.seconds or 4
+    opts.mode, opts.seconds = opts.mode or "all", opts.seconds or (20 if opts.mode == "overload" else 4)
     scratch = os.path.join(ROOT, "build", "bench")
     os.makedirs(scratch, exist_ok=True)
     base = tempfile.mkdtemp(dir=scratch)
@@ -327,6 +329,8 @@ def main():
             return slow_links.run_network(base, opts)
         if opts.mode == "maintenance":
             return maintenance.run_maintenance(base, opts)
+        if opts.mode == "overload":
+            return overload.run_overload(base, opts)
         if opts.mode == "far-application":
             return far_application.run_application(base, opts)
         sync_rate = rewrite_sync_rate(base, 2)

@@ -18,6 +18,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import big
+import cgroups
 from footprint import disk_bytes
 from nodes import BIN, RQLITED, Node, kill_nodes
 
@@ -41,19 +42,11 @@ def make_database(path: Path, megabytes: int) -> int:
 
 def limit_memory(stack: contextlib.ExitStack, number: int) -> list[str]:
     """A wrapper that runs a command in a new cgroup. Empty where none can be created."""
-    lines = (line.split(":", 2) for line in Path("/proc/self/cgroup").read_text().splitlines())
-    own = next((path for _, controllers, path in lines if controllers == "memory"), None)
-    parent, limit = (f"/sys/fs/cgroup/memory{own}", "memory.limit_in_bytes") if own else ("/sys/fs/cgroup", "memory.max")
-    group = Path(parent, f"rqlited-bench-{os.getpid()}-{number}")
     try:
-        group.mkdir()
-        stack.callback(group.rmdir)
-        with open(group / limit, "r+", encoding="ascii") as file:
-            file.write(str(MEMORY_BYTES))
+        return cgroups.wrapper(stack, "memory", {"memory.limit_in_bytes": MEMORY_BYTES}, {"memory.max": MEMORY_BYTES})
     except OSError as error:
         print(f"node {number} has no memory limit: {error}")
         return []
-    return ["sh", "-c", 'echo $$ > "$0" && exec "$@"', str(group / "cgroup.procs")]
 
 
 def mount(stack: contextlib.ExitStack, top: Path, size: int) -> Callable[[Node], None] | None:

@@ -75,7 +75,7 @@ def is_requested(parser: argparse.ArgumentParser, opts: argparse.Namespace) -> b
     given = [name for name, default in vars(own.parse_args([])).items() if getattr(opts, name) != default]
     if opts.mode not in (None, "compare"):
         given = [name for name in given if name not in {"network": ("baseline", "rqlite"), "maintenance": ("rqlite",),
-                                                       "far-application": ("baseline",)}.get(opts.mode, ())]
+                                                       "overload": ("rqlite",), "far-application": ("baseline",)}.get(opts.mode, ())]
         if given:
             parser.error(f"--{given[0]} applies only to --mode compare")
         return False

@@ -247,3 +247,32 @@ def test_a_conflict_is_counted_and_a_lost_transaction_ends_the_run():
 
     assert run(b"transaction conflict: x").stdout.endswith("Transactions: 0\nConflicts: 1\n")
     assert "failed to run test: received 409: transaction lost: x" in run(b"transaction lost: x\n").stdout
+
+
+def test_a_fixed_rate_does_not_wait_for_responses(fake):
+    together = threading.Barrier(4)
+    server = fake({EXECUTE: lambda _: (together.wait(PATIENCE), WRITTEN)[1]})
+    out = output("-a", server.name, "-rate", 40, "-d", "100ms", "SQL")
+    assert "Offered: 4\nSucceeded: 4\nAttempts: 4\nTimeouts: 0\nErrors: 0\n" in out
+
+
+def test_latency_at_a_fixed_rate_includes_the_retries(fake):
+    responses = iter([(503, "leader not found"), results({"error": "database is locked"}), None, WRITTEN])
+    server = fake({EXECUTE: lambda _: next(responses)})
+    out = output("-a", server.name, "-rate", 0.5, "-n", 1, "-retries", 3, "-l", "SQL")
+    assert "Succeeded: 1\nAttempts: 4\nTimeouts: 0\nErrors: 3\n" in out
+    value, unit = re.search(r"Latency min: ([\d.]+)(m?s)\n", out).groups()
+    assert float(value) * {"ms": 1, "s": 1000}[unit] >= 50 + 100 + 200  # the shortest backoffs
+
+
+def test_attempts_at_a_fixed_rate_time_out():
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        done = bench("-a", "%s:%d" % silent.getsockname(), "-rate", 100, "-n", 3, "-timeout", "20ms", "-retries", 1, "SQL")
+    assert done.returncode == 1 and "no request succeeded" in done.stdout
+    assert "Offered: 3\nSucceeded: 0\nAttempts: 6\nTimeouts: 6\nErrors: 0\n" in done.stdout
+
+
+def test_invalid_rates_are_refused():
+    for flags in "-rate -1", "-rate nan", "-rate 5/s", "-timeout 1s", "-retries 1", "-rate 1 -retries -1", "-rate 1 -c 2", "-rate 1 -tx":
+        done = bench(*flags.split(), "SQL")
+        assert done.returncode == 2 and re.search("-rate|-retries", done.stderr.splitlines()[0])
