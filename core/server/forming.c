@@ -762,6 +762,7 @@ enum err server_leave(struct server *s, struct why *why)
 
     node_release_read_lease(s->node);
     server_stop_http(s);
+    gateway_drain(s->gateway);
     if (s->opt->raft_cluster_remove_shutdown) {
         /* Or the removal would commit only after the lease. */
         forming_await_lease_release(s, false);

@@ -22,6 +22,9 @@ struct gateway_app_ops {
     enum err (*start)(struct gateway_app *app, struct gateway *g, struct why *why);
     /* On thread 0, while all threads run: start all deferred work. Must not block. */
     void (*stop)(struct gateway_app *app);
+    /* After stop(), on the stopping thread: blocks while acknowledged work remains and the
+     * cluster has a leader. May be NULL. */
+    void (*drain)(struct gateway_app *app);
     /* No thread runs any more. Called if start() has set the state, even if it failed. */
     void (*free)(struct gateway_app *app);
 };

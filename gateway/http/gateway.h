@@ -81,6 +81,9 @@ MUST_USE enum err gateway_start(struct gateway **out, const struct gateway_optio
  */
 void gateway_stop(struct gateway *g, unsigned grace_ms);
 
+/* After gateway_stop(): waits for the queued writes that outlasted its grace period. */
+void gateway_drain(struct gateway *g);
+
 /* Ends it if still running.  NULL is allowed. */
 void gateway_free(struct gateway *g);
 

@@ -839,6 +839,12 @@ void gateway_stop(struct gateway *g, unsigned grace_ms)
         logger_error(g->logger, "http", "a gateway thread does not answer");
 }
 
+void gateway_drain(struct gateway *g)
+{
+    for (struct gateway_app *a = g->options.apps; a < g->options.apps + GATEWAY_APPS; a++)
+        if (a->ops && a->ops->drain) a->ops->drain(a);
+}
+
 void gateway_free(struct gateway *g)
 {
     if (!g) return;

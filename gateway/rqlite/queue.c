@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "gateway/rqlite/queue.h"
 
+#include <poll.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,14 +9,17 @@
 #include "core/fsm/request/key.h"
 #include "core/base/bytes.h"
 #include "core/base/clock.h"
+#include "core/base/fnv.h"
 #include "core/base/list.h"
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
+#include "core/base/notify.h"
 #include "core/base/rand.h"
 #include "core/base/wire.h"
 #include "core/db/sql/text.h"
 #include "gateway/rqlite/api.h"
 #include "gateway/rqlite/errors.h"
+#include "gateway/rqlite/queue_pace.h"
 #include "gateway/common/pack.h"
 #include "gateway/http/transport.h"
 
@@ -51,6 +55,7 @@ struct entry { /* one request, on its way to thread 0 and then in the queue ther
     bool alone;       /* it may concern others, or has failed among them */
     uint64_t sequence_number;
     size_t statements;
+    struct queue_cost cost;
     struct share memory;         /* covers data */
     const char *user, *password; /* in data; NULL = none, or not wanted */
     size_t len; /* of the statements and options, packed as fields of an ExecuteRequest */
@@ -76,12 +81,14 @@ struct queue {
     struct gateway_timer *flush_timer, *retry_timer; /* owned */
     bool flush_set, due, stopping, held, flying;
     unsigned stop_tries;
+    struct queue_pace pace;
 
     struct request_execute write;
     struct row_sink sink;
     size_t failed;      /* statements of the batch, as its sink has heard */
     size_t late;        /* of them the last ones, which had no turn */
     size_t done;        /* statements that have not failed */
+    uint64_t apply_ns;  /* on the leader; 0: unknown */
     bool undone;        /* and with the failed ones all others */
     bool unsure;        /* nobody has said that nothing of them stays */
     struct why failure; /* of the first of them */
@@ -233,6 +240,7 @@ static void queue_count(struct row_sink *s, const struct row_tally *t)
 {
     struct queue *q = queue_of(s);
 
+    q->apply_ns = t->apply_ns;
     if (t->failed + t->late == 0) return;
     queue_keep_failure(q, t->text, t->len);
     q->failed = t->failed + t->late;
@@ -455,6 +463,22 @@ static void queue_log_slow(const struct queue *q)
                      sizeof fields / sizeof *fields);
 }
 
+/* With -write-queue-tx, the size of a batch decides what is atomic. At a shutdown, everything
+ * should be in the log before a supervisor kills the process. */
+static bool queue_is_paced(const struct queue *q)
+{
+    return !q->gateway->options.queue.tx && !q->stopping;
+}
+
+static void queue_learn_costs(struct queue *q)
+{
+    uint64_t elapsed_ns = clock_mono_ns(clock_real()) - q->sent_ns;
+
+    for (struct list *l = q->batch.next; l != &q->batch; l = l->next)
+        queue_pace_learn(&q->pace, &LIST_ITEM(l, struct entry, link)->cost, q->apply_ns,
+                         elapsed_ns);
+}
+
 /* On thread 0: the call has ended. */
 static void queue_batch_done(struct mail *m, void *taker)
 {
@@ -469,6 +493,8 @@ static void queue_batch_done(struct mail *m, void *taker)
         gateway_timer_set(q->retry_timer, (q->stopping ? STOP_RETRY_MS : RETRY_MS) * MS);
         return;
     }
+    if (!code) q->stop_tries = 0;
+    if (!code && !q->undone && queue_is_paced(q)) queue_learn_costs(q);
     if (code) {
         logger_error(q->gateway->logger, "http", "%zu queued writes given up: %s",
                      q->n_batch, q->write.base.why.text);
@@ -584,7 +610,7 @@ static void queue_batch_send(void *arg)
     q->write.base.own_authority = !q->gateway->options.queue.as_user;
     q->write.base.user = first->user;
     q->write.base.password = first->password;
-    q->failed = q->late = q->done = 0;
+    q->failed = q->late = q->done = q->apply_ns = 0;
     q->undone = q->unsure = false;
     q->flying = true;
     q->sent_ns = clock_mono_ns(clock_real());
@@ -618,6 +644,7 @@ static bool queue_batch_begin(struct queue *q)
     q->serial++;
     q->batch_statements = 0;
     q->transaction = o->queue.tx;
+    queue_pace_begin(&q->pace);
     while (!list_empty(&q->waiting)) {
         struct entry *e = LIST_ITEM(q->waiting.next, struct entry, link);
 
@@ -627,7 +654,8 @@ static bool queue_batch_begin(struct queue *q)
         other = !queue_same_text(e->user, first->user) ||
                 !queue_same_text(e->password, first->password) ||
                 (q->n_batch > 0 && (e->alone || first->alone)) ||
-                (transaction && !o->queue.tx && q->n_batch >= q->trial_max);
+                (transaction && !o->queue.tx && q->n_batch >= q->trial_max) ||
+                (queue_is_paced(q) && !queue_pace_add(&q->pace, &e->cost));
         if (other) break;
         q->transaction = transaction;
         list_remove(&e->link);
@@ -711,11 +739,19 @@ static bool queue_is_among(struct db_token t, const char *const *words)
     return *words != NULL;
 }
 
+/* Excludes double quotes, which rqlite's users also put around values. */
+static bool queue_is_name(struct db_token t)
+{
+    return (unsigned char)*t.at >= 'A' && t.at[t.len - 1] != '\'';
+}
+
 /* What a request leaves to its end would hold for the others of its batch: a transaction,
  * settings, TEMP tables.  It may ask after what came before in the same request, which a
  * batch may cut in two.  And so it may a string of several statements.  What changes the
- * schema is told to followers of the changes by its text, which must not get a mark. */
-static bool queue_concerns_others(const char *sql)
+ * schema is told to followers of the changes by its text, which must not get a mark.
+ *
+ * The same pass hashes the statement's keywords and names into *shape. */
+static bool queue_concerns_others(const char *sql, uint64_t *shape)
 {
     static const char *const leaves[] = {"begin",  "savepoint", "pragma",
                                          "attach", "create",    "alter",
@@ -727,6 +763,7 @@ static bool queue_concerns_others(const char *sql)
     struct db_token t, last = {0}, before = {0};
 
     for (; sql_token(&sql, end, &t); before = last, last = t) {
+        if (queue_is_name(t)) *shape = fnv_bytes(*shape, t.at, t.len);
         if (last.len == 0 && queue_is_among(t, leaves)) return true;
         if (*t.at == ';') return !sql_blank(sql, end);
         if (*t.at == '(' && before.len > 0 && queue_is_among(last, asks) &&
@@ -737,13 +774,20 @@ static bool queue_concerns_others(const char *sql)
 }
 
 /* Of so many bytes.  What is large gains nothing by company, and would take long to look through. */
-static bool queue_may_concern_others(const struct json_statements *statements, size_t len)
+static bool queue_may_concern_others(const struct json_statements *statements, size_t len,
+                                     uint64_t *shape)
 {
     enum { LARGE = 1 << 20 };
+    uint64_t previous = 0;
 
     if (len > LARGE) return true;
-    for (size_t i = 0; i < statements->n; i++)
-        if (queue_concerns_others(statements->list[i]->sql)) return true;
+    for (size_t i = 0; i < statements->n; i++) {
+        uint64_t one = FNV_BEGIN;
+
+        if (queue_concerns_others(statements->list[i]->sql, &one)) return true;
+        if (one != previous) *shape += one;
+        previous = one;
+    }
     return false;
 }
 
@@ -777,10 +821,12 @@ static struct entry *queue_entry_new(struct http_exchange *x, const struct param
         budget_share_end(&memory);
         return NULL;
     }
+    struct queue_cost cost = {.statements = statements->n};
     /* Among several statements a deferred foreign key may be missing for a while. */
     bool alone = has_options || (transaction && statements->n > 1) ||
-                 queue_may_concern_others(statements, len);
+                 queue_may_concern_others(statements, len, &cost.shape);
     *e = (struct entry){.statements = statements->n,
+                        .cost = cost,
                         .memory = memory,
                         .transaction = transaction,
                         .alone = alone};
@@ -897,6 +943,27 @@ void queue_stop(struct queue *q)
         queue_batch_send(q);
     }
     queue_flush(q);
+}
+
+void queue_drain(struct queue *q)
+{
+    enum { POLL_MS = 20, REPORT_MS = 5000, ELECTION_MS = 5000 };
+    uint64_t now_ms = clock_real_ms(), led_ms = now_ms, report_ms = now_ms;
+    struct why why;
+
+    for (size_t left; (left = atomic_load(&q->queued)) > 0; now_ms = clock_real_ms()) {
+        if (router_has_leader(q->router, &why)) led_ms = now_ms;
+        if (now_ms - led_ms > ELECTION_MS) return;
+        if (now_ms >= report_ms) {
+            logger_info(q->gateway->logger, "http",
+                        "waiting for %zu queued writes before shutting down; a second "
+                        "signal exits at once, and may lose them",
+                        left);
+            notify_send("EXTEND_TIMEOUT_USEC=60000000");
+            report_ms = now_ms + REPORT_MS;
+        }
+        (void)poll(NULL, 0, POLL_MS);
+    }
 }
 
 static void queue_free_entries(struct list *entries)

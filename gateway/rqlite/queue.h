@@ -7,8 +7,9 @@
  * thread 0, which owns the queue.  Repeated fields of a protobuf message may simply be
  * put behind one another, so a batch is its requests' bytes in a row.  One batch is under
  * way at a time, which keeps the order even when a batch has to be tried again.  While it
- * is, requests gather; without -write-queue-tx the next batch then takes all of them,
- * with it no more than -write-queue-batch-size, as they stand or fall together.
+ * is, requests gather; without -write-queue-tx the next batch then takes as many as
+ * queue_pace.h allows, with it no more than -write-queue-batch-size, as they stand or fall
+ * together.
  *
  * Some clients ask for a transaction with each statement, and must not lose their batches by
  * it.  A batch with such a request is a trial: all of it is one transaction.  If nothing
@@ -33,10 +34,11 @@ void queue_request(struct http_exchange *x, const struct params *p);
 /* The object http.queue of /status. */
 void queue_status(const struct queue *q, struct doc *into);
 
-/* As start(), stop() and free() of app.h. */
+/* As start(), stop(), drain() and free() of app.h. */
 MUST_USE enum err queue_start(struct queue **out, struct gateway *g,
                               struct router *router, struct why *why);
 void queue_stop(struct queue *q);
+void queue_drain(struct queue *q);
 void queue_free(struct queue *q);
 
 #endif

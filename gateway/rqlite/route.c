@@ -312,6 +312,11 @@ static void route_stop(struct gateway_app *app)
     events_stop(app->backend);
 }
 
+static void route_drain(struct gateway_app *app)
+{
+    queue_drain(((struct api_state *)app->state)->queue);
+}
+
 static void route_free(struct gateway_app *app)
 {
     struct api_state *s = app->state;
@@ -326,4 +331,5 @@ const struct gateway_app_ops route_app = {.admit = route_on_headers,
                                           .dispatch = route_on_request,
                                           .start = route_start,
                                           .stop = route_stop,
+                                          .drain = route_drain,
                                           .free = route_free};

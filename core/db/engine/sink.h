@@ -28,7 +28,8 @@ struct row_sink;
 struct row_tally {
     uint64_t failed; /* text is the first one's */
     uint64_t done;
-    uint64_t late; /* the last ones, after the steps of all were used up */
+    uint64_t late;     /* the last ones, after the steps of all were used up */
+    uint64_t apply_ns; /* 0: unknown */
     const char *text;
     size_t len;
 };

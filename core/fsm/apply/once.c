@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "core/base/bytes.h"
+#include "core/base/clock.h"
 #include "core/base/mutation.h"
 #include "core/fsm/apply/recorder.h"
 #include "core/fsm/apply/remember.h"
@@ -85,7 +86,10 @@ static enum err once_run(struct once *o, struct db *d, const struct db_context *
         return db_apply(d, ctx, req, record, why);
     tally_init(&tally);
     tally.sink.received_ns = record->received_ns;
+    uint64_t begun_ns = clock_mono_ns(clock_real());
+
     e = db_apply(d, ctx, req, &tally.sink, why);
+    tally.found.apply_ns = clock_mono_ns(clock_real()) - begun_ns;
     tally_tell(&tally, record);
     return e;
 }

@@ -80,9 +80,11 @@ static void recorder_request_failed(struct row_sink *s, bool undone, const char 
 static void recorder_tally(struct row_sink *s, const struct row_tally *t)
 {
     struct recorder *r = recorder_of(s);
+    struct row_tally kept = *t;
 
+    kept.apply_ns = 0; /* the stored response must be equal on all nodes */
     r->failed = t->failed + t->late > 0;
-    r->kept.sink.ops->tally(&r->kept.sink, t);
+    r->kept.sink.ops->tally(&r->kept.sink, &kept);
     if (r->to && r->to->ops->tally) r->to->ops->tally(r->to, t);
 }
 

@@ -12,7 +12,7 @@
  *     Row      1: Value ...             Value    1: sint64  2: double  3: text  4: blob
  *     Written  1: sint64 last_insert_id  2: sint64 rows_affected  3: elapsed_ns
  *     Failed   1: text  2: read_side
- *     Tally    1: failed  2: text  3: done  4: late
+ *     Tally    1: failed  2: text  3: done  4: late  5: apply_ns
  */
 #include "core/fsm/apply/results.h"
 
@@ -210,7 +210,8 @@ static void results_write_tally(struct row_sink *s, const struct row_tally *t)
     uint64_t failed = results_at_most(t->failed), done = results_at_most(t->done),
              late = results_at_most(t->late);
     size_t len = 3 + wire_varint_size(failed) + wire_bytes_size(t->len) +
-                 wire_varint_size(done) + wire_varint_size(late);
+                 wire_varint_size(done) + wire_varint_size(late) +
+                 (t->apply_ns ? 1 + wire_varint_size(t->apply_ns) : 0);
     struct results_writer *w = results_writer_of(s);
     uint8_t *p = results_begin_event(w, 7, len);
 
@@ -218,7 +219,9 @@ static void results_write_tally(struct row_sink *s, const struct row_tally *t)
     p = wire_put_number(p, WIRE_TAG(1, WIRE_VARINT), failed);
     p = wire_put_bytes(p, WIRE_TAG(2, WIRE_BYTES), t->text, t->len);
     p = wire_put_number(p, WIRE_TAG(3, WIRE_VARINT), done);
-    (void)results_end_event(w, wire_put_number(p, WIRE_TAG(4, WIRE_VARINT), late));
+    p = wire_put_number(p, WIRE_TAG(4, WIRE_VARINT), late);
+    if (t->apply_ns) p = wire_put_number(p, WIRE_TAG(5, WIRE_VARINT), t->apply_ns);
+    (void)results_end_event(w, p);
 }
 
 static void results_write_field(struct row_sink *s, unsigned number, const void *data,
@@ -574,6 +577,7 @@ static enum err results_read_tally(struct results_reader *r, struct span in,
         if (results_is(&f, 2, WIRE_BYTES)) t.len = results_length(f.bytes);
         if (results_is(&f, 3, WIRE_VARINT)) t.done = f.value;
         if (results_is(&f, 4, WIRE_VARINT)) t.late = f.value;
+        if (results_is(&f, 5, WIRE_VARINT)) t.apply_ns = f.value;
     }
     if (t.failed > RESULTS_TALLY_MAX || t.done > RESULTS_TALLY_MAX ||
         t.late > RESULTS_TALLY_MAX)

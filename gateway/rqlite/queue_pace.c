@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: MIT */
+#include "gateway/rqlite/queue_pace.h"
+
+#include <sys/param.h>
+
+enum {
+    BATCH_NS = 100000000,
+    UNMEASURED_NS = BATCH_NS / 8, /* per request */
+    STATEMENT_MIN_NS = 1000,
+    STATEMENT_MAX_NS = 2000000000,
+    /* Only one batch is in flight, so over a long link it must outweigh its round trip. */
+    OVERHEADS = 2
+};
+
+void queue_pace_begin(struct queue_pace *p)
+{
+    p->batch_ns = 0;
+}
+
+bool queue_pace_add(struct queue_pace *p, struct queue_cost *cost)
+{
+    uint64_t each_ns = p->statement_ns[cost->shape % QUEUE_PACE_SLOTS];
+
+    if (cost->statements == 0) return true;
+    cost->estimate_ns = each_ns ? each_ns * cost->statements : UNMEASURED_NS;
+    if (p->batch_ns > 0 &&
+        p->batch_ns + cost->estimate_ns > BATCH_NS + OVERHEADS * p->overhead_ns)
+        return false;
+    p->batch_ns += cost->estimate_ns;
+    return true;
+}
+
+void queue_pace_learn(struct queue_pace *p, const struct queue_cost *cost,
+                      uint64_t apply_ns, uint64_t elapsed_ns)
+{
+    uint64_t *each_ns = &p->statement_ns[cost->shape % QUEUE_PACE_SLOTS];
+
+    if (cost->statements == 0 || p->batch_ns == 0 || (apply_ns == 0 && *each_ns)) return;
+    double share = (double)cost->estimate_ns / (double)p->batch_ns;
+    double measured_ns = (double)apply_ns * share / (double)cost->statements;
+
+    *each_ns = (uint64_t)MIN(MAX(measured_ns, STATEMENT_MIN_NS), STATEMENT_MAX_NS);
+    if (apply_ns > 0 && apply_ns < elapsed_ns &&
+        (p->overhead_ns == 0 || elapsed_ns - apply_ns < p->overhead_ns))
+        p->overhead_ns = elapsed_ns - apply_ns;
+}
