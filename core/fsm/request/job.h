@@ -34,7 +34,9 @@ struct reader_job {
     struct readers *pool;
     struct reader_job *next;
     uint64_t since_ns;
-    bool waited; /* no thread was idle when it came */
+    bool waited;        /* no thread was idle when it came */
+    uint8_t cost_class; /* see read_classes.h */
+    uint32_t shape;     /* a hash of its SQL without literals; 0 = not computed */
     /* While it runs, as struct db_stop has them. */
     const atomic_bool *awaited;
     const atomic_uint *in_the_way;
