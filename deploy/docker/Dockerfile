@@ -10,7 +10,7 @@ RUN mkdir -p /context/build/image && echo "${COMMIT:-$(sh /context/deploy/docker
 
 FROM debian:12-slim AS build
 WORKDIR /src
-RUN apt-get update && apt-get install -y --no-install-recommends make zip
+RUN apt-get update && apt-get install -y --no-install-recommends make zip unzip python3-pip python3-setuptools python3-wheel
 COPY Makefile ./
 COPY clients/c/build.mk clients/c/
 COPY clients/run/build.mk clients/run/
@@ -25,8 +25,10 @@ COPY --from=given /context/build/image /sqlite
 # Without the pinned SQLite this step fails, unless ALLOW_EVALUATION is 1. /sqlite is empty, or holds SQLITE_SRC.
 ARG ALLOW_EVALUATION=
 RUN make sqlite SQLITE_SRC="$(find /sqlite -mindepth 1 -maxdepth 1)"
-COPY deploy/docker/make-extensions deploy/docker/
+COPY deploy/docker/make-extensions deploy/docker/get-extensions deploy/docker/extensions.txt deploy/docker/
 RUN bash deploy/docker/make-extensions build/sqlite /extensions
+ARG PYPI_EXTENSIONS=1
+RUN [ "$PYPI_EXTENSIONS" = 0 ] || bash deploy/docker/get-extensions /extensions
 
 COPY LICENSE ./
 COPY cli cli

@@ -47,7 +47,8 @@ fail() {
 extension_paths() {
     extensions_home=${RQLITE_EXTENSIONS_HOME:-/opt/extensions} paths=
     for key in $(echo "${SQLITE_EXTENSIONS:-}" | tr ',' ' '); do
-        [ -f "$extensions_home/$key.zip" ] || fail "SQLite extension $key does not exist"
+        [ -f "$extensions_home/$key.zip" ] || fail "SQLite extension $key does not exist
+This image does not include it. Mount a build for glibc at $extensions_home/$key.zip, or use CUSTOM_SQLITE_EXTENSIONS_PATH."
         paths=${paths:+$paths,}$extensions_home/$key.zip
     done
     if [ -n "${CUSTOM_SQLITE_EXTENSIONS_PATH:-}" ]; then

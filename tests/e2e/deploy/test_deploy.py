@@ -112,7 +112,7 @@ def test_extensions(entry, directory):
     both = "-extensions-path=%s/sqlean.zip,%s/icu.zip" % (directory, directory)
     assert both in entry(SQLITE_EXTENSIONS="sqlean,icu")
     assert both + ",/my.so" in entry(SQLITE_EXTENSIONS="sqlean icu", CUSTOM_SQLITE_EXTENSIONS_PATH="/my.so")
-    assert entry(status=1, SQLITE_EXTENSIONS="foo") == "SQLite extension foo does not exist"
+    assert entry(status=1, SQLITE_EXTENSIONS="foo").startswith("SQLite extension foo does not exist\nThis image does not include it. Mount")
     assert entry("-extensions-path=/x", status=1, SQLITE_EXTENSIONS="icu") == (
         "Setting both -extensions-path and SQLITE_EXTENSIONS is not allowed")
     assert entry("-extensions-path=/x", status=1, CUSTOM_SQLITE_EXTENSIONS_PATH="/my.so") == (

@@ -327,10 +327,10 @@ def test_three_containers_find_one_another_by_a_variable(image, tmp_path):
 @long
 def test_a_variable_loads_the_extensions_that_the_image_brings(image, tmp_path):
     ports = free_ports(2)
-    assert os.listdir(image.root + "/opt/extensions") == ["misc.zip"]
-    with image.node(tmp_path, ports, SQLITE_EXTENSIONS="misc"):
+    assert sorted(os.listdir(image.root + "/opt/extensions")) == ["NOTICE", "misc.zip", "sqlean.zip", "sqlite-vec.zip"]
+    with image.node(tmp_path, ports, SQLITE_EXTENSIONS="sqlean,sqlite-vec,misc"):
         wait_ready(ports[0])
-        assert json.loads(get(ports[0], "/status?key=extensions"))["names"] == sorted(MISC)
+        assert json.loads(get(ports[0], "/status?key=extensions"))["names"] == sorted([*MISC, "sqlean.so", "vec0.so"])
         for expression, value in MISC.values():
             answer = json.loads(get(ports[0], "/db/query?q=" + urllib.parse.quote("SELECT " + expression)))
             assert answer["results"][0]["values"] == [[value]]
