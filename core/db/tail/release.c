@@ -9,14 +9,22 @@ static const char *const FUNCTIONS[] = {
     "acos", "acosh", "asin", "asinh", "atan", "atan2", "atanh", "ceil", "ceiling", "cos",
     "cosh", "degrees", "exp", "floor", "ln", "log", "log10", "log2", "mod", "pi", "pow",
     "power", "radians", "sin", "sinh", "sqrt", "tan", "tanh", "trunc", "soundex",
-    "json_array_insert", "jsonb_array_insert", "sqlite_version", "sqlite_source_id", NULL,
+    "json_array_insert", "jsonb_array_insert", "sqlite_version", "sqlite_source_id",
+    "sqlite_compileoption_get", "sqlite_compileoption_used", "fts5_source_id",
+    /* Only in rqlite. */
+    "auth_enabled", "auth_user_add", "auth_user_change", "auth_user_delete", "authenticate", NULL,
     /* After SQLite 3.44, which v8.0 has. */
     "if", "json_pretty", "jsonb", "jsonb_array", "jsonb_extract", "jsonb_group_array",
     "jsonb_group_object", "jsonb_insert", "jsonb_object", "jsonb_patch", "jsonb_remove",
-    "jsonb_replace", "jsonb_set", "unistr", "unistr_quote", NULL,
+    "jsonb_replace", "jsonb_set", "unistr", "unistr_quote", "fts5_get_locale", "fts5_insttoken",
+    "fts5_locale",
+    /* Since v8.30. */
+    "geopoly_area", "geopoly_bbox", "geopoly_blob", "geopoly_ccw", "geopoly_contains_point",
+    "geopoly_debug", "geopoly_group_bbox", "geopoly_json", "geopoly_overlap", "geopoly_regular",
+    "geopoly_svg", "geopoly_within", "geopoly_xform", NULL,
     /* After SQLite 3.36, which v7.0 has. */
     "->", "->>", "concat", "concat_ws", "format", "json_error_position", "octet_length",
-    "string_agg", "timediff", "unhex", "unixepoch", NULL,
+    "string_agg", "subtype", "timediff", "unhex", "unixepoch", NULL,
 };
 
 static const char *const SHARED_ERRORS[] = {
@@ -31,7 +39,15 @@ static const char *const SHARED_ERRORS[] = {
     "too many SQL variables", "unknown column", "unknown database", "unknown datatype",
     "unknown function", "unknown table option", "unrecognized token", "use DROP ",
     " values for ", "values were supplied", "within a transaction",
-    "wrong number of arguments",
+    "cannot add a", "cannot be dropped", "cannot create ",
+    "cannot join using", "cannot rename columns", "columns assigned", "constraint failed",
+    "generated column", "in foreign key", "JSON cannot hold", "json_object() ",
+    "missing datatype", "non-deterministic ", "not allowed in views", "number of arguments",
+    "qualified table names", "reserved for internal use", "row value misused",
+    "should reference only one", "sub-select returns", "term out of range",
+    "trigger cannot use variables", "unable to identify the object",
+    /* sqlite-vec */
+    "Dimension mismatch",
 };
 /* clang-format on */
 
@@ -69,7 +85,6 @@ static const char *release_skip_past(const char *p, const char *end, const char 
     return found ? found + strlen(mark) : end;
 }
 
-/* A doubled quote yields two tokens, which makes no difference here. */
 static struct token release_next_token(struct token last, const char *end)
 {
     const char *p = last.at + last.len;
@@ -86,8 +101,11 @@ static struct token release_next_token(struct token last, const char *end)
     if (p == end) return (struct token){p, 0};
     if (strchr("'\"`[", *p)) {
         const char quote[] = {*p == '[' ? ']' : *p, '\0'};
+        const char *after = p;
 
-        return (struct token){p, (size_t)(release_skip_past(p + 1, end, quote) - p)};
+        do after = release_skip_past(after + 1, end, quote);
+        while (*after == *quote);
+        return (struct token){p, (size_t)(after - p)};
     }
     size_t len = sql_lex_word(p, (size_t)(end - p));
 
@@ -109,73 +127,163 @@ bool release_begins_with(const char *sql, const char *keyword)
     return release_is(t, keyword);
 }
 
-struct scan {
-    struct token last;
-    enum { VERB_NONE, VERB_CHANGE, VERB_ALTER, VERB_OTHER } verb;
-    unsigned depth;
-    uint64_t sortable; /* by depth: the parentheses hold a query or a window */
+static bool release_is_one_of(struct token t, const char *words)
+{
+    for (size_t len; *words; words += len + (words[len] == ' ')) {
+        len = strcspn(words, " ");
+        if (t.len == len && strncasecmp(t.at, words, len) == 0) return true;
+    }
+    return false;
+}
+
+enum { LEVELS = 64, OLD_MAX_ARGUMENTS = 127 };
+
+/* The statement, or a pair of parentheses in it. */
+struct level {
+    struct token name; /* before the parentheses */
+    unsigned commas;
+    bool is_query, is_grouped;
+    bool is_stored; /* in a CHECK, an index or a generated column */
 };
+
+struct scan {
+    struct token last, before_last;
+    enum { VERB_NONE, VERB_CHANGE, VERB_ALTER, VERB_OTHER } verb;
+    bool is_temp_trigger, is_index;
+    unsigned depth;
+    struct level levels[LEVELS], *level;
+};
+
+static void release_begin_scan(struct scan *s, const char *sql)
+{
+    *s = (struct scan){.last = {sql, 0}, .before_last = {sql, 0}, .level = s->levels};
+    s->level->name = s->last;
+}
+
+static void release_advance(struct scan *s, struct token t)
+{
+    bool is_stored = s->level->is_stored;
+
+    if (*t.at == ')' && s->depth > 0) s->depth--;
+    if (*t.at == '(') s->depth++;
+    s->level = &s->levels[s->depth % LEVELS];
+    if (*t.at == '(')
+        *s->level = (struct level){.name = s->last,
+                                   .is_stored = is_stored || s->is_index ||
+                                                release_is_one_of(s->last, "CHECK AS")};
+    if (*t.at == ',') s->level->commas++;
+    if (release_is_one_of(t, "SELECT VALUES"))
+        *s->level = (struct level){.name = s->level->name, .is_query = true};
+    s->level->is_grouped |= release_is(t, "GROUP");
+    s->is_index |= release_is(t, "INDEX");
+    s->is_temp_trigger |=
+        release_is(t, "TRIGGER") && release_is_one_of(s->last, "TEMP TEMPORARY");
+    s->before_last = s->last;
+    s->last = t;
+}
 
 static const char *release_check_outer(struct scan *s, struct token t)
 {
     if (s->verb == VERB_NONE) {
-        if (release_is(t, "UPDATE") || release_is(t, "DELETE")) s->verb = VERB_CHANGE;
+        if (release_is_one_of(t, "UPDATE DELETE")) s->verb = VERB_CHANGE;
         if (release_is(t, "ALTER")) s->verb = VERB_ALTER;
-        if (release_is(t, "INTO") || release_is(t, "SELECT") || release_is(t, "CREATE"))
-            s->verb = VERB_OTHER;
-        return NULL;
+        if (release_is_one_of(t, "INTO SELECT CREATE")) s->verb = VERB_OTHER;
+        return release_is(s->last, "REINDEX") && release_is(t, "EXPRESSIONS")
+                   ? "REINDEX EXPRESSIONS"
+                   : NULL;
     }
-    if (s->verb == VERB_CHANGE && (release_is(t, "LIMIT") || release_is(t, "ORDER")))
+    if (s->verb == VERB_CHANGE && release_is_one_of(t, "LIMIT ORDER"))
         return "LIMIT in UPDATE or DELETE";
     if (s->verb == VERB_ALTER &&
-        (release_is(t, "ALTER") ||
-         ((release_is(s->last, "ADD") || release_is(s->last, "DROP")) &&
-          (release_is(t, "CONSTRAINT") || release_is(t, "CHECK")))))
+        (release_is(t, "ALTER") || (release_is_one_of(s->last, "ADD DROP") &&
+                                    release_is_one_of(t, "CONSTRAINT CHECK"))))
         return "ALTER TABLE on a constraint";
+    if (s->is_temp_trigger && *t.at == '.' &&
+        release_is_one_of(s->before_last, "INTO UPDATE FROM") &&
+        release_is_one_of(s->last, "main temp"))
+        return "a qualified table in a TEMP trigger";
+    return NULL;
+}
+
+static const char *release_check_v8(const struct scan *s, struct token t)
+{
+    const struct level *l = s->level;
+
+    if (*t.at >= '0' && *t.at <= '9' && memchr(t.at, '_', t.len))
+        return "a number with underscores";
+    if (release_is_one_of(t, "jsonb_each jsonb_tree")) return "a JSONB table function";
+    if (release_is(s->last, "USING") && release_is(t, "geopoly")) return "Geopoly";
+    if (release_is(l->name, "fts5") &&
+        ((*t.at == '=' &&
+          release_is_one_of(s->last, "contentless_unindexed locale tokendata")) ||
+         (memmem(t.at, t.len, "trigram", strlen("trigram")) &&
+          memmem(t.at, t.len, "remove_", strlen("remove_")))))
+        return "a recent FTS5 option";
+    if (*t.at != ')') return NULL;
+    if (release_is(l->name, "iif") && l->commas != 2)
+        return "iif() without three arguments";
+    if (release_is(l->name, "json_valid") && l->commas > 0)
+        return "json_valid() with flags";
+    if (release_is(l->name, "RAISE") && l->commas == 1 &&
+        !release_is(s->before_last, ","))
+        return "an expression in RAISE()";
+    if (l->commas >= OLD_MAX_ARGUMENTS &&
+        release_is_one_of(
+            l->name,
+            "char coalesce concat concat_ws format json_array json_extract json_insert "
+            "json_object json_remove json_replace json_set max min printf"))
+        return "a call with over 127 arguments";
     return NULL;
 }
 
 static const char *release_check_v7(const struct scan *s, struct token t)
 {
-    if (s->depth == 0 && release_is(t, "STRICT")) return "STRICT";
+    const struct level *l = s->level;
+
+    if (s->depth == 0 && !l->is_query && s->verb == VERB_OTHER &&
+        release_is(t, "STRICT") && release_is_one_of(s->last, ") ,"))
+        return "STRICT";
     if (release_is(s->last, "DISTINCT") && release_is(t, "FROM"))
         return "IS DISTINCT FROM";
-    if ((release_is(s->last, "RIGHT") || release_is(s->last, "FULL")) &&
-        (release_is(t, "JOIN") || release_is(t, "OUTER")))
+    if (release_is_one_of(s->last, "RIGHT FULL") && release_is_one_of(t, "JOIN OUTER"))
         return "a RIGHT or FULL JOIN";
-    if (s->depth > 0 && release_is(t, "ORDER") && !(s->sortable >> s->depth % 64 & 1))
+    if (s->depth > 0 && release_is(t, "ORDER") && !l->is_query &&
+        !release_is_one_of(l->name, "OVER AS"))
         return "ORDER BY in an aggregate";
-    return NULL;
-}
-
-static void release_track_depth(struct scan *s, struct token t)
-{
-    if (*t.at == ')' && s->depth > 0) s->depth--;
-    if (*t.at == '(') s->depth++;
-    uint64_t bit = UINT64_C(1) << s->depth % 64;
-
-    if (*t.at == '(') s->sortable &= ~bit;
-    if (release_is(t, "SELECT") ||
-        (*t.at == '(' && (release_is(s->last, "OVER") || release_is(s->last, "AS"))))
-        s->sortable |= bit;
+    if (release_is(t, "HAVING") && !l->is_grouped) return "HAVING without GROUP BY";
+    if (*t.at == ',' && s->depth > 1 && !l->is_query && release_is(l->name, "(") &&
+        release_is(s->levels[(s->depth - 1) % LEVELS].name, "IN"))
+        return "a list of row values";
+    return release_is(t, "pragma_table_list") ? "pragma_table_list" : NULL;
 }
 
 const char *release_find_syntax(enum tail_release release, const char *sql)
 {
     const char *end = sql + strlen(sql), *found = NULL;
-    struct scan s = {.last = {sql, 0}};
+    struct scan s;
 
+    release_begin_scan(&s, sql);
     for (struct token t; !found && (t = release_next_token(s.last, end)).len;
-         s.last = t) {
-        release_track_depth(&s, t);
+         release_advance(&s, t)) {
         if (s.depth == 0) found = release_check_outer(&s, t);
+        if (!found && release != TAIL_V10) found = release_check_v8(&s, t);
         if (!found && release == TAIL_V7) found = release_check_v7(&s, t);
-        if (release != TAIL_V10 && *t.at >= '0' && *t.at <= '9' &&
-            memchr(t.at, '_', t.len))
-            found = "a number with underscores";
-        if (release != TAIL_V10 &&
-            (release_is(t, "jsonb_each") || release_is(t, "jsonb_tree")))
-            found = "a JSONB table function";
     }
     return found;
+}
+
+bool release_stores_clock(const char *sql)
+{
+    const char *end = sql + strlen(sql);
+    struct scan s;
+
+    release_begin_scan(&s, sql);
+    for (struct token t; (t = release_next_token(s.last, end)).len;
+         release_advance(&s, t))
+        if (s.level->is_stored &&
+            release_is_one_of(t, "'now' \"now\" 'localtime' 'utc'") &&
+            release_is_one_of(s.level->name,
+                              "date datetime julianday strftime time timediff unixepoch"))
+            return true;
+    return false;
 }

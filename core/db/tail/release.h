@@ -12,6 +12,9 @@ const char *release_next_function(enum tail_release release, size_t *pos);
 /* Names the syntax in one valid statement that some of these releases reject, or returns NULL. */
 const char *release_find_syntax(enum tail_release release, const char *sql);
 
+/* Does a CHECK, an index or a generated column of this statement use the clock or time zone? */
+bool release_stores_clock(const char *sql);
+
 /* Does the statement begin with this keyword? */
 bool release_begins_with(const char *sql, const char *keyword);
 

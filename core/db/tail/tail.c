@@ -12,13 +12,14 @@
 #include "core/base/progress.h"
 #include "core/base/sql_lex.h"
 #include "core/db/sql/trust.h"
+#include "core/db/tail/calls.h"
 #include "core/db/tail/release.h"
 
 enum {
     RQLITE_MAX_VARIABLES = 32766,
     POLL_STEPS = 10000,
     TIMEOUT_MARGIN = 4, /* rqlite may have been so many times slower */
-    DOUBTS_MAX = 64
+    DOUBTS_MAX = 128
 };
 static const int64_t UNIX_EPOCH_JULIAN_MS = 210866760000000;
 
@@ -31,8 +32,8 @@ struct tail {
     const char *doubtful[DOUBTS_MAX]; /* functions that rqlite may have lacked */
     size_t n_doubtful;
     char doubt[80]; /* what the current statement uses of such things */
-    bool zoned;     /* local time is not UTC, which it always is for our SQLite */
-    bool warned_of_random;
+    struct calls calls;
+    bool warned_of_random, warned_of_extensions;
     struct why refusal; /* code 0: none */
 };
 
@@ -155,10 +156,37 @@ static bool tail_may_exist(struct tail *t, const char *sql, const char *argument
     return rc != SQLITE_DONE;
 }
 
+/* The callbacks of sqlite3_exec() for each built-in function, and for each schema object. */
+static int tail_wrap_function(void *arg, int n, char **row, char **names)
+{
+    struct tail *t = arg;
+    char sql[128];
+    int argc = (int)strtol(row[1], NULL, 10);
+
+    (void)n, (void)names;
+    snprintf(sql, sizeof sql,
+             "SELECT 1 FROM pragma_function_list WHERE NOT builtin AND name=? AND narg "
+             "IN (-1,%d)",
+             argc);
+    return tail_may_exist(t, sql, row[0]) ? SQLITE_OK
+                                          : calls_wrap(&t->calls, t->db, row[0], argc);
+}
+
+static int tail_note_schema(void *arg, int n, char **row, char **names)
+{
+    struct tail *t = arg;
+
+    (void)n, (void)names;
+    t->calls.clock_in_schema |= row[0] && release_stores_clock(row[0]);
+    return SQLITE_OK;
+}
+
 static int tail_replace_functions(struct tail *t)
 {
+    /* SQLite's own modules do not count as built in. */
     static const char loaded[] =
-        "SELECT 1 FROM pragma_function_list WHERE NOT builtin AND name=?";
+        "SELECT 1 FROM pragma_function_list WHERE NOT builtin AND name=? "
+        "AND name NOT LIKE 'fts5%' AND name NOT LIKE 'geopoly%'";
     const int flags = SQLITE_UTF8 | SQLITE_INNOCUOUS;
     const char *name;
     size_t pos = 0;
@@ -174,7 +202,12 @@ static int tail_replace_functions(struct tail *t)
     for (int argc = 0; !rc && argc < 2; argc++)
         rc = sqlite3_create_function(t->db, argc ? "randomblob" : "random", argc, flags,
                                      t, tail_call_random, NULL, NULL);
-    return rc;
+    if (!rc)
+        rc = sqlite3_exec(t->calls.plain, "SELECT name, narg FROM pragma_function_list",
+                          tail_wrap_function, t, NULL);
+    return rc ? rc
+              : sqlite3_exec(t->db, "SELECT sql FROM sqlite_schema", tail_note_schema, t,
+                             NULL);
 }
 
 static int tail_configure(struct tail *t)
@@ -186,9 +219,14 @@ static int tail_configure(struct tail *t)
     sqlite3_db_config(t->db, SQLITE_DBCONFIG_ENABLE_FKEY, (int)o->foreign_keys, NULL);
     sqlite3_db_config(t->db, SQLITE_DBCONFIG_TRUSTED_SCHEMA, 1, NULL);
 #ifdef SQLITE_DBCONFIG_FP_DIGITS
-    if (o->release != TAIL_V10) /* as SQLite converted reals to text before 3.53 */
+    if (o->release != TAIL_V10) { /* as SQLite converted reals to text before 3.53 */
         sqlite3_db_config(t->db, SQLITE_DBCONFIG_FP_DIGITS, 15, NULL);
+        sqlite3_db_config(t->calls.plain, SQLITE_DBCONFIG_FP_DIGITS, 15, NULL);
+    }
 #endif
+    /* Only custom builds of v7 had FTS5. tail_succeeded() refuses its use. */
+    if (!rc && o->release == TAIL_V7)
+        rc = sqlite3_create_module(t->db, "fts5", NULL, NULL);
     sqlite3_limit(t->db, SQLITE_LIMIT_VARIABLE_NUMBER, RQLITE_MAX_VARIABLES);
     sqlite3_db_config(t->db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 1, NULL);
     for (size_t i = 0; !rc && o->had_extensions && i < o->n_extensions; i++)
@@ -217,10 +255,11 @@ enum err tail_open(struct tail **out, const struct tail_options *o, struct why *
     t->vfs.zName = "rq-tail";
     t->vfs.xCurrentTimeInt64 = tail_now;
     tzset();
-    t->zoned = timezone != 0 || daylight;
+    t->calls = (struct calls){.o = o, .zoned = timezone != 0 || daylight};
     int rc = sqlite3_vfs_register(&t->vfs, 0);
 
     if (!rc) rc = sqlite3_open_v2(o->path, &t->db, SQLITE_OPEN_READWRITE, t->vfs.zName);
+    if (!rc) rc = calls_open(&t->calls, t->vfs.zName);
     if (!rc) rc = tail_configure(t);
     return rc ? tail_fail(t, rc, why) : ERR_OK;
 }
@@ -243,11 +282,30 @@ void tail_close(struct tail *t)
 {
     if (!t) return;
     sqlite3_close(t->db);
+    calls_close(&t->calls);
     sqlite3_vfs_unregister(&t->vfs);
     free(t);
 }
 
 /* --- statements ------------------------------------------------------------------------ */
+
+/* Did a constraint fail that early releases did not check? */
+static bool tail_is_recent_constraint(struct tail *t, const char *message)
+{
+    static const char generated[] =
+        "SELECT 1 FROM sqlite_schema s, pragma_table_xinfo(s.name) c WHERE s.rootpage>0 "
+        "AND c.hidden>1 AND ? LIKE '% column '||s.name||'.'||c.name";
+    char copy[256];
+
+    /* Only ADD COLUMN names no constraint. */
+    if (strcmp(message, "CHECK constraint failed") == 0 ||
+        strcmp(message, "NOT NULL constraint failed") == 0)
+        return t->o->release == TAIL_V7;
+    snprintf(copy, sizeof copy, "%s", message);
+    return t->o->release != TAIL_V10 &&
+           sqlite3_extended_errcode(t->db) == SQLITE_CONSTRAINT_DATATYPE &&
+           tail_may_exist(t, generated, copy);
+}
 
 /* A failure that rqlite need not have had becomes a refusal. */
 static bool tail_succeeded(struct tail *t, int rc)
@@ -255,6 +313,10 @@ static bool tail_succeeded(struct tail *t, int rc)
     const char *message = sqlite3_errmsg(t->db);
 
     if (rc == SQLITE_OK || rc == SQLITE_ROW || rc == SQLITE_DONE) return true;
+    if (*t->calls.doubt) return tail_refuse(t, t->calls.doubt);
+    if (strcasestr(message, "no such module: fts5")) return tail_refuse(t, "FTS5");
+    if (tail_is_recent_constraint(t, message))
+        return tail_refuse(t, "a failed check of a new or generated column");
     if (t->refusal.code || rc == SQLITE_CONSTRAINT || rc == SQLITE_MISMATCH) return false;
     if (rc == SQLITE_INTERRUPT) return tail_refuse(t, "a timeout");
     bool is_missing =
@@ -325,8 +387,6 @@ static bool tail_bind(struct tail *t, sqlite3_stmt *s, const struct tail_stateme
 /* What the prepared statement uses that may have worked differently in rqlite, or NULL. */
 static const char *tail_find_doubt(struct tail *t, const char *sql)
 {
-    static const char local_time[] = "SELECT 1 FROM sqlite_schema WHERE sql LIKE "
-                                     "'%''localtime''%' OR sql LIKE '%''utc''%'";
     /* rqlite's VACUUM renumbers the rows of these tables, and ours does not. */
     static const char keyless[] =
         "SELECT 1 FROM sqlite_schema s WHERE type='table' AND rootpage>0 AND name NOT "
@@ -334,9 +394,6 @@ static const char *tail_find_doubt(struct tail *t, const char *sql)
         "pk)";
 
     if (*t->doubt) return t->doubt;
-    if (t->zoned && (strcasestr(sql, "'localtime'") || strcasestr(sql, "'utc'") ||
-                     tail_may_exist(t, local_time, NULL)))
-        return "local time";
     if (release_begins_with(sql, "VACUUM") && tail_may_exist(t, keyless, NULL))
         return "a VACUUM of a table without a primary key";
     return release_find_syntax(t->o->release, sql);
@@ -369,6 +426,7 @@ static bool tail_run(struct tail *t, const struct tail_statement *st)
         while (sql_lex_is_space(*sql)) sql++;
         const char *doubt = tail_find_doubt(t, sqlite3_sql(s));
 
+        t->calls.clock_in_schema |= release_stores_clock(sqlite3_sql(s));
         ok = doubt ? tail_refuse(t, doubt) : tail_bind(t, s, st, &used);
         if (ok && !(st->as_query && *sql)) ok = tail_step(t, s, st->as_query);
         sqlite3_finalize(s);
@@ -425,6 +483,12 @@ static void tail_run_request(struct tail *t, const struct tail_request *r)
 
 enum err tail_execute(struct tail *t, const struct tail_request *r, struct why *why)
 {
+    if (t->o->had_extensions && !t->warned_of_extensions)
+        logger_info(
+            t->o->logger, "adoption",
+            "if rqlite's log calls extension functions such as uuid4() or time_now(), "
+            "those values change, as they would at a restart of rqlite");
+    t->warned_of_extensions = true;
     t->request = r;
     t->deadline_ns =
         r->timeout_ns > 0 ? tail_cpu_ns() + r->timeout_ns / TIMEOUT_MARGIN : 0;

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * calls: checks the arguments of built-in functions whose result in rqlite is unknown for some.
+ *
+ * Arguments also come from parameters and rows, so the SQL text is not enough. Each such function
+ * is replaced by a wrapper, which calls the original on a second connection.
+ *
+ * Thread: that of the connection.
+ */
+#ifndef CORE_DB_TAIL_CALLS_H
+#define CORE_DB_TAIL_CALLS_H
+
+#include <sqlite3.h>
+
+#include "core/db/tail/tail.h"
+
+enum { CALLS_RULES_MAX = 24 };
+
+struct calls {
+    /* Set by the owner. */
+    const struct tail_options *o;
+    bool zoned;           /* local time is not UTC, which it always is for our SQLite */
+    bool clock_in_schema; /* see release_stores_clock() */
+
+    char doubt[80]; /* the call that was refused, which has failed its statement; or "" */
+
+    sqlite3 *plain; /* the second connection */
+    sqlite3_stmt *checks[CALLS_RULES_MAX];
+    sqlite3_context *context; /* the current call */
+    sqlite3_value **argv;
+    int argc;
+    bool rounds_reals;
+};
+
+/* These return SQLite result codes. The VFS provides the clock. */
+int calls_open(struct calls *c, const char *vfs);
+/* Wraps this built-in function of db, if it needs that. */
+int calls_wrap(struct calls *c, sqlite3 *db, const char *name, int argc);
+void calls_close(struct calls *c);
+
+#endif

@@ -1,0 +1,164 @@
+"""The replay of rqlite's log gives rqlite's rows, or is refused where they depend on the release.
+
+The differences were found with the SQLite builds of v7.0, v8.0 and v10.0."""
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+from conftest import ROOT
+from test_adoption import PEER, TABLE, V7, V8, V10, assert_refused, command, write_log
+
+
+def stored(expression):
+    return f"INSERT INTO t SELECT {expression}"
+
+
+DOUBTFUL = [
+    (V8, "UPDATE t SET v = 'floor'; UPDATE t SET v = date('2020-01-31', '+1 month', v)", "in date()"),
+    (V10, stored("auth_enabled()"), "auth_enabled()"),
+    (V10, "REINDEX EXPRESSIONS", "REINDEX"),
+    (V10, "CREATE TEMP TRIGGER x BEFORE INSERT ON t BEGIN DELETE FROM main.t; END", "TEMP trigger"),
+    (V8, "CREATE TABLE u(d CHECK(d IS date(d))); INSERT INTO u VALUES('2023-02-31')", "in date()"),
+    (V8, "CREATE TABLE u(d CHECK(d < date('now'))); INSERT INTO u VALUES('2000-01-01')", "in date()"),
+    (V8, "CREATE TABLE u(a, b DEFAULT (strftime('%V'))); INSERT INTO u(a) VALUES(1)", "in strftime()"),
+    (V8, "CREATE TABLE u(a TEXT, b INT AS (a)) STRICT; INSERT INTO u VALUES('x')", "generated column"),
+    (V8, "CREATE TRIGGER x BEFORE INSERT ON t BEGIN SELECT RAISE(ABORT, 'a' || new.v); END", "RAISE()"),
+    (V8, "CREATE VIRTUAL TABLE g USING geopoly(a)", "Geopoly"),
+    (V8, "CREATE VIRTUAL TABLE f USING fts5(a, locale=1)", "FTS5 option"),
+    (V8, "CREATE VIRTUAL TABLE f USING fts5(a, tokenize='trigram remove_diacritics 1')", "FTS5 option"),
+    (V8, stored("geopoly_area('')"), "geopoly_area()"),
+    (V8, stored("iif(1, 2)"), "iif()"),
+    (V8, stored("json_valid('1', 1)"), "with flags"),
+    (V8, stored(f"max{tuple(range(128))}"), "127 arguments"),
+    (V8, stored("concat_ws(',', '', 'a')"), "in concat_ws()"),
+    (V8, stored("quote(0.1 + 0.2)"), "in quote()"),
+    (V8, stored("printf('%#q', char(1))"), "in printf()"),
+    (V8, stored("'[1,2]' ->> -1"), "in ->>()"),
+    (V8, stored("json_array(x'00')"), "in json_array()"),
+    (V8, stored("json('\"a\n\"')"), "in json()"),
+    (V8, stored(r"""json_extract('{"\u00e4":1}', '$.ä')"""), "in json_extract()"),
+    (V7, "CREATE VIRTUAL TABLE f USING fts5(a)", "FTS5"),
+    (V7, "ALTER TABLE t ADD w DEFAULT 0 CHECK(w > 0)", "a failed check"),
+    (V7, "DELETE FROM t WHERE (v, 1) IN ((4, 1))", "row values"),
+    (V7, stored("count(*) FROM t HAVING 1"), "HAVING"),
+    (V7, stored("name FROM pragma_table_list"), "pragma_table_list"),
+    (V7, stored("datetime(1700000000, 'auto')"), "in datetime()"),
+    (V7, stored("strftime('%F', 0)"), "in strftime()"),
+    (V7, stored("json('{a:1}')"), "in json()"),
+    (V7, stored("json_valid(NULL)"), "in json_valid()"),
+    (V7, stored("round(2.675, 2)"), "in round()"),
+    (V7, stored("printf('%s %.2f', 'a', 2.675)"), "in printf()")]
+
+
+@pytest.mark.parametrize("store, sql, reason", DOUBTFUL, ids=[case[2] for case in DOUBTFUL])
+def test_sql_that_depends_on_the_release_is_refused(node, store, sql, reason):
+    write_log(node, store, TABLE, command(sql))
+    assert_refused(node, reason)
+
+
+@pytest.mark.exhaustive
+def test_local_time_is_refused_outside_utc(node, monkeypatch):
+    monkeypatch.setenv("TZ", "CET-1")
+    write_log(node, V10, TABLE, command(stored("'UTC'")), command(stored("time('12:00', 'local' || 'time')")))
+    assert_refused(node, "log entry 4: it has local time")
+
+
+VALUES = {
+    "date('2020-02-29', '+1 day', 'start of month')": "2020-03-01",
+    "strftime('%Y %%V', 0, 'unixepoch')": "1970 %V",
+    "length(datetime('now') || date())": 29,
+    "json_object('a', json_array(1.5, NULL, 'x'), 'b', json_extract('[[1]]', '$[0]'), 'c', '[]')": '{"a":[1.5,null,"x"],"b":[1],"c":"[]"}',
+    "json_set('{\n}', '$.a', '{b:1}')": '{"a":"{b:1}"}',
+    "json_group_array(json_patch('{}', '{\"a\":1}'))": '[{"a":1}]',
+    "json_valid('{a:1}') + json_array_length('[[1,2]]', '$[0]') + json_array_length('[1]')": 3,
+    "round(2.5) + round(0.125, 2) + round(9.87, 2)": 13,
+    "printf('%,d %.2f %s', 1000, 9.95, quote(1.5))": "1,000 9.95 1.5",
+    "iif(1 IN ((1), max(2, 3)), 'floor', 0)": "floor",
+    "count(*) FROM u WHERE (strict, 1) IN (VALUES(2, 1)) GROUP BY zone HAVING 1": 1}
+ORDINARY = [
+    "CREATE TABLE t(v)", "CREATE TABLE u(strict UNIQUE, at DEFAULT (datetime('now')), zone CHECK(zone IN ('utc', 'now')))",
+    "CREATE INDEX days ON u(date(at))", "INSERT INTO u(strict) VALUES(1)", "UPDATE u SET zone = 'utc', strict = 2",
+    "CREATE TRIGGER x BEFORE DELETE ON t BEGIN SELECT RAISE(ABORT, 'can''t, sorry'); END",
+    *map(stored, VALUES),
+    # All of these fail.
+    "DELETE FROM t", "DROP INDEX sqlite_autoindex_u_1", "CREATE TABLE sqlite_x(a)", "ALTER TABLE t ADD w AS (1) STORED",
+    "CREATE TABLE w(a REFERENCES u(a, b))", "CREATE INDEX r ON t(random())", "UPDATE t SET v = (SELECT 1, 2)",
+    *map(stored, ["json('{')", "json_object(1)", "round()", "1 ORDER BY 2"])]
+
+
+@pytest.mark.parametrize("store", [V7, V8, V10])
+def test_ordinary_uses_of_the_same_features_are_adopted(node, store):
+    write_log(node, store, command(*ORDINARY, stored("json_array(0.1 + 0.2)")))
+    real = "[0.30000000000000004]" if store == V10 else "[0.3]"
+    assert [v for v, in node.start().query("SELECT v FROM t")] == [*VALUES.values(), real]
+
+
+def assert_same_as_peer(node, statements, *flags):
+    ours, node.program = node.program, PEER
+    node.start(command=[PEER, "-node-id", node.id, "-http-addr", f"{node.host}:{node.http}", "-raft-addr", f"{node.host}:{node.raft}",
+                        *flags, node.data])
+    node.execute(*statements, errors=True)
+    rows = node.query("SELECT quote(v) FROM t")
+    node.kill().program = ours
+    assert rows and node.start(*flags).query("SELECT quote(v) FROM t") == rows
+
+
+@pytest.mark.exhaustive
+@pytest.mark.skipif(not PEER, reason="needs rqlite in RQLITE_PEER")
+def test_ordinary_statements_leave_the_same_rows_as_in_rqlite(node):
+    assert_same_as_peer(node, [*ORDINARY, stored("json_array(0.1 + 0.2)"), stored("(0.1 + 0.2) || ''")])
+
+
+# --- extensions ---
+
+EXTENDED = [
+    "CREATE TABLE t(v)", "CREATE VIRTUAL TABLE near USING vec0(e float[2])", "INSERT INTO near(rowid, e) VALUES(1, '[0,0]'), (2, '[3,4]')",
+    "INSERT INTO near(rowid, e) VALUES(1, '[1,1]')", "INSERT INTO near(rowid, e) VALUES(3, '[1]')",
+    "CREATE TABLE names(n UNIQUE COLLATE NOCASE)", "INSERT OR IGNORE INTO names VALUES('ä'), ('Ä'), ('Ö')", "SELECT define('twice', '?1 * 2')",
+    *map(stored, ["rowid FROM near WHERE e MATCH '[3,3]' AND k = 1", "count(*) FROM names", "twice(4)", "sqrt(6.25)", "upper('ä')",
+                  "regexp_replace('a1', '\\d', 'b')", "rot13('a')"])]
+
+
+@pytest.fixture(scope="module")
+def image_extensions(tmp_path_factory):
+    """The flag for SQLITE_EXTENSIONS=sqlean,sqlite-vec,misc."""
+    if not os.path.isdir(f"{ROOT}/build/sqlite/misc"):
+        pytest.skip("needs SQLite's whole source")
+    out = tmp_path_factory.mktemp("extensions")
+    subprocess.run(["bash", f"{ROOT}/deploy/docker/make-extensions", f"{ROOT}/build/sqlite", out], check=True)
+    subprocess.run(["bash", f"{ROOT}/deploy/docker/get-extensions", out], check=True)
+    return f"-extensions-path={out}/sqlean.zip,{out}/sqlite-vec.zip,{out}/misc.zip"
+
+
+def write_log_with_extensions(node, store, *statements):
+    write_log(node, store, command(*statements))
+    os.mkdir(node.in_data("extensions"))
+    Path(node.in_data("extensions", "sqlean.so")).touch()
+
+
+@pytest.mark.exhaustive
+def test_a_function_that_a_missing_extension_may_have_replaced_is_refused(node):
+    write_log_with_extensions(node, V10, "CREATE TABLE t(v)", stored("lower('A')"), stored("upper('ä')"))
+    assert_refused(node, "in upper()")
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("store", [V8, V10])
+def test_the_images_extensions_replay_the_log_and_access_no_files(node, store, image_extensions):
+    write_log_with_extensions(node, store, *EXTENDED)
+    assert [v for v, in node.start(image_extensions).query("SELECT v FROM t")] == [2, 2, 8, 2.5, "Ä", "ab", "n"]
+    node.execute("INSERT INTO near(rowid, e) VALUES(twice(2), '[1,1]')")
+    assert node.kill().start().query("SELECT rowid FROM near ORDER BY 1") == [[1], [2], [4]]
+    assert node.one("PRAGMA integrity_check") == "ok"
+    for call in "readfile('')", "fileio_write('', '')", "* FROM fileio_ls('')", "vec_npy_file('')", "eval('SELECT 1')":
+        assert "no such" in node.post("/db/query", ["SELECT " + call]).text
+    assert "no such module" in node.post("/db/execute", ["CREATE VIRTUAL TABLE f USING vsv(data='1')"]).text
+
+
+@pytest.mark.soak
+@pytest.mark.skipif(not PEER, reason="needs rqlite in RQLITE_PEER")
+def test_extensions_leave_the_same_rows_as_in_rqlite(node, image_extensions):
+    if b"extensions-path" not in subprocess.run([str(PEER), "-h"], capture_output=True, check=False).stderr:
+        pytest.skip("this rqlite has no extensions")
+    assert_same_as_peer(node, EXTENDED, image_extensions)
