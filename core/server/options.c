@@ -670,7 +670,15 @@ static void options_append_usage(struct buf *out)
         out,
         "\nrqlite is a lightweight, distributed relational database, which uses SQLite"
         " as its\nstorage engine and replicates it with Raft.\n\nSee rqlited(8) and the "
-        "project's docs/ to learn more.\n\nUsage: rqlited [flags] <data directory>\n");
+        "project's docs/ to learn more.\n\n"
+        "Start one node on localhost:4001:\n"
+        "  rqlited data\n"
+        "Keep the database on disk instead of in memory, and serve other hosts:\n"
+        "  rqlited -on-disk -auth users.json -http-addr db1:4001 data\n"
+        "Start the first of three nodes, and likewise the other two:\n"
+        "  rqlited -node-id db1 -http-addr db1:4001 -raft-addr db1:4002 \\\n"
+        "    -bootstrap-expect 3 -join db1:4002,db2:4002,db3:4002 data\n"
+        "\nUsage: rqlited [flags] <data directory>\n");
     flags_usage(TABLE, out);
 }
 

@@ -6,15 +6,17 @@
 
 #include "clients/run/common/array.h"
 #include "clients/run/common/config.h"
+#include "clients/run/common/escape.h"
 #include "clients/run/common/nodes.h"
 #include "core/base/clock.h"
 
-enum { COLUMNS_MAX = 16, ARENA_BYTES = 64 << 10, FULL_RETRY_MS = 1000 };
+enum { COLUMNS_MAX = 16, ARENA_BYTES = 64 << 10, FULL_RETRY_MS = 1000, REPORT_MS = 2000 };
 
 struct batch_run {
     struct batch *batch;
     struct why *why;
-    enum err error; /* of a statement or of on_row() */
+    enum err error;     /* of a statement or of on_row() */
+    uint64_t report_ms; /* when to report the wait; 0: never */
 };
 
 static void batch_set_bytes(struct batch *batch, Pb__Value *value,
@@ -182,10 +184,23 @@ static bool batch_on_response(void *context, const void *message)
     return true;
 }
 
+static void batch_report_wait(struct batch_run *run)
+{
+    const char *cause = run->batch->failure.text;
+    char text[4 * sizeof run->batch->failure.text];
+
+    if (!run->report_ms || clock_real_ms() < run->report_ms) return;
+    run->report_ms = 0;
+    fprintf(stderr, "rqlite-run: still trying to reach the cluster: %s\n",
+            *cause ? escape_text(text, sizeof text, cause) : "no response yet");
+}
+
+/* Polled before and during each attempt. */
 static bool batch_is_cancelled(void *context)
 {
     const struct batch_source *source = ((struct batch_run *)context)->batch->source;
 
+    batch_report_wait(context);
     return source->is_cancelled && source->is_cancelled(source->context);
 }
 
@@ -219,7 +234,8 @@ static enum err batch_explain_rejection(const struct call_outcome *out, struct w
 static enum err batch_call(struct batch *batch, const char *method, struct why *why)
 {
     Pb__Request request = PB__REQUEST__INIT;
-    struct batch_run run = {batch, why, ERR_OK};
+    struct batch_run run = {batch, why, ERR_OK,
+                            batch->reports_wait ? clock_real_ms() + REPORT_MS : 0};
     struct call call = {.method = method,
                         .request = &request.base,
                         .response_type = &pb__response__descriptor,

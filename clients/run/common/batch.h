@@ -40,6 +40,7 @@ struct batch {
     bool (*may_finish)(void *context); /* optional; as in struct call */
     bool stops_when_full; /* a cluster without free space is retried only briefly */
     bool is_not_atomic;   /* for VACUUM */
+    bool reports_wait;    /* prints the cause once, after two seconds */
 
     size_t n_statements, bytes;
     /* Of the last request. */

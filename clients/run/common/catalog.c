@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/common/catalog.h"
 
+#include <unistd.h>
+
 #include "clients/run/common/array.h"
 
 #define PAGES_TABLES "'_rqlite_apps', '_rqlite_terms', '_rqlite_files', '_rqlite_pages'"
@@ -14,10 +16,11 @@ static enum err catalog_on_tables(void *context, const struct batch_row *row,
     return ERR_OK;
 }
 
-enum err catalog_read(const struct batch_source *source, struct catalog *out,
-                      struct why *why)
+static enum err catalog_query(const struct batch_source *source, bool reports_wait,
+                              struct catalog *out, struct why *why)
 {
-    struct batch batch = {source, .on_row = catalog_on_tables, .context = out};
+    struct batch batch = {source, .on_row = catalog_on_tables, .context = out,
+                          .reports_wait = reports_wait};
 
     batch_add(&batch,
               UNCOUNTED "SELECT max(tbl_name IN (" PAGES_TABLES
@@ -27,12 +30,18 @@ enum err catalog_read(const struct batch_source *source, struct catalog *out,
     return batch_query_once(&batch, why);
 }
 
+enum err catalog_read(const struct batch_source *source, struct catalog *out,
+                      struct why *why)
+{
+    return catalog_query(source, false, out, why);
+}
+
 enum err catalog_probe(const struct batch_source *source, struct catalog *out,
                        struct why *why)
 {
     struct why cause;
 
-    return catalog_read(source, out, &cause)
+    return catalog_query(source, isatty(STDERR_FILENO), out, &cause)
                ? why_set(why, cause.code,
                          "cannot use the cluster: %s; check --nodes, --user and the TLS "
                          "options",

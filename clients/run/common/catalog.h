@@ -16,7 +16,8 @@ struct catalog {
 
 MUST_USE enum err catalog_read(const struct batch_source *source, struct catalog *out,
                                struct why *why);
-/* The same, as a launcher's first request: an error says what to check. */
+/* The same, as a launcher's first request: an error says what to check, and a terminal
+ * shows why it waits. */
 MUST_USE enum err catalog_probe(const struct batch_source *source, struct catalog *out,
                                 struct why *why);
 

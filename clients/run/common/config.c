@@ -54,43 +54,41 @@ const struct config_option config_options[CONFIG_KEYS] = {
         {"pages", "RQLITE_RUN_PAGES", NULL,
          "Replicate the pages of local files, for any program, on one host at a time."},
     [CONFIG_APP] = {"app", "RQLITE_RUN_APP", "NAME",
-                    "With --pages: the application's name in the cluster. Default: that "
+                    "The application's name in the cluster. Default: that "
                     "of its first file."},
-    [CONFIG_LEASE] =
-        {"lease", "RQLITE_RUN_LEASE", "DURATION",
-         "With --pages: how long a standby waits for a silent owner. Default 5s."},
+    [CONFIG_LEASE] = {"lease", "RQLITE_RUN_LEASE", "DURATION",
+                      "How long a standby waits for a silent owner. Default 5s."},
     [CONFIG_DIR] = {"dir", "RQLITE_RUN_DIR", "DIRECTORY",
                     "Replicate this directory, with every SQLite database in it. Implies "
                     "--pages, and needs --app."},
     [CONFIG_EXCLUDE] = {"exclude", "RQLITE_RUN_EXCLUDE", "GLOB",
-                        "With --dir: leave out this name, or with a slash this path. "
+                        "Leave out this name, or with a slash this path. "
                         "Repeatable. Colons separate those of the variable."},
-    [CONFIG_MAX_SIZE] =
-        {"max-size", "RQLITE_RUN_MAX_SIZE", "SIZE",
-         "With --dir: the limit on its files other than databases. Default 1GiB."},
+    [CONFIG_MAX_SIZE] = {"max-size", "RQLITE_RUN_MAX_SIZE", "SIZE",
+                         "The limit on its files other than databases. Default 1GiB."},
     [CONFIG_TRUST_APPEND] =
         {"trust-append", "RQLITE_RUN_TRUST_APPEND", NULL,
-         "With --dir: read only the new bytes of a log that is open with mode \"a+\"."},
+         "Read only the new bytes of a log that is open with mode \"a+\"."},
     [CONFIG_STATE] = {"state", "RQLITE_RUN_STATE", "DIRECTORY",
-                      "With --dir: where this host keeps its position, and what it sets "
+                      "Where this host keeps its position, and what it sets "
                       "aside. Default: DIRECTORY-rqlite, beside it."},
     [CONFIG_HTTP] = {"http", "RQLITE_RUN_HTTP", "HOST:PORT",
-                     "With --pages: serve /owner, /live and /metrics at this address."},
+                     "Serve /owner, /live and /metrics at this address."},
     [CONFIG_HEALTH] = {"health", "RQLITE_RUN_HEALTH", "COMMAND",
-                       "With --pages: run this shell command every second, and hand over "
+                       "Run this shell command every second, and hand over "
                        "if it keeps failing."},
     [CONFIG_HEALTH_TIMEOUT] =
         {"health-timeout", "RQLITE_RUN_HEALTH_TIMEOUT", "DURATION",
          "How long it may fail; ten times that while the program starts. Default 30s."},
     [CONFIG_PROGRAM_NOTIFIES] =
         {"program-notifies", "RQLITE_RUN_PROGRAM_NOTIFIES", NULL,
-         "With --pages: on the owner, leave READY=1 for systemd to the program."},
+         "On the owner, leave READY=1 for systemd to the program."},
     [CONFIG_PRIORITY] = {"priority", "RQLITE_RUN_PRIORITY", "N",
-                         "With --pages: the ready standby with the highest number takes "
+                         "The ready standby with the highest number takes "
                          "over. From -1000 to 1000; default 0."},
     [CONFIG_REFUSAL_TIMEOUT] = {"refusal-timeout", "RQLITE_RUN_REFUSAL_TIMEOUT",
                                 "DURATION",
-                                "With --pages: exit once the credentials or certificates "
+                                "Exit once the credentials or certificates "
                                 "have been refused for this "
                                 "long. Default: four times --timeout."},
 };

@@ -36,6 +36,27 @@ static const char PURPOSE[] =
 static const char USAGE[] = "rqlite-run --nodes HOST:PORT,... {--db FILE | --app NAME "
                             "--dir DIRECTORY} [OPTION...] -- COMMAND...";
 
+static const char EXAMPLES[] =
+    "Run an application on one host, and keep its directory on standbys (recommended):\n"
+    "  rqlite-run --nodes db1:4001,db2:4001 --app wiki --dir /srv/wiki -- ./wiki\n"
+    "Show which host runs it:\n"
+    "  rqlite-run --nodes db1:4001,db2:4001 --app wiki --status\n"
+    "Run an application on several hosts at once, by statement forwarding:\n"
+    "  rqlite-run --nodes db1:4001,db2:4001 --db app.db -- python3 app.py";
+
+static const struct {
+    const char *title;
+    int first, end;
+} GROUPS[] = {
+    {"Options for all modes", CONFIG_NODES, CONFIG_LOCAL_LIMIT},
+    {"Directory replication", CONFIG_DIR, CONFIG_KEYS},
+    {"Failover, with --dir or --pages", CONFIG_PAGES, CONFIG_DIR},
+    {"Statement forwarding, the mode without --dir or --pages", CONFIG_LOCAL_LIMIT,
+     CONFIG_PAGES},
+    {"Commands", OPTION_IMPORT, OPTION_ENV_FILE},
+    {"Other options", OPTION_ENV_FILE, OPTIONS},
+};
+
 static const struct config_option *options_get(int index)
 {
     static const struct config_option actions[] = {
@@ -44,17 +65,20 @@ static const struct config_option *options_get(int index)
                  "--pages: upload FILE, or else wait for the host that does."},
         {.flag = "export",
          .argument = "PATH",
-         .help = "With --pages: write the database to a new file, or several to a "
-                 "directory, or what --dir replicates to a new directory."},
+         .help =
+             "With --dir or --pages: write the database to a new file, or several to a "
+             "directory, or what --dir replicates to a new directory."},
         {.flag = "from",
          .argument = "BACKUP",
          .help = "With --export or --status: read a backup of the cluster instead of "
                  "--nodes."},
         {.flag = "status",
-         .help = "With --pages: print the owner and the files of this application, or of "
+         .help = "With --dir or --pages: print the owner and the files of this "
+                 "application, or of "
                  "all."},
         {.flag = "reset",
-         .help = "With --pages: remove a stopped application from the cluster, and keep "
+         .help = "With --dir or --pages: remove a stopped application from the cluster, "
+                 "and keep "
                  "its data as FILE.reset-N."},
         {.flag = "json", .help = "With --status: print JSON."},
         {.flag = "check",
@@ -67,9 +91,9 @@ static const struct config_option *options_get(int index)
                  "launcher's --state, or else its --dir or --db."},
         {.flag = "move-to",
          .argument = "HOST",
-         .help =
-             "With --pages: hand the application to the standby on this host, and wait "
-             "until it runs there."},
+         .help = "With --dir or --pages: hand the application to the standby on this "
+                 "host, and wait "
+                 "until it runs there."},
         {.flag = "env-file",
          .argument = "PATH",
          .help = "Read RQLITE_RUN_ variables from a systemd unit's file, such as "
@@ -84,14 +108,17 @@ static const struct config_option *options_get(int index)
 
 static void options_print_help(void)
 {
-    printf("rqlite-run: %s\n\nUsage: %s\n\n", PURPOSE, USAGE);
-    for (int i = 0; i < OPTIONS; i++) {
-        const struct config_option *o = options_get(i);
+    printf("rqlite-run: %s\n\nUsage: %s\n\n%s\n", PURPOSE, USAGE, EXAMPLES);
+    for (size_t g = 0; g < sizeof GROUPS / sizeof *GROUPS; g++) {
+        printf("\n%s:\n", GROUPS[g].title);
+        for (int i = GROUPS[g].first; i < GROUPS[g].end; i++) {
+            const struct config_option *o = options_get(i);
 
-        printf("  --%s", o->flag);
-        if (o->argument) printf(" %s", o->argument);
-        if (o->variable) printf("  (%s)", o->variable);
-        printf("\n        %s\n", o->help);
+            printf("  --%s", o->flag);
+            if (o->argument) printf(" %s", o->argument);
+            if (o->variable) printf("  (%s)", o->variable);
+            printf("\n        %s\n", o->help);
+        }
     }
 }
 
@@ -102,15 +129,19 @@ static void options_print_man(void)
     man_begin(out, "rqlite-run", RQ_VERSION, PURPOSE);
     man_section(out, "SYNOPSIS");
     man_text(out, USAGE);
-    man_section(out, "OPTIONS");
-    for (int i = 0; i < OPTIONS; i++) {
-        const struct config_option *o = options_get(i);
-        char flag[32], text[256];
+    man_section(out, "EXAMPLES");
+    man_example(out, EXAMPLES);
+    for (size_t g = 0; g < sizeof GROUPS / sizeof *GROUPS; g++) {
+        man_section(out, GROUPS[g].title);
+        for (int i = GROUPS[g].first; i < GROUPS[g].end; i++) {
+            const struct config_option *o = options_get(i);
+            char flag[32], text[256];
 
-        snprintf(flag, sizeof flag, "--%s", o->flag);
-        snprintf(text, sizeof text, o->variable ? "%s Environment: %s." : "%s", o->help,
-                 o->variable);
-        man_item(out, flag, o->argument, text);
+            snprintf(flag, sizeof flag, "--%s", o->flag);
+            snprintf(text, sizeof text, o->variable ? "%s Environment: %s." : "%s",
+                     o->help, o->variable);
+            man_item(out, flag, o->argument, text);
+        }
     }
     man_section(out, "EXIT STATUS");
     man_text(out, "That of COMMAND; 125 if rqlite-run fails or a driver bypasses it; 126 "
