@@ -137,8 +137,10 @@ class Run:
         print("|", " | ".join(cells), "|", flush=True)
 
     def write(self, count: int, statement: str) -> None:
-        subprocess.run([os.path.join(BIN, "rqbench"), "-a", f"127.0.0.1:{self.leader.http}", "-c", "16", "-n", str(count), statement],
-                       stdout=subprocess.DEVNULL, check=True)
+        done = subprocess.run([os.path.join(BIN, "rqbench"), "-a", f"127.0.0.1:{self.leader.http}", "-c", "16", "-n", str(count), statement],
+                              capture_output=True, text=True, check=False)
+        if done.returncode:
+            raise SystemExit(f"{done.stdout}{self.leader.binary}, exit status {self.leader.proc.poll()}:\n{Path(self.leader.log.name).read_text()[-2000:]}")
 
     def update(self, count: int) -> None:
         self.write(count, f"UPDATE t SET body = randomblob(950) WHERE rowid = (SELECT 1 + abs(random()) % {self.rows})")
