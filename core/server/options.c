@@ -674,10 +674,10 @@ static void options_append_usage(struct buf *out)
         "Start one node on localhost:4001:\n"
         "  rqlited data\n"
         "Keep the database on disk instead of in memory, and serve other hosts:\n"
-        "  rqlited -on-disk -auth users.json -http-addr db1:4001 data\n"
+        "  rqlited -on-disk -auth users.json -http-addr 10.0.0.1:4001 data\n"
         "Start the first of three nodes, and likewise the other two:\n"
-        "  rqlited -node-id db1 -http-addr db1:4001 -raft-addr db1:4002 \\\n"
-        "    -bootstrap-expect 3 -join db1:4002,db2:4002,db3:4002 data\n"
+        "  rqlited -node-id db1 -http-addr 10.0.0.1:4001 -raft-addr 10.0.0.1:4002 \\\n"
+        "    -bootstrap-expect 3 -join 10.0.0.1:4002,10.0.0.2:4002,10.0.0.3:4002 data\n"
         "\nUsage: rqlited [flags] <data directory>\n");
     flags_usage(TABLE, out);
 }
