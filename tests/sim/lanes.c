@@ -12,6 +12,7 @@
 #include "core/node/replica/readers.h"
 #include "core/node/replica/walworker.h"
 #include "core/net/rpc/loop.h"
+#include "tests/sim/backlog.h"
 #include "tests/sim/coroutine.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/timers.h"
@@ -153,6 +154,7 @@ static void lane_goes_on(struct lane *l)
         return;
     }
     takes_us = l->is_wal ? wal_turn_us(l) : 10 + sim_below(w, w->c.apply_us);
+    if (strcmp(l->o.name, "apply") == 0) takes_us += backlog_apply_us(l->queue.first);
     l->busy = true;
     l->done = false;
     l->batch = queue_take(&l->queue);

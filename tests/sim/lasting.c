@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "tests/sim/backlog.h"
 #include "tests/sim/links.h"
 #include "tests/sim/sim.h"
 
@@ -49,6 +50,9 @@ static const struct fault faults[] = {
     {"slow-preferred", {2, 2, 20}, .slow = SLOW_LEADER, .priorities = true},
 };
 enum { FAULTS = sizeof faults / sizeof *faults };
+
+/* It has its own clients and checks (backlog.c). */
+static const struct fault backlog = {"backlog", {2, 20, 80}, .slow = SLOW_NONE};
 
 struct stage {
     struct sim *w;
@@ -319,6 +323,7 @@ static void run_stage(struct stage *s, uint64_t steady_ms)
     }
     if (w->violation[0]) return;
     begin_fault(s);
+    if (s->fault == &backlog) backlog_run(w, s->members, s->n_members);
     while (!w->violation[0]) {
         if (w->now < s->grace_end + steady_ms * MS)
             begin_request(s);
@@ -336,7 +341,11 @@ void lasting_chaos(struct sim *w)
     struct stage s = {.w = w, .fault = &faults[sim_below(w, FAULTS)]};
 
     /* In every seed, the stage would add a third to the cost. */
-    if (raft_config(sim_leader(w)->raft)->n < 2 || sim_chance(w, 500)) return;
+    if (raft_config(sim_leader(w)->raft)->n < 2) return;
+    if (sim_chance(w, 500)) {
+        if (sim_chance(w, 800)) return;
+        s.fault = &backlog;
+    }
     run_stage(&s, STEADY_MS);
     if (w->violation[0]) return;
     for (size_t i = 0; i < s.n_members; i++) s.members[i]->sync_us = 0;
@@ -350,7 +359,8 @@ bool lasting_tell(struct sim *w, const char *name, uint64_t steady_ms)
     const int trace = w->trace;
 
     while (s.fault < faults + FAULTS && strcmp(s.fault->name, name) != 0) s.fault++;
-    if (s.fault == faults + FAULTS || !w->set_up || sim_leader(w) == NULL) return false;
+    if (s.fault == faults + FAULTS) s.fault = &backlog;
+    if (strcmp(s.fault->name, name) != 0 || !w->set_up || sim_leader(w) == NULL) return false;
     w->trace = -1;
     run_stage(&s, steady_ms);
     w->trace = trace;

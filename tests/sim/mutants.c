@@ -67,6 +67,7 @@ static const struct mutant mutants[] = {
     {"reads-not-express", RAFT_MUT_READS_NOT_EXPRESS, NODE_MUT_NONE},
     {"step-down-by-sending", RAFT_MUT_STEP_DOWN_BY_SENDING, NODE_MUT_NONE},
     {"transfer-uncommitted", RAFT_MUT_TRANSFER_UNCOMMITTED, NODE_MUT_NONE},
+    {"caller-unconfirmed", RAFT_MUT_NONE, NODE_MUT_CALLER_UNCONFIRMED},
     {"slow-disk-is-slow-sql", RAFT_MUT_NONE, NODE_MUT_SLOW_DISK_IS_SLOW_SQL},
     {"committed-is-lost", RAFT_MUT_NONE, NODE_MUT_COMMITTED_IS_LOST},
     {"slow-leader-stays", RAFT_MUT_NONE, NODE_MUT_SLOW_LEADER_STAYS},

@@ -644,7 +644,7 @@ static enum err forward_start_exchange(struct forward *f, struct why *why)
                             why);
     if (!e && k->keeps_answer) e = forward_give_id(f, o.meta.call_id, why);
     if (e) return e;
-    if (k->reads) router_tick(f->router); /* its caller may leave */
+    if (k->reads || f->request->caller) router_tick(f->router); /* its caller may leave */
     if (!f->repeat && forward_has_no_deadline(f))
         f->until_ms = UINT64_MAX;
     else if (!f->repeat)
@@ -709,7 +709,8 @@ static void forward_deliver(struct mail *m, void *node)
     f->k = &request_kinds[c->kind];
     f->large = forward_is_large(f);
     f->retries_left = c->retries;
-    f->patience_ms = router_now_ms(router) + PATIENCE_MS;
+    f->since_ms = router_now_ms(router);
+    f->patience_ms = f->since_ms + PATIENCE_MS;
     f->bulk.fd = -1;
     list_init(&f->waiting);
     list_init(&f->in_serials);
@@ -751,7 +752,16 @@ static bool forward_cancel_is_due(struct forward *f, uint64_t now)
     return !f->exchange || now - f->cancel_ms >= CANCEL_GRACE_MS;
 }
 
-/* Reads and files that nobody waits for any more, and answers that have begun and do not go
+/* A write whose client closed without waiting is still delivered. */
+static bool forward_is_unwanted(const struct forward *f, uint64_t now)
+{
+    if (!atomic_load(&f->request->cancelled)) return false;
+    return f->k->reads || forward_in_pieces(f) ||
+           (f->request->kind == REQUEST_EXECUTE && f->request->caller && f->exchange &&
+            net_channel_up(f->channel) && now - f->since_ms >= CALLER_NOTICE_MS);
+}
+
+/* Requests that nobody waits for any more, and answers that have begun and do not go
  * on. */
 static void forward_look_after_reads(struct router *router)
 {
@@ -763,7 +773,7 @@ static void forward_look_after_reads(struct router *router)
 
         next = l->next;
         if (f->bulk.busy) continue; /* it is looked after when that is back */
-        if ((f->k->reads || forward_in_pieces(f)) && atomic_load(&f->request->cancelled))
+        if (forward_is_unwanted(f, now))
             forward_finish(f, ERR_CANCELLED, "the caller left");
         else if (forward_cancel_is_due(f, now))
             forward_finish(f, ERR_CANCELLED, DB_CANCELLED);
@@ -818,10 +828,12 @@ bool forwards_tick(struct router *router)
     forward_look_after_reads(router);
     forward_time_out_pieces(router);
     forward_send_heartbeats(router);
+    callers_tick(router);
     for (struct list *l = router->forwards.next; l != &router->forwards && !more;
          l = l->next)
         more = forward_in_pieces(LIST_ITEM(l, struct forward, link)) ||
-               LIST_ITEM(l, struct forward, link)->k->reads;
+               LIST_ITEM(l, struct forward, link)->k->reads ||
+               LIST_ITEM(l, struct forward, link)->request->caller;
     return more || !list_empty(&router->waiting);
 }
 

@@ -35,6 +35,7 @@
 #include "core/base/mailbox.h"
 #include "core/base/metrics.h"
 #include "core/cluster/router/answers.h"
+#include "core/cluster/router/callers.h"
 #include "core/cluster/router/registry.h"
 #include "core/cluster/router/router.h"
 #include "core/cluster/membership/membership.h"
@@ -76,6 +77,7 @@ struct router {
         uint64_t id, serial;
         struct list serials; /* forwards whose ID is out, by serial */
     } small_calls, large_calls;
+    struct callers callers;
     struct list asks;      /* infos.c, as the next two */
     struct event *removed; /* owned; while there is no leader */
     unsigned looks;

@@ -128,7 +128,7 @@ static enum err serve_send_piece(struct answer *a, struct blob *b)
 }
 
 /* Nobody wants to know any more: a read is given up, and a file that is still checked; a
- * write goes on. */
+ * write goes on, unless it waits in a backlog. */
 static void serve_stop_reading(struct work *w)
 {
     pthread_mutex_lock(&w->lock);
@@ -139,12 +139,20 @@ static void serve_stop_reading(struct work *w)
     if (w->run_started) serve_run_cancel(w->run);
 }
 
+/* Its connection is lost. No later write may overtake this one, on whichever connection. */
+static void serve_doubt_caller(const struct answer *a)
+{
+    if (a->work && a->work->caller.state == CALLER_WAITS)
+        a->work->caller.state = CALLER_UNKNOWN;
+}
+
 /* Nobody waits for the answer; but it may be asked for again, for a while. */
 static void serve_detach(struct answer *a, bool for_good)
 {
     a->call = NULL;
     list_remove(&a->untaken);
     a->left_ms = router_now_ms(a->router);
+    serve_doubt_caller(a);
     if (a->work && (a->entry.session == NULL || for_good))
         serve_stop_reading(a->work);
     else if (a->work)
@@ -216,6 +224,7 @@ static void serve_attach(struct answer *a, struct net_call *c)
     a->sent = 0;
     net_call_listen(c, &answer_events, a);
     if (before) {
+        serve_doubt_caller(a);
         net_call_listen(before, NULL, NULL);
         net_call_end(before, ERR_CANCELLED, "asked again");
     }
@@ -510,6 +519,7 @@ static struct work *serve_work_new(struct router *router, enum request_kind kind
     w->u.base.identity.owned = !net_call_meta(c)->node_authority;
     if (!router->o.auth || net_call_peer(c)->standing != NET_STRANGER)
         registry_import(&w->u.base, &net_call_meta(c)->activity);
+    callers_describe(w, c);
     list_init(&w->link);
     arena_init(&w->arena, 0);
     w->arena.afford = serve_afford_arena;
@@ -924,6 +934,7 @@ const struct net_method serve_methods[NET_DATABASE_METHODS] = {
     [NET_DATABASE_TRANSACT] = {.on_call = serve_on_transact, .raw = true},
     [NET_DATABASE_CHANGES] = {.on_call = changes_on_call, .late = true},
     [NET_DATABASE_ACTIVITY] = {.on_call = activity_on_call, .late = true},
+    [NET_DATABASE_CALLERS] = {.on_call = callers_on_call, .late = true},
     [NET_DATABASE_RUN] = {.on_call = serve_on_query, .raw = true},
 };
 
@@ -991,7 +1002,9 @@ void serve_stop(struct router *router)
     for (struct list *l = router->served.next; l != &router->served; l = l->next) {
         struct answer *a = LIST_ITEM(l, struct answer, link);
 
-        if (a->work) serve_stop_reading(a->work);
+        if (!a->work) continue;
+        a->work->caller.shutting_down = !atomic_load(&a->work->u.base.cancelled);
+        serve_stop_reading(a->work);
     }
 }
 

@@ -22,6 +22,7 @@ struct work {         /* from the start of a request until it is done */
         struct request_query query;
         struct request_load load; /* fd: owned */
     } u;
+    struct caller caller;
     struct arena arena;          /* what u points to */
     struct blob *packed;         /* owned; the message, also in u.execute */
     struct share asked;          /* covers the two: they stay when the caller has left */

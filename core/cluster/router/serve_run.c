@@ -95,6 +95,7 @@ static void serve_run_submit(struct spool_job *job)
         q->done(q);
     } else {
         if (atomic_load(&w->u.base.cancelled)) connection_cancel(&run->call);
+        q->caller = w->u.base.caller;
         router_submit(w->router, q);
     }
 }

@@ -12,6 +12,7 @@
 #include "core/fsm/apply/clocks.h"
 #include "core/fsm/apply/command.h"
 #include "core/node/replica/holder.h"
+#include "core/node/replica/proposal.h"
 
 enum {
     PROPOSE_MAX = 1024, /* entries taken into the log by one step */
@@ -20,9 +21,9 @@ enum {
     APPLY_AHEAD_BYTES = 16 << 20, /* handed to the apply thread and not yet applied */
     FETCH_BYTES = 4 << 20,
     UNREADABLE_MAX = 5,
+    INHERITED_MAX = 16, /* unapplied entries of earlier terms, whose cost is unknown */
     SLOW_MS = 500,       /* for what is committed to be applied */
-    SYNC_WAIT_MS = 1000, /* for a former leader's disk, beyond its usual time */
-    FIRST = 16           /* entries at once, as long as nothing is known of them */
+    SYNC_WAIT_MS = 1000 /* for a former leader's disk, beyond its usual time */
 };
 
 struct pending { /* a request that waits for its entry */
@@ -42,7 +43,12 @@ struct member {
     struct verdict_table *verdicts; /* borrowed */
     struct holder *holder;          /* borrowed; may be NULL */
 
-    struct request *queue, **queue_end; /* proposals not yet in the log */
+    struct scheduler *scheduler; /* owned; proposals that are not admitted yet */
+    struct proposal_shapes shapes;
+    struct proposal_log backlog_log;
+    struct request *queue, **queue_end; /* admitted, until Raft takes them */
+    size_t n_proposals, n_writes;       /* in both */
+    uint64_t refused_since_ms;          /* Raft has taken none since then; 0: it has */
 
     struct pending
         *ring; /* in the log, not yet handed to the apply thread; indexes rise */
@@ -62,7 +68,6 @@ struct member {
     struct { /* what was committed at some time; the next when it is applied */
         uint64_t index, since_ms;
     } due;
-    size_t window;  /* so many entries may be in the log and not applied; 0: any */
     bool held;      /* nothing is handed over */
     bool restoring; /* what is told to be applied may be from before */
     struct {
@@ -97,6 +102,13 @@ enum err member_new(struct member **out, struct raft *r, const struct member_opt
     struct member *m = calloc(1, sizeof *m);
 
     if (m == NULL) return why_set(why, ERR_NOMEM, "out of memory");
+    m->scheduler = scheduler_new(&(struct scheduler_options){
+        .status = proposal_status, .took_us = o->ports->took_us, .host = o->host});
+    if (m->scheduler == NULL) {
+        free(m);
+        return why_set(why, ERR_NOMEM, "out of memory");
+    }
+    m->backlog_log.logger = o->logger;
     m->raft = r;
     m->ports = o->ports;
     m->host = o->host;
@@ -110,7 +122,6 @@ enum err member_new(struct member **out, struct raft *r, const struct member_opt
     m->applied = raft_snapshot_index(r);
     m->apply_to = m->applied;
     m->apply_next = m->applied + 1;
-    m->window = FIRST;
     clocks_init(&m->clocks);
     *out = m;
     return ERR_OK;
@@ -120,6 +131,7 @@ void member_free(struct member *m)
 {
     if (m == NULL) return;
     clocks_fini(&m->clocks);
+    scheduler_free(m->scheduler);
     free(m->ring);
     free(m);
 }
@@ -613,11 +625,13 @@ static void member_carry_out(struct member *m, const struct raft_effects *fx)
 
     if (fx->role_changed && raft_role(m->raft) != RAFT_LEADER) {
         m->last_write = 0;
+        scheduler_forget_log(m->scheduler);
         member_lose_uncommitted(m);
         member_decide_strong_reads(m, true);
     }
     if (fx->apply_to > m->apply_to) {
         m->apply_to = fx->apply_to;
+        scheduler_committed(m->scheduler, m->apply_to, m->step_ms);
         member_decide_strong_reads(m, false);
     }
     member_advance_apply(m);
@@ -658,9 +672,10 @@ static void member_enqueue(struct member *m, struct request *c, uint64_t now_ms)
         return;
     }
     c->since_ms = now_ms;
-    c->next = NULL;
-    *m->queue_end = c;
-    m->queue_end = &c->next;
+    m->n_proposals++;
+    m->n_writes += c->entry_type != COMMAND_QUERY;
+    proposal_describe(c, &m->shapes);
+    scheduler_add(m->scheduler, &c->ticket, now_ms);
 }
 
 void member_propose(struct member *m, struct request_execute *c, uint8_t type,
@@ -692,36 +707,55 @@ void member_propose_query(struct member *m, struct request_query *c, uint64_t ti
     member_enqueue(m, &c->base, now_ms);
 }
 
-static struct request *member_dequeue(struct member *m)
+/* It is no longer a proposal. */
+static struct request *member_release(struct member *m, struct ticket *t)
+{
+    struct request *c = LIST_ITEM(t, struct request, ticket);
+
+    m->n_writes -= c->entry_type != COMMAND_QUERY;
+    if (--m->n_proposals == 0) m->refused_since_ms = 0;
+    return c;
+}
+
+/* index is that of its entry, or 0 if it gets none. */
+static struct request *member_dequeue(struct member *m, uint64_t index)
 {
     struct request *c = m->queue;
 
     m->queue = c->next;
     if (m->queue == NULL) m->queue_end = &m->queue;
-    return c;
+    scheduler_logged(m->scheduler, &c->ticket, index, m->step_ms);
+    return member_release(m, &c->ticket);
+}
+
+/* The first proposal, if it arrived by then. The caller fails it. */
+static struct request *member_evict(struct member *m, uint64_t arrived_by_ms)
+{
+    if (m->queue) return m->queue->since_ms <= arrived_by_ms ? member_dequeue(m, 0) : NULL;
+    struct ticket *t = scheduler_evict(m->scheduler, arrived_by_ms);
+
+    return t ? member_release(m, t) : NULL;
 }
 
 static void member_refuse_queue(struct member *m)
 {
-    while (m->queue) member_fail_not_leader(m, member_dequeue(m));
-}
-
-static bool member_has_waited(const struct member *m, const struct request *c,
-                              uint64_t now_ms)
-{
-    return now_ms - c->since_ms >= m->apply_timeout_ms ||
-           (c->entry_type == COMMAND_QUERY && now_ms >= c->wait_until_ms);
+    for (struct request *c; (c = member_evict(m, UINT64_MAX));)
+        member_fail_not_leader(m, c);
 }
 
 /* Too much is uncommitted already, or soon another node leads: what has waited too long is
- * told so, the rest stays queued. */
+ * told so, the rest stays queued. Time spent in a backlog before that does not count. */
 static void member_expire_queue(struct member *m, uint64_t now_ms)
 {
-    while (m->queue && member_has_waited(m, m->queue, now_ms)) {
-        struct request *c = member_dequeue(m);
+    static const char text[] = "timed out enqueuing operation";
 
-        request_fail(c, ERR_TIMEOUT, "timed out enqueuing operation");
-    }
+    if (!m->refused_since_ms) m->refused_since_ms = now_ms;
+    if (now_ms >= m->refused_since_ms + m->apply_timeout_ms)
+        for (struct request *c; (c = member_evict(m, now_ms - m->apply_timeout_ms));)
+            request_fail(c, ERR_TIMEOUT, text);
+    while (m->queue && m->queue->entry_type == COMMAND_QUERY &&
+           now_ms >= m->queue->wait_until_ms)
+        request_fail(member_dequeue(m, 0), ERR_TIMEOUT, text);
 }
 
 /* A committed entry that waits for this node's disk is no sign of slow SQL. */
@@ -738,57 +772,53 @@ static void member_look_for_due(struct member *m, uint64_t now_ms)
     m->due.since_ms = now_ms;
 }
 
-/*
- * Behind entries that take long nothing more goes into the log: it would hold up all
- * nodes, also when nobody waits for it any more, and after a restart.  Then, and after a
- * pause, as many at a time as turn out to be quick.
- */
-static size_t member_room_behind(struct member *m, uint64_t now_ms)
+/* Behind entries that take long nothing more goes into the log: it would hold up all
+ * nodes, also when nobody waits for it any more, and after a restart. */
+static bool member_is_stalled(struct member *m, uint64_t now_ms)
 {
-    uint64_t last = raft_last_index(m->raft);
-    uint64_t behind = last > m->applied ? last - m->applied : 0;
-
-    if (now_ms - m->due.since_ms < SLOW_MS) {
-        member_look_for_due(m, now_ms);
-    } else if (member_due_index(m) > m->applied) {
-        m->window = 1;
-    } else {
-        member_look_for_due(m, now_ms);
-        if (m->window == 0 || m->window > FIRST) m->window = FIRST;
-    }
-    if (m->window == 0) return PROPOSE_MAX;
-    return behind < m->window ? m->window - (size_t)behind : 0;
+    if (now_ms - m->due.since_ms >= SLOW_MS && member_due_index(m) > m->applied)
+        return true;
+    member_look_for_due(m, now_ms);
+    return m->apply_to > m->applied + INHERITED_MAX && !member_caught_up(m);
 }
 
-/* Whose client has left, or has waited too long, is not to be proposed any more. */
-static void member_weed_queue(struct member *m, uint64_t now_ms)
+static void member_drop(const struct member *m, struct request *c)
 {
-    struct request **at = &m->queue, *gone = NULL, *c;
+    /* A read was kept out of the log by the entries being applied, not by the quorum. */
+    if (m->apply_to > m->applied) c->wait_index = m->apply_to;
+    if (atomic_load(&request_root(c)->cancelled))
+        request_fail(c, ERR_CANCELLED, "the client left");
+    else if (request_is_withdrawn(c))
+        request_fail(c, ERR_CANCELLED, DB_CANCELLED);
+    else if (c->entry_type == COMMAND_QUERY && !request_is_abandoned(c))
+        member_tell_expired(m, c);
+    else
+        request_fail(c, ERR_CANCELLED,
+                     "the client closed its connection during a write backlog; this "
+                     "attempt was not applied; retry, and keep the connection open");
+}
 
-    while ((c = *at) != NULL) {
-        bool late = c->entry_type == COMMAND_QUERY && now_ms >= c->wait_until_ms;
+static void member_review(struct member *m, bool stalled, uint64_t now_ms)
+{
+    struct list dropped;
 
-        if (!late && !request_is_withdrawn(c) &&
-            !atomic_load_explicit(&c->cancelled, memory_order_relaxed)) {
-            at = &c->next;
-            continue;
-        }
-        *at = c->next;
-        c->next = gone;
-        gone = c;
+    list_init(&dropped);
+    scheduler_review(m->scheduler, stalled, now_ms, &dropped);
+    for (struct list *l; (l = list_pop_front(&dropped));)
+        member_drop(m, member_release(m, LIST_ITEM(l, struct ticket, by_arrival)));
+}
+
+/* Returns whether there is anything to propose. */
+static bool member_admit(struct member *m, uint64_t now_ms)
+{
+    for (struct ticket *t; (t = scheduler_admit(m->scheduler, now_ms));) {
+        struct request *c = LIST_ITEM(t, struct request, ticket);
+
+        c->next = NULL;
+        *m->queue_end = c;
+        m->queue_end = &c->next;
     }
-    m->queue_end = at;
-    while ((c = gone) != NULL) {
-        gone = c->next;
-        /* A read was kept out of the log by the entries being applied, not by the quorum. */
-        if (m->apply_to > m->applied) c->wait_index = m->apply_to;
-        if (atomic_load_explicit(&c->cancelled, memory_order_relaxed))
-            request_fail(c, ERR_CANCELLED, "the client left");
-        else if (request_is_withdrawn(c))
-            request_fail(c, ERR_CANCELLED, DB_CANCELLED);
-        else
-            member_tell_expired(m, c);
-    }
+    return m->queue != NULL;
 }
 
 /* A cancelled batch of queued writes stops at its long statement instead: the first one may be
@@ -810,7 +840,6 @@ static bool member_propose_some(struct member *m, uint64_t now_ms)
     struct raft_effects fx;
     struct raft_event ev = {.type = RAFT_PROPOSE, .now_ms = now_ms};
     struct request *c = m->queue;
-    size_t most = member_room_behind(m, now_ms);
     struct db_context context = {.time_ns = member_entry_time(m, now_ms),
                                  .max_steps = m->limit_steps,
                                  .rules = m->ports->rules ? m->ports->rules(m->host)
@@ -819,13 +848,8 @@ static bool member_propose_some(struct member *m, uint64_t now_ms)
                                  .meter = m->verdicts->meter};
     size_t n = 0;
 
-    if (most == 0) {
-        member_weed_queue(m, now_ms);
-        return false;
-    }
-    if (most > PROPOSE_MAX) most = PROPOSE_MAX;
     if (m->ports->room) m->ports->room(m->host, &context);
-    for (; c != NULL && n < most; c = c->next, n++) {
+    for (; c != NULL && n < PROPOSE_MAX; c = c->next, n++) {
         types[n] = c->entry_type;
         if (c->entry_type == COMMAND_QUERY) {
             const struct request_query *q = LIST_ITEM(c, struct request_query, base);
@@ -861,10 +885,11 @@ static bool member_propose_some(struct member *m, uint64_t now_ms)
         member_carry_out(m, &fx);
         return false;
     }
+    m->refused_since_ms = 0;
     for (size_t i = 0; i < n; i++) {
         struct pending p = {.index = fx.first_index + i, .term = raft_term(m->raft)};
 
-        p.request = member_dequeue(m);
+        p.request = member_dequeue(m, p.index);
         if (p.request->entry_type != COMMAND_QUERY) m->last_write = p.index;
         if (p.request->entry_type == COMMAND_QUERY) {
             p.request->wait_index = p.index;
@@ -900,12 +925,21 @@ enum err member_propose_verdict(struct member *m, struct verdict v, uint64_t now
 
 void member_flush(struct member *m, uint64_t now_ms)
 {
-    if (m->stopped || m->queue == NULL) return;
-    if (raft_role(m->raft) != RAFT_LEADER) {
+    if (m->stopped || m->n_proposals == 0) return;
+    const bool stalled = member_is_stalled(m, now_ms);
+
+    member_review(m, stalled, now_ms);
+    if (raft_role(m->raft) != RAFT_LEADER)
         member_refuse_queue(m);
-        return;
-    }
-    while (!m->stopped && member_propose_some(m, now_ms)) continue;
+    else if (stalled ? m->queue != NULL : member_admit(m, now_ms))
+        while (member_propose_some(m, now_ms)) continue;
+    if (m->n_proposals || m->backlog_log.warned)
+        proposal_log_backlog(&m->backlog_log, scheduler_stats(m->scheduler, now_ms), now_ms);
+}
+
+void member_backlog_status(const struct member *m, uint64_t now_ms, struct doc *store)
+{
+    proposal_add_backlog(store, scheduler_stats(m->scheduler, now_ms));
 }
 
 /* --- events ----------------------------------------------------------------------- */
@@ -1077,8 +1111,7 @@ void member_wal_done(struct member *m, struct wal_job *job, uint64_t now_ms)
 
 static void member_note_applied(struct member *m, uint64_t index, uint64_t now_ms)
 {
-    if (m->window > 0 && now_ms - m->due.since_ms < SLOW_MS)
-        m->window = m->window < PROPOSE_MAX ? 2 * m->window : 0;
+    scheduler_applied(m->scheduler, index, now_ms);
     m->applied = index;
     member_look_for_due(m, now_ms);
     while (m->ahead_n && m->ahead[m->ahead_head].last <= index) {
@@ -1089,7 +1122,7 @@ static void member_note_applied(struct member *m, uint64_t index, uint64_t now_m
     if (m->failed) return;
     member_advance_apply(m);
     member_release_waiting(m);
-    if (m->queue) member_flush(m, now_ms);
+    member_flush(m, now_ms);
     if (raft_has_lease_holders(m->raft))
         member_step(m, &(struct raft_event){.type = RAFT_TICK, .now_ms = now_ms});
 }
@@ -1109,7 +1142,7 @@ void member_tick(struct member *m, uint64_t now_ms)
         member_check_committed(m, now_ms);
     member_expire(m, &m->waiting, now_ms);
     member_expire(m, &m->reads, now_ms);
-    if (m->queue) member_flush(m, now_ms);
+    member_flush(m, now_ms);
 }
 
 enum err member_change_config(struct member *m, const struct raft_change *c,
@@ -1270,15 +1303,15 @@ void member_halt(struct member *m)
 
 void member_stop(struct member *m, enum err code, const char *text)
 {
-    struct request *lists[3] = {m->queue, m->reads, m->waiting};
+    struct request *lists[2] = {m->reads, m->waiting};
     char unknown[400];
 
     snprintf(unknown, sizeof unknown, "%.360s: the outcome is unknown", text);
     m->stopped = true;
     member_publish_lease(m);
-    m->queue = m->reads = m->waiting = NULL;
-    m->queue_end = &m->queue;
-    for (size_t i = 0; i < 3; i++) {
+    m->reads = m->waiting = NULL;
+    for (struct request *c; (c = member_evict(m, UINT64_MAX));) request_fail(c, code, text);
+    for (size_t i = 0; i < 2; i++) {
         for (struct request *c = lists[i], *next; c; c = next) {
             next = c->next;
             request_fail(c, code, text);
@@ -1297,6 +1330,8 @@ uint64_t member_deadline_ms(const struct member *m)
 {
     uint64_t at = m->raft_deadline_ms;
 
+    if (m->n_proposals && scheduler_deadline_ms(m->scheduler) < at)
+        at = scheduler_deadline_ms(m->scheduler);
     if (m->committed_until_ms && m->committed_until_ms < at) at = m->committed_until_ms;
     for (const struct request *c = m->waiting; c; c = c->next)
         if (c->wait_until_ms < at) at = c->wait_until_ms;
@@ -1316,10 +1351,7 @@ bool member_caught_up(const struct member *m)
 bool member_writes_applied(const struct member *m)
 {
     if (mutation_made(NODE_MUT_LEASE_TOO_EARLY)) return true;
-    if (m->applied < m->last_write || !member_caught_up(m)) return false;
-    for (const struct request *c = m->queue; c; c = c->next)
-        if (c->entry_type != COMMAND_QUERY) return false;
-    return true;
+    return m->applied >= m->last_write && member_caught_up(m) && m->n_writes == 0;
 }
 
 bool member_wants_applied(const struct member *m)
@@ -1327,7 +1359,7 @@ bool member_wants_applied(const struct member *m)
     bool becoming = raft_role(m->raft) == RAFT_LEADER && !member_caught_up(m);
 
     if (m->held || m->restoring) return false; /* that is told by itself */
-    return m->waiting != NULL || m->queue != NULL || becoming ||
+    return m->waiting != NULL || m->n_proposals > 0 || becoming ||
            raft_has_lease_holders(m->raft) || m->apply_next <= m->apply_to ||
            m->ahead_n > AHEAD_JOBS / 2 || m->ahead_bytes > APPLY_AHEAD_BYTES / 2;
 }

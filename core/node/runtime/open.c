@@ -483,6 +483,7 @@ static enum err node_open_replica(struct node *n, const struct snapshot_meta *sn
     const struct member_options o = {
         .ports = &node_member_ports,
         .host = n,
+        .logger = n->o.logger,
         .verdicts = &n->verdict_table,
         .holder = n->o.read_lease_ms ? n->holder : NULL,
         .apply_timeout_ms = n->o.apply_timeout_ms ? n->o.apply_timeout_ms : 10000,

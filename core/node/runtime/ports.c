@@ -138,6 +138,11 @@ static bool node_port_log_progresses(void *host)
     return room_log_progresses(&((struct node *)host)->room);
 }
 
+static uint32_t node_port_took_us(void *host, uint64_t index)
+{
+    return applier_took_us(((struct node *)host)->applier, index);
+}
+
 static void node_port_room(void *host, struct db_context *c)
 {
     room_for_entry(&((struct node *)host)->room, c);
@@ -194,6 +199,7 @@ const struct member_ports node_member_ports = {
     .room = node_port_room,
     .rules = node_port_rules,
     .log_progresses = node_port_log_progresses,
+    .took_us = node_port_took_us,
 };
 
 static void node_soundness_changed(void *host)

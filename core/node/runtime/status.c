@@ -140,6 +140,7 @@ static void status_from_node(struct node *n, struct doc *store)
     versions_status(n->versions, store);
     holder_status(n->holder, versions_supports_read_leases(n->versions), store);
     transactions_status(serve_transactions(n->serve), store);
+    member_backlog_status(n->member, node_now_ms(n), store);
     doc_add_bool(store, "ready",
                  heal_is_sound(n->heal) && leader[0] != '\0' &&
                      (raft_role(n->raft) != RAFT_LEADER || member_caught_up(n->member)));

@@ -175,8 +175,6 @@ static void node_on_time(void *node)
 
     schedule_timer_fired(n->schedule);
     if (now >= member_deadline_ms(n->member)) member_tick(n->member, now);
-    /* Expire the reads that wait behind a long write. */
-    if (applier_at(n->applier)) member_flush(n->member, now);
     node_after_turn(n);
 }
 

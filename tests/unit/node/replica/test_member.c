@@ -27,6 +27,7 @@ struct host {
     int fatal;
     uint64_t now;
     uint64_t wall;
+    uint32_t took_us;
 };
 
 static void to_wal(void *h, struct wal_job *job)
@@ -91,7 +92,14 @@ static uint64_t seed(void *h)
     return 7;
 }
 
-static const struct member_ports ports = {.to_wal = to_wal,
+static uint32_t took_us(void *h, uint64_t index)
+{
+    (void)index;
+    return ((struct host *)h)->took_us;
+}
+
+static const struct member_ports ports = {.took_us = took_us,
+                                          .to_wal = to_wal,
                                           .to_apply = to_apply,
                                           .send = send_nobody,
                                           .changed = changed,
@@ -193,7 +201,8 @@ static void write_done(struct request *c)
 
 static struct request_execute write_call(void)
 {
-    struct request_execute c = {.base.settled = write_done,
+    static const struct caller waits;
+    struct request_execute c = {.base = {.settled = write_done, .caller = &waits},
                                 .request = blob_new(REQUEST_SPARE)};
 
     return c;
@@ -292,9 +301,11 @@ static void a8_nothing_goes_into_the_log_behind_an_entry_that_takes_long(void **
     assert_int_equal(raft_last_index(h->raft), last);
     atomic_store(&c[1].base.cancelled, true);
     atomic_store(&c[2].base.cancelled, true);
-    member_flush(h->member, h->now);
+    member_flush(h->member, h->now += 100);
     assert_int_equal(ended, 2);
+    h->took_us = 5000000;
     apply_all(h);
+    h->took_us = 0;
     assert_int_equal(ended, 3);
     assert_int_equal(raft_last_index(h->raft), last + 1); /* first one, */
     sync_all(h);
@@ -313,6 +324,7 @@ static void a8_the_log_takes_only_what_has_turned_out_to_be_quick(void **state)
     struct request_execute c[N];
     uint64_t most = 0;
 
+    h->took_us = 100000;
     lead(h);
     sync_all(h);
     apply_all(h);

@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/cluster/router/callers.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "core/base/mutation.h"
+#include "core/base/sip.h"
+#include "core/cluster/router/forward.h"
+#include "core/cluster/router/permit.h"
+#include "core/cluster/router/serve.h"
+
+enum {
+    /* Between a reply and the next report. The gateway notices earlier closes meanwhile. */
+    INTERVAL_MS = 50,
+    TIMEOUT_MS = 5000,
+    UNSUPPORTED_MS = 5000, /* before an older leader is tried again */
+    MAX_IDS = 16384,
+    NOT_CONFIRMED_MS = 1 /* a caller.until_ms that precedes every request */
+};
+
+static int callers_compare(const void *a, const void *b)
+{
+    const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+    return (x > y) - (x < y);
+}
+
+/* --- the forwarding node ------------------------------------------------------------ */
+
+static void callers_on_reply(struct net_request *r, const struct net_result *result)
+{
+    struct router *router = net_request_user(r);
+    struct callers *c = &router->callers;
+    const Rqlite__CallersStamp *stamp = (const void *)result->reply;
+    const uint64_t next_ms =
+        router_now_ms(router) +
+        (result->why.code == ERR_UNSUPPORTED ? UNSUPPORTED_MS : INTERVAL_MS);
+
+    targets_drop(c->target);
+    c->target = NULL;
+    c->next_ms = MAX(c->next_ms, next_ms);
+    if (result->why.code || !stamp) return;
+    c->stamp_process = stamp->process;
+    c->stamp_ms = stamp->ms;
+}
+
+static void callers_send(struct router *router, const struct forward_to *leader,
+                         const Rqlite__CallersReport *report)
+{
+    static const struct net_request_events events = {.on_done = callers_on_reply};
+    const struct net_request_options o = {.service = &net_service_database,
+                                          .method = NET_DATABASE_CALLERS,
+                                          .message = &report->base,
+                                          .meta.timeout_ns =
+                                              TIMEOUT_MS * UINT64_C(1000000),
+                                          .events = &events,
+                                          .user = router};
+    struct callers *c = &router->callers;
+    struct net_channel *channel;
+    struct net_request *request;
+    struct why why;
+
+    if (!targets_use(&c->target, router, leader->id, &why) &&
+        !targets_channel(&channel, c->target, leader->addr, TARGET_CALLS, &why) &&
+        !net_request_start(&request, channel, &o, &why))
+        return;
+    targets_drop(c->target);
+    c->target = NULL;
+}
+
+static bool callers_is_reported(const struct forward *f, uint64_t now_ms)
+{
+    return f->exchange && f->request->caller && f->request->identity.id &&
+           f->k->class == NET_CALL && !f->results.begun &&
+           now_ms - f->since_ms >= CALLER_NOTICE_MS;
+}
+
+/* Returns how many IDs it has stored, at most max. */
+static size_t callers_list(struct router *router, enum caller_state state, uint64_t *ids,
+                           size_t max, uint64_t now_ms)
+{
+    size_t n = 0;
+
+    for (struct list *l = router->forwards.next; l != &router->forwards && n < max;
+         l = l->next) {
+        const struct forward *f = LIST_ITEM(l, struct forward, link);
+
+        if (callers_is_reported(f, now_ms) && !atomic_load(&f->request->cancelled) &&
+            caller_state(f->request->caller) == state)
+            ids[n++] = f->request->identity.id;
+    }
+    qsort(ids, n, sizeof *ids, callers_compare);
+    return n;
+}
+
+void callers_tick(struct router *router)
+{
+    const uint64_t now_ms = router_now_ms(router);
+    struct callers *c = &router->callers;
+    Rqlite__CallersReport m = RQLITE__CALLERS_REPORT__INIT;
+    Rqlite__CallersStamp stamp = RQLITE__CALLERS_STAMP__INIT;
+    const struct forward *newest = NULL;
+    size_t n = 0;
+
+    if (c->target || now_ms < c->next_ms) return;
+    for (struct list *l = router->forwards.next; l != &router->forwards; l = l->next) {
+        if (!callers_is_reported(LIST_ITEM(l, struct forward, link), now_ms)) continue;
+        newest = LIST_ITEM(l, struct forward, link);
+        n += n < MAX_IDS;
+    }
+    uint64_t *ids = n ? malloc(n * sizeof *ids) : NULL;
+
+    if (!ids) return;
+    stamp.process = c->stamp_process;
+    stamp.ms = c->stamp_ms;
+    m.stamp = &stamp;
+    m.left = ids;
+    m.n_left = callers_list(router, CALLER_LEFT, m.left, n, now_ms);
+    n -= m.n_left;
+    m.unknown = m.left + m.n_left;
+    m.n_unknown = callers_list(router, CALLER_UNKNOWN, m.unknown, n, now_ms);
+    n -= m.n_unknown;
+    m.waiting = m.unknown + m.n_unknown;
+    m.n_waiting = callers_list(router, CALLER_WAITS, m.waiting, n, now_ms);
+    /* Reports must not crowd a thin link: they take at most about 64 KB/s. */
+    c->next_ms = now_ms + (m.n_left + m.n_unknown + m.n_waiting) / 8;
+    callers_send(router, &newest->leader, &m);
+    free(ids);
+}
+
+/* --- the leader --------------------------------------------------------------------- */
+
+void callers_describe(struct work *w, const struct net_call *c)
+{
+    const struct net_meta *meta = net_call_meta(c);
+    const uint64_t timeout_ms = meta->timeout_ns / 1000000;
+
+    if (!w->u.base.identity.owned) return; /* a batch of queued writes */
+    w->u.base.caller = &w->caller;
+    if (meta->forwarded) {
+        if (!mutation_made(NODE_MUT_CALLER_UNCONFIRMED))
+            w->caller.until_ms = NOT_CONFIRMED_MS;
+        return;
+    }
+    w->caller.pipeline = (uintptr_t)w->peer;
+    /* After its timeout the client moves on, even if its cancel never arrives. */
+    if (timeout_ms > CALLER_NOTICE_MS)
+        w->caller.until_ms = router_now_ms(w->router) + timeout_ms - CALLER_NOTICE_MS;
+    else if (meta->timeout_ns)
+        w->caller.state = CALLER_UNKNOWN;
+}
+
+static bool callers_has(const uint64_t *ids, size_t n, const struct work *w)
+{
+    return n && bsearch(&w->u.base.identity.id, ids, n, sizeof *ids, callers_compare);
+}
+
+static void callers_receive(struct net_call *c, const ProtobufCMessage *message,
+                            uint32_t granted)
+{
+    const Rqlite__CallersReport *m = (const void *)message;
+    struct router *router = net_call_service_arg(c);
+    Rqlite__CallersStamp reply = RQLITE__CALLERS_STAMP__INIT;
+
+    (void)granted;
+    reply.process = sip_hash(router->large_calls.id, "clock", 5);
+    reply.ms = router_now_ms(router);
+    const uint64_t stamp_ms =
+        m->stamp && m->stamp->process == reply.process ? m->stamp->ms : 0;
+
+    for (struct list *l = router->served.next; l != &router->served; l = l->next) {
+        const struct answer *a = LIST_ITEM(l, struct answer, link);
+        struct work *w = a->work;
+
+        /* A node speaks only for the requests that it has forwarded. */
+        if (!w || !a->call || w->caller.pipeline ||
+            strcmp(net_call_peer(a->call)->hello.node_id,
+                   net_call_peer(c)->hello.node_id) != 0)
+            continue;
+        if (callers_has(m->left, m->n_left, w))
+            w->caller.state = CALLER_LEFT;
+        else if (callers_has(m->unknown, m->n_unknown, w))
+            w->caller.state = CALLER_UNKNOWN;
+        else if (w->caller.until_ms && stamp_ms > w->caller.until_ms &&
+                 callers_has(m->waiting, m->n_waiting, w))
+            w->caller.until_ms = stamp_ms;
+    }
+    net_call_reply(c, &reply.base);
+}
+
+void callers_on_call(struct net_call *c, const ProtobufCMessage *message)
+{
+    struct router *router = net_call_service_arg(c);
+
+    (void)message;
+    if (router->o.auth && net_call_peer(c)->standing == NET_STRANGER)
+        permit_refuse(c);
+    else
+        permit_anybody(router, c, callers_receive);
+}

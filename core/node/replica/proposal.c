@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/node/replica/proposal.h"
+
+#include <inttypes.h>
+#include <sys/param.h>
+
+#include "core/base/bytes.h"
+#include "core/base/doc.h"
+#include "core/base/fnv.h"
+#include "core/base/logger.h"
+#include "core/fsm/apply/command.h"
+#include "core/fsm/apply/statements.h"
+
+enum { SHAPE_BYTES = 512, WARN_DELAY_MS = 1000, WARN_INTERVAL_MS = 30000 };
+
+/* --- shapes ------------------------------------------------------------------------- */
+
+struct shaping {
+    struct proposal_shapes *shapes;
+    uint64_t shape;
+    size_t bytes_left;
+};
+
+static uint64_t proposal_mix(uint64_t hash, uint64_t word)
+{
+    return ((hash << 23 | hash >> 41) ^ word) * UINT64_C(0x9e3779b97f4a7c15);
+}
+
+/* Leaves out strings and numbers. A mistake only costs an estimate, so this is no tokenizer. */
+static uint64_t proposal_shape_of(const char *sql, size_t len)
+{
+    uint64_t shape = FNV_BEGIN;
+    bool in_name = false;
+
+    for (const char *p = sql, *end = sql + len; p < end; p++) {
+        if (*p == '\'') {
+            p = memchr(p + 1, '\'', (size_t)(end - p - 1));
+            if (!p) break;
+        } else if (*p < '0' || *p > '9') {
+            in_name = *p >= 'A';
+            shape = fnv_bytes(shape, p, 1);
+        } else if (in_name) {
+            shape = fnv_bytes(shape, p, 1);
+        }
+    }
+    return shape;
+}
+
+static bool proposal_add_sql(void *arg, const char *sql, size_t len)
+{
+    struct shaping *s = arg;
+    const size_t n = MIN(len, s->bytes_left);
+    const uint8_t *bytes = (const uint8_t *)sql;
+    uint64_t hash = proposal_mix(n, n >= 8 ? get_le64(bytes + n - 8) : 0);
+
+    for (size_t i = 0; i + 8 < n; i += 8) hash = proposal_mix(hash, get_le64(bytes + i));
+    struct proposal_shape *recent = &s->shapes->recent[hash >> 58];
+
+    if (recent->text_hash != hash)
+        *recent = (struct proposal_shape){hash, proposal_shape_of(sql, n)};
+    s->shape = proposal_mix(s->shape, recent->shape);
+    s->bytes_left -= n;
+    return s->bytes_left > 0 && n > 0;
+}
+
+static bool proposal_has_statements(const struct request *c)
+{
+    return c->entry_type == COMMAND_EXECUTE || c->entry_type == COMMAND_TRANSACTION;
+}
+
+void proposal_describe(struct request *c, struct proposal_shapes *shapes)
+{
+    const struct request *root = request_root(c);
+    struct shaping s = {shapes, c->entry_type, SHAPE_BYTES};
+
+    if (c->entry_type != COMMAND_QUERY) {
+        const struct blob *entry = LIST_ITEM(c, struct request_execute, base)->request;
+
+        /* The magnitude of its size stands for whatever is not examined. */
+        s.shape = proposal_mix(s.shape, (uint64_t)__builtin_clz(entry->len | 511));
+        if (proposal_has_statements(c))
+            statements_each_sql(entry->data, entry->len, proposal_add_sql, &s);
+    }
+    c->ticket.shape = s.shape;
+    c->ticket.user = root->job.who;
+    c->ticket.pipeline = root->caller ? root->caller->pipeline : 0;
+}
+
+/* --- clients ------------------------------------------------------------------------ */
+
+/* Other entries rely on it: a batch of queued writes, a part of a load, a marker, a COMMIT under
+ * the write lease, or a query for a transaction's outcome. */
+static bool proposal_keeps_place(const struct request *c)
+{
+    if (!request_root(c)->caller) return true;
+    if (c->entry_type == COMMAND_QUERY) return false;
+    return !proposal_has_statements(c) || (c->parent && c->must_log) ||
+           LIST_ITEM(c, struct request_execute, base)->under_lease;
+}
+
+struct ticket_status proposal_status(const struct ticket *t, uint64_t now_ms)
+{
+    const struct request *c = LIST_ITEM(t, struct request, ticket),
+                         *root = request_root(c);
+    const struct caller *caller = root->caller;
+    const enum caller_state state = caller_state(caller);
+    const bool reads = c->entry_type == COMMAND_QUERY;
+    struct ticket_status status = {TICKET_WANTED, 0};
+
+    if (request_is_withdrawn(c) || (reads && now_ms >= c->wait_until_ms))
+        status.demand = TICKET_VOID;
+    else if (proposal_keeps_place(c))
+        status.demand = reads && atomic_load(&c->cancelled) ? TICKET_VOID : TICKET_WANTED;
+    else if (atomic_load(&root->cancelled) && !caller->shutting_down)
+        status.demand = TICKET_GONE;
+    else if (state == CALLER_LEFT)
+        status.demand = TICKET_LEFT;
+    else if (reads)
+        status.present_ms = now_ms;
+    else if (state == CALLER_WAITS && now_ms > CALLER_NOTICE_MS)
+        status.present_ms =
+            MIN(now_ms - CALLER_NOTICE_MS, caller->until_ms ? caller->until_ms : now_ms);
+    return status;
+}
+
+/* --- the backlog -------------------------------------------------------------------- */
+
+void proposal_log_backlog(struct proposal_log *log, struct scheduler_stats stats,
+                          uint64_t now_ms)
+{
+    if (stats.waiting == 0) {
+        if (log->warned) logger_info(log->logger, "store", "write backlog cleared");
+        log->warned = false;
+        log->abandoned = stats.abandoned;
+    } else if (now_ms >= log->quiet_until_ms &&
+               (stats.delay_ms >= WARN_DELAY_MS || stats.abandoned > log->abandoned)) {
+        logger_warn(log->logger, "store",
+                    "write backlog: %" PRIu64
+                    " writes are waiting, the oldest for %" PRIu64 " ms; %" PRIu64
+                    " were abandoned by their clients; see "
+                    "docs/guides/runbooks/writes-stuck.md",
+                    stats.waiting, stats.delay_ms, stats.abandoned - log->abandoned);
+        log->warned = true;
+        log->abandoned = stats.abandoned;
+        log->quiet_until_ms = now_ms + WARN_INTERVAL_MS;
+    }
+}
+
+void proposal_add_backlog(struct doc *store, struct scheduler_stats stats)
+{
+    struct doc *d = doc_add_object(store, "write_backlog");
+
+    doc_add_uint(d, "waiting", stats.waiting);
+    doc_add_real(d, "delay_seconds", (double)stats.delay_ms / 1e3);
+    doc_add_real(d, "work_seconds", (double)stats.work_us / 1e6);
+    doc_add_uint(d, "abandoned", stats.abandoned);
+}

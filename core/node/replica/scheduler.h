@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Write scheduler: decides when a write enters the leader's log, and which one [write-scheduling].
+ *
+ * It is pure: time and measurements are arguments, and it allocates nothing after
+ * scheduler_new(). The caller owns the tickets, so the clients' memory budgets bound the queue.
+ *
+ * Thread: one at a time.
+ */
+#ifndef CORE_NODE_REPLICA_SCHEDULER_H
+#define CORE_NODE_REPLICA_SCHEDULER_H
+
+#include "core/fsm/request/ticket.h"
+
+enum { SCHEDULER_WINDOW_MS = 100, SCHEDULER_REVIEW_MS = 20 };
+
+enum ticket_demand {
+    TICKET_WANTED,
+    TICKET_LEFT, /* its client has probably given up: dropped in a backlog */
+    TICKET_GONE, /* its client certainly has: also dropped behind a long write */
+    TICKET_VOID  /* cancelled or expired: always dropped */
+};
+
+struct ticket_status {
+    enum ticket_demand demand;
+    /* Its client was still waiting at this time. Only tickets that had arrived before then may
+     * overtake it. 0: no later time will be confirmed. */
+    uint64_t present_ms;
+};
+
+struct scheduler_options {
+    struct ticket_status (*status)(const struct ticket *t, uint64_t now_ms);
+    uint32_t (*took_us)(void *host, uint64_t index); /* of an applied entry */
+    void *host;
+};
+
+struct scheduler_stats {
+    uint64_t waiting, delay_ms, work_us, abandoned;
+};
+
+struct scheduler;
+
+struct scheduler *scheduler_new(const struct scheduler_options *o); /* NULL: no memory */
+void scheduler_free(struct scheduler *s);                           /* NULL is allowed */
+
+void scheduler_add(struct scheduler *s, struct ticket *t, uint64_t now_ms);
+
+/* Call before each series of scheduler_admit(), and by scheduler_deadline_ms(). Appends the
+ * tickets that it drops to `dropped`, linked by `by_arrival`. stalled: a long entry is being
+ * applied. */
+void scheduler_review(struct scheduler *s, bool stalled, uint64_t now_ms,
+                      struct list *dropped);
+uint64_t scheduler_deadline_ms(const struct scheduler *s); /* UINT64_MAX: none waits */
+
+/* Remove the next ticket for the log. NULL: there is none, or no room. Pass each to
+ * scheduler_logged(), in this order. */
+struct ticket *scheduler_admit(struct scheduler *s, uint64_t now_ms);
+/* index 0: it has failed instead. */
+void scheduler_logged(struct scheduler *s, const struct ticket *t, uint64_t index,
+                      uint64_t now_ms);
+/* The entries up to index may be applied; have been applied. */
+void scheduler_committed(struct scheduler *s, uint64_t index, uint64_t now_ms);
+void scheduler_applied(struct scheduler *s, uint64_t index, uint64_t now_ms);
+/* Leadership has ended, so the logged entries may never be applied. */
+void scheduler_forget_log(struct scheduler *s);
+
+/* Remove the oldest ticket without admitting it, if it arrived by then. Otherwise NULL. */
+struct ticket *scheduler_evict(struct scheduler *s, uint64_t arrived_by_ms);
+
+struct scheduler_stats scheduler_stats(const struct scheduler *s, uint64_t now_ms);
+
+#endif
