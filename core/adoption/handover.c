@@ -23,8 +23,9 @@
 
 /* The directory is often a mount point, so all other files stay. */
 static const char *const THEIRS[] = {
-    "snapshots", "rsnapshots",    "wsnapshots",    "wal-staging", "clean_snapshot",
-    "db.sqlite", "db.sqlite-wal", "db.sqlite-shm", "extensions",  "cdc"};
+    "snapshots",      "rsnapshots", "wsnapshots",    "wal-staging",
+    "clean_snapshot", "db.sqlite",  "db.sqlite-wal", "db.sqlite-shm",
+    "extensions",     "cdc",        "raft"};
 /* Of the file of -on-disk-path. */
 static const char *const ENDINGS[] = {"",      "-wal",     "-shm",  "-dirty",
                                       "-lock", "-applied", "-fresh"};
@@ -135,6 +136,11 @@ enum err handover_read_mode(const char *dir, bool *on_disk, struct why *why)
 
     if (!e) *on_disk = r.on_disk;
     return e;
+}
+
+enum err handover_record_disk(const char *dir, struct why *why)
+{
+    return smallfile_save(io_real(), dir, RECORD, "1\ndisk\n\n/", why);
 }
 
 static bool handover_is_theirs(const char *name)

@@ -8,6 +8,7 @@
  * | A file          |                       | rqlite's. adoption.tmp/ is disposable       |
  * | A dangling link | adoption.tmp/node/    | rqlite's files move into before-adoption/   |
  * | A dangling link | adoption.tmp/install/ | Ours move into place                        |
+ * | A dangling link | adoption-vote         | Ours, but the cluster's vote is still open  |
  * | A dangling link | adoption              | Ours                                        |
  * | A dangling link | after-adoption.tmp/   | Reverting; the file "adoption" moves last   |
  *
@@ -20,7 +21,7 @@
 
 #define HANDOVER_KEPT  "before-adoption"
 #define HANDOVER_WORK  "adoption.tmp"
-#define HANDOVER_STAGE HANDOVER_WORK "/node" /* a complete data directory of ours */
+#define HANDOVER_STAGE HANDOVER_WORK "/node" /* a data directory of ours */
 
 enum handover_state { HANDOVER_NONE, HANDOVER_THEIRS, HANDOVER_FENCED };
 enum handover_state handover_state(const char *dir);
@@ -42,6 +43,9 @@ MUST_USE enum err handover_finish(const char *dir, struct why *why);
 
 /* The storage mode that handover_fence() recorded. ERR_NOT_FOUND without a record. */
 MUST_USE enum err handover_read_mode(const char *dir, bool *on_disk, struct why *why);
+
+/* Records -on-disk in a directory that was never rqlite's. */
+MUST_USE enum err handover_record_disk(const char *dir, struct why *why);
 
 /* Restores rqlite's files, and moves ours to the directory that it names in aside. */
 MUST_USE enum err handover_revert(const char *dir, char aside[PATH_MAX], struct why *why);

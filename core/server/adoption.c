@@ -5,15 +5,20 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
-#include "core/adoption/handover.h"
-#include "core/adoption/source.h"
+#include "core/backup/jobs/restorer.h"
 #include "core/base/io.h"
 #include "core/base/logger.h"
+#include "core/base/notify.h"
 #include "core/base/text.h"
-#include "core/server/options.h"
+#include "core/cluster/membership/membership.h"
+#include "core/cluster/membership/recover.h"
+#include "core/cluster/router/router.h"
+#include "core/fsm/apply/blame.h"
+#include "core/node/startup/identity.h"
+#include "core/server/adoption_internal.h"
 #include "core/server/seed.h"
-#include "core/server/server.h"
 
 /* The log's first segment and the reserve. */
 enum { NODE_BYTES = 48 << 20 };
@@ -41,32 +46,55 @@ static bool adoption_allows_disk(const struct server *s)
 }
 
 /* As in rqlite. */
-static const char *adoption_node_id(const struct options *opt)
+const char *adoption_node_id(const struct options *opt)
 {
     return *opt->node_id ? opt->node_id : opt->raft_adv_addr;
 }
 
-/* May this node's copy begin the new cluster? In a larger cluster, another node may have
- * acknowledged writes that this one lacks. */
-static enum err adoption_decide(const struct adoption_source *source,
-                                const struct options *opt, struct why *why)
+bool adoption_may_join(const struct options *opt)
 {
-    const struct raft_config *c = &source->members;
+    return *opt->join || *opt->disco_mode;
+}
 
-    if (c->n != 1)
-        return why_set(why, ERR_UNSUPPORTED,
-                       "its cluster has %zu members, and only a single node is adopted",
-                       c->n);
-    if (strcmp(c->members[0].id, adoption_node_id(opt)) != 0)
+static bool adoption_is_alone(const struct raft_config *c, const struct options *opt)
+{
+    return c->n == 1 && raft_config_find(c, adoption_node_id(opt));
+}
+
+/* A node that rqlite had removed is not listed, and joins again by its flags. */
+static enum err adoption_check_members(const struct raft_config *c,
+                                       const struct options *opt, struct why *why)
+{
+    const char *id = adoption_node_id(opt);
+    const struct raft_member *here = raft_config_find_addr(c, opt->raft_adv_addr);
+    char ids[120] = "";
+
+    if (adoption_is_alone(c, opt) && (!c->members[0].voter || opt->raft_non_voter))
+        return why_set(why, ERR_INVALID, "a read replica cannot begin a cluster");
+    if (raft_config_find(c, id) || (!here && adoption_may_join(opt))) return ERR_OK;
+    if (here || c->n == 1)
         return why_set(why, ERR_INVALID,
                        "its node ID is \"%.60s\", not \"%.60s\": set -node-id",
-                       c->members[0].id, adoption_node_id(opt));
-    if (!c->members[0].voter || opt->raft_non_voter)
-        return why_set(why, ERR_INVALID, "a read replica cannot begin a cluster");
-    if (path_exists(PATH("%s/raft/peers.json", opt->data_dir)))
-        return why_set(why, ERR_UNSUPPORTED,
-                       "raft/peers.json is present: let rqlite finish that recovery");
-    return ERR_OK;
+                       (here ? here : c->members)->id, id);
+    for (size_t i = 0, n = 0; i < c->n && n < sizeof ids; i++)
+        n += (size_t)snprintf(ids + n, sizeof ids - n, "%s%.60s", i ? ", " : "",
+                              c->members[i].id);
+    return why_set(why, ERR_INVALID,
+                   "\"%.40s\" is not among its members (%s): set -node-id or -join", id,
+                   ids);
+}
+
+static enum err adoption_read_peers(struct server *s, struct raft_config *members,
+                                    struct why *why)
+{
+    const char *path = PATH("%s/raft/peers.json", s->opt->data_dir);
+    const struct node_options o = {
+        .id = adoption_node_id(s->opt), .io = io_real(), .logger = s->logger};
+
+    if (!path_exists(path)) return ERR_OK;
+    logger_warn(s->logger, "adoption", "%s replaces the members in rqlite's log", path);
+    raft_config_fini(members);
+    return recover_read_members(&o, path, members, why);
 }
 
 static enum err adoption_check_space(const char *dir, uint64_t bytes, struct why *why)
@@ -79,7 +107,7 @@ static enum err adoption_check_space(const char *dir, uint64_t bytes, struct why
     return why_set(why, ERR_NO_SPACE, "it needs at least %s of free disk space", size);
 }
 
-static enum err adoption_prepare(struct server *s, const struct adoption_source *source,
+static enum err adoption_convert(struct server *s, const struct adoption_source *source,
                                  struct why *why)
 {
     const struct options *opt = s->opt;
@@ -99,37 +127,64 @@ static enum err adoption_prepare(struct server *s, const struct adoption_source 
         source_compare(file,
                        *opt->on_disk_path ? opt->on_disk_path : PATH("%s/db.sqlite", dir),
                        work, s->logger);
-    if (!e) e = seed_write(&seed, file, source->index, source->term, why);
+    /* Index 1 is the provisional entry of the other members. */
+    if (!e)
+        e = seed_write(&seed, file, MAX(source->index, 2), source->term, &source->members,
+                       why);
     seed_close(&seed);
     return server_step_end(s, e, why);
 }
 
-/* Up to and including the fence. */
-static enum err adoption_commit(struct server *s, int log_fd, struct why *why)
+enum err adoption_prepare(struct server *s, const struct adoption_source *source,
+                          struct why *why)
 {
-    const struct options *opt = s->opt;
-    const char *dir = opt->data_dir;
-    struct adoption_source source;
+    char state[120];
+    enum err e = handover_begin(s->opt->data_dir, why);
 
-    handover_abandon(dir);
-    enum err e = source_inspect(&source, dir, log_fd, why);
+    if (e) return e;
+    snprintf(state, sizeof state,
+             "converting the snapshot at index %" PRIu64 " and the log up to %" PRIu64,
+             source->snapshot.index, source->index);
+    adoption_report(s, state);
+    /* A day, since systemd would otherwise restart a long conversion forever. */
+    notify_send("EXTEND_TIMEOUT_USEC=86400000000\nSTATUS=converting rqlite's data");
+    return adoption_convert(s, source, why);
+}
 
-    if (!e) e = adoption_decide(&source, opt, why);
-    if (!e) e = adoption_check_space(dir, 2 * chain_bytes(&source.snapshot), why);
-    if (!e) e = handover_begin(dir, why);
-    if (!e) {
-        logger_info(s->logger, "adoption",
-                    "adopting rqlite's data: snapshot at index %" PRIu64
-                    ", log up to %" PRIu64,
-                    source.snapshot.index, source.index);
-        e = adoption_prepare(s, &source, why);
-    }
-    if (!e)
-        e = handover_fence(dir,
-                           source.snapshot.release != TAIL_V7 && adoption_allows_disk(s),
-                           opt->on_disk_path, why);
-    source_close(&source);
+enum err adoption_prepare_empty(struct server *s, struct why *why)
+{
+    const char *stage = PATH("%s/" HANDOVER_STAGE, s->opt->data_dir);
+    struct seed seed;
+    enum err e = handover_begin(s->opt->data_dir, why);
+
+    if (e) return e;
+    e = seed_open(&seed, stage, adoption_node_id(s->opt), s->opt, s->logger, why);
+    seed_close(&seed);
     return e;
+}
+
+enum err adoption_commit(struct server *s, const struct adoption_source *source,
+                         struct why *why)
+{
+    const bool on_disk = source->snapshot.release != TAIL_V7 && adoption_allows_disk(s);
+    enum err e = handover_fence(s->opt->data_dir, on_disk, s->opt->on_disk_path, why);
+
+    return e ? e : handover_finish(s->opt->data_dir, why);
+}
+
+static enum err adoption_take_source(struct server *s,
+                                     const struct adoption_source *source,
+                                     struct why *why)
+{
+    /* rqlite had not joined yet, so this is as good as an empty volume. */
+    const bool is_empty = source->index == 0;
+
+    if (!is_empty && !adoption_is_alone(&source->members, s->opt))
+        return adoption_vote(s, source, why);
+    enum err e =
+        is_empty ? adoption_prepare_empty(s, why) : adoption_prepare(s, source, why);
+
+    return e ? e : adoption_commit(s, source, why);
 }
 
 static enum err adoption_refuse(const char *dir, enum err e, struct why *why)
@@ -142,6 +197,92 @@ static enum err adoption_refuse(const char *dir, enum err e, struct why *why)
         cause.text, is_entry ? ". Or have rqlite take a snapshot, and retry" : "");
 }
 
+/* A member that still lacks the adopted data would look like a new node to the restorer. Before
+ * the gateway starts. */
+static void adoption_skip_restore(struct server *s)
+{
+    if (!s->restorer) return;
+    logger_info(s->logger, "rqlited",
+                "auto-restore requested, but data already exists in %s, skipping",
+                s->opt->data_dir);
+    restorer_free(s->restorer);
+    s->restorer = s->status.restorer = NULL;
+}
+
+static enum err adoption_end(struct server *s, enum err e, struct why *why)
+{
+    const char *dir = s->opt->data_dir;
+
+    if (e && handover_state(dir) == HANDOVER_THEIRS) {
+        handover_abandon(dir);
+        return e == ERR_CANCELLED ? e : adoption_refuse(dir, e, why);
+    }
+    if (e) return err_wrap(why, e, "adoption was interrupted; start again to resume it");
+    atomic_store(&s->adoption->is_running, false);
+    logger_info(
+        s->logger, "adoption",
+        "adopted rqlite's data. Its files are in %s/" HANDOVER_KEPT
+        ", for `rqlited revert`; delete that to free the space, once the node is ready",
+        dir);
+    return ERR_OK;
+}
+
+static enum err adoption_begin(struct server *s, int log_fd, struct why *why)
+{
+    const char *dir = s->opt->data_dir;
+    struct adoption_source source;
+
+    handover_abandon(dir);
+    enum err e = source_inspect(&source, dir, log_fd, why);
+
+    if (!e && source.index) {
+        adoption_skip_restore(s);
+        e = adoption_read_peers(s, &source.members, why);
+    }
+    if (!e) e = adoption_check_members(&source.members, s->opt, why);
+    if (!e) e = adoption_check_space(dir, 2 * chain_bytes(&source.snapshot), why);
+    if (!e) e = adoption_listen_http(s, why);
+    if (!e) e = adoption_take_source(s, &source, why);
+    source_close(&source);
+    return adoption_end(s, e, why);
+}
+
+/* Has the node become a member, but never received the winner's snapshot? */
+static bool adoption_lacks_data(const char *dir)
+{
+    uint64_t applied, term;
+
+    blame_look(io_real(), dir, &applied, &term);
+    if (applied || !path_exists(PATH("%s/" CLUSTER_ID, dir))) return false;
+    struct path_list files;
+    bool lacks = path_list(&files, PATH("%s/snapshots", dir), NULL) == ERR_OK;
+
+    for (int i = 0; i < files.n; i++)
+        lacks &= !path_ends_with(files.entries[i]->d_name, ".sqlite");
+    path_list_fini(&files);
+    return lacks;
+}
+
+static enum err adoption_resume(struct server *s, struct why *why)
+{
+    const char *dir = s->opt->data_dir;
+    enum err e = handover_finish(dir, why);
+    const bool is_voting = path_exists(PATH("%s/" BALLOT_FILE, dir));
+
+    if (e || !(is_voting || adoption_lacks_data(dir))) return e;
+    if (path_exists(PATH("%s/raft/peers.json", dir)))
+        return why_set(
+            why, ERR_INVALID,
+            "this node has not received the adopted data, so raft/peers.json "
+            "would recover an empty database; nothing was changed. Remove that "
+            "file. If no node has the data, stop all nodes and run `rqlited revert` "
+            "on each: see docs/getting-started/migrate-from-rqlite.md");
+    adoption_skip_restore(s);
+    if (!is_voting) return ERR_OK;
+    e = adoption_listen_http(s, why);
+    return e ? e : adoption_end(s, adoption_vote(s, NULL, why), why);
+}
+
 static enum err adoption_take(struct server *s, struct why *why)
 {
     const char *dir = s->opt->data_dir;
@@ -150,20 +291,8 @@ static enum err adoption_take(struct server *s, struct why *why)
     enum err e = handover_lock(&log_fd, dir, why);
 
     if (e == ERR_BUSY) return e;
-    if (handover_state(dir) == HANDOVER_FENCED) return e ? e : handover_finish(dir, why);
-    if (e) return adoption_refuse(dir, e, why);
-    e = adoption_commit(s, log_fd, why);
-    if (e && handover_state(dir) == HANDOVER_THEIRS) {
-        handover_abandon(dir);
-        return e == ERR_CANCELLED ? e : adoption_refuse(dir, e, why);
-    }
-    if (!e) e = handover_finish(dir, why);
-    if (e) return err_wrap(why, e, "adoption was interrupted; start again to resume it");
-    logger_info(s->logger, "adoption",
-                "adopted rqlite's data. Its files are in %s/" HANDOVER_KEPT
-                ", for `rqlited revert`; delete that to free the space",
-                dir);
-    return ERR_OK;
+    if (handover_state(dir) == HANDOVER_FENCED) return e ? e : adoption_resume(s, why);
+    return e ? adoption_refuse(dir, e, why) : adoption_begin(s, log_fd, why);
 }
 
 enum err adoption_run(struct server *s, struct options *opt, struct why *why)
@@ -172,6 +301,9 @@ enum err adoption_run(struct server *s, struct options *opt, struct why *why)
     enum handover_state state = handover_state(dir);
     bool on_disk = false;
 
+    s->adoption = calloc(1, sizeof *s->adoption);
+    if (!s->adoption) return why_set(why, ERR_NOMEM, "out of memory");
+    pthread_mutex_init(&s->adoption->lock, NULL);
     if (state == HANDOVER_NONE && source_has_snapshots(dir))
         logger_warn(s->logger, "adoption",
                     "%s has snapshots of rqlite's but no raft.db, so their data is not "
@@ -187,7 +319,36 @@ enum err adoption_run(struct server *s, struct options *opt, struct why *why)
         logger_warn(s->logger, "adoption", "%s; the flags decide the storage mode",
                     why->text);
     if (on_disk && adoption_allows_disk(s)) opt->on_disk = true;
+    s->adoption->is_recorded = !e || state != HANDOVER_NONE;
+    s->adoption->on_disk = on_disk;
     return ERR_OK;
+}
+
+void adoption_inherit_disk(void *server)
+{
+    struct server *s = server;
+    struct why why;
+
+    if (s->adoption->is_recorded) return;
+    if (handover_record_disk(s->opt->data_dir, &why)) {
+        server_on_fatal(s, &why);
+        return;
+    }
+    if (s->opt->on_disk || !adoption_allows_disk(s)) {
+        membership_pass_on_disk(router_membership(s->router));
+        return;
+    }
+    logger_info(s->logger, "adoption",
+                "this cluster was adopted from rqlite with its database on disk: "
+                "restarting with -on-disk; -on-disk=false overrides that");
+    server_restart(s);
+}
+
+void adoption_free(struct adoption *a)
+{
+    if (!a) return;
+    pthread_mutex_destroy(&a->lock);
+    free(a);
 }
 
 int adoption_revert(const char *dir)

@@ -24,6 +24,7 @@
 #include "core/cluster/membership/original.h"
 #include "core/node/runtime/node.h"
 #include "core/raft/consensus/raft.h"
+#include "core/server/adoption.h"
 #include "core/server/flags.h"
 #include "core/server/options.h"
 #include "core/server/server.h"
@@ -372,6 +373,8 @@ static enum err forming_form(struct server *s, bool member, struct why *why)
     };
     enum err e = forming_joiner_init(&j, s, why);
 
+    j.o.asker.inherit_disk = member ? NULL : adoption_inherit_disk;
+    j.o.asker.arg = s;
     if (!e && discover_is_store(opt->disco_mode)) {
         e = forming_enroll(s, &j, member, why);
     } else if (!e && (opt->bootstrap_expect > 0 || s->discover)) {

@@ -14,6 +14,7 @@
 #include "core/db/file/dbfile.h"
 #include "core/db/sql/rules.h"
 #include "core/node/startup/belong.h"
+#include "core/node/startup/identity.h"
 #include "core/node/startup/pages.h"
 #include "core/node/startup/settings.h"
 #include "core/node/versions/versions.h"
@@ -117,7 +118,7 @@ static enum err seed_write_snapshot(struct seed *s, struct snapshot_store *store
 }
 
 enum err seed_write(struct seed *s, const char *file, uint64_t index, uint64_t term,
-                    struct why *why)
+                    const struct raft_config *members, struct why *why)
 {
     const struct node_options *o = &s->node;
     const struct restart_options ro = {.io = o->io,
@@ -131,6 +132,8 @@ enum err seed_write(struct seed *s, const char *file, uint64_t index, uint64_t t
     uint64_t since;
 
     snapshot_meta_init(&m);
+    if (raft_config_copy(&m.config, members))
+        return why_set(why, ERR_NOMEM, "out of memory");
     m.index = m.config.index = index;
     m.term = term;
     m.cluster_id = rand_entropy() | 1;
@@ -142,10 +145,13 @@ enum err seed_write(struct seed *s, const char *file, uint64_t index, uint64_t t
         e = why_set(why, ERR_INVALID, "the node's ID or address is too long");
     if (!e) e = settings_keep(&s->settings, o, found.wal, 0, &since, why);
     if (!e) e = belong_to(o->io, o->data_dir, m.cluster_id, why);
+    /* Or a member that is still missing would count as one of the oldest release. */
+    if (!e) e = identity_save(o->io, o->data_dir, RULES_KNOWN, DB_RULES, why);
     if (!e) e = seed_write_snapshot(s, found.store, &m, why);
     if (!e) e = wal_reset(found.wal, index, term, why);
     if (!e) e = wal_save_hard(found.wal, term, "", why);
     if (!e) e = wal_sync(found.wal, why);
+    if (!e) identity_keep_place(o->io, PATH("%s/wal", o->data_dir));
     restart_close(&found);
     snapshot_meta_fini(&m);
     return e ? e : o->io->ops->sync_dir(o->io, o->data_dir, why);

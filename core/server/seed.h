@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * seed: makes the data directory of a new single-node cluster from a SQLite file, as a snapshot at
+ * seed: makes the data directory of a new cluster's first node from a SQLite file, as a snapshot at
  * a given log position. It needs twice the file's size in disk space, and little memory.
  *
  * Thread: the main thread.
@@ -15,6 +15,7 @@
 
 struct db;
 struct options;
+struct raft_config;
 
 struct seed {
     struct datadir dir;
@@ -33,7 +34,8 @@ MUST_USE enum err seed_open(struct seed *s, const char *dir, const char *id,
 
 /* Checks and consumes the file. The directory is durable when this returns. */
 MUST_USE enum err seed_write(struct seed *s, const char *file, uint64_t index,
-                             uint64_t term, struct why *why);
+                             uint64_t term, const struct raft_config *members,
+                             struct why *why);
 
 /* Removes what every start recreates. */
 void seed_close(struct seed *s);

@@ -33,6 +33,7 @@
 #include "core/server/options.h"
 #include "core/server/signals.h"
 #include "core/server/about.h"
+#include "core/server/adoption.h"
 #include "core/node/startup/restart.h"
 #include "core/node/startup/skip_entry.h"
 #include "core/net/tls/tls.h"
@@ -459,6 +460,7 @@ enum err server_open_auth(struct server *s, struct why *why)
 {
     enum err e;
 
+    if (s->gateway) return ERR_OK; /* an adoption has taken this step and the next */
     if (*s->opt->auth) {
         e = auth_open(&s->auth, s->opt->auth, s->logger, why);
         if (e) return err_wrap(why, e, "failed to get credential store");
@@ -510,6 +512,7 @@ static enum err server_read_query_log(const char *target, uint64_t *ns, struct w
 
 enum err server_listen_http(struct server *s, struct why *why)
 {
+    if (s->gateway) return ERR_OK;
     const struct options *opt = s->opt;
     struct gateway_options o = {
         .apps = {{.ops = &grpc_app, .backend = &s->backend},
@@ -559,6 +562,7 @@ enum err server_listen_http(struct server *s, struct why *why)
     s->backend.router = s->router;
     o.add_status = status_add;
     o.add_status_arg = &s->status;
+    adoption_adapt_gateway(s, &o);
     e = gateway_start(&s->gateway, &o, why);
     if (e) return err_wrap(why, e, "failed to start HTTP server");
     server_log_http(s);
@@ -584,9 +588,8 @@ void server_on_fatal(void *arg, const struct why *why)
 }
 
 /* In place: the supervisor sees the same process.  Whatever else runs in it ends. */
-static void server_on_node_endless(void *arg)
+void server_restart(struct server *s)
 {
-    struct server *s = arg;
     char path[4096];
     ssize_t n = readlink("/proc/self/exe", path, sizeof path - 1);
 
@@ -594,6 +597,11 @@ static void server_on_node_endless(void *arg)
     execv(path, s->argv);
     execv("/proc/self/exe", s->argv); /* it was replaced meanwhile */
     abort();
+}
+
+static void server_on_node_endless(void *arg)
+{
+    server_restart(arg);
 }
 
 /* Where the file would be; malloc'd. */
@@ -801,6 +809,7 @@ enum err server_open_node(struct server *s, struct why *why)
     server_close_fd(&s->raft_fd); /* the node has its own */
     server_log_extensions(s);
     e = server_open_router(s, why);
+    if (!e) e = adoption_attach(s, why);
     if (e) return e;
     return server_step_end(s, ERR_OK, why);
 }
@@ -916,6 +925,7 @@ bool server_close(struct server *s)
     server_free_chores(s);
     otlp_free(s->otlp);
     discover_close(s->discover);
+    adoption_free(s->adoption);
     router_free(s->router);
     node_free(s->node);
     extensions_close(&s->extensions);

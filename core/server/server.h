@@ -18,6 +18,7 @@
 #include "core/server/status.h"
 #include "gateway/common/backend.h"
 
+struct adoption;
 struct auth;
 struct cdc;
 struct discover;
@@ -50,6 +51,7 @@ struct server {
     struct logger *logger;     /* owned, and so on */
     struct metrics *metrics;
     struct signals *signals;
+    struct adoption *adoption;
     struct datadir dir;
     struct extensions extensions;
     struct auth *auth;         /* NULL without -auth */
@@ -153,6 +155,9 @@ void server_free_chores(struct server *s);
 
 /* Any thread: the node must not go on.  arg: the server. */
 void server_on_fatal(void *arg, const struct why *why);
+
+/* Any thread: replaces the process with a new run of the same command line. */
+void server_restart(struct server *s);
 
 /* e, unless a signal came meanwhile: ERR_CANCELLED. */
 MUST_USE enum err server_step_end(struct server *s, enum err e, struct why *why);

@@ -83,6 +83,7 @@ static void ask_on_done(struct net_request *r, const struct net_result *result)
         snprintf(q->leader_addr, sizeof q->leader_addr, "%s", reply->leader_addr);
         (void)why_set(&q->why, ERR_NOT_LEADER, "not leader");
     } else if (q->method == NET_CLUSTER_JOIN) {
+        if (reply->on_disk && q->a->inherit_disk) q->a->inherit_disk(q->a->arg);
         (void)!standing_take_secret(node_standing(q->a->node), reply->secret.data,
                                     reply->secret.len, &q->why);
     }

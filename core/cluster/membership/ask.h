@@ -25,6 +25,9 @@ struct asker { /* who asks, and how long it waits */
     bool only_to_voters; /* these go to nobody who has not proved to be one [T1] */
     int cancel_fd;       /* readable: give up, ERR_CANCELLED; -1 = never */
     bool until_led;      /* the same once this node has a leader */
+    /* On the node loop, after a join: -on-disk is the default in that cluster. May be NULL. */
+    void (*inherit_disk)(void *arg);
+    void *arg;
 };
 
 /* ERR_NOT_LEADER with the leader's address in leader_addr, ERR_NO_LEADER, and so on.

@@ -43,6 +43,7 @@ struct membership {
     struct keeper *keeper; /* NULL: this node talks to nobody, as the next */
     struct claim *claim;
     struct gathering *gathering; /* NULL without -bootstrap-expect */
+    bool on_disk;                /* membership_pass_on_disk() */
     struct list joinings, notifies;
     struct repeats said; /* of nodes that could not be reached */
 };
@@ -101,6 +102,11 @@ enum err membership_new(struct membership **out, const struct membership_options
     }
     *out = m;
     return ERR_OK;
+}
+
+void membership_pass_on_disk(struct membership *m)
+{
+    m->on_disk = true;
 }
 
 struct gathering *membership_gathering(struct membership *m)
@@ -164,6 +170,7 @@ static void membership_joining_answer(struct joining *j, uint8_t *secret, size_t
         return;
     }
     reply.already = !j->changed;
+    reply.on_disk = j->m->on_disk;
     reply.secret.data = secret;
     reply.secret.len = len;
     net_call_reply(j->call, &reply.base);

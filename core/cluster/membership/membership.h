@@ -70,4 +70,7 @@ void membership_on_join(struct membership *m, struct net_call *call,
 void membership_on_notify(struct membership *m, struct net_call *call,
                           const Rqlite__NotifyRequest *request);
 
+/* Report to joining nodes that -on-disk is the default in this cluster. */
+void membership_pass_on_disk(struct membership *m);
+
 #endif

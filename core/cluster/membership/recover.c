@@ -121,19 +121,40 @@ static enum err recover_read_config(const struct node_options *o, const char *pa
     return err_wrap(why, e == ERR_NOT_FOUND ? ERR_IO : e, "failed to read peers file");
 }
 
+static enum err recover_sort(const struct node_options *o, const struct raft_config *c,
+                             struct raft_config *sorted, struct why *why)
+{
+    enum err e = recover_check_addresses(c, why);
+
+    raft_config_init(sorted);
+    for (size_t i = 0; !e && i < c->n; i++)
+        e = raft_config_put(sorted, c->members[i].id, c->members[i].addr,
+                            c->members[i].voter);
+    if (!e && raft_config_find(sorted, o->id) == NULL)
+        e = why_set(why, ERR_INVALID,
+                    "it does not name this node, whose ID is \"%s\" (-node-id)", o->id);
+    return e;
+}
+
+enum err recover_read_members(const struct node_options *o, const char *path,
+                              struct raft_config *out, struct why *why)
+{
+    struct raft_config c;
+    enum err e = recover_read_config(o, path, &c, why);
+
+    raft_config_init(out);
+    if (e) return e;
+    e = recover_sort(o, &c, out, why);
+    raft_config_fini(&c);
+    return e ? err_wrap(why, e, "failed to read peers file") : ERR_OK;
+}
+
 static enum err recover(const struct node_options *o, const struct raft_config *c,
                         struct why *why)
 {
     struct raft_config sorted;
-    enum err e = recover_check_addresses(c, why);
+    enum err e = recover_sort(o, c, &sorted, why);
 
-    raft_config_init(&sorted);
-    for (size_t i = 0; !e && i < c->n; i++)
-        e = raft_config_put(&sorted, c->members[i].id, c->members[i].addr,
-                            c->members[i].voter);
-    if (!e && raft_config_find(&sorted, o->id) == NULL)
-        e = why_set(why, ERR_INVALID,
-                    "it does not name this node, whose ID is \"%s\" (-node-id)", o->id);
     if (!e) e = recover_with_check(o, &sorted, majority_is_running, why);
     raft_config_fini(&sorted);
     return e ? err_wrap(why, e, "failed to recover node") : ERR_OK;

@@ -20,6 +20,7 @@ static const uint8_t database_streams[NET_DATABASE_METHODS] = {
 };
 static const uint8_t cluster_streams[NET_CLUSTER_METHODS] = {0};
 
+/* Number 4 is in core/adoption/ballot.c. */
 const struct net_service net_service_raft = {1, &rqlite__raft__descriptor, raft_streams,
                                              true};
 const struct net_service net_service_database = {2, &rqlite__database__descriptor,

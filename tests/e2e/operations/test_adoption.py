@@ -91,6 +91,7 @@ def test_another_node_joins_an_adopted_one(node, make_node):
     facts = unpack(node, "v10-stopped")
     node.start()
     other = make_node("2").start("-fk", "-join", f"{node.host}:{node.raft}")
+    assert os.path.exists(other.in_data("db.sqlite"))  # it inherits -on-disk
     node.write("CREATE TABLE later AS SELECT count(*) FROM books")
     other.wait_rows("SELECT * FROM later", [[9]])
     assert_rows(other, facts)
@@ -134,11 +135,6 @@ def test_requests_are_replayed_by_rqlites_rules(node, name):
         edited = ("rule_unbound",)
     facts["rows"] = {sql: rows for sql, rows in facts["rows"].items() if not any(table in sql for table in edited)}
     assert_rows(node.start(), facts)
-
-
-def test_a_member_of_a_cluster_is_refused(node):
-    unpack(node, "v7-cluster-behind")
-    assert_refused(node, "its cluster has 4 members")
 
 
 def test_another_node_id_is_refused(node):
@@ -300,6 +296,23 @@ def test_a_node_without_writes_is_adopted(node):
     write_log(node, V10)
     node.start("-bootstrap-expect", "1", "-join", f"{node.host}:{node.raft}").execute("CREATE TABLE t(v)")
     assert node.restart().one("SELECT count(*) FROM t") == 0
+
+
+def test_probes_pass_and_show_progress_during_a_conversion(node):
+    write_log(node, V10, TABLE, command(ENDLESS))
+    node.launch().wait_readyz("converting")
+    assert node.get("/readyz").status == 503 and node.get("/readyz?noleader").status == 200
+    wait_until(lambda: "replaying" in str(node.get("/status").json["adoption"].get("progress")), "progress")
+    node.kill()
+
+
+def test_a_node_that_rqlite_had_not_admitted_joins(node, make_node):
+    write_log(node, V10)
+    edit(Path(node.in_data("raft.db")), struct.pack("<QHH", 3, 2, 1), struct.pack("<QHH", 3, 2, 0))  # no entries
+    other = make_node("2").start()
+    other.execute("CREATE TABLE t AS SELECT 1")
+    node.start("-join", f"{other.host}:{other.raft}").wait_rows("SELECT * FROM t", [[1]])
+    other.kill()
 
 
 # --- crashes ---

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * vote: chooses the node whose copy of rqlite's data begins our cluster.
+ *
+ * It is one last Raft election, over logs that no longer change. Every acknowledged write is in
+ * the logs of a majority, so the winner has it. A node fences its directory when it votes, so
+ * rqlite has lost its quorum for good before the winner starts.
+ *
+ * A vote moves only after its candidate has voted too, and so can never win. Ballots may
+ * therefore be arbitrarily stale. Pure.
+ */
+#ifndef CORE_ADOPTION_VOTE_H
+#define CORE_ADOPTION_VOTE_H
+
+#include "core/raft/consensus/raft.h"
+
+struct buf;
+
+/* What a node reports of itself. */
+struct ballot {
+    char id[RAFT_ID_MAX + 1];
+    /* Owned. Those in rqlite's log. A running node reports its current members instead, or none
+     * unless they still await the caller. */
+    struct raft_config members;
+
+    /* While it waits. */
+    uint64_t term, index, snapshot_index;
+    bool prepared;              /* it has converted its data; a restart undoes that */
+    char vote[RAFT_ID_MAX + 1]; /* durable; "" = none */
+
+    /* Once it runs with the adopted data. */
+    uint64_t cluster_id; /* 0 until then */
+    bool has_leader;
+};
+
+/* This node's ballot, and the latest one of each peer that responds. */
+struct vote_view {
+    const struct ballot *own;
+    const struct ballot *const *peers;
+    size_t n_peers;
+};
+
+struct vote_step {
+    enum vote_action {
+        VOTE_WAIT,      /* for the peer, or for a majority if there is none */
+        VOTE_PREPARE,   /* convert, without changing rqlite's files */
+        VOTE_CAST,      /* fence, and vote for the peer */
+        VOTE_BOOTSTRAP, /* fence, and start with the converted data */
+        VOTE_FOLLOW     /* fence, and start as an empty member of the peer's cluster */
+    } action;
+    const struct ballot *peer;
+};
+
+struct vote_step vote_decide(const struct vote_view *v);
+
+/* Appends what a waiting node waits for, and what the operator can do. */
+void vote_explain(const struct vote_view *v, struct buf *out);
+
+#endif
