@@ -64,13 +64,21 @@ enum err raft_config_copy(struct raft_config *to, const struct raft_config *from
 /* Where id is, or would have to be inserted. */
 static size_t config_place(const struct raft_config *c, const char *id, bool *found)
 {
-    for (size_t i = 0; i < c->n; i++) {
-        int order = strcmp(c->members[i].id, id);
-        *found = order == 0;
-        if (order >= 0) return i;
-    }
+    size_t low = 0;
+
     *found = false;
-    return c->n;
+    for (size_t high = c->n; low < high;) {
+        const size_t middle = (low + high) / 2;
+        const int order = strcmp(c->members[middle].id, id);
+
+        *found = order == 0;
+        if (*found) return middle;
+        if (order < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
 }
 
 enum err raft_config_put(struct raft_config *c, const char *id, const char *addr,

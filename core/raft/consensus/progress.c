@@ -6,11 +6,16 @@
 
 #include "core/raft/consensus/internal.h"
 
+static int progress_compare(const void *id, const void *peer)
+{
+    return strcmp(id, ((const struct progress *)peer)->id);
+}
+
+/* Peers are in the configuration's order. */
 struct progress *progress_find(struct raft *r, const char *id)
 {
-    for (size_t i = 0; i < r->peers.n; i++)
-        if (strcmp(r->peers.at[i].id, id) == 0) return &r->peers.at[i];
-    return NULL;
+    if (r->peers.n == 0) return NULL;
+    return bsearch(id, r->peers.at, r->peers.n, sizeof *r->peers.at, progress_compare);
 }
 
 static void progress_init(struct progress *p, const struct raft *r,

@@ -17,8 +17,10 @@
 #include "core/net/rpc/server.h"
 #include "core/raft/transport/raft_wire.h"
 
+enum { BUCKETS = 128 };
+
 struct peer {
-    struct list link;
+    struct list link, bucket_link;
     struct peers *peers;
     char id[RAFT_ID_MAX + 1];
     struct net_channel *channel; /* owned */
@@ -50,6 +52,7 @@ struct peers {
     char id[RAFT_ID_MAX + 1];
     char leader[RAFT_ID_MAX + 1];
     struct list list;
+    struct list buckets[BUCKETS]; /* the same peers, by ID */
     struct repeats repeats;
     bool votes;   /* this node does, and so may lead */
     bool stopped; /* peers_stop() */
@@ -232,10 +235,24 @@ static void peers_peer_free(struct peer *p)
     free(p);
 }
 
+static void peers_remove(struct peer *p)
+{
+    list_remove(&p->link);
+    list_remove(&p->bucket_link);
+    peers_peer_free(p);
+}
+
+static size_t peers_bucket(const char *id)
+{
+    return fnv_text(FNV_BEGIN, id) % BUCKETS;
+}
+
 static struct peer *peers_find(const struct peers *ps, const char *id)
 {
-    for (struct list *l = ps->list.next; l != &ps->list; l = l->next) {
-        struct peer *p = LIST_ITEM(l, struct peer, link);
+    const struct list *bucket = &ps->buckets[peers_bucket(id)];
+
+    for (struct list *l = bucket->next; l != bucket; l = l->next) {
+        struct peer *p = LIST_ITEM(l, struct peer, bucket_link);
 
         if (strcmp(p->id, id) == 0) return p;
     }
@@ -251,6 +268,7 @@ enum err peers_new(struct peers **out, const struct peers_options *o, struct why
     snprintf(ps->id, sizeof ps->id, "%s", o->id);
     ps->o.id = ps->id;
     list_init(&ps->list);
+    for (size_t i = 0; i < BUCKETS; i++) list_init(&ps->buckets[i]);
     *out = ps;
     return ERR_OK;
 }
@@ -262,11 +280,9 @@ void peers_stop(struct peers *ps)
 
 void peers_free(struct peers *ps)
 {
-    struct list *l;
-
     if (ps == NULL) return;
-    while ((l = list_pop_front(&ps->list)) != NULL)
-        peers_peer_free(LIST_ITEM(l, struct peer, link));
+    while (ps->list.next != &ps->list)
+        peers_remove(LIST_ITEM(ps->list.next, struct peer, link));
     free(ps);
 }
 
@@ -289,6 +305,7 @@ static enum err peers_add(struct peer **out, struct peers *ps, const char *id,
         return e;
     }
     list_push_back(&ps->list, &p->link);
+    list_push_back(&ps->buckets[peers_bucket(p->id)], &p->bucket_link);
     net_channel_connect(p->channel);
     *out = p;
     return ERR_OK;
@@ -326,8 +343,7 @@ enum err peers_set(struct peers *ps, const struct raft_config *c, bool leads)
         if (p->seen) continue;
         p->addr[0] = '\0';
         if (p->from) continue;
-        list_remove(l);
-        peers_peer_free(p);
+        peers_remove(p);
     }
     return result;
 }
@@ -598,8 +614,7 @@ static void peers_step_end(struct net_call *c, enum err e, const char *text)
         if (eof) net_channel_retry(p->channel);
         (void)!net_channel_set_address(p->channel, p->addr, NULL);
     } else {
-        list_remove(&p->link);
-        peers_peer_free(p);
+        peers_remove(p);
     }
 }
 
