@@ -17,7 +17,8 @@ enum vitals_flag { /* they travel between nodes, so the values are fixed */
                    VITALS_LASTING =
                        1 << 2, /* unavailable for longer than a restart takes */
                    VITALS_WRONG_CLOCK = 1 << 3,
-                   VITALS_EXPIRES_FIRST = 1 << 4
+                   VITALS_EXPIRES_FIRST = 1 << 4,
+                   VITALS_LAGGING = 1 << 5 /* a voter, in applying */
 };
 
 struct node_vitals {

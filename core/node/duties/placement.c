@@ -2,15 +2,19 @@
 #include "core/node/duties/placement.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
-#include "core/base/fnv.h"
 #include "core/base/logger.h"
 #include "core/base/mutation.h"
+#include "core/node/duties/apply_backlog.h"
+#include "core/node/duties/handover.h"
+#include "core/node/repair/heal.h"
 #include "core/node/repair/room.h"
 #include "core/node/replica/member.h"
+#include "core/node/replica/readers.h"
 #include "core/node/schedule/schedule.h"
 #include "core/node/serve/serve.h"
 #include "core/node/startup/options.h"
@@ -19,44 +23,30 @@
 
 enum {
     CHECK_MS = 500,       /* between the leader's checks */
-    ASSESS_MS = 100,      /* between a follower's */
-    APPLY_LAG_MS = 1000,  /* a follower that applies this late is unfit */
-    SLOW_SYNCS = 3,       /* this many consecutive syncs must lag a majority, */
-    SLOW_FOR_MS = 2000,   /* over at least this time */
-    STEADY_MS = 1500,     /* a preferred voter must stay eligible for this long */
-    QUIET_WAIT_MS = 2000, /* then it waits for a moment without client state */
+    ASSESS_MS = 100,      /* between a follower's, and any node's in a backlog */
+    APPLY_LAG_MS = 1000,  /* a follower with this backlog is unfit */
     DRAIN_MS = 3000,      /* for a short transaction and two slow syncs */
     PAUSED_CHECK_MS = 10, /* between the leader's checks while it holds requests */
     REMIND_MS = 60000,    /* between log lines about a postponed handover */
-    NEARER_MS = 10,       /* smaller differences in round trips are noise */
-    BACKOFF_MIN_MS = 5000,
-    BACKOFF_SLOW_DISK_MS = 60000,
-    BACKOFF_MAX_MS = 600000
-};
-
-/* A pause that doubles, unless the previous one ended long ago. */
-struct backoff {
-    uint64_t length_ms, until_ms;
+    HOLD_DOWN_SLOW_MS = 60000,
+    REASON_MAX = 200
 };
 
 struct placement {
     struct placement_options o;
+    struct apply_backlog backlog;
+    uint64_t assessed_ms;
 
     /* As a follower. */
-    struct raft_fitness fitness; /* as of assessed_ms */
-    uint64_t assessed_ms;
-    uint64_t due_index, due_ms; /* what had committed then, and is to be applied */
-    uint64_t led_term;          /* in which it led or was told to campaign; 0 = none */
-    struct backoff hold_down;
-    bool was_slow; /* it gave up leadership because of its disk */
+    uint64_t led_term; /* in which it led or was told to campaign; 0 = none */
+    struct handover_backoff hold_down;
+    enum handover_cause left_for; /* why it gave up leadership */
 
     /* As the leader. */
+    struct handover handover;
     uint64_t check_ms;
-    uint64_t choice,
-        choice_ms;           /* a hash of the successor's ID, and since when; 0 = none */
-    struct backoff retry;    /* after a transfer, in case it fails */
-    uint64_t drain_until_ms; /* new transactions may be held until then */
-    struct backoff drain;    /* between such attempts */
+    uint64_t drain_until_ms;       /* new transactions may be held until then */
+    struct handover_backoff drain; /* between such attempts */
     uint64_t remind_ms;
     bool paused; /* by serve_pause() */
 };
@@ -69,39 +59,48 @@ struct placement *placement_new(const struct placement_options *o)
     return p;
 }
 
-static void placement_back_off(struct backoff *b, uint64_t least_ms, uint64_t now_ms)
+/* --- this node's fitness ------------------------------------------------------------ */
+
+static enum raft_health placement_health(const struct placement *p, uint32_t backlog_ms,
+                                         uint64_t now_ms)
 {
-    if (now_ms >= b->until_ms + BACKOFF_MAX_MS) b->length_ms = 0;
-    b->length_ms = MIN(MAX(2 * b->length_ms, least_ms), BACKOFF_MAX_MS);
-    b->until_ms = now_ms + b->length_ms;
+    if (backlog_ms >= APPLY_LAG_MS || raft_owes(p->o.raft) || room_hangs(p->o.room) ||
+        state_holds(p->o.state, NODE_CLOSED) || state_obstacle(p->o.state, ACCESS_READY))
+        return RAFT_UNFIT;
+    if ((!p->led_term && now_ms >= p->hold_down.until_ms) ||
+        mutation_made(NODE_MUT_NO_HOLD_DOWN))
+        return RAFT_FIT;
+    return p->left_for == HANDOVER_SLOW_DISK ? RAFT_UNFIT : RAFT_HELD_DOWN;
 }
 
-/* --- a follower's report ------------------------------------------------------------ */
-
-static bool placement_is_healthy(struct placement *p, uint64_t now_ms)
+/* A new leader that lags has not reached the statement whose verdict this follower needs. */
+static bool placement_awaits_new_leader(const struct placement *p, uint64_t running)
 {
-    if (applier_index(p->o.applier) >= p->due_index) {
-        p->due_index = raft_commit(p->o.raft);
-        p->due_ms = now_ms;
-    }
-    return now_ms - p->due_ms < APPLY_LAG_MS && !raft_owes(p->o.raft) &&
-           !room_hangs(p->o.room) && !state_holds(p->o.state, NODE_CLOSED) &&
-           !state_obstacle(p->o.state, ACCESS_READY);
+    const struct raft *r = p->o.raft;
+
+    return raft_role(r) != RAFT_LEADER && verdict_table_is_pending(p->o.verdicts) &&
+           member_handed_over(p->o.member) >= raft_apply_to(r) &&
+           raft_term_of(r, running) < raft_term(r);
 }
 
 static void placement_assess(struct placement *p, uint64_t now_ms)
 {
+    if (now_ms < p->assessed_ms + ASSESS_MS) return;
     const struct raft_disk disk = raft_disk(p->o.raft);
-    const bool held_down = (p->led_term || now_ms < p->hold_down.until_ms) &&
-                           !mutation_made(NODE_MUT_NO_HOLD_DOWN);
+    /* The applied index moves only after a whole batch. */
+    const uint64_t running = applier_at(p->o.applier);
+    const uint64_t applied = running ? running - 1 : applier_index(p->o.applier);
+    const uint64_t due =
+        placement_awaits_new_leader(p, running) ? applied : raft_apply_to(p->o.raft);
+    const uint32_t backlog_ms = apply_backlog_sample(&p->backlog, applied, due, now_ms);
 
     p->assessed_ms = now_ms;
-    p->fitness = (struct raft_fitness){.priority = p->o.node->priority,
-                                       .sync_ms = MAX(disk.sync_ms, disk.busy_ms)};
-    if (!placement_is_healthy(p, now_ms) || (held_down && p->was_slow))
-        p->fitness.health = RAFT_UNFIT;
-    else if (held_down)
-        p->fitness.health = RAFT_HELD_DOWN;
+    raft_set_fitness(p->o.raft, (struct raft_fitness){
+                                    .priority = p->o.node->priority,
+                                    .sync_ms = MAX(disk.sync_ms, disk.busy_ms),
+                                    .health = placement_health(p, backlog_ms, now_ms),
+                                    .backlog_ms = backlog_ms,
+                                    .applied = applied});
 }
 
 void placement_seal(void *placement, struct raft_message *messages, size_t count)
@@ -110,10 +109,8 @@ void placement_seal(void *placement, struct raft_message *messages, size_t count
 
     if (raft_role(p->o.raft) == RAFT_LEADER) return;
     /* Responses follow a message from the leader, so this saves reading the clock. */
-    const uint64_t now_ms = raft_last_contact_ms(p->o.raft);
-
-    if (now_ms >= p->assessed_ms + ASSESS_MS) placement_assess(p, now_ms);
-    for (size_t i = 0; i < count; i++) messages[i].fitness = p->fitness;
+    placement_assess(p, raft_last_contact_ms(p->o.raft));
+    for (size_t i = 0; i < count; i++) messages[i].fitness = *raft_fitness(p->o.raft);
 }
 
 /* A campaign that fails, perhaps because this node reaches no majority, counts as a loss. */
@@ -126,81 +123,61 @@ void placement_receive(void *placement, const struct raft_message *m)
 
 static void placement_note_loss(struct placement *p, uint64_t now_ms)
 {
+    const bool was_slow =
+        p->left_for == HANDOVER_SLOW_DISK || p->left_for == HANDOVER_BACKLOG;
+
     if (!p->led_term || !raft_leader(p->o.raft)[0]) return;
     p->led_term = 0;
-    placement_back_off(&p->hold_down, p->was_slow ? BACKOFF_SLOW_DISK_MS : BACKOFF_MIN_MS,
-                       now_ms);
+    handover_back_off(&p->hold_down, was_slow ? HOLD_DOWN_SLOW_MS : HANDOVER_BACKOFF_MS,
+                      now_ms);
 }
 
-/* --- the leader's choice ------------------------------------------------------------ */
+/* --- the leader's facts ------------------------------------------------------------- */
 
-/* Equal disks differ by up to one sync, since an entry may wait for the previous one. */
-static bool placement_is_much_slower(uint64_t sync_ms, uint64_t other_ms)
+static bool placement_is_busy_reading(const struct placement *p)
 {
-    return sync_ms > 2 * other_ms + RAFT_DISK_LAG_MS;
+    struct readers_stats stats = {0};
+
+    if (*p->o.readers) readers_stats(*p->o.readers, &stats);
+    return stats.busy + stats.queued > p->o.node->readers;
 }
 
-/* Entries that commit without this disk show that a majority is faster. */
-static bool placement_disk_lags(const struct raft_disk *disk, uint64_t now_ms)
+static struct handover_facts
+placement_gather(const struct placement *p,
+                 struct handover_voter voters[RAFT_MEMBERS_MAX], uint64_t now_ms)
 {
-    return disk->lagging_syncs >= SLOW_SYNCS &&
-           now_ms - disk->lagging_since_ms >= SLOW_FOR_MS &&
-           !mutation_made(NODE_MUT_SLOW_LEADER_STAYS);
-}
-
-static bool placement_can_lead(const struct placement *p, const struct raft_peer_view *v)
-{
-    return v->voter && v->current && v->fitness.health != RAFT_UNFIT &&
-           !room_is_full_at(p->o.room, v->id) &&
-           !versions_has_newer_sqlite(p->o.versions, v->id);
-}
-
-static bool placement_is_faster(const struct raft_peer_view *v,
-                                const struct raft_disk *own)
-{
-    return placement_is_much_slower(own->sync_ms, v->fitness.sync_ms) ||
-           mutation_made(NODE_MUT_HANDOVER_TO_EQUAL_DISK);
-}
-
-static bool placement_is_preferred(const struct placement *p,
-                                   const struct raft_peer_view *v,
-                                   const struct raft_disk *own)
-{
-    if (mutation_made(NODE_MUT_PRIORITY_IGNORED)) return false;
-    return v->fitness.priority > p->o.node->priority && v->fitness.health == RAFT_FIT &&
-           (!placement_is_much_slower(v->fitness.sync_ms, own->sync_ms) ||
-            mutation_made(NODE_MUT_SLOW_DISK_PREFERRED));
-}
-
-/* Among equal priorities, the nearest voter. Its ID is NULL if there is none. */
-static struct raft_peer_view placement_choose(const struct placement *p,
-                                              const struct raft_disk *own, bool lags)
-{
-    struct raft_peer_view best = {0};
+    const struct raft *r = p->o.raft;
+    struct handover_facts f = {
+        .now_ms = now_ms,
+        .term = raft_term(r),
+        .last_index = raft_last_index(r),
+        .fitness = *raft_fitness(r),
+        .disk = raft_disk(r),
+        .sqlite = versions_sqlite_number(db_sqlite_version()),
+        .needs_repair = heal_needs_successor(p->o.heal, now_ms),
+        .storage_fails = room_fault(p->o.room) != NULL,
+        /* Until this disk has a new configuration, no write commits, and a transfer would fail them. */
+        .settled = heal_is_sound(p->o.heal) && raft_config(r)->index <= raft_commit(r),
+        .caught_up = member_caught_up(p->o.member),
+        .busy_reading = placement_is_busy_reading(p),
+        .quorum = raft_config_voters(raft_config(r)) / 2 + 1,
+        .voters = voters};
+    const struct raft_member *vouched =
+        f.needs_repair ? heal_successor(p->o.heal, &f.needs_vouched) : NULL;
     struct raft_peer_view v;
 
-    for (size_t i = 0; raft_peer(p->o.raft, i, &v); i++) {
-        if (!(lags && placement_is_faster(&v, own)) &&
-            !placement_is_preferred(p, &v, own))
-            continue;
-        if (!placement_can_lead(p, &v)) continue;
-        if (!best.id || v.fitness.priority > best.fitness.priority ||
-            (v.fitness.priority == best.fitness.priority &&
-             v.round_trip_ms + NEARER_MS < best.round_trip_ms))
-            best = v;
+    for (size_t i = 0; raft_peer(r, i, &v); i++) {
+        if (!v.voter) continue;
+        voters[f.n_voters++] = (struct handover_voter){
+            .peer = v,
+            .sqlite = versions_sqlite_number(versions_sqlite_of(p->o.versions, v.id)),
+            .full = room_is_full_at(p->o.room, v.id),
+            .vouched = vouched && strcmp(vouched->id, v.id) == 0};
     }
-    return best;
+    return f;
 }
 
-static bool placement_is_due(struct placement *p, const char *id, bool slow,
-                             uint64_t now_ms)
-{
-    const uint64_t choice = slow ? 1 : fnv_text(FNV_BEGIN, id);
-
-    if (choice != p->choice) p->choice_ms = now_ms + (slow ? 0 : STEADY_MS);
-    p->choice = choice;
-    return now_ms >= p->choice_ms && now_ms >= p->retry.until_ms;
-}
+/* --- the transfer ------------------------------------------------------------------- */
 
 /* If there is no state, new requests are held, so that none appears before the transfer ends. */
 static struct client_state placement_survey(struct placement *p)
@@ -212,12 +189,6 @@ static struct client_state placement_survey(struct placement *p)
     return serve_client_state(p->o.serve);
 }
 
-/* An operator has set the priorities, so only a load delays such a handover for long. */
-static bool placement_may_interrupt(struct placement *p, uint64_t now_ms)
-{
-    return now_ms >= p->choice_ms + QUIET_WAIT_MS && !serve_is_loading(p->o.serve);
-}
-
 /* Short transactions may always overlap. They end if no new ones begin for a moment. */
 static bool placement_drains(struct placement *p, struct client_state clients,
                              uint64_t now_ms)
@@ -225,56 +196,110 @@ static bool placement_drains(struct placement *p, struct client_state clients,
     if (!clients.is_brief) return false;
     if (now_ms >= p->drain.until_ms) {
         p->drain_until_ms = now_ms + DRAIN_MS;
-        placement_back_off(&p->drain, BACKOFF_MIN_MS, now_ms);
+        handover_back_off(&p->drain, HANDOVER_BACKOFF_MS, now_ms);
     }
     return p->drain_until_ms > now_ms;
 }
 
-static void placement_remind(struct placement *p, const struct raft_disk *disk,
+static const char *placement_explain_slowness(const struct placement *p,
+                                              enum handover_cause cause,
+                                              char out[REASON_MAX])
+{
+    if (cause == HANDOVER_BACKLOG)
+        snprintf(out, REASON_MAX,
+                 "this node needs about %" PRIu32
+                 " ms to apply its backlog, and another voter is up to date",
+                 raft_fitness(p->o.raft)->backlog_ms);
+    else
+        snprintf(out, REASON_MAX,
+                 "this node's disk takes %" PRIu32
+                 " ms for a sync, and a majority is faster",
+                 raft_disk(p->o.raft).sync_ms);
+    return out;
+}
+
+static void placement_remind(struct placement *p, enum handover_cause cause,
                              const char *obstacle, uint64_t now_ms)
 {
+    char reason[REASON_MAX];
+
     if (now_ms < p->remind_ms) return;
     p->remind_ms = now_ms + REMIND_MS;
     logger_warn(p->o.node->logger, "store",
-                "this node's disk takes %" PRIu32 " ms for a sync, and a majority is "
-                "faster, but the leadership transfer waits for %s; to transfer now and "
+                "%s, but the leadership transfer waits for %s; to transfer now and "
                 "lose that state, run .stepdown in the shell",
-                disk->sync_ms, obstacle);
+                placement_explain_slowness(p, cause, reason), obstacle);
+}
+
+static void placement_log(const struct placement *p, const struct handover_choice *c)
+{
+    struct logger *logger = p->o.node->logger;
+    const struct raft_peer_view *to = &c->to->peer;
+    const char *fault = room_fault(p->o.room);
+    char reason[REASON_MAX];
+
+    if (c->cause == HANDOVER_REPAIR)
+        logger_debug(logger, "store",
+                     "this node needs a repair: transferring leadership to node %s",
+                     to->id);
+    else if (c->cause == HANDOVER_STORAGE)
+        logger_info(logger, "store", "%s here, but not on node %s, which is to lead",
+                    fault ? fault : "the disk has stalled", to->id);
+    else if (c->cause == HANDOVER_OLDER_SQLITE)
+        logger_info(
+            logger, "raft",
+            "node %s has an older SQLite (%s) than this one (%s), and is to lead until "
+            "all have the same",
+            to->id, versions_sqlite_of(p->o.versions, to->id), db_sqlite_version());
+    else if (c->cause == HANDOVER_PRIORITY)
+        logger_info(logger, "store",
+                    "node %s has a higher -raft-priority (%" PRId32
+                    ") than this node (%" PRId32 "): transferring leadership to it",
+                    to->id, to->fitness.priority, p->o.node->priority);
+    else
+        logger_warn(logger, "store", "%s: transferring leadership to node %s",
+                    placement_explain_slowness(p, c->cause, reason), to->id);
+}
+
+static void placement_transfer(struct placement *p, const struct handover_choice *c,
+                               uint64_t now_ms)
+{
+    placement_log(p, c);
+    p->left_for = c->cause;
+    handover_begun(&p->handover, c, now_ms);
+    room_displace(p->o.room, c->to->peer.id);
+}
+
+void placement_check_faults(struct placement *p, uint64_t now_ms)
+{
+    if (raft_role(p->o.raft) != RAFT_LEADER || room_is_displacing(p->o.room)) return;
+    if (!room_fault(p->o.room) && !heal_needs_successor(p->o.heal, now_ms)) return;
+    struct handover_voter voters[RAFT_MEMBERS_MAX];
+    const struct handover_facts facts = placement_gather(p, voters, now_ms);
+    const struct handover_choice c = handover_decide(&p->handover, &facts);
+
+    if (c.urgent) placement_transfer(p, &c, now_ms);
 }
 
 /* True: new transactions must stay held. */
 static bool placement_check(struct placement *p, uint64_t now_ms)
 {
-    const struct raft_disk disk = raft_disk(p->o.raft);
-    const bool lags = placement_disk_lags(&disk, now_ms);
-    const struct raft_peer_view to = placement_choose(p, &disk, lags);
-    const bool slow = to.id && lags && placement_is_faster(&to, &disk);
+    struct handover_voter voters[RAFT_MEMBERS_MAX];
+    const struct handover_facts facts = placement_gather(p, voters, now_ms);
+    const struct handover_choice c = handover_decide(&p->handover, &facts);
 
-    if (!to.id) p->choice = 0;
-    if (!to.id || !placement_is_due(p, to.id, slow, now_ms)) return false;
-    const struct client_state clients = placement_survey(p);
+    if (!c.to) return false;
+    const struct client_state clients =
+        c.urgent ? (struct client_state){0} : placement_survey(p);
 
-    if (clients.what &&
-        !(placement_is_preferred(p, &to, &disk) && placement_may_interrupt(p, now_ms))) {
-        if (!slow) return false;
-        if (placement_drains(p, clients, now_ms)) return true;
-        placement_remind(p, &disk, clients.what, now_ms);
-        return false;
+    if (!clients.what || (c.overdue && !serve_is_loading(p->o.serve))) {
+        placement_transfer(p, &c, now_ms);
+        return !c.urgent;
     }
-    if (slow)
-        logger_warn(p->o.node->logger, "store",
-                    "this node's disk takes %" PRIu32 " ms for a sync, and a majority is "
-                    "faster: transferring leadership to node %s",
-                    disk.sync_ms, to.id);
-    else
-        logger_info(p->o.node->logger, "store",
-                    "node %s has a higher -raft-priority (%" PRId32
-                    ") than this node (%" PRId32 "): transferring leadership to it",
-                    to.id, to.fitness.priority, p->o.node->priority);
-    p->was_slow = slow;
-    placement_back_off(&p->retry, BACKOFF_MIN_MS, now_ms);
-    room_displace(p->o.room, to.id);
-    return true;
+    if (c.cause == HANDOVER_PRIORITY) return false;
+    if (placement_drains(p, clients, now_ms)) return true;
+    placement_remind(p, c.cause, clients.what, now_ms);
+    return false;
 }
 
 uint64_t placement_run(void *placement, uint64_t now_ms)
@@ -282,16 +307,19 @@ uint64_t placement_run(void *placement, uint64_t now_ms)
     struct placement *p = placement;
     const struct raft *r = p->o.raft;
 
+    placement_assess(p, now_ms);
+    const bool backlogged = raft_fitness(r)->backlog_ms > 0;
+    const uint64_t assess_ms = backlogged ? p->assessed_ms + ASSESS_MS : SCHEDULE_NEVER;
+
     if (raft_role(r) != RAFT_LEADER) {
         placement_note_loss(p, now_ms);
         serve_end_pause(p->o.serve);
-        return SCHEDULE_NEVER;
+        return assess_ms;
     }
     if (p->led_term != raft_term(r)) {
         p->led_term = raft_term(r);
-        p->was_slow = false;
-        p->choice = 0;
-        p->retry = p->drain = (struct backoff){0};
+        p->left_for = HANDOVER_NONE;
+        p->drain = (struct handover_backoff){0};
         p->paused = false;
     }
     const bool has_peers = raft_config_voters(raft_config(r)) > 1;
@@ -299,17 +327,14 @@ uint64_t placement_run(void *placement, uint64_t now_ms)
     if (!has_peers) {
         p->paused = false;
     } else if (now_ms >= p->check_ms) {
-        /* Until this disk has a new configuration, no write commits, and a transfer would fail them. */
-        const bool stable =
-            member_caught_up(p->o.member) && raft_config(r)->index <= raft_commit(r);
+        const uint64_t interval_ms = backlogged ? ASSESS_MS : CHECK_MS;
 
-        if (!room_is_displacing(p->o.room))
-            p->paused = stable && placement_check(p, now_ms);
-        p->check_ms = now_ms + (p->paused ? PAUSED_CHECK_MS : CHECK_MS);
+        if (!room_is_displacing(p->o.room)) p->paused = placement_check(p, now_ms);
+        p->check_ms = now_ms + (p->paused ? PAUSED_CHECK_MS : interval_ms);
     }
     if (p->paused)
         serve_pause(p->o.serve);
     else
         serve_end_pause(p->o.serve);
-    return has_peers ? p->check_ms : SCHEDULE_NEVER;
+    return has_peers ? p->check_ms : assess_ms;
 }

@@ -2,12 +2,11 @@
 /*
  * Placement: moves leadership to the voter that serves best [networks#where-the-leader-runs].
  *
- * Each follower reports its priority, its disk's speed and its health. The leader hands over if
- * its own disk stays much slower than a majority's, or if a healthy, current voter has a higher
- * priority. No operator has requested the first kind, so it waits until clients would lose nothing.
+ * Each follower reports its priority, its disk's speed, its backlog and its health. The leader passes
+ * these facts to handover.h, and starts the transfer that it chooses. While the leader still works,
+ * that waits until clients would lose nothing.
  *
- * Leadership does not flap, because both rules compare disks in the same way, and because a node
- * that has lost leadership does not claim it for a while. That hold-down is kept by the node
+ * A node that has lost leadership does not claim it for a while. That hold-down is kept by the node
  * itself, so it outlasts the next leader.
  *
  * Owner: the schedule. Thread: node loop only.
@@ -24,9 +23,12 @@ struct raft_message;
 struct placement_options { /* all borrowed */
     const struct node_options *node;
     struct node_state *state;
-    const struct raft *raft;
+    struct raft *raft;
     const struct member *member;
     struct applier *applier;
+    struct verdict_table *verdicts;
+    struct readers *const *readers; /* points to NULL until the node has started */
+    const struct heal *heal;
     struct room *room;
     const struct versions *versions;
     struct serve *serve;
@@ -34,6 +36,9 @@ struct placement_options { /* all borrowed */
 
 /* Release it with free(). Returns NULL when out of memory. */
 struct placement *placement_new(const struct placement_options *o);
+
+/* Hands over at once if this leader needs a repair or cannot store writes. Otherwise it is cheap. */
+void placement_check_faults(struct placement *p, uint64_t now_ms);
 
 /* The duty (schedule.h). */
 uint64_t placement_run(void *placement, uint64_t now_ms);

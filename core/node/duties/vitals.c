@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "core/base/doc.h"
+#include "core/base/logger.h"
 #include "core/net/rpc/net.h"
 #include "core/node/repair/room.h"
 #include "core/node/replica/member.h"
@@ -17,6 +18,8 @@ enum {
     VALID_MS = 4000,    /* a report, beyond the heartbeat timeout */
     RESTART_MS = 15000, /* a voter that is unavailable for longer is VITALS_LASTING */
     SPLIT_MS = 15000,   /* a node that was refused dials again within ten seconds */
+    LAG_MS = 1000, /* a voter lags if its backlog exceeds twice the smallest by this */
+    LAG_LOG_MS = 60000, /* between warnings about one voter */
     NOTE_SHIFT = 8      /* a note is a position in the configuration, then flags */
 };
 #define CLOCK_TOLERANCE_NS INT64_C(5000000000)
@@ -27,6 +30,8 @@ struct vitals {
     struct vitals_member { /* by position in that configuration */
         uint64_t sent_ms, unavailable_since_ms, split_until_ms;
         int64_t expiry_unix;
+        uint64_t lag_quiet_ms; /* no warning before then */
+        bool lag_logged;
     } members[RAFT_MEMBERS_MAX];
     uint64_t related_refusals, split_until_ms; /* of this node */
     uint64_t led_term;
@@ -130,6 +135,40 @@ static unsigned vitals_availability(struct vitals *v, const struct raft_peer_vie
     return room_is_full_at(v->o.room, peer->id) ? VITALS_MISSING : 0; /* its disk hangs */
 }
 
+/* Lag is relative, because a long write delays every voter. */
+static bool vitals_lags(const struct vitals *v, const struct raft_fitness *its)
+{
+    struct raft_peer_view other;
+
+    if (its->backlog_ms <= LAG_MS) return false;
+    for (size_t i = 0; raft_peer(v->o.raft, i, &other); i++)
+        if (other.voter && other.answers && raft_lags_behind(its, &other.fitness, LAG_MS))
+            return true;
+    return raft_lags_behind(its, raft_fitness(v->o.raft), LAG_MS);
+}
+
+static unsigned vitals_assess_lag(const struct vitals *v, struct vitals_member *known,
+                                  const struct raft_peer_view *peer, uint64_t now_ms)
+{
+    const struct raft_fitness *its = peer ? &peer->fitness : raft_fitness(v->o.raft);
+    const char *id = peer ? peer->id : v->o.node->id;
+    const bool lags = vitals_lags(v, its);
+
+    if (lags && now_ms >= known->lag_quiet_ms) {
+        known->lag_quiet_ms = now_ms + LAG_LOG_MS;
+        known->lag_logged = true;
+        logger_warn(
+            v->o.node->logger, "store",
+            "node %s lags in applying writes, and needs about %.1f s to catch up; "
+            "check its CPU and disk",
+            id, its->backlog_ms / 1e3);
+    } else if (known->lag_logged && !its->backlog_ms) {
+        known->lag_logged = false;
+        logger_info(v->o.node->logger, "store", "node %s has applied its backlog", id);
+    }
+    return lags ? VITALS_LAGGING : 0;
+}
+
 /* peer is NULL for the leader itself. Returns the member's flags. */
 static unsigned vitals_assess_member(struct vitals *v, size_t position,
                                      const struct raft_peer_view *peer, uint64_t now_ms)
@@ -147,6 +186,8 @@ static unsigned vitals_assess_member(struct vitals *v, size_t position,
     if ((!peer || peer->answers) && member_clock_differs(v->o.member, peer ? m->id : NULL,
                                                          CLOCK_TOLERANCE_NS, now_ms))
         flags |= VITALS_WRONG_CLOCK;
+    if (m->voter && (!peer || peer->answers))
+        flags |= vitals_assess_lag(v, known, peer, now_ms);
     return flags;
 }
 
@@ -294,7 +335,22 @@ static void vitals_add_list(struct doc *health, const char *key,
         if (vitals->notes[i].flags & flag) doc_add_text(list, NULL, vitals->notes[i].id);
 }
 
-void vitals_status(struct node_state *state, struct doc *store)
+static void vitals_add_backlogs(struct doc *health, const struct raft *raft)
+{
+    const double own = raft_fitness(raft)->backlog_ms / 1e3;
+    struct raft_peer_view peer;
+
+    doc_add_real(health, "apply_backlog_seconds", own);
+    if (raft_role(raft) != RAFT_LEADER) return;
+    struct doc *voters = doc_add_object(health, "voter_backlog_seconds");
+
+    doc_add_real(voters, raft_id(raft), own);
+    for (size_t i = 0; raft_peer(raft, i, &peer); i++)
+        if (peer.voter && peer.answers && peer.fitness.applied)
+            doc_add_real(voters, peer.id, peer.fitness.backlog_ms / 1e3);
+}
+
+void vitals_status(struct node_state *state, const struct raft *raft, struct doc *store)
 {
     struct doc *health = doc_add_object(store, "health");
     struct node_vitals vitals;
@@ -302,11 +358,13 @@ void vitals_status(struct node_state *state, struct doc *store)
 
     doc_add_bool(health, "split", vitals.split);
     doc_add_bool(health, "kept_quorum", state_has_kept_quorum(state));
+    vitals_add_backlogs(health, raft);
     if (!known) return;
     doc_add_uint(health, "voters", vitals.voters);
     doc_add_int(health, "spare_voters", vitals.spare_voters);
     vitals_add_list(health, "missing_voters", &vitals, VITALS_MISSING);
     vitals_add_list(health, "full_voters", &vitals, VITALS_FULL);
+    vitals_add_list(health, "lagging_voters", &vitals, VITALS_LAGGING);
     vitals_add_list(health, "wrong_clocks", &vitals, VITALS_WRONG_CLOCK);
     if (vitals.expiry_unix)
         doc_add_int(health, "certificate_seconds",

@@ -7,7 +7,7 @@
  * what it knows of the members' responses, disks and clocks, and sends the result back in the
  * same way. Nothing is written to the log, and Raft ignores all of it.
  *
- * Owner: the schedule, which frees it with free(). Thread: node loop, except vitals_status().
+ * Owner: the schedule, which frees it with free(). Thread: node loop.
  */
 #ifndef CORE_NODE_DUTIES_VITALS_H
 #define CORE_NODE_DUTIES_VITALS_H
@@ -37,6 +37,6 @@ void vitals_seal(void *vitals, struct raft_message *messages, size_t count);
 void vitals_receive(void *vitals, const struct raft_message *m);
 
 /* Adds "health" to the "store" object of /status. */
-void vitals_status(struct node_state *state, struct doc *store);
+void vitals_status(struct node_state *state, const struct raft *raft, struct doc *store);
 
 #endif

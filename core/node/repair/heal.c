@@ -22,7 +22,6 @@ enum {
     ROUND_MS = 100,        /* between two questions to the jury, at least */
     LOOK_MS = 50,          /* between two looks whether something has ended */
     ASK_MS = 2000,         /* between two requests for a snapshot, at first */
-    HAND_OVER_MS = 2000,   /* between two attempts to have another node lead */
     ROOM_MS = 10000,       /* between two attempts without room, at most */
     REREAD_MS = 5000,      /* until it looks whether its disk is well again, at least */
     PAUSE_MAX_MS = 300000, /* between two attempts to heal, at most */
@@ -43,8 +42,6 @@ struct heal {
     uint64_t caught_up_ms; /* it has all that is to be confirmed; 0 = not yet */
     uint64_t
         reread_ms; /* REPAIR_REQUESTING: when to try again what this node has itself */
-    uint64_t hand_over_ms;
-    uint32_t hand_overs; /* attempts in led_term */
     uint32_t attempts;
     uint64_t healed_ms;
     uint64_t differences; /* times that it had other data than the majority */
@@ -485,7 +482,6 @@ static void heal_ask_jury(struct heal *h, uint64_t now_ms)
     if (h->led_term != raft_term(h->o.raft)) {
         memset(j, 0, sizeof *j);
         h->standstill.n = 0;
-        h->hand_overs = 0;
         h->doubted[0] = '\0';
         h->led_term = raft_term(h->o.raft);
         h->led_ms = now_ms;
@@ -862,31 +858,22 @@ static bool heal_is_confirmed(struct heal *h, uint64_t now_ms)
            now_ms - h->caught_up_ms >= 3 * (uint64_t)h->o.patience_ms;
 }
 
-/* Somebody else should lead, best one who has what was agreed. */
-static void heal_hand_over(struct heal *h, uint64_t now_ms)
+bool heal_needs_successor(const struct heal *h, uint64_t now_ms)
 {
-    const struct raft_config *c = raft_config(h->o.raft);
-    const struct raft_member *to;
-
-    if (now_ms < h->hand_over_ms || repair_is_recheck(&h->repair) || heal_is_alone(h))
-        return;
-    h->hand_over_ms = now_ms + HAND_OVER_MS;
-    /* That voter may be unable to catch up, so Raft chooses in every second attempt. */
-    to = h->hand_overs++ % 2 ? NULL : jury_successor(&h->jury, c, h->o.id);
-    if (h->stopped) to = standstill_exception(&h->standstill, c);
-    if (h->stopped && to == NULL) return; /* nobody is better off */
-    (void)!member_transfer(h->o.member, to ? to->id : NULL, now_ms);
+    /* On trial, a leader stays for as long as a majority may take to respond. */
+    if (heal_is_sound(h) && !(h->on_trial && now_ms - h->led_ms > h->o.patience_ms))
+        return false;
+    return h->led_term == raft_term(h->o.raft) && !repair_is_recheck(&h->repair) &&
+           !heal_is_alone(h);
 }
 
-/* A leader stays for as long as a majority may take to answer. */
-static void heal_tick_trial(struct heal *h, uint64_t now_ms)
+const struct raft_member *heal_successor(const struct heal *h, bool *only)
 {
-    if (!heal_skips_unvouched(h)) {
-        h->on_trial = false;
-        h->o.ports->changed(h->o.host);
-    } else if (heal_leads(h) && now_ms - h->led_ms > h->o.patience_ms) {
-        heal_hand_over(h, now_ms);
-    }
+    const struct raft_config *c = raft_config(h->o.raft);
+
+    *only = h->stopped != 0;
+    return *only ? standstill_exception(&h->standstill, c)
+                 : jury_successor(&h->jury, c, h->o.id);
 }
 
 void heal_tick(struct heal *h, uint64_t now_ms)
@@ -896,10 +883,12 @@ void heal_tick(struct heal *h, uint64_t now_ms)
         h->leader_ms = now_ms;
     }
     if (heal_leads(h)) heal_ask_jury(h, now_ms);
-    if (h->on_trial) heal_tick_trial(h, now_ms);
+    if (h->on_trial && !heal_skips_unvouched(h)) {
+        h->on_trial = false;
+        h->o.ports->changed(h->o.host);
+    }
     if (h->repair.phase == REPAIR_SOUND) return;
     (void)heal_skip_if_all_stopped(h, now_ms);
-    if (!heal_is_sound(h) && heal_leads(h)) heal_hand_over(h, now_ms);
     if (h->repair.phase == REPAIR_REQUESTING && now_ms >= h->reread_ms) {
         if (h->o.ports->copying(h->o.host)) /* perhaps the snapshot that it waits for */
             h->reread_ms = now_ms + ASK_MS;

@@ -140,6 +140,11 @@ void heal_reread(struct heal *h, const struct why *why, uint64_t now_ms);
 /* One that was received or reread is the state of the database now. */
 void heal_restored(struct heal *h, uint64_t index, uint64_t now_ms);
 
+/* On the leader: whether another voter should lead, because of this node's database. */
+bool heal_needs_successor(const struct heal *h, uint64_t now_ms);
+/* A voter that is known to have the right data, or NULL. *only: no other would do better. */
+const struct raft_member *heal_successor(const struct heal *h, bool *only);
+
 /* What has waited for its time, or for entries to be applied; after every turn. */
 void heal_tick(struct heal *h, uint64_t now_ms);
 uint64_t heal_deadline_ms(const struct heal *h);

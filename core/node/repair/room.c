@@ -24,11 +24,7 @@
 enum {
     DATABASE_LOOK_MS = 100, /* between two attempts to write to the database */
     CALL_LOOK_MS = 1000,    /* between two looks at whether it is still at its disk */
-    AGAIN_MS = 2000,        /* after a transfer that came to nothing */
-    LEAD_MS = 60000,   /* who comes to lead again, without room still, goes on so long:
-                        two nodes must not toss leadership to and fro */
-    HEARD_MS = 2000,   /* a voter that was silent for so long is none to lead */
-    HANGS_MS = 1500,   /* a disk that was silent for so long may be so for ever */
+    HANGS_MS = 1500,        /* a disk that was silent for so long may be so for ever */
     OVERDUE_MS = 5000, /* a former leader then gives up on the results of its writes */
     GONE_MS = 15000,   /* and after so long no more writes wait for it */
     FILES_LOOK_MS = 2000
@@ -229,10 +225,18 @@ void room_tell(struct room *r, struct raft_message *messages, size_t count)
     }
 }
 
+static bool room_is_voter(const struct room *r, const char *id)
+{
+    const struct raft_member *m = raft_config_find(raft_config(r->o.raft), id);
+
+    return m && m->voter;
+}
+
 void room_heard(struct room *r, const struct raft_message *m)
 {
     size_t i = 0;
 
+    if (!room_is_voter(r, m->from)) return; /* no write waits for a read replica */
     while (i < r->n_told && strcmp(r->told[i].id, m->from) != 0) i++;
     if (i == RAFT_MEMBERS_MAX) i = r->n_told = 0; /* many have left */
     if (i == r->n_told)
@@ -243,13 +247,6 @@ void room_heard(struct room *r, const struct raft_message *m)
     r->told[i].room[ROOM_LOAD] = m->room_to_load - 1;
     r->told[i].room[ROOM_COPY] = m->room_to_copy - 1;
     room_publish_free(r);
-}
-
-static bool room_is_voter(const struct room *r, const char *id)
-{
-    const struct raft_member *m = raft_config_find(raft_config(r->o.raft), id);
-
-    return m && m->voter;
 }
 
 /* Could no majority take it if so many voters have no room for it? */
@@ -373,34 +370,6 @@ bool room_lacks_space_at(const struct room *r, const char *id)
     return false;
 }
 
-/* The voter with room that lacks the least; who did not come to lead the last time comes
- * after the others, for its disk may not answer either.  NULL: there is none, or with it
- * there would be no majority that has room. */
-static const char *room_successor(const struct room *r, uint64_t now_ms)
-{
-    const struct raft_config *c = raft_config(r->o.raft);
-    struct raft_peer_view p, best = {0};
-    size_t room = 0;
-
-    for (size_t i = 0; raft_peer(r->o.raft, i, &p); i++) {
-        if (!p.voter || room_is_full_at(r, p.id) || p.last_contact_ms == 0 ||
-            now_ms - p.last_contact_ms > HEARD_MS)
-            continue;
-        room++;
-        if (best.id == NULL || strcmp(best.id, r->displaced.to) == 0 ||
-            (p.match > best.match && strcmp(p.id, r->displaced.to) != 0))
-            best = p;
-    }
-    return room > raft_config_voters(c) / 2 ? best.id : NULL;
-}
-
-static bool room_may_hand_over(const struct room *r, uint64_t now_ms)
-{
-    uint64_t pause = r->displaced.term == raft_term(r->o.raft) ? AGAIN_MS : LEAD_MS;
-
-    return r->displaced.term == 0 || now_ms >= r->displaced.since_ms + pause;
-}
-
 void room_displace(struct room *r, const char *id)
 {
     if (r->displaced.under_way) return;
@@ -414,33 +383,26 @@ bool room_is_displacing(const struct room *r)
     return r->displaced.under_way;
 }
 
-void room_hand_over(struct room *r)
+const char *room_fault(const struct room *r)
 {
-    uint64_t now = room_now_ms(r), term = raft_term(r->o.raft);
-    const char *to;
-
-    if (raft_role(r->o.raft) != RAFT_LEADER || r->displaced.under_way) return;
-    if (!room_has_no_room(r) && !room_awaited(r) && !room_hangs(r)) return;
-    if (!room_may_hand_over(r, now) || (to = room_successor(r, now)) == NULL) return;
-    snprintf(r->displaced.to, sizeof r->displaced.to, "%s", to);
-    r->displaced.term = term;
-    r->displaced.since_ms = now;
-    logger_info(r->o.logger, "store", "%s here, but not on node %s, which is to lead",
-                atomic_load(&r->log_gone)         ? "the log cannot be written"
-                : r->space.low || room_awaited(r) ? "the disk is full"
-                : !r->space.database.low          ? "the disk hangs"
-                : r->o.on_disk                    ? "the database's disk is full"
-                                                  : "the memory is full",
-                r->displaced.to);
-    room_displace(r, r->displaced.to);
+    if (atomic_load(&r->log_gone)) return "the log cannot be written";
+    if (r->space.low || room_awaited(r)) return "the disk is full";
+    if (r->space.database.low)
+        return r->o.on_disk ? "the database's disk is full" : "the memory is full";
+    return room_hangs(r) ? "the disk hangs" : NULL;
 }
 
 void room_handed_over(struct room *r, bool closing)
 {
-    struct request *c = r->displaced.calls;
+    struct request *c = NULL;
 
     r->displaced.under_way = false;
-    r->displaced.calls = NULL;
+    for (struct request *newest;
+         (newest = r->displaced.calls);) { /* restore their order */
+        r->displaced.calls = newest->next;
+        newest->next = c;
+        c = newest;
+    }
     for (struct request *next; c; c = next) {
         next = c->next;
         if (closing)
@@ -641,7 +603,7 @@ bool room_refuse(struct room *r, struct request *c)
     if (room_refuse_large(r, x)) return true;
     if (!room_majority_full(r, text, sizeof text) && !low && !r->displaced.under_way)
         return false;
-    if (low) room_hand_over(r);
+    if (low) r->o.ports->hand_over(r->o.host);
     if (r->displaced.under_way) {
         c->next = r->displaced.calls;
         r->displaced.calls = c;

@@ -43,6 +43,8 @@ struct room_ports {
     uint64_t (*snapshot_bytes)(void *host);
     /* The disk is full: a snapshot is to let go some of the log.  Node thread. */
     void (*make_room)(void *host);
+    /* A write is about to be refused: call room_displace() if another voter should lead. */
+    void (*hand_over)(void *host);
 };
 
 struct room_options { /* all borrowed */
@@ -74,7 +76,7 @@ struct room {
     _Atomic uint64_t free_bytes; /* for room_free_bytes(), which any thread may call */
     struct room_options o;
     struct space space; /* for the log and the database */
-    struct {            /* what members say of theirs */
+    struct {            /* what voters say of theirs */
         char id[RAFT_ID_MAX + 1];
         uint32_t full;             /* as in struct raft_message */
         uint64_t room[ROOM_KINDS]; /* UINT64_MAX: not told */
@@ -99,10 +101,8 @@ struct room {
     } database_call;
     bool tells_hanging; /* that a disk does not answer */
 
-    struct {                     /* leadership is, or was, handed over for want of room */
-        struct request *calls;   /* writes that wait for the end of that */
-        uint64_t term, since_ms; /* of the latest attempt; 0 = never */
-        char to[RAFT_ID_MAX + 1];
+    struct {                   /* an automatic transfer of leadership */
+        struct request *calls; /* writes that wait for its end, newest first */
         bool under_way;
     } displaced;
 };
@@ -131,8 +131,8 @@ void room_figures(const struct room *r, struct doc *into);
 bool room_refuse(struct room *r, struct request *c);
 /* ERR_NO_SPACE unless this node can apply a staged load of that size. */
 MUST_USE enum err room_admit_staged(struct room *r, uint64_t bytes, struct why *why);
-/* After each turn: should another node lead? */
-void room_hand_over(struct room *r);
+/* Why this node cannot store writes, for the log; NULL if it can. */
+const char *room_fault(const struct room *r);
 /* This voter is to lead, for whatever reason; writes wait until it does, or has not. */
 void room_displace(struct room *r, const char *id);
 bool room_is_displacing(const struct room *r);

@@ -8,7 +8,8 @@
 #include "core/node/runtime/internal.h"
 #include "core/raft/transport/peers.h"
 
-static void figures_add_peer(struct node *n, struct doc *list, const struct node_peer *p)
+static void figures_add_peer(struct node *n, struct doc *list,
+                             const struct raft_peer_view *p, uint64_t now_ms)
 {
     struct doc *d = doc_add_object(list, NULL);
     uint64_t last = raft_last_index(n->raft);
@@ -17,8 +18,13 @@ static void figures_add_peer(struct node *n, struct doc *list, const struct node
     doc_add_uint(d, "match_index", p->match);
     doc_add_uint(d, "lag", last > p->match ? last - p->match : 0);
     doc_add_bool(d, "connected", n->peers && peers_up(n->peers, p->id));
-    if (p->silent_ms != UINT64_MAX)
-        doc_add_real(d, "silent_seconds", (double)p->silent_ms / 1e3);
+    if (p->last_contact_ms)
+        doc_add_real(d, "silent_seconds",
+                     now_ms > p->last_contact_ms
+                         ? (double)(now_ms - p->last_contact_ms) / 1e3
+                         : 0);
+    if (p->answers && p->fitness.applied)
+        doc_add_real(d, "backlog_seconds", p->fitness.backlog_ms / 1e3);
 }
 
 /* The Raft port. */
@@ -41,27 +47,17 @@ static void figures_add_net(struct node *n, struct doc *into)
     doc_add_uint(into, "queued_bytes", s.queued_bytes);
 }
 
-struct peer_list {
-    struct node *node;
-    struct doc *into;
-};
-
-static void figures_each_peer(void *arg, const struct node_peer *p)
-{
-    struct peer_list *l = arg;
-
-    figures_add_peer(l->node, l->into, p);
-}
-
 void figures_from_node(struct node *n, struct doc *store)
 {
     struct doc *d = doc_add_object(store, "figures");
     bool leader = raft_role(n->raft) == RAFT_LEADER;
     uint64_t heard_ms = raft_last_contact_ms(n->raft), now_ms = node_now_ms(n);
-    struct peer_list peers = {n, doc_add_array(d, "peers")};
+    struct doc *peers = doc_add_array(d, "peers");
+    struct raft_peer_view peer;
     struct readers_stats rs;
 
-    if (leader) standing_each_peer(n->standing, figures_each_peer, &peers);
+    for (size_t i = 0; raft_peer(n->raft, i, &peer); i++)
+        figures_add_peer(n, peers, &peer, now_ms);
     doc_add_bool(d, "leader_known", raft_leader(n->raft)[0] != '\0');
     if (leader)
         doc_add_real(d, "last_contact_seconds", 0);

@@ -37,6 +37,7 @@ struct node {
     struct node_state *state;
     struct schedule *schedule;
     struct versions *versions;
+    struct placement *placement; /* the schedule owns it */
     struct standing *standing;
     struct serve *serve;
     struct verdicts *verdicts;
@@ -78,7 +79,7 @@ struct node {
     struct why no_snapshot;       /* why the database started empty; code 0: it did not */
     bool damaged_snapshot;
     uint64_t staged_index; /* as in struct restarted */
-    bool unchecked; /* the database file that was found could not be verified */
+    bool unchecked;        /* the database file that was found could not be verified */
 
     /* NULL without raft_bind. */
     struct net *net;

@@ -22,6 +22,7 @@
 #include "core/base/lane.h"
 #include "core/node/duties/maintenance.h"
 #include "core/node/duties/past.h"
+#include "core/node/duties/placement.h"
 #include "core/node/duties/verdicts.h"
 #include "core/node/runtime/internal.h"
 #include "core/node/replica/sharing.h"
@@ -361,9 +362,17 @@ static void node_room_make_room(void *host)
     snapshots_make_room(((struct node *)host)->snapshots);
 }
 
+static void node_room_hand_over(void *host)
+{
+    struct node *n = host;
+
+    placement_check_faults(n->placement, node_now_ms(n));
+}
+
 static const struct room_ports room_ports = {.back = node_port_back,
                                              .snapshot_bytes = node_room_snapshot_bytes,
-                                             .make_room = node_room_make_room};
+                                             .make_room = node_room_make_room,
+                                             .hand_over = node_room_hand_over};
 
 static void node_begin_room(struct node *n)
 {
@@ -559,12 +568,8 @@ static void node_attach_standing(struct node *n)
 
 static enum err node_new_versions(struct node *n, struct why *why)
 {
-    const struct versions_options o = {.node = &n->o,
-                                       .raft = n->raft,
-                                       .member = n->member,
-                                       .peers = n->peers,
-                                       .room = &n->room,
-                                       .wal = n->wal};
+    const struct versions_options o = {
+        .node = &n->o, .raft = n->raft, .peers = n->peers, .wal = n->wal};
 
     n->versions = versions_new(&o);
     return n->versions ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");

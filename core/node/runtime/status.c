@@ -136,7 +136,7 @@ static void status_from_node(struct node *n, struct doc *store)
     applier_progress(n->applier, &index, &hash);
     doc_add_bool(store, "open", true);
     room_status(&n->room, store);
-    vitals_status(n->state, store);
+    vitals_status(n->state, n->raft, store);
     versions_status(n->versions, store);
     holder_status(n->holder, versions_supports_read_leases(n->versions), store);
     transactions_status(serve_transactions(n->serve), store);

@@ -21,7 +21,7 @@ static uint64_t turn_run_health(void *node, uint64_t now_ms)
     struct node *n = node;
 
     heal_tick(n->heal, now_ms);
-    room_hand_over(&n->room);
+    placement_check_faults(n->placement, now_ms);
     return heal_deadline_ms(n->heal);
 }
 
@@ -92,6 +92,9 @@ enum err node_schedule_duties(struct node *n, struct why *why)
                                                 .raft = n->raft,
                                                 .member = n->member,
                                                 .applier = n->applier,
+                                                .verdicts = &n->verdict_table,
+                                                .readers = &n->readers,
+                                                .heal = n->heal,
                                                 .room = &n->room,
                                                 .versions = n->versions,
                                                 .serve = n->serve};
@@ -103,6 +106,8 @@ enum err node_schedule_duties(struct node *n, struct why *why)
                                           .net = &n->net};
     const unsigned halt_events = n->o.shutdown_on_remove ? ON_TURN : 0;
     struct salvage *salvage = salvage_is_needed(n->salvage) ? n->salvage : NULL;
+
+    n->placement = placement_new(&placement);
     /* clang-format off */
     const struct duty table[] = {
         {"own address", n->standing, BEFORE_PUBLISH,
@@ -121,7 +126,7 @@ enum err node_schedule_duties(struct node *n, struct why *why)
          .run = serve_run_replays, .seal = serve_seal_replays, .receive = serve_receive_replays},
         {"versions", n->versions, BEFORE_PUBLISH, ON_TURN,
          .run = versions_run, .seal = versions_seal, .receive = versions_receive},
-        {"placement", placement_new(&placement), BEFORE_PUBLISH, ON_LEADER | ON_CONFIG,
+        {"placement", n->placement, BEFORE_PUBLISH, ON_LEADER | ON_CONFIG,
          .run = placement_run, .seal = placement_seal, .receive = placement_receive, .destroy = free},
 
         {"content check", compare_new(&compare), AFTER_PUBLISH, ON_TURN_WHILE_PENDING,

@@ -9,8 +9,6 @@
 #include "core/base/fnv.h"
 #include "core/base/logger.h"
 #include "core/db/engine/db.h"
-#include "core/node/repair/room.h"
-#include "core/node/replica/member.h"
 #include "core/node/schedule/schedule.h"
 #include "core/node/startup/identity.h"
 #include "core/node/startup/options.h"
@@ -19,11 +17,8 @@
 
 enum {
     LOOK_MS = 1000,
-    AGAIN_MS = 300000, /* after one that did not come to lead: writes wait for each try */
-    HEARD_MS = 1000,
     QUIET_MS = 60000, /* between lines about the rules */
-    NAMES_MAX = 300,
-    NEAR_ENTRIES = 1024 /* it has nearly all */
+    NAMES_MAX = 300
 };
 
 struct versions {
@@ -31,9 +26,9 @@ struct versions {
     _Atomic uint32_t agreed; /* versions_agreed() */
     uint32_t told;           /* by the leader; 0 = nothing */
     bool unsaved;
-    uint64_t look_ms, hand_over_ms; /* the next checks */
-    uint64_t seen, logged;          /* hashes of the lagging members; 0 = none */
-    uint64_t quiet_ms;              /* no log line before then */
+    uint64_t look_ms;      /* the next check */
+    uint64_t seen, logged; /* hashes of the lagging members; 0 = none */
+    uint64_t quiet_ms;     /* no log line before then */
 };
 
 uint32_t versions_sqlite_number(const char *sqlite)
@@ -194,56 +189,14 @@ static void versions_update_agreed(struct versions *v, uint64_t now)
     if (raft_role(v->o.raft) == RAFT_LEADER) versions_log_rules(v, now);
 }
 
-bool versions_has_newer_sqlite(const struct versions *v, const char *id)
+const char *versions_sqlite_of(const struct versions *v, const char *id)
 {
-    return v->o.peers && versions_sqlite_number(peers_sqlite(v->o.peers, id)) >
-                             versions_sqlite_number(db_sqlite_version());
-}
-
-/* The voter with the oldest SQLite, if that is older than ours; NULL: there is none. */
-static const char *versions_oldest(const struct versions *v, uint64_t now_ms)
-{
-    uint32_t least = versions_sqlite_number(db_sqlite_version());
-    struct raft_peer_view p;
-    const char *id = NULL;
-
-    for (size_t i = 0; raft_peer(v->o.raft, i, &p); i++) {
-        uint32_t its = versions_sqlite_number(peers_sqlite(v->o.peers, p.id));
-
-        if (!p.voter || its == 0 || its >= least || room_is_full_at(v->o.room, p.id))
-            continue;
-        if (p.last_contact_ms == 0 || now_ms - p.last_contact_ms > HEARD_MS) continue;
-        if (p.match + NEAR_ENTRIES < raft_last_index(v->o.raft)) continue;
-        least = its;
-        id = p.id;
-    }
-    return id;
-}
-
-static void versions_hand_over(struct versions *v, uint64_t now)
-{
-    char id[RAFT_ID_MAX + 1];
-    const char *to;
-
-    if (raft_role(v->o.raft) != RAFT_LEADER || v->o.peers == NULL) return;
-    if (now < v->hand_over_ms || !member_caught_up(v->o.member)) return;
-    v->hand_over_ms = now + LOOK_MS;
-    to = versions_oldest(v, now);
-    if (to == NULL) return;
-    snprintf(id, sizeof id, "%s", to);
-    v->hand_over_ms = now + AGAIN_MS;
-    logger_info(
-        v->o.node->logger, "raft",
-        "node %s has an older SQLite (%s) than this one (%s), and is to lead until "
-        "all have the same",
-        id, peers_sqlite(v->o.peers, id), db_sqlite_version());
-    room_displace(v->o.room, id);
+    return v->o.peers ? peers_sqlite(v->o.peers, id) : "";
 }
 
 uint64_t versions_run(void *versions, uint64_t now_ms)
 {
     versions_update_agreed(versions, now_ms);
-    versions_hand_over(versions, now_ms);
     return SCHEDULE_NEVER;
 }
 

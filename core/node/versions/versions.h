@@ -29,9 +29,7 @@ struct versions; /* opaque */
 struct versions_options { /* all borrowed */
     const struct node_options *node;
     struct raft *raft;
-    struct member *member;
     struct peers *peers; /* NULL without a Raft port */
-    struct room *room;
     struct wal *wal;
 };
 
@@ -46,8 +44,8 @@ uint32_t versions_agreed(const struct versions *v);
 const _Atomic uint32_t *versions_agreed_ref(const struct versions *v);
 /* Whether that member has reported a version below this one. */
 bool versions_is_older(const struct versions *v, const char *id, uint32_t rules);
-/* Such a member must not lead until this node is upgraded too. */
-bool versions_has_newer_sqlite(const struct versions *v, const char *id);
+/* That member's version of SQLite; "" if it is unknown. */
+const char *versions_sqlite_of(const struct versions *v, const char *id);
 /* Whether every member can apply an entry with CONN_STATEFUL. */
 bool versions_supports_connections(const struct versions *v);
 /* Whether every member can decode a configuration with read lease holders. */
@@ -57,7 +55,7 @@ void versions_status(const struct versions *v, struct doc *store);
 /* Any thread: "3.53.3" gives 3053003, and a malformed text 0. */
 uint32_t versions_sqlite_number(const char *sqlite);
 
-/* The duty (schedule.h): records the agreed version, and hands over to an older SQLite. */
+/* The duty (schedule.h): records the agreed version. */
 uint64_t versions_run(void *versions, uint64_t now_ms);
 void versions_seal(void *versions, struct raft_message *messages, size_t count);
 void versions_receive(void *versions, const struct raft_message *m);

@@ -112,6 +112,8 @@ void election_heard_leader(struct raft *r, const char *leader, uint64_t leader_m
     r->waived = 0;
     r->failover.until_ms = 0;
     election_wind_timer(r, r->patience_ms);
+    /* As the leader, it would serve nothing during this time anyway. */
+    r->timer_ms += MIN(r->fitness.backlog_ms, r->patience_ms);
 }
 
 /* One node that was started with much longer timeouts than the others would else keep them

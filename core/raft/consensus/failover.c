@@ -6,16 +6,19 @@
  * may be wrong. Voters without it still refuse, so only a majority can depose a leader.
  *
  * All voters get the evidence at the same moment. To avoid a split vote, they start in
- * configuration order, and each supports one pre-candidate at a time.
+ * configuration order, and each supports one pre-candidate at a time. A voter with a backlog to
+ * apply starts later. It still campaigns, because its log may be the only one that can win.
  *
  * These rules end with the term, on contact with the leader, or when the heartbeat timeout
  * expires. The election timer keeps running as the fallback.
  */
 #include <string.h>
+#include <sys/param.h>
 
 #include "core/raft/consensus/internal.h"
 
 enum {
+    YIELD_MAX_MS = 400,
     STAGGER_MS = 5,  /* between the first requests of consecutive voters */
     RETRY_MS = 20,   /* a voter that refused may have the evidence by then */
     SUPPORT_MS = 100 /* for the supported node to sync its vote and request ours */
@@ -24,6 +27,13 @@ enum {
 bool failover_active(const struct raft *r)
 {
     return r->failover.term == r->term && r->now_ms < r->failover.until_ms;
+}
+
+static uint64_t failover_yield_ms(const struct raft *r)
+{
+    const uint32_t most_ms = MIN(YIELD_MAX_MS, r->patience_ms / 2);
+
+    return MIN(r->fitness.backlog_ms / 2, most_ms);
 }
 
 static void failover_begin(struct raft *r, uint64_t delay_ms, uint64_t until_ms)
@@ -58,7 +68,8 @@ void failover_on_peer_exited(struct raft *r, const char *peer)
     if (r->role != RAFT_FOLLOWER || strcmp(r->leader, peer) != 0) return;
     if (!member_votes(r) || !election_hears_leader(r)) return;
     trace(r, TRACE_LEADER_EXITED, peer, r->term, 0);
-    failover_begin(r, failover_rank(r) * STAGGER_MS, r->contact_ms + r->patience_ms);
+    failover_begin(r, failover_rank(r) * STAGGER_MS + failover_yield_ms(r),
+                   r->contact_ms + r->patience_ms);
     election_follow(r, r->term, "");
 }
 
@@ -84,7 +95,7 @@ bool failover_support(struct raft *r, const struct raft_message *m)
         return false;
     r->role = RAFT_FOLLOWER;
     raft_copy_id(f->supported, m->from);
-    f->request_ms = r->now_ms + SUPPORT_MS;
+    f->request_ms = r->now_ms + SUPPORT_MS + failover_yield_ms(r);
     return true;
 }
 

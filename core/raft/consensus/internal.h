@@ -365,8 +365,9 @@ struct raft {
     uint64_t commit;      /* <= log.last, always */
     uint64_t apply_to;    /* committed and durable here; never falls */
     bool campaigned;      /* since it was started */
-    bool reluctant;       /* to lead */
-    uint32_t waived;      /* times it has let others campaign first */
+    struct raft_fitness fitness;
+    bool reluctant;  /* to lead */
+    uint32_t waived; /* times it has let others campaign first */
 
     struct raft_failover failover;
     struct raft_leases leases;

@@ -537,6 +537,21 @@ uint64_t raft_lease_end_ms(const struct raft *r)
     return r->role == RAFT_LEADER && !handed_over ? r->read_lease_ms : 0;
 }
 
+void raft_set_fitness(struct raft *r, struct raft_fitness fitness)
+{
+    r->fitness = fitness;
+}
+
+const struct raft_fitness *raft_fitness(const struct raft *r)
+{
+    return &r->fitness;
+}
+
+uint64_t raft_apply_to(const struct raft *r)
+{
+    return r->apply_to;
+}
+
 uint64_t raft_step_down_ms(const struct raft *r)
 {
     return r->role == RAFT_LEADER ? r->step_down_ms : 0;

@@ -186,7 +186,17 @@ struct raft_fitness {
     int32_t priority;
     uint32_t sync_ms;
     enum raft_health health;
+    uint32_t backlog_ms; /* the estimated time to apply what has committed */
+    uint64_t applied;    /* the last entry executed; 0 = an older version */
 };
+
+/* Whether a has applied less than b, and needs much longer to catch up. */
+static inline bool raft_lags_behind(const struct raft_fitness *a,
+                                    const struct raft_fitness *b, uint64_t margin_ms)
+{
+    return a->applied < b->applied &&
+           a->backlog_ms > 2 * (uint64_t)b->backlog_ms + margin_ms;
+}
 
 /* Opaque here; see core/node/duties/vitals.h. */
 enum { RAFT_VITALS_NOTES = 16 };
@@ -675,6 +685,11 @@ struct raft_disk { /* the speed of this node's log, including waits for an earli
     uint64_t lagging_since_ms;
 };
 struct raft_disk raft_disk(const struct raft *r);
+
+/* This node's own. With a backlog it campaigns later, so that a voter without one wins. */
+void raft_set_fitness(struct raft *r, struct raft_fitness fitness);
+const struct raft_fitness *raft_fitness(const struct raft *r);
+uint64_t raft_apply_to(const struct raft *r); /* as in struct raft_effects */
 
 struct raft_peer_view {
     const char *id, *addr;

@@ -11,6 +11,8 @@
 
 #include "core/raft/consensus/internal.h"
 
+enum { LAG_MARGIN_MS = 250 }; /* a smaller difference between backlogs is noise */
+
 bool transfer_active(const struct raft *r)
 {
     return r->transfer.to[0] != 0;
@@ -36,7 +38,16 @@ static struct progress *transfer_best(struct raft *r)
     return best;
 }
 
-/* Of the voters that could take over at once, the one with the highest priority. */
+static bool transfer_is_fitter(const struct raft_fitness *a, const struct raft_fitness *b)
+{
+    const bool fit = a->health != RAFT_UNFIT;
+
+    if (fit != (b->health != RAFT_UNFIT)) return fit;
+    if (raft_lags_behind(b, a, LAG_MARGIN_MS)) return true;
+    return fit && a->priority > b->priority && !raft_lags_behind(a, b, LAG_MARGIN_MS);
+}
+
+/* Of the voters that could take over at once, the fittest. */
 static struct progress *transfer_preferred(struct raft *r)
 {
     struct progress *best = transfer_best(r);
@@ -44,8 +55,8 @@ static struct progress *transfer_preferred(struct raft *r)
     for (size_t i = 0; best && i < r->peers.n; i++) {
         struct progress *p = &r->peers.at[i];
 
-        if (p->voter && p->fitness.priority > best->fitness.priority &&
-            p->fitness.health != RAFT_UNFIT && progress_is_current(r, p))
+        if (p->voter && progress_is_current(r, p) &&
+            transfer_is_fitter(&p->fitness, &best->fitness))
             best = p;
     }
     return best;
@@ -123,8 +134,9 @@ void transfer_settle(struct raft *r)
 
 void transfer_farewell(struct raft *r)
 {
-    struct progress *p = transfer_best(r);
+    struct progress *p = transfer_preferred(r);
 
+    if (p && p->match < r->log.last) p = transfer_best(r);
     if (p && p->match == r->log.last) raft_post(r, &r->now, RAFT_MSG_TIMEOUT_NOW, p->id);
 }
 

@@ -162,6 +162,8 @@ bool raft_wire_encode(struct evbuffer *out, const struct raft_message *m)
     w.priority = m->fitness.priority;
     w.sync_ms = m->fitness.sync_ms;
     w.health = m->fitness.health;
+    w.backlog_ms = m->fitness.backlog_ms;
+    w.applied = m->fitness.applied;
     len = rqlite__raft_message__get_packed_size(&w);
     CHECK(len <= sizeof head);
     (void)rqlite__raft_message__pack(&w, head);
@@ -357,7 +359,8 @@ enum err raft_wire_decode(struct raft_message *out, struct arena *a,
     out->grace_ms = in->grace_ms;
     out->needed_from = in->needed_from;
     out->fitness = (struct raft_fitness){
-        in->priority, in->sync_ms, in->health < RAFT_UNFIT ? in->health : RAFT_UNFIT};
+        in->priority, in->sync_ms, in->health < RAFT_UNFIT ? in->health : RAFT_UNFIT,
+        in->backlog_ms, in->applied};
     out->lease_period_ms = in->lease_period_ms;
     if (in->vitals) wire_unpack_vitals(&out->vitals, in->vitals);
     return wire_copy_entries(out, a, in, why);
