@@ -584,6 +584,12 @@ bool readers_may_read(struct readers *r, struct reader_job *j)
     return sim_chance(r->h->w, 500);
 }
 
+void readers_note_abandoned(struct readers *r, const struct reader_job *j)
+{
+    (void)r;
+    (void)j;
+}
+
 void readers_refresh(struct readers *r)
 {
     if (r) r->refresh = true;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/node/replica/readers.h"
 
+#include <inttypes.h>
 #include <limits.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -14,16 +15,22 @@
 #include "core/base/logger.h"
 #include "core/base/process.h"
 #include "core/base/runner.h"
+#include "core/base/thread_state.h"
+#include "core/node/replica/read_classes.h"
 
 enum {
     STARVED_MS = 5, /* a job that waited this long wants another thread */
     TAKE_MAX = 4,   /* jobs a thread takes at once when many wait */
     SPARE = 8,      /* threads above the maximum, for what comes first */
     LOST_LOOK_MS = 1000,
-    CANCELS_MS = 50, /* between two searches for cancelled jobs */
-    JAMMED_MS = 250, /* the first job has waited so long: users take turns */
-    TURN_MS = 10,    /* between two searches for one who has no thread */
-    USERS = 251,     /* that are told apart in a round; others share their turn */
+    CANCELS_MS = 50,    /* between two searches for cancelled jobs */
+    JAMMED_MS = 250,    /* the first job has waited so long: users take turns */
+    TURN_MS = 10,       /* between two searches for one who has no thread */
+    USERS = 251,        /* that are told apart in a round; others share their turn */
+    BACKLOG_MS = 100,   /* a job that has waited this long is in a backlog */
+    CLASSING_MS = 3000, /* reads are classed for this long after the last need */
+    WARN_DELAY_MS = 1000,
+    WARN_EVERY_MS = 60000,
     TRIM_BYTES = 32 << 20,
     TRIM_MOVES = 8,
     LOWEST = 19,   /* priority; see nice(2) */
@@ -46,6 +53,7 @@ struct reader { /* a thread; on its stack */
     atomic_uint number;
     _Atomic uint64_t begun_ms; /* 0: it cannot be in the way */
     atomic_bool asks;          /* a client's, which asks often whether it has to end */
+    atomic_bool works;         /* between taking jobs and needing the lock again */
     atomic_uint pulse;         /* allowance_pulse() */
     struct db_reader *conn;
     uint64_t refreshes; /* the pool's, when conn was last closed */
@@ -59,6 +67,14 @@ struct reader { /* a thread; on its stack */
         uint64_t cpu_ms; /* that the thread had used when these were new */
         uint64_t at_ms;  /* when they were */
     } seen;
+    struct { /* under the lock */
+        bool busy;
+        bool blocked; /* at the latest sample, unless the thread has slept since */
+        uint8_t cost_class;
+        uint32_t shape;
+        unsigned number;               /* of the job that began at begun_us */
+        uint64_t begun_us, sampled_us; /* of the thread's CPU time */
+    } load;
     bool lost; /* it goes on without asking; under the lock */
 };
 
@@ -79,6 +95,11 @@ struct readers {
     struct reader *all; /* threads */
     unsigned serving;   /* of them, those that have not yet decided to end */
     uint64_t waits, waited_ns;
+    struct read_classes classes; /* its queued counts are valid only while classing */
+    uint64_t classing_until_ms;  /* 0: not classing */
+    bool reclass;                /* a prediction has changed */
+    uint64_t cpu_bound_ms;       /* when jobs last waited only for the CPU; 0 = never */
+    uint64_t abandoned, warn_ms;
     uint64_t turn_ms;     /* of the latest search that readers_let_pass() made in vain */
     uint64_t cancels_ms;  /* of the latest search for cancelled jobs */
     bool had_turn[USERS]; /* in this round, by who */
@@ -112,6 +133,17 @@ static struct reader_job *readers_pop(struct queue *q, size_t n)
     last->next = NULL;
     q->n -= n;
     return first;
+}
+
+static struct reader_job *readers_unlink(struct queue *q, struct reader_job **at)
+{
+    struct reader_job *j = *at;
+
+    *at = j->next;
+    if (*at == NULL) q->end = at;
+    j->next = NULL;
+    q->n--;
+    return j;
 }
 
 static void readers_put_back(struct queue *q, struct reader_job *jobs)
@@ -150,6 +182,76 @@ static struct timespec readers_in_ms(uint64_t ms)
     uint64_t ns = clock_mono_ns(clock_real()) + ms * 1000000;
 
     return (struct timespec){(time_t)(ns / 1000000000), (long)(ns % 1000000000)};
+}
+
+static uint64_t readers_waited_ms(const struct reader_job *j)
+{
+    return j ? (clock_mono_ns(clock_real()) - j->since_ns) / 1000000 : 0;
+}
+
+/* --- classes: with the lock held -------------------------------------------------- */
+
+static bool readers_has_client(const struct readers *r, const struct reader_job *j)
+{
+    return r->o.clients && j->kind == READER_READ && j->refuse;
+}
+
+static void readers_class(struct readers *r, struct reader_job *j)
+{
+    if (!j->shape && readers_has_client(r, j)) j->shape = r->o.clients->shape(j);
+    j->cost_class = j->kind == READER_FILE ? READ_UNLIMITED
+                                           : read_classes_predict(&r->classes, j->shape);
+    r->classes.of[j->cost_class].queued++;
+}
+
+static void readers_class_all(struct readers *r)
+{
+    r->reclass = false;
+    for (size_t i = 0; i < READ_CLASSES; i++) r->classes.of[i].queued = 0;
+    for (struct reader_job *j = r->jobs.first; j; j = j->next) readers_class(r, j);
+}
+
+static void readers_keep_classing(struct readers *r)
+{
+    if (!r->classing_until_ms) readers_class_all(r);
+    r->classing_until_ms = clock_coarse_ms() + CLASSING_MS;
+}
+
+static struct reader_job *readers_remove(struct readers *r, struct reader_job **at)
+{
+    if (r->classing_until_ms) r->classes.of[(*at)->cost_class].queued--;
+    return readers_unlink(&r->jobs, at);
+}
+
+/* The classes that an idle thread may serve. */
+static unsigned readers_open(const struct readers *r)
+{
+    if (!r->classing_until_ms || r->stopping) return UINT_MAX;
+    return read_classes_open(&r->classes, false, clock_coarse_ms());
+}
+
+static void readers_set_load(struct readers *r, struct reader *t, bool busy, bool blocked,
+                             uint8_t cost_class)
+{
+    r->classes.of[t->load.cost_class].computing -= t->load.busy && !t->load.blocked;
+    r->classes.of[cost_class].computing += busy && !blocked;
+    t->load.busy = busy;
+    t->load.blocked = blocked;
+    t->load.cost_class = cost_class;
+}
+
+static uint64_t readers_cpu_us(const struct reader *t)
+{
+    struct timespec used = {0};
+    clockid_t clock;
+
+    if (pthread_getcpuclockid(t->thread, &clock) == 0) clock_gettime(clock, &used);
+    return (uint64_t)used.tv_sec * 1000000 + (uint64_t)used.tv_nsec / 1000;
+}
+
+static void readers_learn(struct readers *r, const struct reader *t, uint8_t cost_class)
+{
+    r->reclass |= read_classes_learn(&r->classes, t->load.shape, cost_class);
 }
 
 /* --- a thread --------------------------------------------------------------------- */
@@ -207,7 +309,7 @@ static bool readers_has_jobs(const struct readers *r)
 /* For one more thread. */
 static bool readers_has_work(const struct readers *r)
 {
-    return r->own.first || (r->jobs.first && !readers_is_full(r));
+    return r->own.first || (r->jobs.first && !readers_is_full(r) && readers_open(r));
 }
 
 /* Is there an idle thread that takes what waits? */
@@ -224,42 +326,71 @@ static bool readers_serve(const struct readers *r, uint64_t who)
 }
 
 /* Where the first job is of a user who has no thread, nor had one in this round; or the end. */
-static struct reader_job **readers_find_due(struct readers *r)
+static struct reader_job **readers_find_due(struct readers *r, unsigned open)
 {
     struct reader_job **at = &r->jobs.first;
     const struct reader_job *passed = NULL;
 
-    for (; *at; passed = *at, at = &(*at)->next) {
+    for (; *at; at = &(*at)->next) {
         uint64_t who = (*at)->who;
 
-        if (passed && passed->who == who) continue;
+        if (!(open >> (*at)->cost_class & 1) || (passed && passed->who == who)) continue;
+        passed = *at;
         if (!r->had_turn[who % USERS] && !readers_serve(r, who)) break;
     }
     return at;
 }
 
 /* In a jam, users who have no thread go before those who have, each once in a round: there
- * may be more of them than threads [A8].  True: such a job is first now. */
-static bool readers_let_pass(struct readers *r)
+ * may be more of them than threads [A8].  Returns where such a job is, or NULL. */
+static struct reader_job **readers_let_pass(struct readers *r, unsigned open)
 {
     struct queue *q = &r->jobs;
-    struct reader_job **at, *j;
+    struct reader_job **at;
 
     if (q->n < 2 || clock_coarse_ms() - r->turn_ms < TURN_MS ||
         !readers_waits(q, 0, JAMMED_MS))
-        return false;
-    at = readers_find_due(r);
+        return NULL;
+    at = readers_find_due(r, open);
     if (*at == NULL) {
         r->turn_ms = clock_coarse_ms();
         memset(r->had_turn, 0, sizeof r->had_turn);
-        at = readers_find_due(r);
+        at = readers_find_due(r, open);
     }
-    if ((j = *at) == NULL) return false;
-    if (j == q->first) return true;
-    if ((*at = j->next) == NULL) q->end = at;
-    j->next = q->first;
-    q->first = j;
-    return true;
+    return *at ? at : NULL;
+}
+
+/* The newest job of the same class: the same user's, unless that has waited too long as well. */
+static struct reader_job **readers_find_newest(const struct readers *r,
+                                               struct reader_job **oldest)
+{
+    const struct reader_job *like = *oldest;
+    struct reader_job **own = oldest, **any = oldest;
+
+    for (struct reader_job **at = oldest; *at; at = &(*at)->next) {
+        if ((*at)->cost_class != like->cost_class || !(*at)->shape) continue;
+        any = at;
+        if ((*at)->who == like->who) own = at;
+    }
+    return readers_waited_ms(*own) < r->classes.of[like->cost_class].patience_ms / 2
+               ? own
+               : any;
+}
+
+static struct reader_job *readers_take_classed(struct readers *r)
+{
+    const unsigned open = readers_open(r);
+    struct reader_job **at = readers_let_pass(r, open);
+
+    if (!at)
+        for (at = &r->jobs.first; (*at)->next && !(open >> (*at)->cost_class & 1);)
+            at = &(*at)->next;
+    r->had_turn[(*at)->who % USERS] = true;
+    if ((*at)->shape &&
+        read_classes_prefer_newest(&r->classes, (*at)->cost_class, readers_waited_ms(*at),
+                                   clock_coarse_ms()))
+        at = readers_find_newest(r, at);
+    return readers_remove(r, at);
 }
 
 /* Several at once when many wait: fewer trips through the lock; but leave some for the
@@ -269,9 +400,14 @@ static void readers_take(struct readers *r, struct reader *t)
     struct queue *q = r->own.first ? &r->own : &r->jobs;
     size_t share = q->n / (r->threads ? r->threads : 1);
     size_t n = share < 1 ? 1 : share > TAKE_MAX ? TAKE_MAX : share;
-    struct reader_job *jobs =
-        readers_pop(q, q == &r->jobs && readers_let_pass(r) ? 1 : n);
+    const bool classed = q == &r->jobs && r->classing_until_ms;
+    struct reader_job *jobs = classed ? readers_take_classed(r) : readers_pop(q, n);
 
+    readers_set_load(r, t, true, t->load.blocked,
+                     classed ? jobs->cost_class : READ_QUICK);
+    t->load.shape = classed ? jobs->shape : 0;
+    t->load.number = UINT_MAX;
+    if (t->load.shape) t->load.begun_us = readers_cpu_us(t);
     t->who = jobs->who;
     t->reads = q == &r->jobs;
     if (t->reads) r->reading++;
@@ -353,6 +489,7 @@ static bool readers_sleep_until_woken(struct readers *r, struct reader *t, bool 
 
     if (r->idle++ == 0) r->spare_ms = clock_coarse_ms();
     t->state = ASLEEP;
+    t->load.blocked = false;
     if (extra) {
         until = readers_in_ms(r->o.idle_ms);
         rc = pthread_cond_timedwait(&t->wake, &r->lock, &until);
@@ -410,6 +547,7 @@ static void readers_run_next(struct readers *r, struct reader *t)
     if (atomic_load(&t->rest)->next || (readers_has_jobs(r) && !readers_is_taken(r)))
         readers_watch(r);
     pthread_mutex_unlock(&r->lock);
+    atomic_store_explicit(&t->works, true, memory_order_relaxed);
     allowance_pulse(&t->pulse);
     if (t->conn == NULL) /* what was missing then may be there now */
         (void)!db_reader_open(r->db, &t->conn, NULL);
@@ -418,7 +556,11 @@ static void readers_run_next(struct readers *r, struct reader *t)
     readers_run_all(t, t->conn);
     allowance_pulse(NULL);
     t->served = true;
+    atomic_store_explicit(&t->works, false, memory_order_relaxed);
     pthread_mutex_lock(&r->lock);
+    if (t->load.shape)
+        readers_learn(r, t, read_classes_of_cost(readers_cpu_us(t) - t->load.begun_us));
+    readers_set_load(r, t, false, t->load.blocked && t->state != LENT, READ_QUICK);
     if (t->reads) r->reading--;
     t->reads = false;
 }
@@ -475,9 +617,10 @@ static void readers_take_back(struct readers *r)
     for (struct reader *t = r->all; t; t = t->next) {
         struct reader_job *jobs = atomic_exchange(&t->rest, NULL);
 
-        if (jobs) readers_put_back(jobs->kind == READER_FIRST ? &r->own : &r->jobs, jobs);
+        if (!jobs) continue;
+        readers_put_back(jobs->kind == READER_FIRST ? &r->own : &r->jobs, jobs);
+        r->reclass |= jobs->kind != READER_FIRST;
     }
-    if (readers_is_taken(r)) readers_wake_one(r);
 }
 
 /* The more wait for each thread, the less time each read has: so nobody waits much longer
@@ -539,7 +682,7 @@ static const char *readers_why_late(const struct readers *r)
 static void readers_refuse_late(struct readers *r)
 {
     while (readers_waits(&r->jobs, 0, r->o.wait_max_ms) && r->jobs.first->refuse) {
-        struct reader_job *j = readers_pop(&r->jobs, 1);
+        struct reader_job *j = readers_remove(r, &r->jobs.first);
         const char *why = readers_why_late(r);
 
         pthread_mutex_unlock(&r->lock);
@@ -555,55 +698,137 @@ static bool readers_grow(struct readers *r, bool first)
     return r->opening > 0 || ((first || db_reader_fits(r->db)) && readers_spawn(r));
 }
 
-/* A cancelled job only has to report that, for which it may use a spare thread. */
-static void readers_expedite_cancelled(struct readers *r)
+static void readers_note_departure(struct readers *r, const struct reader_job *j,
+                                   unsigned cost_class)
 {
-    struct queue *q = &r->jobs;
+    const uint64_t waited_ms = readers_waited_ms(j);
+
+    r->abandoned++;
+    readers_keep_classing(r);
+    read_classes_note_departure(&r->classes, cost_class, waited_ms, clock_coarse_ms());
+}
+
+/* A cancelled job only has to report that, for which it may use a spare thread. An abandoned one
+ * needs none. Releases the lock meanwhile. */
+static void readers_weed(struct readers *r)
+{
+    struct queue left = {.end = &left.first};
 
     if (clock_coarse_ms() - r->cancels_ms < CANCELS_MS) return;
     r->cancels_ms = clock_coarse_ms();
-    for (q->end = &q->first; *q->end;) {
-        struct reader_job *j = *q->end;
-
+    for (struct reader_job **at = &r->jobs.first, *j; (j = *at);) {
         if (j->interrupted && atomic_load(j->interrupted)) {
-            *q->end = j->next;
-            q->n--;
             j->kind = READER_FIRST;
-            readers_push(&r->own, j);
+            readers_push(&r->own, readers_remove(r, at));
             readers_wake_one(r);
+        } else if (readers_has_client(r, j) && r->o.clients->has_left(j) &&
+                   readers_waited_ms(j) >= BACKLOG_MS) {
+            readers_note_departure(r, j, j->cost_class);
+            readers_push(&left, readers_remove(r, at));
         } else {
-            q->end = &j->next;
+            at = &j->next;
         }
     }
+    if (!left.first) return;
+    pthread_mutex_unlock(&r->lock);
+    while (left.first) r->o.clients->drop(readers_pop(&left, 1));
+    pthread_mutex_lock(&r->lock);
+}
+
+/* Finds out whether a busy thread is blocked, and whether its job has outgrown its class. */
+static void readers_sample(struct readers *r, struct reader *t)
+{
+    const unsigned number = atomic_load(&t->number) / 2;
+    const uint64_t cpu_us = readers_cpu_us(t);
+    uint8_t cost_class = t->load.cost_class;
+    bool blocked = t->load.blocked;
+
+    if (!t->load.shape && number != t->load.number) t->load.begun_us = cpu_us;
+    /* A thread that has finished its job may be waiting for the lock that the watcher holds. */
+    if (!atomic_load(&t->works))
+        blocked = false;
+    else if (!blocked || cpu_us != t->load.sampled_us)
+        blocked = read_classes_is_limited(&r->classes, cost_class, clock_coarse_ms()) &&
+                  !thread_state_is_runnable(t->tid);
+    t->load.number = number;
+    t->load.sampled_us = cpu_us;
+    if (read_classes_of_cost(cpu_us - t->load.begun_us) > cost_class) {
+        cost_class = read_classes_of_cost(cpu_us - t->load.begun_us);
+        if (cost_class > read_classes_predict(&r->classes, t->load.shape))
+            readers_learn(r, t, cost_class);
+    }
+    if (cost_class != READ_QUICK) readers_keep_classing(r);
+    readers_set_load(r, t, true, blocked, cost_class);
+}
+
+static void readers_assess(struct readers *r)
+{
+    if (readers_waits(&r->own, 0, STARVED_MS) || readers_waits(&r->jobs, 0, STARVED_MS))
+        for (struct reader *t = r->all; t; t = t->next)
+            if (t->load.busy && t->load.cost_class < READ_UNLIMITED) readers_sample(r, t);
+    if (readers_waits(&r->jobs, 0, BACKLOG_MS)) readers_keep_classing(r);
+    if (r->classing_until_ms && r->reclass) readers_class_all(r);
+}
+
+/* Otherwise a thread is about to come free, as soon as it gets the CPU. */
+static bool readers_lacks_quick_threads(const struct readers *r)
+{
+    return r->classes.of[READ_QUICK].computing < r->o.threads;
+}
+
+static bool readers_wants_thread(const struct readers *r)
+{
+    if (!r->classing_until_ms) return readers_lacks_quick_threads(r);
+    return read_classes_open(&r->classes, true, clock_coarse_ms()) != 0;
+}
+
+/* Waiting for the CPU is no reason to end or refuse a read. */
+static bool readers_lacked_threads_for(const struct readers *r, uint64_t ms)
+{
+    return readers_waits(&r->jobs, 0, ms) &&
+           (!r->cpu_bound_ms || clock_coarse_ms() - r->cpu_bound_ms >= ms);
 }
 
 static void readers_look(struct readers *r)
 {
-    bool full = readers_is_full(r), stuck;
-
     readers_take_back(r);
-    readers_expedite_cancelled(r);
-    if (r->idle == 0 && readers_waits(&r->own, 0, STARVED_MS))
+    readers_assess(r);
+    readers_weed(r);
+    if (readers_is_taken(r)) readers_wake_one(r);
+    if (r->idle == 0 && readers_waits(&r->own, 0, STARVED_MS) &&
+        readers_lacks_quick_threads(r))
         (void)readers_grow(r, true);
-    if (readers_waits(&r->jobs, 0, STARVED_MS) && (full || r->idle == 0)) {
+
+    const bool full = readers_is_full(r),
+               starved = readers_waits(&r->jobs, 0, STARVED_MS);
+    const bool cpu_bound = starved && !full && !readers_wants_thread(r);
+
+    if (cpu_bound) r->cpu_bound_ms = clock_coarse_ms();
+    if (starved && !cpu_bound && (full || r->idle == 0)) {
         /* Beside long reads it may take long until another thread has read the schema. */
-        stuck = full || !readers_grow(r, false) ||
-                readers_waits(&r->jobs, 0, r->o.patience_ms);
+        const bool stuck = full || !readers_grow(r, false) ||
+                           readers_lacked_threads_for(r, r->o.patience_ms);
+
         atomic_store(&r->awaited, stuck);
         if (stuck) readers_make_room(r);
-        readers_refuse_late(r);
+        if (readers_lacked_threads_for(r, r->o.wait_max_ms)) readers_refuse_late(r);
     } else {
         atomic_store(&r->awaited, false);
     }
 }
 
-static uint64_t readers_cpu_ms(const struct reader *t)
+static void readers_warn_of_backlog(struct readers *r)
 {
-    struct timespec used = {0};
-    clockid_t clock;
+    const uint64_t delay_ms = readers_waited_ms(r->jobs.first);
 
-    if (pthread_getcpuclockid(t->thread, &clock) == 0) clock_gettime(clock, &used);
-    return (uint64_t)used.tv_sec * 1000 + (uint64_t)used.tv_nsec / 1000000;
+    if (delay_ms < WARN_DELAY_MS || clock_coarse_ms() < r->warn_ms) return;
+    r->warn_ms = clock_coarse_ms() + WARN_EVERY_MS;
+    logger_warn(r->logger, "store",
+                "reads are overloaded: %zu are queued, the oldest for %" PRIu64
+                " ms, and clients have "
+                "abandoned %" PRIu64
+                " since startup; see docs/guides/runbooks/overload.md",
+                r->jobs.n, delay_ms, r->abandoned);
 }
 
 static bool readers_is_lost(const struct readers *r, struct reader *t)
@@ -614,10 +839,10 @@ static bool readers_is_lost(const struct readers *r, struct reader *t)
     if (pulse == t->seen.pulse && number == t->seen.number)
         /* When all have to end, one that waits for something counts, too. */
         return (r->stopping ? clock_coarse_ms() - t->seen.at_ms
-                            : readers_cpu_ms(t) - t->seen.cpu_ms) >= r->o.lost_ms;
+                            : readers_cpu_us(t) / 1000 - t->seen.cpu_ms) >= r->o.lost_ms;
     t->seen.pulse = pulse;
     t->seen.number = number;
-    t->seen.cpu_ms = readers_cpu_ms(t);
+    t->seen.cpu_ms = readers_cpu_us(t) / 1000;
     t->seen.at_ms = clock_coarse_ms();
     return false;
 }
@@ -674,6 +899,8 @@ static void *readers_watcher_main(void *arg)
         if (clock_coarse_ms() - looked_ms >= LOST_LOOK_MS) {
             looked_ms = clock_coarse_ms();
             readers_look_for_lost(r);
+            readers_warn_of_backlog(r);
+            if (looked_ms >= r->classing_until_ms) r->classing_until_ms = 0;
             readers_trim(r);
             if (r->stopped) break;
         }
@@ -714,6 +941,7 @@ enum err readers_start(struct readers **out, struct db *d,
     if (r->o.wait_max_ms == 0) r->o.wait_max_ms = 30000;
     if (r->o.idle_ms == 0) r->o.idle_ms = 3000;
     if (r->o.lost_ms == 0) r->o.lost_ms = 3000;
+    r->classes.cores = o->threads;
     r->own.end = &r->own.first;
     r->jobs.end = &r->jobs.first;
     pthread_mutex_init(&r->lock, NULL);
@@ -760,6 +988,8 @@ static void readers_dispatch(void *job, bool run_inline)
     bool wake, starve;
 
     j->awaited = &r->awaited;
+    j->shape = 0;
+    j->cost_class = READ_QUICK;
     j->since_ns = clock_mono_ns(clock_real());
     pthread_mutex_lock(&r->lock);
     if (r->stopping && r->serving <= r->lost) { /* nobody else would */
@@ -769,6 +999,7 @@ static void readers_dispatch(void *job, bool run_inline)
         return;
     }
     readers_push(j->kind == READER_FIRST ? &r->own : &r->jobs, j);
+    if (r->classing_until_ms && j->kind != READER_FIRST) readers_class(r, j);
     wake = readers_is_taken(r);
     j->waited = !wake;
     struct reader *asleep = wake ? readers_find_asleep(r) : NULL;
@@ -798,14 +1029,26 @@ bool readers_may_read(struct readers *r, struct reader_job *j)
     struct reader *t = j->reader;
     bool may;
 
+    atomic_store_explicit(&t->works, false, memory_order_relaxed);
     pthread_mutex_lock(&r->lock);
-    may = r->jobs.first == NULL && !readers_is_full(r);
+    atomic_store_explicit(&t->works, true, memory_order_relaxed);
+    may = r->jobs.first == NULL && !readers_is_full(r) && !r->classing_until_ms;
     if (may && !t->reads) r->reading++;
     if (may) t->reads = true;
     if (may) t->who = j->who;
     pthread_mutex_unlock(&r->lock);
     if (may) atomic_store(&t->begun_ms, clock_coarse_ms());
     return may;
+}
+
+void readers_note_abandoned(struct readers *r, const struct reader_job *j)
+{
+    pthread_mutex_lock(&r->lock);
+    j->reader->load.shape = 0; /* it may have stopped early, so its cost says nothing */
+    if ((r->jobs.first || r->reading > r->o.threads) &&
+        readers_waited_ms(j) >= BACKLOG_MS)
+        readers_note_departure(r, j, j->reader->load.cost_class);
+    pthread_mutex_unlock(&r->lock);
 }
 
 void readers_refresh(struct readers *r)
@@ -825,7 +1068,9 @@ void readers_stats(struct readers *r, struct readers_stats *out)
                                   .busy = r->threads - r->idle,
                                   .queued = r->own.n + r->jobs.n,
                                   .waits = r->waits,
-                                  .waited_ns = r->waited_ns};
+                                  .waited_ns = r->waited_ns,
+                                  .delay_ms = readers_waited_ms(r->jobs.first),
+                                  .abandoned = r->abandoned};
     pthread_mutex_unlock(&r->lock);
 }
 

@@ -8,6 +8,10 @@
  * (idle_ms), or when the schema has changed: so a handful of long queries cannot block the
  * short ones, nor can many threads that all read a large schema.
  *
+ * Reads that only wait for the CPU get no more threads, and are not refused: read_classes.h decides
+ * which of them runs. Classing begins when reads wait behind a costly one, so small reads do not pay
+ * for it. A queued read whose client has left is dropped. READER_FIRST keeps its order.
+ *
  * When that many are held up, or another is long in coming, others still get on.  Those
  * that only wait for a slow client are told to hurry, by awaited.  If that does not help,
  * the read that has run longest is told, by in_the_way, that its thread is wanted: one for
@@ -37,9 +41,18 @@
 struct logger;
 struct readers;
 
+/* What the pool needs to know of a client's READER_READ. The first two must not block. */
+struct readers_clients {
+    /* From read_classes_shape(). Jobs for which it is 0 begin in their order. */
+    uint32_t (*shape)(struct reader_job *j);
+    bool (*has_left)(struct reader_job *j);
+    void (*drop)(struct reader_job *j); /* instead of run() */
+};
+
 struct readers_options {
     unsigned threads, max; /* kept, and at most */
     unsigned patience_ms, enough_ms, wait_max_ms, idle_ms, lost_ms; /* 0 = as above */
+    const struct readers_clients *clients; /* static; may be NULL */
 };
 
 MUST_USE enum err readers_start(struct readers **out, struct db *d,
@@ -54,6 +67,9 @@ void readers_submit(struct readers *r, struct reader_job *j);
  * others wait, so it has to be submitted again. */
 bool readers_may_read(struct readers *r, struct reader_job *j);
 
+/* By a job that runs: its client has left. */
+void readers_note_abandoned(struct readers *r, const struct reader_job *j);
+
 /* The database is, or will be, made anew: idle threads let go of the old one.  Any
  * thread. NULL is allowed. */
 void readers_refresh(struct readers *r);
@@ -62,6 +78,8 @@ struct readers_stats {
     unsigned max, threads, busy; /* now; max: of -db-max-ro-conns */
     uint64_t queued;             /* jobs that no thread has begun, now */
     uint64_t waits, waited_ns;   /* jobs that found no idle thread, and for how long */
+    uint64_t delay_ms;           /* of the oldest queued read */
+    uint64_t abandoned;          /* reads whose client left in a backlog */
 };
 void readers_stats(struct readers *r, struct readers_stats *out); /* any thread */
 

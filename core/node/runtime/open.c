@@ -760,7 +760,8 @@ static enum err node_start_scrub(struct node *n, struct why *why)
 
 enum err node_start(struct node *n, struct why *why)
 {
-    const struct readers_options ro = {.threads = n->o.readers, .max = n->o.max_readers};
+    const struct readers_options ro = {
+        .threads = n->o.readers, .max = n->o.max_readers, .clients = &serve_read_clients};
     enum err e;
 
     e = readers_start(&n->readers, n->db, &ro, n->o.logger, why);

@@ -125,6 +125,17 @@ static void status_add_raft(struct node *n, struct doc *store)
     doc_add_bool(config, "NoSnapshotRestoreOnStart", true);
 }
 
+static void status_add_read_queue(struct node *n, struct doc *store)
+{
+    struct doc *d = doc_add_object(store, "read_queue");
+    struct readers_stats rs;
+
+    readers_stats(n->readers, &rs);
+    doc_add_uint(d, "waiting", rs.queued);
+    doc_add_real(d, "delay_seconds", (double)rs.delay_ms / 1e3);
+    doc_add_uint(d, "abandoned", rs.abandoned);
+}
+
 static void status_from_node(struct node *n, struct doc *store)
 {
     const struct raft_config *c = raft_config(n->raft);
@@ -141,6 +152,7 @@ static void status_from_node(struct node *n, struct doc *store)
     holder_status(n->holder, versions_supports_read_leases(n->versions), store);
     transactions_status(serve_transactions(n->serve), store);
     member_backlog_status(n->member, node_now_ms(n), store);
+    status_add_read_queue(n, store);
     doc_add_bool(store, "ready",
                  heal_is_sound(n->heal) && leader[0] != '\0' &&
                      (raft_role(n->raft) != RAFT_LEADER || member_caught_up(n->member)));

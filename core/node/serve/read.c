@@ -6,6 +6,7 @@
 #include "core/base/metrics.h"
 #include "core/fsm/transaction/snapshots.h"
 #include "core/fsm/transaction/transactions.h"
+#include "core/node/replica/read_classes.h"
 
 enum { STRONG_WAIT_MS = 300000 }; /* a strong read waits for all earlier writes */
 
@@ -13,6 +14,37 @@ static struct request_query *read_query_of(struct request *c)
 {
     return LIST_ITEM(c, struct request_query, base);
 }
+
+/* --- what the readers need to know -------------------------------------------------- */
+
+/* A transaction may write, or hold the write lease, so it never queues behind reads of its class. */
+static uint32_t read_shape(struct reader_job *j)
+{
+    enum { STATEMENTS_MAX = 4 };
+    const struct request_query *c = LIST_ITEM(j, struct request_query, base.job);
+    uint32_t hash = (uint32_t)c->request->n_statements;
+
+    if (c->base.kind == REQUEST_TRANSACT) return 0;
+    for (size_t i = 0; i < c->request->n_statements && i < STATEMENTS_MAX; i++)
+        hash = read_classes_shape(hash, c->request->statements[i]->sql);
+    return hash;
+}
+
+/* A client may close right after its ROLLBACK, which must still run. */
+static bool read_has_left(struct reader_job *j)
+{
+    const struct request *c = LIST_ITEM(j, struct request, job);
+
+    return atomic_load(&c->cancelled) ||
+           (c->kind != REQUEST_TRANSACT && request_is_abandoned(c));
+}
+
+static void read_drop(struct reader_job *j)
+{
+    request_fail(LIST_ITEM(j, struct request, job), ERR_CANCELLED, "the client left");
+}
+
+const struct readers_clients serve_read_clients = {read_shape, read_has_left, read_drop};
 
 /* --- reads ------------------------------------------------------------------------ */
 
@@ -42,6 +74,8 @@ static void read_run(struct request_query *c, struct db_reader *r)
         c->base.why.code =
             snapshots_query(serve_transactions(c->base.owner), c, r, &req, &stop);
     }
+    if (read_has_left(&c->base.job))
+        readers_note_abandoned(c->base.job.pool, &c->base.job);
     if (c->leased)
         leased_settle(c->base.owner, c);
     else

@@ -94,6 +94,8 @@ void serve_propose_marker(struct serve *s, struct request *q);
 /* Run a request's job on a reader thread. It fails with ERR_BUSY if it waits too long. */
 void serve_submit(struct serve *s, struct request *c, enum reader_kind kind,
                   void (*run)(struct reader_job *j, struct db_reader *r));
+/* For struct readers_options. */
+extern const struct readers_clients serve_read_clients;
 /* After setting request.interrupted: end its wait, even if the node loop is idle. Out of memory,
  * the next tick ends it. */
 void serve_withdraw_cancelled(struct serve *s);
