@@ -37,10 +37,11 @@ static const struct figure figures[] = {
     {"store.figures.split", "rqlite_replica_split", PROM_GAUGE, "1 on a leader whose voters have diverged with no majority in agreement."},
     {"store.skipped_entries", "rqlite_raft_skipped_entries", PROM_GAUGE, "Log entries that were permanently skipped."},
 
-    {"store.health.voters", "rqlite_cluster_voters", PROM_GAUGE, "Voters in the cluster. This and the next five are absent without a leader."},
+    {"store.health.voters", "rqlite_cluster_voters", PROM_GAUGE, "Voters in the cluster. This and the next six are absent without a leader."},
     {"store.health.spare_voters", "rqlite_cluster_spare_voters", PROM_GAUGE, "How many more voters can fail before writes stop."},
     {"store.health.missing_voters", "rqlite_cluster_missing_voters", PROM_GAUGE, "Voters that do not respond to the leader, or whose disk hangs."},
     {"store.health.full_voters", "rqlite_cluster_full_voters", PROM_GAUGE, "Voters whose disk or memory is full."},
+    {"store.health.lagging_voters", "rqlite_cluster_lagging_voters", PROM_GAUGE, "Voters that need much longer than another to apply the committed writes."},
     {"store.health.wrong_clocks", "rqlite_cluster_wrong_clocks", PROM_GAUGE, "Members whose clock is more than 5 s from that of the majority of the voters."},
     {"store.health.certificate_seconds", "rqlite_cluster_certificate_remaining_seconds", PROM_GAUGE, "Time until the first certificate or authority of any member expires, by the majority's clock; absent without TLS."},
     {"store.health.split", "rqlite_cluster_split", PROM_GAUGE, "1 while nodes from before and after a recovery from quorum loss are both running."},
@@ -55,6 +56,7 @@ static const struct figure figures[] = {
     {"store.raft.last_snapshot_index", "rqlite_raft_last_snapshot_index", PROM_GAUGE, "Last entry that the newest snapshot holds."},
     {"store.raft.num_peers", "rqlite_raft_other_voters", PROM_GAUGE, "Other voters in the configuration; 0 on a non-voter."},
     {"store.figures.last_contact_seconds", "rqlite_raft_leader_silent_seconds", PROM_GAUGE, "Time since the last leader contact; 0 on the leader, absent before the first contact."},
+    {"store.health.apply_backlog_seconds", "rqlite_raft_apply_backlog_seconds", PROM_GAUGE, "Estimated time that this node needs to apply the committed writes."},
     {"store.figures.apply_lag_seconds", "rqlite_raft_apply_lag_seconds", PROM_GAUGE, "Delay between the leader accepting the latest entry and this node applying it."},
 
     {"store.raft.log_size", "rqlite_wal_bytes", PROM_GAUGE, "Size of the Raft log on disk."},
@@ -108,6 +110,8 @@ static const struct figure figures[] = {
     {"store.figures.readers", "rqlite_sqlite_readers", PROM_GAUGE, "Threads with a read connection."},
     {"store.figures.readers_busy", "rqlite_sqlite_readers_in_use", PROM_GAUGE, "Reader threads that are busy."},
     {"store.figures.reads_queued", "rqlite_sqlite_reads_waiting", PROM_GAUGE, "Reads that wait for a thread."},
+    {"store.read_queue.delay_seconds", "rqlite_sqlite_read_queue_delay_seconds", PROM_GAUGE, "Time for which the oldest queued read has waited."},
+    {"store.read_queue.abandoned", "rqlite_sqlite_reads_abandoned_total", PROM_COUNTER, "Reads whose client left during a backlog."},
     {"store.figures.read_waits", "rqlite_sqlite_read_waits_total", PROM_COUNTER, "Reads that found no idle thread."},
     {"store.figures.read_wait_seconds", "rqlite_sqlite_read_wait_seconds_total", PROM_COUNTER, "Total time reads waited for a thread."},
 
@@ -206,6 +210,7 @@ static const struct figure peer_figures[] = {
     {"match_index", "rqlite_raft_peer_match_index", PROM_GAUGE, "Last entry that the peer has on its disk, as the leader knows."},
     {"lag", "rqlite_raft_peer_lag_entries", PROM_GAUGE, "Entries that the peer has yet to confirm to the leader."},
     {"connected", "rqlite_raft_peer_connected", PROM_GAUGE, "1 if the leader's connection to the peer is up."},
+    {"backlog_seconds", "rqlite_raft_peer_apply_backlog_seconds", PROM_GAUGE, "Estimated time that the peer needs to apply the committed writes; absent if it does not report that."},
     {"silent_seconds", "rqlite_raft_peer_silent_seconds", PROM_GAUGE, "Time since the last contact with the peer; absent before the first."},
     {0},
 };

@@ -409,6 +409,7 @@ void chaos_calm(struct sim *w)
     w->c.loss = w->c.duplicate = 0;
     w->c.delay_us = 2 * MS;
     w->c.sync_us = w->c.apply_us = MS;
+    for (int i = 0; i < HOSTS; i++) w->hosts[i].entry_us = 0;
     memset(w->cut, 0, sizeof w->cut);
     sim_say(w, 0, NULL, "calm");
     for (int i = 0; i < HOSTS; i++) {

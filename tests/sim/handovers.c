@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Handovers amid other faults. In seeds that end in 1 or 6, hosts have priorities, and disks
- * become slow and fast again. The usual checks of safety and convergence apply.
+ * become slow and fast again. From seed 1,000 on, so do appliers in half of them. The usual checks
+ * of safety and convergence apply.
  */
 #include <string.h>
 #include <sys/param.h>
@@ -12,6 +13,7 @@ enum {
     PRIORITIES = 4,
     SLOW_SYNC_MIN_MS = 150,
     SLOW_SYNC_MAX_MS = 500,
+    SLOW_ENTRY_MAX_MS = 200,
     CHANGE_IN = 150 /* steps of chaos: about 0.7 s */
 };
 
@@ -79,11 +81,20 @@ static void end_outage(struct sim *w)
         if (!h->up && h->member_of_story) (void)host_start(h);
 }
 
+static void toggle_applier(struct sim *w)
+{
+    struct host *h = &w->hosts[sim_below(w, w->c.voters)];
+
+    h->entry_us = h->entry_us ? 0 : (uint32_t)sim_below(w, SLOW_ENTRY_MAX_MS * MS);
+    sim_say(w, 1, h, "takes %" PRIu32 " us for an entry", h->entry_us);
+}
+
 /* Mostly one disk is slow at a time, and it is the leader's. */
 void handovers_chaos(struct sim *w)
 {
     if (!w->c.handovers || sim_below(w, CHANGE_IN) > 0) return;
     if (sim_chance(w, 700)) end_outage(w);
+    if (w->seed >= 1000 && w->seed % 10 == 6) toggle_applier(w);
     struct host *h = sim_chance(w, 800) ? sim_leader(w) : &w->hosts[sim_below(w, HOSTS)];
     const uint64_t ms =
         SLOW_SYNC_MIN_MS + sim_below(w, SLOW_SYNC_MAX_MS - SLOW_SYNC_MIN_MS);

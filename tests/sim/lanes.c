@@ -136,6 +136,16 @@ static uint64_t wal_turn_us(const struct lane *l)
     return 20;
 }
 
+/* A turn is atomic here, so a slow applier takes one job at a time to show its progress. */
+static uint64_t take_slowly(struct lane *l)
+{
+    l->batch = l->queue.first;
+    l->queue.first = l->batch->next;
+    l->batch->next = NULL;
+    if (l->queue.first == NULL) queue_clear(&l->queue);
+    return LIST_ITEM(l->batch, struct apply_job, mail)->n * l->h->entry_us;
+}
+
 /* Whether the bytes reach the disk early or late in the time it takes, nobody knows. */
 static void lane_goes_on(struct lane *l)
 {
@@ -157,7 +167,10 @@ static void lane_goes_on(struct lane *l)
     if (strcmp(l->o.name, "apply") == 0) takes_us += backlog_apply_us(l->queue.first);
     l->busy = true;
     l->done = false;
-    l->batch = queue_take(&l->queue);
+    if (l->h->entry_us && strcmp(l->o.name, "apply") == 0)
+        takes_us += take_slowly(l);
+    else
+        l->batch = queue_take(&l->queue);
     l->says_at = w->now + takes_us;
     if (l->is_wal && sim_chance(w, 500)) lane_turn(l);
     host_post(l->h, takes_us, lane_ends, NULL, l);

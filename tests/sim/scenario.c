@@ -28,6 +28,7 @@
  *     hold N readers, free N readers    the same for its reader threads
  *     slow MS             each sync takes up to so long from now on
  *     disk N MS           each sync of N takes that long from now on
+ *     applies N MS        N takes that long for each entry from now on
  *     small               who starts from now on sends entries one by one
  *     small cache         the same, and it reads them from its disk
  *     small segments      the same, and its log has segments of 4 KiB
@@ -652,6 +653,13 @@ static void verb_disk_speed(struct story *s)
     if (h) h->sync_us = (uint32_t)(strtoul(word(s, 2), NULL, 10) * MS);
 }
 
+static void verb_applies(struct story *s)
+{
+    struct host *h = host_named(s, word(s, 1));
+
+    if (h) h->entry_us = (uint32_t)(strtoul(word(s, 2), NULL, 10) * MS);
+}
+
 static void verb_lasting(struct story *s)
 {
     if (!lasting_tell(s->w, word(s, 1), strtoull(word(s, 2), NULL, 10)))
@@ -687,6 +695,7 @@ static const struct {
     {"free", verb_hold},
     {"slow", verb_slow},
     {"disk", verb_disk_speed},
+    {"applies", verb_applies},
     {"die", verb_die},
     {"lose", verb_disk},
     {"copy", verb_disk},
