@@ -500,6 +500,22 @@ static void member_decide_strong_reads(struct member *m, bool lost)
     }
 }
 
+/* After a transfer, the successor serves the reads that would wait for this node's backlog. */
+static void member_redirect_reads(struct member *m)
+{
+    for (struct request **at = &m->waiting, *c; (c = *at) != NULL;) {
+        const bool reads = c->kind == REQUEST_QUERY || c->kind == REQUEST_MIXED ||
+                           c->kind == REQUEST_TRANSACT;
+
+        if (!reads || c->verified || c->raft_index) {
+            at = &c->next;
+            continue;
+        }
+        *at = c->next;
+        member_fail_not_leader(m, c);
+    }
+}
+
 /* --- one turn --------------------------------------------------------------------- */
 
 static void member_persist(struct member *m, const struct raft_effects *fx)
@@ -628,6 +644,7 @@ static void member_carry_out(struct member *m, const struct raft_effects *fx)
         scheduler_forget_log(m->scheduler);
         member_lose_uncommitted(m);
         member_decide_strong_reads(m, true);
+        if (fx->transfer == RAFT_TRANSFER_DONE) member_redirect_reads(m);
     }
     if (fx->apply_to > m->apply_to) {
         m->apply_to = fx->apply_to;
