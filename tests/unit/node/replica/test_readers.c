@@ -12,6 +12,7 @@
 
 #include <malloc.h>
 #include <sys/resource.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "core/base/list.h"
@@ -610,6 +611,52 @@ static void memory_is_trimmed_after_reads_on_many_threads(void **state)
     assert_true(trims > 0);
 }
 
+static void compute_4_ms(struct reader_job *j, struct db_reader *r)
+{
+    struct timespec begun, now;
+
+    (void)r;
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &begun);
+    do clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
+    while ((now.tv_sec - begun.tv_sec) * 1000000000 + now.tv_nsec - begun.tv_nsec <
+           4000000);
+    atomic_store(&LIST_ITEM(j, struct job, job)->done, true);
+}
+
+static uint32_t shape_by_function(struct reader_job *j)
+{
+    return j->run == run ? 1 : 3;
+}
+
+static bool never_leaves(struct reader_job *j)
+{
+    (void)j;
+    return false;
+}
+
+static void reads_that_wait_for_the_cpu_get_no_threads(void **state)
+{
+    enum { JOBS = 200 };
+    static const struct readers_clients clients = {shape_by_function, never_leaves, NULL};
+    static struct job costly[JOBS];
+    struct db *d = open_db();
+    struct readers *r =
+        start_with(d, (struct readers_options){1, 256, .clients = &clients});
+
+    (void)state;
+    for (int i = 0; i < JOBS; i++) {
+        costly[i].job = (struct reader_job){.run = compute_4_ms, .refuse = refuse};
+        readers_submit(r, &costly[i].job);
+    }
+    for (int i = 0; i < JOBS; i++) {
+        assert_true(ends(&costly[i]) && !atomic_load(&costly[i].refused));
+        assert_in_range(threads(r), 1, 8);
+    }
+    readers_stop(r);
+    readers_free(r);
+    db_close(d);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -622,6 +669,7 @@ int main(void)
         cmocka_unit_test(a8_not_any_number_of_reads_is_out_of_the_way),
         cmocka_unit_test(a8_the_end_does_not_wait_for_a_read_that_never_asks),
         cmocka_unit_test(a8_users_take_turns_at_a_single_thread),
+        cmocka_unit_test(reads_that_wait_for_the_cpu_get_no_threads),
         cmocka_unit_test(a8_nobody_waits_for_ever),
         cmocka_unit_test(a8_connections_are_opened_one_after_the_other),
         cmocka_unit_test(a8_long_reads_make_room_while_a_connection_is_opened),
