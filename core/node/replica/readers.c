@@ -826,8 +826,7 @@ static void readers_warn_of_backlog(struct readers *r)
     logger_warn(r->logger, "store",
                 "reads are overloaded: %zu are queued, the oldest for %" PRIu64
                 " ms, and clients have "
-                "abandoned %" PRIu64
-                " since startup; see docs/guides/runbooks/overload.md",
+                "abandoned %" PRIu64 " since startup; /db/activity lists them",
                 r->jobs.n, delay_ms, r->abandoned);
 }
 

@@ -1,0 +1,49 @@
+"""A voter that lags in applying writes is reported, and does not stay the leader."""
+import os
+
+import pytest
+from conftest import wait_until
+from recovery import health, metric, wait_health
+from test_entries_that_end_nodes import Boom
+
+
+@pytest.fixture
+def brake(cluster, directory, monkeypatch):
+    """Node 2 of three is stuck in a write until this is disarmed."""
+    monkeypatch.chdir(directory)
+    held = Boom(".")  # all nodes need the same library, so their working directory arms it
+    os.mkdir("elsewhere")
+    for place in "elsewhere", ".", "elsewhere":
+        monkeypatch.chdir(os.path.join(directory, place))
+        cluster.add("-extensions-path", os.path.join(directory, held.library))
+    monkeypatch.chdir(directory)
+    cluster.wait_voters(3)
+    held.arm()
+    cluster[1].execute("SELECT boom('held')", "CREATE TABLE t(x)")
+    wait_health(cluster.nodes, lagging_voters=["2"], spare_voters=1)
+    return held
+
+
+@pytest.mark.exhaustive
+def test_a_lagging_voter_is_reported_and_hands_leadership_on(cluster, brake):
+    leader, slow, other = cluster.nodes
+    leader.wait_log("node 2 lags in applying writes")
+    assert health(leader)["voter_backlog_seconds"]["2"] > 1
+    assert metric(slow, "rqlite_raft_apply_backlog_seconds") > 1
+    assert metric(other, "rqlite_cluster_lagging_voters") == 1
+    assert "rqlite_raft_peer_apply_backlog_seconds{" in leader.get("/metrics").text
+
+    assert leader.post("/leader?wait", {"id": "2"}).status == 200
+    assert slow.one("SELECT count(*) FROM t") == 0
+    slow.wait_log("to apply its backlog, and another voter is up to date: transferring leadership")
+    brake.disarm()
+    wait_health(cluster.nodes, lagging_voters=[])
+
+
+@pytest.mark.exhaustive
+def test_writes_continue_after_a_failover_beside_a_lagging_voter(cluster, brake):
+    cluster[1].kill()
+    wait_until(lambda: cluster.leader_id(cluster[3]) == "3", "the voter that is up to date to lead")
+    cluster[3].write("INSERT INTO t VALUES(1)")
+    brake.disarm()
+    cluster[2].wait_rows("SELECT x FROM t", [[1]])
