@@ -456,7 +456,8 @@ static bool import_find_separator(struct import *im, size_t skipped)
     im->separator = fitting[0];
     if (n_values == 1 || import_count_values(im, start, end, fitting[0]) != n_values)
         return true;
-    while (fitting[1] && (start = end, end = import_end_of_record(im, start)) > start)
+    for (start = end; fitting[1] && (end = import_end_of_record(im, start)) > start;
+         start = end)
         import_keep_fitting(im, start, end, n_values, fitting);
     if (fitting[1]) import_keep_fitting(im, skipped, im->ahead_at, n_values, fitting);
     im->separator = fitting[0];
