@@ -161,14 +161,14 @@ static void the_audit_ignores_changes_whose_events_are_on_their_way(void **state
 
 static void expect_a_cheap_log(struct model *m, int access)
 {
-    program_put(m, "own/log", 1, 8ULL * BLOCK);
+    program_put(m, "own/log", 1, 8ULL * KERNEL_PAGE);
     const int fd = program_open(m, "own/log", access | O_APPEND);
 
     assert_true(model_barrier(m));
     for (int i = 0; i < 10; i++) {
         program_write(fd, 2, 100);
         program_sync(m, fd);
-        assert_in_range(m->owner->barrier.done_bytes, 100, 2 * BLOCK);
+        assert_in_range(m->owner->barrier.done_bytes, 100, BLOCK + KERNEL_PAGE);
         assert_true(model_barrier(m));
         assert_int_equal(m->owner->barrier.done_bytes, 0);
     }
@@ -212,7 +212,7 @@ static void a_log_that_another_process_has_just_created_becomes_cheap(void **sta
     close(open("own/log", O_WRONLY | O_CREAT, 0644));
     const int fd = program_open(m, "own/log", O_WRONLY | O_APPEND);
 
-    program_write(fd, 1, 8ULL * BLOCK);
+    program_write(fd, 1, 8ULL * KERNEL_PAGE);
     model_wait(m, AUDIT_MS);
     assert_true(file_state_only_appends(
         tree_find(&m->owner->tree, m->owner->tree.root, "log")->file->state));

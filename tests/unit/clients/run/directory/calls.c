@@ -116,7 +116,7 @@ uint8_t *program_map(struct model *m, int fd)
 
 void program_write(int fd, int byte, size_t len)
 {
-    static uint8_t bytes[FILE_BYTES_MAX];
+    static uint8_t bytes[FILE_CAPACITY];
 
     model_log("write %zu times %d to descriptor %d", len, byte, fd);
     EXPECT(write(fd, memset(bytes, byte, len), len) == (ssize_t)len);

@@ -8,7 +8,7 @@
 #include "clients/run/common/array.h"
 #include "tests/unit/clients/run/directory/model.h"
 
-enum { BLOCKS_MAX = FILE_BYTES_MAX / BLOCK };
+#define BLOCKS_MAX (FILE_BYTES_MAX / BLOCK)
 
 static void cluster_begin(void *context)
 {
@@ -110,7 +110,7 @@ static int cluster_by_version(const void *a, const void *b)
 
 void cluster_serve(const struct cluster *c, struct mirror *mirror)
 {
-    static struct row rows[NUMBERS_MAX * (BLOCKS_MAX + 1)];
+    static struct row rows[NUMBERS_MAX * (FILE_CAPACITY / BLOCK + 1)];
     const struct mirror_request request = mirror->request;
     struct why why;
     size_t n = 0;
@@ -140,7 +140,7 @@ void cluster_serve(const struct cluster *c, struct mirror *mirror)
 static bool cluster_has_content(const struct cluster *c, const struct entry *entry,
                                 const char *path)
 {
-    static uint8_t bytes[FILE_BYTES_MAX + 1], block[PAGE_SIZE_MAX];
+    static uint8_t bytes[FILE_CAPACITY + 1], block[PAGE_SIZE_MAX];
     const int fd = open(path, O_RDONLY);
     const ssize_t len = read(fd, bytes, sizeof bytes);
 

@@ -7,6 +7,8 @@
 #ifndef TESTS_UNIT_CLIENTS_RUN_DIRECTORY_MODEL_H
 #define TESTS_UNIT_CLIENTS_RUN_DIRECTORY_MODEL_H
 
+#include <unistd.h>
+
 #include "clients/run/pages/tree/audit.h"
 #include "clients/run/pages/tree/calls.h"
 #include "clients/run/pages/tree/mirror.h"
@@ -14,15 +16,20 @@
 
 enum {
     BLOCK = ENTRY_BLOCK_BYTES,
-    SMALL_BYTES = 2 * BLOCK,
-    STEP_BYTES = 3 * BLOCK,
-    FILE_BYTES_MAX = 12 * BLOCK,
+    FILE_PAGES_MAX = 12,
+    FILE_CAPACITY = FILE_PAGES_MAX << 16, /* with the largest kernel pages */
     LEASE_MS = 4000,
     MODEL_FAILED = 3, /* the exit status */
     HANDLES = 6,
     EDITED_MAX = 256,
     NUMBERS_MAX = 1024
 };
+
+/* Sizes follow the kernel's pages, because a tripwire watches a whole one. */
+#define KERNEL_PAGE    ((unsigned)getpagesize())
+#define SMALL_BYTES    (2L * KERNEL_PAGE)
+#define STEP_BYTES     (3L * KERNEL_PAGE)
+#define FILE_BYTES_MAX ((long)FILE_PAGES_MAX * KERNEL_PAGE)
 
 /* Prints the latest steps and ends the process. */
 _Noreturn void model_fail(const char *format, ...) PRINTF_LIKE(1, 2);
@@ -38,7 +45,7 @@ struct row {
 };
 
 struct cluster {
-    struct row *rows[NUMBERS_MAX][FILE_BYTES_MAX / BLOCK + 1];
+    struct row *rows[NUMBERS_MAX][FILE_CAPACITY / BLOCK + 1];
     struct row **staged;
     size_t n_staged, staged_capacity;
     struct content staged_total;

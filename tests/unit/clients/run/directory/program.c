@@ -101,7 +101,8 @@ static void step_write(struct model *m)
     const off_t at = h->flags & O_APPEND || model_below(m, 2)
                          ? size
                          : model_below(m, (unsigned)size + 1);
-    const size_t len = 1 + model_below(m, model_below(m, 8) ? 2 * BLOCK : 5 * BLOCK);
+    const size_t len =
+        1 + model_below(m, model_below(m, 8) ? 2 * KERNEL_PAGE : 5 * KERNEL_PAGE);
 
     if (at + (off_t)len > FILE_BYTES_MAX) return;
     if (at < size) program_note_edit(m, h->inode);
@@ -240,7 +241,8 @@ static void step_put(struct model *m)
 {
     char path[PATH_BYTES];
 
-    program_put(m, program_path(m, path), program_byte(m), model_below(m, 4 * BLOCK));
+    program_put(m, program_path(m, path), program_byte(m),
+                model_below(m, 4 * KERNEL_PAGE));
 }
 
 static void step_rename(struct model *m)
@@ -319,10 +321,10 @@ static void step_rotate_log(struct model *m)
 {
     const int fd = program_open(m, "own/log", O_WRONLY | O_CREAT | O_APPEND);
 
-    program_write(fd, 1, 3ULL * BLOCK);
+    program_write(fd, 1, 3ULL * KERNEL_PAGE);
     model_barrier(m);
     EXPECT(!truncate("own/log", 0));
-    program_write(fd, 2, 4ULL * BLOCK);
+    program_write(fd, 2, 4ULL * KERNEL_PAGE);
     model_barrier(m);
     close(fd);
     program_remove(m, "own/log");
