@@ -10,7 +10,7 @@ RUN mkdir -p /context/build/image && echo "${COMMIT:-$(sh /context/deploy/docker
 
 FROM debian:12-slim AS build
 WORKDIR /src
-RUN apt-get update && apt-get install -y --no-install-recommends make zip unzip python3-pip python3-setuptools python3-wheel
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates make zip unzip python3-pip python3-setuptools python3-wheel
 COPY Makefile ./
 COPY clients/c/build.mk clients/c/
 COPY clients/run/build.mk clients/run/

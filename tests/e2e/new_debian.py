@@ -1,7 +1,7 @@
 """A minimal Debian, made by mmdebstrap, for the long tests of the image and of the packages.
 
 They are in the soak tier, and need root and `make deps-packaging`.  PACKAGING_CACHE=DIR keeps the systems and the image's layers
-from run to run.  MIRROR names another mirror.
+from run to run.  MIRROR names another mirror than apt's.
 """
 import os
 import shutil
@@ -9,9 +9,7 @@ import subprocess
 
 import pytest
 
-from conftest import SANITIZED
-
-MIRROR = os.environ.get("MIRROR") or "http://deb.debian.org/debian"
+from conftest import ROOT, SANITIZED
 
 
 def needs(*programs):
@@ -40,10 +38,14 @@ def home(tmp_path_factory):
     return str(path)
 
 
+def mirror():
+    return os.environ.get("MIRROR") or check("bash", ROOT + "/deploy/build/apt-mirrors").split()[0]
+
+
 def tarball(path, suite, *options):
     if not os.path.exists(path):
         # A mirror that lags behind has lists past their date.  They are signed all the same.
         check("mmdebstrap", "--variant=minbase", "--format=tar", '--aptopt=Acquire::Check-Valid-Until "false"', *options,
-              suite, path + ".new", MIRROR)
+              suite, path + ".new", mirror())
         os.rename(path + ".new", path)
     return path

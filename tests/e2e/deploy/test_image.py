@@ -162,7 +162,7 @@ class Builder:
             self("add", base, new_debian.tarball(home + "/slim.tar", "bookworm", "--dpkgopt=path-exclude=/usr/share/man/*",
                                                  "--dpkgopt=path-exclude=/usr/share/doc/*"), "/")
             self("config", "--env", "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", base)
-            self("commit", "--rm", base, "docker.io/library/debian:12-slim")
+            self("commit", "--rm", base, "debian:12-slim")
         for path in check("git", "-C", ROOT, "ls-files", "-z", "-co", "--exclude-standard").split("\0"):
             if os.path.isfile(os.path.join(ROOT, path)):
                 os.makedirs(os.path.dirname(tree / path), exist_ok=True)

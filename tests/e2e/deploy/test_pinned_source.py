@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import tarfile
 import threading
+import zipfile
 
 import pytest
 
@@ -30,6 +31,17 @@ def archive(configure):
 
 
 GOOD, TAMPERED = archive('[ "$1" = --update-limit ]'), archive('touch "$HOME/executed"')
+UPSTREAM = "upstream/2099/sqlite.zip"
+
+
+def as_zip(packed):
+    out = io.BytesIO()
+    with tarfile.open(fileobj=io.BytesIO(packed)) as tar, zipfile.ZipFile(out, "w") as zipped:
+        for member in tar:
+            entry = zipfile.ZipInfo(member.name)
+            entry.external_attr = 0o100755 << 16
+            zipped.writestr(entry, tar.extractfile(member).read())
+    return out.getvalue()
 
 
 class Tree:
@@ -37,17 +49,22 @@ class Tree:
 
     def __init__(self, path, url):
         self.path = path
-        self.env = {"PATH": os.environ["PATH"], "HOME": str(path), "no_proxy": "127.0.0.1",
-                    "SQLITE_MIRROR": url + "/mirror", "SQLITE_SNAPSHOT": url + "/snapshot"}
+        self.env = {"PATH": f"{path}/bin:{os.environ['PATH']}", "HOME": str(path), "no_proxy": "127.0.0.1",
+                    "SQLITE_MIRROR": url + "/mirror", "SQLITE_SNAPSHOT": url + "/snapshot", "SQLITE_UPSTREAM": url + "/upstream"}
+        self.mock("npm", 'tar -czf build/sqlite/a.tgz package')
         shutil.copytree(f"{ROOT}/deploy/build", path / "deploy/build")
         self.put("Makefile", b"include build/sqlite/found.mk deploy/build/sqlite.mk deploy/build/install.mk\nFORCE:\n")
         sums = "".join(f"{name}_sha256={hashlib.sha256(data).hexdigest()}\n"
-                       for name, data in (("archive", GOOD), ("source", b"c"), ("header", b"h")))
-        self.put("deploy/build/sqlite.pin", f"version=9.9.9\narchive_sha1=0123\n{sums}".encode())
+                       for name, data in (("archive", GOOD), ("zip", as_zip(GOOD)), ("source", b"c"), ("header", b"h")))
+        self.put("deploy/build/sqlite.pin", f"version=9.9.9\narchive_sha1=0123\nzip=2099/sqlite.zip\nnpm=a@1\n{sums}".encode())
 
     def put(self, name, data):
         (self.path / name).parent.mkdir(parents=True, exist_ok=True)
         (self.path / name).write_bytes(data)
+
+    def mock(self, program, script):
+        self.put("bin/" + program, f"#!/bin/sh\n{script}\n".encode())
+        (self.path / "bin" / program).chmod(0o755)
 
     def make(self, *args, status=0):
         done = subprocess.run(["make", f"DESTDIR={self.path}/installed", *args], cwd=self.path, env=self.env,
@@ -66,9 +83,9 @@ def tree(tmp_path):
         server.shutdown()
 
 
-@pytest.mark.parametrize("place", [MIRROR, SNAPSHOT])
+@pytest.mark.parametrize("place", [MIRROR, UPSTREAM, SNAPSHOT])
 def test_a_download_is_cached_outside_the_build_directory(tree, place):
-    tree.put(place, GOOD)
+    tree.put(place, as_zip(GOOD) if place == UPSTREAM else GOOD)
     assert place in tree.make("sqlite-pinned").splitlines()[-1]
     shutil.rmtree(tree.path / "build")
     assert "fetching" not in tree.make("sqlite-pinned")
@@ -78,10 +95,26 @@ def test_a_download_is_cached_outside_the_build_directory(tree, place):
 def test_nothing_runs_from_an_archive_with_a_wrong_checksum(tree):
     tree.put(".cache/rqlited/" + NAME, TAMPERED)
     tree.put(MIRROR, TAMPERED)
+    tree.put(UPSTREAM, as_zip(TAMPERED))
     tree.put(SNAPSHOT, GOOD)
     assert "its SHA-256 must be" in tree.make("all", "SQLITE_SRC=" + MIRROR, status=2)
     assert "wrong checksum" in tree.make("sqlite-pinned")
     assert (tree.path / ".cache/rqlited" / NAME).read_bytes() == GOOD
+
+
+def test_the_mirror_is_apts(tree):
+    tree.mock("apt-get", f"echo {tree.env.pop('SQLITE_MIRROR')}/")
+    tree.put(MIRROR, GOOD)
+    assert MIRROR in tree.make("sqlite-pinned")
+
+
+def test_npm_is_the_last_resort_and_is_verified_and_cached(tree):
+    tree.put("package/deps/sqlite3/sqlite3.h", b"h")
+    for source, status, fetches in (b"changed", 2, True), (b"c", 0, True), (b"changed", 0, False):
+        tree.put("package/deps/sqlite3/sqlite3.c", source)
+        assert ("npm package" in tree.make("sqlite-pinned", status=status)) == fetches
+        assert (tree.path / "build/sqlite/sqlite3.c").exists() == (status == 0)
+        shutil.rmtree(tree.path / "build")
 
 
 def test_without_a_source_only_an_evaluation_build_is_possible(tree):
