@@ -24,8 +24,10 @@ WARN     := -Wall -Wextra -Wpedantic -Wshadow -Wstrict-prototypes -Wmissing-prot
             -Wpointer-arith -Wwrite-strings -Wundef -Wvla -Wformat=2 $(if $(filter-out pgo,$(VARIANT)),$(if $(CI),-Werror))
 # What Debian builds its packages with.  Some of it depends on the processor.
 takes     = $(shell $(CC) -Werror $(1) -c -x c -o /dev/null /dev/null 2>/dev/null && echo '$(1)')
+# Level 3 needs GCC 12.
+FORTIFY   := $(if $(call takes,-O2 -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -include features.h),3,2)
 HARDENING := -fstack-protector-strong $(call takes,-fstack-clash-protection) $(call takes,-fcf-protection) -fPIE \
-             $(if $(findstring _FORTIFY_SOURCE,$(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
+             $(if $(findstring _FORTIFY_SOURCE,$(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=$(FORTIFY))
 OPT_release := -O2 $(HARDENING)
 LINK_release := -Wl,-z,relro -Wl,-z,now
 OPT_asan    := -O1 -fsanitize=address,undefined -fno-sanitize-recover=all
@@ -42,11 +44,16 @@ LINK_cross  := $(LINK_release)
 SQLITE_LIB = $(if $(wildcard build/sqlite/sqlite3.c),$(or $(SQLITE_OUT),build/sqlite)/libsqlite3.a)
 FLAGS    := -std=c17 -D_GNU_SOURCE -g -fno-omit-frame-pointer -pthread $(OPT_$(VARIANT)) \
             -I. -I$(GEN) -I$(GEN)/llhttp $(if $(SQLITE_LIB),-Ibuild/sqlite) $(EXTRA_FLAGS)
-LIBS_PC  := $(if $(SQLITE_LIB),,sqlite3) libprotobuf-c libevent libevent_pthreads libnghttp2 libcurl jansson libssl libcrypto zlib libzstd libedit libarchive libpcre2-8
+SYSTEM_SQLITE := $(if $(SQLITE_LIB),,sqlite3)
+REQUIRED_PC := libprotobuf-c libevent libevent_pthreads libnghttp2 libcurl jansson libssl libcrypto zlib libzstd libarchive libpcre2-8
+LIBS_PC     = $(filter-out $(ABSENT_PC),$(REQUIRED_PC) libedit sqlite3 $(LLHTTP_PC))
+RUN_PC      := libprotobuf-c libnghttp2 libssl libcrypto
+LAUNCHER_PC := $(RUN_PC) sqlite3 libevent
+RUN_STATIC   = $(filter -l%,$(filter-out -ldl -lm -lpthread,$(shell pkg-config --static --libs $(1))))
 PKG_CFLAGS = $(shell pkg-config --cflags $(LIBS_PC) 2>/dev/null)
 PKG_LIBS   = $(shell pkg-config --libs $(1) 2>/dev/null)
-NODE_LIBS  = $(call PKG_LIBS,$(if $(SQLITE_LIB),,sqlite3) libprotobuf-c libevent libevent_pthreads libnghttp2 jansson libssl libcrypto zlib libzstd libpcre2-8) -lcrypt -lm
-CLI_LIBS   = $(call PKG_LIBS,libcurl jansson libedit zlib) -lm
+NODE_LIBS  = $(call PKG_LIBS,$(SYSTEM_SQLITE) $(LLHTTP_PC) libprotobuf-c libevent libevent_pthreads libnghttp2 jansson libssl libcrypto zlib libzstd libpcre2-8) -lcrypt -lm
+CLI_LIBS   = $(call PKG_LIBS,libcurl jansson libedit zlib $(LLHTTP_PC)) -lm
 # The packages of [architecture#dependencies] by their Debian names; `make deps` installs what is missing.
 PACKAGES := build-essential pkg-config libsqlite3-dev libprotobuf-c-dev protobuf-c-compiler libevent-dev \
             libnghttp2-dev 'libllhttp-dev|node-llhttp' libcurl4-openssl-dev libjansson-dev libssl-dev libcrypt-dev zlib1g-dev libedit-dev \
@@ -54,11 +61,9 @@ PACKAGES := build-essential pkg-config libsqlite3-dev libprotobuf-c-dev protobuf
 
 # Goals that run without the build dependencies.
 NO_BUILD  := run test test-soak test-soak-share deps-exhaustive test-dist test-dist-kernel test-exhaustive test-sanitizers test-released-clients lint deps deps-test deps-fuzz deps-ci deps-console deps-packaging deps-pgo test-pgo bench-pgo image asan tsan soak bench fuzz clean help format check-includes check-shape check-docs
-ifneq ($(filter-out $(NO_BUILD),$(or $(MAKECMDGOALS),all)),)
-MISSING := $(shell for c in $(firstword $(CC)) pkg-config protoc-c; do command -v $$c >/dev/null || echo $$c; done; \
-             pkg-config --exists $(LIBS_PC) || for p in $(LIBS_PC); do pkg-config --exists $$p || echo $$p; done; \
-             ls /usr/lib/*/libllhttp.a /usr/share/llhttp/llhttp.c 2>/dev/null | grep -q . || echo llhttp)
-$(if $(MISSING),$(error missing: $(MISSING).  `make deps` installs all that the build needs))
+BUILDS    := $(filter-out $(NO_BUILD),$(or $(MAKECMDGOALS),all))
+include deploy/build/system.mk
+ifneq ($(BUILDS),)
 include build/sqlite/found.mk
 endif
 include deploy/build/sqlite.mk
@@ -79,17 +84,14 @@ MODULES := core/base \
 
 PROTO_GEN := $(patsubst proto/%.proto,$(GEN)/proto/%.pb-c.c,$(wildcard proto/*.proto))
 PROTO_OBJ := $(PROTO_GEN:$(GEN)/%.c=$(BUILD)/gen/%.o)
-# llhttp: a library since Debian 13, before that sources of Node's package.
-LLHTTP_LIB := $(wildcard /usr/lib/*/libllhttp.a)
-LLHTTP_SRC := /usr/share/llhttp
-LLHTTP_GEN := $(if $(LLHTTP_LIB),,$(addprefix $(GEN)/llhttp/,api.c http.c llhttp.c llhttp.h))
+LLHTTP_GEN := $(if $(LLHTTP_C),$(addprefix $(GEN)/llhttp/,api.c http.c llhttp.c llhttp.h))
 LLHTTP_OBJ := $(patsubst $(GEN)/%.c,$(BUILD)/gen/%.o,$(filter %.c,$(LLHTTP_GEN)))
 
 OBJ = $(patsubst %.c,$(BUILD)/%.o,$(wildcard $(1)/*.c))
 LIB = $(BUILD)/lib/$(subst /,-,$(1)).a
 MAINS := core/server/main.c cli/shell/rqlite.c cli/bench/rqbench.c
 
-BINARIES := $(addprefix $(BIN)/,rqlited rqlite rqbench)
+BINARIES := $(addprefix $(BIN)/,rqlited $(if $(NO_SHELL),,rqlite rqbench))
 
 .DEFAULT_GOAL := all
 # No built-in suffix rules: searching them for every header slows every run of make.
@@ -99,9 +101,13 @@ BINARIES := $(addprefix $(BIN)/,rqlited rqlite rqbench)
 
 # SQLite first: all else is compiled meanwhile.
 all: $(SQLITE_LIB) $(BINARIES) ## build build/bin/rqlited, rqlite, rqbench and rqlite-run, and rqlite-run's tarball
+	$(if $(strip $(LEFT_OUT)),@printf 'This build leaves out %s.\n' $(LEFT_OUT))
 
-run: deps ## install dependencies, build, start a node (ARGS="flags and data dir", default ./data)
-	@$(MAKE) --no-print-directory $(PARALLEL) all
+# Only a failure of the server's own build prevents the node.
+run: ## install dependencies, build, start a node (ARGS="flags and data dir", default ./data)
+	@bash deploy/build/install-packages $(PACKAGES) || echo 'continuing with what is installed' >&2
+	@$(MAKE) --no-print-directory $(PARALLEL) all || { $(MAKE) --no-print-directory $(PARALLEL) $(if $(CI),sqlite-pinned) $(BIN)/rqlited && \
+	    echo 'WARNING: the server was built, but another part failed (see above)' >&2; }
 	@exec $(BIN)/rqlited $(if $(ARGS),$(ARGS),data)
 
 deps: ; @bash deploy/build/install-packages $(PACKAGES)
@@ -109,11 +115,11 @@ deps: ; @bash deploy/build/install-packages $(PACKAGES)
 # --- generated code --------------------------------------------------------------------------
 $(GEN)/proto/%.pb-c.c $(GEN)/proto/%.pb-c.h: proto/%.proto
 	@mkdir -p $(GEN)/proto
-	$(call say,GEN,$@)protoc-c --c_out=$(GEN) -I. $<
-$(GEN)/llhttp/%: $(LLHTTP_SRC)/%
+	$(call say,GEN,$@)$(PROTOC_C) --c_out=$(GEN) -I. $<
+$(GEN)/llhttp/%.c: $(dir $(LLHTTP_C))%.c
 	@mkdir -p $(GEN)/llhttp
 	@cp $< $@
-$(GEN)/llhttp/llhttp.h: /usr/share/include/llhttp/llhttp.h
+$(GEN)/llhttp/llhttp.h: $(LLHTTP_H)
 	@mkdir -p $(GEN)/llhttp
 	@cp $< $@
 GENERATED := $(PROTO_GEN) $(PROTO_GEN:.c=.h) $(LLHTTP_GEN) $(GEN)/version.h $(GEN)/console_files.h

@@ -5,21 +5,18 @@ RUN_GEN     := $(GEN)/proto/run/database.pb-c.c
 RUN_OBJ      = $(patsubst %.c,$(PIC)/%.o,$(wildcard $(1:%=clients/run/%/*.c)))
 RUN_COMMON  := $(PIC)/run-common.a
 RUN_LAUNCHER := $(call RUN_OBJ,launcher forward/launch pages pages/*) $(PIC)/cli/man.o
-RUN_PC      := libprotobuf-c libnghttp2 libssl libcrypto
-LAUNCHER_PC := $(RUN_PC) sqlite3 libevent
 RUN_SQLITE   = $(shell pkg-config --variable=libdir sqlite3)/libsqlite3.so.0
-RUN_STATIC   = $(filter -l%,$(filter-out -ldl -lm -lpthread,$(shell pkg-config --static --libs $(1))))
 GENERATED   += $(RUN_GEN)
 
-all: rqlite-run
+all: $(if $(NO_LAUNCHER),,rqlite-run)
 RUN_LIBS := $(RUN_OUT)/preload.so.0 $(RUN_OUT)/loader.so
-rqlite-run: $(BIN)/rqlite-run $(RUN_LIBS)
+rqlite-run: $(BIN)/rqlite-run $(if $(NO_FORWARDING),,$(RUN_LIBS))
 
 # protobuf-c truncates a string at NUL, so text values are decoded as bytes.
 $(RUN_GEN): proto/rqlite/v1/database.proto
 	@mkdir -p $(@D)
 	@sed -E 's/string (texts?) =/bytes \1 =/; s/^package .*/package pb;/' $< > $(@D)/database.proto
-	$(call say,GEN,$@)protoc-c --c_out=$(GEN) -I$(GEN) $(@D)/database.proto
+	$(call say,GEN,$@)$(PROTOC_C) --c_out=$(GEN) -I$(GEN) $(@D)/database.proto
 
 $(call RUN_OBJ,* */*): $(RUN_GEN)
 # These use the system's SQLite, not the server's.
@@ -58,7 +55,7 @@ $(BIN)/rqlite-run: $(RUN_LAUNCHER) $(RUN_COMMON)
 # A directory that works wherever it is copied. Its launcher needs no shared library.
 RUN_BUNDLE  := build/bundle/rqlite-run
 RUN_TARBALL := build/rqlite-run-$(VERSION)-linux-$(firstword $(subst -, ,$(shell $(CC) -dumpmachine 2>/dev/null))).tar.gz
-all: $(if $(filter release,$(VARIANT)),rqlite-run-bundle)
+all: $(if $(filter release,$(VARIANT)),$(if $(NO_BUNDLE),,rqlite-run-bundle))
 rqlite-run-bundle: $(RUN_TARBALL)
 # The linker's warnings are about dlopen() and name lookups, for which static/standalone.c provides.
 $(RUN_BUNDLE)/bin/rqlite-run: $(RUN_LAUNCHER) $(call RUN_OBJ,static) $(RUN_COMMON)
@@ -83,11 +80,13 @@ RUN_MUTANTS := $(RUN_MUTABLE:%.c=$(PIC)/mutants/%.o) $(filter-out $(RUN_MUTABLE:
 $(BUILD)/tests/rqlite-run-mutants: $(RUN_MUTANTS) $(RUN_COMMON)
 	$(LINK) $(call PKG_LIBS,$(LAUNCHER_PC))
 
-install: install-run
+install: $(if $(NO_LAUNCHER),,install-run)
 install-run: rqlite-run
 	install -D -m 755 -t $(DESTDIR)$(PREFIX)/bin $(BIN)/rqlite-run
+ifeq ($(NO_FORWARDING),)
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/lib/rqlite-run $(RUN_LIBS)
 	ln -sf $(RUN_SQLITE) $(DESTDIR)$(PREFIX)/lib/rqlite-run/libsqlite3-system.so
+endif
 	install -d $(DESTDIR)$(PREFIX)/share/man/man1 $(DESTDIR)$(PREFIX)/lib/systemd/system
 	sed 's|/usr/bin/|$(PREFIX)/bin/|' deploy/systemd/rqlite-run@.service > $(DESTDIR)$(PREFIX)/lib/systemd/system/rqlite-run@.service
 	$(BIN)/rqlite-run --man > $(DESTDIR)$(PREFIX)/share/man/man1/rqlite-run.1

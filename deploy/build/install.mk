@@ -7,8 +7,10 @@ install: sqlite-pinned all ## install binaries, man pages, documents, bash compl
 	install -m 644 proto/README.md $(DESTDIR)$(PREFIX)/share/rqlited/proto
 	install -m 755 $(BINARIES) $(DESTDIR)$(PREFIX)/bin
 	$(BIN)/rqlited -man > $(DESTDIR)$(PREFIX)/share/man/man8/rqlited.8
+ifeq ($(NO_SHELL),)
 	$(BIN)/rqlite --man > $(DESTDIR)$(PREFIX)/share/man/man1/rqlite.1
 	$(BIN)/rqbench -man > $(DESTDIR)$(PREFIX)/share/man/man1/rqbench.1
+endif
 	install -d $(addprefix $(DESTDIR)$(PREFIX)/lib/,systemd/system sysusers.d tmpfiles.d)
 	for unit in rqlited.service rqlited@.service; do \
 	    sed 's|/usr/bin/rqlited|$(PREFIX)/bin/rqlited|' deploy/systemd/$$unit > $(DESTDIR)$(PREFIX)/lib/systemd/system/$$unit || exit; \

@@ -11,10 +11,10 @@ $(GRPC_GEN) $(GRPC_GEN:.c=.h) &: $(GRPC_PROTOS)
 	@mkdir -p $(GEN)/proto/grpc
 	@for f in $^; do \
 	    sed -E 's/string (sql|text|idempotency_key) =/bytes \1 =/' $$f > $(GEN)/proto/grpc/$${f##*/}; done
-	$(call say,GEN,$(GEN)/proto/grpc)protoc-c --c_out=$(GEN) -I$(GEN) $(GRPC_GEN:.pb-c.c=.proto)
+	$(call say,GEN,$(GEN)/proto/grpc)$(PROTOC_C) --c_out=$(GEN) -I$(GEN) $(GRPC_GEN:.pb-c.c=.proto)
 
 # A FileDescriptorSet as an array initializer, for server reflection.
 $(GEN)/proto/grpc/descriptors.h: $(filter-out %/reflection.proto,$(GRPC_PROTOS))
 	@mkdir -p $(@D)
-	$(call say,GEN,$@)protoc-c -Iproto -Igateway -o $(@:.h=.pb) $^
+	$(call say,GEN,$@)$(PROTOC_C) -Iproto -Igateway -o $(@:.h=.pb) $^
 	@od -An -v -tx1 $(@:.h=.pb) | sed 's/ \(..\)/0x\1,/g' > $@
