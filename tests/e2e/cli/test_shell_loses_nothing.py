@@ -936,7 +936,7 @@ def test_a_script_goes_on_behind_what_a_trigger_refuses(table, said):
 
 
 @pytest.mark.parametrize("setting", ["recursive_triggers", "legacy_alter_table", "reverse_unordered_selects"])
-def test_what_a_script_sets_ends_with_it(table, setting):
+def test_a_pragma_of_a_script_is_off_again_afterwards(table, setting):
     status, out = script(table, f"PRAGMA {setting}=ON;\nDELETE FROM t WHERE a=1;\n")
     assert (status, table.count(), table.query(f"PRAGMA {setting}")) == (0, 2, [[0]]), out
 

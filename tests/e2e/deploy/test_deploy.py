@@ -187,7 +187,7 @@ def test_the_unit_is_valid(directory, name):
     with open(os.path.join(DEPLOY, "systemd", name), encoding="utf-8") as f:
         text = f.read()
     # What it names is not installed here.
-    text = text.replace("/usr/bin/rqlited", RQLITED).replace("Documentation=man:rqlited(8)\n", "")
+    text = text.replace("/usr/bin/rqlited", '"%s"' % RQLITED).replace("Documentation=man:rqlited(8)\n", "")
     path = os.path.join(directory, name)
     with open(path, "w", encoding="utf-8") as f:
         f.write(text)

@@ -9,6 +9,7 @@ import certificates
 import manifests
 import pytest
 import yaml
+from build_parts import require
 from conftest import PATIENCE, ROOT, VARIANT
 from pages_hosts import SQLITE3, empty_site  # noqa: F401 (fixture)
 
@@ -18,6 +19,7 @@ EXAMPLE = Path(ROOT, "deploy/kubernetes/application")
 
 @pytest.fixture
 def bundle(tmp_path):
+    require(Path(ROOT, "build/bundle"), "the tarball of rqlite-run")
     tarball = max(Path(ROOT, "build").glob("rqlite-run-*.tar.gz"), key=os.path.getmtime)
     subprocess.check_call(["tar", "-xf", tarball, "-C", tmp_path])
     return tmp_path / "rqlite-run"

@@ -10,6 +10,7 @@ from pathlib import Path
 import pages_hosts
 import pytest
 import toolbox
+from build_parts import forwarder
 from conftest import BIN, CALM, ROOT, SANITIZER_SPOKE, free_ports, spare_the_disk, wait_until
 
 EXAMPLE = re.compile(r"^ *```sh test\n(.*?)^ *```\n(?: *```text\n(.*?)^ *```\n)?", re.MULTILINE | re.DOTALL)
@@ -26,12 +27,12 @@ def matches(expected, actual):
     return re.fullmatch(pattern, "".join(actual.split()))
 
 
-def make_workspace(path, node):
+def make_workspace(path, node, forwards=False):
     """A directory with a build/bin whose programs default to the node's ports. Returns its environment."""
     programs = path / "build/bin"
     programs.mkdir(parents=True)
     (programs / "rqlite").symlink_to(Path(BIN, "rqlite"))
-    (programs / "rqlite-run").symlink_to(Path(BIN, "rqlite-run"))
+    (programs / "rqlite-run").symlink_to(forwarder() if forwards else Path(BIN, "rqlite-run"))
     defaults = f"-http-addr localhost:{node.http} -raft-addr localhost:{node.raft} {' '.join(CALM)}"
     (programs / "rqlited").write_text(
         f'#!/bin/sh\n[ "$1" = restore ] || set -- {defaults} "$@"\nexec "{node.program}" "$@"\n')
@@ -53,6 +54,7 @@ def test_the_examples_succeed_and_print_what_the_page_shows(page, node, tmp_path
         expected = (*expected[:-1], f"...{expected[-1]}...")
     if re.search("--pages|--dir", script) and pages_hosts.missing_support():
         pytest.skip(pages_hosts.missing_support())
+    forwards = bool(re.search(r"rqlite-run (?!.*--(pages|dir)).* -- ", script.replace("\\\n", " ")))
     if "vec/sqlite_vec" in script:
         environment = Path(toolbox.python_with("sqlite-vec", "sqlite-vec==0.1.9")).parents[1]
         (tmp_path / "vec").symlink_to(next(environment.glob("lib/*/site-packages")))
@@ -63,7 +65,7 @@ def test_the_examples_succeed_and_print_what_the_page_shows(page, node, tmp_path
         return (tmp_path / "stdout").read_text().split(SEPARATOR)
 
     with open(tmp_path / "stdout", "wb") as stdout:
-        shell = subprocess.Popen(["bash", "-exc", script], cwd=tmp_path, env=make_workspace(tmp_path, node),
+        shell = subprocess.Popen(["bash", "-exc", script], cwd=tmp_path, env=make_workspace(tmp_path, node, forwards),
                                  stdin=subprocess.DEVNULL, stdout=stdout, start_new_session=True,
                                  preexec_fn=spare_the_disk)
     try:

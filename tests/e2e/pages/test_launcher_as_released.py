@@ -7,7 +7,8 @@ from pathlib import Path
 
 import certificates
 import pytest
-from conftest import BIN, PATIENCE, SANITIZED, wait_until
+from build_parts import forwarder
+from conftest import PATIENCE, SANITIZED, wait_until
 from pages_hosts import PYTHON, SHORT_LEASE, SQLITE3, USER, empty_site, site  # noqa: F401 (fixture)
 from recovery import recover
 
@@ -17,7 +18,7 @@ ENDLESS = ["--timeout", f"{10 * PATIENCE}s"]
 
 
 def forward(node, *flags, database="app.db"):
-    return [Path(BIN, "rqlite-run"), "--nodes", f"127.0.0.1:{node.http}", "--db", database, *flags, "--"]
+    return [forwarder(), "--nodes", f"127.0.0.1:{node.http}", "--db", database, *flags, "--"]
 
 
 def set_password(path, password):

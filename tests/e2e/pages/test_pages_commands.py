@@ -4,7 +4,8 @@ import shutil
 
 import certificates
 import pytest
-from conftest import BIN, SANITIZED
+from build_parts import forwarder
+from conftest import SANITIZED
 from pages_hosts import PYTHON, SQLITE3, empty_site, query, site  # noqa: F401 (fixtures)
 
 
@@ -147,7 +148,7 @@ def test_reset_needs_a_stopped_application_and_keeps_a_copy(site, node):
 @pytest.mark.skipif(SANITIZED, reason="forwarding needs the sanitizer's library preloaded")
 def test_changing_modes_takes_an_export_and_an_import(site, node):
     def forward(host, *words, status=0):
-        return host.outside(f"{BIN}/rqlite-run", "--nodes", f"127.0.0.1:{node.http}", "--db", "app.db", *words, status=status, user={})
+        return host.outside(forwarder(), "--nodes", f"127.0.0.1:{node.http}", "--db", "app.db", *words, status=status, user={})
 
     first, second = site.create("CREATE TABLE t AS SELECT 1 v"), site.host()
     assert "add --pages" in forward(second, "true", status=125).stderr

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import certificates
 import pytest
-from conftest import BIN, SANITIZED
+from build_parts import forwarder
+from conftest import SANITIZED
 from pages_hosts import SQLITE3, empty_site, site  # noqa: F401 (fixtures)
 
 pytestmark = pytest.mark.skipif(SANITIZED, reason="a sanitizer must be the first library")
@@ -46,7 +47,7 @@ def test_the_owner_reconnects_and_fails_over_without_a_name_server(site, node, m
 def test_a_process_that_starts_during_an_outage_can_forward_statements(site, node, name_server, outage):
     node.execute("CREATE TABLE t(v)")
     script = f'echo {outage} > "$NAME_SERVER"; {SQLITE3} app.db "INSERT INTO t VALUES(5)"'
-    site.host().outside(f"{BIN}/rqlite-run", "--nodes", f"a.test:{node.http}", "--timeout", "5s", "--db", "app.db", "--", "sh", "-c", script, user={})
+    site.host().outside(forwarder(), "--nodes", f"a.test:{node.http}", "--timeout", "5s", "--db", "app.db", "--", "sh", "-c", script, user={})
     assert node.query("SELECT v FROM t") == [[5]]
 
 

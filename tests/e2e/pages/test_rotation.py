@@ -8,7 +8,8 @@ from pathlib import Path
 
 import certificates
 import pytest
-from conftest import BIN, PATIENCE, SANITIZED, wait_until
+from build_parts import forwarder
+from conftest import PATIENCE, SANITIZED, wait_until
 from pages_hosts import PYTHON, SQLITE3, missing_support
 
 # Commits until its input ends, and reports each commit. Any error ends it.
@@ -33,7 +34,7 @@ def launch(request, cluster, tmp_path):
     (tmp_path / "data").mkdir()
     if request.param != "forwarding":
         subprocess.check_call([SQLITE3, tmp_path / "data/app.db", "CREATE TABLE t(v)"])
-    return lambda *flags: [Path(BIN, "rqlite-run"), "--nodes", ",".join(f"127.0.0.1:{node.http}" for node in cluster.nodes),
+    return lambda *flags: [forwarder(), "--nodes", ",".join(f"127.0.0.1:{node.http}" for node in cluster.nodes),
                            "--timeout", f"{PATIENCE}s", *MODES[request.param], *flags, "--"]
 
 
@@ -155,7 +156,7 @@ def test_a_process_that_starts_after_the_change_gets_the_new_password(node, tmp_
     replace(tmp_path / "users.json", users("first"))
     replace(tmp_path / "user", "app:first")
     node.start("-auth", str(tmp_path / "users.json"))
-    command = [Path(BIN, "rqlite-run"), "--nodes", f"127.0.0.1:{node.http}", "--db", "app.db", "--user-file", "user", "--",
+    command = [forwarder(), "--nodes", f"127.0.0.1:{node.http}", "--db", "app.db", "--user-file", "user", "--",
                "sh", "-c", f"echo started; read line; {SQLITE3} app.db 'CREATE TABLE t(v)' 'SELECT count(*) FROM t'"]
     with subprocess.Popen(command, cwd=tmp_path, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         assert process.stdout.readline() == "started\n"

@@ -1,9 +1,9 @@
 """Statement forwarding with programs that every Debian has. tests/clients/test_run_*.py covers it in depth."""
 import subprocess
-from pathlib import Path
 
 import pytest
-from conftest import BIN, PATIENCE, SANITIZED, die_with_us
+from build_parts import forwarder
+from conftest import PATIENCE, SANITIZED, die_with_us
 
 pytestmark = pytest.mark.skipif(SANITIZED, reason="a sanitizer must be the first library")
 
@@ -18,7 +18,7 @@ for value in iter(input, "end"):
 
 
 def forwarded(nodes, *command):
-    return [Path(BIN, "rqlite-run"), "--nodes", ",".join(f"127.0.0.1:{node.http}" for node in nodes), "--db", "app.db", "--", *command]
+    return [forwarder(), "--nodes", ",".join(f"127.0.0.1:{node.http}" for node in nodes), "--db", "app.db", "--", *command]
 
 
 def test_the_sqlite3_shell_commits_and_rolls_back_in_the_cluster(node, tmp_path):

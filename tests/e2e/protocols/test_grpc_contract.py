@@ -31,7 +31,7 @@ def types(scope, messages, enums):
 
 
 def contract(root):
-    descriptors = subprocess.check_output(["protoc-c", f"-I{root}", "-o/dev/stdout", *root.glob("rqlite/v1/*.proto")])
+    descriptors = subprocess.check_output([shutil.which("protoc-c") or "protoc", f"-I{root}", "-o/dev/stdout", *root.glob("rqlite/v1/*.proto")])
     for file in map(decode, select(descriptors, 1)):
         assert not file[3], "server reflection does not send imported files"
         yield f"{text(file)} java {text(decode(file[8][0]))}"

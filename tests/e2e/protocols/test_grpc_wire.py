@@ -1,6 +1,7 @@
 """gRPC byte by byte, with nghttp as the client. tests/clients/test_stock_*.py use real gRPC libraries."""
 import gzip
 import re
+import shutil
 import socket
 import struct
 import subprocess
@@ -23,6 +24,8 @@ def frame(message, flag=0):
 
 
 def nghttp(node, method, body, headers, *flags):
+    if not shutil.which("nghttp"):
+        pytest.skip("needs nghttp")
     headers = [f"-H{h}" for h in ("content-type: application/grpc", *headers)]
     return subprocess.check_output(["nghttp", "-d-", *flags, *headers, f"http://127.0.0.1:{node.http}/{method}"],
                                    input=body, timeout=PATIENCE)

@@ -34,6 +34,8 @@ def quota():
     child = parent / "node"
 
     def enter(cpus):
+        if not (parent.parent / "cgroup.procs").exists():
+            pytest.skip("no cgroup is mounted at %s" % parent.parent)
         try:
             child.mkdir(parents=True)
             (parent / ("cpu.cfs_quota_us" if v1 else "cpu.max")).write_text("%d" % (cpus * 100000))
