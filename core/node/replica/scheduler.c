@@ -461,8 +461,9 @@ void scheduler_review(struct scheduler *s, bool stalled, uint64_t now_ms,
     for (size_t i = 0; halvings && i < FLOWS; i++)
         s->flows[i].usage_us >>= MIN(halvings, 63);
     s->decay_ms += halvings * HALF_LIFE_MS;
-    /* A review visits every ticket, so those of a huge queue are rarer. */
-    s->review_ms = now_ms + SCHEDULER_REVIEW_MS + s->n_waiting / 256;
+    /* A review visits every ticket, so those of a long queue are rarer. */
+    s->review_ms =
+        now_ms + SCHEDULER_REVIEW_MS + MIN(s->n_waiting / 16, 40) + s->n_waiting / 256;
     scheduler_clear_plan(s);
     scheduler_drop_unwanted(s, stalled, now_ms, dropped);
     scheduler_plan(s, now_ms);

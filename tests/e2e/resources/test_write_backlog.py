@@ -3,7 +3,7 @@ import contextlib
 import json
 import socket
 
-import h2.connection
+import frames
 import pytest
 from conftest import PATIENCE, read_all, wait_until
 from test_entries_that_end_nodes import Boom
@@ -11,6 +11,7 @@ from test_entries_that_end_nodes import Boom
 COSTLY = "INSERT INTO t SELECT '%s' FROM (WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 60000) SELECT max(i) FROM c)"
 SMALL = "INSERT INTO t VALUES('%s')"
 CROWD = 40
+CANCEL = (8).to_bytes(4, "big")
 
 
 class Backlog:
@@ -71,16 +72,12 @@ def grpc_write(backlog, node, sql):
         return bytes([10, len(data)]) + data
 
     message = field(field(sql.encode()))
-    s = backlog.stack.enter_context(socket.create_connection((node.host, node.http), PATIENCE))
-    client = h2.connection.H2Connection()
-    client.initiate_connection()
-    client.send_headers(1, [(":method", "POST"), (":scheme", "http"), (":authority", "localhost"),
-                            (":path", "/rqlite.v1.Database/Execute"), ("content-type", "application/grpc"), ("te", "trailers")])
-    client.send_data(1, len(message).to_bytes(5, "big") + message, end_stream=True)
+    headers = frames.request("/rqlite.v1.Database/Execute", "POST") + frames.field("content-type", "application/grpc")
+    client = backlog.stack.enter_context(frames.Client(node.http))
     with backlog.one_more():
-        s.sendall(client.data_to_send())
-    client.reset_stream(1)
-    return lambda: s.sendall(client.data_to_send())
+        client.send(frames.frame(frames.HEADERS, frames.END_HEADERS, 1, headers),
+                    frames.frame(frames.DATA, frames.END_STREAM, 1, len(message).to_bytes(5, "big") + message))
+    return lambda: client.send(frames.frame(frames.RST_STREAM, 0, 1, CANCEL))
 
 
 def test_writes_that_were_given_up_are_dropped_and_a_small_one_overtakes(cluster, backlog):
