@@ -133,8 +133,8 @@ void vote_explain(const struct vote_view *v, struct buf *out)
     }
     if (*own->vote) {
         buf_printf(out,
-                   "waiting for node %s, which has this node's vote. Start it. If it is "
-                   "lost, stop all nodes, run `rqlited revert` on each, and start them",
+                   "waiting for node %s, which has this node's vote, to start. If it is "
+                   "lost for good, see docs/reference/adoption.md#missing-nodes",
                    own->vote);
         return;
     }

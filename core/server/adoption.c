@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "core/backup/jobs/restorer.h"
 #include "core/base/io.h"
@@ -187,8 +189,22 @@ static enum err adoption_take_source(struct server *s,
     return e ? e : adoption_commit(s, source, why);
 }
 
+/* rqlite's older images wrote their volumes as root. */
+static void adoption_explain_owner(const char *dir, enum err e, struct why *why)
+{
+    const char *path = access(dir, W_OK) ? dir : PATH("%s/raft.db", dir);
+    struct stat st;
+
+    if (access(path, R_OK | W_OK) && stat(path, &st) == 0 && st.st_uid != geteuid())
+        (void)why_set(why, e,
+                      "it belongs to user %u, and this process runs as user %u: run "
+                      "chown -R on the directory, or set fsGroup in Kubernetes",
+                      (unsigned)st.st_uid, (unsigned)geteuid());
+}
+
 static enum err adoption_refuse(const char *dir, enum err e, struct why *why)
 {
+    adoption_explain_owner(dir, e, why);
     const struct why cause = *why;
     bool is_entry = strncmp(cause.text, "log entry", strlen("log entry")) == 0;
 

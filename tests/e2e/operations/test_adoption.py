@@ -143,6 +143,18 @@ def test_another_node_id_is_refused(node):
     assert_refused(node, 'its node ID is "node1"')
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_a_volume_of_another_user_names_both_users(node):
+    unpack(node, "v10-stopped")
+    os.chmod(Path(node.data).parents[1], 0o755)
+    node.program = shutil.copy(RQLITED, Path(node.data).parent)
+    try:
+        done = subprocess.run(node.command(), user=1000, capture_output=True, text=True, timeout=PATIENCE, check=False)
+    except OSError:
+        pytest.skip("cannot run as another user")
+    assert done.returncode == 1 and "belongs to user 0, and this process runs as user 1000" in done.stderr
+
+
 def test_a_running_rqlite_is_left_alone(node):
     unpack(node, "v10-stopped")
     before = contents(node)

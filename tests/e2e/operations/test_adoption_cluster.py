@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from certificates import Authority
 from conftest import ROOT, RQLITED, wait_until
+from key_stores import ConsulDouble
 from test_adoption import STORED, assert_refused, contents, edit, revert
 
 pytestmark = pytest.mark.usefixtures("brisk")
@@ -209,6 +210,19 @@ def test_the_entry_point_adopts_with_dns_discovery_and_restores_no_backup(cluste
     assert all("already exists" in node.log() for node in cluster.nodes)
 
 
+@pytest.mark.soak
+def test_a_cluster_is_adopted_with_a_discovery_store(cluster, directory, request):
+    facts = unpack(cluster, DEPOSED)
+    store = ConsulDouble(directory, None)
+    store.start()
+    request.addfinalizer(store.stop)
+    assert_serve(facts, *(node.launch(*store.flags()) for node in cluster.nodes))
+    wait_until(lambda: store.get(store.key), "the leader's key")
+    new = cluster.make_node("node4").launch(*store.flags())
+    assert_serve(facts, new)
+    assert os.path.exists(new.in_data("db.sqlite"))
+
+
 def test_an_unknown_id_is_refused(cluster):
     unpack(cluster, BEHIND)
     cluster[2].id = "other"
@@ -238,7 +252,7 @@ def launch_until(node, step, *more):
                          "-e", f"inject=/^rename:signal=KILL:when={step}", *node.command(*node.flags)])
 
 
-@pytest.mark.soak
+@pytest.mark.soak(too_long_for_ci=True)
 @pytest.mark.parametrize("victim", [1, 2], ids=["voter", "winner"])
 def test_a_kill_at_each_step_resumes_or_reverts(cluster, victim):
     spare = cluster.make_node()
