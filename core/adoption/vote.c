@@ -134,7 +134,7 @@ void vote_explain(const struct vote_view *v, struct buf *out)
     if (*own->vote) {
         buf_printf(out,
                    "waiting for node %s, which has this node's vote, to start. If it is "
-                   "lost for good, see docs/reference/adoption.md#missing-nodes",
+                   "lost for good, see core/adoption/adoption.md#missing-nodes",
                    own->vote);
         return;
     }
