@@ -6,7 +6,6 @@
 
 #include "core/base/bytes.h"
 #include "core/base/doc.h"
-#include "core/base/fnv.h"
 #include "core/base/logger.h"
 #include "core/fsm/apply/command.h"
 #include "core/fsm/apply/statements.h"
@@ -29,18 +28,18 @@ static uint64_t proposal_mix(uint64_t hash, uint64_t word)
 /* Leaves out strings and numbers. A mistake only costs an estimate, so this is no tokenizer. */
 static uint64_t proposal_shape_of(const char *sql, size_t len)
 {
-    uint64_t shape = FNV_BEGIN;
-    bool in_name = false;
+    const uint8_t *p = (const uint8_t *)sql, *const end = p + len;
+    uint64_t shape = 0;
 
-    for (const char *p = sql, *end = sql + len; p < end; p++) {
-        if (*p == '\'') {
-            p = memchr(p + 1, '\'', (size_t)(end - p - 1));
-            if (!p) break;
-        } else if (*p < '0' || *p > '9') {
-            in_name = *p >= 'A';
-            shape = fnv_bytes(shape, p, 1);
-        } else if (in_name) {
-            shape = fnv_bytes(shape, p, 1);
+    while (p < end) {
+        if (*p >= 'A') {
+            do shape = shape * 31 + *p++;
+            while (p < end && (*p >= 'A' || (*p >= '0' && *p <= '9')));
+        } else if (*p > '9') { /* a comparison or a parameter */
+            shape += *p++;
+        } else if (*p++ == '\'') {
+            p = memchr(p, '\'', (size_t)(end - p));
+            p = p ? p + 1 : end;
         }
     }
     return shape;
