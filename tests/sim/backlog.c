@@ -26,7 +26,7 @@ enum {
     TIMEOUT_US = 2000 * MS,
     WARM_US = 3000 * MS,
     STEADY_US = 4000 * MS,
-    PAUSE_US = 3500 * MS,
+    PAUSE_US = 8000 * MS,
     DRAIN_US = 20000 * MS,
     STEP_US = 10 * MS,
     PATIENT = 0, /* clients */
@@ -240,6 +240,20 @@ static void backlog_pause_follower(struct sim *w, const struct host *leader)
         backlog.members[backlog.members[0] == leader]->paused_until = w->now + PAUSE_US;
 }
 
+/* The paused follower learns that its writes were refused only after their clients have moved on.
+ * Only scenarios do this: in a seed, a client may also give up a write that is in transit. */
+static void backlog_hand_over(struct sim *w, struct host *leader)
+{
+    const struct host *successor = backlog.members[backlog.n_members - 1];
+
+    backlog_offer(w, WARM_US);
+    backlog_pause_follower(w, leader);
+    if (member_transfer(leader->member, successor->id, state_now_ms(leader->node->state)))
+        sim_violated(w, "backlog: %s cannot take over", successor->id);
+    backlog_offer(w, TIMEOUT_US);
+    backlog_drain(w);
+}
+
 void backlog_run(struct sim *w, struct host *const *members, size_t n_members)
 {
     struct host *leader = sim_leader(w);
@@ -255,6 +269,7 @@ void backlog_run(struct sim *w, struct host *const *members, size_t n_members)
     backlog_pause_follower(w, leader);
     backlog_offer(w, TIMEOUT_US);
     backlog_drain(w);
-    if (!w->violation[0]) backlog_check_order(leader);
+    if (w->story && !w->violation[0]) backlog_hand_over(w, leader);
+    if (!w->violation[0]) backlog_check_order(sim_leader(w));
     backlog.runs = false;
 }

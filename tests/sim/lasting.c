@@ -323,7 +323,10 @@ static void run_stage(struct stage *s, uint64_t steady_ms)
     }
     if (w->violation[0]) return;
     begin_fault(s);
-    if (s->fault == &backlog) backlog_run(w, s->members, s->n_members);
+    if (s->fault == &backlog) {
+        s->may_hand_over = w->story;
+        backlog_run(w, s->members, s->n_members);
+    }
     while (!w->violation[0]) {
         if (w->now < s->grace_end + steady_ms * MS)
             begin_request(s);

@@ -262,12 +262,31 @@ static void forward_begin_anew(struct forward *f)
     forward_forget_serial(f);
 }
 
+/* A former leader has returned it, perhaps from a backlog, and its client gave up meanwhile. The
+ * new leader may already have that client's next write. */
+static bool forward_is_superseded(const struct forward *f, uint64_t now_ms)
+{
+    const struct request *q = f->request;
+
+    return (f->last.code == ERR_NOT_LEADER || f->last.code == ERR_NO_LEADER) &&
+           !f->repeat && q->caller &&
+           (q->kind == REQUEST_EXECUTE || q->kind == REQUEST_MIXED) &&
+           now_ms - f->since_ms >= CALLER_NOTICE_MS &&
+           (request_is_abandoned(q) || atomic_load(&q->cancelled));
+}
+
 static void forward_go_on(struct forward *f, const struct next_facts *s,
                           const struct forward_to *leader)
 {
     struct request *q = f->request;
     enum next next = router_next(s);
 
+    if ((next == NEXT_HERE || next == NEXT_LEADER) && forward_is_superseded(f, s->now_ms)) {
+        forward_finish(f, ERR_CANCELLED,
+                       "the client closed its connection during a change of leader; this "
+                       "attempt was not applied; retry, and keep the connection open");
+        return;
+    }
     switch (next) {
     case NEXT_ANSWER: forward_finish(f, f->last.code, f->last.text); return;
     case NEXT_NO_LEADER: forward_finish(f, ERR_NO_LEADER, "leader not found"); return;
