@@ -161,6 +161,8 @@ class Builder:
             base = self("from", "scratch")
             self("add", base, new_debian.tarball(home + "/slim.tar", "bookworm", "--dpkgopt=path-exclude=/usr/share/man/*",
                                                  "--dpkgopt=path-exclude=/usr/share/doc/*"), "/")
+            if os.path.isdir(authorities := "/usr/local/share/ca-certificates"):  # a mirror of PyPI may have a private one
+                self("add", base, authorities, authorities)
             self("config", "--env", "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", base)
             self("commit", "--rm", base, "debian:12-slim")
         for path in check("git", "-C", ROOT, "ls-files", "-z", "-co", "--exclude-standard").split("\0"):

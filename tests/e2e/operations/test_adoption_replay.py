@@ -157,6 +157,14 @@ def test_the_images_extensions_replay_the_log_and_access_no_files(node, store, i
 
 
 @pytest.mark.soak
+@pytest.mark.parametrize("text", ["ä", ""])
+def test_the_images_nocase_ignores_the_bytes_after_a_text(node, image_extensions, text):
+    node.start(image_extensions).execute("CREATE TABLE t(a COLLATE NOCASE, b)", "CREATE INDEX i ON t(a, b)",
+                                         *(["INSERT INTO t VALUES(?, ?)", text, b] for b in (-100, -90, 70)))
+    assert node.one(f"SELECT count(*) FROM t WHERE a = '{text.upper()}'") == 3
+
+
+@pytest.mark.soak
 @pytest.mark.skipif(not PEER, reason="needs rqlite in RQLITE_PEER")
 def test_extensions_leave_the_same_rows_as_in_rqlite(node, image_extensions):
     if b"extensions-path" not in subprocess.run([str(PEER), "-h"], capture_output=True, check=False).stderr:
