@@ -125,3 +125,22 @@ def test_a_write_given_up_at_a_frozen_follower_is_not_applied_after_the_next(clu
     names = backlog.release(second)
     follower.wake()
     assert "first" not in names[names.index("second"):]
+
+
+@pytest.mark.exhaustive
+def test_a_write_given_up_at_a_released_follower_is_not_applied_after_the_next(cluster, directory, previous_release):
+    boom = Boom(directory)
+    for number in 1, 2:
+        node = cluster.make_node(str(number))
+        if number == 2:
+            node.program = previous_release
+        cluster.nodes.append(node.start(*boom.flags, *(["-join", f"127.0.0.1:{cluster[1].raft}"] if number == 2 else [])))
+    with contextlib.ExitStack() as stack:
+        backlog = Backlog(cluster[1], boom, stack)
+        first = backlog.add(cluster[2], COSTLY % "first")
+        backlog.age()
+        first.close()
+        second = backlog.add(cluster[1], SMALL % "second")
+        backlog.age()
+        names = backlog.release(second)
+    assert "first" not in names[names.index("second"):]
