@@ -254,7 +254,7 @@ static void t3_nobody_pushes_out_what_is_kept_for_another(void **state)
 
 /* --- a caller of its own ------------------------------------------------------------ */
 
-struct caller {
+struct dialer {
     struct event_base *base;
     struct net *net;
     struct net_channel *channel;
@@ -266,7 +266,7 @@ struct caller {
 
 static void caller_message(struct net_request *r, const ProtobufCMessage *m)
 {
-    struct caller *c = net_request_user(r);
+    struct dialer *c = net_request_user(r);
     size_t len;
     const uint8_t *bytes = net_request_bytes(r, &len);
 
@@ -276,7 +276,7 @@ static void caller_message(struct net_request *r, const ProtobufCMessage *m)
 
 static void caller_done(struct net_request *r, const struct net_result *result)
 {
-    struct caller *c = net_request_user(r);
+    struct dialer *c = net_request_user(r);
 
     c->done = true;
     c->why = result->why;
@@ -286,7 +286,7 @@ static void caller_done(struct net_request *r, const struct net_result *result)
 static const struct net_request_events caller_events = {.on_message = caller_message,
                                                         .on_done = caller_done};
 
-static void caller_init(struct caller *c, const char *addr)
+static void caller_init(struct dialer *c, const char *addr)
 {
     struct net_options no = {0};
     struct net_channel_options co = {.address = addr, .class = NET_CALL};
@@ -300,7 +300,7 @@ static void caller_init(struct caller *c, const char *addr)
     results_reader_init(&c->reader, &c->sink.sink);
 }
 
-static void caller_fini(struct caller *c)
+static void caller_fini(struct dialer *c)
 {
     net_channel_free(c->channel);
     net_free(c->net);
@@ -309,7 +309,7 @@ static void caller_fini(struct caller *c)
     results_reader_fini(&c->reader);
 }
 
-static struct net_request *send_write(struct caller *c, const char *sql, uint64_t serial,
+static struct net_request *send_write(struct dialer *c, const char *sql, uint64_t serial,
                                       bool repeat, bool as_request)
 {
     Rqlite__ExecuteRequest x = RQLITE__EXECUTE_REQUEST__INIT;
@@ -339,7 +339,7 @@ static struct net_request *send_write(struct caller *c, const char *sql, uint64_
     return r;
 }
 
-static void caller_wait(struct caller *c)
+static void caller_wait(struct dialer *c)
 {
     uint64_t until = now_ms() + WAIT_MS;
 
@@ -353,7 +353,7 @@ static void a_repeated_write_is_answered_and_not_run_again(void **state)
 {
     struct nodes *s = *state;
     struct member_node *l = leader_of(s);
-    struct caller c;
+    struct dialer c;
 
     asked_free(execute_on(l, "CREATE TABLE once(id INTEGER PRIMARY KEY, v)"));
     caller_init(&c, l->bind);
@@ -382,7 +382,7 @@ static void a_repeat_meets_the_write_while_it_is_under_way(void **state)
                                "SELECT i+1 FROM c WHERE i<1000000) SELECT i FROM c)";
     struct nodes *s = *state;
     struct member_node *l = leader_of(s);
-    struct caller c, d;
+    struct dialer c, d;
 
     asked_free(execute_on(l, "CREATE TABLE way(v)"));
     for (int as_request = 0; as_request < 2; as_request++) {
@@ -409,7 +409,7 @@ static void a_caller_that_is_gone_finds_its_answer_when_it_comes_back(void **sta
 {
     struct nodes *s = *state;
     struct member_node *l = leader_of(s);
-    struct caller c;
+    struct dialer c;
 
     asked_free(execute_on(l, "CREATE TABLE gone(v)"));
     caller_init(&c, l->bind);
@@ -433,7 +433,7 @@ static void a_repeat_that_nobody_remembers_has_an_unknown_outcome(void **state)
 {
     struct nodes *s = *state;
     struct member_node *l = leader_of(s);
-    struct caller c;
+    struct dialer c;
 
     caller_init(&c, l->bind);
     (void)send_write(&c, "CREATE TABLE never(v)", 1, true, false);
