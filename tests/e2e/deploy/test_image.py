@@ -141,7 +141,7 @@ def test_make_image_takes_the_builder_that_works(programs):
 
 def test_no_document_pulls_the_image_of_another_product():
     for path in glob.glob(os.path.join(ROOT, "*.md")) + glob.glob(os.path.join(ROOT, "docs", "**", "*.md"), recursive=True):
-        assert not re.search(r"(?<!github\.com/)\brqlite/rqlite\b", read(path)), path
+        assert not re.search(r"(?<!github\.com/)(?<!helm upgrade rqlite )\brqlite/rqlite\b", read(path)), path
 
 
 # --- the image itself -------------------------------------------------------------------------------
