@@ -644,7 +644,8 @@ static void member_carry_out(struct member *m, const struct raft_effects *fx)
         scheduler_forget_log(m->scheduler);
         member_lose_uncommitted(m);
         member_decide_strong_reads(m, true);
-        if (fx->transfer == RAFT_TRANSFER_DONE) member_redirect_reads(m);
+        if (fx->transfer == RAFT_TRANSFER_DONE && raft_fitness(m->raft)->backlog_ms)
+            member_redirect_reads(m);
     }
     if (fx->apply_to > m->apply_to) {
         m->apply_to = fx->apply_to;
