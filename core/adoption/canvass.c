@@ -76,6 +76,11 @@ static void canvass_on_response(struct net_request *r, const struct net_result *
     enum err e = why.code;
 
     p->request = NULL;
+    if (e == ERR_UNSUPPORTED && net_channel_peer(p->channel))
+        (void)why_set(&why, e,
+                      "it runs rqlited without rqlite's data, and has no vote. "
+                      "If it was started without -join or discovery, it serves a "
+                      "separate database: stop it, and check its volume");
     pthread_mutex_lock(&c->lock);
     if (!e) e = ballot_decode(&p->ballot, result->bytes, result->len, &why);
     if (!e && strcmp(p->ballot.id, p->member.id) != 0)

@@ -149,6 +149,7 @@ void vote_explain(const struct vote_view *v, struct buf *out)
     }
     if (missing)
         buf_append_str(out, ". Replace rqlite there too (in Kubernetes, delete the old "
-                            "pods). If those nodes are lost or have moved, write "
+                            "pods); a node with an empty volume has no vote. If those "
+                            "nodes are lost or have moved, write "
                             "raft/peers.json and restart");
 }

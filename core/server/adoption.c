@@ -109,6 +109,19 @@ static enum err adoption_check_space(const char *dir, uint64_t bytes, struct why
     return why_set(why, ERR_NO_SPACE, "it needs at least %s of free disk space", size);
 }
 
+/* v7 has no /snapshot, and v10 skips a snapshot if the database is unchanged. */
+static void adoption_advise_snapshot(struct server *s, enum tail_release release)
+{
+    logger_error(
+        s->logger, "adoption",
+        "rqlite's log cannot be replayed, but a snapshot makes that unnecessary. "
+        "Stop your clients, start rqlite on all nodes%s. Then start rqlited again",
+        release == TAIL_V7
+            ? " with -raft-snap=1 -raft-snap-int=1s, and stop it once each has logged "
+              "\"snapshot complete\""
+            : ", change any row, send POST /snapshot to each node, and stop it");
+}
+
 static enum err adoption_convert(struct server *s, const struct adoption_source *source,
                                  struct why *why)
 {
@@ -124,6 +137,9 @@ static enum err adoption_convert(struct server *s, const struct adoption_source 
                                         .logger = s->logger};
 
     if (!e) e = server_step_end(s, source_convert(source, replay, why), why);
+    if (e && e != ERR_NO_SPACE &&
+        strncmp(why->text, "log entry", strlen("log entry")) == 0)
+        adoption_advise_snapshot(s, source->snapshot.release);
     if (!e) e = adoption_check_space(dir, path_bytes(file), why);
     if (!e && source->index > source->snapshot.index)
         source_compare(file,
@@ -206,11 +222,10 @@ static enum err adoption_refuse(const char *dir, enum err e, struct why *why)
 {
     adoption_explain_owner(dir, e, why);
     const struct why cause = *why;
-    bool is_entry = strncmp(cause.text, "log entry", strlen("log entry")) == 0;
 
-    return why_set(
-        why, e, DATADIR_FOREIGN ". It was not adopted, and is unchanged: %.220s%s", dir,
-        cause.text, is_entry ? ". Or have rqlite take a snapshot, and retry" : "");
+    return why_set(why, e,
+                   DATADIR_FOREIGN ". It was not adopted, and is unchanged: %.220s", dir,
+                   cause.text);
 }
 
 /* A member that still lacks the adopted data would look like a new node to the restorer. Before

@@ -178,6 +178,11 @@ enum err adoption_vote(struct server *s, const struct adoption_source *source,
     enum err e = adoption_read_ballot(&el, why);
 
     if (!e) e = server_listen_peers(s, why);
+    if (!e && s->auth && (!s->node_tls || s->opt->node_no_verify))
+        logger_warn(s->logger, "adoption",
+                    "-auth does not protect the adoption: without verified node TLS, "
+                    "any process at a missing member's address can take its place. "
+                    "Remove members that will not return");
     if (!e)
         e = canvass_start(&el.canvass, &el.own, &s->raft_fd, s->node_tls, s->logger, why);
     if (!e) {

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/db/tail/release.h"
+
 #ifndef SQLITE_RESULT_SUBTYPE
 #define SQLITE_RESULT_SUBTYPE 0
 #endif
@@ -14,7 +16,14 @@ enum {
     NAME_BYTES = 32
 };
 
-enum condition { IF_V7, IF_BEFORE_V10, IF_ZONED, IF_CLOCK_IN_SCHEMA, IF_NO_EXTENSIONS };
+enum condition {
+    IF_V7,
+    IF_V7_VALIDATES_NULL,
+    IF_BEFORE_V10,
+    IF_ZONED,
+    IF_CLOCK_IN_SCHEMA,
+    IF_NO_EXTENSIONS
+};
 
 /* clang-format off */
 #define DATES   " date datetime julianday strftime time timediff unixepoch "
@@ -52,7 +61,7 @@ static const struct rule {
     {IF_V7, " strftime ", "i=0 AND replace(x,'%%','') GLOB '*%[FIPRTeklpu]*'"},
     {IF_V7, READERS, "i=0 AND " JSON5},
     {IF_V7, " json_patch ", JSON5},
-    {IF_V7, " json_valid ", "x IS NULL"},
+    {IF_V7_VALIDATES_NULL, " json_valid ", "x IS NULL"},
     {IF_V7, WRITERS, "x IN (9e999,-9e999)"},
     /* Values just below a tie, such as 2.675, were rounded up. */
     {IF_V7, " round ", "i=0 AND round(x,argument(1))<>round(" NEXT ",argument(1))"},
@@ -83,6 +92,7 @@ static bool calls_has_rule(const struct calls *c, size_t rule, const char *name)
 {
     const bool holds[] = {[IF_V7] = c->o->release == TAIL_V7,
                           [IF_BEFORE_V10] = c->o->release != TAIL_V10,
+                          [IF_V7_VALIDATES_NULL] = c->validates_null,
                           [IF_ZONED] = c->zoned,
                           [IF_CLOCK_IN_SCHEMA] = c->clock_in_schema,
                           [IF_NO_EXTENSIONS] =
@@ -204,6 +214,12 @@ int calls_wrap(struct calls *c, sqlite3 *db, const char *name, int argc)
     return sqlite3_create_function_v2(db, name, argc < 0 ? -1 : argc,
                                       FLAGS | SQLITE_DETERMINISTIC, w, calls_run, NULL,
                                       NULL, free);
+}
+
+void calls_note_sql(struct calls *c, const char *sql)
+{
+    c->clock_in_schema |= release_stores_clock(sql);
+    c->validates_null |= c->o->release == TAIL_V7 && release_validates_null(sql);
 }
 
 int calls_open(struct calls *c, const char *vfs)

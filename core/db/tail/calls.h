@@ -19,8 +19,10 @@ enum { CALLS_RULES_MAX = 24 };
 struct calls {
     /* Set by the owner. */
     const struct tail_options *o;
-    bool zoned;           /* local time is not UTC, which it always is for our SQLite */
+    bool zoned; /* local time is not UTC, which it always is for our SQLite */
+
     bool clock_in_schema; /* see release_stores_clock() */
+    bool validates_null;  /* see release_validates_null() */
 
     char doubt[80]; /* the call that was refused, which has failed its statement; or "" */
 
@@ -36,6 +38,8 @@ struct calls {
 int calls_open(struct calls *c, const char *vfs);
 /* Wraps this built-in function of db, if it needs that. */
 int calls_wrap(struct calls *c, sqlite3 *db, const char *name, int argc);
+/* For each schema object, and each statement before it runs. */
+void calls_note_sql(struct calls *c, const char *sql);
 void calls_close(struct calls *c);
 
 #endif

@@ -287,3 +287,30 @@ bool release_stores_clock(const char *sql)
             return true;
     return false;
 }
+
+/* t is the name of a function. */
+static bool release_is_null_guarded(struct token t, const char *end)
+{
+    static const char *const rest[] = {"(", NULL, ")", "OR", NULL, "IS", "NULL", ")"};
+    const struct token column = release_next_token(release_next_token(t, end), end);
+
+    for (size_t i = 0; i < sizeof rest / sizeof *rest; i++) {
+        t = release_next_token(t, end);
+        if (rest[i] ? !release_is(t, rest[i])
+                    : t.len != column.len || memcmp(t.at, column.at, t.len) != 0)
+            return false;
+    }
+    return *column.at != '?';
+}
+
+bool release_validates_null(const char *sql)
+{
+    const char *end = sql + strlen(sql);
+
+    for (struct token t, last = {sql, 0}; (t = release_next_token(last, end)).len;
+         last = t)
+        if (release_is_one_of(t, "json_valid \"json_valid\" `json_valid` [json_valid]") &&
+            !(release_is(last, "(") && release_is_null_guarded(t, end)))
+            return true;
+    return false;
+}

@@ -15,6 +15,10 @@ const char *release_find_syntax(enum tail_release release, const char *sql);
 /* Does a CHECK, an index or a generated column of this statement use the clock or time zone? */
 bool release_stores_clock(const char *sql);
 
+/* May the result of json_valid(NULL) matter? It does not in `(json_valid(x) OR x IS NULL)`, the
+ * usual check of a nullable JSON column. */
+bool release_validates_null(const char *sql);
+
 /* Does the statement begin with this keyword? */
 bool release_begins_with(const char *sql, const char *keyword);
 

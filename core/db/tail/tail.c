@@ -28,7 +28,11 @@ struct tail {
     const struct tail_options *o;
     sqlite3 *db;
     const struct tail_request *request;
-    int64_t deadline_ns;              /* of this thread's CPU time; 0 = none */
+    bool
+        may_have_aborted; /* some releases rolled the request back, and others continued */
+    bool
+        may_have_written; /* a statement of the request, other than a SELECT, succeeded */
+    int64_t deadline_ns;  /* of this thread's CPU time; 0 = none */
     const char *doubtful[DOUBTS_MAX]; /* functions that rqlite may have lacked */
     size_t n_doubtful;
     char doubt[80]; /* what the current statement uses of such things */
@@ -177,7 +181,7 @@ static int tail_note_schema(void *arg, int n, char **row, char **names)
     struct tail *t = arg;
 
     (void)n, (void)names;
-    t->calls.clock_in_schema |= row[0] && release_stores_clock(row[0]);
+    if (row[0]) calls_note_sql(&t->calls, row[0]);
     return SQLITE_OK;
 }
 
@@ -384,21 +388,6 @@ static bool tail_bind(struct tail *t, sqlite3_stmt *s, const struct tail_stateme
     return tail_succeeded(t, rc);
 }
 
-/* What the prepared statement uses that may have worked differently in rqlite, or NULL. */
-static const char *tail_find_doubt(struct tail *t, const char *sql)
-{
-    /* rqlite's VACUUM renumbers the rows of these tables, and ours does not. */
-    static const char keyless[] =
-        "SELECT 1 FROM sqlite_schema s WHERE type='table' AND rootpage>0 AND name NOT "
-        "LIKE 'sqlite_%' AND NOT EXISTS(SELECT 1 FROM pragma_table_info(s.name) WHERE "
-        "pk)";
-
-    if (*t->doubt) return t->doubt;
-    if (release_begins_with(sql, "VACUUM") && tail_may_exist(t, keyless, NULL))
-        return "a VACUUM of a table without a primary key";
-    return release_find_syntax(t->o->release, sql);
-}
-
 static bool tail_step(struct tail *t, sqlite3_stmt *s, bool all_rows)
 {
     int rc;
@@ -424,11 +413,13 @@ static bool tail_run(struct tail *t, const struct tail_statement *st)
         if (!ok && *t->doubt) tail_refuse(t, t->doubt);
         if (!s) continue;
         while (sql_lex_is_space(*sql)) sql++;
-        const char *doubt = tail_find_doubt(t, sqlite3_sql(s));
+        const char *doubt =
+            *t->doubt ? t->doubt : release_find_syntax(t->o->release, sqlite3_sql(s));
 
-        t->calls.clock_in_schema |= release_stores_clock(sqlite3_sql(s));
+        calls_note_sql(&t->calls, sqlite3_sql(s));
         ok = doubt ? tail_refuse(t, doubt) : tail_bind(t, s, st, &used);
         if (ok && !(st->as_query && *sql)) ok = tail_step(t, s, st->as_query);
+        t->may_have_written |= ok && !release_begins_with(sqlite3_sql(s), "SELECT");
         sqlite3_finalize(s);
     }
     return ok;
@@ -464,14 +455,25 @@ static bool tail_run_in_request(struct tail *t, const struct tail_statement *giv
     if (tail_run(t, &st) || !(r->atomic || (r->roll_back && !r->unified))) return true;
     if (!st.as_query || t->o->release == TAIL_V10) return false;
     if (t->o->release == TAIL_V7 && reads) return true;
-    return tail_refuse(t, "a failed query or RETURNING in a transaction");
+    t->may_have_aborted = true;
+    return true;
 }
 
 static void tail_run_request(struct tail *t, const struct tail_request *r)
 {
+    bool ok = true;
+
     if (r->atomic && !tail_run_text(t, "BEGIN")) return;
-    for (size_t i = 0; i < r->n_statements && !t->refusal.code; i++) {
-        if (tail_run_in_request(t, &r->statements[i])) continue;
+    const int64_t changes = sqlite3_total_changes64(t->db); /* OR FAIL keeps some */
+
+    t->may_have_aborted = t->may_have_written = false;
+    for (size_t i = 0; ok && i < r->n_statements && !t->refusal.code; i++)
+        ok = tail_run_in_request(t, &r->statements[i]);
+    /* Without a change, committing and rolling back are the same. */
+    if (t->may_have_aborted &&
+        (!r->atomic || t->may_have_written || sqlite3_total_changes64(t->db) != changes))
+        tail_refuse(t, "a failed query or RETURNING in a transaction");
+    if (!ok) {
         tail_run_text(t, "ROLLBACK");
         return;
     }

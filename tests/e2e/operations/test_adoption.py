@@ -265,7 +265,6 @@ DOUBTFUL = [
     (V10, command("UPDATE t SET v = sqrt(v)"), "sqrt()"),
     (V10, command("CREATE TABLE u(a, b DEFAULT (sqrt(4)))", "INSERT INTO u(a) VALUES(1)"), "a function in the schema"),
     (V10, command("ALTER TABLE t ALTER v SET NOT NULL"), "ALTER TABLE on a constraint"),
-    (V10, command("VACUUM"), "a VACUUM"),
     (V10, command("ATTACH 'other' AS o"), "another file"),
     (V10, command(ENDLESS, more=field(3, 10**6)), "a timeout"),
     (V8, command("UPDATE t SET v = jsonb(v)"), "jsonb()"),

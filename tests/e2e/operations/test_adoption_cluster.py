@@ -12,6 +12,7 @@ import pytest
 from certificates import Authority
 from conftest import ROOT, RQLITED, wait_until
 from key_stores import ConsulDouble
+from problem_signals import filled, mount_small_disk
 from test_adoption import STORED, assert_refused, contents, edit, revert
 
 pytestmark = pytest.mark.usefixtures("brisk")
@@ -115,6 +116,7 @@ def test_late_members_need_no_password_and_outsiders_stay_out(cluster, directory
     for node in cluster.nodes:
         node.flags, node.context, node.login = secure, authority.context(), "admin:secret"
     cluster[2].launch().wait_readyz("missing: node1")
+    assert "-auth does not protect" not in cluster[2].log()
     assert cluster[2].get("/readyz?noleader").status == 200
     assert cluster[2].get("/readyz", headers={"Authorization": ""}).status == 401
 
@@ -138,6 +140,22 @@ def test_late_members_need_no_password_and_outsiders_stay_out(cluster, directory
     assert_serve(facts, cluster[4])
     cluster[1].write("DELETE FROM books")
     assert_members(cluster, facts)
+
+
+def test_auth_without_node_tls_is_warned_of(cluster, directory):
+    unpack(cluster, BEHIND)
+    users = Path(directory, "users.json")
+    users.write_text(json.dumps([{"username": "admin", "password": "secret", "perms": ["all"]}]), encoding="ascii")
+    cluster[1].launch("-auth", users).wait_log("-auth does not protect the adoption")
+
+
+@pytest.mark.exhaustive
+def test_a_member_that_started_on_an_empty_volume_is_named(cluster):
+    unpack(cluster, BEHIND)
+    shutil.rmtree(cluster[1].data)
+    cluster[1].start()
+    assert "it runs rqlited without rqlite's data" in cluster[2].launch().wait_log("no response from node node1")
+    assert "it runs rqlited" not in cluster[2].wait_log("no response from node node3")
 
 
 @pytest.mark.exhaustive
@@ -240,6 +258,22 @@ def test_no_node_votes_for_data_that_does_not_convert(cluster):
     cluster[1].launch()
     assert_refused(cluster[2], "gzip")
     assert contents(cluster[1].stop()) == before
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("victim", [1, 2], ids=["voter", "winner"])
+def test_a_disk_that_fills_during_the_wait_changes_nothing(request, cluster, victim):
+    unpack(cluster, DEPOSED)
+    node = cluster[victim]
+    mount_small_disk(request, node.data, "120m")
+    facts = unpack(cluster, DEPOSED)
+    before = contents(node)
+    node.launch().wait_readyz("missing")
+    with filled(node.data):
+        cluster[3 - victim].launch()
+        assert node.wait_end() == 1 and "No space left" in node.log()
+    assert contents(node) == before
+    assert_serve(facts, *cluster.nodes)
 
 
 # --- crashes ---

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from conftest import ROOT
-from test_adoption import PEER, TABLE, V7, V8, V10, assert_refused, command, write_log
+from test_adoption import PEER, TABLE, V7, V8, V10, assert_refused, command, field, write_log
 
 
 def stored(expression):
@@ -47,6 +47,7 @@ DOUBTFUL = [
     (V7, stored("strftime('%F', 0)"), "in strftime()"),
     (V7, stored("json('{a:1}')"), "in json()"),
     (V7, stored("json_valid(NULL)"), "in json_valid()"),
+    (V7, stored("(json_valid(NULL) OR v IS NULL) FROM t"), "argument in json_valid()"),
     (V7, stored("round(2.675, 2)"), "in round()"),
     (V7, stored("printf('%s %.2f', 'a', 2.675)"), "in printf()")]
 
@@ -94,6 +95,47 @@ def test_ordinary_uses_of_the_same_features_are_adopted(node, store):
     assert [v for v, in node.start().query("SELECT v FROM t")] == [*VALUES.values(), real]
 
 
+def test_a_nullable_json_column_is_adopted(node):
+    write_log(node, V7, command('CREATE TABLE t("v" text NULL CHECK ((JSON_VALID("v") OR "v" IS NULL)))', *map(stored, ["NULL", "'{'", "'{}'"])))
+    assert node.start().query("SELECT v FROM t") == [[None], ["{}"]]
+
+
+VACUUMED = ["CREATE TABLE t(v)", "CREATE TABLE u(v UNIQUE)", "INSERT INTO t(rowid, v) VALUES(5, 0)", "INSERT INTO u(rowid) VALUES(7)",
+            "VACUUM", "UPDATE t SET v = rowid", stored("rowid FROM u")]
+
+
+def test_vacuum_renumbers_rows_as_plain_sqlite_does(node):
+    write_log(node, V10, command(*VACUUMED))
+    assert node.start().query("SELECT v FROM t") == [[1], [7]]
+
+
+def write_transaction(node, *statements):
+    """rqlite marks statements with RETURNING as queries."""
+    marked = b"".join(field(2, field(1, sql.encode()) + field(3, int("RETURNING" in sql))) for sql in statements)
+    write_log(node, V8, command("CREATE TABLE t(v UNIQUE)", stored(1)), command(more=field(1, 1) + marked), command(stored(3)))
+
+
+DUPLICATE = "INSERT INTO t VALUES(2), (1) RETURNING v"
+
+
+def test_a_failed_returning_is_adopted_if_its_transaction_changes_nothing(node):
+    write_transaction(node, "SELECT 1", DUPLICATE, DUPLICATE)
+    assert node.start().query("SELECT v FROM t") == [[1], [3]]
+
+
+@pytest.mark.parametrize("statements", [[stored(4), DUPLICATE], [DUPLICATE, "CREATE TABLE u(v)"], [DUPLICATE.replace("INTO", "OR FAIL INTO")]],
+                         ids=["before", "after", "itself"])
+def test_a_failed_returning_beside_a_change_is_refused(node, statements):
+    write_transaction(node, *statements)
+    assert_refused(node, "RETURNING in a transaction")
+
+
+@pytest.mark.parametrize("store, advice", [(V7, "-raft-snap=1"), (V10, "change any row, send POST /snapshot")], ids=["v7", "v10"])
+def test_a_refusal_says_how_that_release_takes_a_snapshot(node, store, advice):
+    write_log(node, store, TABLE, command("DELETE FROM t LIMIT 1"))
+    assert_refused(node, advice)
+
+
 def assert_same_as_peer(node, statements, *flags):
     ours, node.program = node.program, PEER
     node.start(command=[PEER, "-node-id", node.id, "-http-addr", f"{node.host}:{node.http}", "-raft-addr", f"{node.host}:{node.raft}",
@@ -107,7 +149,7 @@ def assert_same_as_peer(node, statements, *flags):
 @pytest.mark.exhaustive
 @pytest.mark.skipif(not PEER, reason="needs rqlite in RQLITE_PEER")
 def test_ordinary_statements_leave_the_same_rows_as_in_rqlite(node):
-    assert_same_as_peer(node, [*ORDINARY, stored("json_array(0.1 + 0.2)"), stored("(0.1 + 0.2) || ''")])
+    assert_same_as_peer(node, [*VACUUMED, "DROP TABLE u", *ORDINARY, stored("json_array(0.1 + 0.2)"), stored("(0.1 + 0.2) || ''")])
 
 
 # --- extensions ---
