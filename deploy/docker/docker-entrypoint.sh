@@ -48,7 +48,8 @@ extension_paths() {
     extensions_home=${RQLITE_EXTENSIONS_HOME:-/opt/extensions} paths=
     for key in $(echo "${SQLITE_EXTENSIONS:-}" | tr ',' ' '); do
         [ -f "$extensions_home/$key.zip" ] || fail "SQLite extension $key does not exist
-This image does not include it. Mount a build for glibc at $extensions_home/$key.zip, or use CUSTOM_SQLITE_EXTENSIONS_PATH."
+This image does not include it. Mount a build for glibc at $extensions_home/$key.zip, or use CUSTOM_SQLITE_EXTENSIONS_PATH.
+For example, zip its .so file and add: -v /path/to/$key.zip:$extensions_home/$key.zip:ro"
         paths=${paths:+$paths,}$extensions_home/$key.zip
     done
     if [ -n "${CUSTOM_SQLITE_EXTENSIONS_PATH:-}" ]; then
