@@ -166,7 +166,7 @@ config:
       bucket: rqlite-bucket
       region: us-east-1
       path: backups/rqlite.sqlite.gz
-    encryption: # docs/guides/encrypted-backups.md
+    encryption: # docs/guides/backup.md#encryption
       recipients: [] # public keys (age1...)
       identity: "" # the text of the identity file, or
       secretName: "" # a Secret with the key identity.txt; restart the voters after changing its contents

@@ -105,7 +105,7 @@ def test_prisma(js, cluster, items, monkeypatch):
 
 
 def test_drizzle_guide_and_migrations(js, follower):
-    guide = Path(ROOT, "docs/guides/drizzle.md").read_text(encoding="utf-8")
+    guide = Path(ROOT, "clients/examples/drizzle.md").read_text(encoding="utf-8")
     for name, source in re.findall(r"```js\n// (\S+)\n(.*?)```", guide, re.DOTALL):
         Path(name).write_text(source, encoding="utf-8")
     run("drizzle-kit", "generate")

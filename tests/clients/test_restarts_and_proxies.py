@@ -71,7 +71,7 @@ def restart_under_load(nodes, restarts, url, go_writer, stubs=False):
 @contextmanager
 def proxy(name, nodes, directory, without=""):
     """Run a proxy with the manual's settings, and yield its address."""
-    settings = re.search(f"```{name}\n(.*?)```", Path(ROOT, "docs/guides/load-balancers.md").read_text(), re.S)[1]
+    settings = re.search(f"```{name}\n(.*?)```", Path(ROOT, "deploy/load-balancers.md").read_text(), re.S)[1]
     port, = free_ports(1)
     settings = re.sub(r"host(\d):4001", lambda match: hosts(nodes[int(match[1]) % len(nodes)]), settings)
     settings = settings.replace("0.0.0.0:4000", f"127.0.0.1:{port}").replace(without, "")

@@ -1,6 +1,6 @@
 """Real servers fail over under rqlite-run --dir, and their users carry on.
 
-docs/guides/whole-directory.md lists the --exclude patterns that are used here.
+docs/rqlite-run/replication.md lists the --exclude patterns that are used here.
 """
 import os
 

@@ -74,7 +74,7 @@ def test_it_has_the_programs_units_and_licences(bare):
     assert {"libssl3", "libevent-2.1-7", "libedit2", "libc6", "llhttp"} <= set(os.listdir(bare.top / "licenses"))
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/getting-started/first-cluster.md"])
+@pytest.mark.parametrize("page", ["README.md", "docs/getting-started/quick-start.md"])
 def test_the_first_examples_run(root, node, tmp_path, monkeypatch, page):
     monkeypatch.setattr(test_manual, "BIN", root.bin)
     test_manual.test_the_examples_succeed_and_print_what_the_page_shows(page, serve(node, root), tmp_path)

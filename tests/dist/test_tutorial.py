@@ -1,4 +1,4 @@
-"""The commands of the tutorial, and of the page that adds a second application."""
+"""The commands of the production page, the tutorial, and the page that adds a second application."""
 import re
 from pathlib import Path
 
@@ -16,7 +16,7 @@ ProtectSystem=strict
 
 
 def blocks(page, language="sh"):
-    return re.findall(rf"```{language}\n(.*?)```", Path(ROOT, "docs", page).read_text(), re.S)
+    return re.findall(rf"```{language}\n(.*?)```", Path(ROOT, page).read_text(), re.S)
 
 
 def has_address(host):
@@ -25,7 +25,7 @@ def has_address(host):
 
 def add_second_application(servers):
     """Returns the key in its data, and the command that moves it."""
-    secrets, cluster, application, haproxy, move = blocks("guides/second-application.md")
+    secrets, cluster, application, haproxy, move = blocks("deploy/second-application.md")
     key, _, _ = [host.install_application("notes", has_data=host is servers[0]) for host in servers]
     servers[0].run(secrets)
     for step in f"echo '{NOTES_UNIT}' > /usr/local/lib/systemd/system/notes.service", cluster, application, haproxy:
@@ -36,8 +36,9 @@ def add_second_application(servers):
 
 
 def test_the_tutorials_applications_survive_the_host_that_has_the_owner_and_the_address(hosts):
-    page = "getting-started/application-failover.md"
-    install, secrets, cluster, application, routing, status = blocks(page)
+    production, page = "docs/guides/production.md", "docs/rqlite-run/tutorial.md"
+    install, secrets, cluster, check = blocks(production)
+    application, routing, status = blocks(page)
     expected = ".*".join(map(re.escape, blocks(page, "text")[0].split("...")))
     client, *servers = hosts
     for host in servers:
@@ -46,6 +47,7 @@ def test_the_tutorials_applications_survive_the_host_that_has_the_owner_and_the_
     servers[0].run(secrets)
     for host in servers:
         host.run(cluster.replace("self=host1", f"self={host.name}"))
+    assert [servers[1].run(check)] == blocks(production, "text")
     for host in servers:
         host.run(application)
     servers[0].run(routing)

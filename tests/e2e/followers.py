@@ -1,4 +1,4 @@
-"""Who follows changes (docs/guides/change-streams.md): a client of server-sent events, a copy that is made of groups, and random writes.
+"""Who follows changes (docs/guides/change-data.md): a client of server-sent events, a copy that is made of groups, and random writes.
 
 The copy needs exact values and DDL: the parameters of WHOLE, or exact_values and schema_changes of -cdc-config.
 """

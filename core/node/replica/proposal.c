@@ -137,7 +137,7 @@ void proposal_log_backlog(struct proposal_log *log, struct scheduler_stats stats
                     "write backlog: %" PRIu64
                     " writes are waiting, the oldest for %" PRIu64 " ms; %" PRIu64
                     " were abandoned by their clients; see "
-                    "docs/guides/runbooks/writes-stuck.md",
+                    "docs/guides/runbooks/overload.md",
                     stats.waiting, stats.delay_ms, stats.abandoned - log->abandoned);
         log->warned = true;
         log->abandoned = stats.abandoned;

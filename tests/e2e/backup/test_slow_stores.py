@@ -1,4 +1,4 @@
-"""Backups and restores with a store that takes many intervals for a base (docs/reference/backup-config.md#slow-stores)."""
+"""Backups and restores with a store that takes many intervals for a base (core/backup/incremental/backup-chains.md#slow-stores)."""
 import contextlib
 import gzip
 import json

@@ -1,4 +1,4 @@
-"""GET /db/changes: all that docs/guides/change-streams.md says.
+"""GET /db/changes: all that docs/guides/change-data.md says.
 
 CHANGES is the number of random changes that a copy has to follow through kills, SEED their seed.
 """

@@ -409,7 +409,7 @@ def test_instances_of_the_template_unit_are_separate_databases(debs, root, tmp_p
         assert "Read-only" in run(f"nsenter --mount --target {pid} touch /var/lib/rqlite-user-events/x", status=1)
 
         # The manual's drop-in keeps a node off the disk beneath its volume.
-        guide = check("cat", os.path.join(ROOT, "docs/guides/encrypted-volumes.md"))
+        guide = check("cat", os.path.join(ROOT, "deploy/encrypted-volumes.md"))
         drop_in = root / "run-on-volume.conf"
         drop_in.write_text(re.search(r"```ini\n(.*?)```", guide, re.S)[1].replace("/rqlite", "/rqlite-orders"))
         run(f"install -D -m 644 -t /run/systemd/system/rqlited@orders.service.d /{drop_in.name}; systemctl daemon-reload")

@@ -13,12 +13,13 @@ import toolbox
 from build_parts import forwarder
 from conftest import BIN, CALM, ROOT, SANITIZER_SPOKE, free_ports, spare_the_disk, wait_until
 
-EXAMPLE = re.compile(r"^ *```sh test\n(.*?)^ *```\n(?: *```text\n(.*?)^ *```\n)?", re.MULTILINE | re.DOTALL)
+EXAMPLE = re.compile(r"^ *```sh test(?: fresh)?\n(.*?)^ *```\n(?: *```text\n(.*?)^ *```\n)?", re.MULTILINE | re.DOTALL)
 STARTS_FIRST_NODE = re.compile(r"\brqlited .*\b(data|node1|node\$1) .*2>", re.DOTALL)
 SEPARATOR = "--- next example ---"
 TEXTS = {str(path.relative_to(ROOT)): path.read_text(encoding="utf-8")
          for path in [Path(ROOT, "README.md"), *sorted(Path(ROOT).glob("docs/**/*.md"))]}
-PAGES = [page for page, text in TEXTS.items() if EXAMPLE.search(text)]
+SCRIPTS = {f"{page}-{number}" if number else page: examples for page, text in TEXTS.items()
+           for number, part in enumerate(re.split("(?=```sh test fresh)", text)) if (examples := EXAMPLE.findall(part))}
 
 
 def matches(expected, actual):
@@ -42,10 +43,10 @@ def make_workspace(path, node, forwards=False):
 
 
 @pytest.mark.quick
-@pytest.mark.exhaustive("docs/guides/vector-search.md")
-@pytest.mark.parametrize("page", PAGES)
+@pytest.mark.exhaustive("docs/guides/extensions.md")
+@pytest.mark.parametrize("page", SCRIPTS)
 def test_the_examples_succeed_and_print_what_the_page_shows(page, node, tmp_path):
-    commands, expected = zip(*EXAMPLE.findall(TEXTS[page]), strict=True)
+    commands, expected = zip(*SCRIPTS[page], strict=True)
     ports = dict(zip([*range(4001, 4007), 4080], [node.http, node.raft, *free_ports(5)], strict=True))
     script = f"echo '{SEPARATOR}'\n".join(map(textwrap.dedent, commands))
     script = re.sub(r"\b40(0[1-6]|80)\b", lambda m: str(ports[int(m[0])]), script)
@@ -82,13 +83,13 @@ def test_the_examples_succeed_and_print_what_the_page_shows(page, node, tmp_path
 
 
 def test_the_readme_and_every_getting_started_page_have_examples():
-    on_several_hosts = "docs/getting-started/application-failover.md"  # tests/dist/test_tutorial.py runs its commands
-    assert {"README.md", *(page for page in TEXTS if "getting-started" in page)} <= {*PAGES, on_several_hosts}
+    assert {"README.md", *(page for page in TEXTS if "getting-started" in page)} <= {*SCRIPTS, "docs/getting-started/concepts.md"}
 
 
-def test_only_the_build_commands_of_the_readme_are_left_to_fresh_debian():
+def test_only_the_build_commands_of_the_readme_are_left_to_other_tests():
     untested = "".join(re.findall(r"^```sh\n(.*?)^```", TEXTS["README.md"], re.MULTILINE | re.DOTALL))
-    assert [line.split()[:2] for line in untested.splitlines()] == [["sudo", "apt-get"], ["make", "run"], ["make", "test"]]
+    assert [line.split()[:2] for line in untested.splitlines()] == [["sudo", "apt-get"], ["make", "run"], ["make", "test"],
+                                                                    ["docker", "build"], ["docker", "run"]]
 
 
 def test_no_example_listens_on_a_host_name():

@@ -38,7 +38,7 @@ def table(site):
 
 
 def test_the_manual_lists_each_problem_with_its_level(site):
-    manual = Path(ROOT, "docs/guides/application-status.md").read_text()
+    manual = Path(ROOT, "docs/rqlite-run/status.md").read_text()
     assert re.findall(r"^\| `(\w+)` \| (failure|warning) \|", manual, re.MULTILINE) == table(site) != []
     for alert in re.findall(r"alert: (\w+)", Path(ROOT, "deploy/grafana/application-alerts.yml").read_text()):
         assert f"| `{alert}` |" in manual

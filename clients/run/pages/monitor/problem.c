@@ -26,7 +26,7 @@ const struct problem_type problem_types[PROBLEMS] = {
     [PROBLEM_CLUSTER_SPLIT] =
         {"cluster_split", PROBLEM_WARNING, SCOPE_SHARED,
          "back up both sides first, since each may have writes that the other lacks; "
-         "then follow docs/guides/runbooks/divergence.md#split-cluster"},
+         "then follow docs/guides/runbooks/corruption.md#split-cluster"},
     [PROBLEM_CERTIFICATE_EXPIRING] = {"certificate_expiring", PROBLEM_WARNING,
                                       SCOPE_SHARED, "replace its file on that node",
                                       .is_reminder = true},
