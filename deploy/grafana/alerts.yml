@@ -216,6 +216,16 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "There are changes that the endpoint of {{ $labels.instance }} will never get."
+      - alert: RqliteOverloaded
+        # Clients with a short timeout keep the delay low by leaving.
+        expr: >-
+          avg_over_time(rqlite_write_backlog_delay_seconds[2m]) > 1 or rate(rqlite_write_backlog_abandoned_total[2m]) > 1
+          or avg_over_time(rqlite_sqlite_read_queue_delay_seconds[2m]) > 1 or rate(rqlite_sqlite_reads_abandoned_total[2m]) > 1
+          or rqlite_raft_apply_backlog_seconds > 10
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} receives more work than it can execute; see docs/guides/runbooks/overload.md."
       - alert: RqliteSlowQueries
         expr: >-
           histogram_quantile(0.99, sum by (namespace, job, endpoint, le)

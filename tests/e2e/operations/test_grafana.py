@@ -210,3 +210,13 @@ def test_restarts_do_not_hide_that_rare_backups_are_missed(directory):
                    "tests": [{"interval": "5m", "input_series": rows, "promql_expr_test": tests}]}, f)
     status, said = promtool("test", "rules", path)
     assert status == 0, said
+
+
+@pytest.mark.exhaustive
+def test_each_sign_of_lasting_overload_fires_the_alert_and_a_spike_does_not(directory):
+    signs = {"write_backlog_delay_seconds": "3+0", "sqlite_read_queue_delay_seconds": "3+0", "raft_apply_backlog_seconds": "30+0",
+             "write_backlog_abandoned_total": "0+600", "sqlite_reads_abandoned_total": "0+600"}
+    rows = [{"series": 'rqlite_%s{job="rqlite",instance="%s"}' % (name, instance), "values": values} for name, lasting in signs.items()
+            for instance, values in ((name, "%sx%d" % (lasting, MINUTES)), ("spike", "0+0x%d %sx1" % (MINUTES - 2, lasting)))]
+    alert = 'ALERTS{alertname="RqliteOverloaded", alertstate="firing", instance="%s"}'
+    holds(directory, rows, *(alert % name for name in signs), "absent(%s)" % (alert % "spike"))
