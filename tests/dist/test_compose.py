@@ -69,6 +69,13 @@ def test_the_cluster_forms_and_survives_the_loss_of_a_container(hosts):
     wait_until(lambda: "[[42]]" in client.run("curl -s 'node2:4001/db/query?q=SELECT+*+FROM+t&timeout=2s'"), "the row")
 
 
+def test_the_cluster_builds_its_image_once():
+    nodes = project(COMPOSE / "cluster")["services"].values()
+    (build,) = [node["build"] for node in nodes if "build" in node]
+    assert Path(build["context"]).samefile(ROOT) and Path(ROOT, build["dockerfile"]).is_file()
+    assert {(node["image"], node["pull_policy"]) for node in nodes} == {("rqlited", "never")}
+
+
 def test_a_host_variable_of_the_shell_does_not_rename_the_node(tmp_path):
     def names(line, **env):
         (tmp_path / ".env").write_text(line)

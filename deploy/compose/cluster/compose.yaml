@@ -1,5 +1,6 @@
 # Three nodes on one machine, for development. They survive the loss of a container, but not of the machine.
-# Build the image with `make image`, run `docker compose up -d` here, and connect to localhost:4001, 4003 or 4005.
+# Run `docker compose up -d` here, and connect to localhost:4001, 4003 or 4005.
+# That builds the image from the source tree if it is missing. Add --build after a change to the sources.
 
 x-node: &node
   image: rqlited
@@ -13,6 +14,10 @@ x-node: &node
 services:
   node1:
     <<: *node
+    # Only one service builds the shared image, because parallel builds of one tag can collide.
+    build:
+      context: ../../..
+      dockerfile: deploy/docker/Dockerfile
     hostname: node1
     ports: ["127.0.0.1:4001:4001"]
     volumes: ["node1:/rqlite/file"]
