@@ -23,6 +23,7 @@ static void try_sql(const char *sql)
         CHECK(release_find_syntax(TAIL_V8_OR_V9, sql));
     if (release_find_syntax(TAIL_V8_OR_V9, sql)) CHECK(release_find_syntax(TAIL_V7, sql));
     if (release_stores_clock(sql)) CHECK(strchr(sql, '('));
+    if (release_validates_null(sql)) CHECK(strcasestr(sql, "json_valid"));
     if (release_begins_with(sql, "VACUUM")) CHECK(strcasestr(sql, "VACUUM"));
 }
 
