@@ -2,6 +2,7 @@
 import contextlib
 import http.client
 import itertools
+import shutil
 import signal
 import subprocess
 import threading
@@ -62,13 +63,21 @@ def numbers(node):
     return [n for n, in results[0]["values"]]
 
 
-@pytest.mark.parametrize("how", ["SIGTERM", "SIGKILL", "in-turn"])
-def test_no_write_is_lost_or_doubled(cluster, how):
+def is_v7():
+    return "-on-disk-startup" in subprocess.run([PEER, "-h"], capture_output=True, text=True, check=False).stderr
+
+
+def make_nodes(cluster):
     nodes = cluster.nodes = [cluster.make_node(str(i)) for i in (1, 2, 3)]
-    is_v7 = "-on-disk-startup" in subprocess.run([PEER, "-h"], capture_output=True, text=True, check=False).stderr
-    join = ",".join(f"http://{n.host}:{n.http}" if is_v7 else f"{n.host}:{n.raft}" for n in nodes)
+    join = ",".join(f"http://{n.host}:{n.http}" if is_v7() else f"{n.host}:{n.raft}" for n in nodes)
     for node in nodes:
         node.flags = ["-bootstrap-expect", "3", "-join", join, "-raft-snap", "60", "-raft-snap-int", "200ms"]
+    return nodes
+
+
+@pytest.mark.parametrize("how", ["SIGTERM", "SIGKILL", "in-turn"])
+def test_no_write_is_lost_or_doubled(cluster, how):
+    nodes = make_nodes(cluster)
     launch(PEER, *nodes)
     theirs = [node.wait_ready().get("/status").headers["X-Rqlite-Version"] for node in nodes][0]
     nodes[0].execute("CREATE TABLE t(n)")
@@ -97,3 +106,32 @@ def test_no_write_is_lost_or_doubled(cluster, how):
     launch(PEER, *nodes)
     assert {n for n, *_ in old} <= set(numbers(nodes[0].wait_ready()))
     cluster.kill()
+
+
+def test_an_empty_node_does_not_harm_rqlite(cluster):
+    nodes = make_nodes(cluster)
+    launch(PEER, *nodes)
+    empty, *theirs = [node.wait_ready() for node in nodes]
+    empty.execute("CREATE TABLE t(n)")
+    shutil.rmtree(empty.kill().data)
+    launch(RQLITED, empty)
+    with contextlib.closing(Load(theirs)) as load:
+        for node in theirs * 3:
+            load.wait_more()
+            assert node.get("/nodes?timeout=1s").status == 200  # which calls the empty node
+    assert all(node.alive() for node in nodes) and empty.get("/readyz").status == 503
+    stop(signal.SIGTERM, *theirs)
+    launch(RQLITED, *theirs)
+    assert {n for n, *_ in load.acknowledged} <= set(numbers(empty.wait_ready()))
+
+
+@pytest.mark.parametrize("flags", [[], ["-on-disk"]], ids=["memory", "disk"])
+def test_rqlite_loads_a_backup(node, make_node, flags):
+    node.start(*flags).execute("CREATE TABLE t(n)", "INSERT INTO t VALUES(1), (2)")
+    peer = make_node("2")
+    peer.flags = flags if is_v7() else []
+    launch(PEER, peer)
+    assert peer.wait_ready().post("/db/load", node.get("/db/backup?fmt=delete").body).status == 200
+    peer.execute("INSERT INTO t VALUES(3)")
+    assert numbers(peer.kill().start()) == [1, 2, 3]
+    peer.kill()
