@@ -174,8 +174,7 @@ enum err source_convert(const struct adoption_source *s, struct tail_options o,
 
 /* Under another name, SQLite finds only a copy of the WAL, and creates nothing beside rqlite's
  * files. */
-void source_compare(const char *converted, const char *old_file, const char *work,
-                    struct logger *logger)
+void source_compare(const struct tail_options *o, const char *old_file, const char *work)
 {
     const char *slash = strrchr(old_file, '/'), *name = slash ? slash + 1 : old_file;
     const char *dir = slash ? PATH("%.*s", (int)(name - old_file), old_file) : ".";
@@ -184,6 +183,6 @@ void source_compare(const char *converted, const char *old_file, const char *wor
     if (mkdir(copies, 0700) == 0 && link(old_file, alias) == 0 &&
         (!path_exists(PATH("%s-wal", old_file)) ||
          io_copy_file(io_real(), dir, PATH("%s-wal", name), copies, NULL) == ERR_OK))
-        tail_compare(converted, alias, logger);
+        tail_compare(o, alias);
     path_remove_tree(copies);
 }

@@ -30,8 +30,7 @@ MUST_USE enum err source_convert(const struct adoption_source *s, struct tail_op
                                  struct why *why);
 
 /* Logs how the converted file differs from rqlite's own. work is a directory for scratch files. */
-void source_compare(const char *converted, const char *old_file, const char *work,
-                    struct logger *logger);
+void source_compare(const struct tail_options *o, const char *old_file, const char *work);
 
 /* Does dir have snapshots of rqlite's? */
 bool source_has_snapshots(const char *dir);

@@ -142,9 +142,9 @@ static enum err adoption_convert(struct server *s, const struct adoption_source 
         adoption_advise_snapshot(s, source->snapshot.release);
     if (!e) e = adoption_check_space(dir, path_bytes(file), why);
     if (!e && source->index > source->snapshot.index)
-        source_compare(file,
+        source_compare(&replay,
                        *opt->on_disk_path ? opt->on_disk_path : PATH("%s/db.sqlite", dir),
-                       work, s->logger);
+                       work);
     /* Index 1 is the provisional entry of the other members. */
     if (!e)
         e = seed_write(&seed, file, MAX(source->index, 2), source->term, &source->members,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/db/tail/calls.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -28,8 +29,9 @@ enum condition {
 /* clang-format off */
 #define DATES   " date datetime julianday strftime time timediff unixepoch "
 #define READERS " -> ->> json json_array_length json_extract json_insert json_patch " \
-                "json_remove json_replace json_set json_type "
-#define WRITERS " json_array json_insert json_object json_quote json_replace json_set "
+                "json_remove json_replace json_set json_type json_each json_tree "
+#define GROUPS  " json_group_array json_group_object "
+#define WRITERS " json_array json_insert json_object json_quote json_replace json_set " GROUPS
 #define JSON5   "typeof(x)='text' AND NOT json_valid(x) AND json_error_position(x)=0"
 #define NEXT    "x*(1+4e-16)"
 
@@ -50,6 +52,8 @@ static const struct rule {
     {IF_BEFORE_V10, " format printf ", "i=0 AND x GLOB '*%#[qQ]*'"},
     {IF_BEFORE_V10, " quote ", "typeof(x)='real' AND x<>CAST(x||'' AS REAL)"},
     {IF_BEFORE_V10, " concat_ws ", "i>0 AND x=''"},
+    {IF_BEFORE_V10, " json_group_object ", "i=0 AND x IS NULL"},
+    {IF_BEFORE_V10, " json_object ", "i%2=0 AND typeof(x)='real'"},
     {IF_BEFORE_V10, READERS WRITERS " json_valid ", "typeof(x)='blob' AND json_valid(x,8)"},
     {IF_BEFORE_V10, READERS, "i=0 AND " JSON5 " AND x GLOB '*[\x01-\x1f]*'"},
     {IF_BEFORE_V10, READERS, "i>0 AND x GLOB '$*[^ -~]*' AND instr(argument(0),'\\u')"},
@@ -117,21 +121,23 @@ static void calls_get_argument(sqlite3_context *ctx, int argc, sqlite3_value **a
     char digits[32];
 
     if (i >= c->argc) return;
-    if (c->rounds_reals && sqlite3_value_type(c->argv[i]) == SQLITE_FLOAT) {
+    if (c->rounds_reals && sqlite3_value_type(c->argv[i]) == SQLITE_FLOAT &&
+        isfinite(sqlite3_value_double(c->argv[i]))) {
         sqlite3_snprintf(sizeof digits, digits, "%!.15g",
                          sqlite3_value_double(c->argv[i]));
-        sqlite3_result_double(ctx, strtod(digits, NULL));
+        sqlite3_result_text(ctx, digits, -1, SQLITE_TRANSIENT);
+        sqlite3_result_subtype(ctx, CALLS_JSON_SUBTYPE);
     } else {
         calls_copy(ctx, c->argv[i]);
     }
 }
 
-/* result(x), on the plain connection. */
+/* result(x), on the plain connection. Without a context, it returns x. */
 static void calls_set_result(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
     const struct calls *c = sqlite3_user_data(ctx);
 
-    calls_copy(c->context, argv[argc - 1]);
+    calls_copy(c->context ? c->context : ctx, argv[argc - 1]);
 }
 
 /* Also true if the test fails. */
@@ -173,31 +179,108 @@ static int calls_prepare_original(struct wrapper *w, int argc)
     return rc;
 }
 
-static void calls_run(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+bool calls_admit(struct calls *c, const char *name, int argc, sqlite3_value **argv)
 {
-    struct wrapper *w = sqlite3_user_data(ctx);
-    struct calls *c = w->calls;
-
-    c->context = ctx;
     c->argc = argc;
     c->argv = argv;
-    /* Before SQLite 3.53, a real in JSON had 15 digits. */
-    c->rounds_reals = calls_lists(WRITERS, w->name);
+    c->rounds_reals = false;
     for (size_t rule = 0; rule < N_RULES; rule++) {
-        if (!calls_has_rule(c, rule, w->name) || !calls_breaks_rule(c, rule)) continue;
+        if (!calls_has_rule(c, rule, name) || !calls_breaks_rule(c, rule)) continue;
         snprintf(c->doubt, sizeof c->doubt, "%s in %s()",
-                 RULES[rule].when == IF_ZONED ? "local time" : "an argument", w->name);
-        sqlite3_result_error(ctx, c->doubt, -1);
-        return;
+                 RULES[rule].when == IF_ZONED ? "local time" : "an argument", name);
+        return false;
+    }
+    /* Before SQLite 3.53, a real in JSON had 15 digits. */
+    c->rounds_reals = calls_lists(WRITERS, name);
+    return true;
+}
+
+/* On a failure, ctx has the error. The caller resets the statement. */
+static bool calls_step_original(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    struct wrapper *w = sqlite3_user_data(ctx);
+
+    if (!calls_admit(w->calls, w->name, argc, argv)) {
+        sqlite3_result_error(ctx, w->calls->doubt, -1);
+        return false;
     }
     int rc = calls_prepare_original(w, argc);
 
     if (!rc) rc = sqlite3_step(w->original);
-    if (rc != SQLITE_ROW) {
-        sqlite3_result_error(ctx, sqlite3_errmsg(c->plain), -1);
-        sqlite3_result_error_code(ctx, rc);
+    if (rc == SQLITE_ROW) return true;
+    sqlite3_result_error(ctx, sqlite3_errmsg(w->calls->plain), -1);
+    sqlite3_result_error_code(ctx, rc);
+    return false;
+}
+
+static void calls_run(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    struct wrapper *w = sqlite3_user_data(ctx);
+
+    w->calls->context = ctx;
+    calls_step_original(ctx, argc, argv);
+    sqlite3_reset(w->original);
+}
+
+/* The state of a JSON aggregate. The original renders each row as a group of one. */
+struct group {
+    sqlite3_str *items; /* each after a comma */
+    int removed_bytes;  /* of the rows that have left the window */
+};
+
+static void calls_change_group(sqlite3_context *ctx, int argc, sqlite3_value **argv,
+                               bool adds)
+{
+    struct wrapper *w = sqlite3_user_data(ctx);
+    struct group *g = sqlite3_aggregate_context(ctx, sizeof *g);
+
+    w->calls->context = NULL;
+    if (calls_step_original(ctx, argc, argv)) {
+        const unsigned char *item = sqlite3_column_text(w->original, 0);
+        const int len = sqlite3_column_bytes(w->original, 0) - 2; /* without brackets */
+
+        if (g && !g->items) g->items = sqlite3_str_new(NULL);
+        if (!g || !item)
+            sqlite3_result_error_nomem(ctx);
+        else if (adds)
+            sqlite3_str_appendf(g->items, ",%.*s", len, item + 1);
+        else
+            g->removed_bytes += len + 1;
     }
     sqlite3_reset(w->original);
+}
+
+static void calls_add_item(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    calls_change_group(ctx, argc, argv, true);
+}
+
+static void calls_remove_item(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    calls_change_group(ctx, argc, argv, false);
+}
+
+static void calls_get_group(sqlite3_context *ctx)
+{
+    const struct wrapper *w = sqlite3_user_data(ctx);
+    const struct group *g = sqlite3_aggregate_context(ctx, 0);
+    const char *items = g && sqlite3_str_length(g->items) > g->removed_bytes
+                            ? sqlite3_str_value(g->items) + g->removed_bytes + 1
+                            : "";
+    char *json = sqlite3_mprintf(strstr(w->name, "array") ? "[%s]" : "{%s}", items);
+
+    sqlite3_result_text(ctx, json, -1, sqlite3_free);
+    sqlite3_result_subtype(ctx, CALLS_JSON_SUBTYPE);
+    if (!json || (g && g->items && sqlite3_str_errcode(g->items)))
+        sqlite3_result_error_nomem(ctx);
+}
+
+static void calls_finish_group(sqlite3_context *ctx)
+{
+    const struct group *g = sqlite3_aggregate_context(ctx, 0);
+
+    calls_get_group(ctx);
+    if (g) sqlite3_free(sqlite3_str_finish(g->items));
 }
 
 int calls_wrap(struct calls *c, sqlite3 *db, const char *name, int argc)
@@ -211,6 +294,10 @@ int calls_wrap(struct calls *c, sqlite3 *db, const char *name, int argc)
     if (!w) return SQLITE_NOMEM;
     w->calls = c;
     snprintf(w->name, sizeof w->name, "%s", name);
+    if (calls_lists(GROUPS, name))
+        return sqlite3_create_window_function(
+            db, name, argc, FLAGS | SQLITE_DETERMINISTIC, w, calls_add_item,
+            calls_finish_group, calls_get_group, calls_remove_item, free);
     return sqlite3_create_function_v2(db, name, argc < 0 ? -1 : argc,
                                       FLAGS | SQLITE_DETERMINISTIC, w, calls_run, NULL,
                                       NULL, free);

@@ -14,7 +14,7 @@
 
 #include "core/db/tail/tail.h"
 
-enum { CALLS_RULES_MAX = 24 };
+enum { CALLS_RULES_MAX = 24, CALLS_JSON_SUBTYPE = 'J' };
 
 struct calls {
     /* Set by the owner. */
@@ -38,6 +38,8 @@ struct calls {
 int calls_open(struct calls *c, const char *vfs);
 /* Wraps this built-in function of db, if it needs that. */
 int calls_wrap(struct calls *c, sqlite3 *db, const char *name, int argc);
+/* Makes this the current call. False, with `doubt` set, if its arguments are refused. */
+bool calls_admit(struct calls *c, const char *name, int argc, sqlite3_value **argv);
 /* For each schema object, and each statement before it runs. */
 void calls_note_sql(struct calls *c, const char *sql);
 void calls_close(struct calls *c);

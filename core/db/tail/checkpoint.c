@@ -62,11 +62,25 @@ static sqlite3 *tail_open_unchanged(const char *path)
     return db;
 }
 
-void tail_compare(const char *path, const char *old_path, struct logger *logger)
+/* Enforcement can change any table, through triggers and failed transactions. */
+static const char *tail_suggest_cause(sqlite3 *db, const struct tail_options *o)
+{
+    static const char keys[] =
+        "SELECT 1 FROM sqlite_schema s, pragma_foreign_key_list(s.name)";
+
+    if (o->foreign_keys || tail_select_number(db, keys) < 0)
+        return "check that -fk and the extensions are the same";
+    return "a missing -fk is the likely cause, since the log was replayed without "
+           "foreign "
+           "key checks and cascades. If rqlite had -fk, stop all nodes, run "
+           "`rqlited revert` on each, and start them with -fk";
+}
+
+void tail_compare(const struct tail_options *o, const char *old_path)
 {
     static const char tables[] = "SELECT name FROM sqlite_schema WHERE type='table' AND "
                                  "rootpage>0 AND name NOT LIKE 'sqlite_stat%'";
-    sqlite3 *db = tail_open_unchanged(path), *old = tail_open_unchanged(old_path);
+    sqlite3 *db = tail_open_unchanged(o->path), *old = tail_open_unchanged(old_path);
     sqlite3_stmt *s = NULL;
 
     if (db && old) sqlite3_prepare_v2(old, tables, -1, &s, NULL);
@@ -76,11 +90,11 @@ void tail_compare(const char *path, const char *old_path, struct logger *logger)
         int64_t ours = tail_select_number(db, sql), theirs = tail_select_number(old, sql);
 
         if (ours >= 0 && theirs >= 0 && ours != theirs)
-            logger_warn(logger, "adoption",
+            logger_warn(o->logger, "adoption",
                         "table %.100s has %" PRId64 " rows, but %" PRId64
                         " in rqlite's database file. That file can lag after a kill; "
-                        "otherwise check that -fk and the extensions are the same",
-                        name, ours, theirs);
+                        "otherwise %s",
+                        name, ours, theirs, tail_suggest_cause(db, o));
         sqlite3_free(sql);
     }
     sqlite3_finalize(s);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/db/tail/release.h"
 
+#include <float.h>
+
 #include "core/base/sql_lex.h"
 
 /* clang-format off */
@@ -312,5 +314,46 @@ bool release_validates_null(const char *sql)
         if (release_is_one_of(t, "json_valid \"json_valid\" `json_valid` [json_valid]") &&
             !(release_is(last, "(") && release_is_null_guarded(t, end)))
             return true;
+    return false;
+}
+
+const char *release_find_table_query(const char *sql)
+{
+    const char *end = sql + strlen(sql);
+    struct token t = {sql, 0};
+
+    do t = release_next_token(t, end);
+    while (release_is_one_of(t, "; CREATE TEMP TEMPORARY"));
+    if (!release_is(t, "TABLE")) return NULL;
+    while (t.len && !release_is_one_of(t, "( AS")) t = release_next_token(t, end);
+    return release_is(t, "AS") ? t.at + t.len : NULL;
+}
+
+void release_trim_query(char *query, bool first_arms)
+{
+    const char *end = query + strlen(query);
+    char *rest = query;
+    int depth = 0; /* in a later arm; 0 = outside */
+
+    for (struct token t = {query, 0};
+         (t = release_next_token(t, end)).len && *t.at != ';';) {
+        if (depth)
+            depth += (*t.at == '(') - (*t.at == ')');
+        else if (first_arms && release_is_one_of(t, "UNION INTERSECT EXCEPT"))
+            depth = 1;
+        rest = query + (t.at - query) + t.len;
+        if (depth) memset(rest - t.len, ' ', t.len);
+    }
+    memset(rest, ' ', (size_t)(end - rest));
+}
+
+bool release_has_long_real(const char *text)
+{
+    for (size_t len; text && (text = strpbrk(text, "0123456789")); text += len) {
+        len = strspn(text, ".0123456789");
+        const char *point = memchr(text, '.', len), *first = text + strspn(text, "0.");
+
+        if (point && text + len - first - (point > first) > DBL_DIG) return true;
+    }
     return false;
 }

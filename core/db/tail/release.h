@@ -19,6 +19,16 @@ bool release_stores_clock(const char *sql);
  * usual check of a nullable JSON column. */
 bool release_validates_null(const char *sql);
 
+/* The query of a CREATE TABLE AS, or NULL for another statement. */
+const char *release_find_table_query(const char *sql);
+
+/* Overwrites with spaces whatever follows the query and, if first_arms, all but the first arm of
+ * each compound SELECT. */
+void release_trim_query(char *query, bool first_arms);
+
+/* Does the text contain what may be a real, written with more than 15 digits? */
+bool release_has_long_real(const char *text);
+
 /* Does the statement begin with this keyword? */
 bool release_begins_with(const char *sql, const char *keyword);
 

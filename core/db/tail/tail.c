@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+#define SQLITE_ENABLE_PREUPDATE_HOOK 1 /* for its declarations in sqlite3.h */
 #include "core/db/tail/tail.h"
 
 #include <sqlite3.h>
@@ -14,6 +15,7 @@
 #include "core/db/sql/trust.h"
 #include "core/db/tail/calls.h"
 #include "core/db/tail/release.h"
+#include "core/db/tail/v7.h"
 
 enum {
     RQLITE_MAX_VARIABLES = 32766,
@@ -37,7 +39,7 @@ struct tail {
     size_t n_doubtful;
     char doubt[80]; /* what the current statement uses of such things */
     struct calls calls;
-    bool warned_of_random, warned_of_extensions;
+    bool warned_of_random, warned_of_reals, warned_of_json, warned_of_extensions;
     struct why refusal; /* code 0: none */
 };
 
@@ -117,6 +119,48 @@ static void tail_call_random(sqlite3_context *ctx, int argc, sqlite3_value **arg
     }
 }
 
+/* Any insert into a TEXT column can convert a real, so this is no reason to refuse. */
+static void tail_warn_of_reals(void *arg, sqlite3 *db, int op, const char *schema,
+                               const char *table, sqlite3_int64 old_id,
+                               sqlite3_int64 new_id)
+{
+    struct tail *t = arg;
+    sqlite3_value *v;
+
+    (void)schema, (void)old_id, (void)new_id;
+    if (op == SQLITE_DELETE) return;
+    for (int i = 0; !t->warned_of_reals && i < sqlite3_preupdate_count(db); i++) {
+        if (sqlite3_preupdate_new(db, i, &v) || sqlite3_value_type(v) != SQLITE_TEXT ||
+            !release_has_long_real((const char *)sqlite3_value_text(v)))
+            continue;
+        t->warned_of_reals = true;
+        logger_warn(t->o->logger, "adoption",
+                    "rqlite's log may convert reals to text, first in table %.100s. If "
+                    "you ran exactly v10.0.0, such text had 15 digits and now has up to "
+                    "17; to keep it, revert and take a snapshot in rqlite",
+                    table);
+    }
+}
+
+/* These columns usually only join or order rows, which works in every release. */
+static void tail_warn_of_json(struct tail *t, const char *table, const char *column)
+{
+    const bool is_tree = strcmp(table, "json_tree") == 0;
+    const bool is_id = strcmp(column, "id") == 0 || strcmp(column, "parent") == 0;
+    const bool is_path =
+        strcmp(column, "fullkey") == 0 || (is_tree && strcmp(column, "path") == 0);
+
+    if (t->warned_of_json || !(is_tree || strcmp(table, "json_each") == 0)) return;
+    t->warned_of_json =
+        (is_id && t->o->release != TAIL_V10) || (is_path && t->o->release == TAIL_V7);
+    if (t->warned_of_json)
+        logger_warn(t->o->logger, "adoption",
+                    "rqlite's log reads %s().%s. Older releases "
+                    "number JSON elements and quote their paths differently: check any "
+                    "rows that store them",
+                    table, column);
+}
+
 static int tail_authorize_pragma(struct tail *t, const char *name)
 {
     static const char *const storage[] = {
@@ -137,6 +181,7 @@ static int tail_authorize(void *arg, int action, const char *a, const char *b,
     struct tail *t = arg;
 
     (void)schema, (void)trigger;
+    if (action == SQLITE_READ && a && b) tail_warn_of_json(t, a, b);
     if (action == SQLITE_PRAGMA) return tail_authorize_pragma(t, a);
     if (action == SQLITE_ATTACH && (!a || (*a && strcmp(a, ":memory:") != 0))) {
         tail_refuse(t, "a statement on another file");
@@ -231,6 +276,9 @@ static int tail_configure(struct tail *t)
     /* Only custom builds of v7 had FTS5. tail_succeeded() refuses its use. */
     if (!rc && o->release == TAIL_V7)
         rc = sqlite3_create_module(t->db, "fts5", NULL, NULL);
+    if (!rc && o->release == TAIL_V7) rc = v7_replace_sums(t->db);
+    if (!rc && o->release == TAIL_V7) rc = v7_wrap_json_tables(&t->calls, t->db);
+    if (o->release == TAIL_V10) sqlite3_preupdate_hook(t->db, tail_warn_of_reals, t);
     sqlite3_limit(t->db, SQLITE_LIMIT_VARIABLE_NUMBER, RQLITE_MAX_VARIABLES);
     sqlite3_db_config(t->db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 1, NULL);
     for (size_t i = 0; !rc && o->had_extensions && i < o->n_extensions; i++)
@@ -397,6 +445,58 @@ static bool tail_step(struct tail *t, sqlite3_stmt *s, bool all_rows)
     return tail_succeeded(t, rc);
 }
 
+/* Would a table from query a have other column types than one from its first arms, b? After v7,
+ * only the untyped columns of b count. Also true on a failure. */
+static bool tail_types_differ(struct tail *t, const char *a, const char *b)
+{
+    char *sql =
+        sqlite3_mprintf("CREATE TEMP TABLE rq_tail_a AS SELECT * FROM (%s) LIMIT 0;"
+                        "CREATE TEMP TABLE rq_tail_b AS SELECT * FROM (%s) LIMIT 0",
+                        a, b);
+    bool differ = !sql || sqlite3_exec(t->db, sql, NULL, NULL, NULL) ||
+                  tail_may_exist(t,
+                                 "SELECT cid, type FROM pragma_table_info('rq_tail_b') "
+                                 "WHERE type GLOB ? EXCEPT "
+                                 "SELECT cid, type FROM pragma_table_info('rq_tail_a')",
+                                 t->o->release == TAIL_V7 ? "*" : "") ||
+                  sqlite3_exec(t->db, "DROP TABLE rq_tail_a; DROP TABLE rq_tail_b", NULL,
+                               NULL, NULL);
+
+    sqlite3_free(sql);
+    return differ;
+}
+
+/* Early releases of v7 took a new table's types from the first arm of a compound SELECT alone.
+ * Early releases of v8 still did so where that arm has no affinity. */
+static const char *tail_check_new_table(struct tail *t, const char *sql)
+{
+    static const char views[] =
+        "SELECT 1 FROM (SELECT * FROM sqlite_schema UNION ALL SELECT * FROM "
+        "sqlite_temp_schema) "
+        "WHERE type='view' AND instr(lower(?),lower(name)) AND "
+        "(sql LIKE '%UNION%' OR sql LIKE '%INTERSECT%' OR sql LIKE '%EXCEPT%')";
+    const char *query = t->o->release != TAIL_V10 ? release_find_table_query(sql) : NULL;
+
+    if (!query) return NULL;
+    char *whole = strdup(query), *first = strdup(query);
+    bool differ = true;
+
+    if (whole && first) {
+        release_trim_query(whole, false);
+        release_trim_query(first, true);
+        differ = strcmp(whole, first) != 0 && tail_types_differ(t, whole, first);
+    }
+    free(whole);
+    free(first);
+    if (tail_may_exist(t, views, query))
+        logger_warn(
+            t->o->logger, "adoption",
+            "rqlite's log creates a table from a compound view. If the view mixes "
+            "types in a column, early v7 and v8 chose another affinity: %.*s",
+            (int)(query - sql), sql);
+    return differ ? "mixed types in a compound CREATE TABLE AS" : NULL;
+}
+
 /* Runs one string. As a query, only its last statement is executed. */
 static bool tail_run(struct tail *t, const struct tail_statement *st)
 {
@@ -416,6 +516,7 @@ static bool tail_run(struct tail *t, const struct tail_statement *st)
         const char *doubt =
             *t->doubt ? t->doubt : release_find_syntax(t->o->release, sqlite3_sql(s));
 
+        if (!doubt) doubt = tail_check_new_table(t, sqlite3_sql(s));
         calls_note_sql(&t->calls, sqlite3_sql(s));
         ok = doubt ? tail_refuse(t, doubt) : tail_bind(t, s, st, &used);
         if (ok && !(st->as_query && *sql)) ok = tail_step(t, s, st->as_query);

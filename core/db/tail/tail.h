@@ -74,7 +74,7 @@ void tail_close(struct tail *t);
  * a frame. */
 MUST_USE enum err tail_checkpoint(const char *path, uint64_t wal_bytes, struct why *why);
 
-/* Logs each table whose row count differs between the two files. Writes to neither. */
-void tail_compare(const char *path, const char *old_path, struct logger *logger);
+/* Logs each table whose row count differs between o->path and old_path. Writes to neither. */
+void tail_compare(const struct tail_options *o, const char *old_path);
 
 #endif

@@ -118,6 +118,7 @@ def test_a_row_count_that_differs_from_rqlites_is_logged(node):
     unpack(node, "v8-killed-load")
     node.flags = []  # so a cascade is missed
     node.start().wait_log("in rqlite's database file")
+    assert "a missing -fk is the likely cause" in node.log()
 
 
 @pytest.mark.parametrize("name", ["v8-stopped-rules", "v10-killed-rules"])

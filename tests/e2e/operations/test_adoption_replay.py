@@ -46,6 +46,12 @@ DOUBTFUL = [
     (V7, stored("datetime(1700000000, 'auto')"), "in datetime()"),
     (V7, stored("strftime('%F', 0)"), "in strftime()"),
     (V7, stored("json('{a:1}')"), "in json()"),
+    (V8, "CREATE TABLE w AS SELECT NULL UNION SELECT CAST(1 AS INT)", "types in a compound"),
+    (V8, stored("json_group_object(NULL, 1)"), "in json_group_object()"),
+    (V7, "UPDATE t SET v = '[1,]'; " + stored("value FROM t, json_each(v)"), "in json_each()"),
+    (V7, stored("atom FROM json_tree('{a:1}', '$.a')"), "in json_tree()"),
+    (V7, "CREATE TABLE u(a INT); CREATE TABLE w AS SELECT a FROM u UNION SELECT '1'", "compound CREATE TABLE AS"),
+    (V7, "CREATE TABLE u(a TEXT); CREATE TABLE w AS WITH c AS (SELECT a FROM u UNION SELECT (1)) SELECT * FROM c", "mixed types"),
     (V7, stored("json_valid(NULL)"), "in json_valid()"),
     (V7, stored("(json_valid(NULL) OR v IS NULL) FROM t"), "argument in json_valid()"),
     (V7, stored("round(2.675, 2)"), "in round()"),
@@ -73,6 +79,13 @@ VALUES = {
     "json_set('{\n}', '$.a', '{b:1}')": '{"a":"{b:1}"}',
     "json_group_array(json_patch('{}', '{\"a\":1}'))": '[{"a":1}]',
     "json_valid('{a:1}') + json_array_length('[[1,2]]', '$[0]') + json_array_length('[1]')": 3,
+    "json_group_array(b.value) FROM json_each('[[[1],\"[]\"],[2]]') a, json_each(a.value) b": '[[1],"[]",2]',
+    "group_concat(fullkey) FROM json_tree('{\"a\":[1]}', '$.a')": "$.a,$.a[0]",
+    "json_array(sum(key), total(key), avg(key), json_group_array(key), json_group_object(key, 1)) FROM json_each(NULL)": "[null,0.0,null,[],{}]",
+    "json_array(sum(value), avg(value)) FROM json_each('[1,null,\"2\"]')": "[3,1.5]",
+    "group_concat(a || s) FROM (SELECT json_group_array(value) OVER w a, sum(key) OVER w s FROM json_each('[\"ä,\",2,3]') "
+    "WINDOW w AS (ROWS 1 PRECEDING))": '["ä,"]0,["ä,",2]1,[2,3]3',
+    "sum(n) FROM merged": 3,
     "round(2.5) + round(0.125, 2) + round(9.87, 2)": 13,
     "printf('%,d %.2f %s', 1000, 9.95, quote(1.5))": "1,000 9.95 1.5",
     "iif(1 IN ((1), max(2, 3)), 'floor', 0)": "floor",
@@ -81,11 +94,14 @@ ORDINARY = [
     "CREATE TABLE t(v)", "CREATE TABLE u(strict UNIQUE, at DEFAULT (datetime('now')), zone CHECK(zone IN ('utc', 'now')))",
     "CREATE INDEX days ON u(date(at))", "INSERT INTO u(strict) VALUES(1)", "UPDATE u SET zone = 'utc', strict = 2",
     "CREATE TRIGGER x BEFORE DELETE ON t BEGIN SELECT RAISE(ABORT, 'can''t, sorry'); END",
+    "CREATE TABLE part(n INT, s TEXT)", "CREATE VIEW items AS SELECT value, 'a' FROM json_each('[1]')", "INSERT INTO part SELECT * FROM items",
+    "CREATE TABLE merged AS SELECT * FROM part UNION SELECT 2, ';)' ORDER BY 1 -- comment",
     *map(stored, VALUES),
     # All of these fail.
     "DELETE FROM t", "DROP INDEX sqlite_autoindex_u_1", "CREATE TABLE sqlite_x(a)", "ALTER TABLE t ADD w AS (1) STORED",
     "CREATE TABLE w(a REFERENCES u(a, b))", "CREATE INDEX r ON t(random())", "UPDATE t SET v = (SELECT 1, 2)",
-    *map(stored, ["json('{')", "json_object(1)", "round()", "1 ORDER BY 2"])]
+    *map(stored, ["json('{')", "json_object(1)", "round()", "1 ORDER BY 2", "key FROM json_each('{')", "json_group_array(x'ffff')",
+                  "sum(value) FROM json_each('[9223372036854775807,1]')"])]
 
 
 @pytest.mark.parametrize("store", [V7, V8, V10])
@@ -93,6 +109,41 @@ def test_ordinary_uses_of_the_same_features_are_adopted(node, store):
     write_log(node, store, command(*ORDINARY, stored("json_array(0.1 + 0.2)")))
     real = "[0.30000000000000004]" if store == V10 else "[0.3]"
     assert [v for v, in node.start().query("SELECT v FROM t")] == [*VALUES.values(), real]
+
+
+REALS = [stored(f"{call} FROM json_each('[1,2,3]')") for call in (
+    "sum(value / 10.0)", "total(value / 10.0)", "avg(value / 10.0)", "json_group_array(value / 3.0)", "json_group_object(key, key * 1e15)")]
+
+
+@pytest.mark.parametrize("store, total", [(V7, 0.1 + 0.2 + 0.3), (V8, 0.6)])
+def test_aggregates_of_reals_have_the_digits_of_that_release(node, store, total):
+    write_log(node, store, command("CREATE TABLE t(v)", *REALS))
+    assert [v for v, in node.start().query("SELECT v FROM t")] == [
+        total, total, total / 3, "[0.333333333333333,0.666666666666667,1.0]", '{"0":0.0,"1":1.0e+15,"2":2.0e+15}']
+
+
+@pytest.mark.parametrize("sql", [stored("1 / 3.0"), "UPDATE t SET v = v / 3.0"], ids=["insert", "update"])
+def test_a_real_that_v10_0_0_converted_to_other_text_is_logged(node, sql):
+    write_log(node, V10, command("CREATE TABLE u(a REAL, g AS (a), b TEXT, c TEXT PRIMARY KEY) WITHOUT ROWID",
+                                 "INSERT INTO u VALUES(1 / 3.0, 9.95, 1 << 62)", "UPDATE u SET b = 0.5",
+                                 "CREATE TABLE t(v TEXT)", stored(1), sql, sql))
+    assert node.start().log().count("v10.0.0") == 1 and "reals to text, first in table t." in node.log()
+
+
+def test_a_table_from_a_compound_view_is_logged(node):
+    write_log(node, V7, command("CREATE VIEW mixed AS SELECT CAST(1 AS INT) UNION SELECT '2'", "CREATE TABLE t AS SELECT * FROM mixed"))
+    assert "another affinity: CREATE TABLE t AS" in node.start().log()
+
+
+def test_a_typed_first_arm_is_adopted_after_v7(node):
+    write_log(node, V8, command("CREATE TABLE t AS SELECT CAST(1 AS INT) v UNION SELECT '2'"))
+    assert node.start().query("SELECT v FROM t") == [[1], ["2"]]
+
+
+@pytest.mark.parametrize("store, column", [(V7, "fullkey"), (V8, "id")])
+def test_a_json_column_that_depends_on_the_release_is_logged(node, store, column):
+    write_log(node, store, TABLE, command(stored("value FROM json_each('[1]')"), stored(f"{column} FROM json_tree('[1]')")))
+    assert f"reads json_tree().{column}" in node.start().log()
 
 
 def test_a_nullable_json_column_is_adopted(node):
@@ -141,15 +192,15 @@ def assert_same_as_peer(node, statements, *flags):
     node.start(command=[PEER, "-node-id", node.id, "-http-addr", f"{node.host}:{node.http}", "-raft-addr", f"{node.host}:{node.raft}",
                         *flags, node.data])
     node.execute(*statements, errors=True)
-    rows = node.query("SELECT quote(v) FROM t")
+    rows = node.query("SELECT typeof(v), v FROM t")
     node.kill().program = ours
-    assert rows and node.start(*flags).query("SELECT quote(v) FROM t") == rows
+    assert rows and node.start(*flags).query("SELECT typeof(v), v FROM t") == rows
 
 
 @pytest.mark.exhaustive
 @pytest.mark.skipif(not PEER, reason="needs rqlite in RQLITE_PEER")
 def test_ordinary_statements_leave_the_same_rows_as_in_rqlite(node):
-    assert_same_as_peer(node, [*VACUUMED, "DROP TABLE u", *ORDINARY, stored("json_array(0.1 + 0.2)"), stored("(0.1 + 0.2) || ''")])
+    assert_same_as_peer(node, [*VACUUMED, "DROP TABLE u", *ORDINARY, *REALS, stored("json_array(0.1 + 0.2)"), stored("(0.1 + 0.2) || ''")])
 
 
 # --- extensions ---
