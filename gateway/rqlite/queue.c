@@ -82,6 +82,7 @@ struct queue {
     bool flush_set, due, stopping, held, flying;
     unsigned stop_tries;
     struct queue_pace pace;
+    uint64_t paced_index; /* the log entry of the last measured batch */
 
     struct request_execute write;
     struct row_sink sink;
@@ -472,8 +473,11 @@ static bool queue_is_paced(const struct queue *q)
 
 static void queue_learn_costs(struct queue *q)
 {
-    uint64_t elapsed_ns = clock_mono_ns(clock_real()) - q->sent_ns;
+    /* Otherwise the queues of several nodes take each other's batches for a slow link. */
+    bool alone = q->write.base.raft_index == q->paced_index + 1;
+    uint64_t elapsed_ns = alone ? clock_mono_ns(clock_real()) - q->sent_ns : 0;
 
+    q->paced_index = q->write.base.raft_index;
     for (struct list *l = q->batch.next; l != &q->batch; l = l->next)
         queue_pace_learn(&q->pace, &LIST_ITEM(l, struct entry, link)->cost, q->apply_ns,
                          elapsed_ns);

@@ -5,7 +5,9 @@
 
 enum {
     BATCH_NS = 100000000,
-    UNMEASURED_NS = BATCH_NS / 8, /* per request */
+    UNMEASURED_NS = BATCH_NS / 4, /* per request */
+    /* A short batch may miss the pauses of a CPU quota, and look this many times cheaper. */
+    QUOTA_FACTOR = 32,
     STATEMENT_MIN_NS = 1000,
     STATEMENT_MAX_NS = 2000000000,
     /* Only one batch is in flight, so over a long link it must outweigh its round trip. */
@@ -38,7 +40,10 @@ void queue_pace_learn(struct queue_pace *p, const struct queue_cost *cost,
     if (cost->statements == 0 || p->batch_ns == 0 || (apply_ns == 0 && *each_ns)) return;
     double share = (double)cost->estimate_ns / (double)p->batch_ns;
     double measured_ns = (double)apply_ns * share / (double)cost->statements;
+    double estimate_ns = (double)cost->estimate_ns / (double)cost->statements;
 
+    if (measured_ns * QUOTA_FACTOR > estimate_ns)
+        measured_ns = MAX(measured_ns, estimate_ns * 3 / 4);
     *each_ns = (uint64_t)MIN(MAX(measured_ns, STATEMENT_MIN_NS), STATEMENT_MAX_NS);
     if (apply_ns > 0 && apply_ns < elapsed_ns &&
         (p->overhead_ns == 0 || elapsed_ns - apply_ns < p->overhead_ns))

@@ -31,9 +31,9 @@ static void each_shape_gets_batches_by_its_own_cost(void **state)
     struct queue_pace p = {0};
 
     (void)state;
-    assert_int_equal(run_batch(&p, CHEAP, 5000, MS), 8);
+    assert_int_equal(run_batch(&p, CHEAP, 5000, MS), 4);
     assert_int_equal(run_batch(&p, CHEAP, 5000, MS), WAITING);
-    assert_int_equal(run_batch(&p, COSTLY, 50 * MS, MS), 8);
+    assert_int_equal(run_batch(&p, COSTLY, 50 * MS, MS), 4);
     assert_int_equal(run_batch(&p, COSTLY, 5000 * MS, MS), 2);
     assert_int_equal(run_batch(&p, CHEAP, 5000, MS), WAITING);
     assert_int_equal(run_batch(&p, COSTLY, 5000, MS), 1); /* it has got an index */
@@ -45,7 +45,7 @@ static void a_long_link_enlarges_batches_and_a_backlog_does_not(void **state)
     struct queue_pace p = {0};
 
     (void)state;
-    run_batch(&p, COSTLY, 10 * MS, 202 * MS);
+    for (int i = 0; i < 4; i++) run_batch(&p, COSTLY, 10 * MS, 202 * MS);
     assert_int_equal(run_batch(&p, COSTLY, 10 * MS, 9000 * MS), 50);
     assert_int_equal(run_batch(&p, COSTLY, 10 * MS, 9000 * MS), 50);
 }
@@ -62,9 +62,20 @@ static void a_response_without_a_time_keeps_known_costs_and_limits_no_others(voi
     assert_int_equal(run_batch(&p, CHEAP, 0, MS), WAITING);
 }
 
+static void one_fast_batch_under_a_cpu_quota_does_not_make_a_long_one(void **state)
+{
+    struct queue_pace p = {0};
+
+    (void)state;
+    run_batch(&p, COSTLY, 80 * MS, MS);
+    run_batch(&p, COSTLY, 8 * MS, MS);
+    assert_int_equal(run_batch(&p, COSTLY, 80 * MS, MS), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(one_fast_batch_under_a_cpu_quota_does_not_make_a_long_one),
         cmocka_unit_test(each_shape_gets_batches_by_its_own_cost),
         cmocka_unit_test(a_long_link_enlarges_batches_and_a_backlog_does_not),
         cmocka_unit_test(
