@@ -7,6 +7,7 @@
  * - No write is applied after a later one of its client, even if a follower pauses and so cannot
  *   report that the client has left.
  * - Before that pause, waiting clients get most of the capacity, and small writes are quick.
+ * - In some runs, one client follows up with BEGIN IMMEDIATE instead. It does not conflict.
  * - No write fails while its client waits, and the backlog drains.
  */
 #include "tests/sim/backlog.h"
@@ -18,7 +19,7 @@
 #include "core/cluster/router/router.h"
 #include "tests/sim/links.h"
 
-#define COSTLY "/* costly */"
+#define COSTLY "OR ABORT /* costly */"
 
 enum {
     COSTLY_US = 80 * MS,
@@ -31,6 +32,7 @@ enum {
     STEP_US = 10 * MS,
     PATIENT = 0, /* clients */
     LIGHT = 1,
+    TRANSACTS = 2,
     WRITERS = 64,
     TIMED = 4096
 };
@@ -48,6 +50,15 @@ struct write {
     bool costly;
 };
 
+struct backlog_transaction {
+    struct request_query q;
+    Rqlite__QueryRequest query;
+    Rqlite__Statement statements[3], *list[3];
+    struct arena arena;
+    char token[REQUEST_TX_MAX], insert[100];
+    enum { BACKLOG_TX_NONE, BACKLOG_TX_SENT, BACKLOG_TX_OPEN } state;
+};
+
 /* Not on the stack: after a violation, open writes end only with their hosts. */
 static struct backlog {
     struct sim *w;
@@ -55,6 +66,8 @@ static struct backlog {
     size_t n_members, n_open;
     struct writer writers[WRITERS];
     uint64_t useful_us, slowest_small_us;
+    struct backlog_transaction tx;
+    bool transacts;
     bool runs, costly[TIMED]; /* by index */
 } backlog;
 
@@ -134,12 +147,72 @@ static void backlog_submit(struct writer *writer, const char *sql)
     router_submit(h->router, &write->x.base);
 }
 
+static void backlog_on_failed(struct row_sink *sink, bool read_side, const char *text,
+                              size_t len)
+{
+    (void)sink, (void)read_side;
+    sim_violated(backlog.w, "backlog: %.*s", (int)len, text);
+}
+
+static void backlog_on_transaction_done(struct request *q)
+{
+    struct backlog_transaction *t = &backlog.tx;
+
+    if (q->why.code)
+        sim_violated(backlog.w, "backlog: a transaction fails: %s", q->why.text);
+    memcpy(t->token, t->q.tx, sizeof t->token);
+    t->state = t->query.tx_opens ? BACKLOG_TX_OPEN : BACKLOG_TX_NONE;
+    arena_fini(&t->arena);
+}
+
+/* Begins or commits. Any write in between would change the count, and cause a conflict. */
+static void backlog_transact(void)
+{
+    static const struct row_sink_ops ops = {.columns = null_columns,
+                                            .row = null_row,
+                                            .rows_end = null_rows_end,
+                                            .written = null_written,
+                                            .failed = backlog_on_failed,
+                                            .request_failed = backlog_on_failed};
+    static struct row_sink sink = {.ops = &ops};
+    struct backlog_transaction *t = &backlog.tx;
+    const bool opens = t->state == BACKLOG_TX_NONE;
+    const char *sql[] = {opens ? "BEGIN IMMEDIATE" : "COMMIT",
+                         "SELECT count(*) FROM backlog", t->insert};
+
+    if (opens)
+        snprintf(t->token, sizeof t->token, "b%031x", backlog.writers[TRANSACTS].serial);
+    rqlite__query_request__init(&t->query);
+    t->query.n_statements = opens ? 3 : 1;
+    for (size_t i = 0; i < t->query.n_statements; i++) {
+        rqlite__statement__init(t->list[i] = &t->statements[i]);
+        t->statements[i].sql = (char *)sql[i];
+    }
+    t->query.statements = t->list;
+    t->query.tx = t->token;
+    t->query.tx_opens = opens;
+    t->query.tx_writes = t->query.rows = true;
+    arena_init(&t->arena, 0);
+    t->q = (struct request_query){.base = {.kind = REQUEST_TRANSACT,
+                                           .sink = &sink,
+                                           .done = backlog_on_transaction_done,
+                                           .once = true},
+                                  .request = &t->query,
+                                  .arena = &t->arena};
+    t->state = BACKLOG_TX_SENT;
+    router_submit(sim_leader(backlog.w)->router, &t->q.base);
+}
+
 static void backlog_step(size_t client)
 {
     struct writer *writer = &backlog.writers[client];
     struct write *open = writer->open;
     char sql[100];
 
+    if (client == TRANSACTS && backlog.tx.state != BACKLOG_TX_NONE) {
+        if (backlog.tx.state == BACKLOG_TX_OPEN) backlog_transact();
+        return;
+    }
     if (open) {
         if (client <= LIGHT || backlog.w->now < open->begun + TIMEOUT_US) return;
         open->writer = NULL;
@@ -152,7 +225,13 @@ static void backlog_step(size_t client)
     }
     snprintf(sql, sizeof sql, "INSERT %s INTO backlog VALUES(%zu, %u)",
              open || client == LIGHT ? "" : COSTLY, client, ++writer->serial);
-    backlog_submit(writer, sql);
+    if (client == TRANSACTS && open && backlog.transacts) {
+        writer->open = NULL;
+        memcpy(backlog.tx.insert, sql, sizeof sql);
+        backlog_transact();
+    } else {
+        backlog_submit(writer, sql);
+    }
 }
 
 static void backlog_offer(struct sim *w, uint64_t for_us)
@@ -165,7 +244,9 @@ static void backlog_offer(struct sim *w, uint64_t for_us)
 
 static void backlog_drain(struct sim *w)
 {
-    for (const uint64_t end = w->now + DRAIN_US; backlog.n_open && !w->violation[0];) {
+    for (const uint64_t end = w->now + DRAIN_US;
+         (backlog.n_open || backlog.tx.state != BACKLOG_TX_NONE) && !w->violation[0];) {
+        if (backlog.tx.state == BACKLOG_TX_OPEN) backlog_transact();
         if (w->now > end)
             sim_violated(w, "backlog: %zu writes never end", backlog.n_open);
         sim_run_until(w, w->now + STEP_US);
@@ -186,13 +267,6 @@ static bool backlog_on_row(struct row_sink *sink, const struct db_value *v, size
                      writer->serial + 1, v[0].u.i, v[1].u.i);
     writer->serial = (unsigned)v[1].u.i - 1;
     return true;
-}
-
-static void backlog_on_failed(struct row_sink *sink, bool read_side, const char *text,
-                              size_t len)
-{
-    (void)sink, (void)read_side;
-    sim_violated(backlog.w, "backlog: %.*s", (int)len, text);
 }
 
 static void backlog_check_order(struct host *h)
@@ -216,6 +290,13 @@ static void backlog_check_order(struct host *h)
         sim_violated(h->w, "backlog: an acknowledged write is missing");
 }
 
+static void backlog_check_small_writes(struct sim *w, uint64_t limit_us)
+{
+    if (backlog.slowest_small_us > limit_us)
+        sim_violated(w, "backlog: a small write takes %" PRIu64 " ms",
+                     backlog.slowest_small_us / MS);
+}
+
 static void backlog_check_service(struct sim *w)
 {
     sim_say(w, 1, NULL,
@@ -224,9 +305,7 @@ static void backlog_check_service(struct sim *w)
     if (backlog.useful_us < (uint64_t)STEADY_US / 10 * 7)
         sim_violated(w, "backlog: waiting clients get %" PRIu64 " %% of the capacity",
                      backlog.useful_us * 100 / STEADY_US);
-    if (backlog.slowest_small_us > 1000 * (uint64_t)MS + 4 * links_round_trip_us(w))
-        sim_violated(w, "backlog: a small write takes %" PRIu64 " ms",
-                     backlog.slowest_small_us / MS);
+    backlog_check_small_writes(w, 1000 * (uint64_t)MS + 4 * links_round_trip_us(w));
 }
 
 /* Only one that the quorum can spare. */
@@ -266,9 +345,13 @@ void backlog_run(struct sim *w, struct host *const *members, size_t n_members)
     backlog.useful_us = backlog.slowest_small_us = 0;
     backlog_offer(w, STEADY_US);
     backlog_check_service(w);
+    backlog.transacts = !w->c.transactions; /* transactions.c knows only its own */
+    backlog_offer(w, STEADY_US);
+    backlog_check_small_writes(w, 1500 * (uint64_t)MS + 8 * links_round_trip_us(w));
     backlog_pause_follower(w, leader);
     backlog_offer(w, TIMEOUT_US);
     backlog_drain(w);
+    backlog.transacts = false;
     if (w->story && !w->violation[0]) backlog_hand_over(w, leader);
     if (!w->violation[0]) backlog_check_order(sim_leader(w));
     backlog.runs = false;

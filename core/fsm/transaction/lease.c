@@ -14,7 +14,10 @@ enum {
     MAX_BUSY_MS = 600000,
     DEFAULT_DEFER_MS = 5000,
     DEFAULT_HEARTBEAT_MS = 60000,
-    POLL_MS = 100 /* for cancelled waiters, and for a holder that becomes idle */
+    BACKLOG_SHARE = 2, /* a backlog runs this many times as long as it was deferred */
+    LEAVERS = 4,       /* so many waiters that give up are an overload, */
+    LEAVING_MS = 3000, /* unless they are this far apart */
+    POLL_MS = 100      /* for cancelled waiters, and for a holder that becomes idle */
 };
 
 #define LOCKED(reason)                                                                   \
@@ -33,6 +36,14 @@ struct lease {
     bool closed;
     struct queue waiters, deferred;
     uint64_t defer_until_ms;
+    uint64_t
+        horizon_ms;     /* transactions that began earlier may pass the deferred writes */
+    uint64_t paused_ms; /* when writes stopped for a holder; 0: they have not */
+    uint64_t resumed_ms, share_until_ms; /* the writes' turn after that */
+
+    uint64_t leavers, leaving_until_ms;
+    uint64_t patience_ms, patience_until_ms; /* the longest recent wait of a leaver */
+    bool chooses;                            /* the next holder is not chosen yet */
 
     bool held;                    /* the next five are valid */
     uint64_t heartbeats_until_ms; /* 0: the holder sends none */
@@ -120,6 +131,7 @@ static bool lease_contended(const struct lease *lease)
 static void lease_end(struct lease *lease)
 {
     lease->held = false;
+    lease->chooses = true;
     lease->defer_until_ms = 0;
 }
 
@@ -136,9 +148,21 @@ static uint64_t lease_idle_deadline(const struct lease *lease, uint64_t now_ms)
 
 static void lease_start_deferring(struct lease *lease, uint64_t now_ms)
 {
+    if (lease->held && lease->deferred.first && !lease->paused_ms)
+        lease->paused_ms = now_ms;
     if (lease->held && lease->outlasts_commit) return;
     lease->defer_until_ms = lease_has_heartbeats(lease) ? lease->heartbeats_until_ms
                                                         : now_ms + lease->o.defer_ms;
+}
+
+static struct queue lease_resume_writes(struct lease *lease, uint64_t now_ms)
+{
+    if (lease->paused_ms && now_ms >= lease->paused_ms) {
+        lease->resumed_ms = now_ms;
+        lease->share_until_ms = now_ms + BACKLOG_SHARE * (now_ms - lease->paused_ms);
+    }
+    lease->paused_ms = 0;
+    return lease_take(&lease->deferred);
 }
 
 static void lease_expire(struct lease *lease, uint64_t now_ms)
@@ -202,11 +226,59 @@ static void lease_review_deferred(struct lease *lease, uint64_t now_ms,
     }
 }
 
+static void lease_note_leaver(struct lease *lease, const struct request *r,
+                              uint64_t now_ms)
+{
+    if (now_ms < r->since_ms + CALLER_NOTICE_MS) return;
+    const uint64_t waited_ms = now_ms - r->since_ms;
+
+    lease->leavers = now_ms < lease->leaving_until_ms ? lease->leavers + 1 : 1;
+    lease->leaving_until_ms = now_ms + LEAVING_MS;
+    if (waited_ms < lease->patience_ms && now_ms < lease->patience_until_ms) return;
+    lease->patience_ms = waited_ms;
+    lease->patience_until_ms = lease->leaving_until_ms;
+}
+
+static bool lease_is_overloaded(const struct lease *lease, uint64_t now_ms)
+{
+    return lease->leavers >= LEAVERS && now_ms < lease->leaving_until_ms;
+}
+
+/* A few closed connections may only be half-closed. */
+static bool lease_drops_abandoned(const struct lease *lease, uint64_t now_ms)
+{
+    size_t n = 0;
+
+    for (const struct request *r = lease->waiters.first; r; r = r->next)
+        n += request_is_abandoned(r);
+    return n >= LEAVERS || lease_is_overloaded(lease, now_ms);
+}
+
+/* In an overload the oldest waiter would give up as the holder, unless it has outwaited those that
+ * left. The newest then goes first. That reorders no writes: a waiting request has no COMMIT. */
+static void lease_choose_waiter(struct lease *lease, uint64_t now_ms)
+{
+    struct queue *q = &lease->waiters;
+    struct request *r = q->first;
+
+    lease->chooses = false;
+    if (q->n < 2 || !lease_is_overloaded(lease, now_ms) ||
+        now_ms > r->since_ms + lease->patience_ms * 5 / 4 ||
+        now_ms > (r->since_ms + r->wait_until_ms) / 2)
+        return;
+    while (r->next != q->last) r = r->next;
+    q->last->next = q->first;
+    q->first = q->last;
+    q->last = r;
+    r->next = NULL;
+}
+
 /* Move the waiters that are granted or have failed to done. Retransmitted copies of the
  * holder's request go with it. Returns the earliest deadline of the rest. */
 static uint64_t lease_review_waiters(struct lease *lease, bool may_grant, uint64_t now_ms,
                                      struct queue *done)
 {
+    const bool drops = lease_drops_abandoned(lease, now_ms);
     struct queue all = lease_take(&lease->waiters);
     uint64_t next_ms = UINT64_MAX;
 
@@ -215,7 +287,13 @@ static uint64_t lease_review_waiters(struct lease *lease, bool may_grant, uint64
         bool is_next = !lease->held && !lease->waiters.first;
         uint64_t deadline_ms = lease_deadline_of(r, is_next);
 
-        if (atomic_load(&r->cancelled)) {
+        /* Its client may have given up one of the deferred writes. */
+        if (is_next && lease->deferred.first && r->since_ms >= lease->horizon_ms) {
+            lease->defer_until_ms = 0;
+            may_grant = false;
+        }
+        if (atomic_load(&r->cancelled) || (drops && request_is_abandoned(r))) {
+            lease_note_leaver(lease, r, now_ms);
             (void)why_set(&r->why, ERR_CANCELLED, "the client disconnected");
         } else if (request_is_interrupted(r)) {
             (void)why_set(&r->why, ERR_CANCELLED, DB_CANCELLED);
@@ -382,15 +460,18 @@ void lease_submit(struct lease *lease, struct request_execute *write, uint64_t n
     if (write->under_lease) {
         if (!lease->outlasts_commit) {
             lease_end(lease);
-            behind = lease_take(&lease->deferred); /* they share the COMMIT's fsync */
+            behind = lease_resume_writes(lease, now_ms); /* they share its fsync */
         }
     } else if (write->needs_lease) { /* the term changed on its way to this thread */
         pthread_mutex_unlock(&lease->lock);
         request_fail(&write->base, ERR_ABORTED, ORDER_LOST LEASE_LOST);
         return;
     } else if (lease->held || lease_contended(lease)) {
-        if (!lease->deferred.first) lease_start_deferring(lease, now_ms);
         lease_push(&lease->deferred, &write->base);
+        if (lease->deferred.n == 1) {
+            lease_start_deferring(lease, now_ms);
+            lease->horizon_ms = now_ms + 1;
+        }
         lease->deferred_writes++;
         request_set_stage(&write->base, STAGE_AWAITS_LEASE);
         passes = false;
@@ -400,17 +481,61 @@ void lease_submit(struct lease *lease, struct request_execute *write, uint64_t n
     lease_propose_all(lease, &behind);
 }
 
+/* Under the lock. The recalled writes are older than those already deferred. */
+static void lease_defer_recalled(struct lease *lease, struct request *recalled,
+                                 uint64_t horizon_ms, uint64_t now_ms)
+{
+    struct queue later = lease_take(&lease->deferred);
+
+    lease->horizon_ms =
+        lease_min(horizon_ms, later.first ? lease->horizon_ms : now_ms + 1);
+    for (struct request *r = recalled, *next; r; r = next) {
+        next = r->next;
+        LIST_ITEM(r, struct request_execute, base)->busy_until_ms = 0; /* it was first */
+        request_set_stage(r, STAGE_AWAITS_LEASE);
+        lease_push(&lease->deferred, r);
+    }
+    for (struct request *r; (r = lease_pop(&later));) lease_push(&lease->deferred, r);
+    lease->paused_ms = now_ms;
+    lease_start_deferring(lease, now_ms);
+}
+
+/* Make way for the next waiter. Until that is possible, new writes join the backlog, where small
+ * ones can overtake. Only this thread grants the lease or removes waiters. */
+static void lease_interrupt_backlog(struct lease *lease, uint64_t now_ms)
+{
+    const uint64_t since_ms = lease->o.backlog_since_ms(lease->o.host);
+    uint64_t horizon_ms = 0;
+
+    if (since_ms == 0) return;
+    pthread_mutex_lock(&lease->lock);
+    const struct request *next = lease->held ? NULL : lease->waiters.first;
+    const bool due = now_ms >= lease->share_until_ms || since_ms > lease->resumed_ms;
+    pthread_mutex_unlock(&lease->lock);
+    if (!next) return;
+    struct request *recalled =
+        due ? lease->o.recall(lease->o.host, next->since_ms, &horizon_ms) : NULL;
+
+    pthread_mutex_lock(&lease->lock);
+    if (recalled)
+        lease_defer_recalled(lease, recalled, horizon_ms, now_ms);
+    else
+        lease->defer_until_ms = 0;
+    pthread_mutex_unlock(&lease->lock);
+}
+
 /* Under the lock. Returns the time of the next tick. */
 static uint64_t lease_advance(struct lease *lease, bool drained, uint64_t now_ms,
                               struct queue *writes, struct queue *done)
 {
     lease_expire(lease, now_ms);
+    if (lease->chooses) lease_choose_waiter(lease, now_ms);
     lease_review_deferred(lease, now_ms, done);
     bool writes_due = lease->deferred.first && now_ms >= lease->defer_until_ms;
     uint64_t next_ms = lease_review_waiters(lease, drained && !writes_due, now_ms, done);
 
-    if (writes_due || (!lease->held && !lease->waiters.first))
-        *writes = lease_take(&lease->deferred);
+    if (writes_due || (!lease->held && (!lease->waiters.first || !lease->defer_until_ms)))
+        *writes = lease_resume_writes(lease, now_ms);
     if (!lease_contended(lease)) return UINT64_MAX;
     if (lease->held) next_ms = lease_min(next_ms, lease->idle_until_ms);
     if (lease->deferred.first) next_ms = lease_min(next_ms, lease->defer_until_ms);
@@ -422,13 +547,15 @@ uint64_t lease_tick(struct lease *lease, uint64_t term, uint64_t now_ms)
     struct queue writes = {0};
     struct queue done = {0};
     uint64_t next_ms = UINT64_MAX;
+
+    lease_interrupt_backlog(lease, now_ms);
     bool drained = lease->o.drained(lease->o.host);
 
     pthread_mutex_lock(&lease->lock);
     if (term == 0 || term != lease->term) {
         lease->term = term;
         lease_end(lease);
-        writes = lease_take(&lease->deferred);
+        writes = lease_resume_writes(lease, now_ms);
         done = lease_take(&lease->waiters);
     } else if (lease_contended(lease)) {
         next_ms = lease_advance(lease, drained, now_ms, &writes, &done);

@@ -6,6 +6,10 @@
  * are deferred until it ends, and are proposed before it is granted again. The holder
  * therefore commits on the state that it read.
  *
+ * A backlog of writes is not awaited. It is recalled from the scheduler and deferred too,
+ * so that it takes turns with the holders. While waiters keep giving up, recent ones go
+ * first [write-scheduling].
+ *
  * The lease only prevents conflicts. COMMIT still validates, so an expired lease never
  * costs correctness. The exception is a client that has read outside the transaction: its
  * COMMIT sets needs_lease, and is proposed only while it holds the lease.
@@ -38,6 +42,11 @@ struct lease_options {
     void (*propose)(void *host, struct request_execute *write);
     /* Node thread. True if every proposed write has been applied. */
     bool (*drained)(void *host);
+    /* Node thread. When the oldest write of a backlog was proposed; 0: there is none. */
+    uint64_t (*backlog_since_ms)(void *host);
+    /* Node thread. Take the backlog back, linked by `next`, if a transaction of begun_ms may
+     * overtake it; otherwise NULL. So may any that began before *horizon_ms. */
+    struct request *(*recall)(void *host, uint64_t begun_ms, uint64_t *horizon_ms);
     /* Node thread. Serve the request again: it has the lease, or the term has changed. */
     void (*resume)(void *host, struct request_query *waiter);
     /* Any thread. Call lease_tick() soon. */

@@ -48,6 +48,7 @@ struct member {
     struct proposal_log backlog_log;
     struct request *queue, **queue_end; /* admitted, until Raft takes them */
     size_t n_proposals, n_writes;       /* in both */
+    int64_t owed_us; /* of writes to admit before the next recall */
     uint64_t refused_since_ms;          /* Raft has taken none since then; 0: it has */
 
     struct pending
@@ -735,6 +736,45 @@ static struct request *member_release(struct member *m, struct ticket *t)
     return c;
 }
 
+uint64_t member_backlog_since_ms(const struct member *m, uint64_t now_ms)
+{
+    const struct ticket *t = scheduler_next(m->scheduler, NULL);
+
+    while (t && !proposal_is_write(t)) t = scheduler_next(m->scheduler, t);
+    return t && now_ms >= t->arrival_ms + SCHEDULER_REVIEW_MS ? t->arrival_ms : 0;
+}
+
+struct request *member_recall(struct member *m, uint64_t begun_ms, uint64_t now_ms,
+                              uint64_t *horizon_ms)
+{
+    struct request *first = NULL, **end = &first;
+
+    if (m->owed_us > 0) return NULL;
+    *horizon_ms = proposal_horizon_ms(m->scheduler, now_ms);
+    if (begun_ms >= *horizon_ms) return NULL;
+    for (struct ticket *t = scheduler_next(m->scheduler, NULL), *next; t; t = next) {
+        next = scheduler_next(m->scheduler, t);
+        if (!proposal_is_write(t)) continue;
+        scheduler_recall(m->scheduler, t, now_ms);
+        *end = member_release(m, t);
+        end = &(*end)->next;
+    }
+    *end = NULL;
+    m->owed_us = (int64_t)SCHEDULER_WINDOW_MS * 1000;
+    return first;
+}
+
+void member_requeue(struct member *m, struct request *recalled, uint64_t now_ms)
+{
+    if (m->stopped) {
+        request_fail(recalled, ERR_NOT_OPEN, "store not open");
+        return;
+    }
+    m->n_proposals++;
+    m->n_writes++;
+    scheduler_restore(m->scheduler, &recalled->ticket, now_ms);
+}
+
 /* index is that of its entry, or 0 if it gets none. */
 static struct request *member_dequeue(struct member *m, uint64_t index)
 {
@@ -757,8 +797,17 @@ static struct request *member_evict(struct member *m, uint64_t arrived_by_ms)
 
 static void member_refuse_queue(struct member *m)
 {
-    for (struct request *c; (c = member_evict(m, UINT64_MAX));)
-        member_fail_not_leader(m, c);
+    const bool backlog =
+        scheduler_stats(m->scheduler, m->step_ms).work_us / 1000 >= SCHEDULER_WINDOW_MS;
+
+    for (struct request *c; (c = member_evict(m, UINT64_MAX));) {
+        const bool forwarded = request_root(c)->from_node && !c->ticket.pipeline;
+
+        if (backlog && forwarded)
+            request_fail(c, ERR_NOT_LEADER, PROPOSAL_RETURNED);
+        else
+            member_fail_not_leader(m, c);
+    }
 }
 
 /* Too much is uncommitted already, or soon another node leads: what has waited too long is
@@ -832,6 +881,8 @@ static bool member_admit(struct member *m, uint64_t now_ms)
     for (struct ticket *t; (t = scheduler_admit(m->scheduler, now_ms));) {
         struct request *c = LIST_ITEM(t, struct request, ticket);
 
+        if (m->owed_us > 0 && proposal_is_write(t) && !member_execute_of(c)->under_lease)
+            m->owed_us -= t->cost_us;
         c->next = NULL;
         *m->queue_end = c;
         m->queue_end = &c->next;

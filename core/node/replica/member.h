@@ -194,6 +194,11 @@ bool member_caught_up(
     const struct member *m); /* leader: what was committed before its term is applied */
 /* True on a leader that has applied every write in its queue and its log. */
 bool member_writes_applied(const struct member *m);
+/* These two serve lease_options.backlog_since_ms and .recall. */
+uint64_t member_backlog_since_ms(const struct member *m, uint64_t now_ms);
+struct request *member_recall(struct member *m, uint64_t begun_ms, uint64_t now_ms,
+                              uint64_t *horizon_ms);
+void member_requeue(struct member *m, struct request *recalled, uint64_t now_ms);
 uint64_t member_applied_index(const struct member *m);
 /* Does something wait for entries to be applied?  Else member_applied() may be late. */
 bool member_wants_applied(const struct member *m);

@@ -25,7 +25,7 @@ static uint64_t proposal_mix(uint64_t hash, uint64_t word)
     return ((hash << 23 | hash >> 41) ^ word) * UINT64_C(0x9e3779b97f4a7c15);
 }
 
-/* Leaves out strings and numbers. A mistake only costs an estimate, so this is no tokenizer. */
+/* Leaves out literals and comments. A mistake only costs an estimate, so this is no tokenizer. */
 static uint64_t proposal_shape_of(const char *sql, size_t len)
 {
     const uint8_t *p = (const uint8_t *)sql, *const end = p + len;
@@ -37,6 +37,9 @@ static uint64_t proposal_shape_of(const char *sql, size_t len)
             while (p < end && (*p >= 'A' || (*p >= '0' && *p <= '9')));
         } else if (*p > '9') { /* a comparison or a parameter */
             shape += *p++;
+        } else if (*p == '/' && end - p > 1 && p[1] == '*') { /* may hold a trace ID */
+            p = memmem(p, (size_t)(end - p), "*/", 2);
+            p = p ? p + 2 : end;
         } else if (*p++ == '\'') {
             p = memchr(p, '\'', (size_t)(end - p));
             p = p ? p + 1 : end;
@@ -120,6 +123,26 @@ struct ticket_status proposal_status(const struct ticket *t, uint64_t now_ms)
         status.present_ms =
             MIN(now_ms - CALLER_NOTICE_MS, caller->until_ms ? caller->until_ms : now_ms);
     return status;
+}
+
+bool proposal_is_write(const struct ticket *t)
+{
+    return LIST_ITEM(t, struct request, ticket)->entry_type != COMMAND_QUERY;
+}
+
+uint64_t proposal_horizon_ms(const struct scheduler *s, uint64_t now_ms)
+{
+    uint64_t horizon_ms = UINT64_MAX;
+
+    for (const struct ticket *t = NULL; (t = scheduler_next(s, t));) {
+        if (!proposal_is_write(t)) continue;
+        if (LIST_ITEM(t, struct request_execute, base.ticket)->under_lease) return 0;
+        const uint64_t present_ms =
+            t->pipeline ? 0 : proposal_status(t, now_ms).present_ms;
+
+        horizon_ms = MIN(horizon_ms, MAX(t->arrival_ms, present_ms));
+    }
+    return horizon_ms;
 }
 
 /* --- the backlog -------------------------------------------------------------------- */

@@ -10,6 +10,9 @@
 #include "core/fsm/request/request.h"
 #include "core/node/replica/scheduler.h"
 
+/* A former leader's refusal of a forwarded write. The forwarding node matches this text. */
+#define PROPOSAL_RETURNED "not leader: returned from a write backlog"
+
 struct doc;
 struct logger;
 
@@ -24,6 +27,11 @@ struct proposal_shapes {
 void proposal_describe(struct request *c, struct proposal_shapes *shapes);
 /* For scheduler_options.status. */
 struct ticket_status proposal_status(const struct ticket *t, uint64_t now_ms);
+
+/* Whether the write lease may defer it. */
+bool proposal_is_write(const struct ticket *t);
+/* Transactions that began before this time may commit ahead of all waiting writes. */
+uint64_t proposal_horizon_ms(const struct scheduler *s, uint64_t now_ms);
 
 struct proposal_log {
     struct logger *logger; /* may be NULL */

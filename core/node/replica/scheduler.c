@@ -15,10 +15,14 @@ enum {
     FRESH_MS = 1000,         /* the life of a measurement */
     UNCONFIRMED_MS = 1000,   /* after this, a ticket's presence is no longer expected */
     LEAVING_MS = 3000,       /* newest first, for this long after a client has left */
-    HALF_LIFE_MS = 1000,     /* of a flow's usage */
+    HALF_LIFE_MS = 1000,     /* of a flow's usage, beyond twice the waiting work */
     MAX_PASSED_US = 1000000, /* of work that overtakes the oldest patient ticket */
+    RECALLED_MS = 5000,      /* recalled tickets may never return */
+    OVERDUE_MS = 3000,       /* then only much smaller writes overtake a patient one */
     FLOWS = 512,
     FLOW_WAYS = 4,
+    SHAPES = 251,
+    OWN_SAMPLES = 4, /* with fewer, a flow relies on those of all users */
     USERS = 251,
     PIPELINES = 2039,
     LOGGED = 2048
@@ -31,12 +35,17 @@ struct estimate {
 
 /* One user's writes of one shape. */
 struct flow {
-    uint64_t key, last_serial;
+    uint64_t key, shape, last_serial;
     struct estimate estimate;
     bool probing;      /* one was admitted since the last measurement */
     uint8_t user;      /* in scheduler.flows_of_user */
     uint64_t usage_us; /* its recent share of a backlog */
     struct list eligible, in_active;
+};
+
+struct shape {
+    uint64_t shape;
+    struct estimate estimate;
 };
 
 struct logged {
@@ -50,6 +59,8 @@ struct scheduler {
     struct list waiting; /* by arrival */
     uint64_t n_waiting, serial, newest_admitted;
     uint64_t review_ms, work_us, abandoned;
+    struct scheduler_stats recalled; /* still reported, so that an alert does not flap */
+    uint64_t recalled_until_ms;
 
     /* Admission. */
     uint64_t unapplied_us;          /* of admitted tickets */
@@ -58,7 +69,7 @@ struct scheduler {
     uint64_t probe_index, probe_ms; /* the entry that measures it; index 0: none */
     uint64_t slack_used_us;
     size_t first_logged, n_logged;
-    struct estimate novel; /* of the first write of any flow */
+    struct estimate novel; /* of the first write of any shape */
 
     /* Order. */
     struct list active;     /* flows that had eligible tickets in the last plan */
@@ -68,6 +79,7 @@ struct scheduler {
     uint16_t flows_of_user[USERS];
 
     struct flow flows[FLOWS];
+    struct shape shapes[SHAPES];
     struct logged logged[LOGGED];
     struct ticket *pipelines[PIPELINES]; /* while planning: the last ticket of each */
     size_t n_pipelines;
@@ -112,6 +124,7 @@ static uint16_t scheduler_find_flow(struct scheduler *s, const struct ticket *t)
         if (set[i].key == key || set[i].last_serial < f->last_serial) f = &set[i];
     if (f->key != key) {
         f->key = key;
+        f->shape = t->shape;
         f->estimate = (struct estimate){0};
         f->probing = false;
         f->user = (uint8_t)(t->user % USERS);
@@ -121,11 +134,20 @@ static uint16_t scheduler_find_flow(struct scheduler *s, const struct ticket *t)
     return (uint16_t)(f - s->flows);
 }
 
+static const struct estimate *scheduler_estimate(const struct scheduler *s,
+                                                 const struct flow *f)
+{
+    if (f->estimate.samples >= OWN_SAMPLES) return &f->estimate;
+    const struct shape *all = &s->shapes[f->shape % SHAPES];
+
+    return all->shape == f->shape ? &all->estimate : &f->estimate;
+}
+
 /* Without a fresh measurement, only one write gets the benefit of the doubt. */
 static uint32_t scheduler_cost_us(const struct scheduler *s, const struct flow *f,
                                   uint64_t now_ms)
 {
-    const struct estimate *e = &f->estimate;
+    const struct estimate *e = scheduler_estimate(s, f);
 
     if (now_ms < e->fresh_until_ms) return e->cost_us;
     if (e->samples) return f->probing ? MAX(e->cost_us, STALE_COST_US) : e->cost_us;
@@ -145,6 +167,17 @@ static void scheduler_learn(struct estimate *e, uint32_t took_us, uint64_t now_m
         (uint32_t)MIN((old_us * (e->samples - 1) + us) / e->samples, MAX_COST_US);
     if (e->cost_us == 0) e->cost_us = 1;
     e->fresh_until_ms = now_ms + FRESH_MS;
+}
+
+static void scheduler_learn_shape(struct scheduler *s, uint64_t shape, uint32_t took_us,
+                                  uint64_t now_ms)
+{
+    struct shape *all = &s->shapes[shape % SHAPES];
+
+    if (all->shape != shape) *all = (struct shape){.shape = shape};
+    if (all->estimate.samples == 0)
+        scheduler_learn(&s->novel, MIN(took_us, WINDOW_US), now_ms);
+    scheduler_learn(&all->estimate, took_us, now_ms);
 }
 
 /* --- admission ---------------------------------------------------------------------- */
@@ -210,8 +243,11 @@ void scheduler_applied(struct scheduler *s, uint64_t index, uint64_t now_ms)
         const uint32_t took_us = s->o.took_us(s->o.host, entry->index);
         struct flow *f = &s->flows[entry->flow];
 
-        if (f->estimate.samples == 0)
-            scheduler_learn(&s->novel, MIN(took_us, WINDOW_US), now_ms);
+        if (f->estimate.samples < OWN_SAMPLES)
+            scheduler_learn_shape(s, f->shape, took_us, now_ms);
+        /* A small write does not pay for a wrong guess. */
+        if (f->usage_us && took_us < entry->cost_us / 32)
+            f->usage_us = scheduler_minus(f->usage_us, entry->cost_us - took_us);
         scheduler_learn(&f->estimate, took_us, now_ms);
         f->probing = false;
         scheduler_pop_logged(s);
@@ -307,8 +343,23 @@ static bool scheduler_is_patient(const struct scheduler *s, const struct ticket 
            now_ms > t->arrival_ms + s->patience_ms + s->patience_ms / 4;
 }
 
+/* One sample may be a pause of the process, and only another turn can correct it. */
+static uint32_t scheduler_bid_us(const struct scheduler *s, const struct flow *f,
+                                 uint64_t now_ms)
+{
+    const uint32_t cost_us = scheduler_cost_us(s, f, now_ms);
+    const uint32_t samples = scheduler_estimate(s, f)->samples;
+    const bool many_novel =
+        s->novel.samples >= OWN_SAMPLES && now_ms < s->novel.fresh_until_ms;
+    const bool doubtful =
+        samples ? samples == 1 && cost_us <= 2 * WINDOW_US : !many_novel;
+
+    return doubtful ? cost_us / 32 : cost_us;
+}
+
 /* Users get equal shares of the time, and each user's flows get equal parts of its share. */
-static struct ticket *scheduler_choose_fairly(const struct scheduler *s, uint64_t now_ms)
+static struct ticket *scheduler_choose_fairly(const struct scheduler *s,
+                                              uint64_t max_bid_us, uint64_t now_ms)
 {
     struct ticket *best = NULL;
     uint64_t least = UINT64_MAX;
@@ -317,9 +368,10 @@ static struct ticket *scheduler_choose_fairly(const struct scheduler *s, uint64_
         const struct flow *f = LIST_ITEM(l, struct flow, in_active);
 
         if (list_empty(&f->eligible)) continue;
-        const uint64_t share =
-            (f->usage_us + scheduler_cost_us(s, f, now_ms)) * s->flows_of_user[f->user];
+        const uint32_t bid_us = scheduler_bid_us(s, f, now_ms);
+        const uint64_t share = (f->usage_us + bid_us) * s->flows_of_user[f->user];
 
+        if (bid_us > max_bid_us) continue;
         if (share > least || (share == least && now_ms >= s->leaving_until_ms)) continue;
         least = share;
         best = LIST_ITEM(f->eligible.next, struct ticket, in_flow);
@@ -341,7 +393,11 @@ static struct ticket *scheduler_choose(const struct scheduler *s, uint64_t now_m
         scheduler_is_patient(s, oldest, now_ms))
         return oldest;
     if (s->blocker && !s->blocker_debt_us) return s->blocker;
-    struct ticket *t = scheduler_choose_fairly(s, now_ms);
+    /* Equal shares must not push it past a timeout that it would meet in order of arrival. */
+    const bool overdue =
+        now_ms >= MAX(oldest->arrival_ms + OVERDUE_MS, s->leaving_until_ms);
+    struct ticket *t =
+        scheduler_choose_fairly(s, overdue ? oldest_us / 4 : UINT64_MAX, now_ms);
 
     return t ? t : oldest;
 }
@@ -349,6 +405,9 @@ static struct ticket *scheduler_choose(const struct scheduler *s, uint64_t now_m
 /* An eligible ticket is admitted. */
 static void scheduler_charge(struct scheduler *s, struct ticket *t, bool overtakes)
 {
+    const struct ticket *next = scheduler_next(s, t);
+
+    overtakes |= next && next->serial < t->serial; /* a restored one */
     s->flows[t->flow].usage_us += t->cost_us;
     s->passed_us = overtakes ? s->passed_us + t->cost_us : 0;
     s->blocker_debt_us =
@@ -417,6 +476,32 @@ struct ticket *scheduler_evict(struct scheduler *s, uint64_t arrived_by_ms)
     return t;
 }
 
+struct ticket *scheduler_next(const struct scheduler *s, const struct ticket *t)
+{
+    struct list *l = t ? t->by_arrival.next : s->waiting.next;
+
+    return l == &s->waiting ? NULL : scheduler_ticket(l);
+}
+
+void scheduler_recall(struct scheduler *s, struct ticket *t, uint64_t now_ms)
+{
+    s->recalled = scheduler_stats(s, now_ms);
+    s->recalled_until_ms = now_ms + RECALLED_MS;
+    scheduler_clear_plan(s);
+    scheduler_remove(s, t);
+}
+
+void scheduler_restore(struct scheduler *s, struct ticket *t, uint64_t now_ms)
+{
+    const uint64_t arrival_ms = t->arrival_ms, serial = t->serial;
+
+    scheduler_add(s, t, arrival_ms);
+    t->serial = serial;
+    s->review_ms = now_ms;
+    s->recalled_until_ms = 0;
+    s->work_us = s->recalled.work_us;
+}
+
 static void scheduler_note_departure(struct scheduler *s, uint64_t waited_ms,
                                      uint64_t now_ms)
 {
@@ -435,7 +520,9 @@ static void scheduler_drop_unwanted(struct scheduler *s, bool stalled, uint64_t 
     for (struct list *l = s->waiting.next, *next; l != &s->waiting; l = next) {
         struct ticket *t = scheduler_ticket(l);
         const enum ticket_demand demand = s->o.status(t, now_ms).demand;
-        const uint64_t cost_us = scheduler_cost_us(s, &s->flows[t->flow], now_ms);
+        const struct estimate *e = scheduler_estimate(s, &s->flows[t->flow]);
+        /* A few writes of unknown cost are no reason to drop one. */
+        const uint64_t cost_us = e->samples ? e->cost_us : UNKNOWN_COST_US / 8;
         const bool backlog = t->serial < s->newest_admitted ||
                              (s->n_waiting > 1 && s->work_us >= WINDOW_US + cost_us);
 
@@ -456,11 +543,12 @@ void scheduler_review(struct scheduler *s, bool stalled, uint64_t now_ms,
                       struct list *dropped)
 {
     if (now_ms < scheduler_deadline_ms(s)) return;
-    const uint64_t halvings = scheduler_minus(now_ms, s->decay_ms) / HALF_LIFE_MS;
+    const uint64_t half_life_ms = HALF_LIFE_MS + MIN(2 * s->work_us / 1000, 7000);
+    const uint64_t halvings = scheduler_minus(now_ms, s->decay_ms) / half_life_ms;
 
     for (size_t i = 0; halvings && i < FLOWS; i++)
         s->flows[i].usage_us >>= MIN(halvings, 63);
-    s->decay_ms += halvings * HALF_LIFE_MS;
+    s->decay_ms += halvings * half_life_ms;
     /* A review visits every ticket, so those of a long queue are rarer. */
     s->review_ms =
         now_ms + SCHEDULER_REVIEW_MS + MIN(s->n_waiting / 16, 40) + s->n_waiting / 256;
@@ -476,6 +564,7 @@ uint64_t scheduler_deadline_ms(const struct scheduler *s)
 
 struct scheduler_stats scheduler_stats(const struct scheduler *s, uint64_t now_ms)
 {
+    if (now_ms < s->recalled_until_ms) return s->recalled;
     const uint64_t since_ms =
         s->n_waiting ? scheduler_ticket(s->waiting.next)->arrival_ms : now_ms;
 

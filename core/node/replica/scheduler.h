@@ -67,6 +67,13 @@ void scheduler_forget_log(struct scheduler *s);
 /* Remove the oldest ticket without admitting it, if it arrived by then. Otherwise NULL. */
 struct ticket *scheduler_evict(struct scheduler *s, uint64_t arrived_by_ms);
 
+/* The waiting ticket after t, or the first if t is NULL. NULL at the end. */
+struct ticket *scheduler_next(const struct scheduler *s, const struct ticket *t);
+/* Remove a ticket for a while. It keeps its age. Restore tickets in their order, and before
+ * adding any that must not overtake them. */
+void scheduler_recall(struct scheduler *s, struct ticket *t, uint64_t now_ms);
+void scheduler_restore(struct scheduler *s, struct ticket *t, uint64_t now_ms);
+
 struct scheduler_stats scheduler_stats(const struct scheduler *s, uint64_t now_ms);
 
 #endif

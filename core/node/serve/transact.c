@@ -143,8 +143,27 @@ static void transact_pass_write(void *host, struct request_execute *c)
 
     s->tx.proposed = true;
     request_set_stage(&c->base, STAGE_WRITING);
+    if (c->base.ticket.serial) {
+        member_requeue(s->o.member, &c->base, serve_now_ms(s));
+        return;
+    }
     confirm_watch(c);
     member_propose(s->o.member, c, c->base.entry_type, serve_now_ms(s));
+}
+
+static uint64_t transact_backlog_since_ms(void *host)
+{
+    struct serve *s = host;
+
+    return member_backlog_since_ms(s->o.member, serve_now_ms(s));
+}
+
+static struct request *transact_recall(void *host, uint64_t begun_ms,
+                                       uint64_t *horizon_ms)
+{
+    struct serve *s = host;
+
+    return member_recall(s->o.member, begun_ms, serve_now_ms(s), horizon_ms);
 }
 
 static bool transact_drained(void *host)
@@ -187,6 +206,8 @@ enum err transact_open(struct serve *s, struct why *why)
                                         .heartbeat_ms = s->o.node->tx_heartbeat_ms,
                                         .propose = transact_pass_write,
                                         .drained = transact_drained,
+                                        .backlog_since_ms = transact_backlog_since_ms,
+                                        .recall = transact_recall,
                                         .resume = transact_again,
                                         .wake = transact_wake,
                                         .host = s};

@@ -88,6 +88,7 @@ void serve_propose(struct serve *s, struct request_execute *c, uint8_t type)
 
     c->base.owner = s;
     c->base.entry_type = type;
+    c->base.ticket.serial = 0; /* new to the scheduler, even if this is a retry */
     request_set_stage(&c->base, STAGE_WRITING);
     if (request_is_withdrawn(&c->base))
         (void)why_set(&why, ERR_CANCELLED, DB_CANCELLED);

@@ -2,11 +2,13 @@
 import contextlib
 import json
 import socket
+from concurrent.futures import ThreadPoolExecutor
 
 import frames
 import pytest
 from conftest import PATIENCE, read_all, wait_until
 from test_entries_that_end_nodes import Boom
+from test_write_lease import immediate, wait_lease
 
 COSTLY = "INSERT INTO t SELECT '%s' FROM (WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 60000) SELECT max(i) FROM c)"
 SMALL = "INSERT INTO t VALUES('%s')"
@@ -100,6 +102,20 @@ def test_writes_that_were_given_up_are_dropped_and_a_small_one_overtakes(cluster
     assert "given up" not in names
     assert names.index("small") < CROWD / 2
     backlog.leader.wait_log("write backlog cleared")
+
+
+@pytest.mark.exhaustive
+def test_begin_immediate_does_not_wait_for_the_backlog(backlog):
+    def transact():
+        return immediate(backlog.leader).rows("SELECT count(*) FROM t")[0][0]
+
+    with ThreadPoolExecutor(1) as pool:
+        seen = pool.submit(transact)
+        wait_lease(backlog.leader, waiting=1)
+        wait_until(lambda: backlog.leader.get("/db/activity").text.count('"lease"') > CROWD, "the backlog to be deferred")
+        assert backlog.status()["waiting"] >= CROWD
+        assert backlog.release() == ["crowd"] * CROWD
+        assert seen.result() < CROWD
 
 
 @pytest.mark.exhaustive

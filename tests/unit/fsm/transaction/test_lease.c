@@ -21,6 +21,7 @@ static struct {
     struct request_execute writes[3];
     uint64_t term, next_ms;
     bool unapplied;
+    uint64_t backlog_since_ms, horizon_ms; /* the backlog is writes[0] */
     char events[16];
 } f;
 
@@ -40,6 +41,23 @@ static bool on_drained(void *host)
 {
     (void)host;
     return !f.unapplied;
+}
+
+static uint64_t on_backlog_since_ms(void *host)
+{
+    (void)host;
+    return f.backlog_since_ms;
+}
+
+static struct request *on_recall(void *host, uint64_t begun_ms, uint64_t *horizon_ms)
+{
+    (void)host;
+    if (begun_ms >= f.horizon_ms) return NULL;
+    *horizon_ms = f.horizon_ms;
+    f.backlog_since_ms = 0;
+    f.writes[0].base.next = NULL;
+    record('<');
+    return &f.writes[0].base;
 }
 
 static void on_resume(void *host, struct request_query *waiter)
@@ -79,6 +97,8 @@ static int setup(void **state)
                                                 .defer_ms = DEFER_MS,
                                                 .propose = on_propose,
                                                 .drained = on_drained,
+                                                .backlog_since_ms = on_backlog_since_ms,
+                                                .recall = on_recall,
                                                 .resume = on_resume,
                                                 .wake = on_wake});
     for (int i = 0; i < CLIENTS; i++) {
@@ -235,6 +255,76 @@ static void test_closing_leaves_no_request_waiting(void **state)
     assert_string_equal(f.events, "0bc1");
 }
 
+/* Write 1 is not deferred while B cannot overtake the backlog. */
+static void recall_backlog_for_b(void)
+{
+    lease_release(f.lease, f.ids[A]);
+    lease_submit(f.lease, &f.writes[0], f.backlog_since_ms = 1);
+    lease_acquire(f.lease, &f.waiters[B], 100);
+    lease_submit(f.lease, &f.writes[1], 101);
+    assert_string_equal(tick(101), "01");
+    f.horizon_ms = 200;
+    lease_submit(f.lease, &f.writes[2], 400);
+    assert_string_equal(tick(400), "<");
+    f.unapplied = false;
+}
+
+static void test_holders_take_turns_with_a_backlog(void **state)
+{
+    (void)state;
+    recall_backlog_for_b();
+    lease_acquire(f.lease, &f.waiters[C], 450);
+    assert_string_equal(tick(450), "B");
+    lease_release(f.lease, f.ids[B]);
+    assert_string_equal(tick(600), "02");
+    f.backlog_since_ms = 1;
+    f.horizon_ms = 700;
+    assert_string_equal(tick(999), "");
+    assert_string_equal(tick(1000), "<");
+}
+
+static void test_no_waiter_passes_a_write_that_its_client_may_have_given_up(void **state)
+{
+    (void)state;
+    recall_backlog_for_b();
+    lease_acquire(f.lease, &f.waiters[C], 450);
+    atomic_store(&f.waiters[B].base.cancelled, true);
+    assert_string_equal(tick(450), "02b");
+}
+
+/* Waiters give up after 1 s. Then B and C arrive. Returns the next holder. */
+static const char *next_after_leavers(int leavers, uint64_t release_ms)
+{
+    atomic_store(&f.waiters[B].base.cancelled, true);
+    while (leavers-- > 0) {
+        lease_acquire(f.lease, &f.waiters[B], 0);
+        assert_string_equal(tick(1000), "b");
+    }
+    f.waiters[B] = (struct request_query){.request = &f.messages[B]};
+    lease_acquire(f.lease, &f.waiters[B], 1000);
+    lease_acquire(f.lease, &f.waiters[C], 1500);
+    lease_release(f.lease, f.ids[A]);
+    return tick(release_ms);
+}
+
+static void test_recent_waiters_go_first_while_others_give_up(void **state)
+{
+    (void)state;
+    assert_string_equal(next_after_leavers(4, 1900), "C");
+}
+
+static void test_a_patient_waiter_keeps_its_place(void **state)
+{
+    (void)state;
+    assert_string_equal(next_after_leavers(4, 2300), "B");
+}
+
+static void test_a_few_leavers_do_not_change_the_order(void **state)
+{
+    (void)state;
+    assert_string_equal(next_after_leavers(3, 1900), "B");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -248,6 +338,11 @@ int main(void)
         TEST(test_without_a_timeout_only_writes_in_flight_are_awaited),
         TEST(test_cancelled_and_retransmitted_requests_leave_the_queue),
         TEST(test_a_new_term_ends_the_lease),
+        TEST(test_recent_waiters_go_first_while_others_give_up),
+        TEST(test_a_patient_waiter_keeps_its_place),
+        TEST(test_a_few_leavers_do_not_change_the_order),
+        TEST(test_holders_take_turns_with_a_backlog),
+        TEST(test_no_waiter_passes_a_write_that_its_client_may_have_given_up),
         TEST(test_closing_leaves_no_request_waiting),
     };
 

@@ -157,14 +157,40 @@ static void a_small_write_passes_heavy_ones_of_any_number_of_shapes(void **state
     }
 }
 
+static void one_inflated_sample_does_not_put_a_small_write_behind_many_users(void **state)
+{
+    (void)state;
+    begin(2);
+    await(SUBMIT(.cost_us = 2 * HEAVY_US));
+    for (uint64_t i = 0; i < 640; i++)
+        SUBMIT(.cost_us = HEAVY_US, .ticket.user = 1 + i % 64);
+    run(1000);
+    for (int i = 0; i < 10; i++) {
+        const uint64_t same_shape = 2 * HEAVY_US - SMALL_US;
+
+        assert_in_range(await(SUBMIT(.cost_us = SMALL_US, .ticket.shape = same_shape)), 0,
+                        999);
+    }
+}
+
 static void users_get_equal_shares(void **state)
 {
     (void)state;
     begin(2);
-    for (uint64_t i = 0; i < 500; i++) SUBMIT(.cost_us = HEAVY_US, .ticket.shape = i % 5);
-    for (int i = 0; i < 100; i++) SUBMIT(.cost_us = HEAVY_US, .ticket.user = 1);
+    for (uint64_t i = 0; i < 500; i++) SUBMIT(.cost_us = 8000, .ticket.shape = i % 5);
+    for (int i = 0; i < 100; i++) SUBMIT(.cost_us = 8000, .ticket.user = 1);
     await(&m.writes[m.n - 1]);
     assert_in_range(m.writes[m.n - 1].index, 160, 270);
+}
+
+static void equal_shares_add_little_to_a_long_wait(void **state)
+{
+    (void)state;
+    begin(2);
+    for (int i = 0; i < 250; i++) SUBMIT(.cost_us = HEAVY_US);
+    for (uint64_t i = 0; i < 500; i++)
+        SUBMIT(.cost_us = HEAVY_US, .ticket.shape = 1 + i % 10);
+    assert_in_range(await(&m.writes[249]), 20000, 24000);
 }
 
 static void work_goes_to_waiting_clients_and_patient_ones_do_not_starve(void **state)
@@ -205,6 +231,7 @@ static void a_closed_connection_loses_its_write_only_in_a_backlog(void **state)
     begin(2);
     await(SUBMIT(.cost_us = 3000000));
     SUBMIT(.cost_us = 3000000);
+    for (int i = 0; i < 8; i++) SUBMIT(.cost_us = SMALL_US);
     assert_in_range(await(SUBMIT(.cost_us = SMALL_US, .timeout_ms = 300)), 3000, 3100);
 }
 
@@ -265,6 +292,9 @@ int main(void)
         cmocka_unit_test(without_a_backlog_writes_enter_the_log_at_once_and_in_order),
         cmocka_unit_test(the_applier_stays_busy_at_any_latency),
         cmocka_unit_test(a_small_write_passes_heavy_ones_of_any_number_of_shapes),
+        cmocka_unit_test(
+            one_inflated_sample_does_not_put_a_small_write_behind_many_users),
+        cmocka_unit_test(equal_shares_add_little_to_a_long_wait),
         cmocka_unit_test(users_get_equal_shares),
         cmocka_unit_test(work_goes_to_waiting_clients_and_patient_ones_do_not_starve),
         cmocka_unit_test(a_very_heavy_write_does_not_starve),
