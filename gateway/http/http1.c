@@ -529,6 +529,15 @@ static void http1_refuse_encoding(struct hconn *c, struct exchange *e)
     http1_refuse(c, e, "501 Not Implemented", "Unsupported transfer encoding");
 }
 
+static void http1_set_callers(struct http1 *h, enum caller_state state)
+{
+    for (struct list *l = h->queue.next; l != &h->queue; l = l->next) {
+        struct exchange *e = LIST_ITEM(l, struct exchange, link);
+
+        if (e->dispatched && e->x.caller.state == CALLER_WAITS) e->x.caller.state = state;
+    }
+}
+
 static void http1_run(struct http1 *h, struct exchange *e)
 {
     h->running++;
@@ -774,6 +783,8 @@ static size_t http1_input(struct hconn *c, const uint8_t *data, size_t len)
         }
         if (!http1_may_take(c)) {
             c->held = true;
+            /* A close may be hidden behind input that is no longer read. */
+            if (h->unsafe) http1_set_callers(h, CALLER_UNKNOWN);
             return used;
         }
         if (h->parked) {
@@ -816,12 +827,7 @@ static void http1_note_eof(struct hconn *c)
     const bool left = h->queued == 1 && h->running == 1 && c->in.len == 0 &&
                       c->set->now_ms - h->run_ms >= CALLER_NOTICE_MS;
 
-    for (struct list *l = h->queue.next; l != &h->queue; l = l->next) {
-        struct caller *caller = &LIST_ITEM(l, struct exchange, link)->x.caller;
-
-        if (caller->state == CALLER_WAITS)
-            caller->state = left ? CALLER_LEFT : CALLER_UNKNOWN;
-    }
+    http1_set_callers(h, left ? CALLER_LEFT : CALLER_UNKNOWN);
 }
 
 static bool http1_on_eof(struct hconn *c)
