@@ -233,12 +233,13 @@ void http_exchange_gone(struct exchange *e)
     bool tell = e->dispatched && (!e->x.answered || streams);
 
     e->x.gone = true;
-    if (e->x.caller.state == CALLER_WAITS) e->x.caller.state = CALLER_UNKNOWN;
     http_payload_fini(&e->payload);
     http_hold(&e->x); /* on_gone() may release its own */
     if (list_linked(&e->link)) list_remove(&e->link);
     auth_gone(&e->x);
     if (tell && e->x.on_gone) e->x.on_gone(&e->x);
+    /* After the cancel, or another thread could take a reset for a half-close. */
+    if (e->x.caller.state == CALLER_WAITS) e->x.caller.state = CALLER_UNKNOWN;
     http_exchange_detach(e);
     http_release(&e->x);
 }

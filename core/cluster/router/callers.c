@@ -70,6 +70,17 @@ static void callers_send(struct router *router, const struct forward_to *leader,
     c->target = NULL;
 }
 
+/* The first change is final. The request of a client that closed without waiting is cancelled some
+ * seconds later, but its write must still be applied. */
+static void callers_observe(struct forward *f, uint64_t now_ms)
+{
+    if (f->client_state != CALLER_WAITS) return;
+    f->client_state = caller_state(f->request->caller);
+    if (f->client_state != CALLER_LEFT && atomic_load(&f->request->cancelled))
+        f->client_state =
+            now_ms - f->since_ms >= CALLER_NOTICE_MS ? CALLER_LEFT : CALLER_UNKNOWN;
+}
+
 static bool callers_is_reported(const struct forward *f, uint64_t now_ms)
 {
     return f->exchange && f->request->caller && f->request->identity.id &&
@@ -87,8 +98,7 @@ static size_t callers_list(struct router *router, enum caller_state state, uint6
          l = l->next) {
         const struct forward *f = LIST_ITEM(l, struct forward, link);
 
-        if (callers_is_reported(f, now_ms) && !atomic_load(&f->request->cancelled) &&
-            caller_state(f->request->caller) == state)
+        if (callers_is_reported(f, now_ms) && f->client_state == state)
             ids[n++] = f->request->identity.id;
     }
     qsort(ids, n, sizeof *ids, callers_compare);
@@ -104,12 +114,15 @@ void callers_tick(struct router *router)
     const struct forward *newest = NULL;
     size_t n = 0;
 
-    if (c->target || now_ms < c->next_ms) return;
     for (struct list *l = router->forwards.next; l != &router->forwards; l = l->next) {
-        if (!callers_is_reported(LIST_ITEM(l, struct forward, link), now_ms)) continue;
-        newest = LIST_ITEM(l, struct forward, link);
+        struct forward *f = LIST_ITEM(l, struct forward, link);
+
+        callers_observe(f, now_ms);
+        if (!callers_is_reported(f, now_ms)) continue;
+        newest = f;
         n += n < MAX_IDS;
     }
+    if (c->target || now_ms < c->next_ms) return;
     uint64_t *ids = n ? malloc(n * sizeof *ids) : NULL;
 
     if (!ids) return;

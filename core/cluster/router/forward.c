@@ -14,6 +14,7 @@
 #include "core/node/runtime/node.h"
 #include "core/net/rpc/client.h"
 #include "core/cluster/router/next.h"
+#include "core/node/replica/proposal.h"
 
 enum {
     FULL_MAX_MS = 60000, /* for a sink that is full */
@@ -262,14 +263,13 @@ static void forward_begin_anew(struct forward *f)
     forward_forget_serial(f);
 }
 
-/* A former leader has returned it, perhaps from a backlog, and its client gave up meanwhile. The
+/* A former leader has returned it from a backlog, and its client gave up meanwhile. The
  * new leader may already have that client's next write. */
 static bool forward_is_superseded(const struct forward *f, uint64_t now_ms)
 {
     const struct request *q = f->request;
 
-    return (f->last.code == ERR_NOT_LEADER || f->last.code == ERR_NO_LEADER) &&
-           !f->repeat && q->caller &&
+    return f->from_backlog && !f->repeat && q->caller &&
            (q->kind == REQUEST_EXECUTE || q->kind == REQUEST_MIXED) &&
            now_ms - f->since_ms >= CALLER_NOTICE_MS &&
            (request_is_abandoned(q) || atomic_load(&q->cancelled));
@@ -281,9 +281,10 @@ static void forward_go_on(struct forward *f, const struct next_facts *s,
     struct request *q = f->request;
     enum next next = router_next(s);
 
-    if ((next == NEXT_HERE || next == NEXT_LEADER) && forward_is_superseded(f, s->now_ms)) {
+    if ((next == NEXT_HERE || next == NEXT_LEADER) &&
+        forward_is_superseded(f, s->now_ms)) {
         forward_finish(f, ERR_CANCELLED,
-                       "the client closed its connection during a change of leader; this "
+                       "the client closed its connection during a write backlog; this "
                        "attempt was not applied; retry, and keep the connection open");
         return;
     }
@@ -370,6 +371,7 @@ void forward_failed(struct forward *f, const struct why *why, bool not_run)
 
     f->exchange = NULL;
     f->last = *why;
+    f->from_backlog |= not_run && strstr(why->text, PROPOSAL_RETURNED);
     if (not_run) targets_cause(&f->last);
     /* Somebody else is at the leader's address already: so the leader has gone, too. */
     if (not_run && !up && (why->code == ERR_INVALID || why->code == ERR_NOT_FOUND))
@@ -771,16 +773,7 @@ static bool forward_cancel_is_due(struct forward *f, uint64_t now)
     return !f->exchange || now - f->cancel_ms >= CANCEL_GRACE_MS;
 }
 
-/* A write whose client closed without waiting is still delivered. */
-static bool forward_is_unwanted(const struct forward *f, uint64_t now)
-{
-    if (!atomic_load(&f->request->cancelled)) return false;
-    return f->k->reads || forward_in_pieces(f) ||
-           (f->request->kind == REQUEST_EXECUTE && f->request->caller && f->exchange &&
-            net_channel_up(f->channel) && now - f->since_ms >= CALLER_NOTICE_MS);
-}
-
-/* Requests that nobody waits for any more, and answers that have begun and do not go
+/* Reads and files that nobody waits for any more, and answers that have begun and do not go
  * on. */
 static void forward_look_after_reads(struct router *router)
 {
@@ -792,7 +785,7 @@ static void forward_look_after_reads(struct router *router)
 
         next = l->next;
         if (f->bulk.busy) continue; /* it is looked after when that is back */
-        if (forward_is_unwanted(f, now))
+        if ((f->k->reads || forward_in_pieces(f)) && atomic_load(&f->request->cancelled))
             forward_finish(f, ERR_CANCELLED, "the caller left");
         else if (forward_cancel_is_due(f, now))
             forward_finish(f, ERR_CANCELLED, DB_CANCELLED);

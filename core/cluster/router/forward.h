@@ -37,6 +37,8 @@ struct forward {
     uint64_t serial;      /* 0: no id */
     bool repeat;          /* the last exchange may have had an effect */
     bool was_refused;     /* by a node that no longer led */
+    bool from_backlog;    /* in which it had waited there */
+    uint8_t client_state; /* enum caller_state, as reported to the leader */
     uint64_t since_ms;    /* when forwarding began */
     uint64_t again_ms;    /* waiting: until then */
     uint64_t cancel_ms;   /* when the request was first seen to be cancelled, or 0 */
