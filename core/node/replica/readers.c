@@ -708,6 +708,21 @@ static void readers_note_departure(struct readers *r, const struct reader_job *j
     read_classes_note_departure(&r->classes, cost_class, waited_ms, clock_coarse_ms());
 }
 
+static bool readers_is_abandoned(const struct readers *r, struct reader_job *j)
+{
+    return readers_has_client(r, j) && r->o.clients->has_left(j);
+}
+
+/* A client that seems to have left may have closed only its sending side. So its read is dropped
+ * only while another client has waited in the queue for some time. */
+static bool readers_has_backlog(const struct readers *r)
+{
+    struct reader_job *j = r->jobs.first;
+
+    while (j && readers_is_abandoned(r, j)) j = j->next;
+    return readers_waited_ms(j) >= BACKLOG_MS;
+}
+
 /* A cancelled job only has to report that, for which it may use a spare thread. An abandoned one
  * needs none. Releases the lock meanwhile. */
 static void readers_weed(struct readers *r)
@@ -716,12 +731,14 @@ static void readers_weed(struct readers *r)
 
     if (clock_coarse_ms() - r->cancels_ms < CANCELS_MS) return;
     r->cancels_ms = clock_coarse_ms();
+    const bool backlog = readers_has_backlog(r);
+
     for (struct reader_job **at = &r->jobs.first, *j; (j = *at);) {
         if (j->interrupted && atomic_load(j->interrupted)) {
             j->kind = READER_FIRST;
             readers_push(&r->own, readers_remove(r, at));
             readers_wake_one(r);
-        } else if (readers_has_client(r, j) && r->o.clients->has_left(j) &&
+        } else if (backlog && readers_is_abandoned(r, j) &&
                    readers_waited_ms(j) >= BACKLOG_MS) {
             readers_note_departure(r, j, j->cost_class);
             readers_push(&left, readers_remove(r, at));
@@ -826,7 +843,8 @@ static void readers_warn_of_backlog(struct readers *r)
     logger_warn(r->logger, "store",
                 "reads are overloaded: %zu are queued, the oldest for %" PRIu64
                 " ms, and clients have "
-                "abandoned %" PRIu64 " since startup; /db/activity lists them",
+                "abandoned %" PRIu64
+                " since startup; see docs/guides/runbooks/overload.md",
                 r->jobs.n, delay_ms, r->abandoned);
 }
 

@@ -10,7 +10,7 @@
  *
  * Reads that only wait for the CPU get no more threads, and are not refused: read_classes.h decides
  * which of them runs. Classing begins when reads wait behind a costly one, so small reads do not pay
- * for it. A queued read whose client has left is dropped. READER_FIRST keeps its order.
+ * for it. In a backlog, a read whose client has left is dropped. READER_FIRST keeps its order.
  *
  * When that many are held up, or another is long in coming, others still get on.  Those
  * that only wait for a slow client are told to hurry, by awaited.  If that does not help,

@@ -41,7 +41,9 @@ static bool read_has_left(struct reader_job *j)
 
 static void read_drop(struct reader_job *j)
 {
-    request_fail(LIST_ITEM(j, struct request, job), ERR_CANCELLED, "the client left");
+    request_fail(LIST_ITEM(j, struct request, job), ERR_CANCELLED,
+                 "the client closed its connection during a read backlog; retry, and "
+                 "keep the connection open");
 }
 
 const struct readers_clients serve_read_clients = {read_shape, read_has_left, read_drop};
