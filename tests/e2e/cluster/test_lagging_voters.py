@@ -1,15 +1,17 @@
 """A voter that lags in applying writes is reported, and does not stay the leader."""
 import os
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from conftest import wait_until
+from json_connection import Connection
 from recovery import health, metric, wait_health
 from test_entries_that_end_nodes import Boom
 
 
 @pytest.fixture
-def brake(cluster, directory, monkeypatch):
-    """Node 2 of three is stuck in a write until this is disarmed."""
+def held(cluster, directory, monkeypatch):
+    """Three nodes. Arming this affects only node 2."""
     monkeypatch.chdir(directory)
     held = Boom(".")  # all nodes need the same library, so their working directory arms it
     os.mkdir("elsewhere")
@@ -18,6 +20,12 @@ def brake(cluster, directory, monkeypatch):
         cluster.add("-extensions-path", os.path.join(directory, held.library))
     monkeypatch.chdir(directory)
     cluster.wait_voters(3)
+    return held
+
+
+@pytest.fixture
+def brake(cluster, held):
+    """Node 2 of three is stuck in a write until this is disarmed."""
     held.arm()
     cluster[1].execute("SELECT boom('held')", "CREATE TABLE t(x)")
     wait_health(cluster.nodes, lagging_voters=["2"], spare_voters=1)
@@ -47,3 +55,34 @@ def test_writes_continue_after_a_failover_beside_a_lagging_voter(cluster, brake)
     cluster[3].write("INSERT INTO t VALUES(1)")
     brake.disarm()
     cluster[2].wait_rows("SELECT x FROM t", [[1]])
+
+
+@pytest.mark.soak("temp")
+@pytest.mark.exhaustive("transaction")
+@pytest.mark.parametrize("obstacle, create, release", [
+    ("open transactions", "BEGIN CONCURRENT; INSERT INTO own VALUES(7)", "COMMIT"),
+    ("connections' TEMP objects", "CREATE TEMP TABLE x AS SELECT 7", "INSERT INTO own SELECT * FROM x; DROP TABLE x"),
+], ids=["transaction", "temp"])
+def test_a_lagging_leader_stays_while_a_client_would_lose_its_state(cluster, held, obstacle, create, release):
+    first, slow, _ = cluster.nodes
+    naps = "INSERT INTO t WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 600) SELECT max(boom('nap')) FROM c"
+    first.execute("CREATE TABLE t(x)", "CREATE TABLE own(a)")
+    assert first.post("/leader?wait", {"id": "2"}).status == 200
+    db = Connection(first)
+    db.run(create)
+
+    def lags():
+        for _ in range(16):  # the scheduler then takes it for cheap, and admits a whole burst
+            slow.execute(naps)
+        db.run("SELECT 1")
+        held.arm()
+        with ThreadPoolExecutor(8) as pool:
+            list(pool.map(slow.execute, [naps] * 8))
+        held.disarm()
+        return "another voter is up to date" in slow.log()
+
+    wait_until(lags, "the leader's decision")
+    assert "the leadership transfer waits for " + obstacle in slow.log()
+    assert cluster.leader() is slow
+    db.run(release)
+    assert db.run("SELECT a FROM own") == [[7]]
