@@ -5,7 +5,7 @@
 
 enum {
     BATCH_NS = 100000000,
-    UNMEASURED_NS = BATCH_NS / 4, /* per request */
+    UNMEASURED_NS = BATCH_NS / 5, /* per request */
     /* A short batch may miss the pauses of a CPU quota, and look this many times cheaper. */
     QUOTA_FACTOR = 32,
     STATEMENT_MIN_NS = 1000,

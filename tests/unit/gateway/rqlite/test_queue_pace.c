@@ -31,9 +31,9 @@ static void each_shape_gets_batches_by_its_own_cost(void **state)
     struct queue_pace p = {0};
 
     (void)state;
-    assert_int_equal(run_batch(&p, CHEAP, 5000, MS), 4);
+    assert_int_equal(run_batch(&p, CHEAP, 5000, MS), 5);
     assert_int_equal(run_batch(&p, CHEAP, 5000, MS), WAITING);
-    assert_int_equal(run_batch(&p, COSTLY, 50 * MS, MS), 4);
+    assert_int_equal(run_batch(&p, COSTLY, 50 * MS, MS), 5);
     assert_int_equal(run_batch(&p, COSTLY, 5000 * MS, MS), 2);
     assert_int_equal(run_batch(&p, CHEAP, 5000, MS), WAITING);
     assert_int_equal(run_batch(&p, COSTLY, 5000, MS), 1); /* it has got an index */
