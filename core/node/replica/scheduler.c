@@ -13,6 +13,7 @@ enum {
     SLACK_US = WINDOW_US / 10, /* for small writes that overtake while there is no room */
     MAX_COST_US = 60 * 1000 * 1000,
     FRESH_MS = 1000,         /* the life of a measurement */
+    TRUSTED_MS = 120000,     /* the further life of several */
     UNCONFIRMED_MS = 1000,   /* after this, a ticket's presence is no longer expected */
     LEAVING_MS = 3000,       /* newest first, for this long after a client has left */
     HALF_LIFE_MS = 1000,     /* of a flow's usage, beyond twice the waiting work */
@@ -149,7 +150,8 @@ static uint32_t scheduler_cost_us(const struct scheduler *s, const struct flow *
 {
     const struct estimate *e = scheduler_estimate(s, f);
 
-    if (now_ms < e->fresh_until_ms) return e->cost_us;
+    if (now_ms < e->fresh_until_ms + (e->samples >= OWN_SAMPLES ? TRUSTED_MS : 0))
+        return e->cost_us;
     if (e->samples) return f->probing ? MAX(e->cost_us, STALE_COST_US) : e->cost_us;
     return !f->probing && now_ms < s->novel.fresh_until_ms ? s->novel.cost_us
                                                            : UNKNOWN_COST_US;

@@ -130,6 +130,16 @@ static void without_a_backlog_writes_enter_the_log_at_once_and_in_order(void **s
     }
 }
 
+static void a_burst_of_known_small_writes_after_a_pause_takes_one_commit(void **state)
+{
+    (void)state;
+    begin(200);
+    for (int i = 0; i < 8; i++) await(SUBMIT(.cost_us = SMALL_US));
+    run(60000);
+    for (int i = 0; i < 300; i++) SUBMIT(.cost_us = SMALL_US);
+    assert_in_range(await(&m.writes[m.n - 1]), 200, 250);
+}
+
 static void the_applier_stays_busy_at_any_latency(void **state)
 {
     (void)state;
@@ -290,6 +300,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(without_a_backlog_writes_enter_the_log_at_once_and_in_order),
+        cmocka_unit_test(a_burst_of_known_small_writes_after_a_pause_takes_one_commit),
         cmocka_unit_test(the_applier_stays_busy_at_any_latency),
         cmocka_unit_test(a_small_write_passes_heavy_ones_of_any_number_of_shapes),
         cmocka_unit_test(
