@@ -92,6 +92,9 @@ func (c *conn) deliver(ctx context.Context, t *transport, message []byte, query 
 		}
 		return err
 	})
+	if level := c.level(ctx); err == nil && query != "" && level != None && level != Auto {
+		t.host.served.Add(1)
+	}
 	return r, err
 }
 

@@ -19,6 +19,7 @@ const (
 
 // A host is one address of a listed name.
 type host struct {
+	served      atomic.Uint64             // statements that have succeeded at the leader through it
 	name        int                       // its index in the list
 	address     string                    // ip:port, or empty for a name that has yet to be resolved
 	failedAt    atomic.Pointer[time.Time] // when it timed out or proved too old, unless it has responded since

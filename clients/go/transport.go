@@ -227,6 +227,7 @@ func (t *transport) retry(ctx context.Context, commits func() bool, attempt func
 	outcome := ErrUnavailable
 	var tooOld map[*host]bool
 	for failures := 0; ; failures++ {
+		first, served := t.host, t.host.served.Load()
 		err := attempt()
 		e, ok := err.(*Error)
 		if !ok || e.Code != 0 || e.kind == ErrConflict || e.kind == ErrResultsLost {
@@ -250,7 +251,10 @@ func (t *transport) retry(ctx context.Context, commits func() bool, attempt func
 		if e.status == codes.Unimplemented {
 			tooOld[t.host] = true
 		}
-		t.leave(e)
+		// A node that serves others is only busy, and a new connection after each timeout would add to its load.
+		if busy := rpc.ContextError(ctx) != nil && t.host == first && first.served.Load() != served; !busy {
+			t.leave(e)
+		}
 		backoff(ctx, failures)
 		futile := !transient || e.final || t.hosts.covers(tooOld)
 		if cause := rpc.ContextError(ctx); cause != nil || futile || time.Now().After(deadline) {

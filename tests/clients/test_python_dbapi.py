@@ -233,6 +233,27 @@ def test_changes_start_from_a_snapshot_or_position(db, node):
         assert rest.result() == []
 
 
+def test_a_cancelled_call_keeps_the_connection_to_a_busy_node(db, node, monkeypatch):
+    async def main():
+        async with rqlited.aio.connect(hosts(node)) as db:
+            call = asyncio.ensure_future(db.execute(ENDLESS + " WHERE i < 0"))
+            on_control = rqlited._http2.Channel._on_control
+
+            def cancel_after_a_ping(channel, current, kind, *rest):
+                on_control(channel, current, kind, *rest)
+                if kind == rqlited._http2._PING:
+                    call.cancel()
+
+            monkeypatch.setattr(rqlited._http2.Channel, "_on_control", cancel_after_a_ping)
+            monkeypatch.delattr(rqlited._sockets.AsyncSocket, "open")
+            with pytest.raises(asyncio.CancelledError):
+                await call
+            assert await (await db.execute("SELECT 7")).fetchall() == [(7,)]
+            while "i < 0" in str(node.get("/db/activity").json):
+                await asyncio.sleep(0.01)
+    asyncio.run(asyncio.wait_for(main(), 60))
+
+
 def test_asyncio_interface(db, node):
     async def main():
         async with rqlited.aio.connect(hosts(node)) as db, db.changes() as changes:

@@ -5,6 +5,7 @@ A network or protocol failure raises OSError and closes the channel.
 """
 from __future__ import annotations
 
+import asyncio
 import math
 import socket
 import struct
@@ -18,7 +19,7 @@ from ._sockets import TICK, AsyncSocket, BlockingSocket
 _DATA, _HEADERS, _PRIORITY, _RST_STREAM, _SETTINGS, _PUSH_PROMISE, _PING, _GOAWAY, _WINDOW_UPDATE, _CONTINUATION = range(10)
 _END_STREAM, _ACK, _END_HEADERS, _PADDED, _HAS_PRIORITY = 0x1, 0x1, 0x4, 0x8, 0x20
 _HEADER_TABLE_SIZE, _ENABLE_PUSH, _MAX_CONCURRENT_STREAMS, _INITIAL_WINDOW_SIZE = 1, 2, 3, 4
-_REFUSED_STREAM = 7
+_REFUSED_STREAM, _CANCEL = 7, 8
 _MAX_31_BITS = 2**31 - 1
 _DEFAULT_WINDOW = 65535
 _FRAME_BYTES = 16384
@@ -128,6 +129,7 @@ class Channel:
         self._partial = bytearray()  # of a message
         self._window = self._stream_window = self._initial_window = _DEFAULT_WINDOW  # for sending
         self._consumed = self._stream_consumed = 0  # received since the last WINDOW_UPDATE
+        self._ponged_stream = 0  # during which the peer last acknowledged a ping
         self._used = monotonic()
         self._envelope: _Envelope | None = None
         self._header_block = b""  # of the latest response
@@ -191,10 +193,20 @@ class Channel:
                 if not self._pinged:
                     self._pinged = True
                     self._flush(_frame(_PING, 0, 0, bytes(8)))
+        except asyncio.CancelledError:
+            self._abandon(call)
+            raise
         except BaseException as error:
             self.close()
             if not (call and call.trailers is not None and isinstance(error, OSError)):
                 raise
+
+    def _abandon(self, call: Call | None) -> None:
+        """Keep the connection to a node that is only busy, because a new one would add to its load."""
+        if not call or call.headers or self._ponged_stream != self._stream or self._draining or self._closed:
+            return self.close()
+        call.trailers, self.ready = {"grpc-status": "1", "grpc-message": "the call was cancelled"}, True
+        self._flush(_frame(_RST_STREAM, 0, self._stream, _WORD.pack(_CANCEL)))
 
     def detach(self) -> None:
         """Discard the response of the call just started. An earlier detached call must have been settled."""
@@ -369,7 +381,7 @@ class Channel:
             self._window += 0 if stream else increment
             self._stream_window += increment if stream == self._stream else 0
         elif kind == _PING and flags & _ACK:
-            self._pinged = False
+            self._pinged, self._ponged_stream = False, self._stream
         elif kind == _PING:
             self._output += _frame(_PING, _ACK, 0, payload)
         elif kind == _SETTINGS and not flags & _ACK:

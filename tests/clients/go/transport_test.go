@@ -165,6 +165,30 @@ func TestCancellationInterruptsAWrite(t *testing.T) {
 	}
 }
 
+func TestATimeoutLeavesOnlyANodeThatServesNoOtherCall(t *testing.T) {
+	for busy, moved := range map[bool]int32{true: 0, false: 1} {
+		arrived, result := make(chan bool), make(chan error)
+		node, other := startMock(t, func(x exchange) {
+			if x.number == 1 {
+				close(arrived)
+			} else {
+				succeed(x)
+			}
+		}), startMock(t, succeed)
+		db := mockDB(t, node.address+","+other.address)
+		conn := must(db.Conn(ctx))
+		cancellable, cancel := context.WithCancel(ctx)
+		go func() { result <- errorOf(conn.ExecContext(cancellable, insert, 1)) }()
+		if <-arrived; busy {
+			is(t, read(t, db), nil)
+		}
+		cancel()
+		is(t, <-result, rqlited.ErrOutcomeUnknown)
+		is(t, errorOf(conn.ExecContext(ctx, insert, 1)), nil)
+		equal(t, other.calls.Load(), moved)
+	}
+}
+
 func TestListedLeaderIsPreferred(t *testing.T) {
 	leader := startMock(t, succeed)
 	alias := strings.Replace(leader.address, "127.0.0.1", "localhost", 1)
