@@ -184,7 +184,7 @@ static void backlog_transact(void)
         snprintf(t->token, sizeof t->token, "b%031x", backlog.writers[TRANSACTS].serial);
     rqlite__query_request__init(&t->query);
     t->query.n_statements = opens ? 3 : 1;
-    for (size_t i = 0; i < t->query.n_statements; i++) {
+    for (size_t i = 0; i < sizeof sql / sizeof *sql; i++) {
         rqlite__statement__init(t->list[i] = &t->statements[i]);
         t->statements[i].sql = (char *)sql[i];
     }
