@@ -22,6 +22,10 @@ struct queue_pace {
     uint64_t statement_ns[QUEUE_PACE_SLOTS];
     uint64_t overhead_ns; /* the least that round trips and syncs have added to a batch */
     uint64_t batch_ns;    /* estimate for the current batch */
+    /* While batches are full, new shapes are expected to cost as much as the previous ones. */
+    uint64_t novel_ns, next_novel_ns; /* per request */
+    size_t novel_shapes;              /* in the current batch */
+    bool full;
 };
 
 struct queue_cost { /* of one request */

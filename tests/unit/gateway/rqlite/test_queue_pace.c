@@ -72,9 +72,29 @@ static void one_fast_batch_under_a_cpu_quota_does_not_make_a_long_one(void **sta
     assert_int_equal(run_batch(&p, COSTLY, 80 * MS, MS), 1);
 }
 
+static void batches_of_cheap_writes_grow_even_if_every_shape_is_new(void **state)
+{
+    struct queue_pace p = {0};
+    struct queue_cost costs[300];
+    size_t batches = 0;
+
+    (void)state;
+    for (size_t i = 0; i < 300; i++)
+        costs[i] = (struct queue_cost){.shape = 10 + i, .statements = 1};
+    for (size_t first = 0, end = 0; first < 300; first = end, batches++) {
+        queue_pace_begin(&p);
+        while (end < 300 && queue_pace_add(&p, &costs[end])) end++;
+        for (size_t i = first; i < end; i++)
+            queue_pace_learn(&p, &costs[i], (end - first) * 20000, 0);
+    }
+    assert_int_equal(batches, 3);
+    assert_int_equal(run_batch(&p, COSTLY, 80 * MS, MS), 5);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(batches_of_cheap_writes_grow_even_if_every_shape_is_new),
         cmocka_unit_test(one_fast_batch_under_a_cpu_quota_does_not_make_a_long_one),
         cmocka_unit_test(each_shape_gets_batches_by_its_own_cost),
         cmocka_unit_test(a_long_link_enlarges_batches_and_a_backlog_does_not),
