@@ -445,7 +445,7 @@ static void when_rescue(struct snapshots *s, uint64_t now_ms)
 static void when_release_space(struct snapshots *s, uint64_t now_ms)
 {
     uint64_t bytes = db_bytes(s->o.db);
-    struct why why = {0};
+    struct why why;
 
     if (bytes > s->when.peak_bytes) s->when.peak_bytes = bytes;
     if (!snapshots_has_shrunk(s->when.peak_bytes, bytes)) {
@@ -466,7 +466,7 @@ static void when_release_space(struct snapshots *s, uint64_t now_ms)
 /* After the database was replaced, a snapshot writes only a few pages. */
 static void when_settle_replacement(struct snapshots *s, uint64_t now_ms)
 {
-    struct why why = {0};
+    struct why why;
 
     if (!staged_tick(s, now_ms) && !s->unmarked) return;
     if (snapshots_busy(s) || !heal_is_sound(s->o.heal) || now_ms < s->when.not_before_ms)
@@ -477,7 +477,7 @@ static void when_settle_replacement(struct snapshots *s, uint64_t now_ms)
 
 static void when_consider(struct snapshots *s, uint64_t now_ms)
 {
-    struct why why = {0};
+    struct why why;
 
     (void)room_is_low(s->o.room); /* looks now and then */
     if (!heal_is_sound(s->o.heal)) {
