@@ -11,6 +11,7 @@ enum {
     UNKNOWN_COST_US = WINDOW_US / 4,
     STALE_COST_US = WINDOW_US / 16,
     SLACK_US = WINDOW_US / 10, /* for small writes that overtake while there is no room */
+    FIRST_LATENCY_US = WINDOW_US, /* assumed until a write has committed */
     MAX_COST_US = 60 * 1000 * 1000,
     FRESH_MS = 1000,         /* the life of a measurement */
     TRUSTED_MS = 120000,     /* the further life of several */
@@ -102,6 +103,7 @@ struct scheduler *scheduler_new(const struct scheduler_options *o)
 
     if (!s) return NULL;
     s->o = *o;
+    s->latency_us = FIRST_LATENCY_US;
     list_init(&s->waiting);
     list_init(&s->active);
     return s;
@@ -462,7 +464,8 @@ struct ticket *scheduler_admit(struct scheduler *s, uint64_t now_ms)
     if (t == s->blocker) scheduler_plan(s, now_ms);
     s->flows[t->flow].probing = true;
     s->unapplied_us += t->cost_us;
-    s->burst_us += t->cost_us;
+    /* Only the cap limits guesses. Pacing them would delay small writes on long links. */
+    s->burst_us += scheduler_estimate(s, &s->flows[t->flow])->cost_us;
     s->newest_admitted = MAX(s->newest_admitted, t->serial);
     return t;
 }

@@ -140,6 +140,15 @@ static void a_burst_of_known_small_writes_after_a_pause_takes_one_commit(void **
     assert_in_range(await(&m.writes[m.n - 1]), 200, 250);
 }
 
+static void the_first_writes_on_a_long_link_enter_the_log_at_once(void **state)
+{
+    (void)state;
+    begin(250);
+    for (int i = 0; i < 12; i++) SUBMIT(.cost_us = SMALL_US);
+    run(1);
+    assert_int_equal(m.last, 12);
+}
+
 static void the_applier_stays_busy_at_any_latency(void **state)
 {
     (void)state;
@@ -301,6 +310,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(without_a_backlog_writes_enter_the_log_at_once_and_in_order),
         cmocka_unit_test(a_burst_of_known_small_writes_after_a_pause_takes_one_commit),
+        cmocka_unit_test(the_first_writes_on_a_long_link_enter_the_log_at_once),
         cmocka_unit_test(the_applier_stays_busy_at_any_latency),
         cmocka_unit_test(a_small_write_passes_heavy_ones_of_any_number_of_shapes),
         cmocka_unit_test(
