@@ -240,6 +240,11 @@ static void attempt_end(struct attempt *a, bool received)
         call->why.code ? call->why.code == ERR_ABORTED : call->sqlite_code != 0;
 
     if (call->sqlite_code == NOTFOUND) sim_violated(c->w, "a call table has a miss");
+    sim_say(c->w, 2, a->host,
+            "connection %s, request %" PRIu64 "%s%s: %s: rowid %" PRId64 ", code %d %s",
+            c->id, c->serial, a->options.retry ? ", a retry" : "",
+            received ? "" : ", response lost", c->sql, call->state.rowid,
+            call->sqlite_code, call->why.code ? call->why.text : "");
     c->doubts |= !received || call->unknown;
     if (received && (refused || call->final || a->results_lost)) {
         if (refused && c->operation) c->operation->outcome = REFUSED;
@@ -410,8 +415,11 @@ static bool check_row(struct row_sink *s, const struct db_value *v, size_t n)
     o->rows++;
     if (v[1].u.i != o->previous || v[2].u.i != o->owner ||
         (o->outcome == APPLIED && v[3].u.i != o->rowid))
-        sim_violated(all->clients->w, "the row of operation %" PRId64 " has wrong values",
-                     v[0].u.i);
+        sim_violated(all->clients->w,
+                     "the row of operation %" PRId64
+                     " has wrong values: previous %" PRId64 ", owner %" PRId64
+                     ", rowid %" PRId64,
+                     v[0].u.i, v[1].u.i, v[2].u.i, v[3].u.i);
     return true;
 }
 

@@ -113,13 +113,20 @@ static bool connection_refuse_retry(struct connection *c, size_t end)
  * conflict and can be retried. */
 static bool connection_try_whole(struct connection *c)
 {
-    if (c->at < c->ungrouped_until || c->state->n_lost > 0 || !c->call->may_write)
-        return false;
+    if (c->at < c->ungrouped_until || !c->call->may_write) return false;
     size_t commit = span_commit(c, c->at);
 
     if (!commit || !connection_has_writes(c, commit) ||
         connection_needs_private(c, commit + 1))
         return false;
+    if (c->state->n_lost > 0) {
+        /* It runs step by step, without a key. A retry may reach the former leader, which still
+         * has the TEMP objects, and must not run it again as one entry. */
+        if (!c->found_loss || !*c->options->id || c->options->retry) return false;
+        c->ungrouped_until = commit + 1;
+        send_spend_key(c);
+        return true;
+    }
     connection_begin_group(c, GROUP_WHOLE, commit + 1);
     output_hold(c);
     output_success(c);
@@ -285,6 +292,7 @@ static bool connection_replan(struct connection *c, enum err code)
     if (stale_schema) output_error(c, CODE_SCHEMA, c->call->request.base.why.text);
     if (stale_schema || code == ERR_LOCKED || !c->state->temp) return true;
     temp_lose(c);
+    c->found_loss = true;
     if (c->options->retry && b->may_commit && !temp_loss_keeps_plan(c))
         connection_fail_retry(c);
     return true;

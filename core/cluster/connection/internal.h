@@ -117,6 +117,7 @@ struct connection {
     size_t commits_until;   /* no step from here on can commit */
     size_t attaches_until;  /* likewise, for ATTACH */
     size_t uses_lost_until; /* likewise, for lost TEMP objects; 0: not computed yet */
+    bool found_loss;        /* a leader has reported lost TEMP objects during this call */
     struct reach *reach;    /* the latest check, or NULL */
     bool creates_temp;
     struct why unbound; /* a parameter error */
@@ -213,6 +214,8 @@ bool reach_finish(struct connection *c);
 
 /* send.c: each sets batch.action. Steps are those from the current one up to end. */
 void send_autocommit(struct connection *c, size_t end, bool atomic);
+/* Logs the next idempotency key with no effect, so that any other use of it fails. */
+void send_spend_key(struct connection *c);
 void send_entry(struct connection *c, size_t end);
 void send_reach(struct connection *c, size_t end);
 void send_in_transaction(struct connection *c, size_t end);

@@ -263,6 +263,15 @@ void send_autocommit(struct connection *c, size_t end, bool atomic)
     send_request(c, kind);
 }
 
+void send_spend_key(struct connection *c)
+{
+    send_begin(c, DO_AUTOCOMMIT, 1);
+    send_add(c, ROLE_HIDDEN, NULL, STATS_SKIP "SELECT 1");
+    c->batch.may_commit = true;
+    send_add_key(c, c->at);
+    send_request(c, REQUEST_EXECUTE);
+}
+
 void send_entry(struct connection *c, size_t end)
 {
     send_begin(c, DO_AUTOCOMMIT, 2 * (end - c->at));

@@ -358,6 +358,18 @@ def test_a_retry_of_a_request_that_found_a_loss_changes_nothing(db, sql, rows):
     assert db.node.one("SELECT count(*) FROM n") == rows
 
 
+@pytest.mark.parametrize("before", ["", "INSERT INTO other VALUES(1);"])
+def test_a_retry_at_the_leader_that_kept_the_temp_objects_does_not_repeat_a_transaction(cluster, before):
+    db = Connection(cluster.start(2).leader())
+    db.run("CREATE TABLE n(a, b)", "CREATE TABLE other(a)", "CREATE TEMP TABLE t(a)", "INSERT INTO other VALUES(1), (2)")
+    change_leader(cluster)
+    db.run(before + "BEGIN; INSERT INTO n VALUES(last_insert_rowid(), changes()); COMMIT")
+    change_leader(cluster)
+    response = db.retry()
+    assert db.node.query("SELECT * FROM n") == [[3, 1] if before else [2, 2]]
+    assert "the outcome is unknown" in response["error"]
+
+
 def test_a_lost_temp_trigger_stops_writes_until_it_is_dropped(db):
     db.run("CREATE TEMP TABLE t(a)", "CREATE TEMP TRIGGER g AFTER INSERT ON k BEGIN SELECT 1; END")
     db.node.restart()
