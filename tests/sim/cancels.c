@@ -38,7 +38,7 @@ struct sim_cancels {
 
 bool cancels_run(const struct sim *w)
 {
-    return !w->plain && !w->story && w->seed % 10 == 3;
+    return w->story ? w->meters > 0 : !w->plain && w->seed % 10 == 3;
 }
 
 /* --- the apply thread yields wherever it looks for a verdict -------------------------- */
@@ -72,7 +72,7 @@ void __wrap_verdict_table_init(struct verdict_table *t, uint64_t base)
     }
     bool other_meter = w->seed % 40 == 13 && sim_chance(w, 400);
 
-    t->meter += other_meter;
+    t->meter += w->story ? ++w->meter_starts == w->meters : other_meter;
     t->gate_steps = other_meter ? 4 * GATE_STEPS : GATE_STEPS;
 }
 

@@ -178,6 +178,10 @@ static void check_progress(struct stage *s)
     for (size_t i = 0; i < s->n_members; i++)
         if (!s->members[i]->up)
             sim_violated(w, "%s: %s has exited", s->fault->name, s->members[i]->id);
+        else if (w->meters &&
+                 raft_fitness(s->members[i]->raft)->backlog_ms > SLOW_SYNC_MS / 2)
+            sim_violated(w, "%s reports its wait for a verdict as a backlog",
+                         s->members[i]->id);
     excuse_second_handover(s);
     if (w->stats.elections - s->elections > s->may_hand_over ||
         (!s->may_hand_over && sim_leader(w) == NULL))
@@ -363,7 +367,8 @@ bool lasting_tell(struct sim *w, const char *name, uint64_t steady_ms)
 
     while (s.fault < faults + FAULTS && strcmp(s.fault->name, name) != 0) s.fault++;
     if (s.fault == faults + FAULTS) s.fault = &backlog;
-    if (strcmp(s.fault->name, name) != 0 || !w->set_up || sim_leader(w) == NULL) return false;
+    if (strcmp(s.fault->name, name) != 0 || !w->set_up || sim_leader(w) == NULL)
+        return false;
     w->trace = -1;
     run_stage(&s, steady_ms);
     w->trace = trace;

@@ -666,6 +666,12 @@ static void verb_lasting(struct story *s)
         complain(s, "no such fault, or no leader");
 }
 
+/* meters N: the Nth node to start counts steps differently, so each entry needs a verdict. */
+static void verb_meters(struct story *s)
+{
+    s->w->meters = strtoull(word(s, 1), NULL, 10);
+}
+
 static void verb_small(struct story *s)
 {
     s->w->c.append_bytes = 1;
@@ -738,6 +744,7 @@ static const struct {
     {"truncate", verb_truncate},
     {"stumble", verb_stumble},
     {"lasting", verb_lasting},
+    {"meters", verb_meters},
 };
 
 static void run_verb(struct story *s, char *text)

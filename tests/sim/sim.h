@@ -426,6 +426,7 @@ struct sim {
     struct rand clocks, fates, disks, room, settings, recoveries, repeats, transacts;
     struct sim_connections *connections; /* owned; may be NULL */
     struct sim_cancels *cancels;         /* likewise */
+    uint64_t meters, meter_starts;       /* see verb_meters() */
     struct sim_links *links;             /* likewise */
     uint64_t n_connections;              /* ever opened between hosts */
     bool rots;                           /* disks.c has its way */
