@@ -73,18 +73,19 @@ static enum raft_health placement_health(const struct placement *p, uint32_t bac
     return p->left_for == HANDOVER_SLOW_DISK ? RAFT_UNFIT : RAFT_HELD_DOWN;
 }
 
-/* A follower that needs a verdict does not lag if it has finished the statement or may not
- * start it, or if a new leader has yet to reach it. */
-static bool placement_awaits_leader(const struct placement *p, uint64_t running)
+/* A node that needs a verdict does not lag if it has finished the statement or may not start it.
+ * Nor does a follower whose new leader has yet to reach that statement. */
+static bool placement_awaits_verdict(const struct placement *p, uint64_t running)
 {
     const struct raft *r = p->o.raft;
     struct held_statement held;
 
-    if (raft_role(r) == RAFT_LEADER || !verdict_table_is_pending(p->o.verdicts) ||
+    if (!verdict_table_is_pending(p->o.verdicts) ||
         member_handed_over(p->o.member) < raft_apply_to(r))
         return false;
     (void)verdict_table_look(p->o.verdicts, &held, NULL);
-    return held.finished || held.foreign || raft_term_of(r, running) < raft_term(r);
+    return held.finished || held.foreign ||
+           (raft_role(r) != RAFT_LEADER && raft_term_of(r, running) < raft_term(r));
 }
 
 static void placement_assess(struct placement *p, uint64_t now_ms)
@@ -95,7 +96,7 @@ static void placement_assess(struct placement *p, uint64_t now_ms)
     const uint64_t running = applier_at(p->o.applier);
     const uint64_t applied = running ? running - 1 : applier_index(p->o.applier);
     const uint64_t due =
-        placement_awaits_leader(p, running) ? applied : raft_apply_to(p->o.raft);
+        placement_awaits_verdict(p, running) ? applied : raft_apply_to(p->o.raft);
     const uint32_t backlog_ms = apply_backlog_sample(&p->backlog, applied, due, now_ms);
 
     p->assessed_ms = now_ms;
