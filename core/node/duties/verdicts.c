@@ -94,6 +94,16 @@ static bool verdicts_is_overdue(struct verdicts *vs, const struct held_statement
            now_ms - vs->run_since_ms >= h->overdrawn_steps / REQUEST_STEPS_PER_MS;
 }
 
+/* The entries of one term have one meter. */
+static uint64_t verdicts_last_of_term(const struct raft *r, uint64_t index)
+{
+    const uint64_t term = raft_term_of(r, index);
+
+    while (term && index < raft_last_index(r) && raft_term_of(r, index + 1) == term)
+        index++;
+    return index;
+}
+
 static void verdicts_decide(struct verdicts *vs, uint64_t now_ms)
 {
     struct held_statement h;
@@ -102,6 +112,9 @@ static void verdicts_decide(struct verdicts *vs, uint64_t now_ms)
     bool stops = verdicts_is_overdue(vs, &h, now_ms) || cancelled;
     uint32_t stop = (h.statement + h.slow_undo) | (cancelled ? 0 : VERDICT_TIMEOUT);
 
+    /* Each would get GO, at the cost of a round trip. */
+    if (h.foreign && raft_term_of(vs->o.raft, h.index) < raft_term(vs->o.raft))
+        h.index = verdicts_last_of_term(vs->o.raft, h.index);
     if (h.finished || (stops && !h.slow_undo))
         verdicts_propose(vs, (struct verdict){h.index, h.statement, stops ? stop : 0},
                          now_ms);
