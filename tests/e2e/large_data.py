@@ -1,4 +1,5 @@
 """For tests of what operations on a database cost in bytes."""
+import time
 from pathlib import Path
 
 from conftest import wait_until
@@ -13,3 +14,9 @@ def io_bytes(node):
 
 def snapshot(node):
     wait_until(lambda: node.post("/snapshot").status in (200, 204), "a snapshot")
+
+
+def ready_to_checkpoint(node):
+    """A snapshot within FILE_TICK_MS of the start skips its checkpoint, because file times could not show that change."""
+    time.sleep(0.06)
+    return node

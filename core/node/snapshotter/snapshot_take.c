@@ -51,6 +51,7 @@ struct take {                     /* one being taken */
     uint8_t marker[DB_FINGERPRINT_MAX];
     bool whole;
     bool adopts;       /* the file of a staged load, as its base */
+    bool marks;        /* it follows an installed snapshot, to record the marker */
     bool last;         /* on one thread */
     bool unchanged;    /* also if nothing has changed the database */
     bool truncates;    /* it repeats the newest, which could not shrink the main file */
@@ -87,10 +88,12 @@ static enum err take_write_back(struct take *t, struct db *d, struct why *why)
     struct why local = {0};
     enum err e = ERR_OK;
     bool is_too_soon = s->marked_ms && now < s->marked_ms + FILE_TICK_MS;
+    /* A replaced file has no page list, so only a marker saves its rebuild after a crash. */
+    bool waits = t->last || t->adopts || t->marks;
 
-    if (is_too_soon && t->last)
+    if (is_too_soon && waits)
         (void)nanosleep(&(struct timespec){.tv_nsec = FILE_TICK_MS * 1000000L}, NULL);
-    if (is_too_soon && !t->last)
+    if (is_too_soon && !waits)
         db_list_pages(d);
     else
         e = db_write_back(d, t->last, &t->written_back, &local);
@@ -491,6 +494,7 @@ enum err snapshots_take(struct snapshots *s, uint64_t trailing, bool unchanged,
     if (s->taking) return why_set(why, ERR_BUSY, "snapshot already in progress");
     if (s->staged.is_proposing) return why_set(why, ERR_BUSY, APPLIER_LOADING);
     e = take_new(&t, &job, s, false, why);
+    if (!e) t->marks = s->unmarked;
     unchanged |= s->unmarked;
     s->unmarked = false;
     if (e) return e;

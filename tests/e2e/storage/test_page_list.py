@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 from conftest import wait_until
-from large_data import NUMBERS, io_bytes, snapshot
+from large_data import NUMBERS, io_bytes, ready_to_checkpoint, snapshot
 from volumes import volume  # noqa: F401 (a fixture)
 
 FLAGS = "-on-disk", "-disk-check-int", "0"
@@ -23,14 +23,14 @@ PAGE = 4096
 
 def fill(node):
     node.start(*FLAGS).execute("CREATE TABLE t(n, v)", f"INSERT INTO t SELECT 0, randomblob(3000) FROM ({NUMBERS % 3000})")
-    snapshot(node)
+    snapshot(ready_to_checkpoint(node))
     return node
 
 
 def crash_in_a_snapshot(node):
     """Leaves the files as a kill does after the checkpoint and before the snapshot's commit."""
     database, store = Path(node.in_data("db.sqlite")), Path(node.in_data("snapshots"))
-    node.restart().execute("UPDATE t SET n = 1 WHERE rowid % 100 = 0")
+    ready_to_checkpoint(node.restart()).execute("UPDATE t SET n = 1 WHERE rowid % 100 = 0")
     changed_ns = database.stat().st_mtime_ns
     (store / "manifest").rename(store / "saved")
     (store / "manifest").mkdir()  # which the commit cannot replace
