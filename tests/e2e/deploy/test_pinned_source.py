@@ -30,7 +30,8 @@ def archive(configure):
     return packed.getvalue()
 
 
-GOOD, TAMPERED = archive('[ "$1" = --update-limit ]'), archive('touch "$HOME/executed"')
+# Like SQLite's, this configure refuses a path with a space.
+GOOD, TAMPERED = archive('[ "$1" = --update-limit ] && pwd -P | grep -qv " "'), archive('touch "$HOME/executed"')
 UPSTREAM = "upstream/2099/sqlite.zip"
 
 
@@ -89,6 +90,14 @@ def test_a_download_is_cached_outside_the_build_directory(tree, place):
     assert place in tree.make("sqlite-pinned").splitlines()[-1]
     shutil.rmtree(tree.path / "build")
     assert "fetching" not in tree.make("sqlite-pinned")
+    assert (tree.path / "build/sqlite/sqlite3.c").read_text() == "c"
+
+
+@pytest.mark.parametrize("packed", [GOOD, as_zip(GOOD)], ids=["tar", "zip"])
+def test_the_source_is_generated_in_a_path_with_a_space(tmp_path, packed):
+    tree = Tree(tmp_path / "my projects", "unused")
+    tree.put("archive", packed)
+    tree.make("sqlite-pinned", "SQLITE_SRC=archive")
     assert (tree.path / "build/sqlite/sqlite3.c").read_text() == "c"
 
 
