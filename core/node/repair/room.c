@@ -163,6 +163,11 @@ static void room_publish_free(struct room *r)
     atomic_store_explicit(&r->free_bytes, room_count_free(r), memory_order_relaxed);
 }
 
+void room_invalidate(struct room *r)
+{
+    r->space.look_ms = r->space.database.look_ms = r->entry.look_ms = 0;
+}
+
 bool room_is_low(struct room *r)
 {
     struct space *s = &r->space;
@@ -551,7 +556,7 @@ static enum err room_admit_load(uint64_t bytes, uint64_t most, const char *whose
 
 enum err room_admit_staged(struct room *r, uint64_t bytes, struct why *why)
 {
-    r->space.look_ms = r->space.database.look_ms = 0; /* the upload has taken space */
+    room_invalidate(r); /* the upload has taken space */
     (void)room_is_low(r);
     enum err e = room_admit_large(r, room_load_needs(&r->space, bytes), why);
 

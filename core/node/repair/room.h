@@ -129,6 +129,8 @@ void room_figures(const struct room *r, struct doc *into);
 /* A write that came to the leader.  True: it is not for here to go on with; it has
  * failed, or waits until another node leads. */
 bool room_refuse(struct room *r, struct request *c);
+/* Large files were added or deleted: measure the free space again before the next write. */
+void room_invalidate(struct room *r);
 /* ERR_NO_SPACE unless this node can apply a staged load of that size. */
 MUST_USE enum err room_admit_staged(struct room *r, uint64_t bytes, struct why *why);
 /* Why this node cannot store writes, for the log; NULL if it can. */

@@ -300,6 +300,7 @@ void snapshots_taken(struct snapshots *s, const struct snapshot_taken *t)
 {
     if (when_again_with_more_room(s, t->why)) return;
     when_stop_lending(s);
+    room_invalidate(s->o.room);
     s->when.wal_left = db_wal_bytes(s->o.db);
     if (t->why->code == ERR_OK && t->written_back) {
         s->when.peak_bytes = (uint64_t)t->meta->pages * SNAPSHOT_PAGE;
@@ -319,6 +320,7 @@ void snapshots_folded(struct snapshots *s, size_t folded, const struct why *why)
     int64_t ms = (int64_t)(when_took_ns(s) / 1000000);
     struct metrics *m = s->o.node->metrics;
 
+    room_invalidate(s->o.room);
     if (when_reap_later(s, why)) {
         if (s->when.asked) when_take_asked(s);
         return;

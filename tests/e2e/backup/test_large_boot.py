@@ -161,12 +161,27 @@ def test_another_program_reads_through_a_load(node, directory, is_reading):
     assert node.kill().start().one("SELECT count(*) FROM t") == ROWS
 
 
-@pytest.mark.exhaustive
-def test_three_times_the_data_allow_a_restore_a_table_rebuild_and_a_vacuum(node, directory):
-    data = large_file(directory, "INSERT INTO t SELECT * FROM t; INSERT INTO t SELECT * FROM t; INSERT INTO t SELECT * FROM t")
+@pytest.fixture
+def own_disk(node):
     os.makedirs(node.data)
-    if subprocess.run(["mount", "-t", "tmpfs", "tmpfs", node.data], capture_output=True, check=False).returncode:
+    if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=4g", "tmpfs", node.data], capture_output=True, check=False).returncode:
         pytest.skip("mounting is not allowed here")
+    yield
+    subprocess.run(["umount", "-l", node.data], check=True)
+
+
+def test_free_space_is_measured_again_after_a_snapshot(node, own_disk):
+    """The snapshot of a load deletes the previous database's. Here the disk grows instead."""
+    node.start().execute("CREATE TABLE t(a)")
+    subprocess.run(["mount", "-o", "remount,size=8g", node.data], check=True)
+    snapshot(node)
+    node.execute("INSERT INTO t VALUES(1)")
+    assert float(node.get("/metrics").text.split("\nrqlite_disk_free_bytes ")[1].split()[0]) > 7 << 30
+
+
+@pytest.mark.exhaustive
+def test_three_times_the_data_allow_a_restore_a_table_rebuild_and_a_vacuum(node, directory, own_disk):
+    data = large_file(directory, "INSERT INTO t SELECT * FROM t; INSERT INTO t SELECT * FROM t; INSERT INTO t SELECT * FROM t")
 
     def leave_free(times):
         snapshot(node)
@@ -177,22 +192,19 @@ def test_three_times_the_data_allow_a_restore_a_table_rebuild_and_a_vacuum(node,
         subprocess.run(["mount", "-o", f"remount,size={size}", node.data], check=True)
         node.start()
 
-    try:
-        boot(node.start("-on-disk"), data)
-        leave_free(1.8)
-        response = node.post("/boot", data)
-        assert response.status != 200 and "disk full" in response.text, response
-        leave_free(3)
-        boot(node, data)
-        node.execute("CREATE TABLE u(a, b, pad)", "INSERT INTO u SELECT * FROM t", "DROP TABLE t", "ALTER TABLE u RENAME TO t",
-                     "CREATE INDEX i ON t(a)", params="?transaction")
-        snapshot(node)
-        assert node.kill().start().one("SELECT count(*) FROM t") == 8 * ROWS
-        leave_free(3)
-        node.execute("VACUUM")
-        snapshot(node)
-    finally:
-        subprocess.run(["umount", "-l", node.data], check=True)
+    boot(node.start("-on-disk"), data)
+    leave_free(1.8)
+    response = node.post("/boot", data)
+    assert response.status != 200 and "disk full" in response.text, response
+    leave_free(3)
+    boot(node, data)
+    node.execute("CREATE TABLE u(a, b, pad)", "INSERT INTO u SELECT * FROM t", "DROP TABLE t", "ALTER TABLE u RENAME TO t",
+                 "CREATE INDEX i ON t(a)", params="?transaction")
+    snapshot(node)
+    assert node.kill().start().one("SELECT count(*) FROM t") == 8 * ROWS
+    leave_free(3)
+    node.execute("VACUUM")
+    snapshot(node)
 
 
 @pytest.mark.soak
