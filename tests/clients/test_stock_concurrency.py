@@ -49,9 +49,10 @@ def test_a_burst_of_large_writes_queues_in_the_client(cluster):
     db = Client(node).db
     for size in 1, 100000:
         request = pb.RunRequest(statements=[{"sql": "INSERT INTO t VALUES(length(?))", "parameters": [{"text": "x" * size}]}])
-        if size > 1:
-            node.freeze()
+        node.freeze()
         calls = [db.Run(request, timeout=PATIENCE) for _ in range(WAITERS)]
         node.wake()
-        assert not any(any(Reply(call).codes) for call in calls)
+        # grpcio may start the calls in any order, and an unread response keeps its stream. Reading in order could deadlock.
+        with ThreadPoolExecutor(WAITERS) as pool:
+            assert not any(any(reply.codes) for reply in pool.map(Reply, calls))
     assert node.one("SELECT count(*) FROM t") == 2 * WAITERS
