@@ -137,8 +137,9 @@ def test_an_open_database_can_be_displaced_as_on_any_disk(wiki, script):
     host = create(wiki, "sqlite3 ../other.db 'CREATE TABLE t AS SELECT 5 v'").start()
     worker = host.connect("PRAGMA journal_mode=WAL", "INSERT INTO t VALUES(1)")
     shell(worker, script)
+    host.wait_log("while the database is open")  # the launcher learns the call's result later
     host.stop()
-    assert "while the database is open" in host.log() and stored(wiki) == listing(host / "data")
+    assert stored(wiki) == listing(host / "data")
 
 
 @pytest.mark.parametrize("script", ["rm -r data", "rm -r data/*", "rm data/a/f data/app.db", "mv data elsewhere"])
