@@ -53,6 +53,9 @@ class Wan:
         self.nodes[0].write(SCHEMA)
         self.cluster.wait_same("SELECT count(*) FROM t")
         leader = self.cluster.leader()
+        # Within a second of an older voter's join, the node thread syncs the lowered version, and sends no heartbeats meanwhile.
+        if self.previous_release and "held_back_by" in leader.get("/status?key=store.rules").json:
+            leader.wait_log("writes follow rules")
         self.reset_elections()
         return sorted(self.nodes, key=lambda node: node is not leader)
 

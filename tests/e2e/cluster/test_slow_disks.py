@@ -24,9 +24,6 @@ def test_leader_with_a_slow_disk_hands_over(wan, variant, sync_ms):
     # A holder's registration changes the configuration, and no write commits until the leader's own disk has that.
     if variant == "leases":
         wait_until(lambda: all(node.get("/status?key=store.read_lease").json["held"] for node in wan.nodes), "read leases")
-    # Within a second of an older voter's join, the node thread syncs the lowered version, and sends no heartbeats meanwhile.
-    if "held_back_by" in leader.get("/status?key=store.rules").json:
-        leader.wait_log("writes follow rules")
     with wan.steady_writes():
         leader.disk.set(sync_ms)
         wan.wait_leader(*followers)
