@@ -28,7 +28,8 @@ for directory in unit["StateDirectory"].split():
 command = [each for word in unit["ExecStart"].split() for each in (shlex.split(env[word[1:]]) if word[0] == "$" else [word])]
 with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify, open(f"{name}.log", "a") as log:
     notify.bind(f"\0{name}")
-    subprocess.Popen(command, env=env, user=user.pw_uid, group=user.pw_gid, extra_groups=[], cwd=unit.get("WorkingDirectory", "/"),
-                     stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+    process = subprocess.Popen(command, env=env, user=user.pw_uid, group=user.pw_gid, extra_groups=[], cwd=unit.get("WorkingDirectory", "/"),
+                               stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+    Path(f"/run/{name}.pid").write_text(str(process.pid))
     while b"READY=1" not in notify.recv(4096):
         pass

@@ -23,6 +23,19 @@ def has_address(host):
     return f"{ADDRESS}/" in host.run("ip address")
 
 
+def start_production_cluster(servers):
+    """Returns the steps that a replacement repeats."""
+    page = "docs/guides/production.md"
+    install, secrets, cluster, check = blocks(page)
+    for host in servers:
+        host.install_archive(install)
+    servers[0].run(secrets)
+    for host in servers:
+        host.run(cluster.replace("self=host1", f"self={host.name}"))
+    assert [servers[1].run(check)] == blocks(page, "text")
+    return install, cluster, check
+
+
 def add_second_application(servers):
     """Returns the key in its data, and the command that moves it."""
     secrets, cluster, application, haproxy, move = blocks("deploy/second-application.md")
@@ -36,18 +49,12 @@ def add_second_application(servers):
 
 
 def test_the_tutorials_applications_survive_the_host_that_has_the_owner_and_the_address(hosts):
-    production, page = "docs/guides/production.md", "docs/rqlite-run/tutorial.md"
-    install, secrets, cluster, check = blocks(production)
+    page = "docs/rqlite-run/tutorial.md"
     application, routing, status = blocks(page)
     expected = ".*".join(map(re.escape, blocks(page, "text")[0].split("...")))
     client, *servers = hosts
-    for host in servers:
-        host.install_archive(install)
+    start_production_cluster(servers)
     key, _, _ = [host.install_application("wiki", has_data=host is servers[0]) for host in servers]
-    servers[0].run(secrets)
-    for host in servers:
-        host.run(cluster.replace("self=host1", f"self={host.name}"))
-    assert [servers[1].run(check)] == blocks(production, "text")
     for host in servers:
         host.run(application)
     servers[0].run(routing)
@@ -74,3 +81,21 @@ def test_the_tutorials_applications_survive_the_host_that_has_the_owner_and_the_
     wait_until(lambda: re.fullmatch(expected, survivor.run(status), re.S), "the status in the tutorial")
     survivor.run("test -e /var/lib/wiki/by-exec")
     wait_until(lambda: client.run(f"curl -s http://{ADDRESS}:81/key || true") == notes_key, "the second application")
+
+
+def test_a_dead_node_of_the_production_cluster_is_replaced(hosts):
+    _, first, _, dead = hosts
+    install, cluster, check = start_production_cluster(hosts[1:])
+    shell = 'rqlite -c secrets/ca.crt -u "$(cat secrets/admin.user)" -list --noheader'
+    wait_until(lambda: first.run(f"{shell} https://host1:4001 'CREATE TABLE IF NOT EXISTS t AS SELECT 42' >&2 && echo done || true"), "a write")
+    dead.run('kill -9 "$(cat /run/rqlited.pid)"')
+    wait_until(lambda: not dead.run("ss -Hltn"), "the node to exit")
+    dead.run("rm -r secrets /var/lib/rqlite /etc/rqlite /etc/default/rqlited")
+    remove, = (block for block in blocks("docs/guides/membership.md") if ".remove host3" in block)
+    # An election can interrupt the removal.
+    wait_until(lambda: first.run(f"{' && '.join(remove.splitlines())} && echo removed || true").endswith("removed\n"), "the removal")
+    wait_until(lambda: "host3" not in first.run(f"{shell} https://host1:4001 .nodes"), "host1 to list two members")
+    dead.install_archive(install)
+    dead.run(cluster.replace("self=host1", "self=host3"))
+    assert dead.run(check) == "3\n"
+    assert dead.run(f"{shell} https://host3:4001 '.consistency none' 'SELECT * FROM t'") == "42\n"

@@ -101,3 +101,16 @@ def test_the_metrics_page_lists_what_a_node_exports(node):
     families = re.findall(r"^# TYPE (?!rqlite_vars_)(\w+) (\w+)", node.start().get("/metrics").text, re.MULTILINE)
     assert families
     assert [name for name, kind in families if f"`{name}` | {kind}" not in TEXTS["docs/reference/metrics.md"]] == []
+
+
+def test_what_released_messages_and_alerts_cite_still_exists():
+    cited = """backups operations#alerts internals/sqlite reference/backup-config guides/application-status#alerts
+        guides/application-status#problems guides/authentication#changing-a-password guides/encrypted-backups
+        guides/operating-applications#alerts guides/runbooks/out-of-space guides/runbooks/quorum-loss#returning-to-the-old-cluster
+        guides/sizing guides/sqlite-applications guides/upgrades#from-a-development-build"""
+    for target in cited.split():
+        page, _, anchor = target.partition("#")
+        text = TEXTS[f"docs/{page}.md"].lower()
+        assert not anchor or f'id="{anchor}"' in text or f"# {anchor.replace('-', ' ')}\n" in text, target
+    for title in "Damaged data", "Moving from rqlite", "When a majority is lost", "Sizing":
+        assert f"| {title} |" in TEXTS["docs/operations.md"]
