@@ -1,9 +1,10 @@
 """Statement forwarding with programs that every Debian has. tests/clients/test_run_*.py covers it in depth."""
+import shutil
 import subprocess
 
 import pytest
 from build_parts import forwarder
-from conftest import PATIENCE, SANITIZED, die_with_us
+from conftest import BIN, PATIENCE, SANITIZED, die_with_us
 
 pytestmark = pytest.mark.skipif(SANITIZED, reason="a sanitizer must be the first library")
 
@@ -38,3 +39,12 @@ def test_a_python_program_keeps_its_connection_when_the_leader_is_killed(cluster
         cluster.leader().kill()
         assert program.communicate("after\nend\n", timeout=PATIENCE)[0] == "2\n"
     assert cluster.wait_same("SELECT v FROM t") == [["before"], ["after"]]
+
+
+def test_a_launcher_without_its_library_names_the_modes_that_work(node, tmp_path):
+    (tmp_path / "bin").mkdir()
+    launcher = shutil.copy(f"{BIN}/rqlite-run", tmp_path / "bin")
+    done = subprocess.run([launcher, "--nodes", f"127.0.0.1:{node.http}", "--db", "app.db", "--", "true"], cwd=tmp_path,
+                          capture_output=True, text=True, timeout=PATIENCE, check=False)
+    assert done.returncode == 125
+    assert "preload.so.0: No such file or directory" in done.stderr and "--dir and --pages do not" in done.stderr

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/forward/launch/launch.h"
 
+#include <errno.h>
 #include <glob.h>
 #include <libgen.h>
 #include <link.h>
@@ -41,7 +42,12 @@ static enum err launch_add_library(const char *variable, const char *name,
     snprintf(library, sizeof library, "%s/lib/rqlite-run/%s", dirname(dirname(self)),
              name);
     /* The dynamic linker would only warn about these, and run without the library. */
-    if (access(library, R_OK)) return why_errno(why, "cannot read %s", library);
+    if (access(library, R_OK))
+        return why_set(why, ERR_INVALID,
+                       "cannot read %s: %s. Statement forwarding needs this library, "
+                       "which some builds leave out; --dir and --pages do not. See "
+                       "docs/getting-started/install.md",
+                       library, strerror(errno));
     if (strpbrk(library, " :"))
         return why_set(why, ERR_INVALID,
                        "cannot preload %s: install it at a path without spaces or colons",
