@@ -88,7 +88,7 @@ static int start(void **state)
     return 0;
 }
 
-static int stop(void **state)
+static int teardown(void **state)
 {
     model_stop(*state);
     return 0;
@@ -371,7 +371,7 @@ static void no_event_hides_a_write(void **state)
         }
 }
 
-#define CASE(f) cmocka_unit_test_setup_teardown(f, start, stop)
+#define CASE(f) cmocka_unit_test_setup_teardown(f, start, teardown)
 
 int main(int argc, char **argv)
 {

@@ -528,7 +528,7 @@ static void entries_without_payload_are_entries(void **state)
     log_close(&l);
 }
 
-static enum err stop(const struct raft_entry *e, void *arg, struct why *why)
+static enum err stop_reading(const struct raft_entry *e, void *arg, struct why *why)
 {
     (void)e;
     ++*(int *)arg;
@@ -543,11 +543,12 @@ static void a_reader_may_stop_early(void **state)
 
     log_open(&l, faulty_io(*state), 0);
     entries_append(&l, 1, 5, 5);
-    assert_int_equal(wal_read(l.wal, 1, 5, 100, stop, &calls, &why), ERR_CANCELLED);
+    assert_int_equal(wal_read(l.wal, 1, 5, 100, stop_reading, &calls, &why),
+                     ERR_CANCELLED);
     assert_int_equal(calls, 1);
     log_sync(&l);
     wal_close(l.wal);
-    assert_int_equal(wal_open(&l.wal, &l.options, &l.found, stop, &calls, &why),
+    assert_int_equal(wal_open(&l.wal, &l.options, &l.found, stop_reading, &calls, &why),
                      ERR_CANCELLED);
     assert_null(l.wal);
     assert_int_equal(calls, 2);
