@@ -8,8 +8,7 @@
 #include "core/base/pb.h"
 #include "core/base/smallfile.h"
 #include "core/base/text.h"
-#include "core/net/rpc/client.h"
-#include "core/net/rpc/server.h"
+#include "core/net/rpc/service.h"
 #include "proto/adoption.pb-c.h"
 
 /* The file has this version line, and then the message in hex. */
@@ -20,15 +19,11 @@ enum {
     VERSION_BYTES = sizeof VERSION_LINE - 1,
     FILE_MAX = VERSION_BYTES + 2 * NET_BRIEF_BYTES + SMALLFILE_SUM_BYTES + 2
 };
-static const uint64_t TIMEOUT_NS = 10000000000;
-
-static const uint8_t streams[] = {0};
-const struct net_service ballot_service = {4, &adoption__canvass__descriptor, streams,
-                                           true};
 
 void ballot_fini(struct ballot *b)
 {
     raft_config_fini(&b->members);
+    blob_unref(b->secret);
     *b = (struct ballot){0};
 }
 
@@ -36,6 +31,7 @@ enum err ballot_copy(struct ballot *out, const struct ballot *b)
 {
     ballot_fini(out);
     *out = *b;
+    if (b->secret) blob_ref(b->secret);
     raft_config_init(&out->members);
     enum err e = raft_config_copy(&out->members, &b->members);
 
@@ -57,6 +53,7 @@ static struct blob *ballot_to_message(Adoption__Ballot *m, const struct ballot *
     m->prepared = b->prepared;
     m->cluster_id = b->cluster_id;
     m->has_leader = b->has_leader;
+    if (b->secret) m->secret = (ProtobufCBinaryData){b->secret->len, b->secret->data};
     if (members && b->members.n)
         m->members = (ProtobufCBinaryData){members->len, members->data};
     return members;
@@ -85,6 +82,8 @@ static enum err ballot_from_message(struct ballot *out, const Adoption__Ballot *
                            .has_leader = m->has_leader};
     snprintf(out->id, sizeof out->id, "%s", m->id);
     snprintf(out->vote, sizeof out->vote, "%s", m->vote);
+    if (m->secret.len) out->secret = blob_copy(m->secret.data, m->secret.len);
+    if (m->secret.len && !out->secret) return why_set(why, ERR_NOMEM, "out of memory");
     if (m->members.len == 0) return ERR_OK;
     return raft_config_decode(&out->members, m->members.data, m->members.len, why);
 }
@@ -135,32 +134,4 @@ enum err ballot_load(struct ballot *out, const char *dir, struct why *why)
         return why_set(why, ERR_CORRUPT,
                        "%s/" BALLOT_FILE " is corrupt, or of a later release", dir);
     return ballot_decode(out, packed, len, why);
-}
-
-struct net_request *ballot_request(struct net_channel *channel, const char *own_id,
-                                   const struct net_request_events *events, void *user)
-{
-    Adoption__BallotRequest m = ADOPTION__BALLOT_REQUEST__INIT;
-    const struct net_request_options o = {.service = &ballot_service,
-                                          .message = &m.base,
-                                          .meta.timeout_ns = TIMEOUT_NS,
-                                          .raw = true,
-                                          .events = events,
-                                          .user = user};
-    struct net_request *request;
-
-    m.id = (char *)own_id;
-    return net_request_start(&request, channel, &o, NULL) ? NULL : request;
-}
-
-void ballot_reply(struct net_call *call, const struct ballot *b)
-{
-    Adoption__Ballot m;
-    struct blob *members = ballot_to_message(&m, b);
-
-    if (members)
-        net_call_reply(call, &m.base);
-    else
-        net_call_refuse(call, ERR_NOMEM, "out of memory");
-    blob_unref(members);
 }

@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "core/adoption/ballot.h"
+#include "core/adoption/exchange.h"
+#include "core/base/buf.h"
 #include "core/base/clock.h"
 #include "core/net/rpc/client.h"
 #include "core/net/rpc/loop.h"
@@ -14,6 +16,7 @@
 enum {
     PEERS_MAX = 2 * RAFT_MEMBERS_MAX, /* further ones are not polled */
     POLL_MS = 50,
+    UNPROVED_MS = 3000, /* stays below the throttle on guessing */
     CONNECT_MS = 5000,
     BACKOFF_MS = 500, /* a running rqlite logs each connection */
     FIRST_LOG_MS = 3000,
@@ -27,17 +30,20 @@ struct peer {
     struct raft_member member;
     struct net_channel *channel; /* owned */
     struct net_request *request;
-    struct ballot ballot; /* zeroed unless the last request succeeded */
-    uint64_t log_at_ms;   /* failures until then are not logged */
+    struct prove_talk talk; /* of that request */
+    uint64_t unproved_ms;   /* when the last request failed to authenticate; else 0 */
+    struct ballot ballot;   /* zeroed unless the last request succeeded */
+    uint64_t log_at_ms;     /* failures until then are not logged */
 };
 
 struct canvass {
     struct logger *logger;
+    const struct exchange *exchange;
     struct loop *loop; /* owned, as the next two */
     struct net *net;
     struct net_server *server;
 
-    pthread_mutex_t lock; /* guards the ballots and n_peers */
+    pthread_mutex_t lock; /* guards the ballots, unproved_ms and n_peers */
     struct ballot own;
     struct peer peers[PEERS_MAX];
     size_t n_peers;
@@ -82,7 +88,10 @@ static void canvass_on_response(struct net_request *r, const struct net_result *
                       "If it was started without -join or discovery, it serves a "
                       "separate database: stop it, and check its volume");
     pthread_mutex_lock(&c->lock);
-    if (!e) e = ballot_decode(&p->ballot, result->bytes, result->len, &why);
+    if (!e)
+        e = exchange_read(c->exchange, p->talk, result->bytes, result->len, &p->ballot,
+                          &why);
+    p->unproved_ms = e == ERR_UNAUTHORIZED ? clock_real_ms() : 0;
     if (!e && strcmp(p->ballot.id, p->member.id) != 0)
         e = why_set(&why, ERR_CONFLICT, "the node there has another ID");
     if (e) ballot_fini(&p->ballot);
@@ -104,7 +113,9 @@ static void canvass_poll(void *canvass)
     struct canvass *c = canvass;
 
     for (struct peer *p = c->peers; p < c->peers + c->n_peers; p++)
-        if (!p->request) p->request = ballot_request(p->channel, c->own.id, &events, p);
+        if (!p->request && clock_real_ms() - p->unproved_ms >= UNPROVED_MS)
+            p->request = exchange_request(c->exchange, &p->talk, p->channel, c->own.id,
+                                          &events, p);
     loop_wake_in(c->loop, POLL_MS);
 }
 
@@ -113,10 +124,12 @@ static void canvass_poll(void *canvass)
 static void canvass_on_get(struct net_call *call, const ProtobufCMessage *message)
 {
     struct canvass *c = net_call_service_arg(call);
+    struct exchange_caller caller;
 
     (void)message;
+    if (!exchange_accept(c->exchange, call, &caller)) return;
     pthread_mutex_lock(&c->lock);
-    ballot_reply(call, &c->own);
+    exchange_reply(call, &caller, &c->own);
     pthread_mutex_unlock(&c->lock);
 }
 
@@ -150,7 +163,7 @@ static enum err canvass_listen(struct canvass *c, int *fd, struct why *why)
 
     if (e) return e;
     net_server_need_login(c->server); /* so every caller has a guest's limits */
-    if (net_server_add(c->server, &ballot_service, &get, c) ||
+    if (net_server_add(c->server, &exchange_service, &get, c) ||
         net_server_add(c->server, &net_service_cluster, cluster, c))
         return why_set(why, ERR_NOMEM, "out of memory");
     e = net_server_listen_fd(c->server, *fd, why);
@@ -166,7 +179,8 @@ static void canvass_on_mail(void *canvass, struct mail *mail)
 }
 
 enum err canvass_start(struct canvass **out, const struct ballot *own, int *fd,
-                       struct tls *tls, struct logger *logger, struct why *why)
+                       const struct exchange *exchange, struct tls *tls,
+                       struct logger *logger, struct why *why)
 {
     struct canvass *c = *out = calloc(1, sizeof *c);
     const struct loop_options loop = {.name = "canvass",
@@ -177,6 +191,7 @@ enum err canvass_start(struct canvass **out, const struct ballot *own, int *fd,
     if (c) pthread_mutex_init(&c->lock, NULL);
     if (!c || ballot_copy(&c->own, own)) return why_set(why, ERR_NOMEM, "out of memory");
     c->logger = logger;
+    c->exchange = exchange;
     enum err e = loop_new(&c->loop, &loop, why);
 
     if (e) return e;
@@ -204,6 +219,23 @@ struct vote_view canvass_acquire(struct canvass *c, const struct ballot *own)
     for (size_t i = 0; i < c->n_peers; i++)
         if (*c->peers[i].ballot.id) c->responses[n++] = &c->peers[i].ballot;
     return (struct vote_view){own, c->responses, n};
+}
+
+void canvass_explain(const struct canvass *c, struct buf *out)
+{
+    size_t n = 0;
+
+    for (const struct peer *p = c->peers; p < c->peers + c->n_peers; p++)
+        if (p->unproved_ms)
+            buf_printf(out, "%s %s at %s", n++ ? "," : "authentication failed with",
+                       p->member.id, p->member.addr);
+    if (n)
+        buf_append_str(out,
+                       ". Give all members the same -auth file, with a user who may "
+                       "join, and restart each node whose file has changed. Or, if no "
+                       "node is ready yet, turn on verified node TLS on all; if the "
+                       "others are ready, start this node on an empty directory with "
+                       "-join and -join-as. Still ");
 }
 
 void canvass_release(struct canvass *c)

@@ -15,18 +15,23 @@
 #include "core/adoption/vote.h"
 
 struct canvass; /* opaque */
+struct exchange;
 struct logger;
 struct tls;
 
 /* Takes over *fd, a bound socket, and then sets it to -1. tls may be NULL. The caller stops *out,
  * also after a failure. */
 MUST_USE enum err canvass_start(struct canvass **out, const struct ballot *own, int *fd,
-                                struct tls *tls, struct logger *logger, struct why *why);
+                                const struct exchange *exchange, struct tls *tls,
+                                struct logger *logger, struct why *why);
 void canvass_stop(struct canvass *c); /* NULL is allowed */
 
 /* Publishes own's vote, which must be durable, and whether it is prepared. The view is valid,
  * and the exchange pauses, until canvass_release(). */
 struct vote_view canvass_acquire(struct canvass *c, const struct ballot *own);
 void canvass_release(struct canvass *c);
+
+/* Between those two: appends the peers with which authentication fails, if any, and the remedy. */
+void canvass_explain(const struct canvass *c, struct buf *out);
 
 #endif

@@ -179,10 +179,11 @@ void source_compare(const struct tail_options *o, const char *old_file, const ch
     const char *slash = strrchr(old_file, '/'), *name = slash ? slash + 1 : old_file;
     const char *dir = slash ? PATH("%.*s", (int)(name - old_file), old_file) : ".";
     const char *copies = PATH("%s/old", work), *alias = PATH("%s/%s", copies, name);
-
-    if (mkdir(copies, 0700) == 0 && link(old_file, alias) == 0 &&
+    const bool is_readable =
+        mkdir(copies, 0700) == 0 && link(old_file, alias) == 0 &&
         (!path_exists(PATH("%s-wal", old_file)) ||
-         io_copy_file(io_real(), dir, PATH("%s-wal", name), copies, NULL) == ERR_OK))
-        tail_compare(o, alias);
+         io_copy_file(io_real(), dir, PATH("%s-wal", name), copies, NULL) == ERR_OK);
+
+    tail_compare(o, is_readable ? alias : NULL);
     path_remove_tree(copies);
 }

@@ -31,6 +31,7 @@ struct ballot {
     /* Once it runs with the adopted data. */
     uint64_t cluster_id; /* 0 until then */
     bool has_leader;
+    struct blob *secret; /* owned; sealed for an awaited caller with a proof, or NULL */
 };
 
 /* This node's ballot, and the latest one of each peer that responds. */

@@ -18,6 +18,7 @@
 #include "core/cluster/membership/recover.h"
 #include "core/cluster/router/router.h"
 #include "core/fsm/apply/blame.h"
+#include "core/net/auth/join_keys.h"
 #include "core/node/startup/identity.h"
 #include "core/server/adoption_internal.h"
 #include "core/server/seed.h"
@@ -130,18 +131,20 @@ static enum err adoption_convert(struct server *s, const struct adoption_source 
     const char *stage = PATH("%s/" HANDOVER_STAGE, dir), *file = PATH("%s/image", work);
     struct seed seed;
     enum err e = seed_open(&seed, stage, adoption_node_id(opt), opt, s->logger, why);
+    struct tail_risks risks = {0};
     const struct tail_options replay = {.path = file,
                                         .foreign_keys = opt->fk,
                                         .extensions = seed.node.extensions,
                                         .n_extensions = seed.node.n_extensions,
-                                        .logger = s->logger};
+                                        .logger = s->logger,
+                                        .risks = &risks};
 
     if (!e) e = server_step_end(s, source_convert(source, replay, why), why);
     if (e && e != ERR_NO_SPACE &&
         strncmp(why->text, "log entry", strlen("log entry")) == 0)
         adoption_advise_snapshot(s, source->snapshot.release);
     if (!e) e = adoption_check_space(dir, path_bytes(file), why);
-    if (!e && source->index > source->snapshot.index)
+    if (!e && risks.has_writes)
         source_compare(&replay,
                        *opt->on_disk_path ? opt->on_disk_path : PATH("%s/db.sqlite", dir),
                        work);
@@ -378,6 +381,7 @@ void adoption_inherit_disk(void *server)
 void adoption_free(struct adoption *a)
 {
     if (!a) return;
+    join_keys_free(a->exchange.keys);
     pthread_mutex_destroy(&a->lock);
     free(a);
 }

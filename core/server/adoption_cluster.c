@@ -4,10 +4,14 @@
  *
  * The winner's first snapshot lists all of rqlite's members, and the others start as members that
  * lack that snapshot. So none of them has to join, and Raft commits nothing until a majority has
- * the data. They authenticate each other as the founders of any cluster do (keyring.h).
+ * the data.
+ *
+ * Where ballots need a proof (exchange.h), the winner starts with a cluster secret, and the others
+ * get it with a ballot. Otherwise they authenticate as the founders of any cluster do (keyring.h).
  */
 #include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "core/adoption/canvass.h"
@@ -17,13 +21,15 @@
 #include "core/base/rand.h"
 #include "core/cluster/membership/membership.h"
 #include "core/cluster/router/router.h"
-#include "core/net/rpc/server.h"
+#include "core/net/auth/auth.h"
+#include "core/net/auth/join_keys.h"
 #include "core/node/runtime/node.h"
+#include "core/node/standing/standing.h"
 #include "core/node/startup/belong.h"
 #include "core/node/startup/identity.h"
+#include "core/node/startup/keyring.h"
 #include "core/server/adoption_internal.h"
 #include "core/server/signals.h"
-#include "proto/adoption.pb-c.h"
 
 enum { WAIT_MS = 25, TIMEOUT_MS = 1000 /* Raft needs one, but never steps here */ };
 
@@ -33,6 +39,18 @@ struct election {
     struct canvass *canvass;
     struct ballot own, peer; /* peer: of the current step */
 };
+
+static enum err adoption_open_exchange(struct server *s, struct why *why)
+{
+    struct exchange *x = &s->adoption->exchange;
+
+    if (x->keys) return ERR_OK;
+    x->needs_proof = !(auth_everybody(s->auth) & AUTH_JOIN) &&
+                     (!s->node_tls || s->opt->node_no_verify);
+    enum err e = seal_pair_new(&x->pair, why);
+
+    return e ? e : join_keys_derive(&x->keys, s->auth, s->opt->join_as, why);
+}
 
 /* The first vote and the fence become durable in one step. */
 static enum err adoption_cast(struct election *el, struct why *why)
@@ -81,6 +99,20 @@ static enum err adoption_write_log(const struct election *el, struct blob *confi
     return e;
 }
 
+/* A node that has to join gets a secret of its own until then, so that it trusts no address. */
+static enum err adoption_store_secret(const struct election *el, bool is_listed,
+                                      struct why *why)
+{
+    const struct exchange *x = &el->server->adoption->exchange;
+    const struct blob *sealed = el->peer.secret;
+    const char *dir = el->server->opt->data_dir;
+
+    if (sealed)
+        return keyring_install(io_real(), dir, el->own.id, &x->pair, sealed->data,
+                               sealed->len, why);
+    return x->needs_proof && !is_listed ? keyring_create(io_real(), dir, why) : ERR_OK;
+}
+
 static enum err adoption_follow(struct election *el, struct why *why)
 {
     const struct options *opt = el->server->opt;
@@ -100,6 +132,7 @@ static enum err adoption_follow(struct election *el, struct why *why)
 
     if (!e && listed && !listed->voter)
         e = identity_save(io, opt->data_dir, READ_ONLY, 1, why);
+    if (!e) e = adoption_store_secret(el, listed != NULL, why);
     if (e) return e;
     /* As a non-voter in its own view, it grants votes but cannot be elected without the data. */
     struct blob *config = raft_config_put(members, el->own.id, opt->raft_adv_addr, false)
@@ -120,6 +153,7 @@ static enum vote_action adoption_next_action(struct election *el)
     struct buf state;
 
     buf_init(&state, 0);
+    if (step.action == VOTE_WAIT && !step.peer) canvass_explain(el->canvass, &state);
     if (step.action == VOTE_WAIT)
         vote_explain(&view, &state);
     else if (step.peer && ballot_copy(&el->peer, step.peer))
@@ -145,6 +179,9 @@ static enum err adoption_elect(struct election *el, struct why *why)
         case VOTE_WAIT: (void)poll(&stop, 1, WAIT_MS); break;
         case VOTE_PREPARE:
             e = adoption_prepare(s, el->source, why);
+            if (!e && s->adoption->exchange.needs_proof)
+                e = keyring_create(io_real(),
+                                   PATH("%s/" HANDOVER_STAGE, s->opt->data_dir), why);
             el->own.prepared = true;
             break;
         case VOTE_CAST: e = adoption_cast(el, why); break;
@@ -178,13 +215,10 @@ enum err adoption_vote(struct server *s, const struct adoption_source *source,
     enum err e = adoption_read_ballot(&el, why);
 
     if (!e) e = server_listen_peers(s, why);
-    if (!e && s->auth && (!s->node_tls || s->opt->node_no_verify))
-        logger_warn(s->logger, "adoption",
-                    "-auth does not protect the adoption: without verified node TLS, "
-                    "any process at a missing member's address can take its place. "
-                    "Remove members that will not return");
+    if (!e) e = adoption_open_exchange(s, why);
     if (!e)
-        e = canvass_start(&el.canvass, &el.own, &s->raft_fd, s->node_tls, s->logger, why);
+        e = canvass_start(&el.canvass, &el.own, &s->raft_fd, &s->adoption->exchange,
+                          s->node_tls, s->logger, why);
     if (!e) {
         /* An operator who starts the services in turn must get to the second. */
         notify_send("READY=1\nSTATUS=adopting rqlite's cluster: see /readyz and the log");
@@ -198,14 +232,31 @@ enum err adoption_vote(struct server *s, const struct adoption_source *source,
 
 /* --- once the node runs ---------------------------------------------------------------- */
 
+/* Adds the secret, or a read replica's key. False if the member needs it, and must retry. */
+static bool adoption_add_secret(const struct server *s, const struct raft_member *m,
+                                const struct exchange_caller *caller, struct ballot *b)
+{
+    uint8_t *sealed = NULL;
+    size_t len;
+
+    if (caller->proved_key &&
+        standing_give_secret(node_standing(s->node), m->id, m->voter, false,
+                             caller->public_key, SEAL_KEY_BYTES, &sealed, &len) == ERR_OK)
+        b->secret = blob_copy(sealed, len);
+    free(sealed);
+    return b->secret || !s->adoption->exchange.needs_proof;
+}
+
 /* On the node loop. */
 static void adoption_on_late_member(struct net_call *call,
                                     const ProtobufCMessage *message)
 {
     const struct server *s = net_call_service_arg(call);
-    const Adoption__BallotRequest *request = (const void *)message;
+    struct exchange_caller caller;
     struct node_progress mine;
 
+    (void)message;
+    if (!exchange_accept(&s->adoption->exchange, call, &caller)) return;
     node_progress(s->node, &mine);
     struct ballot b = {.cluster_id = mine.cluster_id,
                        .has_leader = state_has_leader(node_state(s->node))};
@@ -215,22 +266,31 @@ static void adoption_on_late_member(struct net_call *call,
     if (state_members(node_state(s->node), &b.members) || b.members.index <= 1) {
         net_call_refuse(call, ERR_NOT_READY, "this node has no data yet");
     } else {
-        const struct raft_member *caller = raft_config_find(&b.members, request->id);
+        const struct raft_member *m = raft_config_find(&b.members, caller.id);
 
         /* The leader lists a member's directory as soon as it has reached that member. */
-        if (!caller || caller->directory) b.members.n = 0;
-        ballot_reply(call, &b);
+        const bool is_awaited = m && !m->directory;
+
+        if (!is_awaited) b.members.n = 0;
+        if (!is_awaited || adoption_add_secret(s, m, &caller, &b))
+            exchange_reply(call, &caller, &b);
+        else
+            net_call_refuse(call, ERR_NOT_READY, "this node has no cluster secret");
     }
     ballot_fini(&b);
 }
 
 enum err adoption_attach(struct server *s, struct why *why)
 {
-    static const struct net_method get = {.on_call = adoption_on_late_member};
+    static const struct net_method get = {.on_call = adoption_on_late_member,
+                                          .raw = true};
 
     if (!s->adoption->is_recorded) return ERR_OK;
     if (s->adoption->on_disk) membership_pass_on_disk(router_membership(s->router));
-    return net_server_add(node_server(s->node), &ballot_service, &get, s)
+    enum err e = adoption_open_exchange(s, why);
+
+    if (e) return e;
+    return net_server_add(node_server(s->node), &exchange_service, &get, s)
                ? why_set(why, ERR_NOMEM, "out of memory")
                : ERR_OK;
 }

@@ -6,6 +6,7 @@
 #include <pthread.h>
 
 #include "core/adoption/ballot.h"
+#include "core/adoption/exchange.h"
 #include "core/adoption/handover.h"
 #include "core/adoption/source.h"
 #include "core/server/adoption.h"
@@ -16,6 +17,7 @@
 struct adoption {
     bool is_recorded; /* the directory was adopted, or has inherited a storage mode */
     bool on_disk;     /* the recorded mode */
+    struct exchange exchange; /* owns its keys */
 
     /* The gateway's threads read these. */
     atomic_bool is_running;

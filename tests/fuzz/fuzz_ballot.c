@@ -3,15 +3,27 @@
 #include <string.h>
 
 #include "core/adoption/ballot.h"
+#include "core/adoption/exchange.h"
 #include "core/base/buf.h"
+#include "core/net/auth/join_keys.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void check_response_needs_a_key(const uint8_t *data, size_t size)
+{
+    static struct exchange x = {.needs_proof = true};
+    struct ballot b = {0};
+
+    if (!x.keys) CHECK(join_keys_derive(&x.keys, NULL, "", NULL) == ERR_OK);
+    CHECK(exchange_read(&x, (struct prove_talk){0}, data, size, &b, NULL) != ERR_OK);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct ballot peer = {0}, again = {0};
     struct buf text;
 
+    check_response_needs_a_key(data, size);
     if (ballot_decode(&peer, data, size, NULL)) return 0;
     struct blob *packed = ballot_encode(&peer);
 

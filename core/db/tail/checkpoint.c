@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Operations on copies of rqlite's database files. */
-#include <inttypes.h>
 #include <sqlite3.h>
+#include <string.h>
 
 #include "core/base/logger.h"
 #include "core/db/tail/tail.h"
@@ -52,7 +52,8 @@ static sqlite3 *tail_open_unchanged(const char *path)
 {
     sqlite3 *db = NULL;
 
-    if (sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL) != SQLITE_OK) {
+    if (sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL) !=
+        SQLITE_OK) {
         sqlite3_close(db);
         return NULL;
     }
@@ -62,42 +63,93 @@ static sqlite3 *tail_open_unchanged(const char *path)
     return db;
 }
 
-/* Enforcement can change any table, through triggers and failed transactions. */
-static const char *tail_suggest_cause(sqlite3 *db, const struct tail_options *o)
+static bool tail_same_value(sqlite3_value *a, sqlite3_value *b)
 {
-    static const char keys[] =
-        "SELECT 1 FROM sqlite_schema s, pragma_foreign_key_list(s.name)";
+    const int type = sqlite3_value_type(a);
 
-    if (o->foreign_keys || tail_select_number(db, keys) < 0)
-        return "check that -fk and the extensions are the same";
-    return "a missing -fk is the likely cause, since the log was replayed without "
-           "foreign "
-           "key checks and cascades. If rqlite had -fk, stop all nodes, run "
-           "`rqlited revert` on each, and start them with -fk";
+    if (type != sqlite3_value_type(b)) return false;
+    if (type == SQLITE_INTEGER) return sqlite3_value_int64(a) == sqlite3_value_int64(b);
+    if (type == SQLITE_FLOAT) return sqlite3_value_double(a) == sqlite3_value_double(b);
+    const int len = sqlite3_value_bytes(a);
+
+    if (len != sqlite3_value_bytes(b)) return false;
+    const void *x = sqlite3_value_blob(a), *y = sqlite3_value_blob(b);
+
+    return len == 0 || (x && y && memcmp(x, y, (size_t)len) == 0);
 }
+
+/* Also false on an error. */
+static bool tail_same_rows(sqlite3 *db, sqlite3 *old, const char *sql)
+{
+    sqlite3_stmt *a = NULL, *b = NULL;
+    bool same = sql && !sqlite3_prepare_v2(db, sql, -1, &a, NULL) &&
+                !sqlite3_prepare_v2(old, sql, -1, &b, NULL) &&
+                sqlite3_column_count(a) == sqlite3_column_count(b);
+    int rc = SQLITE_ROW;
+
+    while (same && rc == SQLITE_ROW) {
+        rc = sqlite3_step(a);
+        same = sqlite3_step(b) == rc;
+        for (int i = 0; same && i < sqlite3_data_count(a); i++)
+            same =
+                tail_same_value(sqlite3_column_value(a, i), sqlite3_column_value(b, i));
+    }
+    sqlite3_finalize(a);
+    sqlite3_finalize(b);
+    return same && rc == SQLITE_DONE;
+}
+
+static bool tail_same_tables(sqlite3 *db, sqlite3 *old, struct logger *logger)
+{
+    /* The layout of a full-text or spatial index depends on SQLite's version. */
+    static const char tables[] =
+        "SELECT name FROM pragma_table_list WHERE schema='main' AND name NOT GLOB "
+        "'sqlite_*' AND (type='table' OR type='shadow' AND name GLOB '*_content') "
+        "ORDER BY 1";
+    sqlite3_stmt *s = NULL;
+    bool same =
+        !sqlite3_prepare_v2(old, tables, -1, &s, NULL) && tail_same_rows(db, old, tables);
+
+    while (s && sqlite3_step(s) == SQLITE_ROW) {
+        const char *name = (const char *)sqlite3_column_text(s, 0);
+        char *sql = sqlite3_mprintf("SELECT * FROM \"%w\" NOT INDEXED", name);
+
+        if (!tail_same_rows(db, old, sql)) {
+            same = false;
+            logger_warn(logger, "adoption",
+                        "table %.100s differs from that in rqlite's database file. That "
+                        "file can lack the last writes, and column defaults can read the "
+                        "clock or random(); otherwise check that -fk and the extensions "
+                        "are the same",
+                        name);
+        }
+        sqlite3_free(sql);
+    }
+    return sqlite3_finalize(s) == SQLITE_OK && same;
+}
+
+#define UNCONFIRMED "no database file of rqlite's confirms the replayed log"
 
 void tail_compare(const struct tail_options *o, const char *old_path)
 {
-    static const char tables[] = "SELECT name FROM sqlite_schema WHERE type='table' AND "
-                                 "rootpage>0 AND name NOT LIKE 'sqlite_stat%'";
-    sqlite3 *db = tail_open_unchanged(o->path), *old = tail_open_unchanged(old_path);
-    sqlite3_stmt *s = NULL;
+    sqlite3 *db = tail_open_unchanged(o->path);
+    sqlite3 *old = old_path ? tail_open_unchanged(old_path) : NULL;
+    const bool same = db && old && tail_same_tables(db, old, o->logger);
 
-    if (db && old) sqlite3_prepare_v2(old, tables, -1, &s, NULL);
-    while (s && sqlite3_step(s) == SQLITE_ROW) {
-        const char *name = (const char *)sqlite3_column_text(s, 0);
-        char *sql = sqlite3_mprintf("SELECT count(*) FROM \"%w\"", name);
-        int64_t ours = tail_select_number(db, sql), theirs = tail_select_number(old, sql);
-
-        if (ours >= 0 && theirs >= 0 && ours != theirs)
-            logger_warn(o->logger, "adoption",
-                        "table %.100s has %" PRId64 " rows, but %" PRId64
-                        " in rqlite's database file. That file can lag after a kill; "
-                        "otherwise %s",
-                        name, ours, theirs, tail_suggest_cause(db, o));
-        sqlite3_free(sql);
-    }
-    sqlite3_finalize(s);
     sqlite3_close(old);
     sqlite3_close(db);
+    /* A rejected write looks the same as one that the file has not received. */
+    if (o->risks->rejections || (!same && o->risks->foreign_keys))
+        logger_warn(
+            o->logger, "adoption",
+            UNCONFIRMED ", which ran %s -fk on a schema with foreign keys. If "
+                        "rqlite ran %s -fk, the data may differ: stop all nodes, run "
+                        "`rqlited revert` on each, and start them with rqlite's flags",
+            o->foreign_keys ? "with" : "without", o->foreign_keys ? "without" : "with");
+    if (!same && o->risks->real_digits)
+        logger_warn(o->logger, "adoption",
+                    UNCONFIRMED
+                    ", which may convert reals to text. If you ran exactly "
+                    "v10.0.0, such text had 15 digits and now has up to 17; to keep it, "
+                    "revert and take a snapshot in rqlite");
 }

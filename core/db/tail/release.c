@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/db/tail/release.h"
 
-#include <float.h>
-
 #include "core/base/sql_lex.h"
 
 /* clang-format off */
@@ -347,13 +345,11 @@ void release_trim_query(char *query, bool first_arms)
     memset(rest, ' ', (size_t)(end - rest));
 }
 
-bool release_has_long_real(const char *text)
+bool release_declares_foreign_key(const char *sql)
 {
-    for (size_t len; text && (text = strpbrk(text, "0123456789")); text += len) {
-        len = strspn(text, ".0123456789");
-        const char *point = memchr(text, '.', len), *first = text + strspn(text, "0.");
+    const char *end = sql + strlen(sql);
 
-        if (point && text + len - first - (point > first) > DBL_DIG) return true;
-    }
+    for (struct token t = {sql, 0}; (t = release_next_token(t, end)).len;)
+        if (release_is(t, "REFERENCES")) return true;
     return false;
 }

@@ -26,8 +26,7 @@ const char *release_find_table_query(const char *sql);
  * each compound SELECT. */
 void release_trim_query(char *query, bool first_arms);
 
-/* Does the text contain what may be a real, written with more than 15 digits? */
-bool release_has_long_real(const char *text);
+bool release_declares_foreign_key(const char *sql);
 
 /* Does the statement begin with this keyword? */
 bool release_begins_with(const char *sql, const char *keyword);

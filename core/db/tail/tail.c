@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: MIT */
-#define SQLITE_ENABLE_PREUPDATE_HOOK 1 /* for its declarations in sqlite3.h */
 #include "core/db/tail/tail.h"
 
 #include <sqlite3.h>
@@ -39,7 +38,8 @@ struct tail {
     size_t n_doubtful;
     char doubt[80]; /* what the current statement uses of such things */
     struct calls calls;
-    bool warned_of_random, warned_of_reals, warned_of_json, warned_of_extensions;
+    bool has_foreign_keys; /* now or earlier */
+    bool warned_of_random, warned_of_json, warned_of_extensions;
     struct why refusal; /* code 0: none */
 };
 
@@ -119,29 +119,6 @@ static void tail_call_random(sqlite3_context *ctx, int argc, sqlite3_value **arg
     }
 }
 
-/* Any insert into a TEXT column can convert a real, so this is no reason to refuse. */
-static void tail_warn_of_reals(void *arg, sqlite3 *db, int op, const char *schema,
-                               const char *table, sqlite3_int64 old_id,
-                               sqlite3_int64 new_id)
-{
-    struct tail *t = arg;
-    sqlite3_value *v;
-
-    (void)schema, (void)old_id, (void)new_id;
-    if (op == SQLITE_DELETE) return;
-    for (int i = 0; !t->warned_of_reals && i < sqlite3_preupdate_count(db); i++) {
-        if (sqlite3_preupdate_new(db, i, &v) || sqlite3_value_type(v) != SQLITE_TEXT ||
-            !release_has_long_real((const char *)sqlite3_value_text(v)))
-            continue;
-        t->warned_of_reals = true;
-        logger_warn(t->o->logger, "adoption",
-                    "rqlite's log may convert reals to text, first in table %.100s. If "
-                    "you ran exactly v10.0.0, such text had 15 digits and now has up to "
-                    "17; to keep it, revert and take a snapshot in rqlite",
-                    table);
-    }
-}
-
 /* These columns usually only join or order rows, which works in every release. */
 static void tail_warn_of_json(struct tail *t, const char *table, const char *column)
 {
@@ -205,6 +182,12 @@ static bool tail_may_exist(struct tail *t, const char *sql, const char *argument
     return rc != SQLITE_DONE;
 }
 
+static void tail_note_sql(struct tail *t, const char *sql)
+{
+    calls_note_sql(&t->calls, sql);
+    t->has_foreign_keys |= release_declares_foreign_key(sql);
+}
+
 /* The callbacks of sqlite3_exec() for each built-in function, and for each schema object. */
 static int tail_wrap_function(void *arg, int n, char **row, char **names)
 {
@@ -226,7 +209,7 @@ static int tail_note_schema(void *arg, int n, char **row, char **names)
     struct tail *t = arg;
 
     (void)n, (void)names;
-    if (row[0]) calls_note_sql(&t->calls, row[0]);
+    if (row[0]) tail_note_sql(t, row[0]);
     return SQLITE_OK;
 }
 
@@ -278,7 +261,6 @@ static int tail_configure(struct tail *t)
         rc = sqlite3_create_module(t->db, "fts5", NULL, NULL);
     if (!rc && o->release == TAIL_V7) rc = v7_replace_sums(t->db);
     if (!rc && o->release == TAIL_V7) rc = v7_wrap_json_tables(&t->calls, t->db);
-    if (o->release == TAIL_V10) sqlite3_preupdate_hook(t->db, tail_warn_of_reals, t);
     sqlite3_limit(t->db, SQLITE_LIMIT_VARIABLE_NUMBER, RQLITE_MAX_VARIABLES);
     sqlite3_db_config(t->db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 1, NULL);
     for (size_t i = 0; !rc && o->had_extensions && i < o->n_extensions; i++)
@@ -365,6 +347,9 @@ static bool tail_succeeded(struct tail *t, int rc)
     const char *message = sqlite3_errmsg(t->db);
 
     if (rc == SQLITE_OK || rc == SQLITE_ROW || rc == SQLITE_DONE) return true;
+    if (strstr(message, "FOREIGN KEY constraint") ||
+        strstr(message, "foreign key mismatch"))
+        t->o->risks->rejections = true;
     if (*t->calls.doubt) return tail_refuse(t, t->calls.doubt);
     if (strcasestr(message, "no such module: fts5")) return tail_refuse(t, "FTS5");
     if (tail_is_recent_constraint(t, message))
@@ -517,7 +502,7 @@ static bool tail_run(struct tail *t, const struct tail_statement *st)
             *t->doubt ? t->doubt : release_find_syntax(t->o->release, sqlite3_sql(s));
 
         if (!doubt) doubt = tail_check_new_table(t, sqlite3_sql(s));
-        calls_note_sql(&t->calls, sqlite3_sql(s));
+        tail_note_sql(t, sqlite3_sql(s));
         ok = doubt ? tail_refuse(t, doubt) : tail_bind(t, s, st, &used);
         if (ok && !(st->as_query && *sql)) ok = tail_step(t, s, st->as_query);
         t->may_have_written |= ok && !release_begins_with(sqlite3_sql(s), "SELECT");
@@ -598,6 +583,9 @@ enum err tail_execute(struct tail *t, const struct tail_request *r, struct why *
     tail_run_request(t, r);
     if (tail_is_late(t)) tail_refuse(t, "a timeout");
     t->request = NULL;
+    t->o->risks->has_writes = true;
+    t->o->risks->foreign_keys |= t->has_foreign_keys;
+    t->o->risks->real_digits = t->o->release == TAIL_V10;
     if (t->refusal.code) *why = t->refusal;
     return t->refusal.code;
 }

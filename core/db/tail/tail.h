@@ -23,6 +23,14 @@ struct tail;
 /* The releases that a directory may be from. */
 enum tail_release { TAIL_V7, TAIL_V8_OR_V9, TAIL_V10 };
 
+/* What a replay depended on, although the directory does not reveal it. */
+struct tail_risks {
+    bool has_writes;   /* otherwise there is no risk */
+    bool foreign_keys; /* the schema had some, so -fk mattered */
+    bool rejections;   /* one of them rejected a write */
+    bool real_digits;  /* v10.0.0 converted reals to other text than later releases */
+};
+
 struct tail_options {
     const char *path;
     enum tail_release release;
@@ -31,6 +39,7 @@ struct tail_options {
     const char *const *extensions;
     size_t n_extensions;
     struct logger *logger;
+    struct tail_risks *risks; /* zeroed by the caller; tail_execute() adds to it */
 };
 
 struct tail_parameter {
@@ -74,7 +83,8 @@ void tail_close(struct tail *t);
  * a frame. */
 MUST_USE enum err tail_checkpoint(const char *path, uint64_t wal_bytes, struct why *why);
 
-/* Logs each table whose row count differs between o->path and old_path. Writes to neither. */
+/* Logs each table whose rows differ between o->path and old_path, and writes to neither. Warns of
+ * o->risks that this does not rule out. old_path is NULL if there is no such file. */
 void tail_compare(const struct tail_options *o, const char *old_path);
 
 #endif

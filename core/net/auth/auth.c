@@ -29,6 +29,7 @@
 
 #include "core/net/auth/file.h"
 #include "core/net/auth/guard.h"
+#include "core/net/auth/join_keys.h"
 #include "core/net/auth/users.h"
 #include "core/base/bytes.h"
 #include "core/base/clock.h"
@@ -543,6 +544,14 @@ enum err auth_password(struct auth *a, const char *user, char out[AUTH_PASSWORD_
     }
     pthread_mutex_unlock(&a->lock);
     return e;
+}
+
+void auth_visit_users(struct auth *a,
+                      void (*visit)(void *arg, const struct auth_users *users), void *arg)
+{
+    pthread_mutex_lock(&a->lock);
+    visit(arg, a->users);
+    pthread_mutex_unlock(&a->lock);
 }
 
 /* --- hashing ---------------------------------------------------------------------- */

@@ -612,6 +612,30 @@ enum err keyring_take(struct keyring *k, const uint8_t *sealed, size_t len,
     return keyring_replace(k, &h, why);
 }
 
+enum err keyring_create(struct io *io, const char *data_dir, struct why *why)
+{
+    struct keyring k = {.o = {.io = io, .data_dir = data_dir},
+                        .has.level = KEYRING_SECRET};
+
+    seal_random(k.has.key, sizeof k.has.key);
+    enum err e = keyring_save(&k, &k.has, why);
+
+    keyring_holding_fini(&k.has);
+    return e;
+}
+
+enum err keyring_install(struct io *io, const char *data_dir, const char *id,
+                         const struct seal_pair *pair, const uint8_t *sealed, size_t len,
+                         struct why *why)
+{
+    struct keyring k = {.o = {.io = io, .data_dir = data_dir, .id = id}, .pair = *pair};
+    enum err e = keyring_take(&k, sealed, len, why);
+
+    keyring_holding_fini(&k.has);
+    explicit_bzero(&k.pair, sizeof k.pair);
+    return e;
+}
+
 /* --- the keyring ------------------------------------------------------------------ */
 
 enum err keyring_open(struct keyring **out, const struct keyring_options *o,

@@ -43,6 +43,7 @@ struct io;
 struct keyring; /* opaque */
 struct logger;
 struct raft_config;
+struct seal_pair;
 
 enum keyring_level {
     KEYRING_NOTHING,
@@ -102,6 +103,14 @@ MUST_USE enum err keyring_give(const struct keyring *k, const char *id, bool vot
  * ERR_INVALID: nothing of the kind, or not for us. */
 MUST_USE enum err keyring_take(struct keyring *k, const uint8_t *sealed, size_t len,
                                struct why *why);
+
+/* Before a node is opened: stores a new secret that is owed to no member, so that the node trusts
+ * no peer by its address. */
+MUST_USE enum err keyring_create(struct io *io, const char *data_dir, struct why *why);
+/* Before a node is opened: stores what keyring_give() has sealed for this pair. */
+MUST_USE enum err keyring_install(struct io *io, const char *data_dir, const char *id,
+                                  const struct seal_pair *pair, const uint8_t *sealed,
+                                  size_t len, struct why *why);
 
 /* Before a node is opened: what it knows belongs to a cluster of the past. */
 MUST_USE enum err keyring_forget(struct io *io, const char *data_dir, struct why *why);

@@ -74,7 +74,7 @@ def test_a_directory_is_adopted_and_reverted(node, name):
     Path(node.in_data("notes.txt")).write_text("the operator's", encoding="ascii")
     before = contents(node)
     assert_rows(node.start(), facts)
-    assert "WARN" not in "".join(line for line in node.log().splitlines() if "adoption" in line)
+    assert "differs from" not in node.log() and ("confirms the replayed log" in node.log()) != facts["on_disk"]
     assert node.get("/status").json["store"]["raft"]["applied_index"] >= facts["nodes"][0]["last_index"]
     node.execute("CREATE TABLE later(v)")
     assert "in use" in revert(node).stderr
@@ -114,11 +114,11 @@ def test_the_file_of_on_disk_path_is_kept_and_restored(node, directory):
     assert {path: path.read_bytes() for path in before} == before
 
 
-def test_a_row_count_that_differs_from_rqlites_is_logged(node):
+def test_a_table_that_differs_from_rqlites_is_logged(node):
     unpack(node, "v8-killed-load")
     node.flags = []  # so a cascade is missed
     node.start().wait_log("in rqlite's database file")
-    assert "a missing -fk is the likely cause" in node.log()
+    assert "If rqlite ran with -fk" in node.log()
 
 
 @pytest.mark.parametrize("name", ["v8-stopped-rules", "v10-killed-rules"])

@@ -116,7 +116,6 @@ def test_late_members_need_no_password_and_outsiders_stay_out(cluster, directory
     for node in cluster.nodes:
         node.flags, node.context, node.login = secure, authority.context(), "admin:secret"
     cluster[2].launch().wait_readyz("missing: node1")
-    assert "-auth does not protect" not in cluster[2].log()
     assert cluster[2].get("/readyz?noleader").status == 200
     assert cluster[2].get("/readyz", headers={"Authorization": ""}).status == 401
 
@@ -125,8 +124,10 @@ def test_late_members_need_no_password_and_outsiders_stay_out(cluster, directory
     cluster[1].launch(*secure, "-node-cert", foreign.cert, "-node-key", foreign.key)
     copy = cluster.make_node("node1")
     shutil.copytree(cluster[1].data, copy.data)
-    copy.context, copy.login = authority.context(), "admin:secret"
-    copy.launch(*secure, "-join", address(cluster[2]), "-join-interval", "200ms", "-join-attempts", "1000")
+    copy.context, copy.login = authority.context(), "admin:guess"
+    others = Path(directory, "others.json")
+    others.write_text(users.read_text(encoding="ascii").replace("secret", "guess"), encoding="ascii")
+    copy.launch(*secure, "-auth", others, "-join", address(cluster[2]), "-join-interval", "200ms", "-join-attempts", "1000")
     cluster[2].wait_log("no response from node node1")
     assert "converting" not in cluster[2].log() and not is_fenced(cluster[1].stop())
 
@@ -140,13 +141,6 @@ def test_late_members_need_no_password_and_outsiders_stay_out(cluster, directory
     assert_serve(facts, cluster[4])
     cluster[1].write("DELETE FROM books")
     assert_members(cluster, facts)
-
-
-def test_auth_without_node_tls_is_warned_of(cluster, directory):
-    unpack(cluster, BEHIND)
-    users = Path(directory, "users.json")
-    users.write_text(json.dumps([{"username": "admin", "password": "secret", "perms": ["all"]}]), encoding="ascii")
-    cluster[1].launch("-auth", users).wait_log("-auth does not protect the adoption")
 
 
 @pytest.mark.exhaustive

@@ -1,7 +1,9 @@
 """The replay of rqlite's log gives rqlite's rows, or is refused where they depend on the release.
 
 The differences were found with the SQLite builds of v7.0, v8.0 and v10.0."""
+import contextlib
 import os
+import sqlite3
 import subprocess
 from pathlib import Path
 
@@ -122,12 +124,44 @@ def test_aggregates_of_reals_have_the_digits_of_that_release(node, store, total)
         total, total, total / 3, "[0.333333333333333,0.666666666666667,1.0]", '{"0":0.0,"1":1.0e+15,"2":2.0e+15}']
 
 
-@pytest.mark.parametrize("sql", [stored("1 / 3.0"), "UPDATE t SET v = v / 3.0"], ids=["insert", "update"])
+def write_database(node, *statements):
+    """Stands in for rqlite's own file."""
+    with contextlib.closing(sqlite3.connect(node.in_data("db.sqlite"))) as db:
+        db.executescript(";".join(statements))
+
+
+@pytest.mark.parametrize("sql", ["CREATE TABLE t AS SELECT {} v", "CREATE TABLE t AS SELECT 1 v; UPDATE t SET v = 2 WHERE length({}) = 17"],
+                         ids=["table", "condition"])
 def test_a_real_that_v10_0_0_converted_to_other_text_is_logged(node, sql):
-    write_log(node, V10, command("CREATE TABLE u(a REAL, g AS (a), b TEXT, c TEXT PRIMARY KEY) WITHOUT ROWID",
-                                 "INSERT INTO u VALUES(1 / 3.0, 9.95, 1 << 62)", "UPDATE u SET b = 0.5",
-                                 "CREATE TABLE t(v TEXT)", stored(1), sql, sql))
-    assert node.start().log().count("v10.0.0") == 1 and "reals to text, first in table t." in node.log()
+    write_log(node, V10, command(sql.format("(1 / 3.0) || ''")))
+    write_database(node, sql.format("'0.333333333333333'"))
+    assert "table t differs" in node.start().log() and "exactly v10.0.0" in node.log()
+
+
+CASCADE = ["CREATE TABLE p(id PRIMARY KEY, r, b, n) WITHOUT ROWID", "CREATE TABLE c(p REFERENCES p ON UPDATE CASCADE)",
+           "INSERT INTO p VALUES(1, 0.5, x'', NULL)", "INSERT INTO c VALUES(1)", "UPDATE p SET id = 2"]
+
+
+@pytest.mark.parametrize("theirs", [True, False, None], ids=["on", "off", "in-memory"])
+@pytest.mark.parametrize("ours", [True, False], ids=["on", "off"])
+def test_foreign_keys_are_warned_of_unless_rqlites_file_confirms_the_replay(node, ours, theirs):
+    write_log(node, V7, command(*CASCADE))
+    if theirs is not None:
+        write_database(node, f"PRAGMA foreign_keys={theirs}", *CASCADE)
+    log = node.start(f"-fk={int(ours)}").log()
+    assert (f"If rqlite ran {'without' if ours else 'with'} -fk" in log) == (ours != theirs)
+    assert ("table c differs" in log) == (theirs is (not ours)) and "table p differs" not in log
+
+
+def test_a_write_that_fk_rejects_is_warned_of_since_rqlites_file_may_lag(node):
+    write_log(node, V8, command(*CASCADE[:2], "INSERT INTO c VALUES(1)"))
+    write_database(node, *CASCADE[:2])
+    assert "If rqlite ran without -fk" in node.start("-fk").log()
+
+
+def test_a_schema_without_foreign_keys_needs_no_confirmation(node):
+    write_log(node, V7, command("CREATE TABLE preferences AS SELECT 'references'"))
+    assert "confirms" not in node.start().log()
 
 
 def test_a_table_from_a_compound_view_is_logged(node):
