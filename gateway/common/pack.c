@@ -65,12 +65,15 @@ struct blob *pack_execute(const Rqlite__ExecuteRequest *m, size_t spare)
 
     rest.n_statements = 0;
     rest.statements = NULL;
-    size += protobuf_c_message_get_packed_size(&rest.base);
+    const size_t rest_size = protobuf_c_message_get_packed_size(&rest.base);
+
+    size += rest_size;
     if (__builtin_add_overflow(size, spare, &cap)) return NULL;
     b = blob_new(cap);
     if (!b) return NULL;
-    protobuf_c_message_pack(&rest.base,
-                            pack_statements(b->data, m->statements, m->n_statements));
+    uint8_t *end = pack_statements(b->data, m->statements, m->n_statements);
+
+    if (rest_size > 0) protobuf_c_message_pack(&rest.base, end);
     b->len = (uint32_t)size;
     return b;
 }

@@ -811,8 +811,9 @@ static struct entry *queue_entry_new(struct http_exchange *x, const struct param
     options.noparse = false; /* whoever does not wait for results sees none */
     bool transaction = options.transaction && statements->n > 0 && !g->options.queue.tx;
     options.transaction = false; /* its batch says that */
-    bool has_options = rqlite__execute_request__get_packed_size(&options) > 0;
-    room = len += rqlite__execute_request__get_packed_size(&options);
+    const size_t options_len = rqlite__execute_request__get_packed_size(&options);
+    const bool has_options = options_len > 0;
+    room = len += options_len;
     if (g->options.queue.as_user) auth_credentials(x, &user, &password);
     if (user) room += strlen(user) + 1;
     if (password) room += strlen(password) + 1;
@@ -839,8 +840,8 @@ static struct entry *queue_entry_new(struct http_exchange *x, const struct param
     e->queue = api_state(x)->queue;
     e->len = len;
     pack_statements(e->data, statements->list, statements->n);
-    rest = e->data + pack_statements_size(statements->list, statements->n);
-    rest += rqlite__execute_request__pack(&options, rest);
+    rest = e->data + len - options_len;
+    if (has_options) rest += rqlite__execute_request__pack(&options, rest);
     e->user = queue_keep_text(&rest, user);
     e->password = queue_keep_text(&rest, password);
     return e;
