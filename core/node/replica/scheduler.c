@@ -21,6 +21,8 @@ enum {
     MAX_PASSED_US = 1000000, /* of work that overtakes the oldest patient ticket */
     RECALLED_MS = 5000,      /* recalled tickets may never return */
     OVERDUE_MS = 3000,       /* then only much smaller writes overtake a patient one */
+    LONG_WAIT_MS = 15000,    /* if a patient ticket faces this, overtaking is rationed */
+    RATION_DIVISOR = 32,     /* of the work that is admitted in order */
     FLOWS = 512,
     FLOW_WAYS = 4,
     SHAPES = 251,
@@ -77,6 +79,8 @@ struct scheduler {
     struct list active;     /* flows that had eligible tickets in the last plan */
     struct ticket *blocker; /* eligible, and must precede all that are not */
     uint64_t blocker_debt_us, passed_us, decay_ms;
+    bool rationed;
+    uint64_t ration_used_us; /* at most WINDOW_US */
     uint64_t leaving_until_ms, patience_ms, patience_until_ms;
     uint16_t flows_of_user[USERS];
 
@@ -361,6 +365,15 @@ static uint32_t scheduler_bid_us(const struct scheduler *s, const struct flow *f
     return doubtful ? cost_us / 32 : cost_us;
 }
 
+/* Even small writes, if there are many, would multiply a long wait. An unused ration admits any
+ * write, because its estimate may be wrong. */
+static bool scheduler_exceeds_ration(const struct scheduler *s, const struct flow *f,
+                                     uint64_t now_ms)
+{
+    return s->rationed && s->ration_used_us &&
+           s->ration_used_us + scheduler_cost_us(s, f, now_ms) > WINDOW_US;
+}
+
 /* Users get equal shares of the time, and each user's flows get equal parts of its share. */
 static struct ticket *scheduler_choose_fairly(const struct scheduler *s,
                                               uint64_t max_bid_us, uint64_t now_ms)
@@ -375,7 +388,7 @@ static struct ticket *scheduler_choose_fairly(const struct scheduler *s,
         const uint32_t bid_us = scheduler_bid_us(s, f, now_ms);
         const uint64_t share = (f->usage_us + bid_us) * s->flows_of_user[f->user];
 
-        if (bid_us > max_bid_us) continue;
+        if (bid_us > max_bid_us || scheduler_exceeds_ration(s, f, now_ms)) continue;
         if (share > least || (share == least && now_ms >= s->leaving_until_ms)) continue;
         least = share;
         best = LIST_ITEM(f->eligible.next, struct ticket, in_flow);
@@ -398,8 +411,8 @@ static struct ticket *scheduler_choose(const struct scheduler *s, uint64_t now_m
         return oldest;
     if (s->blocker && !s->blocker_debt_us) return s->blocker;
     /* Equal shares must not push it past a timeout that it would meet in order of arrival. */
-    const bool overdue =
-        now_ms >= MAX(oldest->arrival_ms + OVERDUE_MS, s->leaving_until_ms);
+    const bool overdue = s->rationed || now_ms >= MAX(oldest->arrival_ms + OVERDUE_MS,
+                                                      s->leaving_until_ms);
     struct ticket *t =
         scheduler_choose_fairly(s, overdue ? oldest_us / 4 : UINT64_MAX, now_ms);
 
@@ -414,6 +427,10 @@ static void scheduler_charge(struct scheduler *s, struct ticket *t, bool overtak
     overtakes |= next && next->serial < t->serial; /* a restored one */
     s->flows[t->flow].usage_us += t->cost_us;
     s->passed_us = overtakes ? s->passed_us + t->cost_us : 0;
+    s->ration_used_us =
+        s->rationed && overtakes && t != s->blocker
+            ? MIN(s->ration_used_us + t->cost_us, WINDOW_US)
+            : scheduler_minus(s->ration_used_us, t->cost_us / RATION_DIVISOR);
     s->blocker_debt_us =
         t == s->blocker ? t->cost_us : scheduler_minus(s->blocker_debt_us, t->cost_us);
     list_remove(&t->in_flow);
@@ -522,6 +539,7 @@ static void scheduler_drop_unwanted(struct scheduler *s, bool stalled, uint64_t 
 {
     uint64_t work_us = 0;
 
+    s->rationed = false;
     for (struct list *l = s->waiting.next, *next; l != &s->waiting; l = next) {
         struct ticket *t = scheduler_ticket(l);
         const enum ticket_demand demand = s->o.status(t, now_ms).demand;
@@ -534,6 +552,8 @@ static void scheduler_drop_unwanted(struct scheduler *s, bool stalled, uint64_t 
         next = l->next;
         if (demand < (backlog ? TICKET_LEFT : stalled ? TICKET_GONE : TICKET_VOID)) {
             work_us += cost_us;
+            s->rationed |= now_ms + work_us / 1000 >= t->arrival_ms + LONG_WAIT_MS &&
+                           scheduler_is_patient(s, t, now_ms);
             continue;
         }
         if (demand != TICKET_VOID)

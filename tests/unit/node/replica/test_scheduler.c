@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <cmocka.h>
 
@@ -212,6 +213,48 @@ static void equal_shares_add_little_to_a_long_wait(void **state)
     assert_in_range(await(&m.writes[249]), 20000, 24000);
 }
 
+/* 40 clients repeat one shape, and 20 their own. In order of arrival, each waits for one write of
+ * every client. Returns the longest wait, and that of a further client's small writes. */
+static uint64_t longest_wait_ms(uint32_t cost_us, uint32_t others_us, uint64_t *small_ms)
+{
+    const struct write *open[61] = {0};
+    uint64_t longest_ms = *small_ms = 0;
+
+    begin(2);
+    for (int i = 0; i < 4; i++) await(SUBMIT(.cost_us = SMALL_US));
+    for (int step = 0; step < 10000; step++, run(10)) {
+        for (uint64_t i = 0; i < 61; i++) {
+            uint64_t *max_ms = i < 60 ? &longest_ms : small_ms;
+
+            if (open[i] && !open[i]->done_ms)
+                *max_ms = MAX(*max_ms, m.now_ms - open[i]->sent_ms);
+            else if (i < 40)
+                open[i] = SUBMIT(.cost_us = cost_us);
+            else if (i < 60)
+                open[i] = SUBMIT(.cost_us = others_us, .ticket.shape = i);
+            else if (step > 3000)
+                open[i] = SUBMIT(.cost_us = SMALL_US);
+        }
+    }
+    return longest_ms;
+}
+
+static void overtaking_does_not_push_a_write_past_the_forwarding_timeout(void **state)
+{
+    (void)state;
+    for (uint32_t backlog_ms = 20000; backlog_ms <= 28000; backlog_ms += 8000) {
+        for (uint32_t ratio = 1; ratio <= 125; ratio *= 5) {
+            const uint32_t others_us = backlog_ms * 1000 / (40 * ratio + 20);
+            const uint32_t cost_us = ratio * others_us;
+            uint64_t small_ms;
+
+            assert_in_range(longest_wait_ms(cost_us, others_us, &small_ms), 0,
+                            backlog_ms + backlog_ms / 20);
+            assert_in_range(small_ms, 1, 3 * cost_us / 1000);
+        }
+    }
+}
+
 static void work_goes_to_waiting_clients_and_patient_ones_do_not_starve(void **state)
 {
     (void)state;
@@ -316,6 +359,7 @@ int main(void)
         cmocka_unit_test(
             one_inflated_sample_does_not_put_a_small_write_behind_many_users),
         cmocka_unit_test(equal_shares_add_little_to_a_long_wait),
+        cmocka_unit_test(overtaking_does_not_push_a_write_past_the_forwarding_timeout),
         cmocka_unit_test(users_get_equal_shares),
         cmocka_unit_test(work_goes_to_waiting_clients_and_patient_ones_do_not_starve),
         cmocka_unit_test(a_very_heavy_write_does_not_starve),
