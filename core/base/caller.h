@@ -13,21 +13,22 @@
 #include <stdint.h>
 
 /* The time allowed for noticing that a connection has closed. A client that closes within this
- * time of its request has not waited: it may have closed only its sending side. */
+ * time of its request has not waited, so it has not given up. */
 enum { CALLER_NOTICE_MS = 200 };
 
 enum caller_state {
     CALLER_WAITS,
     CALLER_UNKNOWN, /* it may have moved on, or may still want the response */
-    CALLER_LEFT     /* it waited and then closed; in a backlog, its request may be dropped */
+    CALLER_LEFT /* it waited and then closed; in a backlog, its request may be dropped */
 };
 
 struct caller {
     _Atomic uint8_t state; /* enum caller_state; any thread */
+    /* If not 0, CALLER_WAITS says nothing about later times. Monotonic; any thread. */
+    _Atomic uint64_t until_ms;
 
     /* Node thread only. */
     bool shutting_down; /* the server has cancelled the request, not the client */
-    uint64_t until_ms;  /* if not 0, CALLER_WAITS says nothing about later times */
     uint64_t pipeline;  /* if not 0, requests with the same value keep their order */
 };
 
@@ -35,6 +36,14 @@ static inline enum caller_state caller_state(const struct caller *c)
 {
     return c ? (enum caller_state)atomic_load_explicit(&c->state, memory_order_relaxed)
              : CALLER_UNKNOWN;
+}
+
+/* The latest time, up to at_ms, for which CALLER_WAITS holds. */
+static inline uint64_t caller_present_ms(const struct caller *c, uint64_t at_ms)
+{
+    const uint64_t until_ms = c->until_ms;
+
+    return until_ms && until_ms < at_ms ? until_ms : at_ms;
 }
 
 #endif

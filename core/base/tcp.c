@@ -3,6 +3,7 @@
 
 #include <linux/tcp.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/param.h>
 #include <sys/socket.h>
@@ -64,4 +65,11 @@ bool tcp_is_abandoned(int fd, uint64_t limit_ms)
     /* The response to one attempt may be on its way. */
     return tcp_read_info(fd, &info) && MAX(info.tcpi_retransmits, info.tcpi_probes) > 1 &&
            tcp_silence_of(&info) >= limit_ms;
+}
+
+bool tcp_is_reset(int fd)
+{
+    struct pollfd p = {.fd = fd};
+
+    return poll(&p, 1, 0) == 1 && (p.revents & (POLLERR | POLLHUP));
 }

@@ -29,4 +29,7 @@ uint32_t tcp_round_trip_ms(int fd);
  * limit_ms. Unlike TCP_USER_TIMEOUT, this spares a peer that only keeps its window closed. */
 bool tcp_is_abandoned(int fd, uint64_t limit_ms);
 
+/* Whether the peer has reset the connection. This works after end of file, too. */
+bool tcp_is_reset(int fd);
+
 #endif

@@ -34,6 +34,7 @@
 #undef HTTP_OPTIONS
 
 #include "core/base/clock.h"
+#include "core/base/tcp.h"
 #include "gateway/http/conn.h"
 #include "gateway/http/http2.h"
 #include "gateway/http/transport.h"
@@ -49,6 +50,8 @@ enum {
 };
 
 #define TEXT_TYPE "text/plain; charset=utf-8"
+
+static const char http1_prefix[] = "HTTP/1."; /* of every response */
 
 struct http1 {
     llhttp_t parser;            /* of the request that comes in */
@@ -67,6 +70,10 @@ struct http1 {
     struct exchange *upgrading; /* it wants HTTP/2 (RFC 7540, 3.2) */
     bool draining;
     uint64_t run_ms; /* when the latest request went to its handler */
+
+    struct event *probe; /* owned; the timer of http1_on_probe() */
+    unsigned probes, probe_interval_ms;
+    size_t prefix_sent; /* bytes of the last response that the probes have sent */
 
     /* Set by the parser's callbacks. */
     struct exchange *parsing;   /* its header fields */
@@ -134,7 +141,7 @@ static void http1_put_head(struct buf *b, struct exchange *e,
     const struct buf *common = http_conn_set_common(e->conn->set);
     bool old = e->x.request.minor == 0;
 
-    buf_append_str(b, old ? "HTTP/1.0 " : "HTTP/1.1 ");
+    buf_append_str(b, &(old ? "HTTP/1.0 " : "HTTP/1.1 ")[http1_of(e->conn)->prefix_sent]);
     buf_append_u64(b, (uint64_t)r->status);
     buf_append_u8(b, ' ');
     buf_append_str(b, http_reason(r->status));
@@ -819,15 +826,48 @@ static bool http1_output(struct hconn *c)
     return http_conn_unsent(c) > 0;
 }
 
+/* A close and a half-close look the same until data is sent, which a closed socket answers with a
+ * reset. So the response's first bytes go early. They go one at a time, because a TCP proxy needs
+ * several writes to notice the reset and pass it on. */
+static void http1_on_probe(evutil_socket_t fd, short what, void *arg)
+{
+    struct hconn *c = arg;
+    struct hconn_set *s = c->set;
+    struct http1 *h = http1_of(c);
+
+    (void)fd, (void)what;
+    if (h->running == 0) return;
+    if (tcp_is_reset(c->fd)) {
+        http1_set_callers(h, CALLER_LEFT);
+        return;
+    }
+    const unsigned ms = h->probe_interval_ms += 2 + h->probe_interval_ms / 3;
+
+    evtimer_add(h->probe, (&(struct timeval){ms / 1000, ms % 1000 * 1000}));
+    if (h->probes++ % 2 || !http1_prefix[h->prefix_sent]) return;
+    http_conn_set_enter(s);
+    buf_append(http_conn_out(c), &http1_prefix[h->prefix_sent++], 1);
+    http_conn_set_leave(s);
+}
+
 /* A client that gives up has waited first. No request is dropped from a pipeline, because the
  * later ones would still run. */
 static void http1_note_eof(struct hconn *c)
 {
     struct http1 *h = http1_of(c);
-    const bool left = h->queued == 1 && h->running == 1 && c->in.len == 0 &&
-                      c->set->now_ms - h->run_ms >= CALLER_NOTICE_MS;
+    struct exchange *e = http1_first(h);
 
-    http1_set_callers(h, left ? CALLER_LEFT : CALLER_UNKNOWN);
+    if (h->probe) return;
+    if (h->queued == 1 && h->running == 1 && c->in.len == 0 &&
+        e->x.caller.state == CALLER_WAITS &&
+        c->set->now_ms - h->run_ms >= CALLER_NOTICE_MS)
+        h->probe = evtimer_new(c->set->thread->base, http1_on_probe, c);
+    if (!h->probe) {
+        http1_set_callers(h, CALLER_UNKNOWN);
+        return;
+    }
+    e->x.caller.until_ms = c->set->now_ms - CALLER_NOTICE_MS;
+    event_active(h->probe, EV_TIMEOUT, 0);
 }
 
 static bool http1_on_eof(struct hconn *c)
@@ -874,6 +914,7 @@ static void http1_fini(struct hconn *c)
 
     while ((l = list_pop_front(&h->queue)))
         http_exchange_gone(LIST_ITEM(l, struct exchange, link));
+    if (h->probe) event_free(h->probe);
     free(h);
     c->state = NULL;
 }

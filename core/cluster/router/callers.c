@@ -81,11 +81,14 @@ static void callers_observe(struct forward *f, uint64_t now_ms)
             now_ms - f->since_ms >= CALLER_NOTICE_MS ? CALLER_LEFT : CALLER_UNKNOWN;
 }
 
+/* A client that may or may not have left is omitted, so its last confirmation stands. */
 static bool callers_is_reported(const struct forward *f, uint64_t now_ms)
 {
     return f->exchange && f->request->caller && f->request->identity.id &&
            f->k->class == NET_CALL && !f->results.begun &&
-           now_ms - f->since_ms >= CALLER_NOTICE_MS;
+           now_ms - f->since_ms >= CALLER_NOTICE_MS &&
+           (f->client_state != CALLER_WAITS ||
+            caller_present_ms(f->request->caller, now_ms) == now_ms);
 }
 
 /* Returns how many IDs it has stored, at most max. */

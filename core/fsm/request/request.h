@@ -166,7 +166,7 @@ static inline bool request_is_withdrawn(const struct request *c)
 }
 
 /* Its client waited and then closed. Unlike a cancelled request, it may be dropped only in a
- * backlog, because the client may still be reading. */
+ * backlog, because the client may rely on it without reading the response. */
 static inline bool request_is_abandoned(const struct request *c)
 {
     return caller_state(request_root(c)->caller) == CALLER_LEFT;

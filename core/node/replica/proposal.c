@@ -120,8 +120,7 @@ struct ticket_status proposal_status(const struct ticket *t, uint64_t now_ms)
     else if (reads)
         status.present_ms = now_ms;
     else if (state == CALLER_WAITS && now_ms > CALLER_NOTICE_MS)
-        status.present_ms =
-            MIN(now_ms - CALLER_NOTICE_MS, caller->until_ms ? caller->until_ms : now_ms);
+        status.present_ms = caller_present_ms(caller, now_ms - CALLER_NOTICE_MS);
     return status;
 }
 

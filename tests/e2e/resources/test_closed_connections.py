@@ -27,6 +27,16 @@ def test_a_follower_delivers_a_write_whose_client_did_not_wait(cluster, backlog)
     backlog.leader.wait_rows("SELECT count(*) FROM t WHERE name = 'unattended'", [[1]])
 
 
+def test_writes_that_wait_and_then_half_close_are_applied_in_their_place(cluster, backlog):  # noqa: F811
+    clients = [backlog.add(node, COSTLY % "first") for node in (backlog.leader, cluster.follower())]
+    backlog.age()
+    for client in clients:
+        client.shutdown(socket.SHUT_WR)
+    second = backlog.add(backlog.leader, SMALL % "second")
+    backlog.age()
+    assert [name for name in backlog.release(*clients, second) if name != "crowd"] == ["first", "first", "second"]
+
+
 def test_a_half_closed_write_survives_a_transfer_without_a_backlog(cluster):
     leader, follower, successor = cluster.start(3).nodes
     leader.execute("CREATE TABLE t(name)")

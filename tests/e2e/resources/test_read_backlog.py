@@ -18,7 +18,7 @@ def send_read(node):
 
 
 @pytest.mark.exhaustive
-def test_abandoned_reads_are_dropped_and_reported_and_a_patient_one_is_served(node, directory):
+def test_abandoned_reads_are_dropped_and_reported_and_a_half_closed_one_is_served(node, directory):
     def queue():
         return node.get("/status?key=store.read_queue").json
 
@@ -34,6 +34,7 @@ def test_abandoned_reads_are_dropped_and_reported_and_a_patient_one_is_served(no
             node.wait_log("reads are overloaded")
             assert "docs/guides/runbooks/overload.md" in node.log()
             assert metric(node, DELAY) >= 1
+            patient.shutdown(socket.SHUT_WR)
             for client in impatient:
                 client.close()
             wait_until(lambda: queue()["waiting"] == 1, "the abandoned reads to be dropped")
@@ -41,7 +42,8 @@ def test_abandoned_reads_are_dropped_and_reported_and_a_patient_one_is_served(no
         finally:
             boom.disarm()
     with patient:
-        assert b"[[7]]" in read_all(patient)
+        response = read_all(patient)
+    assert response.startswith(b"HTTP/1.1 200 OK\r\n") and b"[[7]]" in response
 
 
 @pytest.mark.exhaustive
