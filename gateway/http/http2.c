@@ -161,6 +161,30 @@ static bool http2_has_spare(const struct hconn *c, uint64_t percent)
             atomic_load(&g->budget.used) * percent / 100 <= g->budget.max / 2);
 }
 
+/* RFC 9218's setting, which nghttp2 names only since 1.49. */
+enum { SETTINGS_NO_RFC7540_PRIORITIES = 9 };
+
+/* Since 1.65, nghttp2 sends one whole response after another by default, so a large one
+ * would delay all later ones. RFC 9218's incremental streams take turns instead. */
+static bool http2_needs_incremental(void)
+{
+    return nghttp2_version(0x014100) != NULL;
+}
+
+static void http2_interleave(nghttp2_session *session, int32_t stream)
+{
+#if NGHTTP2_VERSION_NUM >= 0x013100
+    const nghttp2_extpri priority = {.urgency = NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};
+
+    if (http2_needs_incremental())
+        (void)nghttp2_session_change_extpri_stream_priority(session, stream, &priority,
+                                                            1);
+#else
+    (void)session;
+    (void)stream;
+#endif
+}
+
 static void http2_submit_limit(struct hconn *c)
 {
     struct http2 *h = http2_of(c);
@@ -383,6 +407,7 @@ static void http2_respond(struct exchange *e, const struct http_response *r,
         http_payload_fini(p);
     e->payload = *p;
     if (p->kind == PAYLOAD_STREAM) http_stream_ahead(p->stream, AHEAD_MAX / h->n_streams);
+    http2_interleave(h->session, e->stream);
     if (nghttp2_submit_response(h->session, e->stream, f.nv, f.n,
                                 p->kind == PAYLOAD_NONE ? NULL : &body) != 0)
         http_conn_break(c);
@@ -977,6 +1002,12 @@ static int http2_session_new(nghttp2_session **out, struct hconn *c)
         nghttp2_option_set_no_closed_streams(option, 1);
         /* http2_count_reset() replaces nghttp2's limit, which ignores responses. */
         nghttp2_option_set_stream_reset_rate_limit(option, UINT32_MAX, UINT32_MAX);
+#if NGHTTP2_VERSION_NUM >= 0x014300
+        /* Each frame of a refused stream counts as a glitch. The default of 1,000 would
+         * close the connection during one burst, and fail its accepted streams too. */
+        nghttp2_option_set_glitch_rate_limit(option, (uint64_t)STREAMS_MAX * 8,
+                                             STREAMS_MAX);
+#endif
         e = nghttp2_session_server_new3(out, cb, c, option, &mem);
         nghttp2_option_del(option);
     }
@@ -994,7 +1025,10 @@ static struct http2 *http2_new(struct hconn *c)
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, FIRST_WINDOW},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE,
          max < UINT32_MAX ? (uint32_t)max : UINT32_MAX},
+        {SETTINGS_NO_RFC7540_PRIORITIES, 1}, /* last, because it is optional */
     };
+    const size_t n_settings =
+        sizeof settings / sizeof settings[0] - (http2_needs_incremental() ? 0 : 1);
     struct http2 *h = calloc(1, sizeof *h);
 
     if (!h) return NULL;
@@ -1008,8 +1042,8 @@ static struct http2 *http2_new(struct hconn *c)
         free(h);
         return NULL;
     }
-    if (nghttp2_submit_settings(h->session, NGHTTP2_FLAG_NONE, settings,
-                                sizeof settings / sizeof settings[0]) != 0 ||
+    if (nghttp2_submit_settings(h->session, NGHTTP2_FLAG_NONE, settings, n_settings) !=
+            0 ||
         nghttp2_session_set_local_window_size(h->session, NGHTTP2_FLAG_NONE, 0,
                                               CONN_WINDOW) != 0) {
         nghttp2_session_del(h->session);
