@@ -888,7 +888,7 @@ def test_half_a_dump_is_not_followed_by_another(fake):
     done = shell(*half.address, "-a", whole.name, ".dump")
     assert (done.returncode, done.stdout) == (0, "all"), done
     whole.answers[path] = (200, "some text\n" * 1000000)  # who leaves a pipe wants no more
-    done = subprocess.run(["bash", "-o", "pipefail", "-c", f"{RQLITE} -p {whole.port} .dump | head -1"], capture_output=True, text=True)
+    done = subprocess.run(["bash", "-o", "pipefail", "-c", f"'{RQLITE}' -p {whole.port} .dump | head -1"], capture_output=True, text=True)
     assert (done.returncode, done.stdout, done.stderr) == (0, "some text\n", "")
 
 
@@ -1190,7 +1190,7 @@ def test_ctrl_z_and_back(fake, terminal):
     server = fake({("POST", "/db/request"): echo})
     t = terminal(server, program=["bash", "--norc", "-i"], PS1="bash: ")
     t.expect("bash: ")
-    t.send(f"{RQLITE} -p {server.port}\r")
+    t.send(f"'{RQLITE}' -p {server.port}\r")
     t.command("SELECT")
     t.expect("SELECT")
     t.send("\x1a")

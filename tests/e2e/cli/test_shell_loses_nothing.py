@@ -500,7 +500,7 @@ def test_an_output_that_is_not_whole_is_an_error(table, rows):
             assert done.returncode == 1 and "is the disk full?" in done.stderr
     done = shell(*table.address, ".output /dev/full", sql)
     assert (done.returncode, done.stderr) == (1, "ERR! write /dev/full: no space left on device\n")
-    assert subprocess.run(["bash", "-o", "pipefail", "-c", f'{RQLITE} {" ".join(map(str, table.address))} "$0" | head -1', sql]).returncode == 0
+    assert subprocess.run(["bash", "-o", "pipefail", "-c", f'"{RQLITE}" {" ".join(map(str, table.address))} "$0" | head -1', sql]).returncode == 0
 
 
 def test_bail_ends_a_script(table):
@@ -1370,7 +1370,7 @@ def test_a_pipe_that_does_not_block_is_waited_for(table):
 def test_writes_go_on_where_nobody_reads_the_output(table, tmp_path):
     def run(text, end):
         (tmp_path / "s.sql").write_text(text)
-        return subprocess.run(["bash", "-o", "pipefail", "-c", f"{RQLITE} -p {table.http} -f {tmp_path}/s.sql {end}"], capture_output=True, text=True)
+        return subprocess.run(["bash", "-o", "pipefail", "-c", f"'{RQLITE}' -p {table.http} -f {tmp_path}/s.sql {end}"], capture_output=True, text=True)
 
     many = "".join(f"INSERT INTO t VALUES({n}, 'm{n}');\n" for n in range(10, 210))
     for end in "| head -1", ">&-", ">/dev/full":
@@ -1387,7 +1387,7 @@ def test_writes_go_on_where_nobody_reads_the_output(table, tmp_path):
 
 
 def test_a_write_waits_for_its_semicolon_where_the_output_is_copied(table, terminal):
-    t = terminal(table, program=["sh", "-c", f"{RQLITE} -p {table.http} | cat"])
+    t = terminal(table, program=["sh", "-c", f"'{RQLITE}' -p {table.http} | cat"])
     t.send("DELETE FROM t\r\x04")
     t.expect("not run, as no ';' ended it: DELETE FROM t")
     t.end()

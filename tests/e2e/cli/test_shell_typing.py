@@ -35,7 +35,7 @@ def test_quick_start_works_pasted_and_with_piped_output(server, terminal):
     t = terminal(server)
     t.command(lines.replace("@", "pasted"))
     t.expect(r"\| 42 \|")
-    t = terminal(server, program=["sh", "-c", f"{RQLITE} -p {server.http} | cat"])
+    t = terminal(server, program=["sh", "-c", f"'{RQLITE}' -p {server.http} | cat"])
     t.send(lines.replace("@", "piped"))
     t.expect(r"\| 42 \|")
     t.send(".q\r")

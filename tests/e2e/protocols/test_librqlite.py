@@ -28,14 +28,15 @@ def tree(tmp_path_factory):
     """The library installed, and a copy of the example beside it."""
     root = tmp_path_factory.mktemp("installed")
     env = {k: v for k, v in os.environ.items() if k not in ("MAKEFLAGS", "MAKELEVEL")}
-    check("make", "-C", ROOT, "--no-print-directory", "install-client", "DESTDIR=%s" % root, "PREFIX=/usr",
+    # A sysroot would also move the paths of the other libraries. DESTDIR only prevents ldconfig.
+    check("make", "-C", ROOT, "--no-print-directory", "install-client", "DESTDIR=/", "PREFIX=%s/usr" % root,
           "VARIANT=" + VARIANT, env=env)
     shutil.copytree(os.path.join(ROOT, "clients", "c", "example"), root / "example")
     return root
 
 
 def build(tree, *args):
-    env = dict(os.environ, PKG_CONFIG_PATH="%s/usr/lib/pkgconfig" % tree, PKG_CONFIG_SYSROOT_DIR=str(tree))
+    env = dict(os.environ, PKG_CONFIG_PATH="%s/usr/lib/pkgconfig:%s" % (tree, os.environ.get("PKG_CONFIG_PATH", "")))
     check("make", "-C", str(tree / "example"), "-B", "CFLAGS=-Werror " + SANITIZE, *args, env=env)
     program = str(tree / "example" / "chinook")
     if args:
