@@ -562,7 +562,10 @@ static void demand_stability(struct sim *w)
     sim_run_until(w, w->now + STABLE_MS * MS);
     if (w->violation[0]) return;
     /* Such a one takes nothing from a leader of an earlier term: that costs an election. */
-    if (has_let_in(w, leader, ahead)) return;
+    if (has_let_in(w, leader, ahead)) {
+        if (!sim_leader(w)) (void)chaos_converge(w, CALM_MS);
+        return;
+    }
     if (!leader->up || raft_role(leader->raft) != RAFT_LEADER ||
         raft_term(leader->raft) != term)
         sim_violated(w, "%s was deposed in term %" PRIu64 " for nothing", leader->id,
