@@ -17,6 +17,7 @@
 #include "core/db/conn/conn.h"
 #include "core/db/conn/emulated_pragma.h"
 #include "core/db/conn/local.h"
+#include "core/db/sql/figures.h"
 #include "core/db/sql/own_tables.h"
 #include "core/db/sql/program.h"
 #include "core/db/sql/rules.h"
@@ -102,12 +103,13 @@ static bool authorizer_has_running_statement(sqlite3 *sqlite)
 
 /* PRAGMA optimize has an argument that says what it does: 2 is to write, and 1 to list only
  * what it would.  In older entries it always did. */
-static bool authorizer_optimizes(const struct db_conn *c, const char *value)
+static void authorizer_note_optimize(struct db_conn *c, const char *value)
 {
     bool hex = value && value[0] == '0' && (value[1] | 0x20) == 'x';
+    long long mask = value ? strtoll(value, NULL, hex ? 16 : 10) : 2;
 
-    if (!value || (c->writer && c->ctx->rules < DB_RULES_V16)) return true;
-    return (strtoll(value, NULL, hex ? 16 : 10) & 3) == 2;
+    c->seen.optimize = (mask & 3) == 2 || (c->writer && c->ctx->rules < DB_RULES_V16);
+    c->seen.samples = mask > 0 && (mask & FIGURES_OPTIMIZE_SAMPLES);
 }
 
 static int authorizer_authorize_pragma(struct db_conn *c, const char *name,
@@ -118,8 +120,7 @@ static int authorizer_authorize_pragma(struct db_conn *c, const char *name,
 
     seen->pragma = true;
     seen->whole_check |= authorizer_is_whole_check(name);
-    if (strcasecmp(name, "optimize") == 0)
-        seen->optimize = authorizer_optimizes(c, value);
+    if (strcasecmp(name, "optimize") == 0) authorizer_note_optimize(c, value);
     if (!(p && (p->rule == PRAGMA_REPLICATED || p->rule == PRAGMA_REPLICATED_AS_IS)) &&
         !allowed_pragma_is_replicated(name))
         seen->pragma_of_node = true;

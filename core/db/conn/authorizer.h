@@ -37,7 +37,7 @@ bool authorizer_refuses_vacuum(struct db_conn *c);
 /* What the authorizer saw; cleared before each prepare. */
 struct db_seen {
     bool schema, session, vtab, vtab_write;
-    bool begin, end, savepoint, optimize, all_tables, select, alter;
+    bool begin, end, savepoint, optimize, samples, all_tables, select, alter;
     bool table;           /* makes one in main: conn->new_table */
     bool table_is_new;    /* and there is none of that name */
     bool virtual;         /* makes a virtual one there; the same */

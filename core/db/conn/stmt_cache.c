@@ -158,6 +158,7 @@ static unsigned cache_classify(struct db_conn *c, sqlite3_stmt *s, enum db_word 
     if (pragma) f |= PREP_PRAGMA;
     if (pragma && seen->pragma_of_node) f |= PREP_OF_NODE;
     if (seen->optimize) f |= PREP_OPTIMIZE;
+    if (seen->samples) f |= PREP_SAMPLES;
     if (seen->optimize && c->writer && c->ctx->rules >= DB_RULES_FIGURES_BOUND)
         f |= PREP_LOOK_AFTER;
     if (seen->alter) f |= PREP_ALTER;

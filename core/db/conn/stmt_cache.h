@@ -41,7 +41,8 @@ enum db_prep_flag {
     PREP_LOOKS = 1 << 19,       /* finds rows, by a plan */
     PREP_MAKES_VTAB = 1 << 20,  /* CREATE VIRTUAL TABLE */
     PREP_LOCAL = 1 << 21,       /* a node-local read (local.h) */
-    PREP_LOCAL_DATA = 1 << 22   /* one that may also read replicated tables */
+    PREP_LOCAL_DATA = 1 << 22,  /* one that may also read replicated tables */
+    PREP_SAMPLES = 1 << 23      /* PRAGMA optimize with FIGURES_OPTIMIZE_SAMPLES */
 };
 
 /* A prepared statement: in the cache, or loose (one of several in a string, or not worth

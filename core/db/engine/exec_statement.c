@@ -105,14 +105,14 @@ static void exec_read_schema_again(struct run *r)
     schema_pay(r->d->w, 1);
 }
 
-static int exec_step_optimize(struct run *r)
+static int exec_step_optimize(struct run *r, const struct db_prep *p)
 {
     if (dbconn_int(r->c,
                    "SELECT count(*) FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*'") ==
         0)
         return SQLITE_DONE;
     exec_read_schema_again(r);
-    return db_optimize(r->d, r->said);
+    return db_optimize(r->d, p->flags & PREP_SAMPLES, r->said);
 }
 
 /* Rows that nobody is given.  A script goes through all, as the sqlite3 shell does: a later one
@@ -131,7 +131,7 @@ static int exec_step_unheard(const struct run *r, const struct db_prep *p)
 
 static int exec_step_once(struct run *r, struct db_prep *p)
 {
-    if (p->flags & PREP_OPTIMIZE) return exec_step_optimize(r);
+    if (p->flags & PREP_OPTIMIZE) return exec_step_optimize(r, p);
     /* To the authorizer CREATE INDEX looks like REINDEX; but it goes through one table. */
     if ((p->flags & PREP_ALL_TABLES) && stmt_word(p) != WORD_CREATE)
         exec_read_schema_again(r);

@@ -344,7 +344,7 @@ struct db_counted db_client_counters(const struct db *d);
 /* --- optimize.c --------------------------------------------------------------------- */
 
 /* SQLITE_DONE; or SQLite's code, perhaps with its words in said. */
-int db_optimize(struct db *d, char said[DB_WORDS_MAX]);
+int db_optimize(struct db *d, bool trusts_sample, char said[DB_WORDS_MAX]);
 
 /* --- checkpoint.c, null_sink.c ---------------------------------------------------- */
 

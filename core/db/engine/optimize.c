@@ -66,7 +66,7 @@ static int optimize_step(struct db *d, const char *format, const char *table,
 
 /* SQLITE_DONE: a sample shows that the table is far from a tenfold change. SQLITE_ROW: count it. */
 static int optimize_sample(struct db *d, const char *table, int64_t had,
-                           char said[DB_WORDS_MAX])
+                           bool trusts_sample, char said[DB_WORDS_MAX])
 {
     /* A larger sample is more exact, so it needs a smaller margin. */
     static const struct {
@@ -74,29 +74,32 @@ static int optimize_sample(struct db *d, const char *table, int64_t had,
         double change;
     } samples[] = {{8, 2.5}, {128, 7}};
 
-    for (size_t i = 0; i < sizeof samples / sizeof *samples; i++) {
-        double has;
-        int rc = row_estimate(d, table, samples[i].paths, d->ctx.seed + i, &has);
+    double most, has;
+    int rc = row_estimate_bound(d, table, &most);
+    /* A sample can miss growth within a narrow range of keys, unless the bound rules it out. */
+    bool is_bounded = most < (double)had * CHANGE;
+    size_t n = is_bounded || trusts_sample ? sizeof samples / sizeof *samples : 0;
 
-        if (rc != SQLITE_OK && (rc & 0xff) != SQLITE_ERROR) {
-            snprintf(said, DB_WORDS_MAX, "%s", sqlite3_errstr(rc));
-            return rc;
-        }
+    for (size_t i = 0; i < n && rc == SQLITE_OK; i++) {
+        double change = samples[trusts_sample ? i : 0].change;
+
+        rc = row_estimate(d, table, samples[i].paths, d->ctx.seed + i, &has);
         if (rc != SQLITE_OK || has < 0) break;
-        if (has < (double)had * samples[i].change &&
-            (double)had < has * samples[i].change)
+        if ((is_bounded || has < (double)had * change) && (double)had < has * change)
             return SQLITE_DONE;
     }
-    return SQLITE_ROW;
+    if (rc == SQLITE_OK || (rc & 0xff) == SQLITE_ERROR) return SQLITE_ROW;
+    snprintf(said, DB_WORDS_MAX, "%s", sqlite3_errstr(rc));
+    return rc;
 }
 
 /* SQLITE_ROW: the table's figures no longer fit; SQLITE_DONE: they do. */
 static int optimize_is_due(struct db *d, const char *table, const char *had_text,
-                           char said[DB_WORDS_MAX])
+                           bool trusts_sample, char said[DB_WORDS_MAX])
 {
     int64_t has = 0, had = had_text ? strtoll(had_text, NULL, 10) : 0;
     int rc = had > SAMPLED_ABOVE && d->ctx.rules >= DB_RULES_SAMPLED_SIZES
-                 ? optimize_sample(d, table, had, said)
+                 ? optimize_sample(d, table, had, trusts_sample, said)
                  : SQLITE_ROW;
 
     if (rc == SQLITE_ROW)
@@ -141,7 +144,8 @@ static int optimize_forget(struct db *d, char *const *tables, int n,
 
 /* All figures are gone through once, and not for each table.  rows has the name and the
  * size that it had for each of n tables. */
-static int optimize_together(struct db *d, char **rows, int n, char said[DB_WORDS_MAX])
+static int optimize_together(struct db *d, char **rows, int n, bool trusts_sample,
+                             char said[DB_WORDS_MAX])
 {
     char **due = calloc((size_t)n + 1, sizeof *due);
     int n_due = 0, rc = due ? SQLITE_DONE : weight_lacks(SQLITE_NOMEM);
@@ -149,7 +153,7 @@ static int optimize_together(struct db *d, char **rows, int n, char said[DB_WORD
 
     if (figures_only_add) figures_only_add(true);
     for (int i = 0; i < n && rc == SQLITE_DONE; i++) {
-        rc = optimize_is_due(d, rows[2 * i], rows[2 * i + 1], said);
+        rc = optimize_is_due(d, rows[2 * i], rows[2 * i + 1], trusts_sample, said);
         /* One that needs a collation which is not here keeps what it has. */
         if (rc == SQLITE_ROW)
             rc = optimize_step(d, "EXPLAIN ANALYZE main.\"%w\"", rows[2 * i], &unused,
@@ -166,7 +170,7 @@ static int optimize_together(struct db *d, char **rows, int n, char said[DB_WORD
     return rc;
 }
 
-static int optimize_tables(struct db *d, char said[DB_WORDS_MAX])
+static int optimize_tables(struct db *d, bool trusts_sample, char said[DB_WORDS_MAX])
 {
     enum { HEAD = 2 }; /* the names of the columns */
     bool any =
@@ -179,12 +183,12 @@ static int optimize_tables(struct db *d, char said[DB_WORDS_MAX])
     if (rc == SQLITE_OK && n == 0)
         rc = SQLITE_DONE;
     else if (rc == SQLITE_OK)
-        rc = optimize_together(d, rows + HEAD, n, said);
+        rc = optimize_together(d, rows + HEAD, n, trusts_sample, said);
     sqlite3_free_table(rows);
     return rc;
 }
 
-int db_optimize(struct db *d, char said[DB_WORDS_MAX])
+int db_optimize(struct db *d, bool trusts_sample, char said[DB_WORDS_MAX])
 {
     struct db_conn *c = d->w;
     int64_t limit = dbconn_int(c, "PRAGMA analysis_limit"), unused;
@@ -194,8 +198,8 @@ int db_optimize(struct db *d, char said[DB_WORDS_MAX])
     snprintf(back, sizeof back, "PRAGMA analysis_limit=%lld", (long long)limit);
     dbconn_exec(c, "PRAGMA analysis_limit=400");
     c->internal = true;
-    int rc =
-        each ? optimize_tables(d, said) : optimize_step(d, "ANALYZE", "", &unused, said);
+    int rc = each ? optimize_tables(d, trusts_sample, said)
+                  : optimize_step(d, "ANALYZE", "", &unused, said);
     c->internal = false;
     dbconn_exec(c, back);
     return rc;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/db/engine/row_estimate.h"
 
+#include <math.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -14,14 +15,21 @@ enum {
 
 enum key_query { KEY_FIRST, KEY_LAST, KEY_BELOW, KEY_FROM, KEY_BETWEEN, KEY_QUERIES };
 
-/* Each key column as an SQL term, and whether it ignores case. A column may hide a name of the rowid. */
-#define KEY_COLUMNS                                                                      \
-    "SELECT printf('\"%%w\" COLLATE \"%%w\"', name, coll), upper(coll) = 'NOCASE'"       \
-    " FROM temp.pragma_index_xinfo(%Q, 'main') WHERE key UNION ALL SELECT * FROM"        \
-    " (SELECT column1, 0 FROM (VALUES ('_rowid_'), ('rowid'), ('oid'))"                  \
+/* A column may hide a name of the rowid. */
+#define ROWID_NAME                                                                       \
+    "SELECT column1, 0 FROM (VALUES ('_rowid_'), ('rowid'), ('oid'))"                    \
     " WHERE NOT EXISTS (SELECT 1 FROM temp.pragma_index_xinfo(%Q, 'main'))"              \
     " AND column1 NOT IN (SELECT lower(name) FROM temp.pragma_table_xinfo(%Q, 'main'))"  \
-    " LIMIT 1)"
+    " LIMIT 1"
+#define ROWID_RANGE                                                                      \
+    "SELECT (SELECT max(%s) FROM main.\"%w\" NOT INDEXED)"                               \
+    " - (SELECT min(%s) FROM main.\"%w\" NOT INDEXED) + 1"
+
+/* Each key column as an SQL term, and whether it ignores case. */
+#define KEY_COLUMNS                                                                      \
+    "SELECT printf('\"%%w\" COLLATE \"%%w\"', name, coll), upper(coll) = 'NOCASE'"       \
+    " FROM temp.pragma_index_xinfo(%Q, 'main') WHERE key"                                \
+    " UNION ALL SELECT * FROM (" ROWID_NAME ")"
 
 struct sampler {
     struct db *db;
@@ -286,6 +294,25 @@ static double estimate_column(struct sampler *s, struct key_range range, unsigne
     sqlite3_value_free(range.low);
     sqlite3_value_free(range.high);
     return rows;
+}
+
+int row_estimate_bound(struct db *d, const char *table, double *rows)
+{
+    struct sampler s = {.db = d, .table = table};
+    sqlite3_stmt *name = estimate_prepare(&s, sqlite3_mprintf(ROWID_NAME, table, table));
+
+    *rows = INFINITY;
+    if (estimate_step(&s, name)) {
+        const unsigned char *rowid = sqlite3_column_text(name, 0);
+        char *sql =
+            rowid ? sqlite3_mprintf(ROWID_RANGE, rowid, table, rowid, table) : NULL;
+        sqlite3_stmt *range = estimate_prepare(&s, sql);
+
+        if (estimate_step(&s, range)) *rows = sqlite3_column_double(range, 0);
+        sqlite3_finalize(range);
+    }
+    sqlite3_finalize(name);
+    return s.rc;
 }
 
 int row_estimate(struct db *d, const char *table, unsigned paths, uint64_t seed,

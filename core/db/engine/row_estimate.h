@@ -22,4 +22,7 @@ struct db;
 int row_estimate(struct db *d, const char *table, unsigned paths, uint64_t seed,
                  double *rows);
 
+/* An upper bound on the rows, from the range of rowids; infinite for a table without them. */
+int row_estimate_bound(struct db *d, const char *table, double *rows);
+
 #endif

@@ -18,4 +18,8 @@ void figures_only_add(bool on) __attribute__((weak));
  * Nothing could end that, and they would have a say in the plans of who checks it. */
 void figures_ignore(bool on) __attribute__((weak));
 
+/* A bit of PRAGMA optimize's argument that SQLite does not use: rely on a sample of each large
+ * table, even where that can miss its growth. */
+enum { FIGURES_OPTIMIZE_SAMPLES = 0x40000000 };
+
 #endif

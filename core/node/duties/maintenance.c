@@ -15,6 +15,7 @@
 #include "core/base/pb.h"
 #include "core/base/smallfile.h"
 #include "core/base/text.h"
+#include "core/db/sql/figures.h"
 #include "core/fsm/apply/command.h"
 #include "core/fsm/apply/remember.h"
 #include "core/net/rpc/loop.h"
@@ -193,7 +194,8 @@ static void maintenance_propose(struct maintenance *m, enum db_upkeep what)
 
     if (what == DB_UPKEEP_OPTIMIZE)
         snprintf(sql, sizeof sql, "PRAGMA optimize=0x%x",
-                 (unsigned)(m->optimized ? OPTIMIZE_LATER : OPTIMIZE_FIRST));
+                 (unsigned)(m->optimized ? OPTIMIZE_LATER : OPTIMIZE_FIRST) |
+                     FIGURES_OPTIMIZE_SAMPLES);
     statement.sql = sql;
     request.statements = &statements;
     request.n_statements = 1;

@@ -20,6 +20,7 @@ KEYS = {
     "prefix": ("k PRIMARY KEY, v) WITHOUT ROWID", "printf('%.260c', 'a') || hex(randomblob(8))"),
     "composite": ("k, v, tenant DEFAULT (abs(random()) % 3), PRIMARY KEY(tenant, k)) WITHOUT ROWID", "i"),
 }
+SAMPLED = "PRAGMA optimize=0x40000002"
 STATISTICS = "SELECT max(CAST(stat AS INTEGER)) FROM sqlite_stat1"
 
 
@@ -37,7 +38,7 @@ def test_an_optimize_with_nothing_to_do_reads_a_small_part(node, key):
 
     def bytes_read():
         before = io_bytes(node.restart())["rchar"]
-        node.execute("PRAGMA optimize")
+        node.execute("PRAGMA optimize" if key in ("rowid", "hidden") else SAMPLED)
         return io_bytes(node)["rchar"] - before
 
     # The sample is random, and with uneven keys a few runs in a hundred take the larger one.
@@ -46,16 +47,17 @@ def test_an_optimize_with_nothing_to_do_reads_a_small_part(node, key):
 
 
 @pytest.mark.parametrize("key", KEYS)
-def test_an_optimize_notices_a_tenfold_change_and_no_smaller_one(node, key):
+@pytest.mark.parametrize("optimize", ["PRAGMA optimize", SAMPLED], ids=["plain", "sampled"])
+def test_an_optimize_notices_a_tenfold_change_and_no_smaller_one(node, key, optimize):
     node.start().execute("CREATE TABLE t(" + KEYS[key][0])
     insert(node, key, 1, 1100, "i")
     node.execute("ANALYZE")
     for first, last, expected in (1101, 10_999, 1100), (11_000, 20_000, 20_000):
         insert(node, key, first, last, "i")
-        node.execute("PRAGMA optimize")
+        node.execute(optimize)
         assert node.one(STATISTICS) == expected
     for rows, expected in (2100, 20_000), (1000, 1000):
-        node.execute(f"DELETE FROM t WHERE v > {rows}", "PRAGMA optimize")
+        node.execute(f"DELETE FROM t WHERE v > {rows}", optimize)
         assert node.one(STATISTICS) == expected
 
 
@@ -64,8 +66,16 @@ def test_an_optimize_notices_dense_keys_appended_to_sparse_ones(node):
     node.start()
     for table in tables:
         node.execute(f"CREATE TABLE {table}(k INTEGER PRIMARY KEY, v)", f"INSERT INTO {table} SELECT i << 40, i FROM ({NUMBERS % 3000})", "ANALYZE")
-    node.execute(*(f"INSERT INTO {table}(v) SELECT i FROM ({NUMBERS % 37_000})" for table in tables), "PRAGMA optimize")
+    node.execute(*(f"INSERT INTO {table}(v) SELECT i FROM ({NUMBERS % 37_000})" for table in tables), SAMPLED)
     assert node.query("SELECT stat FROM sqlite_stat1") == [["40000"]] * len(tables)
+
+
+@pytest.mark.parametrize("table, row", [("(a, k, PRIMARY KEY(a, k)) WITHOUT ROWID", "{}, i"), ("(a INTEGER PRIMARY KEY, k)", "({} << 32) + i, i")],
+                         ids=["composite", "rowid"])
+def test_an_optimize_notices_the_growth_of_one_tenant(node, table, row):
+    node.start().execute("CREATE TABLE t" + table, f"INSERT INTO t SELECT {row.format('i % 1000 * 2')} FROM ({NUMBERS % 3000})", "ANALYZE")
+    node.execute(f"INSERT INTO t SELECT {row.format(601)} FROM ({NUMBERS % 27_000})", "PRAGMA optimize")
+    assert node.one(STATISTICS) == 30_000
 
 
 def test_sampling_many_tables_fits_a_short_timeout(node):
