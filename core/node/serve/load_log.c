@@ -115,7 +115,7 @@ static void load_log_give_up(struct loading *l)
     (void)load_log_propose(l, &m.base, COMMAND_LOAD, NULL);
 }
 
-void load_log_wait_for_all(struct loading *l)
+static void load_log_wait_for_all(struct loading *l)
 {
     pthread_mutex_lock(&l->lock);
     while (l->under_way > 0) pthread_cond_wait(&l->room, &l->lock);
@@ -142,11 +142,22 @@ void load_log_finish(struct loading *l)
     c->base.settled(&c->base);
 }
 
+/* The first entry of a load aborts the load before it, so loads must not interleave. */
+static pthread_mutex_t proposing = PTHREAD_MUTEX_INITIALIZER;
+
+bool load_log_staged(struct loading *l, const Rqlite__LoadChunk *m)
+{
+    pthread_mutex_lock(&proposing);
+    bool was_proposed = load_log_propose(l, &m->base, COMMAND_LOAD, NULL);
+
+    load_log_wait_for_all(l);
+    pthread_mutex_unlock(&proposing);
+    return was_proposed;
+}
+
 void load_log_chunks(struct loading *l, int fd, uint64_t size,
                      Rqlite__ScriptRequest *script)
 {
-    /* A first chunk aborts the load before it, so loads must not interleave. */
-    static pthread_mutex_t proposing = PTHREAD_MUTEX_INITIALIZER;
     Rqlite__LoadChunk m = RQLITE__LOAD_CHUNK__INIT;
     struct progress progress;
     uint32_t crc = 0;
@@ -187,6 +198,7 @@ void load_log_chunks(struct loading *l, int fd, uint64_t size,
         progress_add(&progress, m.data.len);
     }
     progress_end(&progress);
+    load_log_wait_for_all(l);
     pthread_mutex_unlock(&proposing);
     free(m.data.data);
 }

@@ -36,7 +36,8 @@ bool load_log_propose(struct loading *l, const ProtobufCMessage *m, uint8_t type
 void load_log_chunks(struct loading *l, int fd, uint64_t size,
                      Rqlite__ScriptRequest *script);
 
-void load_log_wait_for_all(struct loading *l); /* the entries in flight */
+/* Propose the only entry of a staged load, and wait for it. False: it was not proposed. */
+bool load_log_staged(struct loading *l, const Rqlite__LoadChunk *m);
 
 /* Wait for the entries in flight, then settle the request. */
 void load_log_finish(struct loading *l);

@@ -108,8 +108,7 @@ bool load_stage(struct loading *l, int fd, const char *path)
         m.last = true;
         m.size = g.size;
         m.sqlite = versions_sqlite_number(db_sqlite_version());
-        g.was_proposed = load_log_propose(l, &m.base, COMMAND_LOAD, NULL);
-        load_log_wait_for_all(l);
+        g.was_proposed = load_log_staged(l, &m);
     }
     g.mail.deliver = load_stage_deliver_end;
     (void)!loop_call(l->serve->o.loop,
