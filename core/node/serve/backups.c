@@ -168,6 +168,7 @@ static void backups_resume(struct request *q, void *host)
     } else {
         c->snapshot =
             (struct request_snapshot){.base = {.owner = s,
+                                               .parent = q,
                                                .settled = backups_on_snapshot,
                                                .resume = backups_take_snapshot}};
         member_wait_applied_or(s->o.member, &c->snapshot.base, handed_over,

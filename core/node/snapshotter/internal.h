@@ -79,6 +79,7 @@ struct snapshots {
         uint64_t release_ms; /* when a snapshot is to release it; 0: it has not shrunk */
         uint64_t release_pause_ms; /* between attempts; it doubles */
         enum cause cause;
+        bool is_unclaimed; /* a backup or a load has taken one since a user last did */
         bool needs_room; /* the last one had none: the feed is to give way to the next */
         uint32_t log_lacks; /* a file: the CRC of what was said of it; 0: none */
         bool log_damaged;   /* somewhere: the next one is to let all of it go */
@@ -177,6 +178,8 @@ void snapshots_give_up_captured(struct snapshots *s, const char *reason);
 /* After all threads have ended, on this one.  ERR_NOTHING, ERR_TIMEOUT when it takes too
  * long, ... */
 MUST_USE enum err snapshots_write_last(struct snapshots *s, struct why *why);
+/* Keep only so many entries before the newest snapshot. */
+void snapshots_compact_log(struct snapshots *s, uint64_t trailing, uint64_t now_ms);
 void snapshots_free_taking(struct snapshots *s);
 /* Fold what deltas there are; ends in snapshots_folded().  ERR_BUSY. */
 MUST_USE enum err snapshots_fold(struct snapshots *s, struct why *why);

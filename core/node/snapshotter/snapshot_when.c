@@ -235,6 +235,34 @@ static uint64_t when_trailing_asked(const struct snapshots *s)
     return when_trailing_that_fits(s);
 }
 
+void snapshots_compact_log(struct snapshots *s, uint64_t trailing, uint64_t now_ms)
+{
+    struct snapshot_meta newest;
+
+    if (snapshot_newest(s->o.store, &newest) != ERR_OK) return;
+    member_snapshot_taken(s->o.member, newest.index, newest.term, &newest.config,
+                          trailing, now_ms);
+    snapshot_meta_fini(&newest);
+}
+
+/* The snapshot of a backup or a load is a side effect. A user who requests one afterwards gets it
+ * as their own, with the compaction, instead of "nothing new". */
+static void when_answer_waiting(struct snapshots *s, const struct why *why)
+{
+    bool for_user = false;
+    uint64_t trailing = 0;
+
+    for (struct request *q = s->when.waiting; q; q = q->next) {
+        for_user |= !q->parent;
+        if (!trailing) trailing = LIST_ITEM(q, struct request_snapshot, base)->trailing;
+    }
+    bool claims = for_user && why->code == ERR_NOTHING && s->when.is_unclaimed;
+
+    if (claims && trailing) snapshots_compact_log(s, trailing, snapshots_now_ms(s));
+    if (claims || (s->when.waiting && !why->code)) s->when.is_unclaimed = !for_user;
+    when_answer_all(&s->when.waiting, claims ? &(struct why){0} : why);
+}
+
 static void when_take_asked(struct snapshots *s)
 {
     uint64_t trailing = when_trailing_asked(s);
@@ -242,8 +270,7 @@ static void when_take_asked(struct snapshots *s)
 
     s->when.waiting = s->when.asked;
     s->when.asked = NULL;
-    if (when_take(s, FOR_USER, trailing, &why) != ERR_OK)
-        when_answer_all(&s->when.waiting, &why);
+    if (when_take(s, FOR_USER, trailing, &why) != ERR_OK) when_answer_waiting(s, &why);
 }
 
 static bool when_fold_due(struct snapshots *s)
@@ -311,7 +338,7 @@ void snapshots_taken(struct snapshots *s, const struct snapshot_taken *t)
     else if (t->why->code != ERR_NOTHING)
         when_note_failed(s, t->why);
     if (t->why->code) s->when.not_before_ms = snapshots_now_ms(s) + AGAIN_MS;
-    when_answer_all(&s->when.waiting, t->why);
+    when_answer_waiting(s, t->why);
     when_next(s);
 }
 
@@ -473,6 +500,7 @@ static void when_settle_replacement(struct snapshots *s, uint64_t now_ms)
     if (!staged_tick(s, now_ms) && !s->unmarked) return;
     if (snapshots_busy(s) || !heal_is_sound(s->o.heal) || now_ms < s->when.not_before_ms)
         return;
+    s->when.is_unclaimed |= s->staged.index != 0;
     if (when_take(s, FOR_ENTRIES, when_trailing_that_fits(s), &why) != ERR_OK)
         s->when.not_before_ms = now_ms + AGAIN_MS;
 }
@@ -558,7 +586,7 @@ uint64_t snapshots_deadline_ms(const struct snapshots *s)
 
 void snapshots_take_for(struct snapshots *s, struct request_snapshot *c)
 {
-    when_count(s, METRIC_store_num_user_snapshots, 1);
+    if (!c->base.parent) when_count(s, METRIC_store_num_user_snapshots, 1);
     when_queue(&s->when.asked, &c->base);
     when_next(s);
 }

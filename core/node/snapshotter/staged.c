@@ -55,12 +55,7 @@ void staged_end(struct snapshots *s, bool was_proposed)
 /* The log's files are deleted by the segment, so this is repeated at startup. */
 static void staged_compact_log(struct snapshots *s, uint64_t now_ms)
 {
-    struct snapshot_meta newest;
-
-    if (snapshot_newest(s->o.store, &newest) != ERR_OK) return;
-    member_snapshot_taken(s->o.member, newest.index, newest.term, &newest.config,
-                          newest.index - s->staged.index, now_ms);
-    snapshot_meta_fini(&newest);
+    snapshots_compact_log(s, raft_snapshot_index(s->o.raft) - s->staged.index, now_ms);
     if (raft_first_index(s->o.raft) > s->staged.index) staged_set(s, false, 0);
 }
 

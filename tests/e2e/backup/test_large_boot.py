@@ -237,3 +237,25 @@ def test_an_automatic_restore_is_staged(node, directory):
     wait_until(lambda: not os.path.exists(node.in_data("staged.sqlite")), "the snapshot of the load")
     check_written(node, before, 3.3 * len(data))  # the download keeps its name, so it is copied
     assert node.kill().start().one("SELECT count(*) FROM t") == ROWS and pathlib.Path(directory, "file").read_bytes() == data
+
+
+@pytest.mark.exhaustive
+def test_concurrent_loads_do_not_interrupt_each_other(node, directory):
+    large = large_file(directory)
+    small = pathlib.Path(make_file(os.path.join(directory, "small"), FILL.replace("990", "700"))).read_bytes()
+    assert len(small) < 8 << 20
+    node.start()
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        responses = list(pool.map(lambda data: node.post("/db/load", data).text, [large, small, large] * 4))
+    assert set(responses) == {'{"results":[]}'}
+    assert node.kill().start().one("SELECT count(*) FROM t") == ROWS
+
+
+def test_a_snapshot_request_succeeds_after_a_load_or_a_backup_has_taken_one(node, directory):
+    boot(node.start(), large_file(directory), "/db/load")
+    assert [node.post("/snapshot").status for _ in range(2)] == [200, 204]
+    for _ in range(5):
+        node.execute("INSERT INTO t(a) VALUES(0)")
+    assert node.get("/db/backup").status == 200
+    assert [node.post("/snapshot?trailing_logs=1").status for _ in range(2)] == [200, 204]
+    assert node.get("/debug/vars").json["store"]["num_user_snapshots"] == 4
