@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 import toolbox
-from conftest import ROOT, wait_until
+from conftest import ROOT, free_ports, run, wait_until
 from machines import hosts  # noqa: F401 (fixture)
 
 COMPOSE = Path(ROOT, "deploy/compose")
@@ -87,6 +87,15 @@ def test_a_host_variable_of_the_shell_does_not_rename_the_node(tmp_path):
     assert names(ours) == names(ours, HOST="box7") == names("HOST=host1") == expected
 
 
+def test_a_node_without_a_name_does_not_start(tmp_path):
+    """Compose 2 would fail at a required variable even in an unused fallback, so the node has to refuse."""
+    assert ":?" not in (COMPOSE / "application/compose.yaml").read_text()
+    node = project(COMPOSE / "application")["services"]["node"]
+    status, _, error = run("-http-adv-addr", node["environment"]["HTTP_ADV_ADDR"], "-raft-adv-addr", node["environment"]["RAFT_ADV_ADDR"],
+                           "-join", "127.0.0.1:%d" % free_ports(1)[0], str(tmp_path / "data"))
+    assert "-join" in node["command"] and status == 1 and "is not routable" in error and not (tmp_path / "data").exists()
+
+
 def test_the_application_survives_the_loss_of_its_host(hosts):
     client, *servers = hosts
     prepare, copy, chown, up, status = readme_steps()
@@ -100,7 +109,6 @@ def test_the_application_survives_the_loss_of_its_host(hosts):
         host.install_archive()
         host.run(f"cp -R {ROOT}/build/bundle/rqlite-run /opt; mkdir /var/lib/wiki; hostname > /var/lib/wiki/from-the-image")
         shutil.copy(COMPOSE / "application/compose.yaml", host.home)
-        assert "set RQLITE_NODE_NAME" in resolve(host.home).stderr
         host.run(write_env.replace("host1", host.name))
         resolved = project(host.home)
         assert resolved["volumes"]["data"]["name"] == "wiki_data"

@@ -19,9 +19,10 @@ services:
     command: [-on-disk, -bootstrap-expect, "3", -join, "host1:4002,host2:4002,host3:4002"]
     environment:
       # HOST is only a fallback, because some shells export it, and that overrides .env.
-      NODE_ID: ${RQLITE_NODE_NAME:-${HOST:?set RQLITE_NODE_NAME to the name by which the other hosts reach this one}}
-      HTTP_ADV_ADDR: ${RQLITE_NODE_NAME:-${HOST}}:4001
-      RAFT_ADV_ADDR: ${RQLITE_NODE_NAME:-${HOST}}:4002
+      # Compose 2 evaluates an unused fallback too, so it must not fail. Without a name, the node refuses to start.
+      NODE_ID: ${RQLITE_NODE_NAME:-${HOST:-}}
+      HTTP_ADV_ADDR: ${RQLITE_NODE_NAME:-${HOST:-}}:4001
+      RAFT_ADV_ADDR: ${RQLITE_NODE_NAME:-${HOST:-}}:4002
     volumes: ["node:/rqlite/file"]
 
   # Copies the launcher, which needs no library, to where the application's container finds it.
