@@ -896,10 +896,13 @@ enum err applier_run(struct applier *a, struct mail *jobs, struct why *why)
 {
     enum err e = ERR_OK;
 
-    atomic_store(&a->failed_at, 0);
     while (jobs) {
         struct why local = {0};
 
+        /* Entries that are only dropped must not erase a failure before the node has read it. */
+        if (!e &&
+            (applier_is_trusted(a) || LIST_ITEM(jobs, struct apply_job, mail)->restore))
+            atomic_store(&a->failed_at, 0);
         jobs = applier_run_some(a, jobs, &local);
         if (!local.code) continue;
         /* The entry was abandoned for a repair that has already begun. */

@@ -284,6 +284,12 @@ static void an_entry_that_follows_newer_rules_is_not_applied(void **state)
         apply(f, COMMAND_EXECUTE, pb_pack(&m.base, REQUEST_SPARE), &c.base, &why),
         ERR_UNSUPPORTED);
     assert_true(applier_index(f->applier) == f->index - 1);
+
+    const uint64_t failed = f->index;
+    bool sure;
+
+    (void)apply(f, COMMAND_EXECUTE, pb_pack(&m.base, REQUEST_SPARE), &c.base, &why);
+    assert_int_equal(applier_failed_at(f->applier, &sure), failed);
 }
 
 static void an_entry_of_an_unreleased_version_is_not_applied(void **state)
