@@ -126,6 +126,10 @@ void snapshots_look_for_files(struct snapshots *s);
 void snapshots_take_for(struct snapshots *s, struct request_snapshot *c);
 void snapshots_reap_for(struct snapshots *s, struct request_reap *c);
 
+/* For each received message: offers a snapshot to a member that cannot apply newer entries. */
+void snapshots_serve_downgraded(struct snapshots *s, const struct raft_message *m,
+                                uint64_t now_ms);
+
 /* Taking, folding or receiving? */
 bool snapshots_busy(const struct snapshots *s);
 /* What the next one would take of the disk, at most.  NULL is allowed. */

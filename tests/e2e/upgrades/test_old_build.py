@@ -62,7 +62,7 @@ def backup(node, params=""):
     return answer.body
 
 
-def check_equal(cluster):
+def check_equal(cluster, may_repair=()):
     """Each node has the same, and not because it was healed."""
     leader = cluster.leader()
     mark = leader.execute("INSERT INTO t(v) VALUES(NULL)")[0]["last_insert_id"]
@@ -75,7 +75,7 @@ def check_equal(cluster):
         with open(node.log_path, encoding="utf-8", errors="replace") as log:  # of all its runs
             # The messages of a repair. A snapshot that fails at a stop during a long write has similar ones.
             repairs = "is made anew", "has been made anew", "asks the leader for a snapshot"
-            assert not [line for line in log if any(text in line for text in repairs)]
+            assert node in may_repair or not [line for line in log if any(text in line for text in repairs)]
 
 
 @pytest.fixture(params=["old_leads", "new_leads"])
