@@ -78,6 +78,19 @@ def test_an_optimize_notices_the_growth_of_one_tenant(node, table, row):
     assert node.one(STATISTICS) == 30_000
 
 
+@pytest.mark.exhaustive
+def test_the_automatic_optimize_samples_a_table_without_rowids(node):
+    flags = "-on-disk", "-disk-check-int", "0"
+    node.start(*flags).execute("CREATE TABLE t(k INTEGER PRIMARY KEY, v) WITHOUT ROWID")
+    insert(node, "rowid", 1, ROWS, "zeroblob(900)")
+    node.execute("ANALYZE")
+    snapshot(node)
+    at_startup = io_bytes(node.restart())["rchar"]
+    node.restart(*flags, "-auto-optimize-int", "1s").execute("CREATE TABLE other(v)")
+    wait_until(lambda: node.get("/debug/vars").json["store"]["num_auto_optimizes"], "an automatic optimize")
+    assert io_bytes(node)["rchar"] - at_startup < os.path.getsize(node.in_data("db.sqlite")) / 2
+
+
 def test_sampling_many_tables_fits_a_short_timeout(node):
     node.start().execute(*(f"CREATE TABLE t{i} AS {NUMBERS % 1500}" for i in range(60)), "ANALYZE")
     result, = node.post("/db/execute?db_timeout=1ms", ["PRAGMA optimize"]).json["results"]
