@@ -2,7 +2,8 @@
 import os
 
 import pytest
-from pages_hosts import LAUNCHER, SQLITE3, empty_site, site  # noqa: F401 (fixtures)
+from build_parts import forwarder
+from pages_hosts import SQLITE3, empty_site, site  # noqa: F401 (fixtures)
 
 
 @pytest.fixture
@@ -42,7 +43,7 @@ def test_quotes_and_a_comment_around_a_switch_are_ignored(site, node, launch):
 
 
 def test_a_variable_that_turns_pages_off_is_named(site, node):
-    done = site.create().outside("env", "RQLITE_RUN_PAGES=false", LAUNCHER, "--nodes", f"127.0.0.1:{node.http}", "--db", "app.db", "true",
+    done = site.create().outside("env", "RQLITE_RUN_PAGES=false", forwarder(), "--nodes", f"127.0.0.1:{node.http}", "--db", "app.db", "true",
                                  user={}, status=125)
     assert "RQLITE_RUN_PAGES=false" in done.stderr.splitlines()[0] and "is a local database" in done.stderr
 
