@@ -154,7 +154,7 @@ def test_a_large_database_survives_crashes_of_alternating_releases(cluster, mode
 @pytest.mark.soak
 @pytest.mark.parametrize("has_snapshot", [False, True])
 def test_an_emptied_node_gets_past_newer_entries_in_a_long_log(cluster, has_snapshot):
-    """Further entries arrive while it applies the slow ones, which makes v1.3.0 lose the index of the entry that fails."""
+    """Further entries arrive while it applies the slow ones, which can make v1.3.0 lose the index of the entry that fails."""
     release = start_release(cluster, 3, *CALM)
     for node in cluster.nodes:
         node.write(insert("early"))
