@@ -562,10 +562,7 @@ static void demand_stability(struct sim *w)
     sim_run_until(w, w->now + STABLE_MS * MS);
     if (w->violation[0]) return;
     /* Such a one takes nothing from a leader of an earlier term: that costs an election. */
-    if (has_let_in(w, leader, ahead)) {
-        if (!sim_leader(w)) (void)chaos_converge(w, CALM_MS);
-        return;
-    }
+    if (has_let_in(w, leader, ahead)) return;
     if (!leader->up || raft_role(leader->raft) != RAFT_LEADER ||
         raft_term(leader->raft) != term)
         sim_violated(w, "%s was deposed in term %" PRIu64 " for nothing", leader->id,
@@ -623,6 +620,8 @@ bool chaos_run(struct sim *w, const char *root, uint64_t seed, uint32_t nodes,
     if (!w->violation[0] && chaos_converge(w, CALM_MS) && end_handovers(w)) {
         demand_stability(w);
         read_leases_demand_grants(w);
+        /* A joiner with a later term may just have caused an election. */
+        if (!w->violation[0] && !sim_leader(w)) (void)chaos_converge(w, CALM_MS);
         if (!w->violation[0] && sim_chance(w, 500)) {
             power_cycle(w);
             if (!w->violation[0]) (void)chaos_converge(w, CALM_MS);
