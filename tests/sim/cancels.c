@@ -41,6 +41,11 @@ bool cancels_run(const struct sim *w)
     return w->story ? w->meters > 0 : !w->plain && w->seed % 10 == 3;
 }
 
+bool cancels_mixes_meters(const struct sim *w)
+{
+    return w->seed % 40 == 13;
+}
+
 /* --- the apply thread yields wherever it looks for a verdict -------------------------- */
 
 int __wrap_sem_wait(sem_t *sem);
@@ -70,7 +75,7 @@ void __wrap_verdict_table_init(struct verdict_table *t, uint64_t base)
         t->meter = 0; /* without coroutines, no statement may be held */
         return;
     }
-    bool other_meter = w->seed % 40 == 13 && sim_chance(w, 400);
+    bool other_meter = cancels_mixes_meters(w) && sim_chance(w, 400);
 
     t->meter += w->story ? ++w->meter_starts == w->meters : other_meter;
     t->gate_steps = other_meter ? 4 * GATE_STEPS : GATE_STEPS;

@@ -130,6 +130,9 @@ static uint64_t bound_us(const struct stage *s, const struct op *o)
     if (in_grace)
         bound +=
             (4 + LINK_DIAL_TRIPS) * round_trip_us + awaited_sync_us(s, false) + 100 * MS;
+    /* With another meter, it first commits a verdict on the entries that it has inherited. */
+    if (in_grace && cancels_mixes_meters(s->w))
+        bound += round_trip_us + awaited_sync_us(s, false);
     if (s->large_bytes == 0) return bound;
     /* Heartbeats and other requests take up to a quarter of a link. */
     const uint64_t large_us = links_transfer_us(s->w, s->large_bytes) * 4 / 3;

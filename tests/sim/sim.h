@@ -335,6 +335,7 @@ void connections_check_end(struct host *h);
 /* --- cancels.c ----------------------------------------------------------------- */
 
 bool cancels_run(const struct sim *w);
+bool cancels_mixes_meters(const struct sim *w);
 uint32_t cancels_announced_rules(struct sim *w); /* by a node that starts */
 void cancels_chaos(struct sim *w);
 void cancels_check_end(struct host *h);
