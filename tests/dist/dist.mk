@@ -14,7 +14,7 @@ DIST_TESTED := amd64 $(if $(filter command-line-amd64,$(subst $() ,-,$(origin AR
 test-dist: $(DIST_TESTED:%=build/dist-%/old-system/installed) ## test the archives with glibc 2.34 (ARCH=amd64 leaves out arm64; T=name)
 	@bash deploy/build/install-packages $(PACKAGES) $(PACKAGES_DIST) $(if $(filter arm64,$(DIST_TESTED)),qemu-user-static)
 	+@for arch in $(DIST_TESTED); do $(MAKE) --no-print-directory dist ARCH=$$arch || exit; done
-	+@$(MAKE) --no-print-directory rqlite-run-bundle
+	+@$(MAKE) --no-print-directory -j$$(nproc) all rqlite-run-bundle
 	@DIST_VERSION=$(VERSION) /usr/bin/python3 -m pytest -q -k '$(T)' tests/dist/test_archive.py tests/dist/test_source_archive.py tests/dist/test_tutorial.py tests/dist/test_compose.py \
 	    $(if $(filter arm64,$(DIST_TESTED)),tests/dist/test_arm64.py)
 
