@@ -97,7 +97,8 @@ def test_no_commit_is_lost_while_nodes_and_launchers_are_killed_and_upgraded(
     for host in hosts:
         names = acknowledged(host)
         assert [name for name in stored if name in names] == names
-    check_equal(cluster)
+    # An emptied node requests a snapshot when it receives an entry of the newer version.
+    check_equal(cluster, may_repair=cluster.nodes if rolls_back else ())
     for host in hosts:
         assert host.run(SQLITE3, "app.db", ".sha3sum").stdout == site.operator.outside(SQLITE3, exported, ".sha3sum").stdout
     assert not list(site.directory.glob("*/*set-aside*"))
