@@ -27,6 +27,9 @@ class Volume:
 
     def detach(self):
         subprocess.run(["umount", self.node.data], check=True)
+        # Another test's new mount namespace may have a copy of the mount. Removing the mount point detaches that too.
+        os.rmdir(self.node.data)
+        os.mkdir(self.node.data)
         wait_until(lambda: not subprocess.run(["losetup", "-j", self.image], capture_output=True, check=True).stdout,
                    "the end of the mount, which somebody else has, too")
 
