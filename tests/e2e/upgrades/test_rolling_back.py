@@ -62,6 +62,8 @@ def checked_load(cluster, may_repair=()):
         wait_until(lambda: all(len(writer.acked) >= goal for writer, goal in goals.items()), "writes through every running node")
 
     for writer in writers:
+        # The release is built without optimisation, and would never catch up with a stream of long writes.
+        writer.kinds = [writer.plain, writer.keyed, writer.queued, writer.transaction]
         writer.start()
     try:
         wait_writes()
