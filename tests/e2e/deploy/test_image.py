@@ -333,7 +333,8 @@ def test_a_variable_loads_the_extensions_that_the_image_brings(image, tmp_path):
     with image.node(tmp_path, ports, SQLITE_EXTENSIONS="sqlean,sqlite-vec,misc"):
         wait_ready(ports[0])
         assert json.loads(get(ports[0], "/status?key=extensions"))["names"] == sorted([*MISC, "sqlean.so", "vec0.so"])
-        for expression, value in MISC.values():
+        # sqlean replaces sha1() with one that returns a blob.
+        for expression, value in (MISC | {"sha1.so": ("lower(hex(sha1('abc')))", MISC["sha1.so"][1])}).values():
             answer = json.loads(get(ports[0], "/db/query?q=" + urllib.parse.quote("SELECT " + expression)))
             assert answer["results"][0]["values"] == [[value]]
 
