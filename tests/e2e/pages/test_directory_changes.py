@@ -299,7 +299,8 @@ def test_a_synced_file_beyond_the_size_limit_fails_a_commit_although_it_is_open(
 def test_a_file_of_the_last_owner_may_outgrow_the_size_limit_while_it_is_open(wiki):
     create(wiki, "echo old > log")
     worker = wiki.host().start(flags=["--max-size", "1MB"]).connect("PRAGMA journal_mode=WAL")
-    worker.evaluate(f"(f := open('data/log', 'ab', 0)).write(bytes({2 * MB}))")
+    # It must grow in one step. During a long write, the background may store the part that still fits.
+    worker.evaluate(f"(f := open('data/log', 'ab', 0)).truncate({2 * MB}), f.write(b'new')")
     worker("INSERT INTO t VALUES(1)")
     assert stored(wiki) == {"app.db": [1], "log": b"old\n"}
 
