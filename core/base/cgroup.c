@@ -29,6 +29,22 @@ static uint64_t cgroup_number(const char *dir, const char *name, unsigned column
     return at && *at >= '0' && *at <= '9' ? strtoull(at, NULL, 10) : UINT64_MAX;
 }
 
+/* The number after the key that starts a line of dir/name. UINT64_MAX if there is none. */
+static uint64_t cgroup_field(const char *dir, const char *name, const char *key)
+{
+    char line[PATH_MAX + 64];
+    uint64_t value = UINT64_MAX;
+
+    snprintf(line, sizeof line, "%s/%s", dir, name);
+    FILE *file = fopen(line, "re");
+    if (!file) return value;
+    while (fgets(line, sizeof line, file))
+        if (strncmp(line, key, strlen(key)) == 0)
+            value = strtoull(line + strlen(key), NULL, 10);
+    fclose(file);
+    return value;
+}
+
 static bool cgroup_lists(char *controllers, const char *wanted)
 {
     while (controllers)
@@ -121,6 +137,16 @@ static bool cgroup_place_by_mount(struct cgroup_place *place, char *line,
     return true;
 }
 
+static void cgroup_locate_usual(struct cgroup_place *place, const char *root,
+                                const char *controller, char group[PATH_MAX])
+{
+    char mount[64];
+
+    place->is_v1 = cgroup_find(root, controller, group);
+    snprintf(mount, sizeof mount, "/sys/fs/cgroup/%.20s", place->is_v1 ? controller : "");
+    cgroup_place_set(place, root, mount, group);
+}
+
 /* A container may see the host's path while its own group is mounted as the root. The usual
  * directory then does not exist, and mountinfo says which part of the path to leave out. */
 static bool cgroup_locate(struct cgroup_place *place, const char *root,
@@ -128,10 +154,8 @@ static bool cgroup_locate(struct cgroup_place *place, const char *root,
 {
     char group[PATH_MAX], line[PATH_MAX];
 
-    place->is_v1 = cgroup_find(root, controller, group);
+    cgroup_locate_usual(place, root, controller, group);
     if (!*group) return false;
-    snprintf(line, sizeof line, "/sys/fs/cgroup/%.20s", place->is_v1 ? controller : "");
-    cgroup_place_set(place, root, line, group);
     if (access(place->dir, F_OK) == 0) return true;
 
     snprintf(line, sizeof line, "%s/proc/self/mountinfo", root);
@@ -154,36 +178,26 @@ static bool cgroup_ascend(struct cgroup_place *place)
     return slash != NULL;
 }
 
-static uint64_t cgroup_lowest(struct cgroup_place *place, cgroup_reader *read_limit)
+static uint64_t cgroup_lowest(struct cgroup_place place, cgroup_reader *read_limit)
 {
     uint64_t lowest = UINT64_MAX;
 
     do {
-        const uint64_t limit = read_limit(place->dir);
+        const uint64_t limit = read_limit(place.dir);
 
         lowest = MIN(lowest, limit);
-    } while (cgroup_ascend(place));
+    } while (cgroup_ascend(&place));
     return lowest;
 }
 
 /* Includes ancestors that are not mounted. The kernel computes the file for the whole subtree,
  * so only the nearest one is read. */
-static uint64_t cgroup_inherited_memory_v1(struct cgroup_place place)
+static uint64_t cgroup_inherited_v1(struct cgroup_place place, const char *key)
 {
-    static const char key[] = "hierarchical_memory_limit ";
-    char line[PATH_MAX + 64];
-    uint64_t limit = UINT64_MAX;
-    FILE *file;
+    uint64_t limit;
 
-    do {
-        snprintf(line, sizeof line, "%s/memory.stat", place.dir);
-        file = fopen(line, "re");
-    } while (!file && cgroup_ascend(&place));
-    if (!file) return limit;
-    while (fgets(line, sizeof line, file))
-        if (strncmp(line, key, strlen(key)) == 0)
-            limit = strtoull(line + strlen(key), NULL, 10);
-    fclose(file);
+    do limit = cgroup_field(place.dir, "memory.stat", key);
+    while (limit == UINT64_MAX && cgroup_ascend(&place));
     return limit ? limit : UINT64_MAX;
 }
 
@@ -197,16 +211,32 @@ static uint64_t cgroup_memory_v2(const char *dir)
     return cgroup_number(dir, "memory.max", 0);
 }
 
+static bool cgroup_may_swap(struct cgroup_place place, const char *root, uint64_t limit)
+{
+    const uint64_t swap = cgroup_field(root, "proc/meminfo", "SwapTotal:");
+
+    return swap != 0 && swap != UINT64_MAX &&
+           (place.is_v1 ? cgroup_inherited_v1(place, "hierarchical_memsw_limit ") > limit
+                        : cgroup_number(place.dir, "memory.swap.max", 0) > 0);
+}
+
 uint64_t cgroup_memory_bytes(const char *root)
 {
     struct cgroup_place place;
+    char group[PATH_MAX];
 
     if (!cgroup_locate(&place, root, "memory")) return UINT64_MAX;
-    if (!place.is_v1) return cgroup_lowest(&place, cgroup_memory_v2);
-    const uint64_t inherited = cgroup_inherited_memory_v1(place);
-    const uint64_t visible = cgroup_lowest(&place, cgroup_memory_v1);
+    cgroup_reader *read_limit = place.is_v1 ? cgroup_memory_v1 : cgroup_memory_v2;
+    const uint64_t inherited =
+        place.is_v1 ? cgroup_inherited_v1(place, "hierarchical_memory_limit ")
+                    : UINT64_MAX;
+    const uint64_t visible = cgroup_lowest(place, read_limit);
+    const uint64_t limit = MIN(inherited, visible);
 
-    return MIN(inherited, visible);
+    if (!cgroup_may_swap(place, root, limit)) return limit;
+    /* Released nodes see only the limits on the usual path, and may be swapping beyond others. */
+    cgroup_locate_usual(&place, root, "memory", group);
+    return cgroup_lowest(place, read_limit);
 }
 
 static uint64_t cgroup_memory_high(const char *dir)
@@ -219,7 +249,7 @@ uint64_t cgroup_memory_high_bytes(const char *root)
     struct cgroup_place place;
 
     if (!cgroup_locate(&place, root, "memory") || place.is_v1) return UINT64_MAX;
-    return cgroup_lowest(&place, cgroup_memory_high);
+    return cgroup_lowest(place, cgroup_memory_high);
 }
 
 static uint64_t cgroup_quota_cpus(uint64_t quota_us, uint64_t period_us)
@@ -246,5 +276,5 @@ uint64_t cgroup_cpus(const char *root)
     struct cgroup_place place;
 
     if (!cgroup_locate(&place, root, "cpu")) return UINT64_MAX;
-    return cgroup_lowest(&place, place.is_v1 ? cgroup_cpus_v1 : cgroup_cpus_v2);
+    return cgroup_lowest(place, place.is_v1 ? cgroup_cpus_v1 : cgroup_cpus_v2);
 }
