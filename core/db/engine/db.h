@@ -207,6 +207,10 @@ struct db_upkept {
 void db_upkept(const struct db *d, enum db_upkeep what,
                struct db_upkept *out); /* any thread */
 
+/* Did the latest optimize rely on a sample of a table whose B-tree suggests tenfold growth?
+ * Nodes may disagree. Any thread. */
+bool db_optimize_missed_growth(const struct db *d);
+
 /* --- the read path: one thread per reader ------------------------------------------- */
 
 MUST_USE enum err db_reader_open(struct db *d, struct db_reader **out,

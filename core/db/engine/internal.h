@@ -224,6 +224,7 @@ struct db {
     struct { /* db_upkept(); the count is odd while the rest is being written */
         _Atomic uint64_t count, time_ns, index, changed_before;
     } upkept[DB_UPKEEPS];
+    atomic_bool missed_growth; /* db_optimize_missed_growth() */
 
     struct db_steps steps;
     struct gate gate;

@@ -74,19 +74,23 @@ static int optimize_sample(struct db *d, const char *table, int64_t had,
         double change;
     } samples[] = {{8, 2.5}, {128, 7}};
 
-    double most, has;
+    double most, has, by_layout = 0;
     int rc = row_estimate_bound(d, table, &most);
     /* A sample can miss growth within a narrow range of keys, unless the bound rules it out. */
     bool is_bounded = most < (double)had * CHANGE;
     size_t n = is_bounded || trusts_sample ? sizeof samples / sizeof *samples : 0;
 
+    if (rc == SQLITE_OK && !is_bounded && trusts_sample)
+        rc = row_estimate_by_layout(d, table, &by_layout);
     for (size_t i = 0; i < n && rc == SQLITE_OK; i++) {
         double change = samples[trusts_sample ? i : 0].change;
 
         rc = row_estimate(d, table, samples[i].paths, d->ctx.seed + i, &has);
         if (rc != SQLITE_OK || has < 0) break;
-        if ((is_bounded || has < (double)had * change) && (double)had < has * change)
+        if ((is_bounded || has < (double)had * change) && (double)had < has * change) {
+            if (by_layout >= (double)had * CHANGE) atomic_store(&d->missed_growth, true);
             return SQLITE_DONE;
+        }
     }
     if (rc == SQLITE_OK || (rc & 0xff) == SQLITE_ERROR) return SQLITE_ROW;
     snprintf(said, DB_WORDS_MAX, "%s", sqlite3_errstr(rc));
@@ -195,6 +199,7 @@ int db_optimize(struct db *d, bool trusts_sample, char said[DB_WORDS_MAX])
     bool each = d->ctx.rules >= DB_RULES_OPTIMIZE_KEEPS;
     char back[64];
 
+    atomic_store(&d->missed_growth, false);
     snprintf(back, sizeof back, "PRAGMA analysis_limit=%lld", (long long)limit);
     dbconn_exec(c, "PRAGMA analysis_limit=400");
     c->internal = true;
@@ -203,4 +208,9 @@ int db_optimize(struct db *d, bool trusts_sample, char said[DB_WORDS_MAX])
     c->internal = false;
     dbconn_exec(c, back);
     return rc;
+}
+
+bool db_optimize_missed_growth(const struct db *d)
+{
+    return atomic_load(&d->missed_growth);
 }

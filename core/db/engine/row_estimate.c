@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "core/db/engine/internal.h"
+#include "core/db/sql/figures.h"
 
 enum {
     FEW_ROWS = 4,    /* a range with fewer is counted */
@@ -312,6 +313,19 @@ int row_estimate_bound(struct db *d, const char *table, double *rows)
         sqlite3_finalize(range);
     }
     sqlite3_finalize(name);
+    return s.rc;
+}
+
+int row_estimate_by_layout(struct db *d, const char *table, double *rows)
+{
+    struct sampler s = {.db = d, .table = table};
+    sqlite3_stmt *scan = estimate_prepare(
+        &s, sqlite3_mprintf("SELECT 1 FROM main.\"%w\" NOT INDEXED", table));
+
+    *rows = 0;
+    if (estimate_step(&s, scan) && figures_estimate_scan)
+        *rows = (double)figures_estimate_scan(scan);
+    sqlite3_finalize(scan);
     return s.rc;
 }
 

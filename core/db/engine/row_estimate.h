@@ -25,4 +25,8 @@ int row_estimate(struct db *d, const char *table, unsigned paths, uint64_t seed,
 /* An upper bound on the rows, from the range of rowids; infinite for a table without them. */
 int row_estimate_bound(struct db *d, const char *table, double *rows);
 
+/* SQLite's own estimate, or 0 if there is none. It may differ between nodes, so it must not
+ * affect the entry's result. */
+int row_estimate_by_layout(struct db *d, const char *table, double *rows);
+
 #endif

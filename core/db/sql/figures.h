@@ -9,6 +9,9 @@
 #define CORE_SQL_FIGURES_H
 
 #include <stdbool.h>
+#include <stdint.h>
+
+struct sqlite3_stmt;
 
 /* While it is on, ANALYZE of a table does nothing but add its rows to sqlite_stat1.  The caller
  * has deleted the old ones, and has the schema read anew afterwards. */
@@ -17,6 +20,9 @@ void figures_only_add(bool on) __attribute__((weak));
 /* While it is on, none are read with a schema: that of a file which is not yet known to be sound.
  * Nothing could end that, and they would have a say in the plans of who checks it. */
 void figures_ignore(bool on) __attribute__((weak));
+
+/* SQLite's estimate of a table's rows, from the B-tree pages above the current row of a scan. */
+int64_t figures_estimate_scan(struct sqlite3_stmt *scan) __attribute__((weak));
 
 /* A bit of PRAGMA optimize's argument that SQLite does not use: rely on a sample of each large
  * table, even where that can miss its growth. */

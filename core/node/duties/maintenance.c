@@ -47,7 +47,8 @@ struct maintenance {
     uint64_t look_ms; /* the next look; UINT64_MAX = everything is off */
 
     bool running; /* what follows is under way */
-    bool optimized;
+    bool optimized, sampled;
+    bool must_count; /* a sample missed growth, so an optimize that counts is due */
     enum db_upkeep what;
     uint64_t begun_ns;
     struct request_execute execute;
@@ -165,7 +166,10 @@ static void maintenance_deliver_done(struct mail *mail, void *host)
                     failure);
         return;
     }
-    if (m->what == DB_UPKEEP_OPTIMIZE) m->optimized = true;
+    if (m->what == DB_UPKEEP_OPTIMIZE) {
+        m->optimized = true;
+        m->must_count = m->sampled && db_optimize_missed_growth(m->o.db);
+    }
     metrics_add(m->o.node->metrics, k->runs, 1);
     metrics_set(m->o.node->metrics, k->duration, took / 1000000);
     text_duration(text, took);
@@ -192,10 +196,14 @@ static void maintenance_propose(struct maintenance *m, enum db_upkeep what)
     uint8_t key = (uint8_t)(what + 1), print[KEY_PRINT_BYTES] = {0};
     char sql[40] = "VACUUM";
 
-    if (what == DB_UPKEEP_OPTIMIZE)
+    if (what == DB_UPKEEP_OPTIMIZE) {
+        m->sampled = !m->must_count;
+        m->must_count = false;
+        if (!m->sampled) key = DB_UPKEEPS + 1; /* not a retry of the sampled run */
         snprintf(sql, sizeof sql, "PRAGMA optimize=0x%x",
                  (unsigned)(m->optimized ? OPTIMIZE_LATER : OPTIMIZE_FIRST) |
-                     FIGURES_OPTIMIZE_SAMPLES);
+                     (m->sampled ? FIGURES_OPTIMIZE_SAMPLES : 0));
+    }
     statement.sql = sql;
     request.statements = &statements;
     request.n_statements = 1;
@@ -268,9 +276,12 @@ uint64_t maintenance_run(void *maintenance, uint64_t now_ms)
         if (t->period_ns <= 0) continue;
         if (maintenance_follow(m, i)) news = true;
         if (maintenance_set_right(t, wall_ns)) news = true;
-        if (maintenance_due_ns(t) < wall_ns && !m->running &&
-            !state_obstacle(m->o.state, ACCESS_STATUS) &&
-            state_is_caught_up(m->o.state) && maintenance_written_since(m, i))
+        bool is_due =
+            (i == DB_UPKEEP_OPTIMIZE && m->must_count) ||
+            (maintenance_due_ns(t) < wall_ns && maintenance_written_since(m, i));
+
+        if (is_due && !m->running && !state_obstacle(m->o.state, ACCESS_STATUS) &&
+            state_is_caught_up(m->o.state))
             maintenance_propose(m, i);
         if (now_ms + maintenance_wait_ms(t, wall_ns) < m->look_ms)
             m->look_ms = now_ms + maintenance_wait_ms(t, wall_ns);

@@ -70,12 +70,23 @@ def test_an_optimize_notices_dense_keys_appended_to_sparse_ones(node):
     assert node.query("SELECT stat FROM sqlite_stat1") == [["40000"]] * len(tables)
 
 
-@pytest.mark.parametrize("table, row", [("(a, k, PRIMARY KEY(a, k)) WITHOUT ROWID", "{}, i"), ("(a INTEGER PRIMARY KEY, k)", "({} << 32) + i, i")],
-                         ids=["composite", "rowid"])
+TENANTS = pytest.mark.parametrize("table, row", ids=["composite", "rowid"], argvalues=[
+    ("(a, k, PRIMARY KEY(a, k)) WITHOUT ROWID", "{}, i"), ("(a INTEGER PRIMARY KEY, k)", "({} << 32) + i, i")])
+
+
+@TENANTS
 def test_an_optimize_notices_the_growth_of_one_tenant(node, table, row):
     node.start().execute("CREATE TABLE t" + table, f"INSERT INTO t SELECT {row.format('i % 1000 * 2')} FROM ({NUMBERS % 3000})", "ANALYZE")
     node.execute(f"INSERT INTO t SELECT {row.format(601)} FROM ({NUMBERS % 27_000})", "PRAGMA optimize")
     assert node.one(STATISTICS) == 30_000
+
+
+@TENANTS
+def test_the_automatic_optimize_counts_where_its_sample_missed_a_tenant(node, table, row):
+    node.start().execute("CREATE TABLE t" + table, f"INSERT INTO t SELECT {row.format('i % 1000 * 2')} FROM ({NUMBERS % 3000})", "ANALYZE")
+    node.execute(f"INSERT INTO t SELECT {row.format(601)} FROM ({NUMBERS % 57_000})")
+    node.restart("-auto-optimize-int", "1s").execute("CREATE TABLE other(v)")
+    wait_until(lambda: node.one(STATISTICS) == 60_000, "new statistics")
 
 
 @pytest.mark.exhaustive

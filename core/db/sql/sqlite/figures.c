@@ -22,6 +22,17 @@ void figures_only_add(bool on)
     figures_adding = on;
 }
 
+int64_t figures_estimate_scan(sqlite3_stmt *scan)
+{
+    const Vdbe *v = (Vdbe *)scan;
+    int64_t rows = 0;
+
+    for (int i = 0; i < v->nCursor && rows <= 0; i++)
+        if (v->apCsr[i] && v->apCsr[i]->eCurType == CURTYPE_BTREE)
+            rows = sqlite3BtreeRowCountEst(v->apCsr[i]->uc.pCursor);
+    return rows;
+}
+
 static void openStatTable(Parse *parse, int i, int cursor, const char *of,
                           const char *column)
 {
