@@ -62,6 +62,7 @@ INT("db-max-ro-conns", db_max_ro_conns, "256", WORKS, "Maximum number of reads t
 TIME("db-max-read-time", db_max_read_time_ns, "10m", WORKS, "Longest time a read may take; db_timeout can only shorten it"),
 UINT("db-max-read-memory", db_max_read_memory, "", WORKS, "Memory limit of one read, in bytes. Its temporary files may use 16 times this, and all reads together 4 times. If not set, the smaller of 268435456 and 1/16 of system memory"),
 TIME("db-max-write-time", db_max_write_time_ns, "5m", WORKS, "Time limit of a write, counted as 20,000 SQLite VM steps per millisecond; db_timeout can only shorten it. The leader's value applies"),
+TEXT("write-order", write_order, "arrival", WORKS, "Order of one user's writes in a backlog: arrival, or any, which lets cheap and recent writes overtake others. With any, a proxy must pass on a client's disconnect (HAProxy: option abortonclose). The leader's value applies"),
 INT("tx-max-open", tx_max_open, "256", WORKS, "Maximum number of transactions (?tx) that are open at once"),
 TIME("tx-idle-timeout", tx_idle_timeout_ns, "5m", WORKS, "Idle time after which an open transaction is aborted"),
 TIME("tx-busy-timeout", tx_busy_timeout_ns, "10s", WORKS, "How long a transaction waits for the write lease, or for others to end at a limit, unless the request sets busy_timeout"),
@@ -82,11 +83,13 @@ HEADING("Database file"),
 /* Names of v5 to v9, too, but no legacy: the only way to a file that other programs can read. */
 BOOL("on-disk", on_disk, "", WORKS, "Store the SQLite database in a file, readable by other programs, instead of in memory"),
 TEXT("on-disk-path", on_disk_path, "", WORKS, "Path to the database file. If not set, db.sqlite in the data directory. Implies -on-disk"),
+TEXT("adopt-from", adopt_from, "", WORKS, "Source of the data when an rqlite directory is adopted: file (rqlite's database file) or log (its snapshot and Raft log). If not set, the file where the log confirms it. Ignored after the adoption"),
 
 HEADING("HTTP"),
 TEXT("http-addr", http_addr, "localhost:4001", WORKS, "HTTP server bind address. To listen on all interfaces use 0.0.0.0 as host and set -http-adv-addr"),
 TEXT("http-adv-addr", http_adv_addr, "", WORKS, "HTTP address advertised to clients and other nodes. If not set, same as -http-addr"),
 TEXT("http-allow-origin", http_allow_origin, "", WORKS, "Comma-delimited list of allowed browser origins (CORS), or *. Their host names are also accepted as names of this node. If not set, only same-origin pages may use the database"),
+BOOL("http-error-v2", http_error_v2, "", WORKS, "Add rqlite's error_v2 object, with SQLite's result codes, to the result of each failed statement"),
 TEXT("auth", auth, "", WORKS, "Path to authentication and authorization file. If not set, not enabled"),
 TEXT("http-cert", http_cert, "", WORKS, "Path to X.509 certificate of the HTTPS server"),
 TEXT("http-key", http_key, "", WORKS, "Path to X.509 private key of the HTTPS server"),
@@ -304,6 +307,16 @@ static enum err options_check_extensions(const struct options *o, struct options
         if (!options_exists(path))
             return options_refuse(end, "extension path does not exist: %s", path);
     }
+    return ERR_OK;
+}
+
+static enum err options_check_choices(const struct options *o, struct options_end *end)
+{
+    if (strcmp(o->write_order, "arrival") != 0 && strcmp(o->write_order, "any") != 0)
+        return options_refuse(end, "-write-order must be arrival or any");
+    if (o->adopt_from[0] != '\0' && strcmp(o->adopt_from, "file") != 0 &&
+        strcmp(o->adopt_from, "log") != 0)
+        return options_refuse(end, "-adopt-from must be file or log");
     return ERR_OK;
 }
 
@@ -619,6 +632,7 @@ static enum err options_check_all(const struct options *o, struct options_end *e
         e = options_refuse(end, "CDC cannot be enabled on non-voting nodes");
     if (!e) e = options_check_otlp(o, end);
     if (!e) e = options_check_discovery(o, end);
+    if (!e) e = options_check_choices(o, end);
     if (!e) e = options_check_logs(o, end);
     if (!e) e = options_check_queue(o, end);
     if (!e) e = options_check_files(o, end);

@@ -40,6 +40,8 @@ struct options {
         tx_lease_idle_timeout_ns, tx_heartbeat_timeout_ns;
     uint64_t tx_max_memory, tx_max_disk;
     bool lenient_temp_loss;
+    const char *write_order; /* "arrival" or "any" */
+    const char *adopt_from;  /* "", "file" or "log" */
     const char *cpu_profile, *mem_profile, *trace_profile;
 
     /* the database file */
@@ -49,7 +51,7 @@ struct options {
     /* HTTP */
     const char *http_addr, *http_adv_addr, *http_allow_origin, *auth;
     const char *http_cert, *http_key, *http_ca_cert, *http_verify_common_name;
-    bool http_verify_client, http_no_verify;
+    bool http_verify_client, http_no_verify, http_error_v2;
     uint64_t http_max_header_bytes, http_max_body_bytes, http_max_conns;
     uint64_t http_max_requests, http_max_memory, http_max_load_bytes;
     int64_t http_header_timeout_ns, http_idle_timeout_ns, http_stall_timeout_ns;

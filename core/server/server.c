@@ -537,6 +537,7 @@ enum err server_listen_http(struct server *s, struct why *why)
         .no_expvar = !opt->expvar,
         .no_pprof = !opt->pprof,
         .libsql_guard_drop = opt->libsql_guard_drop,
+        .http_error_v2 = opt->http_error_v2,
         .queue = {.capacity = (uint64_t)opt->write_queue_capacity,
                   .batch_size = (uint64_t)opt->write_queue_batch_size,
                   .timeout_ns = (uint64_t)opt->write_queue_timeout_ns,

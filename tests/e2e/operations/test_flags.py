@@ -163,3 +163,8 @@ def test_foreign_keys(node):
     node.start("-fk")
     node.execute("CREATE TABLE p(id INTEGER PRIMARY KEY)", "CREATE TABLE c(p REFERENCES p(id))")
     assert node.execute("INSERT INTO c VALUES(7)", errors=True) == [{"error": "FOREIGN KEY constraint failed"}]
+
+
+def test_an_unknown_choice_is_refused_with_the_valid_ones(directory):
+    assert run("-write-order", "fifo", directory) == (1, "", "fatal: -write-order must be arrival or any\n")
+    assert run("-adopt-from", "db", directory) == (1, "", "fatal: -adopt-from must be file or log\n")
