@@ -70,6 +70,15 @@ unit-build: $(SQLITE_LIB) $(UNIT_BIN)
 unit: unit-build ## run the unit tests (T=name)
 	@VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-unit
 
+# Its dependencies serve only modes that are not used here.
+build/universalmutator/installed:
+	/usr/bin/python3 -m pip install -q --disable-pip-version-check --no-deps --target $(@D) universalmutator==1.14.1
+	touch $@
+mutate: build/universalmutator/installed $(BUILD)/tests/lib/scratch.o $(BUILD)/tests/lib/unit_tiers.o $(NODE_ARCHIVES) ## list the one-operator changes of SOURCE=file.c that TEST=test_file.c misses (ONLY=lines)
+	@PYTHONPATH=$(<D) MUTATE_CC='$(CC) -O0 -w -pipe -pthread $(filter -std% -D_GNU% -I%,$(FLAGS)) $(PKG_CFLAGS)' MUTATE_OBJECTS='$(filter %.o %.a,$^)' \
+	    MUTATE_LIBS='$(FAST_LINKER) -Wl,--as-needed,--wrap=_cmocka_run_group_tests $(NODE_LIBS) -lcmocka' \
+	    python3 tests/lib/mutate $(SOURCE) $(TEST) --only '$(ONLY)'
+
 # --- the simulator -----------------------------------------------------------------------------
 SIM_SRC := $(wildcard tests/sim/*.c) tests/lib/faulty_io.c
 # What passes between the parts of a node is looked at on its way.
@@ -126,4 +135,4 @@ soak: deps-exhaustive ## run the simulator, fuzzers and crash tests with new see
 	@bash tests/lib/soak
 
 .PHONY: test test-exhaustive test-soak test-soak-share test-released-clients deps-test deps-fuzz deps-exhaustive deps-ci deps-console \
-    deps-packaging unit unit-build check check-includes check-shape check-docs format docs flags bench test-pgo bench-pgo soak
+    deps-packaging unit unit-build mutate check check-includes check-shape check-docs format docs flags bench test-pgo bench-pgo soak
