@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "core/base/utf8.h"
@@ -242,6 +243,45 @@ static bool text_decimal_by_division(struct decimal *d, double v)
     return false;
 }
 
+/*
+ * text_decimal_by_trial() in exact integers, where 128 bits suffice. With the mantissa m,
+ * v * 10^k is m * gap / one, and v's neighbours are `gap` away in that numerator. So a
+ * decimal reads back as v if it is less than half of that away, or half with an even m.
+ * A power of two has two different gaps.
+ */
+static bool text_decimal_by_integers(struct decimal *d, double v)
+{
+#ifdef __SIZEOF_INT128__
+    __extension__ typedef unsigned __int128 u128;
+    int exponent;
+    double fraction = frexp(v, &exponent);
+
+    if (v < 1e-15 || v >= 1e44 || fraction == 0.5) return false;
+    uint64_t m = (uint64_t)(fraction * 0x1p53);
+    int k = 14 - (int)floor(exponent * 0.30103); /* log10(2): for 14 or 15 digits */
+    u128 fives = 1;                              /* 5^|k| */
+
+    for (int i = abs(k); i > 0; i--) fives *= 5;
+    for (;; k++) { /* 17 digits always suffice */
+        int twos = exponent - 53 + k;
+        u128 gap = (k > 0 ? fives : 1) << MAX(twos, 0);
+        u128 one = (k < 0 ? fives : 1) << MAX(-twos, 0);
+        uint64_t digits = (uint64_t)(m * gap / one);
+        u128 rest = m * gap - digits * one;
+        bool up = 2 * rest + digits % 2 > one; /* a tie goes to the even digit */
+
+        if (2 * (up ? one - rest : rest) + m % 2 <= gap) {
+            text_decimal_of_u64(d, digits + up, -k);
+            return true;
+        }
+        fives = k < 0 ? fives / 5 : fives * 5;
+    }
+#else
+    (void)d, (void)v;
+    return false;
+#endif
+}
+
 /* The digits of "d.ddde-123"; the point may be another character in another locale. */
 static void text_decimal_of_text(struct decimal *d, const char *text)
 {
@@ -341,7 +381,7 @@ size_t text_real(char out[TEXT_REAL_MAX], double v)
         /* A whole number below 2^53 is its own shortest form, but for trailing zeros. */
         if (v < 9007199254740992.0 && v == (double)(uint64_t)v)
             text_decimal_of_u64(&d, (uint64_t)v, 0);
-        else if (!text_decimal_by_division(&d, v))
+        else if (!text_decimal_by_division(&d, v) && !text_decimal_by_integers(&d, v))
             text_decimal_by_trial(&d, v);
         n += v >= 1e-6 && v < 1e21 ? text_put_plain(out + n, &d)
                                    : text_put_exponent(out + n, &d);
