@@ -439,6 +439,12 @@ static bool json_is_blank(char c)
     return c == ' ' || (c >= '\t' && c <= '\r');
 }
 
+/* The value of a valid hex digit. A branch would be mispredicted on random data. */
+static int json_nibble(char c)
+{
+    return (c & 15) + 9 * (c >> 6);
+}
+
 /* X'0102', decoded in place; false if t has not that form (then it is unchanged). */
 static bool json_decode_blob(struct text *t)
 {
@@ -451,10 +457,9 @@ static bool json_decode_blob(struct text *t)
     p += 2;
     end--;
     if ((end - p) % 2 != 0) return false;
-    for (const char *q = p; q < end; q++)
-        if (text_hex_digit(*q) < 0) return false;
-    for (; p < end; p += 2)
-        *to++ = (char)(text_hex_digit(p[0]) << 4 | text_hex_digit(p[1]));
+    /* The closing quote ends the span at the latest. */
+    if (p + strspn(p, "0123456789abcdefABCDEF") != end) return false;
+    for (; p < end; p += 2) *to++ = (char)(json_nibble(p[0]) << 4 | json_nibble(p[1]));
     t->n = (size_t)(to - t->s);
     return true;
 }
