@@ -75,6 +75,7 @@ void page_list_free(struct page_list *l)
  * that fail their checksums, and the node then rebuilds the file. */
 static void page_list_remove(struct page_list *l)
 {
+    CHECK(!l->file || !l->is_removed); /* or an incomplete list would survive */
     l->io->ops->close(l->file);
     l->file = NULL;
     l->since = 0;
@@ -102,6 +103,9 @@ static bool page_list_append(struct page_list *l, const struct page_set *pages,
     uint8_t word[4] = {0};
     struct buf record;
 
+    /* A record elsewhere would overwrite the header, or never be read. */
+    CHECK(l->bytes >= HEADER_BYTES && l->bytes % sizeof word == 0);
+    CHECK(!pages->unknown);
     buf_init(&record, 0);
     buf_append(&record, word, sizeof word);
     for (uint32_t page = page_set_next(pages, 1); page;
