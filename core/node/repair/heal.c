@@ -56,7 +56,6 @@ struct heal {
     struct standstill standstill; /* of led_term, too */
     uint64_t stopped;    /* at an entry that ends whoever tries it; 0: not, or it may have
                          been applied before */
-    bool on_trial;       /* heal_begin_trial() */
     uint64_t applied_to; /* before the database was last given up */
     uint64_t skip_ms;    /* when to try again to skip it */
     uint64_t lacked_at;  /* there was no room to apply this entry alone; 0: there was */
@@ -81,18 +80,18 @@ void heal_free(struct heal *h)
 
 bool heal_is_sound(const struct heal *h)
 {
-    return applier_is_trusted(h->o.applier) && !repair_is_catching_up(&h->repair) &&
-           !h->on_trial;
+    return repair_is_sound(&h->repair, applier_is_trusted(h->o.applier));
 }
 
 const char *heal_why(const struct heal *h)
 {
-    return h->why[0] || !h->on_trial ? h->why
-                                     : "was told to skip an entry, and serves nothing "
-                                       "until a majority has the same "
-                                       "data: start the other voters, and see \"An entry "
-                                       "that every node stops at\" "
-                                       "in docs/operations.md";
+    return h->why[0] || !h->repair.is_on_trial
+               ? h->why
+               : "was told to skip an entry, and serves nothing "
+                 "until a majority has the same "
+                 "data: start the other voters, and see \"An entry "
+                 "that every node stops at\" "
+                 "in docs/operations.md";
 }
 
 static bool heal_leads(const struct heal *h)
@@ -354,15 +353,15 @@ static bool heal_skips_unvouched(const struct heal *h)
 
 void heal_begin_trial(struct heal *h)
 {
-    h->on_trial = heal_skips_unvouched(h);
-    if (!h->on_trial) return;
+    if (!heal_skips_unvouched(h)) return;
+    heal_record(h, REPAIR_ON_TRIAL_BEGUN);
     logger_info(h->o.logger, "store", "this node %s", heal_why(h));
     h->o.ports->changed(h->o.host);
 }
 
 bool heal_is_on_trial(const struct heal *h)
 {
-    return h->on_trial;
+    return h->repair.is_on_trial;
 }
 
 /* The newest that the receiver may still come to.  An operator may have told this node
@@ -860,11 +859,9 @@ static bool heal_is_confirmed(struct heal *h, uint64_t now_ms)
 
 bool heal_needs_successor(const struct heal *h, uint64_t now_ms)
 {
-    /* On trial, a leader stays for as long as a majority may take to respond. */
-    if (heal_is_sound(h) && !(h->on_trial && now_ms - h->led_ms > h->o.patience_ms))
-        return false;
-    return h->led_term == raft_term(h->o.raft) && !repair_is_recheck(&h->repair) &&
-           !heal_is_alone(h);
+    if (heal_is_sound(h) || h->led_term != raft_term(h->o.raft)) return false;
+    return repair_needs_successor(&h->repair, heal_event(h, REPAIR_EVENT_KINDS, NULL),
+                                  now_ms > h->led_ms + h->o.patience_ms);
 }
 
 const struct raft_member *heal_successor(const struct heal *h, bool *only)
@@ -883,8 +880,8 @@ void heal_tick(struct heal *h, uint64_t now_ms)
         h->leader_ms = now_ms;
     }
     if (heal_leads(h)) heal_ask_jury(h, now_ms);
-    if (h->on_trial && !heal_skips_unvouched(h)) {
-        h->on_trial = false;
+    if (h->repair.is_on_trial && !heal_skips_unvouched(h)) {
+        heal_record(h, REPAIR_ON_TRIAL_ENDED);
         h->o.ports->changed(h->o.host);
     }
     if (h->repair.phase == REPAIR_SOUND) return;

@@ -75,6 +75,12 @@ static struct repair_action repair_on_dispute(struct repair_state *r)
 
 /* --- progress ------------------------------------------------------------------------- */
 
+/* The confirmed index may precede the skipped entry, so a trial continues. */
+static void repair_confirm(struct repair_state *r)
+{
+    *r = (struct repair_state){.is_on_trial = r->is_on_trial};
+}
+
 static struct repair_action repair_on_snapshot(struct repair_state *r,
                                                const struct repair_event *e)
 {
@@ -96,7 +102,7 @@ static struct repair_action repair_on_caught_up(struct repair_state *r,
 {
     if (!repair_is_catching_up(r)) return repair_do(REPAIR_NOTHING);
     r->phase = REPAIR_SOUND;
-    if (e->is_alone) *r = (struct repair_state){0};
+    if (e->is_alone) repair_confirm(r);
     return (struct repair_action){.kind = REPAIR_SERVE, .is_confirmed = e->is_alone};
 }
 
@@ -141,8 +147,10 @@ static struct repair_action repair_dispatch(struct repair_state *r,
     case REPAIR_ON_CAUGHT_UP: return repair_on_caught_up(r, e);
     case REPAIR_ON_CONFIRMED:
         if (r->phase != REPAIR_SOUND && REPAIR_RULE("confirm-when-sound")) break;
-        *r = (struct repair_state){0};
+        repair_confirm(r);
         return (struct repair_action){.is_confirmed = true};
+    case REPAIR_ON_TRIAL_BEGUN: r->is_on_trial = true; break;
+    case REPAIR_ON_TRIAL_ENDED: r->is_on_trial = false; break;
     case REPAIR_ON_OTHERS_SKIPPED:
         r->is_exhausted = true;
         repair_need_salvage(r);
@@ -164,6 +172,13 @@ struct repair_action repair_next(struct repair_state *r, struct repair_event eve
     CHECK(action.kind != REPAIR_EXIT || event.is_alone);
     CHECK(!action.is_confirmed || r->phase == REPAIR_SOUND);
     return action;
+}
+
+bool repair_needs_successor(const struct repair_state *r, struct repair_event now,
+                            bool has_waited)
+{
+    if (now.is_alone || repair_is_recheck(r)) return false;
+    return !now.is_trusted || repair_is_catching_up(r) || (r->is_on_trial && has_waited);
 }
 
 enum repair_copy repair_copy_wanted(const struct repair_state *r, struct repair_event now,

@@ -36,12 +36,13 @@ enum repair_salvage {
     REPAIR_SALVAGE_SAVED
 };
 
-/* Starts zeroed, and returns to that once a majority has confirmed the data. */
+/* Starts zeroed, and returns to that once a majority has confirmed the data and any trial is over. */
 struct repair_state {
     enum repair_phase phase;
     enum repair_divergence divergence;
     enum repair_salvage salvage;
     bool is_exhausted; /* another rebuild would give the same result */
+    bool is_on_trial;  /* it skips an entry, and no majority is known to do the same */
 };
 
 enum repair_event_kind {
@@ -64,6 +65,10 @@ enum repair_event_kind {
     REPAIR_ON_RESTORED,  /* from the node's own snapshot or the leader's */
     REPAIR_ON_CAUGHT_UP, /* and a majority agrees, or none can be asked */
     REPAIR_ON_CONFIRMED, /* by a majority */
+
+    /* A trial is independent of the phase. */
+    REPAIR_ON_TRIAL_BEGUN,
+    REPAIR_ON_TRIAL_ENDED,
 
     /* Evidence for a salvage file */
     REPAIR_ON_OUTVOTED,       /* the leader has gone back in time */
@@ -132,6 +137,10 @@ enum repair_membership {
 enum repair_copy repair_copy_wanted(const struct repair_state *r, struct repair_event now,
                                     enum repair_membership membership);
 
+/* Whether a leader must hand over. On trial, it first waits for a majority to respond. */
+bool repair_needs_successor(const struct repair_state *r, struct repair_event now,
+                            bool has_waited);
+
 static inline bool repair_is_recheck(const struct repair_state *r)
 {
     return r->phase >= REPAIR_RECHECK_DUE;
@@ -152,6 +161,12 @@ static inline bool repair_is_rebuilding(const struct repair_state *r)
 static inline bool repair_is_catching_up(const struct repair_state *r)
 {
     return r->phase == REPAIR_CATCHING_UP || r->phase == REPAIR_RECHECK_CATCHING_UP;
+}
+
+/* Whether the node may serve its database. */
+static inline bool repair_is_sound(const struct repair_state *r, bool is_trusted)
+{
+    return is_trusted && !repair_is_catching_up(r) && !r->is_on_trial;
 }
 
 #endif

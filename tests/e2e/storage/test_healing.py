@@ -250,6 +250,21 @@ def end_after_a_write(cluster):
     return index
 
 
+@pytest.mark.exhaustive
+def test_a_leader_on_trial_waits_for_the_majority(cluster):
+    flags = cluster.start(3)[1].flags
+    index = end_after_a_write(cluster)
+    for node in cluster.nodes:
+        os.unlink(node.in_data("applied"))
+        assert skip(node, index)[0] == 0
+        node.flags = [*flags, "-raft-log-level", "DEBUG"]
+    for node in cluster.nodes:
+        node.launch()
+    for node in cluster.nodes:
+        node.wait_ready().wait_rows("SELECT count(*) FROM t", [[0]])
+    assert not any("needs a repair: transferring" in node.log() for node in cluster.nodes)
+
+
 def test_a1_who_has_applied_what_a_snapshot_skips_keeps_it(cluster):
     *told, late = cluster.start(3, *QUICK).nodes
     index = end_after_a_write(cluster)

@@ -12,10 +12,10 @@ struct world {
     struct repair_state repair;
     bool is_distrusted;  /* the database has been given up, and not replaced */
     bool own_data_spent; /* a rebuild was tried, or is known to be useless */
-    bool was_outvoted, has_diverged, is_saved;
+    bool was_outvoted, has_diverged, is_saved, is_disputed, is_on_trial;
 };
 
-enum { WORLDS = 1 << 13, FACTS = 1 << 7 };
+enum { WORLDS = 1 << 14, FACTS = 1 << 7 };
 
 static unsigned encode(const struct world *w)
 {
@@ -23,7 +23,7 @@ static unsigned encode(const struct world *w)
 
     return r->phase | r->divergence << 3 | r->salvage << 5 | r->is_exhausted << 7 |
            w->is_distrusted << 8 | w->own_data_spent << 9 | w->was_outvoted << 10 |
-           w->has_diverged << 11 | w->is_saved << 12;
+           w->has_diverged << 11 | w->is_saved << 12 | w->is_on_trial << 13;
 }
 
 static bool is_transient(const struct repair_event *e)
@@ -67,6 +67,9 @@ static void observe(struct world *w, const struct repair_event *e)
     case REPAIR_ON_OTHERS_SKIPPED: w->own_data_spent = w->was_outvoted = true; break;
     case REPAIR_ON_OUTVOTED: w->was_outvoted = true; break;
     case REPAIR_ON_SAVED: w->is_saved = true; break;
+    case REPAIR_ON_DISPUTE: w->is_disputed = true; break;
+    case REPAIR_ON_TRIAL_BEGUN: w->is_on_trial = true; break;
+    case REPAIR_ON_TRIAL_ENDED: w->is_on_trial = false; break;
     default: break;
     }
 }
@@ -94,6 +97,95 @@ static const char *check_action(const struct world *w, const struct repair_state
     return NULL;
 }
 
+static bool is_fault(enum repair_phase phase, const struct repair_event *e)
+{
+    if (e->kind == REPAIR_ON_CORRUPTION) return phase == REPAIR_SOUND && e->is_trusted;
+    if (e->kind == REPAIR_ON_SNAPSHOT_ERROR)
+        return phase == REPAIR_REBUILD_DUE || phase == REPAIR_REBUILDING;
+    return e->kind <= REPAIR_ON_SUPERSEDED && e->kind != REPAIR_ON_DISPUTE;
+}
+
+struct transition {
+    enum repair_phase phase;
+    enum repair_action_kind action;
+};
+
+/* The table of phases in [storage#repair]. The first row that matches decides. */
+static struct transition expected_transition(const struct world *w,
+                                             enum repair_phase phase,
+                                             const struct repair_event *e)
+{
+#define ROW(condition, next, action)                                                     \
+    if (condition) return (struct transition)                                            \
+        {                                                                                \
+            next, action                                                                 \
+        }
+#define ON(event) (e->kind == REPAIR_ON_##event)
+#define IN(name)  (phase == REPAIR_##name)
+    const bool fault = is_fault(phase, e), rechecks = IN(RECHECK_DUE) || IN(RECHECKING);
+    const bool reads = rechecks || IN(REBUILD_DUE) || IN(REBUILDING);
+    const bool installed = ON(RESTORED) && e->is_trusted && !IN(SOUND);
+
+    ROW(fault && !w->own_data_spent, REPAIR_REBUILD_DUE, REPAIR_REBUILD);
+    ROW(fault && e->is_alone && is_transient(e), REPAIR_REBUILD_DUE, REPAIR_REBUILD);
+    ROW(fault, REPAIR_REQUESTING, e->is_alone ? REPAIR_EXIT : REPAIR_REQUEST);
+    ROW(ON(DISPUTE) && IN(SOUND) && !w->own_data_spent, REPAIR_RECHECK_DUE,
+        REPAIR_RECHECK);
+    ROW(ON(RETRY_TIMER) && IN(REQUESTING), REPAIR_REBUILD_DUE, REPAIR_RETRY);
+    ROW(ON(REBUILD_STARTED) && reads, rechecks ? REPAIR_RECHECKING : REPAIR_REBUILDING,
+        REPAIR_NOTHING);
+    ROW(ON(SNAPSHOT_READ) && reads && e->is_trusted, phase, REPAIR_DISTRUST);
+    ROW(ON(SNAPSHOT_ERROR) && rechecks, REPAIR_SOUND, REPAIR_KEEP);
+    ROW(installed && (rechecks || IN(RECHECK_CATCHING_UP)), REPAIR_RECHECK_CATCHING_UP,
+        REPAIR_CATCH_UP);
+    ROW(installed, REPAIR_CATCHING_UP, REPAIR_CATCH_UP);
+    ROW(ON(CAUGHT_UP) && (IN(CATCHING_UP) || IN(RECHECK_CATCHING_UP)), REPAIR_SOUND,
+        REPAIR_SERVE);
+    return (struct transition){phase, REPAIR_NOTHING};
+}
+
+static const char *check_transition(const struct world *w, enum repair_phase phase,
+                                    const struct repair_event *e, struct repair_action a)
+{
+    const struct transition t = expected_transition(w, phase, e);
+
+    if (t.phase != w->repair.phase || t.action != a.kind)
+        return "it departs from the table of phases";
+    if (a.retries && !is_transient(e)) return "it retries after a lasting fault";
+    if (a.is_confirmed !=
+        ((ON(CONFIRMED) && IN(SOUND)) || (a.kind == REPAIR_SERVE && e->is_alone)))
+        return "it deletes the old files at the wrong time";
+    return NULL;
+}
+
+static const char *check_service(const struct world *w, const struct repair_event *e)
+{
+    const struct repair_state *r = &w->repair;
+    const bool has_data = e->is_trusted && !repair_is_catching_up(r);
+    const bool may_leave = !e->is_alone && !repair_is_recheck(r);
+
+    if (repair_is_sound(r, e->is_trusted) != (has_data && !w->is_on_trial))
+        return "it serves at the wrong time";
+    if (repair_needs_successor(r, *e, false) != (may_leave && !has_data))
+        return "only a leader without usable data hands over at once";
+    if (repair_needs_successor(r, *e, true) !=
+        (may_leave && (!has_data || w->is_on_trial)))
+        return "a leader on trial hands over after its wait";
+    return NULL;
+}
+
+static enum repair_copy expected_copy(const struct world *w, const struct repair_event *e,
+                                      enum repair_membership membership)
+{
+    if (w->is_saved) return REPAIR_COPY_NONE;
+    if (w->was_outvoted || e->is_forked) return REPAIR_COPY_SURE;
+    if (w->has_diverged || (e->is_trusted && w->is_disputed)) return REPAIR_COPY_IN_DOUBT;
+    if (e->is_trusted && e->is_alone && membership != REPAIR_NOT_LISTED)
+        return REPAIR_COPY_SURE;
+    return e->is_trusted && membership == REPAIR_DROPPED ? REPAIR_COPY_IN_DOUBT
+                                                         : REPAIR_COPY_NONE;
+}
+
 static const char *check_copy(const struct world *w, const struct repair_event *e)
 {
     for (int membership = REPAIR_NOT_LISTED; membership <= REPAIR_DROPPED; membership++) {
@@ -104,6 +196,8 @@ static const char *check_copy(const struct world *w, const struct repair_event *
             return "it loses acknowledged writes";
         if (!w->is_saved && w->has_diverged && copy == REPAIR_COPY_NONE)
             return "it loses data that differ from the majority's";
+        if (copy != expected_copy(w, e, membership))
+            return "it saves the wrong kind of copy";
     }
     return NULL;
 }
@@ -116,10 +210,13 @@ static const char *step(struct world *w, const struct repair_event *e, unsigned 
     struct repair_action a = repair_next(&w->repair, *e);
     const char *violation = check_action(w, &before, e, a);
 
+    if (!violation) violation = check_transition(w, before.phase, e, a);
+    if (!violation) violation = check_service(w, e);
     *actions |= 1u << a.kind;
     w->is_distrusted |= a.kind == REPAIR_REBUILD || a.kind == REPAIR_REQUEST ||
                         a.kind == REPAIR_EXIT || a.kind == REPAIR_DISTRUST;
-    if (a.is_confirmed) *w = (struct world){.repair = w->repair};
+    if (a.is_confirmed)
+        *w = (struct world){.repair = w->repair, .is_on_trial = w->is_on_trial};
     return violation ? violation : check_copy(w, e);
 }
 
