@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "core/base/err.h"
 #include "core/base/fnv.h"
 #include "core/base/mutation.h"
 
@@ -116,6 +117,28 @@ static bool handover_for_disk(const struct handover_facts *f,
             mutation_made(NODE_MUT_HANDOVER_TO_EQUAL_DISK));
 }
 
+/* Small differences add up: a voter that is nearly as fast as the leader may be much slower than
+ * a third. Leadership would then circle among the three. */
+static bool handover_would_pass_on(const struct handover_facts *f,
+                                   const struct handover_voter *v)
+{
+    const uint64_t sync_ms = v->peer.fitness.sync_ms;
+    size_t faster = f->disk.sync_ms + RAFT_DISK_LAG_MS < sync_ms;
+    bool has_faster_successor = false;
+    struct handover_facts then = *f;
+
+    then.fitness = v->peer.fitness;
+    then.disk.sync_ms = v->peer.fitness.sync_ms;
+    for (const struct handover_voter *w = f->voters; w < f->voters + f->n_voters; w++) {
+        if (handover_for_backlog(&then, w)) return true;
+        faster += handover_responds(f, w) &&
+                  w->peer.fitness.sync_ms + RAFT_DISK_LAG_MS < sync_ms;
+        has_faster_successor |= handover_is_eligible(&then, w) &&
+                                handover_is_much_slower(sync_ms, w->peer.fitness.sync_ms);
+    }
+    return has_faster_successor && faster >= f->quorum;
+}
+
 static bool handover_for_priority(const struct handover_facts *f,
                                   const struct handover_voter *v)
 {
@@ -124,7 +147,8 @@ static bool handover_for_priority(const struct handover_facts *f,
     if (mutation_made(NODE_MUT_PRIORITY_IGNORED)) return false;
     return f->caught_up && handover_is_eligible(f, v) && its->health == RAFT_FIT &&
            its->priority > f->fitness.priority &&
-           (!handover_is_much_slower(its->sync_ms, f->disk.sync_ms) ||
+           ((!handover_is_much_slower(its->sync_ms, f->disk.sync_ms) &&
+             !handover_would_pass_on(f, v)) ||
             mutation_made(NODE_MUT_SLOW_DISK_PREFERRED));
 }
 
@@ -228,6 +252,8 @@ struct handover_choice handover_decide(struct handover *h, const struct handover
                                     .urgent = handover_rules[cause].urgent};
 
         if (!c.to) continue;
+        CHECK(c.to >= f->voters && c.to < f->voters + f->n_voters);
+        CHECK(c.urgent || handover_is_eligible(f, c.to));
         if (c.urgent) return c;
         if (!handover_is_due(h, f, &c)) return (struct handover_choice){0};
         c.overdue = handover_for_priority(f, c.to) &&
@@ -240,6 +266,7 @@ struct handover_choice handover_decide(struct handover *h, const struct handover
 
 void handover_begun(struct handover *h, const struct handover_choice *c, uint64_t now_ms)
 {
+    CHECK(c->to && c->cause > HANDOVER_NONE && c->cause < HANDOVER_CAUSES);
     h->attempts[c->cause] = (struct handover_attempt){h->term, now_ms};
     h->tried = handover_hash(c->to);
     if (!c->urgent) handover_back_off(&h->retry, HANDOVER_BACKOFF_MS, now_ms);
