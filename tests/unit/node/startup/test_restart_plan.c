@@ -79,6 +79,9 @@ static const char *check_refetch(const struct restart_facts *f,
     if (p->verdict == RESTART_REFETCH && !f->log_existed && !f->has_directory_id &&
         f->in_snapshot.directory && p->identity != RESTART_NEW_ID)
         return "a new log passes for the one that voted";
+    if (p->identity != RESTART_KEEP_ID &&
+        (f->log_existed || f->has_directory_id || !f->in_snapshot.directory))
+        return "it gives up its ID without need";
     return NULL;
 }
 
@@ -131,6 +134,11 @@ static const char *check_start(const struct restart_facts *f,
         return "a member loses its ID";
     if (p->is_fresh && (f->last.index || f->term))
         return "a used directory passes for empty";
+    if (p->is_fresh != (p->identity == RESTART_NEW_ID && !f->last.index && !f->term &&
+                        !p->forsakes_votes))
+        return "it misjudges whether the directory is new";
+    if (f->directory == LISTED && p->identity != RESTART_KEEP_ID)
+        return "it rewrites an intact ID";
     return check_entries(f, p, m);
 }
 
@@ -181,9 +189,114 @@ static void every_plan_is_safe_and_every_rule_is_needed(void **state)
     rules_check(explore, 13);
 }
 
+/* A voter of three, with a snapshot at 10 and entries up to 20. */
+static struct restart_facts intact(void)
+{
+    const struct restart_members members = {true, true, true, LISTED};
+
+    return (struct restart_facts){.snapshot = {10, 2},
+                                  .log_is_open = true,
+                                  .log_existed = true,
+                                  .has_directory_id = true,
+                                  .first = 11,
+                                  .stored_last = 20,
+                                  .last = {20, 2},
+                                  .applied = {20, 2},
+                                  .term = 2,
+                                  .directory = LISTED,
+                                  .in_snapshot = members,
+                                  .replayed = members,
+                                  .recorded = members};
+}
+
+/* Asserts a condition on the plan p, after these assignments to the facts f. */
+#define PLAN(condition, ...)                                                             \
+    do {                                                                                 \
+        struct restart_facts f = intact();                                               \
+        __VA_ARGS__;                                                                     \
+        const struct restart_plan p = restart_plan_log(&f);                              \
+        assert_true(condition);                                                          \
+    } while (0)
+
+static void a_recovery_forgives_only_entries_owed_to_the_old_cluster(void **state)
+{
+    static const struct {
+        struct restart_position owed;
+        bool is_forgiven;
+    } rows[] = {{{30, TERM_STEP - 1}, true},
+                {{30, TERM_STEP}, false},
+                {{8, TERM_STEP}, true},
+                {{9, TERM_STEP}, false},
+                {{0, TERM_STEP}, false}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        for (int recovered = 0; recovered < 2; recovered++)
+            PLAN(p.owed.term == (recovered && rows[i].is_forgiven ? 0 : f.owed.term),
+                 f.owed = rows[i].owed, f.term = TERM_STEP + 1, f.recovered_at = 9,
+                 f.is_recovered = recovered);
+}
+
+static void recorded_members_count_only_where_entries_are_missing(void **state)
+{
+    const struct restart_position owed = {30, 2};
+
+    (void)state;
+    PLAN(p.uses_recorded_members, f.owed = owed, f.stored_last = 10);
+    PLAN(!p.uses_recorded_members, f.owed = owed, f.stored_last = 11);
+    PLAN(!p.uses_recorded_members, f.owed = f.snapshot, f.stored_last = 10);
+    PLAN(!p.uses_recorded_members, f.lost_from = 15, f.accepts_loss = true);
+    PLAN(!p.uses_recorded_members, f.lost_from = 15, f.recorded.is_known = false);
+}
+
+static void an_applied_entry_that_the_log_lacks_is_owed(void **state)
+{
+    (void)state;
+    PLAN(!p.lacks_applied && !p.forsakes_votes && !p.owed.index, f.applied = f.last);
+    PLAN(p.verdict == RESTART_START && p.is_rolled_back && p.lost_from == 21,
+         f.applied.index = 25);
+    PLAN(p.lost_from == 15 && p.known_term == 3, f.applied.index = 15,
+         f.applied.term = 3);
+    PLAN(!p.lacks_applied, f.applied.index = 25, f.applied.term = 1);
+    PLAN(!p.lacks_applied, f.applied.index = 10, f.applied.term = 3);
+    PLAN(!p.lacks_applied, f.applied.index = 25, f.replayed.is_known = false);
+    PLAN(!p.forsakes_votes, f.applied.index = 25, f.owed = f.applied);
+}
+
+static void files_are_saved_only_if_they_may_be_the_last_copy(void **state)
+{
+    (void)state;
+    PLAN(p.leftovers == RESTART_DELETE_LEFTOVERS, f.has_later_snapshots = true);
+    PLAN(p.leftovers == RESTART_SAVE_LEFTOVERS,
+         f.has_later_snapshots = f.accepts_loss = true);
+    PLAN(p.leftovers == RESTART_DELETE_LEFTOVERS && !p.saves_log, f.accepts_loss = true);
+    PLAN(!p.saves_log, f.accepts_loss = f.log_is_foreign = true);
+}
+
+static void a_corrupt_snapshot_is_replaced_from_the_best_source(void **state)
+{
+    static const enum restart_source sources[3][3] = {
+        [SPARE_NONE] = {RESTART_EXAMINE_FILE, RESTART_FROM_UNCHECKED_FILE,
+                        RESTART_NO_SOURCE},
+        /* The caller then sets the snapshots aside. */
+        [SPARE_LOG] = {RESTART_NO_SOURCE, RESTART_NO_SOURCE, RESTART_NO_SOURCE},
+        [SPARE_OTHERS] = {RESTART_FROM_LEADER, RESTART_FROM_LEADER, RESTART_FROM_LEADER}};
+
+    (void)state;
+    for (int spare = 0; spare < 3; spare++)
+        for (int file = 0; file < 3; file++)
+            assert_int_equal(restart_plan_database(RESTART_UNREADABLE, file, spare),
+                             sources[spare][file]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_recovery_forgives_only_entries_owed_to_the_old_cluster),
+        cmocka_unit_test(recorded_members_count_only_where_entries_are_missing),
+        cmocka_unit_test(an_applied_entry_that_the_log_lacks_is_owed),
+        cmocka_unit_test(files_are_saved_only_if_they_may_be_the_last_copy),
+        cmocka_unit_test(a_corrupt_snapshot_is_replaced_from_the_best_source),
         cmocka_unit_test(every_plan_is_safe_and_every_rule_is_needed)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
