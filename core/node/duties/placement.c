@@ -13,6 +13,7 @@
 #include "core/node/duties/handover.h"
 #include "core/node/repair/heal.h"
 #include "core/node/repair/room.h"
+#include "core/node/replica/auto_transfer.h"
 #include "core/node/replica/member.h"
 #include "core/node/replica/readers.h"
 #include "core/node/schedule/schedule.h"
@@ -272,12 +273,12 @@ static void placement_transfer(struct placement *p, const struct handover_choice
     placement_log(p, c);
     p->left_for = c->cause;
     handover_begun(&p->handover, c, now_ms);
-    room_displace(p->o.room, c->to->peer.id);
+    auto_transfer_begin(p->o.transfer, c->to->peer.id, now_ms);
 }
 
 void placement_check_faults(struct placement *p, uint64_t now_ms)
 {
-    if (raft_role(p->o.raft) != RAFT_LEADER || room_is_displacing(p->o.room)) return;
+    if (raft_role(p->o.raft) != RAFT_LEADER || p->o.transfer->is_active) return;
     if (!room_fault(p->o.room) && !heal_needs_successor(p->o.heal, now_ms)) return;
     struct handover_voter voters[RAFT_MEMBERS_MAX];
     const struct handover_facts facts = placement_gather(p, voters, now_ms);
@@ -334,7 +335,7 @@ uint64_t placement_run(void *placement, uint64_t now_ms)
     } else if (now_ms >= p->check_ms) {
         const uint64_t interval_ms = backlogged ? ASSESS_MS : CHECK_MS;
 
-        if (!room_is_displacing(p->o.room)) p->paused = placement_check(p, now_ms);
+        if (!p->o.transfer->is_active) p->paused = placement_check(p, now_ms);
         p->check_ms = now_ms + (p->paused ? PAUSED_CHECK_MS : interval_ms);
     }
     if (p->paused)

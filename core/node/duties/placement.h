@@ -30,6 +30,7 @@ struct placement_options { /* all borrowed */
     struct readers *const *readers; /* points to NULL until the node has started */
     const struct heal *heal;
     struct room *room;
+    struct auto_transfer *transfer;
     const struct versions *versions;
     struct serve *serve;
 };

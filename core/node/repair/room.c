@@ -18,7 +18,7 @@
 #include "core/fsm/apply/command.h"
 #include "core/fsm/apply/statements.h"
 #include "core/db/feed/feed.h"
-#include "core/node/replica/member.h"
+#include "core/node/replica/auto_transfer.h"
 #include "core/raft/wal/wal.h"
 
 enum {
@@ -375,19 +375,6 @@ bool room_lacks_space_at(const struct room *r, const char *id)
     return false;
 }
 
-void room_displace(struct room *r, const char *id)
-{
-    if (r->displaced.under_way) return;
-    r->displaced.under_way = true;
-    if (member_transfer(r->o.member, id, room_now_ms(r)) != ERR_OK)
-        room_handed_over(r, false);
-}
-
-bool room_is_displacing(const struct room *r)
-{
-    return r->displaced.under_way;
-}
-
 const char *room_fault(const struct room *r)
 {
     if (atomic_load(&r->log_gone)) return "the log cannot be written";
@@ -395,29 +382,6 @@ const char *room_fault(const struct room *r)
     if (r->space.database.low)
         return r->o.on_disk ? "the database's disk is full" : "the memory is full";
     return room_hangs(r) ? "the disk hangs" : NULL;
-}
-
-void room_handed_over(struct room *r, bool closing)
-{
-    struct request *c = NULL;
-
-    r->displaced.under_way = false;
-    for (struct request *newest;
-         (newest = r->displaced.calls);) { /* restore their order */
-        r->displaced.calls = newest->next;
-        newest->next = c;
-        c = newest;
-    }
-    for (struct request *next; c; c = next) {
-        next = c->next;
-        if (closing)
-            request_fail(c, ERR_NOT_OPEN, "store not open");
-        else if (raft_role(r->o.raft) != RAFT_LEADER)
-            request_fail(c, ERR_NOT_LEADER, "not leader");
-        else
-            (void)!r->o.ports->back(r->o.host, &c->mail,
-                                    c->mail.deliver); /* as if it came now */
-    }
 }
 
 /* --- writes ------------------------------------------------------------------------ */
@@ -606,14 +570,10 @@ bool room_refuse(struct room *r, struct request *c)
 
     if (raft_role(r->o.raft) != RAFT_LEADER) return false;
     if (room_refuse_large(r, x)) return true;
-    if (!room_majority_full(r, text, sizeof text) && !low && !r->displaced.under_way)
+    if (!room_majority_full(r, text, sizeof text) && !low && !r->o.transfer->is_active)
         return false;
     if (low) r->o.ports->hand_over(r->o.host);
-    if (r->displaced.under_way) {
-        c->next = r->displaced.calls;
-        r->displaced.calls = c;
-        return true;
-    }
+    if (auto_transfer_hold(r->o.transfer, c)) return true;
     if (raft_role(r->o.raft) != RAFT_LEADER) return false; /* member sends it away */
     if (atomic_load(&r->log_gone)) {
         request_fail(

@@ -33,7 +33,6 @@ struct db;
 struct db_context;
 struct doc;
 struct logger;
-struct member;
 struct wal;
 
 struct room_ports {
@@ -43,7 +42,7 @@ struct room_ports {
     uint64_t (*snapshot_bytes)(void *host);
     /* The disk is full: a snapshot is to let go some of the log.  Node thread. */
     void (*make_room)(void *host);
-    /* A write is about to be refused: call room_displace() if another voter should lead. */
+    /* A write is about to be refused: call auto_transfer_begin() if another voter should lead. */
     void (*hand_over)(void *host);
 };
 
@@ -53,7 +52,7 @@ struct room_options { /* all borrowed */
     const char *db_path; /* for people; in memory, where that has files meanwhile */
     bool on_disk;
     struct raft *raft;
-    struct member *member;
+    struct auto_transfer *transfer;
     struct db *db;
     struct feed *feed;
     struct wal *wal;
@@ -100,11 +99,6 @@ struct room {
         uint64_t since_ms, looked_ms;
     } database_call;
     bool tells_hanging; /* that a disk does not answer */
-
-    struct {                   /* an automatic transfer of leadership */
-        struct request *calls; /* writes that wait for its end, newest first */
-        bool under_way;
-    } displaced;
 };
 
 /* Has this node no room for more writes?  Looks now and then. */
@@ -135,15 +129,10 @@ void room_invalidate(struct room *r);
 MUST_USE enum err room_admit_staged(struct room *r, uint64_t bytes, struct why *why);
 /* Why this node cannot store writes, for the log; NULL if it can. */
 const char *room_fault(const struct room *r);
-/* This voter is to lead, for whatever reason; writes wait until it does, or has not. */
-void room_displace(struct room *r, const char *id);
-bool room_is_displacing(const struct room *r);
 /* Has that member said that it has no room? */
 bool room_is_full_at(const struct room *r, const char *id);
 /* The same, but not if the reason was a disk that hangs. */
 bool room_lacks_space_at(const struct room *r, const char *id);
-/* A transfer of leadership has ended, or (closing) the node does. */
-void room_handed_over(struct room *r, bool closing);
 
 /* What waits for room, "log" or "database"; NULL: nothing does.  Any thread. */
 const char *room_awaited(const struct room *r);

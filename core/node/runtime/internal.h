@@ -19,6 +19,7 @@
 #include "core/net/rpc/loop.h"
 #include "core/node/repair/heal.h"
 #include "core/node/repair/room.h"
+#include "core/node/replica/auto_transfer.h"
 #include "core/node/repair/watch.h"
 #include "core/node/replica/holder.h"
 #include "core/node/replica/readers.h"
@@ -74,6 +75,7 @@ struct node {
     /* Repair. */
     struct heal *heal;
     struct room room;
+    struct auto_transfer transfer;
     struct watch watch;
     _Atomic uint64_t corruptions; /* detected in the database file */
     struct why no_snapshot;       /* why the database started empty; code 0: it did not */

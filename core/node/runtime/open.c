@@ -376,13 +376,15 @@ static const struct room_ports room_ports = {.back = node_port_back,
 
 static void node_begin_room(struct node *n)
 {
+    n->transfer = (struct auto_transfer){
+        .raft = n->raft, .member = n->member, .post = node_port_back, .host = n};
     n->room.o =
         (struct room_options){.id = n->o.id,
                               .data_dir = n->o.data_dir,
                               .db_path = n->o.on_disk ? n->db_path : n->scratch_dir,
                               .on_disk = n->o.on_disk,
                               .raft = n->raft,
-                              .member = n->member,
+                              .transfer = &n->transfer,
                               .db = n->db,
                               .feed = n->feed,
                               .wal = n->wal,
@@ -593,6 +595,7 @@ static enum err node_open_serve(struct node *n, struct why *why)
                                     .holder = n->holder,
                                     .heal = n->heal,
                                     .raft = n->raft,
+                                    .transfer = &n->transfer,
                                     .member = n->member,
                                     .applier = n->applier,
                                     .db = n->db,

@@ -97,6 +97,7 @@ enum err node_schedule_duties(struct node *n, struct why *why)
                                                 .readers = &n->readers,
                                                 .heal = n->heal,
                                                 .room = &n->room,
+                                                .transfer = &n->transfer,
                                                 .versions = n->versions,
                                                 .serve = n->serve};
     const struct vitals_options vitals = {.node = &n->o,

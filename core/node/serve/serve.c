@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "core/fsm/transaction/transactions.h"
-#include "core/node/repair/room.h"
+#include "core/node/replica/auto_transfer.h"
 #include "core/node/snapshotter/snapshots.h"
 
 enum err serve_open(struct serve **out, const struct serve_options *o, struct why *why)
@@ -28,7 +28,7 @@ void serve_close_transactions(struct serve *s)
 void serve_fail_waiting(struct serve *s)
 {
     members_end_step_downs(s, ERR_CLOSED, "store not open");
-    room_handed_over(s->o.room, true);
+    auto_transfer_end(s->o.transfer, true);
     members_fail_changes(s);
     ready_recheck(s, true);
     confirm_close(s);
@@ -52,7 +52,7 @@ bool serve_is_loading(struct serve *s)
 
 void serve_on_transfer(struct serve *s, bool succeeded)
 {
-    room_handed_over(s->o.room, false);
+    auto_transfer_end(s->o.transfer, false);
     members_end_step_downs(s, succeeded ? ERR_OK : ERR_TIMEOUT,
                            "leadership transfer timeout");
 }

@@ -30,6 +30,7 @@ struct serve_options { /* all borrowed */
     struct standing *standing;
     struct raft *raft;
     struct member *member;
+    struct auto_transfer *transfer;
     struct holder *holder;
     const struct heal *heal;
     struct applier *applier;
