@@ -195,7 +195,7 @@ static bool exec_looks_shareable(struct run *r)
             continue;                               /* it will fail again, in its turn */
         }
         if (!p) continue;
-        bool may = exec_may_share(r->d, p, p->cached) &&
+        bool may = exec_may_share(r, p, p->cached) &&
                    !((p->flags & PREP_VTAB) &&
                      r->d->ctx.rules >= DB_RULES_VIRTUAL_SAVES_NOTHING);
         if (!p->cached) stmt_done(r->c, p);

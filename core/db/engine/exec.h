@@ -67,6 +67,7 @@ struct run {
     bool counted;       /* an earlier run has added it to the metrics */
     bool joined;        /* the entry has done something in the batch */
     bool alone;         /* the entry shares no transaction */
+    bool prefers_alone; /* although it could share */
     uint64_t commits;   /* the database's before that */
     bool lost;          /* the batch is: its entries have to run again */
     bool connected;     /* its virtual tables were, for this entry */
@@ -145,7 +146,7 @@ void exec_batch_end(struct run *r);
 void exec_join_batch(struct run *r);
 void exec_stand_alone(struct run *r);
 void exec_share_no_longer(struct run *r);
-bool exec_may_share(const struct db *d, const struct db_prep *p, bool last);
+bool exec_may_share(struct run *r, const struct db_prep *p, bool last);
 
 /* exec_statement.c */
 void exec_end_deferring(struct run *r);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The SQLite transaction that consecutive entries share (see exec.c). */
+#include "core/db/engine/batch_end.h"
 #include "core/db/engine/exec.h"
 
 void exec_batch_end(struct run *r)
@@ -50,7 +51,11 @@ void exec_stand_alone(struct run *r)
     r->alone = true;
     r->commits = r->d->commits;
     exec_note_counters(r);
-    if (!r->fatal) db_growth_set(r->d, true);
+    if (r->fatal) return;
+    if (r->prefers_alone)
+        db_growth_keep_exact(r->d);
+    else
+        db_growth_set(r->d, true);
 }
 
 /* What comes next cannot share.  So nothing of the entry may: what it did in the batch is
@@ -64,16 +69,59 @@ void exec_share_no_longer(struct run *r)
         exec_stand_alone(r);
 }
 
+/*
+ * A batch of one entry saves no commit, and a long statement in it would have to restart.
+ * Only one that searches for rows is likely to be long, and its first run shows whether it is.
+ * Each change between the two ways costs a new growth limit, so others then stay alone too.
+ */
+static bool exec_prefers_alone(const struct run *r, const struct db_prep *p)
+{
+    const struct db *d = r->d;
+
+    if (!d->batch_ends || d->batch || r->alone) return false;
+    if (r->req->n > 1 && !r->req->transaction) return false;
+    if ((p->flags & PREP_LOOKS) &&
+        sqlite3_stmt_status(p->handle, SQLITE_STMTSTATUS_RUN, 0) == 0)
+        return true;
+    return !r->req->transaction && db_growth_is_exact(d);
+}
+
 /* Can the piece be in the batch?  What comes behind it in a string is not known yet:
  * where there are virtual tables it is likely to write to one. */
-bool exec_may_share(const struct db *d, const struct db_prep *p, bool last)
+bool exec_may_share(struct run *r, const struct db_prep *p, bool last)
 {
+    const struct db *d = r->d;
+
     if (!p->handle) return true;
-    return (p->flags & PREP_PLAIN) && !p->slow && !d->schema.alone && !d->never_share &&
-           (last || d->schema.virtuals.count == 0);
+    if (!(p->flags & PREP_PLAIN) || p->slow || d->schema.alone || d->never_share)
+        return false;
+    if (!last) return d->schema.virtuals.count == 0;
+    r->prefers_alone = exec_prefers_alone(r, p);
+    return !r->prefers_alone;
 }
 
 /* --- the end of a batch ------------------------------------------------------------- */
+
+void db_batch_expect_end(struct db *d)
+{
+    d->batch_ends = true;
+}
+
+void db_batch_answered(struct db *d, bool succeeded)
+{
+    if (d->owes_checkpoint && succeeded) db_checkpoint(d);
+    d->batch_ends = d->owes_checkpoint = false;
+}
+
+/* A large WAL is read back from the disk, for which its client need not wait. But where space
+ * is short, the WAL would lower the limits of that client's next write. */
+static bool exec_checkpoint_can_wait(const struct db *d)
+{
+    uint32_t ample = 2 * (uint32_t)d->wal_frames;
+
+    return d->batch_ends && d->path && d->wal_frames >= d->wal_valve &&
+           db_growth_frames(d, ample) == ample;
+}
 
 enum err db_commit(struct db *d, struct why *why)
 {
@@ -83,7 +131,8 @@ enum err db_commit(struct db *d, struct why *why)
     /* SQLite reads them with the schema only, which is still the same. */
     if (d->new_figures) atomic_fetch_add(&d->replaced, 1);
     d->new_figures = false;
-    if (!r.fatal) db_checkpoint(d);
+    d->owes_checkpoint = !r.fatal && exec_checkpoint_can_wait(d);
+    if (!r.fatal && !d->owes_checkpoint) db_checkpoint(d);
     if (!r.fatal) db_publish(d);
     return r.fatal;
 }

@@ -303,6 +303,7 @@ static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, boo
         /* Ends it, and so commits where it stands alone: before the counters are read. */
         rc = sqlite3_reset(p->handle);
         steps_ran(&d->steps);
+        if (d->steps.used - before.steps >= STEPS_LONG) p->slow = true;
         if (rc == SQLITE_OK && (p->flags & PREP_LOOK_AFTER))
             rc = exec_look_after(r, p, before.counters);
         return rc == SQLITE_OK ? exec_hash_unseen(r, p) : rc;
@@ -831,7 +832,7 @@ bool exec_run_next(struct run *r, struct exec_cursor *cur)
     /* A read: its parameters are missed, as on the read path. */
     cur->binding.checked = cur->reads || r->req->limited;
     cur->last = sql_blank(cur->tail, r->end);
-    if (!exec_may_share(r->d, p, cur->last)) exec_share_no_longer(r);
+    if (!exec_may_share(r, p, cur->last)) exec_share_no_longer(r);
     if (exec_over(r)) {
         stmt_done(r->c, p);
         return false;

@@ -22,13 +22,14 @@ static const uint64_t PAGES_MAX = 0xfffffffe; /* SQLite's own */
  * have what the values of a write may have there, too. */
 static const uint64_t IN_MEMORY = DB_WEIGHT_MOST / DB_PAGE / DB_ATTACHED_MOST;
 
-static void growth_set(struct db *d, const char *schema, uint64_t most)
+static bool growth_set(struct db *d, const char *schema, uint64_t most)
 {
     char *sql = sqlite3_mprintf("PRAGMA \"%w\".max_page_count=%llu", schema,
                                 most < PAGES_MAX ? most : PAGES_MAX);
+    bool ok = sql && dbconn_exec(d->w, sql) == SQLITE_OK;
 
-    if (sql) dbconn_exec(d->w, sql);
     sqlite3_free(sql);
+    return ok;
 }
 
 void db_growth_attached(struct db *d)
@@ -68,9 +69,28 @@ void db_growth_set(struct db *d, bool exact)
     d->room.temp_most = add * DB_PAGE;
     if (!exact && db_growth_fits(d)) return;
     if (wal_index_look(d->w->sqlite, &wal, NULL) != ERR_OK) return;
-    growth_set(d, "main", wal.pages + add);
+    g->limit = growth_set(d, "main", wal.pages + add) ? wal.pages + add : 0;
     g->set = exact ? GROWTH_ENTRY : GROWTH_SHARED;
     g->add = add;
+}
+
+bool db_growth_is_exact(const struct db *d)
+{
+    const struct db_growth *g = &d->growth;
+    struct db_wal wal;
+
+    return g->set == GROWTH_ENTRY && g->add == d->ctx.max_pages &&
+           d->room.temp_most == g->add * DB_PAGE &&
+           wal_index_look(d->w->sqlite, &wal, NULL) == ERR_OK &&
+           g->limit == wal.pages + g->add;
+}
+
+void db_growth_keep_exact(struct db *d)
+{
+    if (db_growth_is_exact(d))
+        d->growth.changed.most = d->ctx.max_changed;
+    else
+        db_growth_set(d, true);
 }
 
 void db_growth_lift(struct db *d)

@@ -83,11 +83,16 @@ struct db_growth {
         GROWTH_ENTRY,  /* that of the entry at hand */
         GROWTH_SHARED, /* half of what an earlier one allowed */
     } set;
-    uint64_t add; /* so many pages more than there were then */
+    uint64_t add;   /* so many pages more than there were then */
+    uint64_t limit; /* in pages, as db_growth_set() gave it to SQLite; 0 if that failed */
     struct db_changed changed;
 };
 /* Before an entry writes; between transactions. */
 void db_growth_set(struct db *d, bool exact);
+/* Whether SQLite already has the exact limit of this entry. */
+bool db_growth_is_exact(const struct db *d);
+/* Like db_growth_set(d, true), but it runs no SQL in that case. */
+void db_growth_keep_exact(struct db *d);
 /* Of so many frames in the WAL, as many as the disk has room for. */
 uint32_t db_growth_frames(const struct db *d, uint32_t frames);
 /* May the entry share a transaction with those before it? */
@@ -183,6 +188,7 @@ struct db {
     sqlite3_stmt *begin, *commit, *rollback, *savepoint, *release,
         *rollback_to; /* owned */
     struct db_redo redo;
+    bool batch_ends, owes_checkpoint; /* batch_end.h */
     bool never_share; /* nothing may share one: for tests, which compare */
     struct db_schema schema;
     uint64_t commits;      /* that have written something, so far */

@@ -4,6 +4,7 @@
  * they lose nothing, nobody hears of it, and it comes to the same as on a node where each
  * of them ran alone.
  */
+#include "core/db/engine/batch_end.h"
 #include "core/db/engine/internal.h"
 #include "tests/unit/db/engine/db_test.h"
 
@@ -189,9 +190,66 @@ static void a_statement_runs_again_with_its_lowered_limits(void **state)
     fixture_close(&f);
 }
 
+static int count_start(unsigned event, void *count, void *statement, void *sql)
+{
+    (void)event, (void)statement;
+    *(int *)count += strstr(sql, "RECURSIVE") != NULL;
+    return 0;
+}
+
+static void a_long_write_without_other_entries_starts_once(void **state)
+{
+    static const char sql[] =
+        "INSERT INTO u " ENDLESS "SELECT i FROM c WHERE i < (SELECT min(x) FROM s)";
+
+    (void)state;
+    for (int transaction = 0; transaction < 2; transaction++) {
+        uint64_t hashes[2];
+
+        for (int is_last = 0; is_last < 2; is_last++) {
+            struct fixture f;
+            int starts = 0;
+
+            fixture_open(&f, false, false);
+            prepare(&f);
+            sqlite3_trace_v2(f.db->w->sqlite, SQLITE_TRACE_STMT, count_start, &starts);
+            if (is_last) db_batch_expect_end(f.db);
+            assert_non_null(
+                strstr(transaction ? execute_tx(&f, sql, NULL) : execute(&f, sql, NULL),
+                       "execute timeout"));
+            assert_int_equal(starts, is_last ? 1 : 2);
+            hashes[is_last] = db_effect_hash(f.db, NULL);
+            fixture_close(&f);
+        }
+        assert_int_equal(hashes[0], hashes[1]);
+    }
+}
+
+static void a_large_checkpoint_follows_the_response_unless_space_is_short(void **state)
+{
+    (void)state;
+    for (int is_short = 0; is_short < 2; is_short++) {
+        struct fixture f;
+
+        fixture_open(&f, true, false);
+        execute(&f, "CREATE TABLE t(x)", NULL);
+        f.db->wal_valve = 100;
+        f.ctx.max_changed = is_short ? 300 : 3000;
+        db_batch_expect_end(f.db);
+        execute(&f, "INSERT INTO t VALUES(zeroblob(1000000))", NULL);
+        assert_int_equal(db_wal_bytes(f.db) < 1000000, is_short);
+        assert_text(query(&f, "SELECT length(x) n FROM t", NULL), "(n) [1000000]");
+        db_batch_answered(f.db, true);
+        assert_int_equal(f.db->wal_frames, 0);
+        fixture_close(&f);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_long_write_without_other_entries_starts_once),
+        cmocka_unit_test(a_large_checkpoint_follows_the_response_unless_space_is_short),
         cmocka_unit_test(a_lost_transaction_is_nobody_elses_loss),
         cmocka_unit_test(e5_nothing_stays_of_a_delete_whose_cascade_fails),
         cmocka_unit_test(a_row_that_is_refused_leaves_the_shared_transaction_open),
