@@ -167,6 +167,15 @@ class Run:
             time.sleep(0.0002)
         self.leader.stop(signal.SIGKILL)
 
+    def delete_a_tenth(self) -> str:
+        """The next write waits for any work that the node does after its response."""
+        seconds = []
+        for sql in f"DELETE FROM t WHERE rowid <= {self.rows // 10}", "INSERT INTO small(v) VALUES(0)":
+            begun = time.monotonic()
+            self.leader.post("/db/execute", [sql])
+            seconds.append(time.monotonic() - begun)
+        return f"the DELETE {seconds[0]:.2f} s, the next write {seconds[1]:.2f} s"
+
     def all(self, cut_power: Callable[[Node], None] | None) -> None:
         leader, follower = self.leader, self.follower
         leader.start()
@@ -189,7 +198,7 @@ class Run:
         big.snapshot(leader)
         self.measure(f"A follower is {MISSED_WRITES:,} writes behind", follower, self.catch_up)
         follower.stop()
-        self.measure("DELETE of a tenth", leader, lambda: leader.post("/db/execute", [f"DELETE FROM t WHERE rowid <= {self.rows // 10}"]))
+        self.measure("DELETE of a tenth, and one more write", leader, self.delete_a_tenth)
 
 
 def run_system(base: Path, binary: str, file: Path, rows: int) -> None:

@@ -34,6 +34,7 @@ STANDALONE = {
     **{f"{name}-{connections}": partial(rates.three_nodes, sql=sql, connections=connections)
        for name, sql in (("replicated", rates.INSERT), ("linearizable", rates.SELECT)) for connections in (1, 64)},
     "backup": lifecycle.backup, "delete": statements.delete, "build": statements.build, "reads": statements.reads,
+    "long-write": statements.long_write, "reals": statements.reals, "blobs": statements.blobs,
     "boot-join": lifecycle.boot_join, "restart": lifecycle.restart, "failover": lifecycle.failover,
     "run-failover": leader_change.write_pauses,
     "elections": lifecycle.elections, "footprint": lifecycle.footprint, "instructions": instructions.per_operation,

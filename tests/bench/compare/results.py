@@ -4,8 +4,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from statistics import geometric_mean, median
 
-SYSTEMS = "rqlited", "concurrent=true", "`-on-disk`", "baseline", "PostgreSQL", "sqlite3", "rqlite"
-OURS, CONCURRENT, ON_DISK, BASELINE, POSTGRES, SQLITE, RQLITE = SYSTEMS
+SYSTEMS = "rqlited", "concurrent=true", "`-on-disk`", "no change capture", "baseline", "PostgreSQL", "sqlite3", "rqlite"
+OURS, CONCURRENT, ON_DISK, NO_CAPTURE, BASELINE, POSTGRES, SQLITE, RQLITE = SYSTEMS
 RATE, INSTRUCTIONS = "requests/s", "instructions"
 
 Sample = dict[str, float]

@@ -11,7 +11,7 @@ from typing import Any
 
 from nodes import Cluster, Node, kill_nodes
 
-from .results import ON_DISK, Row
+from .results import NO_CAPTURE, ON_DISK, OURS, Row
 
 
 @dataclass
@@ -49,7 +49,7 @@ class Run:
                 kill_nodes()
 
     def node(self, system: str, scratch: str) -> Node:
-        node = Node(tempfile.mkdtemp(dir=scratch), flags_of(system), binary=self.binaries[system])
+        node = Node(tempfile.mkdtemp(dir=scratch), flags_of(system), binary=self.binaries[OURS if system == NO_CAPTURE else system])
         node.start()
         return node
 
@@ -58,7 +58,7 @@ class Run:
 
 
 def flags_of(system: str) -> list[str]:
-    return ["-on-disk"] if system == ON_DISK else []
+    return {ON_DISK: ["-on-disk"], NO_CAPTURE: ["-changes-max-size=0"]}.get(system, [])
 
 
 def interleave(systems: Iterable[str], rounds: int) -> Iterator[str]:

@@ -1,11 +1,15 @@
 """CPU time of large statements, beside the sqlite3 shell on a file, which also provides the expected results."""
+import random
 import shutil
+import sqlite3
+import time
+from contextlib import closing
 from pathlib import Path
 
 import big
 from nodes import Node
 
-from .results import SQLITE, Row, growth
+from .results import NO_CAPTURE, SQLITE, Row, growth
 from .run import Run, children_cpu, interleave, output, series, verify
 
 TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, k INTEGER, body TEXT, doc TEXT)"
@@ -50,6 +54,11 @@ def database(run: Run, system: str, scratch: str) -> Node | Shell:
     return Shell(Path(scratch, "shell.sqlite")) if system == SQLITE else run.node(system, scratch)
 
 
+def writers(run: Run) -> list[str]:
+    """Only rqlited captures changes by default, so bulk writes are also measured without that."""
+    return [*run.binaries, NO_CAPTURE, SQLITE]
+
+
 def write(db: Node | Shell, *statements: str) -> float:
     """Return the CPU seconds, including the background work that the statements cause."""
     before = db.cpu()
@@ -65,7 +74,7 @@ def delete_all(run: Run, rows: int) -> Row:
     row = run.add(Row(f"`DELETE FROM t`, {rows:,} rows, one index", "CPU s", SQLITE))
     source = run.directory / "delete.sqlite"
     make_file(source, rows)
-    for system in interleave([*run.binaries, SQLITE], run.long_rounds):
+    for system in interleave(writers(run), run.long_rounds):
         with run.scratch() as scratch:
             db = database(run, system, scratch)
             if isinstance(db, Shell):
@@ -88,9 +97,9 @@ def delete(run: Run) -> None:
 
 def build(run: Run) -> None:
     count = run.scaled(200_000)
-    steps = {"Bulk fill": fill(count), "Index build": INDEX, "FTS5 build": FTS_FILL}
+    steps = {"Bulk fill": fill(count), "Bulk `UPDATE`": "UPDATE t SET k = k + 1", "Index build": INDEX, "FTS5 build": FTS_FILL}
     rows = {sql: run.add(Row(f"{title}, {count:,} rows", "CPU s", SQLITE)) for title, sql in steps.items()}
-    for system in interleave([*run.binaries, SQLITE], run.long_rounds):
+    for system in interleave(writers(run), run.long_rounds):
         with run.scratch() as scratch:
             db = database(run, system, scratch)
             write(db, TABLE, FTS_TABLE)
@@ -118,3 +127,60 @@ def reads(run: Run) -> None:
                 before = db.cpu()
                 verify(f"{title} on {system}", db.value(sql), expected)
                 row.record(system, 1000 * (db.cpu() - before))
+
+
+def long_write(run: Run) -> None:
+    """At full scale it takes over 20 million steps, the most that a statement may take in a batch."""
+    count = run.scaled(600_000)
+    row = run.add(Row(f"Long write, {count:,} rows", "CPU s", SQLITE))
+    for system in interleave(writers(run), run.long_rounds):
+        with run.scratch() as scratch:
+            db = database(run, system, scratch)
+            write(db, *["PRAGMA journal_mode=WAL"] * (system == SQLITE), TABLE)
+            row.record(system, write(db, fill(count)))
+            verify(f"rows in {system}", db.value("SELECT count(*) FROM t"), count)
+
+
+def reals(run: Run) -> None:
+    """The shell only sums the values, because an embedded SQLite need not convert them to text."""
+    count = run.scaled(200_000)
+    row = run.add(Row(f"Result of {count:,} reals", "CPU ms", SQLITE))
+    with run.scratch() as scratch:
+        databases = {system: database(run, system, scratch) for system in [*run.binaries, SQLITE]}
+        for db in databases.values():
+            write(db, TABLE, fill(count))
+        expected = [[int(k) / 7] for k in databases[SQLITE].value("SELECT k FROM t").split()]
+        for system in interleave(databases, run.rounds):
+            db = databases[system]
+            before = db.cpu()
+            if isinstance(db, Shell):
+                db.value("SELECT sum(k / 7.0) FROM t")
+            else:
+                values = db.post("/db/query", ["SELECT k / 7.0 FROM t"])["results"][0]["values"]
+                verify(f"equal reals on {system}", values == expected, True)
+            row.record(system, 1000 * (db.cpu() - before))
+
+
+def blobs(run: Run) -> None:
+    """The shell cannot bind blobs without parsing them, so Python's sqlite3 module takes its place."""
+    table, insert = "CREATE TABLE b(x)", "INSERT INTO b VALUES(?)"
+    values = [random.Random(seed).randbytes(50_000) for seed in range(run.scaled(100))]
+    row = run.add(Row(f"{len(values):,} blob parameters of 50 KB", "CPU ms", SQLITE))
+    for system in interleave([*run.binaries, SQLITE], run.rounds):
+        with run.scratch() as scratch:
+            db = database(run, system, scratch)
+            write(db, table)
+            if isinstance(db, Shell):
+                with closing(sqlite3.connect(db.path)) as connection:
+                    connection.execute("PRAGMA journal_mode=WAL").fetchall()
+                    before = time.process_time()
+                    connection.executemany(insert, zip(values, strict=True))
+                    connection.commit()
+                    seconds = time.process_time() - before
+            else:
+                before = db.cpu()
+                db.post("/db/execute?transaction", [[insert, f"x'{value.hex()}'"] for value in values])
+                db.settle()
+                seconds = db.cpu() - before
+            row.record(system, 1000 * seconds)
+            verify(f"the last blob on {system}", db.value(f"SELECT hex(x) FROM b WHERE rowid = {len(values)}"), values[-1].hex().upper())
