@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -55,11 +56,18 @@ static void read_once(struct world *w)
     atomic_fetch_add(&w->reads, 1);
 }
 
+/* Mutexes are not fair. Without the pause, one thread could starve the writer while all others spin. */
+static bool pause_and_continue(struct world *w)
+{
+    usleep(200);
+    return !atomic_load(&w->stop);
+}
+
 static void *read_on(void *arg)
 {
     struct world *w = arg;
 
-    while (!atomic_load(&w->stop)) read_once(w);
+    while (pause_and_continue(w)) read_once(w);
     return NULL;
 }
 
@@ -70,7 +78,7 @@ static void *fold_on(void *arg)
     struct why why;
     size_t n = 0;
 
-    while (!atomic_load(&w->stop)) {
+    while (pause_and_continue(w)) {
         enum err e = snapshot_fold(w->store, &n, &why);
 
         if (e && e != ERR_BUSY) atomic_fetch_add(&w->wrong, 1);
@@ -85,7 +93,7 @@ static void *mark_on(void *arg)
     struct world *w = arg;
     struct snapshot_meta m;
 
-    while (!atomic_load(&w->stop)) {
+    while (pause_and_continue(w)) {
         uint8_t marker[SNAPSHOT_MARKER_MAX];
         struct why why;
         enum err e = snapshot_newest(w->store, &m);
@@ -111,7 +119,7 @@ static void write_one(struct world *w, uint64_t index)
     do
         e = index % 25 == 1 ? put_base(w->store, &w->images[index], &why)
                             : put_delta(w->store, before, &w->images[index], &why);
-    while (e == ERR_BUSY);
+    while (e == ERR_BUSY && pause_and_continue(w));
     if (e) fail_msg("%s", why.text);
 }
 
