@@ -60,7 +60,7 @@ PACKAGES := build-essential pkg-config libsqlite3-dev libprotobuf-c-dev protobuf
             libarchive-dev libpcre2-dev libzstd-dev
 
 # Goals that run without the build dependencies.
-NO_BUILD  := run test test-soak test-soak-share deps-exhaustive test-dist test-dist-kernel test-exhaustive test-sanitizers test-released-clients lint deps deps-test deps-fuzz deps-ci deps-console deps-packaging deps-pgo test-pgo bench-pgo image asan tsan soak bench fuzz clean help format check-includes check-shape check-docs
+NO_BUILD  := run test jdbc install-jdbc test-jdbc bench-jdbc test-soak test-soak-share deps-exhaustive test-dist test-dist-kernel test-exhaustive test-sanitizers test-released-clients lint deps deps-test deps-fuzz deps-ci deps-console deps-packaging deps-pgo test-pgo bench-pgo image asan tsan soak bench fuzz clean help format check-includes check-shape check-docs
 BUILDS    := $(filter-out $(NO_BUILD),$(or $(MAKECMDGOALS),all))
 include deploy/build/system.mk
 ifneq ($(BUILDS),)
@@ -179,6 +179,7 @@ $(BIN)/rqbench: $(BUILD)/cli/bench/rqbench.o $(CLI_ARCHIVES) ; $(LINK) $(CLI_LIB
 include deploy/build/pgo.mk
 include deploy/build/install.mk
 include deploy/build/dist.mk
+include clients/java/build.mk
 -include tests/tests.mk
 
 compile_commands.json: ## write the compilation database for editors

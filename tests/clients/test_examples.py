@@ -1,4 +1,4 @@
-"""The Java and Rust programs of clients/examples, through a follower of three nodes."""
+"""The Rust program of clients/examples, through a follower of three nodes."""
 import re
 import shutil
 import subprocess
@@ -33,7 +33,6 @@ def require(*tools):
 @pytest.fixture
 def examples(tmp_path):
     """A copy, so that builds leave nothing in the source tree."""
-    (tmp_path / "proto").symlink_to(Path(ROOT, "proto"))
     return shutil.copytree(EXAMPLES, tmp_path / "clients/examples", ignore=shutil.ignore_patterns("target", "Cargo.lock"))
 
 
@@ -48,13 +47,6 @@ def check_counter(cluster, *command):
     assert cluster.wait_same(COUNTER) == [[50]]
 
 
-def test_java_loses_no_increment(cluster, examples, monkeypatch):
-    require("javac", "mvn")
-    monkeypatch.chdir(examples / "java")
-    run("mvn", "-B", "compile", "-Dmaven.compiler.failOnWarning")  # pom.xml sets -Xlint
-    check_counter(cluster, "mvn", "-B", "-q", "exec:java", f"-Dexec.args=127.0.0.1:{cluster.start(3).follower().http}")
-
-
 def test_rust_loses_no_increment(cluster, examples, monkeypatch):
     require("cargo", "rustfmt", "cargo-clippy")
     monkeypatch.chdir(examples / "rust")
@@ -66,7 +58,6 @@ def test_rust_loses_no_increment(cluster, examples, monkeypatch):
     check_counter(cluster, "cargo", "run", "-q", "--", f"http://127.0.0.1:{cluster.start(3).follower().http}")
 
 
-@pytest.mark.parametrize("language, source", [("java", "src/main/java/Counter.java"), ("rust", "src/main.rs")])
-def test_the_readme_quotes_the_program(language, source):
-    quoted = re.search(rf"```{language}\n(.*?)```", (EXAMPLES / "README.md").read_text(), re.S)[1]
-    assert " ".join(quoted.split()) in " ".join((EXAMPLES / language / source).read_text().split())
+def test_the_readme_quotes_the_program():
+    quoted = re.search(r"```rust\n(.*?)```", (EXAMPLES / "README.md").read_text(), re.S)[1]
+    assert " ".join(quoted.split()) in " ".join((EXAMPLES / "rust/src/main.rs").read_text().split())

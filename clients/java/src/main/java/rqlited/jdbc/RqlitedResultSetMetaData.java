@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: MIT
+package rqlited.jdbc;
+
+import java.sql.ResultSetMetaData;
+import java.sql.SQLException;
+import java.util.List;
+import java.util.function.Supplier;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import rqlited.jdbc.client.Errors;
+import rqlited.v1.Column;
+
+/** Types follow the current row's values. The server does not report a column's source table. */
+public final class RqlitedResultSetMetaData extends SelfWrapper implements ResultSetMetaData {
+  /** An expression has no declared type, but its name may show one. */
+  private static final Pattern CAST = Pattern.compile("(?i)cast\\(.* as (.*)\\)");
+
+  private final List<Column> columns;
+  private final Supplier<Object[]> currentRow;
+  private final ColumnType[] types;
+
+  RqlitedResultSetMetaData(List<Column> columns, Supplier<Object[]> currentRow) {
+    this.columns = columns;
+    this.currentRow = currentRow;
+    types = new ColumnType[columns.size()];
+  }
+
+  @Override
+  public int getColumnCount() {
+    return columns.size();
+  }
+
+  @Override
+  public String getColumnName(int index) throws SQLException {
+    return columns.get(position(index)).getName();
+  }
+
+  @Override
+  public String getColumnLabel(int index) throws SQLException {
+    return getColumnName(index);
+  }
+
+  @Override
+  public int getColumnType(int index) throws SQLException {
+    return type(index).inResult(value(index));
+  }
+
+  @Override
+  public String getColumnTypeName(int index) throws SQLException {
+    return type(index).nameInResult(value(index));
+  }
+
+  @Override
+  public String getColumnClassName(int index) throws SQLException {
+    Object value = Values.toObject(value(index));
+    return (value == null || value instanceof byte[] ? Object.class : value.getClass()).getName();
+  }
+
+  @Override
+  public int getPrecision(int index) throws SQLException {
+    return type(index).precision();
+  }
+
+  @Override
+  public int getScale(int index) throws SQLException {
+    return type(index).scale();
+  }
+
+  @Override
+  public boolean isSigned(int index) throws SQLException {
+    return List.of("INTEGER", "NUMERIC", "REAL").contains(getColumnTypeName(index));
+  }
+
+  @Override
+  public int getColumnDisplaySize(int index) {
+    return Integer.MAX_VALUE;
+  }
+
+  @Override
+  public int isNullable(int index) {
+    return columnNullableUnknown;
+  }
+
+  /** False means unknown. The JDK's CachedRowSet fails if this throws. */
+  @Override
+  public boolean isAutoIncrement(int index) {
+    return false;
+  }
+
+  @Override
+  public String getTableName(int index) {
+    return "";
+  }
+
+  @Override
+  public String getSchemaName(int index) {
+    return "";
+  }
+
+  @Override
+  public String getCatalogName(int index) {
+    return "";
+  }
+
+  @Override
+  public boolean isCaseSensitive(int index) {
+    return true;
+  }
+
+  @Override
+  public boolean isSearchable(int index) {
+    return true;
+  }
+
+  @Override
+  public boolean isCurrency(int index) {
+    return false;
+  }
+
+  @Override
+  public boolean isReadOnly(int index) {
+    return false;
+  }
+
+  @Override
+  public boolean isWritable(int index) {
+    return true;
+  }
+
+  @Override
+  public boolean isDefinitelyWritable(int index) {
+    return true;
+  }
+
+  private int position(int index) throws SQLException {
+    return Errors.checkIndex("column", index, columns.size());
+  }
+
+  private ColumnType type(int index) throws SQLException {
+    int at = position(index);
+    if (types[at] == null) {
+      Column column = columns.get(at);
+      Matcher cast = CAST.matcher(column.getName());
+      types[at] =
+          ColumnType.parse(
+              column.getDeclaredType().isEmpty() && cast.matches()
+                  ? cast.group(1)
+                  : column.getDeclaredType());
+    }
+    return types[at];
+  }
+
+  private Object value(int index) throws SQLException {
+    int at = position(index);
+    Object[] row = currentRow.get();
+    return row == null ? null : row[at];
+  }
+}

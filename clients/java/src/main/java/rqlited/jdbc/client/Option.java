@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: MIT
+package rqlited.jdbc.client;
+
+import java.util.Arrays;
+import java.util.Locale;
+
+/** The connection options and their defaults. The README describes them. */
+public enum Option {
+  USER(""),
+  PASSWORD(""),
+  TLS("false"),
+  TLS_CA(""),
+  TLS_CERT(""),
+  TLS_KEY(""),
+  TLS_SERVER_NAME(""),
+  LEVEL("weak"),
+  FRESHNESS("0"),
+  FRESHNESS_STRICT("false"),
+  LOCAL_READS("false"),
+  ANY_CLUSTER("false"),
+  IMMEDIATE("false"),
+  CONCURRENT("false"),
+  TRANSACTION_TEMP("false"),
+  BUSY_TIMEOUT(""),
+  STATEMENT_TIMEOUT("0"),
+  CONNECT_TIMEOUT("5s"),
+  RETRY_TIMEOUT("30s"),
+  FOREIGN_KEYS(""),
+  RECURSIVE_TRIGGERS(""),
+  CASE_SENSITIVE_LIKE(""),
+  LEGACY_ALTER_TABLE(""),
+  REVERSE_UNORDERED_SELECTS(""),
+  TRANSACTION_MODE("deferred"),
+  DATE_CLASS("integer"),
+  DATE_PRECISION("milliseconds"),
+  DATE_STRING_FORMAT("yyyy-MM-dd HH:mm:ss.SSS");
+
+  public final String key = name().toLowerCase(Locale.ROOT);
+  public final String defaultValue;
+
+  Option(String defaultValue) {
+    this.defaultValue = defaultValue;
+  }
+
+  /** Returns null for an unknown key. */
+  static Option find(String key) {
+    return Arrays.stream(values()).filter(o -> o.key.equalsIgnoreCase(key)).findAny().orElse(null);
+  }
+}

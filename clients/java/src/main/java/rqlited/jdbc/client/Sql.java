@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: MIT
+package rqlited.jdbc.client;
+
+import java.util.HashSet;
+import java.util.Locale;
+import java.util.Set;
+
+/** What the driver must know about SQL without a round trip. The text is sent unchanged. */
+public final class Sql {
+  /** The kind of a statement. END covers all that can end a transaction. */
+  public enum Verb {
+    QUERY,
+    INSERT,
+    CHANGE,
+    BEGIN,
+    END,
+    PRAGMA,
+    OTHER
+  }
+
+  private static final int MAX_PARAMETERS = 250_000;
+
+  final String text;
+  private Verb verb = Verb.OTHER;
+  private int statements;
+  private int parameters;
+  private boolean writes;
+  private boolean begins;
+  private boolean ends;
+  private boolean returning;
+  private boolean upsert;
+  private String target;
+
+  public Sql(String text) {
+    this.text = text;
+    for (Lexer tokens = new Lexer(text); tokens.next(); ) {
+      if (!tokens.is(";")) {
+        scanStatement(tokens);
+      }
+    }
+  }
+
+  /** Returns the kind of the last statement, which gives the result. */
+  public Verb verb() {
+    return verb;
+  }
+
+  public int parameterCount() {
+    return parameters;
+  }
+
+  public boolean changesRows() {
+    return verb == Verb.INSERT || verb == Verb.CHANGE;
+  }
+
+  public boolean mayReturnRows() {
+    return verb == Verb.QUERY || verb == Verb.PRAGMA || returning;
+  }
+
+  public boolean isQuery() {
+    return verb == Verb.QUERY && statements == 1;
+  }
+
+  public boolean isUpsert() {
+    return upsert;
+  }
+
+  /** Returns the table of an INSERT, as it was written. */
+  public String target() {
+    return target;
+  }
+
+  boolean mayBegin() {
+    return begins;
+  }
+
+  /**
+   * Without a response, only the text can show that nothing was applied. This errs towards true.
+   */
+  boolean mayCommit(boolean inTransaction) {
+    return inTransaction ? ends : writes;
+  }
+
+  private void scanStatement(Lexer tokens) {
+    boolean inWith = tokens.is("WITH");
+    verb = verbOf(tokens);
+    returning = false;
+    upsert = false;
+    target = null;
+    Set<String> names = new HashSet<>();
+    int count = 0;
+    int depth = 0;
+    boolean afterParenthesis = false;
+    boolean afterDo = false;
+    while (tokens.next() && !tokens.is(";")) {
+      if (inWith && depth == 0 && afterParenthesis && !tokens.is(",") && !tokens.is("AS")) {
+        verb = verbOf(tokens);
+        inWith = false;
+      }
+      if (tokens.is("INTO")) {
+        scanTarget(tokens);
+      }
+      switch (tokens.first()) {
+        case '(' -> depth++;
+        case ')' -> depth--;
+        case '?' -> count = tokens.is("?") ? count + 1 : Math.max(count, number(tokens));
+        case ':', '@', '$', '#' -> count += names.add(tokens.text()) ? 1 : 0;
+        default -> {
+          returning |= tokens.is("RETURNING");
+          upsert |= afterDo && tokens.is("UPDATE");
+        }
+      }
+      afterParenthesis = tokens.is(")");
+      afterDo = tokens.is("DO");
+    }
+    statements++;
+    parameters += count;
+    begins |= verb == Verb.BEGIN;
+    ends |= verb == Verb.END;
+    writes |= verb != Verb.QUERY && verb != Verb.BEGIN;
+  }
+
+  /** Stops at the token after the name. */
+  private void scanTarget(Lexer tokens) {
+    if (verb != Verb.INSERT) {
+      return;
+    }
+    tokens.next();
+    target = tokens.text();
+    if (tokens.next() && tokens.is(".") && tokens.next()) {
+      target += "." + tokens.text();
+      tokens.next();
+    }
+  }
+
+  /** The server reports a number that is too large. */
+  private static int number(Lexer tokens) {
+    return (int) Math.min(Double.parseDouble(tokens.text().substring(1)), MAX_PARAMETERS);
+  }
+
+  private static Verb verbOf(Lexer tokens) {
+    return switch (tokens.text().toUpperCase(Locale.ROOT)) {
+      case "SELECT", "VALUES", "EXPLAIN" -> Verb.QUERY;
+      case "INSERT", "REPLACE" -> Verb.INSERT;
+      case "UPDATE", "DELETE" -> Verb.CHANGE;
+      case "BEGIN", "SAVEPOINT" -> Verb.BEGIN;
+      case "COMMIT", "END", "RELEASE", "ROLLBACK" -> Verb.END;
+      case "PRAGMA" -> Verb.PRAGMA;
+      default -> Verb.OTHER;
+    };
+  }
+}

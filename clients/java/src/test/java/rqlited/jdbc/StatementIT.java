@@ -1,0 +1,227 @@
+// SPDX-License-Identifier: MIT
+package rqlited.jdbc;
+
+import static org.junit.jupiter.api.Assertions.assertArrayEquals;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static rqlited.jdbc.Fixtures.assertState;
+import static rqlited.jdbc.Fixtures.await;
+import static rqlited.jdbc.Fixtures.exec;
+import static rqlited.jdbc.Fixtures.inParallel;
+import static rqlited.jdbc.Fixtures.scalar;
+
+import java.io.ByteArrayInputStream;
+import java.nio.file.Path;
+import java.sql.BatchUpdateException;
+import java.sql.Connection;
+import java.sql.DatabaseMetaData;
+import java.sql.DriverManager;
+import java.sql.PreparedStatement;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.SQLFeatureNotSupportedException;
+import java.sql.Statement;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Random;
+import org.junit.jupiter.api.Test;
+
+class StatementIT extends SingleNode {
+  private static final String ENDLESS =
+      "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) ";
+
+  @Test
+  void batchIsOneRequestAndStopsAtItsFirstError() throws Exception {
+    try (LossyRelay relay = new LossyRelay(node);
+        Connection counted = DriverManager.getConnection(relay.url());
+        PreparedStatement insert = counted.prepareStatement("INSERT INTO t (v) VALUES (?)")) {
+      int before = relay.requests.get();
+      for (int value : new int[] {7, 8, 7, 9}) {
+        insert.setInt(1, value);
+        insert.addBatch();
+      }
+      assertArrayEquals(
+          new int[] {1, 1},
+          ((BatchUpdateException) assertState("23505", insert::executeBatch)).getUpdateCounts());
+      assertEquals(List.of(1, 2), column(insert.getGeneratedKeys(), "last_insert_rowid()"));
+      assertEquals(before + 1, relay.requests.get());
+      assertEquals("7,8", stored());
+    }
+  }
+
+  @Test
+  void generatedKeysAreNeverStale() throws Exception {
+    exec(db, "CREATE TABLE u (v UNIQUE); CREATE TABLE w (v PRIMARY KEY) WITHOUT ROWID");
+    String upsert = " ON CONFLICT DO UPDATE SET v = v";
+    assertEquals(List.of(1), keys("INSERT INTO t (v) VALUES (1)"));
+    assertEquals(List.of(1), keys("INSERT INTO u VALUES (1)" + upsert));
+    assertEquals(List.of(2), keys("INSERT INTO t (v) VALUES (2)" + upsert));
+    assertEquals(List.of(2), keys("INSERT INTO main.\"u\" VALUES (2)"));
+    assertEquals(List.of(), keys("INSERT OR IGNORE INTO t (v) VALUES (1)"));
+    assertEquals(List.of(), keys("INSERT INTO t (v) VALUES (1)" + upsert));
+    assertEquals(List.of(), keys("INSERT INTO w VALUES (1)"));
+    assertEquals(List.of(1), keys("INSERT INTO t (v) VALUES (1)" + upsert + " RETURNING id"));
+    assertEquals(0, db.prepareStatement("DROP TABLE w").executeUpdate());
+  }
+
+  @Test
+  void misuseRunsNothing() throws Exception {
+    Statement statement = db.createStatement();
+    assertState("HY010", () -> statement.executeQuery("INSERT INTO t (v) VALUES (1)"));
+    assertState("07009", () -> db.prepareStatement("SELECT ?").setInt(2, 0));
+    assertThrows(SQLFeatureNotSupportedException.class, () -> db.prepareCall("x"));
+    assertFalse(statement.execute(""));
+    assertFalse(statement.execute("-- nothing"));
+    db.close();
+    assertState("08003", () -> statement.execute("INSERT INTO t (v) VALUES (1)"));
+    assertNull(stored());
+  }
+
+  @Test
+  void timeoutStopsQueriesWritesAndWaits() throws Exception {
+    Statement statement = db.createStatement();
+    statement.setQueryTimeout(1);
+    assertState("57014", () -> statement.execute(ENDLESS + "SELECT max(i) FROM n"));
+    assertState(
+        "57014", () -> statement.execute(ENDLESS + "INSERT INTO t (v) SELECT max(i) FROM n"));
+    exec(other, "BEGIN IMMEDIATE");
+    assertState("57014", () -> statement.execute("INSERT INTO t (v) VALUES (1)"));
+    db.setAutoCommit(false);
+    assertState("57014", () -> statement.execute("INSERT INTO t (v) VALUES (2)"));
+    db.rollback();
+    exec(other, "COMMIT");
+    insert(db, 3);
+    db.commit();
+    assertEquals("3", stored());
+  }
+
+  @Test
+  void cancelledQueryKeepsItsTransaction() throws Exception {
+    db.setAutoCommit(false);
+    insert(db, 1);
+    Statement statement = db.createStatement();
+    inParallel(
+        2,
+        number -> {
+          if (number == 0) {
+            assertState("57014", () -> statement.execute(ENDLESS + "SELECT max(i) FROM n"));
+          } else {
+            await("the query", () -> node.get("/db/activity").contains("RECURSIVE"));
+            statement.cancel();
+          }
+        });
+    db.commit();
+    assertEquals("1", stored());
+  }
+
+  @Test
+  void statementsRunWhileAnEndlessResultIsOpen() throws Exception {
+    for (int round = 0; round < 3; round++) {
+      try (Statement statement = db.createStatement();
+          ResultSet rows = statement.executeQuery(ENDLESS + "SELECT i FROM n")) {
+        for (int i = 1; i < 100_000; i++) {
+          assertTrue(rows.next());
+          assertEquals(i, rows.getInt(1));
+          if (round == 1 && i % 40_000 == 0) {
+            insert(db, i);
+          }
+        }
+      }
+    }
+    assertEquals("40000,80000", stored());
+  }
+
+  @Test
+  void brokenStreamIsAnErrorAndNotAnEnd() throws Exception {
+    ResultSet rows = db.createStatement().executeQuery(ENDLESS + "SELECT i FROM n");
+    node.kill();
+    assertState("08006", () -> column(rows, "i"));
+  }
+
+  @Test
+  void largeResultsFitASmallHeap() throws Exception {
+    Fixtures.run(
+        Path.of("."),
+        System.getProperty("java.home") + "/bin/java",
+        "-Xmx64m",
+        "-XX:TieredStopAtLevel=1",
+        "-XX:+UseSerialGC",
+        "-cp",
+        System.getProperty("java.class.path"),
+        StatementIT.class.getName(),
+        Node.url(node));
+  }
+
+  /** The process with the small heap. */
+  public static void main(String[] args) throws SQLException {
+    try (Connection db = DriverManager.getConnection(args[0])) {
+      for (boolean autoCommit : new boolean[] {true, false}) {
+        db.setAutoCommit(autoCommit);
+        int count = 0;
+        try (ResultSet rows =
+            db.createStatement()
+                .executeQuery(ENDLESS + "SELECT i, printf('%100d', i) FROM n LIMIT 1000000")) {
+          while (rows.next()) {
+            assertEquals(++count, rows.getInt(1));
+            assertEquals(100, rows.getString(2).length());
+          }
+        }
+        assertEquals(1_000_000, count);
+        assertEquals(16 << 20, ((byte[]) scalar(db, "SELECT zeroblob(16 << 20)")).length);
+      }
+    }
+  }
+
+  @Test
+  void rowOf16MiBIsStoredWhole() throws Exception {
+    byte[] blob = new byte[16 << 20];
+    new Random(1).nextBytes(blob);
+    exec(db, "CREATE TABLE big (b)");
+    PreparedStatement insert = db.prepareStatement("INSERT INTO big VALUES (?)");
+    insert.setBinaryStream(1, new ByteArrayInputStream(blob));
+    insert.executeUpdate();
+    assertArrayEquals(blob, (byte[]) scalar(other, "SELECT b FROM big"));
+  }
+
+  @Test
+  void metadataFollowsTheDeclaration() throws Exception {
+    exec(
+        db,
+        "CREATE TABLE \"it's\" (k INTEGER PRIMARY KEY /* AUTOINCREMENT */, d DECIMAL(10, 2),"
+            + " a CONSTRAINT [first] REFERENCES T DEFERRABLE INITIALLY DEFERRED, b REFERENCES t (v))");
+    DatabaseMetaData meta = db.getMetaData();
+    assertEquals(List.of(10), column(meta.getColumns(null, null, "it's", "d"), "COLUMN_SIZE"));
+    assertEquals(
+        List.of("NO"), column(meta.getColumns(null, null, "it's", "k"), "IS_AUTOINCREMENT"));
+    assertEquals(List.of("", "first"), column(meta.getImportedKeys(null, null, "it's"), "FK_NAME"));
+    assertEquals(
+        List.of("v", "id"), column(meta.getExportedKeys(null, null, "t"), "PKCOLUMN_NAME"));
+    assertEquals(
+        List.of(7, 5),
+        column(meta.getCrossReference(null, null, "t", null, null, "it's"), "DEFERRABILITY"));
+    assertEquals(
+        "DECIMAL",
+        db.prepareStatement("SELECT d FROM \"it's\" WHERE k = ?")
+            .getMetaData()
+            .getColumnTypeName(1));
+  }
+
+  private List<Object> keys(String sql) throws SQLException {
+    try (PreparedStatement insert = db.prepareStatement(sql, Statement.RETURN_GENERATED_KEYS)) {
+      insert.executeUpdate();
+      ResultSet keys = insert.getGeneratedKeys();
+      return column(keys, keys.getMetaData().getColumnName(1));
+    }
+  }
+
+  private static List<Object> column(ResultSet rows, String name) throws SQLException {
+    List<Object> values = new ArrayList<>();
+    while (rows.next()) {
+      values.add(rows.getObject(name));
+    }
+    return values;
+  }
+}

@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: MIT
+package rqlited.jdbc;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static rqlited.jdbc.Fixtures.assertState;
+import static rqlited.jdbc.Fixtures.await;
+import static rqlited.jdbc.Fixtures.exec;
+import static rqlited.jdbc.Fixtures.scalar;
+
+import java.sql.Connection;
+import java.sql.DriverManager;
+import java.sql.SQLNonTransientException;
+import java.sql.SQLTransactionRollbackException;
+import java.sql.Savepoint;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+class TransactionIT extends SingleNode {
+
+  @Test
+  void conflictFailsEveryCommitUntilRollback() throws Exception {
+    db.setAutoCommit(false);
+    scalar(db, "SELECT count(*) FROM t");
+    insert(other, 1);
+    insert(db, 2);
+    assertInstanceOf(SQLTransactionRollbackException.class, assertState("40001", db::commit));
+    assertState("40001", db::commit);
+    db.rollback();
+    insert(db, 3);
+    db.commit();
+    assertEquals("1,3", stored());
+  }
+
+  @Test
+  void nothingAutocommitsAfterInsertOrRollback() throws Exception {
+    insert(db, 1);
+    db.setAutoCommit(false);
+    for (String before : List.of("", "INSERT INTO t (v) VALUES (2);")) {
+      assertState("23505", () -> exec(db, before + "INSERT OR ROLLBACK INTO t (v) VALUES (1)"));
+      assertState("25000", () -> insert(db, 3));
+      assertState("25000", db::commit);
+      db.rollback();
+    }
+    assertEquals("1", stored());
+  }
+
+  @Test
+  void failedFirstStatementLeavesTheTransactionUsable() throws Exception {
+    db.setAutoCommit(false);
+    assertState("42000", () -> exec(db, "INSERT nonsense"));
+    insert(db, 1);
+    assertNull(stored());
+    db.setAutoCommit(true);
+    assertEquals("1", stored());
+  }
+
+  @Test
+  void deferredViolationCanBeRepairedBeforeASecondCommit() throws Exception {
+    exec(db, "CREATE TABLE c (p REFERENCES t (v) DEFERRABLE INITIALLY DEFERRED)");
+    db.setAutoCommit(false);
+    exec(db, "INSERT INTO c VALUES (1)");
+    assertState("23503", db::commit);
+    insert(db, 1);
+    db.commit();
+    assertEquals(1, scalar(other, "SELECT p FROM c"));
+  }
+
+  @Test
+  void releasingTheFirstSavepointDoesNotCommit() throws Exception {
+    db.setAutoCommit(false);
+    Savepoint first = db.setSavepoint("a \"name\"");
+    insert(db, 1);
+    db.releaseSavepoint(first);
+    db.rollback();
+    assertNull(stored());
+  }
+
+  @Test
+  void pausedTransactionKeepsItsLeaseUntilItCloses() throws Exception {
+    try (Connection waiter = node.connect("immediate=true&busy_timeout=2s")) {
+      db.setAutoCommit(false);
+      insert(db, 1);
+      waiter.setAutoCommit(false);
+      assertEquals(5, assertState("40001", () -> insert(waiter, 2)).getErrorCode());
+      db.close();
+      insert(waiter, 3);
+      waiter.commit();
+      assertEquals("3", stored());
+    }
+  }
+
+  @Test
+  void validationMetadataAndReadOnlyTransactionsTakeNoLease() throws Exception {
+    try (Connection reader = node.connect("immediate=true&busy_timeout=0")) {
+      exec(db, "BEGIN IMMEDIATE");
+      reader.setAutoCommit(false);
+      assertTrue(reader.isValid(0));
+      assertTrue(reader.getMetaData().getColumns(null, null, "t", null).next());
+      reader.setReadOnly(true);
+      assertEquals(0, scalar(reader, "SELECT count(*) FROM t"));
+      assertState("25006", () -> insert(reader, 1));
+      reader.commit();
+      exec(db, "COMMIT");
+    }
+    await("no open transaction", () -> node.get("/db/activity").contains("[]"));
+  }
+
+  @Test
+  void lostResponsesApplyNothingTwice() throws Exception {
+    try (LossyRelay relay = new LossyRelay(node);
+        Connection lossy = DriverManager.getConnection(relay.url())) {
+      insert(db, 0);
+      for (int i = 0; i < 3; i++) {
+        relay.loseAfter = "UPDATE";
+        exec(lossy, "UPDATE t SET v = v + 1");
+        lossy.setAutoCommit(false);
+      }
+      relay.loseAfter = "COMMIT";
+      lossy.commit();
+      assertEquals(4, relay.lost.get());
+      assertEquals("3", stored());
+    }
+  }
+
+  @Test
+  void unknownOutcomeDoesNotLookRetryable() throws Exception {
+    try (LossyRelay relay = new LossyRelay(node);
+        Connection lossy = DriverManager.getConnection(relay.url() + "?retry_timeout=0")) {
+      relay.loseAfter = "INSERT";
+      assertInstanceOf(
+          SQLNonTransientException.class, assertState("08007", () -> insert(lossy, 1)));
+      relay.loseAfter = "SELECT";
+      assertState("08006", () -> scalar(lossy, "SELECT 1"));
+      lossy.setAutoCommit(false);
+      insert(lossy, 2);
+      relay.loseAfter = "COMMIT";
+      assertState("08007", lossy::commit);
+      assertState("08007", lossy::commit);
+      lossy.rollback();
+      insert(lossy, 3);
+      relay.loseAfter = "INSERT";
+      assertState("08006", () -> insert(lossy, 4));
+      assertState("40001", lossy::commit);
+      relay.loseAfter = "INSERT";
+      assertState("08006", () -> insert(lossy, 5));
+      lossy.rollback();
+      insert(lossy, 6);
+      lossy.commit();
+      assertEquals("1,2,6", stored());
+    }
+  }
+}
