@@ -21,6 +21,8 @@ from .errors import (
     TransactionConflict, Unavailable,
 )
 
+__version__ = "1.4.0"
+
 apilevel = "2.0"
 paramstyle = "qmark"
 threadsafety = 2

@@ -36,6 +36,7 @@ def test_the_api_description_has_the_version():
 
 def test_the_python_package_has_the_version_and_sorts_after_earlier_releases():
     assert Version(VERSION) == Version(setting("clients/python/pyproject.toml", "version")) > Version("1.0.0.dev0")
+    assert Version(VERSION) == Version(setting("clients/python/rqlited/__init__.py", "__version__"))
 
 
 def test_the_chart_has_the_version_and_sorts_after_earlier_releases():
