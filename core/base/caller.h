@@ -16,6 +16,9 @@
  * time of its request has not waited, so it has not given up. */
 enum { CALLER_NOTICE_MS = 200 };
 
+/* A caller.until_ms that precedes every request. */
+enum { CALLER_UNCONFIRMED_MS = 1 };
+
 enum caller_state {
     CALLER_WAITS,
     CALLER_UNKNOWN, /* it may have moved on, or may still want the response */
@@ -26,9 +29,15 @@ struct caller {
     _Atomic uint8_t state; /* enum caller_state; any thread */
     /* If not 0, CALLER_WAITS says nothing about later times. Monotonic; any thread. */
     _Atomic uint64_t until_ms;
+    /* A cancel does not drop its write: the client closed without waiting, or the server is
+     * shutting down. Set it before the cancel; any thread. */
+    atomic_bool detached;
 
-    /* Node thread only. */
-    bool shutting_down; /* the server has cancelled the request, not the client */
+    /* Set before the request is submitted; then node thread only. */
+    uint32_t timeout_ms;     /* as the client has stated it; 0: none */
+    uint32_t extra_timeouts; /* to allow for earlier requests of its connection */
+    bool
+        sequential; /* in a pipeline: the client sends nothing that relies on this request */
     uint64_t pipeline;  /* if not 0, requests with the same value keep their order */
 };
 
@@ -36,6 +45,13 @@ static inline enum caller_state caller_state(const struct caller *c)
 {
     return c ? (enum caller_state)atomic_load_explicit(&c->state, memory_order_relaxed)
              : CALLER_UNKNOWN;
+}
+
+static inline void caller_set_timeout(struct caller *c, uint64_t timeout_ns)
+{
+    const uint64_t ms = timeout_ns / 1000000;
+
+    c->timeout_ms = ms < UINT32_MAX ? (uint32_t)ms : UINT32_MAX;
 }
 
 /* The latest time, up to at_ms, for which CALLER_WAITS holds. */

@@ -46,8 +46,11 @@ enum node_mutations {
     NODE_MUT_LOST_NOT_STORED,        /* "transaction lost" is said, and forgotten */
     NODE_MUT_SLOW_DISK_IS_SLOW_SQL, /* behind the leader's slow disk, no sync is shared */
     NODE_MUT_CALLER_UNCONFIRMED,    /* a forwarded write is overtaken without a report */
-    NODE_MUT_COMMITTED_IS_LOST,     /* a former leader fails writes that have committed */
-    NODE_MUT_SLOW_LEADER_STAYS,     /* a leader with a slow disk never hands over */
+    NODE_MUT_BACKLOG_NOT_LOGGED,    /* a transfer returns the backlog to its nodes */
+    NODE_MUT_BACKLOG_OUTLIVES_ELECTION, /* a deposed leader forwards its backlog */
+    NODE_MUT_FORWARDS_UNORDERED, /* a new write passes one that waits for a leader */
+    NODE_MUT_COMMITTED_IS_LOST,  /* a former leader fails writes that have committed */
+    NODE_MUT_SLOW_LEADER_STAYS,  /* a leader with a slow disk never hands over */
     NODE_MUT_HANDOVER_TO_EQUAL_DISK, /* it hands over to a disk that is just as slow */
     NODE_MUT_PRIORITY_IGNORED,       /* a preferred voter never takes over */
     NODE_MUT_SLOW_DISK_PREFERRED,    /* it takes over although its disk is slow */

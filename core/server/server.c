@@ -750,6 +750,7 @@ enum err server_open_node(struct server *s, struct why *why)
         .tx_idle_ms = (uint64_t)opt->tx_idle_timeout_ns / 1000000,
         .tx_busy_ms = (uint64_t)opt->tx_busy_timeout_ns / 1000000,
         .tx_lease_idle_ms = (uint64_t)opt->tx_lease_idle_timeout_ns / 1000000,
+        .any_write_order = strcmp(opt->write_order, "any") == 0,
         .tx_heartbeat_ms = (uint64_t)opt->tx_heartbeat_timeout_ns / 1000000,
         .tx_lease_ms = (uint64_t)opt->tx_lease_timeout_ns / 1000000,
         .tx_max_disk = opt->tx_max_disk,

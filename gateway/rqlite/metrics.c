@@ -79,6 +79,7 @@ static const struct figure figures[] = {
     {"store.write_backlog.delay_seconds", "rqlite_write_backlog_delay_seconds", PROM_GAUGE, "How long the oldest write has waited to enter the log."},
     {"store.write_backlog.work_seconds", "rqlite_write_backlog_work_seconds", PROM_GAUGE, "Estimated time to apply the writes that wait to enter the log."},
     {"store.write_backlog.abandoned", "rqlite_write_backlog_abandoned_total", PROM_COUNTER, "Waiting writes that were dropped because their clients had left."},
+    {"store.write_backlog.skipped", "rqlite_write_backlog_skipped_total", PROM_COUNTER, "Waiting writes that were not applied because their clients were expected to time out."},
     {"store.write_lease.held", "rqlite_transactions_lease_held", PROM_GAUGE, "1 while a BEGIN IMMEDIATE transaction holds the write lease."},
     {"store.write_lease.waiting", "rqlite_transactions_lease_waiting", PROM_GAUGE, "Transactions queued for the write lease."},
     {"store.write_lease.grants", "rqlite_transactions_lease_grants_total", PROM_COUNTER, "Write leases granted."},

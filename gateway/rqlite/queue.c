@@ -595,6 +595,21 @@ static struct blob *queue_batch_pack(struct queue *q)
     return b;
 }
 
+static bool queue_same_text(const char *a, const char *b)
+{
+    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
+}
+
+/* NULL if the batch has several. It then keeps its order with the writes of every user. */
+static const char *queue_batch_user(const struct queue *q)
+{
+    const char *user = LIST_ITEM(q->batch.next, struct entry, link)->user;
+
+    for (struct list *l = q->batch.next; user && l != &q->batch; l = l->next)
+        if (!queue_same_text(user, LIST_ITEM(l, struct entry, link)->user)) return NULL;
+    return user;
+}
+
 /* Write the batch; also when it is tried again. */
 static void queue_batch_send(void *arg)
 {
@@ -612,7 +627,7 @@ static void queue_batch_send(void *arg)
     q->write.base.done = queue_on_done;
     q->write.base.once = true;
     q->write.base.own_authority = !q->gateway->options.queue.as_user;
-    q->write.base.user = first->user;
+    q->write.base.user = queue_batch_user(q);
     q->write.base.password = first->password;
     q->failed = q->late = q->done = q->apply_ns = 0;
     q->undone = q->unsure = false;
@@ -630,11 +645,6 @@ static bool queue_batch_is_due(const struct queue *q)
     return q->n_waiting > 0 &&
            (q->due || q->stopping || q->n_waiting >= o->queue.batch_size ||
             q->n_waiting >= o->queue.capacity || q->bytes_waiting >= BATCH_BYTES);
-}
-
-static bool queue_same_text(const char *a, const char *b)
-{
-    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
 }
 
 /* True: what comes behind it is due as well, and only may not be in the same batch. */
@@ -655,7 +665,7 @@ static bool queue_batch_begin(struct queue *q)
         if (q->n_batch > 0 && bytes + e->len > BATCH_BYTES) break;
         if (o->queue.tx && q->n_batch >= o->queue.batch_size) break;
         bool transaction = q->transaction || e->transaction;
-        other = !queue_same_text(e->user, first->user) ||
+        other = (o->queue.as_user && !queue_same_text(e->user, first->user)) ||
                 !queue_same_text(e->password, first->password) ||
                 (q->n_batch > 0 && (e->alone || first->alone)) ||
                 (transaction && !o->queue.tx && q->n_batch >= q->trial_max) ||
@@ -814,7 +824,8 @@ static struct entry *queue_entry_new(struct http_exchange *x, const struct param
     const size_t options_len = rqlite__execute_request__get_packed_size(&options);
     const bool has_options = options_len > 0;
     room = len += options_len;
-    if (g->options.queue.as_user) auth_credentials(x, &user, &password);
+    auth_credentials(x, &user, &password);
+    if (!g->options.queue.as_user) password = NULL;
     if (user) room += strlen(user) + 1;
     if (password) room += strlen(password) + 1;
     if (!budget_share_cover(&memory, room)) {

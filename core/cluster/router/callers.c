@@ -16,8 +16,7 @@ enum {
     INTERVAL_MS = 50,
     TIMEOUT_MS = 5000,
     UNSUPPORTED_MS = 5000, /* before an older leader is tried again */
-    MAX_IDS = 16384,
-    NOT_CONFIRMED_MS = 1 /* a caller.until_ms that precedes every request */
+    MAX_IDS = 16384
 };
 
 static int callers_compare(const void *a, const void *b)
@@ -25,6 +24,15 @@ static int callers_compare(const void *a, const void *b)
     const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
 
     return (x > y) - (x < y);
+}
+
+/* The position of a request in a sorted list, or n. */
+static size_t callers_find(const uint64_t *ids, size_t n, const struct request *q)
+{
+    const uint64_t *at =
+        n ? bsearch(&q->identity.id, ids, n, sizeof *ids, callers_compare) : NULL;
+
+    return at ? (size_t)(at - ids) : n;
 }
 
 /* --- the forwarding node ------------------------------------------------------------ */
@@ -78,7 +86,9 @@ static void callers_observe(struct forward *f, uint64_t now_ms)
     f->client_state = caller_state(f->request->caller);
     if (f->client_state != CALLER_LEFT && atomic_load(&f->request->cancelled))
         f->client_state =
-            now_ms - f->since_ms >= CALLER_NOTICE_MS ? CALLER_LEFT : CALLER_UNKNOWN;
+            now_ms - f->since_ms >= CALLER_NOTICE_MS && !f->request->caller->detached
+                ? CALLER_LEFT
+                : CALLER_UNKNOWN;
 }
 
 /* A client that may or may not have left is omitted, so its last confirmation stands. */
@@ -108,6 +118,17 @@ static size_t callers_list(struct router *router, enum caller_state state, uint6
     return n;
 }
 
+static void callers_list_timeouts(struct router *router, Rqlite__CallersReport *m)
+{
+    for (struct list *l = router->forwards.next; l != &router->forwards; l = l->next) {
+        const struct request *q = LIST_ITEM(l, struct forward, link)->request;
+        const size_t at = callers_find(m->waiting, m->n_waiting, q);
+
+        if (at < m->n_waiting && q->caller) m->timeouts_ms[at] = q->caller->timeout_ms;
+    }
+    m->n_timeouts_ms = m->n_waiting;
+}
+
 void callers_tick(struct router *router)
 {
     const uint64_t now_ms = router_now_ms(router);
@@ -126,12 +147,13 @@ void callers_tick(struct router *router)
         n += n < MAX_IDS;
     }
     if (c->target || now_ms < c->next_ms) return;
-    uint64_t *ids = n ? malloc(n * sizeof *ids) : NULL;
+    uint64_t *ids = n ? calloc(n, sizeof *ids + sizeof *m.timeouts_ms) : NULL;
 
     if (!ids) return;
     stamp.process = c->stamp_process;
     stamp.ms = c->stamp_ms;
     m.stamp = &stamp;
+    m.timeouts_ms = (uint32_t *)(ids + n);
     m.left = ids;
     m.n_left = callers_list(router, CALLER_LEFT, m.left, n, now_ms);
     n -= m.n_left;
@@ -140,7 +162,8 @@ void callers_tick(struct router *router)
     n -= m.n_unknown;
     m.waiting = m.unknown + m.n_unknown;
     m.n_waiting = callers_list(router, CALLER_WAITS, m.waiting, n, now_ms);
-    /* Reports must not crowd a thin link: they take at most about 64 KB/s. */
+    callers_list_timeouts(router, &m);
+    /* Reports must not crowd a thin link: they take at most about 80 KB/s. */
     c->next_ms = now_ms + (m.n_left + m.n_unknown + m.n_waiting) / 8;
     callers_send(router, &newest->leader, &m);
     free(ids);
@@ -157,10 +180,12 @@ void callers_describe(struct work *w, const struct net_call *c)
     w->u.base.caller = &w->caller;
     if (meta->forwarded) {
         if (!mutation_made(NODE_MUT_CALLER_UNCONFIRMED))
-            w->caller.until_ms = NOT_CONFIRMED_MS;
+            w->caller.until_ms = CALLER_UNCONFIRMED_MS;
         return;
     }
     w->caller.pipeline = (uintptr_t)w->peer;
+    w->caller.sequential = net_call_is(c, &net_service_database, NET_DATABASE_RUN);
+    caller_set_timeout(&w->caller, meta->timeout_ns);
     /* After its timeout the client moves on, even if its cancel never arrives. */
     if (timeout_ms > CALLER_NOTICE_MS)
         w->caller.until_ms = router_now_ms(w->router) + timeout_ms - CALLER_NOTICE_MS;
@@ -168,9 +193,21 @@ void callers_describe(struct work *w, const struct net_call *c)
         w->caller.state = CALLER_UNKNOWN;
 }
 
-static bool callers_has(const uint64_t *ids, size_t n, const struct work *w)
+static void callers_update(struct work *w, const Rqlite__CallersReport *m,
+                           uint64_t stamp_ms)
 {
-    return n && bsearch(&w->u.base.identity.id, ids, n, sizeof *ids, callers_compare);
+    const size_t at = callers_find(m->waiting, m->n_waiting, &w->u.base);
+
+    if (callers_find(m->left, m->n_left, &w->u.base) < m->n_left) {
+        w->caller.state = CALLER_LEFT;
+    } else if (callers_find(m->unknown, m->n_unknown, &w->u.base) < m->n_unknown) {
+        w->caller.state = CALLER_UNKNOWN;
+        w->caller.detached = true;
+    } else if (at < m->n_waiting && w->caller.until_ms && stamp_ms > w->caller.until_ms) {
+        w->caller.until_ms = stamp_ms;
+        /* A node of v1.4.0 reports none, so its client may have any. */
+        w->caller.timeout_ms = at < m->n_timeouts_ms ? m->timeouts_ms[at] : UINT32_MAX;
+    }
 }
 
 static void callers_receive(struct net_call *c, const ProtobufCMessage *message,
@@ -195,13 +232,7 @@ static void callers_receive(struct net_call *c, const ProtobufCMessage *message,
             strcmp(net_call_peer(a->call)->hello.node_id,
                    net_call_peer(c)->hello.node_id) != 0)
             continue;
-        if (callers_has(m->left, m->n_left, w))
-            w->caller.state = CALLER_LEFT;
-        else if (callers_has(m->unknown, m->n_unknown, w))
-            w->caller.state = CALLER_UNKNOWN;
-        else if (w->caller.until_ms && stamp_ms > w->caller.until_ms &&
-                 callers_has(m->waiting, m->n_waiting, w))
-            w->caller.until_ms = stamp_ms;
+        callers_update(w, m, stamp_ms);
     }
     net_call_reply(c, &reply.base);
 }

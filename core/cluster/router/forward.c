@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "core/base/conn_settings.h"
 #include "core/base/mutation.h"
@@ -20,6 +21,7 @@ enum {
     FULL_MAX_MS = 60000, /* for a sink that is full */
     PATIENCE_MS = 3000,  /* to learn who leads, after a node that did not, or is gone */
     DOUBT_MS = 1000,     /* for a node that leads no more to show that it is there */
+    RETURN_MS = 500,     /* for a former leader to refuse a write that was in transit */
     CANCEL_GRACE_MS = 1000, /* for the leader to end a cancelled read */
     REFERENCE_ABOVE = 2048, /* bytes; what is smaller is quicker copied */
     LARGE_BYTES = 32 << 10, /* of a request: 130 ms at 2 Mbit/s */
@@ -167,6 +169,7 @@ void forward_finish(struct forward *f, enum err code, const char *text)
         return;
     }
     forward_release(f);
+    if (c->sequence) f->router->forwarded_writes--;
     forward_count(f->router, k->sent);
     if (code) {
         struct why why;
@@ -269,10 +272,53 @@ static bool forward_is_superseded(const struct forward *f, uint64_t now_ms)
 {
     const struct request *q = f->request;
 
-    return f->from_backlog && !f->repeat && q->caller &&
+    return f->from_backlog && !f->repeat && q->caller && !q->caller->detached &&
            (q->kind == REQUEST_EXECUTE || q->kind == REQUEST_MIXED) &&
            now_ms - f->since_ms >= CALLER_NOTICE_MS &&
            (request_is_abandoned(q) || atomic_load(&q->cancelled));
+}
+
+/* Whether an earlier write may still have to be sent to this leader. */
+static bool forward_must_follow(const struct forward *f, const struct forward_to *leader,
+                                uint64_t now_ms)
+{
+    if (!f->request->sequence || mutation_made(NODE_MUT_FORWARDS_UNORDERED)) return false;
+    for (const struct list *l = f->link.prev; l != &f->router->forwards; l = l->prev) {
+        const struct forward *earlier = LIST_ITEM(l, struct forward, link);
+
+        if (!earlier->request->sequence || earlier->results.begun) continue;
+        if (list_linked(&earlier->waiting)) return true;
+        if (strcmp(earlier->leader.id, leader->id) == 0)
+            return false; /* it has checked */
+        /* A former leader that has refused f has already refused or logged the earlier one. */
+        if (!f->was_refused && now_ms < earlier->sent_ms + RETURN_MS) return true;
+    }
+    return false;
+}
+
+static void forward_wait(struct forward *f, uint64_t until_ms)
+{
+    f->again_ms = until_ms;
+    list_push_back(&f->router->waiting, &f->waiting);
+    router_tick(f->router);
+}
+
+static void forward_return_here(struct forward *f, bool redirects)
+{
+    struct request *q = f->request;
+    struct router *router = f->router;
+    const bool counted = q->sequence != 0;
+
+    if (f->repeat) q->doubt = q->must_log = true;
+    forward_release(f);
+    forward_free(f);
+    if (redirects) {
+        infos_redirect(q);
+    } else {
+        q->moves++;
+        router_here(q);
+    }
+    if (counted) router->forwarded_writes--;
 }
 
 static void forward_go_on(struct forward *f, const struct next_facts *s,
@@ -288,23 +334,18 @@ static void forward_go_on(struct forward *f, const struct next_facts *s,
                        "attempt was not applied; retry, and keep the connection open");
         return;
     }
+    if ((next == NEXT_HERE || next == NEXT_LEADER) &&
+        forward_must_follow(f, leader, s->now_ms)) {
+        forward_wait(f, s->now_ms);
+        return;
+    }
     switch (next) {
     case NEXT_ANSWER: forward_finish(f, f->last.code, f->last.text); return;
     case NEXT_NO_LEADER: forward_finish(f, ERR_NO_LEADER, "leader not found"); return;
     case NEXT_UNREACHABLE: forward_finish(f, ERR_UNREACHABLE, f->last.text); return;
     case NEXT_UNKNOWN: forward_unknown_outcome(f); return;
     case NEXT_REDIRECT:
-    case NEXT_HERE:
-        if (f->repeat) q->doubt = q->must_log = true;
-        forward_release(f);
-        forward_free(f);
-        if (next == NEXT_REDIRECT) {
-            infos_redirect(q);
-        } else {
-            q->moves++;
-            router_here(q);
-        }
-        return;
+    case NEXT_HERE: forward_return_here(f, next == NEXT_REDIRECT); return;
     case NEXT_LEADER:
         if (f->repeat) q->doubt = q->must_log = true;
         forward_begin_anew(f);
@@ -329,9 +370,7 @@ static void forward_go_on(struct forward *f, const struct next_facts *s,
         break;
     case NEXT_WAIT_REPEAT: f->repeat = true; break;
     }
-    f->again_ms = s->now_ms + ROUTER_TICK_MS;
-    list_push_back(&f->router->waiting, &f->waiting);
-    router_tick(f->router);
+    forward_wait(f, s->now_ms + ROUTER_TICK_MS);
 }
 
 /* It is for the leader: now, or when there is one. */
@@ -643,6 +682,16 @@ enum err forward_step_down(struct forward *f, struct net_request_options *o,
 
 /* --- an exchange, continued --------------------------------------------------------- */
 
+static uint64_t forward_timeout_ms(const struct request *q)
+{
+    if (q->kind == REQUEST_TRANSACT)
+        return request_wait_ms(q->timeout_ns, ROUTER_TRANSACT_TIMEOUT_MS);
+    const uint64_t extra =
+        q->kind == REQUEST_EXECUTE && q->caller ? q->caller->extra_timeouts : 0;
+
+    return MIN(router_timeout_ms(q) * (1 + extra), (uint64_t)INT64_MAX / 1000000);
+}
+
 static enum err forward_start_exchange(struct forward *f, struct why *why)
 {
     const struct request_row *k = f->k;
@@ -666,13 +715,11 @@ static enum err forward_start_exchange(struct forward *f, struct why *why)
     if (!e && k->keeps_answer) e = forward_give_id(f, o.meta.call_id, why);
     if (e) return e;
     if (k->reads || f->request->caller) router_tick(f->router); /* its caller may leave */
+    f->sent_ms = now;
     if (!f->repeat && forward_has_no_deadline(f))
         f->until_ms = UINT64_MAX;
     else if (!f->repeat)
-        f->until_ms = now + (f->request->kind == REQUEST_TRANSACT
-                                 ? request_wait_ms(f->request->timeout_ns,
-                                                   ROUTER_TRANSACT_TIMEOUT_MS)
-                                 : router_timeout_ms(f->request));
+        f->until_ms = now + forward_timeout_ms(f->request);
     /* a large file's exchange lasts while something moves */
     if (k->class == NET_CALL && !forward_has_no_deadline(f))
         o.meta.timeout_ns = f->until_ms > now ? (f->until_ms - now) * 1000000 : 1;
@@ -709,6 +756,28 @@ static bool forward_is_large(const struct forward *f)
                LIST_ITEM(c, struct request_query, base)->request) > LARGE_BYTES;
 }
 
+/* Writes are listed in their order of arrival, even if this node held some as the leader. */
+static void forward_insert(struct forward *f)
+{
+    struct list *all = &f->router->forwards, *before = all;
+
+    for (struct list *l = all->prev; f->request->sequence && l != all; l = l->prev) {
+        const uint64_t sequence = LIST_ITEM(l, struct forward, link)->request->sequence;
+
+        if (sequence > f->request->sequence)
+            before = l;
+        else if (sequence)
+            break;
+    }
+    list_insert(before->prev, &f->link, before);
+}
+
+static void forward_refuse(struct request *c, enum err code, const char *text)
+{
+    if (c->sequence) c->router->forwarded_writes--;
+    router_fail(c, code, text);
+}
+
 static void forward_deliver(struct mail *m, void *node)
 {
     struct request *c = LIST_ITEM(m, struct request, mail);
@@ -717,12 +786,12 @@ static void forward_deliver(struct mail *m, void *node)
 
     (void)node;
     if (atomic_load(&router->stopping)) {
-        router_fail(c, ERR_NOT_OPEN, "store not open");
+        forward_refuse(c, ERR_NOT_OPEN, "store not open");
         return;
     }
     f = calloc(1, sizeof *f);
     if (f == NULL) {
-        router_fail(c, ERR_NOMEM, "out of memory");
+        forward_refuse(c, ERR_NOMEM, "out of memory");
         return;
     }
     f->router = router;
@@ -735,7 +804,7 @@ static void forward_deliver(struct mail *m, void *node)
     f->bulk.fd = -1;
     list_init(&f->waiting);
     list_init(&f->in_serials);
-    list_push_back(&router->forwards, &f->link);
+    forward_insert(f);
     results_reader_init(&f->results, c->sink);
     forward_to_leader(f);
 }
@@ -743,24 +812,22 @@ static void forward_deliver(struct mail *m, void *node)
 void forward_start(struct request *c)
 {
     request_set_stage(c, STAGE_FORWARDED);
+    if (c->sequence) c->router->forwarded_writes++;
     if (!node_post(c->router->node, &c->mail, forward_deliver))
-        router_fail(c, ERR_NOT_OPEN, "store not open");
+        forward_refuse(c, ERR_NOT_OPEN, "store not open");
 }
 
 static void forward_wake_waiting(struct router *router)
 {
-    struct list due;
-    struct list *l;
+    if (list_empty(&router->waiting)) return;
+    for (struct list *l = router->forwards.next, *next; l != &router->forwards;
+         l = next) {
+        struct forward *f = LIST_ITEM(l, struct forward, link);
 
-    list_init(&due); /* those that go on waiting are put back */
-    while ((l = list_pop_front(&router->waiting)) != NULL) list_push_back(&due, l);
-    while ((l = list_pop_front(&due)) != NULL) {
-        struct forward *f = LIST_ITEM(l, struct forward, waiting);
-
-        if (router_now_ms(router) < f->again_ms)
-            list_push_back(&router->waiting, l);
-        else
-            forward_to_leader(f);
+        next = l->next;
+        if (!list_linked(&f->waiting) || router_now_ms(router) < f->again_ms) continue;
+        list_remove(&f->waiting);
+        forward_to_leader(f);
     }
 }
 
@@ -771,6 +838,17 @@ static bool forward_cancel_is_due(struct forward *f, uint64_t now)
         return false;
     if (!f->cancel_ms) f->cancel_ms = now;
     return !f->exchange || now - f->cancel_ms >= CANCEL_GRACE_MS;
+}
+
+/* The leader would drop a write that is cancelled before callers.c has reported it as detached. */
+static bool forward_is_unwanted(const struct forward *f, uint64_t now)
+{
+    const struct request *q = f->request;
+
+    if (!(f->k->reads || forward_in_pieces(f)) || !atomic_load(&q->cancelled))
+        return false;
+    return q->kind != REQUEST_MIXED || !q->caller || !q->caller->detached ||
+           f->results.begun || (f->exchange && now >= f->sent_ms + CANCEL_GRACE_MS);
 }
 
 /* Reads and files that nobody waits for any more, and answers that have begun and do not go
@@ -785,7 +863,7 @@ static void forward_look_after_reads(struct router *router)
 
         next = l->next;
         if (f->bulk.busy) continue; /* it is looked after when that is back */
-        if ((f->k->reads || forward_in_pieces(f)) && atomic_load(&f->request->cancelled))
+        if (forward_is_unwanted(f, now))
             forward_finish(f, ERR_CANCELLED, "the caller left");
         else if (forward_cancel_is_due(f, now))
             forward_finish(f, ERR_CANCELLED, DB_CANCELLED);

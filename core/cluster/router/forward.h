@@ -40,6 +40,7 @@ struct forward {
     bool from_backlog;    /* in which it had waited there */
     uint8_t client_state; /* enum caller_state, as reported to the leader */
     uint64_t since_ms;    /* when forwarding began */
+    uint64_t sent_ms;     /* when the latest exchange began */
     uint64_t again_ms;    /* waiting: until then */
     uint64_t cancel_ms;   /* when the request was first seen to be cancelled, or 0 */
     uint64_t until_ms;    /* of this exchange; bulk: unless something moves */

@@ -68,6 +68,9 @@ struct router {
     atomic_size_t lender; /* borrow.c: which of the members is asked first */
     struct registry registry;
 
+    _Atomic uint64_t sequence;      /* the latest request.sequence */
+    atomic_size_t forwarded_writes; /* forwards that have one, from forward_start() on */
+
     /* The node thread's, all of it. */
     struct list targets;
     struct list forwards; /* requests that wait for another node; forward.c */

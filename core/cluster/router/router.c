@@ -157,8 +157,10 @@ static void router_begin(struct request *q)
                            .anywhere = router_is_for_any_node(q),
                            .known = state_has_leader(node_state(n)),
                            .is_here = state_is_leader(node_state(n))};
+    /* This node has just become the leader, and earlier writes are on their way back. */
+    const bool follows = q->sequence && s.is_here && q->router->forwarded_writes > 0;
 
-    if (router_next(&s) == NEXT_LEADER)
+    if (follows || router_next(&s) == NEXT_LEADER)
         forward_start(q);
     else
         router_here(q);
@@ -170,6 +172,10 @@ void router_submit(struct router *router, struct request *q)
     q->settled = router_settled;
     q->moves = 0;
     q->doubt = false;
+    q->sequence =
+        (q->kind == REQUEST_EXECUTE || q->kind == REQUEST_MIXED) && !router_stays(q)
+            ? ++router->sequence
+            : 0;
     if (q->sink) q->sink->received_ns = clock_mono_ns(clock_real());
     q->must_log |= q->kind == REQUEST_EXECUTE && !q->identity.owned; /* a queued batch */
     if (q->user && *q->user) q->job.who = fnv_text(FNV_BEGIN, q->user);

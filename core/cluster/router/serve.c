@@ -153,6 +153,8 @@ static void serve_detach(struct answer *a, bool for_good)
     list_remove(&a->untaken);
     a->left_ms = router_now_ms(a->router);
     serve_doubt_caller(a);
+    if (a->work && !for_good && a->left_ms < a->work->received_ms + CALLER_NOTICE_MS)
+        a->work->caller.detached = true;
     if (a->work && (a->entry.session == NULL || for_good))
         serve_stop_reading(a->work);
     else if (a->work)
@@ -509,6 +511,7 @@ static struct work *serve_work_new(struct router *router, enum request_kind kind
     list_init(&w->decoding);
     w->peer = net_call_peer(c);
     w->answer = a;
+    w->received_ms = router_now_ms(router);
     w->u.base.kind = kind;
     w->u.base.from_node = true;
     w->u.base.timeout_ns = (int64_t)net_call_meta(c)->timeout_ns;
@@ -1003,7 +1006,7 @@ void serve_stop(struct router *router)
         struct answer *a = LIST_ITEM(l, struct answer, link);
 
         if (!a->work) continue;
-        a->work->caller.shutting_down = !atomic_load(&a->work->u.base.cancelled);
+        if (!atomic_load(&a->work->u.base.cancelled)) a->work->caller.detached = true;
         serve_stop_reading(a->work);
     }
 }

@@ -38,6 +38,7 @@ struct work {         /* from the start of a request until it is done */
     bool is_run;                 /* of Database.Run */
     bool run_started;            /* until then, run may belong to the spool thread */
     struct serve_run *run;       /* in the arena */
+    uint64_t received_ms;
     uint64_t life_ms; /* of a load: when the caller was last told that it goes on */
     struct results_writer writer; /* whoever runs the statements, as the next */
     struct share memory;          /* of router->results */

@@ -20,9 +20,7 @@ enum {
 
 static bool once_is_queue(const ProtobufCBinaryData *key)
 {
-    static const uint8_t zeros[KEY_QUEUE_ZEROS];
-
-    return key->len == KEY_QUEUE_BYTES && memcmp(key->data, zeros, sizeof zeros) == 0;
+    return key_is_of_queue(key->data, key->len);
 }
 
 bool once_key_is_of(const char *user, const ProtobufCBinaryData *key)

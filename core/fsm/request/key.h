@@ -13,6 +13,9 @@
 #ifndef CORE_ASK_KEY_H
 #define CORE_ASK_KEY_H
 
+#include <stdbool.h>
+#include <string.h>
+
 #include "core/base/sip.h"
 
 enum {
@@ -21,6 +24,12 @@ enum {
     KEY_QUEUE_BYTES = 24,
     KEY_PRINT_BYTES = 16 /* tell one request with a key from another */
 };
+
+static inline bool key_is_of_queue(const void *key, size_t len)
+{
+    return len == KEY_QUEUE_BYTES &&
+           memcmp(key, (char[KEY_QUEUE_ZEROS]){0}, KEY_QUEUE_ZEROS) == 0;
+}
 
 /* Equal for all attempts of one write; 0 without a key. */
 static inline uint64_t key_hash(const void *key, size_t len, uint64_t serial)

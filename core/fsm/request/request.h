@@ -100,7 +100,8 @@ struct request {
     /* What was to be done with it here is done, or refused: called once, on any thread; must
      * not block.  It is the router's, or of whom gives the request to a node himself. */
     void (*settled)(struct request *c);
-    struct router *router; /* the router's, as the next two */
+    struct router *router; /* the router's, as the next three */
+    uint64_t sequence;     /* of a possible write: its order of arrival here; else 0 */
     uint8_t moves;         /* between this node and others */
     bool doubt; /* it was sent to another node before, which may have carried it out */
 
@@ -151,6 +152,12 @@ static inline void request_fail(struct request *c, enum err code, const char *te
 static inline const struct request *request_root(const struct request *c)
 {
     return c->parent ? c->parent : c;
+}
+
+/* A hash of the user's name, once submitted. All clients without credentials have 0. */
+static inline uint64_t request_user(const struct request *c)
+{
+    return c->user && *c->user ? c->job.who : 0;
 }
 
 static inline bool request_is_interrupted(const struct request *c)

@@ -5,8 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/departures.h"
 #include "core/base/doc.h"
 #include "core/base/list.h"
+#include "core/base/saturating.h"
 #include "core/fsm/transaction/order.h"
 
 enum {
@@ -15,8 +17,7 @@ enum {
     DEFAULT_DEFER_MS = 5000,
     DEFAULT_HEARTBEAT_MS = 60000,
     BACKLOG_SHARE = 2, /* a backlog runs this many times as long as it was deferred */
-    LEAVERS = 4,       /* so many waiters that give up are an overload, */
-    LEAVING_MS = 3000, /* unless they are this far apart */
+    LEAVERS = 4,       /* so many waiters that give up are an overload */
     POLL_MS = 100      /* for cancelled waiters, and for a holder that becomes idle */
 };
 
@@ -38,11 +39,11 @@ struct lease {
     uint64_t defer_until_ms;
     uint64_t
         horizon_ms;     /* transactions that began earlier may pass the deferred writes */
+    const struct request *recalled_for; /* so may this waiter; only compared */
     uint64_t paused_ms; /* when writes stopped for a holder; 0: they have not */
     uint64_t resumed_ms, share_until_ms; /* the writes' turn after that */
 
-    uint64_t leavers, leaving_until_ms;
-    uint64_t patience_ms, patience_until_ms; /* the longest recent wait of a leaver */
+    struct departures leavers;
     bool chooses;                            /* the next holder is not chosen yet */
 
     bool held;                    /* the next five are valid */
@@ -162,6 +163,7 @@ static struct queue lease_resume_writes(struct lease *lease, uint64_t now_ms)
         lease->share_until_ms = now_ms + BACKLOG_SHARE * (now_ms - lease->paused_ms);
     }
     lease->paused_ms = 0;
+    lease->recalled_for = NULL;
     return lease_take(&lease->deferred);
 }
 
@@ -229,19 +231,11 @@ static void lease_review_deferred(struct lease *lease, uint64_t now_ms,
 static void lease_note_leaver(struct lease *lease, const struct request *r,
                               uint64_t now_ms)
 {
-    if (now_ms < r->since_ms + CALLER_NOTICE_MS) return;
-    const uint64_t waited_ms = now_ms - r->since_ms;
+    static const struct departure_rule rule = {.threshold = LEAVERS,
+                                               .gap_ms = DEPARTURES_GAP_MS};
 
-    lease->leavers = now_ms < lease->leaving_until_ms ? lease->leavers + 1 : 1;
-    lease->leaving_until_ms = now_ms + LEAVING_MS;
-    if (waited_ms < lease->patience_ms && now_ms < lease->patience_until_ms) return;
-    lease->patience_ms = waited_ms;
-    lease->patience_until_ms = lease->leaving_until_ms;
-}
-
-static bool lease_is_overloaded(const struct lease *lease, uint64_t now_ms)
-{
-    return lease->leavers >= LEAVERS && now_ms < lease->leaving_until_ms;
+    if (now_ms >= r->since_ms + CALLER_NOTICE_MS)
+        departures_note(&lease->leavers, &rule, now_ms - r->since_ms, now_ms);
 }
 
 /* A few closed connections may only be half-closed. */
@@ -251,7 +245,7 @@ static bool lease_drops_abandoned(const struct lease *lease, uint64_t now_ms)
 
     for (const struct request *r = lease->waiters.first; r; r = r->next)
         n += request_is_abandoned(r);
-    return n >= LEAVERS || lease_is_overloaded(lease, now_ms);
+    return n >= LEAVERS || departures_show_overload(&lease->leavers, now_ms);
 }
 
 /* In an overload the oldest waiter would give up as the holder, unless it has outwaited those that
@@ -262,8 +256,8 @@ static void lease_choose_waiter(struct lease *lease, uint64_t now_ms)
     struct request *r = q->first;
 
     lease->chooses = false;
-    if (q->n < 2 || !lease_is_overloaded(lease, now_ms) ||
-        now_ms > r->since_ms + lease->patience_ms * 5 / 4 ||
+    if (q->n < 2 || !departures_show_overload(&lease->leavers, now_ms) ||
+        departures_are_outwaited(&lease->leavers, saturating_sub(now_ms, r->since_ms)) ||
         now_ms > (r->since_ms + r->wait_until_ms) / 2)
         return;
     while (r->next != q->last) r = r->next;
@@ -288,7 +282,8 @@ static uint64_t lease_review_waiters(struct lease *lease, bool may_grant, uint64
         uint64_t deadline_ms = lease_deadline_of(r, is_next);
 
         /* Its client may have given up one of the deferred writes. */
-        if (is_next && lease->deferred.first && r->since_ms >= lease->horizon_ms) {
+        if (is_next && lease->deferred.first && r->since_ms >= lease->horizon_ms &&
+            r != lease->recalled_for) {
             lease->defer_until_ms = 0;
             may_grant = false;
         }
@@ -307,6 +302,7 @@ static uint64_t lease_review_waiters(struct lease *lease, bool may_grant, uint64
             }
             lease_time_out(lease, r);
         }
+        if (r == lease->recalled_for) lease->recalled_for = NULL;
         if (now_ms > r->since_ms) lease->wait_ms += now_ms - r->since_ms;
         lease_push(done, r);
     }
@@ -455,6 +451,7 @@ void lease_submit(struct lease *lease, struct request_execute *write, uint64_t n
     struct queue behind = {0};
     bool passes = true;
 
+    write->base.ticket.received_ms = now_ms;
     pthread_mutex_lock(&lease->lock);
     write->under_lease = lease->held && lease->commit == write;
     if (write->under_lease) {
@@ -487,6 +484,8 @@ static void lease_defer_recalled(struct lease *lease, struct request *recalled,
 {
     struct queue later = lease_take(&lease->deferred);
 
+    if (!later.first || lease->waiters.first->since_ms < lease->horizon_ms)
+        lease->recalled_for = lease->waiters.first;
     lease->horizon_ms =
         lease_min(horizon_ms, later.first ? lease->horizon_ms : now_ms + 1);
     for (struct request *r = recalled, *next; r; r = next) {
@@ -500,8 +499,8 @@ static void lease_defer_recalled(struct lease *lease, struct request *recalled,
     lease_start_deferring(lease, now_ms);
 }
 
-/* Make way for the next waiter. Until that is possible, new writes join the backlog, where small
- * ones can overtake. Only this thread grants the lease or removes waiters. */
+/* Make way for the next waiter. Until that is possible, new writes join the backlog, where users
+ * take turns. Only this thread grants the lease or removes waiters. */
 static void lease_interrupt_backlog(struct lease *lease, uint64_t now_ms)
 {
     const uint64_t since_ms = lease->o.backlog_since_ms(lease->o.host);
@@ -514,7 +513,7 @@ static void lease_interrupt_backlog(struct lease *lease, uint64_t now_ms)
     pthread_mutex_unlock(&lease->lock);
     if (!next) return;
     struct request *recalled =
-        due ? lease->o.recall(lease->o.host, next->since_ms, &horizon_ms) : NULL;
+        due ? lease->o.recall(lease->o.host, next, &horizon_ms) : NULL;
 
     pthread_mutex_lock(&lease->lock);
     if (recalled)

@@ -44,9 +44,10 @@ struct lease_options {
     bool (*drained)(void *host);
     /* Node thread. When the oldest write of a backlog was proposed; 0: there is none. */
     uint64_t (*backlog_since_ms)(void *host);
-    /* Node thread. Take the backlog back, linked by `next`, if a transaction of begun_ms may
+    /* Node thread. Take the backlog back, linked by `next`, if the waiter's transaction may
      * overtake it; otherwise NULL. So may any that began before *horizon_ms. */
-    struct request *(*recall)(void *host, uint64_t begun_ms, uint64_t *horizon_ms);
+    struct request *(*recall)(void *host, const struct request *waiter,
+                              uint64_t *horizon_ms);
     /* Node thread. Serve the request again: it has the lease, or the term has changed. */
     void (*resume)(void *host, struct request_query *waiter);
     /* Any thread. Call lease_tick() soon. */

@@ -13,6 +13,7 @@
 #include "core/fsm/apply/command.h"
 #include "core/node/replica/holder.h"
 #include "core/node/replica/proposal.h"
+#include "core/node/replica/write_window.h"
 
 enum {
     PROPOSE_MAX = 1024, /* entries taken into the log by one step */
@@ -44,6 +45,9 @@ struct member {
     struct holder *holder;          /* borrowed; may be NULL */
 
     struct scheduler *scheduler; /* owned; proposals that are not admitted yet */
+    bool any_order;
+    bool handing_over; /* a transfer is under way, or has ended its leadership */
+    _Atomic uint64_t flushed_index; /* see member_flushed_index() */
     struct proposal_shapes shapes;
     struct proposal_log backlog_log;
     struct request *queue, **queue_end; /* admitted, until Raft takes them */
@@ -103,13 +107,16 @@ enum err member_new(struct member **out, struct raft *r, const struct member_opt
     struct member *m = calloc(1, sizeof *m);
 
     if (m == NULL) return why_set(why, ERR_NOMEM, "out of memory");
-    m->scheduler = scheduler_new(&(struct scheduler_options){
-        .status = proposal_status, .took_us = o->ports->took_us, .host = o->host});
+    m->scheduler = scheduler_new(&(struct scheduler_options){.any_order = o->any_order,
+                                                             .status = proposal_status,
+                                                             .took_us = o->ports->took_us,
+                                                             .host = o->host});
     if (m->scheduler == NULL) {
         free(m);
         return why_set(why, ERR_NOMEM, "out of memory");
     }
     m->backlog_log.logger = o->logger;
+    m->any_order = o->any_order;
     m->raft = r;
     m->ports = o->ports;
     m->host = o->host;
@@ -640,6 +647,9 @@ static void member_carry_out(struct member *m, const struct raft_effects *fx)
     member_send(m, fx->send_now, fx->n_send_now);
     member_persist(m, fx);
 
+    if (raft_role(m->raft) == RAFT_LEADER &&
+        (fx->role_changed || fx->transfer == RAFT_TRANSFER_FAILED))
+        m->handing_over = false;
     if (fx->role_changed && raft_role(m->raft) != RAFT_LEADER) {
         m->last_write = 0;
         scheduler_forget_log(m->scheduler);
@@ -693,7 +703,7 @@ static void member_enqueue(struct member *m, struct request *c, uint64_t now_ms)
     c->since_ms = now_ms;
     m->n_proposals++;
     m->n_writes += c->entry_type != COMMAND_QUERY;
-    proposal_describe(c, &m->shapes);
+    proposal_describe(c, &m->shapes, m->any_order);
     scheduler_add(m->scheduler, &c->ticket, now_ms);
 }
 
@@ -723,6 +733,7 @@ void member_propose_query(struct member *m, struct request_query *c, uint64_t ti
 {
     if (!member_begin_wait(m, &c->base, timeout_ms, now_ms)) return;
     c->base.entry_type = COMMAND_QUERY;
+    c->base.ticket.received_ms = now_ms;
     member_enqueue(m, &c->base, now_ms);
 }
 
@@ -744,14 +755,16 @@ uint64_t member_backlog_since_ms(const struct member *m, uint64_t now_ms)
     return t && now_ms >= t->arrival_ms + SCHEDULER_REVIEW_MS ? t->arrival_ms : 0;
 }
 
-struct request *member_recall(struct member *m, uint64_t begun_ms, uint64_t now_ms,
-                              uint64_t *horizon_ms)
+struct request *member_recall(struct member *m, const struct request *begin,
+                              uint64_t now_ms, uint64_t *horizon_ms)
 {
     struct request *first = NULL, **end = &first;
 
     if (m->owed_us > 0) return NULL;
-    *horizon_ms = proposal_horizon_ms(m->scheduler, now_ms);
-    if (begun_ms >= *horizon_ms) return NULL;
+    *horizon_ms = m->any_order ? proposal_horizon_ms(m->scheduler, now_ms) : 0;
+    if (m->any_order ? begin->since_ms >= *horizon_ms
+                     : proposal_blocks_transaction(m->scheduler, begin))
+        return NULL;
     for (struct ticket *t = scheduler_next(m->scheduler, NULL), *next; t; t = next) {
         next = scheduler_next(m->scheduler, t);
         if (!proposal_is_write(t)) continue;
@@ -760,7 +773,7 @@ struct request *member_recall(struct member *m, uint64_t begun_ms, uint64_t now_
         end = &(*end)->next;
     }
     *end = NULL;
-    m->owed_us = (int64_t)SCHEDULER_WINDOW_MS * 1000;
+    m->owed_us = WINDOW_US;
     return first;
 }
 
@@ -795,15 +808,36 @@ static struct request *member_evict(struct member *m, uint64_t arrived_by_ms)
     return t ? member_release(m, t) : NULL;
 }
 
+static void member_fail_skipped(struct request *c)
+{
+    request_fail(
+        c, ERR_BUSY,
+        "write skipped: the leader is overloaded, and similar writes are timing out; "
+        "nothing was applied; retry, and see docs/guides/runbooks/overload.md");
+}
+
+/* After an election, the next leader may already have applied later writes of its user. */
+static bool member_has_lost_place(const struct member *m, const struct request *c)
+{
+    if (mutation_made(NODE_MUT_BACKLOG_OUTLIVES_ELECTION)) return false;
+    return !m->any_order && !m->handing_over && proposal_is_refusable(c) &&
+           m->step_ms >= c->ticket.arrival_ms + CALLER_NOTICE_MS;
+}
+
 static void member_refuse_queue(struct member *m)
 {
-    const bool backlog =
-        scheduler_stats(m->scheduler, m->step_ms).work_us / 1000 >= SCHEDULER_WINDOW_MS;
+    const bool backlog = scheduler_stats(m->scheduler, m->step_ms).work_us >= WINDOW_US;
 
     for (struct request *c; (c = member_evict(m, UINT64_MAX));) {
         const bool forwarded = request_root(c)->from_node && !c->ticket.pipeline;
 
-        if (backlog && forwarded)
+        if (c->ticket.skipped)
+            member_fail_skipped(c);
+        else if (member_has_lost_place(m, c))
+            request_fail(
+                c, ERR_BUSY,
+                "leadership lost during a write backlog; nothing was applied; retry");
+        else if (backlog && forwarded)
             request_fail(c, ERR_NOT_LEADER, PROPOSAL_RETURNED);
         else
             member_fail_not_leader(m, c);
@@ -859,6 +893,8 @@ static void member_drop(const struct member *m, struct request *c)
         request_fail(c, ERR_CANCELLED, DB_CANCELLED);
     else if (c->entry_type == COMMAND_QUERY && !request_is_abandoned(c))
         member_tell_expired(m, c);
+    else if (c->ticket.skipped)
+        member_fail_skipped(c);
     else
         request_fail(c, ERR_CANCELLED,
                      "the client closed its connection during a write backlog; this "
@@ -876,9 +912,11 @@ static void member_review(struct member *m, bool stalled, uint64_t now_ms)
 }
 
 /* Returns whether there is anything to propose. */
-static bool member_admit(struct member *m, uint64_t now_ms)
+static bool member_admit(struct member *m,
+                         struct ticket *(*next)(struct scheduler *s, uint64_t now_ms),
+                         uint64_t now_ms)
 {
-    for (struct ticket *t; (t = scheduler_admit(m->scheduler, now_ms));) {
+    for (struct ticket *t; (t = next(m->scheduler, now_ms));) {
         struct request *c = LIST_ITEM(t, struct request, ticket);
 
         if (m->owed_us > 0 && proposal_is_write(t) && !member_execute_of(c)->under_lease)
@@ -1000,7 +1038,7 @@ void member_flush(struct member *m, uint64_t now_ms)
     member_review(m, stalled, now_ms);
     if (raft_role(m->raft) != RAFT_LEADER)
         member_refuse_queue(m);
-    else if (stalled ? m->queue != NULL : member_admit(m, now_ms))
+    else if (stalled ? m->queue != NULL : member_admit(m, scheduler_admit, now_ms))
         while (member_propose_some(m, now_ms)) continue;
     if (m->n_proposals || m->backlog_log.warned)
         proposal_log_backlog(&m->backlog_log, scheduler_stats(m->scheduler, now_ms), now_ms);
@@ -1232,13 +1270,42 @@ void member_freeze_config(struct member *m, bool frozen)
     m->config_frozen = frozen;
 }
 
+static bool member_can_transfer(const struct member *m, const char *id)
+{
+    const struct raft_config *c = raft_config(m->raft);
+
+    if (raft_role(m->raft) != RAFT_LEADER || m->handing_over) return false;
+    for (const struct raft_member *to = c->members; to < c->members + c->n; to++)
+        if (to->voter && strcmp(to->id, raft_id(m->raft)) != 0 &&
+            (!id || strcmp(to->id, id) == 0))
+            return true;
+    return false;
+}
+
+/* Only the log can pass the order of a backlog to the next leader. */
+static void member_log_backlog(struct member *m, uint64_t now_ms)
+{
+    if (mutation_made(NODE_MUT_BACKLOG_NOT_LOGGED)) return;
+    member_flush(m, now_ms);
+    if (!member_admit(m, scheduler_admit_oldest, now_ms)) return;
+    while (member_propose_some(m, now_ms)) continue;
+    m->flushed_index = m->last_write;
+}
+
+uint64_t member_flushed_index(const struct member *m)
+{
+    return m->flushed_index;
+}
+
 enum err member_transfer(struct member *m, const char *id, uint64_t now_ms)
 {
     struct raft_event ev = {.type = RAFT_TRANSFER, .now_ms = now_ms, .u.transfer.id = id};
     struct raft_effects fx;
 
+    if (!m->any_order && member_can_transfer(m, id)) member_log_backlog(m, now_ms);
     if (m->stopped) return ERR_CLOSED;
     member_turn(m, &ev, &fx);
+    if (!fx.refused) m->handing_over = true;
     return fx.refused;
 }
 
@@ -1379,7 +1446,12 @@ void member_stop(struct member *m, enum err code, const char *text)
     m->stopped = true;
     member_publish_lease(m);
     m->reads = m->waiting = NULL;
-    for (struct request *c; (c = member_evict(m, UINT64_MAX));) request_fail(c, code, text);
+    for (struct request *c; (c = member_evict(m, UINT64_MAX));) {
+        if (c->ticket.skipped) /* or a follower would send it to the next leader */
+            member_fail_skipped(c);
+        else
+            request_fail(c, code, text);
+    }
     for (size_t i = 0; i < 2; i++) {
         for (struct request *c = lists[i], *next; c; c = next) {
             next = c->next;
@@ -1420,7 +1492,8 @@ bool member_caught_up(const struct member *m)
 bool member_writes_applied(const struct member *m)
 {
     if (mutation_made(NODE_MUT_LEASE_TOO_EARLY)) return true;
-    return m->applied >= m->last_write && member_caught_up(m) && m->n_writes == 0;
+    return m->applied >= m->last_write && member_caught_up(m) &&
+           m->n_writes == scheduler_count_skipped(m->scheduler);
 }
 
 bool member_wants_applied(const struct member *m)

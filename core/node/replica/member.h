@@ -72,6 +72,7 @@ struct member_options {
         apply_timeout_ms; /* longest wait of a proposal before it is taken into the log */
     uint64_t limit_steps; /* that an entry may take on every node; 0 = DB_MAX_STEPS */
     bool foreign_keys;    /* for db_context.keys */
+    bool any_order;       /* -write-order=any */
     struct metrics *metrics;        /* may be NULL */
     struct logger *logger;          /* may be NULL */
     struct verdict_table *verdicts; /* borrowed */
@@ -196,9 +197,11 @@ bool member_caught_up(
 bool member_writes_applied(const struct member *m);
 /* These two serve lease_options.backlog_since_ms and .recall. */
 uint64_t member_backlog_since_ms(const struct member *m, uint64_t now_ms);
-struct request *member_recall(struct member *m, uint64_t begun_ms, uint64_t now_ms,
-                              uint64_t *horizon_ms);
+struct request *member_recall(struct member *m, const struct request *begin,
+                              uint64_t now_ms, uint64_t *horizon_ms);
 void member_requeue(struct member *m, struct request *recalled, uint64_t now_ms);
+/* The end of the backlog that the last transfer put into the log, or 0. Any thread. */
+uint64_t member_flushed_index(const struct member *m);
 uint64_t member_applied_index(const struct member *m);
 /* Does something wait for entries to be applied?  Else member_applied() may be late. */
 bool member_wants_applied(const struct member *m);

@@ -7,8 +7,10 @@
 #include "core/base/bytes.h"
 #include "core/base/doc.h"
 #include "core/base/logger.h"
+#include "core/db/sql/text.h"
 #include "core/fsm/apply/command.h"
 #include "core/fsm/apply/statements.h"
+#include "core/node/replica/write_order.h"
 
 enum { SHAPE_BYTES = 512, WARN_DELAY_MS = 1000, WARN_INTERVAL_MS = 30000 };
 
@@ -18,6 +20,7 @@ struct shaping {
     struct proposal_shapes *shapes;
     uint64_t shape;
     size_t bytes_left;
+    bool of_launcher;
 };
 
 static uint64_t proposal_mix(uint64_t hash, uint64_t word)
@@ -48,6 +51,28 @@ static uint64_t proposal_shape_of(const char *sql, size_t len)
     return shape;
 }
 
+static bool proposal_take_any(const char **sql, const char *end, const char *const *words)
+{
+    while (*words && !sql_take(sql, end, *words)) words++;
+    return *words != NULL;
+}
+
+/* Whether it writes to a table of rqlite-run. Released launchers send no other identification. */
+static bool proposal_is_of_launcher(const char *sql, size_t len)
+{
+    static const char prefix[] = "_rqlite_";
+    static const char *const before_table[] = {
+        "insert", "replace", "update", "delete", "or",  "ignore", "into", "from",
+        "create", "alter",   "table",  "if",     "not", "exists", NULL};
+    static const char *const tables[] = {"_rqlite_apps", "_rqlite_terms", "_rqlite_files",
+                                         "_rqlite_pages", NULL};
+    const char *const end = sql + len;
+
+    if (!memmem(sql, len, prefix, strlen(prefix))) return false;
+    while (proposal_take_any(&sql, end, before_table)) continue;
+    return proposal_take_any(&sql, end, tables);
+}
+
 static bool proposal_add_sql(void *arg, const char *sql, size_t len)
 {
     struct shaping *s = arg;
@@ -59,7 +84,9 @@ static bool proposal_add_sql(void *arg, const char *sql, size_t len)
     struct proposal_shape *recent = &s->shapes->recent[hash >> 58];
 
     if (recent->text_hash != hash)
-        *recent = (struct proposal_shape){hash, proposal_shape_of(sql, n)};
+        *recent = (struct proposal_shape){hash, proposal_shape_of(sql, n),
+                                          proposal_is_of_launcher(sql, n)};
+    s->of_launcher |= recent->of_launcher;
     s->shape = proposal_mix(s->shape, recent->shape);
     s->bytes_left -= n;
     return s->bytes_left > 0 && n > 0;
@@ -70,10 +97,33 @@ static bool proposal_has_statements(const struct request *c)
     return c->entry_type == COMMAND_EXECUTE || c->entry_type == COMMAND_TRANSACTION;
 }
 
-void proposal_describe(struct request *c, struct proposal_shapes *shapes)
+/* --- users -------------------------------------------------------------------------- */
+
+/* The user whose order it keeps, by default. */
+static uint64_t proposal_user(const struct request *c, bool of_launcher)
 {
     const struct request *root = request_root(c);
-    struct shaping s = {shapes, c->entry_type, SHAPE_BYTES};
+    const uint64_t user = request_user(root);
+
+    if (c->entry_type == COMMAND_QUERY) {
+        const Rqlite__QueryRequest *q = LIST_ITEM(c, struct request_query, base)->request;
+        /* Unlike a strong read, it need not see writes that are still unacknowledged. */
+        const bool linearizable = q && q->level == RQLITE__LEVEL__LINEARIZABLE;
+
+        return !root->caller || (linearizable && !root->caller->pipeline) ? TICKET_NODE
+                                                                          : user;
+    }
+    if (LIST_ITEM(c, struct request_execute, base)->under_lease) return TICKET_NODE;
+    if (root->caller)
+        return of_launcher && root->kind != REQUEST_LOAD ? TICKET_LAUNCHER : user;
+    if (user) return user;
+    return root->must_log || root->kind == REQUEST_LOAD ? TICKET_SHARED : TICKET_NODE;
+}
+
+void proposal_describe(struct request *c, struct proposal_shapes *shapes, bool any_order)
+{
+    const struct request *root = request_root(c);
+    struct shaping s = {shapes, c->entry_type, SHAPE_BYTES, false};
 
     if (c->entry_type != COMMAND_QUERY) {
         const struct blob *entry = LIST_ITEM(c, struct request_execute, base)->request;
@@ -84,7 +134,7 @@ void proposal_describe(struct request *c, struct proposal_shapes *shapes)
             statements_each_sql(entry->data, entry->len, proposal_add_sql, &s);
     }
     c->ticket.shape = s.shape;
-    c->ticket.user = root->job.who;
+    c->ticket.user = any_order ? root->job.who : proposal_user(c, s.of_launcher);
     c->ticket.pipeline = root->caller ? root->caller->pipeline : 0;
 }
 
@@ -100,6 +150,15 @@ static bool proposal_keeps_place(const struct request *c)
            LIST_ITEM(c, struct request_execute, base)->under_lease;
 }
 
+bool proposal_is_refusable(const struct request *c)
+{
+    const struct request *root = request_root(c);
+
+    return c->entry_type == COMMAND_EXECUTE && root->kind != REQUEST_LOAD &&
+           !proposal_keeps_place(c) && c->ticket.user != TICKET_LAUNCHER &&
+           (!root->caller->pipeline || root->caller->sequential);
+}
+
 struct ticket_status proposal_status(const struct ticket *t, uint64_t now_ms)
 {
     const struct request *c = LIST_ITEM(t, struct request, ticket),
@@ -107,13 +166,13 @@ struct ticket_status proposal_status(const struct ticket *t, uint64_t now_ms)
     const struct caller *caller = root->caller;
     const enum caller_state state = caller_state(caller);
     const bool reads = c->entry_type == COMMAND_QUERY;
-    struct ticket_status status = {TICKET_WANTED, 0};
+    struct ticket_status status = {.demand = TICKET_WANTED};
 
     if (request_is_withdrawn(c) || (reads && now_ms >= c->wait_until_ms))
         status.demand = TICKET_VOID;
     else if (proposal_keeps_place(c))
         status.demand = reads && atomic_load(&c->cancelled) ? TICKET_VOID : TICKET_WANTED;
-    else if (atomic_load(&root->cancelled) && !caller->shutting_down)
+    else if (atomic_load(&root->cancelled) && !caller->detached)
         status.demand = TICKET_GONE;
     else if (state == CALLER_LEFT)
         status.demand = TICKET_LEFT;
@@ -121,12 +180,28 @@ struct ticket_status proposal_status(const struct ticket *t, uint64_t now_ms)
         status.present_ms = now_ms;
     else if (state == CALLER_WAITS && now_ms > CALLER_NOTICE_MS)
         status.present_ms = caller_present_ms(caller, now_ms - CALLER_NOTICE_MS);
+    /* A retry must reach the log, which knows the outcome of the first attempt. */
+    status.skippable = status.present_ms > CALLER_UNCONFIRMED_MS && !root->must_log &&
+                       proposal_is_refusable(c);
+    if (status.skippable) status.timeout_ms = caller->timeout_ms;
     return status;
 }
 
 bool proposal_is_write(const struct ticket *t)
 {
     return LIST_ITEM(t, struct request, ticket)->entry_type != COMMAND_QUERY;
+}
+
+bool proposal_blocks_transaction(const struct scheduler *s, const struct request *begin)
+{
+    for (const struct ticket *t = NULL; (t = scheduler_next(s, t));) {
+        if (!proposal_is_write(t)) continue;
+        if (LIST_ITEM(t, struct request_execute, base.ticket)->under_lease ||
+            (t->received_ms <= begin->since_ms &&
+             arrival_must_wait(request_user(begin), t->user)))
+            return true;
+    }
+    return false;
 }
 
 uint64_t proposal_horizon_ms(const struct scheduler *s, uint64_t now_ms)
@@ -175,4 +250,5 @@ void proposal_add_backlog(struct doc *store, struct scheduler_stats stats)
     doc_add_real(d, "delay_seconds", (double)stats.delay_ms / 1e3);
     doc_add_real(d, "work_seconds", (double)stats.work_us / 1e6);
     doc_add_uint(d, "abandoned", stats.abandoned);
+    doc_add_uint(d, "skipped", stats.skipped);
 }

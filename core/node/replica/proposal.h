@@ -20,17 +20,22 @@ struct logger;
 struct proposal_shapes {
     struct proposal_shape {
         uint64_t text_hash, shape;
+        bool of_launcher;
     } recent[64];
 };
 
 /* Fill in c->ticket for scheduler_add(). c->entry_type must be set. */
-void proposal_describe(struct request *c, struct proposal_shapes *shapes);
+void proposal_describe(struct request *c, struct proposal_shapes *shapes, bool any_order);
 /* For scheduler_options.status. */
 struct ticket_status proposal_status(const struct ticket *t, uint64_t now_ms);
 
 /* Whether the write lease may defer it. */
 bool proposal_is_write(const struct ticket *t);
-/* Transactions that began before this time may commit ahead of all waiting writes. */
+/* Whether it may fail with ERR_BUSY, because no later entry relies on it. */
+bool proposal_is_refusable(const struct request *c);
+/* In the default order: whether a waiting write must precede the transaction that `begin` opens. */
+bool proposal_blocks_transaction(const struct scheduler *s, const struct request *begin);
+/* With -write-order=any: transactions that began before this time may pass all waiting writes. */
 uint64_t proposal_horizon_ms(const struct scheduler *s, uint64_t now_ms);
 
 struct proposal_log {

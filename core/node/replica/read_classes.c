@@ -8,8 +8,6 @@
 enum {
     QUICK_US = 2000,
     SHAPE_BYTES = 2048,
-    DEPARTURES = 3,    /* this many show overload, */
-    RECALL_MS = 3000,  /* with no longer pause between them or since */
     OLDEST_EVERY = 16, /* turns, at least */
     CROWD_PER_CORE = 6 /* computing threads of all classes, in overload */
 };
@@ -56,17 +54,10 @@ bool read_classes_learn(struct read_classes *c, uint32_t shape, uint8_t cost_cla
 void read_classes_note_departure(struct read_classes *c, unsigned cost_class,
                                  uint64_t waited_ms, uint64_t now_ms)
 {
-    struct read_class *k = &c->of[cost_class];
+    static const struct departure_rule rule = {
+        .threshold = 3, .gap_ms = DEPARTURES_GAP_MS, .averages = true};
 
-    if (now_ms >= k->departed_ms + RECALL_MS) k->departures = 0;
-    k->patience_ms = k->departures ? (3 * k->patience_ms + waited_ms) / 4 : waited_ms;
-    k->departures += k->departures < DEPARTURES;
-    k->departed_ms = now_ms;
-}
-
-static bool read_classes_is_overloaded(const struct read_class *k, uint64_t now_ms)
-{
-    return k->departures >= DEPARTURES && now_ms < k->departed_ms + RECALL_MS;
+    departures_note(&c->of[cost_class].departures, &rule, waited_ms, now_ms);
 }
 
 bool read_classes_is_limited(const struct read_classes *c, unsigned cost_class,
@@ -74,7 +65,7 @@ bool read_classes_is_limited(const struct read_classes *c, unsigned cost_class,
 {
     return cost_class < READ_LONG ||
            (cost_class < READ_UNLIMITED &&
-            read_classes_is_overloaded(&c->of[cost_class], now_ms));
+            departures_show_overload(&c->of[cost_class].departures, now_ms));
 }
 
 /* Reads of ever new shapes all begin as quick ones, and so evade the limits of their classes. */
@@ -85,7 +76,7 @@ static bool read_classes_is_crowded(const struct read_classes *c, uint64_t now_m
 
     for (unsigned i = 0; i < READ_LONG; i++) {
         computing += c->of[i].computing;
-        overloaded |= read_classes_is_overloaded(&c->of[i], now_ms);
+        overloaded |= departures_show_overload(&c->of[i].departures, now_ms);
     }
     return overloaded && computing >= CROWD_PER_CORE * c->cores;
 }
@@ -114,9 +105,10 @@ bool read_classes_prefer_newest(struct read_classes *c, unsigned cost_class,
                                 uint64_t oldest_ms, uint64_t now_ms)
 {
     struct read_class *k = &c->of[cost_class];
-    const bool is_patient = oldest_ms > k->patience_ms + k->patience_ms / 4;
+    const bool is_patient = departures_are_outwaited(&k->departures, oldest_ms);
 
-    if (!read_classes_is_overloaded(k, now_ms) || oldest_ms < k->patience_ms / 4)
+    if (!departures_show_overload(&k->departures, now_ms) ||
+        oldest_ms < k->departures.patience_ms / 4)
         return false;
     return ++k->turn % (is_patient ? 2 : OLDEST_EVERY) != 0;
 }

@@ -19,6 +19,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "core/base/departures.h"
+
 enum {
     READ_QUICK = 0,     /* under 2 ms, or unknown */
     READ_LONG = 4,      /* from 128 ms: limited only while clients give up */
@@ -32,9 +34,7 @@ struct read_classes {
     struct read_class {
         size_t queued;
         unsigned computing, turn;
-        unsigned departures; /* in a row, the latest at departed_ms */
-        uint64_t departed_ms;
-        uint64_t patience_ms; /* for how long those clients waited, on average */
+        struct departures departures;
     } of[READ_CLASSES];
     struct read_shape {
         uint32_t hash;

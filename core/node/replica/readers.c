@@ -372,7 +372,8 @@ static struct reader_job **readers_find_newest(const struct readers *r,
         any = at;
         if ((*at)->who == like->who) own = at;
     }
-    return readers_waited_ms(*own) < r->classes.of[like->cost_class].patience_ms / 2
+    return readers_waited_ms(*own) <
+                   r->classes.of[like->cost_class].departures.patience_ms / 2
                ? own
                : any;
 }

@@ -12,30 +12,17 @@
 
 #include "core/fsm/request/ticket.h"
 
-enum { SCHEDULER_WINDOW_MS = 100, SCHEDULER_REVIEW_MS = 20 };
-
-enum ticket_demand {
-    TICKET_WANTED,
-    TICKET_LEFT, /* its client has probably given up: dropped in a backlog */
-    TICKET_GONE, /* its client certainly has: also dropped behind a long write */
-    TICKET_VOID  /* cancelled or expired: always dropped */
-};
-
-struct ticket_status {
-    enum ticket_demand demand;
-    /* Its client was still waiting at this time. Only tickets that had arrived before then may
-     * overtake it. 0: no later time will be confirmed. */
-    uint64_t present_ms;
-};
+enum { SCHEDULER_REVIEW_MS = 20 };
 
 struct scheduler_options {
-    struct ticket_status (*status)(const struct ticket *t, uint64_t now_ms);
+    bool any_order; /* -write-order=any */
+    ticket_status_fn *status;
     uint32_t (*took_us)(void *host, uint64_t index); /* of an applied entry */
     void *host;
 };
 
 struct scheduler_stats {
-    uint64_t waiting, delay_ms, work_us, abandoned;
+    uint64_t waiting, delay_ms, work_us, abandoned, skipped;
 };
 
 struct scheduler;
@@ -55,6 +42,8 @@ uint64_t scheduler_deadline_ms(const struct scheduler *s); /* UINT64_MAX: none w
 /* Remove the next ticket for the log. NULL: there is none, or no room. Pass each to
  * scheduler_logged(), in this order. */
 struct ticket *scheduler_admit(struct scheduler *s, uint64_t now_ms);
+/* The same for the oldest ticket, even if there is no room. */
+struct ticket *scheduler_admit_oldest(struct scheduler *s, uint64_t now_ms);
 /* index 0: it has failed instead. */
 void scheduler_logged(struct scheduler *s, const struct ticket *t, uint64_t index,
                       uint64_t now_ms);
@@ -64,7 +53,7 @@ void scheduler_applied(struct scheduler *s, uint64_t index, uint64_t now_ms);
 /* Leadership has ended, so the logged entries may never be applied. */
 void scheduler_forget_log(struct scheduler *s);
 
-/* Remove the oldest ticket without admitting it, if it arrived by then. Otherwise NULL. */
+/* Remove a skipped ticket, or else the oldest if it arrived by then. Otherwise NULL. */
 struct ticket *scheduler_evict(struct scheduler *s, uint64_t arrived_by_ms);
 
 /* The waiting ticket after t, or the first if t is NULL. NULL at the end. */
@@ -74,6 +63,8 @@ struct ticket *scheduler_next(const struct scheduler *s, const struct ticket *t)
 void scheduler_recall(struct scheduler *s, struct ticket *t, uint64_t now_ms);
 void scheduler_restore(struct scheduler *s, struct ticket *t, uint64_t now_ms);
 
+/* The skipped tickets that have not been dropped yet. They no longer count as waiting. */
+uint64_t scheduler_count_skipped(const struct scheduler *s);
 struct scheduler_stats scheduler_stats(const struct scheduler *s, uint64_t now_ms);
 
 #endif

@@ -16,6 +16,7 @@
 #include "core/node/replica/member.h"
 #include "core/node/replica/readers.h"
 #include "core/node/schedule/schedule.h"
+#include "core/node/serve/intake.h"
 #include "core/node/serve/serve.h"
 #include "core/node/serve/turns.h"
 #include "core/node/startup/options.h"
@@ -53,6 +54,7 @@ struct serve {
     struct serve_options o;
     struct transact tx;
     struct pause pause;
+    struct intake intake;
     struct turns backups, loads;
     /* A leased read timed out at this applied index, as behind a long write. Others do not wait. */
     _Atomic uint64_t stalled_at;

@@ -158,12 +158,12 @@ static uint64_t transact_backlog_since_ms(void *host)
     return member_backlog_since_ms(s->o.member, serve_now_ms(s));
 }
 
-static struct request *transact_recall(void *host, uint64_t begun_ms,
+static struct request *transact_recall(void *host, const struct request *waiter,
                                        uint64_t *horizon_ms)
 {
     struct serve *s = host;
 
-    return member_recall(s->o.member, begun_ms, serve_now_ms(s), horizon_ms);
+    return member_recall(s->o.member, waiter, serve_now_ms(s), horizon_ms);
 }
 
 static bool transact_drained(void *host)

@@ -1,120 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* The write scheduler against a model of clients, a log with a latency, and a batching applier. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/param.h>
+/* The write scheduler in its default order. */
+#define ANY_ORDER false
+#include "tests/unit/node/replica/scheduler_model.h"
 
-#include <cmocka.h>
-
-#include "core/node/replica/scheduler.h"
-
-enum { WRITES = 20000, HEAVY_US = 80000, SMALL_US = 100, NOTICE_MS = 200 };
-
-struct write {
-    struct ticket ticket;
-    uint32_t cost_us;
-    uint64_t timeout_ms; /* 0: patient */
-    uint64_t lag_ms;     /* of the news about its client, beyond NOTICE_MS */
-    bool keeps_place, dropped;
-    uint64_t sent_ms, logged_ms, done_ms, index;
-};
-
-static struct model {
-    struct scheduler *s;
-    struct write writes[WRITES], *log[WRITES + 1];
-    size_t n;
-    uint64_t now_ms, latency_ms, last, committed, applying, applied, busy_until_ms;
-} m;
-
-static struct ticket_status status(const struct ticket *t, uint64_t now_ms)
-{
-    const struct write *w = LIST_ITEM(t, struct write, ticket);
-    const uint64_t known_ms = now_ms - NOTICE_MS - w->lag_ms;
-
-    if (w->keeps_place) return (struct ticket_status){TICKET_WANTED, 0};
-    if (w->timeout_ms && known_ms >= w->sent_ms + w->timeout_ms)
-        return (struct ticket_status){TICKET_LEFT, 0};
-    return (struct ticket_status){TICKET_WANTED, known_ms};
-}
-
-static uint32_t took_us(void *host, uint64_t index)
-{
-    (void)host;
-    return m.log[index]->cost_us;
-}
-
-static void begin(uint64_t latency_ms)
-{
-    scheduler_free(m.s);
-    memset(&m, 0, sizeof m);
-    m.s =
-        scheduler_new(&(struct scheduler_options){.status = status, .took_us = took_us});
-    m.now_ms = 100000;
-    m.latency_ms = latency_ms;
-}
-
-static struct write *submit(struct write w)
-{
-    assert_true(m.n < WRITES);
-    w.sent_ms = m.now_ms;
-    w.ticket.shape += w.cost_us;
-    m.writes[m.n] = w;
-    scheduler_add(m.s, &m.writes[m.n].ticket, m.now_ms);
-    return &m.writes[m.n++];
-}
-#define SUBMIT(...) submit((struct write){__VA_ARGS__})
-
-static void apply(void)
-{
-    uint64_t us = 0;
-
-    while (m.committed < m.last &&
-           m.log[m.committed + 1]->logged_ms + m.latency_ms <= m.now_ms)
-        scheduler_committed(m.s, ++m.committed, m.now_ms);
-    if (m.now_ms < m.busy_until_ms) return;
-    while (m.applied < m.applying) m.log[++m.applied]->done_ms = m.now_ms;
-    scheduler_applied(m.s, m.applied, m.now_ms);
-    while (m.applying < m.committed) us += m.log[++m.applying]->cost_us;
-    m.busy_until_ms = m.now_ms + us / 1000;
-}
-
-static void run(uint64_t ms)
-{
-    for (; ms > 0; ms--, m.now_ms++) {
-        struct list dropped;
-
-        apply();
-        list_init(&dropped);
-        scheduler_review(m.s, false, m.now_ms, &dropped);
-        for (struct list *l; (l = list_pop_front(&dropped));)
-            LIST_ITEM(l, struct write, ticket.by_arrival)->dropped = true;
-        for (struct ticket *t; (t = scheduler_admit(m.s, m.now_ms));) {
-            struct write *w = m.log[++m.last] = LIST_ITEM(t, struct write, ticket);
-
-            w->index = m.last;
-            w->logged_ms = m.now_ms;
-            scheduler_logged(m.s, t, m.last, m.now_ms);
-        }
-    }
-}
-
-/* Returns how long it took. */
-static uint64_t await(const struct write *w)
-{
-    for (; !w->done_ms; run(1)) assert_true(m.now_ms - w->sent_ms < 600000);
-    return w->done_ms - w->sent_ms;
-}
-
-static void offer(uint64_t percent, uint64_t ms)
-{
-    for (const uint64_t end_ms = m.now_ms + ms; m.now_ms < end_ms;
-         run(HEAVY_US / 10 / percent))
-        SUBMIT(.cost_us = HEAVY_US, .timeout_ms = 2000);
-}
+enum { ALICE = 10, BOB };
 
 static void without_a_backlog_writes_enter_the_log_at_once_and_in_order(void **state)
 {
@@ -163,130 +52,6 @@ static void the_applier_stays_busy_at_any_latency(void **state)
     }
 }
 
-static void a_small_write_passes_heavy_ones_of_any_number_of_shapes(void **state)
-{
-    (void)state;
-    for (uint64_t shapes = 1; shapes <= 1000; shapes *= 10) {
-        begin(2);
-        await(SUBMIT(.cost_us = SMALL_US));
-        run(1000);
-        for (uint64_t i = 0; i < 300; i++)
-            SUBMIT(.cost_us = HEAVY_US, .ticket.shape = i % shapes);
-        for (int i = 0; i < 20; i++)
-            assert_in_range(await(SUBMIT(.cost_us = SMALL_US)), 0, 999);
-    }
-}
-
-static void one_inflated_sample_does_not_put_a_small_write_behind_many_users(void **state)
-{
-    (void)state;
-    begin(2);
-    await(SUBMIT(.cost_us = 2 * HEAVY_US));
-    for (uint64_t i = 0; i < 640; i++)
-        SUBMIT(.cost_us = HEAVY_US, .ticket.user = 1 + i % 64);
-    run(1000);
-    for (int i = 0; i < 10; i++) {
-        const uint64_t same_shape = 2 * HEAVY_US - SMALL_US;
-
-        assert_in_range(await(SUBMIT(.cost_us = SMALL_US, .ticket.shape = same_shape)), 0,
-                        999);
-    }
-}
-
-static void users_get_equal_shares(void **state)
-{
-    (void)state;
-    begin(2);
-    for (uint64_t i = 0; i < 500; i++) SUBMIT(.cost_us = 8000, .ticket.shape = i % 5);
-    for (int i = 0; i < 100; i++) SUBMIT(.cost_us = 8000, .ticket.user = 1);
-    await(&m.writes[m.n - 1]);
-    assert_in_range(m.writes[m.n - 1].index, 160, 270);
-}
-
-static void equal_shares_add_little_to_a_long_wait(void **state)
-{
-    (void)state;
-    begin(2);
-    for (int i = 0; i < 250; i++) SUBMIT(.cost_us = HEAVY_US);
-    for (uint64_t i = 0; i < 500; i++)
-        SUBMIT(.cost_us = HEAVY_US, .ticket.shape = 1 + i % 10);
-    assert_in_range(await(&m.writes[249]), 20000, 24000);
-}
-
-/* 40 clients repeat one shape, and 20 their own. In order of arrival, each waits for one write of
- * every client. Returns the longest wait, and that of a further client's small writes. */
-static uint64_t longest_wait_ms(uint32_t cost_us, uint32_t others_us, uint64_t *small_ms)
-{
-    const struct write *open[61] = {0};
-    uint64_t longest_ms = *small_ms = 0;
-
-    begin(2);
-    for (int i = 0; i < 4; i++) await(SUBMIT(.cost_us = SMALL_US));
-    for (int step = 0; step < 10000; step++, run(10)) {
-        for (uint64_t i = 0; i < 61; i++) {
-            uint64_t *max_ms = i < 60 ? &longest_ms : small_ms;
-
-            if (open[i] && !open[i]->done_ms)
-                *max_ms = MAX(*max_ms, m.now_ms - open[i]->sent_ms);
-            else if (i < 40)
-                open[i] = SUBMIT(.cost_us = cost_us);
-            else if (i < 60)
-                open[i] = SUBMIT(.cost_us = others_us, .ticket.shape = i);
-            else if (step > 3000)
-                open[i] = SUBMIT(.cost_us = SMALL_US);
-        }
-    }
-    return longest_ms;
-}
-
-static void overtaking_does_not_push_a_write_past_the_forwarding_timeout(void **state)
-{
-    (void)state;
-    for (uint32_t backlog_ms = 20000; backlog_ms <= 28000; backlog_ms += 8000) {
-        for (uint32_t ratio = 1; ratio <= 125; ratio *= 5) {
-            const uint32_t others_us = backlog_ms * 1000 / (40 * ratio + 20);
-            const uint32_t cost_us = ratio * others_us;
-            uint64_t small_ms;
-
-            assert_in_range(longest_wait_ms(cost_us, others_us, &small_ms), 0,
-                            backlog_ms + backlog_ms / 20);
-            assert_in_range(small_ms, 1, 3 * cost_us / 1000);
-        }
-    }
-}
-
-static void work_goes_to_waiting_clients_and_patient_ones_do_not_starve(void **state)
-{
-    (void)state;
-    for (uint64_t percent = 125; percent <= 1000; percent *= 2) {
-        uint64_t useful_ms = 0;
-
-        begin(20);
-        for (int i = 0; i < 12; i++) {
-            const struct write *patient = SUBMIT(.cost_us = HEAVY_US);
-
-            offer(percent, 5000);
-            assert_true(patient->done_ms);
-        }
-        for (const struct write *w = m.writes; w < m.writes + m.n; w++)
-            if (w->done_ms && w->done_ms < w->sent_ms + 2000)
-                useful_ms += HEAVY_US / 1000;
-        assert_in_range(useful_ms, 48000, 60000);
-        offer(60, 5000);
-        assert_in_range(await(SUBMIT(.cost_us = HEAVY_US)), 0, 200);
-    }
-}
-
-static void a_very_heavy_write_does_not_starve(void **state)
-{
-    (void)state;
-    begin(2);
-    await(SUBMIT(.cost_us = 5000000));
-    for (int i = 0; i < 1000; i++) SUBMIT(.cost_us = i == 50 ? 5000000 : HEAVY_US);
-    await(&m.writes[51]);
-    assert_in_range(m.writes[51].index, 52, 70);
-}
-
 static void a_closed_connection_loses_its_write_only_in_a_backlog(void **state)
 {
     (void)state;
@@ -297,55 +62,234 @@ static void a_closed_connection_loses_its_write_only_in_a_backlog(void **state)
     assert_in_range(await(SUBMIT(.cost_us = SMALL_US, .timeout_ms = 300)), 3000, 3100);
 }
 
-static uint32_t draw(uint64_t *seed, uint32_t below)
-{
-    *seed = *seed * UINT64_C(6364136223846793005) + 1;
-    return (uint32_t)(*seed >> 33) % below;
-}
+/* --- order -------------------------------------------------------------------------- */
 
 static bool must_precede(const struct write *a, const struct write *b)
 {
-    return a->keeps_place ||
-           (a->timeout_ms && b->sent_ms >= a->sent_ms + a->timeout_ms) ||
-           (a->ticket.pipeline && a->ticket.pipeline == b->ticket.pipeline);
+    /* By the earlier write, then the later: anonymous, node, launcher, shared, two named users. */
+    static const char *const table[] = {"x..x..", "xxxxxx", "..x...",
+                                        "x..xxx", "...xx.", "...x.x"};
+
+    return !b->under_lease && table[a->ticket.user][b->ticket.user] == 'x';
 }
 
-static void submit_random(uint64_t *r)
+static void check_order(uint64_t seed, bool overtook[6][6])
 {
-    struct write w = {.cost_us = SMALL_US << draw(r, 12)};
+    for (const struct write *a = m.writes; a < m.writes + m.n; a++) {
+        const bool may_drop =
+            a->demand || (!a->keeps_place && (a->timeout_ms || a->ticket.skipped));
 
-    w.ticket.user = draw(r, 3);
-    w.ticket.shape = draw(r, 2) ? 0 : draw(r, 1000);
-    w.ticket.pipeline = draw(r, 3) ? 0 : draw(r, 5);
-    w.timeout_ms = draw(r, 4) ? draw(r, 3000) : 0;
-    w.lag_ms = draw(r, 20) ? 0 : draw(r, 10000);
-    w.keeps_place = draw(r, 50) == 0;
-    submit(w);
-}
-
-static void random_backlogs_keep_every_required_order(void **state)
-{
-    size_t overtaken = 0;
-
-    (void)state;
-    for (unsigned seed = 1; seed <= 40; seed++) {
-        uint64_t r = seed;
-
-        begin(1 + draw(&r, 100));
-        for (; m.n < 800; run(draw(&r, seed))) submit_random(&r);
-        run(40000);
-        for (const struct write *a = m.writes; a < m.writes + m.n; a++) {
-            if (a->dropped ? !a->timeout_ms || a->keeps_place || a->index : !a->done_ms)
-                fail_msg("seed %u: write %td is lost", seed, a - m.writes);
-            for (const struct write *b = a + 1; b < m.writes + m.n; b++) {
-                if (!b->index || b->index > a->index) continue;
-                if (must_precede(a, b))
-                    fail_msg("seed %u: write %td is overtaken", seed, a - m.writes);
-                overtaken++;
-            }
+        if (a->dropped ? !may_drop || a->index : !a->done_ms || a->ticket.skipped)
+            fail_msg("seed %d: write %td is lost", (int)seed, a - m.writes);
+        for (const struct write *b = a + 1; b < m.writes + m.n; b++) {
+            if (!b->index || b->index > a->index || b->under_lease) continue;
+            if (must_precede(a, b))
+                fail_msg("seed %d: write %td is overtaken", (int)seed, a - m.writes);
+            overtook[a->ticket.user][b->ticket.user] = true;
         }
     }
-    assert_true(overtaken > 1000);
+}
+
+static void random_backlogs_keep_exactly_the_required_orders(void **state)
+{
+    (void)state;
+    bool overtook[6][6] = {0};
+    uint64_t skipped = 0;
+
+    for (uint64_t seed = 1; seed <= 30; seed++) {
+        uint64_t r = seed;
+
+        for (begin(1 + draw(&r, 100)); m.n < 600; run(draw(&r, (uint32_t)seed))) {
+            struct write w = {.cost_us = SMALL_US << 5 * draw(&r, 3)};
+
+            w.ticket.user = draw(&r, 2) ? draw(&r, 6) : seed % 6;
+            w.timeout_ms = draw(&r, 8) ? 1000 : 0;
+            w.keeps_place = draw(&r, 20) == 0;
+            submit(w);
+            disturb(&r);
+        }
+        m.stalled = false;
+        run(30000);
+        check_order(seed, overtook);
+        assert_int_equal(scheduler_deadline_ms(m.s), UINT64_MAX);
+        skipped += scheduler_stats(m.s, m.now_ms).skipped;
+    }
+    assert_true(skipped > 100);
+    for (uint64_t a = 0; a < 6; a++)
+        for (uint64_t b = 0; b < 6; b++)
+            assert_true(overtook[a][b] !=
+                        must_precede(&(struct write){.ticket.user = a},
+                                     &(struct write){.ticket.user = b}));
+}
+
+static void another_user_passes_a_backlog_after_200_ms(void **state)
+{
+    (void)state;
+    begin(2);
+    await(SUBMIT(.cost_us = SMALL_US, .ticket.user = BOB));
+    for (int i = 0; i < 200; i++) SUBMIT(.cost_us = HEAVY_US);
+    const struct write *first = SUBMIT(.cost_us = SMALL_US, .ticket.user = BOB);
+
+    await(first);
+    assert_int_equal(first->logged_ms - first->sent_ms, 200);
+    for (int i = 0; i < 20; i++)
+        assert_in_range(await(SUBMIT(.cost_us = SMALL_US, .ticket.user = BOB)), 0, 500);
+}
+
+static void users_get_equal_time_whatever_they_used_before(void **state)
+{
+    (void)state;
+    begin(2);
+    await(SUBMIT(.cost_us = 5000, .ticket.user = BOB));
+    for (int i = 0; i < 1000; i++) SUBMIT(.cost_us = 20000, .ticket.user = ALICE);
+    run(5000);
+    for (int i = 0; i < 600; i++) SUBMIT(.cost_us = 5000, .ticket.user = BOB);
+    assert_in_range(await(&m.writes[m.n - 1]), 5800, 6300);
+}
+
+static void
+a_user_with_one_long_write_at_a_time_pays_for_up_to_a_second_of_each(void **state)
+{
+    (void)state;
+    begin(2);
+    await(SUBMIT(.cost_us = 3000000, .ticket.user = BOB));
+    for (int i = 0; i < 1000; i++) SUBMIT(.cost_us = 20000, .ticket.user = ALICE);
+    await(SUBMIT(.cost_us = 3000000, .ticket.user = BOB));
+    assert_in_range(await(SUBMIT(.cost_us = 3000000, .ticket.user = BOB)), 3900, 4100);
+}
+
+/* --- overload ----------------------------------------------------------------------- */
+
+static uint64_t useful_ms(size_t first)
+{
+    uint64_t us = 0;
+
+    for (const struct write *w = m.writes + first; w < m.writes + m.n; w++)
+        if (w->done_ms && w->done_ms < w->sent_ms + w->timeout_ms) us += w->cost_us;
+    return us / 1000;
+}
+
+static void skipping_keeps_most_of_the_capacity_and_ends_after_a_spike(void **state)
+{
+    (void)state;
+    for (uint64_t percent = 200; percent <= 800; percent += 300) {
+        begin(20);
+        for (int i = 0; i < 12; i++) {
+            const struct write *other = SUBMIT(.cost_us = SMALL_US);
+            const struct write *patient = SUBMIT(.cost_us = HEAVY_US, .stated_ms = 30000);
+
+            offer(percent, 5000);
+            assert_true(patient->done_ms && other->done_ms);
+        }
+        assert_in_range(useful_ms(0), 48000, 60000);
+        offer(60, 8000);
+        assert_in_range(await(SUBMIT(.cost_us = HEAVY_US)), 0, 200);
+        const struct scheduler_stats stats = scheduler_stats(m.s, m.now_ms);
+        uint64_t skipped = 0;
+
+        for (size_t i = 0; i < m.n; i++) skipped += m.writes[i].ticket.skipped;
+        assert_int_equal(stats.skipped, skipped);
+        assert_int_equal(stats.abandoned, m.n - m.last);
+    }
+}
+
+/* Each client sends its next write when the last has ended. */
+static void loop(const struct write **open, size_t clients, uint64_t ms)
+{
+    for (; ms > 0; ms -= 10, run(10))
+        for (size_t i = 0; i < clients; i++)
+            if (!open[i] || open[i]->done_ms || open[i]->dropped)
+                open[i] = SUBMIT(.cost_us = 20000, .timeout_ms = 2000);
+}
+
+static void
+skipping_does_not_sustain_itself_when_waits_are_just_under_the_timeout(void **state)
+{
+    (void)state;
+    const struct write *open[300] = {0};
+
+    begin(2);
+    loop(open, 95, 10000);
+    assert_int_equal(scheduler_stats(m.s, m.now_ms).skipped, 0);
+    loop(open, 300, 10000);
+    loop(open, 95, 6000);
+    const uint64_t skipped = scheduler_stats(m.s, m.now_ms).skipped;
+
+    loop(open, 95, 10000);
+    assert_true(skipped > 0);
+    assert_int_equal(scheduler_stats(m.s, m.now_ms).skipped, skipped);
+}
+
+static void the_last_write_is_not_skipped_and_skipped_ones_are_evicted_first(void **state)
+{
+    (void)state;
+    begin(2);
+    m.stalled = true;
+    for (int i = 0; i < 10; i++) SUBMIT(.cost_us = SMALL_US);
+    run(1000);
+    for (int i = 0; i < 8; i++) m.writes[i].demand = TICKET_GONE;
+    run(30);
+    m.stalled = false;
+    await(&m.writes[9]);
+    assert_int_equal(scheduler_count_skipped(m.s), 1);
+    assert_true(scheduler_deadline_ms(m.s) < UINT64_MAX);
+    struct ticket *t = scheduler_evict(m.s, 0);
+
+    assert_true(t == &m.writes[8].ticket && t->skipped);
+    scheduler_add(m.s, t, m.now_ms);
+    assert_false(t->skipped || scheduler_count_skipped(m.s));
+}
+
+/* --- the queue ---------------------------------------------------------------------- */
+
+static void eviction_takes_the_tickets_that_arrived_by_then_in_order(void **state)
+{
+    (void)state;
+    begin(2);
+    for (int i = 0; i < 3; i++, m.now_ms++) SUBMIT(.cost_us = SMALL_US);
+    assert_int_equal(scheduler_stats(m.s, m.now_ms).delay_ms, 3);
+    for (int i = 0; i < 2; i++)
+        assert_ptr_equal(scheduler_evict(m.s, m.writes[1].sent_ms), &m.writes[i].ticket);
+    assert_null(scheduler_evict(m.s, m.writes[1].sent_ms));
+    await(&m.writes[2]);
+    assert_null(scheduler_evict(m.s, UINT64_MAX));
+}
+
+static void a_whole_backlog_can_enter_the_log_in_order_of_arrival(void **state)
+{
+    (void)state;
+    begin(2);
+    for (uint64_t i = 0; i < 100; i++) SUBMIT(.cost_us = HEAVY_US, .ticket.user = i / 20);
+    for (int i = 0; i < 100; i++)
+        assert_ptr_equal(scheduler_admit_oldest(m.s, m.now_ms + 1000),
+                         &m.writes[i].ticket);
+    assert_null(scheduler_admit_oldest(m.s, m.now_ms));
+    SUBMIT(.cost_us = HEAVY_US);
+    assert_null(scheduler_admit(m.s, m.now_ms));
+}
+
+static void recalled_tickets_are_reported_for_five_seconds(void **state)
+{
+    (void)state;
+    begin(2);
+    scheduler_recall(m.s, &SUBMIT(.cost_us = SMALL_US)->ticket, m.now_ms);
+    assert_int_equal(scheduler_stats(m.s, m.now_ms + 4999).waiting, 1);
+    assert_int_equal(scheduler_stats(m.s, m.now_ms + 5000).waiting, 0);
+}
+
+static void a_backlog_begins_at_100_ms_of_other_work(void **state)
+{
+    (void)state;
+    for (int others = 9; others <= 10; others++) {
+        begin(2);
+        await(SUBMIT(.cost_us = 10000));
+        m.stalled = true;
+        for (int i = 0; i < others; i++) SUBMIT(.cost_us = 10000);
+        const struct write *left = SUBMIT(.cost_us = 10000, .demand = TICKET_LEFT);
+
+        run(100);
+        assert_int_equal(left->dropped, others == 10);
+    }
 }
 
 int main(void)
@@ -355,16 +299,21 @@ int main(void)
         cmocka_unit_test(a_burst_of_known_small_writes_after_a_pause_takes_one_commit),
         cmocka_unit_test(the_first_writes_on_a_long_link_enter_the_log_at_once),
         cmocka_unit_test(the_applier_stays_busy_at_any_latency),
-        cmocka_unit_test(a_small_write_passes_heavy_ones_of_any_number_of_shapes),
-        cmocka_unit_test(
-            one_inflated_sample_does_not_put_a_small_write_behind_many_users),
-        cmocka_unit_test(equal_shares_add_little_to_a_long_wait),
-        cmocka_unit_test(overtaking_does_not_push_a_write_past_the_forwarding_timeout),
-        cmocka_unit_test(users_get_equal_shares),
-        cmocka_unit_test(work_goes_to_waiting_clients_and_patient_ones_do_not_starve),
-        cmocka_unit_test(a_very_heavy_write_does_not_starve),
         cmocka_unit_test(a_closed_connection_loses_its_write_only_in_a_backlog),
-        cmocka_unit_test(random_backlogs_keep_every_required_order),
+        cmocka_unit_test(random_backlogs_keep_exactly_the_required_orders),
+        cmocka_unit_test(another_user_passes_a_backlog_after_200_ms),
+        cmocka_unit_test(users_get_equal_time_whatever_they_used_before),
+        cmocka_unit_test(
+            a_user_with_one_long_write_at_a_time_pays_for_up_to_a_second_of_each),
+        cmocka_unit_test(skipping_keeps_most_of_the_capacity_and_ends_after_a_spike),
+        cmocka_unit_test(
+            skipping_does_not_sustain_itself_when_waits_are_just_under_the_timeout),
+        cmocka_unit_test(
+            the_last_write_is_not_skipped_and_skipped_ones_are_evicted_first),
+        cmocka_unit_test(eviction_takes_the_tickets_that_arrived_by_then_in_order),
+        cmocka_unit_test(a_whole_backlog_can_enter_the_log_in_order_of_arrival),
+        cmocka_unit_test(recalled_tickets_are_reported_for_five_seconds),
+        cmocka_unit_test(a_backlog_begins_at_100_ms_of_other_work),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
