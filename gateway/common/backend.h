@@ -34,8 +34,11 @@ static inline void backend_submit(struct http_exchange *x, struct request *q)
     if (q->kind == REQUEST_TRANSACT) ((struct request_query *)q)->from = q->job.who;
     q->identity.owned = true;
     q->caller = &x->caller;
-    if (q->sink && (q->kind == REQUEST_QUERY || q->kind == REQUEST_MIXED))
-        read_slots_acquire(x, backend_start, q);
+    if (q->timeout_ns > 0) caller_set_timeout(&x->caller, (uint64_t)q->timeout_ns);
+    if (q->kind == REQUEST_EXECUTE
+            ? read_slots_hold_writes(x)
+            : q->sink && (q->kind == REQUEST_QUERY || q->kind == REQUEST_MIXED))
+        read_slots_acquire(x, q->kind != REQUEST_QUERY, backend_start, q);
     else
         backend_start(x, q);
 }

@@ -159,6 +159,7 @@ static struct grpc_status grpc_check(struct grpc_call *c, struct why *why)
     if (timeout && !grpc_timeout_parse(&timeout_ns, timeout))
         return GRPC_STATUS(INTERNAL, REJECTED, "malformed grpc-timeout");
     if (timeout) c->deadline_ns = x->request.received_ns + timeout_ns;
+    caller_set_timeout(&x->caller, timeout_ns);
     c->authorized = true;
     if (grpc_needs(c)) http_accept(x, grpc_needs(c));
     return GRPC_SUCCESS;

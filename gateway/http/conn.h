@@ -100,7 +100,7 @@ struct hconn {
     struct list guest;                /* likewise, until http_conn_welcome() */
     enum hconn_wait wait;
     uint64_t deadline_ms;
-    size_t n_reads; /* read_slots.c's, as is the next */
+    size_t n_reads, n_queued_writes; /* read_slots.c's, as is the next */
     struct list queued_reads;
 
     struct buf in;  /* taken from the socket but not by the protocol */

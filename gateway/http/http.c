@@ -227,12 +227,19 @@ void http_exchange_detach(struct exchange *e)
     if (e->x.holds == 0) http_exchange_free(e);
 }
 
+void http_exchange_note_close(struct exchange *e)
+{
+    if (e->conn->set->now_ms < e->dispatched_ms + CALLER_NOTICE_MS)
+        e->x.caller.detached = true;
+}
+
 void http_exchange_gone(struct exchange *e)
 {
     bool streams = e->payload.stream != NULL;
     bool tell = e->dispatched && (!e->x.answered || streams);
 
     e->x.gone = true;
+    if (e->conn->closed) http_exchange_note_close(e);
     http_payload_fini(&e->payload);
     http_hold(&e->x); /* on_gone() may release its own */
     if (list_linked(&e->link)) list_remove(&e->link);
@@ -259,6 +266,8 @@ void http_exchange_admit(struct exchange *e)
 void http_exchange_dispatch(struct exchange *e)
 {
     e->dispatched = true;
+    e->dispatched_ms = e->conn->set->now_ms;
+    if (e->conn->eof) http_exchange_note_close(e);
     http_hold(&e->x);
     http_app(&e->x)->dispatch(&e->x);
     http_release(&e->x);

@@ -69,7 +69,6 @@ struct http1 {
     bool last;   /* no request is taken any more */
     struct exchange *upgrading; /* it wants HTTP/2 (RFC 7540, 3.2) */
     bool draining;
-    uint64_t run_ms; /* when the latest request went to its handler */
 
     struct event *probe; /* owned; the timer of http1_on_probe() */
     unsigned probes, probe_interval_ms;
@@ -548,7 +547,6 @@ static void http1_set_callers(struct http1 *h, enum caller_state state)
 static void http1_run(struct http1 *h, struct exchange *e)
 {
     h->running++;
-    h->run_ms = e->conn->set->now_ms;
     if (e->conn->eof) e->x.caller.state = CALLER_UNKNOWN;
     if (!http1_is_safe(e)) h->unsafe = true;
     http_exchange_dispatch(e);
@@ -858,9 +856,9 @@ static void http1_note_eof(struct hconn *c)
     struct exchange *e = http1_first(h);
 
     if (h->probe) return;
+    if (h->running > 0) http_exchange_note_close(e);
     if (h->queued == 1 && h->running == 1 && c->in.len == 0 &&
-        e->x.caller.state == CALLER_WAITS &&
-        c->set->now_ms - h->run_ms >= CALLER_NOTICE_MS)
+        e->x.caller.state == CALLER_WAITS && !e->x.caller.detached)
         h->probe = evtimer_new(c->set->thread->base, http1_on_probe, c);
     if (!h->probe) {
         http1_set_callers(h, CALLER_UNKNOWN);

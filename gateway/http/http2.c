@@ -188,9 +188,8 @@ static void http2_interleave(nghttp2_session *session, int32_t stream)
 static void http2_submit_limit(struct hconn *c)
 {
     struct http2 *h = http2_of(c);
-    const nghttp2_settings_entry limit = {
-        NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS,
-        h->throttled ? STREAMS_MIN : http2_streams_max(c->set->thread->gateway)};
+    const nghttp2_settings_entry limit = {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS,
+                                          http2_streams_max(c->set->thread->gateway)};
 
     if (nghttp2_submit_settings(h->session, NGHTTP2_FLAG_NONE, &limit, 1) != 0)
         http_conn_break(c);
@@ -237,17 +236,19 @@ static bool http2_update_offer(struct hconn *c)
     return !h->throttled;
 }
 
-/* nghttp2 enforces a limit as soon as it is submitted, and would refuse streams that are in flight
- * when the offer falls. So the offer goes only on the wire, in place of a frame's first setting. */
+/* nghttp2 refuses streams that are in flight when its limit falls, and later closes the connection
+ * for one excess stream. So a lower limit goes only on the wire,
+ * in place of a frame's first setting. */
 static void http2_put_frame(struct hconn *c, const uint8_t *data, size_t len)
 {
     enum { VALUE_AT = FRAME_HEADER + 2, VALUE_END = VALUE_AT + 4 };
+    const struct http2 *h = http2_of(c);
     struct buf *out = http_conn_out(c);
     uint32_t limit;
 
     if (len >= VALUE_END && data[3] == NGHTTP2_SETTINGS) {
         memcpy(&limit, data + VALUE_AT, sizeof limit);
-        limit = htonl(MIN(ntohl(limit), http2_of(c)->offer));
+        limit = htonl(MIN(ntohl(limit), h->throttled ? STREAMS_MIN : h->offer));
         buf_append(out, data, VALUE_AT);
         buf_append(out, &limit, sizeof limit);
         data += VALUE_END;
@@ -456,6 +457,8 @@ static void http2_overdue(struct exchange *e)
 
 static void http2_run(struct http2 *h, struct exchange *e)
 {
+    /* Under the minimum limit, its client would have queued it, with no timeout running. */
+    e->x.caller.extra_timeouts = (uint32_t)(h->running / STREAMS_MIN);
     h->running++;
     h->offer_is_stale = true;
     http_exchange_dispatch(e);
@@ -484,7 +487,7 @@ static int http2_on_begin_headers(nghttp2_session *session, const nghttp2_frame 
     h->list_bytes = 0;
     if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST)
         return 0;
-    e = http_exchange_new(c);
+    e = h->throttled && h->n_streams >= STREAMS_MIN ? NULL : http_exchange_new(c);
     if (!e) {
         http2_reset(h, frame->hd.stream_id, NGHTTP2_REFUSED_STREAM);
         return 0;
@@ -1018,10 +1021,9 @@ static int http2_session_new(nghttp2_session **out, struct hconn *c)
 static struct http2 *http2_new(struct hconn *c)
 {
     uint64_t max = c->set->thread->gateway->options.limits.header_bytes;
-    const bool throttled = !http2_has_spare(c, 100);
     nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS,
-         throttled ? STREAMS_MIN : http2_streams_max(c->set->thread->gateway)},
+         http2_streams_max(c->set->thread->gateway)},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, FIRST_WINDOW},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE,
          max < UINT32_MAX ? (uint32_t)max : UINT32_MAX},
@@ -1033,7 +1035,7 @@ static struct http2 *http2_new(struct hconn *c)
 
     if (!h) return NULL;
     list_init(&h->streams);
-    h->throttled = throttled;
+    h->throttled = !http2_has_spare(c, 100);
     h->offer = STREAMS_MIN;
     h->frame_left = HTTP2_PREFACE;
     h->resets_left = RESETS_BURST;

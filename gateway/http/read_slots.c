@@ -3,7 +3,8 @@
 
 #include "gateway/http/conn.h"
 
-void read_slots_acquire(struct http_exchange *x, read_slots_callback *start, void *arg)
+void read_slots_acquire(struct http_exchange *x, bool may_write,
+                        read_slots_callback *start, void *arg)
 {
     struct exchange *e = LIST_ITEM(x, struct exchange, x);
     struct hconn *c = e->conn;
@@ -12,6 +13,8 @@ void read_slots_acquire(struct http_exchange *x, read_slots_callback *start, voi
         if (c->n_reads == READ_SLOTS) {
             e->read.start = start;
             e->read.arg = arg;
+            e->read.may_write = may_write;
+            c->n_queued_writes += may_write;
             list_push_back(&c->queued_reads, &e->read.link);
             return;
         }
@@ -19,6 +22,13 @@ void read_slots_acquire(struct http_exchange *x, read_slots_callback *start, voi
         e->read.has_slot = true;
     }
     start(x, arg);
+}
+
+bool read_slots_hold_writes(struct http_exchange *x)
+{
+    const struct hconn *c = LIST_ITEM(x, struct exchange, x)->conn;
+
+    return c && c->n_queued_writes > 0;
 }
 
 void read_slots_release(struct exchange *e)
@@ -38,5 +48,6 @@ void read_slots_release(struct exchange *e)
         return;
     }
     list_remove(&next->read.link);
+    c->n_queued_writes -= next->read.may_write;
     next->read.start(&next->x, next->read.arg);
 }

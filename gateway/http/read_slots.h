@@ -11,6 +11,8 @@
 #ifndef GATEWAY_HTTP_READ_SLOTS_H
 #define GATEWAY_HTTP_READ_SLOTS_H
 
+#include <stdbool.h>
+
 struct exchange;
 struct http_exchange;
 
@@ -20,7 +22,10 @@ typedef void read_slots_callback(struct http_exchange *x, void *arg);
 
 /* Call start exactly once: when x has a slot, which may be at once, or when x has ended without
  * one. The caller holds x until then. x keeps its slot until its response is sent. */
-void read_slots_acquire(struct http_exchange *x, read_slots_callback *start, void *arg);
+void read_slots_acquire(struct http_exchange *x, bool may_write,
+                        read_slots_callback *start, void *arg);
+/* Whether a request that may write is waiting for a slot. Later writes must then queue behind it. */
+bool read_slots_hold_writes(struct http_exchange *x);
 
 /* For http_exchange_detach(): pass the slot on, or leave the queue. */
 void read_slots_release(struct exchange *e);

@@ -106,9 +106,10 @@ struct exchange {
     int32_t stream;      /* HTTP/2 */
     size_t headers_size; /* HTTP/2: as counted by RFC 9113, 6.5.2 */
     size_t lists_bytes;  /* of that, what is kept; HTTP/1: the header block */
+    uint64_t dispatched_ms;
     bool starved;        /* its payload has nothing yet */
     struct {
-        bool has_slot;
+        bool has_slot, may_write;
         struct list link; /* in its connection's queued_reads */
         read_slots_callback *start;
         void *arg;
@@ -139,6 +140,8 @@ void http_exchange_detach(struct exchange *e);
 bool http_exchange_answers_early(const struct exchange *e);
 /* The client left: on_gone() if a handler has it, then as above. */
 void http_exchange_gone(struct exchange *e);
+/* The client has closed its connection, or the sending side. */
+void http_exchange_note_close(struct exchange *e);
 /* The headers are complete: have its front end set e->rule, or else e->asking. */
 void http_exchange_admit(struct exchange *e);
 /* The request is complete: start its handler. */
