@@ -9,6 +9,9 @@
  * - Before that pause, waiting clients get most of the capacity, and small writes are quick.
  * - In some runs, one client follows up with BEGIN IMMEDIATE instead. It does not conflict.
  * - No write fails while its client waits, and the backlog drains.
+ *
+ * In the default order, the client with small writes is a user of its own. Further clients send
+ * overlapping writes, which must keep their order through a transfer and through an election.
  */
 #include "tests/sim/backlog.h"
 
@@ -29,17 +32,21 @@ enum {
     STEADY_US = 4000 * MS,
     PAUSE_US = 8000 * MS,
     DRAIN_US = 20000 * MS,
+    STREAM_US = 600 * MS,
     STEP_US = 10 * MS,
     PATIENT = 0, /* clients */
     LIGHT = 1,
     TRANSACTS = 2,
     WRITERS = 64,
+    ROVING = WRITERS, /* overlapping writes, at one member after another */
+    STREAMS,          /* the same, each at its own member */
+    ALL_WRITERS = STREAMS + 3,
     TIMED = 4096
 };
 
 struct writer {
     struct write *open; /* NULL: it waits for none */
-    unsigned serial;
+    unsigned serial, refused; /* the latest of each */
 };
 
 struct write {
@@ -47,6 +54,7 @@ struct write {
     struct caller caller;
     struct writer *writer; /* NULL once it has given up */
     uint64_t begun;
+    unsigned serial;
     bool costly;
 };
 
@@ -64,10 +72,10 @@ static struct backlog {
     struct sim *w;
     struct host *const *members;
     size_t n_members, n_open;
-    struct writer writers[WRITERS];
+    struct writer writers[ALL_WRITERS];
     uint64_t useful_us, slowest_small_us;
     struct backlog_transaction tx;
-    bool transacts;
+    bool transacts, may_fail;
     bool runs, costly[TIMED]; /* by index */
 } backlog;
 
@@ -109,11 +117,18 @@ static void backlog_on_done(struct request *q)
     const uint64_t took_us = backlog.w->now - write->begun;
 
     if (write->writer) {
-        if (q->why.code)
+        const ptrdiff_t client = write->writer - backlog.writers;
+        /* While the backlog drains, impatient clients wait longer than predicted. */
+        const bool skipped = q->why.code == ERR_BUSY && !backlog.w->c.any_order &&
+                             client > LIGHT && client < WRITERS && took_us > TIMEOUT_US;
+
+        if (q->why.code == ERR_BUSY) write->writer->refused = write->serial;
+        if (q->why.code && !backlog.may_fail && !skipped)
             sim_violated(backlog.w, "backlog: a write fails: %s", q->why.text);
         if (write->costly)
             backlog.useful_us += COSTLY_US;
-        else if (took_us > backlog.slowest_small_us)
+        else if (took_us > backlog.slowest_small_us &&
+                 (backlog.w->c.any_order || q->user))
             backlog.slowest_small_us = took_us;
         write->writer->open = NULL;
     }
@@ -122,15 +137,12 @@ static void backlog_on_done(struct request *q)
     free(write);
 }
 
-static void backlog_submit(struct writer *writer, const char *sql)
+static void backlog_submit_at(struct host *h, struct writer *writer, const char *sql)
 {
     Rqlite__ExecuteRequest x = RQLITE__EXECUTE_REQUEST__INIT;
     Rqlite__Statement statement = RQLITE__STATEMENT__INIT, *statements = &statement;
     struct write *write = writer->open = calloc(1, sizeof *write);
-    struct host *h;
 
-    do h = backlog.members[sim_below(backlog.w, backlog.n_members)];
-    while (h->paused_until > backlog.w->now);
     statement.sql = (char *)sql;
     x.statements = &statements;
     x.n_statements = 1;
@@ -141,10 +153,23 @@ static void backlog_submit(struct writer *writer, const char *sql)
                                        .identity.owned = true},
                             .x.request = pb_pack(&x.base, REQUEST_SPARE),
                             .writer = writer,
+                            .serial = writer->serial,
                             .begun = backlog.w->now,
                             .costly = strstr(sql, COSTLY) != NULL};
+    if (!backlog.w->c.any_order && writer == &backlog.writers[LIGHT])
+        write->x.base.user = "light";
+    if (writer == &backlog.writers[PATIENT]) write->caller.timeout_ms = DRAIN_US / MS;
     backlog.n_open++;
     router_submit(h->router, &write->x.base);
+}
+
+static void backlog_submit(struct writer *writer, const char *sql)
+{
+    struct host *h;
+
+    do h = backlog.members[sim_below(backlog.w, backlog.n_members)];
+    while (h->paused_until > backlog.w->now);
+    backlog_submit_at(h, writer, sql);
 }
 
 static void backlog_on_failed(struct row_sink *sink, bool read_side, const char *text,
@@ -260,6 +285,8 @@ static bool backlog_on_row(struct row_sink *sink, const struct db_value *v, size
     struct writer *writer = &backlog.writers[v[0].u.i];
 
     (void)sink, (void)n;
+    if (v[1].u.i == writer->refused)
+        sim_violated(backlog.w, "backlog: a refused write is applied");
     if (v[1].u.i > writer->serial)
         sim_violated(backlog.w,
                      "backlog: write %u of client %" PRId64
@@ -308,14 +335,19 @@ static void backlog_check_service(struct sim *w)
     backlog_check_small_writes(w, 1000 * (uint64_t)MS + 4 * links_round_trip_us(w));
 }
 
-/* Only one that the quorum can spare. */
-static void backlog_pause_follower(struct sim *w, const struct host *leader)
+static size_t backlog_voters(const struct host *leader)
 {
     const struct raft_config *c = raft_config(leader->raft);
     size_t voters = 0;
 
     for (size_t i = 0; i < c->n; i++) voters += c->members[i].voter;
-    if (voters >= 3)
+    return voters;
+}
+
+/* Only one that the quorum can spare. */
+static void backlog_pause_follower(struct sim *w, const struct host *leader)
+{
+    if (backlog_voters(leader) >= 3)
         backlog.members[backlog.members[0] == leader]->paused_until = w->now + PAUSE_US;
 }
 
@@ -333,7 +365,69 @@ static void backlog_hand_over(struct sim *w, struct host *leader)
     backlog_drain(w);
 }
 
-void backlog_run(struct sim *w, struct host *const *members, size_t n_members)
+/* --- overlapping writes --------------------------------------------------------- */
+
+static void backlog_overlap(size_t client, struct host *h, bool costly)
+{
+    struct writer *writer = &backlog.writers[client];
+    char sql[100];
+
+    snprintf(sql, sizeof sql, "INSERT %s INTO backlog SELECT %zu, %u",
+             costly ? COSTLY : "", client, ++writer->serial);
+    backlog_submit_at(h, writer, sql);
+}
+
+static void backlog_stream(struct sim *w, uint64_t for_us)
+{
+    for (const uint64_t end = w->now + for_us; w->now < end && !w->violation[0];) {
+        for (size_t client = STREAMS; client < ALL_WRITERS; client++)
+            backlog_overlap(client, backlog.members[client % backlog.n_members],
+                            sim_chance(w, 10));
+        sim_run_until(w, w->now + STEP_US);
+    }
+}
+
+/* Each write reaches the leader before the next is sent, and all wait behind costly ones. */
+static void backlog_rove(struct sim *w, struct host *leader)
+{
+    for (int i = 0; i < 40; i++) backlog_overlap(ROVING, leader, true);
+    for (size_t i = 0; i < 5; i++) {
+        backlog_overlap(ROVING, backlog.members[i % backlog.n_members],
+                        sim_chance(w, 500));
+        sim_run_until(w, w->now + 4 * links_round_trip_us(w) + 5 * (uint64_t)STEP_US);
+    }
+}
+
+static void backlog_change_leaders(struct sim *w)
+{
+    for (size_t i = 0; i < backlog.n_members; i++)
+        if (backlog.members[i]->paused_until > w->now)
+            sim_run_until(w, backlog.members[i]->paused_until);
+    sim_run_until(w, w->now + WARM_US);
+    struct host *leader = sim_leader(w);
+    const size_t voters = backlog_voters(leader);
+
+    backlog_rove(w, leader);
+    backlog_stream(w, STREAM_US / 4);
+    if (voters >= 2 &&
+        member_transfer(leader->member, NULL, state_now_ms(leader->node->state)))
+        sim_violated(w, "backlog: no voter can take over");
+    backlog_stream(w, STREAM_US);
+    backlog_drain(w);
+    if (voters < 3 || w->violation[0]) return;
+
+    sim_run_until(w, w->now + WARM_US);
+    leader = sim_leader(w);
+    backlog_rove(w, leader);
+    backlog.may_fail = true;
+    leader->paused_until = w->now + PAUSE_US;
+    sim_run_until(w, leader->paused_until - TIMEOUT_US);
+    backlog_overlap(ROVING, backlog.members[backlog.members[0] == leader], false);
+    sim_run_until(w, leader->paused_until + WARM_US);
+    backlog_drain(w);
+}
+
+uint64_t backlog_run(struct sim *w, struct host *const *members, size_t n_members)
 {
     struct host *leader = sim_leader(w);
 
@@ -353,6 +447,10 @@ void backlog_run(struct sim *w, struct host *const *members, size_t n_members)
     backlog_drain(w);
     backlog.transacts = false;
     if (w->story && !w->violation[0]) backlog_hand_over(w, leader);
+    const uint64_t elections = w->stats.elections;
+
+    if (!w->c.any_order && !w->violation[0]) backlog_change_leaders(w);
     if (!w->violation[0]) backlog_check_order(sim_leader(w));
     backlog.runs = false;
+    return w->stats.elections - elections;
 }

@@ -5,8 +5,9 @@
 
 #include "tests/sim/sim.h"
 
-/* The members are connected, have the default settings, and have a leader. */
-void backlog_run(struct sim *w, struct host *const *members, size_t n_members);
+/* The members are connected, have the default settings, and have a leader.
+ * Returns the number of elections that its test of overlapping writes has caused. */
+uint64_t backlog_run(struct sim *w, struct host *const *members, size_t n_members);
 
 /* The simulated time that the costly writes among these apply jobs take. */
 uint64_t backlog_apply_us(const struct mail *jobs);

@@ -247,6 +247,7 @@ struct posted {
 };
 
 struct loop {
+    uint64_t posted_at; /* of the latest mail from outside a lane */
     struct loop_options o;
     struct host *h;
     struct posted *box; /* owned; on its way, in the order of posting */
@@ -309,6 +310,11 @@ bool loop_post(struct loop *l, struct mail *m)
     if (l->closed) return false;
     if (here && at < here->says_at) at = here->says_at;
     if (here) here->says_at = at;
+    if (!here &&
+        w->links) { /* requests that arrive in order stay so, as in a real mailbox */
+        if (at < l->posted_at) at = l->posted_at;
+        l->posted_at = at;
+    }
     if (l->n == l->cap) {
         l->cap = l->cap ? 2 * l->cap : 16;
         l->box = realloc(l->box, l->cap * sizeof *l->box);

@@ -229,6 +229,7 @@ static void restart_members(struct stage *s)
         h->member_of_story = false;
     }
     w->c = (struct character){.defaults = true,
+                              .any_order = w->c.any_order,
                               .delay_us = 500,
                               .sync_us = FAST_SYNC_MS * MS,
                               .apply_us = 500,
@@ -332,7 +333,7 @@ static void run_stage(struct stage *s, uint64_t steady_ms)
     begin_fault(s);
     if (s->fault == &backlog) {
         s->may_hand_over = w->story;
-        backlog_run(w, s->members, s->n_members);
+        s->elections += backlog_run(w, s->members, s->n_members);
     }
     while (!w->violation[0]) {
         if (w->now < s->grace_end + steady_ms * MS)

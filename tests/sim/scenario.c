@@ -7,6 +7,7 @@
  *     leases MS [N]       N, or all, hold read leases of this period from their next start
  *     priority N P        N has this -raft-priority from its next start
  *     transactions        before the first election: create the tables for tx
+ *     any-order           nodes have -write-order=any from their next start
  *     elect N [only]      N's clock hurries until it leads; only: look no further
  *     write N [KEY]       a client writes at N, and waits; KEY is x, y, z or w
  *     read N LEVEL [KEY]  a client reads at N, and waits
@@ -222,6 +223,11 @@ static void verb_fill(struct story *s)
 static void verb_transactions(struct story *s)
 {
     s->w->c.transactions = true;
+}
+
+static void verb_any_order(struct story *s)
+{
+    s->w->c.any_order = true;
 }
 
 static void verb_tx(struct story *s)
@@ -734,6 +740,7 @@ static const struct {
     {"release", verb_release},
     {"check", verb_check},
     {"transactions", verb_transactions},
+    {"any-order", verb_any_order},
     {"tx", verb_tx},
     {"priority", verb_priority},
     {"leads", verb_leads},

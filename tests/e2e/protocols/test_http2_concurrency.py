@@ -93,6 +93,13 @@ def test_an_unauthenticated_client_holds_at_most_100_streams(node, users, reques
         assert limits(exchange(c, [post(6001, "/db/execute", None, JAVA)])) == [5000]
 
 
+def test_a_stream_beyond_an_acknowledged_limit_is_refused_without_closing(node, users):
+    with Client(node.start(*users).http) as c:
+        seen = exchange(c, [post(i, "/db/execute", None) for i in streams(101)])
+        acknowledgements = [frame(SETTINGS, 1) for _ in limits(seen)]
+        assert refused(seen) == refused(exchange(c, [*acknowledgements, post(203, "/db/execute", None)])) == 1
+
+
 def test_public_reads_get_no_more_streams(node, users):
     Path(users[1]).write_text(json.dumps([{"username": "*", "perms": ["ready", "query"]}]))
     with Client(node.start(*users).http, NO_WINDOW) as c:

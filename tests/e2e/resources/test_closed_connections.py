@@ -6,7 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from conftest import PATIENCE, read_all, wait_until
-from test_write_backlog import COSTLY, SMALL, backlog  # noqa: F401
+from test_write_backlog import backlog, order  # noqa: F401
+from write_backlog import COSTLY, SMALL
 
 pytestmark = pytest.mark.exhaustive
 

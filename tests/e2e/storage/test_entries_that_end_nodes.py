@@ -26,6 +26,7 @@ static void boom(sqlite3_context *c, int n, sqlite3_value **v)
     volatile char zero = 0;
     (void)n;
     sqlite3_result_text(c, how, -1, SQLITE_TRANSIENT);
+    if (!strcmp(how, "20ms")) { usleep(20000); return; }
     if (access(armed, F_OK) != 0) return;
     if (!strcmp(how, "held")) { while (access(armed, F_OK) == 0) usleep(20000); return; }
     if (!strcmp(how, "nap")) { usleep(1000); return; }

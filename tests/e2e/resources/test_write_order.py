@@ -1,0 +1,185 @@
+"""In a backlog, one user's writes keep their order, and none is lost that its client relies on."""
+import contextlib
+import json
+import signal
+import socket
+import struct
+from concurrent.futures import ThreadPoolExecutor
+
+import frames
+import pytest
+from conftest import read_all, wait_until
+from peer import statements
+from test_entries_that_end_nodes import Boom
+from test_write_lease import immediate, wait_lease
+from write_backlog import SMALL, Backlog
+
+SLOW = "INSERT INTO t SELECT '%s' WHERE boom('20ms') > ''"
+JSON, MIXED, HRANA, GRPC = "/db/execute", "/db/request", "/v2/pipeline", "/rqlite.v1.Database/Execute"
+
+
+@pytest.fixture
+def backlog(cluster, directory):
+    boom = Boom(directory)
+    cluster.start(2, *boom.flags)
+    with contextlib.ExitStack() as stack:
+        yield Backlog(cluster.leader(), boom, stack, crowd=0)
+
+
+def request(stream, path, sql):
+    if path == GRPC:
+        message = statements(sql)
+        body, kind = struct.pack(">BI", 0, len(message)) + message, "application/grpc"
+    else:
+        body, kind = json.dumps({"requests": [{"type": "execute", "stmt": {"sql": sql}}]} if path == HRANA else [sql]).encode(), "application/json"
+    return (frames.frame(frames.HEADERS, frames.END_HEADERS, stream, frames.request(path, "POST", ("content-type", kind)))
+            + frames.frame(frames.DATA, frames.END_STREAM, stream, body))
+
+
+def burst(node, writes, paths=(JSON,)):
+    """Sends all at once on one HTTP/2 connection."""
+    client = frames.Client(node.http)
+    client.send(*(request(2 * i + 1, paths[i % len(paths)], sql) for i, sql in enumerate(writes)))
+    return client
+
+
+def stored(node, count):
+    node.wait_rows("SELECT count(*) FROM t", [[count]])
+    return [int(name) for name, in node.query("SELECT name FROM t ORDER BY rowid")]
+
+
+def alternating(count):
+    return [(SMALL if i % 3 else SLOW) % i for i in range(count)]
+
+
+@pytest.mark.parametrize("role", ["follower", "leader"])
+def test_overlapping_writes_keep_their_order_over_every_protocol(cluster, backlog, role):
+    waiting = backlog.status()["waiting"]
+    with burst(getattr(cluster, role)(), alternating(60), (MIXED, JSON, HRANA, GRPC)):
+        backlog.wait("waiting", waiting + 60)
+        backlog.age()
+        backlog.release()
+        assert stored(backlog.leader, 60) == list(range(60))
+
+
+def test_a_write_stays_behind_requests_that_may_read_or_write(node):
+    node.start().execute("CREATE TABLE t(name)")
+    with burst(node, [SMALL % i for i in range(400)], (MIXED, MIXED, JSON)):
+        assert stored(node, 400) == list(range(400))
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("event", ["nothing", "transfer", "shutdown"])
+def test_cheap_writes_stay_behind_costly_ones_of_other_connections_and_nodes(cluster, backlog, event):
+    """A proxy may keep a connection open after its client has moved on to the next write."""
+    follower = cluster.follower()
+    if event == "shutdown":
+        cluster.add(*backlog.boom.flags, launch=True)
+        cluster.wait_voters(3)
+    nodes = [follower] if event == "shutdown" else cluster.nodes
+    clients = [backlog.add(nodes[i % len(nodes)], sql) for i, sql in enumerate(alternating(40))]
+    backlog.age()
+    if event == "transfer":
+        assert backlog.leader.post("/leader?wait", {"id": follower.id}).status == 200
+    elif event == "shutdown":
+        backlog.leader.process.send_signal(signal.SIGTERM)
+        backlog.leader.wait_log("stepping down as Leader")
+    backlog.boom.disarm()
+    assert all(b'"rows_affected":1' in read_all(client) for client in clients)
+    assert stored(follower, 40) == list(range(40))
+    if event == "shutdown":
+        assert backlog.leader.wait_end() == 0
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("user", [None, "other"])
+def test_a_transaction_waits_only_for_the_writes_of_its_own_user(backlog, user):
+    clients = [backlog.add(backlog.leader, SLOW % i, user=user) for i in range(40)]
+    with ThreadPoolExecutor(1) as pool:
+        seen = pool.submit(lambda: immediate(backlog.leader).rows("SELECT count(*) FROM t")[0][0])
+        wait_lease(backlog.leader, waiting=1)
+        backlog.age()
+        assert backlog.release(*clients) == [str(i) for i in range(40)]
+        assert (seen.result() == 40) == (user is None)
+
+
+@pytest.mark.exhaustive
+def test_only_writes_to_the_tables_of_rqlite_run_pass_the_backlog(backlog):
+    clients = [backlog.add(backlog.leader, SLOW % i) for i in range(40)]
+    clients.append(backlog.add(backlog.leader, SMALL % "UPDATE _rqlite_apps"))
+    backlog.add(backlog.leader, "/* nostats */ CREATE TABLE _rqlite_apps(beat)")
+    clients.append(backlog.add(backlog.leader, "/* nostats */ INSERT INTO _rqlite_apps SELECT count(*) FROM t"))
+    backlog.age()
+    assert backlog.release(*clients)[-1] == "UPDATE _rqlite_apps"
+    assert backlog.leader.one("SELECT beat FROM _rqlite_apps") < 20
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("role", ["leader", "follower"])
+def test_the_writes_of_a_client_that_never_waited_are_applied(cluster, backlog, role):
+    with frames.Client(getattr(cluster, role)().http) as client:
+        client.s.sendall(b"".join(request(2 * i + 1, (JSON, MIXED, GRPC)[i % 3], SLOW % i) for i in range(50)), socket.MSG_MORE)
+        client.s.shutdown(socket.SHUT_WR)
+        read_all(client.s)
+    for _ in range(3):  # until a follower has cancelled its calls
+        backlog.age()
+    assert backlog.status()["abandoned"] == 0
+    backlog.release()
+    assert stored(backlog.leader, 50) == list(range(50))
+
+
+@pytest.mark.exhaustive
+def test_each_hundred_writes_of_a_burst_get_their_own_forwarding_timeout(cluster, backlog):
+    with burst(cluster.follower(), [SMALL % i for i in range(900)]) as client:
+        client.send(frames.frame(frames.WINDOW_UPDATE, 0, 0, struct.pack(">I", 1 << 20)), request(1801, JSON + "?timeout=1s", SMALL % 900))
+        backlog.wait("waiting", 901)
+        for _ in range(3):
+            backlog.age()
+        backlog.boom.disarm()
+        assert b'"rows_affected":1' in client.answer(1801)
+        assert stored(backlog.leader, 901) == list(range(901))
+
+
+@pytest.mark.exhaustive
+def test_stopping_the_whole_cluster_stores_all_queued_writes(cluster, directory):
+    flags = Boom(directory).flags
+    cluster.start(3, *flags).leader().execute("CREATE TABLE t(name)")
+    follower = cluster.follower()
+    for i in range(60):  # With an option, each is a batch of its own.
+        assert follower.post("/db/execute?queue&db_timeout=1m", [SLOW % i]).status == 200
+    wait_until(lambda: all(node.query("SELECT 1 FROM t", params="?level=none") for node in cluster.nodes), "the first batch")
+    for node in cluster.nodes:
+        node.process.send_signal(signal.SIGTERM)
+    assert [node.wait_end() for node in cluster.nodes] == [0, 0, 0]
+    assert "given up" not in follower.log()
+    for node in cluster.nodes:
+        node.launch(*flags)
+    assert stored(cluster.leader(), 60) == list(range(60))
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("role", ["leader", "follower"])
+def test_a_skipped_write_is_refused_and_never_applied(cluster, directory, role):
+    boom = Boom(directory)
+    leader, node = cluster.start(2, *boom.flags).leader(), getattr(cluster, role)()
+
+    def attempt():
+        """Nothing is skipped if a process pauses at the wrong moment."""
+        leader.execute("DROP TABLE IF EXISTS t")
+        with contextlib.ExitStack() as stack:
+            backlog = Backlog(leader, boom, stack, crowd=0)
+            before = backlog.status()
+            with burst(node, [SMALL % "left"] * 8):
+                patient, with_deadline = backlog.add(node, SMALL % "patient"), backlog.add(node, SMALL % "deadline", JSON + "?timeout=30s")
+                others = [backlog.add(node, SLOW % "other") for _ in range(40)]
+                for _ in range(3):
+                    backlog.age()
+            backlog.wait("abandoned", before["abandoned"] + 8)
+            backlog.release(with_deadline, *others)
+            response = read_all(patient)
+            return backlog.status()["skipped"] and response
+
+    response = wait_until(attempt, "a skipped write")
+    assert response.startswith(b"HTTP/1.1 503") and b"write skipped" in response
+    assert leader.query("SELECT DISTINCT name FROM t ORDER BY rowid", params="?level=strong") == [["deadline"], ["other"]]
+    assert "\nrqlite_write_backlog_skipped_total 1\n" in leader.get("/metrics").text
