@@ -21,11 +21,14 @@ import version17  # after conftest, which makes the test files importable
 import version18
 import version19
 import version20
+import version21
 
 FIXTURES = pathlib.Path(__file__).parent / "released"
 FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH = "71987386", "7fe330a1", "bd2b8d2c", "32af3084", "8b46ee7d", "c8efc4fb"
-SEVENTH = "eb5470b8"
-LATEST = SEVENTH
+SEVENTH, EIGHTH = "eb5470b8", "a70785c4"
+LATEST = EIGHTH
+# The releases that CI compiles, and compares this build with.
+RECENT = [SEVENTH, EIGHTH]
 MODES = {"memory": [], "disk": ["-on-disk"]}
 # A cluster's configuration holds its addresses.
 HOSTS = ["127.113.0.1", "127.113.0.2", "127.113.0.3"]
@@ -76,7 +79,7 @@ def released_launcher(release):
 
 def build(release, program):
     tiers.not_in_quick(f"release {release}, which is built from git history")
-    assert release == LATEST or tiers.running_tier() in ("soak", None), f"a test of the older release {release} belongs in the soak tier"
+    assert release in RECENT or tiers.running_tier() in ("soak", None), f"a test of the older release {release} belongs in the soak tier"
     done = subprocess.run(["bash", f"{ROOT}/tests/lib/old-build", release, program], capture_output=True, text=True, check=False)
     if done.returncode == 77:
         pytest.skip(done.stderr.strip())
@@ -87,6 +90,7 @@ def build(release, program):
 def rows(node):
     names = node.query("SELECT name FROM sqlite_schema", params="?level=none")
     tables = TABLES + [table for table in version17.TABLES + version18.TABLES + version19.TABLES + version20.TABLES if [table] in names]
+    tables += version21.TABLES if [version21.TABLES[0]] in names else []
     return {table: node.query(f"SELECT rowid, * FROM {table} ORDER BY 1", params="?level=none") for table in tables}
 
 
@@ -159,6 +163,8 @@ def write(node, release):
         version19.write(node, released_launcher(release))
     if version >= 20:
         version20.write(node)
+    if version >= 21:
+        version21.write(node)
 
 
 def single_node(program, directory):
@@ -305,6 +311,10 @@ def main():
     if release not in (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH):
         import released_records
         released_records.make(program, released_launcher(release), f"{release}-records")
+    if release not in (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH):
+        import released_adoptions
+        released_adoptions.make(program, release)
+        make_directory(release, f"{release}-page-list", MODES["disk"], lambda node: version21.crash_in_a_snapshot(node, "CREATE TABLE listed AS SELECT 1"))
     if release == SECOND:
         make_converted(program)
         make_clusters(released_binary(FIRST), program)

@@ -11,6 +11,7 @@ from collections.abc import Callable
 
 import pytest
 from conftest import RQLITED, Cluster, Node, wait_until
+from releases import SEVENTH, released_binary
 from traffic import Client, repeating
 
 REFUSED = "is no member any more: restart it with -join"
@@ -135,8 +136,9 @@ def test_a_removal_survives_a_crash_of_all_members(cluster: Cluster, reaped_firs
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("old_removes", [False, True])
-def test_removals_pass_between_releases(cluster: Cluster, previous_release: str, old_removes: bool) -> None:
-    programs = (previous_release, RQLITED) if old_removes else (RQLITED, previous_release)
+def test_removals_pass_between_releases(cluster: Cluster, old_removes: bool) -> None:
+    release = released_binary(SEVENTH)  # which keeps removals only in memory
+    programs = (release, RQLITED) if old_removes else (RQLITED, release)
     first, second, third = cluster.nodes = [cluster.make_node(str(i + 1)) for i in range(3)]
     first.program, second.program = programs
     first.start(*REAPS)
@@ -153,7 +155,7 @@ def test_removals_pass_between_releases(cluster: Cluster, previous_release: str,
     # The stored list does not prevent a rollback.
     new = second if old_removes else first
     assert os.path.exists(new.in_data("removed-nodes"))
-    new.program = previous_release
+    new.program = release
     new.restart().write("INSERT INTO t VALUES(1)")
 
 

@@ -13,6 +13,8 @@ from pathlib import Path
 import pytest
 from conftest import wait_until
 from large_data import NUMBERS, io_bytes, ready_to_checkpoint, snapshot
+from releases import SEVENTH, released_binary
+from version21 import crash_in_a_snapshot
 from volumes import volume  # noqa: F401 (a fixture)
 
 FLAGS = "-on-disk", "-disk-check-int", "0"
@@ -25,19 +27,6 @@ def fill(node):
     node.start(*FLAGS).execute("CREATE TABLE t(n, v)", f"INSERT INTO t SELECT 0, randomblob(3000) FROM ({NUMBERS % 3000})")
     snapshot(ready_to_checkpoint(node))
     return node
-
-
-def crash_in_a_snapshot(node):
-    """Leaves the files as a kill does after the checkpoint and before the snapshot's commit."""
-    database, store = Path(node.in_data("db.sqlite")), Path(node.in_data("snapshots"))
-    ready_to_checkpoint(node.restart()).execute("UPDATE t SET n = 1 WHERE rowid % 100 = 0")
-    changed_ns = database.stat().st_mtime_ns
-    (store / "manifest").rename(store / "saved")
-    (store / "manifest").mkdir()  # which the commit cannot replace
-    wait_until(lambda: node.post("/snapshot").status == 500 and database.stat().st_mtime_ns != changed_ns, "the checkpoint")
-    node.kill()
-    (store / "manifest").rmdir()
-    (store / "saved").rename(store / "manifest")
 
 
 def check(node):
@@ -68,9 +57,18 @@ def test_the_file_is_rebuilt_where_the_list_cannot_cover_it(node, mishap):
 
 
 @pytest.mark.exhaustive
-def test_a_list_that_survives_a_rollback_is_ignored(node, previous_release):
+def test_the_list_of_the_previous_release_is_used(node, previous_release):
+    current, node.program = node.program, previous_release
+    crash_in_a_snapshot(fill(node))
+    node.program = current
+    check(node.start())
+    assert 30 <= int(RESTORED.search(node.log())[1]) < 40
+
+
+@pytest.mark.exhaustive
+def test_a_list_that_survives_a_rollback_is_ignored(node):
     current, path = node.program, Path(fill(node).in_data("db.sqlite"))
-    node.stop().program = previous_release
+    node.stop().program = released_binary(SEVENTH)
     node.start().execute("UPDATE t SET n = 1 WHERE rowid % 100 = 0")
     assert "skipping restore" in node.log() and Path(f"{path}-dirty").exists()
     node.kill().program = current

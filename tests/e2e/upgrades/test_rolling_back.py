@@ -4,7 +4,7 @@ import os
 
 import pytest
 from conftest import RQLITED, wait_until
-from releases import FIFTH, SEVENTH, released_binary
+from releases import EIGHTH, FIFTH, SEVENTH, released_binary
 from test_old_build import CALM, SCHEMA, add, backup, check_equal, contents
 from test_upgrade_under_load import LONG, MixedWriter, insert
 
@@ -34,8 +34,8 @@ def test_emptied_nodes_return_to_a_release_that_cannot_read_their_log(cluster, c
         assert cluster.wait_same(TOTAL) == [[rows, rows * len(TEXT)]]
 
 
-def start_release(cluster, voters, *flags):
-    release = released_binary(SEVENTH)
+def start_release(cluster, voters, *flags, commit=SEVENTH):
+    release = released_binary(commit)
     first = add(cluster, release, *flags)
     first.write(*SCHEMA)
     for _ in range(voters - 1):
@@ -95,6 +95,18 @@ def test_an_upgrade_and_the_rolling_way_back_apply_each_write_once(cluster, bris
         for node in cluster.nodes:
             wait_writes()
             return_emptied(cluster, getattr(node, end)(), release, *mode)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("end", ["stop", "kill"])
+def test_nodes_return_on_their_own_directories_to_a_release_of_the_same_version(cluster, brisk, mode, end):
+    release = start_release(cluster, 3, *mode, commit=EIGHTH)
+    with checked_load(cluster) as wait_writes:
+        for program in RQLITED, release:
+            for node in cluster.nodes:
+                getattr(node, end)().program = program
+                node.start()
+                wait_writes()
 
 
 def start_all(cluster, program):
