@@ -209,6 +209,33 @@ static void sink_write_types(struct json_sink *s, const struct db_value *first)
 
 /* --- values --- */
 
+/* SQLITE_RANGE. The server checks parameters itself, so SQLite did not raise that error. */
+enum { CODE_BAD_PARAMETERS = 25 };
+
+static void sink_put_error(struct json_sink *s, const char *text, size_t len)
+{
+    struct json *j = &s->json;
+    const unsigned code = (unsigned)s->sink.sqlite_code;
+
+    json_key(j, "error");
+    json_put_string(j->out, text, len);
+    if (!s->error_v2) return;
+    json_key(j, "error_v2");
+    json_open(j, '{');
+    json_key(j, "message");
+    json_put_string(j->out, text, len);
+    if (code && code != CODE_BAD_PARAMETERS) {
+        json_key(j, "sqlite");
+        json_open(j, '{');
+        json_key(j, "code");
+        json_put_uint(j->out, code & 0xff);
+        json_key(j, "extended_code");
+        json_put_uint(j->out, code);
+        json_close(j, '}');
+    }
+    json_close(j, '}');
+}
+
 static void sink_write_error(struct json_sink *s, bool read_side, const char *text,
                              size_t len)
 {
@@ -220,10 +247,7 @@ static void sink_write_error(struct json_sink *s, bool read_side, const char *te
         json_open(j, '[');
         json_close(j, ']');
     }
-    if (len > 0) {
-        json_key(j, "error");
-        json_put_string(j->out, text, len);
-    }
+    if (len > 0) sink_put_error(s, text, len);
     json_close(j, '}');
 }
 
@@ -240,8 +264,7 @@ static void sink_fail_result(struct json_sink *s, bool read_side, const char *te
         return;
     }
     json_close(j, ']');
-    json_key(j, "error");
-    json_put_string(j->out, text, len);
+    sink_put_error(s, text, len);
     json_close(j, '}');
     s->open = false;
 }

@@ -33,7 +33,8 @@ struct json_sink {
     struct buf body;              /* owned */
     const atomic_bool *cancelled; /* may be NULL: then rows are refused once it is set */
     bool timings, associative, blob_array;
-    bool exact; /* values as they are stored: 1.0 is not 1 */
+    bool exact;    /* values as they are stored: 1.0 is not 1 */
+    bool error_v2; /* add that object to each failed statement */
 
     uint64_t rows; /* given or changed so far, in all statements */
 

@@ -173,6 +173,7 @@ static bool api_room(struct json_sink *s, void (*on_room)(void *arg), void *arg)
 struct row_sink *api_call_sink(struct api_call *a)
 {
     json_sink_init(&a->sink, a->params);
+    a->sink.error_v2 = a->x->thread->gateway->options.http_error_v2;
     a->sink.room = api_room;
     a->sink.cancelled = &a->c.base.cancelled;
     a->sink.on_piece = api_on_piece;
