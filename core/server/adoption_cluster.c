@@ -28,6 +28,7 @@
 #include "core/node/startup/belong.h"
 #include "core/node/startup/identity.h"
 #include "core/node/startup/keyring.h"
+#include "core/node/startup/role.h"
 #include "core/server/adoption_internal.h"
 #include "core/server/signals.h"
 
@@ -113,6 +114,15 @@ static enum err adoption_store_secret(const struct election *el, bool is_listed,
     return x->needs_proof && !is_listed ? keyring_create(io_real(), dir, why) : ERR_OK;
 }
 
+/* In rqlite, a member's role outlasts its flag. Here a node that joins would request the flag's. */
+static enum err adoption_keep_role(const struct options *opt, const char *dir,
+                                   bool is_voter, struct why *why)
+{
+    if (is_voter != opt->raft_non_voter || !adoption_may_join(opt)) return ERR_OK;
+    return role_save((struct role){.is_voter = is_voter, .overrides_flag = true},
+                     io_real(), dir, why);
+}
+
 static enum err adoption_follow(struct election *el, struct why *why)
 {
     const struct options *opt = el->server->opt;
@@ -132,6 +142,7 @@ static enum err adoption_follow(struct election *el, struct why *why)
 
     if (!e && listed && !listed->voter)
         e = identity_save(io, opt->data_dir, READ_ONLY, 1, why);
+    if (!e && listed) e = adoption_keep_role(opt, opt->data_dir, listed->voter, why);
     if (!e) e = adoption_store_secret(el, listed != NULL, why);
     if (e) return e;
     /* As a non-voter in its own view, it grants votes but cannot be elected without the data. */
@@ -182,6 +193,9 @@ static enum err adoption_elect(struct election *el, struct why *why)
             if (!e && s->adoption->exchange.needs_proof)
                 e = keyring_create(io_real(),
                                    PATH("%s/" HANDOVER_STAGE, s->opt->data_dir), why);
+            if (!e)
+                e = adoption_keep_role(
+                    s->opt, PATH("%s/" HANDOVER_STAGE, s->opt->data_dir), true, why);
             el->own.prepared = true;
             break;
         case VOTE_CAST: e = adoption_cast(el, why); break;

@@ -809,6 +809,8 @@ enum err server_open_node(struct server *s, struct why *why)
     if (!e) e = server_put_old_database_aside(s, why);
     if (e) return err_wrap(why, e, "failed to open store");
     server_close_fd(&s->raft_fd); /* the node has its own */
+    if (s->gateway && !state_wants_to_vote(node_state(s->node)))
+        gateway_queue_as_user(s->gateway);
     server_log_extensions(s);
     e = server_open_router(s, why);
     if (!e) e = adoption_attach(s, why);

@@ -466,21 +466,48 @@ paths:
       operationId: remove
       summary: Remove a member
       x-permissions: [remove]
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema:
-              type: object
-              required: [id]
-              additionalProperties: false
-              properties:
-                id: {type: string}
+      requestBody: {$ref: '#/components/requestBodies/Member'}
       responses:
         '200': {description: Removed.}
         '301': {$ref: '#/components/responses/Redirect'}
         '400': {$ref: '#/components/responses/Invalid'}
         '401': {$ref: '#/components/responses/Unauthorized'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/Failed'}
+  /promote:
+    parameters:
+    - {$ref: '#/components/parameters/timeout'}
+    - {$ref: '#/components/parameters/retries'}
+    - {$ref: '#/components/parameters/redirect'}
+    post:
+      operationId: promote
+      summary: Make a read replica a voter (needs either permission)
+      x-permissions: [join, promote]
+      requestBody: {$ref: '#/components/requestBodies/Member'}
+      responses:
+        '200': {description: The member has that role.}
+        '301': {$ref: '#/components/responses/Redirect'}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '404': {$ref: '#/components/responses/NoSuchMember'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/Failed'}
+  /demote:
+    parameters:
+    - {$ref: '#/components/parameters/timeout'}
+    - {$ref: '#/components/parameters/retries'}
+    - {$ref: '#/components/parameters/redirect'}
+    post:
+      operationId: demote
+      summary: Make a voter a read replica (needs either permission)
+      x-permissions: [remove, demote]
+      requestBody: {$ref: '#/components/requestBodies/Member'}
+      responses:
+        '200': {description: The member has that role.}
+        '301': {$ref: '#/components/responses/Redirect'}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '404': {$ref: '#/components/responses/NoSuchMember'}
         '503': {$ref: '#/components/responses/Unavailable'}
         default: {$ref: '#/components/responses/Failed'}
   /join:
@@ -923,6 +950,16 @@ components:
       description: Resume after this event.
       schema: {type: integer, format: int64}
   requestBodies:
+    Member:
+      required: true
+      content:
+        application/json:
+          schema:
+            type: object
+            required: [id]
+            additionalProperties: false
+            properties:
+              id: {type: string}
     Statements:
       required: true
       content:
@@ -945,6 +982,14 @@ components:
               directory: {type: string}
               key: {type: string}
   responses:
+    NoSuchMember:
+      description: No member has that ID.
+      content:
+        application/json:
+          schema:
+            type: object
+            properties:
+              error: {type: string}
     Redirect:
       description: The leader is at Location.
       content:
@@ -1064,6 +1109,17 @@ components:
           type: [array, 'null']
           items: {$ref: '#/components/schemas/NamedValues'}
         error: {type: string}
+        error_v2:
+          description: Only with -http-error-v2.
+          type: object
+          required: [message]
+          properties:
+            message: {type: string}
+            sqlite:
+              type: object
+              properties:
+                code: {type: integer}
+                extended_code: {type: integer}
         time: {type: number}
     Response:
       type: object

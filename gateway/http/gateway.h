@@ -60,7 +60,8 @@ struct gateway_options {
         uint64_t capacity, batch_size; /* requests */
         uint64_t timeout_ns;           /* 0 = only full batches */
         bool tx;
-        bool as_user; /* batches are of one user, whose password goes with them: this node
+        _Atomic bool
+            as_user; /* batches are of one user, whose password goes with them: this node
                          has no authority of its own */
     } queue;
 
@@ -87,6 +88,9 @@ void gateway_drain(struct gateway *g);
 
 /* Ends it if still running.  NULL is allowed. */
 void gateway_free(struct gateway *g);
+
+/* Sets options.queue.as_user, for a node that turns out to be a read replica. */
+void gateway_queue_as_user(struct gateway *g);
 
 /* The port really bound (for port 0 in tests). */
 unsigned gateway_port(const struct gateway *g);

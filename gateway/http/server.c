@@ -857,6 +857,11 @@ void gateway_free(struct gateway *g)
     server_destroy(g);
 }
 
+void gateway_queue_as_user(struct gateway *g)
+{
+    g->options.queue.as_user = true;
+}
+
 unsigned gateway_port(const struct gateway *g)
 {
     return g->listener->port;

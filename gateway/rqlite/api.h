@@ -64,6 +64,7 @@ struct api_call {
         struct request_nodes nodes;
         struct request_ready ready;
         struct request_remove remove;
+        struct request_assign_role role;
         struct request_step_down step_down;
         struct request_snapshot snapshot;
         struct request_reap reap;
@@ -171,8 +172,9 @@ struct metrics *api_metrics(const struct http_exchange *x);
 typedef void api_handler(struct http_exchange *x, const struct params *p);
 
 api_handler api_execute, api_query, api_request, api_sql, api_load, api_backup, api_boot,
-    api_nodes, api_leader, api_ready, api_remove, api_snapshot, api_reap,
-    api_statement_stats, api_status, api_vars, api_pprof, api_prom, api_licenses,
-    api_root, api_console, api_join, api_notify, api_activity, api_changes, api_watch;
+    api_nodes, api_leader, api_ready, api_remove, api_promote, api_demote, api_snapshot,
+    api_reap, api_statement_stats, api_status, api_vars, api_pprof, api_prom,
+    api_licenses, api_root, api_console, api_join, api_notify, api_activity, api_changes,
+    api_watch;
 
 #endif

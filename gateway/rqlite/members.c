@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* DELETE /remove [http-api#remove]; POST /join and /notify of v5-v7. */
+/* DELETE /remove [http-api#remove]; POST /promote and /demote; POST /join and /notify of v5-v7. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -7,6 +7,7 @@
 #include "gateway/rqlite/api.h"
 
 static const struct api_endpoint remove_endpoint = {API_OTHER, "remove node", NULL};
+static const struct api_endpoint role_endpoint = {API_OTHER, "role change", NULL};
 static const struct api_endpoint join_endpoint = {API_JOIN, "join", NULL};
 
 static void members_answer(struct api_call *a)
@@ -18,29 +19,80 @@ static void members_answer(struct api_call *a)
         errors_respond_failed(a->x, a->params, a->endpoint, c);
         return;
     }
-    if (c->served_by[0] && a->endpoint == &remove_endpoint)
+    if (c->served_by[0] && a->endpoint != &join_endpoint)
         r.headers[r.n_headers++] =
             (struct http_header){"X-Rqlite-Served-By", c->served_by};
     http_respond(a->x, &r, NULL);
 }
 
-void api_remove(struct http_exchange *x, const struct params *p)
+/* NULL unless the body is {"id": TEXT}. */
+static const char *members_read_id(struct http_exchange *x)
 {
     const struct buf *body = &x->request.body;
     struct json_field id = {.name = "id"};
     size_t members;
+
+    if (json_read_object(&id, 1, &members, body->data, body->len, &x->arena, NULL))
+        return NULL;
+    return members == 1 && id.kind == JSON_KIND_TEXT ? id.text : NULL;
+}
+
+void api_remove(struct http_exchange *x, const struct params *p)
+{
+    const char *id = members_read_id(x);
     struct api_call *a;
 
     /* Without a word, as rqlite does it. */
-    if (json_read_object(&id, 1, &members, body->data, body->len, &x->arena, NULL) ||
-        members != 1 || id.kind != JSON_KIND_TEXT) {
+    if (!id) {
         http_respond_empty(x, 400, NULL);
         return;
     }
     a = api_call_new(x, p, &remove_endpoint, members_answer);
     if (!a) return;
-    a->c.remove.id = id.text;
+    a->c.remove.id = id;
     api_submit(a, REQUEST_REMOVE);
+}
+
+static void members_answer_role(struct api_call *a)
+{
+    const struct http_response r = {.status = 404, .content_type = API_JSON};
+    struct buf body;
+
+    if (a->c.base.why.code != ERR_NOT_FOUND) {
+        members_answer(a);
+        return;
+    }
+    buf_init(&body, 0);
+    buf_append_str(&body, "{\"error\":\"node not found in cluster\"}");
+    http_respond(a->x, &r, &body);
+    buf_fini(&body);
+}
+
+static void members_assign_role(struct http_exchange *x, const struct params *p,
+                                bool voter)
+{
+    const char *id = members_read_id(x);
+
+    if (!id) {
+        http_respond_text(x, 400, "the body must be {\"id\":\"...\"}");
+        return;
+    }
+    struct api_call *a = api_call_new(x, p, &role_endpoint, members_answer_role);
+
+    if (!a) return;
+    a->c.role.id = id;
+    a->c.role.voter = voter;
+    api_submit(a, REQUEST_ASSIGN_ROLE);
+}
+
+void api_promote(struct http_exchange *x, const struct params *p)
+{
+    members_assign_role(x, p, true);
+}
+
+void api_demote(struct http_exchange *x, const struct params *p)
+{
+    members_assign_role(x, p, false);
 }
 
 /* v5-v7: who may join as a voter may do so as a replica. */

@@ -157,6 +157,7 @@ static void ask(struct host *h, const struct host *whom)
 
     q.id = h->id;
     q.addr = h->addr;
+    q.assignment = state_identity(h->node->state)->assignment;
     q.voter = state_wants_to_vote(node_state(h->node));
     q.last_index = raft_last_index(h->raft);
     q.cluster_id = state_identity(h->node->state)->cluster_id;

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/cluster/membership/membership.h"
+#include "core/cluster/router/router.h"
 #include "core/base/doc.h"
 #include "core/db/engine/content_check.h"
 #include "core/node/duties/past.h"
@@ -27,6 +29,7 @@ struct errand {
         struct request_reap reap;
         struct request_step_down step_down;
         struct request_remove remove;
+        struct request_assign_role role;
         struct request_query query;
     } u;
 };
@@ -136,6 +139,15 @@ void requests_remove(struct host *h, const struct host *member)
     e->first_joins = member->first_joins;
     e->u.remove.id = member->id;
     serve_remove(node_serve(h->node), &e->u.base);
+}
+
+void requests_assign_role(struct host *h, const struct host *member, bool voter)
+{
+    struct errand *e = begin(h, "assign a role");
+
+    e->u.role.id = member->id;
+    e->u.role.voter = voter;
+    membership_assign_role(router_membership(h->router), &e->u.role);
 }
 
 void requests_chaos(struct host *h)

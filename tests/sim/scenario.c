@@ -56,6 +56,7 @@
  *     add N, remove N, transfer N    somebody asks the leader, and N is not told
  *     invite N            the same by POST /join: N is to vote once it can
  *     dismiss N           DELETE /remove, which waits for a change that is under way
+ *     promote N, demote N    POST /promote and /demote
  *     lasting FAULT MS    restart with default settings, and demand progress (lasting.c)
  *     wait MS
  *     show N              what N thinks
@@ -580,7 +581,7 @@ static void verb_invite(struct story *s)
     pass(s, 3);
 }
 
-static void verb_dismiss(struct story *s)
+static void verb_operator(struct story *s)
 {
     struct host *leader = sim_leader(s->w), *h = host_named(s, word(s, 1));
 
@@ -588,7 +589,10 @@ static void verb_dismiss(struct story *s)
         complain(s, "nobody leads");
         return;
     }
-    requests_remove(leader, h);
+    if (strcmp(word(s, 0), "dismiss") == 0)
+        requests_remove(leader, h);
+    else
+        requests_assign_role(leader, h, strcmp(word(s, 0), "promote") == 0);
     pass(s, 3);
 }
 
@@ -728,8 +732,10 @@ static const struct {
     {"move", verb_move},
     {"recover", verb_recover},
     {"small", verb_small},
+    {"promote", verb_operator},
+    {"demote", verb_operator},
     {"invite", verb_invite},
-    {"dismiss", verb_dismiss},
+    {"dismiss", verb_operator},
     {"hangup", verb_hangup},
     {"leases", verb_leases},
     {"terminate", verb_terminate},

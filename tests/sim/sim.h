@@ -254,6 +254,7 @@ void joins_ask(struct host *h, uint64_t within_ms);
 void requests_chaos(struct host *h);
 void requests_hand_over(struct host *h, const struct host *to); /* NULL: to anybody */
 void requests_remove(struct host *h, const struct host *member);
+void requests_assign_role(struct host *h, const struct host *member, bool voter);
 void requests_check_end(const struct host *h); /* its node is closed */
 
 /* --- client.c ------------------------------------------------------------------ */

@@ -29,6 +29,7 @@ struct admission_request {
     bool voter;            /* wants to be one */
     uint64_t directory;    /* 0: told by somebody who does not know it (POST /join) */
     uint64_t config_index; /* the newest that it knows to be committed; 0: none */
+    uint64_t assignment;   /* of a role: the last that it has accepted */
     bool forked;           /* it has committed what the leader's log has not */
     bool again;            /* only as the member that it is, */
     bool dismissed;  /* and not once it was removed: somebody may have decided that */

@@ -76,7 +76,8 @@ static enum err join_through(const struct join_options *o, const struct address 
     node_progress(o->asker.node, &mine);
     q.id = (char *)o->id; /* packed, not changed */
     q.addr = (char *)o->raft_addr;
-    q.voter = o->voter;
+    q.assignment = mine.assignment;
+    q.voter = mine.assignment ? mine.wants_vote : o->voter;
     q.last_index = mine.last_index;
     q.config_index = mine.config_index;
     q.commit_index = mine.commit_index;

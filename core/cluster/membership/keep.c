@@ -94,7 +94,8 @@ static void keep_ask(struct keeper *k, const char *leader_addr)
     node_progress(k->o.node, &mine);
     q.id = (char *)k->o.id; /* packed, not changed */
     q.addr = (char *)k->o.raft_addr;
-    q.voter = k->o.voter;
+    q.assignment = mine.assignment;
+    q.voter = mine.wants_vote;
     q.last_index = mine.last_index;
     q.cluster_id = mine.cluster_id;
     q.directory = mine.directory;
@@ -115,7 +116,8 @@ static unsigned keep_patience(const struct keeper *k)
 
     node_progress(k->o.node, &mine);
     if (mine.moved) return 1;
-    return mine.replaced || (k->o.voter && mine.member && !mine.voter) ? PATIENCE : 0;
+    return mine.replaced || (mine.wants_vote && mine.member && !mine.voter) ? PATIENCE
+                                                                            : 0;
 }
 
 static void keep_on_changed(struct request *c)

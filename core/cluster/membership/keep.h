@@ -28,7 +28,6 @@ struct node;
 struct keeper_options { /* all borrowed */
     struct node *node;
     const char *id, *raft_addr; /* this node's */
-    bool voter;                 /* it wants to vote */
     struct auth *auth;          /* where join_as has its password; may be NULL */
     const char *join_as;        /* NULL = nobody */
     struct logger *logger;      /* may be NULL */

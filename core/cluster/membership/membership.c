@@ -70,7 +70,6 @@ enum err membership_new(struct membership **out, const struct membership_options
         struct keeper_options ko = {.node = o->node,
                                     .id = m->o.id,
                                     .raft_addr = m->o.raft_addr,
-                                    .voter = state_wants_to_vote(node_state(o->node)),
                                     .auth = o->auth,
                                     .join_as = o->join_as,
                                     .logger = o->logger};
@@ -107,6 +106,11 @@ enum err membership_new(struct membership **out, const struct membership_options
 void membership_pass_on_disk(struct membership *m)
 {
     m->on_disk = true;
+}
+
+void membership_assign_role(struct membership *m, struct request_assign_role *q)
+{
+    promoter_assign(m->promoter, q);
 }
 
 struct gathering *membership_gathering(struct membership *m)
@@ -377,7 +381,7 @@ static void membership_joining_done(struct joining *j, const struct raft_config 
         return;
     }
     if (admission_needs_promotion(c, &j->q) &&
-        promoter_want(j->m->promoter, j->id) != ERR_OK) {
+        promoter_want(j->m->promoter, j->id, j->q.assignment) != ERR_OK) {
         membership_joining_end(j, ERR_NOMEM, "out of memory");
         return;
     }
@@ -636,6 +640,7 @@ void membership_on_join(struct membership *m, struct net_call *call,
                                             standing_lacks_entry(node_standing(m->o.node),
                                                                  request->commit_index,
                                                                  request->commit_term),
+                                  .assignment = request->assignment,
                                   .again = request->again,
                                   .dismissed = membership_is_dismissed(m, call, request),
                                   .may_remove = may_remove};

@@ -60,6 +60,9 @@ struct gathering *membership_gathering(struct membership *m);
  * an address nobody knows: ERR_UNREACHABLE. */
 void membership_join(struct membership *m, struct request_join *j);
 
+/* POST /promote and /demote.  Any thread.  ERR_NOT_FOUND: it is no member. */
+void membership_assign_role(struct membership *m, struct request_assign_role *q);
+
 /* Another node wants to be a member.  Answered when the configuration with it is
  * committed; a reply with leader_addr says: ask there, I am not the leader.  may_remove:
  * the caller's user may remove members, and so replace them. */

@@ -666,6 +666,20 @@ enum err forward_remove(struct forward *f, struct net_request_options *o, struct
     return net_request_start(&f->exchange, f->channel, o, why);
 }
 
+enum err forward_assign_role(struct forward *f, struct net_request_options *o,
+                             struct why *why)
+{
+    const struct request_assign_role *c =
+        LIST_ITEM(f->request, struct request_assign_role, base);
+    Rqlite__AssignRoleRequest m = RQLITE__ASSIGN_ROLE_REQUEST__INIT;
+
+    m.id = (char *)c->id;
+    m.voter = c->voter;
+    o->events = &unary_events;
+    o->message = &m.base;
+    return net_request_start(&f->exchange, f->channel, o, why);
+}
+
 enum err forward_step_down(struct forward *f, struct net_request_options *o,
                            struct why *why)
 {

@@ -96,6 +96,8 @@ MUST_USE enum err forward_execute(struct forward *f, struct net_request_options 
                                   struct why *why);
 MUST_USE enum err forward_query(struct forward *f, struct net_request_options *o,
                                 struct why *why);
+MUST_USE enum err forward_assign_role(struct forward *f, struct net_request_options *o,
+                                      struct why *why);
 MUST_USE enum err forward_remove(struct forward *f, struct net_request_options *o,
                                  struct why *why);
 MUST_USE enum err forward_step_down(struct forward *f, struct net_request_options *o,

@@ -39,6 +39,14 @@ static void kinds_join(struct serve *serve, struct request *q)
     membership_join(q->router->membership, LIST_ITEM(q, struct request_join, base));
 }
 
+static void kinds_assign_role(struct serve *serve, struct request *q)
+{
+    (void)serve;
+
+    membership_assign_role(q->router->membership,
+                           LIST_ITEM(q, struct request_assign_role, base));
+}
+
 #define DATABASE(name) .service = &net_service_database, .method = NET_DATABASE_##name
 #define CLUSTER(name)  .service = &net_service_cluster, .method = NET_CLUSTER_##name
 
@@ -110,6 +118,14 @@ const struct request_row request_kinds[REQUEST_KINDS] = {
                         .sent = METRIC_proxy_remote_remove_node,
                         .failed = METRIC_COUNT,
                         .retries = METRIC_COUNT},
+    [REQUEST_ASSIGN_ROLE] = {.here = kinds_assign_role,
+                             .there = forward_assign_role,
+                             CLUSTER(ASSIGN_ROLE),
+                             .class = NET_CALL,
+                             .writes = true,
+                             .sent = METRIC_COUNT,
+                             .failed = METRIC_COUNT,
+                             .retries = METRIC_COUNT},
     [REQUEST_STEP_DOWN] = {.here = serve_transfer_leadership,
                            .there = forward_step_down,
                            CLUSTER(STEP_DOWN),

@@ -13,6 +13,25 @@ static struct membership *serve_membership_of(const struct net_call *c)
     return ((struct router *)net_call_service_arg(c))->membership;
 }
 
+/* After an assignment, the user of -join-as may have only the permission for the former role. A
+ * member that requests its listed role gains nothing by that. */
+static bool serve_may_keep_role(const struct net_call *c, const Rqlite__JoinRequest *q)
+{
+    const struct router *router = net_call_service_arg(c);
+    const struct net_peer *from = net_call_peer(c);
+    struct raft_config members;
+
+    if (from->standing == NET_STRANGER || strcmp(from->hello.node_id, q->id) != 0 ||
+        state_members(node_state(router->node), &members))
+        return false;
+    const struct raft_member *m = raft_config_find(&members, q->id);
+    const bool may =
+        m && m->voter == (bool)q->voter && (from->standing == NET_MEMBER || !m->voter);
+
+    raft_config_fini(&members);
+    return may;
+}
+
 static void serve_join(struct net_call *c, const ProtobufCMessage *message,
                        uint32_t granted)
 {
@@ -22,7 +41,8 @@ static void serve_join(struct net_call *c, const ProtobufCMessage *message,
         granted = q->again && strcmp(net_call_peer(c)->hello.node_id, q->id) == 0
                       ? granted & ~(uint32_t)AUTH_REMOVE
                       : 0;
-    if (granted & (q->voter ? AUTH_JOIN : AUTH_JOIN_READ_ONLY))
+    if (granted & (q->voter ? AUTH_JOIN : AUTH_JOIN_READ_ONLY) ||
+        (granted & (AUTH_JOIN | AUTH_JOIN_READ_ONLY) && serve_may_keep_role(c, q)))
         membership_on_join(serve_membership_of(c), c, q, granted & AUTH_REMOVE);
     else
         permit_refuse(c);
@@ -60,6 +80,7 @@ struct served { /* in the call's arena */
     union {
         struct request base;
         struct request_remove remove;
+        struct request_assign_role role;
         struct request_step_down step_down;
         struct request_change change;
     } u;
@@ -111,6 +132,32 @@ static void serve_on_remove(struct net_call *c, const ProtobufCMessage *message)
     (void)message;
     metrics_add(router->o.metrics, METRIC_cluster_num_remove_node_req, 1);
     permit_then(router, c, request_kinds[REQUEST_REMOVE].needs, serve_remove_node);
+}
+
+/* Either permission suffices. */
+enum { MAY_PROMOTE = AUTH_JOIN | AUTH_PROMOTE, MAY_DEMOTE = AUTH_REMOVE | AUTH_DEMOTE };
+
+static void serve_assign_role(struct net_call *c, const ProtobufCMessage *message,
+                              uint32_t granted)
+{
+    const Rqlite__AssignRoleRequest *m = (const void *)message;
+
+    if (!(granted & (m->voter ? MAY_PROMOTE : MAY_DEMOTE))) {
+        permit_refuse(c);
+        return;
+    }
+    struct served *s = served_new(c, REQUEST_ASSIGN_ROLE);
+
+    if (s == NULL) return;
+    s->u.role.id = m->id;
+    s->u.role.voter = m->voter;
+    router_submit(net_call_service_arg(c), &s->u.base);
+}
+
+static void serve_on_assign_role(struct net_call *c, const ProtobufCMessage *message)
+{
+    (void)message;
+    permit_then(net_call_service_arg(c), c, MAY_PROMOTE | MAY_DEMOTE, serve_assign_role);
 }
 
 static void serve_step_down(struct net_call *c, const ProtobufCMessage *message,
@@ -192,4 +239,5 @@ const struct net_method serve_cluster_methods[NET_CLUSTER_METHODS] = {
     [NET_CLUSTER_STEP_DOWN] = {.on_call = serve_on_step_down, .late = true},
     [NET_CLUSTER_INFO] = {.on_call = serve_on_info, .late = true},
     [NET_CLUSTER_READ_LEASE] = {.on_call = serve_on_read_lease, .late = true},
+    [NET_CLUSTER_ASSIGN_ROLE] = {.on_call = serve_on_assign_role, .late = true},
 };

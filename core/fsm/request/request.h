@@ -73,6 +73,7 @@ enum request_kind {                   /* each a row of request_kinds[] (kinds.h)
                     REQUEST_NODES, /* also the leader alone */
                     REQUEST_READY,
                     REQUEST_REMOVE,
+                    REQUEST_ASSIGN_ROLE,
                     REQUEST_STEP_DOWN,
                     REQUEST_SNAPSHOT,
                     REQUEST_REAP,
@@ -347,6 +348,9 @@ struct request_change { /* of membership, on the leader */
     uint64_t directory;   /* put: its number; 0 = the one that is listed */
     bool sets_read_lease; /* instead: only set this period, for that id and directory */
     uint32_t read_lease_ms;
+    /* put: an operator assigns `voter` to a member. Only a demotion changes the listing. */
+    bool assigns_role;
+    uint64_t assigned_term; /* callee's: in which it has recorded that */
     /* The index of the configuration that it was decided on; 0 = any.  If the members have
      * changed when its turn comes, it ends with ERR_STALE. */
     uint64_t decided_on;
@@ -360,6 +364,14 @@ struct request_remove { /* DELETE /remove */
     const char *id;
     bool leaves; /* it asks for itself, as it ends; else somebody has decided it */
     struct request_change change; /* callee's */
+};
+
+struct request_assign_role { /* POST /promote and /demote */
+    struct request base;
+    const char *id;
+    bool voter;
+    struct promoter *promoter; /* callee's, as the next */
+    struct request_change change;
 };
 
 struct request_step_down { /* POST /leader */

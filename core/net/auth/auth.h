@@ -44,7 +44,9 @@ enum auth_permission {
     AUTH_SNAPSHOT = 1 << 9,
     AUTH_LEADER_OPS = 1 << 10,
     AUTH_UI = 1 << 11,
-    AUTH_EVERYTHING = (1 << 12) - 1 /* "all" */
+    AUTH_PROMOTE = 1 << 12,
+    AUTH_DEMOTE = 1 << 13,
+    AUTH_EVERYTHING = (1 << 14) - 1 /* "all" */
 };
 
 enum { /* longer ones are nobody's; what fits a call to another node */

@@ -30,6 +30,8 @@ static const struct {
     {"join-read-only", AUTH_JOIN_READ_ONLY},
     {"join-read-replica", AUTH_JOIN_READ_ONLY},
     {"remove", AUTH_REMOVE},
+    {"promote", AUTH_PROMOTE},
+    {"demote", AUTH_DEMOTE},
     {"execute", AUTH_EXECUTE},
     {"query", AUTH_QUERY},
     {"status", AUTH_STATUS},

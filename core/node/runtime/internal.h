@@ -81,6 +81,7 @@ struct node {
     struct why no_snapshot;       /* why the database started empty; code 0: it did not */
     bool damaged_snapshot;
     uint64_t staged_index; /* as in struct restarted */
+    uint64_t assignment;   /* of the role file, at startup */
     bool unchecked;        /* the database file that was found could not be verified */
 
     /* NULL without raft_bind. */

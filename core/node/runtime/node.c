@@ -135,6 +135,8 @@ void node_progress(struct node *n, struct node_progress *out)
                                   .read_lease_ms = n->o.read_lease_ms,
                                   .disowned = state_holds(n->state, NODE_DISOWNED),
                                   .filled = state_is_filled(n->state)};
+    out->assignment = identity->assignment;
+    out->wants_vote = state_wants_to_vote(n->state);
     applier_progress(n->applier, &out->applied_index, &out->effect_hash);
     if (f.replaced || !state_own_member(n->state, &me)) return;
     out->member = true;

@@ -91,6 +91,8 @@ struct node_progress {
     bool disowned;          /* NODE_DISOWNED */
     bool filled;            /* state_is_filled() */
     bool member, voter;     /* with this directory */
+    uint64_t assignment;    /* as in struct role */
+    bool wants_vote;        /* at least as new as that */
     bool moved;             /* listed with another address than it has, or had */
     bool replaced;          /* listed with another directory */
     uint32_t read_lease_ms; /* the period that it wants */

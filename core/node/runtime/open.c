@@ -27,6 +27,7 @@
 #include "core/node/runtime/internal.h"
 #include "core/node/replica/sharing.h"
 #include "core/node/startup/identity.h"
+#include "core/node/startup/role.h"
 #include "core/node/startup/keyring.h"
 #include "core/node/startup/restart.h"
 #include "core/node/startup/settings.h"
@@ -88,6 +89,28 @@ static enum err node_copy_options(struct node *n, const struct node_options *o,
     return ERR_OK;
 }
 
+/* An assigned role takes the place of the flag. */
+static void node_load_role(struct node *n)
+{
+    struct role role;
+    struct why why;
+
+    n->o.non_voter_flag = n->o.non_voter;
+    if (role_end_override(!n->o.non_voter, n->o.io, n->o.data_dir, &why) ||
+        role_load(&role, n->o.io, n->o.data_dir, &why)) {
+        logger_warn(n->o.logger, "store", "the flags decide this node's role: %s",
+                    why.text);
+        return;
+    }
+    n->assignment = role.assignment;
+    if (!role.overrides_flag) return;
+    n->o.non_voter = !role.is_voter;
+    logger_info(n->o.logger, "store",
+                "this node keeps its assigned role as a %s; POST /%s changes that",
+                role.is_voter ? "voter despite -raft-non-voter" : "read replica",
+                role.is_voter ? "demote" : "promote");
+}
+
 static bool node_was_read_only(const struct node *n)
 {
     uint64_t noted;
@@ -121,6 +144,7 @@ static void node_settle_role(struct node *n, const struct restarted *r,
 static enum err node_restart(struct node *n, struct restarted *r, struct why *why)
 {
     enum { TERM_LEAP = 1000 };
+    node_load_role(n);
     const bool was_read_only = node_was_read_only(n);
     struct restart_options ro = {
         .io = n->o.io,
@@ -193,6 +217,7 @@ static enum err node_open_standing(struct node *n, const struct restarted *found
     enum err e = state_new(&n->state, &state, why);
 
     if (e) return e;
+    state_identity(n->state)->assignment = n->assignment;
     n->schedule = schedule_new(SWEEP_MS);
     if (!n->schedule) return why_set(why, ERR_NOMEM, "out of memory");
     const struct standing_options o = {.node = &n->o,

@@ -49,6 +49,40 @@ static void members_prepare_removal(struct serve *s, struct request_change *x,
         change->op = RAFT_CHANGE_NOTHING;
 }
 
+static bool members_is_reachable(const struct serve *s, const char *id)
+{
+    struct raft_peer_view p;
+
+    for (size_t i = 0; raft_peer(s->o.raft, i, &p); i++)
+        if (strcmp(p.id, id) == 0) return p.answers;
+    return false;
+}
+
+/* ERR_BUSY: retry. ERR_EXISTS: there is nothing to do. */
+static enum err members_prepare_assignment(struct serve *s, struct request_change *x,
+                                           struct raft_change *change, struct why *why)
+{
+    const struct raft_config *c = raft_config(s->o.raft);
+    const struct raft_member *m = raft_config_find(c, x->id);
+
+    if (!m) return why_set(why, ERR_NOT_FOUND, "node not found in cluster");
+    if (x->voter && m->voter && c->n == 1)
+        return why_set(why, ERR_EXISTS, "the only member is a voter");
+    if (x->voter && !m->voter && !members_is_reachable(s, x->id)) {
+        /* A new leader may not have had a response yet. */
+        if (serve_now_ms(s) < x->base.since_ms + s->o.node->heartbeat_ms) return ERR_BUSY;
+        return why_set(
+            why, ERR_INVALID,
+            "node %s is unreachable, so it was not promoted; start it and retry", x->id);
+    }
+    if (x->assigned_term != raft_term(s->o.raft))
+        standing_assign_role(s->o.standing, m, x->voter);
+    x->assigned_term = raft_term(s->o.raft);
+    change->addr = m->addr;
+    if (x->voter || !m->voter) change->op = RAFT_CHANGE_NOTHING;
+    return ERR_OK;
+}
+
 /* False: it has to wait for another change, for an entry of the leader's own term, for a
  * transfer to end, or until a new leader knows who answers. */
 static bool members_begin_change(struct serve *s, struct request *c)
@@ -76,6 +110,16 @@ static bool members_begin_change(struct serve *s, struct request *c)
         request_fail(c, ERR_UNSUPPORTED,
                      "a member runs a release without read leases; upgrade it");
         return true;
+    }
+    if (x->assigns_role && raft_role(s->o.raft) == RAFT_LEADER) {
+        struct why why;
+
+        e = members_prepare_assignment(s, x, &change, &why);
+        if (e == ERR_BUSY) return false;
+        if (e) {
+            request_fail(c, e, why.text);
+            return true;
+        }
     }
     if (change.op == RAFT_CHANGE_REMOVE) members_prepare_removal(s, x, &change);
     e = member_change_config(s->o.member, &change, &index, serve_now_ms(s));

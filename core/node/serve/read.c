@@ -53,8 +53,9 @@ const struct readers_clients serve_read_clients = {read_shape, read_has_left, re
 static Rqlite__Level read_resolve_level(const struct serve *s, Rqlite__Level level)
 {
     if (level != RQLITE__LEVEL__AUTO) return level;
-    return s->o.node->non_voter && !state_is_voter(s->o.state) ? RQLITE__LEVEL__NONE
-                                                               : RQLITE__LEVEL__WEAK;
+    return !state_wants_to_vote(s->o.state) && !state_is_voter(s->o.state)
+               ? RQLITE__LEVEL__NONE
+               : RQLITE__LEVEL__WEAK;
 }
 
 static void read_run(struct request_query *c, struct db_reader *r)

@@ -23,6 +23,7 @@ void standing_receive(void *standing, const struct raft_message *m)
     struct standing *s = standing;
 
     removals_receive(s, m);
+    if (m->removals.serial) assignments_accept(s);
     if (m->type == RAFT_MSG_APPEND && m->term >= raft_term(s->o.raft))
         atomic_store_explicit(&s->leader_restores, m->restoring, memory_order_relaxed);
 }

@@ -89,10 +89,15 @@ bool recovered_may_take_over(struct standing *s, const struct raft_message *m);
 
 /* removals.c */
 void removals_load(struct standing *s);
+uint64_t removals_get(const struct standing *s, uint64_t key); /* 0 = no record */
+void removals_put(struct standing *s, uint64_t key, uint64_t unix_ms);
 /* After a change of the configuration: drop the records of nodes that have rejoined. */
 void removals_forget_members(struct standing *s);
 void removals_seal(struct standing *s, struct raft_message *messages, size_t count);
 /* Before Raft sees the message. */
 void removals_receive(struct standing *s, const struct raft_message *m);
+
+/* assignments.c: after the list of removals or the configuration may have changed. */
+void assignments_accept(struct standing *s);
 
 #endif

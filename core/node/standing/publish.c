@@ -63,7 +63,8 @@ void publish_members(struct standing *s)
 
     state_publish_members(s->o.state, raft_config(s->o.raft), leader,
                           leader[0] ? publish_address_of(s, leader) : "");
-    if (!was_voter && state_is_voter(s->o.state) && s->o.node->non_voter)
+    if (!was_voter && state_is_voter(s->o.state) && s->o.node->non_voter &&
+        !state_wants_to_vote(s->o.state))
         logger_warn(s->o.node->logger, "store",
                     "this node is listed as a voter, and may lead: -raft-non-voter takes "
                     "its vote only together with -join");

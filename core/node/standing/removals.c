@@ -11,6 +11,7 @@
  * snapshot. They keep single records in memory, and exchange them in `dismissed`.
  *
  * The file has a version line, then one line for each record: the ID's hash, and the time.
+ * assignments.c keeps its records in the same list.
  */
 #include "core/node/standing/internal.h"
 
@@ -144,6 +145,22 @@ static void removals_replace(struct standing *s, const struct removal_list *next
     r->changes++;
     r->next_index = raft_last_index(s->o.raft) + 1;
     removals_save(s);
+}
+
+uint64_t removals_get(const struct standing *s, uint64_t key)
+{
+    const struct removal_list *l = &s->removals.list;
+    const size_t i = removals_find(l, key);
+
+    return i < l->n ? l->unix_ms[i] : 0;
+}
+
+void removals_put(struct standing *s, uint64_t key, uint64_t unix_ms)
+{
+    struct removal_list next = s->removals.list;
+
+    removals_add(&next, key, unix_ms);
+    removals_replace(s, &next);
 }
 
 void standing_record_removal(struct standing *s, const char *id, bool by_operator)

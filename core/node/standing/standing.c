@@ -82,7 +82,10 @@ void standing_on_raft_change(struct standing *s, const struct raft_effects *fx)
                     (unsigned long long)fx->truncate_from);
     s->succeeds |= fx->proven;
     if (raft_leader(s->o.raft)[0]) directory_take_place(s);
-    if (fx->config_changed) removals_forget_members(s);
+    if (fx->config_changed) {
+        removals_forget_members(s);
+        assignments_accept(s);
+    }
     standing_publish(s);
     if (fx->leader_changed || fx->config_changed) {
         publish_members(s);

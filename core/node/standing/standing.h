@@ -18,6 +18,7 @@
 struct net_hello;
 struct net_peer;
 struct raft_config;
+struct raft_member;
 struct raft_effects;
 struct raft_message;
 struct restarted;
@@ -141,6 +142,14 @@ MUST_USE enum err standing_learn_secret(struct standing *s, const void *sealed,
                                         size_t len, struct why *why);
 /* On the leader: whether the member has the secret. If not, it is being sent; retry. */
 bool standing_may_vote(struct standing *s, const char *id);
+
+/* --- roles ------------------------------------------------------------------------ */
+
+/* On the leader: records an operator's choice. It is durable once a later entry has committed. */
+void standing_assign_role(struct standing *s, const struct raft_member *m, bool is_voter);
+/* Whether an operator has demoted the member since the assignment that it last accepted. */
+bool standing_has_demoted(const struct standing *s, const struct raft_member *m,
+                          uint64_t accepted);
 
 /* --- removal ---------------------------------------------------------------------- */
 

@@ -37,8 +37,9 @@ struct node_options {
     const char *http_addr; /* advertised host:port */
     bool https;            /* the HTTP port speaks TLS */
     const char *version;
-    bool non_voter;
-    bool keeps_role; /* it is not told to join: if it was read-only, it stays so */
+    bool non_voter;      /* node_open() replaces it by the role at startup, */
+    bool non_voter_flag; /* and keeps the given value here */
+    bool keeps_role;     /* it is not told to join: if it was read-only, it stays so */
 
     /* The format in which a release without the file "engine" left the directory; 0 if
      * there was no such release (upgrade.h). */

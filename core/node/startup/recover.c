@@ -16,6 +16,7 @@
 #include "core/node/startup/belong.h"
 #include "core/node/startup/identity.h"
 #include "core/node/startup/keyring.h"
+#include "core/node/startup/role.h"
 #include "core/node/startup/options.h"
 #include "core/node/startup/pages.h"
 #include "core/node/startup/restart.h"
@@ -252,6 +253,7 @@ static enum err recover_let_go(struct recovery *r, struct why *why)
     enum err e = recover_accept_loss(r, why);
 
     if (!e && me && !me->voter) e = identity_save(o->io, o->data_dir, READ_ONLY, 1, why);
+    if (!e && me) e = role_end_override(!me->voter, o->io, o->data_dir, why);
     /* Those who are given the same configuration come to a new secret. */
     if (!e) e = keyring_forget(o->io, o->data_dir, why);
     if (!e) e = recover_note_other_way(r, why);

@@ -128,7 +128,7 @@ static bool admission_holds(struct node_state *s, unsigned stored, enum node_con
     case NODE_TURNED_AWAY: return admission_facts(s).turned_away;
     case NODE_CATCHING_UP: return state_is_set(s, NODE_JOINING) || !state_is_filled(s);
     /* A rolling restart must not proceed to the next node yet. */
-    case NODE_AWAITING_VOTE: return s->o.wants_vote && !state_is_voter(s);
+    case NODE_AWAITING_VOTE: return state_wants_to_vote(s) && !state_is_voter(s);
     default: return (int)c < STORED_CONDITIONS;
     }
 }

@@ -27,7 +27,7 @@ struct node_state {
 
     atomic_uint conditions; /* one bit per stored condition */
     _Atomic uint64_t unfilled_to;
-    atomic_bool voter, split;
+    atomic_bool voter, wants_vote, split;
     _Atomic uint64_t quorum_kept_until_ms;
     _Atomic int64_t certificate_expiry_unix;
 

@@ -18,6 +18,7 @@ enum err state_new(struct node_state **out, const struct state_options *o,
 
     if (!s) return why_set(why, ERR_NOMEM, "out of memory");
     s->o = *o;
+    s->wants_vote = o->wants_vote;
     s->conditions = 1u << NODE_CLOSED;
     raft_config_init(&s->members);
     pthread_mutex_init(&s->lock, NULL);
@@ -259,7 +260,12 @@ bool state_is_voter(const struct node_state *s)
 
 bool state_wants_to_vote(const struct node_state *s)
 {
-    return s->o.wants_vote;
+    return atomic_load(&s->wants_vote);
+}
+
+void state_set_wants_to_vote(struct node_state *s, bool wants)
+{
+    atomic_store(&s->wants_vote, wants);
 }
 
 bool state_wait_ready(struct node_state *s, unsigned timeout_ms)

@@ -89,6 +89,7 @@ void state_reset_data_age(struct node_state *s);
 struct node_identity {
     _Atomic uint64_t cluster_id; /* 0 = not part of a cluster yet */
     _Atomic uint64_t directory;  /* the ID of the data directory */
+    _Atomic uint64_t assignment; /* as in struct role */
 };
 struct node_identity *state_identity(struct node_state *s);
 
@@ -106,6 +107,7 @@ MUST_USE enum err state_members(struct node_state *s, struct raft_config *out);
 bool state_own_member(struct node_state *s, struct raft_member *out);
 bool state_is_voter(const struct node_state *s); /* in the configuration */
 bool state_wants_to_vote(const struct node_state *s);
+void state_set_wants_to_vote(struct node_state *s, bool wants);
 /* Block until a leader is known and, on the leader, caught up. False on timeout or failure. */
 bool state_wait_ready(struct node_state *s, unsigned timeout_ms);
 

@@ -98,6 +98,8 @@ def test_every_operation_responds_as_described(node):
     call("POST", "/boot", backup)
     call("POST", "/leader", {"id": "unknown"}, 500)
     call("DELETE", "/remove", {"id": "unknown"})
+    for path in ("/promote", "/demote"):
+        call("POST", path, {"id": "unknown"}, 404)
     for path in ("/join", "/notify"):
         call("POST", path, "{}", 400)
     assert called == set(OPERATIONS)
