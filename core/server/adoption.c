@@ -127,8 +127,8 @@ static enum err adoption_convert(struct server *s, const struct adoption_source 
                                  struct why *why)
 {
     const struct options *opt = s->opt;
-    const char *dir = opt->data_dir, *work = PATH("%s/" HANDOVER_WORK, dir);
-    const char *stage = PATH("%s/" HANDOVER_STAGE, dir), *file = PATH("%s/image", work);
+    const char *dir = opt->data_dir, *work = PATH("%s/" FENCE_WORK, dir);
+    const char *stage = PATH("%s/" FENCE_STAGE, dir), *file = PATH("%s/image", work);
     struct seed seed;
     enum err e = seed_open(&seed, stage, adoption_node_id(opt), opt, s->logger, why);
     struct tail_risks risks = {0};
@@ -160,7 +160,7 @@ enum err adoption_prepare(struct server *s, const struct adoption_source *source
                           struct why *why)
 {
     char state[120];
-    enum err e = handover_begin(s->opt->data_dir, why);
+    enum err e = fence_begin(s->opt->data_dir, why);
 
     if (e) return e;
     snprintf(state, sizeof state,
@@ -174,9 +174,9 @@ enum err adoption_prepare(struct server *s, const struct adoption_source *source
 
 enum err adoption_prepare_empty(struct server *s, struct why *why)
 {
-    const char *stage = PATH("%s/" HANDOVER_STAGE, s->opt->data_dir);
+    const char *stage = PATH("%s/" FENCE_STAGE, s->opt->data_dir);
     struct seed seed;
-    enum err e = handover_begin(s->opt->data_dir, why);
+    enum err e = fence_begin(s->opt->data_dir, why);
 
     if (e) return e;
     e = seed_open(&seed, stage, adoption_node_id(s->opt), s->opt, s->logger, why);
@@ -188,9 +188,9 @@ enum err adoption_commit(struct server *s, const struct adoption_source *source,
                          struct why *why)
 {
     const bool on_disk = source->snapshot.release != TAIL_V7 && adoption_allows_disk(s);
-    enum err e = handover_fence(s->opt->data_dir, on_disk, s->opt->on_disk_path, why);
+    enum err e = fence_commit(s->opt->data_dir, on_disk, s->opt->on_disk_path, why);
 
-    return e ? e : handover_finish(s->opt->data_dir, why);
+    return e ? e : fence_finish(s->opt->data_dir, why);
 }
 
 static enum err adoption_take_source(struct server *s,
@@ -247,15 +247,15 @@ static enum err adoption_end(struct server *s, enum err e, struct why *why)
 {
     const char *dir = s->opt->data_dir;
 
-    if (e && handover_state(dir) == HANDOVER_THEIRS) {
-        handover_abandon(dir);
+    if (e && fence_state(dir) == FENCE_THEIRS) {
+        fence_abandon(dir);
         return e == ERR_CANCELLED ? e : adoption_refuse(dir, e, why);
     }
     if (e) return err_wrap(why, e, "adoption was interrupted; start again to resume it");
     atomic_store(&s->adoption->is_running, false);
     logger_info(
         s->logger, "adoption",
-        "adopted rqlite's data. Its files are in %s/" HANDOVER_KEPT
+        "adopted rqlite's data. Its files are in %s/" FENCE_KEPT
         ", for `rqlited revert`; delete that to free the space, once the node is ready",
         dir);
     return ERR_OK;
@@ -266,7 +266,7 @@ static enum err adoption_begin(struct server *s, int log_fd, struct why *why)
     const char *dir = s->opt->data_dir;
     struct adoption_source source;
 
-    handover_abandon(dir);
+    fence_abandon(dir);
     enum err e = source_inspect(&source, dir, log_fd, why);
 
     if (!e && source.index) {
@@ -300,7 +300,7 @@ static bool adoption_lacks_data(const char *dir)
 static enum err adoption_resume(struct server *s, struct why *why)
 {
     const char *dir = s->opt->data_dir;
-    enum err e = handover_finish(dir, why);
+    enum err e = fence_finish(dir, why);
     const bool is_voting = path_exists(PATH("%s/" BALLOT_FILE, dir));
 
     if (e || !(is_voting || adoption_lacks_data(dir))) return e;
@@ -322,38 +322,38 @@ static enum err adoption_take(struct server *s, struct why *why)
     const char *dir = s->opt->data_dir;
     /* Locked until the process exits: an rqlite that already waits for it would start. */
     int log_fd;
-    enum err e = handover_lock(&log_fd, dir, why);
+    enum err e = fence_lock(&log_fd, dir, why);
 
     if (e == ERR_BUSY) return e;
-    if (handover_state(dir) == HANDOVER_FENCED) return e ? e : adoption_resume(s, why);
+    if (fence_state(dir) == FENCE_COMMITTED) return e ? e : adoption_resume(s, why);
     return e ? adoption_refuse(dir, e, why) : adoption_begin(s, log_fd, why);
 }
 
 enum err adoption_run(struct server *s, struct options *opt, struct why *why)
 {
     const char *dir = opt->data_dir;
-    enum handover_state state = handover_state(dir);
+    enum fence_state state = fence_state(dir);
     bool on_disk = false;
 
     s->adoption = calloc(1, sizeof *s->adoption);
     if (!s->adoption) return why_set(why, ERR_NOMEM, "out of memory");
     pthread_mutex_init(&s->adoption->lock, NULL);
-    if (state == HANDOVER_NONE && source_has_snapshots(dir))
+    if (state == FENCE_NONE && source_has_snapshots(dir))
         logger_warn(s->logger, "adoption",
                     "%s has snapshots of rqlite's but no raft.db, so their data is not "
                     "used. To adopt it, put raft.db back into a copy of rqlite's files",
                     dir);
     /* datadir_open() explains a directory that has both kinds of data. */
-    if (state == HANDOVER_THEIRS && path_exists(PATH("%s/wal", dir))) return ERR_OK;
-    enum err e = state == HANDOVER_NONE ? ERR_OK : adoption_take(s, why);
+    if (state == FENCE_THEIRS && path_exists(PATH("%s/wal", dir))) return ERR_OK;
+    enum err e = state == FENCE_NONE ? ERR_OK : adoption_take(s, why);
 
     if (e) return e;
-    e = handover_read_mode(dir, &on_disk, why);
-    if (e && e != ERR_NOT_FOUND && state != HANDOVER_NONE)
+    e = fence_read_mode(dir, &on_disk, why);
+    if (e && e != ERR_NOT_FOUND && state != FENCE_NONE)
         logger_warn(s->logger, "adoption", "%s; the flags decide the storage mode",
                     why->text);
     if (on_disk && adoption_allows_disk(s)) opt->on_disk = true;
-    s->adoption->is_recorded = !e || state != HANDOVER_NONE;
+    s->adoption->is_recorded = !e || state != FENCE_NONE;
     s->adoption->on_disk = on_disk;
     return ERR_OK;
 }
@@ -364,7 +364,7 @@ void adoption_inherit_disk(void *server)
     struct why why;
 
     if (s->adoption->is_recorded) return;
-    if (handover_record_disk(s->opt->data_dir, &why)) {
+    if (fence_record_disk(s->opt->data_dir, &why)) {
         server_on_fatal(s, &why);
         return;
     }
@@ -391,7 +391,7 @@ int adoption_revert(const char *dir)
     char aside[PATH_MAX];
     struct why why = {0};
 
-    if (handover_revert(dir, aside, &why)) {
+    if (fence_revert(dir, aside, &why)) {
         fprintf(stderr, "rqlited revert: %s\n", why.text);
         return 1;
     }

@@ -64,7 +64,7 @@ static enum err adoption_cast(struct election *el, struct why *why)
     if (is_fenced) return ballot_save(&el->own, dir, why);
     enum err e = adoption_prepare_empty(el->server, why);
 
-    if (!e) e = ballot_save(&el->own, PATH("%s/" HANDOVER_STAGE, dir), why);
+    if (!e) e = ballot_save(&el->own, PATH("%s/" FENCE_STAGE, dir), why);
     return e ? e : adoption_commit(el->server, el->source, why);
 }
 
@@ -191,11 +191,11 @@ static enum err adoption_elect(struct election *el, struct why *why)
         case VOTE_PREPARE:
             e = adoption_prepare(s, el->source, why);
             if (!e && s->adoption->exchange.needs_proof)
-                e = keyring_create(io_real(),
-                                   PATH("%s/" HANDOVER_STAGE, s->opt->data_dir), why);
+                e = keyring_create(io_real(), PATH("%s/" FENCE_STAGE, s->opt->data_dir),
+                                   why);
             if (!e)
-                e = adoption_keep_role(
-                    s->opt, PATH("%s/" HANDOVER_STAGE, s->opt->data_dir), true, why);
+                e = adoption_keep_role(s->opt, PATH("%s/" FENCE_STAGE, s->opt->data_dir),
+                                       true, why);
             el->own.prepared = true;
             break;
         case VOTE_CAST: e = adoption_cast(el, why); break;

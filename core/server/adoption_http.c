@@ -92,7 +92,7 @@ static void adoption_add_status(void *server, struct doc *root)
     if (!atomic_load(&a->is_running)) {
         doc_add_text(d, "state", "done");
         doc_add_uint(d, "kept_bytes",
-                     adoption_tree_bytes(PATH("%s/" HANDOVER_KEPT, s->opt->data_dir)));
+                     adoption_tree_bytes(PATH("%s/" FENCE_KEPT, s->opt->data_dir)));
         return;
     }
     pthread_mutex_lock(&a->lock);
@@ -106,8 +106,7 @@ void adoption_adapt_gateway(struct server *s, struct gateway_options *o)
     struct adoption *a = s->adoption;
     const char *dir = s->opt->data_dir, *tmpdir = getenv("TMPDIR");
 
-    if (!atomic_load(&a->is_running) && !path_exists(PATH("%s/" HANDOVER_KEPT, dir)))
-        return;
+    if (!atomic_load(&a->is_running) && !path_exists(PATH("%s/" FENCE_KEPT, dir))) return;
     o->add_status = adoption_add_status;
     o->add_status_arg = s;
     if (!atomic_load(&a->is_running)) return;

@@ -7,7 +7,7 @@
 
 #include "core/adoption/ballot.h"
 #include "core/adoption/exchange.h"
-#include "core/adoption/handover.h"
+#include "core/adoption/fence.h"
 #include "core/adoption/source.h"
 #include "core/server/adoption.h"
 #include "core/server/options.h"
@@ -31,12 +31,12 @@ struct adoption {
 
 const char *adoption_node_id(const struct options *opt);
 bool adoption_may_join(const struct options *opt);
-/* Converts the source into HANDOVER_STAGE, with its members. */
+/* Converts the source into FENCE_STAGE, with its members. */
 MUST_USE enum err adoption_prepare(struct server *s, const struct adoption_source *source,
                                    struct why *why);
-/* Makes a HANDOVER_STAGE without data. */
+/* Makes a FENCE_STAGE without data. */
 MUST_USE enum err adoption_prepare_empty(struct server *s, struct why *why);
-/* Fences rqlite out, and moves HANDOVER_STAGE into place. */
+/* Fences rqlite out, and moves FENCE_STAGE into place. */
 MUST_USE enum err adoption_commit(struct server *s, const struct adoption_source *source,
                                   struct why *why);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "core/adoption/handover.h"
+#include "core/adoption/fence.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,7 +17,7 @@
 #define LOG       "raft.db"
 #define FENCE     "used-by-rqlited/not-by-rqlite"
 #define RECORD    "adoption"
-#define INSTALL   HANDOVER_WORK "/install"
+#define INSTALL   FENCE_WORK "/install"
 #define ASIDE     "after-adoption"
 #define REVERTING ASIDE ".tmp"
 
@@ -38,7 +38,7 @@ enum {
 
 /* --- durable steps --------------------------------------------------------------------- */
 
-static enum err handover_rename(const char *from, const char *to, struct why *why)
+static enum err fence_rename(const char *from, const char *to, struct why *why)
 {
     if (rename(from, to) != 0) return why_errno(why, "rename %s", from);
     enum err e = io_sync_parent(io_real(), to, why);
@@ -47,7 +47,7 @@ static enum err handover_rename(const char *from, const char *to, struct why *wh
 }
 
 /* Does nothing if from is gone. What is in the way gets a number. */
-static enum err handover_move(const char *from, const char *to, struct why *why)
+static enum err fence_move(const char *from, const char *to, struct why *why)
 {
     char spare[PATH_MAX];
     enum err e = ERR_OK;
@@ -58,20 +58,20 @@ static enum err handover_move(const char *from, const char *to, struct why *why)
 
         do io_numbered(spare, sizeof spare, to, ++n);
         while (path_exists(spare));
-        e = handover_rename(to, spare, why);
+        e = fence_rename(to, spare, why);
     }
-    return e ? e : handover_rename(from, to, why);
+    return e ? e : fence_rename(from, to, why);
 }
 
-static enum err handover_make_dir(const char *path, struct why *why)
+static enum err fence_make_dir(const char *path, struct why *why)
 {
     if (mkdir(path, 0750) != 0 && errno != EEXIST)
         return why_errno(why, "create %s", path);
     return io_sync_parent(io_real(), path, why);
 }
 
-static enum err handover_lock_file(int *fd, const char *path, const char *dir,
-                                   struct why *why)
+static enum err fence_lock_file(int *fd, const char *path, const char *dir,
+                                struct why *why)
 {
     *fd = open(path, O_RDONLY | O_CLOEXEC);
     if (*fd < 0) return errno == ENOENT ? ERR_OK : why_errno(why, "open %s", path);
@@ -82,23 +82,23 @@ static enum err handover_lock_file(int *fd, const char *path, const char *dir,
                : why_errno(why, "lock %s", path);
 }
 
-enum err handover_lock(int *fd, const char *dir, struct why *why)
+enum err fence_lock(int *fd, const char *dir, struct why *why)
 {
-    bool fenced = handover_state(dir) == HANDOVER_FENCED;
+    bool fenced = fence_state(dir) == FENCE_COMMITTED;
 
-    return handover_lock_file(fd, PATH("%s/%s" LOG, dir, fenced ? HANDOVER_KEPT "/" : ""),
-                              dir, why);
+    return fence_lock_file(fd, PATH("%s/%s" LOG, dir, fenced ? FENCE_KEPT "/" : ""), dir,
+                           why);
 }
 
-enum handover_state handover_state(const char *dir)
+enum fence_state fence_state(const char *dir)
 {
     const char *log = PATH("%s/" LOG, dir);
     char target[sizeof FENCE];
 
     if (readlink(log, target, sizeof target) == sizeof FENCE - 1 &&
         memcmp(target, FENCE, sizeof FENCE - 1) == 0)
-        return HANDOVER_FENCED;
-    return access(log, F_OK) == 0 ? HANDOVER_THEIRS : HANDOVER_NONE;
+        return FENCE_COMMITTED;
+    return access(log, F_OK) == 0 ? FENCE_THEIRS : FENCE_NONE;
 }
 
 /* --- the record ------------------------------------------------------------------------ */
@@ -111,7 +111,7 @@ struct record {
     char text[RECORD_MAX];
 };
 
-static enum err handover_read_record(struct record *r, const char *dir, struct why *why)
+static enum err fence_read_record(struct record *r, const char *dir, struct why *why)
 {
     struct smallfile f = {.text = r->text, .size = sizeof r->text};
     enum err e = smallfile_load(&f, io_real(), dir, RECORD, why);
@@ -129,31 +129,31 @@ static enum err handover_read_record(struct record *r, const char *dir, struct w
     return ERR_OK;
 }
 
-enum err handover_read_mode(const char *dir, bool *on_disk, struct why *why)
+enum err fence_read_mode(const char *dir, bool *on_disk, struct why *why)
 {
     struct record r;
-    enum err e = handover_read_record(&r, dir, why);
+    enum err e = fence_read_record(&r, dir, why);
 
     if (!e) *on_disk = r.on_disk;
     return e;
 }
 
-enum err handover_record_disk(const char *dir, struct why *why)
+enum err fence_record_disk(const char *dir, struct why *why)
 {
     return smallfile_save(io_real(), dir, RECORD, "1\ndisk\n\n/", why);
 }
 
-static bool handover_is_theirs(const char *name)
+static bool fence_is_theirs(const char *name)
 {
     for (size_t i = 0; i < N_THEIRS; i++)
         if (strcmp(name, THEIRS[i]) == 0) return true;
     return false;
 }
 
-static enum err handover_write_record(const char *dir, bool on_disk, const char *database,
-                                      struct why *why)
+static enum err fence_write_record(const char *dir, bool on_disk, const char *database,
+                                   struct why *why)
 {
-    const char *stage = PATH("%s/" HANDOVER_STAGE, dir);
+    const char *stage = PATH("%s/" FENCE_STAGE, dir);
     struct path_list files;
     struct buf text;
     enum err e = path_list(&files, dir, why);
@@ -163,7 +163,7 @@ static enum err handover_write_record(const char *dir, bool on_disk, const char 
     for (int i = 0; !e && i < files.n; i++) {
         const char *name = files.entries[i]->d_name;
 
-        if (handover_is_theirs(name)) continue;
+        if (fence_is_theirs(name)) continue;
         if (strcmp(name, RECORD) == 0 || path_exists(PATH("%s/%s", stage, name)))
             e = why_set(why, ERR_EXISTS, "rqlited needs the name \"%s\": move that away",
                         name);
@@ -179,47 +179,46 @@ static enum err handover_write_record(const char *dir, bool on_disk, const char 
 
 /* --- from rqlite ----------------------------------------------------------------------- */
 
-void handover_abandon(const char *dir)
+void fence_abandon(const char *dir)
 {
-    const char *kept = PATH("%s/" HANDOVER_KEPT "/" LOG, dir);
+    const char *kept = PATH("%s/" FENCE_KEPT "/" LOG, dir);
     struct stat a, b;
 
     if (stat(PATH("%s/" LOG, dir), &a) == 0 && stat(kept, &b) == 0 &&
         a.st_dev == b.st_dev && a.st_ino == b.st_ino)
         unlink(kept);
-    rmdir(PATH("%s/" HANDOVER_KEPT, dir));
-    path_remove_tree(PATH("%s/" HANDOVER_WORK, dir));
+    rmdir(PATH("%s/" FENCE_KEPT, dir));
+    path_remove_tree(PATH("%s/" FENCE_WORK, dir));
 }
 
 /* The last step of a revert. */
-static enum err handover_name_aside(const char *dir, char aside[PATH_MAX],
-                                    struct why *why)
+static enum err fence_name_aside(const char *dir, char aside[PATH_MAX], struct why *why)
 {
     unsigned n = 0;
 
-    rmdir(PATH("%s/" HANDOVER_KEPT, dir));
+    rmdir(PATH("%s/" FENCE_KEPT, dir));
     do io_numbered(aside, PATH_MAX, PATH("%s/" ASIDE, dir), ++n);
     while (path_exists(aside));
-    return handover_move(PATH("%s/" REVERTING, dir), aside, why);
+    return fence_move(PATH("%s/" REVERTING, dir), aside, why);
 }
 
-enum err handover_begin(const char *dir, struct why *why)
+enum err fence_begin(const char *dir, struct why *why)
 {
     char aside[PATH_MAX];
 
-    handover_abandon(dir);
-    if (path_exists(PATH("%s/" HANDOVER_KEPT, dir)) ||
-        path_exists(PATH("%s/" HANDOVER_WORK, dir)))
+    fence_abandon(dir);
+    if (path_exists(PATH("%s/" FENCE_KEPT, dir)) ||
+        path_exists(PATH("%s/" FENCE_WORK, dir)))
         return why_set(why, ERR_EXISTS,
-                       HANDOVER_KEPT "/ or " HANDOVER_WORK "/ exists: move that away");
-    enum err e = handover_name_aside(dir, aside, why);
+                       FENCE_KEPT "/ or " FENCE_WORK "/ exists: move that away");
+    enum err e = fence_name_aside(dir, aside, why);
 
-    return e ? e : handover_make_dir(PATH("%s/" HANDOVER_WORK, dir), why);
+    return e ? e : fence_make_dir(PATH("%s/" FENCE_WORK, dir), why);
 }
 
 /* An absolute name, or "" if the file moves with the rest of the directory. */
-static enum err handover_locate(char out[PATH_MAX], const char *dir, const char *database,
-                                struct why *why)
+static enum err fence_locate(char out[PATH_MAX], const char *dir, const char *database,
+                             struct why *why)
 {
     char real[PATH_MAX];
 
@@ -231,64 +230,62 @@ static enum err handover_locate(char out[PATH_MAX], const char *dir, const char 
                     *database == '/' ? "" : "/", database);
     }
     if (realpath(dir, real) && strcmp(out, PATH("%s/db.sqlite", real)) == 0) *out = '\0';
-    if (*out && (strchr(out, '\n') || path_exists(PATH("%s." HANDOVER_KEPT, out))))
-        return why_set(why, ERR_EXISTS, "%.100s cannot be renamed to *." HANDOVER_KEPT,
+    if (*out && (strchr(out, '\n') || path_exists(PATH("%s." FENCE_KEPT, out))))
+        return why_set(why, ERR_EXISTS, "%.100s cannot be renamed to *." FENCE_KEPT,
                        database);
     return ERR_OK;
 }
 
-enum err handover_fence(const char *dir, bool on_disk, const char *database,
-                        struct why *why)
+enum err fence_commit(const char *dir, bool on_disk, const char *database,
+                      struct why *why)
 {
-    const char *log = PATH("%s/" LOG, dir),
-               *kept = PATH("%s/" HANDOVER_KEPT "/" LOG, dir);
-    const char *fence = PATH("%s/" HANDOVER_WORK "/" LOG, dir);
+    const char *log = PATH("%s/" LOG, dir), *kept = PATH("%s/" FENCE_KEPT "/" LOG, dir);
+    const char *fence = PATH("%s/" FENCE_WORK "/" LOG, dir);
     char file[PATH_MAX];
-    enum err e = handover_locate(file, dir, database, why);
+    enum err e = fence_locate(file, dir, database, why);
 
-    if (!e) e = handover_write_record(dir, on_disk, file, why);
-    if (!e) e = handover_make_dir(PATH("%s/" HANDOVER_KEPT, dir), why);
+    if (!e) e = fence_write_record(dir, on_disk, file, why);
+    if (!e) e = fence_make_dir(PATH("%s/" FENCE_KEPT, dir), why);
     if (!e && (link(log, kept) != 0 || symlink(FENCE, fence) != 0))
         e = why_errno(why, "link " LOG);
     if (!e) e = io_sync_parent(io_real(), kept, why);
     if (!e) e = io_sync_parent(io_real(), fence, why);
-    return e ? e : handover_rename(fence, log, why);
+    return e ? e : fence_rename(fence, log, why);
 }
 
-static enum err handover_move_database(const struct record *r, const char *from,
-                                       const char *to, struct why *why)
+static enum err fence_move_database(const struct record *r, const char *from,
+                                    const char *to, struct why *why)
 {
     enum err e = ERR_OK;
 
     for (size_t i = 0; !e && *r->database && i < N_ENDINGS; i++)
-        e = handover_move(PATH("%s%s%s", r->database, from, ENDINGS[i]),
-                          PATH("%s%s%s", r->database, to, ENDINGS[i]), why);
+        e = fence_move(PATH("%s%s%s", r->database, from, ENDINGS[i]),
+                       PATH("%s%s%s", r->database, to, ENDINGS[i]), why);
     return e;
 }
 
-static enum err handover_keep_theirs(const char *dir, struct why *why)
+static enum err fence_keep_theirs(const char *dir, struct why *why)
 {
-    const char *stage = PATH("%s/" HANDOVER_STAGE, dir);
+    const char *stage = PATH("%s/" FENCE_STAGE, dir);
     struct record r;
-    enum err e = handover_read_record(&r, stage, why);
+    enum err e = fence_read_record(&r, stage, why);
 
     for (size_t i = 0; !e && i < N_THEIRS; i++) {
-        const char *kept = PATH("%s/" HANDOVER_KEPT "/%s", dir, THEIRS[i]);
+        const char *kept = PATH("%s/" FENCE_KEPT "/%s", dir, THEIRS[i]);
 
         /* A second one is from an rqlite that started and then met the fence. */
-        e = handover_move(
+        e = fence_move(
             PATH("%s/%s", dir, THEIRS[i]),
-            path_exists(kept) ? PATH("%s/" HANDOVER_WORK "/%s", dir, THEIRS[i]) : kept,
-            why);
+            path_exists(kept) ? PATH("%s/" FENCE_WORK "/%s", dir, THEIRS[i]) : kept, why);
     }
-    if (!e) e = handover_move_database(&r, "", "." HANDOVER_KEPT, why);
-    return e ? e : handover_rename(stage, PATH("%s/" INSTALL, dir), why);
+    if (!e) e = fence_move_database(&r, "", "." FENCE_KEPT, why);
+    return e ? e : fence_rename(stage, PATH("%s/" INSTALL, dir), why);
 }
 
 /* Moves the entries of from, except those that stay() selects. */
-static enum err handover_move_all(const char *from, const char *to,
-                                  bool (*stay)(const char *name, const struct record *r),
-                                  const struct record *r, struct why *why)
+static enum err fence_move_all(const char *from, const char *to,
+                               bool (*stay)(const char *name, const struct record *r),
+                               const struct record *r, struct why *why)
 {
     struct path_list files;
     enum err e = path_list(&files, from, why);
@@ -297,81 +294,79 @@ static enum err handover_move_all(const char *from, const char *to,
         const char *name = files.entries[i]->d_name;
 
         if (!stay || !stay(name, r))
-            e = handover_move(PATH("%s/%s", from, name), PATH("%s/%s", to, name), why);
+            e = fence_move(PATH("%s/%s", from, name), PATH("%s/%s", to, name), why);
     }
     path_list_fini(&files);
     return e;
 }
 
-enum err handover_finish(const char *dir, struct why *why)
+enum err fence_finish(const char *dir, struct why *why)
 {
     enum err e = ERR_OK;
 
     if (path_exists(PATH("%s/" REVERTING, dir)))
         return why_set(why, ERR_INVALID,
                        "a revert was interrupted: run `rqlited revert %s` again", dir);
-    if (path_exists(PATH("%s/" HANDOVER_STAGE, dir))) e = handover_keep_theirs(dir, why);
-    if (!e) e = handover_move_all(PATH("%s/" INSTALL, dir), dir, NULL, NULL, why);
-    if (!e) path_remove_tree(PATH("%s/" HANDOVER_WORK, dir));
+    if (path_exists(PATH("%s/" FENCE_STAGE, dir))) e = fence_keep_theirs(dir, why);
+    if (!e) e = fence_move_all(PATH("%s/" INSTALL, dir), dir, NULL, NULL, why);
+    if (!e) path_remove_tree(PATH("%s/" FENCE_WORK, dir));
     return e;
 }
 
 /* --- back to rqlite -------------------------------------------------------------------- */
 
-static bool handover_is_not_ours(const char *name, const struct record *r)
+static bool fence_is_not_ours(const char *name, const struct record *r)
 {
-    return strstr(r->others, PATH("/%s/", name)) || strstr(name, HANDOVER_KEPT) ||
+    return strstr(r->others, PATH("/%s/", name)) || strstr(name, FENCE_KEPT) ||
            strstr(name, ASIDE) || strcmp(name, RECORD) == 0;
 }
 
-static bool handover_is_log(const char *name, const struct record *r)
+static bool fence_is_log(const char *name, const struct record *r)
 {
     (void)r;
     return strcmp(name, LOG) == 0;
 }
 
-static enum err handover_put_ours_aside(const char *dir, const char *aside,
-                                        struct why *why)
+static enum err fence_put_ours_aside(const char *dir, const char *aside, struct why *why)
 {
     struct record r;
-    enum err e = handover_read_record(&r, dir, why);
+    enum err e = fence_read_record(&r, dir, why);
 
-    if (!e) e = handover_make_dir(aside, why);
-    if (!e) e = handover_move_database(&r, "", "." ASIDE, why);
-    if (!e) e = handover_move_all(dir, aside, handover_is_not_ours, &r, why);
-    return e ? e : handover_move(PATH("%s/" RECORD, dir), PATH("%s/" RECORD, aside), why);
+    if (!e) e = fence_make_dir(aside, why);
+    if (!e) e = fence_move_database(&r, "", "." ASIDE, why);
+    if (!e) e = fence_move_all(dir, aside, fence_is_not_ours, &r, why);
+    return e ? e : fence_move(PATH("%s/" RECORD, dir), PATH("%s/" RECORD, aside), why);
 }
 
-static enum err handover_restore_theirs(const char *dir, struct why *why)
+static enum err fence_restore_theirs(const char *dir, struct why *why)
 {
-    const char *aside = PATH("%s/" REVERTING, dir),
-               *kept = PATH("%s/" HANDOVER_KEPT, dir);
+    const char *aside = PATH("%s/" REVERTING, dir), *kept = PATH("%s/" FENCE_KEPT, dir);
     struct record r;
-    enum err e = path_exists(aside) ? ERR_OK : handover_finish(dir, why);
+    enum err e = path_exists(aside) ? ERR_OK : fence_finish(dir, why);
 
     if (!e && !path_exists(PATH("%s/" RECORD, aside)))
-        e = handover_put_ours_aside(dir, aside, why);
-    if (!e) e = handover_read_record(&r, aside, why);
-    if (!e) e = handover_move_database(&r, "." HANDOVER_KEPT, "", why);
-    if (!e) e = handover_move_all(kept, dir, handover_is_log, NULL, why);
-    return e ? e : handover_rename(PATH("%s/" LOG, kept), PATH("%s/" LOG, dir), why);
+        e = fence_put_ours_aside(dir, aside, why);
+    if (!e) e = fence_read_record(&r, aside, why);
+    if (!e) e = fence_move_database(&r, "." FENCE_KEPT, "", why);
+    if (!e) e = fence_move_all(kept, dir, fence_is_log, NULL, why);
+    return e ? e : fence_rename(PATH("%s/" LOG, kept), PATH("%s/" LOG, dir), why);
 }
 
-enum err handover_revert(const char *dir, char aside[PATH_MAX], struct why *why)
+enum err fence_revert(const char *dir, char aside[PATH_MAX], struct why *why)
 {
-    bool fenced = handover_state(dir) == HANDOVER_FENCED;
+    bool fenced = fence_state(dir) == FENCE_COMMITTED;
     int log_fd = -1, lock_fd = -1;
 
     if (!fenced && !path_exists(PATH("%s/" REVERTING, dir)))
         return why_set(why, ERR_NOT_FOUND, "%s was not adopted from rqlite", dir);
-    enum err e = handover_lock(&log_fd, dir, why);
+    enum err e = fence_lock(&log_fd, dir, why);
 
     if (!e && log_fd < 0)
-        e = why_set(why, ERR_NOT_FOUND, "rqlite's files in %s/" HANDOVER_KEPT " are gone",
+        e = why_set(why, ERR_NOT_FOUND, "rqlite's files in %s/" FENCE_KEPT " are gone",
                     dir);
-    if (!e) e = handover_lock_file(&lock_fd, PATH("%s/lock", dir), dir, why);
-    if (!e && fenced) e = handover_restore_theirs(dir, why);
-    if (!e) e = handover_name_aside(dir, aside, why);
+    if (!e) e = fence_lock_file(&lock_fd, PATH("%s/lock", dir), dir, why);
+    if (!e && fenced) e = fence_restore_theirs(dir, why);
+    if (!e) e = fence_name_aside(dir, aside, why);
     if (lock_fd >= 0) close(lock_fd);
     if (log_fd >= 0) close(log_fd);
     return e;
