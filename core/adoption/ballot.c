@@ -47,9 +47,12 @@ static struct blob *ballot_to_message(Adoption__Ballot *m, const struct ballot *
     adoption__ballot__init(m);
     m->id = (char *)b->id;
     m->vote = (char *)b->vote;
+    m->term_vote = (char *)b->term_vote;
+    m->followed = b->followed;
+    m->needs_operator = b->needs_operator;
     m->term = b->term;
     m->index = b->index;
-    m->snapshot_index = b->snapshot_index;
+    m->rank = b->rank;
     m->prepared = b->prepared;
     m->cluster_id = b->cluster_id;
     m->has_leader = b->has_leader;
@@ -72,16 +75,20 @@ struct blob *ballot_encode(const struct ballot *b)
 static enum err ballot_from_message(struct ballot *out, const Adoption__Ballot *m,
                                     struct why *why)
 {
-    if (!*m->id || strlen(m->id) > RAFT_ID_MAX || strlen(m->vote) > RAFT_ID_MAX)
+    if (!*m->id || strlen(m->id) > RAFT_ID_MAX || strlen(m->vote) > RAFT_ID_MAX ||
+        strlen(m->term_vote) > RAFT_ID_MAX)
         return why_set(why, ERR_CORRUPT, "a ballot has a malformed node ID");
     *out = (struct ballot){.term = m->term,
                            .index = m->index,
-                           .snapshot_index = m->snapshot_index,
+                           .rank = m->rank,
+                           .followed = m->followed,
+                           .needs_operator = m->needs_operator,
                            .prepared = m->prepared,
                            .cluster_id = m->cluster_id,
                            .has_leader = m->has_leader};
     snprintf(out->id, sizeof out->id, "%s", m->id);
     snprintf(out->vote, sizeof out->vote, "%s", m->vote);
+    snprintf(out->term_vote, sizeof out->term_vote, "%s", m->term_vote);
     if (m->secret.len) out->secret = blob_copy(m->secret.data, m->secret.len);
     if (m->secret.len && !out->secret) return why_set(why, ERR_NOMEM, "out of memory");
     if (m->members.len == 0) return ERR_OK;

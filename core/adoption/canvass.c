@@ -214,11 +214,13 @@ struct vote_view canvass_acquire(struct canvass *c, const struct ballot *own)
     size_t n = 0;
 
     pthread_mutex_lock(&c->lock);
+    c->own.rank = own->rank;
+    c->own.needs_operator = own->needs_operator;
     c->own.prepared = own->prepared;
     memcpy(c->own.vote, own->vote, sizeof own->vote);
     for (size_t i = 0; i < c->n_peers; i++)
         if (*c->peers[i].ballot.id) c->responses[n++] = &c->peers[i].ballot;
-    return (struct vote_view){own, c->responses, n};
+    return (struct vote_view){.own = own, .peers = c->responses, .n_peers = n};
 }
 
 void canvass_explain(const struct canvass *c, struct buf *out)

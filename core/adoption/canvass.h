@@ -26,7 +26,7 @@ MUST_USE enum err canvass_start(struct canvass **out, const struct ballot *own, 
                                 struct logger *logger, struct why *why);
 void canvass_stop(struct canvass *c); /* NULL is allowed */
 
-/* Publishes own's vote, which must be durable, and whether it is prepared. The view is valid,
+/* Publishes own's vote, which must be durable, its rank and its state. The view is valid,
  * and the exchange pauses, until canvass_release(). */
 struct vote_view canvass_acquire(struct canvass *c, const struct ballot *own);
 void canvass_release(struct canvass *c);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * exchange: the authenticated call that fetches a node's ballot [adoption#security].
+ * exchange: the authenticated call that fetches a node's ballot [adopt-a-cluster#security].
  *
  * A request has a challenge, and a proof (prove.h) by each of the caller's keys (join_keys.h). The
  * response is proved by the key that matched. Proofs allow offline password guessing, so the

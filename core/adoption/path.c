@@ -7,6 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "core/base/io.h"
 
 char *path_format(char out[PATH_MAX], const char *format, ...)
 {
@@ -37,6 +41,21 @@ bool path_ends_with(const char *name, const char *suffix)
     size_t len = strlen(name), n = strlen(suffix);
 
     return len >= n && strcmp(name + len - n, suffix) == 0;
+}
+
+bool path_same_bytes(const char *a, const char *b, int64_t offset)
+{
+    const int fds[] = {open(a, O_RDONLY | O_CLOEXEC), open(b, O_RDONLY | O_CLOEXEC)};
+    bool same = fds[0] >= 0 && fds[1] >= 0 && path_bytes(a) == path_bytes(b);
+    uint8_t x[1 << 16], y[sizeof x];
+
+    for (int64_t n; same && (n = io_read_all(fds[0], offset, x, sizeof x)) != 0;
+         offset += n)
+        same = n > 0 && io_read_all(fds[1], offset, y, sizeof y) == n &&
+               memcmp(x, y, (size_t)n) == 0;
+    for (int i = 0; i < 2; i++)
+        if (fds[i] >= 0) close(fds[i]);
+    return same;
 }
 
 static int path_remove_entry(const char *path, const struct stat *st, int type,

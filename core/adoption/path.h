@@ -17,6 +17,8 @@ char *path_format(char out[PATH_MAX], const char *format, ...) PRINTF_LIKE(2, 3)
 bool path_exists(const char *path);    /* a dangling link does */
 uint64_t path_bytes(const char *path); /* 0 if it is missing */
 bool path_ends_with(const char *name, const char *suffix);
+/* Are both files identical from this offset on? False on an error. */
+bool path_same_bytes(const char *a, const char *b, int64_t offset);
 void path_remove_tree(const char *path);
 
 struct path_list {

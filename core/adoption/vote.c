@@ -18,13 +18,36 @@ static const struct ballot *vote_find(const struct vote_view *v, const char *id)
     return NULL;
 }
 
-/* Of equal logs, the one with the later snapshot has less to replay. */
+uint64_t vote_rank(const struct ballot *b, uint64_t snapshot_index)
+{
+    const uint64_t preference = strcmp(b->term_vote, b->id) == 0 ? 2 : !b->followed;
+
+    return preference << 62 | snapshot_index;
+}
+
+bool vote_has_led(const struct vote_view *v)
+{
+    const struct ballot *own = v->own;
+    bool others_followed = true;
+    int margin = 0;
+
+    for (size_t i = 0; i < own->members.n; i++) {
+        const struct raft_member *m = &own->members.members[i];
+        const struct ballot *b = vote_find(v, m->id);
+
+        if (!m->voter) continue;
+        if (b && b->term == own->term && *b->term_vote)
+            margin += strcmp(b->term_vote, own->id) == 0 ? 1 : -1;
+        if (b != own) others_followed &= b && (b->followed || b->term < own->term);
+    }
+    return !own->followed && (margin > 0 || others_followed);
+}
+
 static bool vote_outranks(const struct ballot *a, const struct ballot *b)
 {
     if (a->term != b->term && VOTE_RULE("term")) return a->term > b->term;
     if (a->index != b->index && VOTE_RULE("index")) return a->index > b->index;
-    if (a->snapshot_index != b->snapshot_index)
-        return a->snapshot_index > b->snapshot_index;
+    if (a->rank != b->rank && VOTE_RULE("rank")) return a->rank > b->rank;
     return strcmp(a->id, b->id) < 0;
 }
 
@@ -70,11 +93,51 @@ static const struct ballot *vote_best_candidate(const struct vote_view *v)
     for (size_t i = 0; i <= v->n_peers; i++) {
         const struct ballot *b = i < v->n_peers ? v->peers[i] : v->own;
 
-        if (!b->cluster_id && !*b->vote && vote_counts_for(b, b->id) &&
-            vote_has_majority(v, b, false) && (!best || vote_outranks(b, best)))
+        if (b == vote_find(v, b->id) && !b->cluster_id && !*b->vote &&
+            vote_counts_for(b, b->id) && vote_has_majority(v, b, false) &&
+            (!best || vote_outranks(b, best)))
             best = b;
     }
     return best;
+}
+
+bool vote_can_yield(const struct vote_view *v, uint64_t rank)
+{
+    struct ballot lowered = *v->own;
+    struct vote_view view = *v;
+
+    for (size_t i = 0; i < v->n_peers; i++)
+        if (vote_is_for(v->peers[i], v->own)) return false;
+    lowered.rank = rank;
+    view.own = &lowered;
+    const struct ballot *best = vote_best_candidate(&view);
+
+    return best && best != &lowered;
+}
+
+void vote_track_hold(const struct vote_view *v, char id[RAFT_ID_MAX + 1])
+{
+    if (vote_find(v, id)) *id = '\0';
+    for (size_t i = 0; i < v->n_peers; i++)
+        if (v->peers[i]->needs_operator && vote_outranks(v->peers[i], v->own))
+            memcpy(id, v->peers[i]->id, RAFT_ID_MAX + 1);
+}
+
+static bool vote_is_held(const struct vote_view *v)
+{
+    return v->held_by && *v->held_by;
+}
+
+/* What the best candidate does before it has won. */
+static enum vote_action vote_stand(const struct vote_view *v)
+{
+    const struct ballot *own = v->own;
+
+    if (own->prepared || own->needs_operator || vote_is_held(v)) return VOTE_WAIT;
+    const bool is_complete =
+        vote_count(v, own, false) == raft_config_voters(&own->members);
+
+    return is_complete || v->is_impatient || vote_has_led(v) ? VOTE_PREPARE : VOTE_DELAY;
 }
 
 /* A running node without a leader may be left over from an adoption that the others reverted,
@@ -102,7 +165,7 @@ static struct vote_step vote_reconsider(const struct vote_view *v)
     return (struct vote_step){VOTE_WAIT, chosen};
 }
 
-struct vote_step vote_decide(const struct vote_view *v)
+static struct vote_step vote_choose(const struct vote_view *v)
 {
     const struct ballot *own = v->own, *running = vote_find_cluster(v);
 
@@ -112,8 +175,7 @@ struct vote_step vote_decide(const struct vote_view *v)
         return (struct vote_step){VOTE_BOOTSTRAP, NULL};
     const struct ballot *best = vote_best_candidate(v);
 
-    if (best == own)
-        return (struct vote_step){own->prepared ? VOTE_WAIT : VOTE_PREPARE, NULL};
+    if (best == own) return (struct vote_step){vote_stand(v), NULL};
     /* A candidate that the best one does not list still has to release its voters. */
     if (best && (best->prepared || !VOTE_RULE("prepared")) && vote_outranks(best, own) &&
         (vote_counts_for(best, own->id) || vote_count(v, own, true) > 1))
@@ -121,11 +183,37 @@ struct vote_step vote_decide(const struct vote_view *v)
     return (struct vote_step){VOTE_WAIT, best};
 }
 
+struct vote_step vote_decide(const struct vote_view *v)
+{
+    const struct vote_step step = vote_choose(v);
+
+    /* A node that has voted has given up its data, so a vote for itself could never be used. */
+    if (step.action == VOTE_CAST) CHECK(strcmp(step.peer->id, v->own->id) != 0);
+    if (step.action == VOTE_PREPARE || step.action == VOTE_BOOTSTRAP)
+        CHECK(!*v->own->vote);
+    if (step.action == VOTE_BOOTSTRAP) CHECK(v->own->prepared);
+    return step;
+}
+
 void vote_explain(const struct vote_view *v, struct buf *out)
 {
-    const struct ballot *own = v->own, *peer = vote_decide(v).peer;
+    const struct vote_step step = vote_decide(v);
+    const struct ballot *own = v->own, *peer = step.peer;
     size_t missing = 0;
 
+    if (own->needs_operator || vote_is_held(v)) {
+        buf_printf(
+            out,
+            "the database file and the log of node %s disagree: restart that node with "
+            "-adopt-from=file or -adopt-from=log. Its log says how to choose",
+            own->needs_operator ? own->id : v->held_by);
+        return;
+    }
+    if (step.action == VOTE_DELAY) {
+        buf_append_str(out, "waiting briefly for the other voters, since one may be "
+                            "rqlite's last leader");
+        return;
+    }
     if (peer) {
         buf_printf(out, "waiting for node %s, which has the newest log, to %s", peer->id,
                    peer->prepared ? "collect votes" : "convert its data");

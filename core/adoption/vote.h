@@ -24,8 +24,13 @@ struct ballot {
     struct raft_config members;
 
     /* While it waits. */
-    uint64_t term, index, snapshot_index;
-    bool prepared;              /* it has converted its data; a restart undoes that */
+    uint64_t term, index;
+    uint64_t rank; /* orders equal logs; see vote_rank() */
+    char term_vote[RAFT_ID_MAX +
+                   1];   /* its vote in rqlite's election of that term; "" = unknown */
+    bool followed;       /* it is known not to have led that term */
+    bool needs_operator; /* its conversion needs -adopt-from */
+    bool prepared;       /* it has converted its data; a restart undoes that */
     char vote[RAFT_ID_MAX + 1]; /* durable; "" = none */
 
     /* Once it runs with the adopted data. */
@@ -39,11 +44,14 @@ struct vote_view {
     const struct ballot *own;
     const struct ballot *const *peers;
     size_t n_peers;
+    bool is_impatient;   /* VOTE_DELAY has lasted long enough */
+    const char *held_by; /* the result of vote_track_hold(), or NULL */
 };
 
 struct vote_step {
     enum vote_action {
         VOTE_WAIT,      /* for the peer, or for a majority if there is none */
+        VOTE_DELAY,     /* wait briefly, because a missing voter may be the last leader */
         VOTE_PREPARE,   /* convert, without changing rqlite's files */
         VOTE_CAST,      /* fence, and vote for the peer */
         VOTE_BOOTSTRAP, /* fence, and start with the converted data */
@@ -53,6 +61,22 @@ struct vote_step {
 };
 
 struct vote_step vote_decide(const struct vote_view *v);
+
+/* Clients read the last leader's clock and random values, so a node that voted for itself ranks
+ * first, and one that followed last. Then the later snapshot wins, which leaves less to replay.
+ * v1.4.0 takes the rank for a snapshot index, so all releases agree on the order. */
+uint64_t vote_rank(const struct ballot *b, uint64_t snapshot_index);
+
+/* Did this node lead the term of its last entry, as far as the ballots show? */
+bool vote_has_led(const struct vote_view *v);
+
+/* After a failed conversion: would another node be chosen if this one had a lower rank? False once
+ * a peer has voted for this node, because two nodes could then vote for each other. */
+bool vote_can_yield(const struct vote_view *v, uint64_t rank);
+
+/* Keeps in id the peer that needs the operator, or "". While that peer restarts, no other copy is
+ * converted. */
+void vote_track_hold(const struct vote_view *v, char id[RAFT_ID_MAX + 1]);
 
 /* Appends what a waiting node waits for, and what the operator can do. */
 void vote_explain(const struct vote_view *v, struct buf *out);

@@ -110,54 +110,47 @@ static enum err adoption_check_space(const char *dir, uint64_t bytes, struct why
     return why_set(why, ERR_NO_SPACE, "it needs at least %s of free disk space", size);
 }
 
-/* v7 has no /snapshot, and v10 skips a snapshot if the database is unchanged. */
-static void adoption_advise_snapshot(struct server *s, enum tail_release release)
-{
-    logger_error(
-        s->logger, "adoption",
-        "rqlite's log cannot be replayed, but a snapshot makes that unnecessary. "
-        "Stop your clients, start rqlite on all nodes%s. Then start rqlited again",
-        release == TAIL_V7
-            ? " with -raft-snap=1 -raft-snap-int=1s, and stop it once each has logged "
-              "\"snapshot complete\""
-            : ", change any row, send POST /snapshot to each node, and stop it");
-}
-
 static enum err adoption_convert(struct server *s, const struct adoption_source *source,
-                                 struct why *why)
+                                 bool led, struct why *why)
 {
     const struct options *opt = s->opt;
     const char *dir = opt->data_dir, *work = PATH("%s/" FENCE_WORK, dir);
     const char *stage = PATH("%s/" FENCE_STAGE, dir), *file = PATH("%s/image", work);
     struct seed seed;
     enum err e = seed_open(&seed, stage, adoption_node_id(opt), opt, s->logger, why);
-    struct tail_risks risks = {0};
-    const struct tail_options replay = {.path = file,
-                                        .foreign_keys = opt->fk,
-                                        .extensions = seed.node.extensions,
-                                        .n_extensions = seed.node.n_extensions,
-                                        .logger = s->logger,
-                                        .risks = &risks};
+    struct verdict verdict = {0};
+    const struct convert_options o = {
+        .tail = {.path = file,
+                 .foreign_keys = opt->fk,
+                 .extensions = seed.node.extensions,
+                 .n_extensions = seed.node.n_extensions,
+                 .logger = s->logger},
+        .file = *opt->on_disk_path ? opt->on_disk_path : PATH("%s/db.sqlite", dir),
+        .from = opt->adopt_from,
+        .on_disk = opt->on_disk || *opt->on_disk_path,
+        .led = led};
 
-    if (!e) e = server_step_end(s, source_convert(source, replay, why), why);
-    if (e && e != ERR_NO_SPACE &&
-        strncmp(why->text, "log entry", strlen("log entry")) == 0)
-        adoption_advise_snapshot(s, source->snapshot.release);
+    if (!e) e = server_step_end(s, convert_run(source, &o, &verdict, why), why);
     if (!e) e = adoption_check_space(dir, path_bytes(file), why);
-    if (!e && risks.has_writes)
-        source_compare(&replay,
-                       *opt->on_disk_path ? opt->on_disk_path : PATH("%s/db.sqlite", dir),
-                       work);
+    /* After a transfer at shutdown, the last leader has served no client. */
+    if (!led || (raft_config_voters(&source->members) > 1 && !source->term_has_request))
+        verdict_warn(&verdict,
+                     "only the copy of node %s is kept, which may not be the one that "
+                     "clients last read. "
+                     "Other nodes can have other clock and random values",
+                     adoption_node_id(opt));
     /* Index 1 is the provisional entry of the other members. */
     if (!e)
         e = seed_write(&seed, file, MAX(source->index, 2), source->term, &source->members,
                        why);
     seed_close(&seed);
+    if (!e) e = verdict_save(&verdict, stage, why);
+    verdict_fini(&verdict);
     return server_step_end(s, e, why);
 }
 
 enum err adoption_prepare(struct server *s, const struct adoption_source *source,
-                          struct why *why)
+                          bool led, struct why *why)
 {
     char state[120];
     enum err e = fence_begin(s->opt->data_dir, why);
@@ -169,7 +162,7 @@ enum err adoption_prepare(struct server *s, const struct adoption_source *source
     adoption_report(s, state);
     /* A day, since systemd would otherwise restart a long conversion forever. */
     notify_send("EXTEND_TIMEOUT_USEC=86400000000\nSTATUS=converting rqlite's data");
-    return adoption_convert(s, source, why);
+    return adoption_convert(s, source, led, why);
 }
 
 enum err adoption_prepare_empty(struct server *s, struct why *why)
@@ -199,11 +192,12 @@ static enum err adoption_take_source(struct server *s,
 {
     /* rqlite had not joined yet, so this is as good as an empty volume. */
     const bool is_empty = source->index == 0;
+    const bool led = strcmp(source->term_vote, adoption_node_id(s->opt)) == 0;
 
     if (!is_empty && !adoption_is_alone(&source->members, s->opt))
         return adoption_vote(s, source, why);
     enum err e =
-        is_empty ? adoption_prepare_empty(s, why) : adoption_prepare(s, source, why);
+        is_empty ? adoption_prepare_empty(s, why) : adoption_prepare(s, source, led, why);
 
     return e ? e : adoption_commit(s, source, why);
 }
@@ -243,6 +237,16 @@ static void adoption_skip_restore(struct server *s)
     s->restorer = s->status.restorer = NULL;
 }
 
+/* A directory that v1.4.0 adopted has none. */
+static void adoption_load_verdict(struct server *s, bool is_new)
+{
+    struct why why;
+    const enum err e = verdict_load(&s->adoption->verdict, s->opt->data_dir, &why);
+
+    if (e && e != ERR_NOT_FOUND) logger_warn(s->logger, "adoption", "%s", why.text);
+    if (is_new) verdict_log(&s->adoption->verdict, s->logger);
+}
+
 static enum err adoption_end(struct server *s, enum err e, struct why *why)
 {
     const char *dir = s->opt->data_dir;
@@ -252,6 +256,7 @@ static enum err adoption_end(struct server *s, enum err e, struct why *why)
         return e == ERR_CANCELLED ? e : adoption_refuse(dir, e, why);
     }
     if (e) return err_wrap(why, e, "adoption was interrupted; start again to resume it");
+    adoption_load_verdict(s, true);
     atomic_store(&s->adoption->is_running, false);
     logger_info(
         s->logger, "adoption",
@@ -300,9 +305,11 @@ static bool adoption_lacks_data(const char *dir)
 static enum err adoption_resume(struct server *s, struct why *why)
 {
     const char *dir = s->opt->data_dir;
+    const bool was_interrupted = path_exists(PATH("%s/" FENCE_WORK, dir));
     enum err e = fence_finish(dir, why);
     const bool is_voting = path_exists(PATH("%s/" BALLOT_FILE, dir));
 
+    if (!e && !is_voting) adoption_load_verdict(s, was_interrupted);
     if (e || !(is_voting || adoption_lacks_data(dir))) return e;
     if (path_exists(PATH("%s/raft/peers.json", dir)))
         return why_set(
@@ -381,6 +388,7 @@ void adoption_inherit_disk(void *server)
 void adoption_free(struct adoption *a)
 {
     if (!a) return;
+    verdict_fini(&a->verdict);
     join_keys_free(a->exchange.keys);
     pthread_mutex_destroy(&a->lock);
     free(a);

@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "core/adoption/canvass.h"
+#include "core/base/clock.h"
 #include "core/base/io.h"
 #include "core/base/logger.h"
 #include "core/base/notify.h"
@@ -33,12 +34,17 @@
 #include "core/server/signals.h"
 
 enum { WAIT_MS = 25, TIMEOUT_MS = 1000 /* Raft needs one, but never steps here */ };
+/* Of VOTE_DELAY. With -adopt-from=file, a follower's copy can lack the last writes. */
+enum { DELAY_MS = 5000, FILE_DELAY_MS = 60000 };
 
 struct election {
     struct server *server;
     const struct adoption_source *source; /* needed until the first vote */
     struct canvass *canvass;
     struct ballot own, peer; /* peer: of the current step */
+    bool led;                /* vote_has_led() at the current step */
+    uint64_t delay_ends_ms;  /* 0 before the first VOTE_DELAY */
+    char held_by[RAFT_ID_MAX + 1];
 };
 
 static enum err adoption_open_exchange(struct server *s, struct why *why)
@@ -60,11 +66,15 @@ static enum err adoption_cast(struct election *el, struct why *why)
     const bool is_fenced = *el->own.vote;
 
     memcpy(el->own.vote, el->peer.id, sizeof el->own.vote);
-    el->own.prepared = false;
+    el->own.prepared = el->own.needs_operator = false;
     if (is_fenced) return ballot_save(&el->own, dir, why);
+    const struct verdict received = {.result = VERDICT_RECEIVED,
+                                     .source = VERDICT_CLUSTER};
+    const char *stage = PATH("%s/" FENCE_STAGE, dir);
     enum err e = adoption_prepare_empty(el->server, why);
 
-    if (!e) e = ballot_save(&el->own, PATH("%s/" FENCE_STAGE, dir), why);
+    if (!e) e = verdict_save(&received, stage, why);
+    if (!e) e = ballot_save(&el->own, stage, why);
     return e ? e : adoption_commit(el->server, el->source, why);
 }
 
@@ -159,13 +169,22 @@ static enum err adoption_follow(struct election *el, struct why *why)
 
 static enum vote_action adoption_next_action(struct election *el)
 {
-    const struct vote_view view = canvass_acquire(el->canvass, &el->own);
-    struct vote_step step = vote_decide(&view);
+    struct vote_view view = canvass_acquire(el->canvass, &el->own);
     struct buf state;
 
+    vote_track_hold(&view, el->held_by);
+    view.held_by = el->held_by;
+    view.is_impatient = el->delay_ends_ms && clock_real_ms() >= el->delay_ends_ms;
+    el->led = vote_has_led(&view);
+    struct vote_step step = vote_decide(&view);
+
+    if (step.action == VOTE_DELAY && !el->delay_ends_ms)
+        el->delay_ends_ms =
+            clock_real_ms() +
+            (strcmp(el->server->opt->adopt_from, "file") == 0 ? FILE_DELAY_MS : DELAY_MS);
     buf_init(&state, 0);
     if (step.action == VOTE_WAIT && !step.peer) canvass_explain(el->canvass, &state);
-    if (step.action == VOTE_WAIT)
+    if (step.action == VOTE_WAIT || step.action == VOTE_DELAY)
         vote_explain(&view, &state);
     else if (step.peer && ballot_copy(&el->peer, step.peer))
         step.action = VOTE_WAIT;
@@ -179,6 +198,42 @@ static enum vote_action adoption_next_action(struct election *el)
     return step.action;
 }
 
+/* A node whose data does not convert exits, unless the others need it to stay. */
+static enum err adoption_withdraw(struct election *el, enum err e, struct why *why)
+{
+    const uint64_t plain_rank = el->source->snapshot.index;
+    const struct vote_view view = canvass_acquire(el->canvass, &el->own);
+    /* With -adopt-from, the operator has chosen this node's copy. */
+    const bool can_yield =
+        !*el->server->opt->adopt_from && vote_can_yield(&view, plain_rank);
+
+    canvass_release(el->canvass);
+    if (e == ERR_CANCELLED || (e != ERR_CONFLICT && !can_yield)) return e;
+    if (e == ERR_CONFLICT)
+        el->own.needs_operator = true;
+    else
+        el->own.rank = plain_rank;
+    fence_abandon(el->server->opt->data_dir);
+    logger_error(el->server->logger, "adoption", "%s: %s",
+                 e == ERR_CONFLICT
+                     ? "rqlite's data was not adopted, and is unchanged"
+                     : "this node's copy does not convert, so another node's is tried",
+                 why->text);
+    return ERR_OK;
+}
+
+static enum err adoption_stand(struct election *el, struct why *why)
+{
+    struct server *s = el->server;
+    const char *stage = PATH("%s/" FENCE_STAGE, s->opt->data_dir);
+    enum err e = adoption_prepare(s, el->source, el->led, why);
+
+    if (e) return adoption_withdraw(el, e, why);
+    el->own.prepared = true;
+    if (s->adoption->exchange.needs_proof) e = keyring_create(io_real(), stage, why);
+    return e ? e : adoption_keep_role(s->opt, stage, true, why);
+}
+
 static enum err adoption_elect(struct election *el, struct why *why)
 {
     struct server *s = el->server;
@@ -187,17 +242,9 @@ static enum err adoption_elect(struct election *el, struct why *why)
 
     while (!e) {
         switch (adoption_next_action(el)) {
+        case VOTE_DELAY:
         case VOTE_WAIT: (void)poll(&stop, 1, WAIT_MS); break;
-        case VOTE_PREPARE:
-            e = adoption_prepare(s, el->source, why);
-            if (!e && s->adoption->exchange.needs_proof)
-                e = keyring_create(io_real(), PATH("%s/" FENCE_STAGE, s->opt->data_dir),
-                                   why);
-            if (!e)
-                e = adoption_keep_role(s->opt, PATH("%s/" FENCE_STAGE, s->opt->data_dir),
-                                       true, why);
-            el->own.prepared = true;
-            break;
+        case VOTE_PREPARE: e = adoption_stand(el, why); break;
         case VOTE_CAST: e = adoption_cast(el, why); break;
         case VOTE_BOOTSTRAP: return adoption_commit(s, el->source, why);
         case VOTE_FOLLOW: return adoption_follow(el, why);
@@ -213,10 +260,12 @@ static enum err adoption_read_ballot(struct election *el, struct why *why)
     const struct options *opt = el->server->opt;
 
     if (!source) return ballot_load(&el->own, opt->data_dir, why);
-    el->own = (struct ballot){.term = source->term,
-                              .index = source->index,
-                              .snapshot_index = source->snapshot.index};
+    el->own = (struct ballot){.term = source->term, .index = source->index};
     snprintf(el->own.id, sizeof el->own.id, "%s", adoption_node_id(opt));
+    memcpy(el->own.term_vote, source->term_vote, sizeof el->own.term_vote);
+    el->own.followed = *source->term_vote ? strcmp(source->term_vote, el->own.id) != 0
+                                          : source->abstained;
+    el->own.rank = vote_rank(&el->own, source->snapshot.index);
     return raft_config_copy(&el->own.members, &source->members)
                ? why_set(why, ERR_NOMEM, "out of memory")
                : ERR_OK;

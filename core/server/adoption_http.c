@@ -91,6 +91,7 @@ static void adoption_add_status(void *server, struct doc *root)
 
     if (!atomic_load(&a->is_running)) {
         doc_add_text(d, "state", "done");
+        verdict_add_status(&a->verdict, d);
         doc_add_uint(d, "kept_bytes",
                      adoption_tree_bytes(PATH("%s/" FENCE_KEPT, s->opt->data_dir)));
         return;
@@ -106,7 +107,9 @@ void adoption_adapt_gateway(struct server *s, struct gateway_options *o)
     struct adoption *a = s->adoption;
     const char *dir = s->opt->data_dir, *tmpdir = getenv("TMPDIR");
 
-    if (!atomic_load(&a->is_running) && !path_exists(PATH("%s/" FENCE_KEPT, dir))) return;
+    if (!atomic_load(&a->is_running) && !a->verdict.result &&
+        !path_exists(PATH("%s/" FENCE_KEPT, dir)))
+        return;
     o->add_status = adoption_add_status;
     o->add_status_arg = s;
     if (!atomic_load(&a->is_running)) return;

@@ -8,7 +8,7 @@
 #include "core/adoption/ballot.h"
 #include "core/adoption/exchange.h"
 #include "core/adoption/fence.h"
-#include "core/adoption/source.h"
+#include "core/adoption/convert.h"
 #include "core/server/adoption.h"
 #include "core/server/options.h"
 #include "core/server/server.h"
@@ -21,6 +21,7 @@ struct adoption {
 
     /* The gateway's threads read these. */
     atomic_bool is_running;
+    struct verdict verdict; /* constant unless is_running */
     struct gateway_app_ops routes;
     char scratch[PATH_MAX];
     pthread_mutex_t lock; /* guards state */
@@ -31,9 +32,10 @@ struct adoption {
 
 const char *adoption_node_id(const struct options *opt);
 bool adoption_may_join(const struct options *opt);
-/* Converts the source into FENCE_STAGE, with its members. */
+/* Converts the source into FENCE_STAGE, with its members and verdict. led: this node was rqlite's
+ * last leader. ERR_CONFLICT if the operator must choose the source. */
 MUST_USE enum err adoption_prepare(struct server *s, const struct adoption_source *source,
-                                   struct why *why);
+                                   bool led, struct why *why);
 /* Makes a FENCE_STAGE without data. */
 MUST_USE enum err adoption_prepare_empty(struct server *s, struct why *why);
 /* Fences rqlite out, and moves FENCE_STAGE into place. */

@@ -32,7 +32,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     CHECK(again.index == peer.index && again.members.n == peer.members.n);
 
     const struct ballot own = {.id = "1", .members = peer.members, .term = 1, .index = 9};
-    const struct vote_view view = {&own, (const struct ballot *[]){&peer}, 1};
+    const struct vote_view view = {
+        .own = &own, .peers = (const struct ballot *[]){&peer}, .n_peers = 1};
 
     CHECK(vote_decide(&view).action != VOTE_BOOTSTRAP);
     buf_init(&text, 0);

@@ -35,7 +35,7 @@ enum condition {
 #define JSON5   "typeof(x)='text' AND NOT json_valid(x) AND json_error_position(x)=0"
 #define NEXT    "x*(1+4e-16)"
 
-/* A call is refused if `test` is true for one of its arguments x, which has the position i. */
+/* A call is doubtful if `test` is true for one of its arguments x, which has the position i. */
 static const struct rule {
     enum condition when;
     const char *functions, *test;
@@ -83,6 +83,7 @@ struct wrapper {
     char name[NAME_BYTES];
     sqlite3_stmt *original; /* for argc arguments */
     int argc;
+    bool is_feature;
 };
 
 static bool calls_lists(const char *functions, const char *name)
@@ -179,20 +180,30 @@ static int calls_prepare_original(struct wrapper *w, int argc)
     return rc;
 }
 
-bool calls_admit(struct calls *c, const char *name, int argc, sqlite3_value **argv)
+void calls_doubt(const struct calls *c, bool is_feature, const char *format, ...)
+{
+    const struct tail_observer *observer = &c->o->observer;
+    char what[TAIL_DOUBT_BYTES];
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(what, sizeof what, format, args);
+    va_end(args);
+    if (observer->on_doubt) observer->on_doubt(observer->arg, what, is_feature);
+}
+
+void calls_begin(struct calls *c, const char *name, int argc, sqlite3_value **argv)
 {
     c->argc = argc;
     c->argv = argv;
     c->rounds_reals = false;
     for (size_t rule = 0; rule < N_RULES; rule++) {
         if (!calls_has_rule(c, rule, name) || !calls_breaks_rule(c, rule)) continue;
-        snprintf(c->doubt, sizeof c->doubt, "%s in %s()",
-                 RULES[rule].when == IF_ZONED ? "local time" : "an argument", name);
-        return false;
+        calls_doubt(c, false, "%s in %s()",
+                    RULES[rule].when == IF_ZONED ? "local time" : "an argument", name);
     }
     /* Before SQLite 3.53, a real in JSON had 15 digits. */
     c->rounds_reals = calls_lists(WRITERS, name);
-    return true;
 }
 
 /* On a failure, ctx has the error. The caller resets the statement. */
@@ -200,10 +211,11 @@ static bool calls_step_original(sqlite3_context *ctx, int argc, sqlite3_value **
 {
     struct wrapper *w = sqlite3_user_data(ctx);
 
-    if (!calls_admit(w->calls, w->name, argc, argv)) {
-        sqlite3_result_error(ctx, w->calls->doubt, -1);
-        return false;
-    }
+    /* The authorizer does not see the functions in column defaults. */
+    if (w->is_feature)
+        calls_doubt(w->calls, true, "%s%s()",
+                    w->calls->names_feature ? "" : "a function in the schema, ", w->name);
+    calls_begin(w->calls, w->name, argc, argv);
     int rc = calls_prepare_original(w, argc);
 
     if (!rc) rc = sqlite3_step(w->original);
@@ -283,16 +295,17 @@ static void calls_finish_group(sqlite3_context *ctx)
     if (g) sqlite3_free(sqlite3_str_finish(g->items));
 }
 
-int calls_wrap(struct calls *c, sqlite3 *db, const char *name, int argc)
+int calls_wrap(struct calls *c, sqlite3 *db, const char *name, int argc, bool is_feature)
 {
     size_t rule = 0;
 
     while (rule < N_RULES && !calls_has_rule(c, rule, name)) rule++;
-    if (rule == N_RULES) return SQLITE_OK;
+    if (rule == N_RULES && !is_feature) return SQLITE_OK;
     struct wrapper *w = calloc(1, sizeof *w);
 
     if (!w) return SQLITE_NOMEM;
     w->calls = c;
+    w->is_feature = is_feature;
     snprintf(w->name, sizeof w->name, "%s", name);
     if (calls_lists(GROUPS, name))
         return sqlite3_create_window_function(

@@ -24,7 +24,8 @@ struct calls {
     bool clock_in_schema; /* see release_stores_clock() */
     bool validates_null;  /* see release_validates_null() */
 
-    char doubt[80]; /* the call that was refused, which has failed its statement; or "" */
+    bool
+        names_feature; /* the current statement names a function that rqlite may have lacked */
 
     sqlite3 *plain; /* the second connection */
     sqlite3_stmt *checks[CALLS_RULES_MAX];
@@ -36,10 +37,13 @@ struct calls {
 
 /* These return SQLite result codes. The VFS provides the clock. */
 int calls_open(struct calls *c, const char *vfs);
-/* Wraps this built-in function of db, if it needs that. */
-int calls_wrap(struct calls *c, sqlite3 *db, const char *name, int argc);
-/* Makes this the current call. False, with `doubt` set, if its arguments are refused. */
-bool calls_admit(struct calls *c, const char *name, int argc, sqlite3_value **argv);
+/* Wraps this built-in function of db, if it needs that. is_feature: rqlite may have lacked it. */
+int calls_wrap(struct calls *c, sqlite3 *db, const char *name, int argc, bool is_feature);
+/* Makes this the current call, and reports doubtful arguments. */
+void calls_begin(struct calls *c, const char *name, int argc, sqlite3_value **argv);
+/* Reports a doubt to the observer. */
+void calls_doubt(const struct calls *c, bool is_feature, const char *format, ...)
+    PRINTF_LIKE(3, 4);
 /* For each schema object, and each statement before it runs. */
 void calls_note_sql(struct calls *c, const char *sql);
 void calls_close(struct calls *c);

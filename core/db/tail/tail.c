@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+#define SQLITE_ENABLE_PREUPDATE_HOOK 1 /* declares it */
 #include "core/db/tail/tail.h"
 
 #include <sqlite3.h>
@@ -8,7 +9,9 @@
 #include <strings.h>
 #include <time.h>
 
-#include "core/base/logger.h"
+#include "core/base/sip.h"
+#include "core/db/conn/bind.h"
+#include "core/db/tail/diff.h"
 #include "core/base/progress.h"
 #include "core/base/sql_lex.h"
 #include "core/db/sql/trust.h"
@@ -20,6 +23,7 @@ enum {
     RQLITE_MAX_VARIABLES = 32766,
     POLL_STEPS = 10000,
     TIMEOUT_MARGIN = 4, /* rqlite may have been so many times slower */
+    ROW_DELETION_NS = 2000,
     DOUBTS_MAX = 128
 };
 static const int64_t UNIX_EPOCH_JULIAN_MS = 210866760000000;
@@ -37,10 +41,13 @@ struct tail {
     const char *doubtful[DOUBTS_MAX]; /* functions that rqlite may have lacked */
     size_t n_doubtful;
     char doubt[80]; /* what the current statement uses of such things */
+    bool
+        may_truncate; /* the current statement is a DELETE without WHERE, under a timeout */
     struct calls calls;
-    bool has_foreign_keys; /* now or earlier */
-    bool warned_of_random, warned_of_json, warned_of_extensions;
-    struct why refusal; /* code 0: none */
+    bool has_foreign_keys;     /* now or earlier */
+    struct tail_commit commit; /* so far; its end is the current statement */
+    uint64_t draws;            /* of the current statement */
+    struct why refusal;        /* code 0: none */
 };
 
 static int64_t tail_cpu_ns(void)
@@ -53,8 +60,10 @@ static int64_t tail_cpu_ns(void)
 
 static int tail_now(sqlite3_vfs *vfs, sqlite3_int64 *julian_ms)
 {
-    const struct tail_request *r = ((struct tail *)vfs)->request;
+    struct tail *t = (struct tail *)vfs;
+    const struct tail_request *r = t->request;
 
+    t->commit.read_clock = true;
     *julian_ms = UNIX_EPOCH_JULIAN_MS +
                  (r && r->time_s ? r->time_s * 1000 + r->time_ms : time(NULL) * 1000);
     return SQLITE_OK;
@@ -77,14 +86,61 @@ static bool tail_refuse(struct tail *t, const char *what)
     return false;
 }
 
+/* Does nothing inside a transaction. The observer's time does not count against a timeout. */
+static void tail_report_commit(struct tail *t)
+{
+    const struct tail_observer *observer = &t->o->observer;
+    struct tail_commit *c = &t->commit;
+
+    if (!sqlite3_get_autocommit(t->db)) return;
+    const int64_t begun_ns = t->deadline_ns ? tail_cpu_ns() : 0;
+
+    c->end.last_rowid = sqlite3_last_insert_rowid(t->db);
+    sqlite3_db_config(t->db, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &c->end.foreign_keys);
+    for (int i = 0; i < TAIL_DIFFS && observer->diffs[i]; i++)
+        diff_update(observer->diffs[i], c->read_clock, c->drew_random);
+    if (observer->on_commit) observer->on_commit(observer->arg, c);
+    *c = (struct tail_commit){.end = c->end};
+    if (t->deadline_ns) t->deadline_ns += tail_cpu_ns() - begun_ns;
+}
+
+static void tail_note_row(void *arg, sqlite3 *db, int op, const char *schema,
+                          const char *table, sqlite3_int64 old_rowid,
+                          sqlite3_int64 new_rowid)
+{
+    struct tail *t = arg;
+    struct diff *const *diffs = t->o->observer.diffs;
+
+    /* Without this hook, SQLite would empty the table at once. */
+    if (t->may_truncate) t->deadline_ns += ROW_DELETION_NS;
+    for (int i = 0; i < TAIL_DIFFS && diffs[i] && strcmp(schema, "main") == 0; i++)
+        diff_note_row(diffs[i], db, op, table, old_rowid, new_rowid);
+}
+
 /* --- the connection -------------------------------------------------------------------- */
 
-/* The authorizer does not see the functions in column defaults. */
-static void tail_call_doubtful(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+/* Stands in for a function that rqlite may have had, and our SQLite lacks. */
+static void tail_call_missing(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
+    struct tail *t = sqlite3_user_data(ctx);
+
     (void)argc, (void)argv;
-    tail_refuse(sqlite3_user_data(ctx), "a function in the schema");
+    tail_refuse(t, *t->doubt ? t->doubt : "a function in the schema");
     sqlite3_result_error(ctx, "unknown function", -1);
+}
+
+static void tail_draw(struct tail *t, void *out, size_t len)
+{
+    const struct tail_position *at = &t->commit.end;
+
+    t->commit.drew_random = true;
+    for (size_t done = 0; done < len; done += sizeof(uint64_t)) {
+        const uint64_t counter[] = {at->index, at->string, at->offset, t->draws++};
+        const uint64_t word = sip_hash(t->o->seed, counter, sizeof counter);
+
+        memcpy((char *)out + done, &word,
+               len - done < sizeof word ? len - done : sizeof word);
+    }
 }
 
 /* random() and randomblob(). rqlite replaces most calls before it logs a statement. */
@@ -93,14 +149,8 @@ static void tail_call_random(sqlite3_context *ctx, int argc, sqlite3_value **arg
     struct tail *t = sqlite3_user_data(ctx);
     sqlite3_int64 n = argc ? sqlite3_value_int64(argv[0]) : 0;
 
-    if (!t->warned_of_random)
-        logger_warn(
-            t->o->logger, "adoption",
-            "rqlite's log calls random() or randomblob(), as in a column default: "
-            "those values change, as they would at a restart of rqlite");
-    t->warned_of_random = true;
     if (argc == 0) {
-        sqlite3_randomness(sizeof n, &n);
+        tail_draw(t, &n, sizeof n);
         sqlite3_result_int64(ctx, n == INT64_MIN ? 0 : n);
         return;
     }
@@ -112,7 +162,7 @@ static void tail_call_random(sqlite3_context *ctx, int argc, sqlite3_value **arg
     void *blob = sqlite3_malloc64((sqlite3_uint64)n);
 
     if (blob) {
-        sqlite3_randomness((int)n, blob);
+        tail_draw(t, blob, (size_t)n);
         sqlite3_result_blob(ctx, blob, (int)n, sqlite3_free);
     } else {
         sqlite3_result_error_nomem(ctx);
@@ -120,22 +170,25 @@ static void tail_call_random(sqlite3_context *ctx, int argc, sqlite3_value **arg
 }
 
 /* These columns usually only join or order rows, which works in every release. */
-static void tail_warn_of_json(struct tail *t, const char *table, const char *column)
+static void tail_note_json(struct tail *t, const char *table, const char *column)
 {
     const bool is_tree = strcmp(table, "json_tree") == 0;
     const bool is_id = strcmp(column, "id") == 0 || strcmp(column, "parent") == 0;
     const bool is_path =
         strcmp(column, "fullkey") == 0 || (is_tree && strcmp(column, "path") == 0);
 
-    if (t->warned_of_json || !(is_tree || strcmp(table, "json_each") == 0)) return;
-    t->warned_of_json =
-        (is_id && t->o->release != TAIL_V10) || (is_path && t->o->release == TAIL_V7);
-    if (t->warned_of_json)
-        logger_warn(t->o->logger, "adoption",
-                    "rqlite's log reads %s().%s. Older releases "
-                    "number JSON elements and quote their paths differently: check any "
-                    "rows that store them",
-                    table, column);
+    if (!is_tree && strcmp(table, "json_each") != 0) return;
+    if ((is_id && t->o->release != TAIL_V10) || (is_path && t->o->release == TAIL_V7))
+        snprintf(t->o->risks->json_column, sizeof t->o->risks->json_column, "%s().%s",
+                 table, column);
+}
+
+/* The name in lower case if rqlite may have lacked this function, and otherwise NULL. */
+static const char *tail_find_doubtful(const struct tail *t, const char *name)
+{
+    for (size_t i = 0; i < t->n_doubtful; i++)
+        if (strcasecmp(name, t->doubtful[i]) == 0) return t->doubtful[i];
+    return NULL;
 }
 
 static int tail_authorize_pragma(struct tail *t, const char *name)
@@ -158,15 +211,17 @@ static int tail_authorize(void *arg, int action, const char *a, const char *b,
     struct tail *t = arg;
 
     (void)schema, (void)trigger;
-    if (action == SQLITE_READ && a && b) tail_warn_of_json(t, a, b);
+    for (int i = 0; i < TAIL_DIFFS && t->o->observer.diffs[i]; i++)
+        diff_note_action(t->o->observer.diffs[i], action, a, b);
+    if (action == SQLITE_READ && a && b) tail_note_json(t, a, b);
     if (action == SQLITE_PRAGMA) return tail_authorize_pragma(t, a);
     if (action == SQLITE_ATTACH && (!a || (*a && strcmp(a, ":memory:") != 0))) {
         tail_refuse(t, "a statement on another file");
         return SQLITE_DENY;
     }
-    for (size_t i = 0; action == SQLITE_FUNCTION && i < t->n_doubtful; i++)
-        if (strcasecmp(b, t->doubtful[i]) == 0)
-            snprintf(t->doubt, sizeof t->doubt, "%s()", t->doubtful[i]);
+    const char *doubtful = action == SQLITE_FUNCTION ? tail_find_doubtful(t, b) : NULL;
+
+    if (doubtful) snprintf(t->doubt, sizeof t->doubt, "%s()", doubtful);
     return SQLITE_OK;
 }
 
@@ -194,14 +249,19 @@ static int tail_wrap_function(void *arg, int n, char **row, char **names)
     struct tail *t = arg;
     char sql[128];
     int argc = (int)strtol(row[1], NULL, 10);
+    /* The authorizer sees every aggregate. */
+    const bool is_feature = *row[2] == 's' && tail_find_doubtful(t, row[0]);
 
     (void)n, (void)names;
     snprintf(sql, sizeof sql,
              "SELECT 1 FROM pragma_function_list WHERE NOT builtin AND name=? AND narg "
              "IN (-1,%d)",
              argc);
-    return tail_may_exist(t, sql, row[0]) ? SQLITE_OK
-                                          : calls_wrap(&t->calls, t->db, row[0], argc);
+    if (strncmp(row[0], "fts5", 4) == 0)
+        return SQLITE_OK; /* these need their own connection */
+    return !is_feature && tail_may_exist(t, sql, row[0])
+               ? SQLITE_OK
+               : calls_wrap(&t->calls, t->db, row[0], argc, is_feature);
 }
 
 static int tail_note_schema(void *arg, int n, char **row, char **names)
@@ -228,18 +288,32 @@ static int tail_replace_functions(struct tail *t)
         if (t->o->had_extensions && tail_may_exist(t, loaded, name)) continue;
         CHECK(t->n_doubtful < DOUBTS_MAX);
         t->doubtful[t->n_doubtful++] = name;
+        if (tail_may_exist(t, "SELECT 1 FROM pragma_function_list WHERE name=?", name))
+            continue;
         rc = sqlite3_create_function(t->db, name, -1, flags | SQLITE_DETERMINISTIC, t,
-                                     tail_call_doubtful, NULL, NULL);
+                                     tail_call_missing, NULL, NULL);
     }
     for (int argc = 0; !rc && argc < 2; argc++)
         rc = sqlite3_create_function(t->db, argc ? "randomblob" : "random", argc, flags,
                                      t, tail_call_random, NULL, NULL);
     if (!rc)
-        rc = sqlite3_exec(t->calls.plain, "SELECT name, narg FROM pragma_function_list",
+        rc = sqlite3_exec(t->calls.plain,
+                          "SELECT name, narg, type FROM pragma_function_list",
                           tail_wrap_function, t, NULL);
     return rc ? rc
               : sqlite3_exec(t->db, "SELECT sql FROM sqlite_schema", tail_note_schema, t,
                              NULL);
+}
+
+int tail_load_extensions(sqlite3 *db, const struct tail_options *o)
+{
+    int rc = SQLITE_OK;
+
+    sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 1, NULL);
+    for (size_t i = 0; !rc && o->had_extensions && i < o->n_extensions; i++)
+        rc = sqlite3_load_extension(db, o->extensions[i], NULL, NULL);
+    sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 0, NULL);
+    return rc;
 }
 
 static int tail_configure(struct tail *t)
@@ -248,7 +322,9 @@ static int tail_configure(struct tail *t)
     int rc = sqlite3_exec(t->db, "PRAGMA synchronous=OFF; PRAGMA journal_mode=WAL", NULL,
                           NULL, NULL);
 
-    sqlite3_db_config(t->db, SQLITE_DBCONFIG_ENABLE_FKEY, (int)o->foreign_keys, NULL);
+    sqlite3_db_config(t->db, SQLITE_DBCONFIG_ENABLE_FKEY,
+                      o->start.index ? o->start.foreign_keys : (int)o->foreign_keys,
+                      NULL);
     sqlite3_db_config(t->db, SQLITE_DBCONFIG_TRUSTED_SCHEMA, 1, NULL);
 #ifdef SQLITE_DBCONFIG_FP_DIGITS
     if (o->release != TAIL_V10) { /* as SQLite converted reals to text before 3.53 */
@@ -262,13 +338,12 @@ static int tail_configure(struct tail *t)
     if (!rc && o->release == TAIL_V7) rc = v7_replace_sums(t->db);
     if (!rc && o->release == TAIL_V7) rc = v7_wrap_json_tables(&t->calls, t->db);
     sqlite3_limit(t->db, SQLITE_LIMIT_VARIABLE_NUMBER, RQLITE_MAX_VARIABLES);
-    sqlite3_db_config(t->db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 1, NULL);
-    for (size_t i = 0; !rc && o->had_extensions && i < o->n_extensions; i++)
-        rc = sqlite3_load_extension(t->db, o->extensions[i], NULL, NULL);
-    sqlite3_db_config(t->db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 0, NULL);
+    if (!rc) rc = tail_load_extensions(t->db, o);
     if (!rc) rc = trust_seal(t->db);
     if (!rc) rc = tail_replace_functions(t);
     sqlite3_set_authorizer(t->db, tail_authorize, t);
+    if (o->observer.diffs[0]) sqlite3_preupdate_hook(t->db, tail_note_row, t);
+    sqlite3_set_last_insert_rowid(t->db, o->start.last_rowid);
     sqlite3_progress_handler(t->db, POLL_STEPS, tail_is_late, t);
     return rc;
 }
@@ -304,6 +379,7 @@ enum err tail_finish(struct tail *t, struct why *why)
 
     t->deadline_ns = 0;
     sqlite3_set_authorizer(t->db, NULL, NULL);
+    t->o->risks->rolled_back = sqlite3_txn_state(t->db, "main") == SQLITE_TXN_WRITE;
     if (!sqlite3_get_autocommit(t->db))
         rc = sqlite3_exec(t->db, "ROLLBACK", NULL, NULL, NULL);
     if (!rc)
@@ -341,7 +417,7 @@ static bool tail_is_recent_constraint(struct tail *t, const char *message)
            tail_may_exist(t, generated, copy);
 }
 
-/* A failure that rqlite need not have had becomes a refusal. */
+/* A failure that rqlite need not have had becomes a doubt or a refusal. */
 static bool tail_succeeded(struct tail *t, int rc)
 {
     const char *message = sqlite3_errmsg(t->db);
@@ -349,11 +425,12 @@ static bool tail_succeeded(struct tail *t, int rc)
     if (rc == SQLITE_OK || rc == SQLITE_ROW || rc == SQLITE_DONE) return true;
     if (strstr(message, "FOREIGN KEY constraint") ||
         strstr(message, "foreign key mismatch"))
-        t->o->risks->rejections = true;
-    if (*t->calls.doubt) return tail_refuse(t, t->calls.doubt);
+        t->commit.has_rejection = true;
     if (strcasestr(message, "no such module: fts5")) return tail_refuse(t, "FTS5");
-    if (tail_is_recent_constraint(t, message))
-        return tail_refuse(t, "a failed check of a new or generated column");
+    if (tail_is_recent_constraint(t, message)) {
+        calls_doubt(&t->calls, false, "a failed check of a new or generated column");
+        return false;
+    }
     if (t->refusal.code || rc == SQLITE_CONSTRAINT || rc == SQLITE_MISMATCH) return false;
     if (rc == SQLITE_INTERRUPT) return tail_refuse(t, "a timeout");
     bool is_missing =
@@ -408,8 +485,10 @@ static bool tail_bind(struct tail *t, sqlite3_stmt *s, const struct tail_stateme
     int rc = SQLITE_OK;
 
     /* Some releases of v10 bind NULL. */
-    if (n > 0 && st->n_parameters == 0 && t->o->release == TAIL_V10 && !st->as_query)
-        return tail_refuse(t, "placeholders without parameters");
+    if (n > 0 && st->n_parameters == 0 && t->o->release == TAIL_V10 && !st->as_query) {
+        calls_doubt(&t->calls, false, "placeholders without parameters");
+        return true;
+    }
     if (n > st->n_parameters - first) return false;
     *used += n;
     for (size_t i = 0; !rc && n > 0 && i < st->n_parameters; i++) {
@@ -453,7 +532,7 @@ static bool tail_types_differ(struct tail *t, const char *a, const char *b)
 
 /* Early releases of v7 took a new table's types from the first arm of a compound SELECT alone.
  * Early releases of v8 still did so where that arm has no affinity. */
-static const char *tail_check_new_table(struct tail *t, const char *sql)
+static void tail_check_new_table(struct tail *t, const char *sql)
 {
     static const char views[] =
         "SELECT 1 FROM (SELECT * FROM sqlite_schema UNION ALL SELECT * FROM "
@@ -462,7 +541,7 @@ static const char *tail_check_new_table(struct tail *t, const char *sql)
         "(sql LIKE '%UNION%' OR sql LIKE '%INTERSECT%' OR sql LIKE '%EXCEPT%')";
     const char *query = t->o->release != TAIL_V10 ? release_find_table_query(sql) : NULL;
 
-    if (!query) return NULL;
+    if (!query) return;
     char *whole = strdup(query), *first = strdup(query);
     bool differ = true;
 
@@ -474,46 +553,82 @@ static const char *tail_check_new_table(struct tail *t, const char *sql)
     free(whole);
     free(first);
     if (tail_may_exist(t, views, query))
-        logger_warn(
-            t->o->logger, "adoption",
-            "rqlite's log creates a table from a compound view. If the view mixes "
-            "types in a column, early v7 and v8 chose another affinity: %.*s",
-            (int)(query - sql), sql);
-    return differ ? "mixed types in a compound CREATE TABLE AS" : NULL;
+        snprintf(t->o->risks->compound_table, sizeof t->o->risks->compound_table, "%.*s",
+                 (int)(query - sql), sql);
+    if (differ)
+        calls_doubt(&t->calls, false, "mixed types in a compound CREATE TABLE AS");
 }
 
-/* Runs one string. As a query, only its last statement is executed. */
+/* Go's database/sql rejects a string whose parameter name does not begin with a letter. */
+static bool tail_has_valid_names(const struct tail_statement *st)
+{
+    char error[DB_BIND_ERR_MAX];
+    struct db_binding binding;
+
+    for (size_t i = 0; i < st->n_parameters; i++) {
+        const struct db_param parameter = {.name = st->parameters[i].name};
+        const struct db_stmt one = {.params = &parameter, .n_params = 1};
+
+        if (!bind_init(&binding, &one, false, false, error)) return false;
+    }
+    return true;
+}
+
+/* Runs the first statement of *sql, and advances that. */
+static bool tail_run_statement(struct tail *t, const struct tail_statement *st,
+                               const char **sql)
+{
+    sqlite3_stmt *s = NULL;
+
+    *t->doubt = '\0';
+    t->draws = 0;
+    bool ok = tail_succeeded(t, sqlite3_prepare_v2(t->db, *sql, -1, &s, sql));
+
+    t->calls.names_feature = *t->doubt;
+    if (*t->doubt) calls_doubt(&t->calls, true, "%s", t->doubt);
+    if (!s) return ok;
+    while (sql_lex_is_space(**sql)) ++*sql;
+    const char *syntax = release_find_syntax(t->o->release, sqlite3_sql(s));
+
+    if (syntax) calls_doubt(&t->calls, true, "%s", syntax);
+    tail_check_new_table(t, sqlite3_sql(s));
+    tail_note_sql(t, sqlite3_sql(s));
+    ok = tail_bind(t, s, st, &t->commit.end.used_parameters);
+    t->may_truncate = t->deadline_ns && release_begins_with(sqlite3_sql(s), "DELETE") &&
+                      !strcasestr(sqlite3_sql(s), "WHERE");
+    if (ok && !(st->as_query && **sql)) ok = tail_step(t, s, st->as_query);
+    t->may_truncate = false;
+    t->may_have_written |= ok && !release_begins_with(sqlite3_sql(s), "SELECT");
+    sqlite3_finalize(s);
+    return ok;
+}
+
+/* Runs the rest of one string. As a query, only its last statement is executed. */
 static bool tail_run(struct tail *t, const struct tail_statement *st)
 {
-    const char *sql = st->sql;
-    size_t used = 0;
-    bool ok = true;
+    const char *sql = st->sql + t->commit.end.offset;
+    bool ok = !*sql || tail_has_valid_names(st);
 
     while (ok && *sql) {
-        sqlite3_stmt *s = NULL;
-
-        *t->doubt = '\0';
-        ok = tail_succeeded(t, sqlite3_prepare_v2(t->db, sql, -1, &s, &sql));
-        /* A replaced aggregate or a missing name may hide the real outcome. */
-        if (!ok && *t->doubt) tail_refuse(t, t->doubt);
-        if (!s) continue;
-        while (sql_lex_is_space(*sql)) sql++;
-        const char *doubt =
-            *t->doubt ? t->doubt : release_find_syntax(t->o->release, sqlite3_sql(s));
-
-        if (!doubt) doubt = tail_check_new_table(t, sqlite3_sql(s));
-        tail_note_sql(t, sqlite3_sql(s));
-        ok = doubt ? tail_refuse(t, doubt) : tail_bind(t, s, st, &used);
-        if (ok && !(st->as_query && *sql)) ok = tail_step(t, s, st->as_query);
-        t->may_have_written |= ok && !release_begins_with(sqlite3_sql(s), "SELECT");
-        sqlite3_finalize(s);
+        ok = tail_run_statement(t, st, &sql);
+        t->commit.end.offset = (size_t)(sql - st->sql);
+        if (ok && *sql && !st->as_query) tail_report_commit(t);
     }
     return ok;
 }
 
 static bool tail_run_text(struct tail *t, const char *sql)
 {
-    return tail_run(t, &(struct tail_statement){.sql = sql});
+    return tail_succeeded(t, sqlite3_exec(t->db, sql, NULL, NULL, NULL));
+}
+
+/* For a string of /db/request that does not prepare. Returns whether the request continues. */
+static bool tail_skip_unprepared(struct tail *t)
+{
+    if (!t->request->atomic) return true;
+    if (*t->doubt) calls_doubt(&t->calls, true, "%s", t->doubt);
+    t->commit.is_partial = t->o->release == TAIL_V10;
+    return !t->o->rolls_back_partial;
 }
 
 /* False if the failure of this string, which is what rqlite saw, ends the request. */
@@ -523,13 +638,13 @@ static bool tail_run_in_request(struct tail *t, const struct tail_statement *giv
     struct tail_statement st = *given;
     bool reads = false;
 
-    if (r->unified) {
+    if (r->unified && t->commit.end.offset == 0) {
         sqlite3_stmt *first = NULL;
         const char *rest = "";
 
         *t->doubt = '\0';
         if (!tail_succeeded(t, sqlite3_prepare_v2(t->db, st.sql, -1, &first, &rest)))
-            return *t->doubt && r->atomic ? tail_refuse(t, t->doubt) : true;
+            return tail_skip_unprepared(t);
         reads = sqlite3_stmt_readonly(first);
         sqlite3_finalize(first);
         /* Outside a transaction, a lone SELECT has no effect. */
@@ -547,45 +662,46 @@ static bool tail_run_in_request(struct tail *t, const struct tail_statement *giv
 
 static void tail_run_request(struct tail *t, const struct tail_request *r)
 {
+    struct tail_position *at = &t->commit.end;
     bool ok = true;
 
+    *at = r->index == t->o->start.index ? t->o->start
+                                        : (struct tail_position){.index = r->index};
+    if (at->string >= r->n_statements) return;
     if (r->atomic && !tail_run_text(t, "BEGIN")) return;
     const int64_t changes = sqlite3_total_changes64(t->db); /* OR FAIL keeps some */
 
     t->may_have_aborted = t->may_have_written = false;
-    for (size_t i = 0; ok && i < r->n_statements && !t->refusal.code; i++)
-        ok = tail_run_in_request(t, &r->statements[i]);
+    while (ok && at->string < r->n_statements && !t->refusal.code) {
+        ok = tail_run_in_request(t, &r->statements[at->string]);
+        *at = (struct tail_position){.index = r->index, .string = at->string + 1};
+        if (ok && at->string < r->n_statements) tail_report_commit(t);
+    }
     /* Without a change, committing and rolling back are the same. */
     if (t->may_have_aborted &&
         (!r->atomic || t->may_have_written || sqlite3_total_changes64(t->db) != changes))
-        tail_refuse(t, "a failed query or RETURNING in a transaction");
+        calls_doubt(&t->calls, false, "a failed query or RETURNING in a transaction");
     if (!ok) {
         tail_run_text(t, "ROLLBACK");
         return;
     }
     if (!r->atomic || tail_run_text(t, "COMMIT") || sqlite3_get_autocommit(t->db)) return;
     /* Early releases left the transaction open. */
-    if (t->o->release == TAIL_V7) tail_refuse(t, "a failed COMMIT");
+    if (t->o->release == TAIL_V7) calls_doubt(&t->calls, false, "a failed COMMIT");
     tail_run_text(t, "ROLLBACK");
 }
 
 enum err tail_execute(struct tail *t, const struct tail_request *r, struct why *why)
 {
-    if (t->o->had_extensions && !t->warned_of_extensions)
-        logger_info(
-            t->o->logger, "adoption",
-            "if rqlite's log calls extension functions such as uuid4() or time_now(), "
-            "those values change, as they would at a restart of rqlite");
-    t->warned_of_extensions = true;
     t->request = r;
     t->deadline_ns =
         r->timeout_ns > 0 ? tail_cpu_ns() + r->timeout_ns / TIMEOUT_MARGIN : 0;
     tail_run_request(t, r);
     if (tail_is_late(t)) tail_refuse(t, "a timeout");
     t->request = NULL;
-    t->o->risks->has_writes = true;
+    t->commit.end.string = r->n_statements;
+    tail_report_commit(t);
     t->o->risks->foreign_keys |= t->has_foreign_keys;
-    t->o->risks->real_digits = t->o->release == TAIL_V10;
     if (t->refusal.code) *why = t->refusal;
     return t->refusal.code;
 }

@@ -110,7 +110,7 @@ static int v7_filter(sqlite3_vtab_cursor *cursor, int plan, const char *plan_tex
     sqlite3_stmt *rows = v7_rows(cursor);
 
     (void)plan, (void)plan_text;
-    if (!calls_admit(t->calls, t->name, argc, argv)) return SQLITE_ERROR;
+    calls_begin(t->calls, t->name, argc, argv);
     sqlite3_reset(rows);
     int rc = sqlite3_bind_text(rows, 2, "$", -1, SQLITE_STATIC);
 

@@ -19,11 +19,10 @@ from typing import Any
 
 import pytest
 from conftest import PATIENCE, RQLITED, Node, wait_until
+from rqlite_files import V7, V8, V10, command, field, write_log
 
 STORED = Path(__file__).parents[2] / "data" / "rqlite"
 PEER = os.environ.get("RQLITE_PEER")
-V7, V8, V10 = "snapshots", "rsnapshots", "wsnapshots"
-PAGE = 4096
 
 
 def unpack(node: Node, name: str) -> dict[str, Any]:
@@ -114,16 +113,23 @@ def test_the_file_of_on_disk_path_is_kept_and_restored(node, directory):
     assert {path: path.read_bytes() for path in before} == before
 
 
-def test_a_table_that_differs_from_rqlites_is_logged(node):
-    unpack(node, "v8-killed-load")
-    node.flags = []  # so a cascade is missed
-    node.start().wait_log("in rqlite's database file")
-    assert "If rqlite ran with -fk" in node.log()
+def test_a_forgotten_fk_flag_keeps_rqlites_rows_and_is_logged(node):
+    facts = unpack(node, "v8-killed-load")
+    node.flags = []  # so the replay misses a cascade
+    assert_rows(node.start(), facts)
+    assert "table books differs" in node.log() and "If rqlite ran with -fk" in node.log()
+
+
+@pytest.mark.parametrize("name", ["v8-stopped-rules", "v10-killed-rules"])
+def test_the_file_confirms_requests_that_depend_on_the_release(node, name):
+    facts = unpack(node, name)
+    assert_rows(node.start(), facts)
 
 
 @pytest.mark.parametrize("name", ["v8-stopped-rules", "v10-killed-rules"])
 def test_requests_are_replayed_by_rqlites_rules(node, name):
     facts = unpack(node, name)
+    os.unlink(node.in_data("db.sqlite"))
     log = Path(node.in_data("raft.db"))
     if name.startswith("v8"):
         assert_refused(node, "a failed query or RETURNING in a transaction")
@@ -210,54 +216,6 @@ def test_too_little_space_is_refused(node):
 
 
 # --- logs written here ---
-
-def varint(n: int) -> bytes:
-    return bytes([n]) if n < 128 else bytes([n & 127 | 128]) + varint(n >> 7)
-
-
-def field(number: int, value: int | bytes) -> bytes:
-    if isinstance(value, int):
-        return varint(number << 3) + varint(value)
-    return varint(number << 3 | 2) + varint(len(value)) + value
-
-
-def command(*statements: str, kind: int = 2, more: bytes = b"") -> bytes:
-    request = b"".join(field(2, field(1, sql.encode())) for sql in statements) + more
-    return field(1, kind) + field(2, field(1, request))
-
-
-def pack(value: Any) -> bytes:
-    if isinstance(value, int):
-        return b"\xcf" + struct.pack(">Q", value)
-    if isinstance(value, dict):
-        return bytes([0x80 + len(value)]) + b"".join(pack(key.encode()) + pack(item) for key, item in value.items())
-    if isinstance(value, list):
-        return bytes([0x90 + len(value)]) + b"".join(map(pack, value))
-    return b"\xdb" + struct.pack(">I", len(value)) + value
-
-
-def leaf(number: int, pairs: list[tuple[bytes, bytes]]) -> bytes:
-    elements = data = b""
-    for i, (key, value) in enumerate(pairs):
-        elements += struct.pack("<4I", 0, 16 * (len(pairs) - i) + len(data), len(key), len(value))
-        data += key + value
-    overflow = (16 + len(elements) + len(data)) // PAGE
-    return (struct.pack("<QHHI", number, 2, len(pairs), overflow) + elements + data).ljust((overflow + 1) * PAGE, b"\0")
-
-
-def write_log(node: Node, store: str, *commands: bytes | None) -> None:
-    """A directory without a snapshot. None leaves a gap."""
-    members = pack({"Servers": [{"ID": node.id.encode(), "Address": b"localhost:4002", "Suffrage": 0}]})
-    entries = [(struct.pack(">Q", index), pack({"Index": index, "Term": 1, "Type": 0 if index > 1 else 5, "Data": data}))
-               for index, data in enumerate([members, *commands], 1) if data is not None]
-    pages = leaf(2, [(b"logs", struct.pack("<QQ", 3, 0))]) + leaf(3, entries)
-    meta = struct.pack("<4I5Q", 0xED0CDAED, 2, PAGE, 0, 2, 0, 0, 2 + len(pages) // PAGE, 1)
-    checksum = 0xcbf29ce484222325
-    for byte in meta:
-        checksum = (checksum ^ byte) * 0x100000001b3 % 2**64
-    os.makedirs(node.in_data(store))
-    Path(node.in_data("raft.db")).write_bytes((bytes(16) + meta + struct.pack("<Q", checksum)).ljust(2 * PAGE, b"\0") + pages)
-
 
 TABLE = command("CREATE TABLE t(v)", "INSERT INTO t VALUES(4), (9)")
 ENDLESS = "INSERT INTO t WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT count(*) FROM c"

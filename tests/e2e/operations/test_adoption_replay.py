@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 from conftest import ROOT
-from test_adoption import PEER, TABLE, V7, V8, V10, assert_refused, command, field, write_log
+from rqlite_files import V7, V8, V10, command, field, write_log
+from test_adoption import PEER, TABLE, assert_refused
 
 
 def stored(expression):
@@ -135,7 +136,12 @@ def write_database(node, *statements):
 def test_a_real_that_v10_0_0_converted_to_other_text_is_logged(node, sql):
     write_log(node, V10, command(sql.format("(1 / 3.0) || ''")))
     write_database(node, sql.format("'0.333333333333333'"))
-    assert "table t differs" in node.start().log() and "exactly v10.0.0" in node.log()
+    assert "table t differs" in node.start().log() and "1 changed (v)" in node.log()
+
+
+def test_v10_0_0_is_named_if_no_file_shows_the_digits(node):
+    write_log(node, V10, TABLE)
+    assert "exactly v10.0.0" in node.start().log()
 
 
 CASCADE = ["CREATE TABLE p(id PRIMARY KEY, r, b, n) WITHOUT ROWID", "CREATE TABLE c(p REFERENCES p ON UPDATE CASCADE)",
@@ -159,9 +165,9 @@ def test_a_write_that_fk_rejects_is_warned_of_since_rqlites_file_may_lag(node):
     assert "If rqlite ran without -fk" in node.start("-fk").log()
 
 
-def test_a_schema_without_foreign_keys_needs_no_confirmation(node):
+def test_a_schema_without_foreign_keys_gets_no_advice_about_them(node):
     write_log(node, V7, command("CREATE TABLE preferences AS SELECT 'references'"))
-    assert "confirms" not in node.start().log()
+    assert "-fk" not in node.start().log()
 
 
 def test_a_table_from_a_compound_view_is_logged(node):
