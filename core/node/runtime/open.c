@@ -521,6 +521,7 @@ static enum err node_open_replica(struct node *n, const struct snapshot_meta *sn
         .host = n,
         .logger = n->o.logger,
         .verdicts = &n->verdict_table,
+        .any_order = n->o.any_write_order,
         .holder = n->o.read_lease_ms ? n->holder : NULL,
         .apply_timeout_ms = n->o.apply_timeout_ms ? n->o.apply_timeout_ms : 10000,
         .limit_steps = request_max_steps(n->o.write_time_ns),
