@@ -353,8 +353,11 @@ static void read_write_done(struct request *w)
     c->base.settled(&c->base);
 }
 
-static void read_request_writes(struct serve *s, struct request_query *c)
+static void read_request_writes(struct request *q, void *serve)
 {
+    struct serve *s = serve;
+    struct request_query *c = read_query_of(q);
+
     if (reserve_refuse(s, c)) return;
     if (c->request->temp_id && state_is_leader(s->o.state) &&
         transactions_refuse_lost_temp(s->tx.all, c))
@@ -405,6 +408,7 @@ static enum err read_classify(struct request_query *c, struct db_reader *r, bool
     req.stmts = stmts;
     req.n = n;
     stop.interrupted = NULL; /* the read or write that follows reports a cancel */
+    if (c->base.caller && c->base.caller->detached) stop.cancelled = NULL;
     return db_reader_is_read_only(r, &req, &stop, reads, why);
 }
 
@@ -414,16 +418,21 @@ static void read_request_on_reader(struct reader_job *j, struct db_reader *r)
     struct serve *s = c->base.owner;
     Rqlite__Level level = read_resolve_level(s, c->request->level);
     bool reads = false;
+    const bool failed =
+        state_admit(s->o.state,
+                    level == RQLITE__LEVEL__NONE ? ACCESS_READ_NONE : ACCESS_CLASSIFY,
+                    &c->base.why) ||
+        read_classify(c, r, &reads);
 
-    if (serve_refuse(s, &c->base,
-                     level == RQLITE__LEVEL__NONE ? ACCESS_READ_NONE : ACCESS_CLASSIFY))
+    if (!failed && !reads) {
+        intake_proceed(&s->intake, &c->base, read_request_writes);
         return;
-    if (read_classify(c, r, &reads))
+    }
+    intake_leave(&s->intake, &c->base);
+    if (failed)
         c->base.settled(&c->base);
-    else if (reads)
-        read_at_level(s, c, level, r);
     else
-        read_request_writes(s, c);
+        read_at_level(s, c, level, r);
 }
 
 void serve_request(struct serve *s, struct request *q)
@@ -431,6 +440,7 @@ void serve_request(struct serve *s, struct request *q)
     struct request_query *c = LIST_ITEM(q, struct request_query, base);
     if (serve_refuse(s, &c->base, ACCESS_LOCAL)) return;
     serve_begin(s, &c->base);
+    intake_enter(&s->intake, q);
     serve_submit(s, &c->base, READER_FIRST, read_request_on_reader);
 }
 

@@ -14,6 +14,7 @@ enum err serve_open(struct serve **out, const struct serve_options *o, struct wh
 
     if (!s) return why_set(why, ERR_NOMEM, "out of memory");
     s->o = *o;
+    intake_init(&s->intake);
     turns_init(&s->backups);
     turns_init(&s->loads);
     return transact_open(s, why);
@@ -38,6 +39,7 @@ void serve_fail_waiting(struct serve *s)
 void serve_destroy(struct serve *s)
 {
     if (!s) return;
+    intake_fini(&s->intake);
     turns_fini(&s->backups);
     turns_fini(&s->loads);
     transactions_free(s->tx.all);

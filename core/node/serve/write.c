@@ -102,13 +102,25 @@ void serve_propose(struct serve *s, struct request_execute *c, uint8_t type)
     request_fail(&c->base, why.code, why.text);
 }
 
-void serve_write(struct serve *s, struct request *q)
+static void write_start(struct request *q, void *serve)
 {
+    struct serve *s = serve;
     struct request_execute *c = LIST_ITEM(q, struct request_execute, base);
 
     if (serve_refuse(s, q, ACCESS_WRITE)) return;
     serve_begin(s, &c->base);
     serve_propose(s, c, COMMAND_EXECUTE);
+}
+
+void serve_write(struct serve *s, struct request *q)
+{
+    if (q->parent || intake_is_clear(&s->intake, q)) {
+        write_start(q, s);
+        return;
+    }
+    q->owner = s;
+    intake_enter(&s->intake, q);
+    intake_proceed(&s->intake, q, write_start);
 }
 
 static void write_on_marker_applied(struct request *q, void *host)
