@@ -759,13 +759,25 @@ static void forming_await_lease_release(struct server *s, bool expects_leader)
         (void)poll(NULL, 0, 2);
 }
 
+static void forming_wait_while(struct server *s, bool (*holds)(const struct node *n),
+                               uint64_t limit_ms)
+{
+    const uint64_t end_ms = clock_real_ms() + limit_ms;
+
+    while (holds(s->node) && clock_real_ms() < end_ms) (void)poll(NULL, 0, 10);
+}
+
 enum err server_leave(struct server *s, struct why *why)
 {
+    enum { QUEUES_MS = 5000, RESULTS_MS = 20000 };
     enum err e = ERR_OK;
 
     node_release_read_lease(s->node);
     server_stop_http(s);
     gateway_drain(s->gateway);
+    /* If the whole cluster is stopping, the queues of other nodes still need a quorum. */
+    if (!forming_alone_in_cluster(s, NULL))
+        forming_wait_while(s, node_expects_queued_writes, QUEUES_MS);
     if (s->opt->raft_cluster_remove_shutdown) {
         /* Or the removal would commit only after the lease. */
         forming_await_lease_release(s, false);
@@ -776,5 +788,6 @@ enum err server_leave(struct server *s, struct why *why)
 
     /* After the step-down, because a new leader assumes that this node has a lease. */
     forming_await_lease_release(s, stepped_down);
+    if (stepped_down) forming_wait_while(s, node_owes_results, RESULTS_MS);
     return e;
 }

@@ -84,6 +84,7 @@ struct applier {
     _Atomic uint64_t restored;  /* distrusts, as it was for the newest restore */
     struct divergence effects;  /* written by the apply thread */
     _Atomic uint32_t took_us[TIMED_ENTRIES]; /* by index */
+    _Atomic uint64_t queued_ms;              /* see applier_queued_ms() */
 };
 
 struct apply_job *apply_job_new(size_t cap)
@@ -509,9 +510,10 @@ static enum err applier_use_verdicts(struct applier *a, struct db_context *ctx,
     if (!t || !cmd->meter) return ERR_OK;
     if (request) request = request_root(request);
     atomic_store_explicit(&a->key_hash, applier_key_hash_of(cmd), memory_order_release);
-    t->origin = (struct verdict_origin){ctx->index, request,
-                                        request && request->user ? request->user
-                                                                 : applier_user_of(cmd)};
+    t->origin = (struct verdict_origin){
+        ctx->index, request,
+        request && request->user && request->identity.owned ? request->user
+                                                            : applier_user_of(cmd)};
     if (cmd->meter == t->meter || mutation_made(NODE_MUT_METER_IGNORED)) {
         ctx->verdicts = t;
         return ERR_OK;
@@ -602,6 +604,7 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
             .busy_timeout_ns = m->busy_timeout_ns,
             .max_steps = gate_timeout_budget(m->max_steps, cmd.rules)};
 
+        if (key_is_of_queue(m->once_key.data, m->once_key.len)) a->queued_ms = UINT64_MAX;
         if (m->once_key.len > 0) return apply_once(a, &ctx, &req, m, sink, request, why);
         return db_apply(a->db, &ctx, &req, sink, why);
     }
@@ -763,7 +766,13 @@ static uint64_t applier_time_entry(struct applier *a, uint64_t index, uint64_t b
     atomic_store_explicit(&a->took_us[index % TIMED_ENTRIES],
                           us < UINT32_MAX ? (uint32_t)us : UINT32_MAX,
                           memory_order_relaxed);
+    if (a->queued_ms == UINT64_MAX) a->queued_ms = now_ns / 1000000;
     return now_ns;
+}
+
+uint64_t applier_queued_ms(const struct applier *a)
+{
+    return a->queued_ms;
 }
 
 uint32_t applier_took_us(const struct applier *a, uint64_t index)

@@ -92,6 +92,8 @@ void applier_free(struct applier *a); /* NULL is allowed */
 
 /* How long one of the latest few thousand applied entries took on this node. Any thread. */
 uint32_t applier_took_us(const struct applier *a, uint64_t index);
+/* When the last batch of queued writes ended; UINT64_MAX during one; 0: never. Any thread. */
+uint64_t applier_queued_ms(const struct applier *a);
 
 /* The file of a staged load (command.h). Any thread. */
 const char *applier_staged_path(const struct applier *a);

@@ -104,6 +104,18 @@ bool node_read_lease_is_released(const struct node *n)
     return holder_is_released(n->holder);
 }
 
+bool node_expects_queued_writes(const struct node *n)
+{
+    enum { QUIET_MS = 1000 };
+
+    return applier_queued_ms(n->applier) > clock_real_ms() - QUIET_MS;
+}
+
+bool node_owes_results(const struct node *n)
+{
+    return applier_index(n->applier) < member_flushed_index(n->member);
+}
+
 bool node_has_peers(const struct node *n)
 {
     return raft_config(n->raft)->n > 0; /* before node_start(): nobody else looks */

@@ -43,6 +43,10 @@ MUST_USE enum err node_start(struct node *n, struct why *why);
 void node_release_read_lease(struct node *n);
 /* Any thread: the leader has confirmed that, or there is no lease to give up. */
 bool node_read_lease_is_released(const struct node *n);
+/* Any thread: a node's queue has just been writing, so it may hold more acknowledged writes. */
+bool node_expects_queued_writes(const struct node *n);
+/* Any thread: it has not yet applied the backlog that it logged for a transfer of leadership. */
+bool node_owes_results(const struct node *n);
 /* Refuse new requests, end those in flight, sync the log, join the threads, and take a last
  * snapshot if that is quick. Blocks, and may be called twice. False: a read is still running
  * inside SQLite, so nothing may be freed and the process should exit. */
