@@ -14,10 +14,10 @@
 struct world {
     struct handover h;
     struct handover_facts f;
-    struct handover_voter v[2];
+    struct handover_voter v[3]; /* the last is fit, but not listed */
     struct handover_choice choice;
     uint64_t pace; /* entries that the leader applies in a step */
-    uint64_t silent_ms[2];
+    uint64_t silent_ms[3];
 };
 
 static void begin(struct world *w)
@@ -31,19 +31,20 @@ static void begin(struct world *w)
                               .voters = w->v,
                               .n_voters = 2},
                         .pace = 1};
-    for (int i = 0; i < 2; i++)
-        w->v[i] = (struct handover_voter){.sqlite = 5,
-                                          .peer = {.id = i ? "b" : "a",
-                                                   .answers = true,
-                                                   .current = true,
-                                                   .fitness.applied = 100000}};
+    for (int i = 0; i < 3; i++)
+        w->v[i] =
+            (struct handover_voter){.sqlite = 5,
+                                    .peer = {.id = (const char *[]){"a", "b", "c"}[i],
+                                             .answers = true,
+                                             .current = true,
+                                             .fitness.applied = 100000}};
 }
 
 /* The successor that is chosen within this time, or "". */
 static const char *within(struct world *w, uint64_t ms)
 {
     for (const uint64_t end = w->f.now_ms + ms; w->f.now_ms <= end; w->f.now_ms += 100) {
-        for (int i = 0; i < 2; i++)
+        for (int i = 0; i < 3; i++)
             w->v[i].peer.last_contact_ms = w->f.now_ms - w->silent_ms[i];
         w->f.fitness.applied += w->pace;
         w->choice = handover_decide(&w->h, &w->f);
@@ -214,6 +215,8 @@ static void a_preferred_voter_is_skipped_only_if_a_majority_would_outrun_it(void
     CHOOSES("b", PRIORITY, SYNCS(199, 300, 0));
     CHOOSES("a", PRIORITY, SYNCS(200, 300, 0));
     CHOOSES("a", PRIORITY, SYNCS(100, 300, 100));
+    CHOOSES("a", PRIORITY, SYNCS(100, 300, 0), w.f.n_voters = w.f.quorum = 3,
+            w.v[2].peer.fitness.sync_ms = 200);
     CHOOSES("a", PRIORITY, SYNCS(100, 300, 0), B.full = true);
     CHOOSES("a", PRIORITY, SYNCS(100, 300, 0), w.silent_ms[1] = 2001);
 }
