@@ -7,6 +7,7 @@ import org.flywaydb.core.internal.database.base.Database;
 import org.flywaydb.core.internal.database.base.Table;
 import org.flywaydb.core.internal.jdbc.JdbcConnectionFactory;
 import org.flywaydb.core.internal.jdbc.StatementInterceptor;
+import rqlited.jdbc.client.Lexer;
 
 /** Replaces Flyway's SQLiteDatabase, whose connection class cannot be extended with a lock. */
 @SuppressWarnings("rawtypes") // Flyway's signatures
@@ -27,8 +28,18 @@ final class LockingDatabase extends Database<LockingConnection> {
   @Override
   public void ensureSupported(Configuration configuration) {}
 
-  /** The same method in Flyway 9. */
+  /** The same method in Flyway 8 and 9. */
   public void ensureSupported() {}
+
+  /** Abstract in Flyway 8. */
+  public boolean supportsChangingCurrentSchema() {
+    return false;
+  }
+
+  @Override
+  public String doQuote(String name) {
+    return Lexer.quote(name);
+  }
 
   /**
    * The history table has the same columns as on a file, so a database can move in both directions.
