@@ -73,7 +73,9 @@ final class Dates {
       if (day < 0 || day >= YEAR_10000_JULIAN_DAY) {
         throw Errors.conversion("a date: it is not a Julian day", null);
       }
-      long ms = (long) Math.floor((day - UNIX_EPOCH_JULIAN_DAY) * DAY_MS);
+      double days = day - UNIX_EPOCH_JULIAN_DAY;
+      double whole = Math.floor(days);
+      long ms = (long) (whole * DAY_MS) + (long) ((days - whole) * DAY_MS);
       return inZone(LocalDateTime.ofInstant(Instant.ofEpochMilli(ms), ZoneOffset.UTC), calendar);
     }
     if (!(value instanceof String text)) {

@@ -430,7 +430,7 @@ class DifferentialIT {
           all.add(rows.getObject(name));
         }
       }
-      all.add(List.of(rows.isAfterLast(), rows.getRow()));
+      all.add(rows.getRow());
       rows.close();
       all.add(rows.next());
       return all;

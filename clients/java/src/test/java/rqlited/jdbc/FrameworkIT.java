@@ -20,6 +20,7 @@ import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.util.List;
+import java.util.logging.Logger;
 import java.util.regex.Matcher;
 import java.util.stream.Stream;
 import liquibase.Liquibase;
@@ -31,6 +32,7 @@ import org.flywaydb.core.api.configuration.FluentConfiguration;
 import org.jooq.SQLDialect;
 import org.jooq.impl.DSL;
 import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -44,6 +46,11 @@ class FrameworkIT {
   @TempDir private Path dir;
   @AutoClose private Node node;
   @AutoClose private Connection db;
+
+  @BeforeAll
+  static void logOnlyWarnings() {
+    Logger.getLogger("").setLevel(java.util.logging.Level.WARNING);
+  }
 
   @BeforeEach
   void start() throws Exception {

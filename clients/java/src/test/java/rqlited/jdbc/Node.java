@@ -112,6 +112,7 @@ final class Node implements AutoCloseable {
   }
 
   void signal(String name) throws Exception {
+    assertTrue(process.isAlive(), process + ": " + Files.readString(directory.resolve("log")));
     Fixtures.run(directory, "sh", "-c", "kill -" + name + " " + process.pid());
   }
 
