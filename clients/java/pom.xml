@@ -32,7 +32,7 @@
     </dependency>
     <dependency>
       <groupId>com.google.protobuf</groupId>
-      <artifactId>protobuf-javalite</artifactId>
+      <artifactId>protobuf-java</artifactId>
       <version>${protobuf.version}</version>
       <optional>true</optional>
     </dependency>
@@ -102,7 +102,6 @@
         <version>3.10.3</version>
         <configuration>
           <protocVersion>${protobuf.version}</protocVersion>
-          <liteOnly>true</liteOnly>
           <ignoreProjectDependencies>true</ignoreProjectDependencies>
           <sourceDirectories>
             <sourceDirectory>${checkout}/proto/rqlite/v1</sourceDirectory>
@@ -179,6 +178,13 @@
                 <exclude>**/*.proto</exclude>
                 <exclude>META-INF/DEPENDENCIES</exclude>
                 <exclude>META-INF/maven/**</exclude>
+              </excludes>
+            </filter>
+            <filter>
+              <artifact>*:httpcore5-h2</artifact>
+              <excludes>
+                <exclude>META-INF/LICENSE</exclude>
+                <exclude>META-INF/NOTICE</exclude>
               </excludes>
             </filter>
           </filters>

@@ -15,12 +15,13 @@ def main() -> int:
     with tempfile.TemporaryDirectory(dir="/var/tmp") as directory:
         os.chmod(directory, 0o711)  # PostgreSQL may run as another user
         try:
-            node = Node(directory, [])
+            # Linux may share the CPU by session, and each PostgreSQL backend has its own.
+            node = Node(directory, [], wrapper=["setsid"])
             node.start()
             with postgres.running(Path(directory)) as server:
                 peer = ("jdbc:postgresql://{PGHOST}:{PGPORT}/postgres?user={PGUSER}&password={PGPASSWORD}"
                         "&sslmode=disable&prepareThreshold=1&reWriteBatchedInserts=true").format(**server.env)
-                return subprocess.call(["java", "-XX:+UseSerialGC", "-cp", classpath, "rqlited.jdbc.Benchmark", *sys.argv[1:]],
+                return subprocess.call(["setsid", "java", "-XX:+UseSerialGC", "-cp", classpath, "rqlited.jdbc.Benchmark", *sys.argv[1:]],
                                        env=os.environ | {"OUR_URL": f"jdbc:rqlited://127.0.0.1:{node.http}", "PEER_URL": peer})
         finally:
             kill_nodes()

@@ -24,6 +24,7 @@ public final class Benchmark {
   private static final int BATCH_ROWS = 100;
   private static final int MANY = 16;
   private static final int WARM_UP_ROUNDS = 2;
+  private static final int WARM_UP_READS = 30_000;
   private static final String INSERT = "INSERT INTO event (account, note) VALUES (?, ?)";
   private static final String NOTE = "a note of ordinary length";
 
@@ -59,6 +60,15 @@ public final class Benchmark {
               db -> transact(db, Benchmark::deposit),
               threads,
               new ArrayList<>()));
+    }
+    for (List<Connection> system : systems) { // the JIT compiler counts calls, not time
+      inParallel(
+          MANY,
+          number -> {
+            for (int i = 0; i < WARM_UP_READS / MANY; i++) {
+              read(system.get(number), anyAccount());
+            }
+          });
     }
     for (int round = -WARM_UP_ROUNDS; round < rounds; round++) {
       for (Workload workload : workloads) {

@@ -54,6 +54,8 @@ final class Channel implements AutoCloseable {
   private static final int IDLE_MS = 1000;
   private static final int MAX_DEADLINE_MS = 99_999_999;
 
+  private record EncodedHeaders(String method, String cluster, byte[] block) {}
+
   final InetSocketAddress host;
   private final Link link;
   private final FrameInputBuffer reader = new FrameInputBuffer(FRAME_BYTES);
@@ -66,6 +68,7 @@ final class Channel implements AutoCloseable {
   private int initialStreamWindow = INITIAL_WINDOW;
   private int connectionBytesRead;
   private long usedAtMs;
+  private EncodedHeaders cachedHeaders;
   private volatile boolean retired;
 
   // The current call.
@@ -201,14 +204,14 @@ final class Channel implements AutoCloseable {
 
   private void queueHeaders(String method, String cluster) throws IOException {
     headerBlock.clear();
-    encoder.encodeHeader(headerBlock, ":path", method, false);
-    for (Header header : commonHeaders) {
-      encoder.encodeHeader(headerBlock, header);
+    if (cachedHeaders != null
+        && cachedHeaders.method.equals(method)
+        && cachedHeaders.cluster.equals(cluster)) {
+      headerBlock.append(cachedHeaders.block, 0, cachedHeaders.block.length);
+    } else {
+      encodeHeaders(method, cluster);
     }
-    if (!cluster.isEmpty()) {
-      encoder.encodeHeader(headerBlock, Lineage.HEADER, cluster, false);
-    }
-    if (deadlineMs > 0) {
+    if (deadlineMs > 0) { // marked as sensitive, which keeps it out of the table
       encoder.encodeHeader(
           headerBlock, "grpc-timeout", Math.min(deadlineMs, MAX_DEADLINE_MS) + "m", true);
       deadlineMs = 0;
@@ -216,6 +219,20 @@ final class Channel implements AutoCloseable {
     queue(
         FRAMES.createHeaders(
             stream, ByteBuffer.wrap(headerBlock.array(), 0, headerBlock.length()), true, false));
+  }
+
+  private void encodeHeaders(String method, String cluster) throws IOException {
+    List<Header> headers = new ArrayList<>(commonHeaders);
+    headers.add(0, new BasicHeader(":path", method));
+    if (!cluster.isEmpty()) {
+      headers.add(new BasicHeader(Lineage.HEADER, cluster));
+    }
+    encoder.encodeHeaders(headerBlock, headers, true);
+    // One byte per header means that the block only refers to the table, so it can be repeated.
+    cachedHeaders =
+        headerBlock.length() == headers.size()
+            ? new EncodedHeaders(method, cluster, headerBlock.toByteArray())
+            : null;
   }
 
   private void sendMessage(byte[] message) throws IOException {
@@ -400,6 +417,7 @@ final class Channel implements AutoCloseable {
           && value >= 0
           && value < HEADER_TABLE_BYTES) {
         encoder.setMaxTableSize(value);
+        cachedHeaders = null;
       }
     }
     send(FRAMES.createSettingsAck());
