@@ -1285,7 +1285,7 @@ static bool member_can_transfer(const struct member *m, const char *id)
 /* Only the log can pass the order of a backlog to the next leader. */
 static void member_log_backlog(struct member *m, uint64_t now_ms)
 {
-    if (mutation_made(NODE_MUT_BACKLOG_NOT_LOGGED)) return;
+    if (m->n_writes == 0 || mutation_made(NODE_MUT_BACKLOG_NOT_LOGGED)) return;
     member_flush(m, now_ms);
     if (!member_admit(m, scheduler_admit_oldest, now_ms)) return;
     while (member_propose_some(m, now_ms)) continue;

@@ -23,10 +23,13 @@ void shedding_note_departure(struct shedding *s, const struct ticket *t, uint64_
     static const struct departure_rule of_user = {.threshold = 8, .gap_ms = 1000};
     static const struct departure_rule of_flow = {.threshold = 3,
                                                   .gap_ms = DEPARTURES_GAP_MS};
+    static const struct departure_rule averaged = {.gap_ms = DEPARTURES_GAP_MS,
+                                                   .averages = true};
     const uint64_t age_ms = saturating_sub(now_ms, t->received_ms);
 
     departures_note(&s->users[t->user % SHEDDING_USERS], &of_user, age_ms, now_ms);
-    departures_note(&s->flows[t->flow].leavers, &of_flow, age_ms, now_ms);
+    departures_note(&s->flows[t->flow].longest, &of_flow, age_ms, now_ms);
+    departures_note(&s->flows[t->flow].average, &averaged, age_ms, now_ms);
 }
 
 /* From the admission of a write until the applier reaches it. */
@@ -40,15 +43,16 @@ bool shedding_is_hopeless(const struct shedding *s, const struct ticket *t,
 {
     const struct shedding_flow *f = &s->flows[t->flow];
 
-    if (now_ms < f->spared_until_ms || !departures_show_overload(&f->leavers, now_ms) ||
+    if (now_ms < f->spared_until_ms || !departures_show_overload(&f->longest, now_ms) ||
         !departures_show_overload(&s->users[t->user % SHEDDING_USERS], now_ms))
         return false;
     const struct ticket_status status = s->backlog->status(t, now_ms);
     const uint64_t age_ms = saturating_sub(now_ms, t->received_ms);
     const uint64_t response_ms = age_ms + (shedding_log_delay_us(s) + t->cost_us) / 1000;
 
-    return status.skippable && response_ms > f->leavers.patience_ms * 3 / 4 &&
-           !departures_are_outwaited(&f->leavers, MAX(age_ms, status.timeout_ms));
+    /* The other half absorbs late reports, and bursts of writes that cannot be skipped. */
+    return status.skippable && response_ms > f->average.patience_ms / 2 &&
+           !departures_are_outwaited(&f->longest, MAX(age_ms, status.timeout_ms));
 }
 
 void shedding_skip(struct shedding *s, struct ticket *t)
@@ -75,7 +79,7 @@ static bool shedding_was_needed(const struct shedding *s, const struct ticket *t
 
     for (size_t i = 0; i < SHEDDING_USERS; i++)
         wait_us += MIN(work_us[i], work_us[t->user % SHEDDING_USERS]);
-    return wait_us / 1000 > s->flows[t->flow].leavers.patience_ms;
+    return wait_us / 1000 > s->flows[t->flow].average.patience_ms;
 }
 
 uint64_t shedding_review(struct shedding *s, uint64_t now_ms, struct list *dropped)
@@ -92,7 +96,7 @@ uint64_t shedding_review(struct shedding *s, uint64_t now_ms, struct list *dropp
 
         next = l->next;
         if (demand == TICKET_WANTED) {
-            if (now_ms < t->received_ms + f->leavers.patience_ms * 3 / 2) continue;
+            if (now_ms < t->received_ms + f->longest.patience_ms * 3 / 2) continue;
             f->spared_until_ms = now_ms + SPARED_MS;
         } else if (demand != TICKET_VOID) {
             abandoned++;

@@ -22,7 +22,8 @@ struct shedding {
     uint64_t n_skipped;
     struct departures users[SHEDDING_USERS];
     struct shedding_flow {
-        struct departures leavers;
+        /* A departure that is noticed late inflates the longest wait, but hardly the average. */
+        struct departures longest, average;
         uint64_t spared_until_ms;
     } flows[COSTS_FLOWS];
 };

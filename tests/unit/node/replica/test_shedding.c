@@ -67,10 +67,10 @@ static void only_a_write_that_would_time_out_is_skipped(void **state)
     (void)state;
     begin(8);
     backlog.window.unapplied_us = 200000;
-    assert_false(skips(1200, NOW_MS));
-    assert_true(skips(1201, NOW_MS));
+    assert_false(skips(700, NOW_MS));
+    assert_true(skips(701, NOW_MS));
     backlog.window.latency_us = 201000;
-    assert_true(skips(1200, NOW_MS));
+    assert_true(skips(700, NOW_MS));
     assert_true(skips(2500, NOW_MS));
     assert_false(skips(2501, NOW_MS));
     client.timeout_ms = 2500;
@@ -99,6 +99,16 @@ a_false_alarm_ends_the_write_and_spares_its_statement_for_a_minute(void **state)
     leave(8, 0, NOW_MS + 62999);
     assert_false(skips(PATIENCE_MS, NOW_MS + 62999));
     assert_true(skips(PATIENCE_MS, NOW_MS + 63000));
+}
+
+static void one_late_departure_hardly_delays_skipping(void **state)
+{
+    (void)state;
+    begin(8);
+    shedding_note_departure(&s, &(struct ticket){.received_ms = NOW_MS - 3000}, NOW_MS);
+    leave(8, 0, NOW_MS);
+    assert_true(skips(950, NOW_MS));
+    assert_true(skips(3750, NOW_MS));
 }
 
 /* The user has 900 ms of open work, and another user twice as much. */
@@ -130,6 +140,7 @@ static void the_timeout_of_a_skipped_write_counts_only_if_it_was_unavoidable(voi
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(one_late_departure_hardly_delays_skipping),
         cmocka_unit_test(
             skipping_takes_eight_departures_of_the_user_and_three_of_the_statement),
         cmocka_unit_test(only_a_write_that_would_time_out_is_skipped),
