@@ -5,7 +5,7 @@ import socket
 
 from conftest import PATIENCE, basic, read_all, wait_until
 
-COSTLY = "INSERT INTO t SELECT '%s' FROM (WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 60000) SELECT max(i) FROM c)"
+COSTLY = "INSERT INTO t SELECT '%s' WHERE boom('20ms') > ''"
 SMALL = "INSERT INTO t VALUES('%s')"
 CROWD = 40
 CANCEL = (8).to_bytes(4, "big")

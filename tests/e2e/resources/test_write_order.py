@@ -12,9 +12,8 @@ from conftest import read_all, wait_until
 from peer import statements
 from test_entries_that_end_nodes import Boom
 from test_write_lease import immediate, wait_lease
-from write_backlog import SMALL, Backlog
+from write_backlog import COSTLY, SMALL, Backlog
 
-SLOW = "INSERT INTO t SELECT '%s' WHERE boom('20ms') > ''"
 JSON, MIXED, HRANA, GRPC = "/db/execute", "/db/request", "/v2/pipeline", "/rqlite.v1.Database/Execute"
 
 
@@ -49,7 +48,7 @@ def stored(node, count):
 
 
 def alternating(count):
-    return [(SMALL if i % 3 else SLOW) % i for i in range(count)]
+    return [(SMALL if i % 3 else COSTLY) % i for i in range(count)]
 
 
 @pytest.mark.parametrize("role", ["follower", "leader"])
@@ -94,7 +93,7 @@ def test_cheap_writes_stay_behind_costly_ones_of_other_connections_and_nodes(clu
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("user", [None, "other"])
 def test_a_transaction_waits_only_for_the_writes_of_its_own_user(backlog, user):
-    clients = [backlog.add(backlog.leader, SLOW % i, user=user) for i in range(40)]
+    clients = [backlog.add(backlog.leader, COSTLY % i, user=user) for i in range(40)]
     with ThreadPoolExecutor(1) as pool:
         seen = pool.submit(lambda: immediate(backlog.leader).rows("SELECT count(*) FROM t")[0][0])
         wait_lease(backlog.leader, waiting=1)
@@ -105,7 +104,7 @@ def test_a_transaction_waits_only_for_the_writes_of_its_own_user(backlog, user):
 
 @pytest.mark.exhaustive
 def test_only_writes_to_the_tables_of_rqlite_run_pass_the_backlog(backlog):
-    clients = [backlog.add(backlog.leader, SLOW % i) for i in range(40)]
+    clients = [backlog.add(backlog.leader, COSTLY % i) for i in range(40)]
     clients.append(backlog.add(backlog.leader, SMALL % "UPDATE _rqlite_apps"))
     backlog.add(backlog.leader, "/* nostats */ CREATE TABLE _rqlite_apps(beat)")
     clients.append(backlog.add(backlog.leader, "/* nostats */ INSERT INTO _rqlite_apps SELECT count(*) FROM t"))
@@ -118,7 +117,7 @@ def test_only_writes_to_the_tables_of_rqlite_run_pass_the_backlog(backlog):
 @pytest.mark.parametrize("role", ["leader", "follower"])
 def test_the_writes_of_a_client_that_never_waited_are_applied(cluster, backlog, role):
     with frames.Client(getattr(cluster, role)().http) as client:
-        client.s.sendall(b"".join(request(2 * i + 1, (JSON, MIXED, GRPC)[i % 3], SLOW % i) for i in range(50)), socket.MSG_MORE)
+        client.s.sendall(b"".join(request(2 * i + 1, (JSON, MIXED, GRPC)[i % 3], COSTLY % i) for i in range(50)), socket.MSG_MORE)
         client.s.shutdown(socket.SHUT_WR)
         read_all(client.s)
     for _ in range(3):  # until a follower has cancelled its calls
@@ -146,7 +145,7 @@ def test_stopping_the_whole_cluster_stores_all_queued_writes(cluster, directory)
     cluster.start(3, *flags).leader().execute("CREATE TABLE t(name)")
     follower = cluster.follower()
     for i in range(60):  # With an option, each is a batch of its own.
-        assert follower.post("/db/execute?queue&db_timeout=1m", [SLOW % i]).status == 200
+        assert follower.post("/db/execute?queue&db_timeout=1m", [COSTLY % i]).status == 200
     wait_until(lambda: all(node.query("SELECT 1 FROM t", params="?level=none") for node in cluster.nodes), "the first batch")
     for node in cluster.nodes:
         node.process.send_signal(signal.SIGTERM)
@@ -154,7 +153,8 @@ def test_stopping_the_whole_cluster_stores_all_queued_writes(cluster, directory)
     assert "given up" not in follower.log()
     for node in cluster.nodes:
         node.launch(*flags)
-    assert stored(cluster.leader(), 60) == list(range(60))
+    follower.wait_ready()
+    assert stored(follower, 60) == list(range(60))
 
 
 @pytest.mark.exhaustive
@@ -171,7 +171,7 @@ def test_a_skipped_write_is_refused_and_never_applied(cluster, directory, role):
             before = backlog.status()
             with burst(node, [SMALL % "left"] * 8):
                 patient, with_deadline = backlog.add(node, SMALL % "patient"), backlog.add(node, SMALL % "deadline", JSON + "?timeout=30s")
-                others = [backlog.add(node, SLOW % "other") for _ in range(40)]
+                others = [backlog.add(node, COSTLY % "other") for _ in range(40)]
                 for _ in range(3):
                     backlog.age()
             backlog.wait("abandoned", before["abandoned"] + 8)

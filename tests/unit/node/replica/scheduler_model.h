@@ -33,10 +33,10 @@ struct write {
 
 static struct model {
     struct scheduler *s;
-    struct write writes[WRITES], *log[WRITES + 1];
     size_t n;
     bool stalled;
     uint64_t now_ms, latency_ms, last, committed, applying, applied, busy_until_ms;
+    struct write writes[WRITES], *log[WRITES + 1];
 } m;
 
 static inline struct ticket_status status(const struct ticket *t, uint64_t now_ms)
@@ -60,7 +60,7 @@ static inline uint32_t took_us(void *host, uint64_t index)
 static inline void begin(uint64_t latency_ms)
 {
     scheduler_free(m.s);
-    memset(&m, 0, sizeof m);
+    memset(&m, 0, offsetof(struct model, writes));
     m.s = scheduler_new(&(struct scheduler_options){
         .any_order = ANY_ORDER, .status = status, .took_us = took_us});
     m.now_ms = 100000;

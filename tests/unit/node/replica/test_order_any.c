@@ -211,19 +211,36 @@ static uint64_t digest_of_run(uint64_t r)
     return digest;
 }
 
-/* The flag promises that release's scheduling. The digest was recorded with its scheduler.c. */
+/* The flag promises that release's scheduling. The digests were recorded with its scheduler.c. */
 static void every_decision_is_that_of_v1_4_0(void **state)
 {
     (void)state;
-    uint64_t digest = 0;
+    static const uint64_t recorded[] = {
+        0x37f8466703fe57e2, 0xaa42b9e2dd558471, 0xb08a06ce287e322d, 0x89e62377504dba61,
+        0x82bf6f8dd6c4f52c, 0xcd10bc0c3405f13e, 0xb40c2c5e2141b541};
+    uint64_t digest = 0, seed = 1;
 
-    for (uint64_t seed = 1; seed <= 60; seed++) digest += digest_of_run(seed);
-    assert_int_equal(digest, UINT64_C(0x658450e79b0a6315));
+    for (size_t i = 0; i < sizeof recorded / sizeof *recorded; i++) {
+        while (seed <= 1U << i) digest += digest_of_run(seed++);
+        assert_int_equal(digest, recorded[i]);
+    }
+}
+
+static void thousands_of_pipelines_are_all_served(void **state)
+{
+    (void)state;
+    begin(2);
+    for (uint64_t i = 1; i <= 3000; i++)
+        SUBMIT(.cost_us = SMALL_US, .ticket.pipeline = i);
+    m.now_ms += 1000;
+    run(1000);
+    assert_int_equal(m.applied, 3000);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_decision_is_that_of_v1_4_0),
         cmocka_unit_test(a_small_write_passes_heavy_ones_of_any_number_of_shapes),
         cmocka_unit_test(
             one_inflated_sample_does_not_put_a_small_write_behind_many_users),
@@ -233,7 +250,7 @@ int main(void)
         cmocka_unit_test(work_goes_to_waiting_clients_and_patient_ones_do_not_starve),
         cmocka_unit_test(a_very_heavy_write_does_not_starve),
         cmocka_unit_test(random_backlogs_keep_every_required_order),
-        cmocka_unit_test(every_decision_is_that_of_v1_4_0),
+        cmocka_unit_test(thousands_of_pipelines_are_all_served),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -292,6 +292,18 @@ static void a_backlog_begins_at_100_ms_of_other_work(void **state)
     }
 }
 
+static void the_last_write_of_a_backlog_survives_a_closed_connection(void **state)
+{
+    (void)state;
+    begin(2);
+    m.stalled = true;
+    for (int i = 0; i < 100; i++) SUBMIT(.cost_us = SMALL_US);
+    run(100);
+    for (int i = 0; i < 100; i++) m.writes[i].demand = TICKET_LEFT;
+    run(100);
+    assert_true(m.writes[98].dropped && !m.writes[99].dropped);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -314,6 +326,7 @@ int main(void)
         cmocka_unit_test(a_whole_backlog_can_enter_the_log_in_order_of_arrival),
         cmocka_unit_test(recalled_tickets_are_reported_for_five_seconds),
         cmocka_unit_test(a_backlog_begins_at_100_ms_of_other_work),
+        cmocka_unit_test(the_last_write_of_a_backlog_survives_a_closed_connection),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
