@@ -18,11 +18,12 @@ def main() -> int:
             # Linux may share the CPU by session, and each PostgreSQL backend has its own.
             node = Node(directory, [], wrapper=["setsid"])
             node.start()
+            ours = f"jdbc:rqlited://127.0.0.1:{node.http}?{os.environ.get('OPTIONS', '')}"
             with postgres.running(Path(directory)) as server:
                 peer = ("jdbc:postgresql://{PGHOST}:{PGPORT}/postgres?user={PGUSER}&password={PGPASSWORD}"
                         "&sslmode=disable&prepareThreshold=1&reWriteBatchedInserts=true").format(**server.env)
                 return subprocess.call(["setsid", "java", "-XX:+UseSerialGC", "-cp", classpath, "rqlited.jdbc.Benchmark", *sys.argv[1:]],
-                                       env=os.environ | {"OUR_URL": f"jdbc:rqlited://127.0.0.1:{node.http}", "PEER_URL": peer})
+                                       env=os.environ | {"OUR_URL": ours, "PEER_URL": peer})
         finally:
             kill_nodes()
 
