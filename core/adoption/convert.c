@@ -191,7 +191,10 @@ static enum err convert_replay(struct conversion *c, struct why *why)
     if (!convert_describe(c->diff, &c->of_replay))
         return why_set(why, ERR_NOMEM, "out of memory");
     e = diff_error(c->diff, why);
-    if (e != ERR_CORRUPT) return e;
+    if (!e) return ERR_OK;
+    if (e != ERR_CORRUPT && !(c->facts & CHOICE_FORCED_LOG))
+        return err_wrap(
+            why, e, "comparing its database file, which -adopt-from=log does not need");
     verdict_warn(c->verdict, "rqlite's database file cannot be read: %s", why->text);
     diff_free(c->diff);
     c->diff = NULL;

@@ -54,13 +54,13 @@ enum err tail_checkpoint(const char *path, uint64_t wal_bytes, struct why *why)
 
 enum err tail_explain(int rc, struct why *why)
 {
+    enum err e = ERR_CORRUPT;
+
     if (rc == SQLITE_OK) return ERR_OK;
-    return why_set(why,
-                   rc == SQLITE_FULL    ? ERR_NO_SPACE
-                   : rc == SQLITE_NOMEM ? ERR_NOMEM
-                   : rc == SQLITE_IOERR ? ERR_IO
-                                        : ERR_CORRUPT,
-                   "%s", sqlite3_errstr(rc));
+    if (rc == SQLITE_FULL) e = ERR_NO_SPACE;
+    if (rc == SQLITE_NOMEM) e = ERR_NOMEM;
+    if (rc == SQLITE_IOERR || rc == SQLITE_CANTOPEN) e = ERR_IO;
+    return why_set(why, e, "%s", sqlite3_errstr(rc));
 }
 
 /* --- reading --------------------------------------------------------------------------- */
@@ -73,9 +73,8 @@ static int tail_open_unchanged(sqlite3_vfs *vfs, const char *name, sqlite3_file 
     struct stat st;
 
     if (name && flags & SQLITE_OPEN_WAL && stat(name, &st) != 0) {
-        name = NULL; /* an empty temporary file */
-        flags = writes | SQLITE_OPEN_TEMP_JOURNAL | SQLITE_OPEN_DELETEONCLOSE |
-                SQLITE_OPEN_EXCLUSIVE;
+        name = "/dev/null"; /* reads as an empty WAL */
+        flags = SQLITE_OPEN_SUBJOURNAL;
     }
     if (name) flags = (flags & ~writes) | SQLITE_OPEN_READONLY;
     return sqlite3_vfs_find("unix-none")->xOpen(vfs, name, file, flags, out_flags);
@@ -109,7 +108,7 @@ int tail_open_reader(sqlite3 **db, const struct tail_options *o, const char *pat
     int rc = is_rqlites ? sqlite3_open_v2(path, db, SQLITE_OPEN_READONLY, unchanged.zName)
                         : sqlite3_open_v2(path, db, SQLITE_OPEN_READWRITE, NULL);
 
-    if (rc) return rc;
+    if (rc) return is_rqlites ? SQLITE_PERM : rc;
     sqlite3_db_config(*db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, (int)is_rqlites, NULL);
     sqlite3_db_config(*db, SQLITE_DBCONFIG_TRUSTED_SCHEMA, 1, NULL);
     sqlite3_progress_handler(*db, POLL_STEPS, tail_poll, NULL);
@@ -123,7 +122,7 @@ int tail_open_reader(sqlite3 **db, const struct tail_options *o, const char *pat
                           NULL, NULL, NULL);
     /* For their collations. One that writes while it loads can fail here. */
     if (!rc) (void)tail_load_extensions(*db, o);
-    return rc;
+    return is_rqlites && rc == SQLITE_CANTOPEN ? SQLITE_PERM : rc;
 }
 
 enum err tail_check_integrity(const struct tail_options *o, const char *path,
@@ -134,7 +133,7 @@ enum err tail_check_integrity(const struct tail_options *o, const char *path,
 
     if (!rc && tail_select_number(
                    db, "SELECT integrity_check='ok' FROM pragma_integrity_check") != 1)
-        rc = SQLITE_CORRUPT;
+        rc = sqlite3_errcode(db) ? sqlite3_errcode(db) : SQLITE_CORRUPT;
     sqlite3_close(db);
     return tail_explain(rc, why);
 }
@@ -146,7 +145,7 @@ enum err tail_copy(const struct tail_options *o, const char *from, const char *t
     struct progress progress;
     int rc = tail_open_reader(&source, o, from, true);
 
-    if (!rc && sqlite3_open(to, &copy)) rc = SQLITE_IOERR;
+    if (!rc) rc = sqlite3_open(to, &copy);
     if (!rc)
         rc = sqlite3_exec(copy, "PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF", NULL,
                           NULL, NULL);

@@ -504,9 +504,8 @@ struct diff *diff_new(const struct tail_options *o, const char *scratch)
     d->o = o;
     map_init(&d->by_name, 0);
     buf_init(&d->key, 0);
-    d->rc = sqlite3_open(scratch, &d->scratch)
-                ? SQLITE_IOERR
-                : sqlite3_exec(d->scratch, SCRATCH, NULL, NULL, NULL);
+    d->rc = sqlite3_open(scratch, &d->scratch);
+    if (!d->rc) d->rc = sqlite3_exec(d->scratch, SCRATCH, NULL, NULL, NULL);
     unlink(scratch);
     for (int i = 0; !d->rc && i < QUERIES; i++)
         d->rc = sqlite3_prepare_v2(d->scratch, SQL[i], -1, &d->queries[i], NULL);

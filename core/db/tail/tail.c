@@ -350,8 +350,9 @@ static int tail_configure(struct tail *t)
 
 static enum err tail_fail(const struct tail *t, int rc, struct why *why)
 {
-    return why_set(why, rc == SQLITE_FULL ? ERR_NO_SPACE : ERR_SQL, "%.150s",
-                   sqlite3_errmsg(t->db));
+    const enum err e = tail_explain(rc, NULL);
+
+    return why_set(why, e == ERR_CORRUPT ? ERR_SQL : e, "%.150s", sqlite3_errmsg(t->db));
 }
 
 enum err tail_open(struct tail **out, const struct tail_options *o, struct why *why)

@@ -18,6 +18,8 @@ pytestmark = pytest.mark.soak
 KILL, FULL = "signal=KILL:when=%d", "error=ENOSPC:when=%d+"
 # v7's store has the name of ours; v10's has WAL files, and a database file beside it.
 V7, V10 = "v7-memory-stopped", "v10-killed-merging"
+# Without -fk, only its database file has the right rows.
+FROM_FILE = "v8-killed-load"
 
 
 @pytest.fixture(autouse=True)
@@ -31,6 +33,8 @@ def begin(node, name):
     for path in Path(node.data).glob("*"):
         shutil.rmtree(path) if path.is_dir() else path.unlink()
     facts = unpack(node, name)
+    if name == FROM_FILE:
+        node.flags = []
     if node.syncs:
         subprocess.run(["sync", "--file-system", node.data], check=True)
     return facts, contents(node)
@@ -116,6 +120,11 @@ def test_a_kill_during_an_adoption(node, call):
 def test_a_full_disk_during_an_adoption(node, call):
     node.syncs = call == "fsync"
     interrupt_adoption(node, V10, call, FULL)
+
+
+@pytest.mark.parametrize("call, fault", [("rename", KILL), ("pwrite", FULL), ("pwrite", FULL.rstrip("+"))], ids=["kill", "full", "briefly-full"])
+def test_a_fault_does_not_change_the_source(node, call, fault):
+    interrupt_adoption(node, FROM_FILE, call, fault)
 
 
 @pytest.mark.parametrize("call", ["mkdir", "rename"])
