@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/db/tail/rows.h"
 
+#include <endian.h>
 #include <stdlib.h>
 
 #include "core/db/tail/grade.h"
@@ -137,7 +138,10 @@ static void rows_append(struct buf *key, int type, const void *data, int len)
 
 void rows_append_rowid(struct buf *key, int64_t rowid)
 {
-    rows_append(key, SQLITE_INTEGER, &rowid, sizeof rowid);
+    const uint64_t ordered =
+        htobe64((uint64_t)rowid); /* so adjacent rows have adjacent keys */
+
+    rows_append(key, SQLITE_INTEGER, &ordered, sizeof ordered);
 }
 
 void rows_append_value(struct buf *key, sqlite3_value *value)
@@ -170,7 +174,7 @@ void rows_read_key(const struct rows *r, sqlite3_stmt *row, struct buf *key)
 static int rows_bind(sqlite3_stmt *s, int at, int type, const void *data, int len)
 {
     union {
-        int64_t integer;
+        uint64_t integer;
         double real;
     } number;
 
@@ -178,8 +182,9 @@ static int rows_bind(sqlite3_stmt *s, int at, int type, const void *data, int le
     if (type == SQLITE_TEXT) return sqlite3_bind_text(s, at, data, len, SQLITE_TRANSIENT);
     if (type == SQLITE_BLOB) return sqlite3_bind_blob(s, at, data, len, SQLITE_TRANSIENT);
     memcpy(&number, data, sizeof number);
-    return type == SQLITE_INTEGER ? sqlite3_bind_int64(s, at, number.integer)
-                                  : sqlite3_bind_double(s, at, number.real);
+    return type == SQLITE_INTEGER
+               ? sqlite3_bind_int64(s, at, (int64_t)be64toh(number.integer))
+               : sqlite3_bind_double(s, at, number.real);
 }
 
 int rows_find(const struct rows *r, const uint8_t *key, size_t len)
