@@ -42,6 +42,8 @@ struct conversion {
     struct tail_risks risks;
     bool has_writes;
     bool has_same_base; /* the main file is the snapshot, or the last loaded file */
+    bool
+        had_same_base; /* it also equals an earlier one of those, so it may precede the load */
     uint64_t last_load;
     struct differences of_replay, of_rest; /* from the file */
 };
@@ -105,6 +107,7 @@ static enum err convert_open(struct conversion *c, struct why *why)
     const struct tail_position here = {.index = c->last_load,
                                        .foreign_keys = c->pass.foreign_keys};
 
+    c->had_same_base |= c->has_same_base;
     c->has_same_base = c->diff && convert_has_same_base(c);
     enum err e = tail_open(&c->tail, &c->pass, why);
 
@@ -112,7 +115,7 @@ static enum err convert_open(struct conversion *c, struct why *why)
     diff_attach(c->diff, DIFF_REPLAY, c->pass.path, false);
     diff_begin(c->diff, !c->last_load && c->has_same_base &&
                             path_bytes(PATH("%s-wal", c->o->file)) == 0);
-    if (!c->last_load)
+    if (!c->last_load || (c->has_same_base && !c->had_same_base))
         evidence_move(&c->evidence, here, diff_counts(c->diff));
     else
         convert_on_commit(c, &(struct tail_commit){.end = here});

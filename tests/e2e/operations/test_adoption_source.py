@@ -217,6 +217,16 @@ def test_a_load_that_the_file_lacks_is_applied_although_it_restores_the_files_ba
     assert node.start().query("SELECT name FROM sqlite_schema") == []
 
 
+@pytest.mark.exhaustive
+def test_a_file_that_is_based_on_a_reloaded_backup_is_used(node):
+    os.makedirs(node.data)
+    write_file(node, TABLE, checkpointed=True)
+    load = field(1, 4) + field(2, gzip.compress(field(1, Path(node.in_data("db.sqlite")).read_bytes())))
+    write_log(node, V8, command(TABLE), load, command(INSERT, f"{LOCKED} AND n = 0"))
+    write_file(node, TABLE, "PRAGMA wal_checkpoint(TRUNCATE)", INSERTED, LOCKED)
+    assert node.start().one("SELECT n FROM t") == 1
+
+
 @pytest.mark.soak
 def test_a_write_of_more_rows_than_are_tracked_in_memory_is_confirmed(node):
     fill = "INSERT INTO later WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 1200000) SELECT i FROM c"
