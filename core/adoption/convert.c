@@ -43,7 +43,7 @@ struct conversion {
     bool has_writes;
     bool has_same_base; /* the main file is the snapshot, or the last loaded file */
     bool
-        had_same_base; /* it also equals an earlier one of those, so it may precede the load */
+        had_same_base; /* it also equals an earlier one of those, whose writes may be in its WAL */
     uint64_t last_load;
     struct differences of_replay, of_rest; /* from the file */
 };
@@ -107,7 +107,7 @@ static enum err convert_open(struct conversion *c, struct why *why)
     const struct tail_position here = {.index = c->last_load,
                                        .foreign_keys = c->pass.foreign_keys};
 
-    c->had_same_base |= c->has_same_base;
+    c->had_same_base |= c->has_same_base && c->has_writes;
     c->has_same_base = c->diff && convert_has_same_base(c);
     enum err e = tail_open(&c->tail, &c->pass, why);
 

@@ -218,11 +218,12 @@ def test_a_load_that_the_file_lacks_is_applied_although_it_restores_the_files_ba
 
 
 @pytest.mark.exhaustive
-def test_a_file_that_is_based_on_a_reloaded_backup_is_used(node):
+@pytest.mark.parametrize("loads", [1, 2])
+def test_a_file_that_is_based_on_a_reloaded_backup_is_used(node, loads):
     os.makedirs(node.data)
     write_file(node, TABLE, checkpointed=True)
     load = field(1, 4) + field(2, gzip.compress(field(1, Path(node.in_data("db.sqlite")).read_bytes())))
-    write_log(node, V8, command(TABLE), load, command(INSERT, f"{LOCKED} AND n = 0"))
+    write_log(node, V8, command(TABLE) if loads == 1 else load, load, command(INSERT, f"{LOCKED} AND n = 0"))
     write_file(node, TABLE, "PRAGMA wal_checkpoint(TRUNCATE)", INSERTED, LOCKED)
     assert node.start().one("SELECT n FROM t") == 1
 
