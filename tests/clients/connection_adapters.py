@@ -2,13 +2,16 @@
 import re
 import sqlite3
 import subprocess
+from pathlib import Path
 
 import hrana
 import rqlite_tx
 import rqlited
-from conftest import BIN, PATIENCE
+from conftest import BIN, PATIENCE, ROOT
 from driver_fixtures import hosts
-from sql_lines import Outcome, Program
+from sql_lines import Outcome, Program, build_c_client
+
+CLIENTS = ["c", "rqlited", "rqlite_tx", "go", "hrana", "shell"]
 
 
 def literals(rows):
@@ -21,15 +24,15 @@ class Lines(Program):
 
 
 class Shell(Program):
-    def __init__(self, nodes):
-        super().__init__(f"{BIN}/rqlite", "-q", "-H", "127.0.0.1", "-p", str(nodes[-1].http), stderr=subprocess.STDOUT)
+    def __init__(self, nodes, program=f"{BIN}/rqlite"):
+        super().__init__(program, "-q", "-H", "127.0.0.1", "-p", str(nodes[-1].http), stderr=subprocess.STDOUT)
         assert self.run(".gather never\n.mode quote\n.headers off\n.print end ? ?").rows == []
 
     def send(self, statements):
         try:
             lines = self.run("; ".join(statements) + ";\n.print end ? ?").rows
         except EOFError as output:  # it exits when a transaction is lost
-            lines = output.args
+            lines, self.has_exited = output.args, True
         error = " ".join(line for line in lines if line.startswith(("ERR!", "Error:")))
         rows = [line for line in lines if not re.fullmatch(r"\d+ rows? affected", line)]
         # It prints the rows of every statement of a script.
@@ -95,3 +98,15 @@ class Hrana:
 
     def close(self):
         self.stream.send(hrana.CLOSE)
+
+
+def connector(client, directory, tree=ROOT):
+    """Returns connect(nodes) for a client of that checkout, and builds what it needs. Python's clients are the imported ones."""
+    binaries, program = BIN if tree == ROOT else f"{tree}/build/bin", Path(directory, "lines")
+    if client == "c":
+        program = build_c_client(directory, tree, binaries)
+    if client == "go":
+        subprocess.check_call(["go", "build", "-buildvcs=false", "-o", program, "./lines"], cwd=Path(tree, "tests/clients/go"))
+    return {"rqlited": Python, "rqlite_tx": RqliteTx, "hrana": Hrana, "shell": lambda nodes: Shell(nodes, f"{binaries}/rqlite"),
+            "c": lambda nodes: Lines(program, ",".join(f"127.0.0.1:{node.raft}" for node in nodes)),
+            "go": lambda nodes: Lines(program, hosts(*nodes))}[client]

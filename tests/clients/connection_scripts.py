@@ -1,5 +1,6 @@
 """Random SQL for two interleaved connections. Few names and values make statements interact, and often fail."""
 import re
+from collections import namedtuple
 
 RESET = ["DROP TABLE IF EXISTS " + name for name in ("child", "late", "parent", "pairs", "log", "extra")]
 SCHEMA = [
@@ -70,6 +71,10 @@ GRAMMAR = {
                                                      "PRAGMA user_version = {n}", "PRAGMA user_version", "PRAGMA foreign_key_check(late)"],
     "mistake": ["SELEC 1", "SELECT missing FROM {table}", "INSERT INTO {table} VALUES (1)", "SELECT abs(-9223372036854775807 - 1) FROM {table}",
                 "UPDATE {table} SET v = abs(-9223372036854775807 - 1)"],
+    # Writes whose order shows in the result. They differ in shape and cost, which a scheduler may use.
+    "job": ["UPDATE jobs SET v = v || {digit} WHERE k <= {n}", "UPDATE jobs SET v = {digit} || v", "REPLACE INTO jobs VALUES ({n}, {digit})",
+            "INSERT INTO jobs SELECT NULL, group_concat(k) || {digit} FROM jobs", "DELETE FROM jobs WHERE k = {digit}"],
+    "digit": ["{n}", "{n}", "(WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 500{n}) SELECT max(i) % 10 FROM c)"],
 }
 SCRIPTS = [["{statement}"] * 2, ["{statement}"] * 4, ["{write}", "{write}", COUNTERS], ["BEGIN", "{write}", "{statement}", "COMMIT"],
            ["BEGIN", "PRAGMA defer_foreign_keys = ON", "{write}"]]
@@ -95,3 +100,40 @@ def generate(rng, length, scripts=True):
         templates = rng.choice(SCRIPTS) if scripts and rng.random() < 0.15 else ["{statement}"]
         steps.append((connection, [expand(rng, template) for template in templates]))
     return steps + [(i, [sql]) for sql in ("COMMIT", "ROLLBACK", *CONTENTS) for i in (0, 1)]
+
+
+# Events of a cluster, which stand between a script's steps.
+LeaderChange = namedtuple("LeaderChange", "is_kill")
+# Calls that overlap: each reaches the leader before the next is sent, while a held write keeps all of them waiting.
+Backlog = namedtuple("Backlog", "calls")
+# transport: "client" is the one under test. A call that gives up has an unknown outcome, so the next call overwrites its row.
+Call = namedtuple("Call", "sql transport at_follower gives_up")
+JOBS = ["DROP TABLE IF EXISTS jobs", "DROP TABLE IF EXISTS carts", "CREATE TABLE jobs(k INTEGER PRIMARY KEY, v TEXT)",
+        "CREATE TABLE carts(k INTEGER PRIMARY KEY, v)", "INSERT INTO jobs VALUES (1, ''), (2, ''), (3, '')"]
+JOB_ROWS = "SELECT * FROM jobs UNION ALL SELECT * FROM carts"
+
+
+def generate_backlog(rng):
+    calls = []
+    for number in range(rng.randint(4, 10)):
+        sql = expand(rng, "{job}")
+        if rng.random() < 0.15:
+            calls.append(Call(f"REPLACE INTO carts SELECT {number}, 'paying'", rng.choice(["http1", "http2"]), rng.random() < 0.4, True))
+            sql = f"REPLACE INTO carts VALUES ({number}, 'cancelled')"
+        calls.append(Call(sql, rng.choice(["client", "http1", "http2"]), rng.random() < 0.4, False))
+    return Backlog(calls)
+
+
+def add_events(rng, steps, outcomes):
+    """outcomes are SQLite's. A backlog begins where no transaction is open, because the write lease expires by the clock."""
+    is_idle, places = [True, True], [0]
+    for at, ((connection, _), outcome) in enumerate(zip(steps, outcomes, strict=True), 1):
+        is_idle[connection] = outcome.autocommit
+        places += [at] if all(is_idle) else []
+    program, first = list(steps), 0
+    if rng.random() < 0.5:
+        first = rng.choice(places[:len(places) // 2 + 1])
+        program.insert(first, generate_backlog(rng))
+    if rng.random() < 0.4:  # only afterwards, since a lost TEMP table changes which transactions are open
+        program.insert(rng.randint(first + 1, (first + len(program)) // 2), LeaderChange(rng.random() < 0.3))
+    return program

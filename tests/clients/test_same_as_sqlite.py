@@ -14,14 +14,11 @@ from pathlib import Path
 
 import pytest
 from conftest import ROOT
-from connection_adapters import Hrana, Lines, Python, RqliteTx, Shell
+from connection_adapters import CLIENTS, Lines, connector
 from connection_scripts import FIXED, RESET, SCHEMA, generate
-from driver_fixtures import hosts
 from run_fixtures import app, each_route, launcher  # noqa: F401 (fixtures)
-from sql_lines import build_c_client
 
 SEED, ROUNDS = int(os.environ.get("SEED", "1")), int(os.environ.get("ROUNDS", "8"))
-CLIENTS = ["c", "rqlited", "rqlite_tx", "go", "hrana", "shell"]
 SCRATCH = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
 HERE = Path(__file__).parent
 CHANGES_SCHEMA = re.compile("CREATE|DROP|ALTER|PRAGMA.*=")
@@ -158,15 +155,7 @@ def sqlite_program(tmp_path_factory):
 
 @pytest.fixture(scope="module", params=CLIENTS)
 def comparison(request, tmp_path_factory, sqlite_program):
-    program = tmp_path_factory.mktemp(request.param) / "lines"
-    if request.param == "c":
-        program = build_c_client(program.parent)
-    if request.param == "go":
-        subprocess.check_call(["go", "build", "-buildvcs=false", "-o", program, "./lines"], cwd=HERE / "go")
-    connect = {"rqlited": Python, "rqlite_tx": RqliteTx, "hrana": Hrana, "shell": Shell,
-               "c": lambda nodes: Lines(program, ",".join(f"127.0.0.1:{node.raft}" for node in nodes)),
-               "go": lambda nodes: Lines(program, hosts(*nodes))}
-    return Comparison(request.param, connect[request.param], sqlite_program)
+    return Comparison(request.param, connector(request.param, tmp_path_factory.mktemp(request.param)), sqlite_program)
 
 
 def test_results_errors_and_contents_equal_sqlites(comparison, cluster):

@@ -31,9 +31,9 @@ class Program:
         assert self.process.returncode == 0
 
 
-def build_c_client(directory):
-    program, lib = Path(directory, "connection"), Path(BIN).with_name("lib")
+def build_c_client(directory, tree=ROOT, binaries=BIN):
+    program, lib = Path(directory, "connection"), Path(binaries).with_name("lib")
     sanitizer = {"asan": ["-fsanitize=address,undefined"], "tsan": ["-fsanitize=thread"]}.get(VARIANT, [])
-    subprocess.check_call(["cc", *sanitizer, f"{ROOT}/tests/e2e/clients/connection.c", f"-I{ROOT}/clients/c/include",
+    subprocess.check_call(["cc", *sanitizer, f"{tree}/tests/e2e/clients/connection.c", f"-I{tree}/clients/c/include",
                            f"-L{lib}", f"-Wl,-rpath,{lib}", "-lrqlite", "-o", program])
     return program
