@@ -258,8 +258,9 @@ static bool text_decimal_by_integers(struct decimal *d, double v)
 
     if (v < 1e-15 || v >= 1e44 || fraction == 0.5) return false;
     uint64_t m = (uint64_t)(fraction * 0x1p53);
-    int k = 14 - (int)floor(exponent * 0.30103); /* log10(2): for 14 or 15 digits */
-    u128 fives = 1;                              /* 5^|k| */
+    /* For 14 or 15 digits, by log10(2). The offset rounds down without libm. */
+    int k = 14 - ((int)(exponent * 0.30103 + 100) - 100);
+    u128 fives = 1; /* 5^|k| */
 
     for (int i = abs(k); i > 0; i--) fives *= 5;
     for (;; k++) { /* 17 digits always suffice */
