@@ -2,6 +2,7 @@
 package rqlited.jdbc;
 
 import java.sql.SQLException;
+import java.sql.SQLTransientException;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
@@ -20,15 +21,48 @@ import rqlited.jdbc.client.Sql;
 final class GeneratedKeys {
   private static final String COLUMN = "last_insert_rowid()";
 
+  /** Whether an upsert's table had a row with the connection's previous rowid beforehand. */
+  enum PreviousRowid {
+    MAY_EXIST,
+    ABSENT,
+    ABSENT_IN_TRANSACTION
+  }
+
+  private final PreviousRowid before;
   private final Session session;
   private final List<Command> commands;
   private final Reply reply;
   private final List<Object[]> returned = new ArrayList<>();
 
-  GeneratedKeys(Session session, List<Command> commands, Reply reply) {
+  GeneratedKeys(Session session, List<Command> commands, Reply reply, PreviousRowid before) {
+    this.before = before;
     this.session = session;
     this.commands = commands;
     this.reply = reply;
+  }
+
+  /** The counters cannot tell an update from an insert that repeats the previous rowid. */
+  static PreviousRowid checkBefore(Session session, List<Command> commands) throws SQLException {
+    Sql sql = commands.get(0).sql();
+    long rowid = session.lastInsertRowid();
+    if (commands.size() > 1 || !sql.isUpsert() || sql.mayReturnRows() || rowid == 0) {
+      return PreviousRowid.MAY_EXIST;
+    }
+    try {
+      if (!hasRow(session, sql, "=", rowid)) {
+        return session.inTransaction() ? PreviousRowid.ABSENT_IN_TRANSACTION : PreviousRowid.ABSENT;
+      }
+    } catch (SQLException e) {
+      // The upsert can still run on a table without rowids, or for a user who may only write.
+      if (e instanceof SQLTransientException) {
+        throw e;
+      }
+    }
+    return PreviousRowid.MAY_EXIST;
+  }
+
+  Sql source() {
+    return commands.get(0).sql();
   }
 
   static Rows none() {
@@ -76,12 +110,11 @@ final class GeneratedKeys {
     if (withoutRowid.contains(sql.target()) || (sql.isUpsert() && commands.size() > 1)) {
       return false;
     }
-    String rowids = "SELECT _rowid_ FROM " + sql.target();
     try {
-      if (sql.isUpsert()) { // it may have updated any other row
-        return session.query(rowids + " WHERE _rowid_ != ? LIMIT 1", rowid).isEmpty();
+      if (sql.isUpsert()) {
+        return upsertWrote(sql, rowid);
       }
-      session.describe(Command.of(rowids));
+      session.describe(Command.of("SELECT _rowid_ FROM " + sql.target()));
       return true;
     } catch (SQLException e) {
       if (e.getErrorCode() != Errors.SQLITE_ERROR) {
@@ -90,5 +123,26 @@ final class GeneratedKeys {
       withoutRowid.add(sql.target());
       return false;
     }
+  }
+
+  private boolean upsertWrote(Sql sql, long rowid) throws SQLException {
+    if (!hasRow(session, sql, "!=", rowid)) {
+      return true;
+    }
+    if (before == PreviousRowid.MAY_EXIST || !hasRow(session, sql, "=", rowid)) {
+      return false;
+    }
+    if (before == PreviousRowid.ABSENT_IN_TRANSACTION && session.inTransaction()) {
+      return true;
+    }
+    // Another client may have inserted that row.
+    throw new SQLException(
+        "the upsert ran, but its key is unknown; add a RETURNING clause", "58030");
+  }
+
+  private static boolean hasRow(Session session, Sql sql, String operator, long rowid)
+      throws SQLException {
+    String query = "SELECT 1 FROM %s WHERE _rowid_ %s ? LIMIT 1".formatted(sql.target(), operator);
+    return !session.query(query, rowid).isEmpty();
   }
 }

@@ -98,8 +98,14 @@ public final class RqlitedConnection extends SelfWrapper implements Connection {
 
   @Override
   public PreparedStatement prepareStatement(String sql) throws SQLException {
+    return prepare(sql, false);
+  }
+
+  private PreparedStatement prepare(String sql, boolean keys) throws SQLException {
     session.checkOpen();
-    return new RqlitedPreparedStatement(this, RqlitedStatement.parse(sql));
+    var statement = new RqlitedPreparedStatement(this, RqlitedStatement.parse(sql));
+    statement.requestKeys(keys);
+    return statement;
   }
 
   @Override
@@ -118,17 +124,17 @@ public final class RqlitedConnection extends SelfWrapper implements Connection {
 
   @Override
   public PreparedStatement prepareStatement(String sql, int keys) throws SQLException {
-    return prepareStatement(sql);
+    return prepare(sql, keys == Statement.RETURN_GENERATED_KEYS);
   }
 
   @Override
   public PreparedStatement prepareStatement(String sql, int[] keys) throws SQLException {
-    return prepareStatement(sql);
+    return prepare(sql, true);
   }
 
   @Override
   public PreparedStatement prepareStatement(String sql, String[] keys) throws SQLException {
-    return prepareStatement(sql);
+    return prepare(sql, true);
   }
 
   @Override

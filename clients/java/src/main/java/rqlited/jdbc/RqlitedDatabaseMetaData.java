@@ -302,6 +302,6 @@ public final class RqlitedDatabaseMetaData extends Capabilities {
 
   /** Liquibase closes the statement of such a result, so it needs one. */
   private ResultSet result(Rows rows) throws SQLException {
-    return new RqlitedResultSet(connection, new RqlitedStatement(connection), rows);
+    return new RqlitedResultSet(connection, new RqlitedStatement(connection), null, rows);
   }
 }

@@ -79,6 +79,13 @@ public final class RqlitedPreparedStatement extends RqlitedStatement implements 
     batch.add(new Command(command.sql(), command.values().clone()));
   }
 
+  /** As in sqlite-jdbc, a parameter that is not set again after a batch is NULL. */
+  @Override
+  public void clearBatch() {
+    super.clearBatch();
+    clearParameters();
+  }
+
   @Override
   public void clearParameters() {
     Arrays.fill(command.values(), null);
@@ -89,7 +96,8 @@ public final class RqlitedPreparedStatement extends RqlitedStatement implements 
     checkOpen();
     return result != null && !result.isClosed()
         ? result.getMetaData()
-        : new RqlitedResultSetMetaData(connection.session.describe(command), () -> null);
+        : new RqlitedResultSetMetaData(
+            connection.session, command.sql(), connection.session.describe(command), () -> null);
   }
 
   @Override

@@ -28,6 +28,7 @@ import java.util.function.Function;
 import javax.sql.rowset.serial.SerialBlob;
 import rqlited.jdbc.client.Errors;
 import rqlited.jdbc.client.Rows;
+import rqlited.jdbc.client.Sql;
 import rqlited.v1.Column;
 
 /** As in sqlite-jdbc, the first row can be read before next(), and a missing row reads as NULL. */
@@ -36,6 +37,7 @@ public final class RqlitedResultSet extends AbstractResultSet {
   private final RqlitedStatement statement;
   private final Rows rows;
   private final List<Column> columns;
+  private final ResultSetMetaData metaData;
   private Map<String, Integer> labels;
   private Object[] row; // null after the last
   private long position;
@@ -43,12 +45,13 @@ public final class RqlitedResultSet extends AbstractResultSet {
   private int fetchSize;
   private boolean closed;
 
-  RqlitedResultSet(RqlitedConnection connection, RqlitedStatement statement, Rows rows)
+  RqlitedResultSet(RqlitedConnection connection, RqlitedStatement statement, Sql source, Rows rows)
       throws SQLException {
     this.connection = connection;
     this.statement = statement;
     this.rows = rows;
     columns = rows.columns();
+    metaData = new RqlitedResultSetMetaData(connection.session, source, columns, () -> row);
     fetchSize = statement.getFetchSize();
     row = rows.next();
   }
@@ -97,7 +100,7 @@ public final class RqlitedResultSet extends AbstractResultSet {
 
   @Override
   public ResultSetMetaData getMetaData() {
-    return new RqlitedResultSetMetaData(columns, () -> row);
+    return metaData;
   }
 
   @Override

@@ -8,6 +8,8 @@ import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import rqlited.jdbc.client.Errors;
+import rqlited.jdbc.client.Session;
+import rqlited.jdbc.client.Sql;
 import rqlited.v1.Column;
 
 /** Types follow the current row's values. The server does not report a column's source table. */
@@ -18,8 +20,14 @@ public final class RqlitedResultSetMetaData extends SelfWrapper implements Resul
   private final List<Column> columns;
   private final Supplier<Object[]> currentRow;
   private final ColumnType[] types;
+  private final Session session;
+  private final Sql source; // null for rows that the driver computed
+  private List<Column> probed;
 
-  RqlitedResultSetMetaData(List<Column> columns, Supplier<Object[]> currentRow) {
+  RqlitedResultSetMetaData(
+      Session session, Sql source, List<Column> columns, Supplier<Object[]> currentRow) {
+    this.session = session;
+    this.source = source;
     this.columns = columns;
     this.currentRow = currentRow;
     types = new ColumnType[columns.size()];
@@ -81,10 +89,16 @@ public final class RqlitedResultSetMetaData extends SelfWrapper implements Resul
     return columnNullableUnknown;
   }
 
-  /** False means unknown. The JDK's CachedRowSet fails if this throws. */
   @Override
-  public boolean isAutoIncrement(int index) {
-    return false;
+  public boolean isAutoIncrement(int index) throws SQLException {
+    int at = position(index);
+    if (source == null || !columns.get(at).getDeclaredType().equalsIgnoreCase("INTEGER")) {
+      return false;
+    }
+    if (probed == null) {
+      probed = new AutoIncrementProbe(session).untypeKeys(source, columns);
+    }
+    return probed.get(at).getDeclaredType().isEmpty();
   }
 
   @Override

@@ -23,6 +23,7 @@ public class RqlitedStatement extends SelfWrapper implements Statement {
   RqlitedResultSet result;
   private long updateCount = -1;
   private GeneratedKeys keys;
+  private boolean keysRequested;
   private long maxRows;
   private int timeoutSeconds;
   private int fetchSize;
@@ -33,6 +34,10 @@ public class RqlitedStatement extends SelfWrapper implements Statement {
 
   RqlitedStatement(RqlitedConnection connection) {
     this.connection = connection;
+  }
+
+  final void requestKeys(boolean on) {
+    keysRequested = on;
   }
 
   static Command parse(String sql) throws SQLException {
@@ -53,7 +58,7 @@ public class RqlitedStatement extends SelfWrapper implements Statement {
       updateCount = count(command, reply, 0);
       return false;
     }
-    result = new RqlitedResultSet(connection, this, reply);
+    result = new RqlitedResultSet(connection, this, command.sql(), reply);
     connection.reading.add(this);
     return true;
   }
@@ -63,8 +68,12 @@ public class RqlitedStatement extends SelfWrapper implements Statement {
       connection.session.describe(command); // a syntax error explains more
       throw Errors.misuse("the statement returns no rows, and was not run; use executeUpdate()");
     }
+    GeneratedKeys earlier = keys;
     if (!execute(command)) {
       throw Errors.misuse("the statement ran, but returns no rows; use execute()");
+    }
+    if (!command.sql().changesRows()) {
+      keys = earlier;
     }
     return result;
   }
@@ -86,8 +95,12 @@ public class RqlitedStatement extends SelfWrapper implements Statement {
     discardResult();
     keys = null;
     running = connection.session.newCancellation(timeoutSeconds * 1000L);
+    var before =
+        keysRequested
+            ? GeneratedKeys.checkBefore(connection.session, commands)
+            : GeneratedKeys.PreviousRowid.MAY_EXIST;
     Reply reply = connection.session.run(commands, running, rowLimit);
-    keys = new GeneratedKeys(connection.session, commands, reply);
+    keys = new GeneratedKeys(connection.session, commands, reply, before);
     return reply;
   }
 
@@ -145,46 +158,55 @@ public class RqlitedStatement extends SelfWrapper implements Statement {
 
   @Override
   public boolean execute(String sql, int keys) throws SQLException {
+    requestKeys(keys == RETURN_GENERATED_KEYS);
     return execute(sql);
   }
 
   @Override
   public boolean execute(String sql, int[] keys) throws SQLException {
+    requestKeys(true);
     return execute(sql);
   }
 
   @Override
   public boolean execute(String sql, String[] keys) throws SQLException {
+    requestKeys(true);
     return execute(sql);
   }
 
   @Override
   public int executeUpdate(String sql, int keys) throws SQLException {
+    requestKeys(keys == RETURN_GENERATED_KEYS);
     return executeUpdate(sql);
   }
 
   @Override
   public int executeUpdate(String sql, int[] keys) throws SQLException {
+    requestKeys(true);
     return executeUpdate(sql);
   }
 
   @Override
   public int executeUpdate(String sql, String[] keys) throws SQLException {
+    requestKeys(true);
     return executeUpdate(sql);
   }
 
   @Override
   public long executeLargeUpdate(String sql, int keys) throws SQLException {
+    requestKeys(keys == RETURN_GENERATED_KEYS);
     return executeLargeUpdate(sql);
   }
 
   @Override
   public long executeLargeUpdate(String sql, int[] keys) throws SQLException {
+    requestKeys(true);
     return executeLargeUpdate(sql);
   }
 
   @Override
   public long executeLargeUpdate(String sql, String[] keys) throws SQLException {
+    requestKeys(true);
     return executeLargeUpdate(sql);
   }
 
@@ -208,10 +230,10 @@ public class RqlitedStatement extends SelfWrapper implements Statement {
   public long[] executeLargeBatch() throws SQLException {
     checkOpen();
     List<Command> commands = List.copyOf(batch);
-    batch.clear();
     if (commands.isEmpty()) {
       return new long[0];
     }
+    clearBatch();
     if (commands.stream().anyMatch(command -> command.sql().isQuery())) {
       throw new BatchUpdateException(
           "a batch cannot hold a query; nothing was run", "HY010", new int[0]);
@@ -235,8 +257,9 @@ public class RqlitedStatement extends SelfWrapper implements Statement {
   @Override
   public ResultSet getGeneratedKeys() throws SQLException {
     checkOpen();
-    return new RqlitedResultSet(
-        connection, this, keys == null ? GeneratedKeys.none() : keys.rows());
+    return keys == null
+        ? new RqlitedResultSet(connection, this, null, GeneratedKeys.none())
+        : new RqlitedResultSet(connection, this, keys.source(), keys.rows());
   }
 
   @Override

@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.math.BigDecimal;
 import java.math.MathContext;
+import java.math.RoundingMode;
 import java.sql.SQLException;
 import java.util.Locale;
 import java.util.Objects;
@@ -19,7 +20,6 @@ final class Values {
   private static final Pattern REAL =
       Pattern.compile("\\s*[+-]?(\\d+\\.?\\d*|\\.\\d+)([eE][+-]?\\d+)?");
   private static final MathContext SHORT_DIGITS = new MathContext(14);
-  private static final MathContext EXACT_DIGITS = new MathContext(18);
   private static final MathContext REAL_DIGITS = new MathContext(17);
 
   private Values() {}
@@ -77,8 +77,17 @@ final class Values {
     if (Double.isInfinite(real)) {
       return real > 0 ? "Inf" : "-Inf";
     }
+    if (real == 0) {
+      return "0.0";
+    }
+    // SQLite first rounds to 18 or 19 digits, as it estimates the magnitude from the power of two.
+    double powerOfTwo =
+        Math.abs(real) < Double.MIN_NORMAL
+            ? Double.longBitsToDouble(Long.highestOneBit(Double.doubleToLongBits(Math.abs(real))))
+            : Math.scalb(1.0, Math.getExponent(real));
+    int scale = REAL_DIGITS.getPrecision() - (int) Math.floor(Math.log10(powerOfTwo));
+    BigDecimal exact = new BigDecimal(real).setScale(scale, RoundingMode.HALF_UP);
     // 17 digits, unless they end in a run of nines or zeros that the value does not need.
-    BigDecimal exact = new BigDecimal(real, EXACT_DIGITS);
     BigDecimal shorter = exact.round(SHORT_DIGITS).stripTrailingZeros();
     boolean hasRun =
         shorter.precision() < SHORT_DIGITS.getPrecision()

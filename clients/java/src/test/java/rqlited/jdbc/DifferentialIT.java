@@ -379,6 +379,96 @@ class DifferentialIT {
     }
   }
 
+  @Test
+  void autoIncrementKeysAreReportedAlike() throws Exception {
+    open("");
+    update(
+        """
+        CREATE TABLE a (id integer PRIMARY KEY AUTOINCREMENT, n INTEGER);
+        CREATE TABLE b (id INTEGER PRIMARY KEY, s TEXT);
+        CREATE TEMP TABLE "c c" (n INTEGER, k INTEGER PRIMARY KEY AUTOINCREMENT);
+        create view if not exists v (x, id) AS SELECT n, id FROM a""");
+    for (String sql :
+        List.of(
+            "SELECT * FROM A;",
+            "SELECT rowid, * FROM main.b",
+            "SELECT n, id, id + 1 FROM a WHERE id = ?",
+            "SELECT b.id, z.id, k FROM b JOIN a z USING (id), [c c] ORDER BY s",
+            "SELECT * FROM v",
+            "/**/ WITH q AS (SELECT * FROM v) SELECT x, (SELECT id FROM q) AS id FROM q",
+            "SELECT id, n FROM a UNION SELECT n, id FROM a")) {
+      same(
+          sql,
+          db -> {
+            ResultSetMetaData columns = db.prepareStatement(sql).executeQuery().getMetaData();
+            List<Boolean> flags = new ArrayList<>();
+            for (int i = 1; i <= columns.getColumnCount(); i++) {
+              flags.add(columns.isAutoIncrement(i));
+            }
+            return flags;
+          });
+    }
+  }
+
+  @Test
+  void realsBecomeTheSameText() throws Exception {
+    open("");
+    String query = "VALUES (?)" + ", (?)".repeat(399);
+    for (int round = 0; round < ROUNDS / 10; round++) {
+      Object[] reals = new Object[400];
+      Arrays.setAll(
+          reals,
+          i ->
+              pick(
+                  Math.pow(10, random.nextDouble(-9, 17)),
+                  random.nextDouble(),
+                  random.nextInt(100_000) / 100.0 * 1.19,
+                  random.nextInt(1000) / 7.0,
+                  (double) random.nextFloat()));
+      same(
+          "reals " + round,
+          db -> {
+            try (PreparedStatement select = db.prepareStatement(query)) {
+              for (int i = 0; i < reals.length; i++) {
+                select.setObject(i + 1, reals[i]);
+              }
+              List<String> texts = new ArrayList<>();
+              for (ResultSet rows = select.executeQuery(); rows.next(); ) {
+                texts.add(rows.getString(1));
+              }
+              return texts;
+            }
+          });
+    }
+  }
+
+  @Test
+  void reusedStatementsKeepTheSameState() throws Exception {
+    open("");
+    update("CREATE TABLE t (v)");
+    for (Connection db : List.of(reference, ours)) {
+      PreparedStatement insert = db.prepareStatement("INSERT INTO t VALUES (?)");
+      insert.setInt(1, 1);
+      insert.executeBatch();
+      insert.addBatch();
+      insert.addBatch();
+      insert.executeBatch();
+      insert.executeUpdate();
+      insert.setInt(1, 2);
+      insert.clearBatch();
+      insert.executeUpdate();
+    }
+    same("parameters", db -> scalar(db, "SELECT json_group_array(v) FROM t"));
+    same(
+        "key after a query",
+        db -> {
+          Statement statement = db.createStatement();
+          statement.executeUpdate("INSERT INTO t VALUES (3)");
+          statement.executeQuery("SELECT 1").close();
+          return dump(statement.getGeneratedKeys());
+        });
+  }
+
   private Object pick(Object... choices) {
     return choices[random.nextInt(choices.length)];
   }

@@ -36,6 +36,7 @@ class SecurityIT {
     String cert = dir + "/cert";
     try (Node node =
         new Node(
+            "-http-header-timeout=2m", // includes the handshake, which is slow in a cold JVM
             "-auth",
             dir + "/users",
             "-http-cert",
@@ -46,7 +47,7 @@ class SecurityIT {
             cert,
             "-http-verify-client")) {
       String identity = "tls_cert=" + cert + "&tls_key=" + dir;
-      String tls = "tls_ca=" + cert + "&" + identity;
+      String tls = "connect_timeout=120s&tls_ca=" + cert + "&" + identity;
       for (String key : List.of("/key", "/old")) {
         try (Connection db = node.connect(tls + key + "&user=reader&password=s3cr%40t")) {
           assertEquals(3_000_000, ((byte[]) scalar(db, "SELECT zeroblob(3000000)")).length);

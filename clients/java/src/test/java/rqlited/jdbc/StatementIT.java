@@ -68,6 +68,35 @@ class StatementIT extends SingleNode {
   }
 
   @Test
+  void upsertThatRepeatsThePreviousRowidGivesItsKeyOrAnError() throws Exception {
+    exec(db, "CREATE TABLE u (v UNIQUE); CREATE TABLE w (v PRIMARY KEY) WITHOUT ROWID");
+    String upsert = "INSERT INTO %s VALUES (%d) ON CONFLICT DO UPDATE SET v = v";
+    db.setAutoCommit(false);
+    for (int id = 1; id <= 3; id++) {
+      insert(db, id);
+      assertEquals(List.of(id), keys(upsert.formatted("u", id)));
+      assertEquals(List.of(), keys(upsert.formatted("w", id)));
+    }
+    insert(db, 4);
+    assertEquals(List.of(), keys(upsert.formatted("u", 1)));
+    db.setAutoCommit(true);
+    assertState("58030", () -> keys(upsert.formatted("u", 4)));
+    assertEquals(4, scalar(other, "SELECT count(*) FROM u"));
+  }
+
+  @Test
+  void autoIncrementKeyIsNotGuessedFromItsName() throws Exception {
+    exec(db, "CREATE TABLE a (id INTEGER PRIMARY KEY AUTOINCREMENT)");
+    var aliased = db.prepareStatement("SELECT a.id AS k, t.id FROM a, t").getMetaData();
+    assertTrue(aliased.isAutoIncrement(1));
+    assertFalse(aliased.isAutoIncrement(2));
+    for (String sql : List.of("SELECT id FROM main.a", "SELECT rowid FROM a")) {
+      var columns = db.prepareStatement(sql).getMetaData();
+      assertState("HYC00", () -> columns.isAutoIncrement(1));
+    }
+  }
+
+  @Test
   void misuseRunsNothing() throws Exception {
     Statement statement = db.createStatement();
     assertState("HY010", () -> statement.executeQuery("INSERT INTO t (v) VALUES (1)"));

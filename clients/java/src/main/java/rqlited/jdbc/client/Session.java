@@ -42,7 +42,7 @@ public final class Session {
   private final Transport transport;
   private final String id = UUID.randomUUID().toString().replace("-", "");
   private long serial;
-  private rqlited.v1.Connection state =
+  private volatile rqlited.v1.Connection state =
       rqlited.v1.Connection.newBuilder().setAutocommit(true).build();
   private boolean abort; // these two correct the state, as in RunRequest
   private boolean detach;
@@ -296,7 +296,11 @@ public final class Session {
     }
   }
 
-  private boolean inTransaction() {
+  public long lastInsertRowid() {
+    return state.getLastInsertRowid();
+  }
+
+  public boolean inTransaction() {
     return !state.getAutocommit() && !detach;
   }
 

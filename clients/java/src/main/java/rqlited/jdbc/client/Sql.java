@@ -20,7 +20,7 @@ public final class Sql {
 
   private static final int MAX_PARAMETERS = 250_000;
 
-  final String text;
+  public final String text;
   private Verb verb = Verb.OTHER;
   private int statements;
   private int parameters;
