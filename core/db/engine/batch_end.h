@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Hints about the end of a batch of entries. They save time and change no result [E5], so
- * nodes may give them at different entries.
+ * A hint about the end of a batch of entries. It saves time and changes no result [E5], so
+ * nodes may give it at different entries.
  *
  * Thread: apply thread only.
  */
@@ -12,9 +12,7 @@
 
 struct db;
 
-/* The next entry is the last before db_commit(). */
-void db_batch_expect_end(struct db *d);
-/* Clients have their responses. After a success, runs the checkpoint that db_commit() postponed. */
-void db_batch_answered(struct db *d, bool succeeded);
+/* Whether the next entry is the last before db_commit(). */
+void db_batch_expect_end(struct db *d, bool is_last);
 
 #endif

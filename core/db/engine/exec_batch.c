@@ -102,25 +102,9 @@ bool exec_may_share(struct run *r, const struct db_prep *p, bool last)
 
 /* --- the end of a batch ------------------------------------------------------------- */
 
-void db_batch_expect_end(struct db *d)
+void db_batch_expect_end(struct db *d, bool is_last)
 {
-    d->batch_ends = true;
-}
-
-void db_batch_answered(struct db *d, bool succeeded)
-{
-    if (d->owes_checkpoint && succeeded) db_checkpoint(d);
-    d->batch_ends = d->owes_checkpoint = false;
-}
-
-/* A large WAL is read back from the disk, for which its client need not wait. But where space
- * is short, the WAL would lower the limits of that client's next write. */
-static bool exec_checkpoint_can_wait(const struct db *d)
-{
-    uint32_t ample = 2 * (uint32_t)d->wal_frames;
-
-    return d->batch_ends && d->path && d->wal_frames >= d->wal_valve &&
-           db_growth_frames(d, ample) == ample;
+    d->batch_ends = is_last;
 }
 
 enum err db_commit(struct db *d, struct why *why)
@@ -131,8 +115,7 @@ enum err db_commit(struct db *d, struct why *why)
     /* SQLite reads them with the schema only, which is still the same. */
     if (d->new_figures) atomic_fetch_add(&d->replaced, 1);
     d->new_figures = false;
-    d->owes_checkpoint = !r.fatal && exec_checkpoint_can_wait(d);
-    if (!r.fatal && !d->owes_checkpoint) db_checkpoint(d);
+    if (!r.fatal) db_checkpoint(d);
     if (!r.fatal) db_publish(d);
     return r.fatal;
 }

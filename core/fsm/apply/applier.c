@@ -798,7 +798,7 @@ static enum err applier_run_entries(struct applier *a, struct mail *jobs,
             atomic_store_explicit(&a->at, it->entry.index, memory_order_relaxed);
             blame_at(a->blame, it->entry.index, it->entry.term);
             if (it->request) request_set_stage(it->request, STAGE_APPLYING);
-            if (m->next == end && i + 1 == j->n) db_batch_expect_end(a->db);
+            db_batch_expect_end(a->db, m->next == end && i + 1 == j->n);
             e = apply_entry(a, &it->entry, applier_sink_of(it), it->request, why);
             if (it->request) request_set_stage(it->request, STAGE_WRITING);
             if (a->verdicts) verdict_table_release(a->verdicts);
@@ -899,11 +899,8 @@ static struct mail *applier_run_some(struct applier *a, struct mail *jobs,
     }
     while (end && applier_has_entries(end)) end = end->next;
     if (applier_is_trusted(a)) why->code = applier_run_entries(a, jobs, end, why);
-    const bool succeeded = applier_is_trusted(a) && !why->code;
-
-    jobs = succeeded ? applier_answer(jobs, end) : applier_drop(jobs, end, why);
-    db_batch_answered(a->db, succeeded);
-    return jobs;
+    return applier_is_trusted(a) && !why->code ? applier_answer(jobs, end)
+                                               : applier_drop(jobs, end, why);
 }
 
 enum err applier_run(struct applier *a, struct mail *jobs, struct why *why)

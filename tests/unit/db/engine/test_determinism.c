@@ -224,7 +224,7 @@ static void mix(uint64_t seed, int requests)
         setup_mix(&f[i]);
     }
     f[2].db->never_share = true;
-    if (seed % 2) db_batch_expect_end(f[0].db); /* it commits after each entry */
+    db_batch_expect_end(f[0].db, seed % 2); /* it commits after each entry */
     for (int at = 0; at < requests; at++) {
         struct db_stmt stmts[6];
         struct db_request req = {.stmts = stmts};

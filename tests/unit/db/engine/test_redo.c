@@ -213,7 +213,7 @@ static void a_long_write_without_other_entries_starts_once(void **state)
             fixture_open(&f, false, false);
             prepare(&f);
             sqlite3_trace_v2(f.db->w->sqlite, SQLITE_TRACE_STMT, count_start, &starts);
-            if (is_last) db_batch_expect_end(f.db);
+            db_batch_expect_end(f.db, is_last);
             assert_non_null(
                 strstr(transaction ? execute_tx(&f, sql, NULL) : execute(&f, sql, NULL),
                        "execute timeout"));
@@ -225,31 +225,10 @@ static void a_long_write_without_other_entries_starts_once(void **state)
     }
 }
 
-static void a_large_checkpoint_follows_the_response_unless_space_is_short(void **state)
-{
-    (void)state;
-    for (int is_short = 0; is_short < 2; is_short++) {
-        struct fixture f;
-
-        fixture_open(&f, true, false);
-        execute(&f, "CREATE TABLE t(x)", NULL);
-        f.db->wal_valve = 100;
-        f.ctx.max_changed = is_short ? 300 : 3000;
-        db_batch_expect_end(f.db);
-        execute(&f, "INSERT INTO t VALUES(zeroblob(1000000))", NULL);
-        assert_int_equal(db_wal_bytes(f.db) < 1000000, is_short);
-        assert_text(query(&f, "SELECT length(x) n FROM t", NULL), "(n) [1000000]");
-        db_batch_answered(f.db, true);
-        assert_int_equal(f.db->wal_frames, 0);
-        fixture_close(&f);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_long_write_without_other_entries_starts_once),
-        cmocka_unit_test(a_large_checkpoint_follows_the_response_unless_space_is_short),
         cmocka_unit_test(a_lost_transaction_is_nobody_elses_loss),
         cmocka_unit_test(e5_nothing_stays_of_a_delete_whose_cascade_fails),
         cmocka_unit_test(a_row_that_is_refused_leaves_the_shared_transaction_open),
