@@ -4,6 +4,7 @@
 
 #include "core/base/mutation.h"
 #include "core/node/standing/standing.h"
+#include "core/node/standing/assignments.h"
 
 /* What has been applied at its index is the change only if it is of the same term. */
 static void members_changed_resume(struct request *c, void *host)
@@ -83,6 +84,14 @@ static enum err members_prepare_assignment(struct serve *s, struct request_chang
     return ERR_OK;
 }
 
+static void members_withdraw_assignment(struct serve *s, struct request *c)
+{
+    const struct request_change *x = LIST_ITEM(c, struct request_change, base);
+
+    if (x->assigns_role && x->assigned_term == raft_term(s->o.raft))
+        assignments_withdraw_demotion(s->o.standing, x->id);
+}
+
 /* False: it has to wait for another change, for an entry of the leader's own term, for a
  * transfer to end, or until a new leader knows who answers. */
 static bool members_begin_change(struct serve *s, struct request *c)
@@ -127,6 +136,7 @@ static bool members_begin_change(struct serve *s, struct request *c)
     if (e == ERR_NOT_LEADER) {
         serve_fail_not_leader(s, c);
     } else if (e) {
+        members_withdraw_assignment(s, c);
         members_refuse_change(s, x, e);
     } else {
         x->index = index;
@@ -146,6 +156,7 @@ static void members_try_changes(struct serve *s, uint64_t now)
 
         s->changes = c->next; /* whoever has it next uses the link */
         if (now >= c->since_ms + DEFAULT_WAIT_MS) {
+            members_withdraw_assignment(s, c);
             request_fail(c, ERR_TIMEOUT,
                          "timed out waiting for a change of configuration");
         } else if (!members_begin_change(s, c)) {

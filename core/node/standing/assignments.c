@@ -7,10 +7,11 @@
  * the log, and which v1.4.0 replicates without interpreting it. Its value is a time whose lowest
  * bit is the role. The member accepts each value once, and stores the result (role.h).
  */
-#include "core/node/standing/internal.h"
+#include "core/node/standing/assignments.h"
 
 #include "core/base/clock.h"
 #include "core/base/fnv.h"
+#include "core/node/standing/internal.h"
 #include "core/node/startup/identity.h"
 #include "core/node/startup/role.h"
 
@@ -37,6 +38,14 @@ bool standing_has_demoted(const struct standing *s, const struct raft_member *m,
     const uint64_t assignment = removals_get(s, assignments_key(m));
 
     return assignment && assignment != accepted && !(assignment & ASSIGNED_VOTER);
+}
+
+void assignments_withdraw_demotion(struct standing *s, const char *id)
+{
+    const struct raft_member *m = raft_config_find(raft_config(s->o.raft), id);
+
+    if (m && m->voter && standing_has_demoted(s, m, 0))
+        removals_put(s, assignments_key(m), 0); /* 0 deletes it */
 }
 
 /* A promotion is stored before the node can vote, because startup assumes that a read replica has

@@ -159,7 +159,8 @@ void removals_put(struct standing *s, uint64_t key, uint64_t unix_ms)
 {
     struct removal_list next = s->removals.list;
 
-    removals_add(&next, key, unix_ms);
+    removals_drop(&next, key);
+    if (unix_ms) removals_add(&next, key, unix_ms);
     removals_replace(s, &next);
 }
 

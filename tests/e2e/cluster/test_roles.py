@@ -3,8 +3,10 @@ import json
 from pathlib import Path
 
 import pytest
+import releases
 from conftest import basic, wait_until
 from test_adoption_cluster import BEHIND, address, assert_members, assert_serve, unpack, write_peers
+from test_old_build import add
 
 NON_VOTER = "-raft-non-voter"
 
@@ -84,6 +86,24 @@ def test_a_demoted_leader_steps_down_and_can_be_recovered_as_a_voter(cluster):
     write_peers(first, first)
     first.start().write("INSERT INTO t VALUES(1)")
     assert "keeps its assigned role" not in first.log()
+
+
+@pytest.mark.exhaustive
+def test_a_refused_demotion_has_no_later_effect(cluster):
+    first = cluster.start(1)[1]
+    assert "need at least one voter" in assign(first, "demote", "1").text
+    second = cluster.start(2)[2]
+    assert first.post("/leader?wait", {"id": "2"}).status == 200
+    assert second.ask("DELETE", "/remove", {"id": "1"}).status == 200
+    rejoin(cluster, first)
+    cluster.wait_voters(2, second)
+
+
+@pytest.mark.exhaustive
+def test_a_leader_without_role_changes_is_named_as_the_cause(cluster):
+    add(cluster, releases.released_binary(releases.EIGHTH))
+    response = assign(cluster.add(), "demote", "2")
+    assert response.status == 501 and "upgrade all nodes first" in response.text
 
 
 def auth_flags(directory):
