@@ -188,7 +188,7 @@ struct db {
     sqlite3_stmt *begin, *commit, *rollback, *savepoint, *release,
         *rollback_to; /* owned */
     struct db_redo redo;
-    bool batch_ends, owes_checkpoint; /* batch_end.h */
+    bool batch_ends;  /* batch_end.h */
     bool never_share; /* nothing may share one: for tests, which compare */
     struct db_schema schema;
     uint64_t commits;      /* that have written something, so far */
