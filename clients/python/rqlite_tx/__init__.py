@@ -2,7 +2,7 @@
 """pyrqlite with transactions: a DB-API module whose commit() and rollback() do what they say.
 
 The first statement opens a transaction. Each request carries the connection state of the last response.
-A request within a transaction is safe to repeat; any other is sent once.
+A request within a transaction is safe to repeat; any other is resent only if nothing was applied.
 """
 import contextlib
 import contextvars
@@ -27,6 +27,7 @@ from ._addresses import Addresses
 from .values import register_converter  # instead of pyrqlite's
 
 _REPEATS = 9
+_BACKLOG_REFUSALS = ("HTTP 503: write skipped", "HTTP 503: leadership lost during a write backlog")
 _CANCEL_SECONDS = 5
 _SQLITE_CONSTRAINT = 19
 _JSON = {"Content-Type": "application/json"}
@@ -457,18 +458,22 @@ class Connection(connections.Connection):
             self._leave_address()
 
     def _ask(self, method, uri, body, headers):
-        """If the host has several addresses, a request that has applied nothing goes to each in turn."""
+        """If the host has several addresses, a request that has applied nothing goes to each in turn.
+
+        A write that a backlog has refused is retried even at a single address.
+        """
         attempts = 0
         while True:
             before = self._remote
             try:
                 return self._ask_once(method, uri, body, headers)
-            except _NoAnswer:
+            except _NoAnswer as e:
                 self._leave_address()
                 not_executed = self._remote is not before and self._remote.get("failure") == "NOT_EXECUTED"
                 harmless = method == "GET" or body == b"[]" or not_executed
                 attempts += 1
-                if not harmless or attempts > self._addresses.alternatives:
+                repeats = _REPEATS if str(e).startswith(_BACKLOG_REFUSALS) else self._addresses.alternatives
+                if not harmless or attempts > repeats:
                     raise
 
     def _ask_once(self, method: str, uri: str, body: "bytes | None", headers: dict) -> dict:
