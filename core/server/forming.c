@@ -760,24 +760,28 @@ static void forming_await_lease_release(struct server *s, bool expects_leader)
 }
 
 static void forming_wait_while(struct server *s, bool (*holds)(const struct node *n),
-                               uint64_t limit_ms)
+                               uint64_t end_ms)
 {
-    const uint64_t end_ms = clock_real_ms() + limit_ms;
-
     while (holds(s->node) && clock_real_ms() < end_ms) (void)poll(NULL, 0, 10);
 }
 
 enum err server_leave(struct server *s, struct why *why)
 {
-    enum { QUEUES_MS = 5000, RESULTS_MS = 20000 };
+    enum { QUEUES_MS = 5000 };
+    /* Counted from the signal, because supervisors commonly send SIGKILL after 10 or 30 s. */
+    enum { BACKLOG_MS = 8000, RESULTS_MS = 25000 };
+    const uint64_t begun_ms = clock_real_ms();
     enum err e = ERR_OK;
 
     node_release_read_lease(s->node);
     server_stop_http(s);
     gateway_drain(s->gateway);
-    /* If the whole cluster is stopping, the queues of other nodes still need a quorum. */
-    if (!forming_alone_in_cluster(s, NULL))
-        forming_wait_while(s, node_expects_queued_writes, QUEUES_MS);
+    if (!forming_alone_in_cluster(s, NULL)) {
+        /* If the whole cluster is stopping, the queues of other nodes still need a quorum. */
+        forming_wait_while(s, node_expects_queued_writes, clock_real_ms() + QUEUES_MS);
+        /* Users take turns only until a transfer logs the backlog. */
+        forming_wait_while(s, node_has_long_backlog, begun_ms + BACKLOG_MS);
+    }
     if (s->opt->raft_cluster_remove_shutdown) {
         /* Or the removal would commit only after the lease. */
         forming_await_lease_release(s, false);
@@ -788,6 +792,6 @@ enum err server_leave(struct server *s, struct why *why)
 
     /* After the step-down, because a new leader assumes that this node has a lease. */
     forming_await_lease_release(s, stepped_down);
-    if (stepped_down) forming_wait_while(s, node_owes_results, RESULTS_MS);
+    if (stepped_down) forming_wait_while(s, node_owes_results, begun_ms + RESULTS_MS);
     return e;
 }

@@ -295,6 +295,8 @@ static bool placement_check(struct placement *p, uint64_t now_ms)
     const struct handover_choice c = handover_decide(&p->handover, &facts);
 
     if (!c.to) return false;
+    if (c.cause == HANDOVER_PRIORITY && member_has_long_backlog(p->o.member))
+        return false;
     const struct client_state clients =
         c.urgent ? (struct client_state){0} : placement_survey(p);
 

@@ -48,6 +48,7 @@ struct member {
     bool any_order;
     bool handing_over; /* a transfer is under way, or has ended its leadership */
     _Atomic uint64_t flushed_index; /* see member_flushed_index() */
+    atomic_bool long_backlog;       /* see member_has_long_backlog() */
     struct proposal_shapes shapes;
     struct proposal_log backlog_log;
     struct request *queue, **queue_end; /* admitted, until Raft takes them */
@@ -1030,8 +1031,23 @@ enum err member_propose_verdict(struct member *m, struct verdict v, uint64_t now
     return fx.refused;
 }
 
+static void member_publish_backlog(struct member *m, uint64_t now_ms)
+{
+    enum { LONG_US = 1500000 };
+    const bool is_long = !m->any_order && (m->n_writes || m->long_backlog) &&
+                         scheduler_stats(m->scheduler, now_ms).work_us >= LONG_US;
+
+    atomic_store_explicit(&m->long_backlog, is_long, memory_order_relaxed);
+}
+
+bool member_has_long_backlog(const struct member *m)
+{
+    return m->long_backlog;
+}
+
 void member_flush(struct member *m, uint64_t now_ms)
 {
+    member_publish_backlog(m, now_ms);
     if (m->stopped || m->n_proposals == 0) return;
     const bool stalled = member_is_stalled(m, now_ms);
 

@@ -111,6 +111,11 @@ bool node_expects_queued_writes(const struct node *n)
     return applier_queued_ms(n->applier) > clock_real_ms() - QUIET_MS;
 }
 
+bool node_has_long_backlog(const struct node *n)
+{
+    return member_has_long_backlog(n->member);
+}
+
 bool node_owes_results(const struct node *n)
 {
     return applier_index(n->applier) < member_flushed_index(n->member);

@@ -91,6 +91,29 @@ def test_cheap_writes_stay_behind_costly_ones_of_other_connections_and_nodes(clu
 
 
 @pytest.mark.exhaustive
+@pytest.mark.parametrize("event, count", [("shutdown", 300), ("preferred voter", 800)])
+def test_a_transfer_that_can_wait_does_not_log_a_long_backlog(cluster, directory, event, count):
+    """The next leader would apply all of it before any other user's request."""
+    boom = Boom(directory)
+    leader, follower = cluster.start(3, *boom.flags).leader(), cluster.follower()
+    leader.execute("CREATE TABLE t(name)")
+    with burst(follower, [COSTLY % i for i in range(count)]):
+        wait_until(lambda: leader.get("/status").json["store"]["write_backlog"]["work_seconds"] > 2 or leader.one("SELECT count(*) FROM t") == count,
+                   "the backlog")
+        if event == "shutdown":
+            leader.process.send_signal(signal.SIGTERM)
+            leader.wait_log("stepping down as Leader")
+        else:
+            cluster.add(*boom.flags, "-raft-priority", "1", launch=True)
+            leader.wait_log("transferring leadership")
+        assert follower.query("SELECT count(*) FROM t", params="?level=none")[0][0] > count - 200
+        wait_until(lambda: follower.query("SELECT count(*) FROM t", params="?level=none") == [[count]], "all writes")
+        assert stored(follower, count) == list(range(count))
+    if event == "shutdown":
+        assert leader.wait_end() == 0
+
+
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("user", [None, "other"])
 def test_a_transaction_waits_only_for_the_writes_of_its_own_user(backlog, user):
     clients = [backlog.add(backlog.leader, COSTLY % i, user=user) for i in range(40)]
