@@ -366,6 +366,10 @@ static void convert_report_differences(const struct conversion *c, bool uses_fil
                      " and %" PRIu64 ". rqlite's database file had not received them, or "
                      "rqlite had rejected them: %s",
                      convert_first_unseen(c), c->source->index, d->rows.data);
+    if (!has_diverged && *d->rows.data && c->evidence.drew_random)
+        verdict_warn(
+            v, "those writes may have new random values. If a client deleted a "
+               "row by such a value, as with a generated UUID, the row exists again");
     if (*d->volatile_values.data)
         verdict_warn(v, "%s: %s",
                      c->evidence.read_clock || c->evidence.drew_random
@@ -390,6 +394,19 @@ static void convert_report_differences(const struct conversion *c, bool uses_fil
     if (*d->rows.data && c->has_writes) convert_warn_of_guesses(c);
 }
 
+/* The replay cannot distinguish an edited clock or random value from rqlite's own. */
+static void convert_warn_of_checkpoint(const struct conversion *c)
+{
+    const uint8_t *values = c->of_replay.volatile_values.data;
+
+    if (c->evidence.read_clock || c->evidence.drew_random)
+        verdict_warn(c->verdict,
+                     "rqlite's database file was checkpointed after the last snapshot. "
+                     "Its clock and random values were kept, including any that another "
+                     "program edited%s%s",
+                     *values ? ". Compared with the replayed log, " : "", values);
+}
+
 static void convert_report(const struct conversion *c, bool uses_file)
 {
     const struct evidence_doubt *doubt = convert_find_doubt(c);
@@ -400,6 +417,7 @@ static void convert_report(const struct conversion *c, bool uses_file)
         convert_report_differences(c, uses_file);
     else
         convert_report_unconfirmed(c);
+    if (uses_file && !(c->facts & CHOICE_INTACT)) convert_warn_of_checkpoint(c);
     if (c->risks.rolled_back)
         verdict_warn(c->verdict, "rqlite's log ends inside an open transaction, whose "
                                  "writes were rolled back");

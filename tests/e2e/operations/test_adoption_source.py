@@ -37,8 +37,23 @@ def test_the_files_clock_and_random_values_are_kept(node, store, checkpointed):
     write_file(node, TABLE, INSERTED, COUNT, checkpointed=checkpointed)
     before = contents(node)
     assert node.start("-on-disk").query("SELECT * FROM t") == [[1, 1, LOGGED_AT + 1, "theirs"]]
-    assert_verdict(node, "equal", "file")
+    assert_verdict(node, "equal", "file", *["was checkpointed"] * checkpointed)
     assert revert(node.kill()).returncode == 0 and contents(node) == before
+
+
+@pytest.mark.exhaustive
+def test_an_edit_that_looks_like_a_random_value_is_reported(node):
+    write_log(node, V8, command(TABLE, INSERT))
+    write_file(node, TABLE, INSERTED, "UPDATE t SET token = 'edited'", checkpointed=True)
+    assert_verdict(node.start(), "equal", "file", "another program edited. Compared with the replayed log, table t differs")
+
+
+@pytest.mark.exhaustive
+def test_a_row_that_was_deleted_by_its_random_value_is_reported(node):
+    delete = "DELETE FROM t WHERE token = 'theirs'"
+    write_log(node, V8, command(TABLE, INSERT, delete))
+    write_file(node, TABLE, INSERTED, delete)
+    assert_verdict(node.start(), "differs", "file", "1 only in the replay", "the row exists again")
 
 
 def with_parameters(sql, *values, name=b""):
@@ -49,7 +64,7 @@ def test_the_log_completes_half_a_string_and_the_verdict_survives_a_restart(node
     write_log(node, V10, command(TABLE), with_parameters(f"{INSERT}; UPDATE t SET n = n + ?; INSERT INTO t(n) VALUES(last_insert_rowid() + ?)", 5, 7))
     write_file(node, TABLE, INSERTED, "UPDATE t SET n = 5")
     assert node.start().query("SELECT n, at FROM t") == [[5, LOGGED_AT + 1], [8, LOGGED_AT]]
-    assert_verdict(node, "differs", "file", "table t differs: 0 only in the file, 1 only in the replay, 0 changed")
+    assert_verdict(node, "differs", "file", "table t differs: 0 only in the file, 1 only in the replay, 0 changed", "new random values")
     status = node.get("/status").json["adoption"]
     shutil.rmtree(node.kill().in_data("before-adoption"))
     assert node.start("-adopt-from=log").get("/status").json["adoption"] == status | {"kept_bytes": 0}
