@@ -158,8 +158,10 @@ class Deployment:
         connect, outcomes = self.connector(client), []
         self.lead(self.cluster[1])
         self.cluster[1].write(*RESET, "PRAGMA user_version = 0", *SCHEMA, *JOBS)
-        # A client of one address would race with the restart of its node.
-        node = self.cluster[3 if at_follower or LeaderChange(True) in program else 1]
+        if LeaderChange(True) in program:
+            self.cluster[1].post("/snapshot")  # or its restart would replay all earlier programs
+            at_follower = True  # a client of one address would race with that restart
+        node = self.cluster[3 if at_follower else 1]
         with closing(Pair(lambda: connect([node]))) as pair:
             for step in program:
                 if isinstance(step, LeaderChange):
