@@ -40,8 +40,10 @@ CORRECTIONS = [
 
 def is_break(release, step, released, candidate):
     """A step that failed may now succeed, provided that it stores nothing else. Otherwise its error stays the same."""
-    if released == candidate or (released.error and not candidate.error):
+    if released == candidate:
         return False
+    if released.error and not candidate.error:
+        return isinstance(step, Backlog) and not is_in_arrival_order(step, candidate)
     return not any(release == corrected and applies(step, candidate) for corrected, applies, _ in CORRECTIONS)
 
 
