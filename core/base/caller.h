@@ -38,7 +38,7 @@ struct caller {
     uint32_t extra_timeouts; /* to allow for earlier requests of its connection */
     bool
         sequential; /* in a pipeline: the client sends nothing that relies on this request */
-    uint64_t pipeline;  /* if not 0, requests with the same value keep their order */
+    uint64_t pipeline; /* if not 0, requests with the same value keep their order */
 };
 
 static inline enum caller_state caller_state(const struct caller *c)

@@ -107,7 +107,7 @@ struct exchange {
     size_t headers_size; /* HTTP/2: as counted by RFC 9113, 6.5.2 */
     size_t lists_bytes;  /* of that, what is kept; HTTP/1: the header block */
     uint64_t dispatched_ms;
-    bool starved;        /* its payload has nothing yet */
+    bool starved; /* its payload has nothing yet */
     struct {
         bool has_slot, may_write;
         struct list link; /* in its connection's queued_reads */

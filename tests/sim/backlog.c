@@ -45,7 +45,7 @@ enum {
 };
 
 struct writer {
-    struct write *open; /* NULL: it waits for none */
+    struct write *open;       /* NULL: it waits for none */
     unsigned serial, refused; /* the latest of each */
 };
 

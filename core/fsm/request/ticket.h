@@ -18,8 +18,8 @@ enum {
 struct ticket {
     /* Set before scheduler_add(). */
     uint64_t user;
-    uint64_t shape;    /* equal for writes that probably take equally long */
-    uint64_t pipeline; /* if not 0, tickets with the same value keep their order */
+    uint64_t shape;       /* equal for writes that probably take equally long */
+    uint64_t pipeline;    /* if not 0, tickets with the same value keep their order */
     uint64_t received_ms; /* before any wait for the write lease */
 
     /* The scheduler's. */

@@ -38,13 +38,13 @@ struct lease {
     struct queue waiters, deferred;
     uint64_t defer_until_ms;
     uint64_t
-        horizon_ms;     /* transactions that began earlier may pass the deferred writes */
+        horizon_ms; /* transactions that began earlier may pass the deferred writes */
     const struct request *recalled_for; /* so may this waiter; only compared */
     uint64_t paused_ms; /* when writes stopped for a holder; 0: they have not */
     uint64_t resumed_ms, share_until_ms; /* the writes' turn after that */
 
     struct departures leavers;
-    bool chooses;                            /* the next holder is not chosen yet */
+    bool chooses; /* the next holder is not chosen yet */
 
     bool held;                    /* the next five are valid */
     uint64_t heartbeats_until_ms; /* 0: the holder sends none */

@@ -23,7 +23,7 @@ enum {
     FETCH_BYTES = 4 << 20,
     UNREADABLE_MAX = 5,
     INHERITED_MAX = 16, /* unapplied entries of earlier terms, whose cost is unknown */
-    SLOW_MS = 500,       /* for what is committed to be applied */
+    SLOW_MS = 500,      /* for what is committed to be applied */
     SYNC_WAIT_MS = 1000 /* for a former leader's disk, beyond its usual time */
 };
 
@@ -53,7 +53,7 @@ struct member {
     struct proposal_log backlog_log;
     struct request *queue, **queue_end; /* admitted, until Raft takes them */
     size_t n_proposals, n_writes;       /* in both */
-    int64_t owed_us; /* of writes to admit before the next recall */
+    int64_t owed_us;                    /* of writes to admit before the next recall */
     uint64_t refused_since_ms;          /* Raft has taken none since then; 0: it has */
 
     struct pending
@@ -803,7 +803,8 @@ static struct request *member_dequeue(struct member *m, uint64_t index)
 /* The first proposal, if it arrived by then. The caller fails it. */
 static struct request *member_evict(struct member *m, uint64_t arrived_by_ms)
 {
-    if (m->queue) return m->queue->since_ms <= arrived_by_ms ? member_dequeue(m, 0) : NULL;
+    if (m->queue)
+        return m->queue->since_ms <= arrived_by_ms ? member_dequeue(m, 0) : NULL;
     struct ticket *t = scheduler_evict(m->scheduler, arrived_by_ms);
 
     return t ? member_release(m, t) : NULL;
@@ -1057,7 +1058,8 @@ void member_flush(struct member *m, uint64_t now_ms)
     else if (stalled ? m->queue != NULL : member_admit(m, scheduler_admit, now_ms))
         while (member_propose_some(m, now_ms)) continue;
     if (m->n_proposals || m->backlog_log.warned)
-        proposal_log_backlog(&m->backlog_log, scheduler_stats(m->scheduler, now_ms), now_ms);
+        proposal_log_backlog(&m->backlog_log, scheduler_stats(m->scheduler, now_ms),
+                             now_ms);
 }
 
 void member_backlog_status(const struct member *m, uint64_t now_ms, struct doc *store)
