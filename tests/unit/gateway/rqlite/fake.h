@@ -318,6 +318,7 @@ void router_submit(struct router *router, struct request *q)
         fake_ask(f, "transact", LIST_ITEM(q, struct request_query, base));
         return;
     case REQUEST_ACTIVITY:
+    case REQUEST_ASSIGN_ROLE:
     case REQUEST_KINDS: break;
     }
     fail_msg("no such request");
