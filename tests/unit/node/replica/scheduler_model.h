@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * A model for the write scheduler: clients, a log with a latency, and a batching applier.
- * Define ANY_ORDER first.
+ * For -write-order=any, define ANY_ORDER as true first.
  */
 #ifndef TESTS_UNIT_NODE_REPLICA_SCHEDULER_MODEL_H
 #define TESTS_UNIT_NODE_REPLICA_SCHEDULER_MODEL_H
@@ -17,6 +17,10 @@
 #include <cmocka.h>
 
 #include "core/node/replica/scheduler.h"
+
+#ifndef ANY_ORDER
+#define ANY_ORDER false
+#endif
 
 enum { WRITES = 20000, HEAVY_US = 80000, SMALL_US = 100, NOTICE_MS = 200 };
 
