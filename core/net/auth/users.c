@@ -30,8 +30,6 @@ static const struct {
     {"join-read-only", AUTH_JOIN_READ_ONLY},
     {"join-read-replica", AUTH_JOIN_READ_ONLY},
     {"remove", AUTH_REMOVE},
-    {"promote", AUTH_PROMOTE},
-    {"demote", AUTH_DEMOTE},
     {"execute", AUTH_EXECUTE},
     {"query", AUTH_QUERY},
     {"status", AUTH_STATUS},
@@ -41,6 +39,8 @@ static const struct {
     {"snapshot", AUTH_SNAPSHOT},
     {"leader-ops", AUTH_LEADER_OPS},
     {"ui", AUTH_UI},
+    {"promote", AUTH_PROMOTE},
+    {"demote", AUTH_DEMOTE},
 };
 
 static uint32_t users_permission_of(const char *name)
