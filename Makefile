@@ -179,7 +179,7 @@ $(BIN)/rqbench: $(BUILD)/cli/bench/rqbench.o $(CLI_ARCHIVES) ; $(LINK) $(CLI_LIB
 include deploy/build/pgo.mk
 include deploy/build/install.mk
 include deploy/build/dist.mk
-include clients/java/build.mk
+-include clients/java/build.mk
 -include tests/tests.mk
 
 compile_commands.json: ## write the compilation database for editors
