@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import frames
 import pytest
 from conftest import wait_until
+from releases import SEVENTH, released_binary
 from test_entries_that_end_nodes import Boom
 from test_write_lease import immediate, wait_lease
 from write_backlog import CANCEL, COSTLY, CROWD, SMALL, Backlog
@@ -99,12 +100,12 @@ def test_a_write_given_up_at_a_frozen_follower_is_not_applied_after_the_next(clu
 
 
 @pytest.mark.exhaustive
-def test_a_write_given_up_at_a_released_follower_is_not_applied_after_the_next(cluster, directory, previous_release):
+def test_a_write_given_up_at_a_released_follower_is_not_applied_after_the_next(cluster, directory):
     boom = Boom(directory)
     for number in 1, 2:
         node = cluster.make_node(str(number))
         if number == 2:
-            node.program = previous_release
+            node.program = released_binary(SEVENTH)  # which does not report clients that leave
         cluster.nodes.append(node.start(*boom.flags, *(["-join", f"127.0.0.1:{cluster[1].raft}"] if number == 2 else ["-write-order", "any"])))
     with contextlib.ExitStack() as stack:
         backlog = Backlog(cluster[1], boom, stack)
