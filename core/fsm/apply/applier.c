@@ -83,8 +83,9 @@ struct applier {
     _Atomic uint64_t distrusts; /* times the database was not trusted any more */
     _Atomic uint64_t restored;  /* distrusts, as it was for the newest restore */
     struct divergence effects;  /* written by the apply thread */
-    _Atomic uint32_t took_us[TIMED_ENTRIES]; /* by index */
-    _Atomic uint64_t queued_ms;              /* see applier_queued_ms() */
+    _Atomic uint32_t took_us[TIMED_ENTRIES];   /* by index */
+    _Atomic uint64_t abandoned[TIMED_ENTRIES]; /* the index, if its client had left */
+    _Atomic uint64_t queued_ms;                /* see applier_queued_ms() */
 };
 
 struct apply_job *apply_job_new(size_t cap)
@@ -780,6 +781,11 @@ uint32_t applier_took_us(const struct applier *a, uint64_t index)
     return atomic_load_explicit(&a->took_us[index % TIMED_ENTRIES], memory_order_relaxed);
 }
 
+bool applier_was_abandoned(const struct applier *a, uint64_t index)
+{
+    return a->abandoned[index % TIMED_ENTRIES] == index;
+}
+
 /* Jobs that hold entries, up to the next that is something else: applied as one batch. */
 static enum err applier_run_entries(struct applier *a, struct mail *jobs,
                                     const struct mail *end, struct why *why)
@@ -825,12 +831,16 @@ static enum err applier_run_entries(struct applier *a, struct mail *jobs,
 }
 
 /* Its entry's effects can be seen by everybody now. */
-static void applier_answer_one(const struct apply_item *it)
+static void applier_answer_one(struct applier *a, const struct apply_item *it)
 {
-    if (it->request) it->request->settled(it->request);
+    if (!it->request) return;
+    if (request_is_abandoned(it->request) || request_root(it->request)->cancelled)
+        a->abandoned[it->entry.index % TIMED_ENTRIES] = it->entry.index;
+    it->request->settled(it->request);
 }
 
-static struct mail *applier_answer(struct mail *jobs, const struct mail *end)
+static struct mail *applier_answer(struct applier *a, struct mail *jobs,
+                                   const struct mail *end)
 {
     struct mail *m = jobs;
 
@@ -838,7 +848,7 @@ static struct mail *applier_answer(struct mail *jobs, const struct mail *end)
         struct apply_job *j = LIST_ITEM(m, struct apply_job, mail);
 
         next = m->next;
-        for (size_t i = 0; i < j->n; i++) applier_answer_one(&j->items[i]);
+        for (size_t i = 0; i < j->n; i++) applier_answer_one(a, &j->items[i]);
         apply_job_free(j);
     }
     return m;
@@ -899,7 +909,7 @@ static struct mail *applier_run_some(struct applier *a, struct mail *jobs,
     }
     while (end && applier_has_entries(end)) end = end->next;
     if (applier_is_trusted(a)) why->code = applier_run_entries(a, jobs, end, why);
-    return applier_is_trusted(a) && !why->code ? applier_answer(jobs, end)
+    return applier_is_trusted(a) && !why->code ? applier_answer(a, jobs, end)
                                                : applier_drop(jobs, end, why);
 }
 

@@ -108,10 +108,12 @@ enum err member_new(struct member **out, struct raft *r, const struct member_opt
     struct member *m = calloc(1, sizeof *m);
 
     if (m == NULL) return why_set(why, ERR_NOMEM, "out of memory");
-    m->scheduler = scheduler_new(&(struct scheduler_options){.any_order = o->any_order,
-                                                             .status = proposal_status,
-                                                             .took_us = o->ports->took_us,
-                                                             .host = o->host});
+    m->scheduler = scheduler_new(
+        &(struct scheduler_options){.any_order = o->any_order,
+                                    .status = proposal_status,
+                                    .took_us = o->ports->took_us,
+                                    .was_abandoned = o->ports->was_abandoned,
+                                    .host = o->host});
     if (m->scheduler == NULL) {
         free(m);
         return why_set(why, ERR_NOMEM, "out of memory");

@@ -62,7 +62,8 @@ struct member_ports {
     uint32_t (*rules)(void *host); /* db_context.rules; NULL: DB_RULES */
     /* Is the log at work on a disk that responds?  May be NULL. */
     bool (*log_progresses)(void *host);
-    uint32_t (*took_us)(void *host, uint64_t index); /* applier_took_us() */
+    uint32_t (*took_us)(void *host, uint64_t index);   /* applier_took_us() */
+    bool (*was_abandoned)(void *host, uint64_t index); /* likewise; may be NULL */
 };
 
 struct member_options {

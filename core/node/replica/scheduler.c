@@ -172,6 +172,19 @@ void scheduler_committed(struct scheduler *s, uint64_t index, uint64_t now_ms)
     window_committed(&s->backlog.window, index, now_ms);
 }
 
+/* If waits lie just over the timeout, clients leave only after the admission of their writes. */
+static void scheduler_note_late_departure(struct scheduler *s,
+                                          const struct window_entry *e, uint64_t now_ms)
+{
+    if (!e->waited || s->policy->abandoned || !s->o.was_abandoned ||
+        !s->o.was_abandoned(s->o.host, e->index))
+        return;
+    const struct ticket t = {
+        .user = e->user, .flow = e->flow, .received_ms = e->received_ms};
+
+    shedding_note_departure(&s->shedding, &t, now_ms);
+}
+
 void scheduler_applied(struct scheduler *s, uint64_t index, uint64_t now_ms)
 {
     for (const struct window_entry *e; (e = window_pop(&s->backlog.window, index));) {
@@ -179,6 +192,7 @@ void scheduler_applied(struct scheduler *s, uint64_t index, uint64_t now_ms)
 
         costs_applied(&s->backlog.costs, e->flow, took_us, now_ms);
         if (s->policy->applied) s->policy->applied(s->order, e, took_us);
+        scheduler_note_late_departure(s, e, now_ms);
     }
 }
 

@@ -7,6 +7,7 @@
 
 enum {
     PACE_US_PER_MS = 1125, /* above real time, because estimates may be too high */
+    BACKLOG_MS = 2 * WINDOW_MS,
     SLACK_US = WINDOW_US / 10
 };
 
@@ -56,7 +57,12 @@ void window_admitted(struct write_window *w, uint32_t cost_us, uint32_t measured
 void window_logged(struct write_window *w, const struct ticket *t, uint64_t index,
                    uint64_t now_ms)
 {
-    struct window_entry entry = {index, t->cost_us, t->flow};
+    struct window_entry entry = {.index = index,
+                                 .cost_us = t->cost_us,
+                                 .flow = t->flow,
+                                 .waited = now_ms >= t->arrival_ms + BACKLOG_MS,
+                                 .user = t->user,
+                                 .received_ms = t->received_ms};
 
     if (index == 0) {
         w->unapplied_us -= t->cost_us;

@@ -15,6 +15,8 @@ struct window_entry {
     uint64_t index;
     uint64_t cost_us;
     uint16_t flow;
+    bool waited; /* in a backlog, before its admission */
+    uint64_t user, received_ms;
 };
 
 struct write_window {

@@ -138,6 +138,11 @@ static bool node_port_log_progresses(void *host)
     return room_log_progresses(&((struct node *)host)->room);
 }
 
+static bool node_port_was_abandoned(void *host, uint64_t index)
+{
+    return applier_was_abandoned(((struct node *)host)->applier, index);
+}
+
 static uint32_t node_port_took_us(void *host, uint64_t index)
 {
     return applier_took_us(((struct node *)host)->applier, index);
@@ -200,6 +205,7 @@ const struct member_ports node_member_ports = {
     .rules = node_port_rules,
     .log_progresses = node_port_log_progresses,
     .took_us = node_port_took_us,
+    .was_abandoned = node_port_was_abandoned,
 };
 
 static void node_soundness_changed(void *host)

@@ -61,12 +61,20 @@ static inline uint32_t took_us(void *host, uint64_t index)
     return m.log[index]->cost_us;
 }
 
+static inline bool was_abandoned(void *host, uint64_t index)
+{
+    (void)host;
+    return status(&m.log[index]->ticket, m.now_ms).demand != TICKET_WANTED;
+}
+
 static inline void begin(uint64_t latency_ms)
 {
     scheduler_free(m.s);
     memset(&m, 0, offsetof(struct model, writes));
-    m.s = scheduler_new(&(struct scheduler_options){
-        .any_order = ANY_ORDER, .status = status, .took_us = took_us});
+    m.s = scheduler_new(&(struct scheduler_options){.any_order = ANY_ORDER,
+                                                    .status = status,
+                                                    .took_us = took_us,
+                                                    .was_abandoned = was_abandoned});
     m.now_ms = 100000;
     m.latency_ms = latency_ms;
 }

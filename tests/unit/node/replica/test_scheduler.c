@@ -220,6 +220,29 @@ skipping_does_not_sustain_itself_when_waits_are_just_under_the_timeout(void **st
     assert_int_equal(scheduler_stats(m.s, m.now_ms).skipped, skipped);
 }
 
+static void most_writes_succeed_when_waits_are_just_over_the_timeout(void **state)
+{
+    (void)state;
+    enum { TIMEOUT_MS = 1500, COST_MS = 20, RUN_MS = 30000 };
+
+    for (size_t clients = 72; clients <= 84; clients += 2) {
+        struct write *open[84] = {0};
+        size_t successes = 0;
+
+        begin(2);
+        for (int ms = 0; ms < RUN_MS; ms += 5, run(5))
+            for (struct write **w = open; w < open + clients; w++) {
+                if (*w && !(*w)->done_ms && m.now_ms < (*w)->sent_ms + TIMEOUT_MS)
+                    continue;
+                successes += *w && (*w)->done_ms;
+                /* The leader notices the timeout at once. */
+                *w = SUBMIT(.cost_us = COST_MS * 1000,
+                            .timeout_ms = TIMEOUT_MS - NOTICE_MS);
+            }
+        assert_in_range(successes * COST_MS * 100 / RUN_MS, 90, 100);
+    }
+}
+
 static void the_last_write_is_not_skipped_and_skipped_ones_are_evicted_first(void **state)
 {
     (void)state;
@@ -322,6 +345,7 @@ int main(void)
             skipping_does_not_sustain_itself_when_waits_are_just_under_the_timeout),
         cmocka_unit_test(
             the_last_write_is_not_skipped_and_skipped_ones_are_evicted_first),
+        cmocka_unit_test(most_writes_succeed_when_waits_are_just_over_the_timeout),
         cmocka_unit_test(eviction_takes_the_tickets_that_arrived_by_then_in_order),
         cmocka_unit_test(a_whole_backlog_can_enter_the_log_in_order_of_arrival),
         cmocka_unit_test(recalled_tickets_are_reported_for_five_seconds),
