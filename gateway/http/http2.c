@@ -257,7 +257,8 @@ static bool http2_update_offer(struct hconn *c)
     if (offer == h->offer) return false;
     if (offer > h->offer && !h->cannot_queue && !http2_has_spare(c, 125)) return false;
     if (h->cannot_shrink && (offer < h->offer || http2_delay_offer(c))) {
-        if (offer <= h->offer / 2) http2_drain(c); /* a new connection starts low */
+        /* A new connection starts with the minimum. */
+        if (offer <= MAX(h->offer / 2, STREAMS_MIN)) http2_drain(c);
         return nghttp2_session_want_write(h->session);
     }
     h->offer = offer;
