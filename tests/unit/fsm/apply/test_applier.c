@@ -129,6 +129,23 @@ static void write_something(struct fixture *f)
         fail_msg("%s", why.text);
 }
 
+static void an_entry_is_abandoned_if_its_client_left_or_cancelled(void **state)
+{
+    struct fixture *f = *state;
+    struct caller waits = {0}, left = {.state = CALLER_LEFT};
+    struct request_execute calls[] = {{.base.caller = &waits},
+                                      {.base.caller = &left},
+                                      {.base = {.caller = &waits, .cancelled = true}}};
+    Rqlite__ExecuteRequest m = RQLITE__EXECUTE_REQUEST__INIT;
+
+    for (size_t i = 0; i < 3; i++) {
+        assert_int_equal(apply(f, COMMAND_EXECUTE, pb_pack(&m.base, REQUEST_SPARE),
+                               &calls[i].base, NULL),
+                         ERR_OK);
+        assert_int_equal(applier_was_abandoned(f->applier, f->index), i > 0);
+    }
+}
+
 static enum err captured(struct apply_capture *c, struct db *d, struct why *why)
 {
     (void)why;
@@ -582,6 +599,8 @@ int main(void)
             a_transaction_is_lost_for_good_and_only_if_that_is_sure, setup, teardown),
         cmocka_unit_test_setup_teardown(a_transaction_with_a_step_too_many_is_not_applied,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            an_entry_is_abandoned_if_its_client_left_or_cancelled, setup, teardown),
         cmocka_unit_test_setup_teardown(chunked_sql_is_applied_only_from_its_version_on,
                                         setup, teardown),
     };
