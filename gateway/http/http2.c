@@ -40,7 +40,8 @@ enum {
     /* More than can wait for the write lease, so that its holder always finds a stream. */
     STREAMS_MAX = 5000,
     OFFER_STEP = 50,
-    OFFER_DELAY_MS = 100,     /* well below -tx-lease-idle-timeout */
+    OFFER_FALL_MS = 1000,
+    OFFER_RISE_MS = 250,      /* well below -tx-lease-idle-timeout */
     STREAM_BYTES = 16 * 1024, /* what one costs its connection, rounded up */
     FRAME_HEADER = 9,
     AHEAD_MAX = 16 * STREAM_PIECE, /* of all answers, but for a piece of each */
@@ -88,7 +89,7 @@ struct http2 {
     uint32_t offer;       /* the client is told no higher limit */
     bool offer_is_stale;  /* a request has started, been authorized or ended since */
     bool cannot_queue;    /* the client fails calls beyond the offer */
-    bool cannot_shrink;   /* the client can hang if the offer falls */
+    bool cannot_shrink;   /* the client can hang if the offer falls below its calls */
     size_t frame_left;    /* bytes of input until the next frame */
     size_t running;       /* of them at their handlers, or being asked about */
     size_t starved;       /* of them answered, with a handler that has yet to go on */
@@ -97,8 +98,12 @@ struct http2 {
     uint64_t list_bytes;  /* what was decoded of it */
     uint64_t lists_bytes; /* of the streams' header lists */
     double resets_left;
-    uint64_t resets_ms; /* when that was so */
-    uint64_t report_ms; /* when the next sign of life is due */
+    uint64_t resets_ms;  /* when that was so */
+    uint64_t report_ms;  /* when the next sign of life is due */
+    struct {             /* while the offer is higher than needed */
+        uint32_t needed; /* the most since then; 0: there is no surplus */
+        uint64_t since_ms;
+    } surplus;
     enum http2_drain drain;
     struct event *offer_timer; /* owned; NULL until an offer is delayed */
     struct event *drain_timer; /* owned; NULL before the drain */
@@ -229,20 +234,31 @@ static void http2_on_offer_timeout(evutil_socket_t fd, short what, void *conn)
     http_conn_mark(conn);
 }
 
-/* An offer that cannot fall again is raised only for calls that wait, not for a burst. */
-static bool http2_delay_offer(struct hconn *c)
+/* The offer for a client that cannot_shrink. It rises only for calls that wait, and falls only to
+ * the most that was needed for a while. */
+static uint32_t http2_steady_offer(struct hconn *c, uint32_t needed)
 {
-    static const struct timeval recheck = {.tv_usec = OFFER_DELAY_MS * 1000L / 4};
+    static const struct timeval recheck = {.tv_usec = 25000};
     struct http2 *h = http2_of(c);
 
-    if (h->offer > STREAMS_MIN || http2_count_light(c, OFFER_DELAY_MS) >= OFFER_STEP)
-        return false;
+    if (needed >= h->offer) {
+        h->surplus.needed = 0;
+        if (needed == h->offer || h->offer > STREAMS_MIN ||
+            http2_count_light(c, OFFER_RISE_MS) >= OFFER_STEP)
+            return needed;
+    } else {
+        if (!h->surplus.needed) h->surplus.since_ms = c->set->now_ms;
+        h->surplus.needed = MAX(h->surplus.needed, needed);
+    }
     if (!h->offer_timer)
         h->offer_timer = evtimer_new(c->set->thread->base, http2_on_offer_timeout, c);
-    return h->offer_timer && evtimer_add(h->offer_timer, &recheck) == 0;
-}
+    if (!h->offer_timer || evtimer_add(h->offer_timer, &recheck) != 0) return needed;
+    const uint32_t lower = h->surplus.needed;
 
-static void http2_drain(struct hconn *c);
+    if (!lower || c->set->now_ms < h->surplus.since_ms + OFFER_FALL_MS) return h->offer;
+    h->surplus.needed = 0;
+    return lower;
+}
 
 /* True if that has queued a frame. The offer stops growing before the node would throttle. */
 static bool http2_update_offer(struct hconn *c)
@@ -254,13 +270,9 @@ static bool http2_update_offer(struct hconn *c)
     h->offer_is_stale = false;
     if (!h->cannot_queue && h->n_streams >= OFFER_STEP)
         offer += http2_count_light(c, 0) / OFFER_STEP * OFFER_STEP;
+    if (h->cannot_shrink) offer = http2_steady_offer(c, offer);
     if (offer == h->offer) return false;
     if (offer > h->offer && !h->cannot_queue && !http2_has_spare(c, 125)) return false;
-    if (h->cannot_shrink && (offer < h->offer || http2_delay_offer(c))) {
-        /* A new connection starts with the minimum. */
-        if (offer <= MAX(h->offer / 2, STREAMS_MIN)) http2_drain(c);
-        return nghttp2_session_want_write(h->session);
-    }
     h->offer = offer;
     if (!h->throttled) http2_submit_limit(c);
     return !h->throttled;

@@ -43,7 +43,7 @@ def test_subscriptions_do_not_keep_out_other_calls(cluster):
 
 
 def test_a_burst_of_large_writes_queues_in_the_client(cluster):
-    """Together they exceed the node's memory. The small ones before them raise the connection's limit for a while."""
+    """Together they exceed the node's memory. The small ones before them must not leave the connection's limit raised."""
     node = cluster.start(1, "-http-max-memory", str(48 << 20)).leader()
     node.execute("CREATE TABLE t(a)")
     db = Client(node).db

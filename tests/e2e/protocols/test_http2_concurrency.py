@@ -5,6 +5,7 @@ import shutil
 import struct
 import subprocess
 import threading
+import time
 from pathlib import Path
 
 import frames
@@ -133,19 +134,18 @@ def test_only_complete_requests_raise_the_offer(node):
         assert refused(exchange(c, [post(i, "/db/execute", None) for i in streams(200, first=201)])) == 0  # were in flight
 
 
-@pytest.mark.parametrize("calls", [50, 100])
-def test_grpcio_is_sent_to_a_new_connection_instead_of_being_offered_less(node, calls):
+def test_the_offer_to_grpcio_follows_only_lasting_changes(node):
+    def seconds_until(offer, data):
+        start = time.monotonic()
+        seen = exchange(c, data)
+        while limits(seen)[-1:] != [offer]:
+            seen.append(c.read())
+        return time.monotonic() - start
+
     grpcio = ("user-agent", "grpc-python/1.86.1 grpc-c/59.0.0 (linux; chttp2)")
     with Client(node.start().http, NO_WINDOW) as c:
-        seen = exchange(c, [post(i, "/db/query", b'["SELECT 12345"]', grpcio) for i in streams(calls)])
-        while limits(seen)[-1] < 100 + calls:
-            seen.append(c.read())
-        assert limits(exchange(c, [frame(RST_STREAM, 0, i, struct.pack(">I", CANCEL)) for i in streams(calls - 50, first=101)])) == []
-        c.send(frame(RST_STREAM, 0, 1, struct.pack(">I", CANCEL)))
-        seen, goaway = c.until(lambda kind, *_: kind == GOAWAY)
-        assert goaway and limits(seen) == []
-        c.send(frame(frames.WINDOW_UPDATE, 0, 99, struct.pack(">I", 1000)))
-        assert c.until(lambda kind, _, stream, payload: (kind, stream) == (DATA, 99) and b"12345" in payload)[1]
+        assert seconds_until(200, [post(i, "/db/execute", b"[]", grpcio) for i in streams(100)]) > 0.2
+        assert seconds_until(100, [frame(RST_STREAM, 0, i, struct.pack(">I", CANCEL)) for i in streams(100)]) > 0.9
 
 
 def test_many_waiting_calls_can_be_cancelled_at_once(node):
