@@ -834,7 +834,10 @@ static enum err applier_run_entries(struct applier *a, struct mail *jobs,
 static void applier_answer_one(struct applier *a, const struct apply_item *it)
 {
     if (!it->request) return;
-    if (request_is_abandoned(it->request) || request_root(it->request)->cancelled)
+    const struct request *root = request_root(it->request);
+
+    if (request_is_abandoned(root) ||
+        (root->cancelled && root->caller && !root->caller->detached))
         a->abandoned[it->entry.index % TIMED_ENTRIES] = it->entry.index;
     it->request->settled(it->request);
 }

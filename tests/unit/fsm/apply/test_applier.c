@@ -132,17 +132,19 @@ static void write_something(struct fixture *f)
 static void an_entry_is_abandoned_if_its_client_left_or_cancelled(void **state)
 {
     struct fixture *f = *state;
-    struct caller waits = {0}, left = {.state = CALLER_LEFT};
+    struct caller waits = {0}, left = {.state = CALLER_LEFT},
+                  detached = {.detached = true};
     struct request_execute calls[] = {{.base.caller = &waits},
+                                      {.base = {.caller = &detached, .cancelled = true}},
                                       {.base.caller = &left},
                                       {.base = {.caller = &waits, .cancelled = true}}};
     Rqlite__ExecuteRequest m = RQLITE__EXECUTE_REQUEST__INIT;
 
-    for (size_t i = 0; i < 3; i++) {
+    for (size_t i = 0; i < 4; i++) {
         assert_int_equal(apply(f, COMMAND_EXECUTE, pb_pack(&m.base, REQUEST_SPARE),
                                &calls[i].base, NULL),
                          ERR_OK);
-        assert_int_equal(applier_was_abandoned(f->applier, f->index), i > 0);
+        assert_int_equal(applier_was_abandoned(f->applier, f->index), i > 1);
     }
 }
 
