@@ -792,6 +792,7 @@ enum err server_leave(struct server *s, struct why *why)
 
     /* After the step-down, because a new leader assumes that this node has a lease. */
     forming_await_lease_release(s, stepped_down);
-    if (stepped_down) forming_wait_while(s, node_owes_results, begun_ms + RESULTS_MS);
+    if (stepped_down || (s->opt->raft_cluster_remove_shutdown && !e))
+        forming_wait_while(s, node_owes_results, begun_ms + RESULTS_MS);
     return e;
 }

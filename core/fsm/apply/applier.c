@@ -85,7 +85,8 @@ struct applier {
     struct divergence effects;  /* written by the apply thread */
     _Atomic uint32_t took_us[TIMED_ENTRIES];   /* by index */
     _Atomic uint64_t abandoned[TIMED_ENTRIES]; /* the index, if its client had left */
-    _Atomic uint64_t queued_ms;                /* see applier_queued_ms() */
+    _Atomic uint64_t responded_index;
+    _Atomic uint64_t queued_ms; /* see applier_queued_ms() */
 };
 
 struct apply_job *apply_job_new(size_t cap)
@@ -928,6 +929,8 @@ enum err applier_run(struct applier *a, struct mail *jobs, struct why *why)
             (applier_is_trusted(a) || LIST_ITEM(jobs, struct apply_job, mail)->restore))
             atomic_store(&a->failed_at, 0);
         jobs = applier_run_some(a, jobs, &local);
+        atomic_store_explicit(&a->responded_index, applier_index(a),
+                              memory_order_release);
         if (!local.code) continue;
         /* The entry was abandoned for a repair that has already begun. */
         if (local.code == ERR_CLOSED && !applier_is_trusted(a)) continue;
@@ -943,6 +946,11 @@ enum err applier_run(struct applier *a, struct mail *jobs, struct why *why)
 uint64_t applier_index(const struct applier *a)
 {
     return atomic_load(&a->done.index);
+}
+
+uint64_t applier_responded_index(const struct applier *a)
+{
+    return a->responded_index;
 }
 
 void applier_progress(const struct applier *a, uint64_t *index, uint64_t *hash)

@@ -94,6 +94,8 @@ void applier_free(struct applier *a); /* NULL is allowed */
 uint32_t applier_took_us(const struct applier *a, uint64_t index);
 /* Whether the client of such an entry had left before its response. Any thread. */
 bool applier_was_abandoned(const struct applier *a, uint64_t index);
+/* Follows applier_index() once the requests of those entries have their results. Any thread. */
+uint64_t applier_responded_index(const struct applier *a);
 /* When the last batch of queued writes ended; UINT64_MAX during one; 0: never. Any thread. */
 uint64_t applier_queued_ms(const struct applier *a);
 

@@ -18,6 +18,7 @@
 enum {
     PROPOSE_MAX = 1024, /* entries taken into the log by one step */
     APPLY_JOB_ENTRIES = 2048,
+    BACKLOG_JOB_ENTRIES = 4,
     AHEAD_JOBS = 64,
     APPLY_AHEAD_BYTES = 16 << 20, /* handed to the apply thread and not yet applied */
     FETCH_BYTES = 4 << 20,
@@ -295,10 +296,16 @@ static void member_hand_over(struct member *m, struct apply_job *job, size_t byt
     m->ports->to_apply(m->host, job);
 }
 
+/* Responses leave at the end of a batch, so a logged backlog is applied in small ones. */
+static bool member_applies_backlog(const struct member *m)
+{
+    return m->apply_next <= m->flushed_index;
+}
+
 static bool member_may_hand_over(const struct member *m)
 {
     if (verdict_table_is_pending(m->verdicts)) return true;
-    return m->ahead_n < AHEAD_JOBS &&
+    return m->ahead_n < (member_applies_backlog(m) ? 1 : AHEAD_JOBS) &&
            (m->ahead_n == 0 || m->ahead_bytes < APPLY_AHEAD_BYTES);
 }
 
@@ -336,6 +343,8 @@ static void member_advance_apply(struct member *m)
             m->ports->to_wal(m->host, fetch);
             return;
         }
+        if (member_applies_backlog(m) && left > BACKLOG_JOB_ENTRIES)
+            left = BACKLOG_JOB_ENTRIES;
         job = apply_job_new(left < APPLY_JOB_ENTRIES ? (size_t)left : APPLY_JOB_ENTRIES);
         if (job == NULL) {
             member_no_memory(m);
@@ -661,6 +670,8 @@ static void member_carry_out(struct member *m, const struct raft_effects *fx)
         if (fx->transfer == RAFT_TRANSFER_DONE && raft_fitness(m->raft)->backlog_ms)
             member_redirect_reads(m);
     }
+    if (fx->truncate_from && fx->truncate_from <= m->flushed_index)
+        m->flushed_index = fx->truncate_from - 1;
     if (fx->apply_to > m->apply_to) {
         m->apply_to = fx->apply_to;
         scheduler_committed(m->scheduler, m->apply_to, m->step_ms);
@@ -1272,24 +1283,6 @@ void member_tick(struct member *m, uint64_t now_ms)
     member_flush(m, now_ms);
 }
 
-enum err member_change_config(struct member *m, const struct raft_change *c,
-                              uint64_t *index, uint64_t now_ms)
-{
-    struct raft_event ev = {.type = RAFT_CHANGE, .now_ms = now_ms, .u.change = *c};
-    struct raft_effects fx;
-
-    if (m->stopped) return ERR_CLOSED;
-    if (m->config_frozen) return ERR_BUSY;
-    member_turn(m, &ev, &fx);
-    *index = fx.first_index;
-    return fx.refused;
-}
-
-void member_freeze_config(struct member *m, bool frozen)
-{
-    m->config_frozen = frozen;
-}
-
 static bool member_can_transfer(const struct member *m, const char *id)
 {
     const struct raft_config *c = raft_config(m->raft);
@@ -1302,9 +1295,10 @@ static bool member_can_transfer(const struct member *m, const char *id)
     return false;
 }
 
-/* Only the log can pass the order of a backlog to the next leader. */
-static void member_log_backlog(struct member *m, uint64_t now_ms)
+/* Only the log can pass the order of a backlog to the next leader. successor may be NULL. */
+static void member_log_backlog(struct member *m, const char *successor, uint64_t now_ms)
 {
+    if (m->any_order || !member_can_transfer(m, successor)) return;
     if (m->n_writes == 0 || mutation_made(NODE_MUT_BACKLOG_NOT_LOGGED)) return;
     member_flush(m, now_ms);
     if (!member_admit(m, scheduler_admit_oldest, now_ms)) return;
@@ -1322,11 +1316,33 @@ enum err member_transfer(struct member *m, const char *id, uint64_t now_ms)
     struct raft_event ev = {.type = RAFT_TRANSFER, .now_ms = now_ms, .u.transfer.id = id};
     struct raft_effects fx;
 
-    if (!m->any_order && member_can_transfer(m, id)) member_log_backlog(m, now_ms);
+    member_log_backlog(m, id, now_ms);
     if (m->stopped) return ERR_CLOSED;
     member_turn(m, &ev, &fx);
     if (!fx.refused) m->handing_over = true;
     return fx.refused;
+}
+
+enum err member_change_config(struct member *m, const struct raft_change *c,
+                              uint64_t *index, uint64_t now_ms)
+{
+    struct raft_event ev = {.type = RAFT_CHANGE, .now_ms = now_ms, .u.change = *c};
+    struct raft_effects fx;
+    const bool ends_vote =
+        c->op == RAFT_CHANGE_REMOVE || (c->op == RAFT_CHANGE_PUT && !c->voter);
+
+    if (ends_vote && strcmp(c->id, raft_id(m->raft)) == 0)
+        member_log_backlog(m, NULL, now_ms);
+    if (m->stopped) return ERR_CLOSED;
+    if (m->config_frozen) return ERR_BUSY;
+    member_turn(m, &ev, &fx);
+    *index = fx.first_index;
+    return fx.refused;
+}
+
+void member_freeze_config(struct member *m, bool frozen)
+{
+    m->config_frozen = frozen;
 }
 
 enum err member_bootstrap_config(struct member *m, const struct raft_config *c,

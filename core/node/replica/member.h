@@ -201,7 +201,7 @@ uint64_t member_backlog_since_ms(const struct member *m, uint64_t now_ms);
 struct request *member_recall(struct member *m, const struct request *begin,
                               uint64_t now_ms, uint64_t *horizon_ms);
 void member_requeue(struct member *m, struct request *recalled, uint64_t now_ms);
-/* The end of the backlog that the last transfer put into the log, or 0. Any thread. */
+/* The end of the backlog that this node logged for a successor, or 0. Any thread. */
 uint64_t member_flushed_index(const struct member *m);
 /* Any thread: a transfer now would log so much work that every user would wait for seconds. */
 bool member_has_long_backlog(const struct member *m);

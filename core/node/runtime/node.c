@@ -118,7 +118,7 @@ bool node_has_long_backlog(const struct node *n)
 
 bool node_owes_results(const struct node *n)
 {
-    return applier_index(n->applier) < member_flushed_index(n->member);
+    return applier_responded_index(n->applier) < member_flushed_index(n->member);
 }
 
 bool node_has_peers(const struct node *n)

@@ -139,10 +139,16 @@ static bool members_begin_change(struct serve *s, struct request *c)
         members_withdraw_assignment(s, c);
         members_refuse_change(s, x, e);
     } else {
+        enum { BACKLOG_WAIT_MS = 60000 };
+        const bool follows_backlog =
+            member_flushed_index(s->o.member) > member_applied_index(s->o.member);
+
         x->index = index;
         x->term = raft_term(s->o.raft);
         c->resume = members_changed_resume;
-        member_wait_applied(s->o.member, c, index, DEFAULT_WAIT_MS, serve_now_ms(s));
+        member_wait_applied(s->o.member, c, index,
+                            follows_backlog ? BACKLOG_WAIT_MS : DEFAULT_WAIT_MS,
+                            serve_now_ms(s));
     }
     return true;
 }

@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import frames
 import pytest
+from activity import background
 from conftest import read_all, wait_until
 from peer import statements
 from test_entries_that_end_nodes import Boom
@@ -68,7 +69,7 @@ def test_a_write_stays_behind_requests_that_may_read_or_write(node):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("event", ["nothing", "transfer", "shutdown"])
+@pytest.mark.parametrize("event", ["nothing", "transfer", "shutdown", "removal", "demotion"])
 def test_cheap_writes_stay_behind_costly_ones_of_other_connections_and_nodes(cluster, backlog, event):
     """A proxy may keep a connection open after its client has moved on to the next write."""
     follower = cluster.follower()
@@ -83,11 +84,29 @@ def test_cheap_writes_stay_behind_costly_ones_of_other_connections_and_nodes(clu
     elif event == "shutdown":
         backlog.leader.process.send_signal(signal.SIGTERM)
         backlog.leader.wait_log("stepping down as Leader")
+    elif event != "nothing":
+        method, path = ("DELETE", "/remove") if event == "removal" else ("POST", "/demote")
+        response = background(lambda: backlog.leader.ask(method, path, {"id": backlog.leader.id}))
+        follower.wait_log(f"this node (ID={follower.id}, addr=127.0.0.1:{follower.raft}) is now Leader")
     backlog.boom.disarm()
     assert all(b'"rows_affected":1' in read_all(client) for client in clients)
     assert stored(follower, 40) == list(range(40))
     if event == "shutdown":
         assert backlog.leader.wait_end() == 0
+    elif event in ("removal", "demotion"):
+        assert response().status == 200
+
+
+@pytest.mark.exhaustive
+def test_a_logged_backlog_gets_its_first_responses_before_its_last_write_ends(cluster, backlog):
+    follower = cluster.follower()
+    clients = [backlog.add(follower, SMALL % i) for i in range(10)]
+    backlog.add(follower, "INSERT INTO t WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n")
+    assert backlog.leader.post("/leader?wait", {"id": follower.id}).status == 200
+    backlog.boom.disarm()
+    assert b'"rows_affected":1' in read_all(clients[0])
+    assert "WITH RECURSIVE n(i)" in backlog.leader.get("/db/activity").text
+    cluster.kill()
 
 
 @pytest.mark.exhaustive

@@ -66,7 +66,7 @@ static enum err apply(struct fixture *f, uint8_t type, struct blob *payload,
     struct apply_job *j = apply_job_new(1);
 
     assert_non_null(j);
-    c->settled = nothing;
+    if (!c->settled) c->settled = nothing;
     if (payload)
         command_seal(payload, &(struct db_context){.time_ns = f->time_ns,
                                                    .seed = 1,
@@ -146,6 +146,25 @@ static void an_entry_is_abandoned_if_its_client_left_or_cancelled(void **state)
                          ERR_OK);
         assert_int_equal(applier_was_abandoned(f->applier, f->index), i > 1);
     }
+}
+
+static void expect_applied_without_response(struct request *c)
+{
+    assert_int_equal(applier_index(c->owner), 1);
+    assert_int_equal(applier_responded_index(c->owner), 0);
+}
+
+static void the_responded_index_rises_only_after_the_response(void **state)
+{
+    struct fixture *f = *state;
+    struct request_execute c = {
+        .base = {.settled = expect_applied_without_response, .owner = f->applier}};
+    Rqlite__ExecuteRequest m = RQLITE__EXECUTE_REQUEST__INIT;
+
+    assert_int_equal(
+        apply(f, COMMAND_EXECUTE, pb_pack(&m.base, REQUEST_SPARE), &c.base, NULL),
+        ERR_OK);
+    assert_int_equal(applier_responded_index(f->applier), 1);
 }
 
 static enum err captured(struct apply_capture *c, struct db *d, struct why *why)
@@ -603,6 +622,8 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(
             an_entry_is_abandoned_if_its_client_left_or_cancelled, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_responded_index_rises_only_after_the_response,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(chunked_sql_is_applied_only_from_its_version_on,
                                         setup, teardown),
     };
