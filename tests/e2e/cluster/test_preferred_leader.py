@@ -53,12 +53,14 @@ def test_preferred_voter_with_a_slow_disk_does_not_take_the_leadership_back(wan)
 
 @pytest.mark.soak
 @pytest.mark.parametrize("variant", ["five"])
-def test_preferred_voter_that_reaches_only_the_leader_causes_at_most_one_election(wan):
+def test_preferred_voter_that_reaches_only_the_leader_causes_few_elections(wan):
+    """It is tried again only if the same leader is elected, and then after a pause that doubles from 5 s."""
     leader, *followers = wan.start(rtt_ms=2)
     preferred = followers.pop().kill()
     wan.net.cut(preferred, followers)
+    won = elections_won(leader.log_path)
     with wan.steady_writes():
         preferred.start(*preferred.flags, *PREFERRED)
         time.sleep(20)
     preferred.kill()
-    wan.check(elections=min(wan.elections(), 1))
+    wan.check(elections=min(wan.elections(), 1 + elections_won(leader.log_path) - won, 3))
