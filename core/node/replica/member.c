@@ -257,7 +257,9 @@ static void member_check_committed(struct member *m, uint64_t now_ms)
 
     m->committed_until_ms = 0;
     if (!m->ring_n || member_ring_front(m)->index > last) return;
-    if (m->ports->log_progresses && m->ports->log_progresses(m->host))
+    const bool awaits_applier = member_ring_front(m)->index <= m->apply_to && !m->held;
+
+    if (awaits_applier || (m->ports->log_progresses && m->ports->log_progresses(m->host)))
         member_await_sync(m, now_ms);
     else
         member_lose_upto(m, last);
