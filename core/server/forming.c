@@ -692,7 +692,10 @@ static bool forming_wait_for_leader(struct server *s, char *id, char *addr)
     return true;
 }
 
-static enum err forming_remove_once(struct server *s, struct why *why)
+/* contacted is the address of the previous attempt, or empty. A removal can close the connection
+ * before its response. No leader contacts this node afterwards, so the retry must go there. */
+static enum err forming_remove_once(struct server *s, char contacted[RAFT_ADDR_MAX + 1],
+                                    struct why *why)
 {
     struct asker asker = {
         .node = s->node, .connect_ms = REMOVE_PAUSE_MS * 4, .cancel_fd = -1};
@@ -701,18 +704,21 @@ static enum err forming_remove_once(struct server *s, struct why *why)
     char password[AUTH_PASSWORD_MAX + 1];
     enum err e;
 
-    if (!forming_wait_for_leader(s, id, addr))
-        return why_set(why, ERR_NO_LEADER, "no leader found");
+    const bool has_leader = forming_wait_for_leader(s, id, addr);
+
+    if (has_leader) memcpy(contacted, addr, sizeof addr);
+    if (!*contacted) return why_set(why, ERR_NO_LEADER, "no leader found");
     forming_note_left(s); /* it is a member still, and the answer may get lost */
     logger_info(s->logger, "cluster-remove",
-                "removing node %s from cluster via leader at %s", s->dir.node_id, addr);
+                "removing node %s from cluster via leader at %s", s->dir.node_id,
+                contacted);
     if (strcmp(id, s->dir.node_id) == 0) return forming_remove_here(s, why);
     q.id = (char *)s->dir.node_id; /* packed, not changed */
     q.leaves = true;
     forming_log_in(s, &asker, password);
-    e = ask_remove(&asker, addr, &q, why);
+    e = ask_remove(&asker, contacted, &q, why);
     explicit_bzero(password, sizeof password);
-    return e;
+    return e && !has_leader ? why_set(why, ERR_NO_LEADER, "no leader found") : e;
 }
 
 /* The leader answers when the removal is committed.  The own configuration is not looked
@@ -720,13 +726,14 @@ static enum err forming_remove_once(struct server *s, struct why *why)
 static enum err forming_remove_self(struct server *s, struct why *why)
 {
     uint64_t begun = clock_real_ms();
+    char contacted[RAFT_ADDR_MAX + 1] = "";
     enum err e = ERR_OK;
 
     logger_info(s->logger, "rqlited",
                 "initiating removal of this node from cluster before shutdown");
     for (int i = 0; i < REMOVE_TRIES; i++) {
         if (i > 0) (void)poll(NULL, 0, REMOVE_PAUSE_MS);
-        e = forming_remove_once(s, why);
+        e = forming_remove_once(s, contacted, why);
         if (e == ERR_OK || e == ERR_NO_MAJORITY || e == ERR_INVALID ||
             clock_real_ms() - begun > LEAVE_MS)
             break;

@@ -172,3 +172,20 @@ def test_a_member_with_a_leader_retries_its_join_within_the_interval(cluster, br
     cluster[2].write("CREATE TABLE t(a)")
     cluster[1].start()
     cluster[3].wait_log("successfully joined")
+
+
+@pytest.mark.soak
+def test_a_leaving_node_retries_at_a_leader_that_has_stopped_contacting_it(cluster):
+    """That happens if its removal succeeded, but the response was lost."""
+    leader = cluster.start(1).leader()
+
+    def attempt():
+        """It shows nothing unless the node forgets the leader between two of its requests."""
+        node = cluster.add("-raft-non-voter", "-raft-cluster-remove-shutdown", "-raft-heartbeat-timeout", "1s", "-raft-leader-lease-timeout", "1s")
+        leader.freeze()
+        node.stop(status=1)
+        leader.wake()
+        log = node.log().partition("removing node")[2]
+        return "no leader found" in log and log
+
+    assert "removing node" in wait_until(attempt, "a forgotten leader").partition("Leader is now unknown")[2]
