@@ -1,4 +1,4 @@
-"""A rolling upgrade from v1.3.0, v1.0.0 and the last release that cannot cancel writes, under every kind of write."""
+"""A rolling upgrade from v1.4.0, v1.3.0, v1.0.0 and the last release that cannot cancel writes, under every kind of write."""
 import pytest
 
 from activity import CANCELLED, background, cancel, wait_listed
