@@ -246,9 +246,18 @@ void loop_settle(struct loop *l)
 
 /* --- the end ---------------------------------------------------------------------- */
 
+static void loop_deliver_nothing(struct mail *m, void *owner)
+{
+    (void)m, (void)owner;
+}
+
 bool loop_end(struct loop *l, struct mail *last)
 {
+    struct mail barrier = {.deliver = loop_deliver_nothing};
+
     if (!l->started) return false;
+    /* The last turn drops its active events, such as those that send responses. */
+    (void)loop_visit(l, &barrier, false);
     l->started = false;
     (void)loop_visit(l, last, true);
     runner_wait(l->runner);

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include <poll.h>
 #include <sched.h>
 #include <stdatomic.h>
 
@@ -139,9 +140,40 @@ static void what_comes_too_late_is_given_back(void **state)
     loop_free(NULL);
 }
 
+/* The pause lets the next messages arrive together. */
+static void count_and_pause(struct mail *m, void *arg)
+{
+    count(m, arg);
+    (void)poll(NULL, 0, 100);
+}
+
+static void activate_event(struct mail *m, void *arg)
+{
+    (void)m;
+    loop_settle(((struct owner *)arg)->loop);
+}
+
+static void events_of_earlier_messages_run_before_the_end(void **state)
+{
+    struct mail first = {.deliver = count_and_pause},
+                response = {.deliver = activate_event}, last = {.deliver = count};
+    struct owner o = {0};
+
+    (void)state;
+    begin(&o);
+    assert_int_equal(loop_start(o.loop, NULL), ERR_OK);
+    assert_true(loop_post(o.loop, &first));
+    while (o.got == 0) sched_yield();
+    assert_true(loop_post(o.loop, &response));
+    assert_true(loop_end(o.loop, &last));
+    assert_int_equal(o.settled, 1);
+    end(&o);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(events_of_earlier_messages_run_before_the_end),
         cmocka_unit_test(who_calls_waits_until_it_is_done),
         cmocka_unit_test(mail_is_taken_from_both_boxes),
         cmocka_unit_test(it_wakes_and_settles_once_however_often_it_was_asked),
