@@ -437,7 +437,12 @@ static void serve_finish(struct work *w)
         answers_remove(table, &a->entry);
     a->work = NULL;
     a->sent = 0;
-    wanted = a->call != NULL;
+    /* The stop has cancelled this read. Its sender retries after a closed connection, but would
+     * return "interrupted" to the client. */
+    const bool aborted =
+        w->unwanted && !serve_writes(w) && atomic_load(&w->router->stopping);
+
+    wanted = a->call != NULL && !aborted;
     if (a->entry.session)
         answers_done(table, &a->entry, sizeof *a + w->bytes); /* may be the end of a */
     else

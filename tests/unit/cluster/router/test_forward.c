@@ -665,6 +665,26 @@ static void a_node_stops_with_calls_under_way(void **state)
     nodes_free(s);
 }
 
+static void a_read_cancelled_by_the_leaders_stop_is_retried(void **state)
+{
+    struct nodes *s = nodes_up(3);
+    struct member_node *f = follower_of(s, 0), *l = leader_of(s);
+    struct asked *a = query_asked("WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i "
+                                  "FROM c) SELECT max(i) FROM c",
+                                  RQLITE__LEVEL__WEAK, false);
+
+    (void)state;
+    a->u.query.request->db_timeout_ns = 2000000000;
+    submit_to(f, REQUEST_QUERY, a);
+    WAIT_FOR(metrics_get(l->metrics, METRIC_cluster_num_query_req) == 1);
+    router_stop(l->router);
+    usleep(200000); /* the read ends while the node can still respond */
+    node_down(l);
+    asked_wait(a);
+    expect(a, "<r:query timeout>");
+    nodes_free(s);
+}
+
 static int up(void **state)
 {
     signal(SIGPIPE, SIG_IGN);
@@ -731,6 +751,7 @@ int main(void)
         cmocka_unit_test(a_leader_that_cannot_be_reached_is_told),
         cmocka_unit_test(calls_go_on_when_the_leader_stops),
         cmocka_unit_test(a_node_stops_with_calls_under_way),
+        cmocka_unit_test(a_read_cancelled_by_the_leaders_stop_is_retried),
         cmocka_unit_test(until_there_is_a_node_every_request_is_told_so),
     };
 
