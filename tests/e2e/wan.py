@@ -83,8 +83,9 @@ class Wan:
         site.flags += ["--nodes", ",".join(f"{node.host}:{node.http}" for node in self.nodes)]
         return site
 
-    def reset_elections(self) -> None:
-        self.term = self.cluster.leader().term()
+    def reset_elections(self, node: HostedNode | None = None) -> None:
+        """Takes the term from this node, or else waits for a leader that all nodes follow."""
+        self.term = (node or self.cluster.leader()).term()
         self.earlier_elections = sum(elections_won(node.log_path) for node in self.nodes)
 
     def elections(self) -> int:

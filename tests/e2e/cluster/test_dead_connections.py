@@ -81,10 +81,15 @@ def test_node_serves_writes_soon_after_a_cut_ends(wan, victim, seconds):
     background = Client(other)
     with repeating(background.write, pause=0.5):
         time.sleep(seconds)
+        if victim == "leader":
+            # A rival with a higher term can depose the first winner: one that campaigned at the same time, or timed out while syncing its vote.
+            seconds_until_write(other)
+            assert 1 <= wan.elections() <= 3
+            wan.reset_elections(other)
         wan.net.restore()
         assert seconds_until_write(node) < 4.5
     background.close()
-    wan.check(elections=int(victim == "leader"))
+    wan.check()
 
 
 @pytest.mark.soak
