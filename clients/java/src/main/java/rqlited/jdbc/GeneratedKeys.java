@@ -23,7 +23,8 @@ final class GeneratedKeys {
 
   /** Whether an upsert's table had a row with the connection's previous rowid beforehand. */
   enum PreviousRowid {
-    MAY_EXIST,
+    UNCHECKED,
+    PRESENT,
     ABSENT,
     ABSENT_IN_TRANSACTION
   }
@@ -44,21 +45,25 @@ final class GeneratedKeys {
   /** The counters cannot tell an update from an insert that repeats the previous rowid. */
   static PreviousRowid checkBefore(Session session, List<Command> commands) throws SQLException {
     Sql sql = commands.get(0).sql();
-    long rowid = session.lastInsertRowid();
-    if (commands.size() > 1 || !sql.isUpsert() || sql.mayReturnRows() || rowid == 0) {
-      return PreviousRowid.MAY_EXIST;
+    if (!sql.isUpsert() || sql.mayReturnRows() || isMixed(commands)) {
+      return PreviousRowid.UNCHECKED;
     }
     try {
-      if (!hasRow(session, sql, "=", rowid)) {
-        return session.inTransaction() ? PreviousRowid.ABSENT_IN_TRANSACTION : PreviousRowid.ABSENT;
+      if (hasRow(session, sql, "=", session.lastInsertRowid())) {
+        return PreviousRowid.PRESENT;
       }
+      return session.inTransaction() ? PreviousRowid.ABSENT_IN_TRANSACTION : PreviousRowid.ABSENT;
     } catch (SQLException e) {
       // The upsert can still run on a table without rowids, or for a user who may only write.
       if (e instanceof SQLTransientException) {
         throw e;
       }
     }
-    return PreviousRowid.MAY_EXIST;
+    return PreviousRowid.UNCHECKED;
+  }
+
+  private static boolean isMixed(List<Command> commands) {
+    return commands.stream().anyMatch(command -> command.sql() != commands.get(0).sql());
   }
 
   Sql source() {
@@ -73,7 +78,7 @@ final class GeneratedKeys {
   void takeRows() throws SQLException {
     Sql sql = commands.get(0).sql();
     // The rows of different statements may have different columns.
-    if (reply.columns().isEmpty() || commands.stream().anyMatch(command -> command.sql() != sql)) {
+    if (reply.columns().isEmpty() || isMixed(commands)) {
       return;
     }
     for (Object[] row; (row = reply.next()) != null; ) {
@@ -90,16 +95,20 @@ final class GeneratedKeys {
     List<Object[]> keys = new ArrayList<>();
     Set<String> withoutRowid = new HashSet<>();
     long previous = reply.rowidBefore();
+    boolean mixed = isMixed(commands);
+    boolean repeatIsUpdate = false;
     for (int i = 0; i < reply.counts().size(); i++) {
       Sql sql = commands.get(i).sql();
       Reply.Count count = reply.counts().get(i);
       boolean last = i == commands.size() - 1;
       if (sql.verb() == Sql.Verb.INSERT && count.changes() > 0 && (last || !sql.mayReturnRows())) {
         long rowid = last ? reply.rowidAfter() : count.rowid();
-        if (rowid != previous || isFresh(sql, rowid, withoutRowid)) {
+        if (rowid != previous || (!repeatIsUpdate && isFresh(sql, rowid, withoutRowid))) {
           keys.add(new Object[] {rowid});
         }
         previous = rowid;
+        // The upsert's table already has this rowid, or the whole batch did not insert it.
+        repeatIsUpdate = sql.isUpsert() && !mixed;
       }
     }
     return Rows.of(COLUMN, keys);
@@ -107,7 +116,7 @@ final class GeneratedKeys {
 
   /** An unchanged counter is stale, or else the new row has the same rowid as the previous one. */
   private boolean isFresh(Sql sql, long rowid, Set<String> withoutRowid) throws SQLException {
-    if (withoutRowid.contains(sql.target()) || (sql.isUpsert() && commands.size() > 1)) {
+    if (withoutRowid.contains(sql.target())) {
       return false;
     }
     try {
@@ -126,16 +135,19 @@ final class GeneratedKeys {
   }
 
   private boolean upsertWrote(Sql sql, long rowid) throws SQLException {
-    if (!hasRow(session, sql, "!=", rowid)) {
+    boolean alone = commands.size() == 1;
+    if (alone && !hasRow(session, sql, "!=", rowid)) {
       return true;
     }
-    if (before == PreviousRowid.MAY_EXIST || !hasRow(session, sql, "=", rowid)) {
+    // Another statement of a mixed batch may have deleted the row.
+    if (before == PreviousRowid.PRESENT
+        || (!hasRow(session, sql, "=", rowid) && !isMixed(commands))) {
       return false;
     }
-    if (before == PreviousRowid.ABSENT_IN_TRANSACTION && session.inTransaction()) {
+    if (alone && before == PreviousRowid.ABSENT_IN_TRANSACTION && session.inTransaction()) {
       return true;
     }
-    // Another client may have inserted that row.
+    // That row may be older, or from another client or another command of the batch.
     throw new SQLException(
         "the upsert ran, but its key is unknown; add a RETURNING clause", "58030");
   }

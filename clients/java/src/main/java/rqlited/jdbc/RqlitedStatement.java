@@ -98,7 +98,7 @@ public class RqlitedStatement extends SelfWrapper implements Statement {
     var before =
         keysRequested
             ? GeneratedKeys.checkBefore(connection.session, commands)
-            : GeneratedKeys.PreviousRowid.MAY_EXIST;
+            : GeneratedKeys.PreviousRowid.UNCHECKED;
     Reply reply = connection.session.run(commands, running, rowLimit);
     keys = new GeneratedKeys(connection.session, commands, reply, before);
     return reply;

@@ -85,6 +85,24 @@ class StatementIT extends SingleNode {
   }
 
   @Test
+  void upsertInABatchOrWithoutRequestedKeysNeverOmitsAKey() throws Exception {
+    exec(db, "CREATE TABLE u (v UNIQUE)");
+    String upsert = "INSERT INTO u VALUES (?) ON CONFLICT DO UPDATE SET v = v";
+    assertEquals(List.of(1, 2), batchKeys(upsert, 1, 1, 2, 1));
+    assertEquals(List.of(3), batchKeys(upsert, 1, 2, 3));
+    exec(db, "INSERT INTO t (id) VALUES (100)");
+    assertEquals(List.of(4), batchKeys(upsert, 1, 2, 4));
+    exec(db, "INSERT INTO t (id) VALUES (5)");
+    assertState("58030", () -> batchKeys(upsert, 5, 6));
+    exec(db, "INSERT INTO t (id) VALUES (7)");
+    try (Statement plain = db.createStatement()) {
+      assertEquals(1, plain.executeUpdate(upsert.replace("?", "7")));
+      assertState("58030", plain::getGeneratedKeys);
+    }
+    assertEquals(7, scalar(other, "SELECT count(*) FROM u"));
+  }
+
+  @Test
   void autoIncrementKeyIsNotGuessedFromItsName() throws Exception {
     exec(db, "CREATE TABLE a (id INTEGER PRIMARY KEY AUTOINCREMENT)");
     var aliased = db.prepareStatement("SELECT a.id AS k, t.id FROM a, t").getMetaData();
@@ -243,6 +261,17 @@ class StatementIT extends SingleNode {
       insert.executeUpdate();
       ResultSet keys = insert.getGeneratedKeys();
       return column(keys, keys.getMetaData().getColumnName(1));
+    }
+  }
+
+  private List<Object> batchKeys(String sql, int... values) throws SQLException {
+    try (PreparedStatement insert = db.prepareStatement(sql, Statement.RETURN_GENERATED_KEYS)) {
+      for (int value : values) {
+        insert.setInt(1, value);
+        insert.addBatch();
+      }
+      insert.executeBatch();
+      return column(insert.getGeneratedKeys(), "last_insert_rowid()");
     }
   }
 
