@@ -41,3 +41,8 @@ def pytest_collection_modifyitems(config, items):
 
     config.hook.pytest_deselected(items=[item for item in items if not is_selected(item)])
     items[:] = filter(is_selected, items)
+
+
+def pytest_runtest_setup():
+    """A test may run pytest on another suite, which must not load this plugin."""
+    os.environ.pop("PYTEST_PLUGINS", None)
