@@ -82,8 +82,13 @@ def test_a4_a_disk_filled_by_writes_is_freed_by_deleting(make_node, small_disk):
     assert node.one("SELECT count(*) FROM t") == n
     node.restart()
     assert node.one("SELECT count(*) FROM t") == n
-    assert fill_by_writes(node, first=n)[1].startswith("disk full")  # the last snapshot has freed the log
-    assert "\nrqlite_store_full 1\n" in node.get("/metrics").text
+
+    def is_full_after_refill():
+        """The last snapshot has freed the log. After a refusal, the node can free more in the background."""
+        assert fill_by_writes(node, first=node.one("SELECT count(*) FROM t"))[1].startswith("disk full")
+        return "\nrqlite_store_full 1\n" in node.get("/metrics").text
+
+    wait_until(is_full_after_refill, "the metric of a full disk")
     node.execute("DELETE FROM t WHERE n >= 10")
     node.execute("VACUUM")
     assert node.post("/snapshot").status in (200, 204)
