@@ -40,8 +40,6 @@ enum {
     /* More than can wait for the write lease, so that its holder always finds a stream. */
     STREAMS_MAX = 5000,
     OFFER_STEP = 50,
-    OFFER_FALL_MS = 1000,
-    OFFER_RISE_MS = 250,      /* well below -tx-lease-idle-timeout */
     STREAM_BYTES = 16 * 1024, /* what one costs its connection, rounded up */
     FRAME_HEADER = 9,
     AHEAD_MAX = 16 * STREAM_PIECE, /* of all answers, but for a piece of each */
@@ -89,7 +87,6 @@ struct http2 {
     uint32_t offer;       /* the client is told no higher limit */
     bool offer_is_stale;  /* a request has started, been authorized or ended since */
     bool cannot_queue;    /* the client fails calls beyond the offer */
-    bool cannot_shrink;   /* the client can hang if the offer falls below its calls */
     size_t frame_left;    /* bytes of input until the next frame */
     size_t running;       /* of them at their handlers, or being asked about */
     size_t starved;       /* of them answered, with a handler that has yet to go on */
@@ -98,14 +95,9 @@ struct http2 {
     uint64_t list_bytes;  /* what was decoded of it */
     uint64_t lists_bytes; /* of the streams' header lists */
     double resets_left;
-    uint64_t resets_ms;  /* when that was so */
-    uint64_t report_ms;  /* when the next sign of life is due */
-    struct {             /* while the offer is higher than needed */
-        uint32_t needed; /* the most since then; 0: there is no surplus */
-        uint64_t since_ms;
-    } surplus;
+    uint64_t resets_ms; /* when that was so */
+    uint64_t report_ms; /* when the next sign of life is due */
     enum http2_drain drain;
-    struct event *offer_timer; /* owned; NULL until an offer is delayed */
     struct event *drain_timer; /* owned; NULL before the drain */
     bool quiet;                /* no stream and no input since the drain began */
     struct exchange *upgraded; /* complete, and waits for the client's first frame */
@@ -210,7 +202,7 @@ static void http2_throttle(struct hconn *c, bool on)
 }
 
 /* The complete, authorized requests that together fit into a small part of the memory. */
-static uint32_t http2_count_light(const struct hconn *c, uint64_t min_age_ms)
+static uint32_t http2_count_light(const struct hconn *c)
 {
     const struct gateway *g = c->set->thread->gateway;
     const struct list *streams = &http2_of(c)->streams;
@@ -222,42 +214,9 @@ static uint32_t http2_count_light(const struct hconn *c, uint64_t min_age_ms)
 
         if (!e->dispatched || e->guest || e->x.memory.held > left) continue;
         left -= e->x.memory.held;
-        n += e->dispatched_ms + min_age_ms <= c->set->now_ms;
+        n++;
     }
     return n;
-}
-
-static void http2_on_offer_timeout(evutil_socket_t fd, short what, void *conn)
-{
-    (void)fd, (void)what;
-    http2_of(conn)->offer_is_stale = true;
-    http_conn_mark(conn);
-}
-
-/* The offer for a client that cannot_shrink. It rises only for calls that wait, and falls only to
- * the most that was needed for a while. */
-static uint32_t http2_steady_offer(struct hconn *c, uint32_t needed)
-{
-    static const struct timeval recheck = {.tv_usec = 25000};
-    struct http2 *h = http2_of(c);
-
-    if (needed >= h->offer) {
-        h->surplus.needed = 0;
-        if (needed == h->offer || h->offer > STREAMS_MIN ||
-            http2_count_light(c, OFFER_RISE_MS) >= OFFER_STEP)
-            return needed;
-    } else {
-        if (!h->surplus.needed) h->surplus.since_ms = c->set->now_ms;
-        h->surplus.needed = MAX(h->surplus.needed, needed);
-    }
-    if (!h->offer_timer)
-        h->offer_timer = evtimer_new(c->set->thread->base, http2_on_offer_timeout, c);
-    if (!h->offer_timer || evtimer_add(h->offer_timer, &recheck) != 0) return needed;
-    const uint32_t lower = h->surplus.needed;
-
-    if (!lower || c->set->now_ms < h->surplus.since_ms + OFFER_FALL_MS) return h->offer;
-    h->surplus.needed = 0;
-    return lower;
 }
 
 /* True if that has queued a frame. The offer stops growing before the node would throttle. */
@@ -269,8 +228,7 @@ static bool http2_update_offer(struct hconn *c)
     if (!h->offer_is_stale) return false;
     h->offer_is_stale = false;
     if (!h->cannot_queue && h->n_streams >= OFFER_STEP)
-        offer += http2_count_light(c, 0) / OFFER_STEP * OFFER_STEP;
-    if (h->cannot_shrink) offer = http2_steady_offer(c, offer);
+        offer += http2_count_light(c) / OFFER_STEP * OFFER_STEP;
     if (offer == h->offer) return false;
     if (offer > h->offer && !h->cannot_queue && !http2_has_spare(c, 125)) return false;
     h->offer = offer;
@@ -304,11 +262,8 @@ static void http2_note_agent(struct http2 *h, const struct http_request *r)
     static const char java[] = "Java-http-client/";
     const char *agent = http_header(r, "user-agent");
 
-    if (!agent) return;
-    h->cannot_shrink |= strstr(agent, "grpc-c/") != NULL;
-    if (strncmp(agent, java, strlen(java)) != 0) return;
+    if (!agent || strncmp(agent, java, strlen(java)) != 0) return;
     h->cannot_queue = h->offer_is_stale = true;
-    h->cannot_shrink = false;
 }
 
 /* True if there are too many guests, but one will leave without further input. */
@@ -973,7 +928,6 @@ static void http2_fini(struct hconn *c)
 
     while (!list_empty(&h->streams))
         http2_drop(c, LIST_ITEM(h->streams.next, struct exchange, link));
-    if (h->offer_timer) event_free(h->offer_timer);
     if (h->drain_timer) event_free(h->drain_timer);
     nghttp2_session_del(h->session);
     free(h);

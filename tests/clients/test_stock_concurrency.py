@@ -43,16 +43,22 @@ def test_subscriptions_do_not_keep_out_other_calls(cluster):
 
 
 def test_a_burst_of_large_writes_queues_in_the_client(cluster):
-    """Together they exceed the node's memory. The small ones before them must not leave the connection's limit raised."""
+    """Together they exceed the node's memory. The calls before them must not leave the connection's limit raised."""
     node = cluster.start(1, "-http-max-memory", str(48 << 20)).leader()
-    node.execute("CREATE TABLE t(a)")
-    db = Client(node).db
-    for size in 1, 100000:
-        request = pb.RunRequest(statements=[{"sql": "INSERT INTO t VALUES(length(?))", "parameters": [{"text": "x" * size}]}])
-        node.freeze()
-        calls = [db.Run(request, timeout=PATIENCE) for _ in range(WAITERS)]
-        node.wake()
-        # grpcio may start the calls in any order, and an unread response keeps its stream. Reading in order could deadlock.
-        with ThreadPoolExecutor(WAITERS) as pool:
-            assert not any(any(reply.codes) for reply in pool.map(Reply, calls))
-    assert node.one("SELECT count(*) FROM t") == 2 * WAITERS
+    client = Client(node)
+    # A burst of short calls would raise it too, but grpcio can hang if the limit falls while it has queued calls.
+    subscriptions = [client.changes() for _ in range(250)]
+    for each in subscriptions:
+        next(each)
+    for each in subscriptions:
+        each.cancel()
+    client.execute("CREATE TABLE t(a)")  # Its response follows the lower limit.
+
+    request = pb.RunRequest(statements=[{"sql": "INSERT INTO t VALUES(length(?))", "parameters": [{"text": "x" * 100000}]}])
+    node.freeze()
+    calls = [client.db.Run(request, timeout=PATIENCE) for _ in range(WAITERS)]
+    node.wake()
+    # grpcio may start the calls in any order, and an unread response keeps its stream. Reading in order could deadlock.
+    with ThreadPoolExecutor(WAITERS) as pool:
+        assert not any(any(reply.codes) for reply in pool.map(Reply, calls))
+    assert node.one("SELECT count(*) FROM t") == WAITERS

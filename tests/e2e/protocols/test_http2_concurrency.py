@@ -5,7 +5,6 @@ import shutil
 import struct
 import subprocess
 import threading
-import time
 from pathlib import Path
 
 import frames
@@ -132,20 +131,6 @@ def test_only_complete_requests_raise_the_offer(node):
         assert limits(exchange(c, [frame(DATA, END_STREAM, i, b"[]") for i in streams(100)]))[-1] == 200
         assert limits(exchange(c, [frame(RST_STREAM, 0, i, struct.pack(">I", CANCEL)) for i in streams(100)]))[-1] == 100
         assert refused(exchange(c, [post(i, "/db/execute", None) for i in streams(200, first=201)])) == 0  # were in flight
-
-
-def test_the_offer_to_grpcio_follows_only_lasting_changes(node):
-    def seconds_until(offer, data):
-        start = time.monotonic()
-        seen = exchange(c, data)
-        while limits(seen)[-1:] != [offer]:
-            seen.append(c.read())
-        return time.monotonic() - start
-
-    grpcio = ("user-agent", "grpc-python/1.86.1 grpc-c/59.0.0 (linux; chttp2)")
-    with Client(node.start().http, NO_WINDOW) as c:
-        assert seconds_until(200, [post(i, "/db/execute", b"[]", grpcio) for i in streams(100)]) > 0.2
-        assert seconds_until(100, [frame(RST_STREAM, 0, i, struct.pack(">I", CANCEL)) for i in streams(100)]) > 0.9
 
 
 def test_many_waiting_calls_can_be_cancelled_at_once(node):
