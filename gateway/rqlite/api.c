@@ -38,7 +38,7 @@ static void api_on_gone(struct http_exchange *x)
 {
     struct api_call *a = x->handler_state;
 
-    atomic_store_explicit(&a->c.base.cancelled, true, memory_order_relaxed);
+    atomic_store(&a->c.base.cancelled, true);
     if (a->connection) connection_cancel(a->connection);
 }
 

@@ -525,9 +525,15 @@ static bool allowance_is_set(const atomic_bool *flag)
     return flag && atomic_load_explicit(flag, memory_order_relaxed);
 }
 
+static bool allowance_is_unwanted(const struct db_stop *stop)
+{
+    return stop->cancelled && atomic_load(stop->cancelled) &&
+           !allowance_is_set(stop->detached);
+}
+
 static enum db_over allowance_look(struct db_allowance *a, uint64_t now)
 {
-    if (allowance_is_set(a->stop.cancelled)) return DB_OVER_LEFT;
+    if (allowance_is_unwanted(&a->stop)) return DB_OVER_LEFT;
     if (allowance_is_set(a->stop.interrupted)) return DB_OVER_CANCELLED;
     if (a->stop.in_the_way && atomic_load(a->stop.in_the_way) & 1 &&
         (!a->stop.grace_ms || now >= a->began_ns + a->stop.grace_ms * 1000000ULL))
@@ -596,7 +602,7 @@ static void allowance_take_turns(struct db_allowance *a, uint64_t now)
 
 static bool allowance_untimed_over(const struct db_allowance *a)
 {
-    return (a->bound && a->over) || allowance_is_set(a->stop.cancelled);
+    return (a->bound && a->over) || allowance_is_unwanted(&a->stop);
 }
 
 bool allowance_over(struct db_allowance *a)

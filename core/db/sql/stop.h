@@ -14,6 +14,7 @@ enum { DB_CANCELLED_CODE = 9 }; /* SQLITE_INTERRUPT */
 /* Flags by which others end a read soon; each may be NULL. */
 struct db_stop {
     const atomic_bool *cancelled;   /* nobody wants to know the result */
+    const atomic_bool *detached;    /* overrides cancelled; must be set before it */
     const atomic_uint *in_the_way;  /* odd: its thread is wanted for other reads */
     const atomic_bool *awaited;     /* so is any thread: wait less for slow clients */
     unsigned grace_ms;              /* it may run this long in spite of in_the_way */

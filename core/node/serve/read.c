@@ -408,7 +408,7 @@ static enum err read_classify(struct request_query *c, struct db_reader *r, bool
     req.stmts = stmts;
     req.n = n;
     stop.interrupted = NULL; /* the read or write that follows reports a cancel */
-    if (c->base.caller && c->base.caller->detached) stop.cancelled = NULL;
+    if (c->base.caller) stop.detached = &c->base.caller->detached;
     return db_reader_is_read_only(r, &req, &stop, reads, why);
 }
 
