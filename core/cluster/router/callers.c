@@ -49,6 +49,8 @@ static void callers_on_reply(struct net_request *r, const struct net_result *res
     targets_drop(c->target);
     c->target = NULL;
     c->next_ms = MAX(c->next_ms, next_ms);
+    if (!result->why.code || result->why.code == ERR_UNSUPPORTED)
+        c->delivered_ms = c->sent_ms;
     if (result->why.code || !stamp) return;
     c->stamp_process = stamp->process;
     c->stamp_ms = stamp->ms;
@@ -165,6 +167,7 @@ void callers_tick(struct router *router)
     callers_list_timeouts(router, &m);
     /* Reports must not crowd a thin link: they take at most about 80 KB/s. */
     c->next_ms = now_ms + (m.n_left + m.n_unknown + m.n_waiting) / 8;
+    c->sent_ms = now_ms;
     callers_send(router, &newest->leader, &m);
     free(ids);
 }

@@ -18,7 +18,8 @@ struct work;
 
 struct callers {
     struct target *target; /* one use while a report is in flight; otherwise NULL */
-    uint64_t next_ms;
+    uint64_t sent_ms, next_ms;
+    uint64_t delivered_ms; /* sent_ms of the latest report that reached the leader */
     uint64_t stamp_process, stamp_ms;
 };
 

@@ -854,15 +854,19 @@ static bool forward_cancel_is_due(struct forward *f, uint64_t now)
     return !f->exchange || now - f->cancel_ms >= CANCEL_GRACE_MS;
 }
 
-/* The leader would drop a write that is cancelled before callers.c has reported it as detached. */
-static bool forward_is_unwanted(const struct forward *f, uint64_t now)
+/* The leader would drop a write that is cancelled before callers.c has reported it as detached.
+ * A report can overtake a large request, which takes another connection. */
+static bool forward_is_unwanted(const struct forward *f)
 {
     const struct request *q = f->request;
 
     if (!(f->k->reads || forward_in_pieces(f)) || !atomic_load(&q->cancelled))
         return false;
-    return q->kind != REQUEST_MIXED || !q->caller || !q->caller->detached ||
-           f->results.begun || (f->exchange && now >= f->sent_ms + CANCEL_GRACE_MS);
+    if (q->kind != REQUEST_MIXED || !q->caller || !q->caller->detached ||
+        f->results.begun)
+        return true;
+    return f->exchange && !f->large &&
+           f->router->callers.delivered_ms >= f->sent_ms + CANCEL_GRACE_MS;
 }
 
 /* Reads and files that nobody waits for any more, and answers that have begun and do not go
@@ -877,7 +881,7 @@ static void forward_look_after_reads(struct router *router)
 
         next = l->next;
         if (f->bulk.busy) continue; /* it is looked after when that is back */
-        if (forward_is_unwanted(f, now))
+        if (forward_is_unwanted(f))
             forward_finish(f, ERR_CANCELLED, "the caller left");
         else if (forward_cancel_is_due(f, now))
             forward_finish(f, ERR_CANCELLED, DB_CANCELLED);

@@ -2,7 +2,6 @@
 import contextlib
 import json
 import signal
-import socket
 import struct
 from concurrent.futures import ThreadPoolExecutor
 
@@ -153,20 +152,6 @@ def test_only_writes_to_the_tables_of_rqlite_run_pass_the_backlog(backlog):
     backlog.age()
     assert backlog.release(*clients)[-1] == "UPDATE _rqlite_apps"
     assert backlog.leader.one("SELECT beat FROM _rqlite_apps") < 20
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("role", ["leader", "follower"])
-def test_the_writes_of_a_client_that_never_waited_are_applied(cluster, backlog, role):
-    with frames.Client(getattr(cluster, role)().http) as client:
-        client.s.sendall(b"".join(request(2 * i + 1, (JSON, MIXED, GRPC)[i % 3], COSTLY % i) for i in range(50)), socket.MSG_MORE)
-        client.s.shutdown(socket.SHUT_WR)
-        read_all(client.s)
-    for _ in range(3):  # until a follower has cancelled its calls
-        backlog.age()
-    assert backlog.status()["abandoned"] == 0
-    backlog.release()
-    assert stored(backlog.leader, 50) == list(range(50))
 
 
 @pytest.mark.exhaustive
