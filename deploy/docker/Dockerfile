@@ -41,7 +41,9 @@ COPY proto proto
 # -o: the files of a new checkout are younger than a layer from the cache.
 RUN make -j"$(nproc)" -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a pgo build/bin/rqlite build/bin/rqbench rqlite-run-bundle
 COPY --from=given /commit /commit
-RUN make -j"$(nproc)" -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a pgo build/bin/rqlite build/bin/rqbench rqlite-run-bundle COMMIT="$(cat /commit)"
+# Once its targets exist, make checks the object's age in spite of -o.
+RUN touch build/sqlite/sqlite3.o \
+    && make -j"$(nproc)" -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a pgo build/bin/rqlite build/bin/rqbench rqlite-run-bundle COMMIT="$(cat /commit)"
 
 FROM debian:12-slim
 # What the binaries are linked with, and libarchive, which the node loads to unpack extensions; wget is for health checks.
