@@ -2,6 +2,7 @@
 
 A test whose tools cannot be had (no toolchain, no registry) is skipped with a message, or fails if REQUIRE_TOOLS is set.
 """
+import functools
 import glob
 import inspect
 import os
@@ -24,6 +25,7 @@ def _once(name, make, *pins):
     return tool_cache.install(name, (inspect.getsource(make), pins), make)
 
 
+@functools.cache  # apt-cache takes a second, and each call of a tool would repeat it.
 def _output(*command):
     return subprocess.run(command, capture_output=True, check=False).stdout
 

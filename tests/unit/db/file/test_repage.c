@@ -60,10 +60,10 @@ static uint64_t digest(sqlite3 *s, const char *sql)
         for (int c = 0; c < sqlite3_column_count(q); c++) {
             int type = sqlite3_column_type(q, c);
             const uint8_t *p = sqlite3_column_blob(q, c);
+            int size = sqlite3_column_bytes(q, c);
 
             h = (h ^ (uint64_t)type) * 1099511628211u;
-            for (int i = 0; i < sqlite3_column_bytes(q, c); i++)
-                h = (h ^ p[i]) * 1099511628211u;
+            for (int i = 0; i < size; i++) h = (h ^ p[i]) * 1099511628211u;
         }
     assert_int_equal(rc, SQLITE_DONE);
     sqlite3_finalize(q);
