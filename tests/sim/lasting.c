@@ -252,12 +252,14 @@ static void restart_members(struct stage *s)
     }
 }
 
-/* A new listing delays commits by a sync, or by the old lease. No bound includes that. */
-static bool has_lease_listed(const struct host *h)
+/* A new listing delays commits by a sync, or by the old lease. No bound includes that.
+ * A member needs one if it has restarted with another lease or directory number. */
+static bool is_listing_current(const struct host *h)
 {
     const struct raft_member *m = raft_config_find(raft_config(h->raft), h->id);
 
-    return m && m->read_lease_ms == h->node->o.read_lease_ms;
+    return m && m->read_lease_ms == h->node->o.read_lease_ms &&
+           !raft_is_heir(m->directory, state_identity(h->node->state)->directory);
 }
 
 /* Disks turn slow once the preferred voter leads. Otherwise, it takes over under load. */
@@ -271,7 +273,7 @@ static bool is_ready(const struct stage *s)
 
         if (!h->up || applier_index(h->applier) < raft_last_index(leader->raft))
             return false;
-        if (!has_lease_listed(h)) return false;
+        if (!is_listing_current(h)) return false;
         if (s->fault->slow && is_voter(h) && h->priority > leader->priority) return false;
     }
     return true;
