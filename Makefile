@@ -74,7 +74,7 @@ MODULES := core/base \
     core/db/sql core/db/stats core/db/vfs core/db/conn core/db/import core/db/feed core/db/engine core/db/file core/db/tail \
     core/raft/consensus core/raft/wal core/raft/snapshot core/raft/transport \
     core/fsm/request core/fsm/apply core/fsm/transaction core/fsm/changes \
-    core/node/state core/node/schedule core/node/startup core/node/replica core/node/repair core/node/snapshotter \
+    core/node/state core/node/schedule core/node/startup core/node/write_scheduler core/node/replica core/node/repair core/node/snapshotter \
     core/node/versions core/node/standing core/node/serve core/node/duties core/node/runtime \
     core/cluster/discovery core/cluster/membership core/cluster/connection core/cluster/router \
     core/backup/age core/backup/store core/backup/incremental core/backup/jobs \

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A request's place in the write scheduler (core/node/replica/scheduler.h). */
+/* A request's place in the write scheduler (core/node/write_scheduler/scheduler.h). */
 #ifndef CORE_FSM_REQUEST_TICKET_H
 #define CORE_FSM_REQUEST_TICKET_H
 

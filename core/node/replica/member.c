@@ -13,7 +13,7 @@
 #include "core/fsm/apply/command.h"
 #include "core/node/replica/holder.h"
 #include "core/node/replica/proposal.h"
-#include "core/node/replica/write_window.h"
+#include "core/node/write_scheduler/write_window.h"
 
 enum {
     PROPOSE_MAX = 1024, /* entries taken into the log by one step */

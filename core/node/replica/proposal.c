@@ -10,7 +10,7 @@
 #include "core/db/sql/text.h"
 #include "core/fsm/apply/command.h"
 #include "core/fsm/apply/statements.h"
-#include "core/node/replica/write_order.h"
+#include "core/node/write_scheduler/write_order.h"
 
 enum { SHAPE_BYTES = 512, WARN_DELAY_MS = 1000, WARN_INTERVAL_MS = 30000 };
 

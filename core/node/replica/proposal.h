@@ -8,7 +8,7 @@
 #define CORE_NODE_REPLICA_PROPOSAL_H
 
 #include "core/fsm/request/request.h"
-#include "core/node/replica/scheduler.h"
+#include "core/node/write_scheduler/scheduler.h"
 
 /* A former leader's refusal of a forwarded write. The forwarding node matches this text. */
 #define PROPOSAL_RETURNED "not leader: returned from a write backlog"

@@ -7,8 +7,8 @@
 #ifndef CORE_NODE_REPLICA_WRITE_ORDER_H
 #define CORE_NODE_REPLICA_WRITE_ORDER_H
 
-#include "core/node/replica/write_costs.h"
-#include "core/node/replica/write_window.h"
+#include "core/node/write_scheduler/write_costs.h"
+#include "core/node/write_scheduler/write_window.h"
 
 /* The scheduler's state, which a policy only reads. */
 struct write_backlog {

@@ -16,7 +16,7 @@
 
 #include <cmocka.h>
 
-#include "core/node/replica/scheduler.h"
+#include "core/node/write_scheduler/scheduler.h"
 
 #ifndef ANY_ORDER
 #define ANY_ORDER false

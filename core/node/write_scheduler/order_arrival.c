@@ -9,7 +9,7 @@
 #include <sys/param.h>
 
 #include "core/base/err.h"
-#include "core/node/replica/write_order.h"
+#include "core/node/write_scheduler/write_order.h"
 
 enum {
     TURNS_AFTER_MS = 200,    /* in a shorter backlog, all users share one order */

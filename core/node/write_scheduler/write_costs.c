@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-#include "core/node/replica/write_costs.h"
+#include "core/node/write_scheduler/write_costs.h"
 
 #include <sys/param.h>
 
-#include "core/node/replica/write_window.h"
+#include "core/node/write_scheduler/write_window.h"
 
 enum {
     UNKNOWN_COST_US = WINDOW_US / 4,

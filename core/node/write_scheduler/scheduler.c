@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-#include "core/node/replica/scheduler.h"
+#include "core/node/write_scheduler/scheduler.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
 
 #include "core/base/saturating.h"
-#include "core/node/replica/shedding.h"
-#include "core/node/replica/write_order.h"
+#include "core/node/write_scheduler/shedding.h"
+#include "core/node/write_scheduler/write_order.h"
 
 enum {
     UNMEASURED_US = WINDOW_US / 32, /* a few writes of unknown cost are no backlog */

@@ -7,7 +7,7 @@
 #include "core/base/departures.h"
 #include "core/base/err.h"
 #include "core/base/saturating.h"
-#include "core/node/replica/write_order.h"
+#include "core/node/write_scheduler/write_order.h"
 
 enum {
     UNCONFIRMED_MS = 1000,   /* after this, a ticket's presence is no longer expected */

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "core/node/replica/write_window.h"
+#include "core/node/write_scheduler/write_window.h"
 
 static struct write_window w;
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* The write scheduler in its default order. */
 #define ANY_ORDER false
-#include "tests/unit/node/replica/scheduler_model.h"
+#include "tests/unit/node/write_scheduler/scheduler_model.h"
 
 enum { ALICE = 10, BOB };
 

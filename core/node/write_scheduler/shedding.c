@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "core/node/replica/shedding.h"
+#include "core/node/write_scheduler/shedding.h"
 
 #include <sys/param.h>
 

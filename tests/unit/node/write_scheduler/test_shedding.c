@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "core/node/replica/shedding.h"
+#include "core/node/write_scheduler/shedding.h"
 
 enum { NOW_MS = 100000, PATIENCE_MS = 2000, USER = 300 };
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "core/node/replica/write_window.h"
+#include "core/node/write_scheduler/write_window.h"
 
 #include <sys/param.h>
 

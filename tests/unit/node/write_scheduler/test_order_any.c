@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* The write scheduler with -write-order=any. */
 #define ANY_ORDER true
-#include "tests/unit/node/replica/scheduler_model.h"
+#include "tests/unit/node/write_scheduler/scheduler_model.h"
 
 static void a_small_write_passes_heavy_ones_of_any_number_of_shapes(void **state)
 {

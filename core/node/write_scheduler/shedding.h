@@ -12,7 +12,7 @@
 #define CORE_NODE_REPLICA_SHEDDING_H
 
 #include "core/base/departures.h"
-#include "core/node/replica/write_order.h"
+#include "core/node/write_scheduler/write_order.h"
 
 enum { SHEDDING_USERS = 251 };
 
