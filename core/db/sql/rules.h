@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { DB_RULES = 21 };
+enum { DB_RULES = 22 };
 
 /* The first version with each behaviour. */
 enum {
@@ -272,6 +272,9 @@ enum {
     DB_RULES_REMOVALS = 21,
     /* PRAGMA optimize samples the keys of a large table before it counts the rows. */
     DB_RULES_SAMPLED_SIZES = 21,
+
+    /* Wrong results of SQLite 3.53.4 that later versions correct. */
+    DB_RULES_SQLITE_CORRECTIONS = 22,
 };
 
 static inline bool db_rules_are_unreleased(uint32_t rules)
