@@ -7,8 +7,8 @@
  *
  * Thread: one at a time.
  */
-#ifndef CORE_NODE_REPLICA_SCHEDULER_H
-#define CORE_NODE_REPLICA_SCHEDULER_H
+#ifndef CORE_NODE_WRITE_SCHEDULER_SCHEDULER_H
+#define CORE_NODE_WRITE_SCHEDULER_SCHEDULER_H
 
 #include "core/fsm/request/ticket.h"
 

@@ -8,8 +8,8 @@
  *
  * Pure.
  */
-#ifndef CORE_NODE_REPLICA_SHEDDING_H
-#define CORE_NODE_REPLICA_SHEDDING_H
+#ifndef CORE_NODE_WRITE_SCHEDULER_SHEDDING_H
+#define CORE_NODE_WRITE_SCHEDULER_SHEDDING_H
 
 #include "core/base/departures.h"
 #include "core/node/write_scheduler/write_order.h"

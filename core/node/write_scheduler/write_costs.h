@@ -6,8 +6,8 @@
  *
  * Pure. A zeroed struct is ready for use.
  */
-#ifndef CORE_NODE_REPLICA_WRITE_COSTS_H
-#define CORE_NODE_REPLICA_WRITE_COSTS_H
+#ifndef CORE_NODE_WRITE_SCHEDULER_WRITE_COSTS_H
+#define CORE_NODE_WRITE_SCHEDULER_WRITE_COSTS_H
 
 #include "core/fsm/request/ticket.h"
 

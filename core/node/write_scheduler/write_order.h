@@ -4,8 +4,8 @@
  *
  * order_arrival.c is the default, and order_any.c implements -write-order=any. Both are pure.
  */
-#ifndef CORE_NODE_REPLICA_WRITE_ORDER_H
-#define CORE_NODE_REPLICA_WRITE_ORDER_H
+#ifndef CORE_NODE_WRITE_SCHEDULER_WRITE_ORDER_H
+#define CORE_NODE_WRITE_SCHEDULER_WRITE_ORDER_H
 
 #include "core/node/write_scheduler/write_costs.h"
 #include "core/node/write_scheduler/write_window.h"

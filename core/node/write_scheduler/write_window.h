@@ -4,8 +4,8 @@
  *
  * Pure. It decides when a write may enter the log, never which one.
  */
-#ifndef CORE_NODE_REPLICA_WRITE_WINDOW_H
-#define CORE_NODE_REPLICA_WRITE_WINDOW_H
+#ifndef CORE_NODE_WRITE_SCHEDULER_WRITE_WINDOW_H
+#define CORE_NODE_WRITE_SCHEDULER_WRITE_WINDOW_H
 
 #include "core/fsm/request/ticket.h"
 

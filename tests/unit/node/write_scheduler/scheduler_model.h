@@ -3,8 +3,8 @@
  * A model for the write scheduler: clients, a log with a latency, and a batching applier.
  * For -write-order=any, define ANY_ORDER as true first.
  */
-#ifndef TESTS_UNIT_NODE_REPLICA_SCHEDULER_MODEL_H
-#define TESTS_UNIT_NODE_REPLICA_SCHEDULER_MODEL_H
+#ifndef TESTS_UNIT_NODE_WRITE_SCHEDULER_SCHEDULER_MODEL_H
+#define TESTS_UNIT_NODE_WRITE_SCHEDULER_SCHEDULER_MODEL_H
 
 #include <setjmp.h>
 #include <stdarg.h>
