@@ -12,13 +12,14 @@ test: deps-test ## install dependencies, build, run the quick tier (T=name filte
 	@TIER=quick VARIANT=$(VARIANT) T="$(T)" UPDATE="$(UPDATE)" bash tests/lib/run-tests
 test-exhaustive: deps-exhaustive ## what `make test` leaves out: exhaustive and mixed-version cases, fuzzing, mutants (T=name)
 	@TIER=exhaustive VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-tests
-test-soak: deps-exhaustive ## the whole soak tier, once, as before a release (T=name)
-	@T="$(T)" bash tests/lib/run-soak
-test-soak-share: deps-exhaustive ## the share of the soak tier that the commit chooses (SHARE=n names another)
-	@T="$(T)" bash tests/lib/run-soak $(or $(SHARE),commit)
+test-release: deps-exhaustive ## the checks of a release that have not yet passed on this commit (PARTS=names or status; T=name)
+	@T="$(T)" bash tests/lib/run-release $(PARTS)
+test-soak: deps-exhaustive ## the soak tier's parts of test-release (T=name)
+	@T="$(T)" bash tests/lib/run-release soak
 
 include tests/clients/clients.mk
 include tests/dist/dist.mk
+-include tests/sqlite/sqlite.mk
 
 test-released-clients: ## run the latest release's client tests, with its clients and the current ones (T=name)
 	@bash deploy/build/install-packages $(PACKAGES) $(PACKAGES_CLIENTS)
@@ -134,5 +135,5 @@ soak: deps-exhaustive ## run the simulator, fuzzers and crash tests with new see
 	@$(MAKE) --no-print-directory all
 	@bash tests/lib/soak
 
-.PHONY: test test-exhaustive test-soak test-soak-share test-released-clients deps-test deps-fuzz deps-exhaustive deps-ci deps-console \
+.PHONY: test test-exhaustive test-release test-soak test-released-clients deps-test deps-fuzz deps-exhaustive deps-ci deps-console \
     deps-packaging unit unit-build mutate check check-includes check-shape check-docs format docs flags bench test-pgo bench-pgo soak

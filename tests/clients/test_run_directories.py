@@ -143,7 +143,7 @@ ENABLED = false
 """
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 @pytest.mark.skipif(not os.path.exists(f"{ROOT}/build/clients/gitea"), reason="make test-rqlite-run installs gitea")
 def test_gitea_keeps_tokens_repositories_and_attachments(service, tmp_path):
     def attach(name):
@@ -191,7 +191,7 @@ media_source:
 """
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 @pytest.mark.skipif(not os.path.exists(f"{ROOT}/build/clients/home-assistant"), reason="make test-rqlite-run installs home-assistant")
 def test_home_assistant_keeps_its_owner_history_and_media(service):
     def authorize(**grant):

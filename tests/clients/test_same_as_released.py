@@ -91,7 +91,7 @@ def test_the_reordering_of_v1_4_is_found(first_break):
     assert is_in_arrival_order(found.steps[-1], found.released) and not found.candidate.error, report(found)
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 def test_the_refusal_of_v1_2_after_a_lost_temp_table_is_found(first_break):
     found = first_break(FIFTH, {"v1.2.0": (released_binary(SIXTH), ROOT)}, range(1, 500), ["rqlited"], ROOT)
     print(report(found))

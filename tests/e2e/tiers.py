@@ -1,12 +1,11 @@
 """pytest hooks that give each test its tier, and deselect the tests that this run does not want. tests/README.md has the rules.
 
-TIER selects one tier. Without it, all tiers but soak run, and SOAK=1 adds that one. SOAK_SHARE=3/16 selects a share of the soak tier.
+TIER selects one tier. Without it, all tiers but soak run, and SOAK=1 adds that one.
 SELECTION names a list in tests/ that chooses the tests instead of their tier. tests/lib/unit_tiers.c does the same for C.
 """
 import functools
 import os
 import re
-import zlib
 from pathlib import Path
 
 import pytest
@@ -34,10 +33,6 @@ def look_up(file, test_id, default):
 def tier_id(item):
     """Unlike the node ID, this does not depend on the working directory."""
     return f"{item.path.resolve().relative_to(TESTS).with_suffix('')}::{item.nodeid.partition('::')[2]}"
-
-
-def share_of(test_id, shares):
-    return zlib.crc32(test_id.encode()) % shares + 1
 
 
 def names_case(pattern, item):
@@ -75,19 +70,12 @@ def check_named_cases(cases):
                 pytest.fail(f"{cases[0].originalname}: the marker {mark.name} names the case {pattern!r}, which does not exist", pytrace=False)
 
 
-def is_in_share(item):
-    if not os.environ.get("SOAK_SHARE"):
-        return True
-    share, shares = map(int, os.environ["SOAK_SHARE"].split("/"))
-    return share_of(tier_id(item), shares) == share
-
-
 def is_selected(item):
     if os.environ.get("SELECTION"):
         return look_up(os.environ["SELECTION"], tier_id(item), "skip") == "run"
     tier, wanted = item.stash[TIER], os.environ.get("TIER")
     if tier == "soak":
-        return (wanted == "soak" if wanted else bool(os.environ.get("SOAK"))) and is_in_share(item)
+        return wanted == "soak" if wanted else bool(os.environ.get("SOAK"))
     return tier == (wanted or tier)
 
 
@@ -105,13 +93,13 @@ def not_in_quick(what):
 
 def nested_environment(**variables):
     """For a pytest process or a unit test program that a test starts. It inherits neither this run's selection nor its cost file."""
-    own = ("TIER", "SOAK_SHARE", "SELECTION", "TEST_COSTS")
+    own = ("TIER", "SELECTION", "TEST_COSTS")
     return {key: value for key, value in os.environ.items() if key not in own} | variables
 
 
 def pytest_configure(config):
     for line in ("quick(*cases): runs in make test", "exhaustive(*cases): runs in make test-exhaustive",
-                 "soak(*cases, too_long_for_ci=False): runs in make test-soak, and unless it is too long in one of CI's shares"):
+                 "soak(*cases): runs in make test-release"):
         config.addinivalue_line("markers", line)
 
 
@@ -135,8 +123,6 @@ def pytest_collection_modifyitems(config, items):
     for item in items:
         if os.environ.get("EVALUATION") and look_up("evaluation.txt", tier_id(item), "skip") == "skip":
             item.add_marker(pytest.mark.skip(reason="needs the pinned SQLite"))
-        if os.environ.get("SOAK_SHARE") and any(mark.kwargs.get("too_long_for_ci") for mark in item.iter_markers("soak")):
-            item.add_marker(pytest.mark.skip(reason="too long for a share of the soak tier: make test-soak runs it"))
 
 
 @pytest.hookimpl(hookwrapper=True)

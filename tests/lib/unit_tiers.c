@@ -19,7 +19,6 @@
 #include <string.h>
 #include <sys/times.h>
 #include <unistd.h>
-#include <zlib.h>
 
 typedef int tiers_runner(const char *group, const struct CMUnitTest *tests, size_t count,
                          CMFixtureFunction setup, CMFixtureFunction teardown);
@@ -88,24 +87,6 @@ static const char *tiers_variable(const char *name)
     return value && *value ? value : NULL;
 }
 
-/* The same division as share_of() in tests/e2e/tiers.py. */
-static bool tiers_in_share(const char *name)
-{
-    const char *text = tiers_variable("SOAK_SHARE");
-    unsigned long share, shares;
-    char id[512], *slash;
-
-    if (text == NULL) return true;
-    share = strtoul(text, &slash, 10);
-    shares = *slash == '/' ? strtoul(slash + 1, NULL, 10) : 0;
-    if (shares == 0) {
-        fprintf(stderr, "SOAK_SHARE must look like 3/16, not %s\n", text);
-        exit(1);
-    }
-    snprintf(id, sizeof id, "%s::%s", program, name);
-    return crc32(0, (const Bytef *)id, (uInt)strlen(id)) % shares + 1 == share;
-}
-
 static bool tiers_select(const struct CMUnitTest *test)
 {
     const char *wanted = tiers_variable("TIER"), *selection = tiers_variable("SELECTION");
@@ -116,7 +97,7 @@ static bool tiers_select(const struct CMUnitTest *test)
     if (*action) return strcmp(action, "run") == 0;
     if (wanted && strcmp(tier, wanted) != 0) return false;
     if (strcmp(tier, "soak") != 0) return true;
-    return (wanted || tiers_variable("SOAK")) && tiers_in_share(test->name);
+    return wanted || tiers_variable("SOAK");
 }
 
 static bool tiers_lacks_sqlite(const char *name)

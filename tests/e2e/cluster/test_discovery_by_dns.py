@@ -270,7 +270,7 @@ def test_new_nodes_found_nothing_while_the_cluster_is_down(make_node, cluster):
     assert not founded(new) and new.query("SELECT count(*) FROM t", params="?level=none") == [[0]]
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 def test_a_machine_that_comes_ten_minutes_late_ends_nobody(make_node, cluster):
     nodes = cluster.nodes = [make_node(str(i + 1)) for i in range(3)]
     for node in nodes[:2]:

@@ -254,7 +254,7 @@ def image(builder):
     return Image(builder, "rqlited")
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 @long
 def test_the_image_has_the_names_that_scripts_use(builder, image):
     assert set(image.config["ExposedPorts"]) == {"4001/tcp", "4002/tcp"} and list(image.config["Volumes"]) == ["/rqlite/file"]
@@ -269,7 +269,7 @@ def test_the_image_has_the_names_that_scripts_use(builder, image):
     assert "(commit %s," % builder.id in version and "plain" not in version.lower()
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 @long
 @pytest.mark.parametrize("user", [None, "10050:10050"])
 def test_a_new_container_goes_on_with_the_volume_of_an_old_one(image, tmp_path, user):
@@ -287,7 +287,7 @@ def test_a_new_container_goes_on_with_the_volume_of_an_old_one(image, tmp_path, 
         assert list(json.loads(get(ports[0], "/nodes"))) == ["first"]
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 @long
 def test_the_image_at_a_terminal_is_the_shell(image, node, tmp_path):
     master, terminal = pty.openpty()
@@ -311,7 +311,7 @@ def test_the_image_at_a_terminal_is_the_shell(image, node, tmp_path):
             os.close(terminal)
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 @long
 def test_three_containers_find_one_another_by_a_variable(image, tmp_path):
     ports = [free_ports(2) for _ in range(3)]
@@ -325,7 +325,7 @@ def test_three_containers_find_one_another_by_a_variable(image, tmp_path):
         wait_until(lambda: sorted(json.loads(get(ports[0][0], "/nodes") or "{}")) == ["db0", "db1", "db2"], "three members")
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 @long
 def test_a_variable_loads_the_extensions_that_the_image_brings(image, tmp_path):
     ports = free_ports(2)
@@ -339,7 +339,7 @@ def test_a_variable_loads_the_extensions_that_the_image_brings(image, tmp_path):
             assert answer["results"][0]["values"] == [[value]]
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 @long
 def test_a_backup_goes_where_a_variable_says_and_comes_back(image, tmp_path):
     ports = free_ports(2)
@@ -355,7 +355,7 @@ def test_a_backup_goes_where_a_variable_says_and_comes_back(image, tmp_path):
         wait_until(lambda: "kept" in get(ports[0], "/db/query?q=SELECT+name+FROM+sqlite_master"), "the table", pause=0.1)
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 @long
 def test_process_one_hears_sigterm_during_the_start_delay(image, tmp_path):
     with image.node(tmp_path, free_ports(2), START_DELAY=1000) as process:
@@ -363,7 +363,7 @@ def test_process_one_hears_sigterm_during_the_start_delay(image, tmp_path):
                                for pid in children(process.pid)), "the delay")
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 @long
 def test_a_new_commit_compiles_only_what_tells_it(builder, image):
     builder.commit()

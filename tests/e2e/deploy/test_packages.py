@@ -224,13 +224,13 @@ def test_completion_knows_which_options_of_the_shell_take_a_value(complete):
 
 # --- on a new system --------------------------------------------------------------------------------
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 @new_debian.needs("lintian")
 def test_lintian_finds_no_error(debs):
     check("lintian", "--fail-on", "error", *debs.values())
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 @new_debian.needs()
 def test_the_same_files_give_the_same_packages(debs, tmp_path):
     for name, again in make_deb(tmp_path).items():
@@ -311,7 +311,7 @@ def root(tmp_path):
     check("rm", "-rf", "--one-file-system", tmp_path / "root")
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 @new_debian.needs("mmdebstrap")
 def test_the_packages_bring_all_they_need_to_a_system_without_systemd(debs, root, tmp_path_factory):
     bring(debs, new_system(tmp_path_factory, root), "debs")
@@ -327,7 +327,7 @@ def test_the_packages_bring_all_they_need_to_a_system_without_systemd(debs, root
     assert run("find /etc /usr /var/lib -name '*rqlite*'") == ""
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 @new_debian.needs("mmdebstrap", "systemd-nspawn")
 def test_the_service_is_installed_started_upgraded_and_removed(debs, root, tmp_path, tmp_path_factory):
     bring(debs, new_system(tmp_path_factory, root, "systemd", "procps"), "old")
@@ -380,7 +380,7 @@ def test_the_service_is_installed_started_upgraded_and_removed(debs, root, tmp_p
         assert "kept" in ask("SELECT * FROM t")
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 @new_debian.needs("mmdebstrap", "systemd-nspawn")
 def test_instances_of_the_template_unit_are_separate_databases(debs, root, tmp_path_factory):
     bring(debs, new_system(tmp_path_factory, root, "systemd", "procps"), "debs")

@@ -91,7 +91,7 @@ def test_a_name_is_followed_while_its_old_address_is_silent(directory):
     play(directory, story)
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 @pytest.mark.parametrize("order", list(itertools.permutations(range(3)))[::2])
 def test_pods_start_in_any_order_and_come_back_from_anything(directory, order):
     objects = manifests.base()
@@ -120,7 +120,7 @@ def test_pods_start_in_any_order_and_come_back_from_anything(directory, order):
     play(directory, story)
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 def test_five_nodes_that_start_at_once_are_one_cluster(directory):
     objects = manifests.kustomized("overlays/five-nodes")
 
@@ -134,7 +134,7 @@ def test_five_nodes_that_start_at_once_are_one_cluster(directory):
     play(directory, story)
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 def test_one_node_grows_by_applying_the_base(directory):
     one, three = manifests.kustomized("overlays/one-node"), manifests.base()
 
@@ -204,7 +204,7 @@ def live_with_replicas(kube, objects, service, voters, replicas):
     wait_members(kube, 3)
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 def test_all_components_together(directory):
     ca, cert, key = certificates(directory)
     with open(os.path.join(manifests.KUBERNETES, "components", "tls-users", "kustomization.yaml"), encoding="utf-8") as f:
@@ -216,7 +216,7 @@ def test_all_components_together(directory):
     play(directory, lambda kube: live_with_replicas(kube, objects, "rqlite-svc", "rqlite", "rqlite-readonly"))
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 def test_the_chart_with_all_switched_on(directory):
     ca, cert, key = certificates(directory)
     objects = manifests.chart("-f", manifests.EVERYTHING, "--set-json", "config.tls.node.ca=" + json.dumps(ca))
@@ -234,7 +234,7 @@ def lose_two_volumes(kube, statefulset):
     wait_until(lambda: all(getattr(p.said, "status", 0) == 503 for p in kube.pods.values()), "pods without a majority")
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 def test_the_chart_grows_and_recovers_from_a_lost_majority(directory):
     one, three = manifests.chart(), manifests.chart("--set", "replicaCount=3")
     mistaken, recovering = (manifests.chart("--set", "replicaCount=3,useStaticPeers=" + v) for v in ("true", "{2}"))
@@ -266,7 +266,7 @@ def test_the_chart_grows_and_recovers_from_a_lost_majority(directory):
     play(directory, story)
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 def test_the_base_recovers_from_a_lost_majority(directory):
     objects = manifests.base()
 

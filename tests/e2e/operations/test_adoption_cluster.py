@@ -280,7 +280,7 @@ def launch_until(node, step, *more):
                          "-e", f"inject=/^rename:signal=KILL:when={step}", *node.command(*node.flags)])
 
 
-@pytest.mark.soak(too_long_for_ci=True)
+@pytest.mark.soak
 @pytest.mark.parametrize("victim", [1, 2], ids=["voter", "winner"])
 def test_a_kill_at_each_step_resumes_or_reverts(cluster, victim):
     spare = cluster.make_node()

@@ -1,4 +1,4 @@
-"""Markers give each test exactly one tier, and the shares of the soak tier leave no test out."""
+"""Markers give each test exactly one tier."""
 import os
 import shutil
 import subprocess
@@ -59,9 +59,8 @@ def test_the_other_cases_are_exhaustive(run):
 
 
 @pytest.mark.exhaustive
-def test_each_soak_case_is_in_one_share(run):
-    first, second = (list(run(TIER="soak", SOAK_SHARE=share)) for share in ("1/2", "2/2"))
-    assert first and second and sorted(first + second) == [f"test_marked[{case}]" for case in "adef"]
+def test_the_remaining_cases_are_in_the_soak_tier(run):
+    assert list(run(TIER="soak")) == [f"test_marked[{case}]" for case in "adef"]
 
 
 @pytest.mark.exhaustive
