@@ -25,10 +25,10 @@ import version21
 
 FIXTURES = pathlib.Path(__file__).parent / "released"
 FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH = "71987386", "7fe330a1", "bd2b8d2c", "32af3084", "8b46ee7d", "c8efc4fb"
-SEVENTH, EIGHTH = "eb5470b8", "a70785c4"
-LATEST = EIGHTH
+SEVENTH, EIGHTH, NINTH = "eb5470b8", "a70785c4", "6291d62c"
+LATEST = NINTH
 # The releases that CI compiles, and compares this build with.
-RECENT = [SEVENTH, EIGHTH]
+RECENT = [SEVENTH, EIGHTH, NINTH]
 MODES = {"memory": [], "disk": ["-on-disk"]}
 # A cluster's configuration holds its addresses.
 HOSTS = ["127.113.0.1", "127.113.0.2", "127.113.0.3"]
