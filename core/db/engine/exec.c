@@ -308,9 +308,6 @@ static void exec_set_limits(struct run *r, const struct db_context *ctx)
     steps_begin(&d->steps, exec_limit_of(ctx, r->req), ctx->rules);
     gate_begin_entry(&d->gate, ctx);
     if (!r->req->told) gate_set_timeout(&d->gate, &d->steps, r->req->max_steps);
-    /* A statement's program, and so its step count, depends on the version. */
-    if ((d->weight.rules < DB_RULES_TRUNCATE) != (ctx->rules < DB_RULES_TRUNCATE))
-        stmt_cache_clear(&r->c->cache);
     d->weight.rules = ctx->rules;
     d->weight.changed = &d->growth.changed;
     changed_begin(d->weight.changed, ctx->max_changed / 2); /* until it stands alone */
@@ -406,6 +403,11 @@ static void exec_run_request(struct run *r, const struct db_context *ctx)
     struct exec_saved saved;
 
     r->script = r->req->script ? &script : NULL;
+    /* FTS5 flushes at the commit, which must have the version of the batch's entries. */
+    if (db_conn_has_other_version(r->c, ctx->rules)) {
+        exec_batch_end(r);
+        db_conn_set_version(r->c, ctx->rules);
+    }
     exec_apply_settings(r, ctx->rules);
     exec_save_settings(r, ctx, &saved);
     if (exec_begin_request(r, ctx, &saved)) {

@@ -20,6 +20,7 @@
 #include "core/db/engine/call_table.h"
 #include "core/db/engine/internal.h"
 #include "core/db/vfs/vfs_spill.h"
+#include "core/db/sql/corrections.h"
 #include "core/db/sql/extension.h"
 
 enum {
@@ -194,6 +195,7 @@ static enum err open_conn(struct db_conn **out, struct db *d, const char *file,
         return why_set(why, ERR_IO, "open database: %s cannot be written to", file);
     }
     if (rc == SQLITE_OK) {
+        if (writer) corrections_set_version(c->sqlite, d->ctx.rules);
         sqlite3_extended_result_codes(c->sqlite, 1);
         sqlite3_busy_timeout(c->sqlite, DB_BUSY_MS);
         limits_set(c->sqlite, writer);
@@ -248,6 +250,18 @@ enum err db_conn_open(struct db_conn **out, struct db *d, bool writer, struct wh
     e = open_conn(out, d, d->file, d->vfs_read, false, why);
     pthread_rwlock_unlock(&d->name_lock);
     return e;
+}
+
+bool db_conn_has_other_version(const struct db_conn *c, uint32_t rules)
+{
+    return corrections_load_version && corrections_load_version(c->sqlite) != rules;
+}
+
+void db_conn_set_version(struct db_conn *c, uint32_t rules)
+{
+    if (!db_conn_has_other_version(c, rules)) return;
+    stmt_cache_clear(&c->cache);
+    corrections_set_version(c->sqlite, rules);
 }
 
 enum err db_conn_open_copy(struct db_conn **out, struct db *d, const char *path,

@@ -10,6 +10,8 @@
 
 #include "core/db/sql/sqlite/meter.c"
 
+#include "core/db/sql/sqlite/corrections.c"
+
 #include "core/db/sql/sqlite/append.c"
 
 #include "core/db/sql/sqlite/cost.c"
