@@ -275,6 +275,20 @@ enum {
 
     /* Wrong results of SQLite 3.53.4 that later versions correct. */
     DB_RULES_SQLITE_CORRECTIONS = 22,
+    /* instr(), trim() and the other replaced functions return SQLite's value for every input. */
+    DB_RULES_EXACT_FUNCTIONS = 22,
+    /* Patterns and nested triggers have SQLite's default limits. */
+    DB_RULES_DEFAULT_LIMITS = 22,
+    /* A statement that SQLite rejects with SQLITE_CORRUPT does not fail the following ones. */
+    DB_RULES_CORRUPT_FAILS_ALONE = 22,
+    /* A read inside an entry may call rtreecheck(). */
+    DB_RULES_LOCAL_RTREECHECK = 22,
+    /* A DDL change event records PRAGMA legacy_alter_table. */
+    DB_RULES_LEGACY_ALTER_EVENTS = 22,
+    /* After a write to a virtual table, only a rollback reloads the schema. */
+    DB_RULES_SAVEPOINT_KEEPS_SCHEMA = 22,
+    /* A transaction's entry records the SQL of a repeated statement once. */
+    DB_RULES_REPEATED_STEPS = 22,
 };
 
 static inline bool db_rules_are_unreleased(uint32_t rules)
