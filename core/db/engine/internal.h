@@ -285,6 +285,10 @@ enum err db_conn_open_copy(struct db_conn **out, struct db *d, const char *path,
 enum err db_open_private(struct db **out, struct db *like, bool keys, sqlite3_vfs *image,
                          size_t spill_bytes, struct why *why);
 void db_conn_close(struct db_conn *c); /* NULL is allowed */
+/* The state machine version (corrections.h). A statement's program and step count depend on
+ * it, so a change empties the statement cache. */
+bool db_conn_has_other_version(const struct db_conn *c, uint32_t rules);
+void db_conn_set_version(struct db_conn *c, uint32_t rules);
 /* Close and open the write connection: temporary objects and settings are gone,
  * replicated PRAGMAs come back if keep. */
 enum err db_writer_reopen(struct db *d, bool keep, struct why *why);

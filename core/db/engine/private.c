@@ -380,6 +380,7 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
     p->allowance.max_files =
         had_written || !(step->how & HOW_READS_ONLY) ? run->max_disk : 0;
     d->ctx.rules = run->rules ? run->rules : DB_RULES;
+    db_conn_set_version(d->w, d->ctx.rules);
     d->w->allows_local = d->ctx.rules >= DB_RULES_LOCAL_READS;
     d->ctx.max_steps = run->max_steps ? run->max_steps : DB_MAX_STEPS;
     steps_begin(&d->steps, d->ctx.max_steps, d->ctx.rules);

@@ -14,6 +14,7 @@
 #include "core/db/tail/diff.h"
 #include "core/base/progress.h"
 #include "core/base/sql_lex.h"
+#include "core/db/sql/corrections.h"
 #include "core/db/sql/trust.h"
 #include "core/db/tail/calls.h"
 #include "core/db/tail/release.h"
@@ -369,6 +370,8 @@ enum err tail_open(struct tail **out, const struct tail_options *o, struct why *
     int rc = sqlite3_vfs_register(&t->vfs, 0);
 
     if (!rc) rc = sqlite3_open_v2(o->path, &t->db, SQLITE_OPEN_READWRITE, t->vfs.zName);
+    /* The result must equal that of rqlite, whose SQLite has no corrections. */
+    if (!rc) corrections_set_version(t->db, DB_RULES_SQLITE_CORRECTIONS - 1);
     if (!rc) rc = calls_open(&t->calls, t->vfs.zName);
     if (!rc) rc = tail_configure(t);
     return rc ? tail_fail(t, rc, why) : ERR_OK;
