@@ -54,6 +54,9 @@ final class Channel implements AutoCloseable {
   private static final int IDLE_MS = 1000;
   private static final int MAX_DEADLINE_MS = 99_999_999;
 
+  /** HttpCore's FrameInputBuffer misreads bits 16 to 23 of a stream ID. */
+  private static final int LAST_STREAM = 0xffff;
+
   private record EncodedHeaders(String method, String cluster, byte[] block) {}
 
   final InetSocketAddress host;
@@ -120,7 +123,7 @@ final class Channel implements AutoCloseable {
   /** Sends a request. The cluster is the value of {@link Lineage#header}. */
   void start(String method, String cluster, byte[] message) throws IOException {
     stream += 2;
-    if (stream == Integer.MAX_VALUE) {
+    if (stream == LAST_STREAM) {
       retired = true;
     }
     usedAtMs = Background.nowMs();
