@@ -24,7 +24,8 @@ enum {
     RESULT_AFFECTED,
     RESULT_ERROR
 };
-enum { COLUMN_NAME = 1, COLUMN_TYPE };
+enum { COLUMN_NAME = 1, COLUMN_TYPE, COLUMN_ORIGIN };
+enum { ORIGIN_TABLE = 1, ORIGIN_COLUMN, ORIGIN_NOT_NULL, ORIGIN_AUTO_INCREMENT };
 enum { ERROR_CODE = 1, ERROR_MESSAGE };
 enum { ROW_VALUES = 1, PACKED_KINDS = 6 };
 
@@ -93,6 +94,17 @@ static void batch_end_statement(struct row_batch *b)
     (void)batch_make_room(b, 0);
 }
 
+static void batch_put_origin(struct buf *out, const struct column_origin *origin)
+{
+    size_t field = grpc_field_open(out, COLUMN_ORIGIN);
+
+    grpc_put_string(out, ORIGIN_TABLE, origin->table);
+    grpc_put_string(out, ORIGIN_COLUMN, origin->column);
+    grpc_put_number(out, ORIGIN_NOT_NULL, origin->not_null);
+    grpc_put_number(out, ORIGIN_AUTO_INCREMENT, origin->auto_increment);
+    grpc_field_close(out, field);
+}
+
 static void batch_on_columns(struct row_sink *sink, const struct row_column *cols,
                              size_t n)
 {
@@ -104,6 +116,7 @@ static void batch_on_columns(struct row_sink *sink, const struct row_column *col
 
         grpc_put_string(&b->out, COLUMN_NAME, cols[i].name);
         grpc_put_string(&b->out, COLUMN_TYPE, cols[i].declared);
+        if (cols[i].origin) batch_put_origin(&b->out, cols[i].origin);
         grpc_field_close(&b->out, column);
     }
 }

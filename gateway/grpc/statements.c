@@ -165,6 +165,7 @@ enum err grpc_statements_convert_run(Rqlite__QueryRequest *out,
     enum err e = grpc_convert(out, &common, arena, why);
 
     out->describe = in->describe;
+    out->column_origins = in->column_origins;
     out->changed_since = in->changed_since;
     out->heartbeat = in->heartbeat;
     out->replay = in->replay;

@@ -40,6 +40,21 @@ def test_call_tables_give_exact_results_on_every_node(cluster):
     assert cluster.wait_same("SELECT sum(v) FROM t") == [[2550]]
 
 
+def test_column_origins_are_sent_only_on_request(cluster):
+    def origins(**options):
+        reply = db("SELECT id AS k, w, w + 1 FROM shown", **options)
+        return [(c.origin.table, c.origin.column, c.origin.not_null, c.origin.auto_increment)
+                for c in reply.messages[0].results[0].columns if c.HasField("origin")]
+
+    cluster.start(2).leader().execute("CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT, v NOT NULL); CREATE VIEW shown(id, w) AS SELECT * FROM t")
+    expected = [("t", "id", False, True), ("t", "v", True, False), ("", "", False, False)]
+    for db in map(Connection, cluster.nodes):
+        for sql in "BEGIN", "INSERT INTO t(v) VALUES(1)", "COMMIT":
+            assert db(sql).codes == [0]
+            assert origins(column_origins=True) == origins(column_origins=True, describe=True) == expected
+            assert origins() == []
+
+
 def test_a_miss_at_commit_is_a_conflict(node):
     db = Connection(node.start())
     db(TABLE, "BEGIN CONCURRENT")

@@ -104,7 +104,7 @@ class Request(_message.Message):
     def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: bool = ..., session: _Optional[_Union[Session, _Mapping]] = ..., begin: bool = ..., idempotency_key: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: bool = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: bool = ..., tag: _Optional[str] = ...) -> None: ...
 
 class RunRequest(_message.Message):
-    __slots__ = ("statements", "atomic", "state", "settings", "connection_id", "level", "freshness_ms", "freshness_strict", "db_timeout_ms", "busy_timeout_ms", "packed", "serial", "retry", "concurrent", "binding", "dollar_numbers", "transaction_temp", "abort", "detach", "close", "describe", "query_only", "heartbeat", "replay", "schema_version", "time_ns", "seed", "functions", "calls", "keep_snapshot", "snapshot_index", "needs_lease", "ordered_rowids", "many_parameters", "like_skips_blobs", "like_pattern_limit", "trigger_depth_limit", "discarded_changes", "changed_since")
+    __slots__ = ("statements", "atomic", "state", "settings", "connection_id", "level", "freshness_ms", "freshness_strict", "db_timeout_ms", "busy_timeout_ms", "packed", "serial", "retry", "concurrent", "binding", "dollar_numbers", "transaction_temp", "abort", "detach", "close", "describe", "query_only", "heartbeat", "replay", "schema_version", "time_ns", "seed", "functions", "calls", "keep_snapshot", "snapshot_index", "needs_lease", "ordered_rowids", "many_parameters", "like_skips_blobs", "like_pattern_limit", "trigger_depth_limit", "discarded_changes", "changed_since", "column_origins")
     class Binding(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         LENIENT: _ClassVar[RunRequest.Binding]
@@ -152,6 +152,7 @@ class RunRequest(_message.Message):
     TRIGGER_DEPTH_LIMIT_FIELD_NUMBER: _ClassVar[int]
     DISCARDED_CHANGES_FIELD_NUMBER: _ClassVar[int]
     CHANGED_SINCE_FIELD_NUMBER: _ClassVar[int]
+    COLUMN_ORIGINS_FIELD_NUMBER: _ClassVar[int]
     statements: _containers.RepeatedCompositeFieldContainer[Statement]
     atomic: bool
     state: bytes
@@ -191,7 +192,8 @@ class RunRequest(_message.Message):
     trigger_depth_limit: int
     discarded_changes: int
     changed_since: int
-    def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: bool = ..., state: _Optional[bytes] = ..., settings: _Optional[str] = ..., connection_id: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: bool = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: bool = ..., serial: _Optional[int] = ..., retry: bool = ..., concurrent: bool = ..., binding: _Optional[_Union[RunRequest.Binding, str]] = ..., dollar_numbers: bool = ..., transaction_temp: bool = ..., abort: bool = ..., detach: bool = ..., close: bool = ..., describe: bool = ..., query_only: bool = ..., heartbeat: bool = ..., replay: bool = ..., schema_version: _Optional[int] = ..., time_ns: _Optional[int] = ..., seed: _Optional[int] = ..., functions: _Optional[_Iterable[str]] = ..., calls: _Optional[_Iterable[_Union[Call, _Mapping]]] = ..., keep_snapshot: bool = ..., snapshot_index: _Optional[int] = ..., needs_lease: bool = ..., ordered_rowids: bool = ..., many_parameters: bool = ..., like_skips_blobs: bool = ..., like_pattern_limit: _Optional[int] = ..., trigger_depth_limit: _Optional[int] = ..., discarded_changes: _Optional[int] = ..., changed_since: _Optional[int] = ...) -> None: ...
+    column_origins: bool
+    def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: bool = ..., state: _Optional[bytes] = ..., settings: _Optional[str] = ..., connection_id: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: bool = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: bool = ..., serial: _Optional[int] = ..., retry: bool = ..., concurrent: bool = ..., binding: _Optional[_Union[RunRequest.Binding, str]] = ..., dollar_numbers: bool = ..., transaction_temp: bool = ..., abort: bool = ..., detach: bool = ..., close: bool = ..., describe: bool = ..., query_only: bool = ..., heartbeat: bool = ..., replay: bool = ..., schema_version: _Optional[int] = ..., time_ns: _Optional[int] = ..., seed: _Optional[int] = ..., functions: _Optional[_Iterable[str]] = ..., calls: _Optional[_Iterable[_Union[Call, _Mapping]]] = ..., keep_snapshot: bool = ..., snapshot_index: _Optional[int] = ..., needs_lease: bool = ..., ordered_rowids: bool = ..., many_parameters: bool = ..., like_skips_blobs: bool = ..., like_pattern_limit: _Optional[int] = ..., trigger_depth_limit: _Optional[int] = ..., discarded_changes: _Optional[int] = ..., changed_since: _Optional[int] = ..., column_origins: bool = ...) -> None: ...
 
 class Invocation(_message.Message):
     __slots__ = ("function", "arguments")
@@ -290,12 +292,26 @@ class Result(_message.Message):
     def __init__(self, statement: _Optional[int] = ..., columns: _Optional[_Iterable[_Union[Column, _Mapping]]] = ..., rows: _Optional[_Iterable[_Union[Row, _Mapping]]] = ..., packed_rows: _Optional[_Union[PackedRows, _Mapping]] = ..., last_insert_id: _Optional[int] = ..., rows_affected: _Optional[int] = ..., error: _Optional[_Union[Error, _Mapping]] = ...) -> None: ...
 
 class Column(_message.Message):
-    __slots__ = ("name", "declared_type")
+    __slots__ = ("name", "declared_type", "origin")
     NAME_FIELD_NUMBER: _ClassVar[int]
     DECLARED_TYPE_FIELD_NUMBER: _ClassVar[int]
+    ORIGIN_FIELD_NUMBER: _ClassVar[int]
     name: str
     declared_type: str
-    def __init__(self, name: _Optional[str] = ..., declared_type: _Optional[str] = ...) -> None: ...
+    origin: ColumnOrigin
+    def __init__(self, name: _Optional[str] = ..., declared_type: _Optional[str] = ..., origin: _Optional[_Union[ColumnOrigin, _Mapping]] = ...) -> None: ...
+
+class ColumnOrigin(_message.Message):
+    __slots__ = ("table", "column", "not_null", "auto_increment")
+    TABLE_FIELD_NUMBER: _ClassVar[int]
+    COLUMN_FIELD_NUMBER: _ClassVar[int]
+    NOT_NULL_FIELD_NUMBER: _ClassVar[int]
+    AUTO_INCREMENT_FIELD_NUMBER: _ClassVar[int]
+    table: str
+    column: str
+    not_null: bool
+    auto_increment: bool
+    def __init__(self, table: _Optional[str] = ..., column: _Optional[str] = ..., not_null: bool = ..., auto_increment: bool = ...) -> None: ...
 
 class Row(_message.Message):
     __slots__ = ("values",)

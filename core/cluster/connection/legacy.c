@@ -148,7 +148,7 @@ const struct row_column *legacy_columns(const struct row_column *cols, size_t n,
 
     for (size_t i = 0; copy && i < n; i++)
         copy[i] = (struct row_column){legacy_restore_name(cols[i].name, arena),
-                                      cols[i].declared};
+                                      cols[i].declared, cols[i].origin};
     return copy ? copy : cols;
 }
 

@@ -43,6 +43,7 @@ static void send_begin(struct connection *c, enum action action, size_t max_stat
     m->statements = arena_calloc(c->arena, max_statements, sizeof *m->statements);
     m->noparse = in->noparse;
     m->qualify_columns = in->qualify_columns;
+    m->column_origins = in->column_origins;
     m->level = in->level;
     m->freshness_ns = in->freshness_ns;
     m->freshness_strict = in->freshness_strict;

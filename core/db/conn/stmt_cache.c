@@ -470,6 +470,7 @@ const struct row_column *stmt_columns(struct db_prep *p)
     for (int i = 0; i < n; i++) {
         cols[i].name = sqlite3_column_name(p->handle, i);
         cols[i].declared = sqlite3_column_decltype(p->handle, i);
+        cols[i].origin = NULL;
         if (!cols[i].name) return NULL;
     }
     return cols;

@@ -44,6 +44,7 @@ struct db_request {
     bool noparse;         /* never rows for RETURNING [http-api#statements] */
     bool rows;            /* /db/request: entries follow each statement, rows for reads */
     bool qualify_columns; /* [http-api#parameters] */
+    bool column_origins;  /* set row_column.origin; never for a log entry */
     bool limited;         /* a db_timeout was given */
     bool no_keys;         /* foreign keys are not enforced in it, as in a dump */
     bool script;          /* of db_apply_script() */

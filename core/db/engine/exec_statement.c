@@ -44,7 +44,7 @@ static uint64_t exec_length(const char *text)
     return text ? strlen(text) : 0;
 }
 
-static bool exec_tell_columns(struct run *r, struct db_prep *p)
+static bool exec_tell_columns(struct run *r, struct db_prep *p, bool failed)
 {
     bool qualify = r->req->qualify_columns && (p->flags & PREP_READ);
     /* Only a statement that was not in the cache asks SQLite for them. */
@@ -58,7 +58,8 @@ static bool exec_tell_columns(struct run *r, struct db_prep *p)
         bytes += strlen(cols[i].name) + exec_length(cols[i].declared) +
                  (qualify ? exec_length(sqlite3_column_table_name(p->handle, i)) : 0);
     exec_count_told(r, bytes);
-    return db_sink_columns(p, qualify, exec_hearer(r));
+    /* Looking up an origin would replace SQLite's error message. */
+    return db_sink_columns(p, qualify, r->req->column_origins && !failed, exec_hearer(r));
 }
 
 /* Only an interactive transaction has an allowance. Applying an entry has none. */
@@ -74,10 +75,11 @@ static int exec_step_limited(const struct run *r, const struct db_prep *p)
 static int exec_step_rows(struct run *r, struct db_prep *p, bool last)
 {
     int rc = exec_step_limited(r, p);
+    bool failed = rc != SQLITE_ROW && rc != SQLITE_DONE;
 
-    if (rc != SQLITE_ROW && rc != SQLITE_DONE && !(p->flags & PREP_LOCAL)) return rc;
+    if (failed && !(p->flags & PREP_LOCAL)) return rc;
     if (r->sink != &db_null_sink) r->sink->of_node = p->flags & PREP_OF_NODE;
-    if (last && !exec_tell_columns(r, p)) return SQLITE_NOMEM;
+    if (last && !exec_tell_columns(r, p, failed)) return SQLITE_NOMEM;
     while (rc == SQLITE_ROW) {
         /* Also where nobody hears: it can take memory, which every node has to count. */
         const struct db_value *row =

@@ -385,11 +385,12 @@ extern struct row_sink db_null_sink; /* never written to */
 
 /* Open the connection anew if a client has changed its settings. */
 enum err db_reader_refresh(struct db_reader *r, struct why *why);
-/* False: out of memory. */
-bool db_sink_columns(struct db_prep *p, bool qualify, struct row_sink *sink);
+/* No protocol offers both qualify and origins. False: out of memory. */
+bool db_sink_columns(struct db_prep *p, bool qualify, bool origins,
+                     struct row_sink *sink);
 /* Prepare a statement without running it, and report as QueryRequest.describe says. */
 void db_describe(struct db_conn *c, const struct db_stmt *in,
-                 const struct tables_query *since, struct row_sink *sink);
+                 const struct tables_query *since, bool origins, struct row_sink *sink);
 /* To a request that ends within a transaction of its own that did nothing. */
 #define DB_BEGUN_ALONE                                                                   \
     "a transaction ends with its request: send BEGIN, its statements and COMMIT "        \

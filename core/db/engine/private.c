@@ -365,7 +365,10 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
                      struct private_run *run, struct why *why)
 {
     struct db *d = p->db;
-    struct db_stepper s = {.step = step, .to = run->sink, .chooser = run->chooser};
+    struct db_stepper s = {.step = step,
+                           .to = run->sink,
+                           .chooser = run->chooser,
+                           .column_origins = run->column_origins};
     struct why fatal = {0};
     const struct tables_query since = private_since(p, run->changed_since);
     bool had_written = private_has_written(p);
@@ -394,7 +397,8 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
     }
     dbconn_show_busy_timeout(d->w, run->busy_timeout_ns);
     if (run->describes)
-        db_describe(d->w, in, run->changed_since ? &since : NULL, run->sink);
+        db_describe(d->w, in, run->changed_since ? &since : NULL, run->column_origins,
+                    run->sink);
     else
         fatal.code = db_run_step(d, in, &s, &p->touched, &fatal);
     if (run->streamed) run->streamed->blocks_too_long = NULL;

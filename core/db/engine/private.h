@@ -68,6 +68,7 @@ struct private_run {
      * rolled_back. private_run() still returns ERR_ABORTED. */
     bool reports_rollback, rolled_back;
     struct row_sink *streamed; /* the sink that may block for its client, or NULL */
+    bool column_origins;       /* as in db_request */
     bool describes;            /* only prepare the statement */
     uint64_t changed_since;    /* then: as in RunRequest */
 

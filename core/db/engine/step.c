@@ -149,6 +149,7 @@ struct db_request step_begin(struct db_stepper *s, struct db *d, const struct db
     if (program_choose_ids) program_choose_ids(s->chooser ? s->chooser : &s->told);
     req.stmts = in;
     req.n = 1;
+    req.column_origins = s->column_origins;
     return req;
 }
 

@@ -20,6 +20,7 @@ struct db_stepper {
     const struct db_step *step;  /* how, time_ns and seed; and ids, without chooser */
     struct row_sink *to;         /* who hears it; may be NULL */
     struct program_ids *chooser; /* NULL: rows get the ids of step, then SQLite's */
+    bool column_origins;         /* as in db_request; not part of the digest */
 
     /* Results. */
     uint64_t digest;

@@ -23,9 +23,16 @@ struct db_value {
     } u;
 };
 
+/* The table column behind a result column. The names are "" for an expression. */
+struct column_origin {
+    const char *table, *column;
+    bool not_null, auto_increment;
+};
+
 struct row_column {
     const char *name;     /* with qualify_columns already "table.column" */
     const char *declared; /* as declared, any case; NULL if the column has none */
+    const struct column_origin *origin; /* NULL unless the client requested it */
 };
 
 struct db_param {

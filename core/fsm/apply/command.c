@@ -357,6 +357,7 @@ enum err command_query(struct db_request *out, struct arena *a,
     out->conn_settings = q->conn_settings;
     out->counters = command_counters(q->counters, q->conn_settings);
     if (q->conn_settings & CONN_STATEFUL) out->busy_timeout_ns = q->busy_timeout_ns;
+    out->column_origins = q->column_origins;
     out->describes = q->describe;
     out->qualify_columns = q->qualify_columns;
     out->limited = q->db_timeout_ns > 0;

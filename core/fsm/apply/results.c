@@ -9,6 +9,7 @@
  *     Event    1: Columns   2: Row   3: rows_end_ns   4: Written   5: Failed
  *              6: request_failed   7: Tally                   (one of them)
  *     Columns  1: Column ...            Column   1: name  2: declared  3: has_declared
+ *                                                4: has_origin  5 to 8: the origin
  *     Row      1: Value ...             Value    1: sint64  2: double  3: text  4: blob
  *     Written  1: sint64 last_insert_id  2: sint64 rows_affected  3: elapsed_ns
  *     Failed   1: text  2: read_side
@@ -99,7 +100,19 @@ static size_t results_column_size(const struct row_column *c)
 {
     size_t n = wire_bytes_size(strlen(c->name));
 
+    if (c->origin) /* with three flags of two bytes */
+        n += wire_bytes_size(strlen(c->origin->table)) +
+             wire_bytes_size(strlen(c->origin->column)) + 6;
     return c->declared ? n + wire_bytes_size(strlen(c->declared)) + 2 : n;
+}
+
+static uint8_t *results_put_origin(uint8_t *p, const struct column_origin *o)
+{
+    p = wire_put_number(p, WIRE_TAG(4, WIRE_VARINT), 1);
+    p = wire_put_bytes(p, WIRE_TAG(5, WIRE_BYTES), o->table, strlen(o->table));
+    p = wire_put_bytes(p, WIRE_TAG(6, WIRE_BYTES), o->column, strlen(o->column));
+    p = wire_put_number(p, WIRE_TAG(7, WIRE_VARINT), o->not_null);
+    return wire_put_number(p, WIRE_TAG(8, WIRE_VARINT), o->auto_increment);
 }
 
 static void results_write_columns(struct row_sink *s, const struct row_column *cols,
@@ -116,6 +129,7 @@ static void results_write_columns(struct row_sink *s, const struct row_column *c
         p = wire_put_number(p, WIRE_TAG(1, WIRE_BYTES), results_column_size(&cols[i]));
         p = wire_put_bytes(p, WIRE_TAG(1, WIRE_BYTES), cols[i].name,
                            strlen(cols[i].name));
+        if (cols[i].origin) p = results_put_origin(p, cols[i].origin);
         if (cols[i].declared == NULL) continue;
         p = wire_put_bytes(p, WIRE_TAG(2, WIRE_BYTES), cols[i].declared,
                            strlen(cols[i].declared));
@@ -394,12 +408,32 @@ static enum err results_no_memory(struct why *why)
     return why_set(why, ERR_NOMEM, "out of memory for results");
 }
 
+/* From a well-formed Column. The caller checks the arena for failure. */
+static const struct column_origin *results_read_origin(struct arena *arena,
+                                                       struct span in)
+{
+    struct column_origin o = {.table = "", .column = ""};
+    struct field f;
+
+    while (in.p < in.end && results_get_field(&in, &f)) {
+        if (results_is(&f, 5, WIRE_BYTES))
+            o.table =
+                arena_strndup(arena, (const char *)f.bytes.p, results_length(f.bytes));
+        if (results_is(&f, 6, WIRE_BYTES))
+            o.column =
+                arena_strndup(arena, (const char *)f.bytes.p, results_length(f.bytes));
+        if (results_is(&f, 7, WIRE_VARINT)) o.not_null = f.value != 0;
+        if (results_is(&f, 8, WIRE_VARINT)) o.auto_increment = f.value != 0;
+    }
+    return arena_dup(arena, &o, sizeof o);
+}
+
 static enum err results_read_column(struct results_reader *r, struct span in,
                                     struct row_column *out, struct why *why)
 {
     struct field f;
-    struct span name = in, declared = in;
-    bool has_declared = false;
+    struct span name = in, declared = in, whole = in;
+    bool has_declared = false, has_origin = false;
 
     name.end = name.p;
     declared.end = declared.p;
@@ -408,7 +442,9 @@ static enum err results_read_column(struct results_reader *r, struct span in,
         if (results_is(&f, 1, WIRE_BYTES)) name = f.bytes;
         if (results_is(&f, 2, WIRE_BYTES)) declared = f.bytes;
         if (results_is(&f, 3, WIRE_VARINT)) has_declared = f.value != 0;
+        if (results_is(&f, 4, WIRE_VARINT)) has_origin = f.value != 0;
     }
+    out->origin = has_origin ? results_read_origin(&r->arena, whole) : NULL;
     out->name = arena_strndup(&r->arena, (const char *)name.p, results_length(name));
     out->declared = NULL;
     if (has_declared)

@@ -493,6 +493,7 @@ void transactions_serve(struct transactions *ts, struct request_query *c,
                               .max_disk = ts->o.max_disk,
                               .rules = now->rules,
                               .changed_since = c->request->changed_since,
+                              .column_origins = c->request->column_origins,
                               .reports_rollback = c->request->tx_reports_rollback,
                               .max_steps = ts->o.max_steps}};
     enum err e = order_read(&v.o, c->request, req, v.why);

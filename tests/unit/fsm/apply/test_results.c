@@ -36,8 +36,10 @@ static struct db_value blob(const char *p, size_t n)
 /* Everything a sink can be told, once. */
 static void tell_all(struct row_sink *s)
 {
-    const struct row_column cols[] = {
-        {"id", "INTEGER"}, {"", NULL}, {"t.\xff", ""}, {"n", "VARCHAR(10)"}};
+    const struct row_column cols[] = {{"id", "INTEGER", NULL},
+                                      {"", NULL, NULL},
+                                      {"t.\xff", "", NULL},
+                                      {"n", "VARCHAR(10)", NULL}};
     const struct db_value rows[][4] = {
         {integer(0), integer(-1), integer(INT64_MIN), integer(INT64_MAX)},
         {real(0.0), real(-0.0), real(DBL_MIN), real(DBL_MAX)},
@@ -214,7 +216,7 @@ static bool pass_on(struct results_writer *w)
 
 static void rows_are_handed_on_in_pieces(void **state)
 {
-    const struct row_column col = {"x", NULL};
+    const struct row_column col = {"x", NULL, NULL};
     char thousand[1000];
     struct db_value v = text(thousand, sizeof thousand);
     struct text_sink sink;
@@ -304,7 +306,7 @@ static void final_results_without_a_sink_are_read(void **state)
 
 static void a_sink_that_wants_no_more_is_told_no_more(void **state)
 {
-    const struct row_column col = {"x", NULL};
+    const struct row_column col = {"x", NULL, NULL};
     struct db_value v = integer(1);
     struct results_writer w;
     struct results_reader r;

@@ -70,7 +70,7 @@ static struct db_value null(void)
 
 static void columns1(const char *name, const char *declared)
 {
-    const struct row_column c = {name, declared};
+    const struct row_column c = {name, declared, NULL};
     s->ops->columns(s, &c, 1);
 }
 
@@ -95,7 +95,7 @@ static void failed(bool read_side, const char *text)
 
 static void rows_have_columns_types_and_values(void **state)
 {
-    const struct row_column cols[] = {{"id", "INTEGER"}, {"name", "TEXT"}};
+    const struct row_column cols[] = {{"id", "INTEGER", NULL}, {"name", "TEXT", NULL}};
     struct db_value first[] = {i(1), t("fiona")}, second[] = {i(2), null()};
 
     (void)state;
@@ -138,8 +138,9 @@ static void nothing_is_an_empty_list(void **state)
 
 static void associative_rows_have_sorted_keys(void **state)
 {
-    const struct row_column cols[] = {{"b", NULL},  {"a", NULL}, {"B", NULL},
-                                      {"10", NULL}, {"9", NULL}, {"a", "TEXT"}};
+    const struct row_column cols[] = {{"b", NULL, NULL}, {"a", NULL, NULL},
+                                      {"B", NULL, NULL}, {"10", NULL, NULL},
+                                      {"9", NULL, NULL}, {"a", "TEXT", NULL}};
     struct db_value values[] = {i(1), i(2), i(3), i(7), i(8), t("last")};
 
     (void)state;
@@ -169,8 +170,11 @@ static void associative_rows_have_sorted_keys(void **state)
 
 static void undeclared_columns_take_the_type_of_the_first_row(void **state)
 {
-    const struct row_column cols[] = {
-        {"a", NULL}, {"b", NULL}, {"c", NULL}, {"d", NULL}, {"e", NULL}};
+    const struct row_column cols[] = {{"a", NULL, NULL},
+                                      {"b", NULL, NULL},
+                                      {"c", NULL, NULL},
+                                      {"d", NULL, NULL},
+                                      {"e", NULL, NULL}};
     struct db_value first[] = {i(1), r(1.5), t("a"), b("\0", 1), null()};
     struct db_value second[] = {b("A", 1), b("A", 1), b("A", 1), b("A", 1), b("A", 1)};
 

@@ -64,7 +64,7 @@ static void two_writes(struct row_sink *s)
 
 static void one_row(struct row_sink *s)
 {
-    const struct row_column c = {"1", NULL};
+    const struct row_column c = {"1", NULL, NULL};
     struct db_value v = {.type = DB_INTEGER, .u.i = 1};
 
     s->ops->columns(s, &c, 1);
@@ -269,7 +269,7 @@ static void a_redirect_keeps_path_and_query(void **state)
 
 static void infinite(struct row_sink *s)
 {
-    const struct row_column c = {"1", NULL};
+    const struct row_column c = {"1", NULL, NULL};
     struct db_value v = {.type = DB_REAL, .u.r = __builtin_inf()};
 
     s->pace = SINK_PAUSES;
@@ -830,7 +830,7 @@ static void routes_can_be_taken_away(void **state)
 
 static void a_large_row(struct row_sink *s)
 {
-    const struct row_column c = {"x", NULL};
+    const struct row_column c = {"x", NULL, NULL};
     struct db_value v = {.type = DB_TEXT};
     static char text[500000];
 
