@@ -26,16 +26,17 @@ def make_single(program, name, is_interrupted):
         node = place(Node(directory, "node1"), directory)
         node.program = program
         rows = test_adoption.unpack(node, "v10-killed-merging")["rows"]
-        files = checksums(node)
+        files, status = checksums(node), None
         if is_interrupted:
             test_adoption_cluster.launch_until(node, 1, "-P", node.in_data("wsnapshots"))
             assert node.wait_end() == -signal.SIGKILL and os.path.exists(node.in_data("adoption.tmp"))
         else:
             node.start().execute("CREATE TABLE later AS SELECT 1")
             rows["SELECT * FROM later"] = [[1]]
+            status = node.get("/status").json["adoption"]
             node.kill()
         assert test_adoption_cluster.is_fenced(node)
-        releases.pack(name, directory, {"rows": rows, "files": {node.id: files}, "flags": node.flags}, [node.id])
+        releases.pack(name, directory, {"rows": rows, "files": {node.id: files}, "flags": node.flags, "status": status}, [node.id])
 
 
 def make_vote(program, name):

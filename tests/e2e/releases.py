@@ -26,9 +26,7 @@ import version21
 FIXTURES = pathlib.Path(__file__).parent / "released"
 FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH = "71987386", "7fe330a1", "bd2b8d2c", "32af3084", "8b46ee7d", "c8efc4fb"
 SEVENTH, EIGHTH, NINTH = "eb5470b8", "a70785c4", "6291d62c"
-LATEST = NINTH
-# The releases that CI compiles, and compares this build with.
-RECENT = [SEVENTH, EIGHTH, NINTH]
+LATEST = NINTH  # the only release that CI compiles
 MODES = {"memory": [], "disk": ["-on-disk"]}
 # A cluster's configuration holds its addresses.
 HOSTS = ["127.113.0.1", "127.113.0.2", "127.113.0.3"]
@@ -79,7 +77,7 @@ def released_launcher(release):
 
 def build(release, program):
     tiers.not_in_quick(f"release {release}, which is built from git history")
-    assert release in RECENT or tiers.running_tier() in ("soak", None), f"a test of the older release {release} belongs in the soak tier"
+    assert release == LATEST or tiers.running_tier() in ("soak", None), f"a test of the older release {release} belongs in the soak tier"
     done = subprocess.run(["bash", f"{ROOT}/tests/lib/old-build", release, program], capture_output=True, text=True, check=False)
     if done.returncode == 77:
         pytest.skip(done.stderr.strip())
@@ -315,6 +313,9 @@ def main():
         import released_adoptions
         released_adoptions.make(program, release)
         make_directory(release, f"{release}-page-list", MODES["disk"], lambda node: version21.crash_in_a_snapshot(node, "CREATE TABLE listed AS SELECT 1"))
+    if release not in (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH):
+        import released_roles
+        released_roles.make(program, f"{release}-roles")
     if release == SECOND:
         make_converted(program)
         make_clusters(released_binary(FIRST), program)

@@ -99,7 +99,7 @@ def test_a_refused_demotion_has_no_later_effect(cluster):
     cluster.wait_voters(2, second)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_leader_without_role_changes_is_named_as_the_cause(cluster):
     add(cluster, releases.released_binary(releases.EIGHTH))
     response = assign(cluster.add(), "demote", "2")

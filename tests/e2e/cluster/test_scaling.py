@@ -134,7 +134,7 @@ def test_a_removal_survives_a_crash_of_all_members(cluster: Cluster, reaped_firs
     assert replica.id in cluster.members(second)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("old_removes", [False, True])
 def test_removals_pass_between_releases(cluster: Cluster, old_removes: bool) -> None:
     release = released_binary(SEVENTH)  # which keeps removals only in memory

@@ -99,7 +99,7 @@ def test_a_write_given_up_at_a_frozen_follower_is_not_applied_after_the_next(clu
     assert "first" not in names[names.index("second"):]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_write_given_up_at_a_released_follower_is_not_applied_after_the_next(cluster, directory):
     boom = Boom(directory)
     for number in 1, 2:

@@ -65,7 +65,7 @@ def test_the_list_of_the_previous_release_is_used(node, previous_release):
     assert 30 <= int(RESTORED.search(node.log())[1]) < 40
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_list_that_survives_a_rollback_is_ignored(node):
     current, path = node.program, Path(fill(node).in_data("db.sqlite"))
     node.stop().program = released_binary(SEVENTH)

@@ -1,11 +1,11 @@
 """An adoption that a release finished or began (released_adoptions.py) serves rqlite's rows, and can be reverted."""
 import pytest
 from released_adoptions import checksums, place
-from releases import EIGHTH, unpack
+from releases import EIGHTH, NINTH, unpack
 from test_adoption import revert
 from test_adoption_cluster import assert_serve, is_fenced
 
-pytestmark = [pytest.mark.parametrize("release", [EIGHTH]), pytest.mark.parametrize("state", ["interrupted", "finished", "vote"])]
+pytestmark = [pytest.mark.parametrize("release", [EIGHTH, NINTH]), pytest.mark.parametrize("state", ["interrupted", "finished", "vote"])]
 
 
 @pytest.fixture
@@ -27,6 +27,8 @@ def assert_reverted(nodes, expected):
 def test_it_continues_with_the_same_rows(cluster, expected):
     for _ in range(2):
         assert_serve(expected, *cluster.nodes)
+        if status := expected.get("status"):  # with the stored verdict
+            assert status.items() <= cluster[1].get("/status").json["adoption"].items()
         cluster[1].write("CREATE TABLE IF NOT EXISTS upgraded(v)")
         cluster.kill()
     assert_reverted(cluster.nodes, expected)

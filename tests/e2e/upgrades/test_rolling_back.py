@@ -4,7 +4,7 @@ import os
 
 import pytest
 from conftest import RQLITED, wait_until
-from releases import EIGHTH, FIFTH, SEVENTH, released_binary
+from releases import FIFTH, LATEST, SEVENTH, released_binary
 from test_old_build import CALM, SCHEMA, add, backup, check_equal, contents
 from test_upgrade_under_load import LONG, MixedWriter, insert
 
@@ -20,13 +20,13 @@ def return_emptied(cluster, node, release, *flags):
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("commit", [FIFTH, SEVENTH])
+@pytest.mark.parametrize("commit", [FIFTH, SEVENTH, LATEST])
 def test_emptied_nodes_return_to_a_release_that_cannot_read_their_log(cluster, commit):
     release = released_binary(commit)
     first = add(cluster, RQLITED, *CALM)
     for _ in range(2):
         add(cluster, RQLITED, *CALM, via=first)
-    wait_until(lambda: all(node.get("/status").json["store"]["rules"]["in_use"] >= 21 for node in cluster.nodes), "version 21")
+    wait_until(lambda: all(node.get("/status").json["store"]["rules"]["in_use"] >= 22 for node in cluster.nodes), "version 22")
     first.write("CREATE TABLE t(v)", ["INSERT INTO t VALUES(?)", TEXT])
     for rows, node in enumerate(cluster.nodes, 2):
         return_emptied(cluster, node.stop(), release, *CALM)
@@ -47,7 +47,7 @@ def start_release(cluster, voters, *flags, commit=SEVENTH):
 def wait_upgraded(cluster):
     def upgraded():
         rules = cluster.leader().get("/status").json["store"]["rules"]
-        return "held_back_by" not in rules and rules["in_use"] >= 21
+        return "held_back_by" not in rules and rules["in_use"] == rules["newest"]
 
     wait_until(upgraded, "the new state machine version")
 
@@ -83,8 +83,9 @@ def checked_load(cluster, may_repair=()):
 
 @pytest.mark.soak
 @pytest.mark.parametrize("end", ["stop", "kill"])
-def test_an_upgrade_and_the_rolling_way_back_apply_each_write_once(cluster, brisk, mode, end):
-    release = start_release(cluster, 3, *mode)
+@pytest.mark.parametrize("commit", [SEVENTH, LATEST])
+def test_an_upgrade_and_the_rolling_way_back_apply_each_write_once(cluster, brisk, mode, commit, end):
+    release = start_release(cluster, 3, *mode, commit=commit)
     # An emptied node requests a snapshot when it receives an entry of the newer version.
     with checked_load(cluster, may_repair=cluster.nodes) as wait_writes:
         for node in cluster.nodes:
@@ -99,11 +100,11 @@ def test_an_upgrade_and_the_rolling_way_back_apply_each_write_once(cluster, bris
 
 @pytest.mark.soak
 @pytest.mark.parametrize("end", ["stop", "kill"])
-def test_nodes_return_on_their_own_directories_to_a_release_of_the_same_version(cluster, brisk, mode, end):
-    release = start_release(cluster, 3, *mode, commit=EIGHTH)
+def test_nodes_return_on_their_own_directories_while_one_member_is_not_upgraded(cluster, brisk, mode, end):
+    release = start_release(cluster, 3, *mode, commit=LATEST)
     with checked_load(cluster) as wait_writes:
         for program in RQLITED, release:
-            for node in cluster.nodes:
+            for node in cluster.nodes[:2]:
                 getattr(node, end)().program = program
                 node.start()
                 wait_writes()
@@ -120,8 +121,9 @@ def start_all(cluster, program):
 @pytest.mark.soak
 @pytest.mark.parametrize("end", ["stop", "kill"])
 @pytest.mark.parametrize("voters", [1, 2])
-def test_fewer_voters_return_on_their_own_directories(cluster, brisk, mode, voters, end):
-    release = start_release(cluster, voters, *mode)
+@pytest.mark.parametrize("commit", [SEVENTH, LATEST])
+def test_fewer_voters_return_on_their_own_directories(cluster, brisk, mode, commit, voters, end):
+    release = start_release(cluster, voters, *mode, commit=commit)
     with checked_load(cluster) as wait_writes:
         cluster.kill()
         start_all(cluster, RQLITED)
