@@ -1,22 +1,28 @@
 """A program that worked with a release gives the same results and stores the same rows with this build.
 
 Each seeded program runs on the released server with its client, on this server with that client, and on this server with its own.
-SEED is the first seed, and ROUNDS the number of programs for each release.
+SEED is the first seed, and ROUNDS the number of programs for each release. The fixed programs of ordinary_*.py run in the same way.
 """
+import itertools
+import json
 import os
 import random
+import re
 import sqlite3
 import tempfile
-from collections import namedtuple
+from collections import Counter, namedtuple
 from contextlib import ExitStack, closing
-from pathlib import Path
+from functools import partial
 
+import ordinary_clients
+import ordinary_http
 import pytest
-from conftest import ROOT, RQLITED
+from conftest import ROOT, RQLITED, Cluster
 from connection_adapters import CLIENTS, literals
 from connection_scripts import JOB_ROWS, JOBS, Backlog, LeaderChange, add_events, generate
+from ordinary_clients import checkout
 from release_runner import Runner
-from releases import EIGHTH, FIFTH, RECENT, SEVENTH, SIXTH, build, released_binary
+from releases import EIGHTH, FIFTH, LATEST, SEVENTH, SIXTH, released_binary
 from test_same_as_sqlite import SEED, Comparison, sqlite_program  # noqa: F401 (fixture)
 
 ROUNDS = int(os.environ.get("ROUNDS", "24"))
@@ -47,10 +53,6 @@ def is_break(release, step, released, candidate):
     return not any(release == corrected and applies(step, candidate) for corrected, applies, _ in CORRECTIONS)
 
 
-def checkout(release):
-    return str(Path(build(release, "rqlite")).parents[2])
-
-
 @pytest.fixture
 def first_break(directory, sqlite_program):  # noqa: F811 (fixture)
     def search(release, setups, seeds, clients=CLIENTS, tree=None):
@@ -79,13 +81,15 @@ def report(found):
                       f"release:   {found.released}", f"candidate: {found.candidate}"])
 
 
-@pytest.mark.parametrize("release", RECENT)
+@pytest.mark.soak(SEVENTH, EIGHTH)
+@pytest.mark.parametrize("release", [SEVENTH, EIGHTH, LATEST])
 def test_programs_of_a_release_keep_their_results_and_rows(first_break, release):
     setups = {"the released client": (RQLITED, checkout(release)), "the current client": (RQLITED, ROOT)}
     if found := first_break(release, setups, range(SEED, SEED + ROUNDS)):
         pytest.fail(report(found), pytrace=False)
 
 
+@pytest.mark.soak
 def test_the_reordering_of_v1_4_is_found(first_break):
     found = first_break(SEVENTH, {"v1.4.0": (released_binary(EIGHTH), checkout(SEVENTH))}, range(1, 200), ["rqlited"])
     assert is_in_arrival_order(found.steps[-1], found.released) and not found.candidate.error, report(found)
@@ -97,3 +101,70 @@ def test_the_refusal_of_v1_2_after_a_lost_temp_table_is_found(first_break):
     print(report(found))
     assert any(isinstance(step, LeaderChange) for step in found.steps)
     assert not found.released.error and "TEMP" in found.candidate.error
+
+
+# Intended differences from the latest release in the fixed programs: a pattern of the label, the new result, and the reason.
+CORRECTED_RESULTS = []
+ORDINARY_CLIENTS = {
+    **{module: partial(ordinary_clients.python, module) for module in ("rqlited", "rqlite_tx", "grpc")},
+    **{f"c-{api}": partial(ordinary_clients.c, api) for api in ("connection", "calls")},
+    **{name: getattr(ordinary_clients, name) for name in ("go", "jdbc", "shell", "launcher")},
+}
+
+
+@pytest.fixture
+def transcript(make_node, tmp_path):
+    def record(server, program, size=1, flags=(), has_users=False):
+        """Runs the program at the last node of a new cluster. Returns its results and the stored values, by label and occurrence."""
+        def make(node_id):
+            node = make_node(node_id)
+            node.program, node.login = server, "all:p:ss" if has_users else None
+            return node
+
+        if has_users:
+            (tmp_path / "users.json").write_text(json.dumps(ordinary_http.USERS))
+            flags = [*flags, "-auth", tmp_path / "users.json", "-join-as", "all", "-http-allow-origin", "https://app.example"]
+        cluster = Cluster(make).start(size, *flags)
+        pairs = list(program(cluster[size]))
+        assert pairs
+        pairs += ordinary_http.file_contents("stored", cluster[1].get("/db/backup").body)
+        cluster.kill()
+        ports = {str(getattr(node, kind)): f"{kind}{node.id}" for node in cluster.nodes for kind in ("http", "raft")}
+        results, seen = {}, Counter()
+        for label, result in pairs:
+            seen[label] += 1
+            results[label, seen[label]] = re.sub(r"127\.0\.0\.1:(\d+)", lambda found: ports.get(found[1], found[0]), str(result))
+        return results
+    return record
+
+
+def assert_same(released, candidate, setup="this server"):
+    """Only the release's labels count, so a build may add headers, metrics, options and keys of /status."""
+    differences = []
+    for (label, occurrence), old in released.items():
+        new = candidate.get((label, occurrence), "(missing)")
+        if new != old and not any(re.search(pattern, label) and new == result for pattern, result, _ in CORRECTED_RESULTS):
+            start = max(0, len(os.path.commonprefix([old, new])) - 80)
+            differences.append(f"{label} (#{occurrence})\n  release:   {old[start:start + 240]!r}\n  candidate: {new[start:start + 240]!r}")
+    if differences:
+        pytest.fail("\n".join([f"{len(differences)} of {len(released)} results differ with {setup}", *differences[:10]]), pytrace=False)
+
+
+@pytest.mark.parametrize("name, deployment", [
+    *itertools.product(["statements", "options", "transactions", "backups", "streams", "administration", "permissions", "libsql"], ["leader", "follower"]),
+    ("statements", "flags"), ("monitoring", "leader")])
+def test_ordinary_requests_keep_their_responses_and_stored_values(transcript, previous_release, name, deployment):
+    size, flags = {"leader": (1, []), "follower": (2, ["-on-disk"]), "flags": (1, ["-fk", "-http-error-v2"])}[deployment]
+    assert_same(*(transcript(server, getattr(ordinary_http, name), size, flags, name == "permissions") for server in (previous_release, RQLITED)))
+
+
+@pytest.mark.parametrize("client", ORDINARY_CLIENTS)
+def test_ordinary_calls_of_a_client_keep_their_results_and_stored_values(transcript, previous_release, tmp_path, client):
+    def run(server, release):
+        return transcript(server, lambda node: ORDINARY_CLIENTS[client](node, release, tmp_path), has_users=client == "jdbc")
+
+    released = run(previous_release, LATEST)
+    assert "fiona" in released["stored: people", 1]
+    assert_same(released, run(RQLITED, LATEST), "the released client")
+    if client != "grpc":  # whose current stubs may have further fields
+        assert_same(released, run(RQLITED, None), "the current client")
