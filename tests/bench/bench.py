@@ -56,6 +56,7 @@ import read_leases
 import rqlite_run
 import scans
 import slow_links
+import stalls
 import statement_stats
 import watchers
 from compare import command as compare
@@ -78,7 +79,7 @@ def load(node, path, conns, seconds, statement, batch=1, queued=False, raw=False
     """requests/s, processor microseconds of the node per request, bytes written per request"""
     cpu, written = node.cpu(), node.written()
     cmd = [os.path.join(BIN, "rqbench"), "-a", "127.0.0.1:%d" % node.http, "-p", path, "-c", str(conns),
-           "-d", "%gs" % seconds, "-b", str(batch)]
+           "-d", "%gs" % seconds, "-b", str(batch), "-l"]
     if queued:
         cmd.append("-q")
     if raw:
@@ -87,6 +88,7 @@ def load(node, path, conns, seconds, statement, batch=1, queued=False, raw=False
     m = re.search(r"Requests/sec: ([\d.]+)", out.stdout)
     if out.returncode != 0 or not m:
         sys.exit("rqbench failed: %s%s" % (out.stdout, out.stderr))
+    stalls.check_output(path, out.stdout)
     rate = float(m.group(1))
     n = rate * seconds
     return rate, (node.cpu() - cpu) * 1e6 / n, (node.written() - written) / n
@@ -95,10 +97,11 @@ def load(node, path, conns, seconds, statement, batch=1, queued=False, raw=False
 def transact(node, conns, seconds, *statements, think="0s"):
     """commits/s, and the share of conflicts, of transactions that have a request for each statement"""
     out = subprocess.run([os.path.join(BIN, "rqbench"), "-a", "127.0.0.1:%d" % node.http, "-c", str(conns),
-                          "-d", "%gs" % seconds, "-tx", "-think", think, *statements], capture_output=True, text=True)
+                          "-d", "%gs" % seconds, "-l", "-tx", "-think", think, *statements], capture_output=True, text=True)
     m = re.search(r"Transactions/sec: ([\d.]+)\nTransactions: (\d+)\nConflicts: (\d+)", out.stdout)
     if out.returncode != 0 or not m:
         sys.exit("rqbench failed: %s%s" % (out.stdout, out.stderr))
+    stalls.check_output("transactions", out.stdout)
     return float(m[1]), int(m[3]) / (int(m[2]) + int(m[3]))
 
 

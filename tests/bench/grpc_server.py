@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import big
+import stalls
 
 GRPC = ["-H", "content-type: application/grpc", "-H", "te: trailers"]
 QUERY = "/rqlite.v1.Database/Query"
@@ -33,6 +34,7 @@ def cpu_us(node: Any, path: str, body: bytes, flags: list[str]) -> float:
     out = subprocess.check_output(["h2load", "-n", str(READS), "-d", file, *flags, url], text=True)
     if f"{READS} succeeded" not in out:
         sys.exit(out)
+    stalls.check_output(path, out)
     return float(node.cpu() - before) * 1e6 / READS
 
 

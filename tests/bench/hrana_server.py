@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import big
+import stalls
 
 REQUESTS, ROWS = 20_000, 1_000_000
 
@@ -25,6 +26,7 @@ def measure(node: Any, path: str, body: Any) -> tuple[float, float]:
     out = subprocess.check_output(["h2load", "--h1", "-c64", "-n", str(REQUESTS), "-d", file, url], text=True)
     if f"{REQUESTS} succeeded" not in out:
         sys.exit(out)
+    stalls.check_output(path, out)
     return float(re.findall(r"([\d.]+) req/s", out)[0]), (node.cpu() - before) * 1e6 / REQUESTS
 
 

@@ -13,6 +13,7 @@ from django.template import Context, Engine
 from django.test import RequestFactory
 from django.urls import path
 
+STALL_SECONDS = 10  # as in ../stalls.py
 ARTICLES = 1000
 seconds, address, workload = float(sys.argv[1]), urlsplit(sys.argv[2]), sys.argv[3]
 database: dict[str, Any] = {"ENGINE": "django.db.backends.sqlite3", "NAME": address.path}
@@ -80,6 +81,8 @@ if workload == "create":
 else:
     serve(0)
     count, start = 0, time.perf_counter()
-    while time.perf_counter() - start < seconds:
+    while (before := time.perf_counter()) - start < seconds:
         serve(count := count + 1)
+        if time.perf_counter() - before > STALL_SECONDS:
+            sys.exit(f"{workload}: one request stalled for over {STALL_SECONDS} s")
     print(count / (time.perf_counter() - start))

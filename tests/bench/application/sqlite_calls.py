@@ -6,13 +6,18 @@ from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
 
+STALL_SECONDS = 10  # as in ../stalls.py
 seconds, path, workload = float(sys.argv[1]), sys.argv[2], sys.argv[3]
 
 
 def measure(operation: Callable[[], object], duration: float) -> float:
     count, start = 0, time.perf_counter()
-    while not count or time.perf_counter() - start < duration:
+    now = start
+    while not count or now - start < duration:
         operation()
+        before, now = now, time.perf_counter()
+        if duration and now - before > STALL_SECONDS:
+            sys.exit(f"{workload}: one operation stalled for {now - before:.1f} s")
         count += 1
     return (time.perf_counter() - start) * 1000 / count
 

@@ -10,6 +10,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
+import stalls
 from nodes import ROOT, Node, process_cpu
 
 from .bank import RANGES, Operation, Step
@@ -92,6 +93,8 @@ class Application:
         latencies = [latency for report in reports for latency in report["latencies_us"]]
         if not latencies:
             sys.exit(f"{operation.title} never succeeded with {self.driver}")
+        if len(latencies) > 1 and not tolerate:  # the other measurements report a wait, or inject faults
+            stalls.check(f"{operation.title} with {self.driver}", max(latencies) / 1e6)
         requests = len(latencies)
         self.writes += requests * operation.writes
         return {"value": requests / max(report["seconds"] for report in reports), "requests": requests,

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
+import stalls
 from nodes import BIN, Node
 
 from . import postgres
@@ -38,6 +39,7 @@ def load(node: Node, path: str, sql: str, connections: int, seconds: float, thre
     client, server = children_cpu(), node.cpu()
     with ThreadPoolExecutor(threads) as pool:
         text = "\n".join(pool.map(generate, range(threads)))
+    stalls.check_output(sql, text)
     node.settle()
     requests, rate = (sum(map(float, re.findall(rf"^{name}: (.*)", text, re.M))) for name in ("Requests", "Requests/sec"))
     latencies = {f"{name}_us": max(float(value) * MICROSECONDS[unit] for value, unit in re.findall(name + r": ([\d.]+)(\w+)", text))

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 sys.path.append(str(Path(__file__).parents[2] / "bench"))
+import stalls  # noqa: E402
 from compare import command, postgres, rates, results  # noqa: E402
 from compare.results import BASELINE, CONCURRENT, OURS, POSTGRES, RATE, Row, application_table, growth, percentile, table  # noqa: E402
 from compare.run import interleave  # noqa: E402
@@ -23,6 +24,13 @@ def measured(unit, ours, theirs, reference=BASELINE):
 def test_percentiles_use_the_nearest_rank():
     assert [percentile(range(200, 0, -1), percent) for percent in (50, 99)] == [100, 198]
     assert percentile([3, 9, 1], 99) == 9
+
+
+def test_one_stalled_operation_fails_a_benchmark():
+    stalls.check_output("work", "Latency max: 950.5ms\nLatency max: 9.9s")
+    for output in "Latency max: 80µs\nLatency max: 2m0.1s", "time for request:    90us    12.50s    1.2ms", "Requests: 5":
+        with pytest.raises(SystemExit, match="work: "):
+            stalls.check_output("work", output)
 
 
 def test_the_rate_of_postgresql_excludes_its_warm_up():

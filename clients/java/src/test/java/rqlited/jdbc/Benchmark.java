@@ -23,6 +23,7 @@ public final class Benchmark {
   private static final int ACCOUNTS = 100_000;
   private static final int BATCH_ROWS = 100;
   private static final int MANY = 16;
+  private static final int STALL_SECONDS = 10;
   private static final int WARM_UP_ROUNDS = 2;
   private static final int WARM_UP_READS = 30_000;
   private static final String INSERT = "INSERT INTO event (account, note) VALUES (?, ?)";
@@ -66,7 +67,7 @@ public final class Benchmark {
           MANY,
           number -> {
             for (int i = 0; i < WARM_UP_READS / MANY; i++) {
-              read(system.get(number), anyAccount());
+              runWithoutStall(db -> read(db, anyAccount()), system.get(number));
             }
           });
     }
@@ -129,11 +130,21 @@ public final class Benchmark {
         workload.threads,
         number -> {
           do {
-            workload.operation.run(connections.get(number));
+            runWithoutStall(workload.operation, connections.get(number));
             operations.incrementAndGet();
           } while (System.nanoTime() - start < sliceMs * 1_000_000L);
         });
     return operations.get() * 1e9 / (System.nanoTime() - start);
+  }
+
+  /** A median would hide a single stall. */
+  private static void runWithoutStall(Operation operation, Connection db) throws SQLException {
+    long start = System.nanoTime();
+    operation.run(db);
+    double seconds = (System.nanoTime() - start) / 1e9;
+    if (seconds > STALL_SECONDS) {
+      throw new IllegalStateException("one operation stalled for " + seconds + " s");
+    }
   }
 
   private static int anyAccount() {
