@@ -15,7 +15,7 @@ import rqlited.jdbc.client.Sql;
 import rqlited.v1.Column;
 
 /**
- * Finds the result columns that are AUTOINCREMENT keys, which the server does not report.
+ * Finds the result columns that are AUTOINCREMENT keys, for servers of version 1.5 and older.
  *
  * <p>It prepares, but never runs, the query under a WITH clause that turns each such key into an
  * expression. SQLite resolves joins and aliases, and exactly those columns lose their declared

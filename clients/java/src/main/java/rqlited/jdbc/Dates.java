@@ -3,8 +3,6 @@ package rqlited.jdbc;
 
 import java.sql.SQLException;
 import java.sql.Timestamp;
-import java.text.ParsePosition;
-import java.text.SimpleDateFormat;
 import java.time.DateTimeException;
 import java.time.Instant;
 import java.time.LocalDateTime;
@@ -32,7 +30,7 @@ final class Dates {
 
   private final String storageClass;
   private final long unitMs;
-  private final String pattern;
+  private final DatePattern pattern;
   private final boolean customPattern;
 
   Dates(Config config) throws SQLException {
@@ -41,12 +39,10 @@ final class Dates {
         config.choice(Option.DATE_PRECISION, "milliseconds", "seconds").equals("seconds")
             ? 1000
             : 1;
-    pattern = config.get(Option.DATE_STRING_FORMAT);
-    customPattern = !pattern.equals(Option.DATE_STRING_FORMAT.defaultValue);
+    String format = config.get(Option.DATE_STRING_FORMAT);
+    customPattern = !format.equals(Option.DATE_STRING_FORMAT.defaultValue);
     try {
-      if (customPattern) {
-        format(null);
-      }
+      pattern = new DatePattern(format, customPattern);
     } catch (IllegalArgumentException e) {
       throw Errors.configuration("invalid date_string_format: " + e.getMessage());
     }
@@ -58,7 +54,7 @@ final class Dates {
       return null;
     }
     return switch (storageClass) {
-      case "text" -> format(calendar).format(date);
+      case "text" -> pattern.format(date, zone(calendar));
       case "real" -> date.getTime() / DAY_MS + UNIX_EPOCH_JULIAN_DAY;
       default -> date.getTime() / unitMs;
     };
@@ -83,7 +79,7 @@ final class Dates {
     }
     Timestamp iso = parseIso(text, calendar);
     java.util.Date parsed =
-        iso == null || customPattern ? format(calendar).parse(text, new ParsePosition(0)) : null;
+        iso == null || customPattern ? pattern.parse(text, zone(calendar)) : null;
     if (parsed == null && iso == null) {
       throw Errors.conversion("a date in ISO 8601 or date_string_format", null);
     }
@@ -152,12 +148,6 @@ final class Dates {
     Timestamp time = new Timestamp(fields.getTimeInMillis());
     time.setNanos(local.getNano());
     return time;
-  }
-
-  private SimpleDateFormat format(Calendar calendar) {
-    SimpleDateFormat format = new SimpleDateFormat(pattern);
-    format.setTimeZone(zone(calendar));
-    return format;
   }
 
   private static TimeZone zone(Calendar calendar) {

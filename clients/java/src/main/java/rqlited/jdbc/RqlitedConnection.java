@@ -46,7 +46,7 @@ public final class RqlitedConnection extends SelfWrapper implements Connection {
   private int isolation = TRANSACTION_SERIALIZABLE;
   private SQLWarning warnings;
 
-  private record Mark(int id, String name) implements Savepoint {
+  private record Mark(int id, String name, boolean outermost) implements Savepoint {
 
     @Override
     public int getSavepointId() throws SQLException {
@@ -70,6 +70,26 @@ public final class RqlitedConnection extends SelfWrapper implements Connection {
     if (!config.unknownProperties().isEmpty()) {
       warnings =
           new SQLWarning("ignored unknown properties: " + config.unknownProperties(), "01S00");
+    }
+    for (var pragma : config.initialPragmas().entrySet()) {
+      initialize(pragma.getKey().key, pragma.getValue());
+    }
+  }
+
+  /** Reads first, so that a pool's connections do not each wait for the write lease. */
+  private void initialize(String pragma, int value) throws SQLException {
+    try (Statement statement = createStatement()) {
+      if (statement.executeQuery("PRAGMA " + pragma).getInt(1) != value) {
+        statement.execute("PRAGMA " + pragma + " = " + value);
+      }
+    } catch (SQLException e) {
+      if (!Errors.isNotPermitted(e)) {
+        close();
+        throw e;
+      }
+      SQLWarning warning = new SQLWarning("ignored " + pragma + ": " + e.getMessage(), "01S00", e);
+      warning.setNextWarning(warnings);
+      warnings = warning;
     }
   }
 
@@ -168,11 +188,13 @@ public final class RqlitedConnection extends SelfWrapper implements Connection {
     return setSavepoint(null);
   }
 
-  /** As in sqlite-jdbc, this turns auto-commit off. */
+  /**
+   * As in sqlite-jdbc, this turns auto-commit off. If it was on, releasing the savepoint commits.
+   */
   @Override
   public Savepoint setSavepoint(String name) throws SQLException {
-    setAutoCommit(false);
-    Savepoint savepoint = new Mark(savepoints.incrementAndGet(), name);
+    boolean outermost = session.leaveAutoCommitForSavepoint() && !session.inTransaction();
+    Savepoint savepoint = new Mark(savepoints.incrementAndGet(), name, outermost);
     control("SAVEPOINT ", savepoint);
     return savepoint;
   }
@@ -180,6 +202,9 @@ public final class RqlitedConnection extends SelfWrapper implements Connection {
   @Override
   public void rollback(Savepoint savepoint) throws SQLException {
     control("ROLLBACK TO ", savepoint);
+    if (((Mark) savepoint).outermost) {
+      session.forgetWrites();
+    }
   }
 
   @Override

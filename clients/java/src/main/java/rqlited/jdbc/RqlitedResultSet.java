@@ -7,6 +7,7 @@ import java.io.ByteArrayInputStream;
 import java.io.InputStream;
 import java.io.Reader;
 import java.io.StringReader;
+import java.lang.ref.Reference;
 import java.math.BigDecimal;
 import java.sql.Blob;
 import java.sql.Clob;
@@ -61,6 +62,7 @@ public final class RqlitedResultSet extends AbstractResultSet {
     connection.session.checkOpen();
     if (row != null && position > 0) {
       row = rows.next();
+      Reference.reachabilityFence(this); // the rows are closed once this is unreachable
     }
     if (row != null) {
       position++;

@@ -4,15 +4,18 @@ package rqlited.jdbc;
 import java.sql.ResultSetMetaData;
 import java.sql.SQLException;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import rqlited.jdbc.client.Command;
 import rqlited.jdbc.client.Errors;
 import rqlited.jdbc.client.Session;
 import rqlited.jdbc.client.Sql;
 import rqlited.v1.Column;
+import rqlited.v1.ColumnOrigin;
 
-/** Types follow the current row's values. The server does not report a column's source table. */
+/** Types follow the current row's values. */
 public final class RqlitedResultSetMetaData extends SelfWrapper implements ResultSetMetaData {
   /** An expression has no declared type, but its name may show one. */
   private static final Pattern CAST = Pattern.compile("(?i)cast\\(.* as (.*)\\)");
@@ -22,6 +25,7 @@ public final class RqlitedResultSetMetaData extends SelfWrapper implements Resul
   private final ColumnType[] types;
   private final Session session;
   private final Sql source; // null for rows that the driver computed
+  private List<Column> described;
   private List<Column> probed;
 
   RqlitedResultSetMetaData(
@@ -86,7 +90,9 @@ public final class RqlitedResultSetMetaData extends SelfWrapper implements Resul
 
   @Override
   public int isNullable(int index) {
-    return columnNullableUnknown;
+    return origin(index)
+        .map(origin -> origin.getNotNull() ? columnNoNulls : columnNullable)
+        .orElse(columnNullableUnknown);
   }
 
   @Override
@@ -94,6 +100,10 @@ public final class RqlitedResultSetMetaData extends SelfWrapper implements Resul
     int at = position(index);
     if (source == null || !columns.get(at).getDeclaredType().equalsIgnoreCase("INTEGER")) {
       return false;
+    }
+    Optional<ColumnOrigin> origin = origin(index);
+    if (origin.isPresent()) {
+      return origin.get().getAutoIncrement();
     }
     if (probed == null) {
       probed = new AutoIncrementProbe(session).untypeKeys(source, columns);
@@ -103,7 +113,7 @@ public final class RqlitedResultSetMetaData extends SelfWrapper implements Resul
 
   @Override
   public String getTableName(int index) {
-    return "";
+    return origin(index).map(ColumnOrigin::getTable).orElse("");
   }
 
   @Override
@@ -144,6 +154,33 @@ public final class RqlitedResultSetMetaData extends SelfWrapper implements Resul
   @Override
   public boolean isDefinitelyWritable(int index) {
     return true;
+  }
+
+  /** Empty if it is unknown, as with a server of version 1.5 or older. */
+  private Optional<ColumnOrigin> origin(int index) {
+    if (index < 1 || index > columns.size()) {
+      return Optional.empty();
+    }
+    if (described == null) {
+      described =
+          source == null || source.isQuery() || columns.get(0).hasOrigin() ? columns : describe();
+    }
+    return Optional.of(described.get(index - 1)).filter(Column::hasOrigin).map(Column::getOrigin);
+  }
+
+  /** The rows of a write in auto-commit mode arrive without origins. */
+  private List<Column> describe() {
+    try {
+      List<Column> now = session.describe(Command.of(source.text));
+      return now.stream()
+              .map(each -> each.toBuilder().clearOrigin().build())
+              .toList()
+              .equals(columns)
+          ? now
+          : columns;
+    } catch (SQLException e) {
+      return columns; // the write is committed, so its result must stay readable
+    }
   }
 
   private int position(int index) throws SQLException {

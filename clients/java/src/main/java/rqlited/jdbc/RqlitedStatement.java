@@ -59,6 +59,7 @@ public class RqlitedStatement extends SelfWrapper implements Statement {
       return false;
     }
     result = new RqlitedResultSet(connection, this, command.sql(), reply);
+    reply.setOwner(result);
     connection.reading.add(this);
     return true;
   }

@@ -5,11 +5,11 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import static rqlited.jdbc.Fixtures.exec;
 import static rqlited.jdbc.Fixtures.scalar;
 
-import java.io.StringReader;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.math.BigDecimal;
 import java.math.BigInteger;
+import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.DatabaseMetaData;
 import java.sql.Date;
@@ -33,8 +33,8 @@ import java.util.Calendar;
 import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
-import java.util.Properties;
 import java.util.Random;
 import java.util.TimeZone;
 import java.util.TreeMap;
@@ -42,12 +42,13 @@ import java.util.UUID;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /**
- * Compares with sqlite-jdbc, apart from the differences in the README. SEED and ROUNDS vary the
- * inputs.
+ * Compares with sqlite-jdbc, apart from the differences in docs/reference/sqlite-jdbc.md. SEED and
+ * ROUNDS vary the inputs.
  */
 class DifferentialIT {
   private static final long SEED = Long.parseLong(System.getenv().getOrDefault("SEED", "1"));
@@ -64,6 +65,8 @@ class DifferentialIT {
   @AutoClose private Node node;
   @AutoClose private Connection ours;
   @AutoClose private Connection reference;
+  @TempDir private Path directory;
+  private final Locale originalLocale = Locale.getDefault();
   private final Random random = new Random(SEED);
   private final TimeZone originalZone = TimeZone.getDefault();
   private final Map<String, String> differences = new TreeMap<>();
@@ -71,15 +74,25 @@ class DifferentialIT {
   private void open(String options) throws Exception {
     TimeZone.setDefault(TimeZone.getTimeZone("America/New_York"));
     node = new Node();
-    ours = node.connect(options);
-    Properties properties = new Properties();
-    properties.load(new StringReader(options.replace('&', '\n')));
-    reference = DriverManager.getConnection("jdbc:sqlite::memory:", properties);
+    reconnect(options);
+  }
+
+  private void reconnect(String options) throws Exception {
+    if (ours != null) {
+      ours.close();
+      reference.close();
+    }
+    ours = node.connectWith(options);
+    reference =
+        DriverManager.getConnection(
+            "jdbc:sqlite:" + directory.resolve("db"),
+            Fixtures.properties(options + "&synchronous=off"));
   }
 
   @AfterEach
   void nothingDiffers() {
     TimeZone.setDefault(originalZone);
+    Locale.setDefault(originalLocale);
     assertTrue(
         differences.isEmpty(), "SEED=" + SEED + "\n" + String.join("\n", differences.values()));
   }
@@ -380,12 +393,12 @@ class DifferentialIT {
   }
 
   @Test
-  void autoIncrementKeysAreReportedAlike() throws Exception {
+  void columnOriginsAreReportedAlike() throws Exception {
     open("");
     update(
         """
         CREATE TABLE a (id integer PRIMARY KEY AUTOINCREMENT, n INTEGER);
-        CREATE TABLE b (id INTEGER PRIMARY KEY, s TEXT);
+        CREATE TABLE b (id INTEGER PRIMARY KEY, s TEXT NOT NULL);
         CREATE TEMP TABLE "c c" (n INTEGER, k INTEGER PRIMARY KEY AUTOINCREMENT);
         create view if not exists v (x, id) AS SELECT n, id FROM a""");
     for (String sql :
@@ -395,18 +408,31 @@ class DifferentialIT {
             "SELECT n, id, id + 1 FROM a WHERE id = ?",
             "SELECT b.id, z.id, k FROM b JOIN a z USING (id), [c c] ORDER BY s",
             "SELECT * FROM v",
+            "SELECT id FROM a ORDER BY rowid",
+            "SELECT s, value FROM a LEFT JOIN b, json_each(s)",
+            "INSERT INTO b (s) VALUES (1) RETURNING id, s, 1",
+            "PRAGMA table_info(a)",
             "/**/ WITH q AS (SELECT * FROM v) SELECT x, (SELECT id FROM q) AS id FROM q",
             "SELECT id, n FROM a UNION SELECT n, id FROM a")) {
-      same(
-          sql,
-          db -> {
-            ResultSetMetaData columns = db.prepareStatement(sql).executeQuery().getMetaData();
-            List<Boolean> flags = new ArrayList<>();
-            for (int i = 1; i <= columns.getColumnCount(); i++) {
-              flags.add(columns.isAutoIncrement(i));
-            }
-            return flags;
-          });
+      for (boolean autoCommit : List.of(true, false)) {
+        ours.setAutoCommit(autoCommit);
+        same(
+            sql,
+            db -> {
+              try (PreparedStatement query = db.prepareStatement(sql)) {
+                ResultSetMetaData columns = query.executeQuery().getMetaData();
+                List<Object> flags = new ArrayList<>();
+                for (int i = 1; i <= columns.getColumnCount(); i++) {
+                  flags.add(
+                      List.of(
+                          columns.getTableName(i),
+                          columns.isNullable(i),
+                          columns.isAutoIncrement(i)));
+                }
+                return flags;
+              }
+            });
+      }
     }
   }
 
@@ -467,6 +493,148 @@ class DifferentialIT {
           statement.executeQuery("SELECT 1").close();
           return dump(statement.getGeneratedKeys());
         });
+  }
+
+  @Test
+  void connectionCallsStoreTheSameRows() throws Exception {
+    open("");
+    update("CREATE TABLE t (v)");
+    for (int round = 0; round < ROUNDS / 2 && differences.isEmpty(); round++) {
+      List<String> calls = new ArrayList<>();
+      Map<Connection, List<Savepoint>> marks =
+          Map.of(ours, new ArrayList<>(), reference, new ArrayList<>());
+      for (int step = 0; step < 10; step++) {
+        String call =
+            (String)
+                pick(
+                    (Object[])
+                        "insert insert insert mark mark release release undo commit rollback on off COMMIT ROLLBACK"
+                            .split(" "));
+        // Once SQL or a release has ended the transaction, sqlite-jdbc never begins another.
+        if (call.matches("commit|rollback|on|off")
+            && !reference.getAutoCommit()
+            && referenceIsIdle()) {
+          continue;
+        }
+        int value = random.nextInt(1000);
+        calls.add(call);
+        same(
+            calls.toString(),
+            db -> {
+              List<Savepoint> own = marks.get(db);
+              switch (own.isEmpty() && call.matches("release|undo") ? "mark" : call) {
+                case "insert" -> exec(db, "INSERT INTO t VALUES (" + value + ")");
+                case "mark" ->
+                    own.add(value % 2 == 0 ? db.setSavepoint() : db.setSavepoint("s" + value % 3));
+                case "release" -> db.releaseSavepoint(own.get(value % own.size()));
+                case "undo" -> db.rollback(own.get(value % own.size()));
+                case "commit" -> db.commit();
+                case "rollback" -> db.rollback();
+                case "on", "off" -> db.setAutoCommit(call.equals("on"));
+                default -> exec(db, call);
+              }
+              return db.getAutoCommit();
+            });
+      }
+      reconnect((String) pick("", "transaction_mode=immediate"));
+      same("after " + calls, db -> scalar(db, "SELECT group_concat(v) FROM t"));
+    }
+  }
+
+  private boolean referenceIsIdle() {
+    try {
+      exec(reference, "BEGIN; COMMIT");
+      return true;
+    } catch (SQLException e) {
+      return false;
+    }
+  }
+
+  @Test
+  void propertiesHaveTheSameEffect() throws Exception {
+    open("");
+    update(
+        """
+        CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p); CREATE TABLE r (n);
+        CREATE TRIGGER g AFTER INSERT ON r WHEN new.n < 4 BEGIN INSERT INTO r VALUES (new.n + 1); END""");
+    for (int round = 0; round < ROUNDS / 8; round++) {
+      String options =
+          (String)
+              pick(
+                  "open_mode=1",
+                  "open_mode=2",
+                  "user_version=" + random.nextInt(),
+                  "application_id=" + round);
+      for (String flag :
+          "foreign_keys recursive_triggers case_sensitive_like reverse_unordered_selects read_uncommitted fullsync"
+              .split(" ")) {
+        options += pick("", "&" + flag + "=true", "&" + flag + "=false");
+      }
+      options +=
+          pick(
+              "",
+              "&limit_trigger_depth=2",
+              "&limit_like_pattern_length=2",
+              "&defer_foreign_keys=true");
+      reconnect(options);
+      same(options, Connection::isReadOnly);
+      for (String sql :
+          List.of(
+              "CREATE TABLE IF NOT EXISTS r (n)",
+              "CREATE TEMP TABLE s AS SELECT 1 AS n",
+              "BEGIN",
+              "INSERT INTO s SELECT count(*) FROM r",
+              "COMMIT",
+              "DELETE FROM r",
+              "INSERT INTO c VALUES (1)",
+              "INSERT INTO r VALUES (0)")) {
+        same(options + ": " + sql, db -> db.createStatement().execute(sql));
+      }
+      for (String sql :
+          List.of(
+              "PRAGMA user_version",
+              "PRAGMA application_id",
+              "SELECT 'abc' LIKE 'ABC'",
+              "SELECT n FROM r",
+              "SELECT sum(n) FROM s")) {
+        same(options + ": " + sql, db -> scalar(db, sql));
+      }
+    }
+  }
+
+  @Test
+  void datesBecomeTheSameTextInEveryLocale() throws Exception {
+    open("");
+    for (int round = 0; round < ROUNDS / 2; round++) {
+      String tag =
+          (String)
+              pick(
+                  (Object[])
+                      "en-US de-DE tr-TR ru-RU th-TH th-TH-u-nu-thai ar-EG fa-IR mr-IN ja-JP-u-ca-japanese"
+                          .split(" "));
+      Locale.setDefault(Locale.forLanguageTag(tag));
+      String pattern =
+          (String)
+              pick(
+                  "yyyy-MM-dd HH:mm:ss.SSS",
+                  "yyyy-MM-dd'T'HH:mm:ss" + pick("Z", "ZZ", "ZZZ", "'ZZ'"),
+                  "EEE, d MMM y h:mm a",
+                  "d MMMM yyy G D w k K");
+      Calendar zone =
+          Calendar.getInstance(
+              TimeZone.getTimeZone(
+                  (String) pick("UTC", "Europe/London", "Europe/Berlin", "America/St_Johns")));
+      Timestamp time = new Timestamp(random.nextLong(4_000_000_000_000L));
+      reconnect("date_class=TEXT&date_precision=MILLISECONDS&date_string_format=" + pattern);
+      same(
+          tag + " " + pattern,
+          db -> {
+            try (PreparedStatement select = db.prepareStatement("SELECT ?")) {
+              select.setTimestamp(1, time, zone);
+              return select.executeQuery().getString(1);
+            }
+          });
+    }
   }
 
   private Object pick(Object... choices) {

@@ -12,6 +12,7 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Instant;
+import java.util.Properties;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.ExecutorService;
@@ -84,5 +85,15 @@ final class Fixtures {
     String output = new String(process.getInputStream().readAllBytes(), UTF_8);
     assertEquals(0, process.waitFor(), output);
     return output;
+  }
+
+  static Properties properties(String options) {
+    Properties properties = new Properties();
+    for (String option : options.split("&")) {
+      if (!option.isEmpty()) {
+        properties.put(option.split("=")[0], option.split("=")[1]);
+      }
+    }
+    return properties;
   }
 }

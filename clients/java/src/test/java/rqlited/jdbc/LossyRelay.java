@@ -23,6 +23,12 @@ final class LossyRelay implements AutoCloseable {
   /** The response to the next request with this text is lost. */
   volatile String loseAfter;
 
+  /** Clears RunRequest.column_origins, which an older server does not know. */
+  volatile boolean hidesOrigins;
+
+  /** Discards all responses, as if the node were frozen. */
+  volatile boolean silent;
+
   LossyRelay(Node node) throws IOException {
     threads.submit(
         () -> {
@@ -62,6 +68,12 @@ final class LossyRelay implements AutoCloseable {
         if (request && text != null && new String(payload, ISO_8859_1).contains(text)) {
           loseAfter = null;
           doomed.set(stream);
+        }
+        if (request && hidesOrigins && new String(payload, ISO_8859_1).endsWith("\300\2\1")) {
+          payload[payload.length - 1] = 0;
+        }
+        if (silent && !request) {
+          continue;
         }
         if (endsStream && request) {
           requests.incrementAndGet();

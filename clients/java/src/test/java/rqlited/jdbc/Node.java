@@ -52,6 +52,11 @@ final class Node implements AutoCloseable {
     return DriverManager.getConnection(url(this) + "?" + options);
   }
 
+  /** Passes the options as properties instead of in the URL. */
+  Connection connectWith(String options) throws SQLException {
+    return DriverManager.getConnection(url(this), Fixtures.properties(options));
+  }
+
   void start(String... flags) throws Exception {
     String binary =
         System.getenv().getOrDefault("RQLITED", Fixtures.CHECKOUT + "/build/bin/rqlited");

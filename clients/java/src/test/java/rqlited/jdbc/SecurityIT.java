@@ -4,6 +4,7 @@ package rqlited.jdbc;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 import static rqlited.jdbc.Fixtures.assertState;
 import static rqlited.jdbc.Fixtures.exec;
 import static rqlited.jdbc.Fixtures.scalar;
@@ -29,10 +30,12 @@ class SecurityIT {
         "openssl req -x509 -nodes -subj /CN=node -addext subjectAltName=IP:127.0.0.1"
             + " -keyout key -out cert -newkey "
             + algorithm
-            + "; openssl pkey -in key -traditional -out old");
+            + "; openssl pkey -in key -traditional -out old"
+            + "; openssl pkcs12 -export -in cert -inkey key -passout pass:secret -out store");
     Files.writeString(
         dir.resolve("users"),
-        "[{\"username\":\"reader\",\"password\":\"s3cr@t\",\"perms\":[\"query\"]}]");
+        "[{\"username\":\"reader\",\"password\":\"s3cr@t\",\"perms\":[\"query\"]},"
+            + "{\"username\":\"admin\",\"password\":\"a\",\"perms\":[\"all\"]}]");
     String cert = dir + "/cert";
     try (Node node =
         new Node(
@@ -61,8 +64,24 @@ class SecurityIT {
           assertState("28000", () -> source.getConnection("reader", "s3cr"))
               .getMessage()
               .contains("s3cr"));
+      DataSource admin =
+          new RqlitedDataSource(Node.url(node).replace("//", "//admin:a@") + "?" + tls + "/key");
+      try (Connection db = admin.getConnection("reader", "s3cr@t")) {
+        assertState("42501", () -> exec(db, "CREATE TABLE t (v)"));
+      }
+      String hint = assertState("08001", () -> node.connect("")).getMessage();
+      assertTrue(hint.contains("tls=true"), hint);
+      System.setProperty("javax.net.ssl.keyStore", dir + "/store");
+      System.setProperty("javax.net.ssl.keyStorePassword", "secret");
+      try {
+        node.connectWith("connect_timeout=120s&ssl=true&user=admin&password=a&tls_ca=" + cert)
+            .close();
+      } finally {
+        System.clearProperty("javax.net.ssl.keyStore");
+        System.clearProperty("javax.net.ssl.keyStorePassword");
+      }
       for (String options :
-          List.of("", "tls_ca=" + cert, identity + "/key", tls + "/key&tls_server_name=other")) {
+          List.of("tls_ca=" + cert, identity + "/key", tls + "/key&tls_server_name=other")) {
         assertState("08001", () -> node.connect(options));
       }
     }

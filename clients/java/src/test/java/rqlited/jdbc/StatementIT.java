@@ -27,6 +27,7 @@ import java.sql.Statement;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
+import javax.sql.rowset.RowSetProvider;
 import org.junit.jupiter.api.Test;
 
 class StatementIT extends SingleNode {
@@ -105,13 +106,24 @@ class StatementIT extends SingleNode {
   @Test
   void autoIncrementKeyIsNotGuessedFromItsName() throws Exception {
     exec(db, "CREATE TABLE a (id INTEGER PRIMARY KEY AUTOINCREMENT)");
-    var aliased = db.prepareStatement("SELECT a.id AS k, t.id FROM a, t").getMetaData();
-    assertTrue(aliased.isAutoIncrement(1));
-    assertFalse(aliased.isAutoIncrement(2));
-    for (String sql : List.of("SELECT id FROM main.a", "SELECT rowid FROM a")) {
-      var columns = db.prepareStatement(sql).getMetaData();
-      assertState("HYC00", () -> columns.isAutoIncrement(1));
+    try (LossyRelay relay = new LossyRelay(node);
+        Connection old = DriverManager.getConnection(relay.url())) {
+      relay.hidesOrigins = true;
+      for (Connection each : List.of(db, old)) {
+        var aliased = each.prepareStatement("SELECT a.id AS k, t.id FROM a, t").getMetaData();
+        assertTrue(aliased.isAutoIncrement(1));
+        assertFalse(aliased.isAutoIncrement(2));
+        assertEquals(each == old ? "" : "t", aliased.getTableName(2));
+      }
+      for (String sql : List.of("SELECT id FROM main.a", "SELECT rowid FROM a")) {
+        assertTrue(db.prepareStatement(sql).getMetaData().isAutoIncrement(1));
+        assertState("HYC00", () -> old.prepareStatement(sql).getMetaData().isAutoIncrement(1));
+      }
     }
+    exec(db, "INSERT INTO a VALUES (7)");
+    var cached = RowSetProvider.newFactory().createCachedRowSet();
+    cached.populate(db.createStatement().executeQuery("SELECT id FROM a ORDER BY rowid"));
+    assertEquals(List.of(7), column(cached, "id"));
   }
 
   @Test
@@ -210,13 +222,13 @@ class StatementIT extends SingleNode {
         int count = 0;
         try (ResultSet rows =
             db.createStatement()
-                .executeQuery(ENDLESS + "SELECT i, printf('%100d', i) FROM n LIMIT 1000000")) {
+                .executeQuery(ENDLESS + "SELECT i, printf('%1000d', i) FROM n LIMIT 100000")) {
           while (rows.next()) {
             assertEquals(++count, rows.getInt(1));
-            assertEquals(100, rows.getString(2).length());
+            assertEquals(1000, rows.getString(2).length());
           }
         }
-        assertEquals(1_000_000, count);
+        assertEquals(100_000, count);
         assertEquals(16 << 20, ((byte[]) scalar(db, "SELECT zeroblob(16 << 20)")).length);
       }
     }
@@ -281,5 +293,23 @@ class StatementIT extends SingleNode {
       values.add(rows.getObject(name));
     }
     return values;
+  }
+
+  @Test
+  void unreachableResultsAreReleased() throws Exception {
+    Statement kept = db.createStatement();
+    kept.execute(ENDLESS + "SELECT i FROM n");
+    for (int i = 0; i < 3; i++) {
+      db.createStatement().executeQuery(ENDLESS + "SELECT zeroblob(9999) AS leaked FROM n").next();
+    }
+    await(
+        "the release",
+        () -> {
+          System.gc();
+          return !node.get("/db/activity").contains("leaked");
+        });
+    for (int i = 1; i < 100_000; i++) {
+      assertTrue(kept.getResultSet().next());
+    }
   }
 }

@@ -12,6 +12,7 @@ import static rqlited.jdbc.Fixtures.scalar;
 
 import java.sql.Connection;
 import java.sql.DriverManager;
+import java.sql.PreparedStatement;
 import java.sql.SQLNonTransientException;
 import java.sql.SQLTransactionRollbackException;
 import java.sql.Savepoint;
@@ -151,5 +152,107 @@ class TransactionIT extends SingleNode {
       lossy.commit();
       assertEquals("1,2,6", stored());
     }
+  }
+
+  @Test
+  void releasingASavepointOfAutoCommitModeCommits() throws Exception {
+    Savepoint mark = db.setSavepoint();
+    insert(db, 1);
+    db.releaseSavepoint(db.setSavepoint());
+    assertNull(stored());
+    db.releaseSavepoint(mark);
+    assertEquals("1", stored());
+    db.commit();
+    insert(db, 2);
+    db.rollback();
+    db.setAutoCommit(true);
+
+    mark = db.setSavepoint();
+    insert(db, 3);
+    db.rollback(mark);
+    db.releaseSavepoint(mark);
+    db.rollback();
+    db.setAutoCommit(true);
+
+    db.releaseSavepoint(db.setSavepoint());
+    db.setAutoCommit(false);
+    insert(db, 4);
+    db.rollback();
+    db.setAutoCommit(true);
+
+    db.releaseSavepoint(db.setSavepoint());
+    insert(db, 5);
+    assertState("42000", db::rollback);
+    assertEquals("1,5", stored());
+  }
+
+  @Test
+  void savepointOfAutoCommitModeHonoursImmediate() throws Exception {
+    try (Connection holder = node.connect("immediate=true");
+        Connection waiter = node.connect("busy_timeout=0")) {
+      Savepoint mark = holder.setSavepoint();
+      scalar(holder, "SELECT count(*) FROM t");
+      assertState("40001", () -> exec(waiter, "BEGIN IMMEDIATE"));
+      insert(holder, 1);
+      holder.releaseSavepoint(mark);
+      assertEquals("1", stored());
+    }
+  }
+
+  @Test
+  void commitFailsOnlyIfSqlHasDiscardedTheWrites() throws Exception {
+    db.setAutoCommit(false);
+    insert(db, 1);
+    exec(db, "ROLLBACK");
+    assertState("42000", db::commit);
+    insert(db, 2);
+    exec(db, "COMMIT");
+    db.commit();
+    exec(db, "ROLLBACK");
+    db.commit();
+    insert(db, 3);
+    exec(db, "ROLLBACK");
+    db.setAutoCommit(true);
+    assertEquals("2", stored());
+  }
+
+  @Test
+  void oversizedTransactionDoesNotLookRetryable() throws Exception {
+    try (Node small = new Node("-tx-max-memory=16777216");
+        Connection loader = small.connect("")) {
+      exec(loader, "CREATE TABLE t (v)");
+      loader.setAutoCommit(false);
+      PreparedStatement insert = loader.prepareStatement("INSERT INTO t VALUES (length(?))");
+      insert.setBytes(1, new byte[1 << 20]);
+      assertState(
+          "HY000",
+          () -> {
+            for (int i = 0; i < 100; i++) {
+              insert.executeUpdate();
+            }
+          });
+      assertTrue(assertState("25000", loader::commit).getMessage().contains("too large"));
+      loader.rollback();
+      assertEquals(0, scalar(loader, "SELECT count(*) FROM t"));
+    }
+  }
+
+  /** Without the network timeout, it would wait for connect_timeout, which outlasts the test. */
+  @Test
+  void networkTimeoutLimitsRollbackAlsoDuringAHeartbeat() throws Exception {
+    for (boolean duringHeartbeat : List.of(false, true)) {
+      try (LossyRelay relay = new LossyRelay(node);
+          Connection cut =
+              DriverManager.getConnection(relay.url() + "?connect_timeout=1h&concurrent=true")) {
+        cut.setAutoCommit(false);
+        insert(cut, 1);
+        relay.silent = true;
+        int before = relay.requests.get();
+        await("a heartbeat", () -> !duringHeartbeat || relay.requests.get() > before);
+        cut.setNetworkTimeout(Runnable::run, 100);
+        cut.rollback();
+      }
+    }
+    assertNull(stored());
   }
 }

@@ -32,8 +32,8 @@ public final class Background {
   private Background() {}
 
   /** Runs a task once, after a delay. The task may block. */
-  static void after(long delayMs, Runnable task) {
-    TIMER.schedule(() -> WORKERS.execute(task), delayMs, TimeUnit.MILLISECONDS);
+  static Future<?> after(long delayMs, Runnable task) {
+    return TIMER.schedule(() -> WORKERS.execute(task), delayMs, TimeUnit.MILLISECONDS);
   }
 
   /** Repeats a task until it is cancelled. The task may block, and never overlaps itself. */

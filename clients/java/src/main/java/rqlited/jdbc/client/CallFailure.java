@@ -99,6 +99,11 @@ final class CallFailure extends IOException {
     return kind == Kind.REJECTED || kind == Kind.DENIED || kind == Kind.UNAUTHENTICATED;
   }
 
+  /** Only this released text distinguishes it from a single request that is too large. */
+  boolean isTransactionTooLarge() {
+    return kind == Kind.REJECTED && getMessage().contains("transaction too large");
+  }
+
   CallFailure as(Kind other) {
     return new CallFailure(other, getMessage());
   }

@@ -163,6 +163,10 @@ final class Channel implements AutoCloseable {
     return ended;
   }
 
+  boolean isRetired() {
+    return retired;
+  }
+
   boolean wasSilent() {
     return link.wasSilent();
   }

@@ -9,11 +9,11 @@ import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Properties;
-import java.util.Set;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import rqlited.v1.Level;
@@ -34,20 +34,11 @@ public final class Config {
   private static final Map<String, Double> UNIT_MS =
       Map.of("ns", 1e-6, "us", 1e-3, "ms", 1.0, "s", 1e3, "m", 6e4, "h", 3.6e6);
 
-  /** Options of sqlite-jdbc that only tune a local file. The server ignores their PRAGMAs too. */
-  private static final Set<String> FILE_OPTIONS =
-      Set.of(
-          "journal_mode",
-          "journal_size_limit",
-          "synchronous",
-          "cache_size",
-          "mmap_size",
-          "page_size",
-          "temp_store",
-          "locking_mode");
+  private static final int SQLITE_OPEN_READONLY = 1;
 
   final List<InetSocketAddress> hosts = new ArrayList<>();
   final Tls tls; // null for clear text
+  final boolean readOnly;
   final boolean immediate;
   final boolean localReads;
   final boolean anyCluster;
@@ -59,16 +50,19 @@ public final class Config {
   final RunRequest template;
 
   private final Map<Option, String> values = new HashMap<>();
-  private final List<String> unknownProperties = new ArrayList<>();
+  private final Map<String, String> unknownProperties = new LinkedHashMap<>();
+  private final Map<Option, Integer> initialPragmas = new LinkedHashMap<>();
   private final String publicUrl;
 
-  /** An option in the URL overrides the property of the same name. */
+  /** An option in the URL overrides the property of the same name, except for the user. */
   public Config(String url, Properties properties) throws SQLException {
     Matcher parts = URL_PARTS.matcher(url == null ? "" : url.strip());
     if (!parts.matches()) {
       throw invalidUrl();
     }
     readProperties(properties);
+    String user = get(Option.USER);
+    String password = get(Option.PASSWORD);
     readLogin(parts.group(1));
     for (String host : parts.group(2).split(",", -1)) {
       InetSocketAddress address = parseHost(host.strip());
@@ -79,6 +73,11 @@ public final class Config {
     }
     // jOOQ selects its dialect by ":sqlite:".
     publicUrl = PREFIX + "sqlite://" + parts.group(2) + readQuery(parts.group(3));
+    if (!user.isEmpty() && !user.equals(get(Option.USER))) {
+      values.put(Option.USER, user);
+      values.put(Option.PASSWORD, password);
+    }
+    readOnly = readReadOnly();
     immediate =
         flag(Option.IMMEDIATE)
             | !choice(Option.TRANSACTION_MODE, "deferred", "immediate", "exclusive")
@@ -91,11 +90,63 @@ public final class Config {
     }
     retryTimeoutMs = millis(Option.RETRY_TIMEOUT);
     settings = readSettings();
+    readInitialPragmas();
     template = buildTemplate();
     tls =
         flag(Option.TLS) || values.keySet().stream().anyMatch(o -> o.key.startsWith("tls_"))
             ? new Tls(this)
             : null;
+    for (var property : unknownProperties.entrySet()) {
+      if (tls == null && ForeignProperties.requiresTls(property.getKey(), property.getValue())) {
+        throw Errors.configuration(
+            "the property " + property.getKey() + " does not enable encryption; set tls=true");
+      }
+    }
+  }
+
+  /** Returns the values of the PRAGMAs that a new connection runs. */
+  public Map<Option, Integer> initialPragmas() {
+    return initialPragmas;
+  }
+
+  private boolean readReadOnly() throws SQLException {
+    Integer mode = integer(Option.OPEN_MODE);
+    if (mode == null) {
+      throw invalid(
+          Option.OPEN_MODE.key, "SQLite's open flags as a number, such as 1 for read-only");
+    }
+    return unknownProperties
+            .entrySet()
+            .removeIf(each -> ForeignProperties.requiresReadOnly(each.getKey(), each.getValue()))
+        || (mode & SQLITE_OPEN_READONLY) != 0;
+  }
+
+  private void readInitialPragmas() {
+    for (Option option : List.of(Option.USER_VERSION, Option.APPLICATION_ID)) {
+      initialPragmas.computeIfAbsent(option, this::integer);
+    }
+    if (ForeignProperties.isTrue(get(Option.DEFER_FOREIGN_KEYS))) {
+      initialPragmas.put(Option.DEFER_FOREIGN_KEYS, 1);
+    }
+  }
+
+  /** Returns null if the option is not set. A malformed value counts as an unknown property. */
+  private Integer integer(Option option) {
+    String text = get(option).strip();
+    try {
+      return text.isEmpty()
+          ? null
+          : text.startsWith("0x") ? Integer.decode(text) : Integer.valueOf(text);
+    } catch (NumberFormatException e) {
+      unknownProperties.put(option.key, text);
+      return null;
+    }
+  }
+
+  /** Encodes a limit as RunRequest does. */
+  private int limit(Option option) {
+    Integer value = integer(option);
+    return value == null || value < 0 || value == Integer.MAX_VALUE ? 0 : value + 1;
   }
 
   /** Returns the URL without credentials. */
@@ -105,7 +156,7 @@ public final class Config {
 
   /** Frameworks add properties of their own, so these cause only a warning. */
   public List<String> unknownProperties() {
-    return unknownProperties;
+    return List.copyOf(unknownProperties.keySet());
   }
 
   public String get(Option option) {
@@ -142,8 +193,8 @@ public final class Config {
           Option option = Option.find(key.toString());
           if (option != null && !value.toString().isEmpty()) {
             values.put(option, value.toString());
-          } else if (option == null && !FILE_OPTIONS.contains(key)) {
-            unknownProperties.add(key.toString());
+          } else if (option == null && !ForeignProperties.isHarmless(key.toString())) {
+            unknownProperties.put(key.toString(), value.toString());
           }
         });
   }
@@ -171,7 +222,7 @@ public final class Config {
       Option option = Option.find(pair[0]);
       if (option != null) {
         values.put(option, decode(pair[1]));
-      } else if (!FILE_OPTIONS.contains(pair[0])) {
+      } else if (!ForeignProperties.isHarmless(pair[0])) {
         // With an unescaped & or ?, the name is the rest of a password.
         String name = afterPassword || query.contains("@") ? "in the URL" : pair[0];
         throw Errors.configuration(
@@ -209,6 +260,9 @@ public final class Config {
     RunRequest.Builder request =
         RunRequest.newBuilder()
             .setPacked(true)
+            .setColumnOrigins(true)
+            .setLikePatternLimit(limit(Option.LIMIT_LIKE_PATTERN_LENGTH))
+            .setTriggerDepthLimit(limit(Option.LIMIT_TRIGGER_DEPTH))
             .setBinding(RunRequest.Binding.COMPLETE)
             .setManyParameters(true)
             .setLevel(Level.valueOf(level.toUpperCase(Locale.ROOT)))

@@ -111,6 +111,11 @@ public final class Errors {
         : new SQLNonTransientException(text, "25000", cause);
   }
 
+  /** Whether the user lacks a permission, or the connection is read-only. */
+  public static boolean isNotPermitted(SQLException e) {
+    return e.getErrorCode() == SQLITE_READONLY || "42501".equals(e.getSQLState());
+  }
+
   public static SQLException configuration(String message) {
     return new SQLNonTransientConnectionException(message, "08001");
   }

@@ -33,7 +33,13 @@ public enum Option {
   TRANSACTION_MODE("deferred"),
   DATE_CLASS("integer"),
   DATE_PRECISION("milliseconds"),
-  DATE_STRING_FORMAT("yyyy-MM-dd HH:mm:ss.SSS");
+  DATE_STRING_FORMAT("yyyy-MM-dd HH:mm:ss.SSS"),
+  OPEN_MODE("6"),
+  USER_VERSION(""),
+  APPLICATION_ID(""),
+  DEFER_FOREIGN_KEYS(""),
+  LIMIT_LIKE_PATTERN_LENGTH(""),
+  LIMIT_TRIGGER_DEPTH("");
 
   public final String key = name().toLowerCase(Locale.ROOT);
   public final String defaultValue;

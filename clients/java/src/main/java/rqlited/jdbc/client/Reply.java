@@ -2,6 +2,7 @@
 package rqlited.jdbc.client;
 
 import java.io.IOException;
+import java.lang.ref.WeakReference;
 import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.List;
@@ -38,6 +39,7 @@ public final class Reply implements Rows {
   private volatile Channel stream;
   private Router lender;
   private long fetchedAtMs;
+  private volatile WeakReference<Object> owner;
 
   /** The first hidden statements are the driver's own. Rows beyond maxRows are discarded. */
   Reply(Session session, Cancellation cancellation, int hidden, long maxRows) {
@@ -127,6 +129,19 @@ public final class Reply implements Rows {
 
   boolean isStreaming() {
     return stream != null;
+  }
+
+  /** Lets the session close a streamed result once its only reader is unreachable. */
+  public void setOwner(Object reader) {
+    if (isStreaming()) {
+      owner = new WeakReference<>(reader);
+    }
+  }
+
+  void closeIfAbandoned() {
+    if (owner != null && owner.refersTo(null)) {
+      close();
+    }
   }
 
   /** Reads ahead for a slow application, since the node cancels a result that is not being read. */

@@ -9,6 +9,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import org.apache.hc.core5.http2.H2ConnectionException;
 import rqlited.v1.Level;
 
 /** Keeps a session's channel at a healthy node of the right cluster, preferably the leader. */
@@ -110,18 +111,18 @@ final class Router {
     List<String> contested = new ArrayList<>();
     List<InetSocketAddress> candidates =
         local ? Hosts.resolve(config.hosts.get(0)) : hosts.inTurn(host, hostFailed);
-    for (InetSocketAddress candidate : candidates) {
-      try {
-        moveTo(candidate, cancellation.clamp(config.connectTimeoutMs), contested);
-        return;
-      } catch (IOException e) {
-        failures.add(
-            Hosts.name(candidate)
-                + ": "
-                + (candidate.isUnresolved() ? "unknown host" : e.getMessage()));
-      }
-      if (cancellation.isDue()) {
-        break;
+    try (Dialer dialer =
+        new Dialer(candidates, this::dial, config.connectTimeoutMs, cancellation)) {
+      for (Dialer.Attempt attempt; (attempt = dialer.next()) != null; ) {
+        try {
+          moveTo(attempt.channel(), contested);
+          return;
+        } catch (IOException e) {
+          failures.add(
+              Hosts.name(attempt.host())
+                  + ": "
+                  + (attempt.host().isUnresolved() ? "unknown host" : e.getMessage()));
+        }
       }
     }
     if (local
@@ -139,7 +140,7 @@ final class Router {
     for (InetSocketAddress candidate : found) {
       try {
         if (!found.contains(host) && !hosts.isAvoided(candidate)) {
-          moveTo(candidate, 1 + cancellation.clamp(4 * MOVE_MS) / 4, new ArrayList<>());
+          moveTo(dial(candidate, 1 + cancellation.clamp(4 * MOVE_MS) / 4), new ArrayList<>());
         }
       } catch (IOException e) {
         // The current node forwards requests.
@@ -149,18 +150,20 @@ final class Router {
     nextMoveMs = Background.nowMs() + MOVE_MS;
   }
 
-  private void moveTo(InetSocketAddress candidate, int timeoutMs, List<String> contested)
-      throws IOException {
+  /** Any thread may call this. */
+  private Channel dial(InetSocketAddress candidate, int timeoutMs) throws IOException {
     long startedMs = Background.nowMs();
-    Channel opened;
     try {
-      opened = greet(candidate, timeoutMs);
+      return greet(candidate, timeoutMs);
     } catch (IOException e) {
       if (Background.nowMs() - startedMs >= Math.min(MOVE_MS / 2, config.connectTimeoutMs)) {
         hosts.avoid(candidate);
       }
       throw e;
     }
+  }
+
+  private void moveTo(Channel opened, List<String> contested) throws IOException {
     if (!admits(opened)) {
       opened.close();
       contested.add(opened.trailer(Lineage.HEADER));
@@ -171,9 +174,9 @@ final class Router {
     }
     close();
     channel = opened;
-    host = candidate;
+    host = opened.host;
     hostFailed = false;
-    hosts.connected(candidate);
+    hosts.connected(host);
     note(opened);
   }
 
@@ -188,6 +191,9 @@ final class Router {
       return opened;
     } catch (IOException e) {
       opened.close();
+      if (config.tls == null && e instanceof H2ConnectionException) {
+        throw new IOException(e.getMessage() + "; if this port uses TLS, set tls=true", e);
+      }
       throw e;
     }
   }

@@ -10,6 +10,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
 import rqlited.jdbc.client.CallFailure.Kind;
@@ -32,8 +33,25 @@ public final class Session {
     PENDING,
     /** BEGIN has run. The application's SQL may have ended the transaction since. */
     STARTED,
+    /** Like STARTED, after a savepoint in auto-commit mode. Without BEGIN, its release commits. */
+    SAVEPOINT,
     /** An error ended the transaction. Statements fail until commit() or rollback(). */
     ABORTED
+  }
+
+  /** How the driver begins a transaction. */
+  public enum Locking {
+    CONFIGURED,
+    OPTIMISTIC,
+    LEASE
+  }
+
+  /** What has become of the latest writes since commit() or rollback(). */
+  private enum Writes {
+    NONE,
+    OPEN,
+    COMMITTED_BY_SQL,
+    ROLLED_BACK_BY_SQL
   }
 
   final ReentrantLock lock = new ReentrantLock();
@@ -51,6 +69,12 @@ public final class Session {
   /** Why commit() must fail: the transaction was aborted, or the previous commit() lost it. */
   private SQLException commitFailure;
 
+  /** The transaction exceeded a size limit, and no request has succeeded since. */
+  private SQLException tooLarge;
+
+  private volatile Writes writes = Writes.NONE;
+  private volatile Locking locking = Locking.CONFIGURED;
+  private volatile Cancellation heartbeat = new Cancellation(0, 0);
   private boolean mayHoldLease;
   private boolean tickScheduled;
   private long usedAtMs;
@@ -83,22 +107,82 @@ public final class Session {
   /** Runs commands in one request, up to the first that fails. The reply holds that error. */
   public Reply run(List<Command> commands, Cancellation cancellation, long maxRows)
       throws SQLException {
-    lock.lock();
+    acquire();
     try {
       checkOpen();
       if (phase == Phase.ABORTED) {
         throw commitFailure;
       }
       commitFailure = null;
+      RunRequest restriction =
+          config.readOnly && !readOnly ? ReadOnlyMode.restrict(this, commands) : null;
       RunRequest.Builder request = request().setQueryOnly(readOnly);
-      if (phase == Phase.PENDING) {
-        mayHoldLease = config.immediate && !readOnly;
-        request.addStatements((mayHoldLease ? BEGIN_IMMEDIATE : BEGIN).encode(null));
+      if (restriction != null) {
+        request.mergeFrom(restriction);
       }
-      return send(request, commands, cancellation, maxRows);
+      if (locking == Locking.OPTIMISTIC) {
+        request.setConcurrent(true);
+      }
+      if (phase == Phase.PENDING) {
+        mayHoldLease = wantsLease();
+        request.addStatements((mayHoldLease ? BEGIN_IMMEDIATE : BEGIN).encode(null));
+      } else if (phase == Phase.SAVEPOINT && inTransaction() && wantsLease()) {
+        request.setNeedsLease(commands.stream().noneMatch(each -> each.sql().mayCommit(true)));
+      }
+      Reply reply = send(request, commands, cancellation, maxRows);
+      trackWrites(commands.subList(0, Math.min(commands.size(), reply.counts().size())));
+      return reply;
     } finally {
       lock.unlock();
     }
+  }
+
+  private boolean wantsLease() {
+    return !isReadOnly()
+        && (locking == Locking.CONFIGURED ? config.immediate : locking == Locking.LEASE);
+  }
+
+  private void trackWrites(List<Command> succeeded) {
+    if (succeeded.isEmpty()) {
+      return;
+    }
+    if (succeeded.stream().anyMatch(command -> command.sql().mayModify())) {
+      writes = Writes.OPEN;
+    }
+    if (writes == Writes.OPEN && !inTransaction()) {
+      Sql last = succeeded.get(succeeded.size() - 1).sql();
+      writes =
+          isAutoCommit()
+              ? Writes.NONE
+              : last.rollsBack() ? Writes.ROLLED_BACK_BY_SQL : Writes.COMMITTED_BY_SQL;
+    }
+  }
+
+  public void setLocking(Locking locking) {
+    this.locking = locking;
+  }
+
+  public boolean hasOpenWrites() {
+    return inTransaction() && writes == Writes.OPEN;
+  }
+
+  /** Call this before a SAVEPOINT. Returns whether auto-commit mode was on. */
+  public boolean leaveAutoCommitForSavepoint() {
+    acquire();
+    try {
+      if (!isAutoCommit()) {
+        return false;
+      }
+      phase = Phase.SAVEPOINT;
+      return true;
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Call this after a rollback to the savepoint that began the transaction. */
+  public void forgetWrites() {
+    writes = Writes.NONE;
   }
 
   /** Runs one of the driver's own queries. It joins an open transaction, but starts none. */
@@ -151,11 +235,15 @@ public final class Session {
   }
 
   public void setAutoCommit(boolean on) throws SQLException {
-    lock.lock();
+    acquire();
     try {
       checkOpen();
-      if (on == isAutoCommit()) {
+      boolean released = phase == Phase.SAVEPOINT && !inTransaction();
+      if (on == isAutoCommit() && !released) {
         return;
+      }
+      if (!inTransaction()) {
+        writes = Writes.NONE; // unlike commit(), a change of mode may follow the SQL ROLLBACK
       }
       if (!on) {
         phase = inTransaction() ? Phase.STARTED : Phase.PENDING;
@@ -177,12 +265,14 @@ public final class Session {
   }
 
   public void commit() throws SQLException {
-    lock.lock();
+    acquire();
     try {
       checkManual();
+      Cancellation limit = newCancellation(0);
+      boolean discarded = writes == Writes.ROLLED_BACK_BY_SQL && !inTransaction();
       if (commitFailure == null && inTransaction() && !state.getReadOnly()) {
         try {
-          checked(send(request(), List.of(COMMIT), newCancellation(0), 0));
+          checked(send(request(), List.of(COMMIT), limit, 0));
         } catch (SQLException e) {
           if (phase != Phase.ABORTED) {
             throw e; // still open, as after the violation of a deferred constraint
@@ -190,9 +280,13 @@ public final class Session {
           commitFailure = e;
         }
       }
-      endTransaction();
+      endTransaction(limit);
       if (commitFailure != null) {
         throw commitFailure;
+      }
+      if (discarded) {
+        throw Errors.sqlite(
+            Errors.SQLITE_ERROR, "cannot commit: a SQL statement has rolled the transaction back");
       }
     } finally {
       lock.unlock();
@@ -200,11 +294,15 @@ public final class Session {
   }
 
   public void rollback() throws SQLException {
-    lock.lock();
+    Cancellation limit = newCancellation(0);
+    acquire();
     try {
       checkManual();
-      boolean endedBySql = phase == Phase.STARTED && !inTransaction();
-      endTransaction();
+      boolean endedBySql =
+          !inTransaction()
+              && (phase == Phase.STARTED
+                  || (phase == Phase.SAVEPOINT && writes == Writes.COMMITTED_BY_SQL));
+      endTransaction(limit);
       commitFailure = null;
       if (endedBySql) {
         throw Errors.sqlite(
@@ -217,7 +315,7 @@ public final class Session {
   }
 
   public boolean isReadOnly() {
-    return readOnly;
+    return readOnly || config.readOnly;
   }
 
   public void setReadOnly(boolean on) {
@@ -244,12 +342,13 @@ public final class Session {
 
   /** Rolls back an open transaction, and frees the TEMP objects. */
   public void close() {
-    lock.lock();
+    Cancellation limit = newCancellation(0);
+    acquire();
     try {
       if (!closed) {
-        transport.flush();
+        transport.flush(cleanupLimit(limit));
         if (inTransaction() || state.getHasTemp()) {
-          transport.tryDeliver(request().setClose(true).build());
+          transport.tryDeliver(request().setClose(true).build(), cleanupLimit(limit));
         }
       }
     } finally {
@@ -275,7 +374,7 @@ public final class Session {
   }
 
   private Reply inspect(Command command, boolean describe) throws SQLException {
-    lock.lock();
+    acquire();
     try {
       checkOpen();
       return checked(
@@ -339,7 +438,12 @@ public final class Session {
       }
     } catch (CallFailure e) {
       reply.close();
-      SQLException error = Errors.of(e);
+      // The server reports every aborted transaction as a conflict, which invites a retry.
+      SQLException error =
+          e.kind == Kind.CONFLICT && tooLarge != null ? Errors.aborted(tooLarge) : Errors.of(e);
+      if (e.isTransactionTooLarge() && open) {
+        tooLarge = error;
+      }
       adopt(reply, error, e.kind != Kind.SQL && !e.isRefusal());
       // Outside a transaction, this marks the counters as unknown.
       abort |= e.kind == Kind.UNKNOWN || (e.kind == Kind.RESULTS_LOST && reply.state == null);
@@ -351,6 +455,7 @@ public final class Session {
       disconnect(); // for example, out of memory in the middle of a message
       throw e;
     }
+    tooLarge = null;
     adopt(reply, reply.error(), false);
     return reply;
   }
@@ -359,17 +464,23 @@ public final class Session {
   private void adopt(Reply reply, SQLException error, boolean uncertain) {
     boolean wasOpen = inTransaction() || reply.began;
     if (reply.isStreaming()) {
+      streams.forEach(Reply::closeIfAbandoned);
       streams.add(reply);
     } else if (reply.state != null) {
       state = reply.state;
       abort = false;
       detach = false;
     }
+    if (!inTransaction()) {
+      tooLarge = null;
+    }
     abort |= uncertain && inTransaction();
     if (phase == Phase.PENDING && (wasOpen || inTransaction())) {
       phase = Phase.STARTED;
     }
-    if (phase == Phase.STARTED && error != null && (inTransaction() ? uncertain : wasOpen)) {
+    if ((phase == Phase.STARTED || phase == Phase.SAVEPOINT)
+        && error != null
+        && (inTransaction() ? uncertain : wasOpen)) {
       phase = Phase.ABORTED;
       commitFailure = Errors.aborted(error);
     }
@@ -378,19 +489,40 @@ public final class Session {
   }
 
   /** Rolls back whatever is open. A transaction that the request does not reach expires. */
-  private void endTransaction() {
+  private void endTransaction(Cancellation limit) {
+    writes = Writes.NONE;
+    tooLarge = null;
     phase = Phase.PENDING;
     if (!inTransaction()) {
       return;
     }
     RunRequest request = request().addStatements(ROLLBACK.encode(null)).build();
     if (state.getReadOnly() && !mayHoldLease && !abort) {
-      transport.post(request); // it has no effect that a later request could miss
+      // It has no effect that a later request could miss.
+      transport.post(request, cleanupLimit(limit));
     } else {
-      state = Objects.requireNonNullElse(transport.tryDeliver(request), state);
+      state = Objects.requireNonNullElse(transport.tryDeliver(request, cleanupLimit(limit)), state);
     }
     detach = !state.getAutocommit();
     abort = false;
+  }
+
+  /** The time for a request that may fail without harm: what the caller has left, at most. */
+  private Cancellation cleanupLimit(Cancellation caller) {
+    return new Cancellation(0, caller.clamp(config.connectTimeoutMs));
+  }
+
+  /** Takes the lock. A heartbeat that holds it is abandoned after the network timeout. */
+  private void acquire() {
+    if (lock.tryLock()) {
+      return;
+    }
+    int timeoutMs = networkTimeoutMs;
+    Future<?> timer = timeoutMs == 0 ? null : Background.after(timeoutMs, heartbeat::cancel);
+    lock.lock();
+    if (timer != null) {
+      timer.cancel(false);
+    }
   }
 
   private boolean needsHeartbeats() {
@@ -426,10 +558,13 @@ public final class Session {
     try {
       if (!closed && needsHeartbeats() && Background.nowMs() - usedAtMs >= HEARTBEAT_MS) {
         // If the transaction is lost, its next statement reports that.
+        heartbeat = cleanupLimit(newCancellation(0));
         transport.post(
-            RunRequest.newBuilder().setState(state.getState()).setHeartbeat(true).build());
-        transport.flush();
+            RunRequest.newBuilder().setState(state.getState()).setHeartbeat(true).build(),
+            heartbeat);
+        transport.flush(heartbeat);
       }
+      streams.forEach(Reply::closeIfAbandoned);
       streams.forEach(reply -> reply.keepAlive(READ_AHEAD_MS));
       tickScheduled = false;
       scheduleTick();

@@ -27,6 +27,8 @@ public final class Sql {
   private boolean writes;
   private boolean begins;
   private boolean ends;
+  private boolean modifies;
+  private boolean rollsBack;
   private boolean returning;
   private boolean upsert;
   private String target;
@@ -70,6 +72,20 @@ public final class Sql {
     return target;
   }
 
+  /** Whether a statement is neither a query nor transaction control. */
+  boolean mayModify() {
+    return modifies;
+  }
+
+  /** Whether the last statement other than a query is the ROLLBACK of a whole transaction. */
+  boolean rollsBack() {
+    return rollsBack;
+  }
+
+  boolean isSingle() {
+    return statements == 1;
+  }
+
   boolean mayBegin() {
     return begins;
   }
@@ -83,6 +99,7 @@ public final class Sql {
 
   private void scanStatement(Lexer tokens) {
     boolean inWith = tokens.is("WITH");
+    boolean rollback = tokens.is("ROLLBACK");
     verb = verbOf(tokens);
     returning = false;
     upsert = false;
@@ -107,6 +124,7 @@ public final class Sql {
         case ':', '@', '$', '#' -> count += names.add(tokens.text()) ? 1 : 0;
         default -> {
           returning |= tokens.is("RETURNING");
+          rollback = rollback && !tokens.is("TO");
           upsert |= afterDo && tokens.is("UPDATE");
         }
       }
@@ -117,6 +135,8 @@ public final class Sql {
     parameters += count;
     begins |= verb == Verb.BEGIN;
     ends |= verb == Verb.END;
+    modifies |= verb != Verb.QUERY && verb != Verb.BEGIN && verb != Verb.END;
+    rollsBack = verb == Verb.QUERY ? rollsBack : rollback;
     writes |= verb != Verb.QUERY && verb != Verb.BEGIN;
   }
 

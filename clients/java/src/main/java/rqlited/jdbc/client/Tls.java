@@ -35,6 +35,7 @@ import javax.net.ssl.TrustManagerFactory;
 final class Tls {
   private static final Pattern PRIVATE_KEY =
       Pattern.compile("-----BEGIN (RSA |EC )?PRIVATE KEY-----([\\w+/=\\s]+)-----END");
+  private static final String KEY_STORE = "javax.net.ssl.keyStore";
   private static final int DER_SEQUENCE = 0x30;
   private static final int DER_OCTETS = 0x04;
   private static final byte[] DER_ZERO = {2, 1, 0};
@@ -57,7 +58,7 @@ final class Tls {
       } else {
         context = SSLContext.getInstance("TLS");
         context.init(
-            key.isEmpty() ? null : identity(certificate, key),
+            key.isEmpty() ? jvmIdentity() : identity(certificate, key),
             authority.isEmpty() ? null : trust(authority),
             null);
       }
@@ -98,6 +99,28 @@ final class Tls {
     var managers = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
     managers.init(store, new char[0]);
     return managers.getKeyManagers();
+  }
+
+  /** Returns the keys of javax.net.ssl.keyStore, which only the default context loads, or null. */
+  private static KeyManager[] jvmIdentity() {
+    String file = System.getProperty(KEY_STORE, "");
+    if (file.isEmpty()) {
+      return null;
+    }
+    String type = System.getProperty(KEY_STORE + "Type", KeyStore.getDefaultType());
+    String provider = System.getProperty(KEY_STORE + "Provider", "");
+    String secret = System.getProperty(KEY_STORE + "Password", "");
+    char[] password = secret.isEmpty() ? null : secret.toCharArray();
+    try (InputStream in = file.equals("NONE") ? null : Files.newInputStream(Path.of(file))) {
+      KeyStore store =
+          provider.isEmpty() ? KeyStore.getInstance(type) : KeyStore.getInstance(type, provider);
+      store.load(in, password);
+      var managers = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
+      managers.init(store, password);
+      return managers.getKeyManagers();
+    } catch (IOException | GeneralSecurityException e) {
+      return null; // the node may not require a certificate, and otherwise reports that it does
+    }
   }
 
   private static KeyStore emptyStore() throws IOException, GeneralSecurityException {

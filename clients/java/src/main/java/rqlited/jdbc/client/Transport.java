@@ -121,8 +121,8 @@ final class Transport {
    * Sends a request whose effect would otherwise follow from a timeout. Returns the new state, or
    * null.
    */
-  rqlited.v1.Connection tryDeliver(RunRequest request) {
-    Reply reply = new Reply(null, new Cancellation(0, config.connectTimeoutMs), 0, 0);
+  rqlited.v1.Connection tryDeliver(RunRequest request, Cancellation limit) {
+    Reply reply = new Reply(null, limit, 0, 0);
     for (int i = 0; i < 2 && !reply.cancellation.isDue(); i++) {
       try {
         attempt(router, request, reply, SHORT_SILENCE_MS);
@@ -138,20 +138,22 @@ final class Transport {
   }
 
   /** Like {@link #tryDeliver}, without waiting for the response. */
-  void post(RunRequest request) {
+  void post(RunRequest request, Cancellation limit) {
     try {
-      unawaited =
-          start(router, request, new Cancellation(0, config.connectTimeoutMs), SHORT_SILENCE_MS);
+      unawaited = start(router, request, limit, SHORT_SILENCE_MS);
+      if (unawaited.isRetired()) {
+        flush(limit); // the next request closes this channel
+      }
     } catch (IOException e) {
       router.leave();
     }
   }
 
   /** Waits for a posted request, which the node might drop if its client disconnects. */
-  void flush() {
+  void flush(Cancellation limit) {
     try {
       if (unawaited != null) {
-        unawaited.limit(new Cancellation(0, config.connectTimeoutMs), SHORT_SILENCE_MS);
+        unawaited.limit(limit, SHORT_SILENCE_MS);
         unawaited.finish();
       }
     } catch (IOException e) {

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: MIT
+package rqlited.jdbc;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static rqlited.jdbc.Fixtures.assertState;
+import static rqlited.jdbc.Fixtures.exec;
+import static rqlited.jdbc.Fixtures.scalar;
+
+import java.nio.file.Files;
+import java.sql.Connection;
+import java.util.List;
+import java.util.Locale;
+import org.junit.jupiter.api.Test;
+import org.sqlite.SQLiteConfig;
+
+class PropertiesIT extends SingleNode {
+  @Test
+  void readOnlyConnectionCannotWrite() throws Exception {
+    insert(db, 1);
+    for (String options :
+        List.of(
+            "open_mode=1",
+            "open_mode=65&immediate=true&user_version=3",
+            "readOnly=true",
+            "query_only=1")) {
+      try (Connection reader = node.connectWith(options)) {
+        reader.setReadOnly(false); // as pools do
+        assertTrue(reader.isReadOnly());
+        exec(reader, "PRAGMA query_only = 0; PRAGMA foreign_keys = 1; PRAGMA cache_size = 99");
+        assertState("25006", () -> exec(reader, "DELETE FROM t"));
+        exec(reader, "CREATE TEMP TABLE s (v)");
+        for (String sql :
+            List.of(
+                "DELETE FROM s; DELETE FROM t",
+                "DROP TABLE t",
+                "VACUUM",
+                "ANALYZE",
+                "PRAGMA user_version = 1",
+                "WITH c AS (SELECT 1) DELETE FROM t")) {
+          assertState("25006", () -> exec(reader, sql));
+        }
+        reader.setAutoCommit(false);
+        exec(reader, "INSERT INTO s VALUES (1)");
+        assertState("25006", () -> exec(reader, "DELETE FROM t"));
+        assertEquals(1, scalar(reader, "SELECT v FROM t"));
+        reader.commit();
+        assertEquals(1, scalar(reader, "SELECT v FROM s"));
+      }
+    }
+    assertEquals(0, scalar(db, "PRAGMA user_version"));
+  }
+
+  @Test
+  void requestForTlsIsNeverIgnored() throws Exception {
+    for (String option :
+        List.of("ssl=true", "useSSL=TRUE", "sslmode=verify-full", "encrypt=true")) {
+      assertTrue(
+          assertState("08001", () -> node.connectWith(option)).getMessage().contains("tls=true"));
+    }
+    try (Connection plain =
+        node.connectWith("ssl=false&sslmode=prefer&framework=x&user_version=x")) {
+      assertTrue(plain.getWarnings().getMessage().contains("framework"));
+    }
+  }
+
+  @Test
+  void manualClassifiesEveryPropertyOfSqliteJdbc() throws Exception {
+    String manual = Files.readString(Fixtures.CHECKOUT.resolve("docs/reference/sqlite-jdbc.md"));
+    for (var pragma : SQLiteConfig.Pragma.values()) {
+      String name = pragma.pragmaName;
+      String row =
+          manual
+              .lines()
+              .filter(line -> line.startsWith("|") && line.contains("`" + name + "`"))
+              .findFirst()
+              .orElse("");
+      if (row.startsWith("| Honoured")) {
+        assertEquals(name, rqlited.jdbc.client.Option.valueOf(name.toUpperCase(Locale.ROOT)).key);
+      } else if (row.startsWith("| Ignored")) {
+        node.connect(name + "=1").close();
+      } else {
+        assertTrue(row.startsWith("| Unsupported"), name);
+        assertState("08001", () -> node.connect(name + "=1"));
+        try (Connection warned = node.connectWith(name + "=1")) {
+          assertTrue(warned.getWarnings().getMessage().contains(name));
+        }
+      }
+    }
+  }
+
+  @Test
+  void frozenFirstHostLeavesTimeForTheOthers() throws Exception {
+    try (LossyRelay frozen = new LossyRelay(node)) {
+      frozen.silent = true;
+      var source =
+          new RqlitedDataSource(frozen.url() + ",127.0.0.1:" + node.http + "?connect_timeout=1h");
+      source.setLoginTimeout(30);
+      try (Connection connected = source.getConnection()) {
+        assertEquals(1, scalar(connected, "SELECT 1"));
+      }
+    }
+  }
+}
