@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Unary calls: answers, errors, deadlines, cancelling, many at once, large ones. */
+#include "core/net/rpc/conn.h"
+#include "core/net/rpc/internal.h"
 #include "tests/unit/net/rpc/harness.h"
 
 enum { HELD_MAX = 2000 };
@@ -506,10 +508,40 @@ static void a_channel_may_be_freed_in_a_callback(void **state)
     world_close(&w);
 }
 
+static void stream_ids_cross_their_boundaries_and_wrap(void **state)
+{
+    static const unsigned bits[] = {16, 24, 31, 32};
+    Rqlite__NodeInfoRequest info = RQLITE__NODE_INFO_REQUEST__INIT;
+    struct outcome got;
+    struct world w;
+
+    (void)state;
+    open_served(&w, NULL, NULL);
+    struct net_request_options o =
+        ask(&net_service_cluster, NET_CLUSTER_INFO, &info, &got);
+    start(w.channel, &o);
+    WAIT(&w, got.done);
+    struct conn *conn = LIST_ITEM(w.here.net->conns.next, struct conn, all);
+
+    for (size_t i = 0; i < sizeof bits / sizeof *bits; i++) {
+        conn->next_id = (uint32_t)((UINT64_C(1) << bits[i]) - 2);
+        for (int call = 0; call < 4; call++) {
+            got.done = 0;
+            start(w.channel, &o);
+            WAIT(&w, got.done);
+            assert_int_equal(got.why.code, ERR_OK);
+        }
+    }
+    assert_int_equal(stats_of(&w.there).accepted, 1);
+    assert_int_equal(conn->next_id, 3); /* 0 is skipped */
+    world_close(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_call_is_answered),
+        cmocka_unit_test(stream_ids_cross_their_boundaries_and_wrap),
         cmocka_unit_test(metadata_and_status_arrive),
         cmocka_unit_test(what_is_not_served_is_refused_and_not_run),
         cmocka_unit_test(a_message_that_is_none_is_refused),
