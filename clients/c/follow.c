@@ -28,6 +28,7 @@ struct follow {
 
     struct arena change; /* the last one given */
     struct buf bytes;    /* its texts and blobs */
+    unsigned pragmas;    /* its rqlite_change_pragmas() */
 };
 
 void follow_free(struct follow *f)
@@ -163,6 +164,8 @@ static enum rqlite_code follow_read(struct follow *f, const Rqlite__ChangeRecord
                                   .columns = (const char *const *)m->columns,
                                   .n_columns = m->n_columns,
                                   .sql = m->sql};
+    f->pragmas = (m->legacy_alter_table ? RQLITE_LEGACY_ALTER_TABLE : 0U) |
+                 (m->foreign_keys ? RQLITE_FOREIGN_KEYS : 0U);
     out->before = follow_values(f, m->before, m->n_before);
     out->after = follow_values(f, m->after, m->n_after);
     if (!arena_failed(&f->change)) return RQLITE_OK;
@@ -255,6 +258,11 @@ enum rqlite_code rqlite_try_next_change(struct rqlite_call *call,
                                         struct rqlite_change *change)
 {
     return client_try_next(call, change, follow_take);
+}
+
+unsigned rqlite_change_pragmas(const struct rqlite_call *call)
+{
+    return call && call->follow ? call->follow->pragmas : 0;
 }
 
 /* --- the beginning -------------------------------------------------------------------- */

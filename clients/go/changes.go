@@ -24,6 +24,8 @@ type Change struct {
 	SQL                string    // for "ddl"
 	Position           uint64    // shared by all changes of one transaction
 	Time               time.Time // zero in a snapshot
+	LegacyAlterTable   bool      // SQL is an ALTER TABLE that ran with this PRAGMA on
+	ForeignKeys        bool      // both PRAGMAs were on
 }
 
 // ChangeOptions selects changes. The zero value means all rows, from now on.
@@ -90,6 +92,7 @@ func (s *ChangeStream) Next() (Change, error) {
 		Op: strings.ToLower(c.Op.String()), Table: c.Table, SQL: c.Sql, Position: c.Position,
 		Before: rowMap(c.Columns, c.Before), After: rowMap(c.Columns, c.After),
 		OldRowID: c.OldRowId, NewRowID: c.NewRowId,
+		LegacyAlterTable: c.LegacyAlterTable, ForeignKeys: c.ForeignKeys,
 	}
 	if c.TimeMs != 0 {
 		change.Time = time.UnixMilli(int64(c.TimeMs))

@@ -21,7 +21,9 @@ enum {
     CHANGE_AFTER,
     CHANGE_SQL,
     CHANGE_POSITION,
-    CHANGE_TIME
+    CHANGE_TIME,
+    CHANGE_LEGACY_ALTER,
+    CHANGE_FOREIGN_KEYS
 };
 
 struct grpc_subscriber {
@@ -68,6 +70,8 @@ static void grpc_put_change(struct buf *out, const struct feed_record *record,
     grpc_put_string(out, CHANGE_SQL, change->sql);
     grpc_put_number(out, CHANGE_POSITION, record->index);
     grpc_put_number(out, CHANGE_TIME, record->time_ms);
+    grpc_put_number(out, CHANGE_LEGACY_ALTER, change->legacy_alter_table != 0);
+    grpc_put_number(out, CHANGE_FOREIGN_KEYS, change->foreign_keys != 0);
     grpc_field_close(out, field);
 }
 

@@ -97,6 +97,14 @@ void group_put(struct buf *out, const Rqlite__Change *c, bool first,
         json_key(&j, c->op == RQLITE__CHANGE__OP__DDL ? "sql" : "table");
         json_put_cstring(out, c->op == RQLITE__CHANGE__OP__DDL ? c->sql : c->table);
     }
+    if (c->legacy_alter_table) {
+        json_key(&j, "legacy_alter_table");
+        json_put_bool(out, true);
+    }
+    if (c->foreign_keys) {
+        json_key(&j, "foreign_keys");
+        json_put_bool(out, true);
+    }
     if (c->new_row_id) {
         json_key(&j, "new_row_id");
         json_put_int(out, c->new_row_id);

@@ -159,6 +159,8 @@ class Copy:
             return False
         for e in group["events"]:
             try:
+                if e["op"] == "DDL":
+                    self.use_settings(e)
                 self.define(e["sql"]) if e["op"] == "DDL" else self.change(e)
             except (sqlite3.Error, AssertionError, KeyError) as wrong:
                 raise AssertionError("entry %d: %.600r: %.600r" % (group["index"], e, wrong)) from None
@@ -174,10 +176,15 @@ class Copy:
             assert self.apply(m.data)
         return None
 
+    def use_settings(self, event):
+        for name in "legacy_alter_table", "foreign_keys":
+            self.db.execute("PRAGMA %s = %s" % (name, event.get(name, False)))
+
     def define(self, sql):
         for _, trigger in self.triggers:
             self.db.execute(trigger)
         self.db.executescript(sql)
+        self.use_settings({})
         self.triggers = self.db.execute("SELECT name, sql FROM sqlite_schema WHERE type = 'trigger'").fetchall()
         for name, _ in self.triggers:
             self.db.execute("DROP TRIGGER " + quoted(name))

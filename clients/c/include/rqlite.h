@@ -577,6 +577,10 @@ RQLITE_API enum rqlite_code rqlite_next_change(struct rqlite_call *call,
 RQLITE_API enum rqlite_code rqlite_try_next_change(struct rqlite_call *call,
                                                    struct rqlite_change *change);
 
+enum { RQLITE_LEGACY_ALTER_TABLE = 1, RQLITE_FOREIGN_KEYS = 2 };
+/* After RQLITE_CHANGE_DDL: the PRAGMAs that a copy must turn on for its sql, as those bits. */
+RQLITE_API unsigned rqlite_change_pragmas(const struct rqlite_call *call);
+
 /* --- event loops ------------------------------------------------------------------ */
 
 /* A descriptor that polls readable when rqlite_process() has something to do.  It stays

@@ -25,12 +25,14 @@ class Change:
     sql: str
     position: int
     time_ms: int
+    legacy_alter_table: bool = False  # sql is an ALTER TABLE that ran with this PRAGMA on
+    foreign_keys: bool = False  # both PRAGMAs were on
 
 
 def _decode(change: pb.Change) -> Change:
     before, after = (dict(zip(change.columns, map(_values.decode, row))) or None for row in (change.before, change.after))
     return Change(pb.Change.Op.Name(change.op).lower(), change.table, before, after, change.old_row_id,
-                  change.new_row_id, change.sql, change.position, change.time_ms)
+                  change.new_row_id, change.sql, change.position, change.time_ms, change.legacy_alter_table, change.foreign_keys)
 
 
 class BaseChangeStream:

@@ -366,7 +366,7 @@ class ChangesResponse(_message.Message):
     def __init__(self, changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ..., position: _Optional[int] = ..., snapshot: bool = ...) -> None: ...
 
 class Change(_message.Message):
-    __slots__ = ("op", "table", "new_row_id", "old_row_id", "columns", "before", "after", "sql", "position", "time_ms")
+    __slots__ = ("op", "table", "new_row_id", "old_row_id", "columns", "before", "after", "sql", "position", "time_ms", "legacy_alter_table", "foreign_keys")
     class Op(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         OP_UNSPECIFIED: _ClassVar[Change.Op]
@@ -391,6 +391,8 @@ class Change(_message.Message):
     SQL_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     TIME_MS_FIELD_NUMBER: _ClassVar[int]
+    LEGACY_ALTER_TABLE_FIELD_NUMBER: _ClassVar[int]
+    FOREIGN_KEYS_FIELD_NUMBER: _ClassVar[int]
     op: Change.Op
     table: str
     new_row_id: int
@@ -401,7 +403,9 @@ class Change(_message.Message):
     sql: str
     position: int
     time_ms: int
-    def __init__(self, op: _Optional[_Union[Change.Op, str]] = ..., table: _Optional[str] = ..., new_row_id: _Optional[int] = ..., old_row_id: _Optional[int] = ..., columns: _Optional[_Iterable[str]] = ..., before: _Optional[_Iterable[_Union[Value, _Mapping]]] = ..., after: _Optional[_Iterable[_Union[Value, _Mapping]]] = ..., sql: _Optional[str] = ..., position: _Optional[int] = ..., time_ms: _Optional[int] = ...) -> None: ...
+    legacy_alter_table: bool
+    foreign_keys: bool
+    def __init__(self, op: _Optional[_Union[Change.Op, str]] = ..., table: _Optional[str] = ..., new_row_id: _Optional[int] = ..., old_row_id: _Optional[int] = ..., columns: _Optional[_Iterable[str]] = ..., before: _Optional[_Iterable[_Union[Value, _Mapping]]] = ..., after: _Optional[_Iterable[_Union[Value, _Mapping]]] = ..., sql: _Optional[str] = ..., position: _Optional[int] = ..., time_ms: _Optional[int] = ..., legacy_alter_table: bool = ..., foreign_keys: bool = ...) -> None: ...
 
 class BackupRequest(_message.Message):
     __slots__ = ("format", "tables", "local")

@@ -8,7 +8,8 @@
 #include "core/db/sql/tapped.h"
 #include "core/db/sql/text.h"
 
-enum { OP = 1, TABLE, NEW_ID, OLD_ID, COLUMNS, BEFORE, AFTER, SQL }; /* fields */
+/* Field numbers. */
+enum { OP = 1, TABLE, NEW_ID, OLD_ID, COLUMNS, BEFORE, AFTER, SQL, LEGACY, KEYS };
 
 static size_t change_id_size(int64_t id)
 {
@@ -21,6 +22,7 @@ size_t change_size(const struct change *c)
 
     if (c->table) size += wire_bytes_size(strlen(c->table));
     if (c->sql) size += wire_bytes_size(c->sql_len);
+    if (c->legacy_alter_table) size += c->foreign_keys ? 4 : 2;
     for (size_t i = 0; i < c->n; i++) {
         size += wire_bytes_size(strlen(c->columns[i]));
         if (c->before) size += wire_bytes_size(packed_size(&c->before[i]));
@@ -78,6 +80,10 @@ size_t change_try_pack(uint8_t *out, size_t capacity, const struct change *c)
     if (c->before) p = change_put_values(p, end, BEFORE, c->before, c->n);
     if (c->after) p = change_put_values(p, end, AFTER, c->after, c->n);
     if (c->sql) p = change_put_text(p, end, SQL, c->sql, c->sql_len);
+    if (p && c->legacy_alter_table) {
+        p = wire_put_number(p, WIRE_TAG(LEGACY, WIRE_VARINT), 1);
+        if (c->foreign_keys) p = wire_put_number(p, WIRE_TAG(KEYS, WIRE_VARINT), 1);
+    }
     return p ? (size_t)(p - out) : 0;
 }
 

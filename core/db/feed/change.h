@@ -26,6 +26,7 @@ struct change { /* what is zero is left out */
     const struct db_value *before, *after;
     const char *sql;
     size_t sql_len;
+    bool legacy_alter_table, foreign_keys;
 };
 
 size_t change_size(const struct change *c);

@@ -151,6 +151,21 @@ static bool tap_is_ddl(const struct db_token *first, const char *end)
     return true;
 }
 
+/* The two settings decide whether a rename changes views, triggers and foreign keys. */
+static void tap_add_ddl(struct tap *t, const struct db_token *first, const char *end)
+{
+    int legacy = 0, keys = 0;
+
+    if (t->c->ctx->rules >= DB_RULES_LEGACY_ALTER_EVENTS && sql_token_is(first, "alter"))
+        sqlite3_db_config(t->c->sqlite, SQLITE_DBCONFIG_LEGACY_ALTER_TABLE, -1, &legacy);
+    if (legacy) sqlite3_db_config(t->c->sqlite, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &keys);
+    (void)tap_add(t, &(struct change){.op = CHANGE_DDL,
+                                      .sql = first->at,
+                                      .sql_len = (size_t)(end - first->at),
+                                      .legacy_alter_table = legacy,
+                                      .foreign_keys = keys});
+}
+
 static void tap_on_schema(struct tapped_listener *l)
 {
     struct tap *t = tap_of(l);
@@ -165,9 +180,7 @@ static void tap_on_schema(struct tapped_listener *l)
         t->filled = true;
     } else if (sql && tap_first_word(&first, sql, end) && tap_is_ddl(&first, end)) {
         tap_note_levels(t);
-        (void)tap_add(t, &(struct change){.op = CHANGE_DDL,
-                                          .sql = first.at,
-                                          .sql_len = (size_t)(end - first.at)});
+        tap_add_ddl(t, &first, end);
     }
     t->sql = NULL;
 }

@@ -77,6 +77,8 @@ int main(int argc, char **argv)
             enum rqlite_code code =
                 polls ? by_poll(db, call, &c, &ready) : rqlite_next_change(call, &c);
 
+            if (!code && c.kind == RQLITE_CHANGE_DDL && rqlite_change_pragmas(call))
+                printf("pragmas %u: ", rqlite_change_pragmas(call));
             if (code)
                 printf("end %s: %s\n", rqlite_code_text(code),
                        rqlite_call_error(call)->text);

@@ -437,6 +437,12 @@ def rows_of(index, n):
     return ["insert %d t n=%d x=<3000>" % (index, i + 1) for i in range(n)]
 
 
+def test_a_legacy_rename_comes_with_its_pragmas(node, follow):
+    before = written(node.start("-fk"), "CREATE TABLE t(n)", "PRAGMA legacy_alter_table=ON")
+    index = written(node, "ALTER TABLE t RENAME TO u", "DROP TABLE u")
+    assert follow([node], before, "ddl")(3)[1:] == ["pragmas 3: ddl %d ALTER TABLE t RENAME TO u" % index, "ddl %d.1 DROP TABLE u" % index]
+
+
 @pytest.mark.parametrize("how", [[], ["poll"]])
 def test_changes_come_with_their_types_and_entries(node, follow, how):
     a = written(node.start(), "CREATE TABLE t(n, x)")
