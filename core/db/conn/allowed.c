@@ -270,7 +270,7 @@ static void allowed_refuse_call(sqlite3_context *ctx, int argc, sqlite3_value **
     const struct refused *r = sqlite3_user_data(ctx);
     char text[DB_WORDS_MAX];
 
-    if (r->c->runs_local && local_has_function(r->name)) {
+    if (r->c->runs_local && local_has_function(r->c, r->name)) {
         local_call(r->c, r->name, ctx, argc, argv);
         return;
     }

@@ -334,7 +334,10 @@ int authorizer_decide(void *conn, int action, const char *a, const char *b,
     case SQLITE_SELECT: seen->select = true; return SQLITE_OK;
     case SQLITE_FUNCTION:
         if (b && strcasecmp(b, "changes") == 0) seen->counts = true;
-        if (b && c->writer && local_has_function(b)) seen->local = true;
+        if (b && c->writer && local_has_function(c, b)) {
+            seen->local = true;
+            seen->local_any_table |= local_function_reads_tables(b);
+        }
         /* It changes an FTS table from within a SELECT. */
         return b && strcasecmp(b, "optimize") == 0 ? SQLITE_DENY : SQLITE_OK;
     case SQLITE_INSERT:

@@ -53,8 +53,9 @@ struct db_seen {
     bool pragma_question; /* asks for a setting: reads, whatever SQLite makes of it */
     bool whole_check;     /* integrity_check or quick_check */
     bool defer_fk;
-    bool local;      /* uses a node-local function or table */
-    bool reads_data; /* reads a table other than those of PRAGMAs */
+    bool local;           /* uses a node-local function or table */
+    bool local_any_table; /* such a function may read any table */
+    bool reads_data;      /* reads a table other than those of PRAGMAs */
     const struct db_pragma *refused_pragma; /* the error is about it */
     const char *refused;                    /* or is this */
     bool like_is_held; /* refused, as a statement runs that may use it */

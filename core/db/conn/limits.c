@@ -14,6 +14,7 @@
 #include "core/db/conn/conn.h"
 #include "core/db/conn/limits.h"
 #include "core/db/sql/allowance.h"
+#include "core/db/sql/corrections.h"
 #include "core/db/sql/rules.h"
 
 enum {
@@ -21,12 +22,25 @@ enum {
     TEXT_BYTES = 130 << 20, /* of a statement: a dump has two letters for each byte */
     PARAMETERS = 32766,     /* as the reference */
     MANY_PARAMETERS = 250000,
+    PATTERN_BYTES = 50000, /* as in SQLite */
+    OLD_PATTERN_BYTES = 1000,
     LEVELS = 100,         /* of triggers, whatever they do */
     LEVELS_MOST = 1000,   /* of small ones, as in SQLite */
     REGISTERS = 200000,   /* of all levels, each with 1,200 bytes that do not count */
     SHORT_TEXT = 1000000, /* a million words take up to 140 MB to read */
     WRITTEN_TOKENS = SHORT_TEXT /* in that text, before what they take was counted */
 };
+
+void limits_use_version(sqlite3 *sqlite)
+{
+    /* An evaluation build cannot interrupt a pattern, or size the levels of triggers. */
+    bool defaults =
+        levels_registers && corrections_version(sqlite) >= DB_RULES_DEFAULT_LIMITS;
+
+    sqlite3_limit(sqlite, SQLITE_LIMIT_LIKE_PATTERN_LENGTH,
+                  defaults ? PATTERN_BYTES : OLD_PATTERN_BYTES);
+    sqlite3_limit(sqlite, SQLITE_LIMIT_TRIGGER_DEPTH, defaults ? LEVELS_MOST : LEVELS);
+}
 
 void limits_set(sqlite3 *sqlite, bool writer)
 {
@@ -37,15 +51,12 @@ void limits_set(sqlite3 *sqlite, bool writer)
         /* Triggers that keep old rows give two for each column to json_object(). */
         {SQLITE_LIMIT_FUNCTION_ARG, 1000},
         {SQLITE_LIMIT_ATTACHED, DB_ATTACHED_MOST},
-        {SQLITE_LIMIT_TRIGGER_DEPTH, LEVELS},
-        /* A long pattern on a long text takes as many steps as one is longer than the
-         * other, and none of them can be interrupted. */
-        {SQLITE_LIMIT_LIKE_PATTERN_LENGTH, 1000},
         {SQLITE_LIMIT_WORKER_THREADS, 0},
     };
 
     for (size_t i = 0; i < sizeof limits / sizeof *limits; i++)
         sqlite3_limit(sqlite, limits[i].id, limits[i].most);
+    limits_use_version(sqlite);
     if (writer) sqlite3_limit(sqlite, SQLITE_LIMIT_LENGTH, WRITTEN_BYTES);
 }
 
@@ -82,16 +93,22 @@ int limits_lower(const struct db_conn *c, int id, uint32_t lowered)
     return limit;
 }
 
-void limits_levels(const struct db_conn *c, sqlite3_stmt *s)
+int limits_levels(const struct db_conn *c, sqlite3_stmt *s)
 {
     int registers = levels_registers ? levels_registers(s) : 0, most = LEVELS;
 
-    if (registers == 0) return;
+    if (registers == 0) return -1;
     if (c->ctx->rules >= DB_RULES_V16 && registers < REGISTERS / LEVELS)
         most = REGISTERS / registers;
-    sqlite3_limit(c->sqlite, SQLITE_LIMIT_TRIGGER_DEPTH,
-                  most < LEVELS_MOST ? most : LEVELS_MOST);
+    bool defaults = c->ctx->rules >= DB_RULES_DEFAULT_LIMITS;
+    /* Only recursion is bounded further. A chain must still fit if a node prepares it again. */
+    int chain = defaults && levels_programs ? levels_programs(s) : 0;
+
+    if (most < chain) most = chain;
+    int before = sqlite3_limit(c->sqlite, SQLITE_LIMIT_TRIGGER_DEPTH,
+                               most < LEVELS_MOST ? most : LEVELS_MOST);
     (void)limits_lower(c, SQLITE_LIMIT_TRIGGER_DEPTH, c->lowered.trigger_depth);
+    return defaults ? before : -1;
 }
 
 /*

@@ -15,6 +15,8 @@ struct db_conn;
 enum { DB_ATTACHED_MOST = 3 };   /* databases; VACUUM needs one */
 enum { DB_ROW_MOST = 64 << 20 }; /* bytes of a row that is written, or of a value */
 void limits_set(sqlite3 *sqlite, bool writer);
+/* Set those that depend on the connection's state machine version (corrections.h). */
+void limits_use_version(sqlite3 *sqlite);
 /* Before a statement is prepared or run: apply the client's CONN_DIALECT bits. Returns them
  * with its trigger depth: a prepared statement is valid only under the same ones. */
 unsigned limits_use_dialect(struct db_conn *c);
@@ -28,8 +30,9 @@ int work_set_logger(sqlite3 *sqlite, struct logger *logger) __attribute__((weak)
 /* Called by sqlite/work.c when an index or a generated column has overridden that setting. It
  * logs once per process. */
 void limits_warn_of_blob_match(struct logger *logger);
-/* How many triggers and cascades, each started by the one before, s may have. */
-void limits_levels(const struct db_conn *c, sqlite3_stmt *s);
+/* How many triggers and cascades, each started by the one before, s may have. Returns the
+ * SQLITE_LIMIT_TRIGGER_DEPTH to restore once s has run, or -1. */
+int limits_levels(const struct db_conn *c, sqlite3_stmt *s);
 /* Why the first statement of sql is not even read; NULL: it is. */
 const char *limits_refuse(const struct db_conn *c, const char *sql, size_t len);
 /* Why it took too much to prepare it, if that is for its length; else NULL. */
@@ -43,5 +46,7 @@ const char *limits_words(const struct db_conn *c, int rc, char *text);
 /* sqlite/levels.c: registers of the largest trigger or cascade that s may start; 0: it starts
  * none.  Not there with SQLite as a library of the system: then a chain of them ends after 100. */
 int levels_registers(sqlite3_stmt *s) __attribute__((weak));
+/* The number of triggers and cascades that s may start. */
+int levels_programs(sqlite3_stmt *s) __attribute__((weak));
 
 #endif

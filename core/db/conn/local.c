@@ -5,6 +5,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "core/db/sql/extension.h"
+#include "core/db/sql/rules.h"
+
 static const char PREFIX[] = "pragma_";
 
 enum { ARG, SCHEMA, HIDDEN };
@@ -35,10 +38,16 @@ unsigned local_flags(const struct db_conn *c, sqlite3_stmt *s)
     bool data =
         c->seen.reads_data || strcasestr(sql, "using") || strcasestr(sql, "natural");
 
-    return PREP_LOCAL | PREP_OF_NODE | (data ? PREP_LOCAL_DATA : 0U);
+    return PREP_LOCAL | PREP_OF_NODE | (data ? PREP_LOCAL_DATA : 0U) |
+           (c->seen.local_any_table ? PREP_LOCAL_ANY_TABLE : 0U);
 }
 
-bool local_has_function(const char *name)
+bool local_function_reads_tables(const char *name)
+{
+    return strcasecmp(name, "rtreecheck") == 0;
+}
+
+bool local_has_function(const struct db_conn *c, const char *name)
 {
     static const char *const names[] = {"fts5_source_id", "sqlite_compileoption_get",
                                         "sqlite_compileoption_used", "sqlite_source_id",
@@ -46,7 +55,8 @@ bool local_has_function(const char *name)
 
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (strcasecmp(name, names[i]) == 0) return true;
-    return false;
+    return local_function_reads_tables(name) && extension_call_rtreecheck &&
+           c->ctx->rules >= DB_RULES_LOCAL_RTREECHECK;
 }
 
 void local_call(struct db_conn *c, const char *name, sqlite3_context *ctx, int argc,
@@ -55,6 +65,10 @@ void local_call(struct db_conn *c, const char *name, sqlite3_context *ctx, int a
     sqlite3_stmt *s = NULL;
     char sql[64];
 
+    if (local_function_reads_tables(name)) {
+        extension_call_rtreecheck(ctx, argc, argv);
+        return;
+    }
     snprintf(sql, sizeof sql, "SELECT %s(%s)", name, argc ? "?" : "");
     int rc = sqlite3_prepare_v2(c->plain, sql, -1, &s, NULL);
 

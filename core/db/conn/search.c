@@ -5,17 +5,20 @@
  * A call of a function is one instruction of SQLite's machine, and nothing ends it early.
  * SQLite's own take a time that grows with the product of their arguments: to look for
  * half a megabyte in one megabyte is a matter of minutes, during which a read keeps a
- * thread, and a write keeps all nodes.  These give the same results for all valid UTF-8
- * in a time that grows with the sum.
+ * thread, and a write keeps all nodes.  These give the same results in a time that grows
+ * with the sum. Where SQLite's result is irregular, they call its function with bounded
+ * arguments.
  *
  * The same is known of LIKE and GLOB, which have to stay SQLite's own, as it makes use of
- * indexes for them alone: their patterns are limited (limits.c), and their work counts
+ * indexes for them alone: their work counts
  * (sqlite/work.c), as does that of all functions with the texts that they ask for.
  */
 #include <stdlib.h>
 #include <string.h>
 
 #include "core/db/conn/conn.h"
+#include "core/db/sql/corrections.h"
+#include "core/db/sql/extension.h"
 #include "core/db/sql/rules.h"
 
 enum { MEMMEM_SPEEDUP = 4 };
@@ -47,6 +50,38 @@ static bool search_may_look_for(sqlite3_context *ctx, struct span what, struct s
 
     if (what.n < PHRASE && weight_within(DB_RULES_LIGHTER_SCANS)) times = 0;
     if (!weight_since(DB_RULES_V16) || weight_work(in.n * times)) return true;
+    sqlite3_result_error_code(ctx, SQLITE_INTERRUPT);
+    return false;
+}
+
+static bool search_is_exact(sqlite3_context *ctx)
+{
+    return corrections_version(sqlite3_context_db_handle(ctx)) >=
+           DB_RULES_EXACT_FUNCTIONS;
+}
+
+static bool search_may_call_sqlite(sqlite3_context *ctx)
+{
+    return extension_call_replaced && search_is_exact(ctx);
+}
+
+/* Bounds the product of two arguments' sizes, before SQLite's own function gets them. A metered
+ * one (sqlite/work.c) may take some seconds, and any other about one. False: ctx has an error. */
+static bool search_admit(sqlite3_context *ctx, const char *name, bool metered,
+                         sqlite3_value **argv)
+{
+    uint64_t most = UINT64_C(1)
+                    << (metered || !weight_since(DB_RULES_WORK_BOUND) ? 34 : 30);
+    uint64_t product =
+        (uint64_t)sqlite3_value_bytes(argv[0]) * (uint64_t)sqlite3_value_bytes(argv[1]);
+    char text[80];
+
+    if (product > most) {
+        sqlite3_snprintf(sizeof text, text, "the arguments are too large for %s()", name);
+        sqlite3_result_error(ctx, text, -1);
+        return false;
+    }
+    if (metered || weight_work(product)) return true;
     sqlite3_result_error_code(ctx, SQLITE_INTERRUPT);
     return false;
 }
@@ -95,18 +130,11 @@ static struct span search_haystack(sqlite3_value *v, bool blob)
     return in;
 }
 
-static void search_fn_instr(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+static void search_instr(sqlite3_context *ctx, sqlite3_value **argv, bool blobs)
 {
-    bool blobs = sqlite3_value_type(argv[0]) == SQLITE_BLOB &&
-                 sqlite3_value_type(argv[1]) == SQLITE_BLOB;
-    struct span in, what;
+    struct span in = search_haystack(argv[0], blobs);
+    struct span what = blobs ? search_blob_of(argv[1]) : search_text_of(argv[1]);
 
-    (void)argc;
-    if (sqlite3_value_type(argv[0]) == SQLITE_NULL ||
-        sqlite3_value_type(argv[1]) == SQLITE_NULL)
-        return;
-    in = search_haystack(argv[0], blobs);
-    what = blobs ? search_blob_of(argv[1]) : search_text_of(argv[1]);
     if (what.n == 0)
         sqlite3_result_int(ctx, 1);
     else if (in.n == 0)
@@ -114,6 +142,41 @@ static void search_fn_instr(sqlite3_context *ctx, int argc, sqlite3_value **argv
     else if (search_may_look_for(ctx, what, in))
         sqlite3_result_int64(ctx, blobs ? search_find_bytes(in, what)
                                         : search_find_text(in, what));
+}
+
+/* Only argv[blob] is a blob. Reading it as text converts it, and a constant would then stay text
+ * for later rows, so this reads a copy. */
+static void search_instr_mixed(sqlite3_context *ctx, sqlite3_value **argv, int blob)
+{
+    sqlite3_value *copies[] = {argv[0], argv[1]};
+
+    /* In UTF-16, one byte is half a character, which SQLite searches for in its own way. */
+    if (blob == 1 && sqlite3_value_bytes(argv[1]) == 1 && extension_call_replaced) {
+        extension_call_replaced(ctx, 2, argv);
+        return;
+    }
+    copies[blob] = sqlite3_value_dup(argv[blob]);
+    bool paused = weight_pause(true); /* search_instr() meters the text */
+    bool converted = sqlite3_value_text(copies[blob]) != NULL;
+
+    weight_pause(paused);
+    if (converted)
+        search_instr(ctx, copies, false);
+    else
+        sqlite3_result_error_nomem(ctx);
+    sqlite3_value_free(copies[blob]);
+}
+
+static void search_fn_instr(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    int in = sqlite3_value_type(argv[0]), what = sqlite3_value_type(argv[1]);
+
+    (void)argc;
+    if (in == SQLITE_NULL || what == SQLITE_NULL) return;
+    if ((in == SQLITE_BLOB) != (what == SQLITE_BLOB) && search_is_exact(ctx))
+        search_instr_mixed(ctx, argv, what == SQLITE_BLOB);
+    else
+        search_instr(ctx, argv, in == SQLITE_BLOB && what == SQLITE_BLOB);
 }
 
 /* --- replace() ---------------------------------------------------------------------- */
@@ -210,6 +273,22 @@ static size_t search_length(const uint8_t *p, const uint8_t *end)
     return (size_t)(q - p);
 }
 
+/* The length that the first byte of a character declares; 0 if it cannot be a first byte. */
+static size_t search_declared_length(uint8_t c)
+{
+    return c < 0x80 ? 1 : c < 0xc0 ? 0 : c < 0xe0 ? 2 : c < 0xf0 ? 3 : 4;
+}
+
+/* If so, no character begins or ends with another, and their order in a set does not matter. */
+static bool search_is_well_formed(struct span text)
+{
+    for (size_t i = 0, n; i < text.n; i += n) {
+        n = search_length(text.p + i, text.p + text.n);
+        if (n != search_declared_length(text.p[i])) return false;
+    }
+    return true;
+}
+
 /* Up to a NUL.  False: out of memory. */
 static bool search_characters_of(struct characters *set, struct span text)
 {
@@ -246,12 +325,15 @@ static bool search_holds(struct characters *set, const uint8_t *p, size_t n)
     return !set->ended && bsearch(&c, set->longer, set->n, sizeof c, search_by_bytes);
 }
 
-static const uint8_t *search_trim_left(struct characters *set, struct span text)
+static const uint8_t *search_trim_left(struct characters *set, struct span text,
+                                       bool exact)
 {
     const uint8_t *end = text.p + text.n, *p = text.p;
 
     for (size_t n; p < end; p += n) {
         n = search_length(p, end);
+        if (exact && n > 1 && n > search_declared_length(*p))
+            n = search_declared_length(*p);
         if (!search_holds(set, p, n)) break;
     }
     return p;
@@ -284,12 +366,18 @@ static void search_fn_trim(sqlite3_context *ctx, int argc, sqlite3_value **argv)
     struct characters set;
 
     if (!text.p || !what.p) return;
+    if (!search_is_well_formed(what) && search_may_call_sqlite(ctx)) {
+        if (search_admit(ctx, "trim", false, argv))
+            extension_call_replaced(ctx, argc, argv);
+        return;
+    }
     if (!search_characters_of(&set, what)) {
         sqlite3_result_error_nomem(ctx);
         return;
     }
     end = text.p + text.n;
-    if (sides & LEFT) from = search_trim_left(&set, text);
+    if (sides & LEFT)
+        from = search_trim_left(&set, text, set.n > 0 && search_is_exact(ctx));
     if (sides & RIGHT) end = search_trim_right(&set, from, end);
     sqlite3_free(set.longer);
     if (weight_since(DB_RULES_V16) &&
@@ -305,12 +393,8 @@ static void search_fn_trim(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 
 /* --- what only SQLite can do -------------------------------------------------------- */
 
-/* These stay SQLite's own, on a connection where nobody has replaced them; but they are
- * called only if their arguments are not too large, which takes some seconds. */
-static const uint64_t PRODUCT_MAX = UINT64_C(1) << 34; /* of their bytes */
-/* For one that nothing interrupts: a second. */
-static const uint64_t PRODUCT_MAX_UNSEEN = UINT64_C(1) << 30;
-
+/* Older entries and evaluation builds reach these through a connection where they are not
+ * replaced. That connection reads a blob as UTF-8, whatever the database's encoding. */
 struct lent {        /* a function */
     sqlite3 **plain; /* that connection: of a db_conn, or own */
     sqlite3 *own;    /* owned; NULL until used */
@@ -347,21 +431,11 @@ static int search_lent_open(struct lent *f)
 static void search_fn_lent(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
     struct lent *f = sqlite3_user_data(ctx);
-    uint64_t product =
-        (uint64_t)sqlite3_value_bytes(argv[0]) * (uint64_t)sqlite3_value_bytes(argv[1]);
-    char text[80];
     int rc;
 
-    if (product > (f->counts || !weight_since(DB_RULES_WORK_BOUND)
-                       ? PRODUCT_MAX
-                       : PRODUCT_MAX_UNSEEN)) {
-        sqlite3_snprintf(sizeof text, text, "the arguments are too large for %s()",
-                         f->name);
-        sqlite3_result_error(ctx, text, -1);
-        return;
-    }
-    if (!f->counts && !weight_work(product)) {
-        sqlite3_result_error_code(ctx, SQLITE_INTERRUPT);
+    if (!search_admit(ctx, f->name, f->counts, argv)) return;
+    if (search_may_call_sqlite(ctx)) {
+        extension_call_replaced(ctx, argc, argv);
         return;
     }
     rc = search_lent_open(f);

@@ -42,7 +42,8 @@ enum db_prep_flag {
     PREP_MAKES_VTAB = 1 << 20,  /* CREATE VIRTUAL TABLE */
     PREP_LOCAL = 1 << 21,       /* a node-local read (local.h) */
     PREP_LOCAL_DATA = 1 << 22,  /* one that may also read replicated tables */
-    PREP_SAMPLES = 1 << 23      /* PRAGMA optimize with FIGURES_OPTIMIZE_SAMPLES */
+    PREP_SAMPLES = 1 << 23,     /* PRAGMA optimize with FIGURES_OPTIMIZE_SAMPLES */
+    PREP_LOCAL_ANY_TABLE = 1 << 24 /* a node-local read of tables that it does not name */
 };
 
 /* A prepared statement: in the cache, or loose (one of several in a string, or not worth

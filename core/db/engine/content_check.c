@@ -13,15 +13,6 @@ struct blob *content_check_payload(void)
     return blob_copy(PAYLOAD, sizeof PAYLOAD);
 }
 
-/* Keeps the watchdog informed, and ends the scan when the node stops. */
-static int content_check_progress(void *arg)
-{
-    struct db_steps *steps = arg;
-
-    steps->used += STEP_BLOCK;
-    return steps_given_up(steps);
-}
-
 enum err content_check_apply(struct db *d, const struct blob *payload, struct why *why)
 {
     if (payload->len != sizeof PAYLOAD ||
@@ -30,10 +21,11 @@ enum err content_check_apply(struct db *d, const struct blob *payload, struct wh
     enum err e = db_commit(d, why);
     if (e) return e;
 
-    steps_begin(&d->steps, UINT64_MAX / 2, DB_RULES_CONTENT_CHECK);
-    sqlite3_progress_handler(d->w->sqlite, STEP_BLOCK, content_check_progress, &d->steps);
+    /* The entry has no version, and every release must compute the same virtual columns. */
+    db_conn_set_version(d->w, DB_RULES_CONTENT_CHECK);
+    db_scan_begin(d);
     int rc = db_effect_contents(d);
-    sqlite3_progress_handler(d->w->sqlite, STEP_BLOCK, steps_hook, &d->steps);
+    db_scan_end(d);
     e = db_whose_fault(d, rc);
     if (e) return why_set(why, e, "content check: %s", sqlite3_errstr(rc));
     db_effect_comparable(d, true);

@@ -63,15 +63,16 @@ struct run {
     bool keeps_keys;    /* what was run last has set them, for what follows */
     bool in_request_tx; /* req->transaction: COMMIT and ROLLBACK are refused */
     bool shared_tx;     /* that transaction is a savepoint in the batch */
-    bool again;         /* the batch in which it ran before was lost */
-    bool counted;       /* an earlier run has added it to the metrics */
-    bool joined;        /* the entry has done something in the batch */
-    bool alone;         /* the entry shares no transaction */
-    bool prefers_alone; /* although it could share */
-    uint64_t commits;   /* the database's before that */
-    bool lost;          /* the batch is: its entries have to run again */
-    bool connected;     /* its virtual tables were, for this entry */
-    uint64_t kept;      /* what they kept when that was last done */
+    bool savepoint_is_outermost; /* exec_begin_savepoint() began a transaction */
+    bool again;                  /* the batch in which it ran before was lost */
+    bool counted;                /* an earlier run has added it to the metrics */
+    bool joined;                 /* the entry has done something in the batch */
+    bool alone;                  /* the entry shares no transaction */
+    bool prefers_alone;          /* although it could share */
+    uint64_t commits;            /* the database's before that */
+    bool lost;                   /* the batch is: its entries have to run again */
+    bool connected;              /* its virtual tables were, for this entry */
+    uint64_t kept;               /* what they kept when that was last done */
     bool tries;         /* they were not: it may use half of what it may, or is lost */
     bool open_before;   /* an explicit transaction was open before this piece */
     bool tx_wrote;      /* it has changed more than rows */

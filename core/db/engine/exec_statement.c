@@ -194,6 +194,7 @@ static void exec_note_change(struct run *r, const struct db_prep *p, const char 
         sql_token_is(&t, "rollback"))
         schema_pay(d->w, 1);
     if (p->flags & PREP_SCHEMA) extensions_note_change(d, sql, len);
+    if (p->flags & PREP_SCHEMA) db_renew_note_ddl(d, sql, len);
     /* What they keep in memory does not always go back with a rollback. */
     if (p->flags & PREP_VTAB) r->touched = true;
     if ((p->flags & PREP_VTAB) && r->failed) exec_schema_touched(r);
@@ -278,7 +279,7 @@ static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, boo
     r->c->too_long = NULL;
     r->said[0] = '\0';
     d->room.full = d->room.temp_over = d->room.written = d->room.damaged = false;
-    limits_levels(d->w, p->handle);
+    int depth = limits_levels(d->w, p->handle);
     if (views_forget) views_forget(r->c->sqlite); /* of those that it prepares */
     steps_run(&d->steps, p->handle, d->batch ? STEPS_LONG : UINT64_MAX);
     chance_begin(&d->chance, d->ctx.seed, &d->effect.rows);
@@ -294,6 +295,7 @@ static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, boo
         limits_lower(r->c, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, r->c->lowered.like_pattern);
     if (started) rc = wants_rows ? exec_step_rows(r, p, last) : exec_step_once(r, p);
     sqlite3_limit(r->c->sqlite, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, pattern);
+    if (depth >= 0) sqlite3_limit(r->c->sqlite, SQLITE_LIMIT_TRIGGER_DEPTH, depth);
     extensions_end_statement(d);
     weight_end();
     if (makes) r->c->too_long = schema_unlimit(r->c);
@@ -414,8 +416,10 @@ bool exec_begin_savepoint(struct run *r)
 {
     /* Full-text search writes what it has in memory, by SQL of its own, which may fail. */
     struct db_counted were = counters_note(r->c);
+    bool outermost = sqlite3_get_autocommit(r->c->sqlite);
     int rc = exec_step_control(r->d->savepoint);
 
+    r->savepoint_is_outermost = outermost;
     counters_back(r->c, were);
     if (rc != SQLITE_OK) exec_tell_sqlite_failed(r, NULL, rc, false);
     return rc == SQLITE_OK;
@@ -430,6 +434,11 @@ void exec_end_savepoint(struct run *r)
     if (exec_over(r) || sqlite3_get_autocommit(r->c->sqlite)) return;
     if (r->failed) rc = exec_step_control(d->rollback_to);
     if (rc == SQLITE_OK) rc = exec_step_end(r, d->release);
+    /* After SQLITE_CORRUPT, SQLite commits no transaction, not even an empty one. */
+    if (rc == SQLITE_CORRUPT && r->failed && r->savepoint_is_outermost && !r->lost &&
+        !db_whose_fault(d, rc) && d->ctx.rules >= DB_RULES_CORRUPT_FAILS_ALONE)
+        rc = sqlite3_get_autocommit(r->c->sqlite) ? SQLITE_OK
+                                                  : exec_step_control(d->rollback);
     if (rc == SQLITE_OK || r->lost) return;
     if (db_whose_fault(d, rc)) {
         exec_set_fatal(r, rc, "end savepoint");

@@ -17,7 +17,7 @@ static const char list[] =
     "  FILTER (WHERE x.key AND l.\"unique\"),"
     " iif(l.origin = 'pk' AND min(x.cid) >= 0,"
     "  group_concat(format('b.\"%w\" = a.\"%w\" COLLATE \"%w\"', x.name, x.name, x.coll),"
-    "   ' AND ') FILTER (WHERE x.key), NULL)"
+    "   ' AND ') FILTER (WHERE x.key), NULL), l.partial"
     " FROM sqlite_schema AS t"
     " JOIN temp.pragma_index_list(t.name) AS l"
     " JOIN temp.pragma_index_xinfo(l.name) AS x"
@@ -46,6 +46,7 @@ int indexes_read(sqlite3 *sqlite, struct indexes *in)
             .table = indexes_text_of(s, 1),
             .columns = indexes_text_of(s, 2),
             .computed = sqlite3_column_int(s, 3) != 0,
+            .partial = sqlite3_column_int(s, 7) != 0,
             .ordered = sqlite3_column_int(s, 4) != 0,
             .keys = indexes_text_of(s, 5),
         };

@@ -22,8 +22,9 @@ struct index {
     char *finds; /* if it is the table itself: the row b by the key of a; or NULL */
     enum { FITS, MAY_NOT_FIT, DOES_NOT_FIT, STAYS } state;
     bool computed; /* an expression decides what is in it */
-    bool ordered;  /* otherwise than by bytes */
-    uint64_t sum;  /* of what the table has for it */
+    bool partial;
+    bool ordered; /* otherwise than by bytes */
+    uint64_t sum; /* of what the table has for it */
 };
 
 struct indexes {

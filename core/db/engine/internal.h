@@ -206,7 +206,9 @@ struct db {
     uint32_t
         indexes_by; /* number of the SQLite that computed what is in them; 0: not known */
 #define DB_EXTENSIONS_UNTOLD UINT64_MAX
-    uint64_t indexes_with; /* extensions_id then; or an older version did not tell */
+    uint64_t indexes_with;     /* extensions_id then; or an older version did not tell */
+    atomic_bool indexes_exact; /* they hold the values of DB_RULES_EXACT_FUNCTIONS */
+    atomic_bool names_corrected; /* the schema may name a function that this corrects */
     struct { /* indexes that another SQLite or extension has made, and this one cannot */
         pthread_mutex_t lock;     /* /status reads them while a load is applied */
         char names[DB_WRONG_MAX]; /* "" = none */
@@ -289,6 +291,10 @@ void db_conn_close(struct db_conn *c); /* NULL is allowed */
  * it, so a change empties the statement cache. */
 bool db_conn_has_other_version(const struct db_conn *c, uint32_t rules);
 void db_conn_set_version(struct db_conn *c, uint32_t rules);
+/* Around the engine's own long work on the writer, between entries. The watchdog then sees its
+ * progress, and it is interrupted when the node stops. */
+void db_scan_begin(struct db *d);
+void db_scan_end(struct db *d);
 /* Close and open the write connection: temporary objects and settings are gone,
  * replicated PRAGMAs come back if keep. */
 enum err db_writer_reopen(struct db *d, bool keep, struct why *why);
@@ -412,6 +418,8 @@ int db_extensions_load(const struct db *d, sqlite3 *sqlite, struct why *why);
 /* renew.c: after indexes were dropped or made anew: are those still wrong that were?
  * Commits first if there were any. */
 enum err db_renew_wrong(struct db *d, struct why *why);
+/* After each statement that may have changed the schema. */
+void db_renew_note_ddl(struct db *d, const char *sql, size_t len);
 
 /* copy_in.c: the content becomes that of from, and nobody is told; cause (may be NULL): if it
  * has a code, why from failed. */

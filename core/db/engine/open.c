@@ -261,7 +261,10 @@ void db_conn_set_version(struct db_conn *c, uint32_t rules)
 {
     if (!db_conn_has_other_version(c, rules)) return;
     stmt_cache_clear(&c->cache);
+    bool had_defaults = corrections_version(c->sqlite) >= DB_RULES_DEFAULT_LIMITS;
+
     corrections_set_version(c->sqlite, rules);
+    if (had_defaults != (rules >= DB_RULES_DEFAULT_LIMITS)) limits_use_version(c->sqlite);
 }
 
 enum err db_conn_open_copy(struct db_conn **out, struct db *d, const char *path,
@@ -286,7 +289,9 @@ void db_conn_close(struct db_conn *c)
     stmt_cache_clear(&c->cache);
     free(c->values);
     free(c->new_table);
-    sqlite3_close(c->sqlite);
+    if (sqlite3_close(c->sqlite) != SQLITE_OK)
+        logger_error(c->db->logger, "db", "cannot close a SQLite connection: %s",
+                     sqlite3_errmsg(c->sqlite));
     sqlite3_close(c->plain); /* later: the other has its statements */
     free(c);
 }
@@ -323,6 +328,25 @@ enum err db_writer_reopen(struct db *d, bool keep, struct why *why)
     sqlite3_set_last_insert_rowid(d->w->sqlite, rowid);
     d->schema.reload = true; /* under these settings */
     return ERR_OK;
+}
+
+static int open_scan_progress(void *arg)
+{
+    struct db_steps *steps = arg;
+
+    steps->used += STEP_BLOCK;
+    return steps_given_up(steps);
+}
+
+void db_scan_begin(struct db *d)
+{
+    steps_begin(&d->steps, UINT64_MAX / 2, DB_RULES_CONTENT_CHECK);
+    sqlite3_progress_handler(d->w->sqlite, STEP_BLOCK, open_scan_progress, &d->steps);
+}
+
+void db_scan_end(struct db *d)
+{
+    sqlite3_progress_handler(d->w->sqlite, STEP_BLOCK, steps_hook, &d->steps);
 }
 
 enum err db_tap(struct db *d, struct feed *f, struct why *why)

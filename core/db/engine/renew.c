@@ -12,6 +12,9 @@
  * Extensions change with all nodes stopped, and no write behind their snapshots
  * (settings.c).  What they may order otherwise is made anew in the same way, before the
  * first write that they are there for.
+ *
+ * DB_RULES_EXACT_FUNCTIONS changes the values of some functions. An older entry must find the
+ * indexes that it found then, so all nodes rebuild them at the entry where the version changes.
  */
 #include <stdio.h>
 #include <string.h>
@@ -19,7 +22,41 @@
 #include "core/base/logger.h"
 #include "core/db/engine/indexes.h"
 #include "core/db/engine/internal.h"
+#include "core/db/sql/corrections.h"
 #include "core/db/sql/message.h"
+
+/* Also true of other words that contain these names, which only costs a check. */
+static bool renew_names_corrected(const char *sql, size_t len)
+{
+    static const char *const names[] = {"instr", "trim", "unhex", "json_patch",
+                                        "jsonb_patch"};
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (sql_contains(sql, len, names[i])) return true;
+    return false;
+}
+
+/* The same for a table and its indexes, or for all if table is NULL. True after an error. */
+static bool renew_table_names_corrected(struct db *d, const char *table)
+{
+    static const char texts[] =
+        "SELECT sql FROM main.sqlite_schema WHERE rootpage AND sql NOT NULL"
+        " AND (?1 IS NULL OR tbl_name = ?1 COLLATE NOCASE)";
+    sqlite3_stmt *s = NULL;
+    bool was = d->w->internal;
+
+    d->w->internal = true;
+    int rc = sqlite3_prepare_v2(d->w->sqlite, texts, -1, &s, NULL);
+    if (rc == SQLITE_OK) rc = sqlite3_bind_text(s, 1, table, -1, SQLITE_STATIC);
+    while (rc == SQLITE_OK && (rc = sqlite3_step(s)) == SQLITE_ROW) {
+        const char *sql = (const char *)sqlite3_column_text(s, 0);
+
+        if (sql && !renew_names_corrected(sql, strlen(sql))) rc = SQLITE_OK;
+    }
+    sqlite3_finalize(s);
+    d->w->internal = was;
+    return rc != SQLITE_DONE;
+}
 
 /* Of a database that is in use: there is nobody who could be told no. */
 static int renew(struct db *d, struct index *i)
@@ -98,11 +135,15 @@ static void renew_check_fit(sqlite3 *sqlite, struct index *of, size_t n)
 }
 
 /* Those that an expression decides, or other extensions may have, if they are wrong; or, of
- * them, what was wrong before; NULL: all. */
-static int renew_list(struct db *d, struct indexes *in, const char *wrong)
+ * them, what was wrong before; NULL: all. for_version: only in tables that name a corrected
+ * function. */
+static int renew_list(struct db *d, struct indexes *in, const char *wrong,
+                      bool for_version)
 {
     bool was = d->w->internal, ordered = wrong || renew_has_other_extensions(d);
+    uint32_t version = corrections_version(d->w->sqlite);
 
+    db_conn_set_version(d->w, DB_RULES_EXACT_FUNCTIONS - (d->indexes_exact ? 0 : 1));
     db_growth_lift(d);
     d->w->internal = true;
     int rc = indexes_read(d->w->sqlite, in);
@@ -112,10 +153,14 @@ static int renew_list(struct db *d, struct indexes *in, const char *wrong)
 
         for (n = 0; i + n < in->n && strcmp(of[n].table, of->table) == 0; n++)
             any |= of[n].computed || (of[n].ordered && ordered);
+        if (any && for_version) any = renew_table_names_corrected(d, of->table);
         if (any && !wrong) renew_check_fit(d->w->sqlite, of, n);
         for (size_t k = 0; k < n && rc == SQLITE_OK; k++) {
-            bool may = of[k].computed || (of[k].ordered && ordered);
+            bool may = any && (of[k].computed || (of[k].ordered && ordered));
 
+            /* SQLite's check does not see a partial index's extra rows. */
+            if (for_version && d->indexes_exact && of[k].partial)
+                of[k].state = MAY_NOT_FIT;
             may = may &&
                   (wrong ? renew_is_among(wrong, &of[k]) : of[k].state == MAY_NOT_FIT);
             of[k].state = may ? MAY_NOT_FIT : FITS;
@@ -123,6 +168,7 @@ static int renew_list(struct db *d, struct indexes *in, const char *wrong)
         }
     }
     d->w->internal = was;
+    db_conn_set_version(d->w, version);
     return rc;
 }
 
@@ -145,7 +191,7 @@ enum err db_renew_wrong(struct db *d, struct why *why)
     if (e) return e;
     memcpy(wrong, d->wrong.names, sizeof wrong);
     renew_set_wrong(d, "");
-    if (renew_list(d, &in, wrong) != SQLITE_OK) renew_set_wrong(d, wrong);
+    if (renew_list(d, &in, wrong, false) != SQLITE_OK) renew_set_wrong(d, wrong);
     renew_note_renewed(d);
     indexes_fini(&in);
     return ERR_OK;
@@ -158,10 +204,11 @@ void db_renew_indexes(struct db *d)
 
     renew_set_wrong(d, "");
     db_note_whole(d);
+    d->names_corrected = renew_table_names_corrected(d, NULL);
     if (d->indexes_by == (uint32_t)sqlite3_libversion_number() &&
         !renew_has_other_extensions(d))
         return;
-    int rc = renew_list(d, &in, NULL);
+    int rc = renew_list(d, &in, NULL, false);
     if (rc == SQLITE_OK) {
         renew_note_renewed(d);
         indexes_report(&in, MAY_NOT_FIT, "depend on SQLite's version, or on extensions",
@@ -184,4 +231,45 @@ enum err db_renew_untold(struct db *d, struct why *why)
     d->indexes_with = 0;
     db_renew_indexes(d);
     return ERR_OK;
+}
+
+void db_renew_note_ddl(struct db *d, const char *sql, size_t len)
+{
+    if (!d->names_corrected) d->names_corrected = renew_names_corrected(sql, len);
+}
+
+bool db_renew_is_pending(const struct db *d)
+{
+    return d->names_corrected && !d->indexes_exact;
+}
+
+enum err db_renew_for_version(struct db *d, uint32_t rules, struct why *why)
+{
+    bool exact = rules >= DB_RULES_EXACT_FUNCTIONS;
+
+    if (exact == d->indexes_exact) return ERR_OK;
+    d->indexes_exact = exact;
+    if (!d->names_corrected) return ERR_OK;
+    struct indexes in = {0};
+    enum err e = db_commit(d, why);
+
+    if (e) return e;
+    db_scan_begin(d);
+    int rc = renew_list(d, &in, NULL, true);
+    db_scan_end(d);
+    if (rc == SQLITE_OK)
+        indexes_report(&in, MAY_NOT_FIT, "depend on the state machine version",
+                       d->logger);
+    indexes_fini(&in);
+    e = db_whose_fault(d, rc);
+    if (e) return why_set(why, e, "rebuild indexes: %s", sqlite3_errstr(rc));
+    if (rc != SQLITE_OK)
+        logger_error(
+            d->logger, "db",
+            "cannot check the indexes that use instr() or trim(), so queries may "
+            "miss rows; run REINDEX: %s",
+            sqlite3_errstr(rc));
+    /* The next start then checks and reports them again. */
+    if (rc != SQLITE_OK || d->wrong.names[0] != '\0') d->indexes_by = 0;
+    return db_commit(d, why);
 }

@@ -6,7 +6,8 @@
  *   rowid        8    last_insert_rowid()
  *   count        1    then per replicated PRAGMA: name, NUL, value, NUL
  *   rows         8    rows_affected; older versions do not write it, nor look here
- *   sqlite       4    number of the version that computed what is in the indexes; the same
+ *   sqlite       4    number of the version that computed what is in the indexes; the same.
+ *                     It may include EXACT_INDEXES
  *   extensions   8    db_options.extensions_id then; the same
  *   uploads      33   as in uploads.c, if there are any, and there is room; the same
  *   tables       512  as in tables.c, if they are known; then uploads are there in any case
@@ -24,6 +25,10 @@
 enum { STATE_VERSION = 1, STATE_HEAD = 10 };
 enum { STATE_OLD_MAX = 512 }; /* no more can versions read that know no tables */
 enum { PIN_TRIES = 10000 };   /* each fails if a commit falls into some microseconds */
+
+/* Indexes may hold values of DB_RULES_EXACT_FUNCTIONS. To an older release this looks like
+ * another SQLite, so after a rollback it rebuilds them with its own functions. */
+static const uint32_t EXACT_INDEXES = UINT32_C(1) << 31;
 
 static enum err snapshot_state_save(struct db *d, struct db_state *out, struct why *why)
 {
@@ -49,7 +54,8 @@ static enum err snapshot_state_save(struct db *d, struct db_state *out, struct w
     if (end - p < 20)
         return why_set(why, ERR_TOO_BIG, "too many settings for a snapshot");
     put_le64(p, (uint64_t)d->rows_affected);
-    put_le32(p + 8, d->indexes_by);
+    put_le32(p + 8, d->indexes_by |
+                        (d->indexes_exact && d->names_corrected ? EXACT_INDEXES : 0));
     put_le64(p + 12, d->indexes_with);
     p += 20;
     uploads_of(d, &uploads);
@@ -92,6 +98,7 @@ static enum err snapshot_state_take(struct db *d, const struct db_state *in,
     atomic_store(&d->deep_index, 0);
     d->rows_affected = 0;
     d->legacy.active = false;
+    d->indexes_exact = false;
     d->indexes_by = in->index == 0 ? (uint32_t)sqlite3_libversion_number() : 0;
     d->indexes_with = in->index == 0 ? d->extensions_id : DB_EXTENSIONS_UNTOLD;
     if (in->len == 0 && in->index == 0) return ERR_OK; /* before the first entry */
@@ -111,7 +118,10 @@ static enum err snapshot_state_take(struct db *d, const struct db_state *in,
             db_settings_put(d, pragma, value);
     }
     if (end - p >= 8) d->rows_affected = (int64_t)get_le64(p);
-    if (end - p >= 12) d->indexes_by = get_le32(p + 8);
+    if (end - p >= 12) {
+        d->indexes_by = get_le32(p + 8) & ~EXACT_INDEXES;
+        d->indexes_exact = (get_le32(p + 8) & EXACT_INDEXES) != 0;
+    }
     if (end - p >= 20) d->indexes_with = get_le64(p + 12);
     if (end - p > 20) uploads_take(d, p + 20, (size_t)(end - p - 20));
     if (end - p > 20 + UPLOADS_BYTES)
@@ -129,7 +139,7 @@ uint32_t db_state_sqlite(const struct db_state *state)
 
     for (int i = 0; i < 2 * state->bytes[9]; i++)
         if (!snapshot_take_text(&p, end)) return 0;
-    return end - p >= 12 ? get_le32(p + 8) : 0;
+    return end - p >= 12 ? get_le32(p + 8) & ~EXACT_INDEXES : 0;
 }
 
 enum err db_state_load(struct db *d, const struct db_state *in, struct why *why)

@@ -101,4 +101,10 @@ void db_renew_indexes(struct db *d);
  * tell the extensions.  Entries of before were applied with the indexes as they were. */
 MUST_USE enum err db_renew_untold(struct db *d, struct why *why);
 
+/* Before each entry: the same for indexes that use a function which DB_RULES_EXACT_FUNCTIONS
+ * corrects, if the previous entry was on the other side of that version. */
+MUST_USE enum err db_renew_for_version(struct db *d, uint32_t rules, struct why *why);
+/* Any thread: whether an index may hold uncorrected values until an entry has that version. */
+bool db_renew_is_pending(const struct db *d);
+
 #endif

@@ -178,6 +178,7 @@ void step_see(struct db_stepper *s, struct db_prep *p)
     s->reads = s->n_pieces++ == 0 && (p->flags & PREP_READ) && !(p->flags & PREP_CONTROL);
     s->tables = s->to && s->reads && (p->flags & PREP_PLAIN) ? step_tables_of(p) : 0;
     if (p->flags & PREP_LOCAL_DATA) s->guarded |= step_tables_of(p);
+    if (p->flags & PREP_LOCAL_ANY_TABLE) s->guarded = DB_TABLES_ALL;
     if ((p->flags & PREP_LOCAL) && (strcasestr(sqlite3_sql(p->handle), "sqlite_master") ||
                                     strcasestr(sqlite3_sql(p->handle), "sqlite_schema")))
         s->guarded |= DB_TABLES_OTHER;

@@ -768,6 +768,7 @@ enum err dbfile_apply_replace(struct db *d, const struct db_context *ctx,
     vfs_image_close(from, vfs);
     if (e) return e;
     d->indexes_by = sqlite;
+    d->indexes_exact = ctx->rules >= DB_RULES_EXACT_FUNCTIONS;
     d->indexes_with =
         ctx->rules >= DB_RULES_V16 ? d->extensions_id : DB_EXTENSIONS_UNTOLD;
     db_renew_indexes(d);

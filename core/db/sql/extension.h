@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Support for loadable extensions that needs SQLite's internals (sqlite/extension.c).
+ * Support for loadable extensions and replaced functions that needs SQLite's internals
+ * (sqlite/extension.c).
  * These functions are NULL in a build with plain SQLite.
  *
  * Also compiled with the amalgamation, so it does not include sqlite3.h.
@@ -11,6 +12,8 @@
 #include <stdbool.h>
 
 struct sqlite3;
+struct sqlite3_context;
+struct sqlite3_value;
 
 /* sqlite3_load_extension() that leaves the main database unchanged. An entry point that
  * tries to write runs a second time, on an empty scratch database, and *wrote is set.
@@ -20,6 +23,13 @@ int extension_load(struct sqlite3 *db, const char *path, bool *wrote, char **err
 
 /* The number of function names that are registered on the connection. */
 unsigned extension_function_count(struct sqlite3 *db) __attribute__((weak));
+
+/* In a function that replaces a built-in one with that many arguments: run the built-in one. */
+void extension_call_replaced(struct sqlite3_context *ctx, int argc,
+                             struct sqlite3_value **argv) __attribute__((weak));
+/* The same for rtreecheck(), which SQLite registers like an extension's function. */
+void extension_call_rtreecheck(struct sqlite3_context *ctx, int argc,
+                               struct sqlite3_value **argv) __attribute__((weak));
 
 /* In the preupdate hook: is the row in a table with a BLOB column that stores the data of
  * an extension's virtual table? */

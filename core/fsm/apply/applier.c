@@ -587,6 +587,7 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
         a->db, cmd.type != COMMAND_LOAD && cmd.rules == 0 && cmd.limit_steps == 0, why);
     if (!e) e = db_go_by_keys(a->db, cmd.keys, why);
     if (!e && cmd.rules >= DB_RULES_V16) e = db_renew_untold(a->db, why);
+    if (!e) e = db_renew_for_version(a->db, cmd.rules, why);
     if (e) return e;
 
     switch (cmd.type) {

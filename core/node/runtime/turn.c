@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "core/node/duties/compare.h"
+#include "core/node/duties/index_upgrade.h"
 #include "core/node/duties/maintenance.h"
 #include "core/node/duties/placement.h"
 #include "core/node/duties/verdicts.h"
@@ -88,6 +89,8 @@ enum err node_schedule_duties(struct node *n, struct why *why)
                                             .versions = n->versions,
                                             .serve = n->serve,
                                             .db = n->db};
+    const struct index_upgrade_options indexes = {
+        .state = n->state, .versions = n->versions, .serve = n->serve, .db = n->db};
     const struct placement_options placement = {.node = &n->o,
                                                 .state = n->state,
                                                 .raft = n->raft,
@@ -133,6 +136,8 @@ enum err node_schedule_duties(struct node *n, struct why *why)
 
         {"content check", compare_new(&compare), AFTER_PUBLISH, ON_TURN_WHILE_PENDING,
          .run = compare_run, .destroy = free},
+        {"index upgrade", index_upgrade_new(&indexes), AFTER_PUBLISH, ON_TURN,
+         .run = index_upgrade_run, .destroy = free},
         {"halt", n->standing, AFTER_PUBLISH, halt_events, .run = standing_run_halt},
         {"watchdog", n, AFTER_PUBLISH, ON_TURN, .run = turn_run_watchdog},
         {"salvage", salvage, AFTER_PUBLISH, ON_TURN, .run = turn_run_salvage},

@@ -84,14 +84,42 @@ int extension_load(sqlite3 *db, const char *path, bool *wrote, char **error)
     return rc;
 }
 
+/* Drops one reference of a program to a virtual table. False if it has none. */
+static bool extension_release_table(Op *ops, int n)
+{
+    for (Op *op = ops; op < ops + n; op++) {
+        if (op->p4type != P4_VTAB) continue;
+        op->p4type = P4_NOTUSED;
+        sqlite3VtabUnlock(op->p4.pVtab);
+        return true;
+    }
+    return false;
+}
+
+/* Two virtual tables that hold statements on each other are never disconnected. A release can
+ * finalize any statement, so the caller repeats this until it returns false. */
+static bool extension_break_cycle(sqlite3 *db)
+{
+    for (Vdbe *s = db->pVdbe; s; s = s->pVNext) {
+        if (s->eVdbeState == VDBE_RUN_STATE) continue;
+        s->expired = 1;
+        if (extension_release_table(s->aOp, s->nOp)) return true;
+        for (SubProgram *p = s->pProgram; p; p = p->pNext)
+            if (extension_release_table(p->aOp, p->nOp)) return true;
+    }
+    return false;
+}
+
 /* Statements that an extension never finalizes would keep the connection and its locks.
  * The first attempt disconnects the virtual tables, which finalize their own. */
 int sqlite3_close(sqlite3 *db)
 {
     int rc = sqlite3Close(db, 0);
 
-    if (rc != SQLITE_BUSY || !sqlite3_get_clientdata(db, EXTENSION_LOADED)) return rc;
-    while (db->pVdbe) sqlite3_finalize((sqlite3_stmt *)db->pVdbe);
+    if (rc != SQLITE_BUSY) return rc;
+    while (extension_break_cycle(db)) continue;
+    while (db->pVdbe && sqlite3_get_clientdata(db, EXTENSION_LOADED))
+        sqlite3_finalize((sqlite3_stmt *)db->pVdbe);
     return sqlite3Close(db, 0);
 }
 
@@ -100,6 +128,24 @@ int sqlite3_close(sqlite3 *db)
 unsigned extension_function_count(sqlite3 *db)
 {
     return db->aFunc.count;
+}
+
+void extension_call_replaced(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    FuncDef *ours = ctx->pFunc;
+    const char *name = ours->zName;
+    FuncDef *builtin =
+        sqlite3FunctionSearch(SQLITE_FUNC_HASH(name[0], sqlite3Strlen30(name)), name);
+
+    while (builtin->nArg != argc) builtin = builtin->pNext;
+    ctx->pFunc = builtin; /* for its user data */
+    builtin->xSFunc(ctx, argc, argv);
+    ctx->pFunc = ours;
+}
+
+void extension_call_rtreecheck(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    rtreecheck(ctx, argc, argv);
 }
 
 static _Thread_local void (*extension_fill)(int, void *);

@@ -109,7 +109,7 @@ static void a1_large_arguments_end(void **state)
             "replace(hex(zeroblob(9000000)), '0', '1')||'0')) AS n",
             "SELECT json_patch(json_object('a', hex(zeroblob(1000000))), "
             "json_object('b', hex(zeroblob(1000000))))",
-            "SELECT 'a' LIKE hex(zeroblob(501))", NULL),
+            "SELECT 'a' LIKE hex(zeroblob(25001))", NULL),
         "(n) [0] | (n) [0] | (n) [18000000] | (n) [0] | "
         "read error: the arguments are too large for json_patch() | "
         "read error: LIKE or GLOB pattern too complex");
