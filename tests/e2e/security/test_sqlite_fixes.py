@@ -17,22 +17,33 @@ SQLITE = Path(ROOT, "build/sqlite")
 NUMBERS = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d) "
 
 
-@pytest.fixture(scope="module")
-def memcheck(tmp_path_factory):
-    """Runs statements on one connection, and returns the lines of their rows and errors."""
+def under_valgrind(source, directory):
+    """Builds the program. Returns a function that runs it, and returns the lines of its output."""
     not_in_quick("valgrind")
     if not shutil.which("valgrind"):
         pytest.skip("needs valgrind")
-    program = tmp_path_factory.mktemp("sqlite") / "lines"
-    subprocess.check_call(["cc", "-pthread", "-o", program, f"{ROOT}/tests/clients/sqlite_lines.c", f"-I{SQLITE}",
+    program = directory / "program"
+    subprocess.check_call(["cc", "-pthread", "-o", program, f"{ROOT}/{source}", f"-I{SQLITE}",
                            SQLITE / "libsqlite3.a", "-Wl,--strip-debug", "-lm", "-ldl"])
 
-    def run(*statements):
-        done = subprocess.run(["valgrind", "-q", "--error-exitcode=99", "--leak-check=full", program, ":memory:"],
-                              input="\n".join(statements), capture_output=True, text=True, timeout=PATIENCE, check=False)
+    def run(*arguments, lines=()):
+        done = subprocess.run(["valgrind", "-q", "--error-exitcode=99", "--leak-check=full", program, *arguments],
+                              input="\n".join(lines), capture_output=True, text=True, timeout=PATIENCE, check=False)
         assert done.returncode == 0, done.stderr[:3000]
-        return [line for line in done.stdout.splitlines() if not line.startswith("end 0 ")]
+        return done.stdout.splitlines()
     return run
+
+
+@pytest.fixture(scope="module")
+def memcheck(tmp_path_factory):
+    """Runs statements on one connection, and returns the lines of their rows and errors."""
+    run = under_valgrind("tests/clients/sqlite_lines.c", tmp_path_factory.mktemp("sqlite"))
+    return lambda *statements: [line for line in run(":memory:", lines=statements) if not line.startswith("end 0 ")]
+
+
+@pytest.fixture(scope="module")
+def failing_malloc(tmp_path_factory):
+    return under_valgrind("tests/e2e/security/failing_malloc.c", tmp_path_factory.mktemp("sqlite"))
 
 
 @pytest.mark.exhaustive
@@ -71,6 +82,85 @@ def test_fts5_secure_delete_stays_within_a_corrupt_page(memcheck, corrupt):
     assert memcheck("CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f VALUES('a'), ('bbbbbbbbbbbbbbbb')",
                     "INSERT INTO f(f, rank) VALUES('secure-delete', 1)", f"UPDATE f_data SET block = {corrupt} WHERE id > 10",
                     "DELETE FROM f WHERE rowid = 1")[0].startswith("end 267 ")
+
+
+FTS5 = "CREATE VIRTUAL TABLE f USING fts5(a, b); INSERT INTO f VALUES('x y', 'z');"
+CORRUPT = "end 267 1 database disk image is malformed"
+KEY = "k" * 200
+LONG_PATH = f"""json_each('{{"{KEY}": {{"{KEY * 9}": 1}}}}', '$.{KEY}')"""
+# Cursor IDs count from 1.
+INVALID = {
+    "exhausted_cursor": ([
+        FTS5, "CREATE VIRTUAL TABLE ids USING fts5(id); INSERT INTO ids VALUES(1)",
+        "SELECT * FROM (SELECT a FROM f('x') ORDER BY rank LIMIT 5) UNION ALL SELECT highlight(id, 0, '[', ']') FROM ids",
+    ], ["'x y'", "end 1 1 no such cursor: 1"]),
+    "busy_cursor": ([
+        "CREATE VIRTUAL TABLE ids USING fts5(id); INSERT INTO ids VALUES(1); PRAGMA trusted_schema=ON",
+        "CREATE VIEW v AS SELECT 1 AS k, highlight(id, 0, '[', ']') AS a FROM ids",
+        "CREATE VIRTUAL TABLE f USING fts5(a, content=v, content_rowid=k); INSERT INTO f(rowid, a) VALUES(1, 'x')",
+        "SELECT a FROM f('x')",
+    ], ["end 1 1 no such cursor: 1"]),
+    "foreign_cursor": ([
+        FTS5, "CREATE VIRTUAL TABLE g USING fts4(id); INSERT INTO g VALUES('1 id'); CREATE VIEW v AS SELECT id AS v FROM g",
+        "CREATE VIRTUAL TABLE words USING fts5vocab(v, row)", "SELECT term FROM f CROSS JOIN words",
+    ], ["end 1 1 no such fts5 table: main.v"]),
+    "truncated_position": ([
+        f"CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f VALUES('{'x ' * 64}y')",
+        "UPDATE f_data SET block = unhex(replace(hex(block), '03010179', 'FF010179')) WHERE id > 10",
+        "SELECT count(*) FROM f('NEAR(x y, 100000)')",
+    ], ["1"]),
+    "truncated_page": ([
+        f"CREATE VIRTUAL TABLE f USING fts5(a, b); INSERT INTO f(f, rank) VALUES('pgsz', 32); INSERT INTO f(a) VALUES('{'x ' * 1010}')",
+        "UPDATE f_data SET block = unhex(substr(hex(block), 1, 62) || 'FF') WHERE id > 10 AND hex(block) LIKE '00000020%03'",
+        "SELECT count(*) FROM f('a: x')",
+    ], [CORRUPT]),
+    "descending_columns": ([
+        f"CREATE VIRTUAL TABLE f USING fts5({', '.join(f'c{i}' for i in range(110))}, detail=column)",
+        f"INSERT INTO f VALUES({', '.join(['7'] * 110)})",
+        f"UPDATE f_data SET block = unhex(replace(hex(block), '{'03' * 108}', '{'060000' * 36}')) WHERE id > 10",
+        "SELECT count(*) FROM f('{c0 c4}: 7')",
+    ], ["1"]),
+    "combined_expressions": ([FTS5, f"SELECT * FROM f WHERE f MATCH 'x{' NOT q' * 256}' AND f MATCH 'y'"], ["end 1 1 SQL logic error"]),
+    "moved_path": ([f"SELECT root, length(fullkey) FROM {LONG_PATH}"], [f"'$.{KEY}',2003"]),
+    "truncated_node": ([
+        "CREATE VIRTUAL TABLE f USING fts4(a)", *[NUMBERS % 4000 + "INSERT INTO f SELECT group_concat(i) FROM n"] * 2,
+        "CREATE TRIGGER g AFTER INSERT ON f_segments BEGIN UPDATE f_segdir SET root = x'0180' WHERE level = 0; END",
+        "INSERT INTO f(f) VALUES('merge=1,2')",
+    ], [CORRUPT]),
+}
+
+
+@pytest.mark.soak
+@pytest.mark.exhaustive("exhausted_cursor", "truncated_position", "moved_path")
+@pytest.mark.parametrize("name", INVALID)
+def test_invalid_ids_and_lists_cause_no_memory_error(memcheck, name):
+    statements, expected = INVALID[name]
+    assert memcheck(*statements) == expected
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("setup, query, expected", [
+    (FTS5 + f"UPDATE f SET b = '{'x y ' * 99}'", "SELECT highlight(f, 0, '[', ']') FROM f('x y') ORDER BY rank", "[x] [y]"),
+    ("", f"SELECT length(fullkey) || root FROM {LONG_PATH}", f"2003$.{KEY}"),
+    ("CREATE VIRTUAL TABLE f USING fts4(a); INSERT INTO f VALUES('rare x y');" + NUMBERS % 900 + f"INSERT INTO f SELECT '{'x y ' * 30}' FROM n",
+     """SELECT a FROM f WHERE f MATCH '"rare x y"'""", "rare x y"),
+    ("", "SELECT eighth_byte(zeroblob(8))", "0"),
+], ids=["rank", "json_each", "deferred_tokens", "zeroblob"])
+def test_a_failed_allocation_gives_an_error_or_the_right_row(failing_malloc, setup, query, expected):
+    assert set(failing_malloc(setup, query)) == {expected}
+
+
+def test_no_route_creates_an_fts5_table_with_three_byte_column_numbers(node):
+    table = f"CREATE VIRTUAL TABLE f USING fts5({', '.join(f'c{i}' for i in range(16385))})"
+    script = f"PRAGMA writable_schema=ON; INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql) VALUES('table','f','f',0,'{table}');"
+    with closing(sqlite3.connect(":memory:")) as db:
+        db.executescript(script)
+        image = db.serialize()
+    node.start()
+    assert all("error" in result for result in node.execute(table, script, errors=True))
+    for body in script, image:
+        assert "too many columns" in node.post("/db/load", body).text
+    assert node.query("SELECT name FROM sqlite_schema") == []
 
 
 DEPTH = 100_000

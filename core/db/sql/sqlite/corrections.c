@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Corrections of wrong results of the pinned SQLite.
+ * Corrections of wrong results of the pinned SQLite [sqlite#corrected-results].
+ *
+ * deploy/build/patch-sqlite lists them all, and calls these functions where one line is not
+ * enough. On a connection of an older version they must change nothing, not even a step
+ * count. They keep SQLite's optimizations wherever the result allows it.
  */
 #include "core/db/sql/corrections.h"
 
@@ -15,4 +19,199 @@ void corrections_store_version(sqlite3 *db, uint32_t rules)
     if (rules == corrections_load_version(db)) return;
     db->versions_behind = (i8)(DB_RULES - rules);
     sqlite3ExpirePreparedStatements(db, 1);
+}
+
+static inline bool corrections_on(const sqlite3 *db)
+{
+    return DB_RULES - db->versions_behind >= DB_RULES_SQLITE_CORRECTIONS;
+}
+
+/* --- queries ------------------------------------------------------------------------- */
+
+/* Tests whether the groups arrive in the order of ORDER BY. While WHERE_GROUPBY is set, the
+ * direction of a subquery's order is ignored. */
+static int corrections_sorted_group_terms(WhereInfo *where, ExprList *order,
+                                          WherePath *path, u16 flags, u16 loops,
+                                          WhereLoop *last, Bitmask *reversed)
+{
+    u16 saved = where->wctrlFlags;
+
+    if (corrections_on(where->pParse->db)) where->wctrlFlags &= ~WHERE_GROUPBY;
+    int terms =
+        wherePathSatisfiesOrderBy(where, order, path, flags, loops, last, reversed);
+
+    where->wctrlFlags = saved;
+    return terms;
+}
+
+/*
+ * To search an index, SQLite copies `(a, b) IN (SELECT ...)` with only the index's columns,
+ * in the index's order. Such a copy cannot share the original's materialized rows.
+ *
+ * It also needs all of the original's min() and max() calls, in their order, because they
+ * choose the row that supplies the other columns. So the original columns ride on a node
+ * above HAVING, where query rewrites reach them, until corrections_restore_aggregates().
+ */
+static void corrections_repair_in_copy(Parse *parse, const Expr *original, Expr *copy)
+{
+    sqlite3 *db = parse->db;
+
+    if (!corrections_on(db) || db->mallocFailed ||
+        sqlite3ExprCompare(NULL, original->pLeft, copy->pLeft, -1) == 0)
+        return;
+    ExprClearProperty(copy, EP_Subrtn);
+    Select *select = copy->x.pSelect;
+
+    if (!(select->selFlags & SF_MinMaxAgg)) return;
+    select->pHaving = sqlite3PExpr(parse, TK_ORDER, select->pHaving, NULL);
+    if (select->pHaving)
+        select->pHaving->x.pList = sqlite3ExprListDup(db, original->x.pSelect->pEList, 0);
+}
+
+/* Returns the real HAVING clause. */
+static Expr *corrections_restore_aggregates(NameContext *names, Select *select)
+{
+    Expr *carrier = select->pHaving;
+
+    if (!carrier || carrier->op != TK_ORDER) return carrier;
+    select->pHaving = carrier->pLeft;
+    carrier->pLeft = NULL;
+    if (sqlite3ExprDeferredDelete(names->pParse, carrier) == 0)
+        sqlite3ExprAnalyzeAggList(names, carrier->x.pList);
+    return select->pHaving;
+}
+
+/* NULLs are at the end of a descending index. rewind is the address of an OP_Rewind. */
+static void corrections_seek_nulls(Vdbe *v, int in_type, int rewind)
+{
+    if (in_type == IN_INDEX_INDEX_DESC && corrections_on(v->db))
+        sqlite3VdbeChangeOpcode(v, rewind, OP_Last);
+}
+
+/* Returns a register with the same value, which the caller may convert. */
+static int corrections_copy_register(Parse *parse, int source)
+{
+    sqlite3VdbeAddOp2(parse->pVdbe, OP_SCopy, source, ++parse->nMem);
+    return parse->nMem;
+}
+
+/* The collation of `column = value` if `column IN (value)` would use another, or NULL. */
+static const CollSeq *corrections_lost_collation(Parse *parse, const Expr *equality)
+{
+    if (!corrections_on(parse->db)) return NULL;
+    const CollSeq *own = sqlite3ExprCompareCollSeq(parse, equality);
+
+    return own == sqlite3ExprNNCollSeq(parse, equality->pLeft) ? NULL : own;
+}
+
+/* Identical texts are equal in every collation. So an IN that was derived from BINARY
+ * comparisons finds all of their rows, and can use an index, but the OR must still run. */
+static void markTermAsChild(WhereClause *clause, int child, int parent)
+{
+    const WhereTerm *term = &clause->a[parent];
+    const WhereClause *arms = term->wtFlags & TERM_ORINFO ? &term->u.pOrInfo->wc : NULL;
+
+    for (int i = 0; arms && i < arms->nTerm; i++)
+        if ((arms->a[i].wtFlags & TERM_OK) &&
+            corrections_lost_collation(clause->pWInfo->pParse, arms->a[i].pExpr))
+            return;
+    plain_markTermAsChild(clause, child, parent);
+}
+
+static int corrections_find_outer_value(Walker *walker, Expr *e)
+{
+    const SrcList *from = walker->u.pSrcList;
+
+    if (e->op == TK_REGISTER) return WRC_Abort;
+    if (e->op != TK_COLUMN && e->op != TK_AGG_COLUMN) return WRC_Continue;
+    for (int i = 0; i < from->nSrc; i++)
+        if (from->a[i].iCursor == e->iTable) return WRC_Continue;
+    return WRC_Abort;
+}
+
+/* count(*) over UNION ALL becomes a sum of subqueries. Each runs only once, unless it is
+ * marked as correlated. These have no WHERE, so only FROM can refer to the outer query. */
+static void corrections_mark_correlated(Parse *parse, Expr *subquery)
+{
+    if (!corrections_on(parse->db) || parse->db->mallocFailed) return;
+    SrcList *from = subquery->x.pSelect->pSrc;
+    Walker walker = {.pParse = parse,
+                     .xExprCallback = corrections_find_outer_value,
+                     .xSelectCallback = sqlite3SelectWalkNoop,
+                     .u.pSrcList = from};
+
+    for (const SrcItem *item = from->a; item < from->a + from->nSrc; item++)
+        if (item->fg.isCorrelated ||
+            (item->fg.isTabFunc && sqlite3WalkExprList(&walker, item->u1.pFuncArg)))
+            ExprSetProperty(subquery, EP_VarSelect);
+}
+
+static int corrections_resolve_truth_test(Walker *walker, Expr *e)
+{
+    (void)walker;
+    if ((e->op == TK_IS || e->op == TK_ISNOT) &&
+        sqlite3ExprSkipCollate(e->pRight)->op == TK_TRUEFALSE) {
+        e->op2 = e->op;
+        e->op = TK_TRUTH;
+    }
+    return WRC_Continue;
+}
+
+/* Constant rows of VALUES skip name resolution, which tells IS TRUE from IS 1. */
+static void corrections_resolve_row(Parse *parse, ExprList *row)
+{
+    Walker walker = {.pParse = parse, .xExprCallback = corrections_resolve_truth_test};
+
+    if (!corrections_on(parse->db)) return;
+    for (int i = 0; i < row->nExpr; i++)
+        if (!ExprHasProperty(row->a[i].pExpr, EP_Leaf))
+            sqlite3WalkExpr(&walker, row->a[i].pExpr);
+}
+
+/* --- writes -------------------------------------------------------------------------- */
+
+/* A generated REAL column holds a whole number in a form that records store as an integer.
+ * Returns the register with the real number, which is source or target. */
+static int corrections_read_generated(Parse *parse, const Column *column, int source,
+                                      int target)
+{
+    if (column->affinity != SQLITE_AFF_REAL || !corrections_on(parse->db)) return source;
+    if (source != target) sqlite3VdbeAddOp2(parse->pVdbe, OP_SCopy, source, target);
+    sqlite3VdbeAddOp1(parse->pVdbe, OP_RealAffinity, target);
+    return target;
+}
+
+/* A type check needs a statement journal only if a write can precede it. */
+static void corrections_journal_type_check(Parse *parse)
+{
+    if (sqlite3ParseToplevel(parse)->isMultiWrite && corrections_on(parse->db))
+        sqlite3MayAbort(parse);
+}
+
+/* REPLACE of a rowid deletes the old row's index entries. It must wait for the constraints
+ * that can abandon the new row without a rollback. */
+static bool corrections_replace_runs_last(const Parse *parse, const Table *table)
+{
+    for (const Index *index = table->pIndex; index; index = index->pNext)
+        if (index->onError == OE_Ignore || index->onError == OE_Fail)
+            return corrections_on(parse->db);
+    return false;
+}
+
+/* In such an upsert, the row that will be replaced still causes no conflict. */
+static void corrections_skip_replaced_row(Parse *parse, int cursor, int rowid, int unique)
+{
+    int found = ++parse->nMem;
+
+    sqlite3VdbeAddOp2(parse->pVdbe, OP_IdxRowid, cursor, found);
+    sqlite3VdbeAddOp3(parse->pVdbe, OP_Eq, found, unique, rowid);
+}
+
+/* A leaf can exceed pgsz by a few varints, and its header has 16 bits for the size. */
+static inline int corrections_fts5_page_bytes(const Fts5Config *config)
+{
+    enum { MAX_BYTES = 65536 - 64 };
+
+    return config->pgsz > MAX_BYTES && corrections_on(config->db) ? MAX_BYTES
+                                                                  : config->pgsz;
 }

@@ -173,3 +173,13 @@ int levels_registers(sqlite3_stmt *s)
         if (p->nMem + p->nCsr > most) most = p->nMem + p->nCsr;
     return most;
 }
+
+/* The number of triggers and cascades that s may start. */
+int levels_programs(sqlite3_stmt *s);
+int levels_programs(sqlite3_stmt *s)
+{
+    int n = 0;
+
+    for (const SubProgram *p = ((Vdbe *)s)->pProgram; p; p = p->pNext) n++;
+    return n;
+}

@@ -20,7 +20,8 @@ static void merge_copy_run(Fts5Index *index, Fts5Iter *iter, Fts5SegWriter *writ
     const u8 *page = in->pLeaf->p;
     i64 start = in->iLeafOffset + in->nPos, at = start;
     i64 space =
-        MIN(index->pConfig->pgsz - writer->writer.pgidx.n - 1, out->nSpace - MAX_VARINT) -
+        MIN(corrections_fts5_page_bytes(index->pConfig) - writer->writer.pgidx.n - 1,
+            out->nSpace - MAX_VARINT) -
         out->n;
     i64 end = MIN(MIN(in->pLeaf->szLeaf, in->iEndofDoclist), start + space);
 

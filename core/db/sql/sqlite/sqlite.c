@@ -78,6 +78,8 @@
 
 #include "core/db/sql/sqlite/poslists.c"
 
+#include "core/db/sql/sqlite/validate.c"
+
 #include "core/db/sql/sqlite/program.c"
 
 #include "core/db/sql/sqlite/sources.c"

@@ -415,6 +415,36 @@ static void merge_copy_run(struct Fts5Index *, struct Fts5Iter *, struct Fts5Seg
 static int vdbeSorterSort(struct SortSubtask *, struct SorterList *);
 static _Bool sort_terms(const struct Fts5Hash *, struct Fts5HashEntry **);
 
+/* corrections.c */
+struct Column;
+struct WherePath;
+static inline _Bool corrections_on(const struct sqlite3 *);
+static int corrections_sorted_group_terms(struct WhereInfo *, struct ExprList *,
+                                          struct WherePath *, unsigned short,
+                                          unsigned short, struct WhereLoop *,
+                                          unsigned long long *);
+static void corrections_repair_in_copy(struct Parse *, const struct Expr *,
+                                       struct Expr *);
+static struct Expr *corrections_restore_aggregates(struct NameContext *, struct Select *);
+static void corrections_seek_nulls(struct Vdbe *, int, int);
+static int corrections_copy_register(struct Parse *, int);
+static const struct CollSeq *corrections_lost_collation(struct Parse *,
+                                                        const struct Expr *);
+static void markTermAsChild(struct WhereClause *, int, int);
+static void corrections_mark_correlated(struct Parse *, struct Expr *);
+static void corrections_resolve_row(struct Parse *, struct ExprList *);
+static int corrections_read_generated(struct Parse *, const struct Column *, int, int);
+static void corrections_journal_type_check(struct Parse *);
+static _Bool corrections_replace_runs_last(const struct Parse *, const struct Table *);
+static void corrections_skip_replaced_row(struct Parse *, int, int, int);
+static inline int corrections_fts5_page_bytes(const struct Fts5Config *);
+
+/* validate.c */
+static struct Fts5Cursor *validate_auxiliary_cursor(struct Fts5Cursor *);
+static _Bool validate_statement_holds(struct sqlite3_stmt *, const struct sqlite3_vtab *);
+static _Bool validate_varints(const unsigned char *, int, int, int);
+static inline _Bool validate_position(const unsigned char *, int, int);
+
 #define memcpy(to, from, n)  work_copy(to, from, n)
 #define memmove(to, from, n) work_move(to, from, n)
 #define memcmp(a, b, n)      work_compare(a, b, n)

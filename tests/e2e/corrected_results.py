@@ -1,0 +1,116 @@
+"""An input for each wrong result of SQLite 3.53.4 that rqlited corrects [sqlite#corrected-results].
+
+`$` stands for the name of the case, so that all cases fit into one database.
+"""
+from typing import NamedTuple
+
+NUMBERS = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d) "
+
+
+class Case(NamedTuple):
+    setup: list  # one request, whose statements may fail
+    query: str
+    right: list
+
+
+CASES = {
+    "aggregate_order": Case(
+        ["CREATE TABLE $a(name); CREATE TABLE $b(title); INSERT INTO $a VALUES('n'); INSERT INTO $b VALUES('t')"],
+        "SELECT group_concat(title ORDER BY name) FROM $a JOIN $b", [["t"]]),
+    "group_order": Case(
+        ["CREATE TABLE $t(d); INSERT INTO $t VALUES(1), (2), (2), (3)"],
+        "SELECT d FROM (SELECT d FROM $t ORDER BY d DESC LIMIT 9) GROUP BY d ORDER BY d", [[1], [2], [3]]),
+    "distinct_nulls": Case(
+        ["CREATE TABLE $t(a); CREATE INDEX $i ON $t(a)", NUMBERS % 99 + "INSERT INTO $t SELECT nullif(i % 3, 0) FROM n", "ANALYZE $t"],
+        "SELECT DISTINCT a FROM $t ORDER BY a NULLS LAST", [[1], [2], [None]]),
+    "in_max": Case(
+        ["CREATE TABLE $t(id INTEGER PRIMARY KEY, g, v); INSERT INTO $t VALUES(1, 1, 5), (2, 1, 9), (3, 1, 6), (4, 2, 1)"],
+        "SELECT id FROM $t WHERE (id, v) IN (SELECT id, max(v) FROM $t GROUP BY g)", [[2], [4]]),
+    "not_in_descending": Case(
+        ["CREATE TABLE $t(a); CREATE INDEX $i ON $t(a DESC); INSERT INTO $t VALUES(1), (NULL)"],
+        "SELECT 5 NOT IN (SELECT a FROM $t)", [[None]]),
+    "secure_delete": Case(
+        ["CREATE VIRTUAL TABLE $f USING fts5(a, detail=none)", "INSERT INTO $f($f, rank) VALUES('secure-delete', 1)",
+         "INSERT INTO $f VALUES('word')", "REPLACE INTO $f(rowid, a) VALUES(1, 'word too'), (2, 'word')"],
+        "SELECT rowid FROM $f('word')", [[1], [2]]),
+    "upsert_replace": Case(
+        ["CREATE TABLE $t(id INTEGER PRIMARY KEY ON CONFLICT REPLACE, a UNIQUE, b UNIQUE ON CONFLICT IGNORE)",
+         "INSERT INTO $t VALUES(1, 1, 1), (2, 2, 2)", "INSERT INTO $t VALUES(1, 3, 2) ON CONFLICT(a) DO NOTHING"],
+        "SELECT id FROM $t WHERE a = 1", [[1]]),
+    "replace_trigger": Case(
+        ["CREATE TABLE $t(a UNIQUE, b UNIQUE); INSERT INTO $t VALUES(1, 1), (2, 2)",
+         "CREATE TRIGGER $g AFTER DELETE ON $t BEGIN SELECT 1; END", "PRAGMA recursive_triggers=ON",
+         "UPDATE OR REPLACE $t SET a = 2, b = 1 WHERE a = 1", "PRAGMA recursive_triggers=OFF"],
+        "SELECT a, b FROM $t", [[2, 1]]),
+    "insert_mismatch": Case(
+        ["CREATE TABLE $t(id INTEGER PRIMARY KEY)", "BEGIN", "REPLACE INTO $t(id) VALUES(1), ('x')", "COMMIT"],
+        "SELECT count(*) FROM $t", [[0]]),
+    "update_mismatch": Case(
+        ["CREATE TABLE $t(id INTEGER PRIMARY KEY, a); INSERT INTO $t VALUES(1, 7), (2, 'x')",
+         "BEGIN", "UPDATE OR IGNORE $t SET id = a", "COMMIT"],
+        "SELECT id FROM $t", [[1], [2]]),
+    "strict_mismatch": Case(
+        ["CREATE TABLE $t(a INT) STRICT", "BEGIN", "INSERT INTO $t VALUES(1), ('x')", "COMMIT"],
+        "SELECT count(*) FROM $t", [[0]]),
+    "values_truth": Case([], "SELECT * FROM (VALUES(5 IS TRUE), (5 IS TRUE), (1 + ('a' IS NOT FALSE)))", [[1], [1], [1]]),
+    "generated_real": Case(
+        ["CREATE TABLE $t(a, v REAL AS (a), w AS (v) STORED); CREATE TABLE $u(x)",
+         "INSERT INTO $t VALUES(5); INSERT INTO $u SELECT v FROM $t"],
+        "SELECT typeof(x), typeof(w) FROM $u, $t", [["real", "real"]]),
+    "added_check": Case(
+        ["CREATE TABLE $t(a); INSERT INTO $t VALUES(NULL), (1)", "ALTER TABLE $t ADD CONSTRAINT c CHECK(a > 0)",
+         "ALTER TABLE $t ADD CONSTRAINT violated CHECK(a > 5)", "INSERT OR IGNORE INTO $t VALUES(-1), (2)"],
+        "SELECT a FROM $t", [[None], [1], [2]]),
+    "having_in": Case(
+        ["CREATE TABLE $t(code TEXT, n INT); INSERT INTO $t VALUES('007', 7)"],
+        "SELECT code FROM $t GROUP BY code HAVING code IN (SELECT n FROM $t)", [["007"]]),
+    "converted_order": Case(
+        ["CREATE TABLE $t(code TEXT); INSERT INTO $t VALUES('7'), ('007'), ('07')"],
+        "SELECT code FROM $t WHERE code = CAST(7 AS INT) ORDER BY code", [["007"], ["07"], ["7"]]),
+    "or_binary": Case(
+        ["CREATE TABLE $t(a TEXT COLLATE NOCASE); CREATE INDEX $i ON $t(a); CREATE TABLE $u(x TEXT, y TEXT)",
+         "INSERT INTO $t VALUES('a'), ('b'); INSERT INTO $u VALUES('A', 'b')"],
+        "SELECT a FROM $u CROSS JOIN $t WHERE x = a OR y = a", [["b"]]),
+    "or_nocase": Case(
+        ["CREATE TABLE $t(a TEXT); CREATE INDEX $i ON $t(a); CREATE TABLE $u(x TEXT COLLATE NOCASE, y TEXT)",
+         "INSERT INTO $t VALUES('a'), ('b'); INSERT INTO $u VALUES('A', 'B')"],
+        "SELECT a FROM $u CROSS JOIN $t WHERE x = a OR y = a", [["a"]]),
+    "right_join_in": Case(
+        ["CREATE TABLE $t(a, b); CREATE INDEX $i ON $t(b, a); CREATE TABLE $u(x, y)",
+         "INSERT INTO $t VALUES(1, 2); INSERT INTO $u VALUES(1, 2)"],
+        "SELECT a, b FROM $u RIGHT JOIN $t ON x = 0 WHERE (a, b) IN (SELECT x, y FROM $u)", [[1, 2]]),
+    "right_join_star": Case(
+        ["CREATE TABLE $a(id); CREATE TABLE $b(id); INSERT INTO $b VALUES(1)"],
+        "SELECT $a.* FROM $a RIGHT JOIN $b USING(id)", [[None]]),
+    "correlated_count": Case(
+        ["CREATE TABLE $t(j); INSERT INTO $t VALUES('[1]'), ('[1, 2, 3]')"],
+        "SELECT (SELECT count(*) FROM (SELECT 1 FROM json_each(j) UNION ALL SELECT 1)) FROM $t", [[2], [4]]),
+    "empty_concat": Case([], "SELECT hex(group_concat('') OVER ())", [[""]]),
+    "moving_concat": Case(
+        [], "SELECT group_concat(column1) OVER (ROWS 1 PRECEDING) FROM (VALUES('a'), (''), ('b'), ('c'))", [["a"], ["a,"], [",b"], ["b,c"]]),
+    "largest_leaf": Case(
+        ["CREATE VIRTUAL TABLE $f USING fts5(a, content='')", "INSERT INTO $f($f, rank) VALUES('pgsz', 65536)",
+         "INSERT INTO $f(rowid, a) VALUES(1, replace(hex(zeroblob(140000)), '00', 'a ') || 'b')"],
+        "SELECT count(*) FROM $f('NEAR(a b)')", [[1]]),
+}
+
+
+def named_cases(prefix=""):
+    def expand(name, sql):
+        return sql.replace("$", f"{prefix}{name}_")
+
+    return {name: Case([expand(name, sql) for sql in case.setup], expand(name, case.query), case.right) for name, case in CASES.items()}
+
+
+def write_all(node, prefix):
+    """Runs each case in writes, which store its result in a table."""
+    for name, case in named_cases(prefix).items():
+        if case.setup:
+            node.execute(*case.setup, errors=True)
+        columns = ", ".join(f"c{i}" for i in range(len(case.right[0])))
+        node.execute(f"CREATE TABLE {prefix}{name}({columns})", f"INSERT INTO {prefix}{name} {case.query}", errors=True)
+
+
+def stored_right(node, prefix):
+    """The cases for which write_all() has stored the right result."""
+    return {name for name, case in CASES.items() if node.query(f"SELECT * FROM {prefix}{name}") == case.right}
