@@ -143,6 +143,7 @@ static enum err adoption_convert(struct server *s, const struct adoption_source 
     if (!e)
         e = seed_write(&seed, file, MAX(source->index, 2), source->term, &source->members,
                        why);
+    if (!e && *seed.warning) verdict_warn(&verdict, "%s", seed.warning);
     seed_close(&seed);
     if (!e) e = verdict_save(&verdict, stage, why);
     verdict_fini(&verdict);

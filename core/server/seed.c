@@ -62,13 +62,11 @@ static enum err seed_load(struct seed *s, const char *file, const struct snapsho
 {
     const struct db_context ctx = {
         .index = m->index, .term = m->term, .seed = rand_entropy(), .rules = DB_RULES};
-    char warning[DB_WARNING_MAX] = "";
     struct db_reader *r = NULL;
     enum err e = db_reader_open(s->db, &r, why);
 
-    if (!e) e = dbfile_check(file, r, 0, NULL, s->node.logger, warning, why);
+    if (!e) e = dbfile_check(file, r, 0, NULL, s->node.logger, s->warning, why);
     db_reader_close(r);
-    if (*warning) logger_warn(s->node.logger, "adoption", "%s", warning);
     if (!e)
         e = dbfile_apply_replace(s->db, &ctx, file, NULL,
                                  versions_sqlite_number(db_sqlite_version()), why);

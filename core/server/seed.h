@@ -8,6 +8,7 @@
 #ifndef CORE_SERVER_SEED_H
 #define CORE_SERVER_SEED_H
 
+#include "core/db/file/dbfile.h"
 #include "core/net/rpc/frame.h"
 #include "core/node/startup/options.h"
 #include "core/server/datadir.h"
@@ -22,8 +23,9 @@ struct seed {
     struct extensions extensions;
     struct node_options node;
     struct net_settings settings;
-    char *db_path; /* owned */
-    struct db *db; /* owned; scratch */
+    char *db_path;                /* owned */
+    struct db *db;                /* owned; scratch */
+    char warning[DB_WARNING_MAX]; /* about the file of seed_write(), or empty */
 };
 
 /* Creates the directory. SQLite is configured afterwards. The strings are borrowed.

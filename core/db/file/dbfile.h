@@ -49,7 +49,7 @@ void backup_tell(struct db_reader *r,
 
 /* --- load ------------------------------------------------------------------------------ */
 
-enum { DB_WARNING_MAX = 600 };
+enum { DB_WARNING_MAX = 1600 };
 
 /* Is this a whole SQLite database: header, length, page size, quick_check?  ERR_INVALID
  * "invalid SQLite data" otherwise, nothing is changed.  A page size other than 4096 is

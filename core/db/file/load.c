@@ -27,6 +27,7 @@
 #include "core/db/sql/cost.h"
 #include "core/db/sql/figures.h"
 #include "core/db/sql/message.h"
+#include "core/db/sql/newer.h"
 
 enum {
     MAGIC_WORDS = 15 /* letters, and a zero behind them */,
@@ -596,6 +597,30 @@ static enum err load_check(const char *path, struct db_allowance *a, bool *odd,
     return e;
 }
 
+static void load_warn_of_newer_sql(const char *path, struct logger *logger, char *warning)
+{
+    char newer[NEWER_WARNING_MAX] = "";
+    sqlite3 *sqlite = NULL;
+    sqlite3_vfs *vfs = NULL;
+    sqlite3_stmt *s = NULL;
+
+    if (vfs_image_open(&sqlite, &vfs, path) == SQLITE_OK)
+        (void)sqlite3_prepare_v2(sqlite, "SELECT sql FROM sqlite_schema", -1, &s, NULL);
+    while (s && sqlite3_step(s) == SQLITE_ROW) {
+        const char *sql = (const char *)sqlite3_column_text(s, 0);
+
+        if (sql) newer_check(newer, sql, sql + strlen(sql));
+    }
+    sqlite3_finalize(s);
+    vfs_image_close(sqlite, vfs);
+    if (!*newer) return;
+    logger_warn(logger, "load", "%s", newer);
+    if (!warning) return;
+    size_t len = strlen(warning);
+
+    snprintf(warning + len, DB_WARNING_MAX - len, "%s%s", len ? "; " : "", newer);
+}
+
 enum err dbfile_check(const char *path, const struct db_reader *r, uint64_t memory,
                       const atomic_bool *cancelled, struct logger *logger, char *warning,
                       struct why *why)
@@ -632,6 +657,7 @@ enum err dbfile_check(const char *path, const struct db_reader *r, uint64_t memo
     /* Of many lines that tell of no loss only the first were seen. */
     if (!e && untidy) e = load_check(path, &a, NULL, NULL, why);
     if (!e) e = dbfile_reindex(path, r ? r->db : NULL, dir, &a, logger, warning, why);
+    if (!e) load_warn_of_newer_sql(path, logger, warning);
     if (figures_ignore) figures_ignore(false);
     if (cost_unlimit && cost_unlimit())
         e = why_set(why, ERR_INVALID, "invalid SQLite data: " DB_SCHEMA_TOO_SLOW);
