@@ -38,7 +38,7 @@ static int corrections_sorted_group_terms(WhereInfo *where, ExprList *order,
 
     if (corrections_on(where->pParse->db)) where->wctrlFlags &= ~WHERE_GROUPBY;
     int terms =
-        wherePathSatisfiesOrderBy(where, order, path, flags, loops, last, reversed);
+        (int)wherePathSatisfiesOrderBy(where, order, path, flags, loops, last, reversed);
 
     where->wctrlFlags = saved;
     return terms;
