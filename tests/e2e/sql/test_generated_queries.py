@@ -48,7 +48,7 @@ def test_generated_queries_equal_sqlite_wherever_two_versions_agree(node):
     first, outcomes, failures = int(os.environ.get("SEED", "0")), Counter(), []
     with control(f"apsw=={pin}.*") as (old_version, pinned), control("apsw") as (new_version, newest):
         assert old_version == pin != new_version
-        for seed in range(first, first + int(os.environ.get("ROUNDS", "440"))):
+        for seed in range(first, first + int(os.environ.get("ROUNDS", "460"))):
             setup, queries = generate(seed, QUERIES_PER_ROUND)
             node.execute(*setup)
             results = [result.get("error") or result.get("values", []) for result in node.post("/db/query?exact", queries).results]
