@@ -185,7 +185,7 @@ class TransactionReplay(ConnectionReplay):
 
     def __init__(self, *args):
         super().__init__(*args)
-        self.random, self.remaining = random.Random(self.name), 0
+        self.random, self.remaining, self.reads_any_table = random.Random(self.name), 0, False
         self.execute_added("CREATE TABLE other_client AS SELECT 0 AS n")
 
     def execute_added(self, sql):
@@ -193,7 +193,7 @@ class TransactionReplay(ConnectionReplay):
         self.counts["statements"] -= 1
 
     def begin(self):
-        self.remaining = self.random.choice([1, 2, 5, 11, 39])
+        self.remaining, self.reads_any_table = self.random.choice([1, 2, 5, 11, 39]), False
         self.control.run("BEGIN")
         assert "error" not in (result := self.driver.run("BEGIN CONCURRENT")), result
 
@@ -202,7 +202,8 @@ class TransactionReplay(ConnectionReplay):
             return
         self.remaining = 0
         self.counts["added transactions"] += 1
-        self.http.request([("UPDATE other_client SET n = 1 - n", [])] * 2)
+        if not self.reads_any_table:
+            self.http.request([("UPDATE other_client SET n = 1 - n", [])] * 2)
         self.execute_added("COMMIT")
         self.roll_back()  # after a deferred constraint has failed
 
@@ -211,6 +212,7 @@ class TransactionReplay(ConnectionReplay):
             self.commit()
         elif not self.control.in_transaction():
             self.begin()
+        self.reads_any_table |= "rtreecheck" in sql  # every concurrent write would conflict [sql#node-local-values]
         super().execute(sql, values)
         if not self.control.in_transaction():
             self.remaining = 0
