@@ -65,8 +65,6 @@ class Selection:
         self.seen, self.seeds, self.cells, self.steps = collections.Counter(), itertools.count(1), 0, 0
 
     def is_repetition(self, sql, values):
-        if re.match(r"CREATE TABLE T\d{3,}\(A PRIMARY KEY, B REF", head(sql)):  # a chain of 1,000 tables
-            return True
         shape = re.sub(r"\b\d+\b", "", sql), bool(values)
         self.seen[shape] += 1
         limit = REPEATED_WRITES
