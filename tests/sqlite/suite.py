@@ -1,6 +1,7 @@
 """Replay the SQL of SQLite's regression suite on a node and on unmodified SQLite. `make test-sqlite` runs this; see README.md."""
 import argparse
 import collections
+import functools
 import json
 import os
 import pickle
@@ -16,7 +17,7 @@ from pathlib import Path
 import record
 import statements
 import unmodified_sqlite
-from conftest import ROOT, Node
+from conftest import ROOT, Node, free_ports
 from copies import CopiesReplay
 from replay import JsonReplay, TransactionReplay
 
@@ -41,9 +42,16 @@ def databases_of(test):
     return {f"{test.stem}:{number}": database for number, database in enumerate(pickle.loads(cache.read_bytes()))}
 
 
+@functools.cache
+def ports_of(name):
+    """A worker reuses its ports. New ones would run out, because those of killed nodes stay in TIME_WAIT."""
+    return free_ports(2)
+
+
 def start_nodes(mode, cleanup):
     def start(name, *flags):
         node = Node(cleanup.enter_context(tempfile.TemporaryDirectory()), name)
+        node.http, node.raft = ports_of(name)
         cleanup.callback(lambda: node.alive() and node.kill())
         return node.start("-extensions-path", ",".join(EXTENSIONS), *flags)
 
@@ -66,6 +74,7 @@ def replay_file(mode, test):
                     replay.run()
                 except Exception:
                     replay.report("failure", "", traceback.format_exc()[-600:], nodes[0].log()[-600:])
+                    cleanup.close()
                     nodes = None
             counts += replay.counts
             differences += replay.differences
