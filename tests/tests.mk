@@ -19,7 +19,7 @@ test-soak: deps-exhaustive ## the soak tier's parts of test-release (T=name)
 
 include tests/clients/clients.mk
 include tests/dist/dist.mk
--include tests/sqlite/sqlite.mk
+include tests/sqlite/sqlite.mk
 
 test-released-clients: ## run the latest release's client tests, with its clients and the current ones (T=name)
 	@bash deploy/build/install-packages $(PACKAGES) $(PACKAGES_CLIENTS)
