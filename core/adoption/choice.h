@@ -19,7 +19,9 @@ enum choice_fact {
     CHOICE_DOUBT_OPEN =
         1 << 8, /* the file does not show the result of release-dependent SQL */
     CHOICE_DOUBT_DIFFERS = 1 << 9, /* it may show another result than the replay */
-    CHOICE_ALL_FACTS = (1 << 10) - 1
+    CHOICE_MISSED_ROW =
+        1 << 10, /* the rest may restore rows that were deleted by a random value */
+    CHOICE_ALL_FACTS = (1 << 11) - 1
 };
 
 enum choice_source {

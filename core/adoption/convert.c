@@ -214,7 +214,10 @@ static bool convert_was_served(const struct conversion *c)
 
     if (!c->has_writes || ev->position.index < c->last_load) return false;
     if (!ev->read_clock && !ev->drew_random && !may_be_left_over) return true;
-    return c->o->led && ev->position.index >= c->source->term_start;
+    if (!c->o->led) return false;
+    /* Without a write in its term, the leader has still served reads from a complete file. */
+    return ev->position.index >= c->source->term_start ||
+           (!may_be_left_over && !*c->of_replay.rows.data);
 }
 
 static unsigned convert_gather_facts(const struct conversion *c)
@@ -226,6 +229,7 @@ static unsigned convert_gather_facts(const struct conversion *c)
     if (convert_was_served(c)) facts |= CHOICE_SERVED;
     if (c->has_same_base && !convert_wal_is_older(c->o->file)) facts |= CHOICE_INTACT;
     if (!ev->is_matched) facts |= CHOICE_DIVERGED;
+    if (ev->is_matched && ev->rest.has_missed_row) facts |= CHOICE_MISSED_ROW;
     if (c->pass.release == TAIL_V7 && c->o->on_disk && c->risks.rolled_back)
         facts |= CHOICE_V7_OPEN;
     if (evidence_find_open(ev)) facts |= CHOICE_DOUBT_OPEN;

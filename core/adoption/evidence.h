@@ -27,7 +27,10 @@ struct evidence { /* zeroed at first */
     bool read_clock, drew_random;
     struct evidence_rest {
         uint64_t write, partial_write, rejection; /* the last entry with one, or 0 */
-    } rest;                                       /* after the position */
+        /* Since the rows were last equal: */
+        uint64_t random_tables; /* written by commits that drew random values */
+        bool has_missed_row; /* a later write searched one of them, and changed nothing */
+    } rest;                  /* after the position */
     struct evidence_doubt doubts[EVIDENCE_DOUBTS_MAX];
     size_t n_doubts;
 };

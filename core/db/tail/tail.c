@@ -9,6 +9,7 @@
 #include <strings.h>
 #include <time.h>
 
+#include "core/base/fnv.h"
 #include "core/base/sip.h"
 #include "core/db/conn/bind.h"
 #include "core/db/tail/diff.h"
@@ -48,6 +49,8 @@ struct tail {
     bool has_foreign_keys;     /* now or earlier */
     struct tail_commit commit; /* so far; its end is the current statement */
     uint64_t draws;            /* of the current statement */
+    uint64_t read_tables;      /* likewise; see tail_table_bit() */
+    bool modifies_rows;        /* it has an UPDATE or a DELETE */
     struct why refusal;        /* code 0: none */
 };
 
@@ -105,6 +108,14 @@ static void tail_report_commit(struct tail *t)
     if (t->deadline_ns) t->deadline_ns += tail_cpu_ns() - begun_ns;
 }
 
+/* SQLite's own tables have none, because DDL modifies them without counting changes. */
+static uint64_t tail_table_bit(const char *table)
+{
+    return strncmp(table, "sqlite_", 7) == 0
+               ? 0
+               : UINT64_C(1) << fnv_text(FNV_BEGIN, table) % 64;
+}
+
 static void tail_note_row(void *arg, sqlite3 *db, int op, const char *schema,
                           const char *table, sqlite3_int64 old_rowid,
                           sqlite3_int64 new_rowid)
@@ -112,6 +123,7 @@ static void tail_note_row(void *arg, sqlite3 *db, int op, const char *schema,
     struct tail *t = arg;
     struct diff *const *diffs = t->o->observer.diffs;
 
+    t->commit.written_tables |= tail_table_bit(table);
     /* Without this hook, SQLite would empty the table at once. */
     if (t->may_truncate) t->deadline_ns += ROW_DELETION_NS;
     for (int i = 0; i < TAIL_DIFFS && diffs[i] && strcmp(schema, "main") == 0; i++)
@@ -215,6 +227,9 @@ static int tail_authorize(void *arg, int action, const char *a, const char *b,
     for (int i = 0; i < TAIL_DIFFS && t->o->observer.diffs[i]; i++)
         diff_note_action(t->o->observer.diffs[i], action, a, b);
     if (action == SQLITE_READ && a && b) tail_note_json(t, a, b);
+    if (action == SQLITE_READ && a) t->read_tables |= tail_table_bit(a);
+    if (action == SQLITE_UPDATE || action == SQLITE_DELETE)
+        t->modifies_rows |= tail_table_bit(a) != 0;
     if (action == SQLITE_PRAGMA) return tail_authorize_pragma(t, a);
     if (action == SQLITE_ATTACH && (!a || (*a && strcmp(a, ":memory:") != 0))) {
         tail_refuse(t, "a statement on another file");
@@ -585,7 +600,8 @@ static bool tail_run_statement(struct tail *t, const struct tail_statement *st,
     sqlite3_stmt *s = NULL;
 
     *t->doubt = '\0';
-    t->draws = 0;
+    t->draws = t->read_tables = 0;
+    t->modifies_rows = false;
     bool ok = tail_succeeded(t, sqlite3_prepare_v2(t->db, *sql, -1, &s, sql));
 
     t->calls.names_feature = *t->doubt;
@@ -600,7 +616,14 @@ static bool tail_run_statement(struct tail *t, const struct tail_statement *st,
     ok = tail_bind(t, s, st, &t->commit.end.used_parameters);
     t->may_truncate = t->deadline_ns && release_begins_with(sqlite3_sql(s), "DELETE") &&
                       !strcasestr(sqlite3_sql(s), "WHERE");
-    if (ok && !(st->as_query && **sql)) ok = tail_step(t, s, st->as_query);
+    if (ok && !(st->as_query && **sql)) {
+        const int64_t changes = sqlite3_total_changes64(t->db);
+
+        ok = tail_step(t, s, st->as_query);
+        if (ok && t->modifies_rows && !sqlite3_stmt_busy(s) &&
+            changes == sqlite3_total_changes64(t->db))
+            t->commit.missed_tables |= t->read_tables;
+    }
     t->may_truncate = false;
     t->may_have_written |= ok && !release_begins_with(sqlite3_sql(s), "SELECT");
     sqlite3_finalize(s);

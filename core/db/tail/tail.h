@@ -48,6 +48,9 @@ struct tail_commit {
     bool read_clock, drew_random;
     bool has_rejection; /* by a foreign key */
     bool is_partial;    /* a v10 transaction with a statement that does not prepare */
+    /* Sets of tables, with one bit for each name's hash. */
+    uint64_t written_tables;
+    uint64_t missed_tables; /* read by an UPDATE or DELETE that changed no row */
 };
 
 enum { TAIL_DIFFS = 2, TAIL_DOUBT_BYTES = 80 };

@@ -49,11 +49,19 @@ def test_an_edit_that_looks_like_a_random_value_is_reported(node):
 
 
 @pytest.mark.exhaustive
-def test_a_row_that_was_deleted_by_its_random_value_is_reported(node):
+def test_a_row_that_was_deleted_by_its_random_value_does_not_return(node):
     delete = "DELETE FROM t WHERE token = 'theirs'"
     write_log(node, V8, command(TABLE, INSERT, delete))
     write_file(node, TABLE, INSERTED, delete)
-    assert_verdict(node.start(), "differs", "file", "1 only in the replay", "the row exists again")
+    assert_refused(node, "its database file and its log disagree")
+    assert node.start("-adopt-from=file").one("SELECT count(*) FROM t") == 0
+
+
+@pytest.mark.exhaustive
+def test_a_file_that_is_only_behind_is_completed_despite_writes_without_effect(node):
+    write_log(node, V10, command(TABLE, LATER), command(COUNT, INSERT, "DELETE FROM later WHERE v", "CREATE INDEX i ON t(token)", "SELECT * FROM t"))
+    write_file(node, TABLE, LATER)
+    assert node.start().one("SELECT count(*) FROM t") == 1
 
 
 def with_parameters(sql, *values, name=b""):
@@ -79,11 +87,19 @@ def test_a_write_that_changes_only_a_time_is_not_applied_twice(node):
 
 
 @pytest.mark.exhaustive
-def test_a_file_that_a_restart_rebuilt_is_not_used(node):
+def test_a_file_that_a_restart_rebuilt_keeps_its_values(node):
     write_log(node, V10, command(TABLE, INSERT), field(1, 3), second_term_from=3)
     write_file(node, TABLE, INSERTED)
+    assert node.start().query("SELECT at, token FROM t") == [[LOGGED_AT + 1, "theirs"]]
+    assert_verdict(node, "equal", "file")
+
+
+@pytest.mark.exhaustive
+def test_a_file_that_a_restart_rebuilt_in_part_is_not_used(node):
+    write_log(node, V10, command(TABLE, INSERT, LATER), field(1, 3), second_term_from=3)
+    write_file(node, TABLE, INSERTED)
     assert node.start().one("SELECT at FROM t") == LOGGED_AT
-    assert_verdict(node, "differs", "log", "computed again")
+    assert_verdict(node, "differs", "log", "taken from the log", "new random values", "computed again")
 
 
 @pytest.mark.parametrize("change", ["n = 7", "at = at + 60", "at = at - 2", "token = 'older'"])

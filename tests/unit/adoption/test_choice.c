@@ -16,17 +16,18 @@ static struct choice intended(unsigned f)
 {
     if (f & CHOICE_FORCED_LOG) return (struct choice){1, CHOICE_REPLAY};
     if (f & CHOICE_DOUBT_OPEN) return (struct choice){2, CHOICE_REFUSE_DOUBT};
+    if (f & CHOICE_MISSED_ROW) return (struct choice){3, CHOICE_REFUSE_CONFLICT};
     if (f & CHOICE_SERVED && f & CHOICE_CONVERGES &&
         f & (CHOICE_INTACT | CHOICE_PLAUSIBLE))
-        return (struct choice){f & CHOICE_INTACT ? 3 : 4, CHOICE_FILE};
+        return (struct choice){f & CHOICE_INTACT ? 4 : 5, CHOICE_FILE};
     if (f & CHOICE_DIVERGED) {
         if (f & CHOICE_SERVED && f & CHOICE_INTACT)
-            return f & CHOICE_COMPLETE ? (struct choice){5, CHOICE_FILE}
-                                       : (struct choice){6, CHOICE_REFUSE_CONFLICT};
-        if (f & CHOICE_V7_OPEN) return (struct choice){7, CHOICE_REFUSE_CONFLICT};
+            return f & CHOICE_COMPLETE ? (struct choice){6, CHOICE_FILE}
+                                       : (struct choice){7, CHOICE_REFUSE_CONFLICT};
+        if (f & CHOICE_V7_OPEN) return (struct choice){8, CHOICE_REFUSE_CONFLICT};
     }
-    return f & CHOICE_DOUBT_DIFFERS ? (struct choice){8, CHOICE_REFUSE_DOUBT}
-                                    : (struct choice){9, CHOICE_REPLAY};
+    return f & CHOICE_DOUBT_DIFFERS ? (struct choice){9, CHOICE_REFUSE_DOUBT}
+                                    : (struct choice){10, CHOICE_REPLAY};
 }
 
 static void each_combination_of_facts_selects_the_intended_row(void **state)
@@ -64,8 +65,8 @@ static const struct evidence *follow(const char *words)
             .rows = {[GRADE_OTHER] = has['x'], [GRADE_VOLATILE] = has['v']},
             .has_write = has['w'] || has['W'],
             .has_witness = has['W']};
-        const struct tail_commit commit = {
-            {.index = index}, has['c'], has['d'], has['r'], has['p']};
+        const struct tail_commit commit = {{.index = index}, has['c'], has['d'], has['r'],
+                                           has['p'],         0,        0};
 
         if (has['f']) evidence_add_doubt(&e, index, "feature", true);
         if (has['a']) evidence_add_doubt(&e, index, "argument", false);
