@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Liveness: tells a slow connection from a dead one. Internal to core/net/rpc.
+ * Liveness: tells a slow connection from a dead one. Only core/net/rpc calls it.
  *
  * A connection is alive while bytes arrive on it, or while the peer's TCP acknowledges what is
  * ahead of a ping. Otherwise it is closed once the ping has had its time.
@@ -19,6 +19,9 @@
 #include <stdint.h>
 
 struct conn;
+
+/* The default limits. A silent connection counts as up for their sum. */
+enum { LIVENESS_IDLE_PING_MS = 10000, LIVENESS_PONG_MS = 5000 };
 
 struct liveness {
     uint64_t heard_ms;      /* when the last bytes arrived */

@@ -37,8 +37,8 @@ static void net_defaults(struct net_limits *l)
     if (l->max_streams == 0) l->max_streams = 4096;
     if (l->connect_ms == 0) l->connect_ms = 30000;
     if (l->hello_ms == 0) l->hello_ms = 5000;
-    if (l->idle_ping_ms == 0) l->idle_ping_ms = 10000;
-    if (l->pong_ms == 0) l->pong_ms = 5000;
+    if (l->idle_ping_ms == 0) l->idle_ping_ms = LIVENESS_IDLE_PING_MS;
+    if (l->pong_ms == 0) l->pong_ms = LIVENESS_PONG_MS;
     if (l->backoff_max_ms == 0) l->backoff_max_ms = 1000;
     if (l->window_bytes > INT32_MAX) l->window_bytes = INT32_MAX;
 }

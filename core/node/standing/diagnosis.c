@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/net/rpc/liveness.h"
 #include "core/net/rpc/resolve.h"
 #include "core/node/repair/heal.h"
 #include "core/node/repair/room.h"
@@ -17,6 +18,8 @@ enum {
     LEADERLESS_MS = 5000, /* until it is said who is missing */
     DNS_CACHE_MS = 60000, /* twice what cluster DNS usually keeps a former address */
     LOOK_MS = 1000,
+    /* By then, the connections to unreachable voters have been closed. */
+    SILENCE_MS = LIVENESS_IDLE_PING_MS + 2 * LIVENESS_PONG_MS,
     ELECTIONS = 5 /* that may fail for no lasting reason */
 };
 
@@ -218,9 +221,10 @@ static void diagnosis_say_unelected(const struct standing *s, char *out, size_t 
     uint64_t patience_ms =
         ELECTIONS * ((uint64_t)s->o.node->heartbeat_ms + s->o.node->election_ms);
     const char *voter = diagnosis_voter_with_leader(s);
+    const uint64_t waited_ms = state_now_ms(s->o.state) - s->diagnosis.quorum_ms;
     char which[80] = "";
 
-    if (state_now_ms(s->o.state) - s->diagnosis.quorum_ms < patience_ms) return;
+    if (waited_ms < patience_ms) return;
     if (salvage_missing(s->parts.salvage))
         snprintf(which, sizeof which, " No voter that answers has entry %" PRIu64 ".",
                  salvage_missing(s->parts.salvage));
@@ -237,7 +241,7 @@ static void diagnosis_say_unelected(const struct standing *s, char *out, size_t 
         diagnosis_say_unreached(s, peers_leader(s->parts.peers, voter), out, size);
     else if (diagnosis_unheard_voter(s))
         diagnosis_say_unreached(s, diagnosis_unheard_voter(s), out, size);
-    else
+    else if (waited_ms >= SILENCE_MS)
         snprintf(
             out, size,
             "enough voters answer, but elect nobody. Start all voters, and ask their "
