@@ -772,31 +772,47 @@ static void forming_wait_while(struct server *s, bool (*holds)(const struct node
     while (holds(s->node) && clock_real_ms() < end_ms) (void)poll(NULL, 0, 10);
 }
 
-enum err server_leave(struct server *s, struct why *why)
+/* If the whole cluster is stopping, the queues of other nodes still need a quorum. */
+static void forming_await_queues(struct server *s)
 {
     enum { QUEUES_MS = 5000 };
+
+    forming_wait_while(s, node_expects_queued_writes, clock_real_ms() + QUEUES_MS);
+}
+
+enum err server_leave(struct server *s, struct why *why)
+{
     /* Counted from the signal, because supervisors commonly send SIGKILL after 10 or 30 s. */
     enum { BACKLOG_MS = 8000, RESULTS_MS = 25000 };
     const uint64_t begun_ms = clock_real_ms();
+    const bool has_peers = !forming_alone_in_cluster(s, NULL);
+    const bool steps_down = s->opt->raft_shutdown_stepdown;
     enum err e = ERR_OK;
 
     node_release_read_lease(s->node);
+    /* Followers redirect clients to a leader, so it waits only while its HTTP port is open.
+     * Users take turns only until a transfer logs the backlog. */
+    if (has_peers) forming_wait_while(s, node_has_long_backlog, begun_ms + BACKLOG_MS);
+    /* A preferred voter would get the leadership back while it waits. */
+    const bool keeps_leading = (!steps_down || s->opt->raft_priority > 0) &&
+                               state_is_leader(node_state(s->node));
+
+    if (has_peers && keeps_leading) forming_await_queues(s);
     server_stop_http(s);
     gateway_drain(s->gateway);
-    if (!forming_alone_in_cluster(s, NULL)) {
-        /* If the whole cluster is stopping, the queues of other nodes still need a quorum. */
-        forming_wait_while(s, node_expects_queued_writes, clock_real_ms() + QUEUES_MS);
-        /* Users take turns only until a transfer logs the backlog. */
-        forming_wait_while(s, node_has_long_backlog, begun_ms + BACKLOG_MS);
-    }
     if (s->opt->raft_cluster_remove_shutdown) {
         /* Or the removal would commit only after the lease. */
         forming_await_lease_release(s, false);
         e = forming_remove_self(s, why);
         if (e) logger_error(s->logger, "rqlited", "%s", why->text);
     }
-    const bool stepped_down = s->opt->raft_shutdown_stepdown && forming_step_down(s);
+    bool stepped_down = steps_down && forming_step_down(s);
 
+    if (has_peers && !keeps_leading && node_expects_queued_writes(s->node)) {
+        forming_await_queues(s);
+        /* Another stopping node may have transferred the leadership here. */
+        stepped_down |= steps_down && forming_step_down(s);
+    }
     /* After the step-down, because a new leader assumes that this node has a lease. */
     forming_await_lease_release(s, stepped_down);
     if (stepped_down || (s->opt->raft_cluster_remove_shutdown && !e))

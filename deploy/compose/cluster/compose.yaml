@@ -6,6 +6,7 @@ x-node: &node
   image: rqlited
   pull_policy: never
   restart: unless-stopped
+  stop_grace_period: 1m
   command: [-bootstrap-expect, "3", -join, "node1:4002,node2:4002,node3:4002"]
   healthcheck:
     test: [CMD, wget, -qO-, "http://localhost:4001/readyz"]
