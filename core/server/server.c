@@ -131,6 +131,7 @@ enum err server_begin(struct server *s, const struct options *opt,
     if (!e && strcmp(opt->log_format, "json") == 0)
         logger_set_format(s->logger, LOGGER_JSON);
     if (!e) e = s->words ? metrics_new(&s->metrics) : ERR_NOMEM;
+    s->backend.any_write_order = strcmp(opt->write_order, "any") == 0;
     if (!e && opt->statement_stats && !(s->backend.stats = stats_new())) e = ERR_NOMEM;
     if (e) return why_set(why, e, "out of memory");
     e = signals_open(&s->signals, s->logger, server_takes_hangup(opt), why);
@@ -750,7 +751,7 @@ enum err server_open_node(struct server *s, struct why *why)
         .tx_idle_ms = (uint64_t)opt->tx_idle_timeout_ns / 1000000,
         .tx_busy_ms = (uint64_t)opt->tx_busy_timeout_ns / 1000000,
         .tx_lease_idle_ms = (uint64_t)opt->tx_lease_idle_timeout_ns / 1000000,
-        .any_write_order = strcmp(opt->write_order, "any") == 0,
+        .any_write_order = s->backend.any_write_order,
         .tx_heartbeat_ms = (uint64_t)opt->tx_heartbeat_timeout_ns / 1000000,
         .tx_lease_ms = (uint64_t)opt->tx_lease_timeout_ns / 1000000,
         .tx_max_disk = opt->tx_max_disk,

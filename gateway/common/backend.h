@@ -12,6 +12,7 @@ struct backend {
     struct router *router;      /* borrowed */
     struct events_hubs *events; /* its subscriptions; see events_start() */
     struct stats *stats;        /* statement statistics; NULL if they are off */
+    bool any_write_order;       /* -write-order=any */
 };
 
 static inline struct backend *backend_of(const struct http_exchange *x)
@@ -35,9 +36,9 @@ static inline void backend_submit(struct http_exchange *x, struct request *q)
     q->identity.owned = true;
     q->caller = &x->caller;
     if (q->timeout_ns > 0) caller_set_timeout(&x->caller, (uint64_t)q->timeout_ns);
-    if (q->kind == REQUEST_EXECUTE
-            ? read_slots_hold_writes(x)
-            : q->sink && (q->kind == REQUEST_QUERY || q->kind == REQUEST_MIXED))
+    if (q->kind == REQUEST_EXECUTE && !backend_of(x)->any_write_order)
+        read_slots_order_write(x, backend_start, q);
+    else if (q->sink && (q->kind == REQUEST_QUERY || q->kind == REQUEST_MIXED))
         read_slots_acquire(x, q->kind != REQUEST_QUERY, backend_start, q);
     else
         backend_start(x, q);

@@ -8,6 +8,7 @@
 #include "core/base/list.h"
 #include "core/base/logger.h"
 #include "gateway/http/basic.h"
+#include "gateway/http/conn.h"
 #include "gateway/http/observe.h"
 #include "gateway/http/server.h"
 
@@ -61,6 +62,9 @@ struct question { /* in the exchange's arena, while the answer is on its way */
     struct http_exchange *x;     /* held */
     void (*then)(struct http_exchange *x, void *arg);
     void *arg;
+    struct list
+        in_conn;    /* in its connection's password_checks, until x resumes or is gone */
+    bool is_parked; /* its result is known, but an earlier request has not resumed */
 };
 
 static void auth_log_refusal(struct http_exchange *x, const char *what)
@@ -73,12 +77,46 @@ static void auth_log_refusal(struct http_exchange *x, const char *what)
 
 /* --- answers that wait ------------------------------------------------------------- */
 
-static void auth_tell(struct question *q)
+static struct hconn *auth_conn(struct http_exchange *x)
+{
+    return LIST_ITEM(x, struct exchange, x)->conn;
+}
+
+/* The nearest earlier or later check on q's connection with the same credentials, or NULL. */
+static struct question *auth_find_same_login(struct question *q, bool later)
+{
+    if (!list_linked(&q->in_conn)) return NULL;
+    for (struct list *l = &q->in_conn;
+         (l = later ? l->next : l->prev) != &auth_conn(q->x)->password_checks;) {
+        struct question *other = LIST_ITEM(l, struct question, in_conn);
+
+        if (other->login.credentials == q->login.credentials) return other;
+    }
+    return NULL;
+}
+
+/* A cached password must not let a write overtake those that waited for its first check. */
+static bool auth_park(struct question *q)
+{
+    q->is_parked = q->login.right && auth_find_same_login(q, false);
+    return q->is_parked;
+}
+
+/* Removes q from its connection. Returns the check that was parked after it, which the caller must continue. */
+static struct question *auth_dequeue(struct question *q)
+{
+    struct question *next = auth_find_same_login(q, true);
+
+    if (list_linked(&q->in_conn)) list_remove(&q->in_conn);
+    if (!next || !next->is_parked) return NULL;
+    next->is_parked = false;
+    return next;
+}
+
+static void auth_resume(struct question *q)
 {
     struct http_exchange *x = q->x;
 
-    gateway_timer_free(q->timer);
-    if (list_linked(&q->link)) list_remove(&q->link);
     x->question = NULL;
     x->granted = q->login.granted;
     x->busy = q->login.busy;
@@ -87,6 +125,25 @@ static void auth_tell(struct question *q)
     x->known = true;
     if (!x->gone) q->then(x, q->arg);
     http_release(x);
+}
+
+static void auth_tell(struct question *q)
+{
+    gateway_timer_free(q->timer);
+    q->timer = NULL;
+    if (list_linked(&q->link)) list_remove(&q->link);
+    while (q && !auth_park(q)) {
+        struct question *next = auth_dequeue(q);
+
+        auth_resume(q);
+        q = next;
+    }
+}
+
+static void auth_on_unparked(struct mail *m, void *taker)
+{
+    (void)taker;
+    auth_tell(LIST_ITEM(m, struct question, mail));
 }
 
 static void auth_on_time(void *q)
@@ -122,9 +179,16 @@ void auth_gone(struct http_exchange *x)
 {
     struct question *q = x->question;
 
-    if (q && list_linked(&q->link))
+    if (!q) return;
+    struct question *next = auth_dequeue(q);
+
+    if (next) { /* later, because the connection may be closing */
+        next->mail.deliver = auth_on_unparked;
+        gateway_post(x->thread, &next->mail);
+    }
+    if (q->is_parked || list_linked(&q->link))
         auth_tell(q);
-    else if (q)
+    else
         auth_leave(x->thread->gateway->options.auth, &q->login);
 }
 
@@ -153,6 +217,8 @@ static bool auth_ask_for(struct http_exchange *x, struct question *q, uint32_t w
     struct auth *auth = x->thread->gateway->options.auth;
 
     auth_read_credentials(x);
+    if (x->user && x->request.major == 2 && auth_conn(x))
+        list_push_back(&auth_conn(x)->password_checks, &q->in_conn);
     http_hold(x); /* before it may come back */
     switch (auth_ask(auth, x->user, x->password, wanted, &x->granted, &q->login)) {
     case AUTH_LATER: return false;
@@ -163,11 +229,12 @@ static bool auth_ask_for(struct http_exchange *x, struct question *q, uint32_t w
         break;
     case AUTH_NOW:
         if (q->login.wrong) auth_log_refusal(x, AUTH_REPORT_WRONG);
-        if (auth_wait(q)) return false;
+        if (auth_wait(q) || auth_park(q)) return false;
         x->proved = q->login.right;
         x->user_place = q->login.place;
         break;
     }
+    if (list_linked(&q->in_conn)) list_remove(&q->in_conn);
     http_release(x);
     return true;
 }
@@ -192,6 +259,7 @@ void auth_then(struct http_exchange *x, uint32_t wanted,
             q->login.from = x->from;
             q->login.done = auth_on_done;
             list_init(&q->link);
+            list_init(&q->in_conn);
             x->question = q;
             if (!auth_ask_for(x, q, wanted)) return;
             x->question = NULL;

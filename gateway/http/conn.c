@@ -664,6 +664,7 @@ static struct hconn *conn_hconn_new(struct hconn_set *s, const struct hconn_io *
     list_init(&c->marked);
     list_init(&c->waiting);
     list_init(&c->queued_reads);
+    list_init(&c->password_checks);
     buf_init(&c->in, 0);
     buf_init(&c->out, 0);
     list_push_back(&s->all, &c->all);

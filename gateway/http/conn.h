@@ -102,6 +102,7 @@ struct hconn {
     uint64_t deadline_ms;
     size_t n_reads, n_queued_writes; /* read_slots.c's, as is the next */
     struct list queued_reads;
+    struct list password_checks; /* auth.c's, in order of arrival */
 
     struct buf in;  /* taken from the socket but not by the protocol */
     struct buf out; /* to be sent: bytes from out_pos */

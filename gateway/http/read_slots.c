@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 #include "gateway/http/read_slots.h"
 
+#include <string.h>
+
+#include "gateway/http/auth.h"
 #include "gateway/http/conn.h"
 
 void read_slots_acquire(struct http_exchange *x, bool may_write,
@@ -24,11 +27,44 @@ void read_slots_acquire(struct http_exchange *x, bool may_write,
     start(x, arg);
 }
 
-bool read_slots_hold_writes(struct http_exchange *x)
+static const char *read_slots_user(struct exchange *e)
 {
-    const struct hconn *c = LIST_ITEM(x, struct exchange, x)->conn;
+    const char *user, *password;
 
-    return c && c->n_queued_writes > 0;
+    auth_credentials(&e->x, &user, &password);
+    return user ? user : "";
+}
+
+void read_slots_order_write(struct http_exchange *x, read_slots_callback *start,
+                            void *arg)
+{
+    struct exchange *e = LIST_ITEM(x, struct exchange, x);
+    struct hconn *c = e->conn;
+
+    if (c && c->n_queued_writes > 0 && !e->read.has_slot) {
+        for (struct list *l = c->queued_reads.prev; l != &c->queued_reads; l = l->prev) {
+            struct exchange *earlier = LIST_ITEM(l, struct exchange, read.link);
+
+            if (!earlier->read.may_write ||
+                strcmp(read_slots_user(earlier), read_slots_user(e)) != 0)
+                continue;
+            e->read.start = start;
+            e->read.arg = arg;
+            e->read.may_write = e->read.is_write = true;
+            c->n_queued_writes++;
+            list_insert(l, &e->read.link, l->next);
+            return;
+        }
+    }
+    start(x, arg);
+}
+
+static void read_slots_dequeue(struct hconn *c, struct exchange *e)
+{
+    list_remove(&e->read.link);
+    c->n_queued_writes -= e->read.may_write;
+    e->read.is_write = false;
+    e->read.start(&e->x, e->read.arg);
 }
 
 void read_slots_release(struct exchange *e)
@@ -47,7 +83,10 @@ void read_slots_release(struct exchange *e)
     } else if (!list_linked(&e->read.link)) {
         return;
     }
-    list_remove(&next->read.link);
-    c->n_queued_writes -= next->read.may_write;
-    next->read.start(&next->x, next->read.arg);
+    read_slots_dequeue(c, next);
+    while (!c->closed && !list_empty(&c->queued_reads)) {
+        next = LIST_ITEM(c->queued_reads.next, struct exchange, read.link);
+        if (!next->read.is_write) break;
+        read_slots_dequeue(c, next);
+    }
 }

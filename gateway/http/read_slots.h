@@ -24,8 +24,10 @@ typedef void read_slots_callback(struct http_exchange *x, void *arg);
  * one. The caller holds x until then. x keeps its slot until its response is sent. */
 void read_slots_acquire(struct http_exchange *x, bool may_write,
                         read_slots_callback *start, void *arg);
-/* Whether a request that may write is waiting for a slot. Later writes must then queue behind it. */
-bool read_slots_hold_writes(struct http_exchange *x);
+/* Likewise for a write, which needs no slot. It starts directly after the last waiting request of
+ * its user that may write, or at once if there is none. */
+void read_slots_order_write(struct http_exchange *x, read_slots_callback *start,
+                            void *arg);
 
 /* For http_exchange_detach(): pass the slot on, or leave the queue. */
 void read_slots_release(struct exchange *e);

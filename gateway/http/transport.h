@@ -109,7 +109,7 @@ struct exchange {
     uint64_t dispatched_ms;
     bool starved; /* its payload has nothing yet */
     struct {
-        bool has_slot, may_write;
+        bool has_slot, may_write, is_write;
         struct list link; /* in its connection's queued_reads */
         read_slots_callback *start;
         void *arg;

@@ -449,6 +449,7 @@ enum auth_answer auth_ask(struct auth *a, const char *user, const char *password
     if (password == NULL) password = "";
     login_possible = auth_possible(user, password);
     if (login_possible) d = auth_digest_of(a, user, password);
+    login->credentials = login_possible ? get_le64(d.bytes) : 0;
     login->wanted = wanted;
     login->wait_ms = 0;
     login->busy = login->wrong = login->right = false;

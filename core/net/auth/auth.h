@@ -83,6 +83,7 @@ struct auth_login {
     uint64_t from;                      /* auth_from(); 0 = nobody is kept waiting */
     void (*done)(struct auth_login *l); /* any thread; must not block */
     uint32_t wanted;
+    uint64_t credentials; /* a keyed hash of them; auth_ask() sets it at once */
 
     /* results, also with AUTH_NOW */
     uint32_t granted;

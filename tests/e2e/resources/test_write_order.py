@@ -3,14 +3,17 @@ import contextlib
 import json
 import signal
 import struct
+import time
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import frames
 import pytest
 from activity import background
-from conftest import read_all, wait_until
+from conftest import basic, read_all, wait_until
 from peer import statements
 from test_entries_that_end_nodes import Boom
+from test_http2_concurrency import SECRET
 from test_write_lease import immediate, wait_lease
 from write_backlog import COSTLY, SMALL, Backlog
 
@@ -25,13 +28,14 @@ def backlog(cluster, directory):
         yield Backlog(cluster.leader(), boom, stack, crowd=0)
 
 
-def request(stream, path, sql):
+def request(stream, path, sql, login=None):
     if path == GRPC:
         message = statements(sql)
         body, kind = struct.pack(">BI", 0, len(message)) + message, "application/grpc"
     else:
         body, kind = json.dumps({"requests": [{"type": "execute", "stmt": {"sql": sql}}]} if path == HRANA else [sql]).encode(), "application/json"
-    return (frames.frame(frames.HEADERS, frames.END_HEADERS, stream, frames.request(path, "POST", ("content-type", kind)))
+    headers = [("content-type", kind), *([("authorization", basic(login))] if login else [])]
+    return (frames.frame(frames.HEADERS, frames.END_HEADERS, stream, frames.request(path, "POST", *headers))
             + frames.frame(frames.DATA, frames.END_STREAM, stream, body))
 
 
@@ -65,6 +69,36 @@ def test_a_write_stays_behind_requests_that_may_read_or_write(node):
     node.start().execute("CREATE TABLE t(name)")
     with burst(node, [SMALL % i for i in range(400)], (MIXED, MIXED, JSON)):
         assert stored(node, 400) == list(range(400))
+
+
+@pytest.mark.parametrize("order, login", [("arrival", "b:"), ("any", "a:")])
+def test_a_write_passes_unrelated_requests_that_wait_for_a_read_slot(node, directory, order, login):
+    boom = Boom(directory)
+    node.start(*boom.flags, "-write-order", order)
+    with contextlib.ExitStack() as stack, frames.Client(node.http) as client:
+        backlog = Backlog(node, boom, stack, crowd=0)
+        waiting = backlog.status()["waiting"]
+        client.send(*(request(2 * i + 1, MIXED, SMALL % i, "a:") for i in range(150)))
+        backlog.wait("waiting", waiting + 100)
+        with backlog.one_more():
+            client.send(request(301, JSON, SMALL % 150, login))
+        backlog.release()
+        assert sorted(stored(node, 151)) == list(range(151))
+
+
+@pytest.mark.exhaustive
+def test_the_first_check_of_a_password_keeps_the_order_of_writes(node, directory):
+    users = [{"username": f"u{i}", "password": SECRET, "perms": ["all"]} for i in range(20)]
+    file = Path(directory, "users.json")
+    file.write_text(json.dumps([*users, {"username": "*", "perms": ["all"]}]))
+    node.start("-auth", str(file)).execute("CREATE TABLE t(name)")
+    for user in users:
+        with frames.Client(node.http) as client:
+            for i in range(95):  # Spread, so that some arrive just as the check ends.
+                client.send(request(2 * i + 1, JSON, SMALL % i, user["username"] + ":secret"))
+                time.sleep(0.0003)
+            assert stored(node, 95) == list(range(95))
+        node.execute("DELETE FROM t")
 
 
 @pytest.mark.exhaustive
@@ -164,6 +198,20 @@ def test_each_hundred_writes_of_a_burst_get_their_own_forwarding_timeout(cluster
         backlog.boom.disarm()
         assert b'"rows_affected":1' in client.answer(1801)
         assert stored(backlog.leader, 901) == list(range(901))
+
+
+@pytest.mark.exhaustive
+def test_a_leader_does_not_wait_for_queued_writes_with_its_http_port_closed(cluster):
+    leader, follower = cluster.start(3).leader(), cluster.follower()
+    leader.execute("CREATE TABLE t(name)")
+    assert follower.post(JSON + "?queue&wait", [SMALL % 0]).status == 200
+    leader.process.send_signal(signal.SIGTERM)
+    while_closed = 0
+    while "stepping down as Leader" not in leader.log():
+        assert follower.post(JSON + "?queue&wait", [SMALL % 0]).status == 200
+        while_closed += "closing HTTP service" in leader.log()
+        time.sleep(0.2)
+    assert while_closed < 12 and leader.wait_end() == 0
 
 
 @pytest.mark.exhaustive
