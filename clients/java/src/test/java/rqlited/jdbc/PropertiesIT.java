@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: MIT
 package rqlited.jdbc;
 
+import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static rqlited.jdbc.Fixtures.assertState;
 import static rqlited.jdbc.Fixtures.exec;
 import static rqlited.jdbc.Fixtures.scalar;
 
 import java.nio.file.Files;
+import java.sql.BatchUpdateException;
 import java.sql.Connection;
 import java.util.List;
 import java.util.Locale;
@@ -49,6 +52,45 @@ class PropertiesIT extends SingleNode {
       }
     }
     assertEquals(0, scalar(db, "PRAGMA user_version"));
+  }
+
+  @Test
+  void readOnlyConnectionWritesTempObjectsInScriptsAndBatches() throws Exception {
+    insert(db, 1);
+    for (boolean autoCommit : List.of(true, false)) {
+      try (Connection reader = node.connectWith("open_mode=1");
+          var batch = reader.createStatement();
+          var script =
+              reader.prepareStatement("INSERT INTO s VALUES (?);; INSERT INTO s VALUES (?)")) {
+        reader.setAutoCommit(autoCommit);
+        exec(
+            reader,
+            "CREATE TEMP TABLE s (v); CREATE TEMP TABLE log (v); SELECT * FROM t;"
+                + " CREATE TEMP TRIGGER r AFTER INSERT ON s BEGIN"
+                + " INSERT INTO log SELECT CASE WHEN 1 THEN new.v END; SELECT '; END;'; END;"
+                + " INSERT INTO s VALUES (1) -- last");
+        script.setInt(1, 20);
+        script.setInt(2, 300);
+        script.execute();
+        assertEquals(321, scalar(reader, "SELECT sum(v) FROM log"));
+        for (String failing : List.of("DELETE FROM t", "DELETE FROM missing")) {
+          batch.addBatch("UPDATE s SET v = v");
+          batch.addBatch("UPDATE s SET v = v; UPDATE log SET v = v WHERE v > 1");
+          batch.addBatch(failing);
+          batch.addBatch("DELETE FROM s");
+          var failure = assertThrows(BatchUpdateException.class, batch::executeBatch);
+          assertArrayEquals(new int[] {3, 2}, failure.getUpdateCounts());
+        }
+        for (String sql :
+            List.of(
+                "CREATE TEMP TABLE t (v); DROP TABLE t; DELETE FROM t",
+                "CREATE TRIGGER m AFTER INSERT ON t BEGIN SELECT 1; END",
+                "CREATE TEMP TRIGGER d AFTER DELETE ON s BEGIN DELETE FROM t; END; DELETE FROM s")) {
+          assertState("25006", () -> exec(reader, sql));
+        }
+        assertEquals(1, scalar(reader, "SELECT count(*) FROM t"));
+      }
+    }
   }
 
   @Test

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: MIT
 package rqlited.jdbc.client;
 
+import java.util.ArrayList;
+import java.util.List;
+
 /** Splits SQL into words, quoted texts, parameters and single characters, and skips comments. */
 public final class Lexer {
   private final String sql;
@@ -64,6 +67,37 @@ public final class Lexer {
 
   public static String quote(String name) {
     return '"' + name.replace("\"", "\"\"") + '"';
+  }
+
+  /** Returns the statements of a script. */
+  static List<String> split(String script) {
+    List<String> statements = new ArrayList<>();
+    for (Lexer tokens = new Lexer(script); tokens.next(); ) {
+      if (!tokens.is(";")) {
+        int first = tokens.start;
+        tokens.skipStatement();
+        statements.add(script.substring(first, tokens.end));
+      }
+    }
+    return statements;
+  }
+
+  /** Stops at the final semicolon. The body of a trigger ends with a semicolon and END. */
+  private void skipStatement() {
+    boolean inTrigger = skip("CREATE");
+    if (!skip("TEMP")) {
+      skip("TEMPORARY");
+    }
+    inTrigger &= is("TRIGGER");
+    while (start < sql.length() && (inTrigger || !is(";"))) {
+      boolean afterSemicolon = is(";");
+      next();
+      inTrigger &= !(afterSemicolon && is("END"));
+    }
+  }
+
+  private boolean skip(String word) {
+    return is(word) && next();
   }
 
   private void finishToken(char c) {

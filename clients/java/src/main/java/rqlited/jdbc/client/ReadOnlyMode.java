@@ -2,13 +2,15 @@
 package rqlited.jdbc.client;
 
 import java.sql.SQLException;
+import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import rqlited.v1.RunRequest;
 
 /**
  * A database that is opened read-only. Unlike the server's query_only, it allows statements that
  * leave the main database alone, such as writes to TEMP tables. The server's EXPLAIN identifies
- * them.
+ * them. One statement can change what the next one refers to, so each has its own request.
  */
 final class ReadOnlyMode {
   private static final RunRequest QUERY_ONLY = RunRequest.newBuilder().setQueryOnly(true).build();
@@ -20,23 +22,57 @@ final class ReadOnlyMode {
 
   private ReadOnlyMode() {}
 
-  /** Returns the fields that keep a request with these commands from changing the main database. */
-  static RunRequest restrict(Session session, List<Command> commands) throws SQLException {
+  /** As {@link Session#run}, whose lock the caller holds. */
+  static Reply run(Session session, List<Command> commands, Cancellation limit, long maxRows)
+      throws SQLException {
     Sql sql = commands.get(0).sql();
-    // In a script or a mixed batch, one statement can change what the next one refers to.
-    if (!sql.isSingle() || commands.stream().anyMatch(command -> command.sql() != sql)) {
-      return QUERY_ONLY;
+    if (commands.stream().noneMatch(each -> each.sql().mayModify() || each.sql().mayCommit(true))) {
+      return session.submit(QUERY_ONLY, commands, limit, maxRows);
     }
-    return switch (sql.verb()) {
+    if (sql.isSingle()
+        && sql.changesRows()
+        && commands.stream().allMatch(command -> command.sql() == sql)) {
+      return session.submit(restriction(session, sql), commands, limit, maxRows);
+    }
+    Reply last = null;
+    for (Command command : commands) {
+      boolean sameCommand = false;
+      for (Command statement : statementsOf(command)) {
+        if (last != null && !last.discardRows()) {
+          return last;
+        }
+        RunRequest fields = restriction(session, statement.sql());
+        last = session.submit(fields, List.of(statement), limit, maxRows).after(last, sameCommand);
+        sameCommand = true;
+      }
+    }
+    return last;
+  }
+
+  /** Returns the fields that keep this statement from changing the main database. */
+  private static RunRequest restriction(Session session, Sql statement) throws SQLException {
+    return switch (statement.isSingle() ? statement.verb() : Sql.Verb.OTHER) {
       case QUERY, PRAGMA -> QUERY_ONLY;
       case BEGIN, END -> RunRequest.getDefaultInstance();
       default -> {
         long schema = (Long) session.query("PRAGMA schema_version").get(0)[0];
-        yield session.query("EXPLAIN " + sql.text).stream().anyMatch(ReadOnlyMode::writesToMain)
-            ? QUERY_ONLY
-            : RunRequest.newBuilder().setSchemaVersion(schema + 1).build();
+        yield sparesMain(session, statement)
+            ? RunRequest.newBuilder().setSchemaVersion(schema + 1).build()
+            : QUERY_ONLY;
       }
     };
+  }
+
+  private static boolean sparesMain(Session session, Sql statement) throws SQLException {
+    try {
+      return session.query("EXPLAIN " + statement.text).stream()
+          .noneMatch(ReadOnlyMode::writesToMain);
+    } catch (SQLException e) {
+      if (e.getErrorCode() != Errors.SQLITE_ERROR) {
+        throw e;
+      }
+      return false; // the statement itself reports why it does not compile
+    }
   }
 
   private static boolean writesToMain(Object[] instruction) {
@@ -44,5 +80,17 @@ final class ReadOnlyMode {
         || (instruction[OPCODE].equals("Transaction")
             && !instruction[DATABASE].equals(TEMP)
             && !instruction[WRITES].equals(0L));
+  }
+
+  private static List<Command> statementsOf(Command script) {
+    List<Command> statements = new ArrayList<>();
+    int used = 0;
+    for (String text : Lexer.split(script.sql().text)) {
+      Sql sql = new Sql(text);
+      int first = used;
+      used += sql.parameterCount();
+      statements.add(new Command(sql, Arrays.copyOfRange(script.values(), first, used)));
+    }
+    return statements.isEmpty() ? List.of(script) : statements;
   }
 }

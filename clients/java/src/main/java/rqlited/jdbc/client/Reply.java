@@ -33,6 +33,7 @@ public final class Reply implements Rows {
   private final List<Count> counts = new ArrayList<>();
   private List<Column> columns = List.of();
   private SQLException error;
+  private int earlierCounts;
   private long rowsReceived;
   private long rowsReturned;
   private RowBatch batch;
@@ -97,6 +98,24 @@ public final class Reply implements Rows {
     } finally {
       session.lock.unlock();
     }
+  }
+
+  /** Reads the response to its end. Returns whether its statements succeeded. */
+  boolean discardRows() {
+    for (spool.close(); stream != null; spool.close()) {
+      fetch();
+    }
+    return error == null;
+  }
+
+  /** Includes the counters of the previous request, if any. A command keeps only its last count. */
+  Reply after(Reply previous, boolean sameCommand) {
+    if (previous != null) {
+      before = previous.before;
+      earlierCounts = previous.counts.size() - (sameCommand ? 1 : 0);
+      counts.addAll(0, previous.counts.subList(0, earlierCounts));
+    }
+    return this;
   }
 
   /** Discards the results of an earlier attempt. */
@@ -232,7 +251,7 @@ public final class Reply implements Rows {
   }
 
   private void add(Result result, int approximateBytes) throws CallFailure {
-    int index = result.getStatement() - hidden;
+    int index = result.getStatement() - hidden + earlierCounts;
     if (result.getColumnsCount() > 0) {
       columns = result.getColumnsList();
     }

@@ -114,27 +114,34 @@ public final class Session {
         throw commitFailure;
       }
       commitFailure = null;
-      RunRequest restriction =
-          config.readOnly && !readOnly ? ReadOnlyMode.restrict(this, commands) : null;
-      RunRequest.Builder request = request().setQueryOnly(readOnly);
-      if (restriction != null) {
-        request.mergeFrom(restriction);
-      }
-      if (locking == Locking.OPTIMISTIC) {
-        request.setConcurrent(true);
-      }
-      if (phase == Phase.PENDING) {
-        mayHoldLease = wantsLease();
-        request.addStatements((mayHoldLease ? BEGIN_IMMEDIATE : BEGIN).encode(null));
-      } else if (phase == Phase.SAVEPOINT && inTransaction() && wantsLease()) {
-        request.setNeedsLease(commands.stream().noneMatch(each -> each.sql().mayCommit(true)));
-      }
-      Reply reply = send(request, commands, cancellation, maxRows);
-      trackWrites(commands.subList(0, Math.min(commands.size(), reply.counts().size())));
-      return reply;
+      return config.readOnly && !readOnly
+          ? ReadOnlyMode.run(this, commands, cancellation, maxRows)
+          : submit(null, commands, cancellation, maxRows);
     } finally {
       lock.unlock();
     }
+  }
+
+  /** Sends the application's commands, with the further fields of restriction if it is not null. */
+  Reply submit(
+      RunRequest restriction, List<Command> commands, Cancellation cancellation, long maxRows)
+      throws SQLException {
+    RunRequest.Builder request = request().setQueryOnly(readOnly);
+    if (restriction != null) {
+      request.mergeFrom(restriction);
+    }
+    if (locking == Locking.OPTIMISTIC) {
+      request.setConcurrent(true);
+    }
+    if (phase == Phase.PENDING) {
+      mayHoldLease = wantsLease();
+      request.addStatements((mayHoldLease ? BEGIN_IMMEDIATE : BEGIN).encode(null));
+    } else if (phase == Phase.SAVEPOINT && inTransaction() && wantsLease()) {
+      request.setNeedsLease(commands.stream().noneMatch(each -> each.sql().mayCommit(true)));
+    }
+    Reply reply = send(request, commands, cancellation, maxRows);
+    trackWrites(commands.subList(0, Math.min(commands.size(), reply.counts().size())));
+    return reply;
   }
 
   private boolean wantsLease() {
