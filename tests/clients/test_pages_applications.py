@@ -72,6 +72,7 @@ def test_concurrent_python_processes_lose_no_commit_in_a_crash(site, mode):
     assert acknowledged <= set(rows) and len(set(rows)) == len(rows) <= len(acknowledged) + 4
 
 
+@pytest.mark.soak
 def test_the_random_test_passes_with_a_sqlite_that_writes_a_frames_page_first(play, empty_site):
     assert apsw.SQLITE_VERSION_NUMBER >= 3055000
     shutil.copytree(Path(apsw.__file__).parent, empty_site.directory / "apsw")

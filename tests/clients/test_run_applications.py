@@ -25,6 +25,7 @@ def test_binding_behaves_as_on_a_file(app, node, name):
     assert node.query("SELECT id, name FROM people ORDER BY id") == [[1, "ada"], [2, "bob"]]
 
 
+@pytest.mark.soak
 def test_mediawiki_installs_edits_and_updates(app, node, tmp_path):
     def maintain(script, *words, **options):
         path = Path(ROOT, "build/clients/mediawiki/usr/share/mediawiki/maintenance", script)

@@ -67,6 +67,7 @@ $wgPingback = $wgUseInstantCommons = $wgEnableEmail = false;
 """
 
 
+@pytest.mark.soak
 def test_mediawiki_keeps_sessions_pages_and_uploads(service):
     def token(browser, kind="csrf"):
         return browser.submit(api, action="query", meta="tokens", type=kind)["query"]["tokens"][f"{kind}token"]

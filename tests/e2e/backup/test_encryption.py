@@ -211,7 +211,7 @@ def test_a_release_without_encryption_refuses_to_upload_plaintext(file, config, 
     assert "invalid version" in last_words(node, "-auto-backup", config(file, **key.settings))
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.skipif(SANITIZED, reason="sanitizers hold freed memory")
 def test_memory_does_not_grow_with_the_backup(file, config, make_node, directory, key):
     def peak_after_restore_and_backup(**settings):

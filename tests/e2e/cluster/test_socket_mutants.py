@@ -25,7 +25,7 @@ def test_mutant_is_caught(wan, monkeypatch, mutant):
     assert assertion in str(failure.traceback[-1].statement)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_unreported_progress_is_caught(monkeypatch):
     program = conftest.build_for_tests("liveness-mutants")
     monkeypatch.setenv("NODE_MUTANT", "progress-unreported")

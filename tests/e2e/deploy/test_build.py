@@ -44,7 +44,7 @@ def test_a_patch_that_does_not_apply_fails_the_build(tree):
     assert status == 1 and "PRAGMA optimize" in said and "multiSelectCollSeq()" in said
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_mistake_in_our_additions_fails_the_build(tree):
     change(tree / "core/db/sql/sqlite/views.c", "sqliteViewResetAll(", "sqliteViewResetNone(")
     status, said = build(tree)

@@ -174,7 +174,7 @@ def test_other_calls_do_not_wait_for_a_commit(site):
         assert reader("SELECT v FROM t") == [(1,), (2,)]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_large_commits_take_little_memory_and_leave_no_superseded_rows(site, node):
     megabytes = int(os.environ.get("PAGES_MB") or 60)
     host = site.create().start()

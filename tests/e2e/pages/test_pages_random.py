@@ -237,7 +237,7 @@ def test_the_rebuilt_files_hold_every_acknowledged_commit(play, seed):
     play(seed, int(os.environ.get("ROUNDS") or 32))
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("rule", RULES)
 def test_a_mistake_in_a_commit_rule_is_caught(play, empty_site, rule):
     empty_site.use_mistake(rule)

@@ -104,7 +104,7 @@ def test_one_cpu_still_runs_many_reads_at_once(node, start):
     node.kill()  # a clean stop would wait for the reads
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_busy_readers_do_not_depose_a_leader_with_a_quarter_of_a_cpu(cluster, start, quota, make_node):
     leader = start(make_node("limited"), "-on-disk", shell=quota(0.25))
     cluster.nodes.append(leader)

@@ -27,7 +27,7 @@ def catches_up(node, leader):
     node.wait_rows(COUNTER, leader.query(COUNTER))
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_follower_far_behind_a_large_database_gets_the_log_also_from_a_new_leader(cluster):
     leader = cluster.start(3, "-on-disk").leader()
     absent, other = (node for node in cluster.nodes if node is not leader)

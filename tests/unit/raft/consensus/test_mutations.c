@@ -121,8 +121,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(without_a_mutation_nothing_is_noticed),
-        EXHAUSTIVE(cmocka_unit_test(a_vote_that_is_not_on_disk_is_noticed)),
-        EXHAUSTIVE(cmocka_unit_test(committing_an_older_term_by_counting_is_noticed)),
+        SOAK(cmocka_unit_test(a_vote_that_is_not_on_disk_is_noticed)),
+        SOAK(cmocka_unit_test(committing_an_older_term_by_counting_is_noticed)),
         cmocka_unit_test(campaigning_without_pre_votes_is_noticed),
         cmocka_unit_test(a_read_without_confirmation_is_noticed),
         cmocka_unit_test(an_ack_before_the_sync_is_noticed),
