@@ -59,7 +59,7 @@ def test_accessors_report_the_connections_own_state(node, connect):
 
 @pytest.mark.parametrize("flags", [0, CONCURRENT])
 def test_a_writer_holds_the_lease_unless_concurrent_and_closing_rolls_back(node, connect, flags):
-    node.start().write(TABLE)
+    node.start("-tx-lease-idle-timeout", "1m", "-tx-lease-timeout", "1m").write(TABLE)
     db = connect(node, flags=flags)
     assert not db.run("BEGIN; INSERT INTO t VALUES (1, 1)").error
     assert ("database is locked" in connect(node).run("PRAGMA busy_timeout = 0; BEGIN IMMEDIATE; ROLLBACK").error) == (flags == 0)
