@@ -57,6 +57,9 @@ CASES = {
         ["CREATE TABLE $t(a, v REAL AS (a), w AS (v) STORED); CREATE TABLE $u(x)",
          "INSERT INTO $t VALUES(5); INSERT INTO $u SELECT v FROM $t"],
         "SELECT typeof(x), typeof(w) FROM $u, $t", [["real", "real"]]),
+    "indexed_real": Case(
+        ["CREATE TABLE $t(a REAL, v AS (a)); INSERT INTO $t VALUES(5); CREATE INDEX $i ON $t(v)"],
+        "SELECT v / 2 FROM $t INDEXED BY $i", [[2.5]]),
     "added_check": Case(
         ["CREATE TABLE $t(a); INSERT INTO $t VALUES(NULL), (1)", "ALTER TABLE $t ADD CONSTRAINT c CHECK(a > 0)",
          "ALTER TABLE $t ADD CONSTRAINT violated CHECK(a > 5)", "INSERT OR IGNORE INTO $t VALUES(-1), (2)"],

@@ -31,3 +31,7 @@ def test_results_that_later_sqlite_versions_change_stay_right(node):
     node.execute("CREATE TABLE t(a, b)", "CREATE INDEX i ON t(a DESC, b)", "INSERT INTO t VALUES(2, NULL), (1, 1)")
     assert node.one("SELECT (2, 5) NOT IN (SELECT a, b FROM t)") is None
     assert node.one("SELECT json_object('a', (SELECT json_array(1)))") == '{"a":[1]}'
+
+
+def test_only_the_keywords_make_a_truth_test_in_values(node):
+    assert node.start().query("VALUES(0), (5 IS (1 NOT IN ())), ('a' IS (1 IN ())), (5 IS (TRUE))") == [[0], [0], [0], [1]]

@@ -149,8 +149,11 @@ static void corrections_mark_correlated(Parse *parse, Expr *subquery)
 static int corrections_resolve_truth_test(Walker *walker, Expr *e)
 {
     (void)walker;
-    if ((e->op == TK_IS || e->op == TK_ISNOT) &&
-        sqlite3ExprSkipCollate(e->pRight)->op == TK_TRUEFALSE) {
+    if (e->op != TK_IS && e->op != TK_ISNOT) return WRC_Continue;
+    const Expr *right = sqlite3ExprSkipCollate(e->pRight);
+
+    /* The parser also reduces `x IN ()` to FALSE, which then has no offset in the SQL. */
+    if (right->op == TK_TRUEFALSE && right->w.iOfst != 0) {
         e->op2 = e->op;
         e->op = TK_TRUTH;
     }
