@@ -6,8 +6,7 @@
  * SQLite's own take a time that grows with the product of their arguments: to look for
  * half a megabyte in one megabyte is a matter of minutes, during which a read keeps a
  * thread, and a write keeps all nodes.  These give the same results in a time that grows
- * with the sum. Where SQLite's result is irregular, they call its function with bounded
- * arguments.
+ * with the sum.
  *
  * The same is known of LIKE and GLOB, which have to stay SQLite's own, as it makes use of
  * indexes for them alone: their work counts
@@ -54,36 +53,12 @@ static bool search_may_look_for(sqlite3_context *ctx, struct span what, struct s
     return false;
 }
 
-static bool search_is_exact(sqlite3_context *ctx)
+/* A reader must compute the values that the indexes hold. c may be NULL. */
+static bool search_is_exact(sqlite3_context *ctx, const struct db_conn *c)
 {
-    return corrections_version(sqlite3_context_db_handle(ctx)) >=
-           DB_RULES_EXACT_FUNCTIONS;
-}
-
-static bool search_may_call_sqlite(sqlite3_context *ctx)
-{
-    return extension_call_replaced && search_is_exact(ctx);
-}
-
-/* Bounds the product of two arguments' sizes, before SQLite's own function gets them. A metered
- * one (sqlite/work.c) may take some seconds, and any other about one. False: ctx has an error. */
-static bool search_admit(sqlite3_context *ctx, const char *name, bool metered,
-                         sqlite3_value **argv)
-{
-    uint64_t most = UINT64_C(1)
-                    << (metered || !weight_since(DB_RULES_WORK_BOUND) ? 34 : 30);
-    uint64_t product =
-        (uint64_t)sqlite3_value_bytes(argv[0]) * (uint64_t)sqlite3_value_bytes(argv[1]);
-    char text[80];
-
-    if (product > most) {
-        sqlite3_snprintf(sizeof text, text, "the arguments are too large for %s()", name);
-        sqlite3_result_error(ctx, text, -1);
-        return false;
-    }
-    if (metered || weight_work(product)) return true;
-    sqlite3_result_error_code(ctx, SQLITE_INTERRUPT);
-    return false;
+    return !(c && c->reads_old_indexes) &&
+           corrections_version(sqlite3_context_db_handle(ctx)) >=
+               DB_RULES_EXACT_FUNCTIONS;
 }
 
 /* --- instr() ------------------------------------------------------------------------ */
@@ -130,10 +105,13 @@ static struct span search_haystack(sqlite3_value *v, bool blob)
     return in;
 }
 
-static void search_instr(sqlite3_context *ctx, sqlite3_value **argv, bool blobs)
+/* An argument that is read as a blob is not converted. */
+static void search_instr(sqlite3_context *ctx, sqlite3_value **argv, bool in_blob,
+                         bool what_blob)
 {
-    struct span in = search_haystack(argv[0], blobs);
-    struct span what = blobs ? search_blob_of(argv[1]) : search_text_of(argv[1]);
+    struct span in = search_haystack(argv[0], in_blob);
+    struct span what = what_blob ? search_blob_of(argv[1]) : search_text_of(argv[1]);
+    bool blobs = in_blob && what_blob;
 
     if (what.n == 0)
         sqlite3_result_int(ctx, 1);
@@ -144,12 +122,20 @@ static void search_instr(sqlite3_context *ctx, sqlite3_value **argv, bool blobs)
                                         : search_find_text(in, what));
 }
 
+#if SQLITE_VERSION_NUMBER < 3040000 /* an evaluation build */
+#define sqlite3_value_encoding(value) SQLITE_ANY
+#endif
+
 /* Only argv[blob] is a blob. Reading it as text converts it, and a constant would then stay text
- * for later rows, so this reads a copy. */
+ * for later rows. UTF-8 needs no conversion, and UTF-16 converts a copy. */
 static void search_instr_mixed(sqlite3_context *ctx, sqlite3_value **argv, int blob)
 {
     sqlite3_value *copies[] = {argv[0], argv[1]};
 
+    if (sqlite3_value_encoding(argv[blob]) == SQLITE_UTF8) {
+        search_instr(ctx, argv, blob == 0, blob == 1);
+        return;
+    }
     /* In UTF-16, one byte is half a character, which SQLite searches for in its own way. */
     if (blob == 1 && sqlite3_value_bytes(argv[1]) == 1 && extension_call_replaced) {
         extension_call_replaced(ctx, 2, argv);
@@ -161,7 +147,7 @@ static void search_instr_mixed(sqlite3_context *ctx, sqlite3_value **argv, int b
 
     weight_pause(paused);
     if (converted)
-        search_instr(ctx, copies, false);
+        search_instr(ctx, copies, false, false);
     else
         sqlite3_result_error_nomem(ctx);
     sqlite3_value_free(copies[blob]);
@@ -170,13 +156,15 @@ static void search_instr_mixed(sqlite3_context *ctx, sqlite3_value **argv, int b
 static void search_fn_instr(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
     int in = sqlite3_value_type(argv[0]), what = sqlite3_value_type(argv[1]);
+    bool blobs = in == SQLITE_BLOB && what == SQLITE_BLOB;
 
     (void)argc;
     if (in == SQLITE_NULL || what == SQLITE_NULL) return;
-    if ((in == SQLITE_BLOB) != (what == SQLITE_BLOB) && search_is_exact(ctx))
+    if ((in == SQLITE_BLOB) != (what == SQLITE_BLOB) &&
+        search_is_exact(ctx, sqlite3_user_data(ctx)))
         search_instr_mixed(ctx, argv, what == SQLITE_BLOB);
     else
-        search_instr(ctx, argv, in == SQLITE_BLOB && what == SQLITE_BLOB);
+        search_instr(ctx, argv, blobs, blobs);
 }
 
 /* --- replace() ---------------------------------------------------------------------- */
@@ -356,29 +344,96 @@ static const uint8_t *search_trim_right(struct characters *set, const uint8_t *f
 
 enum { LEFT = 1, RIGHT = 2 };
 
-static void search_fn_trim(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+/* Where the set's text has that character of several bytes, or NULL. */
+static const uint8_t *search_position(struct characters *set, const uint8_t *p, size_t n)
+{
+    const struct span c = {p, n};
+
+    if (!weight_little(set->looks * (LOOK + n / MEMMEM_SPEEDUP))) set->ended = true;
+    const struct span *found =
+        bsearch(&c, set->longer, set->n, sizeof c, search_by_bytes);
+
+    return found ? found->p : NULL;
+}
+
+/* Gives equal characters the position of the first. Returns the length of the longest. */
+static size_t search_merge_duplicates(struct characters *set)
+{
+    size_t n = 0, longest = 1;
+
+    for (size_t i = 0; i < set->n; i++) {
+        struct span c = set->longer[i];
+
+        if (n == 0 || search_by_bytes(&set->longer[n - 1], &c) != 0) set->longer[n++] = c;
+        if (c.p < set->longer[n - 1].p) set->longer[n - 1] = c;
+        if (c.n > longest) longest = c.n;
+    }
+    set->n = n;
+    return longest;
+}
+
+/* If the set is not UTF-8, several of its characters can match at once. As in SQLite, the one
+ * that comes first in the set's text is removed. */
+static struct span search_trim_malformed(struct characters *set, struct span what,
+                                         struct span text, int sides)
+{
+    const uint8_t *single[256] = {0}, *from = text.p, *end = text.p + text.n;
+    size_t longest = search_merge_duplicates(set);
+
+    for (size_t i = 0, n; i < what.n && what.p[i]; i += n) {
+        n = search_length(what.p + i, what.p + what.n);
+        if (n == 1 && !single[what.p[i]]) single[what.p[i]] = what.p + i;
+    }
+    while ((sides & LEFT) && from < end && !set->ended) {
+        struct span first = {single[*from], 1};
+        size_t most = search_length(from, end);
+
+        for (size_t n = 2; n <= most && n <= longest && !set->ended; n++) {
+            const uint8_t *at = search_position(set, from, n);
+
+            if (at && (!first.p || at < first.p)) first = (struct span){at, n};
+        }
+        if (!first.p) break;
+        from += first.n;
+    }
+    for (const uint8_t *lead = end; (sides & RIGHT) && from < end && !set->ended;) {
+        while (lead == end || (lead > from && continues(*lead))) lead--;
+        size_t n = (size_t)(end - lead);
+        const uint8_t *whole =
+            n > 1 && n <= longest ? search_position(set, lead, n) : NULL;
+        const uint8_t *last = single[end[-1]];
+
+        if (!whole && !last) break;
+        end -= whole && (!last || whole < last) ? n : 1;
+    }
+    return (struct span){from, (size_t)(end - from)};
+}
+
+static void search_trim(sqlite3_context *ctx, int argc, sqlite3_value **argv, int sides)
 {
     static const struct span space = {(const uint8_t *)" ", 1};
-    int sides = (int)(intptr_t)sqlite3_user_data(ctx);
+    const struct db_conn *c = sqlite3_user_data(ctx);
     struct span text = search_text_of(argv[0]),
                 what = argc > 1 ? search_text_of(argv[1]) : space;
     const uint8_t *from = text.p, *end;
     struct characters set;
 
     if (!text.p || !what.p) return;
-    if (!search_is_well_formed(what) && search_may_call_sqlite(ctx)) {
-        if (search_admit(ctx, "trim", false, argv))
-            extension_call_replaced(ctx, argc, argv);
-        return;
-    }
     if (!search_characters_of(&set, what)) {
         sqlite3_result_error_nomem(ctx);
         return;
     }
     end = text.p + text.n;
-    if (sides & LEFT)
-        from = search_trim_left(&set, text, set.n > 0 && search_is_exact(ctx));
-    if (sides & RIGHT) end = search_trim_right(&set, from, end);
+    if (!search_is_well_formed(what) && search_is_exact(ctx, c)) {
+        struct span rest = search_trim_malformed(&set, what, text, sides);
+
+        from = rest.p;
+        end = rest.p + rest.n;
+    } else {
+        if (sides & LEFT)
+            from = search_trim_left(&set, text, set.n > 0 && search_is_exact(ctx, c));
+        if (sides & RIGHT) end = search_trim_right(&set, from, end);
+    }
     sqlite3_free(set.longer);
     if (weight_since(DB_RULES_V16) &&
         !weight_work((text.n - (size_t)(end - from)) * LOOK))
@@ -391,13 +446,29 @@ static void search_fn_trim(sqlite3_context *ctx, int argc, sqlite3_value **argv)
                           SQLITE_TRANSIENT, SQLITE_UTF8);
 }
 
+static void search_fn_trim(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    search_trim(ctx, argc, argv, LEFT | RIGHT);
+}
+
+static void search_fn_ltrim(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    search_trim(ctx, argc, argv, LEFT);
+}
+
+static void search_fn_rtrim(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    search_trim(ctx, argc, argv, RIGHT);
+}
+
 /* --- what only SQLite can do -------------------------------------------------------- */
 
 /* Older entries and evaluation builds reach these through a connection where they are not
  * replaced. That connection reads a blob as UTF-8, whatever the database's encoding. */
-struct lent {        /* a function */
-    sqlite3 **plain; /* that connection: of a db_conn, or own */
-    sqlite3 *own;    /* owned; NULL until used */
+struct lent {                   /* a function */
+    sqlite3 **plain;            /* that connection: of a db_conn, or own */
+    sqlite3 *own;               /* owned; NULL until used */
+    const struct db_conn *conn; /* the caller; may be NULL */
     const char *name;
     bool json;          /* its text is taken as it is by json_object() and its like */
     bool counts;        /* what it does (sqlite/work.c) */
@@ -428,13 +499,34 @@ static int search_lent_open(struct lent *f)
     return rc;
 }
 
+/* Bounds the product of the arguments' sizes. A metered function may take some seconds, and any
+ * other about one. False: ctx has an error. */
+static bool search_admit(sqlite3_context *ctx, const struct lent *f, sqlite3_value **argv)
+{
+    uint64_t most = UINT64_C(1)
+                    << (f->counts || !weight_since(DB_RULES_WORK_BOUND) ? 34 : 30);
+    uint64_t product =
+        (uint64_t)sqlite3_value_bytes(argv[0]) * (uint64_t)sqlite3_value_bytes(argv[1]);
+    char text[80];
+
+    if (product > most) {
+        sqlite3_snprintf(sizeof text, text, "the arguments are too large for %s()",
+                         f->name);
+        sqlite3_result_error(ctx, text, -1);
+        return false;
+    }
+    if (f->counts || weight_work(product)) return true;
+    sqlite3_result_error_code(ctx, SQLITE_INTERRUPT);
+    return false;
+}
+
 static void search_fn_lent(sqlite3_context *ctx, int argc, sqlite3_value **argv)
 {
     struct lent *f = sqlite3_user_data(ctx);
     int rc;
 
-    if (!search_admit(ctx, f->name, f->counts, argv)) return;
-    if (search_may_call_sqlite(ctx)) {
+    if (!search_admit(ctx, f, argv)) return;
+    if (extension_call_replaced && search_is_exact(ctx, f->conn)) {
         extension_call_replaced(ctx, argc, argv);
         return;
     }
@@ -468,8 +560,11 @@ static int search_lend(sqlite3 *sqlite, struct db_conn *c, const char *name, boo
     int rc = SQLITE_OK;
 
     if (!f) return SQLITE_NOMEM;
-    *f = (struct lent){
-        .plain = c ? &c->plain : &f->own, .name = name, .json = json, .counts = counts};
+    *f = (struct lent){.plain = c ? &c->plain : &f->own,
+                       .conn = c,
+                       .name = name,
+                       .json = json,
+                       .counts = counts};
     /* A write that opened a connection in its middle would draw random numbers that
      * others do not draw (chance.c). */
     if (c && c->writer) rc = search_lent_open(f);
@@ -490,13 +585,13 @@ int search_register(sqlite3 *sqlite, struct db_conn *c)
 {
     static const struct {
         const char *name;
-        int n_args, sides;
+        int n_args;
         void (*fn)(sqlite3_context *, int, sqlite3_value **);
     } table[] = {
-        {"instr", 2, 0, search_fn_instr},    {"replace", 3, 0, search_fn_replace},
-        {"trim", 1, 3, search_fn_trim},      {"trim", 2, 3, search_fn_trim},
-        {"ltrim", 1, LEFT, search_fn_trim},  {"ltrim", 2, LEFT, search_fn_trim},
-        {"rtrim", 1, RIGHT, search_fn_trim}, {"rtrim", 2, RIGHT, search_fn_trim},
+        {"instr", 2, search_fn_instr}, {"replace", 3, search_fn_replace},
+        {"trim", 1, search_fn_trim},   {"trim", 2, search_fn_trim},
+        {"ltrim", 1, search_fn_ltrim}, {"ltrim", 2, search_fn_ltrim},
+        {"rtrim", 1, search_fn_rtrim}, {"rtrim", 2, search_fn_rtrim},
     };
     static const struct {
         const char *name;
@@ -507,10 +602,10 @@ int search_register(sqlite3 *sqlite, struct db_conn *c)
     int rc = SQLITE_OK;
 
     for (size_t i = 0; i < sizeof table / sizeof *table && rc == SQLITE_OK; i++)
-        rc = sqlite3_create_function_v2(
-            sqlite, table[i].name, table[i].n_args,
-            SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS,
-            (void *)(intptr_t)table[i].sides, table[i].fn, NULL, NULL, NULL);
+        rc = sqlite3_create_function_v2(sqlite, table[i].name, table[i].n_args,
+                                        SQLITE_UTF8 | SQLITE_DETERMINISTIC |
+                                            SQLITE_INNOCUOUS,
+                                        c, table[i].fn, NULL, NULL, NULL);
     for (size_t i = 0; i < sizeof others / sizeof *others && rc == SQLITE_OK; i++)
         rc = search_lend(sqlite, c, others[i].name, others[i].json, others[i].counts);
     return rc;

@@ -79,6 +79,25 @@ def test_results_are_those_of_unmodified_sqlite(node, control, encoding):
     assert not wrong, (len(wrong), wrong[:3])
 
 
+def test_trim_removes_the_first_match_of_a_set_that_is_not_utf8(node, control):
+    blobs = [bytes(blob) for n in range(5) for blob in itertools.product(b"\xc3\xa9a", repeat=n)]
+    blobs += map(bytes.fromhex, ["c3a9c3c3a9", "c3a9a9c3a9c3a9a9", "c3a9c3a9a9", "a900c3", "c3a061a9c3a9a0"])
+    sql = ("WITH t(v) AS (VALUES " + ", ".join(f"(x'{blob.hex()}')" for blob in blobs) +
+           ") SELECT hex(ltrim(a.v, b.v)), hex(rtrim(a.v, b.v)), hex(trim(a.v, b.v)) FROM t AS a CROSS JOIN t AS b")
+    assert node.start().query(sql) == [list(row) for row in control.rows(sql)]
+
+
+def test_trim_accepts_large_arguments_that_are_not_utf8(node):
+    sql = f"SELECT trim(printf('%.300000cb', 'a'), x'{'a0' * 4000}61')"
+    node.start().execute("CREATE TABLE t AS " + sql)
+    assert node.one(sql) == node.one("SELECT * FROM t") == "b"
+
+
+def test_instr_does_not_copy_a_blob_to_search_it_for_text(node):
+    """The memory limit admits the blob only once."""
+    assert node.start("-db-max-read-memory", "32000000").one("SELECT instr(randomblob(20000000), 'a') > 0") == 1
+
+
 def test_counters_are_those_of_unmodified_sqlite(node, control):
     connection, counters = Connection(node.start()), "SELECT " + ", ".join(f"{name}()" for name in COUNTERS)
     for sql in "CREATE TABLE t(a, b, c)", "INSERT INTO t(a) VALUES (1), (2)", f"INSERT INTO t {counters} FROM t", "DELETE FROM t WHERE a = 1":
