@@ -63,13 +63,14 @@ static enum err seed_load(struct seed *s, const char *file, const struct snapsho
     const struct db_context ctx = {
         .index = m->index, .term = m->term, .seed = rand_entropy(), .rules = DB_RULES};
     struct db_reader *r = NULL;
+    uint32_t rules = ctx.rules, sqlite = versions_sqlite_number(db_sqlite_version());
     enum err e = db_reader_open(s->db, &r, why);
 
-    if (!e) e = dbfile_check(file, r, 0, NULL, s->node.logger, s->warning, why);
+    if (!e) e = dbfile_check(file, r, 0, NULL, s->node.logger, s->warning, &rules, why);
     db_reader_close(r);
     if (!e)
-        e = dbfile_apply_replace(s->db, &ctx, file, NULL,
-                                 versions_sqlite_number(db_sqlite_version()), why);
+        e = dbfile_apply_replace(s->db, &ctx, file, NULL, rules == ctx.rules ? sqlite : 0,
+                                 why);
     unlink(file);
     return e;
 }

@@ -623,7 +623,7 @@ static void load_warn_of_newer_sql(const char *path, struct logger *logger, char
 
 enum err dbfile_check(const char *path, const struct db_reader *r, uint64_t memory,
                       const atomic_bool *cancelled, struct logger *logger, char *warning,
-                      struct why *why)
+                      uint32_t *rules, struct why *why)
 {
     const struct db_stop stop = {.cancelled = cancelled};
     struct header h = {0};
@@ -656,7 +656,8 @@ enum err dbfile_check(const char *path, const struct db_reader *r, uint64_t memo
     if (!e && (untidy || !load_fits(&h))) e = load_convert(path, &h, &a, why);
     /* Of many lines that tell of no loss only the first were seen. */
     if (!e && untidy) e = load_check(path, &a, NULL, NULL, why);
-    if (!e) e = dbfile_reindex(path, r ? r->db : NULL, dir, &a, logger, warning, why);
+    if (!e)
+        e = dbfile_reindex(path, r ? r->db : NULL, dir, &a, logger, warning, rules, why);
     if (!e) load_warn_of_newer_sql(path, logger, warning);
     if (figures_ignore) figures_ignore(false);
     if (cost_unlimit && cost_unlimit())
@@ -794,7 +795,8 @@ enum err dbfile_apply_replace(struct db *d, const struct db_context *ctx,
     vfs_image_close(from, vfs);
     if (e) return e;
     d->indexes_by = sqlite;
-    d->indexes_exact = ctx->rules >= DB_RULES_EXACT_FUNCTIONS;
+    /* Indexes of unknown origin are treated as in an upgrade. */
+    d->indexes_exact = sqlite != 0 && ctx->rules >= DB_RULES_EXACT_FUNCTIONS;
     d->indexes_with =
         ctx->rules >= DB_RULES_V16 ? d->extensions_id : DB_EXTENSIONS_UNTOLD;
     db_renew_indexes(d);

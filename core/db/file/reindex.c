@@ -37,6 +37,7 @@
 #include "core/db/engine/indexes.h"
 #include "core/db/file/internal.h"
 #include "core/db/import/digits.h"
+#include "core/db/sql/corrections.h"
 
 enum { CACHE_PARTS = 16, CACHE_KIB = 16000 }; /* of the memory that may be used */
 
@@ -296,6 +297,19 @@ static enum err reindex_refuse_growth(struct why *why)
         "the disk is full. Run REINDEX where the file comes from");
 }
 
+/* In an earlier release's backup, rows may differ only by its values of instr() or trim().
+ * On success the connection keeps that version. */
+static bool reindex_with_old_functions(sqlite3 *sqlite, struct index *i)
+{
+    uint32_t rules = corrections_version(sqlite);
+
+    if (!i->computed || rules < DB_RULES_EXACT_FUNCTIONS) return false;
+    corrections_set_version(sqlite, DB_RULES_EXACT_FUNCTIONS - 1);
+    if (indexes_make_anew(sqlite, i) == SQLITE_OK) return true;
+    corrections_set_version(sqlite, rules);
+    return false;
+}
+
 /* *too_many: it is refused for the rows that would be in it. */
 static enum err reindex_mend(sqlite3 *sqlite, struct index *i, bool *too_many,
                              struct why *why)
@@ -309,7 +323,9 @@ static enum err reindex_mend(sqlite3 *sqlite, struct index *i, bool *too_many,
     text_brief(said, sqlite3_errmsg(sqlite));
     if (!indexes_fail_by_values(rc)) return dbfile_invalid(why, said);
     if ((rc & 0xff) == SQLITE_CONSTRAINT)
-        return reindex_refuse_equal(sqlite, i, said, why);
+        return reindex_with_old_functions(sqlite, i)
+                   ? ERR_OK
+                   : reindex_refuse_equal(sqlite, i, said, why);
     i->state = STAYS;
     if (!reindex_lacks_rows(sqlite, i)) return ERR_OK;
     text_brief(name, i->name);
@@ -430,6 +446,17 @@ static void reindex_tell_of_case(sqlite3 *sqlite, struct db *d, char *warning)
         snprintf(warning, DB_WARNING_MAX,
                  "PRAGMA case_sensitive_like=ON ends with the load: if the file's tables "
                  "were made with it, send it again before anything else");
+}
+
+static void reindex_warn_of_collision(char *warning)
+{
+    size_t len = strlen(warning);
+
+    snprintf(warning + len, DB_WARNING_MAX - len,
+             "%srows collide in a unique index that uses a corrected function, so "
+             "queries may miss rows: see store.sqlite3.wrong_indexes in /status, and "
+             "docs/guides/upgrades.md",
+             len ? "; " : "");
 }
 
 /* An index for full-text search that does not say its version can't be searched, made anew or
@@ -634,7 +661,7 @@ static enum err reindex_open(sqlite3 **out, sqlite3_vfs **vfs, const char *path,
 
 enum err dbfile_reindex(const char *path, struct db *d, const char *scratch_dir,
                         struct db_allowance *a, struct logger *logger, char *warning,
-                        struct why *why)
+                        uint32_t *rules, struct why *why)
 {
     struct indexes in = {0};
     sqlite3 *sqlite = NULL;
@@ -642,11 +669,16 @@ enum err dbfile_reindex(const char *path, struct db *d, const char *scratch_dir,
     enum err e = reindex_open(&sqlite, &vfs, path, d, scratch_dir, a,
                               (const char *[]){"dbstat", NULL}, why);
 
+    if (!e && rules) corrections_set_version(sqlite, *rules);
     if (!e && indexes_read(sqlite, &in) != SQLITE_OK)
         e = dbfile_invalid(why, sqlite3_errmsg(sqlite));
     if (!e) reindex_compare_all(sqlite, &in);
     if (!e) e = reindex_mend_all(sqlite, &in, a, logger, warning, why);
     if (!e && d && warning && !*warning) reindex_tell_of_case(sqlite, d, warning);
+    if (!e && rules && corrections_version(sqlite) < *rules) {
+        *rules = corrections_version(sqlite);
+        if (warning) reindex_warn_of_collision(warning);
+    }
     bool searches = !e && reindex_tell_versions(sqlite, logger);
     if (!e && a->over) e = ERR_INVALID; /* the caller says why */
     if (!e) indexes_report(&in, DOES_NOT_FIT, "did not fit their tables", logger);

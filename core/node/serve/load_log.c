@@ -155,6 +155,14 @@ bool load_log_staged(struct loading *l, const Rqlite__LoadChunk *m)
     return was_proposed;
 }
 
+uint32_t load_log_sqlite(const struct loading *l)
+{
+    bool exact = versions_agreed(l->serve->o.versions) >= DB_RULES_EXACT_FUNCTIONS;
+
+    if (l->index_rules && exact != (l->index_rules >= DB_RULES_EXACT_FUNCTIONS)) return 0;
+    return versions_sqlite_number(db_sqlite_version());
+}
+
 void load_log_chunks(struct loading *l, int fd, uint64_t size,
                      Rqlite__ScriptRequest *script)
 {
@@ -190,7 +198,7 @@ void load_log_chunks(struct loading *l, int fd, uint64_t size,
             m.script_size = script ? size : 0;
             m.script = script;
             m.crc32c = crc;
-            m.sqlite = versions_sqlite_number(db_sqlite_version());
+            m.sqlite = load_log_sqlite(l);
         }
         if (!load_log_propose(l, &m.base, COMMAND_LOAD,
                               m.script ? l->request->base.sink : NULL))

@@ -107,7 +107,7 @@ bool load_stage(struct loading *l, int fd, const char *path)
         m.load = rand_entropy();
         m.last = true;
         m.size = g.size;
-        m.sqlite = versions_sqlite_number(db_sqlite_version());
+        m.sqlite = load_log_sqlite(l);
         g.was_proposed = load_log_staged(l, &m);
     }
     g.mail.deliver = load_stage_deliver_end;

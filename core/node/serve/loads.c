@@ -95,14 +95,16 @@ static enum err loads_may_restore(struct serve *s, struct why *why)
 }
 
 /* Validates the file, and may repair it in place. */
-static enum err loads_check(const struct loading *l, struct db_reader *r,
-                            const char *path, struct why *why)
+static enum err loads_check(struct loading *l, struct db_reader *r, const char *path,
+                            struct why *why)
 {
     char warning[DB_WARNING_MAX] = "";
     struct row_sink *sink = l->request->base.sink;
+
+    l->index_rules = versions_agreed(l->serve->o.versions);
     enum err e =
         dbfile_check(path, r, l->serve->o.node->read_memory, l->request->cancelled,
-                     l->serve->o.node->logger, warning, why);
+                     l->serve->o.node->logger, warning, &l->index_rules, why);
 
     /* The last moment: what is in the log goes on. */
     if (!e && atomic_load(l->request->cancelled))

@@ -1,7 +1,10 @@
 """Indexes that hold v1.5.0's values of instr() and trim() are rebuilt, and its log entries keep their results."""
+import subprocess
+
 import pytest
 import releases
 from conftest import RQLITED, wait_until
+from test_old_build import CALM, add, lead
 
 pytestmark = pytest.mark.exhaustive
 
@@ -13,6 +16,7 @@ LOOKUPS = ("SELECT (SELECT id FROM file INDEXED BY by_position WHERE instr(body,
            " (SELECT group_concat(id) FROM file INDEXED BY partial WHERE rtrim(body, x'a0') <> 'a')")
 WRONG, RIGHT = [[None, None, "1,2,3"]], [[3, 2, "1,3"]]
 REWRITE = "DELETE FROM file WHERE id = 2", "INSERT INTO file VALUES (2, x'61a0')"
+COLLIDING = "CREATE TABLE u(v)", "CREATE UNIQUE INDEX collides ON u(rtrim(v, x'a0'))", "INSERT INTO u VALUES ('a'), (x'61a0')"
 
 
 @pytest.fixture
@@ -21,6 +25,10 @@ def old(node):
     node.start().execute(*SCHEMA)
     assert node.query(LOOKUPS) == WRONG
     return node
+
+
+def load_backup(node, source):
+    return node.post("/db/load", source.get("/db/backup").body, headers={"Content-Type": "application/octet-stream"})
 
 
 def upgrade(node):
@@ -46,7 +54,7 @@ def test_an_upgrade_rebuilds_them_without_a_write(old, end):
 
 def test_a_loaded_backup_has_them_rebuilt(old, make_node):
     node = make_node("2").start()
-    assert node.post("/db/load", old.get("/db/backup").body, headers={"Content-Type": "application/octet-stream"}).status == 200
+    assert load_backup(node, old).status == 200
     assert node.query(LOOKUPS) == RIGHT
 
 
@@ -70,9 +78,37 @@ def test_a_mixed_cluster_keeps_the_old_values(old, make_node):
 
 
 def test_a_unique_index_whose_rows_now_collide_is_reported(old):
-    old.execute("CREATE TABLE u(v)", "CREATE UNIQUE INDEX collides ON u(rtrim(v, x'a0'))", "INSERT INTO u VALUES ('a'), (x'61a0')")
+    old.execute(*COLLIDING)
     node = upgrade(old.stop())
     node.wait_rows(LOOKUPS, RIGHT)
     for _ in range(2):
         wait_until(lambda: "collides" in node.get("/status?key=store.sqlite3.wrong_indexes").text, "the index to be reported")
         assert node.restart().one("SELECT count(*) FROM u NOT INDEXED") == 2
+
+
+@pytest.mark.parametrize("kind", ["full", "incremental"])
+def test_a_backup_whose_rows_now_collide_is_restored_whole(old, make_node, directory, kind):
+    old.execute(*COLLIDING)
+    node = make_node("2")
+    if kind == "full":
+        assert "rows collide" in load_backup(node.start(), old).json["warning"]
+    else:
+        old.restart("-auto-backup", releases.backup_config(directory)).wait_log("has a new base")
+        subprocess.run([RQLITED, "restore", "-from", releases.backup_config(directory), node.data], check=True)
+        node.start()
+    for _ in range(2):
+        wait_until(lambda: "collides" in node.get("/status?key=store.sqlite3.wrong_indexes").text, "the index to be reported")
+        node.wait_rows(LOOKUPS, RIGHT)
+        assert node.kill().start().one("SELECT count(*) FROM u NOT INDEXED") == 2
+    node.execute("DROP INDEX collides")
+    assert node.one("PRAGMA integrity_check") == "ok"
+
+
+def test_a_load_into_a_mixed_cluster_builds_the_old_values(cluster):
+    old = add(cluster, releases.released_binary("6291d62c"), *CALM)
+    new = add(cluster, RQLITED, *CALM, via=old)
+    lead(cluster, new)
+    new.execute(*SCHEMA)
+    assert load_backup(new, new).status == 200
+    new.execute(*REWRITE)
+    assert cluster.wait_same(LOOKUPS) == WRONG

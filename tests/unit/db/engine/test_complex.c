@@ -266,7 +266,7 @@ static void a_table_of_many_words_and_a_computed_one_can_be_loaded_again(void **
     assert_says(execute(&f, (const char *)sql.data, NULL), "id=");
     assert_says(execute(&f, "ALTER TABLE w ADD COLUMN g AS (c1 + 1)", NULL), "id=");
     assert_int_equal(dbfile_backup(f.reader, DB_BACKUP_WAL, NULL, path, &why), ERR_OK);
-    if (dbfile_check(path, NULL, 0, NULL, NULL, NULL, &why) != ERR_OK)
+    if (dbfile_check(path, NULL, 0, NULL, NULL, NULL, NULL, &why) != ERR_OK)
         fail_msg("%s", why.text);
     unlink(path);
     buf_fini(&sql);
@@ -294,7 +294,7 @@ static const char *check_view(const char *begin, int n, const char *item, const 
     sqlite3_close(s);
     sqlite3_free(sql);
     sqlite3_free(sqlite3_str_finish(view));
-    enum err e = dbfile_check(path, NULL, 0, NULL, NULL, NULL, &why);
+    enum err e = dbfile_check(path, NULL, 0, NULL, NULL, NULL, NULL, &why);
     unlink(path);
     return e ? why.text : "good";
 }

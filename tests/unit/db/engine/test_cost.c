@@ -270,7 +270,7 @@ static const char *check_file(const char *type, const char *text)
     assert_int_equal(sqlite3_exec(s, sql, NULL, NULL, NULL), SQLITE_OK);
     sqlite3_close(s);
     sqlite3_free(sql);
-    enum err e = dbfile_check(path, NULL, 0, NULL, NULL, NULL, &why);
+    enum err e = dbfile_check(path, NULL, 0, NULL, NULL, NULL, NULL, &why);
     unlink(path);
     return e ? why.text : "good";
 }

@@ -186,7 +186,7 @@ static enum err check(const char *const *sql, struct why *why)
         if (sqlite3_exec(s, *sql, NULL, NULL, NULL) != SQLITE_OK)
             fail_msg("%s: %s", *sql, sqlite3_errmsg(s));
     sqlite3_close(s);
-    enum err e = dbfile_check(path, NULL, 0, NULL, NULL, NULL, why);
+    enum err e = dbfile_check(path, NULL, 0, NULL, NULL, NULL, NULL, why);
     unlink(path);
     return e;
 }
@@ -523,7 +523,7 @@ static void what_optimize_leaves_can_be_loaded(void **state)
     assert_text(query(&f, "SELECT count(*) n FROM sqlite_stat1", NULL), "(n) [400]");
     snprintf(path, sizeof path, "%s/copy", f.dir);
     assert_int_equal(dbfile_backup(f.reader, DB_BACKUP_WAL, NULL, path, &why), ERR_OK);
-    if (dbfile_check(path, NULL, 0, NULL, NULL, NULL, &why) != ERR_OK)
+    if (dbfile_check(path, NULL, 0, NULL, NULL, NULL, NULL, &why) != ERR_OK)
         fail_msg("%s", why.text);
     unlink(path);
     fixture_close(&f);

@@ -300,7 +300,8 @@ static void backups_of_each_format_are_whole(bool on_disk)
         assert_int_equal(fstat(fd, &st), 0);
         sizes[i] = (long)st.st_size;
         close(fd);
-        assert_int_equal(dbfile_check(path, NULL, 0, NULL, NULL, NULL, &why), ERR_OK);
+        assert_int_equal(dbfile_check(path, NULL, 0, NULL, NULL, NULL, NULL, &why),
+                         ERR_OK);
         header_is(path, formats[i].version); /* checking changes nothing */
         assert_int_equal(file_int(path, "SELECT count(*) FROM t"), 1000);
         assert_int_equal(file_int(path, "PRAGMA user_version"), 5);
@@ -339,7 +340,7 @@ static void a_backup_can_be_written_to_a_file_without_a_name(void **state)
         fail_msg("%s", why.text);
     assert_int_equal(fstat(fd, &st), 0);
     assert_int_equal(st.st_size, 8192);
-    if (dbfile_check(fd_path, NULL, 0, NULL, NULL, NULL, &why) != ERR_OK)
+    if (dbfile_check(fd_path, NULL, 0, NULL, NULL, NULL, NULL, &why) != ERR_OK)
         fail_msg("%s", why.text);
     close(fd);
     fixture_close(&f);
@@ -402,7 +403,7 @@ static void *copy_while_it_changes(void *arg)
     while (!atomic_load(&c->stop) || c->copies == 0) {
         if (dbfile_backup(c->f->reader, DB_BACKUP_WAL, NULL, c->path, &why) != ERR_OK)
             fail_msg("%s", why.text);
-        if (dbfile_check(c->path, NULL, 0, NULL, NULL, NULL, &why) != ERR_OK)
+        if (dbfile_check(c->path, NULL, 0, NULL, NULL, NULL, NULL, &why) != ERR_OK)
             fail_msg("%s", why.text);
         assert_int_equal(file_int(c->path, "SELECT sum(a) FROM t"), 0);
         unlink(c->path);
@@ -609,7 +610,7 @@ static void make_file(const char *path, const char *sql)
 static void load(struct fixture *f, const char *path)
 {
     struct why why = {0};
-    if (dbfile_check(path, NULL, 0, NULL, NULL, NULL, &why) != ERR_OK)
+    if (dbfile_check(path, NULL, 0, NULL, NULL, NULL, NULL, &why) != ERR_OK)
         fail_msg("%s", why.text);
     f->ctx.index++;
     if (dbfile_apply_replace(f->db, &f->ctx, path, NULL, SQLITE_VERSION_NUMBER, &why) !=
@@ -1057,7 +1058,7 @@ static void damaged_files_are_refused_and_left_alone(void **state)
         fclose(file);
         char *before = slurp(path);
         why.text[0] = '\0';
-        if (dbfile_check(path, NULL, 0, NULL, NULL, NULL, &why) != ERR_INVALID)
+        if (dbfile_check(path, NULL, 0, NULL, NULL, NULL, NULL, &why) != ERR_INVALID)
             fail_msg("damage %zu was not noticed", i);
         /* Where a table is damaged its name is told. */
         assert_ptr_equal(strstr(why.text, "invalid SQLite data"), why.text);
@@ -1072,7 +1073,7 @@ static void damaged_files_are_refused_and_left_alone(void **state)
     }
     free(whole);
     unlink(path);
-    assert_int_equal(dbfile_check(path, NULL, 0, NULL, NULL, NULL, &why), ERR_IO);
+    assert_int_equal(dbfile_check(path, NULL, 0, NULL, NULL, NULL, NULL, &why), ERR_IO);
     fixture_close(&f);
 }
 
@@ -1570,7 +1571,7 @@ static void damage_behind_such_values_is_found(void **state)
         assert_int_equal(fwrite(bytes, 1, (size_t)st.st_size, file), st.st_size);
         fclose(file);
         free(bytes);
-        if (dbfile_check(backup_path(&f), NULL, 0, NULL, NULL, NULL, &why) !=
+        if (dbfile_check(backup_path(&f), NULL, 0, NULL, NULL, NULL, NULL, &why) !=
                 ERR_INVALID ||
             dbfile_check_left(backup_path(&f), &why) != ERR_CORRUPT)
             fail_msg("%s: not found", rows[i]);
@@ -1594,7 +1595,7 @@ static void an_index_that_fits_stays_as_it_is(void **state)
     assert_int_equal(logger_new(&logger, fd, LOGGER_INFO), ERR_OK);
     make_file(backup_path(&f), "CREATE TABLE t(a, b UNIQUE); CREATE INDEX i ON t(a);"
                                "INSERT INTO t VALUES(1,1),(1,2),(2,NULL),(2,NULL);");
-    if (dbfile_check(backup_path(&f), NULL, 0, NULL, logger, NULL, &why) != ERR_OK)
+    if (dbfile_check(backup_path(&f), NULL, 0, NULL, logger, NULL, NULL, &why) != ERR_OK)
         fail_msg("%s", why.text);
     logger_free(logger);
     text = slurp(log);
@@ -1617,7 +1618,7 @@ static void a_file_is_checked_with_limits(void **state)
               "CREATE TABLE t(a, b AS (length(hex(zeroblob(a)))) NOT NULL);"
               "INSERT INTO t(a) VALUES(100000000);");
     assert_int_equal(
-        dbfile_check(backup_path(&f), NULL, 64 << 20, NULL, NULL, NULL, &why),
+        dbfile_check(backup_path(&f), NULL, 64 << 20, NULL, NULL, NULL, NULL, &why),
         ERR_INVALID);
     assert_non_null(strstr(why.text, "more memory to check than a read may use"));
     unlink(backup_path(&f));
@@ -1633,7 +1634,7 @@ static void a_file_is_checked_with_limits(void **state)
     buf_append_str(&sql, ")'; INSERT INTO g VALUES(1);");
     buf_append_u8(&sql, 0);
     make_file(backup_path(&f), (const char *)sql.data);
-    assert_int_equal(dbfile_check(backup_path(&f), NULL, 0, NULL, NULL, NULL, &why),
+    assert_int_equal(dbfile_check(backup_path(&f), NULL, 0, NULL, NULL, NULL, NULL, &why),
                      ERR_INVALID);
     assert_non_null(strstr(why.text, "g has generated columns"));
     buf_fini(&sql);

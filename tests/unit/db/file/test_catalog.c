@@ -47,7 +47,7 @@ static const char *rows_after_load(struct fixture *f, const char *encoding,
     struct why why = {0};
 
     make_file(f, encoding, edit);
-    if (dbfile_check(f->path, NULL, 0, NULL, NULL, NULL, &why))
+    if (dbfile_check(f->path, NULL, 0, NULL, NULL, NULL, NULL, &why))
         fail_msg("%s: %s", edit, why.text);
     replace(f);
     return query(f, ROWS, NULL);
@@ -127,7 +127,7 @@ static void rows_that_hide_something_are_refused(void **state)
         struct why why = {0};
 
         make_file(f, "UTF-8", files[i].edit);
-        if (dbfile_check(f->path, NULL, 0, NULL, NULL, NULL, &why) != ERR_INVALID ||
+        if (dbfile_check(f->path, NULL, 0, NULL, NULL, NULL, NULL, &why) != ERR_INVALID ||
             !strstr(why.text, files[i].says))
             fail_msg("%s: %s", files[i].edit, why.text);
     }
@@ -178,7 +178,7 @@ static void tables_of_sqlite_in_another_shape_are_refused(void **state)
         struct why why = {0};
 
         make_file(f, "UTF-8", MISSHAPEN[i]);
-        if (dbfile_check(f->path, NULL, 0, NULL, NULL, NULL, &why) != ERR_INVALID ||
+        if (dbfile_check(f->path, NULL, 0, NULL, NULL, NULL, NULL, &why) != ERR_INVALID ||
             !strstr(why.text, "sqlite_s") ||
             !strstr(why.text, "where the file comes from"))
             fail_msg("%s: %s", MISSHAPEN[i], why.text);

@@ -45,7 +45,8 @@ static void reindex(bool late, char warning[DB_WARNING_MAX])
     allowance_begin_cpu(&a, &stop, 60 * minute_ns);
     if (late) a.cpu_began_ns -= 40 * minute_ns;
     before = allowance_enter(&a);
-    assert_int_equal(dbfile_reindex(path, NULL, dir, &a, NULL, warning, NULL), ERR_OK);
+    assert_int_equal(dbfile_reindex(path, NULL, dir, &a, NULL, warning, NULL, NULL),
+                     ERR_OK);
     allowance_end(&a);
     allowance_leave(before);
     allowance_fini(&a);

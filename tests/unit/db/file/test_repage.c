@@ -158,7 +158,7 @@ static void one(int page_bytes, int reserved, const char *settings, int rows,
     for (int i = 0; i < QUESTIONS; i++) before[i] = digest(s, questions[i]);
     sqlite3_close(s);
 
-    if (dbfile_check(path, NULL, 0, NULL, NULL, NULL, &why) != ERR_OK)
+    if (dbfile_check(path, NULL, 0, NULL, NULL, NULL, NULL, &why) != ERR_OK)
         fail_msg("%d: %s", page_bytes, why.text);
     s = open_file(path);
     assert_true(digest(s, "PRAGMA page_size") == digest(s, "SELECT 4096"));
@@ -250,7 +250,7 @@ static void damage_is_refused(void **state)
         }
         close(fd);
         struct why why = {0};
-        enum err e = dbfile_check(copy, NULL, 0, NULL, NULL, NULL, &why);
+        enum err e = dbfile_check(copy, NULL, 0, NULL, NULL, NULL, NULL, &why);
         assert_true(e == ERR_OK || e == ERR_INVALID || e == ERR_TOO_BIG);
     }
     sqlite3_close(s);
@@ -285,7 +285,8 @@ static void no_more_is_written_than_the_file_has(void **state)
     pages[2][7] = FREE;
     memset(&pages[2][8], 1, 4 * FREE);
     assert_int_equal(pwrite(fd, pages, sizeof pages, 0), sizeof pages);
-    assert_int_equal(dbfile_check(path, NULL, 0, NULL, NULL, NULL, &why), ERR_INVALID);
+    assert_int_equal(dbfile_check(path, NULL, 0, NULL, NULL, NULL, NULL, &why),
+                     ERR_INVALID);
     assert_non_null(strstr(why.text, "its pages are damaged"));
     assert_int_equal(lseek(fd, 0, SEEK_END), sizeof pages);
     close(fd);

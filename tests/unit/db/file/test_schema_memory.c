@@ -76,7 +76,7 @@ static const char *backup(struct fixture *f, enum db_backup_format format, bool 
     why = (struct why){0};
     snprintf(path, sizeof path, "%s/backup", f->dir);
     if (dbfile_backup(f->reader, format, NULL, path, &why) == ERR_OK && check)
-        why.code = dbfile_check(path, NULL, 0, NULL, NULL, NULL, &why);
+        why.code = dbfile_check(path, NULL, 0, NULL, NULL, NULL, NULL, &why);
     unlink(path);
     return why.text;
 }
