@@ -45,6 +45,12 @@ def test_short_regular_expressions_with_large_counts_work(node, regexp):
     assert node.one("SELECT name REGEXP '^[A-Za-z0-9_]{1,64}$' FROM u") == 1
 
 
+def test_the_largest_regular_expressions_fail_within_the_stack_and_memory(node, regexp):
+    reads = [["SELECT 'a' REGEXP ?", pattern] for pattern in ("(" * 50000, "((a{999}){999}){999}")]
+    results = node.start("-extensions-path", regexp).post("/db/query", reads).results
+    assert [result["error"] for result in results] == ["unmatched '('", "REGEXP pattern too big"]
+
+
 def test_a_pattern_may_have_50000_bytes(node):
     text, deepest = "a" * 25000, "%a" * 25000
     node.start().execute("CREATE TABLE t(x)", ["INSERT INTO t VALUES (? LIKE ?)", text, deepest])
