@@ -18,6 +18,7 @@
 #include "core/db/sql/allowance.h"
 #include "core/db/sql/cost.h"
 #include "core/db/sql/own_tables.h"
+#include "core/db/sql/program.h"
 #include "core/db/sql/row_hash.h"
 #include "core/db/sql/rules.h"
 #include "core/db/sql/text.h"
@@ -135,6 +136,17 @@ void schema_disconnect(struct db_conn *c)
     schema_reload(c);
     weight_left_nothing(c->weight);
     c->schema->stale = c->schema->reload = true;
+}
+
+void schema_reconnect(struct db_conn *c)
+{
+    stmt_cache_clear(&c->cache); /* statements refer to the old instances */
+    program_disconnect(c->sqlite);
+    weight_let_go(c->weight);
+    c->schema->connect_steps = 0;
+    c->internal = true;
+    schema_connect_virtuals(c);
+    c->internal = false;
 }
 
 void schema_changed(struct db_schema *s)

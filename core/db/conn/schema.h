@@ -50,6 +50,8 @@ void schema_free(struct db_schema *s);
 void schema_reload(struct db_conn *c);
 /* Between two entries: virtual tables keep nothing, as after a start. */
 void schema_disconnect(struct db_conn *c);
+/* The same for a private database, without reading the schema again. Needs program_disconnect(). */
+void schema_reconnect(struct db_conn *c);
 /* The entry at hand has changed it, or what SQLite makes of it. */
 void schema_changed(struct db_schema *s);
 /* The entry pays for reading it so many times, as large as it is: since DB_RULES 16. */
