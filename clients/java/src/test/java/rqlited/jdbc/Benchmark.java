@@ -169,7 +169,7 @@ public final class Benchmark {
     }
   }
 
-  private static void batch(Connection db) throws SQLException {
+  static void batch(Connection db) throws SQLException {
     try (PreparedStatement insert = db.prepareStatement(INSERT)) {
       for (int i = 0; i < BATCH_ROWS; i++) {
         insert.setInt(1, anyAccount());
@@ -204,7 +204,7 @@ public final class Benchmark {
     }
   }
 
-  private static void check(boolean right) {
+  static void check(boolean right) {
     if (!right) {
       throw new IllegalStateException("wrong result");
     }

@@ -1,0 +1,196 @@
+"""A workload in the manner of TPC-C through JDBC: rates beside PostgreSQL, and the server's instructions."""
+import re
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, contextmanager
+from functools import partial
+from http.client import HTTPConnection
+from pathlib import Path
+from statistics import median
+from typing import NamedTuple
+
+from nodes import ROOT, Node, process_cpu
+
+from . import java, postgres
+from .instructions import OUR_MARK, callgrind
+
+
+class Size(NamedTuple):
+    warehouses: int
+    items: int
+    customers: int
+
+
+class Case(NamedTuple):
+    clients: int
+    round_trip_ms: int
+
+
+FULL, SMALL = Size(4, 100_000, 3000), Size(1, 10_000, 300)
+CASES = Case(1, 0), Case(16, 0), Case(16, 1)
+WARM_UP_SLICES = 8
+REFERENCE = "PostgreSQL, `READ COMMITTED`"
+# Sequential scans and promoted predicate locks cause false conflicts at SERIALIZABLE.
+POSTGRES_SETTINGS = {"shared_buffers": "1GB", "max_wal_size": "8GB", "checkpoint_timeout": "1h", "jit": "off", "random_page_cost": 1.1,
+                     "enable_seqscan": "off", "max_pred_locks_per_transaction": 4096, "max_pred_locks_per_page": 256,
+                     "log_min_messages": "fatal"}
+COUNTED = {"transactions": ("TPC-C transaction", 200), "batches": ("Batch of 100 inserts", 30)}
+
+
+class Client:
+    """A JVM that runs the class TpccClient."""
+
+    def __init__(self, jar: str, size: Size) -> None:
+        self.process = subprocess.Popen(java.command(jar, "TpccClient", *size), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+
+    def call(self, *words: object) -> list[int]:
+        assert self.process.stdout
+        print(*words, sep="\t", file=self.process.stdin, flush=True)
+        line = self.process.stdout.readline()
+        if not line:
+            sys.exit(f"the Java client failed in '{words[0]}'")
+        return [int(word) for word in line.split()]
+
+    def close(self) -> None:
+        self.process.kill()
+        self.process.communicate()
+
+
+class System(NamedTuple):
+    client: Client
+    port: int
+    url: Callable[[int, str], str]
+    cpu: Callable[[], float]
+    settle: Callable[[], None]
+    modes: dict[str, str]  # URL options by title
+
+
+class Sample(NamedTuple):
+    rate: float
+    aborted_percent: float
+    server_ms: float
+    client_ms: float
+
+
+@contextmanager
+def delayed(relay: Path, port: int, round_trip_ms: int) -> Iterator[int]:
+    """A port that leads to the given one."""
+    if not round_trip_ms:
+        yield port
+        return
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        with subprocess.Popen([*java.OWN_SESSION, str(relay), str(port), str(round_trip_ms * 1000)], stdin=listener.fileno()) as process:
+            try:
+                yield listener.getsockname()[1]
+            finally:
+                process.kill()
+
+
+def loaded_node(directory: Path, release: java.Release, client: Client) -> Node:
+    node = Node(tempfile.mkdtemp(dir=directory), [], binary=release.server, wrapper=java.OWN_SESSION)
+    node.start()
+    client.call("load", java.our_url(node.http))
+    with closing(HTTPConnection("127.0.0.1", node.http)) as http:
+        http.request("POST", "/snapshot")
+        http.getresponse().read()
+    return node
+
+
+def start_systems(stack: ExitStack, directory: Path, releases: list[java.Release], size: Size) -> Iterator[System]:
+    for release in releases:
+        client = stack.enter_context(closing(Client(release.jar, size)))
+        node = loaded_node(directory, release, client)
+        yield System(client, node.http, java.our_url, node.cpu, node.settle,
+                     {release.name: "", f"{release.name}, `concurrent=true`": "concurrent=true"})
+    settings = [f"ALTER SYSTEM SET {name} = '{value}'" for name, value in POSTGRES_SETTINGS.items()]
+    server = stack.enter_context(postgres.running(directory, setup=settings))
+    client = stack.enter_context(closing(Client(releases[0].jar, size)))
+    port = int(server.env["PGPORT"])
+    client.call("load", java.postgres_url(server, port))
+    server.value("VACUUM ANALYZE")
+    server.value("CHECKPOINT")
+    yield System(client, port, partial(java.postgres_url, server), server.cpu, lambda: None,
+                 {REFERENCE: "", "PostgreSQL, `SERIALIZABLE`": "options=-c%20default_transaction_isolation=serializable"})
+
+
+def measure(system: System, slice_ms: int) -> Sample:
+    server, client = system.cpu(), process_cpu(system.client.process.pid)
+    in_time, completed, aborted = system.client.call("run", slice_ms)
+    if not in_time:
+        sys.exit(f"no transaction completed in {slice_ms} ms; increase the milliseconds")
+    client = process_cpu(system.client.process.pid) - client
+    system.settle()
+    return Sample(in_time * 1000 / slice_ms, 100 * aborted / (completed + aborted),
+                  (system.cpu() - server) * 1000 / completed, client * 1000 / completed)
+
+
+def report(case: Case, samples: dict[str, list[Sample]]) -> None:
+    label = f"{case.clients}" + f", {case.round_trip_ms} ms away" * bool(case.round_trip_ms)
+    for title, rounds in samples.items():
+        typical = Sample(*map(median, zip(*rounds, strict=True)))
+        ratio = median(own.rate / peer.rate for own, peer in zip(rounds, samples[REFERENCE], strict=True))
+        print(f"| {label} | {title} | {typical.rate:,.0f} | {ratio:.2f} | {typical.aborted_percent:.1f} % "
+              f"| {typical.server_ms:.2f} | {typical.client_ms:.2f} |", flush=True)
+
+
+def rates(directory: Path, releases: list[java.Release], size: Size, rounds: int, slice_ms: int) -> None:
+    relay = directory / "delay_relay"
+    subprocess.run(["cc", "-O2", "-D_GNU_SOURCE", "-o", str(relay), f"{ROOT}/tests/bench/delay_relay.c"], check=True)
+    with ExitStack() as stack:
+        systems = list(start_systems(stack, directory, releases, size))
+        for system in systems:  # one client leaves a core to the JIT compiler
+            system.client.call("connect", system.url(system.port, ""), 1)
+            measure(system, WARM_UP_SLICES * slice_ms)
+        print("| Clients | System | Transactions/s | Ratio | Aborted | Server CPU (ms) | Client CPU (ms) |\n" + "| --- " * 7 + "|")
+        modes = [(system, title, options) for system in systems for title, options in system.modes.items()]
+        for case in CASES:
+            samples = defaultdict(list)
+            for turn in range(rounds):
+                for system, title, options in modes[::-1 if turn % 2 else 1]:
+                    with delayed(relay, system.port, case.round_trip_ms) as port:
+                        system.client.call("connect", system.url(port, options), case.clients)
+                        system.client.call("run", slice_ms // 2)  # new connections have cold caches
+                        samples[title].append(measure(system, slice_ms))
+                        system.client.call("disconnect")
+            report(case, samples)
+        for system in systems:
+            system.client.call("check", system.url(system.port, ""))
+
+
+def count_instructions(directory: Path, release: java.Release, profiles: Path | None) -> Iterator[float]:
+    with closing(Client(release.jar, SMALL)) as client:
+        node = loaded_node(directory, release, client)
+        node.post("/db/execute", ["CREATE TABLE event (id INTEGER PRIMARY KEY, account INTEGER, note TEXT)"])
+        node.stop()
+        node.wrapper = callgrind(directory, OUR_MARK)
+        node.start()
+        client.call("connect", java.our_url(node.http), 1)
+        for command, (_, times) in COUNTED.items():
+            for repeats in times // 2, times:  # the first warms up
+                client.call(command, repeats)
+                node.value(OUR_MARK.steps[0].sql)
+                dump, = directory.glob("counts-*.*")
+                profile = dump.replace(directory / "profile")
+            yield int(re.findall(r"^totals: (\d+)", profile.read_text(), re.M)[0]) / times
+            if profiles:
+                shutil.copy(profile, profiles / f"{release.name}-{command}.callgrind")
+        node.stop()
+        node.wrapper = ()
+        node.start()
+        client.call("check", java.our_url(node.http))
+        node.stop()
+
+
+def instructions(directory: Path, releases: list[java.Release], profiles: Path | None) -> None:
+    if profiles:
+        profiles.mkdir(parents=True, exist_ok=True)
+    columns = [list(count_instructions(directory, release, profiles)) for release in releases]
+    print("| Workload |", *(f"{release.name} |" for release in releases))
+    print("| --- " * (1 + len(releases)) + "|")
+    for row, (title, _) in enumerate(COUNTED.values()):
+        print(f"| {title} |", *(f"{round(column[row], -3):,.0f} |" for column in columns))
