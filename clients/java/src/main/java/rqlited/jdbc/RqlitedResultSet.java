@@ -34,6 +34,9 @@ import rqlited.v1.Column;
 
 /** As in sqlite-jdbc, the first row can be read before next(), and a missing row reads as NULL. */
 public final class RqlitedResultSet extends AbstractResultSet {
+  /** Comparing this many labels costs less than indexing them. */
+  private static final int SCANNED_LABELS = 24;
+
   private final RqlitedConnection connection;
   private final RqlitedStatement statement;
   private final Rows rows;
@@ -87,6 +90,11 @@ public final class RqlitedResultSet extends AbstractResultSet {
 
   @Override
   public int findColumn(String label) throws SQLException {
+    for (int i = 0; labels == null && i < Math.min(columns.size(), SCANNED_LABELS); i++) {
+      if (columns.get(i).getName().equalsIgnoreCase(label)) {
+        return i + 1;
+      }
+    }
     if (labels == null) {
       labels = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
       for (int i = 0; i < columns.size(); i++) {

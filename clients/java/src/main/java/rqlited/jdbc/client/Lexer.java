@@ -124,8 +124,10 @@ public final class Lexer {
         }
       }
       default -> {
-        while (isWordPart(c) && isWordPart(at(end))) {
-          end++;
+        if (isWordPart(c)) {
+          while (isWordPart(at(end))) {
+            end++;
+          }
         }
       }
     }
@@ -141,6 +143,11 @@ public final class Lexer {
   }
 
   private static boolean isWordPart(char c) {
-    return c >= 0x80 || c == '_' || c == '$' || Character.isLetterOrDigit(c);
+    return (c >= 'a' && c <= 'z')
+        || (c >= 'A' && c <= 'Z')
+        || (c >= '0' && c <= '9')
+        || c >= 0x80
+        || c == '_'
+        || c == '$';
   }
 }

@@ -6,10 +6,9 @@ import java.lang.ref.WeakReference;
 import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.List;
+import rqlited.jdbc.client.Response.Result;
 import rqlited.v1.Column;
 import rqlited.v1.PackedRows;
-import rqlited.v1.Response;
-import rqlited.v1.Result;
 
 /**
  * The response to one request.
@@ -131,8 +130,8 @@ public final class Reply implements Rows {
   void read(Channel channel, Router router) throws IOException {
     boolean complete = false;
     for (Response response; (response = receive(channel)) != null; ) {
-      complete = response.hasConnection();
-      if (response.getStateless() && !spool.isEmpty()) {
+      complete = response.connection != null;
+      if (response.stateless && !spool.isEmpty()) {
         router.lend();
         lender = router;
         stream = channel;
@@ -240,25 +239,25 @@ public final class Reply implements Rows {
     if (message == null) {
       return null;
     }
-    Response response = Response.parseFrom(message);
-    if (response.hasConnection()) {
-      state = response.getConnection();
+    Response response = new Response(message);
+    if (response.connection != null) {
+      state = response.connection;
     }
-    for (Result result : response.getResultsList()) {
-      add(result, message.length / response.getResultsCount());
+    for (Result result : response.results) {
+      add(result, message.length / response.results.size());
     }
     return response;
   }
 
   private void add(Result result, int approximateBytes) throws CallFailure {
-    int index = result.getStatement() - hidden + earlierCounts;
-    if (result.getColumnsCount() > 0) {
-      columns = result.getColumnsList();
+    int index = result.statement - hidden + earlierCounts;
+    if (!result.columns.isEmpty()) {
+      columns = new Columns(result.columns);
     }
-    long rows = result.getPackedRows().getKinds().size() / Math.max(1, columns.size());
+    long rows = result.rows.getKinds().size() / Math.max(1, columns.size());
     try {
       if (rows > 0 && rowsReceived < maxRows) {
-        spool.add(result.getPackedRows(), approximateBytes);
+        spool.add(result.rows, approximateBytes);
       }
     } catch (IOException e) {
       throw spoolFailure(e);
@@ -267,12 +266,12 @@ public final class Reply implements Rows {
     if (index >= 0 && index < counts.size()) {
       rows += counts.remove(index).changes;
     }
-    if (result.hasError()) {
-      error = Errors.sqlite(result.getError().getSqliteCode(), result.getError().getMessage());
+    if (result.error != null) {
+      error = Errors.sqlite(result.error.getSqliteCode(), result.error.getMessage());
     } else if (index < 0) {
       began = true;
     } else {
-      counts.add(new Count(rows + result.getRowsAffected(), result.getLastInsertId()));
+      counts.add(new Count(rows + result.rowsAffected, result.lastInsertId));
     }
   }
 

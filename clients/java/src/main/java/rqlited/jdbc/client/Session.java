@@ -90,7 +90,7 @@ public final class Session {
     try {
       transport.connect(reply.cancellation);
       // The server needs a state of its own to recognise a retry.
-      transport.deliver(request().setSettings(config.settings).build(), reply, false);
+      transport.deliver(new Request(request().setSettings(config.settings).build()), reply, false);
       state = reply.state;
     } catch (CallFailure e) {
       transport.close();
@@ -133,13 +133,14 @@ public final class Session {
     if (locking == Locking.OPTIMISTIC) {
       request.setConcurrent(true);
     }
+    Command begin = null;
     if (phase == Phase.PENDING) {
       mayHoldLease = wantsLease();
-      request.addStatements((mayHoldLease ? BEGIN_IMMEDIATE : BEGIN).encode(null));
+      begin = mayHoldLease ? BEGIN_IMMEDIATE : BEGIN;
     } else if (phase == Phase.SAVEPOINT && inTransaction() && wantsLease()) {
       request.setNeedsLease(commands.stream().noneMatch(each -> each.sql().mayCommit(true)));
     }
-    Reply reply = send(request, commands, cancellation, maxRows);
+    Reply reply = send(request, begin, commands, cancellation, maxRows);
     trackWrites(commands.subList(0, Math.min(commands.size(), reply.counts().size())));
     return reply;
   }
@@ -153,8 +154,10 @@ public final class Session {
     if (succeeded.isEmpty()) {
       return;
     }
-    if (succeeded.stream().anyMatch(command -> command.sql().mayModify())) {
-      writes = Writes.OPEN;
+    for (int i = 0; writes != Writes.OPEN && i < succeeded.size(); i++) {
+      if (succeeded.get(i).sql().mayModify()) {
+        writes = Writes.OPEN;
+      }
     }
     if (writes == Writes.OPEN && !inTransaction()) {
       Sql last = succeeded.get(succeeded.size() - 1).sql();
@@ -225,10 +228,7 @@ public final class Session {
       return false;
     }
     try {
-      transport.deliver(
-          config.template.toBuilder().addStatements(Command.PING.encode(null)).build(),
-          reply,
-          false);
+      transport.deliver(new Request(config.template, Command.PING), reply, false);
       return !state.getTempLost(); // a pool then replaces the connection
     } catch (CallFailure e) {
       return e.kind == Kind.DENIED; // a user who may only write
@@ -279,7 +279,7 @@ public final class Session {
       boolean discarded = writes == Writes.ROLLED_BACK_BY_SQL && !inTransaction();
       if (commitFailure == null && inTransaction() && !state.getReadOnly()) {
         try {
-          checked(send(request(), List.of(COMMIT), limit, 0));
+          checked(send(request(), null, List.of(COMMIT), limit, 0));
         } catch (SQLException e) {
           if (phase != Phase.ABORTED) {
             throw e; // still open, as after the violation of a deferred constraint
@@ -355,7 +355,7 @@ public final class Session {
       if (!closed) {
         transport.flush(cleanupLimit(limit));
         if (inTransaction() || state.getHasTemp()) {
-          transport.tryDeliver(request().setClose(true).build(), cleanupLimit(limit));
+          transport.tryDeliver(new Request(request().setClose(true).build()), cleanupLimit(limit));
         }
       }
     } finally {
@@ -387,6 +387,7 @@ public final class Session {
       return checked(
           send(
               request().setDescribe(describe),
+              null,
               List.of(command),
               newCancellation(0),
               Long.MAX_VALUE));
@@ -419,29 +420,34 @@ public final class Session {
         .setDetach(detach);
   }
 
-  /** The request holds no statement yet, or the driver's BEGIN. */
+  /** The driver's own BEGIN precedes the commands, unless it is null. */
   private Reply send(
-      RunRequest.Builder request, List<Command> commands, Cancellation cancellation, long maxRows)
+      RunRequest.Builder options,
+      Command begin,
+      List<Command> commands,
+      Cancellation cancellation,
+      long maxRows)
       throws SQLException {
-    Reply reply = new Reply(this, cancellation, request.getStatementsCount(), maxRows);
+    Reply reply = new Reply(this, cancellation, begin == null ? 0 : 1, maxRows);
     reply.before = state;
-    boolean open = inTransaction() || request.getStatementsCount() > 0;
+    boolean open = inTransaction() || begin != null;
     boolean mayCommit = false;
     boolean begins = false;
-    Sql previous = null;
     for (Command command : commands) {
-      request.addStatements(command.encode(previous));
-      previous = command.sql();
-      mayCommit |= previous.mayCommit(open);
-      begins |= previous.mayBegin();
+      mayCommit |= command.sql().mayCommit(open);
+      begins |= command.sql().mayBegin();
     }
     mayHoldLease |= begins;
-    request.setHeartbeat(open || begins);
+    if (begin != null) {
+      commands = new ArrayList<>(commands);
+      commands.add(0, begin);
+    }
+    Request request = new Request(options.setHeartbeat(open || begins).build(), commands);
     try {
       if (open || begins || mayCommit || state.getHasTemp()) {
-        transport.deliver(request.build(), reply, mayCommit);
+        transport.deliver(request, reply, mayCommit);
       } else {
-        transport.deliverRead(request.build(), reply);
+        transport.deliverRead(request, reply);
       }
     } catch (CallFailure e) {
       reply.close();
@@ -503,7 +509,7 @@ public final class Session {
     if (!inTransaction()) {
       return;
     }
-    RunRequest request = request().addStatements(ROLLBACK.encode(null)).build();
+    Request request = new Request(request().build(), ROLLBACK);
     if (state.getReadOnly() && !mayHoldLease && !abort) {
       // It has no effect that a later request could miss.
       transport.post(request, cleanupLimit(limit));
@@ -567,7 +573,8 @@ public final class Session {
         // If the transaction is lost, its next statement reports that.
         heartbeat = cleanupLimit(newCancellation(0));
         transport.post(
-            RunRequest.newBuilder().setState(state.getState()).setHeartbeat(true).build(),
+            new Request(
+                RunRequest.newBuilder().setState(state.getState()).setHeartbeat(true).build()),
             heartbeat);
         transport.flush(heartbeat);
       }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT
 package rqlited.jdbc.client;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import java.util.HashSet;
 import java.util.Locale;
 import java.util.Set;
@@ -21,6 +23,7 @@ public final class Sql {
   private static final int MAX_PARAMETERS = 250_000;
 
   public final String text;
+  private final byte[] encoded;
   private Verb verb = Verb.OTHER;
   private int statements;
   private int parameters;
@@ -35,11 +38,17 @@ public final class Sql {
 
   public Sql(String text) {
     this.text = text;
+    encoded = (text.isEmpty() ? " " : text).getBytes(UTF_8);
     for (Lexer tokens = new Lexer(text); tokens.next(); ) {
-      if (!tokens.is(";")) {
+      if (tokens.first() != ';') {
         scanStatement(tokens);
       }
     }
+  }
+
+  /** Returns the text for a request, in which an empty one has another meaning. */
+  byte[] encoded() {
+    return encoded;
   }
 
   /** Returns the kind of the last statement, which gives the result. */
@@ -109,7 +118,7 @@ public final class Sql {
     int depth = 0;
     boolean afterParenthesis = false;
     boolean afterDo = false;
-    while (tokens.next() && !tokens.is(";")) {
+    while (tokens.next() && tokens.first() != ';') {
       if (inWith && depth == 0 && afterParenthesis && !tokens.is(",") && !tokens.is("AS")) {
         verb = verbOf(tokens);
         inWith = false;
@@ -128,7 +137,7 @@ public final class Sql {
           upsert |= afterDo && tokens.is("UPDATE");
         }
       }
-      afterParenthesis = tokens.is(")");
+      afterParenthesis = tokens.first() == ')';
       afterDo = tokens.is("DO");
     }
     statements++;

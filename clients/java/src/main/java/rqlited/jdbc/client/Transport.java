@@ -45,7 +45,7 @@ final class Transport {
   }
 
   /** Fills the reply. Only a request that may commit can fail with an unknown outcome. */
-  void deliver(RunRequest request, Reply reply, boolean mayCommit) throws CallFailure {
+  void deliver(Request request, Reply reply, boolean mayCommit) throws CallFailure {
     int silenceMs = config.retryTimeoutMs == 0 ? LONG_SILENCE_MS : SHORT_SILENCE_MS;
     long deadlineMs = Long.MAX_VALUE;
     boolean inDoubt = false;
@@ -76,7 +76,7 @@ final class Transport {
       boolean unresolvable = reply.state != null && reply.state.getFinal();
       if (failure.kind == Kind.UNKNOWN) {
         inDoubt |= mayCommit || unresolvable;
-        request = request.toBuilder().setRetry(true).build();
+        request = request.asRetry();
       }
       if (router.leave()) {
         silenceMs =
@@ -97,11 +97,11 @@ final class Transport {
    * Delivers a query outside a transaction. With local_reads, the first listed node gets one
    * attempt.
    */
-  void deliverRead(RunRequest request, Reply reply) throws CallFailure {
+  void deliverRead(Request request, Reply reply) throws CallFailure {
     if (config.localReads
         && !localFailed
-        && request.getLevel() != Level.LINEARIZABLE
-        && request.getLevel() != Level.STRONG) {
+        && request.options().getLevel() != Level.LINEARIZABLE
+        && request.options().getLevel() != Level.STRONG) {
       try {
         attempt(localRouter, request, reply, SHORT_SILENCE_MS);
         return;
@@ -121,7 +121,7 @@ final class Transport {
    * Sends a request whose effect would otherwise follow from a timeout. Returns the new state, or
    * null.
    */
-  rqlited.v1.Connection tryDeliver(RunRequest request, Cancellation limit) {
+  rqlited.v1.Connection tryDeliver(Request request, Cancellation limit) {
     Reply reply = new Reply(null, limit, 0, 0);
     for (int i = 0; i < 2 && !reply.cancellation.isDue(); i++) {
       try {
@@ -138,7 +138,7 @@ final class Transport {
   }
 
   /** Like {@link #tryDeliver}, without waiting for the response. */
-  void post(RunRequest request, Cancellation limit) {
+  void post(Request request, Cancellation limit) {
     try {
       unawaited = start(router, request, limit, SHORT_SILENCE_MS);
       if (unawaited.isRetired()) {
@@ -171,7 +171,7 @@ final class Transport {
     localRouter.close();
   }
 
-  private Channel start(Router via, RunRequest request, Cancellation cancellation, int silenceMs)
+  private Channel start(Router via, Request request, Cancellation cancellation, int silenceMs)
       throws IOException {
     Channel channel = via.connect(cancellation);
     if (closed) {
@@ -179,16 +179,15 @@ final class Transport {
       throw new CallFailure(Kind.UNAVAILABLE, "the connection was closed");
     }
     channel.limit(cancellation, silenceMs);
-    channel.start(RUN, via.hosts.lineage.header(), request.toByteArray());
+    channel.start(RUN, via.hosts.lineage.header(), request.encode());
     return channel;
   }
 
-  private void attempt(Router via, RunRequest request, Reply reply, int silenceMs)
-      throws IOException {
+  private void attempt(Router via, Request request, Reply reply, int silenceMs) throws IOException {
     unawaited = null;
     reply.clear();
     Channel channel = start(via, request, reply.cancellation, silenceMs);
-    reply.cancellation.onCancel(() -> cancel(channel.host, request));
+    reply.cancellation.onCancel(() -> cancel(channel.host, request.options()));
     try {
       reply.read(channel, via);
     } finally {
@@ -215,8 +214,7 @@ final class Transport {
   private void probeLocal() {
     Router probe = new Router(config, true);
     try {
-      RunRequest query =
-          config.template.toBuilder().addStatements(Command.PING.encode(null)).build();
+      Request query = new Request(config.template, Command.PING);
       start(probe, query, new Cancellation(0, config.connectTimeoutMs), SHORT_SILENCE_MS).finish();
       localFailed = false;
     } catch (IOException e) {
