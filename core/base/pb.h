@@ -28,6 +28,12 @@ MUST_USE enum err pb_unpack_bounded(void *out_message,
                                     struct arena *a, const void *data, size_t len,
                                     size_t fields_max, struct why *why);
 
+/* Like pb_unpack(), and faster for the small proto3 messages that each call has. */
+MUST_USE enum err pb_unpack_request(void *out_message,
+                                    const ProtobufCMessageDescriptor *type,
+                                    struct arena *a, const uint8_t *data, size_t len,
+                                    struct why *why);
+
 /* Encode into a new blob with room for spare more bytes behind the message (see
  * command.proto: the context fields that the leader appends).  NULL when out of memory or
  * over 4 GiB. */

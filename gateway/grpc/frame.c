@@ -47,7 +47,7 @@ enum err grpc_frame_decode(void **out, const struct grpc_frame *f,
                            struct arena *arena, struct why *why)
 {
     if (!f->compressed || f->len == 0)
-        return pb_unpack((void *)out, type, arena, f->data, f->len, why);
+        return pb_unpack_request((void *)out, type, arena, f->data, f->len, why);
 
     struct inflated plain = {.bytes = {.limit = max, .may_hold = grpc_may_inflate},
                              .payer = arena};

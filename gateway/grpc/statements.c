@@ -55,8 +55,8 @@ static enum err grpc_parameters(Rqlite__Statement *out, Rqlite__V1__Statement *i
     size_t n = in->n_parameters + in->n_named_parameters;
 
     if (n == 0) return ERR_OK;
-    struct parameter *next = arena_calloc(arena, n, sizeof *next);
-    out->parameters = arena_calloc(arena, n, sizeof(Rqlite__Parameter *));
+    struct parameter *next = arena_alloc(arena, n * sizeof *next);
+    out->parameters = arena_alloc(arena, n * sizeof(Rqlite__Parameter *));
     if (!next || !out->parameters) return why_set(why, ERR_NOMEM, "out of memory");
     for (size_t i = 0; i < in->n_parameters; i++)
         out->parameters[out->n_parameters++] = grpc_parameter(next++, in->parameters[i]);

@@ -31,7 +31,7 @@ static void decode(const struct grpc_frame *f, size_t memory_limit)
 {
     static const ProtobufCMessageDescriptor *const types[] = {
         &rqlite__v1__request__descriptor, &rqlite__v1__changes_request__descriptor,
-        &reflection__request__descriptor};
+        &rqlite__v1__run_request__descriptor, &reflection__request__descriptor};
 
     for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
         struct arena arena;
