@@ -36,6 +36,7 @@ void sql_call_init(struct sql_call *s, struct http_exchange *x,
                  .lenient_temp_loss =
                      router_is_lenient_on_temp_loss(backend_of(x)->router),
                  .commit_index = router_commit_index(backend_of(x)->router),
+                 .loop = x->thread->index,
                  .arena = &x->arena,
                  .budget = x->memory.budget}};
     auth_credentials(x, &s->call.user, &password);

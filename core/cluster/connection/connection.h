@@ -40,6 +40,7 @@ struct connection_call {
     bool may_read, may_write;
     bool lenient_temp_loss; /* router_is_lenient_on_temp_loss() */
     uint64_t commit_index;  /* router_commit_index() */
+    unsigned loop;          /* number of the calling event loop; see outline.h */
     struct arena *arena;
     struct budget *budget; /* for results that are held back; may be NULL */
     /* Receives one result for each of in->statements, each after its counters. Unless its

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/cluster/connection/outline.h"
 
-#include <pthread.h>
+#include <stdatomic.h>
 #include <string.h>
 
 #include "core/base/map.h"
@@ -9,38 +9,33 @@
 
 enum { CACHE_BYTES = 256 << 10, CACHED_SQL_MAX = 8 << 10, CACHED_PARAMETERS_MAX = 1000 };
 
-struct outline_cache {
+enum { CACHES = 128 }; /* further loops share them */
+
+static struct outline_cache {
+    _Alignas(64) atomic_bool busy;
     struct arena arena;
     struct map by_text;
-};
+} caches[CACHES];
 
-static _Thread_local struct outline_cache cache;
-static pthread_key_t cache_key; /* frees the cache when its thread exits */
-
-static void outline_cache_clear(void *arg)
+static struct outline_cache *outline_try_lock(unsigned loop)
 {
-    struct outline_cache *c = arg;
+    struct outline_cache *c = &caches[loop % CACHES];
 
+    return atomic_exchange_explicit(&c->busy, true, memory_order_acquire) ? NULL : c;
+}
+
+static void outline_unlock(struct outline_cache *c)
+{
+    atomic_store_explicit(&c->busy, false, memory_order_release);
+}
+
+static void outline_cache_reset(struct outline_cache *c)
+{
     map_fini(&c->by_text);
     arena_fini(&c->arena);
-    *c = (struct outline_cache){0};
-}
-
-static void outline_create_key(void)
-{
-    CHECK(pthread_key_create(&cache_key, outline_cache_clear) == 0);
-}
-
-static bool outline_cache_open(void)
-{
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-
-    if (cache.by_text.count > 0) return true;
-    pthread_once(&once, outline_create_key);
-    arena_init(&cache.arena, CACHE_BYTES);
+    arena_init(&c->arena, CACHE_BYTES);
     /* The address is random too. Drawing entropy would make a simulator run depend on earlier ones. */
-    map_init(&cache.by_text, (uintptr_t)&cache);
-    return pthread_setspecific(cache_key, &cache) == 0;
+    map_init(&c->by_text, (uintptr_t)c);
 }
 
 /* sql is another copy of the outline's text. */
@@ -60,16 +55,16 @@ static void outline_copy(struct outline *to, const struct outline *from, const c
     }
 }
 
-void outline_read(struct outline *out, const char *sql, struct arena *arena)
+void outline_read(struct outline *out, const char *sql, unsigned loop,
+                  struct arena *arena)
 {
     size_t len = strlen(sql);
-    const struct outline *known =
-        len <= CACHED_SQL_MAX ? map_get(&cache.by_text, sql, len) : NULL;
+    struct outline_cache *c = len <= CACHED_SQL_MAX ? outline_try_lock(loop) : NULL;
+    const struct outline *known = c ? map_get(&c->by_text, sql, len) : NULL;
 
-    if (known) {
-        outline_copy(out, known, sql, arena);
-        return;
-    }
+    if (known) outline_copy(out, known, sql, arena);
+    if (c) outline_unlock(c);
+    if (known) return;
     *out =
         (struct outline){.sql = sql, .len = len, .class = sql_classify(sql, sql + len)};
     if (out->class.verb == SQL_SELECT) out->tables = table_set_read_by(sql);
@@ -83,16 +78,20 @@ void outline_number_parameters(struct outline *o, struct arena *arena)
     o->cached = false;
 }
 
-void outline_remember(struct outline *o)
+void outline_remember(struct outline *o, unsigned loop)
 {
-    if (o->cached || o->len > CACHED_SQL_MAX || o->parameters.n > CACHED_PARAMETERS_MAX ||
-        !outline_cache_open())
+    if (o->cached || o->len > CACHED_SQL_MAX || o->parameters.n > CACHED_PARAMETERS_MAX)
         return;
-    struct outline *copy = arena_alloc(&cache.arena, sizeof *copy);
-    const char *sql = arena_strndup(&cache.arena, o->sql, o->len);
+    struct outline_cache *c = outline_try_lock(loop);
+
+    if (!c) return;
+    if (c->by_text.count == 0) outline_cache_reset(c);
+    struct outline *copy = arena_alloc(&c->arena, sizeof *copy);
+    const char *sql = arena_strndup(&c->arena, o->sql, o->len);
 
     o->cached = true;
-    if (copy && sql) outline_copy(copy, o, sql, &cache.arena);
-    if (arena_failed(&cache.arena) || map_put(&cache.by_text, sql, o->len, copy, NULL))
-        outline_cache_clear(&cache);
+    if (copy && sql) outline_copy(copy, o, sql, &c->arena);
+    if (arena_failed(&c->arena) || map_put(&c->by_text, sql, o->len, copy, NULL))
+        outline_cache_reset(c);
+    outline_unlock(c);
 }

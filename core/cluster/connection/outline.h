@@ -2,9 +2,11 @@
 /*
  * Outline: what the connection layer learns from the text of one statement.
  *
- * Applications repeat their statements, so each thread caches outlines by text. A full cache
- * is emptied. An outline points only into its text and the caller's arena, never into the
- * cache, so it may move to another thread.
+ * Applications repeat their statements, so each event loop caches outlines by text. The cache
+ * outlives the loop's threads, which change after every stall (runner.h). A full cache is
+ * emptied. An outline points only into its text and the caller's arena, never into the cache.
+ *
+ * Thread: any. A cache that another thread is using is skipped.
  *
  * Allocation failures are left in the arena.
  */
@@ -24,9 +26,10 @@ struct outline {
     bool cached;          /* all of the above */
 };
 
-void outline_read(struct outline *out, const char *sql, struct arena *arena);
+void outline_read(struct outline *out, const char *sql, unsigned loop,
+                  struct arena *arena);
 void outline_number_parameters(struct outline *o, struct arena *arena);
 /* Cache the outline, unless it is large. Its arena must not have failed. */
-void outline_remember(struct outline *o);
+void outline_remember(struct outline *o, unsigned loop);
 
 #endif

@@ -36,7 +36,7 @@ static const char *script_start(const char *gap, const char *statement, bool is_
 }
 
 /* At least one piece, unless the arena fails. */
-static struct piece *script_pieces(char *sql, struct arena *arena)
+static struct piece *script_pieces(char *sql, unsigned loop, struct arena *arena)
 {
     const char *at = sql, *gap = sql, *end = sql + strlen(sql);
     struct piece *first = NULL, **link = &first;
@@ -57,7 +57,7 @@ static struct piece *script_pieces(char *sql, struct arena *arena)
                            : at + len == end ? at
                                              : arena_strndup(arena, at, len);
         if (!text) return NULL;
-        outline_read(&p->outline, text, arena);
+        outline_read(&p->outline, text, loop, arena);
         link = &p->next;
     }
     return first;
@@ -190,14 +190,29 @@ static void script_bind(struct connection *c, struct step *step, struct piece *p
     map_fini(&a.named);
 }
 
-static bool script_needs_binding(const struct connection *c, const struct piece *pieces,
+/* Whether binding would reproduce the input: one positional argument for each parameter. */
+static bool script_is_bound(const struct connection *c, struct outline *o,
+                            const Rqlite__Statement *in)
+{
+    outline_number_parameters(o, c->arena);
+    if (!o->valid || o->class.verb == SQL_INVALID ||
+        o->parameters.n != in->n_parameters || in->first || in->base.n_unknown_fields > 0)
+        return false;
+    for (size_t i = 0; c->options->dollar_numbers && i < o->parameters.n; i++)
+        if (o->parameters.names[i]) return false;
+    return !script_has_names(in);
+}
+
+static bool script_needs_binding(const struct connection *c, struct piece *pieces,
                                  const Rqlite__Statement *in)
 {
     bool has_arguments = in->n_parameters > 0 || statements_blocks(in);
 
     if (c->call->in->describe) return false;
-    return c->options->binding != BIND_LENIENT ||
-           (has_arguments && (pieces->next || c->options->dollar_numbers));
+    if (c->options->binding == BIND_LENIENT &&
+        !(has_arguments && (pieces->next || c->options->dollar_numbers)))
+        return false;
+    return pieces->next || !script_is_bound(c, &pieces->outline, in);
 }
 
 static void script_add_steps(struct connection *c, struct piece *pieces,
@@ -221,7 +236,7 @@ static void script_add_steps(struct connection *c, struct piece *pieces,
     if (binds) script_bind(c, first, pieces, in);
     /* Scripts are seldom repeated. */
     if (pieces && !pieces->next && !arena_failed(c->arena))
-        outline_remember(&pieces->outline);
+        outline_remember(&pieces->outline, c->call->loop);
 }
 
 static enum err script_attach_calls(struct connection *c, struct why *why)
@@ -257,7 +272,8 @@ enum err script_split(struct connection *c, struct why *why)
         bool repeats = i > 0 && (in[i]->sql == in[i - 1]->sql ||
                                  strcmp(in[i]->sql, in[i - 1]->sql) == 0);
 
-        pieces[i] = repeats ? pieces[i - 1] : script_pieces(in[i]->sql, c->arena);
+        pieces[i] =
+            repeats ? pieces[i - 1] : script_pieces(in[i]->sql, c->call->loop, c->arena);
         for (const struct piece *p = pieces[i]; p; p = p->next) n_steps++;
         if (request_size_check(n_steps, why)) return why->code;
         /* A front end may share one text between statements, but each request copies it. */

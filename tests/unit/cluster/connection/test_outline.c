@@ -19,11 +19,11 @@ static bool use(const char *sql, bool binds)
     struct arena own = {0};
     struct outline o;
 
-    outline_read(&o, arena_strdup(&own, sql), &own);
+    outline_read(&o, arena_strdup(&own, sql), 0, &own);
     bool cached = o.cached;
 
     if (binds) outline_number_parameters(&o, &own);
-    outline_remember(&o);
+    outline_remember(&o, 0);
     arena_fini(&own);
     return cached;
 }
@@ -35,7 +35,7 @@ static void test_a_cached_outline_outlives_the_cache(void **state)
 
     (void)state;
     assert_false(use(sql, true));
-    outline_read(&o, sql, &arena);
+    outline_read(&o, sql, 0, &arena);
     assert_true(o.cached);
     for (int i = 0; i < 5000; i++) use(arena_printf(&arena, "SELECT :n%d", i), true);
     assert_false(use(sql, true));
@@ -56,7 +56,7 @@ static void test_parameters_are_cached_once_a_client_binds_them(void **state)
     (void)state;
     assert_false(use(sql, false));
     assert_true(use(sql, true));
-    outline_read(&o, sql, &arena);
+    outline_read(&o, sql, 0, &arena);
     assert_int_equal(o.parameters.n, 3);
     assert_true(table_set_has(o.tables, &(struct db_token){.at = "b", .len = 1}));
 }
@@ -75,7 +75,7 @@ static void *use_elsewhere(void *sql)
     return use(sql, true) ? sql : NULL;
 }
 
-static void test_threads_share_no_outlines(void **state)
+static void test_the_next_thread_of_a_loop_finds_its_outlines(void **state)
 {
     char sql[] = "SELECT 2";
     pthread_t thread;
@@ -85,7 +85,7 @@ static void test_threads_share_no_outlines(void **state)
     use(sql, true);
     assert_int_equal(pthread_create(&thread, NULL, use_elsewhere, sql), 0);
     assert_int_equal(pthread_join(thread, &cached), 0);
-    assert_null(cached);
+    assert_non_null(cached);
     assert_true(use(sql, true));
 }
 
@@ -95,7 +95,7 @@ int main(void)
         cmocka_unit_test(test_a_cached_outline_outlives_the_cache),
         cmocka_unit_test(test_parameters_are_cached_once_a_client_binds_them),
         cmocka_unit_test(test_large_statements_do_not_evict_others),
-        cmocka_unit_test(test_threads_share_no_outlines),
+        cmocka_unit_test(test_the_next_thread_of_a_loop_finds_its_outlines),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
