@@ -129,6 +129,22 @@ def measure(system: System, slice_ms: int) -> Sample:
                   (system.cpu() - server) * 1000 / completed, client * 1000 / completed)
 
 
+def measure_case(systems: list[System], case: Case, relay: Path, rounds: int, slice_ms: int) -> dict[str, list[Sample]]:
+    samples = defaultdict(list)
+    with ExitStack() as stack:
+        modes = []
+        for system in systems:
+            port = stack.enter_context(delayed(relay, system.port, case.round_trip_ms))
+            modes += [(system, title, system.url(port, options)) for title, options in system.modes.items()]
+        for turn in range(1 + rounds):
+            for system, title, url in modes[::-1 if turn % 2 else 1]:
+                system.client.call("connect", url, case.clients)
+                samples[title].append(measure(system, slice_ms))
+        for system in systems:
+            system.client.call("disconnect")
+    return {title: turns[1:] for title, turns in samples.items()}  # new connections have cold caches
+
+
 def report(case: Case, samples: dict[str, list[Sample]]) -> None:
     label = f"{case.clients}" + f", {case.round_trip_ms} ms away" * bool(case.round_trip_ms)
     for title, rounds in samples.items():
@@ -147,17 +163,8 @@ def rates(directory: Path, releases: list[java.Release], size: Size, rounds: int
             system.client.call("connect", system.url(system.port, ""), 1)
             measure(system, WARM_UP_SLICES * slice_ms)
         print("| Clients | System | Transactions/s | Ratio | Aborted | Server CPU (ms) | Client CPU (ms) |\n" + "| --- " * 7 + "|")
-        modes = [(system, title, options) for system in systems for title, options in system.modes.items()]
         for case in CASES:
-            samples = defaultdict(list)
-            for turn in range(rounds):
-                for system, title, options in modes[::-1 if turn % 2 else 1]:
-                    with delayed(relay, system.port, case.round_trip_ms) as port:
-                        system.client.call("connect", system.url(port, options), case.clients)
-                        system.client.call("run", slice_ms // 2)  # new connections have cold caches
-                        samples[title].append(measure(system, slice_ms))
-                        system.client.call("disconnect")
-            report(case, samples)
+            report(case, measure_case(systems, case, relay, rounds, slice_ms))
         for system in systems:
             system.client.call("check", system.url(system.port, ""))
 

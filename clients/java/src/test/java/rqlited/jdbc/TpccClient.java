@@ -7,7 +7,9 @@ import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.SQLException;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Scanner;
 import java.util.concurrent.atomic.AtomicLong;
 
@@ -17,7 +19,8 @@ import java.util.concurrent.atomic.AtomicLong;
  */
 public final class TpccClient {
   private final TpccDatabase database;
-  private final List<TpccTerminal> terminals = new ArrayList<>();
+  private final Map<String, List<TpccTerminal>> byUrl = new HashMap<>();
+  private List<TpccTerminal> terminals; // of the latest "connect"
   private long orders;
   private long payments;
   private long seed;
@@ -43,8 +46,8 @@ public final class TpccClient {
         }
       }
       case "connect" -> {
-        disconnect();
-        for (int number = 0; number < parseInt(words[2]); number++) {
+        terminals = byUrl.computeIfAbsent(words[1], url -> new ArrayList<>());
+        for (int number = terminals.size(); number < parseInt(words[2]); number++) {
           terminals.add(
               new TpccTerminal(DriverManager.getConnection(words[1]), database, number, seed++));
         }
@@ -75,12 +78,12 @@ public final class TpccClient {
   }
 
   private void disconnect() throws SQLException {
-    for (TpccTerminal terminal : terminals) {
+    for (TpccTerminal terminal : byUrl.values().stream().flatMap(List::stream).toList()) {
       orders += terminal.orders;
       payments += terminal.payments;
       terminal.db.close();
     }
-    terminals.clear();
+    byUrl.clear();
   }
 
   /** Prints the transactions completed in time, all completed ones, and the aborted attempts. */
