@@ -315,6 +315,7 @@ static bool query_run_request(struct db_reader *r, const struct db_request *req,
     metrics_add(c->db->metrics, METRIC_db_queries, (int64_t)req->n);
     if (sink->basis) sink->basis->tables |= DB_TABLES_OTHER;
     counters_install(c, req->counters);
+    c->reads_old_indexes = db_renew_is_pending(c->db);
     if (overlay_defers(c)) {
         dbconn_exec(c, "PRAGMA defer_foreign_keys=1");
         c->dirty = true;

@@ -135,15 +135,16 @@ static void renew_check_fit(sqlite3 *sqlite, struct index *of, size_t n)
 }
 
 /* Those that an expression decides, or other extensions may have, if they are wrong; or, of
- * them, what was wrong before; NULL: all. for_version: only in tables that name a corrected
- * function. */
+ * them, what was wrong before; NULL: all. for_version: with the other version of the corrected
+ * functions, and only in tables that name one. */
 static int renew_list(struct db *d, struct indexes *in, const char *wrong,
                       bool for_version)
 {
     bool was = d->w->internal, ordered = wrong || renew_has_other_extensions(d);
+    bool exact = for_version ? !d->indexes_exact : d->indexes_exact;
     uint32_t version = corrections_version(d->w->sqlite);
 
-    db_conn_set_version(d->w, DB_RULES_EXACT_FUNCTIONS - (d->indexes_exact ? 0 : 1));
+    db_conn_set_version(d->w, DB_RULES_EXACT_FUNCTIONS - (exact ? 0 : 1));
     db_growth_lift(d);
     d->w->internal = true;
     int rc = indexes_read(d->w->sqlite, in);
@@ -159,8 +160,7 @@ static int renew_list(struct db *d, struct indexes *in, const char *wrong,
             bool may = any && (of[k].computed || (of[k].ordered && ordered));
 
             /* SQLite's check does not see a partial index's extra rows. */
-            if (for_version && d->indexes_exact && of[k].partial)
-                of[k].state = MAY_NOT_FIT;
+            if (for_version && exact && of[k].partial) of[k].state = MAY_NOT_FIT;
             may = may &&
                   (wrong ? renew_is_among(wrong, &of[k]) : of[k].state == MAY_NOT_FIT);
             of[k].state = may ? MAY_NOT_FIT : FITS;
@@ -248,8 +248,10 @@ enum err db_renew_for_version(struct db *d, uint32_t rules, struct why *why)
     bool exact = rules >= DB_RULES_EXACT_FUNCTIONS;
 
     if (exact == d->indexes_exact) return ERR_OK;
-    d->indexes_exact = exact;
-    if (!d->names_corrected) return ERR_OK;
+    if (!d->names_corrected) {
+        d->indexes_exact = exact;
+        return ERR_OK;
+    }
     struct indexes in = {0};
     enum err e = db_commit(d, why);
 
@@ -257,6 +259,7 @@ enum err db_renew_for_version(struct db *d, uint32_t rules, struct why *why)
     db_scan_begin(d);
     int rc = renew_list(d, &in, NULL, true);
     db_scan_end(d);
+    d->indexes_exact = exact; /* only now, because readers follow it */
     if (rc == SQLITE_OK)
         indexes_report(&in, MAY_NOT_FIT, "depend on the state machine version",
                        d->logger);

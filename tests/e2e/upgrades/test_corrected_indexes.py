@@ -112,3 +112,10 @@ def test_a_load_into_a_mixed_cluster_builds_the_old_values(cluster):
     assert load_backup(new, new).status == 200
     new.execute(*REWRITE)
     assert cluster.wait_same(LOOKUPS) == WRONG
+
+
+def test_reads_in_a_mixed_cluster_find_the_old_values(old, make_node):
+    lookup = "SELECT id FROM file INDEXED BY by_column WHERE trimmed = rtrim(x'61a0', x'a0')"
+    new = make_node("2").start("-join", f"{old.host}:{old.raft}", "-raft-non-voter")
+    new.wait_rows(LOOKUPS, WRONG)
+    assert new.query(lookup, params="?level=none") == old.query(lookup) == [[2]]
