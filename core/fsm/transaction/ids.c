@@ -93,10 +93,11 @@ static int64_t ids_choose(struct program_ids *chooser, const char *name, int64_t
 {
     struct ids *ids = LIST_ITEM(chooser, struct ids, chooser);
     int64_t highest, id = own;
-    uint64_t number = private_table(ids->db, name, &highest);
     bool bulk = ids->n_rows++ >= BULK_ROWS && ids->told.len >= BULK_IDS * sizeof id;
 
     pthread_mutex_lock(&ids->all->lock);
+    /* Under the lock, the rowids of a concurrent COMMIT are still reserved, or in highest. */
+    uint64_t number = private_table(ids->db, name, &highest);
     struct table *t = own > 0 ? ids_use(ids, number) : NULL;
     if (t && !bulk) id = ids_next(ids, t, own, highest);
     if (t && bulk && own > t->top && own <= HIGHEST) t->top = own;
