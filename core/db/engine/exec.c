@@ -38,7 +38,8 @@ static void exec_run_strings(struct run *r)
     if (told && !exec_run_told(r, told)) return;
     for (size_t i = told ? told->n : 0; i < r->req->n && !exec_over(r); i++) {
         if (r->req->stmts[i].first) exec_begin_queued(r);
-        (r->script ? exec_run_script : exec_run_string)(r, exec_turn_to(r, i));
+        exec_turn_to(r, i + step_list_repeats(told));
+        (r->script ? exec_run_script : exec_run_string)(r, &r->req->stmts[i]);
         r->stopped |= r->failed && (r->in_request_tx || (r->c->overlay & CONN_STATEFUL));
         if (r->stopped) return;
     }
@@ -155,7 +156,7 @@ static void exec_entry_end(struct db *d)
 static void exec_count(const struct db *d, const struct db_request *req)
 {
     metrics_add(d->metrics, req->rows ? METRIC_db_requests : METRIC_db_executions,
-                (int64_t)req->n);
+                (int64_t)(req->n + step_list_repeats(req->told)));
     if (req->transaction)
         metrics_add(d->metrics,
                     req->rows ? METRIC_db_request_transactions
@@ -505,6 +506,15 @@ static enum err exec_apply(struct db *d, const struct db_context *ctx,
     return r.session || d->w->dirty ? db_writer_reopen(d, true, why) : ERR_OK;
 }
 
+static bool exec_assigns_rowids(const struct db_request *req)
+{
+    struct step_cursor c = {.told = req->told, .stmts = req->stmts};
+
+    while (c.step.n_ids == 0 && step_list_next(&c)) continue;
+    step_list_close(&c);
+    return c.step.n_ids > 0;
+}
+
 enum err db_apply(struct db *d, const struct db_context *ctx,
                   const struct db_request *req, struct row_sink *sink, struct why *why)
 {
@@ -519,12 +529,11 @@ enum err db_apply(struct db *d, const struct db_context *ctx,
                        "entry %" PRIu64 " has part of a TEMP database, which an "
                        "evaluation build cannot apply; run a production build",
                        ctx->index);
-    for (size_t i = 0; i < told.n && !program_choose_ids; i++)
-        if (told.steps[i].n_ids > 0)
-            return why_set(why, ERR_UNSUPPORTED,
-                           "entry %" PRIu64 " gives rows their ids, which plain SQLite "
-                           "cannot: see \"Plain SQLite\" in operations.md",
-                           ctx->index);
+    if (!program_choose_ids && exec_assigns_rowids(req))
+        return why_set(why, ERR_UNSUPPORTED,
+                       "entry %" PRIu64 " gives rows their ids, which plain SQLite "
+                       "cannot: see \"Plain SQLite\" in operations.md",
+                       ctx->index);
     told.changed =
         tables_since(&d->tables, told.base); /* once: it may have to run again */
     with.told = &told;

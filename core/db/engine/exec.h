@@ -15,6 +15,7 @@
 #include "core/base/text.h"
 #include "core/db/engine/internal.h"
 #include "core/db/engine/overlay.h"
+#include "core/db/engine/step_list.h"
 #include "core/db/import/adopt.h"
 
 static const char TIMED_OUT[] = DB_TIMED_OUT;
@@ -183,7 +184,7 @@ void exec_report_rollback(struct run *r); /* after the last string */
 int exec_prepare_dumped(struct run *r, struct exec_cursor *cur);
 
 /* exec_replay.c */
-const struct db_stmt *exec_turn_to(struct run *r, size_t i);
+void exec_turn_to(struct run *r, size_t position);
 void exec_prepare_replay(struct run *r);
 bool exec_run_told(struct run *r, const struct db_told *told);
 void exec_tell_committed(struct run *r);

@@ -90,11 +90,10 @@ static enum db_verdict exec_run_again_as_told(struct run *r, const struct db_stm
     return verdict;
 }
 
-/* The string of the request that runs next. */
-const struct db_stmt *exec_turn_to(struct run *r, size_t i)
+/* Publishes which string of the request runs next. Repeated steps count. */
+void exec_turn_to(struct run *r, size_t position)
 {
-    atomic_store_explicit(&r->d->statement, i, memory_order_relaxed);
-    return &r->req->stmts[i];
+    atomic_store_explicit(&r->d->statement, position, memory_order_relaxed);
 }
 
 /* Before the transaction begins. */
@@ -121,6 +120,7 @@ void exec_prepare_replay(struct run *r)
 bool exec_run_told(struct run *r, const struct db_told *told)
 {
     struct db *d = r->d;
+    struct step_cursor c = {.told = told, .stmts = r->req->stmts};
 
     if (!r->stateful) {
         sqlite3_set_last_insert_rowid(r->c->sqlite, 0);
@@ -129,11 +129,16 @@ bool exec_run_told(struct run *r, const struct db_told *told)
     /* With other foreign keys, say, DROP TABLE would tell the same and delete other rows. */
     bool same = !told->settings || told->settings == db_settings_print(d);
     d->verdict = same && !r->temp_misfits ? VERDICT_UNDONE : VERDICT_CONFLICT;
-    for (size_t i = 0; i < told->n && d->verdict == VERDICT_UNDONE && !exec_over(r) &&
-                       !exec_is_cancelled(r);
-         i++)
-        if (!told->steps[i].tables || (told->steps[i].tables & told->changed))
-            d->verdict = exec_run_again_as_told(r, exec_turn_to(r, i), &told->steps[i]);
+    while (d->verdict == VERDICT_UNDONE && !exec_over(r) && !exec_is_cancelled(r) &&
+           step_list_next(&c)) {
+        if (c.step.tables && !(c.step.tables & told->changed)) continue;
+        exec_turn_to(r, c.n_read - 1);
+        d->verdict = exec_run_again_as_told(r, &c.stmt, &c.step);
+    }
+    step_list_close(&c);
+    if (c.error)
+        r->fatal = why_set(r->why, c.error, "decode entry %" PRIu64 ": %s", d->ctx.index,
+                           c.error == ERR_NOMEM ? "out of memory" : "malformed step");
     if (told->n > 0) r->client_settings = r->c->overlay;
     r->failed = d->verdict != VERDICT_UNDONE;
     if (exec_is_cancelled(r) && !exec_over(r))

@@ -686,10 +686,11 @@ static int exec_connect_for_entry(struct run *r, const char *sql, size_t len, bo
     if (d->ctx.rules < DB_RULES_VIRTUAL_SAVES_NOTHING || !(flags & PREP_VTAB) ||
         r->connected || r->tries || r->n_pieces == 0)
         return SQLITE_OK;
-    bool one = r->req->n == 1 && r->n_pieces == 1 && sql_blank(*tail, sql + len);
+    size_t n = r->req->n + step_list_repeats(r->req->told);
+    bool one = n == 1 && r->n_pieces == 1 && sql_blank(*tail, sql + len);
     if ((one || r->in_request_tx) && (flags & (PREP_DML | PREP_READ)) && !r->again &&
         !r->script && !r->touched && !r->session && d->steps.limit >= STEPS_LONG &&
-        gate_is_far(&d->gate, d->steps.used + r->req->n * USUAL_STEPS)) {
+        gate_is_far(&d->gate, d->steps.used + n * USUAL_STEPS)) {
         r->tries = true;
         d->steps.limit /= 2;
         d->weight.most /= 2;

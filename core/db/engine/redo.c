@@ -58,6 +58,11 @@ static void redo_copy_statement(struct arena *a, struct db_stmt *out,
 static const struct db_told *redo_copy_told(struct arena *a, const struct db_told *in)
 {
     struct db_told *out = arena_dup(a, in, sizeof *in);
+
+    if (in->packed) {
+        if (out) out->packed = arena_dup(a, in->packed, in->packed_len);
+        return out;
+    }
     struct db_step *steps = in->n ? arena_dup(a, in->steps, in->n * sizeof *steps) : NULL;
 
     for (size_t i = 0; steps && i < in->n; i++)

@@ -41,6 +41,8 @@ struct db_step { /* one statement that has run */
 struct db_told {
     const struct db_step *steps; /* of the first statements of a request */
     size_t n;
+    const uint8_t *packed; /* instead of steps: n + n_repeats of them (step_list.h) */
+    size_t packed_len, n_repeats;
     uint64_t base;     /* the last entry that they saw */
     uint64_t settings; /* db_settings_print() under which it began; 0: just now */
     bool begins;       /* BEGIN came together with COMMIT, and wants its result */

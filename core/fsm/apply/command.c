@@ -8,6 +8,7 @@
 #include "core/base/conn_settings.h"
 #include "core/base/pb.h"
 #include "core/base/wire.h"
+#include "core/db/engine/step_list.h"
 #include "core/db/sql/verdict_table.h"
 #include "core/fsm/request/request.h"
 
@@ -120,6 +121,14 @@ enum err command_head(const Rqlite__ExecuteRequest **out, struct arena *a,
     return e;
 }
 
+static bool command_steps_are_valid(const Rqlite__TransactionEntry *m,
+                                    const struct statements *s)
+{
+    if (!s->packed_steps.data) return m->n_steps <= s->n && !m->templates && !m->repeats;
+    return m->rules >= DB_RULES_REPEATED_STEPS && m->n_steps == 0 &&
+           m->templates <= s->n && m->repeats <= s->packed_steps.len;
+}
+
 static enum err command_decode_transaction(struct command *out, struct arena *a,
                                            const void *data, size_t len, struct why *why)
 {
@@ -130,7 +139,7 @@ static enum err command_decode_transaction(struct command *out, struct arena *a,
         e = pb_unpack(&m, &rqlite__transaction_entry__descriptor, a, out->statements.rest,
                       out->statements.rest_len, why);
     if (e) return e;
-    if (m->n_steps > out->statements.n || m->once_key.len == 0 ||
+    if (!command_steps_are_valid(m, &out->statements) || m->once_key.len == 0 ||
         m->once_key.len > REMEMBER_KEY_MAX || m->rules <= DB_RULES_UNTOLD)
         return why_set(why, ERR_CORRUPT,
                        "decode rqlite.TransactionEntry: malformed message");
@@ -152,7 +161,10 @@ static enum err command_decode_transaction(struct command *out, struct arena *a,
                              .n_ids = s->n_ids};
     }
     out->told = (struct db_told){.steps = steps,
-                                 .n = m->n_steps,
+                                 .n = m->n_steps + m->templates,
+                                 .packed = out->statements.packed_steps.data,
+                                 .packed_len = out->statements.packed_steps.len,
+                                 .n_repeats = m->repeats,
                                  .base = m->base_index,
                                  .settings = m->settings,
                                  .begins = m->begins,
@@ -291,7 +303,7 @@ const struct db_stmt *command_statements(struct arena *a,
         struct db_param *params = NULL;
 
         if (s->n_parameters > 0) {
-            params = arena_calloc(a, s->n_parameters, sizeof *params);
+            params = arena_alloc(a, s->n_parameters * sizeof *params);
             if (params == NULL) return NULL;
             for (size_t k = 0; k < s->n_parameters; k++) {
                 params[k].name = s->parameters[k]->name;
@@ -381,6 +393,26 @@ static void command_add_sql(struct buf *said, const char *sql, size_t len)
     if (n < len) buf_append_str(said, "...");
 }
 
+static void command_add_statements(struct buf *said, const struct command *c, size_t at)
+{
+    struct step_cursor cursor = {.told = &c->told, .stmts = c->statements.stmts};
+    size_t n = c->statements.n + c->told.n_repeats;
+
+    buf_printf(said, "a %s of %zu statement%s",
+               c->type == COMMAND_EXECUTE ? "write" : "transaction", n,
+               n == 1 ? "" : "s");
+    if (at >= n) at = 0;
+    if (at > 0) buf_printf(said, ", at number %zu", at + 1);
+    buf_append_str(said, ": ");
+    if (at < c->told.n + c->told.n_repeats) {
+        while (cursor.n_read <= at && step_list_next(&cursor)) continue;
+    } else if (n > 0) {
+        cursor.stmt = c->statements.stmts[at - c->told.n_repeats];
+    }
+    command_add_sql(said, cursor.stmt.sql, cursor.stmt.sql_len);
+    step_list_close(&cursor);
+}
+
 void command_describe(struct buf *said, struct arena *a, const struct raft_entry *e,
                       size_t at)
 {
@@ -392,17 +424,7 @@ void command_describe(struct buf *said, struct arena *a, const struct raft_entry
     }
     switch (c.type) {
     case COMMAND_EXECUTE:
-    case COMMAND_TRANSACTION:
-        buf_printf(said, "a %s of %zu statement%s",
-                   c.type == COMMAND_EXECUTE ? "write" : "transaction", c.statements.n,
-                   c.statements.n == 1 ? "" : "s");
-        if (at >= c.statements.n) at = 0;
-        if (at > 0) buf_printf(said, ", at number %zu", at + 1);
-        buf_append_str(said, ": ");
-        if (c.statements.n > 0)
-            command_add_sql(said, c.statements.stmts[at].sql,
-                            c.statements.stmts[at].sql_len);
-        break;
+    case COMMAND_TRANSACTION: command_add_statements(said, &c, at); break;
     case COMMAND_SCRIPT:
         buf_append_str(said, "a load of SQL text: ");
         command_add_sql(said, (const char *)c.u.script->sql.data, c.u.script->sql.len);

@@ -58,6 +58,7 @@ struct walk {
     struct db_param *params;
     char *texts;   /* that have to end with a NUL */
     uint8_t *rest; /* the message without its statements */
+    ProtobufCBinaryData packed_steps;
     size_t n_stmts, n_params, n_texts, n_rest;
     size_t n_others;              /* fields in the rest */
     size_t max_stmts, max_params; /* so many fit; those behind are counted */
@@ -166,6 +167,10 @@ static bool statements_walk(struct walk *w, const uint8_t *p, size_t len)
         if (!statements_next(&p, end, &f)) return false;
         if (f.id == 1) {
             if (f.wire != WIRE_BYTES || !statements_read_statement(w, &f)) return false;
+            continue;
+        }
+        if (f.id == STATEMENTS_PACKED_STEPS && f.wire == WIRE_BYTES && !w->bounded) {
+            w->packed_steps = (ProtobufCBinaryData){f.n, (uint8_t *)(uintptr_t)f.data};
             continue;
         }
         if (w->rest) memcpy(w->rest + w->n_rest, f.at, (size_t)(p - f.at));
@@ -290,33 +295,36 @@ enum err statements_read(struct statements *out, struct arena *a, const void *da
     }
     if (!ok)
         return why_set(why, ERR_NOMEM, "decode rqlite.ExecuteRequest: out of memory");
-    *out = (struct statements){w.stmts, w.n_stmts, w.rest, w.n_rest};
+    *out = (struct statements){w.stmts, w.n_stmts, w.rest, w.n_rest, w.packed_steps};
     return ERR_OK;
 }
 
-static size_t statements_parameter_size(const struct db_param *p)
+static inline size_t statements_parameter_size(const struct db_param *p, bool with_value)
 {
-    return (p->value.type != DB_NULL ? wire_bytes_size(packed_size(&p->value)) : 0) +
+    with_value &= p->value.type != DB_NULL;
+    return (with_value ? wire_bytes_size(packed_size(&p->value)) : 0) +
            (p->name && *p->name ? wire_bytes_size(strlen(p->name)) : 0);
 }
 
-static uint8_t *statements_put_parameter(uint8_t *to, const struct db_param *p)
+static uint8_t *statements_put_parameter(uint8_t *to, const struct db_param *p,
+                                         bool with_value)
 {
-    to = wire_put_number(to, WIRE_TAG(2, WIRE_BYTES), statements_parameter_size(p));
-    if (p->value.type != DB_NULL) to = packed_put(to, 1, &p->value);
+    to = wire_put_number(to, WIRE_TAG(2, WIRE_BYTES),
+                         statements_parameter_size(p, with_value));
+    if (with_value && p->value.type != DB_NULL) to = packed_put(to, 1, &p->value);
     if (p->name && *p->name)
         to = wire_put_bytes(to, WIRE_TAG(2, WIRE_BYTES), p->name, strlen(p->name));
     return to;
 }
 
-void statements_write(struct buf *out, const struct db_stmt *s)
+void statements_write(struct buf *out, const struct db_stmt *s, bool with_values)
 {
     const uint32_t numbers[] = {s->first, s->lowered.like_pattern,
                                 s->lowered.trigger_depth};
     size_t size = wire_bytes_size(s->sql_len);
 
     for (size_t i = 0; i < s->n_params; i++)
-        size += wire_bytes_size(statements_parameter_size(&s->params[i]));
+        size += wire_bytes_size(statements_parameter_size(&s->params[i], with_values));
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
         if (numbers[i]) size += 1 + wire_varint_size(numbers[i]);
 
@@ -325,7 +333,7 @@ void statements_write(struct buf *out, const struct db_stmt *s)
     to = wire_put_number(to, WIRE_TAG(1, WIRE_BYTES), size);
     to = wire_put_bytes(to, WIRE_TAG(1, WIRE_BYTES), s->sql, s->sql_len);
     for (size_t i = 0; i < s->n_params; i++)
-        to = statements_put_parameter(to, &s->params[i]);
+        to = statements_put_parameter(to, &s->params[i], with_values);
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
         if (numbers[i])
             to = wire_put_number(to, WIRE_TAG(3 + i, WIRE_VARINT), numbers[i]);

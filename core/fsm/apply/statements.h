@@ -25,11 +25,14 @@ enum {
                                         newer versions may know some more */
 };
 
+enum { STATEMENTS_PACKED_STEPS = 30 }; /* the field of TransactionEntry */
+
 struct statements {
     const struct db_stmt *stmts;
     size_t n;
     const uint8_t *rest; /* the message's other fields */
     size_t rest_len;
+    ProtobufCBinaryData packed_steps; /* of a TransactionEntry; borrowed, not in rest */
 };
 
 /* Before a request becomes an entry: could any node not decode it, or only with far more
@@ -80,6 +83,6 @@ MUST_USE enum err statements_read(struct statements *out, struct arena *a,
                                   const void *data, size_t len, struct why *why);
 
 /* Append one statement, as statements_read() reads it. Errors are left in out. */
-void statements_write(struct buf *out, const struct db_stmt *s);
+void statements_write(struct buf *out, const struct db_stmt *s, bool with_values);
 
 #endif

@@ -195,6 +195,7 @@ struct request_execute {
     bool looked_at;   /* statements_refuse() has passed it */
     bool needs_lease; /* a COMMIT that fails unless it still has the write lease */
     bool under_lease; /* a COMMIT of the lease holder, which no write may overtake */
+    uint32_t needs_rules;   /* older state machine versions would misread it; 0: none */
     uint64_t busy_until_ms; /* it then fails if the write lease is held; 0: it waits */
     void (*respond)(
         struct request *c);  /* base.settled, while confirm.c stands in for it */

@@ -9,6 +9,7 @@
 #include "core/fsm/transaction/ids.h"
 #include "core/fsm/transaction/lease.h"
 #include "core/fsm/transaction/order.h"
+#include "core/fsm/transaction/record.h"
 #include "core/fsm/transaction/replays.h"
 #include "core/fsm/transaction/snapshots.h"
 #include "core/fsm/transaction/temp_store.h"
@@ -66,7 +67,8 @@ struct transaction {
         *db; /* owned; NULL until its first request has begun it, and at its end */
     uint64_t base;
     struct ids ids;
-    struct buf record;
+    struct record record;
+    uint64_t seed; /* of its latest step */
     char last_sql[TRANSACTION_SQL_MAX];
     struct tx_temp temp;
     uint64_t answers,

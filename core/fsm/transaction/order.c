@@ -5,6 +5,7 @@
 
 #include "core/base/sip.h"
 #include "core/db/sql/classify.h"
+#include "core/db/sql/row_hash.h"
 
 /* --- names -------------------------------------------------------------------------- */
 
@@ -76,6 +77,12 @@ static struct sql_class order_look(const struct db_stmt *s, bool *alone)
     return found;
 }
 
+static bool order_repeats_sql(const struct db_request *req, const struct db_stmt *s)
+{
+    return s > req->stmts && s->sql_len == s[-1].sql_len &&
+           (s->sql == s[-1].sql || memcmp(s->sql, s[-1].sql, s->sql_len) == 0);
+}
+
 static enum err order_read_ends(struct order *o, const struct db_request *req,
                                 struct why *why)
 {
@@ -83,6 +90,7 @@ static enum err order_read_ends(struct order *o, const struct db_request *req,
 
     o->queries = true;
     for (size_t i = 0; i < req->n; i++) {
+        if (order_repeats_sql(req, &req->stmts[i])) continue;
         bool alone;
         struct sql_class c = order_look(&req->stmts[i], &alone);
         enum sql_verb verb = c.verb;
@@ -118,6 +126,29 @@ static enum err order_read_ends(struct order *o, const struct db_request *req,
     return ERR_OK;
 }
 
+/* A cheaper fingerprint, for a request that only this process compares with its retry. */
+static uint64_t order_local_print(const struct db_request *req, uint64_t print)
+{
+    uint64_t sql = 0;
+
+    for (const struct db_stmt *s = req->stmts; s < req->stmts + req->n; s++) {
+        if (!order_repeats_sql(req, s)) sql = row_bytes(s->sql, s->sql_len);
+        print = row_hash_mum(print ^ sql, ROW_K2);
+        for (size_t i = 0; i < s->n_params; i++) {
+            const struct db_value *v = &s->params[i].value;
+            const char *name = s->params[i].name;
+            uint64_t bits = v->type == DB_NULL ? 0 : (uint64_t)v->u.i;
+
+            if (v->type == DB_TEXT || v->type == DB_BLOB)
+                bits = row_bytes(v->u.s.p, v->u.s.n);
+            if (name && *name) print += row_bytes(name, strlen(name));
+            print = row_add(print, (int)v->type, bits);
+        }
+    }
+    return print;
+}
+
+/* The fingerprint of a COMMIT is stored, so every release must compute the same. */
 static uint64_t order_print_of(const struct db_request *req, uint64_t print)
 {
     for (const struct db_stmt *s = req->stmts; s < req->stmts + req->n; s++) {
@@ -148,7 +179,11 @@ enum err order_read(struct order *out, const Rqlite__QueryRequest *q,
     out->how = (q->rows || !q->tx_writes ? HOW_ROWS : 0u) |
                (q->noparse ? HOW_NOPARSE : 0u) | (q->qualify_columns ? HOW_QUALIFY : 0u) |
                (req->limited ? HOW_LIMITED : 0u) | (q->tx_writes ? 0u : HOW_READS_ONLY);
-    out->print = order_print_of(req, (out->how & (HOW_ROWS | HOW_READS_ONLY)) |
-                                         (q->transaction ? HOW_WHOLE : 0u));
-    return order_read_ends(out, req, why);
+    enum err e = order_read_ends(out, req, why);
+    unsigned how =
+        (out->how & (HOW_ROWS | HOW_READS_ONLY)) | (q->transaction ? HOW_WHOLE : 0u);
+
+    out->print =
+        out->end == ORDER_COMMIT ? order_print_of(req, how) : order_local_print(req, how);
+    return e;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/fsm/transaction/record.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "core/base/wire.h"
@@ -22,27 +23,46 @@ size_t record_append(struct buf *record, const ProtobufCMessage *m)
     return len;
 }
 
-void record_begin(struct buf *record, const Rqlite__QueryRequest *q)
+void record_begin(struct record *record, const Rqlite__QueryRequest *q, uint32_t rules)
 {
     enum { USUAL_BYTES = 1000 };
     Rqlite__TransactionEntry m = RQLITE__TRANSACTION_ENTRY__INIT;
 
-    (void)buf_reserve(record, USUAL_BYTES);
+    (void)buf_reserve(&record->fields, USUAL_BYTES);
+    record->packs = rules >= DB_RULES_REPEATED_STEPS;
+    if (record->packs) {
+        (void)buf_reserve(&record->steps.bytes, USUAL_BYTES);
+        record->recent = malloc(RECORD_TEMPLATES * sizeof *record->recent);
+    }
     m.conn_settings = q->conn_settings;
     m.counters = q->counters;
-    if (q->conn_settings) (void)record_append(record, &m.base);
+    if (q->conn_settings) (void)record_append(&record->fields, &m.base);
 }
 
-size_t record_temp(struct buf *record, struct blob *image)
+void record_clear(struct record *record)
+{
+    buf_fini(&record->fields);
+    buf_fini(&record->steps.bytes);
+    free(record->recent);
+    *record = (struct record){0};
+}
+
+bool record_lacks_memory(const struct record *record)
+{
+    return buf_error(&record->fields) || buf_error(&record->steps.bytes) ||
+           (record->packs && !record->recent);
+}
+
+size_t record_temp(struct record *record, struct blob *image)
 {
     Rqlite__TransactionEntry m = RQLITE__TRANSACTION_ENTRY__INIT;
 
     m.temp = (ProtobufCBinaryData){image->len, image->data};
-    return record_append(record, &m.base);
+    return record_append(&record->fields, &m.base);
 }
 
-uint64_t record_add(struct buf *record, const struct db_stmt *s,
-                    const struct db_step *step)
+static uint64_t record_add_unpacked(struct buf *record, const struct db_stmt *s,
+                                    const struct db_step *step)
 {
     Rqlite__Step one = RQLITE__STEP__INIT;
     size_t before = record->len;
@@ -56,7 +76,7 @@ uint64_t record_add(struct buf *record, const struct db_stmt *s,
     one.guarded = step->guarded;
     one.ids = (int64_t *)(uintptr_t)step->ids;
     one.n_ids = step->n_ids;
-    statements_write(record, s);
+    statements_write(record, s, true);
 
     size_t len = rqlite__step__get_packed_size(&one);
     uint8_t *to = buf_reserve(record, wire_bytes_size(len));
@@ -68,6 +88,42 @@ uint64_t record_add(struct buf *record, const struct db_stmt *s,
         DECODED_STEP + s->n_params * DECODED_PARAMETER + step->n_ids * sizeof *step->ids;
 
     return record->len - before + decoded / DECODED_PARTS;
+}
+
+/* The index of the template of s, which is added unless a recent one equals it. */
+static size_t record_find_template(struct record *record, const struct db_stmt *s)
+{
+    struct buf *fields = &record->fields;
+    size_t offset = fields->len, n = record->n_templates;
+
+    statements_write(fields, s, false);
+    if (record_lacks_memory(record)) return 0;
+    size_t len = fields->len - offset;
+
+    for (size_t age = 1; age <= n && age <= RECORD_TEMPLATES; age++) {
+        const struct record_template *t = &record->recent[(n - age) % RECORD_TEMPLATES];
+
+        if (t->len == len &&
+            !memcmp(fields->data + t->offset, fields->data + offset, len)) {
+            buf_truncate(fields, offset);
+            return n - age;
+        }
+    }
+    record->recent[n % RECORD_TEMPLATES] = (struct record_template){offset, len};
+    return record->n_templates++;
+}
+
+uint64_t record_add(struct record *record, const struct db_stmt *s,
+                    const struct db_step *step)
+{
+    if (!record->packs) return record_add_unpacked(&record->fields, s, step);
+    size_t before = record->fields.len + record->steps.bytes.len;
+    size_t known = record->n_templates, index = record_find_template(record, s);
+    size_t decoded = index < known ? 0 : sizeof *s + s->n_params * sizeof *s->params;
+
+    step_list_add(&record->steps, index, s, step);
+    return record->fields.len + record->steps.bytes.len - before +
+           decoded / DECODED_PARTS;
 }
 
 static size_t record_key(uint8_t *key, const char *user, const char *id)
@@ -90,22 +146,28 @@ uint64_t record_key_hash(const char *user, const char *token)
     return key_hash(key, record_key(key, user, token), 0);
 }
 
-struct blob *record_entry(const struct buf *record, uint64_t settings,
+struct blob *record_entry(const struct record *record, uint64_t settings,
                           const struct order *o, const Rqlite__QueryRequest *q,
                           const char *user)
 {
     Rqlite__TransactionEntry m = RQLITE__TRANSACTION_ENTRY__INIT;
     uint8_t key[3 + USER_MAX + REQUEST_TX_ID];
-    size_t before = record ? record->len : 0;
+    size_t before = record ? record->fields.len : 0;
     struct blob *b;
 
-    if (record && buf_error(record)) return NULL;
+    if (record && record_lacks_memory(record)) return NULL;
     m.once_key = (ProtobufCBinaryData){record_key(key, user, o->id), key};
     m.base_index = o->base;
     m.asks = record == NULL;
     m.begins = o->begins;
     m.print = o->n > 0 ? o->print | 1 : 0;
     m.settings = o->opens ? 0 : settings;
+    if (record && record->packs) {
+        m.packed_steps =
+            (ProtobufCBinaryData){record->steps.bytes.len, record->steps.bytes.data};
+        m.templates = record->n_templates;
+        m.repeats = record->steps.n - record->n_templates;
+    }
     if (record && o->n > 0) {
         m.statements = q->statements + o->first;
         m.n_statements = o->n;
@@ -114,7 +176,7 @@ struct blob *record_entry(const struct buf *record, uint64_t settings,
     }
     b = blob_new(before + rqlite__transaction_entry__get_packed_size(&m) + REQUEST_SPARE);
     if (b == NULL) return NULL;
-    if (before > 0) memcpy(b->data, record->data, before);
+    if (before > 0) memcpy(b->data, record->fields.data, before);
     b->len = (uint32_t)(before + rqlite__transaction_entry__pack(&m, b->data + before));
     return b;
 }

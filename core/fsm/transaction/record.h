@@ -7,15 +7,29 @@
 #define CORE_TRANSACTION_RECORD_H
 
 #include "core/base/buf.h"
+#include "core/db/engine/step_list.h"
 #include "core/fsm/transaction/order.h"
 
+enum { RECORD_TEMPLATES = 64 };
+
+struct record { /* all zeros: empty */
+    struct buf fields;
+    bool packs; /* it has the format of DB_RULES_REPEATED_STEPS, and uses the following */
+    struct step_list steps;
+    size_t n_templates;
+    /* Where the latest templates are in fields, by index. An older one is recorded again. */
+    struct record_template {
+        size_t offset, len;
+    } * recent; /* owned; a ring of RECORD_TEMPLATES */
+};
+
 /* Returns how many bytes count towards the limit of the transaction. */
-uint64_t record_add(struct buf *record, const struct db_stmt *s,
+uint64_t record_add(struct record *record, const struct db_stmt *s,
                     const struct db_step *step);
 
 /* The payload for o, a COMMIT of that user (NULL: none), with REQUEST_SPARE behind it.  record
  * NULL: it only asks what has become of the transaction.  NULL when out of memory. */
-struct blob *record_entry(const struct buf *record, uint64_t settings,
+struct blob *record_entry(const struct record *record, uint64_t settings,
                           const struct order *o, const Rqlite__QueryRequest *q,
                           const char *user);
 
@@ -23,9 +37,11 @@ struct blob *record_entry(const struct buf *record, uint64_t settings,
 uint64_t record_key_hash(const char *user, const char *token);
 
 /* Before the first step: the settings and counters with which the transaction begins. */
-void record_begin(struct buf *record, const Rqlite__QueryRequest *q);
+void record_begin(struct record *record, const Rqlite__QueryRequest *q, uint32_t rules);
+void record_clear(struct record *record);
+bool record_lacks_memory(const struct record *record);
 /* At any time: the TEMP database with which it began. Returns the bytes added. */
-size_t record_temp(struct buf *record, struct blob *image);
+size_t record_temp(struct record *record, struct blob *image);
 /* Append any message, which merges with those before it. Returns its size. */
 size_t record_append(struct buf *record, const ProtobufCMessage *m);
 

@@ -17,6 +17,9 @@
 #include "core/fsm/transaction/internal.h"
 #include "core/fsm/transaction/record.h"
 
+/* Evenly spaced seeds take no space in the record. Each is hashed before use. */
+static const uint64_t SEED_STRIDE = 0xd1342543de82ef95;
+
 static void serve_count(struct transactions *ts, enum tx_count what)
 {
     atomic_fetch_add(&ts->counts[what], 1);
@@ -103,6 +106,7 @@ static void serve_propose(struct transactions *ts, struct transaction *t,
     struct blob *entry =
         record_entry(t ? &t->record : NULL, t ? private_settings(t->db) : 0, o,
                      c->request, c->base.user);
+    uint32_t needs_rules = t && t->record.steps.n > 0 ? DB_RULES_REPEATED_STEPS : 0;
 
     if (t) table_end(t, TX_SENT);
     if (t && t->leased) lease_expect_commit(ts->o.lease, t->id, &c->write);
@@ -110,6 +114,7 @@ static void serve_propose(struct transactions *ts, struct transaction *t,
     c->write = (struct request_execute){
         .base = {.settled = serve_entry_settled, .sink = c->base.sink}, .request = entry};
     c->write.base.parent = &c->base;
+    c->write.needs_rules = needs_rules;
     c->write.base.must_log = !t;
     c->write.needs_lease = t && c->request->needs_lease;
     if (entry)
@@ -135,7 +140,7 @@ static enum err serve_step(struct visit *v, const struct db_stmt *in, unsigned h
 {
     struct transaction *t = v->t;
     struct db_step step = {
-        .how = how, .time_ns = v->now->time_ns, .seed = table_draw(t->all)};
+        .how = how, .time_ns = v->now->time_ns, .seed = t->seed += SEED_STRIDE};
     struct program_ids *chooser = ids_begin(&t->ids, t->db, v->now->ms);
     enum err e;
 
@@ -146,7 +151,7 @@ static enum err serve_step(struct visit *v, const struct db_stmt *in, unsigned h
     step.ids = (const int64_t *)(const void *)t->ids.told.data;
     step.n_ids = t->ids.told.len / sizeof *step.ids;
     e = private_count(t->db, record_add(&t->record, in, &step), v->why);
-    if (!e && (buf_error(&t->record) || buf_error(&t->ids.told)))
+    if (!e && (record_lacks_memory(&t->record) || buf_error(&t->ids.told)))
         e = why_set(v->why, ERR_ABORTED, "out of memory");
     return e;
 }
@@ -380,7 +385,8 @@ static enum err serve_begin(struct visit *v)
     if (e) return e;
     t->base = private_base(t->db);
     atomic_store(&t->all->opening_bytes, private_bytes(t->db));
-    record_begin(&t->record, v->c->request);
+    record_begin(&t->record, v->c->request, v->now->rules);
+    t->seed = table_draw(t->all);
     serve_count(t->all, TX_BEGUN);
     return ERR_OK;
 }

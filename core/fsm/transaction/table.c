@@ -82,8 +82,7 @@ void table_end(struct transaction *t, enum tx_state state)
     t->state = state;
     private_end(t->db);
     t->db = NULL;
-    buf_fini(&t->record);
-    buf_init(&t->record, 0);
+    record_clear(&t->record);
     if (state == TX_SENT) return;
     ids_fini(&t->ids, false);
     temp_end(t, false);
@@ -333,7 +332,6 @@ static enum err table_add(struct transaction **out, struct transactions *ts,
     t->begun_ms = t->used_ms = now->ms;
     t->busy = true;
     ids_init(&t->ids, &ts->ids);
-    buf_init(&t->record, 0);
     list_push_back(&ts->open, &t->link);
     if (!table_own(t, key)) {
         table_forget(t);

@@ -987,6 +987,9 @@ static bool member_propose_some(struct member *m, uint64_t now_ms)
         lens[n] = payloads[n]->len;
         context.seed = m->ports->random(m->host);
         context.stop = member_stops_at_start(c);
+        /* If an older node has joined while this waited, it must stop, not misread it. */
+        if (context.rules < member_execute_of(c)->needs_rules)
+            context.rules = member_execute_of(c)->needs_rules;
         command_seal(payloads[n], &context);
     }
     ev.u.propose.types = types;

@@ -95,8 +95,16 @@ static uint64_t transact_now_ms(void *host)
 
 bool transact_refuse(struct serve *s, struct request *c)
 {
-    if (versions_current(s->o.versions) >= DB_RULES_TRANSACTIONS) return false;
-    request_fail(c, ERR_UNSUPPORTED, NOT_YET);
+    uint32_t rules = versions_current(s->o.versions);
+
+    if (rules < DB_RULES_TRANSACTIONS)
+        request_fail(c, ERR_UNSUPPORTED, NOT_YET);
+    else if (rules < LIST_ITEM(c, struct request_execute, base)->needs_rules)
+        request_fail(c, ERR_ABORTED,
+                     "transaction lost: a node of an older release has joined since it "
+                     "began; nothing was applied; retry the whole transaction");
+    else
+        return false;
     return true;
 }
 
@@ -116,7 +124,7 @@ uint64_t serve_run_transactions(void *serve, uint64_t now_ms)
     bool leads = raft_role(s->o.raft) == RAFT_LEADER, due = now_ms >= s->tx.look_ms;
 
     if (leads && (due || !atomic_load(&s->tx.stateful) ||
-                  !versions_supports_connections(s->o.versions) ||
+                  versions_current(s->o.versions) != atomic_load(&s->tx.rules) ||
                   !state_is_caught_up(s->o.state))) {
         atomic_store(&s->tx.clock_ns,
                      clock_wall_ns(s->o.node->clock) +

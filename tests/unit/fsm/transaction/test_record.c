@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "core/base/pb.h"
+#include "core/fsm/apply/command.h"
 #include "core/fsm/transaction/record.h"
 
 /* Also checks that protobuf-c would write the same bytes. */
@@ -14,9 +15,9 @@ static Rqlite__TransactionEntry *recorded(const struct db_stmt *s,
                                           const struct db_step *step, struct arena *arena)
 {
     Rqlite__TransactionEntry *entry;
-    struct buf ours = {0}, theirs = {0};
-
-    uint64_t counted = record_add(&ours, s, step);
+    struct record record = {0};
+    uint64_t counted = record_add(&record, s, step);
+    struct buf ours = record.fields, theirs = {0};
 
     assert_true(counted > ours.len);
     assert_int_equal(pb_unpack(&entry, &rqlite__transaction_entry__descriptor, arena,
@@ -72,6 +73,131 @@ static void test_a_record_holds_the_step(void **state)
     arena_fini(&arena);
 }
 
+static const int64_t IDS[] = {INT64_MIN, INT64_MAX, 7};
+static const struct db_param PARAMS[] = {{"", {DB_INTEGER, {.i = -2}}},
+                                         {"", {DB_REAL, {.r = 2}}},
+                                         {"", {DB_TEXT, {.s = {"ab", 2}}}},
+                                         {"", {DB_BLOB, {.s = {"c", 1}}}},
+                                         {"", {DB_NULL, {0}}}};
+enum { STEPS = 4 };
+
+static struct db_step step_at(size_t i)
+{
+    return (struct db_step){i % 2, 9 - i, i << 62, ~i, 300, 0 - i, i / 2, IDS, i};
+}
+
+/* Alternates between two statements. */
+static struct blob *entry_of(uint32_t recorded_with, uint32_t sealed_with)
+{
+    const Rqlite__QueryRequest q = RQLITE__QUERY_REQUEST__INIT;
+    struct record record = {0};
+
+    record_begin(&record, &q, recorded_with);
+    for (size_t i = 0; i < STEPS; i++) {
+        const struct db_stmt s = {i % 2 ? "B" : "A", 1, PARAMS + i, 2, false, {0, 3}};
+        const struct db_step step = step_at(i);
+
+        (void)record_add(&record, &s, &step);
+    }
+    struct blob *entry = record_entry(&record, 0, &(struct order){0}, &q, NULL);
+
+    command_seal(entry, &(struct db_context){.rules = sealed_with});
+    record_clear(&record);
+    return entry;
+}
+
+static void assert_step(const struct step_cursor *c, size_t i)
+{
+    const struct db_step want = step_at(i), *got = &c->step;
+
+    assert_string_equal(c->stmt.sql, i % 2 ? "B" : "A");
+    assert_true(c->stmt.n_params == 2 && c->stmt.lowered.trigger_depth == 3);
+    assert_true(got->how == want.how && got->time_ns == want.time_ns &&
+                got->seed == want.seed && got->digest == want.digest &&
+                got->used == want.used && got->tables == want.tables &&
+                got->guarded == want.guarded && got->n_ids == i);
+    for (size_t k = 0; k < i; k++) assert_true(got->ids[k] == IDS[k]);
+    for (size_t k = 0; k < 2; k++) {
+        const struct db_value *v = &c->stmt.params[k].value, *sent = &PARAMS[i + k].value;
+
+        assert_int_equal(v->type, sent->type);
+        if (v->type >= DB_TEXT)
+            assert_true(v->u.s.n == sent->u.s.n &&
+                        !memcmp(v->u.s.p, sent->u.s.p, v->u.s.n));
+        else
+            assert_true(v->u.i == sent->u.i);
+    }
+}
+
+static void test_both_formats_give_the_same_steps(void **state)
+{
+    (void)state;
+    for (uint32_t packs = 0; packs < 2; packs++) {
+        const struct raft_entry e = {
+            .type = COMMAND_TRANSACTION,
+            .payload = entry_of(DB_RULES_REPEATED_STEPS - 1 + packs, DB_RULES)};
+        struct arena arena = {0};
+        struct buf text = {0};
+        struct command cmd;
+
+        assert_int_equal(command_decode(&cmd, &arena, e.type, e.payload, NULL), ERR_OK);
+        assert_int_equal(cmd.statements.n, packs ? 2 : STEPS);
+        struct step_cursor c = {.told = &cmd.told, .stmts = cmd.statements.stmts};
+
+        while (step_list_next(&c)) assert_step(&c, c.n_read - 1);
+        assert_true(c.n_read == STEPS && !c.error);
+        command_describe(&text, &arena, &e, 3);
+        buf_append_u8(&text, 0);
+        assert_string_equal(text.data, "a transaction of 4 statements, at number 4: B");
+        step_list_close(&c);
+        buf_fini(&text);
+        arena_fini(&arena);
+        blob_unref(e.payload);
+    }
+}
+
+static void test_malformed_packed_steps_are_rejected(void **state)
+{
+    struct blob *entry = entry_of(DB_RULES, DB_RULES);
+    struct blob *early = entry_of(DB_RULES, DB_RULES_REPEATED_STEPS - 1);
+    struct arena arena = {0};
+    struct command cmd;
+
+    (void)state;
+    assert_int_equal(command_decode(&cmd, &arena, COMMAND_TRANSACTION, early, NULL),
+                     ERR_CORRUPT);
+    assert_int_equal(command_decode(&cmd, &arena, COMMAND_TRANSACTION, entry, NULL),
+                     ERR_OK);
+    for (size_t len = 0; len <= cmd.told.packed_len + 1; len++) {
+        struct db_told told = cmd.told;
+        struct step_cursor c = {.told = &told, .stmts = cmd.statements.stmts};
+
+        if (len == told.packed_len) told.n--; /* a template is missing */
+        told.packed_len = len;
+        while (step_list_next(&c)) continue;
+        assert_int_equal(c.error, ERR_CORRUPT);
+        step_list_close(&c);
+    }
+    arena_fini(&arena);
+    blob_unref(entry);
+    blob_unref(early);
+}
+
+static void test_the_packed_format_is_frozen(void **state)
+{
+    static const char bytes[] = "\xff\2\4\6\10\12\1\14\2" /* mask and fields */
+                                "\11\0\0\0\0\0\0\0\16"    /* digest and rowid */
+                                "\1\3\2\0\0\0\0\0\0\0\100\3\4ab\4\2c\0";
+    struct step_list list = {0};
+
+    (void)state;
+    step_list_add(&list, 1, &(struct db_stmt){.params = PARAMS, .n_params = 5},
+                  &(struct db_step){2, 3, 4, 9, 5, DB_TABLES_ALL, 6, IDS + 2, 1});
+    assert_int_equal(list.bytes.len, sizeof bytes - 1);
+    assert_memory_equal(list.bytes.data, bytes, sizeof bytes - 1);
+    buf_fini(&list.bytes);
+}
+
 static void test_tokens_have_decimal_numbers(void **state)
 {
 #define ID "0123456789abcdef0123456789abcdef"
@@ -95,6 +221,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_record_holds_every_field_of_a_statement),
         cmocka_unit_test(test_a_record_holds_the_step),
+        cmocka_unit_test(test_both_formats_give_the_same_steps),
+        cmocka_unit_test(test_malformed_packed_steps_are_rejected),
+        cmocka_unit_test(test_the_packed_format_is_frozen),
         cmocka_unit_test(test_tokens_have_decimal_numbers),
     };
 
