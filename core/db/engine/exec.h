@@ -60,7 +60,6 @@ struct run {
     bool indexes;       /* some may have been dropped or made anew */
     bool knows_figures; /* the running piece has added one to schema.figures */
     bool knew_figures;  /* so has the one before it */
-    bool touched;       /* the schema; a rollback touches it again */
     bool said_keys;     /* PRAGMA foreign_keys was there, and everybody heard of it */
     bool keeps_keys;    /* what was run last has set them, for what follows */
     bool in_request_tx; /* req->transaction: COMMIT and ROLLBACK are refused */
@@ -91,6 +90,7 @@ struct run {
     bool temp_misfits;        /* see temp_image_misfits() */
     bool queued;              /* the entry holds requests from the write queue */
     bool cancel_unreported;   /* the next error is that of the cancelled statement */
+    enum db_touched touched;  /* a rollback then touches the schema */
     enum err fatal;           /* this node cannot go on */
     struct why *why;
 };

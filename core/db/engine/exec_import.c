@@ -124,7 +124,7 @@ static bool exec_adopt_row(struct run *r, struct adopt *a, int *rc, const char *
         return false;
     }
     db_effect_text(r->d, sql, len);
-    r->touched = true;
+    r->touched = TOUCHED_SCHEMA;
     *at = sql + len;
     if (*at < end) ++*at;
     return true;
@@ -153,7 +153,7 @@ static bool exec_adopt(struct run *r, struct adopt *a, const char **at, const ch
         r->c = d->w; /* it may have been opened anew */
         if (d->growth.set == GROWTH_ANY) db_growth_set(d, true);
         if (result == ADOPT_DONE) db_effect_text(d, was, (size_t)(*at - was));
-        r->touched |= result == ADOPT_DONE;
+        if (result == ADOPT_DONE) r->touched = TOUCHED_SCHEMA;
         r->script->does_more = true;
     }
     if (result != ADOPT_REFUSED && sql_blank(*at, end)) {

@@ -159,7 +159,7 @@ void exec_tell_committed(struct run *r)
 }
 
 enum err db_run_step(struct db *d, const struct db_stmt *in, struct db_stepper *s,
-                     bool *touched, struct why *why)
+                     enum db_touched *touched, struct why *why)
 {
     struct run r = {.d = d,
                     .c = d->w,

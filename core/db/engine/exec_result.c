@@ -26,7 +26,7 @@ bool exec_in_own_transaction(const struct run *r)
 /* What we know of the schema holds no longer. */
 void exec_schema_touched(struct run *r)
 {
-    r->touched = true;
+    r->touched = TOUCHED_SCHEMA;
     schema_changed(&r->d->schema);
     tables_forget_ids(&r->d->tables);
     atomic_fetch_add(&r->d->schemas, 1);

@@ -164,6 +164,16 @@ static void exec_note_upkeep(struct db *d, enum db_upkeep what)
     atomic_fetch_add(&d->upkept[what].count, 1);
 }
 
+/* SAVEPOINT and RELEASE undo nothing, so what virtual tables keep in memory stays valid. */
+static bool exec_keeps_virtual_tables(const struct run *r, const char *sql, size_t len)
+{
+    const char *end = sql + len;
+
+    return r->d->ctx.rules >= DB_RULES_SAVEPOINT_KEEPS_SCHEMA && r->in_request_tx &&
+           r->touched && r->touched != TOUCHED_SCHEMA && !r->failed &&
+           (sql_take(&sql, end, "savepoint") || sql_take(&sql, end, "release"));
+}
+
 /* After a piece that is not plain, and has this text: what it may have changed besides
  * rows. */
 static void exec_note_change(struct run *r, const struct db_prep *p, const char *sql,
@@ -181,8 +191,10 @@ static void exec_note_change(struct run *r, const struct db_prep *p, const char 
     struct db_token t;
 
     if (figures || ((p->flags & PREP_ADDS) && !r->failed && schema_add(d->w, sql, len))) {
-        r->touched = true;
+        r->touched = TOUCHED_SCHEMA;
         atomic_fetch_add(&d->schemas, 1);
+    } else if (exec_keeps_virtual_tables(r, sql, len)) {
+        r->touched = TOUCHED_UNFLUSHED;
     } else if ((p->flags & (PREP_SCHEMA | PREP_SESSION | PREP_VACUUM | PREP_OPTIMIZE)) ||
                (r->touched && (p->flags & PREP_CONTROL))) {
         exec_schema_touched(r);
@@ -196,7 +208,7 @@ static void exec_note_change(struct run *r, const struct db_prep *p, const char 
     if (p->flags & PREP_SCHEMA) extensions_note_change(d, sql, len);
     if (p->flags & PREP_SCHEMA) db_renew_note_ddl(d, sql, len);
     /* What they keep in memory does not always go back with a rollback. */
-    if (p->flags & PREP_VTAB) r->touched = true;
+    if ((p->flags & PREP_VTAB) && !r->touched) r->touched = TOUCHED_VIRTUAL_TABLE;
     if ((p->flags & PREP_VTAB) && r->failed) exec_schema_touched(r);
     if (p->flags & PREP_SESSION) {
         r->session = true;
@@ -291,10 +303,11 @@ static int exec_run_steps(struct run *r, struct db_prep *p, bool wants_rows, boo
     extensions_begin_statement(d);
     bool started = exec_gate_enter(r, p);
     /* Only now, because the engine's own queries use LIKE too. */
+    uint32_t lowered = r->c->lowered.like_pattern;
     int pattern =
-        limits_lower(r->c, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, r->c->lowered.like_pattern);
+        lowered ? limits_lower(r->c, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, lowered) : 0;
     if (started) rc = wants_rows ? exec_step_rows(r, p, last) : exec_step_once(r, p);
-    sqlite3_limit(r->c->sqlite, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, pattern);
+    if (lowered) sqlite3_limit(r->c->sqlite, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, pattern);
     if (depth >= 0) sqlite3_limit(r->c->sqlite, SQLITE_LIMIT_TRIGGER_DEPTH, depth);
     extensions_end_statement(d);
     weight_end();
@@ -634,7 +647,8 @@ static int exec_prepare_known(struct run *r, const char *sql, size_t len, bool w
     }
     bool plain = exec_may_be_plain(sql_first_word(sql, len));
     if (!plain) exec_share_no_longer(r);
-    r->lost |= r->tries && !plain; /* it may change what no rollback undoes */
+    /* It may change what no rollback undoes. */
+    r->lost |= r->tries && !plain && !exec_keeps_virtual_tables(r, sql, len);
     if (!exec_over(r) && exec_waits_for_schema(d, sql, len, cached))
         r->fatal = schema_refresh(d->w, r->why);
     if (exec_over(r)) return SQLITE_ERROR;
@@ -716,11 +730,28 @@ static void exec_let_go(struct run *r)
     exec_connect_anew(r);
 }
 
+/* Older versions reload the schema here, which flushes search indexes. Flushing at the same
+ * point keeps their shadow tables as they were. */
+static void exec_flush_virtual_tables(struct run *r, const char *sql, size_t len)
+{
+    if (r->touched != TOUCHED_UNFLUSHED || !exec_goes_by_schema(r->d, sql, len)) return;
+    int rc = dbconn_exec(r->c, "SAVEPOINT reload; RELEASE reload");
+
+    r->touched = TOUCHED_VIRTUAL_TABLE;
+    if (rc == SQLITE_OK) return;
+    if (db_whose_fault(r->d, rc))
+        exec_set_fatal(r, rc, "flush virtual tables");
+    else
+        r->lost |= r->tries;
+    exec_schema_touched(r);
+}
+
 /* Prepare the piece at sql, in the state in which it has to find the connection. */
 int exec_prepare_piece(struct run *r, const char *sql, size_t len, bool whole,
                        struct db_prep **out, const char **tail)
 {
     exec_let_go(r);
+    exec_flush_virtual_tables(r, sql, len);
     if (exec_over(r)) return SQLITE_ERROR;
     int rc = exec_prepare_known(r, sql, len, whole, out, tail);
 
@@ -886,12 +917,11 @@ void exec_run_string(struct run *r, const struct db_stmt *in)
 
     if (r->d->ctx.rules >= DB_RULES_STATEMENT_LIMITS) r->c->lowered = in->lowered;
     /* SQLite also checks this limit when it prepares, and any step may prepare again. */
-    int depth =
-        limits_lower(r->c, SQLITE_LIMIT_TRIGGER_DEPTH, r->c->lowered.trigger_depth);
+    uint32_t lowered = r->c->lowered.trigger_depth;
+    int depth = lowered ? limits_lower(r->c, SQLITE_LIMIT_TRIGGER_DEPTH, lowered) : 0;
     bool ok = in->sql_len == 0 || exec_run_pieces(r, in);
 
-    if (r->c->lowered.trigger_depth)
-        sqlite3_limit(r->c->sqlite, SQLITE_LIMIT_TRIGGER_DEPTH, depth);
+    if (lowered) sqlite3_limit(r->c->sqlite, SQLITE_LIMIT_TRIGGER_DEPTH, depth);
     r->c->lowered = (struct db_lowered){0};
     if (!ok) exec_set_back(r, were, n_were);
 }

@@ -351,10 +351,17 @@ uint64_t db_hash_value(uint64_t h, sqlite3_value *v);
 
 /* --- exec.c ------------------------------------------------------------------------- */
 
-/* A statement in the open transaction of a private database, as s says.  *touched: it has changed
- * the schema, or one before it has.  An error: the transaction cannot go on. */
+enum db_touched {
+    TOUCHED_NOTHING,
+    TOUCHED_VIRTUAL_TABLE,
+    TOUCHED_UNFLUSHED, /* that, and then a savepoint has begun or ended */
+    TOUCHED_SCHEMA
+};
+
+/* A statement in the open transaction of a private database, as s says.  *touched: by it, or
+ * by one before it.  An error: the transaction cannot go on. */
 enum err db_run_step(struct db *d, const struct db_stmt *in, struct db_stepper *s,
-                     bool *touched, struct why *why);
+                     enum db_touched *touched, struct why *why);
 /* The counters as the client's connection sees them. */
 struct db_counted db_client_counters(const struct db *d);
 

@@ -2,6 +2,7 @@
 #include "core/db/engine/private.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "core/base/text.h"
 #include "core/base/clock.h"
@@ -15,6 +16,10 @@
 enum { PARTS = 4 }; /* of the memory, as allowance.c shares it */
 
 enum { SPILL_PARTS = 4 }; /* changed pages fill one such part of a transaction's memory */
+
+/* Pages: that an idle transaction caches; that are added at a time; and in all, as for a reader. */
+enum { CACHE_IDLE = 64, CACHE_STEP = 128, CACHE_GROWTH = 1024 };
+enum { CACHED_PAGE_BYTES = DB_PAGE + 320 }; /* with its headers */
 
 struct db_privates {
     struct db *db;
@@ -38,16 +43,54 @@ struct db_private {
     struct view_label made_for;
 
     struct view view;
-    struct db_wal files; /* of the caller's reader */
-    struct why unread;   /* why a page could not be had */
-    int64_t counted;     /* private_count() */
-    bool spoilt;         /* no later transaction should have this connection */
-    bool touched;        /* its schema */
-    bool altered;        /* the transaction has changed that */
-    bool shadows;        /* a TEMP object shadows a real one */
+    struct db_reader *reader; /* the caller's, during a call */
+    struct db_wal files;      /* of that, once a page was read */
+    struct why unread;        /* why a page could not be had */
+    int64_t counted;          /* private_count() */
+    bool spoilt;              /* no later transaction should have this connection */
+    enum db_touched touched;
+    bool altered; /* the transaction has changed the schema */
+    bool shadows; /* a TEMP object shadows a real one */
     bool queried;
     struct blob *temp; /* owned; the image that db has mapped, or NULL */
+
+    /* Cache misses of the running statement. */
+    bool running;
+    unsigned reads, rereads, grown;
+    uint16_t seen[CACHE_GROWTH]; /* by page number; valid beyond CACHE_IDLE reads */
 };
+
+/* --- page cache --------------------------------------------------------------------- */
+
+/* Hundreds of open transactions cannot each have a reader's cache, and it would only slow a scan
+ * down. So the cache grows for a statement that reads pages again, while memory is plentiful. */
+static void private_note_miss(struct db_private *p, uint32_t page)
+{
+    enum { REREADS_PER_STEP = 8 };
+    uint16_t *seen = &p->seen[page % CACHE_GROWTH];
+    uint16_t tag = (uint16_t)(page / CACHE_GROWTH + 1);
+
+    if (++p->reads < CACHE_IDLE || !program_grow_cache) return;
+    if (p->reads == CACHE_IDLE) memset(p->seen, 0, sizeof p->seen);
+    bool again = *seen == tag;
+
+    *seen = tag;
+    if (!again || ++p->rereads % CACHE_STEP != REREADS_PER_STEP ||
+        p->grown >= CACHE_GROWTH || private_all_bytes(p->all) > p->all->limits.memory)
+        return;
+    p->grown += CACHE_STEP;
+    p->allowance.schemas +=
+        CACHE_STEP * CACHED_PAGE_BYTES; /* a loan, like that of a write */
+    program_grow_cache(p->db->w->sqlite, CACHE_STEP);
+}
+
+static void private_shrink_cache(struct db_private *p)
+{
+    if (p->grown) program_grow_cache(p->db->w->sqlite, 0);
+    p->allowance.schemas -= (int64_t)p->grown * CACHED_PAGE_BYTES;
+    p->running = false;
+    p->reads = p->rereads = p->grown = 0;
+}
 
 /* --- connections -------------------------------------------------------------------- */
 
@@ -57,7 +100,13 @@ static enum err private_read(void *arg, uint32_t first, uint32_t n, void *out,
     struct db_private *p = arg;
 
     CHECK(n == 1);
-    if (!p->files.main) return why_set(why, ERR_IO, "no read connection");
+    if (!p->reader) return why_set(why, ERR_IO, "no read connection");
+    if (!p->files.file || !p->files.main) {
+        enum err e = wal_index_files(p->reader->conn->sqlite, &p->files, why);
+
+        if (e) return e;
+    }
+    if (p->running) private_note_miss(p, first);
     return views_read(p->all->db->views, &p->view, &p->files, first, out, why);
 }
 
@@ -98,7 +147,9 @@ static enum err private_use_reader(struct db_private *p, struct db_reader *r,
     enum err e = db_reader_refresh(r, why);
 
     p->unread.code = ERR_OK;
-    return e ? e : wal_index_files(r->conn->sqlite, &p->files, why);
+    p->reader = e ? NULL : r;
+    p->files.file = NULL;
+    return e;
 }
 
 static bool private_same_schema(const struct view_label *a, const struct view_label *b)
@@ -134,9 +185,13 @@ static void private_measure(struct db_private *p)
 static enum err private_connect(struct db_private *p, struct why *why)
 {
     const struct view_label *now = &p->view.label, *then = &p->made_for;
+    bool fits = p->db && private_same_schema(now, then) && now->keys == then->keys;
     enum err e;
 
-    if (p->db && private_same_schema(now, then) && now->keys == then->keys) return ERR_OK;
+    /* A rollback does not reset all that virtual tables keep in memory. */
+    if (fits && p->touched) schema_reconnect(p->db->w);
+    p->touched = TOUCHED_NOTHING;
+    if (fits) return ERR_OK;
     db_close(p->db);
     p->db = NULL;
     p->made_for = *now;
@@ -279,7 +334,7 @@ enum err private_begin(struct db_private **out, struct db_privates *all,
         e = err_wrap(why, ERR_BUSY, "no transaction can begin now");
     allowance_end(&p->allowance);
     allowance_leave(before);
-    p->files.main = NULL;
+    p->reader = NULL;
     p->spoilt = e != ERR_OK || start->temp;
     if (e)
         private_end(p);
@@ -369,10 +424,11 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
                            .to = run->sink,
                            .chooser = run->chooser,
                            .column_origins = run->column_origins};
-    struct why fatal = {0};
+    struct why fatal;
     const struct tables_query since = private_since(p, run->changed_since);
-    bool had_written = private_has_written(p);
 
+    fatal.code = ERR_OK;
+    fatal.text[0] = '\0';
     if (private_use_reader(p, run->reader, why) || private_look(p, why))
         return ERR_ABORTED;
 
@@ -381,7 +437,7 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
     struct db_allowance *before = allowance_enter(&p->allowance);
     /* A client that only reads keeps the smaller limit of reads. */
     p->allowance.max_files =
-        had_written || !(step->how & HOW_READS_ONLY) ? run->max_disk : 0;
+        !(step->how & HOW_READS_ONLY) || private_has_written(p) ? run->max_disk : 0;
     d->ctx.rules = run->rules ? run->rules : DB_RULES;
     db_conn_set_version(d->w, d->ctx.rules);
     d->w->allows_local = d->ctx.rules >= DB_RULES_LOCAL_READS;
@@ -396,11 +452,13 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
         run->streamed->blocks_arg = &p->allowance;
     }
     dbconn_show_busy_timeout(d->w, run->busy_timeout_ns);
+    p->running = true;
     if (run->describes)
         db_describe(d->w, in, run->changed_since ? &since : NULL, run->column_origins,
                     run->sink);
     else
         fatal.code = db_run_step(d, in, &s, &p->touched, &fatal);
+    private_shrink_cache(p);
     if (run->streamed) run->streamed->blocks_too_long = NULL;
     if (!fatal.code && schemas != atomic_load(&d->schemas)) {
         p->altered = true;
@@ -410,7 +468,7 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
     enum err e = private_judge(p, &s, &fatal, run, why);
     allowance_end(&p->allowance);
     allowance_leave(before);
-    p->files.main = NULL;
+    p->reader = NULL;
     p->spoilt |= e != ERR_OK;
     p->queried |= s.reads && run->sink;
     run->failed = s.failed;
@@ -418,7 +476,7 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
     step->digest = s.digest;
     step->used = d->steps.used;
     /* What it has written may depend on any table. */
-    step->tables = s.tables && had_written ? DB_TABLES_ALL : s.tables;
+    step->tables = s.tables && private_has_written(p) ? DB_TABLES_ALL : s.tables;
     step->guarded = step_guarded(d, s.guarded);
     return e;
 }
@@ -437,7 +495,7 @@ void private_record_control(struct db_private *p, const char *sql, struct row_si
 
 enum err private_count(struct db_private *p, uint64_t bytes, struct why *why)
 {
-    allowance_begin(&p->allowance, NULL, 0);
+    allowance_bind(&p->allowance);
     if (allowance_count(&p->allowance, (int64_t)bytes)) p->counted += (int64_t)bytes;
     enum err e = private_look_at_memory(p, why);
     allowance_end(&p->allowance);
@@ -462,7 +520,7 @@ static bool private_leave(struct db_private *p, struct db_allowance *before)
 
     allowance_end(&p->allowance);
     allowance_leave(before);
-    p->files.main = NULL;
+    p->reader = NULL;
     return within;
 }
 
@@ -530,8 +588,9 @@ struct blob *private_used_temp(struct db_private *p, struct db_reader *r,
 /* Is the connection as good as new? */
 static bool private_roll_back(struct db_private *p)
 {
-    if (p->spoilt || p->touched || p->db->w->dirty || atomic_load(&p->view.lost))
-        return false;
+    if (p->spoilt || p->db->w->dirty || atomic_load(&p->view.lost)) return false;
+    if (p->touched == TOUCHED_SCHEMA) return false;
+    if (p->touched && (!program_disconnect || p->db->n_extensions > 0)) return false;
     if (vfs_spill_used(p->db->vfs_spill)) return false;
 
     struct db_allowance *before = allowance_enter(&p->allowance);

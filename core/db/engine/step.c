@@ -21,7 +21,9 @@ static void step_add(struct db_stepper *s, unsigned kind, const void *data, size
     s->digest = sip_hash(s->digest + kind, len ? data : "", len);
 }
 
-static void step_add_number(struct db_stepper *s, unsigned kind, uint64_t n)
+/* Flattened, so that the hash is specialized for one word. */
+__attribute__((flatten)) static void step_add_number(struct db_stepper *s, unsigned kind,
+                                                     uint64_t n)
 {
     uint8_t bytes[8];
 

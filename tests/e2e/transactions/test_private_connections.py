@@ -1,0 +1,74 @@
+"""Transactions reuse their private connections, which stay small and keep no state of virtual tables."""
+import contextlib
+import random
+import sqlite3
+
+import pytest
+
+from chaos import SEED
+from test_transactions import COUNT, TABLE, begin, figures
+
+MODULES = {"fts5": ("fts5(v)", "'w' || new.v", "f MATCH 'w1'", "f_data"), "fts4": ("fts4(v)", "'w' || new.v", "f MATCH 'w1'", "f_segdir"),
+           "rtree": ("rtree(id, a, b)", "new.id, new.v, 9", "a < 2", "f_node")}
+
+
+@pytest.mark.parametrize("module", MODULES)
+def test_savepoints_and_rollbacks_match_sqlite_on_warm_and_restarted_nodes(cluster, module):
+    print(f"SEED={SEED}")
+    rand = random.Random(SEED)
+    definition, values, condition, shadow = MODULES[module]
+    schema = [TABLE, f"CREATE VIRTUAL TABLE f USING {definition}",
+              f"CREATE TRIGGER fill AFTER INSERT ON t BEGIN INSERT INTO f VALUES ({values}); END"]
+    search = f"SELECT rowid FROM f WHERE {condition} ORDER BY 1"
+    leader = cluster.start(3).leader()
+    leader.execute(*schema)
+    choices = ["INSERT INTO t(v) VALUES (1)", "INSERT INTO t(v) VALUES (1), (2)", "SAVEPOINT s", "RELEASE s", search] * 3
+    choices += ["ROLLBACK TO s", "DELETE FROM f WHERE rowid % 3 = 0"]
+    with contextlib.closing(sqlite3.connect(":memory:", isolation_level=None)) as model:
+        model.executescript(";".join(schema))
+        for turn in range(60):
+            if turn == 30:
+                cluster.follower().restart()
+            tx = begin(leader)
+            model.execute("BEGIN")
+            for sql in "SAVEPOINT s", *rand.sample(choices, 6), rand.choice(["COMMIT", "COMMIT", "ROLLBACK"]):
+                try:
+                    expected = [list(row) for row in model.execute(sql)]
+                except sqlite3.OperationalError:  # no such savepoint
+                    continue
+                assert tx.rows(sql) == expected, sql
+        assert leader.query(search) == [list(row) for row in model.execute(search)]
+    cluster.wait_same(f"SELECT * FROM {shadow}")
+    assert leader.one("PRAGMA integrity_check") == "ok"
+
+
+def test_a_write_in_a_savepoint_keeps_the_connection(node):
+    node.start().execute("CREATE VIRTUAL TABLE f USING fts5(v)")
+    begin(node, "SAVEPOINT s", "INSERT INTO f VALUES ('word')", "RELEASE s").run("ROLLBACK")
+    assert figures(node)["memory"] > 0
+    assert begin(node).rows("SELECT * FROM f('word')") == []
+
+
+def test_256_transactions_stay_open_after_a_join(node):
+    node.start().execute(TABLE, COUNT % 300 + "INSERT INTO t SELECT i, zeroblob(3000) FROM n")
+    join = COUNT % 1200 + "SELECT sum(length(v)) FROM n CROSS JOIN t ON id = 1 + i * 7 % 300"
+    transactions = [begin(node, join) for _ in range(256)]
+    assert figures(node)["open"] == 256 and figures(node)["memory"] < figures(node)["max_memory"] / 2
+    assert transactions[0].rows(join) == [[1200 * 3000]]
+
+
+@pytest.mark.exhaustive
+def test_savepoints_leave_the_shadow_tables_of_the_previous_release(previous_release, make_node):
+    old, new = make_node("old"), make_node("new")
+    old.program = previous_release
+    results = []
+    for node in old, new:
+        node.start().execute(TABLE, "CREATE VIRTUAL TABLE f USING fts5(v)", "CREATE VIRTUAL TABLE g USING fts4(v)")
+        rand, seen = random.Random(1), []
+        choices = ["INSERT INTO f VALUES ('a b')", "INSERT INTO g VALUES ('c')", "SAVEPOINT s", "RELEASE s", "SELECT count(*) FROM t"]
+        for _ in range(40):
+            tx = begin(node, *["SAVEPOINT s"] * 3)
+            seen.append(tx.run(*rand.sample([*choices * 2, "ROLLBACK TO s"], 8)))
+            tx.commit()
+        results.append([*seen, node.query("SELECT * FROM f_data"), node.query("SELECT * FROM g_segdir")])
+    assert results[0] == results[1]
