@@ -285,12 +285,14 @@ static void serve_allow_streaming(struct visit *v)
 
 static enum err serve_and_keep(struct visit *v)
 {
+    enum { USUAL_RESPONSE_BYTES = 1000 };
     struct transaction *t = v->t;
     struct recorder r;
     enum err e;
 
     serve_allow_streaming(v);
     recorder_init(&r, v->c->base.sink);
+    (void)buf_reserve(&r.kept.out, USUAL_RESPONSE_BYTES);
     r.may_refuse = true;
     e = serve_here(v, &r.sink);
     if (!e && v->req->conn_settings && v->req->conn_settings != v->conn_settings)
