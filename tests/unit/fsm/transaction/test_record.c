@@ -116,7 +116,7 @@ static void assert_step(const struct step_cursor *c, size_t i)
                 got->seed == want.seed && got->digest == want.digest &&
                 got->used == want.used && got->tables == want.tables &&
                 got->guarded == want.guarded && got->n_ids == i);
-    for (size_t k = 0; k < i; k++) assert_true(got->ids[k] == IDS[k]);
+    if (i > 0) assert_memory_equal(got->ids, IDS, i * sizeof *IDS);
     for (size_t k = 0; k < 2; k++) {
         const struct db_value *v = &c->stmt.params[k].value, *sent = &PARAMS[i + k].value;
 
