@@ -39,6 +39,7 @@ struct runner {
     uint64_t takeovers;
     bool in_task; /* the loop is unattended, so the standby may take it */
     uint64_t timer_ns, penalty_until_ns;
+    uint64_t slice_end_ns; /* of the inline work after this turn */
     struct task tasks[TASKS_MAX];
     size_t n_tasks;
 };
@@ -137,10 +138,11 @@ static void runner_run_tasks(struct runner *r, enum runner_level level)
     if (r->n_tasks == 0) return;
 
     uint64_t now_ns = runner_now_ns();
-    const uint64_t end_ns = now_ns + (level == RUNNER_ALONE ? STALL_NS : SLICE_NS);
     const bool guarded = runner_guard(r, now_ns);
 
-    while (guarded && r->n_tasks > 0 && now_ns < end_ns && now_ns < r->timer_ns) {
+    r->slice_end_ns = now_ns + (level == RUNNER_ALONE ? STALL_NS : SLICE_NS);
+    while (guarded && r->n_tasks > 0 && now_ns < r->slice_end_ns &&
+           now_ns < r->timer_ns) {
         const uint64_t begun_ns = now_ns;
 
         r->in_task = true;
@@ -198,7 +200,13 @@ static void *runner_standby_main(void *arg)
         (void)!read(r->timer, &expirations, sizeof expirations);
         pthread_mutex_lock(&r->lock);
         if (r->stopped) return runner_exit(r);
-        if (r->in_task && runner_now_ns() >= r->timer_ns) break;
+        const uint64_t now_ns = runner_now_ns();
+
+        if (r->in_task && now_ns >= r->timer_ns) {
+            if (now_ns >= r->slice_end_ns) break;
+            /* An earlier turn has set the timer, so this is no stall yet. */
+            runner_arm(r, now_ns, (long)(r->slice_end_ns - now_ns));
+        }
         pthread_mutex_unlock(&r->lock);
     }
     r->takeovers++;
