@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/utf8.h"
 #include "core/base/bytes.h"
 #include "core/base/conn_settings.h"
 #include "core/base/digest.h"
@@ -16,11 +17,10 @@ enum { KEY_MAX = 255 };
 
 bool build_key_is_valid(const char *key)
 {
+    const uint8_t *p = (const uint8_t *)key;
     size_t n = strlen(key);
 
-    for (size_t i = 0; i < n; i++)
-        if (key[i] < 0x20 || key[i] > 0x7e) return false;
-    return n > 0 && n <= KEY_MAX;
+    return n > 0 && n <= KEY_MAX && bytes_plain_end(p, p + n, "\x7f", 1) == p + n;
 }
 
 /* Scope and key, with a byte between them that neither can hold; two before the key of a

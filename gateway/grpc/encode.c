@@ -46,9 +46,11 @@ void grpc_put_double(struct buf *out, double value)
 
 void grpc_put_number(struct buf *out, unsigned field, uint64_t value)
 {
-    if (value == 0) return;
-    buf_append_u8(out, WIRE_TAG(field, WIRE_VARINT));
-    grpc_put_varint(out, value);
+    uint8_t *to = value ? buf_reserve(out, 1 + VARINT_MAX) : NULL;
+
+    if (to)
+        buf_advance(
+            out, (size_t)(wire_put_number(to, WIRE_TAG(field, WIRE_VARINT), value) - to));
 }
 
 void grpc_put_bytes(struct buf *out, unsigned field, const void *data, size_t len)

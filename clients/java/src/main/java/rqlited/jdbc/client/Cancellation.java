@@ -32,9 +32,8 @@ public final class Cancellation {
 
   /** Time that the application spends between two reads of a result does not count. */
   void restart() {
-    long now = Background.nowMs();
-    cancelAtMs = timeoutMs == 0 ? Long.MAX_VALUE : now + timeoutMs;
-    abandonAtMs = abandonMs == 0 ? Long.MAX_VALUE : now + abandonMs;
+    cancelAtMs = timeoutMs == 0 ? Long.MAX_VALUE : Background.nowMs() + timeoutMs;
+    abandonAtMs = abandonMs == 0 ? Long.MAX_VALUE : Background.nowMs() + abandonMs;
   }
 
   /** Sets how to cancel the running call. With null, it is abandoned at once. */
@@ -55,7 +54,8 @@ public final class Cancellation {
   }
 
   boolean isDue() {
-    return cancelled || Background.nowMs() >= Math.min(cancelAtMs, abandonAtMs);
+    long end = Math.min(cancelAtMs, abandonAtMs);
+    return cancelled || (end != Long.MAX_VALUE && Background.nowMs() >= end);
   }
 
   void poll() throws IOException {
