@@ -5,6 +5,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
@@ -55,6 +56,14 @@ class Client:
         if not line:
             sys.exit(f"the Java client failed in '{words[0]}'")
         return [int(word) for word in line.split()]
+
+    def settle(self) -> None:
+        """Wait for the JIT compiler, which would slow down the next system."""
+        for _ in range(100):
+            before = process_cpu(self.process.pid)
+            time.sleep(0.05)
+            if process_cpu(self.process.pid) - before < 0.005:
+                return
 
     def close(self) -> None:
         self.process.kill()
@@ -119,14 +128,14 @@ def start_systems(stack: ExitStack, directory: Path, releases: list[java.Release
 
 
 def measure(system: System, slice_ms: int) -> Sample:
-    server, client = system.cpu(), process_cpu(system.client.process.pid)
-    in_time, completed, aborted = system.client.call("run", slice_ms)
+    server = system.cpu()
+    in_time, completed, aborted, client_ns = system.client.call("run", slice_ms)
     if not in_time:
         sys.exit(f"no transaction completed in {slice_ms} ms; increase the milliseconds")
-    client = process_cpu(system.client.process.pid) - client
+    system.client.settle()
     system.settle()
     return Sample(in_time * 1000 / slice_ms, 100 * aborted / (completed + aborted),
-                  (system.cpu() - server) * 1000 / completed, client * 1000 / completed)
+                  (system.cpu() - server) * 1000 / completed, client_ns / 1e6 / completed)
 
 
 def measure_case(systems: list[System], case: Case, relay: Path, rounds: int, slice_ms: int) -> dict[str, list[Sample]]:

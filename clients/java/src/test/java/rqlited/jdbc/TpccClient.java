@@ -3,6 +3,7 @@ package rqlited.jdbc;
 
 import static java.lang.Integer.parseInt;
 
+import java.lang.management.ManagementFactory;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.SQLException;
@@ -86,9 +87,13 @@ public final class TpccClient {
     byUrl.clear();
   }
 
-  /** Prints the transactions completed in time, all completed ones, and the aborted attempts. */
+  /**
+   * Prints the transactions completed in time, all completed ones, the aborted attempts, and the
+   * CPU nanoseconds of the terminals.
+   */
   private void run(long durationNs) throws Exception {
     AtomicLong inTime = new AtomicLong();
+    AtomicLong cpuNs = new AtomicLong();
     AtomicLong aborts = new AtomicLong();
     Fixtures.inParallel(
         terminals.size(),
@@ -98,11 +103,12 @@ public final class TpccClient {
           while (true) {
             aborts.addAndGet(terminal.transact());
             if (System.nanoTime() - start > durationNs) {
+              cpuNs.addAndGet(ManagementFactory.getThreadMXBean().getCurrentThreadCpuTime());
               return;
             }
             inTime.incrementAndGet();
           }
         });
-    System.out.print(inTime + " " + (inTime.get() + terminals.size()) + " " + aborts);
+    System.out.print(inTime + " " + (inTime.get() + terminals.size()) + " " + aborts + " " + cpuNs);
   }
 }
