@@ -10,6 +10,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import rqlited.jdbc.client.Command;
 import rqlited.jdbc.client.Errors;
+import rqlited.jdbc.client.Lexer;
 import rqlited.jdbc.client.Session;
 import rqlited.jdbc.client.Sql;
 import rqlited.v1.Column;
@@ -88,10 +89,19 @@ public final class RqlitedResultSetMetaData extends SelfWrapper implements Resul
     return Integer.MAX_VALUE;
   }
 
+  /**
+   * As in sqlite-jdbc, an alias is nullable. NOT NULL describes only the declaration: an outer join
+   * or a subquery can still return NULL.
+   */
   @Override
   public int isNullable(int index) {
     return origin(index)
-        .map(origin -> origin.getNotNull() ? columnNoNulls : columnNullable)
+        .map(
+            origin ->
+                origin.getNotNull()
+                        && origin.getColumn().equalsIgnoreCase(columns.get(index - 1).getName())
+                    ? columnNoNulls
+                    : columnNullable)
         .orElse(columnNullableUnknown);
   }
 
@@ -171,7 +181,8 @@ public final class RqlitedResultSetMetaData extends SelfWrapper implements Resul
   /** The rows of a write in auto-commit mode arrive without origins. */
   private List<Column> describe() {
     try {
-      List<Column> now = session.describe(Command.of(source.text));
+      List<String> statements = Lexer.split(source.text);
+      List<Column> now = session.describe(Command.of(statements.get(statements.size() - 1)));
       return now.stream()
               .map(each -> each.toBuilder().clearOrigin().build())
               .toList()

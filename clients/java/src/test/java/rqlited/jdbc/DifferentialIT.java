@@ -408,6 +408,8 @@ class DifferentialIT {
             "SELECT n, id, id + 1 FROM a WHERE id = ?",
             "SELECT b.id, z.id, k FROM b JOIN a z USING (id), [c c] ORDER BY s",
             "SELECT * FROM v",
+            "SELECT s AS x, s AS S, (SELECT s FROM b) FROM a LEFT JOIN b",
+            "SELECT s AS x FROM b UNION ALL SELECT NULL",
             "SELECT id FROM a ORDER BY rowid",
             "SELECT s, value FROM a LEFT JOIN b, json_each(s)",
             "INSERT INTO b (s) VALUES (1) RETURNING id, s, 1",

@@ -127,6 +127,17 @@ class StatementIT extends SingleNode {
   }
 
   @Test
+  void scriptThatWritesHasTheOriginsOfItsLastStatement() throws Exception {
+    exec(db, "CREATE TABLE a (id INTEGER PRIMARY KEY AUTOINCREMENT)");
+    for (String last :
+        List.of("SELECT id FROM a; -- end", "INSERT INTO a VALUES (NULL) RETURNING id")) {
+      var columns = db.createStatement().executeQuery("DELETE FROM t; " + last).getMetaData();
+      assertEquals("a", columns.getTableName(1));
+      assertTrue(columns.isAutoIncrement(1));
+    }
+  }
+
+  @Test
   void misuseRunsNothing() throws Exception {
     Statement statement = db.createStatement();
     assertState("HY010", () -> statement.executeQuery("INSERT INTO t (v) VALUES (1)"));

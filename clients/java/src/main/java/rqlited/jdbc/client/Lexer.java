@@ -70,7 +70,7 @@ public final class Lexer {
   }
 
   /** Returns the statements of a script. */
-  static List<String> split(String script) {
+  public static List<String> split(String script) {
     List<String> statements = new ArrayList<>();
     for (Lexer tokens = new Lexer(script); tokens.next(); ) {
       if (!tokens.is(";")) {
