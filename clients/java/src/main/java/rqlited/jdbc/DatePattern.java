@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 package rqlited.jdbc;
 
+import java.sql.SQLException;
 import java.text.NumberFormat;
 import java.text.ParsePosition;
 import java.text.SimpleDateFormat;
@@ -11,6 +12,7 @@ import java.util.Locale;
 import java.util.TimeZone;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import rqlited.jdbc.client.Errors;
 
 /**
  * A date_string_format. It writes sqlite-jdbc's text: Gregorian years, ASCII digits, and a colon in
@@ -22,8 +24,10 @@ import java.util.regex.Pattern;
  */
 final class DatePattern {
   private static final Pattern FIELD = Pattern.compile("'[^']*'|y+|Y+|Z+");
-  private static final int FIRST_BUDDHIST_YEAR = 2300; // 1757
-  private static final int LAST_IMPERIAL_YEAR = 99;
+  // Programs use the years 1, 1753 and 9999 for the beginning and the end of time.
+  private static final int BUDDHIST_YEAR_1 = 544;
+  private static final int BUDDHIST_YEAR_1753 = 2296;
+  private static final int IMPERIAL_YEAR_9999 = 7981;
   private static final int END_OF_TIME_YEAR = 9999;
 
   private final String pattern;
@@ -41,12 +45,18 @@ final class DatePattern {
     }
   }
 
-  String format(Date date, TimeZone zone) {
+  String format(Date date, TimeZone zone) throws SQLException {
     // The default pattern is read as ISO 8601, whatever the year.
-    if (custom && readsAsLocalYear(date, zone)) {
-      return localized(zone).format(date);
+    if (!custom || !readsAsLocalYear(gregorianYear(date, zone))) {
+      return portableText(date, zone);
     }
-    return portable(zone, zone.getOffset(date.getTime()) == 0).format(date);
+    SimpleDateFormat local = localized(zone);
+    String text = local.format(date);
+    if (!readsAsLocalYear(local.getCalendar().get(Calendar.YEAR))) {
+      throw Errors.conversion(
+          "date_string_format: in this locale, it would read back as another year", null);
+    }
+    return text;
   }
 
   /** Returns null if the text does not match. */
@@ -56,21 +66,39 @@ final class DatePattern {
       return local;
     }
     Date date = portable(zone, false).parse(text, new ParsePosition(0));
-    return date == null || (local != null && readsAsLocalYear(date, zone)) ? local : date;
+    return date == null || (local != null && isLocalized(text, date, zone)) ? local : date;
   }
 
-  /**
-   * Whether the number of the date's Gregorian year is taken for a year of the locale's calendar.
-   */
-  private boolean readsAsLocalYear(Date date, TimeZone zone) {
-    Calendar fields = new GregorianCalendar(zone);
-    fields.setTime(date);
-    int year = fields.get(Calendar.YEAR);
+  /** The date is the text's Gregorian reading. Only a Gregorian year is padded to four digits. */
+  private boolean isLocalized(String text, Date date, TimeZone zone) {
+    int year = gregorianYear(date, zone);
+    return text.chars().anyMatch(c -> c > '9' && Character.isDigit(c))
+        || readsAsLocalYear(year)
+        || (calendarType().equals("japanese")
+            && year < 1000
+            && !text.equals(portableText(date, zone)));
+  }
+
+  /** Whether this number in a text is always taken for a year of the locale's calendar. */
+  private boolean readsAsLocalYear(int year) {
     return switch (calendarType()) {
-      case "buddhist" -> twoDigitYear || (year >= FIRST_BUDDHIST_YEAR && year != END_OF_TIME_YEAR);
-      case "japanese" -> twoDigitYear || year <= LAST_IMPERIAL_YEAR;
+      case "buddhist" ->
+          twoDigitYear
+              || year == BUDDHIST_YEAR_1
+              || (year >= BUDDHIST_YEAR_1753 && year != END_OF_TIME_YEAR);
+      case "japanese" -> twoDigitYear || year == IMPERIAL_YEAR_9999;
       default -> false;
     };
+  }
+
+  private static int gregorianYear(Date date, TimeZone zone) {
+    Calendar fields = new GregorianCalendar(zone);
+    fields.setTime(date);
+    return fields.get(Calendar.YEAR);
+  }
+
+  private String portableText(Date date, TimeZone zone) {
+    return portable(zone, zone.getOffset(date.getTime()) == 0).format(date);
   }
 
   private static String calendarType() {

@@ -49,7 +49,7 @@ final class Dates {
   }
 
   /** Without a calendar, text is in the JVM's time zone. */
-  Object encode(java.util.Date date, Calendar calendar) {
+  Object encode(java.util.Date date, Calendar calendar) throws SQLException {
     if (date == null) {
       return null;
     }
