@@ -11,6 +11,7 @@ import java.sql.NClob;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
+import java.sql.SQLTransientConnectionException;
 import java.sql.SQLWarning;
 import java.sql.SQLXML;
 import java.sql.Savepoint;
@@ -24,7 +25,9 @@ import java.util.Properties;
 import java.util.Set;
 import java.util.WeakHashMap;
 import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.IntSupplier;
 import rqlited.jdbc.client.Config;
 import rqlited.jdbc.client.Errors;
 import rqlited.jdbc.client.Lexer;
@@ -46,7 +49,7 @@ public final class RqlitedConnection extends SelfWrapper implements Connection {
   private int isolation = TRANSACTION_SERIALIZABLE;
   private SQLWarning warnings;
 
-  private record Mark(int id, String name, boolean outermost) implements Savepoint {
+  private record Mark(int id, String name, Session.Writes writes) implements Savepoint {
 
     @Override
     public int getSavepointId() throws SQLException {
@@ -65,27 +68,41 @@ public final class RqlitedConnection extends SelfWrapper implements Connection {
   RqlitedConnection(Config config, int loginTimeoutSeconds) throws SQLException {
     this.config = config;
     dates = new Dates(config);
-    session = new Session(config, Math.max(0, loginTimeoutSeconds) * 1000L);
+    IntSupplier remainingMs = countdown(loginTimeoutSeconds);
+    session = new Session(config, remainingMs.getAsInt());
     metaData = new RqlitedDatabaseMetaData(this);
     if (!config.unknownProperties().isEmpty()) {
       warnings =
           new SQLWarning("ignored unknown properties: " + config.unknownProperties(), "01S00");
     }
     for (var pragma : config.initialPragmas().entrySet()) {
-      initialize(pragma.getKey().key, pragma.getValue());
+      initialize(pragma.getKey().key, pragma.getValue(), remainingMs);
     }
+    session.setNetworkTimeoutMs(0);
+  }
+
+  /** Supplies the milliseconds that are left: at least 1, or 0 if there is no limit. */
+  private static IntSupplier countdown(int seconds) {
+    long endNs = System.nanoTime() + TimeUnit.SECONDS.toNanos(seconds);
+    return () -> {
+      long leftMs = TimeUnit.NANOSECONDS.toMillis(endNs - System.nanoTime());
+      return seconds <= 0 ? 0 : (int) Math.min(Math.max(1, leftMs), Integer.MAX_VALUE);
+    };
   }
 
   /** Reads first, so that a pool's connections do not each wait for the write lease. */
-  private void initialize(String pragma, int value) throws SQLException {
+  private void initialize(String pragma, int value, IntSupplier remainingMs) throws SQLException {
     try (Statement statement = createStatement()) {
+      session.setNetworkTimeoutMs(remainingMs.getAsInt());
       if (statement.executeQuery("PRAGMA " + pragma).getInt(1) != value) {
+        session.setNetworkTimeoutMs(remainingMs.getAsInt());
         statement.execute("PRAGMA " + pragma + " = " + value);
       }
     } catch (SQLException e) {
       if (!Errors.isNotPermitted(e)) {
         close();
-        throw e;
+        throw new SQLTransientConnectionException(
+            "cannot set " + pragma + ": " + e.getMessage(), "08001", e);
       }
       SQLWarning warning = new SQLWarning("ignored " + pragma + ": " + e.getMessage(), "01S00", e);
       warning.setNextWarning(warnings);
@@ -193,8 +210,7 @@ public final class RqlitedConnection extends SelfWrapper implements Connection {
    */
   @Override
   public Savepoint setSavepoint(String name) throws SQLException {
-    boolean outermost = session.leaveAutoCommitForSavepoint() && !session.inTransaction();
-    Savepoint savepoint = new Mark(savepoints.incrementAndGet(), name, outermost);
+    Savepoint savepoint = new Mark(savepoints.incrementAndGet(), name, session.prepareSavepoint());
     control("SAVEPOINT ", savepoint);
     return savepoint;
   }
@@ -202,9 +218,7 @@ public final class RqlitedConnection extends SelfWrapper implements Connection {
   @Override
   public void rollback(Savepoint savepoint) throws SQLException {
     control("ROLLBACK TO ", savepoint);
-    if (((Mark) savepoint).outermost) {
-      session.forgetWrites();
-    }
+    session.restoreWrites(((Mark) savepoint).writes);
   }
 
   @Override
@@ -298,9 +312,18 @@ public final class RqlitedConnection extends SelfWrapper implements Connection {
     return warnings;
   }
 
+  /** By default, this is the only call that HikariCP always makes when a connection returns. */
   @Override
   public void clearWarnings() {
     warnings = null;
+    if (session.isManualBySavepoint() && Hikari.isTakingBack()) {
+      endRequest();
+    }
+  }
+
+  @Override
+  public void endRequest() {
+    session.returnToPool();
   }
 
   @Override

@@ -30,8 +30,8 @@ public final class Transactions {
   public static <T> T transact(DataSource source, Work<T> work) throws SQLException {
     try (Connection connection = source.getConnection()) {
       Session session = connection.unwrap(RqlitedConnection.class).session;
-      if (!session.isAutoCommit() && session.inTransaction() && !session.hasOpenWrites()) {
-        connection.rollback(); // a pool's test query has begun it
+      if (Hikari.isPool(source) && !session.isAutoCommit() && session.hasOnlyRead()) {
+        connection.rollback(); // the pool's test query or initial SQL has begun it
       }
       return transact(connection, work);
     }
@@ -44,9 +44,14 @@ public final class Transactions {
    */
   public static <T> T transact(Connection connection, Work<T> work) throws SQLException {
     Session session = connection.unwrap(RqlitedConnection.class).session;
-    if (session.inTransaction()) {
+    if (session.isInTransact()) {
       throw Errors.misuse(
-          "a transaction is already open; nothing was run; commit or roll back before transact()");
+          "transact() cannot be nested; nothing was run; call the inner work directly");
+    }
+    if (session.inTransaction() || session.isAborted()) {
+      throw Errors.misuse(
+          "a transaction is already open; nothing was run; commit or roll back before transact();"
+              + " if the pool's own SQL began it, set HikariCP's isolateInternalQueries=true");
     }
     boolean autoCommit = connection.getAutoCommit();
     // After the SQL COMMIT, only a change of mode makes the driver send BEGIN again.

@@ -9,6 +9,7 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.nio.ByteBuffer;
+import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -22,6 +23,11 @@ final class LossyRelay implements AutoCloseable {
 
   /** The response to the next request with this text is lost. */
   volatile String loseAfter;
+
+  /** Runs before the next request with its text is passed on. */
+  volatile Interlude interlude;
+
+  record Interlude(String text, Callable<?> action) {}
 
   /** Clears RunRequest.column_origins, which an older server does not know. */
   volatile boolean hidesOrigins;
@@ -55,7 +61,7 @@ final class LossyRelay implements AutoCloseable {
   }
 
   private Void copyFrames(Socket from, Socket to, AtomicInteger doomed, boolean request)
-      throws IOException {
+      throws Exception {
     try (from;
         to) {
       DataInputStream in = new DataInputStream(from.getInputStream());
@@ -69,10 +75,16 @@ final class LossyRelay implements AutoCloseable {
           loseAfter = null;
           doomed.set(stream);
         }
+        Interlude next = interlude;
+        if (request && next != null && new String(payload, ISO_8859_1).contains(next.text)) {
+          interlude = null;
+          next.action.call();
+        }
         if (request && hidesOrigins && new String(payload, ISO_8859_1).endsWith("\300\2\1")) {
           payload[payload.length - 1] = 0;
         }
         if (silent && !request) {
+          lost.addAndGet(endsStream ? 1 : 0);
           continue;
         }
         if (endsStream && request) {

@@ -9,9 +9,11 @@ import static rqlited.jdbc.Fixtures.inParallel;
 import static rqlited.jdbc.Fixtures.scalar;
 
 import com.zaxxer.hikari.HikariDataSource;
+import java.lang.reflect.Proxy;
 import java.sql.Connection;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
+import javax.sql.DataSource;
 import org.junit.jupiter.api.Test;
 
 class RetryIT extends SingleNode {
@@ -92,5 +94,75 @@ class RetryIT extends SingleNode {
     assertState("HY010", () -> Transactions.transact(db, work));
     assertEquals(2, runs.get());
     assertEquals("1,11", stored());
+  }
+
+  @Test
+  void nestedCallIsRefusedBeforeTheFirstStatement() throws Exception {
+    Transactions.transact(
+        db,
+        tx -> {
+          assertState("HY010", () -> Transactions.transact(tx, inner -> null));
+          assertState("HY010", () -> Transactions.transact(sharing(tx), inner -> null));
+          insert(tx, 1);
+          return null;
+        });
+    assertEquals("1", stored());
+  }
+
+  @Test
+  void sharedConnectionKeepsItsCallersTransaction() throws Exception {
+    db.setAutoCommit(false);
+    scalar(db, "SELECT count(*) FROM t");
+    insert(other, 1);
+    assertState("HY010", () -> Transactions.transact(sharing(db), tx -> null));
+    insert(db, 2);
+    assertState("40001", db::commit);
+    db.rollback();
+    assertState("23505", () -> exec(db, "INSERT OR ROLLBACK INTO t (v) VALUES (1)"));
+    assertState("HY010", () -> Transactions.transact(sharing(db), tx -> null));
+    assertState("25000", () -> insert(db, 3));
+  }
+
+  @Test
+  void poolsOwnPragmasAreNoObstacle() throws Exception {
+    for (String options : List.of("", "?immediate=true")) {
+      try (HikariDataSource pool = new HikariDataSource()) {
+        pool.setJdbcUrl(Node.url(node) + options);
+        pool.setMaximumPoolSize(1);
+        pool.setAutoCommit(false);
+        pool.setConnectionInitSql("PRAGMA foreign_keys=ON");
+        pool.setConnectionTestQuery(options.isEmpty() ? null : "PRAGMA user_version");
+        Object one = Transactions.transact(pool, tx -> scalar(tx, "SELECT 1"));
+        assertEquals(1, one);
+      }
+    }
+  }
+
+  @Test
+  void poolsOwnWritesAreNotDiscarded() throws Exception {
+    for (String sql : List.of("PRAGMA user_version = 1", "CREATE TEMP TABLE s (v)")) {
+      try (HikariDataSource pool = new HikariDataSource()) {
+        pool.setJdbcUrl(Node.url(node));
+        pool.setMaximumPoolSize(1);
+        pool.setAutoCommit(false);
+        pool.setConnectionInitSql(sql);
+        var refusal = assertState("HY010", () -> Transactions.transact(pool, tx -> null));
+        assertTrue(refusal.getMessage().contains("isolateInternalQueries=true"));
+      }
+    }
+  }
+
+  /** Like Spring's TransactionAwareDataSourceProxy, it lends a connection that is in use. */
+  private static DataSource sharing(Connection connection) {
+    ClassLoader loader = RetryIT.class.getClassLoader();
+    Object lent =
+        Proxy.newProxyInstance(
+            loader,
+            new Class<?>[] {Connection.class},
+            (self, method, args) ->
+                method.getName().equals("close") ? null : method.invoke(connection, args));
+    return (DataSource)
+        Proxy.newProxyInstance(
+            loader, new Class<?>[] {DataSource.class}, (self, method, args) -> lent);
   }
 }

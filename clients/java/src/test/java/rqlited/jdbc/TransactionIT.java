@@ -4,15 +4,18 @@ package rqlited.jdbc;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static rqlited.jdbc.Fixtures.assertState;
 import static rqlited.jdbc.Fixtures.await;
 import static rqlited.jdbc.Fixtures.exec;
 import static rqlited.jdbc.Fixtures.scalar;
 
+import com.zaxxer.hikari.HikariDataSource;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.PreparedStatement;
+import java.sql.SQLException;
 import java.sql.SQLNonTransientException;
 import java.sql.SQLTransactionRollbackException;
 import java.sql.Savepoint;
@@ -187,6 +190,57 @@ class TransactionIT extends SingleNode {
   }
 
   @Test
+  void rollbackSucceedsIfAnInnerSavepointHasUndoneTheWrites() throws Exception {
+    Savepoint outer = db.setSavepoint();
+    Savepoint inner = db.setSavepoint();
+    insert(db, 1);
+    db.rollback(inner);
+    db.releaseSavepoint(inner);
+    db.releaseSavepoint(outer);
+    db.rollback();
+    assertNull(stored());
+  }
+
+  @Test
+  void savepointDoesNotTurnAutoCommitOffForTheNextBorrower() throws Exception {
+    try (HikariDataSource pool = new HikariDataSource()) {
+      pool.setJdbcUrl(Node.url(node));
+      pool.setMaximumPoolSize(1);
+      int value = 0;
+      for (String end : List.of("commit", "rollback", "nothing")) {
+        try (Connection first = pool.getConnection()) {
+          first.setSavepoint();
+          insert(first, ++value);
+          if (end.equals("commit")) {
+            first.commit();
+          } else if (end.equals("rollback")) {
+            first.rollback();
+          }
+        }
+        try (Connection next = pool.getConnection()) {
+          insert(next, ++value);
+        }
+      }
+    }
+    assertEquals("1,2,4,6", stored());
+  }
+
+  @Test
+  void onlyAPoolRestoresAutoCommitAndOnlyAfterASavepoint() throws Exception {
+    db.releaseSavepoint(db.setSavepoint());
+    db.commit();
+    db.clearWarnings();
+    insert(db, 1);
+    db.rollback();
+    db.endRequest();
+    insert(db, 2);
+    db.setAutoCommit(false);
+    db.endRequest();
+    insert(db, 3);
+    assertEquals("2", stored());
+  }
+
+  @Test
   void savepointOfAutoCommitModeHonoursImmediate() throws Exception {
     try (Connection holder = node.connect("immediate=true");
         Connection waiter = node.connect("busy_timeout=0")) {
@@ -254,5 +308,23 @@ class TransactionIT extends SingleNode {
       }
     }
     assertNull(stored());
+  }
+
+  /** The node responds again, so a commit with time of its own would succeed. */
+  @Test
+  void waitForAHeartbeatCountsTowardsTheNetworkTimeoutOfCommit() throws Exception {
+    for (boolean byMode : List.of(false, true)) {
+      try (LossyRelay relay = new LossyRelay(node);
+          Connection cut =
+              DriverManager.getConnection(relay.url() + "?connect_timeout=1h&concurrent=true")) {
+        cut.setAutoCommit(false);
+        insert(cut, byMode ? 1 : 2);
+        relay.silent = true;
+        await("a lost heartbeat", () -> relay.lost.get() > 0);
+        relay.silent = false;
+        cut.setNetworkTimeout(Runnable::run, 300);
+        assertThrows(SQLException.class, byMode ? () -> cut.setAutoCommit(true) : cut::commit);
+      }
+    }
   }
 }

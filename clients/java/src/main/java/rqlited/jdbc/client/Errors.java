@@ -20,6 +20,7 @@ public final class Errors {
   static final int SQLITE_BUSY = 5;
   static final int SQLITE_READONLY = 8;
   static final int SQLITE_INTERRUPT = 9;
+  static final int SQLITE_SCHEMA = 17;
   static final int SQLITE_TOOBIG = 18;
   static final int SQLITE_CONSTRAINT = 19;
   static final int SQLITE_MISMATCH = 20;

@@ -20,11 +20,20 @@ final class ReadOnlyMode {
   private static final int WRITES = 3;
   private static final Long TEMP = 1L;
 
-  private ReadOnlyMode() {}
+  private final Session session;
+  private final Cancellation limit;
+  private final long maxRows;
+  private final int retryTimeoutMs;
+
+  ReadOnlyMode(Session session, Cancellation limit, long maxRows, int retryTimeoutMs) {
+    this.session = session;
+    this.limit = limit;
+    this.maxRows = maxRows;
+    this.retryTimeoutMs = retryTimeoutMs;
+  }
 
   /** As {@link Session#run}, whose lock the caller holds. */
-  static Reply run(Session session, List<Command> commands, Cancellation limit, long maxRows)
-      throws SQLException {
+  Reply run(List<Command> commands) throws SQLException {
     Sql sql = commands.get(0).sql();
     if (commands.stream().noneMatch(each -> each.sql().mayModify() || each.sql().mayCommit(true))) {
       return session.submit(QUERY_ONLY, commands, limit, maxRows);
@@ -32,7 +41,7 @@ final class ReadOnlyMode {
     if (sql.isSingle()
         && sql.changesRows()
         && commands.stream().allMatch(command -> command.sql() == sql)) {
-      return session.submit(restriction(session, sql), commands, limit, maxRows);
+      return submitChecked(commands);
     }
     Reply last = null;
     for (Command command : commands) {
@@ -41,29 +50,47 @@ final class ReadOnlyMode {
         if (last != null && !last.discardRows()) {
           return last;
         }
-        RunRequest fields = restriction(session, statement.sql());
-        last = session.submit(fields, List.of(statement), limit, maxRows).after(last, sameCommand);
+        last = submitChecked(List.of(statement)).after(last, sameCommand);
         sameCommand = true;
       }
     }
     return last;
   }
 
+  /**
+   * Runs commands that share one statement. If the schema changes after the check, the server runs
+   * nothing, so both are repeated.
+   */
+  private Reply submitChecked(List<Command> commands) throws SQLException {
+    long deadlineMs = Background.nowMs() + retryTimeoutMs;
+    while (true) {
+      Reply reply = session.submit(restriction(commands.get(0).sql()), commands, limit, maxRows);
+      boolean stale =
+          reply.error() != null
+              && reply.error().getErrorCode() == Errors.SQLITE_SCHEMA
+              && reply.counts().isEmpty();
+      if (!stale || session.isAborted() || limit.isDue() || Background.nowMs() >= deadlineMs) {
+        return reply;
+      }
+      reply.close();
+    }
+  }
+
   /** Returns the fields that keep this statement from changing the main database. */
-  private static RunRequest restriction(Session session, Sql statement) throws SQLException {
+  private RunRequest restriction(Sql statement) throws SQLException {
     return switch (statement.isSingle() ? statement.verb() : Sql.Verb.OTHER) {
       case QUERY, PRAGMA -> QUERY_ONLY;
       case BEGIN, END -> RunRequest.getDefaultInstance();
       default -> {
         long schema = (Long) session.query("PRAGMA schema_version").get(0)[0];
-        yield sparesMain(session, statement)
+        yield sparesMain(statement)
             ? RunRequest.newBuilder().setSchemaVersion(schema + 1).build()
             : QUERY_ONLY;
       }
     };
   }
 
-  private static boolean sparesMain(Session session, Sql statement) throws SQLException {
+  private boolean sparesMain(Sql statement) throws SQLException {
     try {
       return session.query("EXPLAIN " + statement.text).stream()
           .noneMatch(ReadOnlyMode::writesToMain);

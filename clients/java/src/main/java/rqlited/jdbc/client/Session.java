@@ -47,7 +47,7 @@ public final class Session {
   }
 
   /** What has become of the latest writes since commit() or rollback(). */
-  private enum Writes {
+  public enum Writes {
     NONE,
     OPEN,
     COMMITTED_BY_SQL,
@@ -71,6 +71,9 @@ public final class Session {
 
   /** The transaction exceeded a size limit, and no request has succeeded since. */
   private SQLException tooLarge;
+
+  /** A savepoint turned auto-commit off. A pool does not see that, and so does not undo it. */
+  private volatile boolean manualBySavepoint;
 
   private volatile Writes writes = Writes.NONE;
   private volatile Locking locking = Locking.CONFIGURED;
@@ -115,7 +118,7 @@ public final class Session {
       }
       commitFailure = null;
       return config.readOnly && !readOnly
-          ? ReadOnlyMode.run(this, commands, cancellation, maxRows)
+          ? new ReadOnlyMode(this, cancellation, maxRows, config.retryTimeoutMs).run(commands)
           : submit(null, commands, cancellation, maxRows);
     } finally {
       lock.unlock();
@@ -172,27 +175,58 @@ public final class Session {
     this.locking = locking;
   }
 
-  public boolean hasOpenWrites() {
-    return inTransaction() && writes == Writes.OPEN;
+  /** Only Transactions.transact() overrides the locking, for as long as its work runs. */
+  public boolean isInTransact() {
+    return locking != Locking.CONFIGURED;
   }
 
-  /** Call this before a SAVEPOINT. Returns whether auto-commit mode was on. */
-  public boolean leaveAutoCommitForSavepoint() {
+  public boolean isAborted() {
+    return phase == Phase.ABORTED;
+  }
+
+  /** Whether a transaction is open, and the server has no write of it to commit. */
+  public boolean hasOnlyRead() {
+    return inTransaction() && state.getReadOnly();
+  }
+
+  /** Call this before a SAVEPOINT. Leaves auto-commit mode, and returns the state to restore. */
+  public Writes prepareSavepoint() {
     acquire();
     try {
-      if (!isAutoCommit()) {
-        return false;
+      if (isAutoCommit()) {
+        phase = Phase.SAVEPOINT;
+        manualBySavepoint = true;
+        if (!inTransaction()) {
+          writes = Writes.NONE;
+        }
       }
-      phase = Phase.SAVEPOINT;
-      return true;
+      return writes;
     } finally {
       lock.unlock();
     }
   }
 
-  /** Call this after a rollback to the savepoint that began the transaction. */
-  public void forgetWrites() {
-    writes = Writes.NONE;
+  /** Call this after a rollback to a savepoint. */
+  public void restoreWrites(Writes atSavepoint) {
+    writes = atSavepoint;
+  }
+
+  public boolean isManualBySavepoint() {
+    return manualBySavepoint && !isAutoCommit();
+  }
+
+  /** Restores auto-commit mode if a savepoint left it. Like close(), that rolls back. */
+  public void returnToPool() {
+    Cancellation limit = newCancellation(0);
+    acquire();
+    try {
+      if (!closed && isManualBySavepoint()) {
+        endTransaction(limit);
+        phase = Phase.AUTOCOMMIT;
+      }
+    } finally {
+      lock.unlock();
+    }
   }
 
   /** Runs one of the driver's own queries. It joins an open transaction, but starts none. */
@@ -242,9 +276,13 @@ public final class Session {
   }
 
   public void setAutoCommit(boolean on) throws SQLException {
+    Cancellation limit = newCancellation(0);
     acquire();
     try {
       checkOpen();
+      if (!on) {
+        manualBySavepoint = false;
+      }
       boolean released = phase == Phase.SAVEPOINT && !inTransaction();
       if (on == isAutoCommit() && !released) {
         return;
@@ -259,7 +297,7 @@ public final class Session {
       }
       try {
         if (phase != Phase.PENDING) {
-          commit();
+          commit(limit);
         }
       } finally {
         if (!inTransaction()) {
@@ -272,10 +310,13 @@ public final class Session {
   }
 
   public void commit() throws SQLException {
+    commit(newCancellation(0));
+  }
+
+  private void commit(Cancellation limit) throws SQLException {
     acquire();
     try {
       checkManual();
-      Cancellation limit = newCancellation(0);
       boolean discarded = writes == Writes.ROLLED_BACK_BY_SQL && !inTransaction();
       if (commitFailure == null && inTransaction() && !state.getReadOnly()) {
         try {
@@ -381,16 +422,12 @@ public final class Session {
   }
 
   private Reply inspect(Command command, boolean describe) throws SQLException {
+    Cancellation limit = newCancellation(0);
     acquire();
     try {
       checkOpen();
       return checked(
-          send(
-              request().setDescribe(describe),
-              null,
-              List.of(command),
-              newCancellation(0),
-              Long.MAX_VALUE));
+          send(request().setDescribe(describe), null, List.of(command), limit, Long.MAX_VALUE));
     } finally {
       lock.unlock();
     }
