@@ -12,6 +12,7 @@ import static rqlited.jdbc.Fixtures.scalar;
 import java.nio.file.Files;
 import java.sql.BatchUpdateException;
 import java.sql.Connection;
+import java.sql.DriverManager;
 import java.util.List;
 import java.util.Locale;
 import org.junit.jupiter.api.Test;
@@ -26,6 +27,7 @@ class PropertiesIT extends SingleNode {
             "open_mode=1",
             "open_mode=65&immediate=true&user_version=3",
             "readOnly=true",
+            "immutable=1",
             "query_only=1")) {
       try (Connection reader = node.connectWith(options)) {
         reader.setReadOnly(false); // as pools do
@@ -94,9 +96,59 @@ class PropertiesIT extends SingleNode {
   }
 
   @Test
+  void readOnlyConnectionChecksAgainAfterASchemaChange() throws Exception {
+    for (boolean autoCommit : List.of(true, false)) {
+      try (LossyRelay relay = new LossyRelay(node);
+          Connection reader = DriverManager.getConnection(relay.url() + "?open_mode=1")) {
+        exec(reader, "CREATE TEMP TABLE s (v)");
+        reader.setAutoCommit(autoCommit);
+        relay.interlude =
+            new LossyRelay.Interlude(
+                "EXPLAIN", () -> db.createStatement().execute("CREATE TABLE u (v); DROP TABLE u"));
+        exec(reader, "INSERT INTO s VALUES (1)");
+        reader.setAutoCommit(true);
+        assertEquals(1, scalar(reader, "SELECT count(*) FROM s"));
+      }
+    }
+  }
+
+  @Test
+  void requestForAnotherUserIsNeverIgnored() throws Exception {
+    String url = Node.url(node) + "?user=admin";
+    assertState(
+        "08001", () -> DriverManager.getConnection(url, Fixtures.properties("username=reader")));
+    DriverManager.getConnection(url, Fixtures.properties("username=admin&user.name=root")).close();
+  }
+
+  @Test
+  void loginTimeoutLimitsOnlyTheInitialPragmas() throws Exception {
+    var source = new RqlitedDataSource(Node.url(node) + "?user_version=7");
+    source.setLoginTimeout(1);
+    db.setAutoCommit(false);
+    insert(db, 1);
+    assertState("08001", source::getConnection);
+    db.rollback();
+    source.setLoginTimeout(60);
+    try (Connection connected = source.getConnection()) {
+      assertEquals(0, connected.getNetworkTimeout());
+      assertEquals(7, scalar(connected, "PRAGMA user_version"));
+    }
+  }
+
+  @Test
   void requestForTlsIsNeverIgnored() throws Exception {
     for (String option :
-        List.of("ssl=true", "useSSL=TRUE", "sslmode=verify-full", "encrypt=true")) {
+        List.of(
+            "ssl=true",
+            "useSSL=TRUE",
+            "sslmode=verify-full",
+            "encrypt=true",
+            "secure=true",
+            "tlsCa=f",
+            "tls-ca=f",
+            "ssl_ca=f",
+            "sslrootcert=f",
+            "sslkey=f")) {
       assertTrue(
           assertState("08001", () -> node.connectWith(option)).getMessage().contains("tls=true"));
     }

@@ -101,6 +101,11 @@ public final class Config {
         throw Errors.configuration(
             "the property " + property.getKey() + " does not enable encryption; set tls=true");
       }
+      if (ForeignProperties.requiresOtherUser(
+          property.getKey(), property.getValue(), get(Option.USER))) {
+        throw Errors.configuration(
+            "the property " + property.getKey() + " does not override the user; set user instead");
+      }
     }
   }
 

@@ -37,17 +37,28 @@ final class ForeignProperties {
   }
 
   static boolean requiresTls(String key, String value) {
+    if (normalize(key).matches("(ssl|tls)(ca|rootcert|cert|key)")) {
+      return !value.isEmpty();
+    }
     return normalize(key)
-            .matches("(use|require|enable)?(ssl|tls)(mode|enabled|connection)?|encrypt")
+            .matches("(use|require|enable)?(ssl|tls)(mode|enabled|connection)?|encrypt|secure")
         && (isTrue(value)
             || normalize(value).matches("required?|verify.*|strict|mandatory")
             || (key.equals("ssl") && value.isEmpty())); // true in pgjdbc
   }
 
   static boolean requiresReadOnly(String key, String value) {
-    return normalize(key).matches("readonly|queryonly")
+    return normalize(key).matches("readonly|queryonly|immutable")
         ? isTrue(value)
         : key.equals("mode") && value.equals("ro");
+  }
+
+  /** The JVM's user.name is no login, so the key is not normalized. */
+  static boolean requiresOtherUser(String key, String value, String user) {
+    return key.matches("(?i)user[-_]?name")
+        && !value.isEmpty()
+        && !user.isEmpty()
+        && !value.equals(user);
   }
 
   static boolean isTrue(String value) {
