@@ -41,12 +41,9 @@ void evidence_add_commit(struct evidence *e, const struct tail_commit *commit,
     if (commit->has_rejection) e->rest.rejection = index;
     if (counts.has_write && commit->is_partial) e->rest.partial_write = index;
     if (counts.has_write && !commit->is_partial) e->rest.write = index;
-    if (commit->drew_random) e->rest.random_tables |= commit->written_tables;
-    if (commit->missed_tables & e->rest.random_tables) e->rest.has_missed_row = true;
-    if (is_equal) {
-        e->rest.random_tables = 0;
-        e->rest.has_missed_row = false;
-    }
+    e->rest.uses_random |= commit->uses_random;
+    e->rest.has_missed_row |= commit->has_miss && e->rest.uses_random;
+    if (is_equal) e->rest.uses_random = e->rest.has_missed_row = false;
     for (struct evidence_doubt *d = e->doubts; d < e->doubts + e->n_doubts; d++) {
         if (d->is_current) {
             const bool has_effect = !d->is_feature || counts.has_write;

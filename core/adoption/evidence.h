@@ -28,8 +28,8 @@ struct evidence { /* zeroed at first */
     struct evidence_rest {
         uint64_t write, partial_write, rejection; /* the last entry with one, or 0 */
         /* Since the rows were last equal: */
-        uint64_t random_tables; /* written by commits that drew random values */
-        bool has_missed_row; /* a later write searched one of them, and changed nothing */
+        bool uses_random;    /* as in struct tail_commit */
+        bool has_missed_row; /* a miss in such a commit, or after it */
     } rest;                  /* after the position */
     struct evidence_doubt doubts[EVIDENCE_DOUBTS_MAX];
     size_t n_doubts;

@@ -37,7 +37,7 @@ struct table {
     int number;
     struct rows sides[DIFF_SIDES];
     struct buf touched; /* keys, each after its length */
-    bool is_listed, was_compared, needs_scan;
+    bool is_listed, was_compared, needs_scan, is_marked;
     bool is_suspect; /* a schema change may replace its rows, but keep its definition */
     char name[];
 };
@@ -311,6 +311,8 @@ static void diff_advance(struct diff *d, bool is_current)
         t->needs_scan = t->is_suspect = false;
         buf_fini(&t->touched);
     }
+    for (struct table *t = d->tables; t && !d->counts.rows[GRADE_OTHER]; t = t->next)
+        t->is_marked = false;
     d->touched_bytes = 0;
     for (int i = 0; i < DIFF_SIDES; i++) sqlite3_reset(d->sides[i].versions);
 }
@@ -378,6 +380,32 @@ void diff_note_row(struct diff *d, sqlite3 *db, int op, const char *table,
     if (op != SQLITE_INSERT) diff_note_key(d, t, db, old_rowid, sqlite3_preupdate_old);
     if (op == SQLITE_INSERT || (op == SQLITE_UPDATE && !keeps_key))
         diff_note_key(d, t, db, new_rowid, sqlite3_preupdate_new);
+}
+
+void diff_mark_random(struct diff *d, const char *table)
+{
+    struct table *t = diff_add_table(d, table); /* its creation may be uncommitted */
+
+    if (t) t->is_marked = true;
+    diff_check(d, t ? SQLITE_OK : SQLITE_NOMEM);
+}
+
+bool diff_is_marked(const struct diff *d, const char *table)
+{
+    for (const struct table *t = d->tables; t; t = t->next)
+        if (t->is_marked && (!table || strcmp(t->name, table) == 0)) return true;
+    return false;
+}
+
+bool diff_may_be_computed(const struct diff *d, const char *table, const char *column)
+{
+    const struct table *t = diff_find_table(d, table);
+    const struct rows *r = t && !t->is_suspect ? &t->sides[DIFF_REPLAY] : NULL;
+
+    for (int i = 0; r && i < (int)r->generated.len; i++)
+        if (sqlite3_stricmp(sqlite3_column_name(r->scan, r->n_keys + i), column) == 0)
+            return r->generated.data[i] || strcasestr(r->definition, "STORED");
+    return true;
 }
 
 /* --- results --------------------------------------------------------------------------- */

@@ -45,6 +45,13 @@ void diff_note_row(struct diff *d, struct sqlite3 *db, int op, const char *table
 void diff_update(struct diff *d, bool read_clock, bool drew_random);
 struct diff_counts diff_counts(const struct diff *d);
 
+/* A mark says that a table may hold random values, and lasts until all rows are equal. NULL stands
+ * for any table. */
+void diff_mark_random(struct diff *d, const char *table);
+bool diff_is_marked(const struct diff *d, const char *table);
+/* False only if the column cannot get its value from a default that calls a function. */
+bool diff_may_be_computed(const struct diff *d, const char *table, const char *column);
+
 /* Is there a value that differs in both? */
 bool diff_overlaps(struct diff *d, struct diff *other);
 

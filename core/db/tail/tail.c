@@ -9,7 +9,6 @@
 #include <strings.h>
 #include <time.h>
 
-#include "core/base/fnv.h"
 #include "core/base/sip.h"
 #include "core/db/conn/bind.h"
 #include "core/db/tail/diff.h"
@@ -49,9 +48,14 @@ struct tail {
     bool has_foreign_keys;     /* now or earlier */
     struct tail_commit commit; /* so far; its end is the current statement */
     uint64_t draws;            /* of the current statement */
-    uint64_t read_tables;      /* likewise; see tail_table_bit() */
-    bool modifies_rows;        /* it has an UPDATE or a DELETE */
-    struct why refusal;        /* code 0: none */
+    struct tail_access {
+        bool modifies_rows; /* it has an UPDATE or a DELETE */
+        bool reads_marked;  /* a table; see diff_mark_random() */
+        bool reads_random;  /* a computed column of such a table */
+        bool spreads_draws; /* what it draws can reach other columns than computed ones */
+    } access;               /* of the current statement */
+    bool hides_reads; /* see tail_hides_reads(); in the schema or any statement so far */
+    struct why refusal; /* code 0: none */
 };
 
 static int64_t tail_cpu_ns(void)
@@ -108,12 +112,12 @@ static void tail_report_commit(struct tail *t)
     if (t->deadline_ns) t->deadline_ns += tail_cpu_ns() - begun_ns;
 }
 
-/* SQLite's own tables have none, because DDL modifies them without counting changes. */
-static uint64_t tail_table_bit(const char *table)
+/* The authorizer sees neither the columns of such joins, nor the copy of a whole table. */
+static bool tail_hides_reads(const char *sql)
 {
-    return strncmp(table, "sqlite_", 7) == 0
-               ? 0
-               : UINT64_C(1) << fnv_text(FNV_BEGIN, table) % 64;
+    return !sqlite3_strlike("%FROM%USING%", sql, 0) ||
+           !sqlite3_strlike("%NATURAL%JOIN%", sql, 0) ||
+           !sqlite3_strlike("%INTO%SELECT%*%FROM%", sql, 0);
 }
 
 static void tail_note_row(void *arg, sqlite3 *db, int op, const char *schema,
@@ -123,7 +127,9 @@ static void tail_note_row(void *arg, sqlite3 *db, int op, const char *schema,
     struct tail *t = arg;
     struct diff *const *diffs = t->o->observer.diffs;
 
-    t->commit.written_tables |= tail_table_bit(table);
+    if (t->commit.drew_random || t->access.reads_marked)
+        diff_mark_random(diffs[0], table);
+    t->access.spreads_draws |= op == SQLITE_UPDATE; /* an upsert can read `excluded` */
     /* Without this hook, SQLite would empty the table at once. */
     if (t->may_truncate) t->deadline_ns += ROW_DELETION_NS;
     for (int i = 0; i < TAIL_DIFFS && diffs[i] && strcmp(schema, "main") == 0; i++)
@@ -222,14 +228,24 @@ static int tail_authorize(void *arg, int action, const char *a, const char *b,
                           const char *schema, const char *trigger)
 {
     struct tail *t = arg;
+    const struct diff *d = t->o->observer.diffs[0];
 
-    (void)schema, (void)trigger;
+    (void)schema;
     for (int i = 0; i < TAIL_DIFFS && t->o->observer.diffs[i]; i++)
         diff_note_action(t->o->observer.diffs[i], action, a, b);
     if (action == SQLITE_READ && a && b) tail_note_json(t, a, b);
-    if (action == SQLITE_READ && a) t->read_tables |= tail_table_bit(a);
+    if (action == SQLITE_READ && a && b && d) {
+        const bool is_marked = diff_is_marked(d, a);
+
+        t->access.reads_marked |= is_marked;
+        t->access.reads_random |= is_marked && diff_may_be_computed(d, a, b);
+        t->access.spreads_draws |= trigger && diff_may_be_computed(d, a, b);
+    }
+    if (action == SQLITE_FUNCTION)
+        t->access.spreads_draws |= !strncasecmp(b, "random", 6);
+    /* DDL modifies SQLite's own tables without counting changes. */
     if (action == SQLITE_UPDATE || action == SQLITE_DELETE)
-        t->modifies_rows |= tail_table_bit(a) != 0;
+        t->access.modifies_rows |= strncmp(a, "sqlite_", 7) != 0;
     if (action == SQLITE_PRAGMA) return tail_authorize_pragma(t, a);
     if (action == SQLITE_ATTACH && (!a || (*a && strcmp(a, ":memory:") != 0))) {
         tail_refuse(t, "a statement on another file");
@@ -257,6 +273,7 @@ static void tail_note_sql(struct tail *t, const char *sql)
 {
     calls_note_sql(&t->calls, sql);
     t->has_foreign_keys |= release_declares_foreign_key(sql);
+    t->hides_reads |= tail_hides_reads(sql);
 }
 
 /* The callbacks of sqlite3_exec() for each built-in function, and for each schema object. */
@@ -600,8 +617,8 @@ static bool tail_run_statement(struct tail *t, const struct tail_statement *st,
     sqlite3_stmt *s = NULL;
 
     *t->doubt = '\0';
-    t->draws = t->read_tables = 0;
-    t->modifies_rows = false;
+    t->draws = 0;
+    t->access = (struct tail_access){0};
     bool ok = tail_succeeded(t, sqlite3_prepare_v2(t->db, *sql, -1, &s, sql));
 
     t->calls.names_feature = *t->doubt;
@@ -618,11 +635,18 @@ static bool tail_run_statement(struct tail *t, const struct tail_statement *st,
                       !strcasestr(sqlite3_sql(s), "WHERE");
     if (ok && !(st->as_query && **sql)) {
         const int64_t changes = sqlite3_total_changes64(t->db);
+        const struct diff *d = t->o->observer.diffs[0];
+        struct tail_access *a = &t->access;
 
+        a->reads_marked |= d && t->hides_reads && tail_hides_reads(sqlite3_sql(s)) &&
+                           diff_is_marked(d, NULL);
         ok = tail_step(t, s, st->as_query);
-        if (ok && t->modifies_rows && !sqlite3_stmt_busy(s) &&
-            changes == sqlite3_total_changes64(t->db))
-            t->commit.missed_tables |= t->read_tables;
+        t->commit.has_miss |= ok && a->modifies_rows && a->reads_marked &&
+                              !sqlite3_stmt_busy(s) &&
+                              changes == sqlite3_total_changes64(t->db);
+        t->commit.uses_random |=
+            !sqlite3_stmt_readonly(s) &&
+            (t->hides_reads || a->reads_random || (t->draws && a->spreads_draws));
     }
     t->may_truncate = false;
     t->may_have_written |= ok && !release_begins_with(sqlite3_sql(s), "SELECT");

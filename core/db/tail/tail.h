@@ -48,9 +48,8 @@ struct tail_commit {
     bool read_clock, drew_random;
     bool has_rejection; /* by a foreign key */
     bool is_partial;    /* a v10 transaction with a statement that does not prepare */
-    /* Sets of tables, with one bit for each name's hash. */
-    uint64_t written_tables;
-    uint64_t missed_tables; /* read by an UPDATE or DELETE that changed no row */
+    bool has_miss;      /* an UPDATE or DELETE read a marked table, and changed no row */
+    bool uses_random;   /* a write may have read a draw, or put one in a plain column */
 };
 
 enum { TAIL_DIFFS = 2, TAIL_DOUBT_BYTES = 80 };

@@ -64,6 +64,49 @@ def test_a_file_that_is_only_behind_is_completed_despite_writes_without_effect(n
     assert node.start().one("SELECT count(*) FROM t") == 1
 
 
+BY_TOKEN = "DELETE FROM t WHERE token = 'theirs'"
+BY_COPY = "DELETE FROM t WHERE id IN (SELECT id FROM c WHERE token = 'theirs'); DELETE FROM c"
+COPY = TABLE.replace(" t(", " c(")
+PLAIN_COPY = "CREATE TABLE c(id, token)"
+DELETIONS = {  # the schema, and writes that leave rqlite's tables empty
+    "key": (["CREATE TABLE t(token TEXT PRIMARY KEY DEFAULT (lower(hex(randomblob(16)))), id)"], [INSERT, BY_TOKEN] * 10),
+    "subquery": ([TABLE], [INSERT, "DELETE FROM t WHERE id IN (SELECT id FROM t WHERE token = 'theirs')"]),
+    "view": ([TABLE, "CREATE VIEW v AS SELECT id, token k FROM t"], [INSERT, "DELETE FROM t WHERE id IN (SELECT id FROM v WHERE k = 'theirs')"]),
+    "trigger": ([TABLE, "CREATE VIEW v AS SELECT 1 k", f"CREATE TRIGGER g INSTEAD OF INSERT ON v BEGIN {BY_TOKEN}; END"], [INSERT, "INSERT INTO v VALUES(1)"]),
+    "using": ([TABLE], [INSERT, "DELETE FROM t WHERE id IN (SELECT id FROM t JOIN (SELECT 'theirs' token) USING(token))"]),
+    "natural": ([TABLE, "CREATE VIEW v AS SELECT id FROM t NATURAL JOIN (SELECT 'theirs' token)"], [INSERT, "DELETE FROM t WHERE id IN v"]),
+    "virtual": ([TABLE[:-1] + ", k AS (token))"], [INSERT, "DELETE FROM t WHERE k = 'theirs'"]),
+    "stored": ([TABLE[:-1] + ", k AS (token) STORED)"], [INSERT, "DELETE FROM t WHERE k = 'theirs'"]),
+    "copy-in-the-row": ([TABLE], [INSERT, "UPDATE t SET n = token", "DELETE FROM t WHERE n = 'theirs'"]),
+    "copy-by-trigger": ([TABLE, PLAIN_COPY, "CREATE TRIGGER g AFTER INSERT ON t BEGIN INSERT INTO c VALUES(new.id, new.token); END"], [INSERT, BY_COPY]),
+    "copy-of-the-table": ([TABLE, COPY], [INSERT, "INSERT INTO c SELECT * FROM t", "DELETE FROM t", BY_TOKEN.replace(" t ", " c ")]),
+    "copy-that-remains": ([TABLE, PLAIN_COPY], [INSERT, "INSERT INTO c SELECT id, token FROM t", "DELETE FROM t", BY_TOKEN.replace(" t ", " c ")]),
+    "found-earlier": ([TABLE, LATER], [INSERT, "INSERT INTO later SELECT id FROM t WHERE token = 'theirs'", "DELETE FROM t WHERE id IN later", "DELETE FROM later"]),
+    "no-default": ([TABLE], ["INSERT INTO t(n) VALUES(hex(randomblob(8)))", "DELETE FROM t WHERE n = 'theirs'"]),
+    "transaction": ([TABLE], [f"BEGIN; {INSERT}; {BY_TOKEN}; COMMIT"]),
+}
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("way", DELETIONS)
+def test_each_way_to_delete_a_row_by_its_random_value_is_refused(node, way):
+    schema, writes = DELETIONS[way]
+    write_log(node, V10, command(*schema), *map(command, writes))
+    write_file(node, *schema)
+    assert_refused(node, "its database file and its log disagree")
+
+
+@pytest.mark.parametrize("miss", ["DELETE FROM t WHERE n > 5", "UPDATE t SET n = 1 WHERE id = 99", f"{INSERT} ON CONFLICT(id) DO UPDATE SET n = 0 WHERE n > 0",
+                                  "DELETE FROM t WHERE id IN (SELECT id FROM t WHERE n > 5)", "DELETE FROM t2 WHERE token = 'older'"],
+                         ids=["delete", "update", "upsert", "subquery", "other-table"])
+def test_a_file_that_is_only_behind_is_completed_if_no_write_reads_a_random_value(node, miss):
+    schema = [TABLE, TABLE.replace(" t(", " t2(")]
+    write_log(node, V10, command(*schema), command(INSERT), command(miss))
+    write_file(node, *schema)
+    assert node.start().query("SELECT id, n FROM t") == [[1, 0]]
+    assert_verdict(node, "differs", "file", "taken from the log", "new random values")
+
+
 def with_parameters(sql, *values, name=b""):
     return command(more=field(2, field(1, sql.encode()) + b"".join(field(2, field(1, 2 * v) + field(6, name)) for v in values)))
 

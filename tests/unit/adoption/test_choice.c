@@ -51,7 +51,8 @@ static void the_rest_is_executed_exactly_if_it_can_change_the_choice(void **stat
 
 /* Each word is a commit, and the first is the snapshot. Afterwards, rows differ (x), volatile values
  * differ unexpectedly (v), or neither (=). The commit writes (w), also a witness (W), is partial (p),
- * has a rejection (r), reads the clock (c), draws (d), uses a feature (f) or a doubtful argument (a). */
+ * has a rejection (r), reads the clock (c), draws (d), uses a feature (f) or a doubtful argument (a),
+ * has a miss (m), or uses a random value (u). */
 static const struct evidence *follow(const char *words)
 {
     static struct evidence e;
@@ -66,7 +67,7 @@ static const struct evidence *follow(const char *words)
             .has_write = has['w'] || has['W'],
             .has_witness = has['W']};
         const struct tail_commit commit = {{.index = index}, has['c'], has['d'], has['r'],
-                                           has['p'],         0,        0};
+                                           has['p'],         has['m'], has['u']};
 
         if (has['f']) evidence_add_doubt(&e, index, "feature", true);
         if (has['a']) evidence_add_doubt(&e, index, "argument", false);
@@ -111,6 +112,15 @@ static void only_commits_after_the_position_belong_to_the_rest(void **state)
                 e->rest.rejection == 3 && !e->read_clock && e->drew_random);
 }
 
+static void a_miss_counts_only_once_a_random_value_was_used(void **state)
+{
+    (void)state;
+    assert_true(follow("= xwd xmu")->rest.has_missed_row);
+    assert_true(follow("= xwd xwu xm xw")->rest.has_missed_row);
+    assert_false(follow("= xwd xm xwu")->rest.has_missed_row);
+    assert_false(follow("= xwd xmu =w xwd xm")->rest.has_missed_row);
+}
+
 static void a_doubt_is_settled_only_by_what_the_file_shows(void **state)
 {
     static const struct {
@@ -142,6 +152,7 @@ int main(void)
         cmocka_unit_test(the_rest_is_executed_exactly_if_it_can_change_the_choice),
         cmocka_unit_test(the_position_is_the_first_match_or_else_the_last_witness),
         cmocka_unit_test(only_commits_after_the_position_belong_to_the_rest),
+        cmocka_unit_test(a_miss_counts_only_once_a_random_value_was_used),
         cmocka_unit_test(a_doubt_is_settled_only_by_what_the_file_shows)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
