@@ -42,6 +42,12 @@ CASES = {
          "CREATE TRIGGER $g AFTER DELETE ON $t BEGIN SELECT 1; END", "PRAGMA recursive_triggers=ON",
          "UPDATE OR REPLACE $t SET a = 2, b = 1 WHERE a = 1", "PRAGMA recursive_triggers=OFF"],
         "SELECT a, b FROM $t", [[2, 1]]),
+    "key_taken_by_trigger": Case(
+        ["CREATE TABLE $t(id INTEGER PRIMARY KEY ON CONFLICT REPLACE, a UNIQUE); INSERT INTO $t VALUES(1, 1)",
+         "CREATE TRIGGER $g AFTER DELETE ON $t BEGIN INSERT INTO $t VALUES(5, 9); END", "PRAGMA recursive_triggers=ON",
+         "INSERT INTO $t VALUES(1, 9)", "PRAGMA recursive_triggers=OFF",
+         "DROP TRIGGER $g", "DELETE FROM $t WHERE id = 1 AND +a = 9"],  # the duplicate that an older version stores
+        "SELECT id, a FROM $t", [[1, 1]]),
     "insert_mismatch": Case(
         ["CREATE TABLE $t(id INTEGER PRIMARY KEY)", "BEGIN", "REPLACE INTO $t(id) VALUES(1), ('x')", "COMMIT"],
         "SELECT count(*) FROM $t", [[0]]),
@@ -52,6 +58,22 @@ CASES = {
     "strict_mismatch": Case(
         ["CREATE TABLE $t(a INT) STRICT", "BEGIN", "INSERT INTO $t VALUES(1), ('x')", "COMMIT"],
         "SELECT count(*) FROM $t", [[0]]),
+    "failed_scan": Case(
+        ["CREATE TABLE $t(a); CREATE TABLE $u(j); INSERT INTO $u VALUES('[1]'), ('[')",
+         "BEGIN", "INSERT INTO $t SELECT value FROM $u, json_each(j)", "COMMIT"],
+        "SELECT count(*) FROM $t", [[0]]),
+    "failed_aggregate": Case(
+        ["CREATE TABLE $t(a); CREATE TABLE $u(g, n); INSERT INTO $u VALUES(1, 1), (2, 9223372036854775807), (2, 1)",
+         "BEGIN", "INSERT INTO $t SELECT sum(n) FROM $u GROUP BY g", "COMMIT"],
+        "SELECT count(*) FROM $t", [[0]]),
+    "failed_window": Case(
+        ["CREATE TABLE $t(a); CREATE TABLE $u(g, n); INSERT INTO $u VALUES(1, 1), (2, 9223372036854775807), (2, 1)",
+         "BEGIN", "INSERT INTO $t SELECT sum(n) OVER (PARTITION BY g) FROM $u", "COMMIT"],
+        "SELECT count(*) FROM $t", [[0]]),
+    "default_truth": Case(
+        ["CREATE TABLE $t(a NOT NULL DEFAULT (5 IS TRUE), b DEFAULT (iif('x' IS FALSE, 2, 3)))",
+         "INSERT INTO $t DEFAULT VALUES; REPLACE INTO $t(a) VALUES(NULL)"],
+        "SELECT * FROM $t", [[1, 2], [1, 2]]),
     "values_truth": Case([], "SELECT * FROM (VALUES(5 IS TRUE), (5 IS TRUE), (1 + ('a' IS NOT FALSE)))", [[1], [1], [1]]),
     "generated_real": Case(
         ["CREATE TABLE $t(a, v REAL AS (a), w AS (v) STORED); CREATE TABLE $u(x)",
@@ -78,6 +100,12 @@ CASES = {
         ["CREATE TABLE $t(a TEXT); CREATE INDEX $i ON $t(a); CREATE TABLE $u(x TEXT COLLATE NOCASE, y TEXT)",
          "INSERT INTO $t VALUES('a'), ('b'); INSERT INTO $u VALUES('A', 'B')"],
         "SELECT a FROM $u CROSS JOIN $t WHERE x = a OR y = a", [["a"]]),
+    "in_collation": Case(
+        ["CREATE TABLE $t(a TEXT); CREATE INDEX $i ON $t(a); INSERT INTO $t VALUES('a')"],
+        "SELECT a FROM $t WHERE a IN (SELECT upper(a) COLLATE NOCASE FROM $t)", [["a"]]),
+    "left_join_in": Case(
+        ["CREATE TABLE $t(k); INSERT INTO $t VALUES(2), (NULL); CREATE TABLE $u(x, y); CREATE INDEX $i ON $u(x, y); INSERT INTO $u VALUES(NULL, 2)"],
+        "SELECT k, y FROM $t LEFT JOIN $u ON x = k AND y IN (1, 2)", [[2, None], [None, None]]),
     "right_join_in": Case(
         ["CREATE TABLE $t(a, b); CREATE INDEX $i ON $t(b, a); CREATE TABLE $u(x, y)",
          "INSERT INTO $t VALUES(1, 2); INSERT INTO $u VALUES(1, 2)"],

@@ -1,4 +1,5 @@
 """Wrong results of the pinned SQLite are corrected, and their right neighbours stay [sqlite#corrected-results]."""
+import pytest
 from corrected_results import CASES, named_cases, stored_right, write_all
 from json_connection import Connection
 
@@ -35,3 +36,23 @@ def test_results_that_later_sqlite_versions_change_stay_right(node):
 
 def test_only_the_keywords_make_a_truth_test_in_values(node):
     assert node.start().query("VALUES(0), (5 IS (1 NOT IN ())), ('a' IS (1 IN ())), (5 IS (TRUE))") == [[0], [0], [0], [1]]
+
+
+def test_an_upsert_replaces_the_rowid_before_other_rows(node):
+    node.start().execute(
+        "CREATE TABLE t(id INTEGER PRIMARY KEY ON CONFLICT REPLACE, a UNIQUE ON CONFLICT IGNORE, b UNIQUE, c UNIQUE ON CONFLICT REPLACE)",
+        "CREATE TABLE audit(id)", "CREATE TRIGGER g AFTER DELETE ON t BEGIN INSERT INTO audit VALUES(old.id); END",
+        "INSERT INTO t VALUES(1, 1, 1, 1), (3, 3, 3, 3)", "PRAGMA recursive_triggers=ON", "INSERT INTO t VALUES(1, 9, 9, 3) ON CONFLICT(b) DO NOTHING")
+    assert node.query("SELECT * FROM audit") == [[1], [3]]
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize("kind", ["", "WITHOUT ROWID"])
+def test_an_update_fails_only_if_a_replace_trigger_takes_its_key(node, kind):
+    node.start("-fk").execute(
+        f"CREATE TABLE t(id INTEGER PRIMARY KEY, a UNIQUE ON CONFLICT REPLACE, b UNIQUE) {kind}", "INSERT INTO t VALUES(1, 1, 1), (2, 2, 2)",
+        "CREATE TABLE child(id REFERENCES t ON DELETE CASCADE)", "INSERT INTO child VALUES(2)",
+        "CREATE TRIGGER g AFTER DELETE ON child BEGIN INSERT INTO t VALUES(5, 5, 9); END")
+    assert node.execute("UPDATE t SET a = 2, b = 9 WHERE id = 1", errors=True)[0]["error"] == "UNIQUE constraint failed: t.b"
+    node.execute("UPDATE t SET id = id, a = 2, b = 1 WHERE id = 1")
+    assert node.query("SELECT * FROM t ORDER BY id") == [[1, 2, 1], [5, 5, 9]]

@@ -88,6 +88,29 @@ static void corrections_seek_nulls(Vdbe *v, int in_type, int rewind)
         sqlite3VdbeChangeOpcode(v, rewind, OP_Last);
 }
 
+/* An IN loop that ended early leaves its cursor within the list. If a later key is NULL, the
+ * list is not rewound, so the loop would continue after the unmatched row. */
+static void corrections_end_in_loops(Vdbe *v, const WhereLevel *level)
+{
+    if (!(level->pWLoop->wsFlags & WHERE_IN_ABLE) || !corrections_on(v->db)) return;
+    for (int i = 0; i < level->u.in.nIn; i++) {
+        const struct InLoop *loop = &level->u.in.aInLoop[i];
+
+        if (loop->eEndLoopOp == OP_Noop || !loop->nPrefix) continue;
+        sqlite3VdbeAddOp2(v, OP_IfNotOpen, loop->iCur, sqlite3VdbeCurrentAddr(v) + 2);
+        sqlite3VdbeAddOp1(v, OP_NullRow, loop->iCur);
+    }
+}
+
+/* term is a scalar IN, or the equality of one field of a row value. */
+static CollSeq *corrections_in_collation(Parse *parse, const Expr *term)
+{
+    if (term->op != TK_IN || !ExprUseXSelect(term) || !corrections_on(parse->db))
+        return sqlite3ExprCompareCollSeq(parse, term);
+    return sqlite3BinaryCompareCollSeq(parse, term->pLeft,
+                                       term->x.pSelect->pEList->a[0].pExpr);
+}
+
 /* Returns a register with the same value, which the caller may convert. */
 static int corrections_copy_register(Parse *parse, int source)
 {
@@ -148,12 +171,11 @@ static void corrections_mark_correlated(Parse *parse, Expr *subquery)
 
 static int corrections_resolve_truth_test(Walker *walker, Expr *e)
 {
-    (void)walker;
     if (e->op != TK_IS && e->op != TK_ISNOT) return WRC_Continue;
     const Expr *right = sqlite3ExprSkipCollate(e->pRight);
 
     /* The parser also reduces `x IN ()` to FALSE, which then has no offset in the SQL. */
-    if (right->op == TK_TRUEFALSE && right->w.iOfst != 0) {
+    if (right->op == TK_TRUEFALSE && (walker->eCode || right->w.iOfst != 0)) {
         e->op2 = e->op;
         e->op = TK_TRUTH;
     }
@@ -173,6 +195,23 @@ static void corrections_resolve_row(Parse *parse, ExprList *row)
 
 /* --- writes -------------------------------------------------------------------------- */
 
+/* A DEFAULT skips name resolution too. The schema outlives a change of version, so this
+ * resolves a copy. That has no offsets, so the keywords are looked for in the clause's text. */
+static Expr *corrections_resolve_default(Parse *parse, Expr *value)
+{
+    Walker walker = {.xExprCallback = corrections_resolve_truth_test, .eCode = 1};
+
+    if (!value || value->op != TK_SPAN || !corrections_on(parse->db) ||
+        (sqlite3_strlike("%is%true%", value->u.zToken, 0) != 0 &&
+         sqlite3_strlike("%is%false%", value->u.zToken, 0) != 0))
+        return value;
+    Expr *copy = sqlite3ExprDup(parse->db, value, 0);
+
+    if (!copy || sqlite3ExprDeferredDelete(parse, copy) != 0) return value;
+    if (!parse->db->mallocFailed) sqlite3WalkExpr(&walker, copy);
+    return copy;
+}
+
 /* A generated REAL column holds a whole number in a form that records store as an integer.
  * Returns the register with the real number, which is source or target. */
 static int corrections_read_generated(Parse *parse, const Column *column, int source,
@@ -184,8 +223,8 @@ static int corrections_read_generated(Parse *parse, const Column *column, int so
     return target;
 }
 
-/* A type check needs a statement journal only if a write can precede it. */
-static void corrections_journal_type_check(Parse *parse)
+/* An instruction that can fail needs a statement journal if a write can precede it. */
+static void corrections_journal_failure(Parse *parse)
 {
     if (sqlite3ParseToplevel(parse)->isMultiWrite && corrections_on(parse->db))
         sqlite3MayAbort(parse);
@@ -208,6 +247,60 @@ static void corrections_skip_replaced_row(Parse *parse, int cursor, int rowid, i
 
     sqlite3VdbeAddOp2(parse->pVdbe, OP_IdxRowid, cursor, found);
     sqlite3VdbeAddOp3(parse->pVdbe, OP_Eq, found, unique, rowid);
+}
+
+/* Jumps to own if the index's cursor is on the row that an UPDATE changes. */
+static void corrections_skip_updated_row(Parse *parse, Index *index, int cursor, int old,
+                                         int own)
+{
+    Vdbe *v = parse->pVdbe;
+    Table *table = index->pTable;
+
+    if (HasRowid(table)) {
+        corrections_skip_replaced_row(parse, cursor, old, own);
+        return;
+    }
+    const Index *key = sqlite3PrimaryKeyIndex(table);
+    int found = ++parse->nMem, other = sqlite3VdbeMakeLabel(parse);
+
+    for (int i = 0; i < key->nKeyCol; i++) {
+        i16 column = key->aiColumn[i];
+
+        sqlite3VdbeAddOp3(v, OP_Column, cursor, sqlite3TableColumnToIndex(index, column),
+                          found);
+        sqlite3VdbeAddOp4(
+            v, OP_Ne, found, other, old + 1 + sqlite3TableColumnToStorage(table, column),
+            (char *)sqlite3LocateCollSeq(parse, key->azColl[i]), P4_COLLSEQ);
+    }
+    sqlite3VdbeGoto(v, own);
+    sqlite3VdbeResolveLabel(v, other);
+}
+
+/* A trigger that REPLACE has fired can take a key that was free. SQLite checks again only the
+ * indexes that resolve by REPLACE; this checks the others. An index's key follows its record
+ * in the registers, and old is 0 in an INSERT. */
+static void corrections_recheck_indexes(Parse *parse, Table *table, const int *records,
+                                        int cursor, int old, int fired, int policy,
+                                        Upsert *upsert)
+{
+    Vdbe *v = parse->pVdbe;
+
+    if (!corrections_on(parse->db)) return;
+    for (Index *index = table->pIndex; index; index = index->pNext, records++, cursor++) {
+        bool replaces = (policy == OE_Default ? index->onError : policy) == OE_Replace &&
+                        !sqlite3UpsertOfIndex(upsert, index);
+
+        if (!*records || !IsUniqueIndex(index) || replaces) continue;
+        int unique = sqlite3VdbeMakeLabel(parse);
+
+        sqlite3VdbeAddOp2(v, OP_IfNot, fired, unique);
+        sqlite3VdbeAddOp2(v, OP_IsNull, *records, unique); /* not in a partial index */
+        sqlite3VdbeAddOp4Int(v, OP_NoConflict, cursor, unique, *records + 1,
+                             index->nKeyCol);
+        if (old) corrections_skip_updated_row(parse, index, cursor, old, unique);
+        sqlite3UniqueConstraint(parse, OE_Abort, index);
+        sqlite3VdbeResolveLabel(v, unique);
+    }
 }
 
 /* A leaf can exceed pgsz by a few varints, and its header has 16 bits for the size. */

@@ -417,6 +417,8 @@ static _Bool sort_terms(const struct Fts5Hash *, struct Fts5HashEntry **);
 
 /* corrections.c */
 struct Column;
+struct Upsert;
+struct WhereLevel;
 struct WherePath;
 static inline _Bool corrections_on(const struct sqlite3 *);
 static int corrections_sorted_group_terms(struct WhereInfo *, struct ExprList *,
@@ -427,6 +429,8 @@ static void corrections_repair_in_copy(struct Parse *, const struct Expr *,
                                        struct Expr *);
 static struct Expr *corrections_restore_aggregates(struct NameContext *, struct Select *);
 static void corrections_seek_nulls(struct Vdbe *, int, int);
+static void corrections_end_in_loops(struct Vdbe *, const struct WhereLevel *);
+static struct CollSeq *corrections_in_collation(struct Parse *, const struct Expr *);
 static int corrections_copy_register(struct Parse *, int);
 static const struct CollSeq *corrections_lost_collation(struct Parse *,
                                                         const struct Expr *);
@@ -434,9 +438,12 @@ static void markTermAsChild(struct WhereClause *, int, int);
 static void corrections_mark_correlated(struct Parse *, struct Expr *);
 static void corrections_resolve_row(struct Parse *, struct ExprList *);
 static int corrections_read_generated(struct Parse *, const struct Column *, int, int);
-static void corrections_journal_type_check(struct Parse *);
+static struct Expr *corrections_resolve_default(struct Parse *, struct Expr *);
+static void corrections_journal_failure(struct Parse *);
 static _Bool corrections_replace_runs_last(const struct Parse *, const struct Table *);
 static void corrections_skip_replaced_row(struct Parse *, int, int, int);
+static void corrections_recheck_indexes(struct Parse *, struct Table *, const int *, int,
+                                        int, int, int, struct Upsert *);
 static inline int corrections_fts5_page_bytes(const struct Fts5Config *);
 
 /* validate.c */
