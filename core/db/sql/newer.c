@@ -27,13 +27,17 @@ static bool newer_is_among(const struct db_token *t, const char *const *words)
     newer_is_among(token, (const char *const[]){__VA_ARGS__, NULL})
 
 /* Other parentheses, such as those of iif(), pass their value to the enclosing call. */
-static struct arguments newer_arguments(const struct db_token *function, enum role outer)
+static struct arguments newer_arguments(struct db_token name, enum role outer)
 {
-    if (IS_AMONG(function, "date", "time", "datetime", "julianday", "unixepoch"))
+    if (name.quoted && name.len >= 2)
+        name = (struct db_token){.at = name.at + 1, .len = name.len - 2};
+    if (sql_token_is(&name, "in")) return (struct arguments){0};
+    if (sql_token_is(&name, "replace"))
+        return (struct arguments){outer, ROLE_NONE, outer};
+    if (IS_AMONG(&name, "date", "time", "datetime", "julianday", "unixepoch"))
         return (struct arguments){ROLE_NONE, ROLE_MODIFIER, ROLE_MODIFIER};
-    if (sql_token_is(function, "strftime"))
-        return (struct arguments){.rest = ROLE_MODIFIER};
-    if (IS_AMONG(function, "format", "printf"))
+    if (sql_token_is(&name, "strftime")) return (struct arguments){.rest = ROLE_MODIFIER};
+    if (IS_AMONG(&name, "format", "printf"))
         return (struct arguments){.current = ROLE_FORMAT};
     return (struct arguments){outer, outer, outer};
 }
@@ -74,14 +78,14 @@ static const char *newer_feature(const char *sql, const char *end)
     *call = (struct arguments){0};
     for (; !feature && sql_token(&sql, end, &t); previous = t) {
         if (*t.at == '(' && call < calls + MAX_DEPTH) {
-            call[1] = newer_arguments(&previous, call->current);
+            call[1] = newer_arguments(previous, call->current);
             call++;
         } else if (*t.at == ')' && call > calls) {
             call--;
         } else if (*t.at == ',') {
             *call = (struct arguments){call->next, call->rest, call->rest};
         } else if (call->current != ROLE_NONE && t.quoted && t.len >= 2 &&
-                   !IS_AMONG(&previous, "=", "like", "glob", "when")) {
+                   !IS_AMONG(&previous, "=", "is", "not", "like", "glob", "when")) {
             feature = call->current == ROLE_FORMAT ? newer_conversion(t.at + 1, t.len - 2)
                                                    : newer_modifier(t.at + 1, t.len - 2);
         }

@@ -11,10 +11,12 @@ NEWER = {
     '"last week" (weekday -N)': """CREATE VIEW "last week" AS SELECT strftime('%j', max(d, 1), 'weekday -' || 1) FROM due""",
     "g (%J)": "CREATE TRIGGER g AFTER INSERT ON due BEGIN SELECT 1; SELECT PRINTF /* c */ ('it''s %d%% %!.5J', 1, NEW.d); END",
     "v (%j)": "CREATE VIEW v AS SELECT format('%j', 1)",
+    "quoted (end of day)": """CREATE VIEW quoted AS SELECT "date"('now', replace('end of day', 'x', ''))""",
     "added (end of year)": "CREATE TABLE added(a); ALTER TABLE added ADD b CHECK(b < datetime(a, 'end of year'))",
 }
 VALID = """CREATE TABLE fine(a DEFAULT 'end of month' CHECK(a LIKE '%j%')); INSERT INTO fine VALUES('format(''%j'')');
 CREATE VIEW too AS SELECT strftime('%j %J', a), format('%%j %sj', '%j'), format(strftime('%j', a)), date(a, 'weekday 1'), 'end of day',
+    date(a, iif(a IN ('end of day', 'end of year') OR a IS 'end of month', replace(a, 'end of month', ''), '+0 days')),
     date(a, CASE WHEN a = 'end of month' THEN '+1 month' END) /* date(a, 'end of month') */ FROM fine"""
 
 
