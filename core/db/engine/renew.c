@@ -159,7 +159,8 @@ static int renew_list(struct db *d, struct indexes *in, const char *wrong,
         for (size_t k = 0; k < n && rc == SQLITE_OK; k++) {
             bool may = any && (of[k].computed || (of[k].ordered && ordered));
 
-            /* SQLite's check does not see a partial index's extra rows. */
+            /* SQLite's check does not see a partial index's extra rows. In a rollback they
+             * must stay, because an older release that joins would keep them. */
             if (for_version && exact && of[k].partial) of[k].state = MAY_NOT_FIT;
             may = may &&
                   (wrong ? renew_is_among(wrong, &of[k]) : of[k].state == MAY_NOT_FIT);

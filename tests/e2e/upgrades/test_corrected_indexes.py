@@ -68,6 +68,16 @@ def test_a_rollback_returns_to_the_old_values(old):
     upgrade(node.kill()).wait_rows(LOOKUPS, RIGHT)
 
 
+def test_reindex_removes_the_extra_rows_of_a_partial_index_after_a_rollback(old):
+    released, lookup = old.program, "SELECT id FROM file INDEXED BY only_a WHERE rtrim(body, x'a0') = 'a'"
+    old.execute("CREATE INDEX only_a ON file(id) WHERE rtrim(body, x'a0') = 'a'")
+    upgrade(old.stop()).wait_rows(lookup, [[2]])
+    assert old.post("/snapshot").status == 200
+    old.stop().program = released
+    old.start().execute("REINDEX only_a", "DELETE FROM file WHERE id = 2")
+    assert old.query(lookup) == []
+
+
 def test_a_mixed_cluster_keeps_the_old_values(old, make_node):
     new = make_node("2").start("-join", f"{old.host}:{old.raft}", "-raft-non-voter")
     old.execute(*REWRITE, "CREATE TABLE done AS SELECT 1")
