@@ -120,13 +120,16 @@ static int authorizer_authorize_pragma(struct db_conn *c, const char *name,
 
     seen->pragma = true;
     seen->whole_check |= authorizer_is_whole_check(name);
-    if (strcasecmp(name, "optimize") == 0) authorizer_note_optimize(c, value);
+    /* A cached statement prepares a pragma table's PRAGMA while seen describes an earlier one. */
+    bool is_optimize = strcasecmp(name, "optimize") == 0;
+
+    if (is_optimize) authorizer_note_optimize(c, value);
     if (!(p && (p->rule == PRAGMA_REPLICATED || p->rule == PRAGMA_REPLICATED_AS_IS)) &&
         !allowed_pragma_is_replicated(name))
         seen->pragma_of_node = true;
     /* db_optimize() runs in its place.  SQLite's own plan would fail for a table WITHOUT ROWID
      * whose collation is not here. */
-    if (seen->optimize && !c->internal &&
+    if (is_optimize && seen->optimize && !c->internal &&
         (!c->writer || c->ctx->rules >= DB_RULES_FIGURES_BOUND))
         return SQLITE_IGNORE;
     if (!p) return SQLITE_OK;

@@ -1,4 +1,5 @@
 """SQL at the edges of the server's limits and wrappers behaves as in SQLite."""
+import contextlib
 import subprocess
 from pathlib import Path
 
@@ -106,3 +107,11 @@ def test_a_copy_from_the_change_stream_follows_a_legacy_rename(node, keys):
         {"op": "DDL", "sql": "ALTER TABLE item RENAME TO old", "legacy_alter_table": True, **({"foreign_keys": True} if keys else {})}]
     copy.apply(group)
     assert [list(row) for row in copy.db.execute(schema)] == node.query(schema)
+
+
+def test_a_refused_optimize_does_not_empty_pragma_tables(node):
+    node.start().execute("CREATE TABLE t(a)")
+    with contextlib.closing(node.connect()) as connection:
+        for sql in ["SELECT name FROM pragma_table_info('t')", "PRAGMA optimize"] * 20:
+            result, = node.post("/db/query", [sql], connection=connection).results
+            assert "error" in result if "optimize" in sql else result.get("values") == [["a"]]
