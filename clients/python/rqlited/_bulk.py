@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: MIT
 """The requests of executemany().
 
-A transaction logs each statement's text, time, seed and result digest, which for narrow rows take more of
-its size limit than the values. Bulk inserts therefore share statements, if the rows cannot observe that.
+In a cluster with a node of v1.5.0 or older, a transaction logs each statement's text, time, seed and result digest,
+which for narrow rows take more of its size limit than the values. Bulk inserts therefore share statements, if the rows cannot observe that.
 """
 from __future__ import annotations
 

@@ -147,7 +147,10 @@ struct db_request step_begin(struct db_stepper *s, struct db *d, const struct db
     s->digest = s->step->seed;
     s->time_ns = d->ctx.time_ns;
     s->seed = d->ctx.seed;
-    step_set_context(d, s->step->time_ns, s->step->seed);
+    /* A random value reveals its seed, which must not reveal those of other steps. */
+    step_set_context(d, s->step->time_ns,
+                     s->step->how & HOW_HASH_SEED ? sip_hash(s->step->seed, "", 0)
+                                                  : s->step->seed);
     if (program_choose_ids) program_choose_ids(s->chooser ? s->chooser : &s->told);
     req.stmts = in;
     req.n = 1;

@@ -16,7 +16,8 @@ enum db_how { /* a statement is run, as struct db_request has it; in the log */
               HOW_QUALIFY = 4,
               HOW_LIMITED = 8,
               HOW_READS_ONLY = 16,
-              HOW_WHOLE = 32
+              HOW_WHOLE = 32,
+              HOW_HASH_SEED = 64 /* the seed is a counter; only in packed steps */
 };
 
 /* Sets of tables are masks: each table has one of the bits, by its name.  This one stands for

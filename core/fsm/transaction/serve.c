@@ -17,7 +17,7 @@
 #include "core/fsm/transaction/internal.h"
 #include "core/fsm/transaction/record.h"
 
-/* Evenly spaced seeds take no space in the record. Each is hashed before use. */
+/* Evenly spaced seeds take no space in a packed record. */
 static const uint64_t SEED_STRIDE = 0xd1342543de82ef95;
 
 static void serve_count(struct transactions *ts, enum tx_count what)
@@ -132,15 +132,19 @@ static void serve_use_inputs(struct visit *v, struct db_step *step)
 
     if (!(q->conn_settings & CONN_STATEFUL)) return;
     if (q->time_ns) step->time_ns = q->time_ns;
-    if (q->seed) step->seed = q->seed + v->n_steps++;
+    if (!q->seed) return;
+    step->seed = q->seed + v->n_steps++;
+    step->how &= ~(unsigned)HOW_HASH_SEED;
 }
 
 /* After an error the transaction has to be lost. */
 static enum err serve_step(struct visit *v, const struct db_stmt *in, unsigned how)
 {
     struct transaction *t = v->t;
-    struct db_step step = {
-        .how = how, .time_ns = v->now->time_ns, .seed = t->seed += SEED_STRIDE};
+    struct db_step step = {.how = t->record.packs ? how | HOW_HASH_SEED : how,
+                           .time_ns = v->now->time_ns,
+                           .seed = t->record.packs ? t->seed += SEED_STRIDE
+                                                   : table_draw(t->all)};
     struct program_ids *chooser = ids_begin(&t->ids, t->db, v->now->ms);
     enum err e;
 

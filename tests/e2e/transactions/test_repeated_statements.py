@@ -76,6 +76,27 @@ def test_each_repetition_has_its_own_random_values(node):
     assert node.query("SELECT * FROM t") == seen and node.one("SELECT count(DISTINCT v) FROM t") == 600
 
 
+def seed_of(blob):
+    """Inverts the first output of core/base/rand.c, up to a constant."""
+    def divide(x, factor):
+        return x * pow(factor, -1, 2**64) % 2**64
+
+    def unshift(x, bits):
+        return x ^ x >> bits ^ x >> 2 * bits
+
+    x = divide(int.from_bytes(bytes.fromhex(blob), "little"), 9)
+    x = divide(x >> 7 | x % 128 << 57, 5)
+    x = unshift(divide(unshift(divide(unshift(x, 31), 0x94d049bb133111eb), 27), 0xbf58476d1ce4e5b9), 30)
+    return (x - 2 * 0x9e3779b97f4a7c15) % 2**64
+
+
+def test_a_random_value_does_not_reveal_those_of_other_statements(node):
+    node.start().execute(TABLE)
+    begin(node, *["INSERT INTO t(v) VALUES (hex(randomblob(8)))"] * 100).commit()
+    low_bits = [seed_of(value) % 16 for value, in node.query("SELECT v FROM t ORDER BY id")]
+    assert low_bits[16:] != low_bits[:-16]  # as they would be if the seeds were evenly spaced
+
+
 def test_a_changed_result_of_a_repetition_is_a_conflict(node):
     node.start().execute(BULK)
     tx = begin(node, *next(batches(10)))
