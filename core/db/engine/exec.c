@@ -457,6 +457,7 @@ static void exec_run_again(struct run *r, const struct db_context *ctx)
                       .req = r->req,
                       .sink = r->sink,
                       .heard = r->calls,
+                      .n_replayed = r->n_replayed,
                       .started_ns = r->started_ns,
                       .again = true,
                       .why = r->why};

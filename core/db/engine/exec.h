@@ -50,20 +50,21 @@ struct run {
     struct row_sink *sink;
     int sqlite_code;         /* of the error that is reported next */
     struct db_stepper *step; /* the running string is one; or NULL */
-    size_t calls, heard;     /* of the sink; the first so many it has had before */
-    uint64_t started_ns;     /* the running string; 0: nobody asks */
-    bool failed;             /* some statement did */
-    bool defer_fk;           /* the PRAGMA was used: it ends with the request */
-    bool session;            /* so do temporary objects, and what was attached */
-    bool defers;        /* that PRAGMA is on, as the request's own statements left it */
-    bool as_committed;  /* the running piece is marked with AS_COMMITTED */
-    bool indexes;       /* some may have been dropped or made anew */
-    bool knows_figures; /* the running piece has added one to schema.figures */
-    bool knew_figures;  /* so has the one before it */
-    bool said_keys;     /* PRAGMA foreign_keys was there, and everybody heard of it */
-    bool keeps_keys;    /* what was run last has set them, for what follows */
-    bool in_request_tx; /* req->transaction: COMMIT and ROLLBACK are refused */
-    bool shared_tx;     /* that transaction is a savepoint in the batch */
+    size_t n_replayed;   /* steps whose errors this run or an earlier one has counted */
+    size_t calls, heard; /* of the sink; the first so many it has had before */
+    uint64_t started_ns; /* the running string; 0: nobody asks */
+    bool failed;         /* some statement did */
+    bool defer_fk;       /* the PRAGMA was used: it ends with the request */
+    bool session;        /* so do temporary objects, and what was attached */
+    bool defers;         /* that PRAGMA is on, as the request's own statements left it */
+    bool as_committed;   /* the running piece is marked with AS_COMMITTED */
+    bool indexes;        /* some may have been dropped or made anew */
+    bool knows_figures;  /* the running piece has added one to schema.figures */
+    bool knew_figures;   /* so has the one before it */
+    bool said_keys;      /* PRAGMA foreign_keys was there, and everybody heard of it */
+    bool keeps_keys;     /* what was run last has set them, for what follows */
+    bool in_request_tx;  /* req->transaction: COMMIT and ROLLBACK are refused */
+    bool shared_tx;      /* that transaction is a savepoint in the batch */
     bool savepoint_is_outermost; /* exec_begin_savepoint() began a transaction */
     bool again;                  /* the batch in which it ran before was lost */
     bool counted;                /* an earlier run has added it to the metrics */

@@ -121,6 +121,7 @@ bool exec_run_told(struct run *r, const struct db_told *told)
 {
     struct db *d = r->d;
     struct step_cursor c = {.told = told, .stmts = r->req->stmts};
+    const bool counted = r->counted;
 
     if (!r->stateful) {
         sqlite3_set_last_insert_rowid(r->c->sqlite, 0);
@@ -133,8 +134,11 @@ bool exec_run_told(struct run *r, const struct db_told *told)
            step_list_next(&c)) {
         if (c.step.tables && !(c.step.tables & told->changed)) continue;
         exec_turn_to(r, c.n_read - 1);
+        r->counted = counted || c.n_read <= r->n_replayed;
         d->verdict = exec_run_again_as_told(r, &c.stmt, &c.step);
+        if (!r->counted && !exec_over(r)) r->n_replayed = c.n_read;
     }
+    r->counted = counted;
     step_list_close(&c);
     if (c.error)
         r->fatal = why_set(r->why, c.error, "decode entry %" PRIu64 ": %s", d->ctx.index,

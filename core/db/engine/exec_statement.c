@@ -731,7 +731,7 @@ static void exec_let_go(struct run *r)
 }
 
 /* Older versions reload the schema here, which flushes search indexes. Flushing at the same
- * point keeps their shadow tables as they were. */
+ * point gives the same segments, although FTS4's automerge may combine them sooner. */
 static void exec_flush_virtual_tables(struct run *r, const char *sql, size_t len)
 {
     if (r->touched != TOUCHED_UNFLUSHED || !exec_goes_by_schema(r->d, sql, len)) return;

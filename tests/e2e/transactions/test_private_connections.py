@@ -49,6 +49,15 @@ def test_a_write_in_a_savepoint_keeps_the_connection(node):
     assert begin(node).rows("SELECT * FROM f('word')") == []
 
 
+def test_a_commit_that_runs_twice_counts_a_failed_statement_once(node):
+    node.start().execute(TABLE, "INSERT INTO t VALUES (1, 1)", "CREATE VIRTUAL TABLE f USING fts5(v)")
+    tx = begin(node, "INSERT INTO f VALUES ('word')", "SAVEPOINT s")
+    assert "UNIQUE constraint failed" in tx.send("INSERT INTO t VALUES (1, 2)").text
+    tx.run("ROLLBACK TO s")
+    tx.commit()
+    assert node.get("/debug/vars").json["db"]["execution_errors"] == 1
+
+
 def test_256_transactions_stay_open_after_a_join(node):
     node.start().execute(TABLE, COUNT % 300 + "INSERT INTO t SELECT i, zeroblob(3000) FROM n")
     join = COUNT % 1200 + "SELECT sum(length(v)) FROM n CROSS JOIN t ON id = 1 + i * 7 % 300"
