@@ -780,24 +780,44 @@ static void forming_await_queues(struct server *s)
     forming_wait_while(s, node_expects_queued_writes, clock_real_ms() + QUEUES_MS);
 }
 
+/* Users take turns only until a transfer logs the backlog, so this waits for the writes that
+ * arrived before the signal. If clients refill it, closing the port would wait for their requests
+ * while followers still redirect to it, so the leader steps down first. True if it has. */
+static bool forming_leave_backlog(struct server *s, uint64_t begun_ms, bool steps_down)
+{
+    enum { BACKLOG_MS = 8000 };
+
+    if (!node_has_long_backlog(s->node, UINT64_MAX)) return false;
+    (void)gateway_close_queue(s->gateway);
+    while (node_has_long_backlog(s->node, begun_ms) &&
+           clock_real_ms() < begun_ms + BACKLOG_MS)
+        (void)poll(NULL, 0, 10);
+    /* Its own queue comes first, because a successor may be stopping too. */
+    return steps_down && node_has_long_backlog(s->node, UINT64_MAX) &&
+           gateway_close_queue(s->gateway) && forming_step_down(s);
+}
+
 enum err server_leave(struct server *s, struct why *why)
 {
     /* Counted from the signal, because supervisors commonly send SIGKILL after 10 or 30 s. */
-    enum { BACKLOG_MS = 8000, RESULTS_MS = 25000 };
+    enum { RESULTS_MS = 25000 };
     const uint64_t begun_ms = clock_real_ms();
     const bool has_peers = !forming_alone_in_cluster(s, NULL);
     const bool steps_down = s->opt->raft_shutdown_stepdown;
     enum err e = ERR_OK;
 
     node_release_read_lease(s->node);
-    /* Followers redirect clients to a leader, so it waits only while its HTTP port is open.
-     * Users take turns only until a transfer logs the backlog. */
-    if (has_peers) forming_wait_while(s, node_has_long_backlog, begun_ms + BACKLOG_MS);
+    /* Followers redirect clients to a leader, so it waits only while its HTTP port is open. It
+     * queues no writes meanwhile, because the other nodes may exit first. */
+    bool stepped_down = has_peers && forming_leave_backlog(s, begun_ms, steps_down);
     /* A preferred voter would get the leadership back while it waits. */
     const bool keeps_leading = (!steps_down || s->opt->raft_priority > 0) &&
                                state_is_leader(node_state(s->node));
 
-    if (has_peers && keeps_leading) forming_await_queues(s);
+    if (has_peers && keeps_leading && node_expects_queued_writes(s->node)) {
+        (void)gateway_close_queue(s->gateway);
+        forming_await_queues(s);
+    }
     server_stop_http(s);
     gateway_drain(s->gateway);
     if (s->opt->raft_cluster_remove_shutdown) {
@@ -806,8 +826,7 @@ enum err server_leave(struct server *s, struct why *why)
         e = forming_remove_self(s, why);
         if (e) logger_error(s->logger, "rqlited", "%s", why->text);
     }
-    bool stepped_down = steps_down && forming_step_down(s);
-
+    stepped_down |= steps_down && forming_step_down(s);
     if (has_peers && !keeps_leading && node_expects_queued_writes(s->node)) {
         forming_await_queues(s);
         /* Another stopping node may have transferred the leadership here. */

@@ -826,6 +826,15 @@ static unsigned server_left_ms(uint64_t end_ms)
     return now_ms < end_ms ? (unsigned)(end_ms - now_ms) : 0;
 }
 
+bool gateway_close_queue(struct gateway *g)
+{
+    bool is_empty = true;
+
+    for (struct gateway_app *a = g->options.apps; a < g->options.apps + GATEWAY_APPS; a++)
+        if (a->ops && a->ops->close_queue) is_empty &= a->ops->close_queue(a);
+    return is_empty;
+}
+
 void gateway_stop(struct gateway *g, unsigned grace_ms)
 {
     uint64_t end_ms = clock_mono_ns(clock_real()) / 1000000 + grace_ms;

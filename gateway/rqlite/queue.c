@@ -68,6 +68,7 @@ struct queue {
     struct gateway_thread *thread; /* 0, the owner of all that is no atomic */
     atomic_size_t queued;          /* requests taken and not yet written */
     atomic_uint_fast64_t next_number, last_written;
+    atomic_bool closed;
 
     struct list waiting; /* entries, oldest first */
     size_t n_waiting, bytes_waiting;
@@ -866,6 +867,11 @@ void queue_request(struct http_exchange *x, const struct params *p)
     struct entry *e;
     struct why why;
 
+    if (atomic_load(&q->closed)) {
+        http_respond_busy(
+            x, "the node is shutting down; nothing was queued; retry on another node");
+        return;
+    }
     if (!params_has(p, PARAM_noleader) &&
         !router_expects_leader(backend_of(x)->router, &why)) {
         metrics_add(api_metrics(x), METRIC_http_leader_not_found, 1);
@@ -949,6 +955,12 @@ enum err queue_start(struct queue **out, struct gateway *g, struct router *route
     e = gateway_timer_new(&q->flush_timer, q->thread, queue_on_flush_time, q);
     if (!e) e = gateway_timer_new(&q->retry_timer, q->thread, queue_batch_send, q);
     return e ? why_set(why, e, "make the timers of the write queue") : ERR_OK;
+}
+
+bool queue_close(struct queue *q)
+{
+    atomic_store(&q->closed, true);
+    return atomic_load(&q->queued) == 0;
 }
 
 void queue_stop(struct queue *q)

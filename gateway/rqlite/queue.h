@@ -34,9 +34,10 @@ void queue_request(struct http_exchange *x, const struct params *p);
 /* The object http.queue of /status. */
 void queue_status(const struct queue *q, struct doc *into);
 
-/* As start(), stop(), drain() and free() of app.h. */
+/* As start(), close_queue(), stop(), drain() and free() of app.h. */
 MUST_USE enum err queue_start(struct queue **out, struct gateway *g,
                               struct router *router, struct why *why);
+bool queue_close(struct queue *q);
 void queue_stop(struct queue *q);
 void queue_drain(struct queue *q);
 void queue_free(struct queue *q);

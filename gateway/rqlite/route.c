@@ -310,6 +310,11 @@ static enum err route_start(struct gateway_app *app, struct gateway *g, struct w
     return e ? e : live_start(&s->live, g, app->backend->router, why);
 }
 
+static bool route_close_queue(struct gateway_app *app)
+{
+    return queue_close(((struct api_state *)app->state)->queue);
+}
+
 static void route_stop(struct gateway_app *app)
 {
     queue_stop(((struct api_state *)app->state)->queue);
@@ -334,6 +339,7 @@ static void route_free(struct gateway_app *app)
 const struct gateway_app_ops route_app = {.admit = route_on_headers,
                                           .dispatch = route_on_request,
                                           .start = route_start,
+                                          .close_queue = route_close_queue,
                                           .stop = route_stop,
                                           .drain = route_drain,
                                           .free = route_free};

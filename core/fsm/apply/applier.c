@@ -87,6 +87,7 @@ struct applier {
     _Atomic uint64_t abandoned[TIMED_ENTRIES]; /* the index, if its client had left */
     _Atomic uint64_t responded_index;
     _Atomic uint64_t queued_ms; /* see applier_queued_ms() */
+    _Atomic uint64_t entry_ms;
 };
 
 struct apply_job *apply_job_new(size_t cap)
@@ -770,12 +771,18 @@ static uint64_t applier_time_entry(struct applier *a, uint64_t index, uint64_t b
                           us < UINT32_MAX ? (uint32_t)us : UINT32_MAX,
                           memory_order_relaxed);
     if (a->queued_ms == UINT64_MAX) a->queued_ms = now_ns / 1000000;
+    atomic_store_explicit(&a->entry_ms, now_ns / 1000000, memory_order_relaxed);
     return now_ns;
 }
 
 uint64_t applier_queued_ms(const struct applier *a)
 {
     return a->queued_ms;
+}
+
+uint64_t applier_entry_ms(const struct applier *a)
+{
+    return a->entry_ms;
 }
 
 uint32_t applier_took_us(const struct applier *a, uint64_t index)

@@ -98,6 +98,8 @@ bool applier_was_abandoned(const struct applier *a, uint64_t index);
 uint64_t applier_responded_index(const struct applier *a);
 /* When the last batch of queued writes ended; UINT64_MAX during one; 0: never. Any thread. */
 uint64_t applier_queued_ms(const struct applier *a);
+/* When the last entry of any kind ended. Any thread. */
+uint64_t applier_entry_ms(const struct applier *a);
 
 /* The file of a staged load (command.h). Any thread. */
 const char *applier_staged_path(const struct applier *a);

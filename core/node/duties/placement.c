@@ -295,7 +295,7 @@ static bool placement_check(struct placement *p, uint64_t now_ms)
     const struct handover_choice c = handover_decide(&p->handover, &facts);
 
     if (!c.to) return false;
-    if (c.cause == HANDOVER_PRIORITY && member_has_long_backlog(p->o.member))
+    if (c.cause == HANDOVER_PRIORITY && member_has_long_backlog(p->o.member, UINT64_MAX))
         return false;
     const struct client_state clients =
         c.urgent ? (struct client_state){0} : placement_survey(p);

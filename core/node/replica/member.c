@@ -48,8 +48,8 @@ struct member {
     struct scheduler *scheduler; /* owned; proposals that are not admitted yet */
     bool any_order;
     bool handing_over; /* a transfer is under way, or has ended its leadership */
-    _Atomic uint64_t flushed_index; /* see member_flushed_index() */
-    atomic_bool long_backlog;       /* see member_has_long_backlog() */
+    _Atomic uint64_t flushed_index;    /* see member_flushed_index() */
+    _Atomic uint64_t backlog_since_ms; /* see member_has_long_backlog() */
     struct proposal_shapes shapes;
     struct proposal_log backlog_log;
     struct request *queue, **queue_end; /* admitted, until Raft takes them */
@@ -1053,15 +1053,20 @@ enum err member_propose_verdict(struct member *m, struct verdict v, uint64_t now
 static void member_publish_backlog(struct member *m, uint64_t now_ms)
 {
     enum { LONG_US = 1500000 };
-    const bool is_long = !m->any_order && (m->n_writes || m->long_backlog) &&
-                         scheduler_stats(m->scheduler, now_ms).work_us >= LONG_US;
+    struct scheduler_stats stats = {0};
 
-    atomic_store_explicit(&m->long_backlog, is_long, memory_order_relaxed);
+    if (!m->any_order && (m->n_writes || m->backlog_since_ms))
+        stats = scheduler_stats(m->scheduler, now_ms);
+    atomic_store_explicit(&m->backlog_since_ms,
+                          stats.work_us >= LONG_US ? now_ms - stats.delay_ms : 0,
+                          memory_order_relaxed);
 }
 
-bool member_has_long_backlog(const struct member *m)
+bool member_has_long_backlog(const struct member *m, uint64_t arrived_by_ms)
 {
-    return m->long_backlog;
+    const uint64_t since_ms = m->backlog_since_ms;
+
+    return since_ms != 0 && since_ms <= arrived_by_ms;
 }
 
 void member_flush(struct member *m, uint64_t now_ms)

@@ -203,8 +203,9 @@ struct request *member_recall(struct member *m, const struct request *begin,
 void member_requeue(struct member *m, struct request *recalled, uint64_t now_ms);
 /* The end of the backlog that this node logged for a successor, or 0. Any thread. */
 uint64_t member_flushed_index(const struct member *m);
-/* Any thread: a transfer now would log so much work that every user would wait for seconds. */
-bool member_has_long_backlog(const struct member *m);
+/* Any thread: a transfer now would log so much work that every user would wait for seconds,
+ * and its oldest write had arrived by that time. */
+bool member_has_long_backlog(const struct member *m, uint64_t arrived_by_ms);
 uint64_t member_applied_index(const struct member *m);
 /* Does something wait for entries to be applied?  Else member_applied() may be late. */
 bool member_wants_applied(const struct member *m);

@@ -106,14 +106,17 @@ bool node_read_lease_is_released(const struct node *n)
 
 bool node_expects_queued_writes(const struct node *n)
 {
-    enum { QUIET_MS = 1000 };
+    enum { QUIET_MS = 1000, BUSY_MS = 5000 };
+    const uint64_t now_ms = clock_real_ms();
+    /* A queue's next batch may be waiting behind other writes. */
+    const bool is_busy = applier_entry_ms(n->applier) > now_ms - QUIET_MS;
 
-    return applier_queued_ms(n->applier) > clock_real_ms() - QUIET_MS;
+    return applier_queued_ms(n->applier) > now_ms - (is_busy ? BUSY_MS : QUIET_MS);
 }
 
-bool node_has_long_backlog(const struct node *n)
+bool node_has_long_backlog(const struct node *n, uint64_t arrived_by_ms)
 {
-    return member_has_long_backlog(n->member);
+    return member_has_long_backlog(n->member, arrived_by_ms);
 }
 
 bool node_owes_results(const struct node *n)

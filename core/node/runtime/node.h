@@ -46,7 +46,7 @@ bool node_read_lease_is_released(const struct node *n);
 /* Any thread: a node's queue has just been writing, so it may hold more acknowledged writes. */
 bool node_expects_queued_writes(const struct node *n);
 /* See member_has_long_backlog(). */
-bool node_has_long_backlog(const struct node *n);
+bool node_has_long_backlog(const struct node *n, uint64_t arrived_by_ms);
 /* Any thread: it has not yet applied the backlog that it logged for a transfer of leadership. */
 bool node_owes_results(const struct node *n);
 /* Refuse new requests, end those in flight, sync the log, join the threads, and take a last

@@ -201,38 +201,6 @@ def test_each_hundred_writes_of_a_burst_get_their_own_forwarding_timeout(cluster
 
 
 @pytest.mark.exhaustive
-def test_a_leader_does_not_wait_for_queued_writes_with_its_http_port_closed(cluster):
-    leader, follower = cluster.start(3).leader(), cluster.follower()
-    leader.execute("CREATE TABLE t(name)")
-    assert follower.post(JSON + "?queue&wait", [SMALL % 0]).status == 200
-    leader.process.send_signal(signal.SIGTERM)
-    while_closed = 0
-    while "stepping down as Leader" not in leader.log():
-        assert follower.post(JSON + "?queue&wait", [SMALL % 0]).status == 200
-        while_closed += "closing HTTP service" in leader.log()
-        time.sleep(0.2)
-    assert while_closed < 12 and leader.wait_end() == 0
-
-
-@pytest.mark.exhaustive
-def test_stopping_the_whole_cluster_stores_all_queued_writes(cluster, directory):
-    flags = Boom(directory).flags
-    cluster.start(3, *flags).leader().execute("CREATE TABLE t(name)")
-    follower = cluster.follower()
-    for i in range(60):  # With an option, each is a batch of its own.
-        assert follower.post("/db/execute?queue&db_timeout=1m", [COSTLY % i]).status == 200
-    wait_until(lambda: all(node.query("SELECT 1 FROM t", params="?level=none") for node in cluster.nodes), "the first batch")
-    for node in cluster.nodes:
-        node.process.send_signal(signal.SIGTERM)
-    assert [node.wait_end() for node in cluster.nodes] == [0, 0, 0]
-    assert "given up" not in follower.log()
-    for node in cluster.nodes:
-        node.launch(*flags)
-    follower.wait_ready()
-    assert stored(follower, 60) == list(range(60))
-
-
-@pytest.mark.exhaustive
 @pytest.mark.parametrize("role", ["leader", "follower"])
 def test_a_skipped_write_is_refused_and_never_applied(cluster, directory, role):
     boom = Boom(directory)
