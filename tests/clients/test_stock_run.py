@@ -53,6 +53,9 @@ def test_column_origins_are_sent_only_on_request(cluster):
             assert db(sql).codes == [0]
             assert origins(column_origins=True) == origins(column_origins=True, describe=True) == expected
             assert origins() == []
+        assert db("ALTER TABLE t ALTER v DROP NOT NULL").codes == [0]
+        assert origins(column_origins=True)[1] == ("t", "v", False, False)
+        assert db("ALTER TABLE t ALTER v SET NOT NULL").codes == [0]
 
 
 def test_a_miss_at_commit_is_a_conflict(node):

@@ -47,6 +47,7 @@ static void cache_prep_free(struct db_prep *p)
     sqlite3_finalize(p->handle);
     shape_unref(p->shape);
     free(p->cols);
+    free(p->origins);
     free(p);
 }
 
@@ -467,6 +468,8 @@ const struct row_column *stmt_columns(struct db_prep *p)
     p->cols = cols;
     p->n_cols = n;
     p->reprepared = seen;
+    free(p->origins);
+    p->origins = NULL;
     for (int i = 0; i < n; i++) {
         cols[i].name = sqlite3_column_name(p->handle, i);
         cols[i].declared = sqlite3_column_decltype(p->handle, i);
@@ -474,6 +477,37 @@ const struct row_column *stmt_columns(struct db_prep *p)
         if (!cols[i].name) return NULL;
     }
     return cols;
+}
+
+static struct column_origin cache_origin(sqlite3_stmt *handle, int i)
+{
+    const char *table = sqlite3_column_table_name(handle, i);
+    const char *column = sqlite3_column_origin_name(handle, i);
+    int not_null = 0, auto_increment = 0;
+
+    if (!table || !column) return (struct column_origin){.table = "", .column = ""};
+    /* This fails for a table-valued function, which has neither property. */
+    (void)sqlite3_table_column_metadata(
+        sqlite3_db_handle(handle), sqlite3_column_database_name(handle, i), table, column,
+        NULL, NULL, &not_null, NULL, &auto_increment);
+    return (struct column_origin){table, column, not_null, auto_increment};
+}
+
+const struct row_column *stmt_columns_with_origins(struct db_prep *p)
+{
+    const struct row_column *cols = stmt_columns(p);
+
+    if (!cols || p->n_cols == 0) return cols;
+    if (p->origins) return p->origins;
+    p->origins = malloc((size_t)p->n_cols * (sizeof *cols + sizeof *cols->origin));
+    if (!p->origins) return weight_lacks(SQLITE_NOMEM), NULL;
+    struct column_origin *origins = (void *)(p->origins + p->n_cols);
+
+    for (int i = 0; i < p->n_cols; i++) {
+        origins[i] = cache_origin(p->handle, i);
+        p->origins[i] = (struct row_column){cols[i].name, cols[i].declared, &origins[i]};
+    }
+    return p->origins;
 }
 
 enum db_word stmt_word(const struct db_prep *p)

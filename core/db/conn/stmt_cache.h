@@ -56,6 +56,7 @@ struct db_prep {
     bool deep;           /* preparing it took much of the stack (allowance.h) */
     int n_params, n_cols;
     struct row_column *cols; /* owned; valid while reprepared is the handle's counter */
+    struct row_column *origins; /* owned; the same with origins, or NULL */
     int reprepared;
     uint64_t tables;       /* cached by step_tables_of(); 0 = not yet */
     int tables_reprepared; /* the handle's counter at that time */
@@ -103,6 +104,7 @@ void stmt_cache_clear(struct db_stmt_cache *k);
 /* Names and declared types of the columns, after the first step (which may prepare anew);
  * NULL when out of memory. */
 const struct row_column *stmt_columns(struct db_prep *p);
+const struct row_column *stmt_columns_with_origins(struct db_prep *p);
 
 /* What p counts as in the statement statistics, or NULL. sql is its text. */
 static inline struct shape *stmt_shape(struct db_stmt_cache *k, struct db_prep *p,

@@ -44,49 +44,19 @@ static struct row_column *query_qualified(struct db_prep *p,
     return out;
 }
 
-static struct column_origin query_origin(sqlite3_stmt *handle, int i)
-{
-    const char *table = sqlite3_column_table_name(handle, i);
-    const char *column = sqlite3_column_origin_name(handle, i);
-    int not_null = 0, auto_increment = 0;
-
-    if (!table || !column) return (struct column_origin){.table = "", .column = ""};
-    /* This fails for a table-valued function, which has neither property. */
-    (void)sqlite3_table_column_metadata(
-        sqlite3_db_handle(handle), sqlite3_column_database_name(handle, i), table, column,
-        NULL, NULL, &not_null, NULL, &auto_increment);
-    return (struct column_origin){table, column, not_null, auto_increment};
-}
-
-/* The columns with their origins, in one allocation; NULL when out of memory. */
-static struct row_column *query_with_origins(struct db_prep *p,
-                                             const struct row_column *cols)
-{
-    struct row_column *out =
-        malloc((size_t)p->n_cols * (sizeof *out + sizeof *out->origin));
-
-    if (!out) return weight_lacks(SQLITE_NOMEM), NULL;
-    struct column_origin *origins = (void *)(out + p->n_cols);
-    for (int i = 0; i < p->n_cols; i++) {
-        origins[i] = query_origin(p->handle, i);
-        out[i] = (struct row_column){cols[i].name, cols[i].declared, &origins[i]};
-    }
-    return out;
-}
-
 bool db_sink_columns(struct db_prep *p, bool qualify, bool origins, struct row_sink *sink)
 {
-    const struct row_column *cols = stmt_columns(p);
+    const struct row_column *cols =
+        origins ? stmt_columns_with_origins(p) : stmt_columns(p);
     if (!cols) return false;
-    if (!(qualify || origins) || p->n_cols == 0) {
+    if (!qualify || p->n_cols == 0) {
         sink->ops->columns(sink, cols, (size_t)p->n_cols);
         return true;
     }
-    struct row_column *copy =
-        qualify ? query_qualified(p, cols) : query_with_origins(p, cols);
-    if (!copy) return false;
-    sink->ops->columns(sink, copy, (size_t)p->n_cols);
-    free(copy);
+    struct row_column *long_names = query_qualified(p, cols);
+    if (!long_names) return false;
+    sink->ops->columns(sink, long_names, (size_t)p->n_cols);
+    free(long_names);
     return true;
 }
 

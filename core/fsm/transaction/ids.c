@@ -53,10 +53,11 @@ static struct table *ids_table_at(const struct ids *ids, size_t i)
 static struct table *ids_use(struct ids *ids, uint64_t number)
 {
     struct map *tables = &ids->all->tables;
+
+    for (size_t i = ids_n_tables(ids); i-- > 0;)
+        if (ids_table_at(ids, i)->number == number) return ids_table_at(ids, i);
     struct table *t = map_get(tables, &number, sizeof number);
 
-    for (size_t i = ids_n_tables(ids); t && i-- > 0;)
-        if (ids_table_at(ids, i) == t) return t;
     if (!buf_reserve(&ids->tables, sizeof t)) return NULL;
     if (!t) {
         t = calloc(1, sizeof *t);
