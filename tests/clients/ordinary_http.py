@@ -108,6 +108,8 @@ def options(node):
     node.wait_rows("SELECT count(*) FROM log", node.query("SELECT count(*) FROM log"))
     for option in *FORMATS, "level=none", "level=none&freshness=1h&freshness_strict", "level=none&freshness=1ns":
         yield from send(node, "GET", f"/db/query?q=SELECT+*+FROM+people&{option}")
+    for option in "queue", "queue&transaction":
+        yield from send(node, "POST", "/db/execute?" + option, [["INSERT INTO log VALUES(?)", "before an error"], "INSERT INTO missing VALUES(1)"])
     for option in "queue", "queue&transaction", "queue&wait":
         yield from send(node, "POST", "/db/execute?" + option, [["INSERT INTO log VALUES(?), (?), (?)", option, 0.1, "x'0102'"], "INSERT INTO log VALUES(5)"])
     for value in 1, 1, 2:
