@@ -236,7 +236,7 @@ def wait_memory(node, limit):
         wait_until(lambda: node.rss() <= limit, "memory to come back below %d MiB: now %d MiB" % (limit // MIB, node.rss() // MIB), 20)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_body_of_100_mb_is_served_and_its_memory_comes_back(ready):
     text = "x" * 100_000_000
     before = ready.rss()

@@ -28,7 +28,7 @@ def start_limited(node, mib):
     return node.launch(command=["prlimit", f"--as={mib * MIB}", *node.command()]).wait_ready()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_large_compressed_dump_loads_through_a_follower_and_survives_a_crash(cluster):
     cluster.start(3)
     follower = cluster.follower()
@@ -93,7 +93,7 @@ def test_nofk_applies_to_one_load(node):
     assert "FOREIGN KEY" in node.post("/db/load", b"INSERT INTO t VALUES(2, 9);").text
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @MEASURES_MEMORY
 def test_node_with_little_address_space_writes_and_names_its_limits(node):
     start_limited(node, 512)
@@ -109,7 +109,7 @@ def test_node_with_little_address_space_writes_and_names_its_limits(node):
     assert node.one("SELECT count(*) FROM t") == 4
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @MEASURES_MEMORY
 def test_concurrent_reads_leave_address_space_for_writes(node):
     start_limited(node, 512).execute("CREATE TABLE t(a)")

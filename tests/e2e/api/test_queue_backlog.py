@@ -17,7 +17,7 @@ def last_index(node):
     return node.get("/status?key=store.raft.last_log_index").json
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_costly_queued_writes_are_spread_over_entries_in_order(cluster):
     cluster.start(2, "-write-queue-batch-size", "24", "-write-queue-timeout", "0")
     leader, follower = cluster.leader(), cluster.follower()

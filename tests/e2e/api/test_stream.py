@@ -115,7 +115,7 @@ def test_a_small_answer_has_its_length(node):
     assert node.get(path(rows(100))).headers["Content-Length"] is not None
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_follower_passes_rows_on(cluster):
     cluster.start(3)
     leader, follower = cluster.leader(), cluster.follower()

@@ -148,9 +148,8 @@ def test_a_large_write_costs_nobody_his_office(cluster):
 # --- load, backup, join, restart ---------------------------------------------------------------
 
 
-@pytest.mark.exhaustive
-@pytest.mark.soak("leader-mode0")
-@pytest.mark.parametrize("way, mode", [("leader", ["-on-disk"]), pytest.param("follower", ["-on-disk"], marks=pytest.mark.soak),
+@pytest.mark.soak
+@pytest.mark.parametrize("way, mode", [("leader", ["-on-disk"]), ("follower", ["-on-disk"]),
                                        ("follower", [])])
 def test_a_cluster_takes_it_gives_it_back_and_passes_it_on(cluster, big, directory, way, mode):
     path, rows = big
@@ -235,7 +234,6 @@ def test_a_file_that_is_none_changes_nothing(cluster, big, directory):
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("disk")
 def test_sql_text_may_exceed_a_log_entry(running):
     line = b"-- " + b"x" * (PIECE - 4) + b"\n"
 
@@ -336,7 +334,7 @@ def test_two_loads_at_once_leave_one_of_them(cluster, big, directory):
     wait_equal(cluster.nodes, got)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_writes_joins_and_snapshots_go_on_while_it_loads(cluster, big, directory):
     path, rows = big
     cluster.start(3, "-raft-snap", "20", "-raft-snap-int", "200ms")
@@ -499,7 +497,7 @@ def test_a_leader_that_dies_leaves_no_forwarded_backup_hanging(cluster, big):
     leader.start()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_backup_costs_little_memory(cluster, big, directory):
     if SANITIZED:
         pytest.skip("a sanitizer's memory is no measure")

@@ -179,7 +179,7 @@ def test_free_space_is_measured_again_after_a_snapshot(node, own_disk):
     assert float(node.get("/metrics").text.split("\nrqlite_disk_free_bytes ")[1].split()[0]) > 7 << 30
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_three_times_the_data_allow_a_restore_a_table_rebuild_and_a_vacuum(node, directory, own_disk):
     data = large_file(directory, "INSERT INTO t SELECT * FROM t; INSERT INTO t SELECT * FROM t; INSERT INTO t SELECT * FROM t")
 

@@ -436,7 +436,7 @@ class Consumer:
         return self.last[0]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_copy_is_equal_through_kills_of_leaders_and_of_the_endpoint(cluster, directory, endpoint, brisk):
     wanted, seed = int(os.environ.get("CHANGES", 500)), int(os.environ.get("SEED", 1))
     rand, kills = random.Random(seed), 0

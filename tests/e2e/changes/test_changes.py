@@ -667,7 +667,7 @@ def test_nodes_with_and_without_a_tap_end_writes_at_the_same_place(cluster):
     cluster.wait_same("SELECT sum(a), (SELECT group_concat(name) FROM sqlite_schema) FROM t")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_copy_stays_equal_through_kills_of_leaders_and_of_itself(cluster, monkeypatch):
     """The proof: Chinook, and CHANGES changes at random."""
     monkeypatch.setattr(Node, "timeouts", QUICK)

@@ -209,6 +209,7 @@ def test_a_read_behind_a_long_write_names_it(node):
     cancel(node)
 
 
+@pytest.mark.soak("stop")
 @pytest.mark.parametrize("end", ["kill", "stop"])
 def test_a_write_is_cancellable_after_a_restart(node, end):
     node.start().execute(TABLE, insert("before"))
@@ -289,7 +290,7 @@ def test_a_new_leader_cancels_an_inherited_write(cluster):
     assert cluster.wait_same(ROWS) == [[1, "after"]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_follower_whose_verdict_was_compacted_takes_a_snapshot(cluster):
     leader, follower = cluster.start(3).leader(), cluster.follower()
     index = leader.post("/db/execute?raft_index", [TABLE]).json["raft_index"]

@@ -131,7 +131,7 @@ def test_all_that_leave_when_they_end_are_one_cluster_when_they_start(cluster):
     cluster.kill()  # the last one could not leave in order
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_who_has_lost_its_disk_is_ready_when_it_has_all_and_votes(cluster):
     """Not with what has come so far: the next disk may be exchanged then."""
     first, _, third = cluster.start(3).nodes

@@ -129,7 +129,7 @@ def test_each_direction_needs_its_permission_and_members_keep_their_users(cluste
     assert voters(cluster) == "124"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("promoted", [1, 2], ids=["follower", "winner"])
 def test_adopted_members_keep_roles_that_contradict_their_flags(cluster, directory, promoted):
     facts, auth = unpack(cluster, BEHIND), (*auth_flags(directory), "-join-as", "all")

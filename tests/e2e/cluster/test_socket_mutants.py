@@ -14,6 +14,7 @@ CASES = {
 }
 
 
+@pytest.mark.soak("load-fills-log")
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("mutant", CASES)
 def test_mutant_is_caught(wan, monkeypatch, mutant):

@@ -42,7 +42,7 @@ def scale_down(kube, statefulset, replicas):
     wait_members(kube, replicas)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_the_life_of_the_base(directory):
     objects = manifests.base()
 

@@ -105,7 +105,7 @@ def test_a_minority_waits_unchanged_and_says_for_which_nodes(cluster):
     assert (contents(first.stop()), contents(replica.kill())) == before
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_late_members_need_no_password_and_outsiders_stay_out(cluster, directory):
     facts = unpack(cluster, BEHIND)
     authority = Authority(directory)

@@ -100,7 +100,7 @@ def test_the_first_certificate_to_expire_is_reported_until_it_is_replaced(cluste
     assert metric(cluster[1], "rqlite_wal_written_bytes_total") == written, "reports are not logged"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_rolling_restart_fires_no_alert_about_health(cluster, directory):
     """Each state that the restart shows is taken to last for a minute."""
     cluster.start(3)

@@ -128,7 +128,7 @@ def test_a_database_stays_protected_after_its_removal_was_refused(wiki):
     assert "other.db" in stored(wiki)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_signals_and_leases_fail_no_truncation_and_no_open(wiki):
     run_and_crash(create(wiki), """import signal, threading
 put("f", bytes(1 << 20)); commit(); fd = os.open("f", os.O_WRONLY)
@@ -234,7 +234,7 @@ for _ in range(100):
     db = sqlite3.connect("app.db"); db.execute("SELECT * FROM t").fetchall(); db.close()""", ["--trust-append"])
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_log_that_is_also_open_for_reading_gets_a_warning_that_names_the_option(wiki):
     host = create(wiki, f"head -c {8 * MB} /dev/urandom > log")
     run_and_crash(host, 'f = open("log", "a+b", 0)\nfor _ in range(40): f.write(b"x"); os.fsync(f.fileno())')

@@ -163,6 +163,7 @@ def test_the_next_owner_has_a_state_that_a_kill_could_have_left(play, seed):
     play(seed, int(os.environ.get("ROUNDS") or (6 if seed == 1 else 20)))
 
 
+@pytest.mark.soak("commit-barrier", "exit")
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("rule", RULES_OF_THE_MODEL)
 def test_a_mistake_in_a_barrier_rule_is_caught(play, empty_site, rule):

@@ -47,6 +47,7 @@ def python(script):
     return PYTHON, "-c", f"{PRELUDE}{script}\nsignal.setitimer(signal.ITIMER_REAL, 0)"
 
 
+@pytest.mark.soak("10000-current", "10000-5.14")
 @KERNELS
 @pytest.mark.parametrize("rounds", [500, 10000])
 def test_renames_and_exchanges_have_the_kernels_results_under_a_timer(wiki, kernel, rounds):

@@ -44,7 +44,7 @@ def test_the_manual_lists_each_problem_with_its_level(site):
         assert f"| `{alert}` |" in manual
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_each_problem_fires_one_alert(site, tmp_path):
     problems = table(site)
     series = [{"series": f'rqlite_run_problem{{instance="{host}",problem="{name}",level="{level}"}}', "values": values}

@@ -70,6 +70,7 @@ def test_an_import_that_does_not_fit_uploads_nothing(small, node):
     assert stored_pages(node) == 2 and not is_full(node)
 
 
+@pytest.mark.soak("disk")
 @pytest.mark.exhaustive
 def test_a_commit_that_fills_the_cluster_fails_and_deletes_its_pages(small, node):
     host = small.create()

@@ -166,8 +166,7 @@ def test_unread_results_delay_further_reads_but_not_writes(node, read):
     node.stop()  # It would wait for any read that is still queued.
 
 
-@pytest.mark.exhaustive
-@pytest.mark.soak("users")
+@pytest.mark.soak
 @pytest.mark.parametrize("login", [None, "bob:secret"], ids=["open", "users"])
 def test_one_java_client_completes_1000_concurrent_writes(node, users, login):
     if not shutil.which("javac"):

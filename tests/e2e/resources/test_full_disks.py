@@ -72,7 +72,7 @@ def insert(node):
     return node.post("/db/execute", ["INSERT INTO t(b) VALUES (1)"]).json.get("error", "")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a4_a_disk_filled_by_writes_is_freed_by_deleting(make_node, small_disk):
     node = small_disk(make_node()).start()
     node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
@@ -242,7 +242,7 @@ def test_a4_a_snapshot_larger_than_the_usual_reserve_has_room_on_a_full_disk(mak
     wait_until(lambda: insert(node) == "", "writes to be taken again")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a4_a_cluster_goes_on_with_one_full_follower_which_catches_up(make_node, small_disk):
     cluster = Cluster(make_node)
     full = None

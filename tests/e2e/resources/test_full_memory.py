@@ -153,7 +153,7 @@ def test_a4_files_that_may_not_grow_further_are_a_full_disk(make_node):
     assert node.one("SELECT count(*) FROM t") >= 11
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a4_a_write_beyond_a_containers_memory_does_not_end_its_node(make_node):
     """The kernel would, and again at each start."""
     node = make_node()

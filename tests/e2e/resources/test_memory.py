@@ -114,7 +114,7 @@ def test_memory_stays_flat_over_a_long_run(cluster):
     cluster.wait_same()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_reads_leave_no_memory_behind(node):
     """Of many small pieces, too: the limit for all reads together would mean little."""
     node.start("-db-max-read-memory", str(64 * MB))

@@ -99,7 +99,7 @@ def answer(client):
     return r.status, r.read().decode()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a8_reads_that_want_all_memory_get_little_of_it(node):
     node.start("-db-max-read-memory", str(32 << 20))
     node.execute("CREATE TABLE t(x)")

@@ -205,7 +205,7 @@ def test_a_dump_is_the_same_on_all_nodes(cluster, directory):
         leader = cluster.leader()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.usefixtures("brisk")
 def test_half_a_dump_leaves_no_half_of_an_index(cluster, directory):
     """Without BEGIN what ran before an error stays, on all nodes and when they start again: but only what can be used, dropped and dumped."""

@@ -251,7 +251,7 @@ def test_a_large_temp_table_ends_with_its_transaction(running):
     assert db("DELETE FROM big") == "no such table: big"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_alembic_and_sqlite3_programs_match_sqlite_on_three_nodes(cluster):
     python = toolbox.python_with("alembic", *SQLALCHEMY, "alembic==1.14.0")
     port = cluster.start(3, "-fk").follower().http

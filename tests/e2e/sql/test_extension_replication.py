@@ -87,7 +87,7 @@ def test_every_wall_clock_is_the_same_on_replay(node, directory, options):
     assert node.kill().start().query("SELECT a FROM t") == rows
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_acknowledged_keys_are_on_every_node(cluster, sqlean):
     leader = cluster.start(3, *sqlean).leader()
     insert = "INSERT INTO t(n) VALUES(1), (2) RETURNING *"

@@ -230,8 +230,7 @@ def test_a1_what_was_acknowledged_is_never_left_out(cluster, boom):
     assert cluster.leader().query("SELECT x FROM t") == [["fault"], ["after"]]
 
 
-@pytest.mark.exhaustive
-@pytest.mark.soak("disk")
+@pytest.mark.soak
 def test_a1_a_long_write_is_applied_however_often_its_node_is_killed(node, mode):
     node.start(*mode)
     node.execute("CREATE TABLE t(x)")

@@ -143,7 +143,6 @@ def snapshot(node):
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("leader")
 @pytest.mark.parametrize("whose", ["leader", "follower"])
 def test_a2_flipped_pages_of_a_database_in_use(cluster, whose):
     begin(cluster)
@@ -386,7 +385,7 @@ def stop_all_at_an_entry(cluster):
     return index
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a9_all_nodes_that_stop_at_an_entry_say_how_to_go_past_it(cluster):
     index = stop_all_at_an_entry(cluster)
     advice = [re.search("`rqlited (.*?)`", node.get("/readyz").text).group(1) for node in cluster.nodes]
@@ -417,7 +416,6 @@ def test_a9_all_nodes_go_on_when_their_disks_do(cluster):
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("disk")
 def test_a9_a_write_waits_until_its_temporary_files_can_be_made(node, mode):
     node.start(*mode)
     scratch = os.path.join(node.data, "scratch")

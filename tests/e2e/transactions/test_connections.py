@@ -283,7 +283,7 @@ def test_a_transaction_holds_many_parameters(node):
     assert db.run("COMMIT; SELECT count(*) FROM t") == [[20000]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_retry_after_eviction_reports_an_unknown_outcome(db):
     def flood(key):
         head = f"POST /db/execute?connection HTTP/1.1\r\nHost: x\r\nAuthorization: {basic(node.login)}\r\nContent-Length: 17\r\n"

@@ -44,8 +44,7 @@ LARGE = ("INSERT INTO s WITH RECURSIVE r(i) AS (SELECT 1 UNION ALL SELECT i + 1 
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("is killed")
-@pytest.mark.parametrize("leader", [pytest.param("stays", marks=pytest.mark.soak), "hands over", "is killed"])
+@pytest.mark.parametrize("leader", ["stays", "hands over", "is killed"])
 @pytest.mark.usefixtures("brisk")
 def test_a10_what_is_queued_behind_a_slow_write_is_written_once(cluster, leader):
     """Also if the results of that, or of all together, are larger than nodes send or keep."""

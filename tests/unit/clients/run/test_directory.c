@@ -15,6 +15,7 @@
 #include <cmocka.h>
 
 #include "core/base/fnv.h"
+#include "tests/lib/unit_tiers.h"
 #include "tests/unit/clients/run/directory/model.h"
 #include "version.h"
 
@@ -379,7 +380,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(fixed_seeds_pass),
         cmocka_unit_test(seeds_of_the_commit_pass),
         cmocka_unit_test(a_seed_passes_where_leases_are_refused),
-        cmocka_unit_test(each_broken_rule_is_caught),
+        SOAK(cmocka_unit_test(each_broken_rule_is_caught)),
         cmocka_unit_test(no_event_hides_a_write),
         CASE(the_audit_finds_a_store_of_another_process),
         CASE(the_audit_finds_a_change_through_an_outside_link),

@@ -1253,7 +1253,7 @@ int main(void)
         cmocka_unit_test(indexes_of_other_extensions_are_made_anew),
         cmocka_unit_test(an_index_that_cannot_be_made_anew_is_in_the_status),
         EXHAUSTIVE(cmocka_unit_test(random_changes_add_up_in_memory)),
-        EXHAUSTIVE(cmocka_unit_test(random_changes_add_up_on_disk)),
+        SOAK(cmocka_unit_test(random_changes_add_up_on_disk)),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1011,7 +1011,7 @@ static void *run_all(void *arg)
     const struct CMUnitTest tests[] = {
         SOAK(cmocka_unit_test(a2_a_plan_that_a_running_statement_needs)),
         cmocka_unit_test(a1_each_attempt_at_a_plan_is_paid_for),
-        EXHAUSTIVE(cmocka_unit_test(a2_views_that_double_on_each_level)),
+        SOAK(cmocka_unit_test(a2_views_that_double_on_each_level)),
         SOAK(cmocka_unit_test(a2_common_table_expressions_that_double_on_each_level)),
         SOAK(cmocka_unit_test(a2_expressions_that_double_on_each_level)),
         EXHAUSTIVE(cmocka_unit_test(a1_expressions_that_are_deeper_on_each_level)),

@@ -308,7 +308,7 @@ static void what_cannot_share_may_be_the_last_of_many(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        EXHAUSTIVE(cmocka_unit_test(e2_an_entry_adds_no_more_than_it_may)),
+        SOAK(cmocka_unit_test(e2_an_entry_adds_no_more_than_it_may)),
         cmocka_unit_test(a4_an_entry_changes_no_more_than_it_may),
         cmocka_unit_test(
             a4_statements_that_commit_by_themselves_do_not_all_lie_in_the_wal),

@@ -500,7 +500,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(after_a_crash_there_is_the_old_state_or_the_new),
         EXHAUSTIVE(cmocka_unit_test(a_crash_while_recovering_does_no_harm)),
-        EXHAUSTIVE(cmocka_unit_test(after_an_error_the_content_of_before_stays)),
+        SOAK(cmocka_unit_test(after_an_error_the_content_of_before_stays)),
         SOAK(cmocka_unit_test(an_error_and_then_a_crash_leave_one_of_both)),
         EXHAUSTIVE(cmocka_unit_test(errors_one_after_another_do_no_harm)),
     };

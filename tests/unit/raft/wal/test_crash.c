@@ -490,7 +490,7 @@ int main(void)
         cmocka_unit_test(a_crash_at_any_operation_loses_nothing_synced),
         cmocka_unit_test(one_log_survives_crash_after_crash),
         cmocka_unit_test(a_failed_operation_ends_the_log_with_a_clear_error),
-        EXHAUSTIVE(cmocka_unit_test(a4_a_full_disk_makes_the_log_wait_and_loses_nothing)),
+        SOAK(cmocka_unit_test(a4_a_full_disk_makes_the_log_wait_and_loses_nothing)),
         EXHAUSTIVE(cmocka_unit_test(a4_a_record_cut_by_a_full_disk_is_written_again)),
     };
 
