@@ -313,7 +313,7 @@ def test_a_client_that_has_stopped_sending_still_gets_its_answer(ready):
     assert status_of(reply) == 200 and b"fiona" in reply
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_clients_that_leave_in_the_middle(ready):
     big = b"POST /db/execute HTTP/1.1\r\n" + HOST + b"Content-Length: 1000\r\n\r\n[[\"INSERT INTO foo(name) VALUES('half a request')\""
     slow = b"GET /db/query?level=none&q=" + (b"WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x%2B1 FROM c) SELECT count(*) FROM c"

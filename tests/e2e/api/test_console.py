@@ -95,7 +95,7 @@ def test_long_texts_are_read():
             assert by_console("splitStatements(it + '; SELECT 2').map(s => s.length)", sql) == [len(sql), 8]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_large_blob_costs_little_beside_other_values():
     """Its bytes come as numbers, none of which has to be kept as it was written."""
     plain, exact, *value = by_console("""(() => {
@@ -814,7 +814,7 @@ def test_it_fits_a_narrow_window(node, browser):
         browser.driver.execute_cdp_cmd("Emulation.clearDeviceMetricsOverride", {})
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_running_query_can_be_cancelled(node, browser):
     node.start()
     browser.open(node)
@@ -1188,7 +1188,7 @@ def test_leaving_the_page_rolls_back(node, begun):
     assert (begun.transaction(), node.one("SELECT count(*) FROM t")) == ("", 1)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_live_table_keeps_itself_up_to_date(node, browser, directory):
     node.login = "bob:secret"
     start_with_user(node, directory, "bob", "all")

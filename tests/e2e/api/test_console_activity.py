@@ -77,6 +77,7 @@ def test_missing_permission_is_explained(node, browser, directory):
     assert not browser.id("top-reset").is_displayed()
 
 
+@pytest.mark.soak
 def test_cancel_in_the_query_tab_stops_a_write(cluster, browser):
     cluster.start(2).leader().execute("CREATE TABLE t(a)")
     node = cluster.follower()

@@ -140,7 +140,7 @@ def test_an_error_before_the_first_bytes_is_told_as_ever(node):
     assert (infinite.status, infinite.text) == (500, "unsupported value: +Inf\n")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("through", ["leader", "follower"])
 def test_an_error_after_the_first_bytes_stands_behind_the_rows(cluster, through):
     cluster.start(1 if through == "leader" else 2)
@@ -285,7 +285,7 @@ def test_a_node_that_ends_waits_for_no_endless_answer(node):
         assert node.wait_end() == 0
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_what_is_kept_in_memory_has_a_budget(node):
     node.start("-http-max-memory", str(4 << 20))
     node.execute("CREATE TABLE t(x)")

@@ -170,6 +170,7 @@ def times(n, wanted, fault):
 # --- when all goes well --------------------------------------------------------------------------
 
 
+@pytest.mark.soak("gcs")
 @pytest.mark.exhaustive
 def test_a_bucket_keeps_what_a_store_promises(bucket, config, directory):
     run_unit_program("backup/store/test_store", directory, timeout=5 * PATIENCE, STORE_CONFIG=config(bucket))
@@ -460,7 +461,7 @@ def peak_memory(node):
         return int(re.search(r"VmHWM:\s+(\d+) kB", f.read())[1]) << 10
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_large_one_goes_in_parts_and_comes_back_though_connections_break(bucket, config, make_node):
     node = make_node().start("-on-disk")
     node.execute("CREATE TABLE t(v)")
@@ -637,7 +638,7 @@ def test_parts_of_an_upload_that_failed_are_dropped(s3, config, node):
     assert s3.get() is None and any(method == "DELETE" and "uploadId=" in target for method, target, _ in s3.seen)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_the_next_leader_backs_up_when_one_is_killed_in_the_middle(s3, config, cluster, network, directory):
     cluster.start(3, "-auto-backup", config(s3, {"endpoint": "http://127.0.0.1:%d" % network.add("store", s3.port)},
                                             no_compress=True))
@@ -742,7 +743,7 @@ def test_a_restore_undoes_no_write_and_a_node_that_lost_its_disk_brings_back_no_
     assert cluster.wait_same("SELECT v, (SELECT count(*) FROM early) FROM t") == [["new", 0]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_restore_is_finished_though_who_began_it_is_killed(file, config, cluster, directory):
     file.put(gzip.compress(database(directory, megabytes=BACKUP_MB), 1))
     launch_group(cluster, "-auto-restore", config(file))
@@ -829,7 +830,7 @@ def test_a_node_does_not_wait_for_ever_for_a_leader_that_has_no_backup(file, con
     assert late.wait_ready().get("/status").json["auto_restore"]["state"] == "failed" and metric(late, "restore_failed") == 1
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_the_first_round_does_not_wait_for_a_long_interval(node, file, config):
     node.start("-auto-backup", config(file, interval="24h"))
     node.wait_log("the first round is in 5m0s")

@@ -181,7 +181,7 @@ def test_a_cluster_takes_it_gives_it_back_and_passes_it_on(cluster, big, directo
     wait_equal(cluster.nodes, rows - 1, directory)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_boot_and_restart(running, big, directory):
     path, rows = big
     assert send(running, "/boot", path) == (200, "")
@@ -197,7 +197,7 @@ def test_boot_and_restart(running, big, directory):
     assert scratch(running) == []
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_file_that_is_none_changes_nothing(cluster, big, directory):
     path, _ = big
     cluster.start(3)
@@ -278,8 +278,7 @@ def half_loaded(node):
         return False
 
 
-@pytest.mark.exhaustive
-@pytest.mark.soak("stopped")
+@pytest.mark.soak
 @pytest.mark.parametrize("how", ["killed", "stopped", "deposed"])
 def test_a_load_cut_in_the_middle_leaves_the_old_data(cluster, big, how):
     path, rows = big
@@ -317,7 +316,7 @@ def test_a_load_cut_in_the_middle_leaves_the_old_data(cluster, big, how):
     assert cluster.wait_same("SELECT count(*) FROM Copies") == [[rows]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_two_loads_at_once_leave_one_of_them(cluster, big, directory):
     path, rows = big
     other = os.path.join(directory, "other.sqlite")
@@ -408,7 +407,6 @@ def test_a_client_notices_that_a_backup_was_cut(running, big, params):
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("disk")
 def test_a_backup_is_one_state_however_slowly_it_is_read(running, big, directory):
     path, rows = big
     load(running, path)
@@ -438,7 +436,7 @@ def test_a_backup_is_whole_by_any_protocol(running, big, directory, how):
     check_sqlite(out, rows, b"\2\2")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_clients_that_leave_harm_nobody(cluster, big, directory):
     path, rows = big
     cluster.start(3)
@@ -462,7 +460,7 @@ def test_clients_that_leave_harm_nobody(cluster, big, directory):
     check_sqlite(out, rows, b"\2\2")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.usefixtures("brisk")
 def test_a_leader_that_dies_leaves_no_forwarded_backup_hanging(cluster, big):
     path, _ = big
@@ -564,7 +562,7 @@ def test_t3_dumps_that_come_together_do_not_all_run_together(node):
     assert SANITIZED or grown < 500, grown  # a dump: 60 to 100
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_the_shell_reads_the_file_under_load(node, big):
     path, rows = big
     node.start("-on-disk")

@@ -229,7 +229,7 @@ def forge(backup, link, old, new):
 # --- any moment ------------------------------------------------------------------------------
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_fifty_random_moments_are_as_the_model_says(node, directory):
     backup = Backup(directory, delta_interval="150ms")
     model = Model().begin(node.start("-on-disk", *backup.flags), backup)

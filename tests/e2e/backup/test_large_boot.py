@@ -239,7 +239,7 @@ def test_an_automatic_restore_is_staged(node, directory):
     assert node.kill().start().one("SELECT count(*) FROM t") == ROWS and pathlib.Path(directory, "file").read_bytes() == data
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_concurrent_loads_do_not_interrupt_each_other(node, directory):
     large = large_file(directory)
     small = pathlib.Path(make_file(os.path.join(directory, "small"), FILL.replace("990", "700"))).read_bytes()

@@ -111,7 +111,7 @@ def test_logs_continue_during_an_image(node, backup, method, kind, settings):
     assert backup.restore() == model.rows and len(backup.histories()) == 1
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_logs_continue_while_a_base_is_compressed(node, backup):
     model = Model().begin(node.start(*backup.flags), backup)
     node.execute("CREATE TABLE large AS SELECT hex(randomblob(5000000))")
@@ -167,7 +167,7 @@ def test_the_first_base_of_a_chain_precedes_its_logs(make_node, backup):
     assert backup.links() == links and backup.restore() == model.rows
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("kind", ["base", "delta"])
 def test_a_node_that_is_killed_during_an_image_leaves_a_whole_chain(node, backup, kind):
     model, held = hold_next_image(node, backup, "PUT", kind, **{kind + "_interval": "1ns"})
@@ -181,7 +181,7 @@ def test_a_node_that_is_killed_during_an_image_leaves_a_whole_chain(node, backup
     backup.check(model.moments[1:-1])
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("kind", ["base", "delta"])
 def test_an_image_may_arrive_after_those_of_the_next_leader(cluster, backup, kind):
     old = cluster.add()
@@ -232,7 +232,7 @@ def test_the_previous_release_restores_and_continues_the_chain(make_node, backup
     backup.check(model.moments[1:-1])
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_logs_continue_while_old_objects_are_deleted(node, backup):
     model = Model().begin(node.start(*backup.flags), backup)
     backup.write(model, node, 30)
@@ -251,7 +251,7 @@ def test_logs_continue_while_old_objects_are_deleted(node, backup):
     assert "PUT" in methods[deletes[0]:deletes[-1]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("next_base", ["slow", "refused", "corrupt"])
 def test_deletions_continue_when_bases_run_back_to_back(node, backup, next_base):
     model = Model().begin(node.start(*backup.flags), backup)
@@ -356,7 +356,7 @@ def trickling_store(directory, body, seconds, **settings):
         server.shutdown(socket.SHUT_RDWR)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_without_a_timeout_only_silence_ends_a_restore(make_node, directory):
     with contextlib.closing(sqlite3.connect(":memory:")) as db:
         db.execute("CREATE TABLE t AS SELECT 42")

@@ -604,7 +604,7 @@ def test_a_leader_takes_an_index_that_it_has_and_is_still_applying(node):
         assert slow.result() == index
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_each_node_knows_an_index_of_another_cluster_from_one_that_it_has_yet_to_get(cluster):
     leader = cluster.start(1)[1]
     node = cluster.add("-raft-non-voter")

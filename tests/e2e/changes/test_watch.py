@@ -215,7 +215,7 @@ def test_a_slow_client_gets_the_newest_and_holds_up_nobody(node, watch):
     assert slow.next()[0][0] == 3
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_endless_queries_starve_nobody_and_end_with_their_watchers(node, watch):
     node.start()
     node.execute("CREATE TABLE t(a)")
@@ -230,7 +230,7 @@ def test_endless_queries_starve_nobody_and_end_with_their_watchers(node, watch):
     wait_until(lambda: [figures(node)[k] for k in ("queries", "running")] == [1, 0], "them to end")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_users_take_turns(node, watch, directory):
     with open(os.path.join(directory, "users.json"), "w", encoding="ascii") as f:
         json.dump([{"username": name, "password": "x", "perms": ["all"]} for name in "ab"], f)

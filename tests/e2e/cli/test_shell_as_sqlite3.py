@@ -138,7 +138,7 @@ def some_lines(r, weights, n, depth=0):
     return lines
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_random_scripts_end_as_in_sqlite3_or_are_refused(server, tmp_path):
     rounds, seed, done = int(os.environ.get("ROUNDS", 40)), int(os.environ.get("SEED", 1)), 0
     for n in range(rounds):

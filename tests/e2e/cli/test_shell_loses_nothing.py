@@ -1720,7 +1720,7 @@ def test_output_that_is_no_true_copy_is_told_wherever_it_goes(table, tmp_path, v
     assert (done.returncode, done.stderr.startswith("Warning: the output is no true copy")) == (0, True), done.stderr
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_no_write_is_sent_before_the_export_in_front_of_it_is_written(table, tmp_path):
     """However the shell comes to gather them."""
     def run(text, to):

@@ -139,6 +139,7 @@ def test_the_rest_of_a_cancelled_queued_request_does_not_run(node, first):
     assert "rest" not in values(node)
 
 
+@pytest.mark.soak("before2--1")
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("before, length", [([1], -1), ([100000], 400000), ([100000] * 4, -1)])
 def test_cancelling_a_waiting_batch_stops_only_its_long_statement(node, before, length):

@@ -99,7 +99,7 @@ def test_killed(make_cluster, rand, n, who, flags):
     load.finish()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_killed_while_it_joins_again(make_cluster, rand):
     """A node that dies again and again at any moment of its start."""
     cluster = make_cluster(3, *SNAPSHOTS)
@@ -114,7 +114,7 @@ def test_killed_while_it_joins_again(make_cluster, rand):
     load.finish()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_leader_that_was_suspended(make_cluster, rand):
     """SIGSTOP for longer than it takes to elect another.  What it holds is old when it goes on; requests
     that wait in its sockets must not be answered from it, nor be acknowledged and lost."""
@@ -172,7 +172,7 @@ class late_request:
             self.s.close()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_suspended_followers(make_cluster, rand):
     cluster = make_cluster(5)
     load = make_cluster.load(cluster)
@@ -262,6 +262,7 @@ def test_a_write_is_not_sent_to_a_leader_that_has_fallen_silent(make_cluster):
     assert node.execute("INSERT INTO t VALUES(2)") == [{"last_insert_id": 2, "rows_affected": 1}]
 
 
+@pytest.mark.soak("from")
 @pytest.mark.parametrize("how", ["to", "from", "to some"])
 def test_one_way(make_cluster, how):
     """Nothing reaches the leader; or nothing from it reaches the others; or one other."""
@@ -284,7 +285,7 @@ def test_one_way(make_cluster, how):
     load.finish()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_flapping_links(make_cluster, rand):
     cluster = make_cluster(3)
     load = make_cluster.load(cluster)
@@ -302,7 +303,7 @@ def test_flapping_links(make_cluster, rand):
     load.finish()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_delays(make_cluster, rand):
     """A slow network is slow, and nothing else: the leader stays."""
     cluster = make_cluster(3)
@@ -314,7 +315,7 @@ def test_delays(make_cluster, rand):
     load.finish()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_bridge(make_cluster):
     """Five nodes in two halves of two, which both reach the fifth, and each other not."""
     cluster = make_cluster(5)
@@ -380,7 +381,7 @@ def test_leadership_goes_round(make_cluster, rand):
 # --- restarts ------------------------------------------------------------------------------------
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_rolling_restart(make_cluster):
     """SIGTERM to one after the other: the leader hands over, and writes hardly pause."""
     cluster = make_cluster(3)
@@ -400,7 +401,7 @@ def test_rolling_restart(make_cluster):
     load.finish()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("flags", [[], ["-on-disk"]], ids=["memory", "disk"])
 def test_a_follower_that_needs_a_snapshot(make_cluster, flags):
     """Down for longer than the log is kept; caught up while writes go on; killed while it is sent one."""
@@ -429,7 +430,7 @@ def test_a_follower_that_needs_a_snapshot(make_cluster, flags):
     load.finish()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_slow_follower_slows_nobody(make_cluster):
     cluster = make_cluster(3)
     load = make_cluster.load(cluster)
@@ -500,7 +501,7 @@ def quietly(f, *args):
 # --- figures -------------------------------------------------------------------------------------
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("how", ["killed", "stopped"])
 def test_the_gap_when_the_leader_goes(make_cluster, how):
     """Printed for those who look; the bound is far from the target, so that a busy machine passes."""

@@ -123,7 +123,6 @@ def test_node_returns_at_another_address_after_its_host_vanished(wan, victim):
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("tls")
 @every_variant
 def test_killed_leader_is_replaced_without_a_timeout_after_large_writes(wan):
     """Large writes open further connections. The followers must still notice that the leader's process has exited."""

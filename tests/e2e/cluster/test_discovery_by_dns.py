@@ -134,7 +134,7 @@ def run_in_namespaces(tier):
     assert done.returncode == 0
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.skipif(INSIDE, reason="these are the namespaces")
 def test_with_a_name_server():
     run_in_namespaces("exhaustive")
@@ -281,7 +281,7 @@ def test_a_machine_that_comes_ten_minutes_late_ends_nobody(make_node, cluster):
     wait_formed(cluster)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_node_that_names_a_leader_is_ready_or_says_why_not(make_node, cluster, directory):
     ca = Authority(directory)
     pair = ca.issue("node")

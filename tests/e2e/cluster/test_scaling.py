@@ -85,7 +85,7 @@ class Scaler:
         launch(self.cluster.leader().stop(), self.pods, expect).wait_ready()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize(("of_five", "of_three", "restarts"), [
     pytest.param(*case, marks=() if case == (1, 1, True) else pytest.mark.soak)
     for case in itertools.product(range(5), range(3), (False, True))])

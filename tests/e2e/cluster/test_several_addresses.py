@@ -18,7 +18,7 @@ def test_shell_passes_addresses_that_are_frozen_or_have_no_leader(one_name):
     assert healthy.one("SELECT count(*) FROM t") == 0
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_shell_leaves_a_frozen_host_but_waits_for_a_slow_statement(make_node):
     frozen, healthy = make_node("1").start(), make_node("2").start("-db-max-read-time", "5s")
     frozen.freeze()

@@ -16,7 +16,6 @@ POSTPONED = "the leadership transfer waits for "
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("2600-plain", "800-plain")
 @every_variant
 @pytest.mark.parametrize("sync_ms", [SLOW_MS, 300, 2600])
 def test_leader_with_a_slow_disk_hands_over(wan, variant, sync_ms):
@@ -64,7 +63,7 @@ def test_slow_leader_stays_while_a_client_would_lose_its_state(wan, obstacle, cr
     assert db.run("SELECT a FROM own") == [[7]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_slow_leader_stays_while_it_keeps_a_read_snapshot(wan):
     leader, *followers = wan.start(sync_ms=0, rtt_ms=2)
     run = statements("SELECT count(*) FROM t") + field(5, "reader") + field(12, 1) + field(30, 1)  # connection_id, serial, keep_snapshot
@@ -77,7 +76,7 @@ def test_slow_leader_stays_while_it_keeps_a_read_snapshot(wan):
     wan.check(elections=1)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_slow_leader_stays_while_a_pause_could_outlast_a_timeout(wan):
     leader, *followers = wan.start(sync_ms=0, rtt_ms=2)
     db = Connection(followers[0])
@@ -90,7 +89,7 @@ def test_slow_leader_stays_while_a_pause_could_outlast_a_timeout(wan):
     wan.check(elections=1)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("reason", ["hung disk", "priority"])
 def test_temp_objects_delay_no_other_handover(wan, reason):
     leader, *followers = wan.start(sync_ms=0, rtt_ms=2)
@@ -104,7 +103,7 @@ def test_temp_objects_delay_no_other_handover(wan, reason):
     wan.check(elections=1)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("begin", ["BEGIN CONCURRENT", "BEGIN IMMEDIATE"])
 def test_slow_leader_hands_over_between_overlapping_transactions(wan, begin):
     leader, *followers = wan.start(sync_ms=0, rtt_ms=2)
@@ -124,7 +123,7 @@ def test_slow_leader_hands_over_between_overlapping_transactions(wan, begin):
     assert leader.one("SELECT count(*) FROM t") == 8 * len(responses) // 10
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_queued_writes_are_accepted_during_a_handover(wan):
     leader, *followers = wan.start(sync_ms=0, rtt_ms=80)
     with repeating(*(wan.client(node, "queue").write for node in wan.nodes), pause=0.02):
@@ -137,7 +136,6 @@ def test_queued_writes_are_accepted_during_a_handover(wan):
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("all-plain")
 @every_variant
 @pytest.mark.parametrize("slow", ["all", "followers", "one-follower", "all-but-a-follower"])
 def test_leader_stays_unless_a_majority_is_faster(wan, slow):

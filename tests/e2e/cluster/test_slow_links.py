@@ -67,7 +67,7 @@ def test_concurrent_large_writes_cross_each_link_once(wan):
         assert 9 * 400 * KB > 0.85 * wan.net.delivered_bytes(leader, follower)
 
 
-@pytest.mark.soak("*-five", "*-mixed", "*-tls", "follower-plain", "leader-leases")
+@pytest.mark.soak("follower-leases", "*-five", "*-mixed", "*-tls", "follower-plain", "leader-leases")
 @every_variant
 @pytest.mark.parametrize("entry", ["leader", "follower"])
 def test_linearizable_reads_overtake_a_large_write(wan, variant, entry):
@@ -127,7 +127,7 @@ def test_load_beside_small_requests(wan, link, entry):
     assert wan.cluster.wait_same("SELECT sum(length(a)) FROM loaded") == [[5 * MB]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_small_writes_do_not_wait_for_most_of_a_load(wan):
     leader, follower, _ = wan.start(rtt_ms=20, mbit=5)
     writer, waited_bytes = wan.client(leader), []
@@ -156,7 +156,7 @@ def test_forwarded_backup_beside_small_requests(wan, link):
     assert min(len(backup), wan.net.delivered_bytes(leader, follower) - before) > 5 * MB
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_large_forwarded_write_overtakes_a_forwarded_backup(wan):
     leader, follower, _ = wan.start(rtt_ms=20, mbit=10)
     fill(wan, leader, 8 * MB)
@@ -187,7 +187,6 @@ def test_join_by_snapshot_beside_small_requests(wan, link):
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("2MB-10mbit")
 @pytest.mark.parametrize(("size", "mbit"), [(2 * MB, 10), (15 * MB, 20)], ids=["2MB-10mbit", "15MB-20mbit"])
 def test_owner_keeps_its_lease_while_a_large_file_commits(wan, empty_site, size, mbit):
     leader, *_ = wan.start(rtt_ms=20, mbit=mbit)

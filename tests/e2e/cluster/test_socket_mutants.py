@@ -14,8 +14,7 @@ CASES = {
 }
 
 
-@pytest.mark.soak("load-fills-log")
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("mutant", CASES)
 def test_mutant_is_caught(wan, monkeypatch, mutant):
     monkeypatch.setattr(conftest, "RQLITED", conftest.build_for_tests("rqlited-mutants"))

@@ -20,6 +20,7 @@ def get_extensions(out, **pip_settings):
     return subprocess.run(["bash", DOCKER / "get-extensions", out], env=env, capture_output=True, text=True, timeout=PATIENCE, check=False)
 
 
+@pytest.mark.soak
 def test_an_unreachable_index_leaves_the_extensions_out_with_a_warning(tmp_path):
     with socket.socket() as refusing:
         refusing.bind(("127.0.0.1", 0))

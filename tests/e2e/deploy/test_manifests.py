@@ -37,8 +37,7 @@ def objects(request):
     return made(request.param)
 
 
-@pytest.mark.exhaustive
-@pytest.mark.soak("overlays")
+@pytest.mark.soak
 @pytest.mark.parametrize("variants", [["base"], manifests.OVERLAYS, [v for v in VARIANTS if v.startswith("chart")]],
                          ids=["base", "overlays", "chart"])
 def test_they_fit_the_schemas(variants):

@@ -66,7 +66,7 @@ def test_a_compiler_without_gccs_profiles_packs_the_ordinary_server(tmp_path):
 
 # --- what they hold -------------------------------------------------------------------------------
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_each_package_holds_its_files(debs):
     assert sorted(debs) == PACKAGES
     lib = "/usr/lib/%s/" % check("dpkg-architecture", "-qDEB_HOST_MULTIARCH").strip()

@@ -155,7 +155,7 @@ def state_machine_version(node, program):
     return node.start().get("/status").json["store"]["rules"]["newest"]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_rolling_upgrade_and_back(previous_release, make_node, directory):
     new, old = manifests.base(), manifests.base()
     container = manifests.named(old, "StatefulSet", "rqlite")["spec"]["template"]["spec"]["containers"][0]

@@ -145,7 +145,7 @@ def test_cancelled_transaction_is_remembered_on_a_busy_node(db):
     assert c.error("COMMIT").startswith("transaction cancelled")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_long_write_of_every_front_end_is_cancelled(cluster):
     leader, follower = cluster.start(2, *CALM).leader(), cluster.follower()
     leader.execute("CREATE TABLE t(a)")

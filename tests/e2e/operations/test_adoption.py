@@ -314,7 +314,7 @@ def test_a_kill_at_each_step_resumes_or_reverts(node):
     assert step > 10
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_killed_revert_resumes(node, directory):
     unpack(node, "v7-memory-stopped")
     before = contents(node)

@@ -45,7 +45,7 @@ def test_a_certificate_that_is_not_valid_yet_is_reported(node, directory):
     assert re.search(rf'^rqlite_tls_certificate_start_timestamp_seconds{{.*"/CN=early".*}} {start}$', node.get("/metrics").text, re.M)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_the_alerts_allow_for_a_certificates_lifetime(tmp_path):
     soon, critical, now = "RqliteCertificateExpiresSoon", "RqliteCertificateExpires", 600
     obsolete = (-100 * DAY, 365 * DAY)

@@ -82,7 +82,7 @@ def silent(but=()):
     return 'absent(ALERTS{alertname!~"%s"})' % "|".join(but)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_the_rules_are_sound_and_each_is_explained():
     status, said = promtool("check", "rules", ALERTS)
     assert status == 0, said
@@ -98,7 +98,7 @@ def backup_flags(directory, interval):
     return ["-auto-backup", path]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_cluster_that_is_well_fills_each_panel_and_fires_nothing_until_it_loses_nodes(cluster, directory):
     promtool("--version")
     calm = ["-raft-heartbeat-timeout", "5s", "-raft-election-timeout", "5s", "-raft-leader-lease-timeout", "5s"]
@@ -141,7 +141,7 @@ def answers(node):
         return False
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_replica_that_differed_is_told_of(cluster, directory, tamper):  # noqa: F811
     promtool("--version")
     begin(cluster, flags=tamper.flags)
@@ -156,7 +156,7 @@ def test_a_replica_that_differed_is_told_of(cluster, directory, tamper):  # noqa
           *(t if "other data than the majority" in n.log() else "absent(%s)" % t for t, n in zip(told, cluster.nodes)))
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_each_other_rule_fires_at_what_it_is_for(directory):
     """Made-up figures, for what takes a broken machine."""
     def row(name, values, labels=""):
@@ -181,7 +181,7 @@ def test_each_other_rule_fires_at_what_it_is_for(directory):
         "SlowQueries", "RequestsFail", "ClusterSplit", "ClockWrong", "CertificateExpiresSoon", "CertificateExpires"))
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_cluster_whose_targets_vanish_is_missed(directory):
     def up(job, values):
         return {"series": 'up{job="%s",instance="1"}' % job, "values": values}

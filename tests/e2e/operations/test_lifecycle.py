@@ -555,7 +555,7 @@ def test_a_request_in_flight_is_answered_before_the_end(node):
     assert box[0].results == [{"columns": ["count(*)"], "types": ["integer"], "values": [[2000000]]}]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_new_connections_are_refused_while_stopping(node):
     node.start()
     thread, _ = start_query(node, slow_query(20_000_000))
@@ -574,7 +574,7 @@ def test_new_connections_are_refused_while_stopping(node):
     thread.join()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_an_endless_request_is_cut_off(node):
     node.start()
     thread, _ = start_query(node, ENDLESS)

@@ -58,6 +58,7 @@ def test_the_tab_reads_tables_of_the_last_release_and_corrects_a_wrong_clock(sit
     wait_text(browser, ".application header", "no owner")
 
 
+@pytest.mark.soak
 def test_the_tab_names_the_permission_that_it_needs(node, browser, directory):
     start_with_user(node, directory, "eve", "status", "ui")
     browser.expect("status of 40")

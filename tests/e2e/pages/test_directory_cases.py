@@ -48,7 +48,7 @@ def test_files_are_replicated_without_a_barrier_even_if_they_stay_open(wiki):
     wait_until(lambda: stored(wiki)["index"][:2] == b"ab", "a second write to the same page")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_large_open_file_is_sent_in_steps_and_not_again_when_it_is_closed(wiki, node):
     host = create(wiki).start()
     worker = host.connect()
@@ -155,7 +155,7 @@ def test_an_outside_removal_of_a_database_is_not_replicated(wiki, script):
     assert listing(host / "data") == before and "a process outside rqlite-run has removed" in host.log()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_other_outside_changes_are_replicated(wiki):
     host = create(wiki, "mkdir a; echo x > a/f; echo y > g; echo z > h").start(flags=["--lease", "4s"])
     worker = host.connect()
@@ -388,6 +388,7 @@ def test_a_standby_deletes_only_what_the_cluster_had(wiki):
     assert listing(first / "data-rqlite/set-aside-1") == {"d": {}, "d/new": b"mine\n", "kept": b"edited\n", "link": "nowhere"}
 
 
+@pytest.mark.soak("restore", "outside-removal", "database-in-use")
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("rule", RULES_OF_CASES)
 def test_a_mistake_in_a_rule_is_caught(wiki, rule):

@@ -170,7 +170,7 @@ fd = os.open("notes-journal", os.O_RDWR); os.pwrite(fd, b"2", 1); os.fsync(fd); 
     assert run_and_crash(create(wiki), script)["notes-journal"] == b"12"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_removing_a_database_does_not_suspend_replication_for_good(wiki):
     script = """sqlite3.connect("old.db").executescript("CREATE TABLE t(v)").connection.close(); commit(); os.unlink("old.db")
 for i in range(9999): put("f%d" % i, b"x"); time.sleep(.2)"""
@@ -180,7 +180,7 @@ for i in range(9999): put("f%d" % i, b"x"); time.sleep(.2)"""
 
 # --- costs and warnings ---
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_synced_log_costs_what_it_gains_and_holes_are_not_read(wiki):
     host = create(wiki)
     found = run_and_crash(host, f"""log = open("log", "ab", 0); log.write(os.urandom({16 * MB})); os.fsync(log.fileno())
@@ -191,7 +191,7 @@ put("cost", b"%d" % (bytes_read() - before)); commit()""")
     assert host.log().count("again and again") == 1 and "data/journal is read" in host.log()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_log_without_o_append_gets_a_warning_that_names_the_remedies(wiki):
     host = create(wiki)
     run_and_crash(host, f'f = open("log", "wb", 0); f.write(os.urandom({4 * MB}))\nfor _ in range(40): f.write(b"x"); os.fsync(f.fileno())')
@@ -241,7 +241,7 @@ def test_a_log_that_is_also_open_for_reading_gets_a_warning_that_names_the_optio
     assert all(host.log().count(text) == 1 for text in ("data/log is read", "--trust-append"))
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_log_that_the_program_inherits_becomes_cheap(wiki):
     host = create(wiki, f"head -c {4 * MB} /dev/zero > out")
     with open(host / "data/out", "ab") as out:
@@ -305,7 +305,7 @@ def test_a_file_of_the_last_owner_may_outgrow_the_size_limit_while_it_is_open(wi
     assert stored(wiki) == {"app.db": [1], "log": b"old\n"}
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_the_audit_replicates_and_counts_what_raised_no_event(wiki):
     host, port = create(wiki, "echo 1 > f; ln f ../g"), free_ports(1)[0]
     host.expects_audit = True

@@ -157,14 +157,12 @@ def play(brisk, cluster, empty_site):
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("1")
 @pytest.mark.parametrize("seed", [int(os.environ["SEED"])] if os.environ.get("SEED") else range(1, 4))
 def test_the_next_owner_has_a_state_that_a_kill_could_have_left(play, seed):
     play(seed, int(os.environ.get("ROUNDS") or (6 if seed == 1 else 20)))
 
 
-@pytest.mark.soak("commit-barrier", "exit")
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("rule", RULES_OF_THE_MODEL)
 def test_a_mistake_in_a_barrier_rule_is_caught(play, empty_site, rule):
     """The full mix catches each too, but in minutes, because other processes' barriers hide most gaps."""

@@ -19,6 +19,7 @@ def site(cluster, empty_site):  # noqa: F811
     return empty_site
 
 
+@pytest.mark.soak("offline")
 @pytest.mark.parametrize("is_offline", [False, True], ids=["online", "offline"])
 def test_an_owner_stays_with_the_majority_until_the_stale_node_has_joined_again(site, cluster, is_offline):
     host, stale = site.create().start(), cluster[3]
@@ -54,7 +55,7 @@ def test_a_removed_node_never_replaces_the_cluster(site, cluster):
     assert site.operator.run(flags=["--status", "--nodes", f"127.0.0.1:{stale.http}"]).stdout, "alone, it can be read"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_two_stale_nodes_of_five_form_one_cluster_that_is_refused(site, cluster):
     cluster.start(5)
     host, stale = site.create(), cluster.nodes[3:]

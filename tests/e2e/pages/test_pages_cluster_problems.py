@@ -39,6 +39,7 @@ def write_users(path, password):
     os.rename(f"{path}.new", path)
 
 
+@pytest.mark.soak
 def test_a_rolling_restart_raises_no_problem(empty_site, cluster):
     hosts = run_on(empty_site, cluster.start(3).nodes)
     for node in cluster.nodes:
@@ -64,6 +65,7 @@ def test_two_voters_are_a_warning_until_a_third_joins(empty_site, cluster):
     assert status(empty_site, "--strict")[0] == 0
 
 
+@pytest.mark.soak
 def test_a_full_voter_is_named(request, empty_site, cluster):
     cluster.start(2)
     small = cluster.make_node("3")
@@ -87,6 +89,7 @@ def test_a_full_cluster_is_a_failure_although_it_stores_no_report(request, empty
     wait_check(empty_site, 0)
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("ahead", [60, -3600])
 def test_the_status_does_not_believe_the_leaders_clock(empty_site, cluster, library, directory, ahead):
     clocks, users = {}, f"{directory}/users.json"
@@ -115,6 +118,7 @@ def test_the_status_does_not_believe_the_leaders_clock(empty_site, cluster, libr
     wait_end(owner, "clock_skew")
 
 
+@pytest.mark.soak
 def test_a_certificate_is_a_warning_in_its_last_weeks(empty_site, node, directory):
     authority = Authority(directory)
     served, own, later = authority.issue("served", days=5), authority.issue("own", days=10), authority.issue("later")
@@ -154,6 +158,7 @@ def test_a_wrong_password_shows_in_the_log_and_the_metric(empty_site, node, dire
     wait_check(empty_site, 0)
 
 
+@pytest.mark.soak
 def test_a_split_is_a_warning_until_the_old_nodes_stop(empty_site, cluster):
     old, recovered = lose_two(cluster.start(3))
     owner, _ = run_on(empty_site, [recovered])

@@ -160,7 +160,7 @@ def test_a_process_with_a_lower_soft_limit_commits_and_keeps_it(site, changes_us
     assert done.stdout == "100\n" and site.stored() == [1]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.skipif(HARD_LIMIT < 20000, reason="needs a hard limit of 20,000 descriptors")
 def test_a_program_can_have_five_thousand_connections(site):
     with_soft_limit(site.create(), f"import sqlite3; held = [sqlite3.connect('app.db') for _ in range(5000)]; {INSERT}")

@@ -108,6 +108,7 @@ def lose_steps(gate, node):
     gate.open()
 
 
+@pytest.mark.soak("resumed")
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("is_resumed", [False, True], ids=["new", "resumed"])
 def test_an_import_notices_a_restore_between_its_steps(site, node, is_resumed):

@@ -83,7 +83,7 @@ def test_replacing_a_database_is_refused_before_5_19(site):
     assert site.stored() == [] and (host / "new.db").exists()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_barriers_wait_for_renames_but_not_for_a_thread_whose_rename_has_failed(wiki):
     done = create(wiki).run(*python("""os.chdir("data"); os.makedirs("full/d"); os.mkdir("d"); top = os.open(".", 0)
 def sync():

@@ -55,6 +55,7 @@ def test_an_interrupt_withdraws_the_request_or_says_that_it_could_not(named, nod
         assert outcome in interrupt(command)
 
 
+@pytest.mark.soak
 def test_a_move_from_an_owner_that_has_died_reports_the_takeover(named):
     owner, target = start_pair(named.create(), "true", SHORT_LEASE)
     target.process.send_signal(signal.SIGSTOP)

@@ -77,7 +77,7 @@ def test_a_move_reaches_the_named_host_and_the_former_owner_stands_by(named, nod
         (name(host), "it was moved with --move-to", 1) for host in (target, owner)]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_move_that_cannot_succeed_stops_nothing(named):
     owner = named.create()
     assert "has no owner" in move(named, "nowhere", status=125)
@@ -114,7 +114,7 @@ def test_the_request_of_a_killed_command_expires(named, node):
     assert "stopping" not in owner.log()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_move_waits_for_the_programs_last_files_and_for_its_health(named):
     wiki = directory_hosts.use_directory(named)
     script = 'trap "sleep 1; echo saved > data/state; exit" TERM; touch started; while :; do sleep .05; done'
@@ -128,7 +128,7 @@ def test_a_move_waits_for_the_programs_last_files_and_for_its_health(named):
     assert (standby / "data/state").read_text() == "saved\n"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_an_owner_refuses_a_move_that_would_lose_files(named):
     wiki = directory_hosts.use_directory(named)
     owner, flags = directory_hosts.create(wiki), ["--max-size", "100KB"]
@@ -212,7 +212,7 @@ def test_moves_under_load_lose_no_commit_and_never_run_two_programs(named, mode,
     move_under_load(directory_hosts.use_directory(named) if mode == "dir" else named, n_moves)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_the_ready_standby_with_the_highest_priority_takes_over(named):
     owner = start(named.create())
     owner.connect()
@@ -227,7 +227,7 @@ def test_the_ready_standby_with_the_highest_priority_takes_over(named):
     db("INSERT INTO t VALUES('nothing moves back')")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_lower_priorities_keep_their_order_when_the_highest_fails_with_the_owner(named, node):
     owner = start(named.create())
     owner.connect()

@@ -189,7 +189,7 @@ def test_a_crash_loop_is_a_warning_until_ten_minutes_have_passed(site, node):
     wait_end(host, "frequent_takeovers")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @MODES
 def test_a_command_on_a_standby_is_a_warning_that_dies_with_its_launcher(site, has_directory):
     imported(site, has_directory).start().connect()

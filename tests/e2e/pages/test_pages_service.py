@@ -163,7 +163,7 @@ def test_a_command_is_refused_on_a_standby_without_a_launcher_and_for_other_user
     assert not (standby / "ran").exists() and not (owner / "ran").exists()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_the_status_lists_standbys_and_reports_trouble(site):
     owner = site.create()
     assert status(owner) == (2, {"name": "app.db", "owner": None, "standbys": [], "directory": None, "files": [{"name": "app.db", "bytes": 8192, "version": 2}]})
@@ -319,6 +319,7 @@ def test_the_unit_is_valid(empty_site):
     assert done.returncode == 0 and "rqlite-run" not in done.stdout + done.stderr, done
 
 
+@pytest.mark.soak("1 1 0-0 0 1-0-firing0")
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("first, second, refused, firing", [
     ("1 1 0", "0 0 1", 0, set()), ("1 1 0", "0 0 0", 0, {"NoStandby"}), ("1 0 0", "0 0 1", 0, {"NoOwner"}), (None, None, 0, {"NoOwner"}),

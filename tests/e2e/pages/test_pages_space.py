@@ -70,8 +70,7 @@ def test_an_import_that_does_not_fit_uploads_nothing(small, node):
     assert stored_pages(node) == 2 and not is_full(node)
 
 
-@pytest.mark.soak("disk")
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_commit_that_fills_the_cluster_fails_and_deletes_its_pages(small, node):
     host = small.create()
     done = host.run(SQLITE3, "app.db", rows_of(70), flags=["--timeout", "5s"], status=None)
@@ -97,7 +96,7 @@ def test_an_import_waits_while_the_cluster_is_full(small, node):
     assert host.connect()("SELECT v FROM t") == [(5,)]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("small", ["disk"], indirect=True)
 def test_a_large_commit_outlasts_a_shortage_that_begins_while_it_is_sent(small, node):
     host = small.create()
@@ -114,7 +113,7 @@ def test_a_large_commit_outlasts_a_shortage_that_begins_while_it_is_sent(small, 
     assert small.stored("SELECT length(v) FROM t") == [3 * MIB]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("small", ["disk"], indirect=True)
 def test_a_large_commit_outlasts_a_shortage_that_leaves_room_for_part_of_it(small, node):
     db = small.create().start(flags=["--timeout", "20s"]).connect()
@@ -137,7 +136,7 @@ def test_a_failed_import_deletes_its_pages(site, node):
     assert stored_pages(node) == 2
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_reset_works_on_a_full_cluster(small, node):
     small.create("CREATE TABLE t AS SELECT 5 v")
     # The rows of an upload whose launcher was killed.

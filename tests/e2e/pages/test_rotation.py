@@ -104,6 +104,7 @@ def test_a_password_changes_without_a_failed_commit(cluster, launch, tmp_path):
         replace(tmp_path / "user", "app:fourth\n")
 
 
+@pytest.mark.soak("pages", "dir")
 def test_certificates_and_their_authority_change_without_a_failed_commit(cluster, launch, tmp_path):
     old, new = certificates.Authority(str(tmp_path), "old"), certificates.Authority(str(tmp_path), "new")
 

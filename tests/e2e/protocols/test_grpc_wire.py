@@ -197,7 +197,7 @@ def test_oversized_message_is_refused_at_its_length_prefix(node):
         assert b"still open" in c.answer(3)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.skipif(SANITIZED, reason="sanitizers need more address space")
 def test_request_that_exhausts_its_memory_gets_advice(node):
     node.start(command=["prlimit", f"--as={1 << 30}", *node.command()])

@@ -271,7 +271,7 @@ def test_replayed_raft_messages_change_nothing(cluster, node):
         peer.s.close()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_replayed_call_is_not_run_again(cluster, node):
     """A write that was forwarded, its connection recorded and sent again: the row is there once."""
     cluster.network.capture()

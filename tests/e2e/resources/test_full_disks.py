@@ -127,7 +127,7 @@ def test_a4_a_disk_filled_by_others_leaves_room_for_deletes_and_a_snapshot(make_
     wait_until(lambda: insert(node) == "", "writes to be taken again")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a4_a_database_that_was_emptied_gives_its_room_back_to_a_full_disk(make_node, small_disk):
     node = small_disk(make_node()).start("-on-disk")
     node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
@@ -144,8 +144,7 @@ def test_a4_a_database_that_was_emptied_gives_its_room_back_to_a_full_disk(make_
     wait_until(lambda: node.post("/reap") and insert(node) == "", "writes to be taken again")
 
 
-@pytest.mark.exhaustive
-@pytest.mark.soak("1")
+@pytest.mark.soak
 @pytest.mark.parametrize("voters", [1, 3])
 def test_a4_a_vacuum_in_memory_whose_copy_would_not_fit_the_disks_stops_nobody(make_node, small_disk, voters):
     cluster = Cluster(make_node)
@@ -220,7 +219,6 @@ def test_a4_the_log_takes_no_room_ahead_on_a_disk_that_is_nearly_full(make_node,
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("disk")
 def test_a4_a_snapshot_larger_than_the_usual_reserve_has_room_on_a_full_disk(make_node, small_disk, mode):
     node = small_disk(make_node()).start(*mode, "-raft-snap", "0", "-raft-snap-wal-size", "0")
     node.execute("CREATE TABLE t (n INTEGER PRIMARY KEY, b)")
@@ -282,7 +280,7 @@ def database_file(directory, megabytes):
         return f.read()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a4_a_load_for_which_a_majority_has_no_room_is_not_begun(cluster, small_disk, directory):
     leader = cluster.add()
     for name in "23":

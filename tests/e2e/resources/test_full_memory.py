@@ -180,7 +180,7 @@ def test_a4_a_write_beyond_a_containers_memory_does_not_end_its_node(make_node):
     assert node.one("SELECT count(*) FROM t WHERE length(b) = 1000001") == 170
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a4_address_space_that_a_vacuum_has_emptied_is_used_again(make_node):
     node = make_node().start()
     node.execute("CREATE TABLE t (i INTEGER PRIMARY KEY, b)")

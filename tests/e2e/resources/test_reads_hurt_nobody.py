@@ -342,7 +342,7 @@ def test_a8_a_large_body_is_not_read_by_a_thread_that_others_need(node):
     assert node.post("/db/execute", b'["SELECT 1",' + b" " * 2000000 + b"x]").status == 400
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a8_clients_take_turns_with_large_bodies(node):
     node.start()
     body = b'[["SELECT ?",' + b"1e-300," * 1000000 + b"1]]"

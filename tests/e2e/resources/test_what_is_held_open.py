@@ -229,6 +229,7 @@ def test_t3_a_read_only_node_has_only_so_many_connections(start):
     assert first.ask(p.SERVICE_CLUSTER, p.INFO)[1] == "closed"
 
 
+@pytest.mark.soak("changes faster")
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("why", ["no member any more", "changes faster", pytest.param("nothing was taken", marks=pytest.mark.soak)])
 def test_t3_a_read_only_node_does_not_keep_snapshots_from_being_folded(start, why):

@@ -349,7 +349,7 @@ def test_a_missing_file_is_fatal_before_anything_else(directory):
 # --- the file changes ---------------------------------------------------------------------------
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_changed_file_is_taken_up_while_requests_run(guarded, users_file):
     node = guarded([ADMIN, user("b", BCRYPT, "query"), user("p", "old", "query")])
     stop, wrong = threading.Event(), []

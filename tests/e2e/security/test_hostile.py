@@ -329,7 +329,7 @@ def test_t3_bodies_that_never_end_leave_memory_to_others(shared, logins):
         s.close()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_t3_no_user_shares_his_memory_with_another_by_chance(node, directory):
     path = os.path.join(directory, "users.json")
     names = ["u%d" % i for i in range(1500)]

@@ -139,7 +139,7 @@ def test_what_is_compressed_twice_is_refused_by_name(running):
         assert answer.status == 400 and "gunzip" in answer.text, answer
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_backup_loads_however_full_its_first_page_is(running):
     for n in range(30):
         running.execute("CREATE TABLE tab%d(id INTEGER PRIMARY KEY, name TEXT UNIQUE, u INT)" % n, "CREATE INDEX tab%d_u ON tab%d(u)" % (n, n))
@@ -495,7 +495,7 @@ def test_a_unique_index_that_was_made_with_case_sensitive_like_comes_back(node):
     assert node.query("SELECT a FROM p INDEXED BY i WHERE a LIKE 'a'") == [["a"]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a1_a_search_index_of_very_many_levels_ends_no_node(node, directory):
     """SQLite has a call of a function for each."""
     file = make_file(os.path.join(directory, "file"), "CREATE VIRTUAL TABLE f USING fts5(a)", "INSERT INTO f(f, rank) VALUES('pgsz', 64)",

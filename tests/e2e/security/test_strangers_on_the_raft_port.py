@@ -747,7 +747,7 @@ def test_e7_fk_is_changed_with_all_nodes_stopped(make_node):
     assert "FOREIGN KEY" in result.get("error", ""), result
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_e7_fk_is_changed_while_clients_write_and_a_node_is_down(make_node):
     """Whoever has which writes in its log then, each is applied as it was acknowledged."""
     c = Cluster(make_node)

@@ -344,7 +344,7 @@ def test_hangup_reads_all_files_again(node, ca):
     assert node.one("SELECT 1") == 1
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_hangup_while_requests_are_served(https, ca):
     https.execute("CREATE TABLE t (a)")
     with concurrent.futures.ThreadPoolExecutor(3) as pool:
@@ -386,7 +386,7 @@ def test_a_changed_ca_decides_about_new_connections(node, ca, directory):
     assert not is_served(alice) and is_served(bob)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_no_request_fails_while_certificates_change(https, ca):
     in_use = ca.issue("in-use")
     pairs = [ca.issue("pair-%d" % i) for i in range(3)]

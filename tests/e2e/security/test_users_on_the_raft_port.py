@@ -76,6 +76,7 @@ def peak(node):
         return next(int(line.split()[1]) << 10 for line in f if line.startswith("VmHWM"))
 
 
+@pytest.mark.soak("execute-0")
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("user,method", [("execute", p.EXECUTE), ("load", p.SCRIPT)])
 def test_t3_a_request_counts_until_it_is_done(start, directory, user, method):

@@ -63,6 +63,7 @@ def test_a_write_that_holds_up_all_others_is_told_of(node, directory):
     node.wait_log("entry %d has ended after " % told["index"])
 
 
+@pytest.mark.soak("INSERT INTO ft WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c) SELECT 'word' || i FROM c")
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("sql", [
     "INSERT INTO ft " + ENDLESS + "'word' || i FROM c",

@@ -67,7 +67,7 @@ def test_an_entry_point_that_writes_loads_and_changes_nothing(node, directory, m
     assert node.one("PRAGMA user_version") == 0
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_transaction_and_the_writer_load_an_extension_without_deadlock(node, directory):
     node.start("-on-disk", *build(directory, COUNT % 300000 + "SELECT count(*) FROM n; SELECT * FROM sqlite_schema"))
     node.execute(NOTES)

@@ -920,7 +920,7 @@ def test_a3_a_cluster_of_two_heals_too(cluster, row):
     fill(cluster.leader(), 21, 22)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a3_what_the_leaders_log_cannot_give_is_sent_as_a_snapshot(cluster):
     """The entries that the follower lacks are no longer in the leader's memory, and damaged on its disk."""
     cluster.start(3, *SNAPSHOTS_ONLY_WHEN_ASKED)

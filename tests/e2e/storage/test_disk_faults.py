@@ -338,7 +338,7 @@ def test_a4_a_leader_takes_writes_while_a_majority_has_room(make_node, library, 
     cluster.wait_same("SELECT * FROM t")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a4_a_leader_without_room_lets_one_with_room_lead(make_node, library, directory):
     disks, cluster = start_three(make_node, library, directory)
     first = cluster.leader()

@@ -100,6 +100,7 @@ KINDS = ["single", "single", "transaction", "queued", "returning", "single"]
 SNAPSHOTS = ["-raft-snap", "20", "-raft-snap-int", "20ms"]  # all the time
 
 
+@pytest.mark.soak("disk", "memory-snapshots", "disk-snapshots")
 @pytest.mark.parametrize("mode", [[], ["-on-disk"], SNAPSHOTS, ["-on-disk"] + SNAPSHOTS],
                          ids=["memory", "disk", "memory-snapshots", "disk-snapshots"])
 def test_acknowledged_writes_survive_kill_exactly_once(node, mode):

@@ -282,7 +282,7 @@ def test_a1_who_has_applied_what_a_snapshot_skips_keeps_it(cluster):
         assert kept.execute("SELECT x FROM t").fetchall() == [("acknowledged",)]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a1_who_alone_was_told_to_skip_an_entry_shows_no_data_without_it(cluster):
     told, other, third = cluster.start(3, *QUICK).nodes
     index = end_after_a_write(cluster)
@@ -440,7 +440,7 @@ def limit_memory(node, more):
     resource.prlimit(node.process.pid, resource.RLIMIT_AS, (resource.RLIM_INFINITY if more is None else has + more, resource.RLIM_INFINITY))
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.skipif(SANITIZED, reason="a sanitizer reserves memory for itself")
 @pytest.mark.parametrize("on_disk", [False, True])
 def test_a9_who_has_no_memory_for_an_entry_waits_for_some(cluster, on_disk):
@@ -495,7 +495,7 @@ def test_a2_where_nobody_can_tell_who_is_right_nothing_is_given_up(cluster, tamp
     assert "VALUES(7,1)" in wait_healed(cluster, *cluster.nodes)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a2_a_node_killed_while_it_heals_starts_again(cluster, tamper):
     begin(cluster, flags=tamper.flags)
     chance = random.Random(5)
@@ -569,7 +569,7 @@ def test_a2_damage_that_leads_past_a_page_is_noticed(node, what, first):
     assert node.query("SELECT t.a, u.a FROM t, u") == [[200, "u"]] and (first != "write" or node.one("SELECT a FROM v") == 200)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("at", [16, 96])  # the number of frames, and of those that are copied back
 def test_a2_and_so_is_damage_to_the_index_during_a_write(node, at):
     node.start("-on-disk")
@@ -604,7 +604,7 @@ def test_a2_who_asks_for_a_snapshot_while_one_is_restored_gets_an_answer(node):
     assert read_when_healed(node, "SELECT count(*) FROM t") == [[3]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.skipif(SANITIZED, reason="the sanitizers' stack frames are larger")
 @pytest.mark.parametrize("views, accepted", [(2, True), (4, False)], ids=["accepted", "refused"])
 def test_a2_a_result_near_the_stack_limit_is_reported_only_if_a_majority_has_it(cluster, tamper, views, accepted):

@@ -148,7 +148,6 @@ def parted(cluster, request):
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("whole log")
 def test_a2_a_member_that_is_a_copy_takes_nobody_with_it(cluster, parted, request):
     first, second, third = cluster.nodes
     swap(third.data, parted[2])

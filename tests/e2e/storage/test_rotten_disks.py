@@ -35,7 +35,7 @@ def ask(node, params="?level=none"):
     return result["values"][0][0] if "values" in result else None
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("whose", ["leader", "follower"])
 def test_a2_changed_bytes_are_read_by_nobody_and_do_not_spread(cluster, whose):
     begin(cluster)
@@ -52,7 +52,7 @@ def test_a2_changed_bytes_are_read_by_nobody_and_do_not_spread(cluster, whose):
     assert ask(bad) == RIGHT
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a2_a_node_alone_heals_from_its_snapshot(node):
     node.start(*QUICK, "-raft-snap", "0")
     node.execute(*BIG)
@@ -66,7 +66,7 @@ def test_a2_a_node_alone_heals_from_its_snapshot(node):
     assert ask(node) == RIGHT + 1
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a2_a_file_that_is_used_again_after_a_restart_is_checked_as_well(node, disk):
     node.launch(*QUICK, env=disk.env()).wait_ready()
     node.execute(*BIG)
@@ -153,7 +153,7 @@ def test_a3_a_log_that_rots_is_found_while_the_database_still_holds_what_it_says
     assert node.one("SELECT count(*) FROM t") == 20
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a2_a_database_that_rots_is_found_while_nobody_reads_it(node):
     node.start("-on-disk", "-disk-check-int", "300ms", "-raft-snap", "0")
     node.execute(*BIG)
@@ -225,7 +225,6 @@ def test_e7_a_log_is_not_applied_from_its_beginning_with_other_settings(node):
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("VACUUM", "a load")
 @pytest.mark.parametrize("what", ["a load", "VACUUM", "CREATE INDEX i ON big(x)"])
 def test_a3_what_a_scratch_file_has_changed_does_not_come_into_the_database(cluster, disk, what):
     cluster.start(2)

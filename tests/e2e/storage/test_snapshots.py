@@ -69,7 +69,7 @@ class Writer(threading.Thread):
             self.acked.append(n)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("flags", [OFTEN, ["-on-disk", *OFTEN]], ids=["memory", "disk"])
 def test_killed_at_random_moments_it_goes_on_from_snapshot_and_log(node, flags):
     print("SEED=%d" % SEED)
@@ -339,6 +339,7 @@ def test_a_large_wal_is_copied_back(node):
     wait_until(lambda: os.path.getsize(node.in_data("db.sqlite")) > 1400000, "a main file with the rows")
 
 
+@pytest.mark.soak("compressed")
 @pytest.mark.parametrize("flags", [[], ["-on-disk"], ["-on-disk", "-compress-snap-transport"]],
                          ids=["memory", "disk", "compressed"])
 def test_a_member_far_behind_is_sent_a_snapshot_while_writes_and_snapshots_go_on(cluster, flags):
