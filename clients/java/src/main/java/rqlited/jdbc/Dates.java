@@ -49,7 +49,7 @@ final class Dates {
   }
 
   /** Without a calendar, text is in the JVM's time zone. */
-  Object encode(java.util.Date date, Calendar calendar) throws SQLException {
+  Object encode(java.util.Date date, Calendar calendar) {
     if (date == null) {
       return null;
     }

@@ -2,10 +2,10 @@
 package rqlited.jdbc;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static rqlited.jdbc.Fixtures.assertState;
 
-import java.sql.Timestamp;
 import java.text.SimpleDateFormat;
+import java.util.Calendar;
+import java.util.GregorianCalendar;
 import java.util.List;
 import java.util.Locale;
 import java.util.TimeZone;
@@ -30,11 +30,11 @@ class DatePatternTest {
           SimpleDateFormat earlier = new SimpleDateFormat(text);
           earlier.setTimeZone(zone);
           for (String day :
-              "1900-01-01 2019-06-01 2024-02-29 2024-07-05 2567-03-05 9999-12-30".split(" ")) {
+              "0001-01-05 0544-01-01 1481-03-14 1900-01-01 2024-02-29 2024-07-05 4042-03-05 9999-12-30"
+                  .split(" ")) {
             var date = java.util.Date.from(java.time.Instant.parse(day + "T06:07:00Z"));
             String stored = earlier.format(date);
-            if (date.equals(earlier.parse(stored, new java.text.ParsePosition(0)))
-                && !(tag.startsWith("ja") && day.compareTo("2100") > 0)) {
+            if (date.equals(earlier.parse(stored, new java.text.ParsePosition(0)))) {
               assertEquals(date, pattern.parse(stored, zone), tag + " " + stored);
               assertEquals(date, pattern.parse(pattern.format(date, zone), zone), tag + " " + text);
             }
@@ -47,36 +47,25 @@ class DatePatternTest {
   }
 
   @Test
-  void sentinelYearsReadBackAndAmbiguousOnesAreRefused() throws Exception {
+  void textThatIsReadInAnotherCalendarIsWrittenInIt() {
     Locale original = Locale.getDefault();
     TimeZone zone = TimeZone.getDefault();
-    String text = "yyyy-MM-dd HH:mm:ss";
-    DatePattern pattern = new DatePattern(text, true);
+    DatePattern custom = new DatePattern("dd.MM.yyyy", true);
+    DatePattern iso = new DatePattern("yyyy-MM-dd", false);
     try {
-      for (String row :
-          List.of(
-              "th-TH 0001 1753 2999 9999",
-              "th-TH-u-nu-thai 1601",
-              "ja-JP-u-ca-japanese 2999 9999")) {
-        List<String> words = List.of(row.split(" "));
-        Locale.setDefault(Locale.forLanguageTag(words.get(0)));
-        for (String year : words.subList(1, words.size())) {
-          var date = newYear(year);
-          assertEquals(date, pattern.parse(new SimpleDateFormat(text).format(date), zone), row);
-          assertEquals(date, pattern.parse(pattern.format(date, zone), zone), row);
-        }
-      }
-      assertEquals(newYear("0001"), pattern.parse(pattern.format(newYear("0001"), zone), zone));
-      assertState("22018", () -> pattern.format(newYear("7981"), zone));
       Locale.setDefault(Locale.forLanguageTag("th-TH"));
-      assertState("22018", () -> pattern.format(newYear("0544"), zone));
-      assertState("22018", () -> pattern.format(newYear("9456"), zone));
+      assertEquals("01.01.2567", custom.format(newYear(2024), zone));
+      assertEquals("2024-01-01", iso.format(newYear(2024), zone));
+      assertEquals(newYear(10000), iso.parse(iso.format(newYear(10000), zone), zone));
+      Locale.setDefault(Locale.forLanguageTag("th-TH-u-ca-gregory"));
+      assertEquals("01.01.2024", custom.format(newYear(2024), zone));
+      assertEquals(newYear(2024), custom.parse("01.01.2024", zone));
     } finally {
       Locale.setDefault(original);
     }
   }
 
-  private static java.util.Date newYear(String year) {
-    return new java.util.Date(Timestamp.valueOf(year + "-01-01 00:00:00").getTime());
+  private static java.util.Date newYear(int year) {
+    return new GregorianCalendar(year, Calendar.JANUARY, 1).getTime();
   }
 }
