@@ -195,14 +195,15 @@ def test_a1_a_node_stops_in_the_middle_of_an_entry(node, directory, mode):
 def test_a1_statements_that_are_nested_without_end_are_refused_by_every_node(cluster, nodes):
     """While SQLite prepares them it calls itself for each level, until the stack ends, and the process with it."""
     cluster.start(nodes)
-    levels = 300
+    levels, triggers = 300, 1100
     chains = ["CREATE TABLE v0(a)", "CREATE TABLE t(a)", "INSERT INTO v0 VALUES(1)"]
     for i in range(1, levels):
-        chains += [f"CREATE VIEW v{i} AS SELECT a{'+1' * (900 if i < 20 else 1)} AS a FROM v{i - 1}",
-                   f"CREATE TABLE t{i}(a)",
+        chains.append(f"CREATE VIEW v{i} AS SELECT a{'+1' * (900 if i < 20 else 1)} AS a FROM v{i - 1}")
+    for i in range(1, triggers):
+        chains += [f"CREATE TABLE t{i}(a)",
                    f"CREATE TRIGGER r{i} AFTER INSERT ON t{i} BEGIN INSERT INTO t{i + 1} VALUES(1); END"]
-    chains.append(f"CREATE TABLE t{levels}(a)")
-    cluster[1].post("/db/execute", ["; ".join(chains)])
+    chains.append(f"CREATE TABLE t{triggers}(a)")
+    cluster[1].execute("; ".join(chains))
     columns = ", ".join(f"c{i} AS (c{i - 1}{'+1' * 900})" for i in range(1, 200))
     for sql in (f"INSERT INTO t SELECT * FROM v{levels - 1}", "INSERT INTO t SELECT * FROM v19",
                 f"CREATE TABLE g(c0, {columns})", "INSERT INTO t1 VALUES(1)"):
