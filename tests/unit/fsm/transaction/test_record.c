@@ -148,7 +148,8 @@ static void test_both_formats_give_the_same_steps(void **state)
         assert_true(c.n_read == STEPS && !c.error);
         command_describe(&text, &arena, &e, 3);
         buf_append_u8(&text, 0);
-        assert_string_equal(text.data, "a transaction of 4 statements, at number 4: B");
+        assert_string_equal((char *)text.data,
+                            "a transaction of 4 statements, at number 4: B");
         step_list_close(&c);
         buf_fini(&text);
         arena_fini(&arena);
