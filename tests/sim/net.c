@@ -1021,7 +1021,7 @@ void net_server_need_login(struct net_server *s)
     (void)s;
 }
 
-void net_server_members_changed(struct net_server *s)
+void net_server_recheck_peers(struct net_server *s)
 {
     for (struct list *l = s->calls.next; l != &s->calls; l = l->next) {
         struct wire *wire = LIST_ITEM(l, struct net_call, link)->wire;

@@ -766,7 +766,7 @@ void net_server_need_login(struct net_server *s)
     s->need_login = true;
 }
 
-void net_server_members_changed(struct net_server *s)
+void net_server_recheck_peers(struct net_server *s)
 {
     const struct net_keys *k = s->net->keys;
 

@@ -92,9 +92,10 @@ MUST_USE enum err net_server_listen_fd(struct net_server *s, int fd, struct why 
 /* From now on whoever connects is a guest until a handler knows better. */
 void net_server_need_login(struct net_server *s);
 
-/* Who is a member has changed.  Read-only nodes whom net_keys would believe more, or less, than
- * when they connected are sent away, to come again. */
-void net_server_members_changed(struct net_server *s);
+/* Call when the members or this node's keys have changed. Closes each connection without
+ * NET_MEMBER standing for which net_keys now gives another result, so that the peer
+ * authenticates again. */
+void net_server_recheck_peers(struct net_server *s);
 
 /* Port of the first listener; 0 if there is none. */
 uint16_t net_server_port(const struct net_server *s);

@@ -183,7 +183,11 @@ static void sharing_tick(struct sharing *s, uint64_t now_ms)
 
     if (now_ms < s->at_ms) return;
     s->at_ms = UINT64_MAX;
-    if (s->redial && s->o.peers) peers_redial(s->o.peers);
+    if (s->redial && s->o.peers) {
+        peers_redial(s->o.peers);
+        /* Peers that connected earlier got their standing from a configuration that may be outdated. */
+        net_server_recheck_peers(s->o.server);
+    }
     s->redial = false;
     if (s->request == NULL && sharing_lacks(s)) {
         /* A reader that is to vote: without its vote there may be no leader. */

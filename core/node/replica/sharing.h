@@ -25,6 +25,7 @@ struct sharing_options { /* all borrowed */
     struct raft *raft;
     struct member *member;
     struct peers *peers;
+    struct net_server *server;
     struct keyring *keyring;
     struct loop *loop;
     const struct clock *clock;

@@ -191,9 +191,9 @@ enum err node_open_net(struct node *n, struct why *why)
     if (!e) e = net_server_new(&n->server, n->net, &so, why);
     po.net = n->net;
     if (!e) e = peers_new(&n->peers, &po, why);
-    const struct sharing_options parts = {n->o.id,    n->raft,     n->member,
-                                          n->peers,   n->keyring,  n->loop,
-                                          n->o.clock, n->o.logger, n->schedule};
+    const struct sharing_options parts = {n->o.id,     n->raft,    n->member, n->peers,
+                                          n->server,   n->keyring, n->loop,   n->o.clock,
+                                          n->o.logger, n->schedule};
     if (!e) e = sharing_new(&n->sharing, &parts, why);
     if (!e) e = net_server_add(n->server, &net_service_raft, raft_methods, n);
     if (!e) e = node_listen_for_peers(n, why);

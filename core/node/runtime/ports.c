@@ -53,7 +53,7 @@ static void node_port_changed(void *host, const struct raft_effects *fx)
         peers_set(n->peers, raft_config(n->raft), raft_role(n->raft) == RAFT_LEADER) !=
             ERR_OK)
         logger_error(n->o.logger, "store", "not every member can be contacted");
-    if (fx->config_changed && n->server) net_server_members_changed(n->server);
+    if (fx->config_changed && n->server) net_server_recheck_peers(n->server);
     if (fx->transfer != RAFT_TRANSFER_NONE)
         serve_on_transfer(n->serve, fx->transfer == RAFT_TRANSFER_DONE);
 }

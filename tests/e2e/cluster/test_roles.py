@@ -146,3 +146,32 @@ def test_adopted_members_keep_roles_that_contradict_their_flags(cluster, directo
     rejoin(cluster, cluster[4], *auth, NON_VOTER)
     rejoin(cluster, cluster[4], *auth)
     cluster.wait_voters(4)
+
+
+@pytest.mark.exhaustive
+def test_a_voter_that_missed_a_promotion_and_a_new_secret_follows_the_promoted_leader(cluster):
+    """Node 3 accepts the leader's connection as a replica's, and receives the secret only afterwards."""
+    stale, promoted, contact = cluster.start(3)[3], cluster.add(NON_VOTER), cluster.add(NON_VOTER)
+    cluster[1].write("CREATE TABLE t(v)")
+    stale.wait_rows("SELECT count(*) FROM t", [[0]])
+    stale.stop()
+    assert assign(cluster[1], "promote", promoted.id).status == 200
+    others = cluster.alive()
+    cluster.kill()
+    for node in cluster.nodes:
+        Path(node.in_data("cluster-secret")).unlink()
+    for node in others:
+        node.launch(*([NON_VOTER] if node in (promoted, contact) else []))
+    wait_until(lambda: all(Path(node.in_data("cluster-secret")).exists() for node in others), "a new secret")
+    for node in others:
+        node.wait_ready()
+    wait_until(lambda: cluster.leader() is promoted or cluster[1].post("/leader?wait", {"id": promoted.id}).status == 200, "the transfer")
+    promoted.write("INSERT INTO t VALUES(1)")
+
+    contact.freeze()
+    stale.launch("-join", address(contact), "-raft-log-level", "DEBUG")
+    stale.wait_log(f"node {promoted.id} at {address(promoted)},")
+    assert stale.get("/readyz").status == 503
+    contact.wake()
+    stale.wait_rows("SELECT v FROM t", [[1]])
+    assert cluster.leader() is promoted

@@ -208,18 +208,18 @@ static void t1_who_was_removed_is_a_stranger_at_once(void **state)
     open_with(&w, &here, &there);
     assert_int_equal(call_on(&w, w.channel).why.code, ERR_OK);
     assert_int_equal(seen, NET_READER);
-    net_server_members_changed(w.server); /* others */
+    net_server_recheck_peers(w.server); /* others */
     assert_int_equal(call_on(&w, w.channel).why.code, ERR_OK);
     assert_int_equal(stats_of(&w.there).accepted, 1);
 
     there.standing = NET_STRANGER;
-    net_server_members_changed(w.server);
+    net_server_recheck_peers(w.server);
     WAIT(&w, stats_of(&w.here).lost == 1);
     assert_int_equal(call_on(&w, w.channel).why.code, ERR_OK);
     assert_int_equal(seen, NET_STRANGER);
 
     there.standing = NET_READER; /* it is let in again */
-    net_server_members_changed(w.server);
+    net_server_recheck_peers(w.server);
     WAIT(&w, stats_of(&w.here).lost == 2);
     assert_int_equal(call_on(&w, w.channel).why.code, ERR_OK);
     assert_int_equal(seen, NET_READER);
