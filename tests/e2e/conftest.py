@@ -15,6 +15,7 @@ import re
 import shutil
 import signal
 import socket
+import ssl
 import struct
 import subprocess
 import sys
@@ -64,6 +65,20 @@ def wait_until(test, what, timeout=PATIENCE, pause=None):
         if waited > timeout:
             raise AssertionError("waited %d s for %s" % (timeout, what))
         time.sleep(min(0.005 + waited / 8, 0.1) if pause is None else pause)
+
+
+def retry_while_closed(request):
+    """The result of request(), which is repeated while the node closes its connection.
+
+    A short -http-header-timeout also closes the connection of a correct client that the scheduler delays.
+    """
+    def attempt():
+        try:
+            return [request()]
+        except (ConnectionError, ssl.SSLEOFError):
+            return None
+
+    return wait_until(attempt, "a request that meets the header timeout")[0]
 
 
 def freeze_process(pid):

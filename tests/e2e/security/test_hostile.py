@@ -10,7 +10,7 @@ import urllib.parse
 import pytest
 
 import frames
-from conftest import SANITIZED, basic, read_all, wait_until
+from conftest import SANITIZED, basic, read_all, retry_while_closed, wait_until
 from frames import (CONTINUATION, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, RST_STREAM, SETTINGS, WINDOW_UPDATE, Client,
                     frame)
 
@@ -127,8 +127,9 @@ def test_slow_clients_are_cut_off(node):
                                                            frames.request("/db/query", "POST"))):
         with socket.create_connection(("127.0.0.1", node.http), 60) as s:
             s.sendall(begun)
-            read_all(s)  # until the node closes
-        fine(node)
+            read_all(s)
+            assert s.recv(1) == b""  # read_all also returns on a timeout
+        retry_while_closed(lambda: fine(node))
 
 
 def test_headers_that_drip_do_not_keep_a_connection(node):
@@ -144,7 +145,7 @@ def test_headers_that_drip_do_not_keep_a_connection(node):
             except OSError:
                 return True
         wait_until(refused, "the end of the connection", pause=0.02)
-    fine(node)
+    retry_while_closed(lambda: fine(node))
 
 
 # --- HTTP/2 -------------------------------------------------------------------------------

@@ -10,7 +10,7 @@ import threading
 import pytest
 
 from certificates import Authority, openssl, self_signed
-from conftest import PATIENCE, RQLITE, read_all, run, wait_until
+from conftest import PATIENCE, RQLITE, read_all, retry_while_closed, run, wait_until
 
 REFUSED = (OSError, ssl.SSLError)
 
@@ -176,8 +176,11 @@ def test_a_handshake_has_the_time_of_a_header(https):
     https.restart(*https.flags, "-http-header-timeout", "200ms")
     hello = b"\x16\x03\x01\x02\x00\x01"
     for said in (b"", hello[:1], hello):
-        assert https.raw(said) == b""  # closed by the node
-    assert https.one("SELECT 1") == 1
+        with socket.create_connection(("127.0.0.1", https.http), PATIENCE) as s:
+            s.sendall(said)
+            assert read_all(s) == b""
+            assert s.recv(1) == b""  # read_all also returns on a timeout
+    assert retry_while_closed(lambda: https.one("SELECT 1")) == 1
 
 
 def test_tls_at_the_clear_port_is_closed(node):
