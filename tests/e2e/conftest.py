@@ -6,6 +6,7 @@ conditions, with a limit, and never for a while.
 import base64
 import contextlib
 import ctypes
+import errno
 import fcntl
 import glob
 import http.client
@@ -450,13 +451,10 @@ class Node:
                 return False
         wait_until(says, "/readyz to say %r" % text)
 
-    def raw(self, data, timeout=PATIENCE, half_close=False):
-        """Send bytes as they are; everything that comes back until the node closes or times out."""
-        with socket.create_connection((self.host, self.http), timeout) as s:
-            s.sendall(data)
-            if half_close:
-                s.shutdown(socket.SHUT_WR)
-            return read_all(s)
+    def raw(self, data, half_close=False):
+        """Send bytes as they are; everything that comes back until the node closes."""
+        with socket.create_connection((self.host, self.http), PATIENCE) as s:
+            return exchange(s, data, half_close)
 
     def rss(self):
         """Resident memory in bytes."""
@@ -467,7 +465,20 @@ class Node:
         return os.path.join(self.data, *names)
 
 
+def exchange(s, data, half_close=False):
+    """Send data and return the whole response. A node may reset the connection at the first invalid byte."""
+    try:
+        s.sendall(data)
+        if half_close:
+            s.shutdown(socket.SHUT_WR)
+    except OSError as error:
+        if error.errno not in (errno.EPIPE, errno.ECONNRESET, errno.ENOTCONN):
+            raise
+    return read_all(s)
+
+
 def read_all(s):
+    """Read until the peer closes or resets the connection. A timeout is an error."""
     got = b""
     try:
         while True:
@@ -475,7 +486,7 @@ def read_all(s):
             if not piece:
                 return got
             got += piece
-    except (ConnectionResetError, socket.timeout):
+    except ConnectionResetError:
         return got
 
 

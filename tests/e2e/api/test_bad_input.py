@@ -178,40 +178,30 @@ def test_malformed_http(ready):
         b"POST /db/query HTTP/1.1\r\n" + HOST + b"Transfer-Encoding: chunked\r\n\r\nffffffffffffffffff\r\n",
         b"POST /db/query HTTP/1.1\r\n" + HOST + b"Transfer-Encoding: chunked\r\n\r\n5\r\nabcdefg\r\n",
     ]:
-        reply = ready.raw(request, timeout=5)
+        reply = ready.raw(request)
         assert reply and status_of(reply) == 400, request
         assert b"X-Rqlite-Version" not in reply, request  # before there is a request
         assert reply.count(b"HTTP/1.") == 1, request
 
 
 def test_a_transfer_encoding_we_do_not_know(ready):
-    reply = ready.raw(b"POST /db/query HTTP/1.1\r\n" + HOST + b"Transfer-Encoding: gzip\r\n\r\n", timeout=15)
+    reply = ready.raw(b"POST /db/query HTTP/1.1\r\n" + HOST + b"Transfer-Encoding: gzip\r\n\r\n")
     assert status_of(reply) in (400, 501)
 
 
 def test_oversized_headers(ready):
     for header in [b"A: " + b"x" * (2 * MIB), b"".join(b"H%d: x\r\n" % i for i in range(200000))]:
-        reply = send_as_taken(ready, b"GET /readyz HTTP/1.1\r\n" + HOST + header + b"\r\n\r\n")
+        reply = ready.raw(b"GET /readyz HTTP/1.1\r\n" + HOST + header + b"\r\n\r\n")
         assert reply == b"" or status_of(reply) == 431
-    reply = send_as_taken(ready, b"GET /" + b"x" * (2 * MIB) + b" HTTP/1.1\r\n" + HOST + b"\r\n")
+    reply = ready.raw(b"GET /" + b"x" * (2 * MIB) + b" HTTP/1.1\r\n" + HOST + b"\r\n")
     assert reply == b"" or status_of(reply) in (431, 414)
     assert status_of(ready.raw(b"GET /readyz HTTP/1.1\r\n" + HOST + b"Connection: close\r\nA: " + b"x" * 900000 + b"\r\n\r\n")) == 200
-
-
-def send_as_taken(node, data):
-    """Send as much as the node takes; what it answers.  It may close before it has everything."""
-    with socket.create_connection(("127.0.0.1", node.http), PATIENCE) as s:
-        try:
-            s.sendall(data)
-        except (BrokenPipeError, ConnectionResetError):
-            pass
-        return read_all(s)
 
 
 def test_an_oversized_body_is_refused_before_it_is_sent(ready):
     for path in (b"/db/execute", b"/db/query", b"/db/request"):
         head = b"POST " + path + b" HTTP/1.1\r\n" + HOST + b"Content-Length: 300000000\r\n\r\n"
-        reply = send_as_taken(ready, head + b"[")
+        reply = ready.raw(head + b"[")
         assert status_of(reply) == 413 and b"text/plain" in reply, path
 
 
@@ -280,20 +270,14 @@ def test_random_bytes(ready):
             data = bytearray(request)
             for _ in range(rand.randrange(1, 6)):
                 data[rand.randrange(len(data))] = rand.randrange(256)
-        try:
-            ready.raw(bytes(data), timeout=5, half_close=True)
-        except OSError:
-            pass
+        ready.raw(bytes(data), half_close=True)
     preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
     for _ in range(100):
         frames = b"".join(
             struct.pack(">I", rand.randrange(40) if rand.random() < 0.9 else rand.randrange(1 << 24))[1:]
             + bytes([rand.randrange(12), rand.randrange(256)]) + struct.pack(">I", rand.randrange(8)) + rand.randbytes(rand.randrange(40))
             for _ in range(rand.randrange(1, 20)))
-        try:
-            ready.raw(preface + frames, timeout=5, half_close=True)
-        except OSError:
-            pass
+        ready.raw(preface + frames, half_close=True)
 
 
 # --- clients that are slow, half open or gone -----------------------------------------------------

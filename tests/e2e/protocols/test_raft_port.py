@@ -13,7 +13,7 @@ import struct
 import pytest
 
 from chaos import SEED, TIMING, Cluster
-from conftest import PATIENCE, SANITIZED, wait_until
+from conftest import PATIENCE, SANITIZED, exchange, wait_until
 from proxy import HEADER, PREFACE
 
 HELLO, CALL, MESSAGE, END, CANCEL, WINDOW, PING, PONG, GOAWAY = range(1, 10)
@@ -103,19 +103,10 @@ class Peer:
         except OSError:
             pass  # it was closed already
 
-    def to_the_end(self):
+    def to_the_end(self, half_close=False):
         """What comes until the node closes."""
-        got = b""
-        try:
-            while True:
-                piece = self.s.recv(65536)
-                if not piece:
-                    return got
-                got += piece
-        except ConnectionResetError:
-            return got
-        finally:
-            self.s.close()
+        with self.s:
+            return exchange(self.s, b"", half_close)
 
 
 def closed_with_a_line(node, data, line):
@@ -185,13 +176,12 @@ def test_random_bytes(node):
     """Behind every prefix that gets a little further."""
     print("SEED=%d" % SEED)
     rand = random.Random(SEED)
-    prefixes = [b"", PREFACE, PREFACE + frame(HELLO, length=40), PREFACE + hello(), PREFACE + hello(kind=RAFT),
+    prefixes = [b"", b"\2", PREFACE, PREFACE + frame(HELLO, length=40), PREFACE + hello(), PREFACE + hello(kind=RAFT),
                 PREFACE + hello() + frame(MESSAGE, length=1000, stream=1)]
     for n in range(300):
         data = rand.choice(prefixes) + rand.randbytes(rand.choice([1, 16, 100, 5000]))
         peer = Peer(node, data)
-        peer.s.shutdown(socket.SHUT_WR)
-        peer.to_the_end()
+        peer.to_the_end(half_close=True)
 
 
 def test_the_frames_of_others_with_mistakes(cluster, node):
@@ -217,8 +207,7 @@ def test_the_frames_of_others_with_mistakes(cluster, node):
             if not data:
                 data = bytearray(b"x")
         peer = Peer(node, bytes(data))
-        peer.s.shutdown(socket.SHUT_WR)
-        peer.to_the_end()
+        peer.to_the_end(half_close=True)
 
 
 @pytest.mark.parametrize("data", [b"", PREFACE[:3], PREFACE, PREFACE + hello()[:10], PREFACE + hello()[:30],
@@ -228,8 +217,7 @@ def test_cut_off(node, data):
     """Connections that end within something; nothing is to be said about them, and nothing stays."""
     for _ in range(20):
         peer = Peer(node, data)
-        peer.s.shutdown(socket.SHUT_WR)
-        peer.to_the_end()
+        peer.to_the_end(half_close=True)
         Peer(node, data).s.close()
 
 
@@ -240,16 +228,14 @@ def test_calls_that_nobody_serves(node):
             if service in (1, 2, 3) and method in (1, 2):
                 continue  # they exist
             peer = Peer(node, PREFACE + hello() + call(service, method, b"\xff\xff\xff"))
-            peer.s.shutdown(socket.SHUT_WR)
-            peer.to_the_end()
+            peer.to_the_end(half_close=True)
 
 
 def test_frames_for_streams_that_are_not_there(node):
     peer = Peer(node, PREFACE + hello() + b"".join(
         frame(kind, body, stream=n) for n in range(1, 2000)
         for kind, body in ((MESSAGE, b"x" * 100), (END, b""), (CANCEL, b""), (WINDOW, b"\xff" * 4))))
-    peer.s.shutdown(socket.SHUT_WR)
-    peer.to_the_end()
+    peer.to_the_end(half_close=True)
 
 
 def test_a_silent_connection_is_closed(node):
@@ -286,8 +272,7 @@ def test_a_replayed_call_is_not_run_again(cluster, node):
     for data in calls:
         for _ in range(3):
             peer = Peer(node, data)
-            peer.s.shutdown(socket.SHUT_WR)
-            peer.to_the_end()
+            peer.to_the_end(half_close=True)
             Peer(node, data).s.close()
     assert node.one("SELECT count(*) FROM t", params="?level=strong") == cluster.expected
 

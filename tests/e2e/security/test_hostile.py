@@ -10,7 +10,7 @@ import urllib.parse
 import pytest
 
 import frames
-from conftest import SANITIZED, basic, read_all, retry_while_closed, wait_until
+from conftest import SANITIZED, basic, exchange, read_all, retry_while_closed, wait_until
 from frames import (CONTINUATION, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, RST_STREAM, SETTINGS, WINDOW_UPDATE, Client,
                     frame)
 
@@ -126,9 +126,7 @@ def test_slow_clients_are_cut_off(node):
                   frames.PREFACE + frame(SETTINGS) + frame(HEADERS, END_HEADERS, 1,
                                                            frames.request("/db/query", "POST"))):
         with socket.create_connection(("127.0.0.1", node.http), 60) as s:
-            s.sendall(begun)
-            read_all(s)
-            assert s.recv(1) == b""  # read_all also returns on a timeout
+            exchange(s, begun)
         retry_while_closed(lambda: fine(node))
 
 

@@ -10,7 +10,7 @@ import threading
 import pytest
 
 from certificates import Authority, openssl, self_signed
-from conftest import PATIENCE, RQLITE, read_all, retry_while_closed, run, wait_until
+from conftest import PATIENCE, RQLITE, exchange, read_all, retry_while_closed, run, wait_until
 
 REFUSED = (OSError, ssl.SSLError)
 
@@ -177,9 +177,7 @@ def test_a_handshake_has_the_time_of_a_header(https):
     hello = b"\x16\x03\x01\x02\x00\x01"
     for said in (b"", hello[:1], hello):
         with socket.create_connection(("127.0.0.1", https.http), PATIENCE) as s:
-            s.sendall(said)
-            assert read_all(s) == b""
-            assert s.recv(1) == b""  # read_all also returns on a timeout
+            assert exchange(s, said) == b""
     assert retry_while_closed(lambda: https.one("SELECT 1")) == 1
 
 
@@ -552,9 +550,7 @@ def test_a_node_with_tls_cannot_join_one_in_clear_text(ca, make_node):
 def test_strangers_at_the_encrypted_raft_port(first):
     for said in (b"GET / HTTP/1.1\r\n\r\n", b"\x16\x03\x01\x02\x00" + os.urandom(512), b"\x16", b"", os.urandom(64)):
         with socket.create_connection(("127.0.0.1", first.raft), PATIENCE) as s:
-            s.sendall(said)
-            s.shutdown(socket.SHUT_WR)
-            read_all(s)
+            exchange(s, said, half_close=True)
     first.wait_log("not TLS, but an HTTP request")
     assert first.one("SELECT 1") == 1
 
