@@ -35,9 +35,13 @@ final class DatePattern {
     }
   }
 
+  static boolean localeIsGregorian() {
+    return Calendar.getInstance().getCalendarType().equals("gregory");
+  }
+
   String format(Date date, TimeZone zone) {
     boolean iso = !custom && gregorianYear(date, zone) <= LAST_ISO_YEAR;
-    return iso || Calendar.getInstance().getCalendarType().equals("gregory")
+    return iso || localeIsGregorian()
         ? portable(zone, zone.getOffset(date.getTime()) == 0).format(date)
         : localized(zone).format(date);
   }

@@ -48,6 +48,11 @@ final class Dates {
     }
   }
 
+  /** The text does not name its calendar, so a Gregorian year would be misread without an error. */
+  boolean usesOtherCalendar() {
+    return customPattern && !DatePattern.localeIsGregorian();
+  }
+
   /** Without a calendar, text is in the JVM's time zone. */
   Object encode(java.util.Date date, Calendar calendar) {
     if (date == null) {

@@ -72,8 +72,15 @@ public final class RqlitedConnection extends SelfWrapper implements Connection {
     session = new Session(config, remainingMs.getAsInt());
     metaData = new RqlitedDatabaseMetaData(this);
     if (!config.unknownProperties().isEmpty()) {
-      warnings =
-          new SQLWarning("ignored unknown properties: " + config.unknownProperties(), "01S00");
+      warn(new SQLWarning("ignored unknown properties: " + config.unknownProperties(), "01S00"));
+    }
+    if (dates.usesOtherCalendar()) {
+      warn(
+          new SQLWarning(
+              "date_string_format uses the calendar of the JVM's locale, so text with Gregorian"
+                  + " years is misread; for such text, start the JVM with"
+                  + " -Duser.extensions=u-ca-gregory",
+              "01000"));
     }
     for (var pragma : config.initialPragmas().entrySet()) {
       initialize(pragma.getKey().key, pragma.getValue(), remainingMs);
@@ -104,10 +111,13 @@ public final class RqlitedConnection extends SelfWrapper implements Connection {
         throw new SQLTransientConnectionException(
             "cannot set " + pragma + ": " + e.getMessage(), "08001", e);
       }
-      SQLWarning warning = new SQLWarning("ignored " + pragma + ": " + e.getMessage(), "01S00", e);
-      warning.setNextWarning(warnings);
-      warnings = warning;
+      warn(new SQLWarning("ignored " + pragma + ": " + e.getMessage(), "01S00", e));
     }
+  }
+
+  private void warn(SQLWarning warning) {
+    warning.setNextWarning(warnings);
+    warnings = warning;
   }
 
   /** Opens another connection with the same URL and credentials, outside any pool. */
