@@ -161,7 +161,15 @@ static int renew_list(struct db *d, struct indexes *in, const char *wrong,
 
             /* SQLite's check does not see a partial index's extra rows. In a rollback they
              * must stay, because an older release that joins would keep them. */
-            if (for_version && exact && of[k].partial) of[k].state = MAY_NOT_FIT;
+            if (for_version && may && of[k].partial && of[k].state == FITS) {
+                if (exact)
+                    of[k].state = MAY_NOT_FIT;
+                else
+                    logger_warn(d->logger, "db",
+                                "partial index %.200s may keep deleted rows under the "
+                                "older state machine version; run REINDEX on it",
+                                of[k].name);
+            }
             may = may &&
                   (wrong ? renew_is_among(wrong, &of[k]) : of[k].state == MAY_NOT_FIT);
             of[k].state = may ? MAY_NOT_FIT : FITS;

@@ -1,4 +1,5 @@
 """Indexes that hold v1.5.0's values of instr() and trim() are rebuilt, and its log entries keep their results."""
+import re
 import subprocess
 
 import pytest
@@ -76,6 +77,25 @@ def test_reindex_removes_the_extra_rows_of_a_partial_index_after_a_rollback(old)
     old.stop().program = released
     old.start().execute("REINDEX only_a", "DELETE FROM file WHERE id = 2")
     assert old.query(lookup) == []
+
+
+def test_a_rolling_rollback_names_the_partial_indexes_to_rebuild(old, make_node):
+    released, lookup = old.program, "SELECT id FROM file INDEXED BY only_a WHERE rtrim(body, x'a0') = 'a'"
+    old.execute("CREATE INDEX only_a ON file(id) WHERE rtrim(body, x'a0') = 'a'", "CREATE TABLE other(v)", "CREATE INDEX positive ON other(v) WHERE v > 0")
+    node = upgrade(old.stop())
+    node.wait_rows(lookup, [[2]])
+    assert "run REINDEX" not in node.log()
+    voter = make_node("2")
+    voter.program = released
+    voter.launch("-join", f"{node.host}:{node.raft}")
+
+    def warned():
+        node.execute("INSERT INTO other VALUES (1)")
+        return set(re.findall(r"partial index (\w+) .* run REINDEX", node.log()))
+
+    assert wait_until(warned, "a warning") == {"only_a"}
+    node.execute("REINDEX only_a", "DELETE FROM file WHERE id = 2")
+    assert node.query(lookup) == []
 
 
 def test_a_mixed_cluster_keeps_the_old_values(old, make_node):
