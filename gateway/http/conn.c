@@ -674,21 +674,12 @@ static struct hconn *conn_hconn_new(struct hconn_set *s, const struct hconn_io *
     return c;
 }
 
-static uint64_t conn_from_of(int fd)
-{
-    struct sockaddr_storage a;
-    socklen_t len = sizeof a;
-
-    return getpeername(fd, (struct sockaddr *)&a, &len) == 0
-               ? auth_from((struct sockaddr *)&a)
-               : 0;
-}
-
 void http_conn_welcome(struct hconn *c)
 {
     if (!list_linked(&c->guest)) return;
     list_remove(&c->guest);
     atomic_fetch_sub(&c->set->thread->guests, 1);
+    if (c->source) atomic_fetch_sub(server_guests_from(c->set->thread, c->source), 1);
 }
 
 void http_conn_set_shed(struct hconn_set *s, size_t n)
@@ -710,7 +701,7 @@ static void conn_replace_guest(struct hconn *c)
     }
 }
 
-enum err http_conn_open(struct gateway_thread *t, int fd)
+enum err http_conn_open(struct gateway_thread *t, int fd, uint64_t from)
 {
     struct hconn_set *s = t->conns;
     bool secure = t->gateway->options.tls != NULL;
@@ -722,8 +713,9 @@ enum err http_conn_open(struct gateway_thread *t, int fd)
     }
     http_conn_set_enter(s);
     c->fd = fd;
-    c->from = conn_from_of(fd);
+    c->from = from;
     c->source = gateway_source(t->gateway, c->from);
+    atomic_fetch_add(server_guests_from(t, c->source), 1);
     c->memory.budget = c->unsent.budget = &c->source->memory;
     c->opening = secure;
     event_assign(&c->read_event, t->base, fd, EV_READ | EV_PERSIST, conn_on_readable, c);

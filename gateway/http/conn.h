@@ -200,8 +200,8 @@ const char *http_conn_set_date(struct hconn_set *s);
 /* --- one connection --- */
 
 /* Serve a connected, non-blocking socket on t, in t's thread.  Owns fd, also when it
- * fails. */
-MUST_USE enum err http_conn_open(struct gateway_thread *t, int fd);
+ * fails. from is auth_from() of the client. */
+MUST_USE enum err http_conn_open(struct gateway_thread *t, int fd, uint64_t from);
 /* As above without a socket: whoever has the bytes calls http_conn_readable() and
  * http_conn_writable().  NULL when out of memory. */
 struct hconn *http_conn_open_io(struct gateway_thread *t, const struct hconn_io *io,

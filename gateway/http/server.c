@@ -35,6 +35,7 @@
 #include "core/base/runner.h"
 #include "core/base/tcp.h"
 #include "core/db/sql/rules.h"
+#include "core/net/auth/auth.h"
 #include "gateway/http/app.h"
 #include "gateway/http/aside.h"
 #include "gateway/http/auth.h"
@@ -227,11 +228,12 @@ void gateway_connection_closed(struct gateway_thread *t)
 struct arrival {
     struct mail mail;
     int fd;
+    uint64_t from;
 };
 
-static void server_serve(struct gateway_thread *t, int fd)
+static void server_serve(struct gateway_thread *t, int fd, uint64_t from)
 {
-    if (http_conn_open(t, fd))
+    if (http_conn_open(t, fd, from))
         logger_warn(t->gateway->logger, "http", "out of memory for a connection");
 }
 
@@ -239,31 +241,44 @@ static void server_arrive(struct mail *m, void *taker)
 {
     struct arrival *a = LIST_ITEM(m, struct arrival, mail);
 
-    server_serve(taker, a->fd);
+    server_serve(taker, a->fd, a->from);
     gateway_connection_closed(
         taker); /* it was counted when it set out, and once more on arrival */
     free(a);
 }
 
-static struct gateway_thread *server_least_busy(struct gateway *g, unsigned first)
+static bool server_source_fits(const struct source *s, size_t connections)
 {
-    struct gateway_thread *best = &g->threads[first % g->n_threads];
-
-    for (unsigned i = 1; i < g->n_threads; i++) {
-        struct gateway_thread *t = &g->threads[(first + i) % g->n_threads];
-
-        if (atomic_load(&t->connections) < atomic_load(&best->connections)) best = t;
-    }
-    return best;
+    return s->connections_max == 0 || connections < s->connections_max;
 }
 
-static void server_hand_over(struct listener *l, int fd)
+/* A source at its limit only gets a connection in exchange for a guest, and a thread can
+ * only close its own guests. So a thread without one would refuse the new connection. */
+static struct gateway_thread *server_least_busy(struct gateway *g, unsigned first,
+                                                const struct source *s)
 {
-    struct gateway_thread *t = server_least_busy(l->thread->gateway, l->next++);
+    const bool fits = server_source_fits(s, atomic_load(&s->connections));
+    struct gateway_thread *best = NULL;
+
+    for (unsigned i = 0; i < g->n_threads; i++) {
+        struct gateway_thread *t = &g->threads[(first + i) % g->n_threads];
+
+        if (!fits && atomic_load(server_guests_from(t, s)) == 0) continue;
+        if (!best || atomic_load(&t->connections) < atomic_load(&best->connections))
+            best = t;
+    }
+    return best ? best : &g->threads[first % g->n_threads];
+}
+
+static void server_hand_over(struct listener *l, int fd, uint64_t from)
+{
+    struct gateway *g = l->thread->gateway;
+    struct gateway_thread *t = server_least_busy(g, l->next++, gateway_source(g, from));
     struct arrival *a;
 
-    if (t == l->thread) {
-        server_serve(t, fd);
+    /* Queue behind a pending eviction, which could otherwise close this connection. */
+    if (t == l->thread && atomic_load(&t->worker->to_shed) == 0) {
+        server_serve(t, fd, from);
         return;
     }
     a = malloc(sizeof *a);
@@ -272,6 +287,7 @@ static void server_hand_over(struct listener *l, int fd)
         return;
     }
     a->fd = fd;
+    a->from = from;
     a->mail.deliver = server_arrive;
     gateway_connection_opened(t);
     gateway_post(t, &a->mail);
@@ -353,15 +369,18 @@ static void server_on_accept(evutil_socket_t fd, short what, void *arg)
     (void)what;
     http_conn_set_enter(l->thread->conns);
     for (int i = 0; i < ACCEPTS && !server_is_full(l); i++) {
+        struct sockaddr_storage storage;
+        struct sockaddr *peer = (struct sockaddr *)&storage;
+        socklen_t len = sizeof storage;
         int client = process_has_files()
-                         ? accept4(fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC)
+                         ? accept4(fd, peer, &len, SOCK_NONBLOCK | SOCK_CLOEXEC)
                          : -1;
 
         if (client >= 0) {
             l->refused = false;
             if (atomic_load(&g->connections) >= g->options.limits.connections)
                 server_make_room(g);
-            server_hand_over(l, client);
+            server_hand_over(l, client, auth_from(peer));
         } else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS ||
                    errno == ENOMEM) {
             server_out_of_files(l);
@@ -741,14 +760,17 @@ struct budget *gateway_user(struct gateway *g, size_t place)
 
 bool server_source_enter(struct source *s)
 {
-    size_t before = atomic_fetch_add(&s->connections, 1);
-
-    return s->connections_max == 0 || before < s->connections_max;
+    return server_source_fits(s, atomic_fetch_add(&s->connections, 1));
 }
 
 void server_source_leave(struct source *s)
 {
     if (s) atomic_fetch_sub(&s->connections, 1);
+}
+
+atomic_uint *server_guests_from(struct gateway_thread *t, const struct source *s)
+{
+    return &t->guests_from[s - t->gateway->sources];
 }
 
 /* Threads that run must have received ORDER_END. */

@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 #include "core/base/clock.h"
+#include "core/net/auth/auth.h"
 #include "gateway/http/app.h"
 #include "gateway/http/server.h"
 
@@ -167,18 +168,31 @@ static struct gateway *start(const struct gateway_options *o)
     return g;
 }
 
-static int dial(const struct gateway *g)
+static struct sockaddr_in address_of(in_addr_t host, unsigned port)
 {
-    struct sockaddr_in a = {.sin_family = AF_INET,
-                            .sin_port = htons((uint16_t)gateway_port(g))};
+    return (struct sockaddr_in){.sin_family = AF_INET,
+                                .sin_port = htons((uint16_t)port),
+                                .sin_addr.s_addr = htonl(host)};
+}
+
+static int dial_from(const struct gateway *g, in_addr_t host)
+{
+    struct sockaddr_in from = address_of(host, 0);
+    struct sockaddr_in a = address_of(INADDR_LOOPBACK, gateway_port(g));
     struct timeval wait = {WAIT_MS / 1000, 0};
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
-    a.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     assert_true(fd >= 0);
     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait);
-    assert_int_equal(connect(fd, (struct sockaddr *)&a, sizeof a), 0);
+    assert_int_equal(bind(fd, (struct sockaddr *)&from, sizeof from), 0);
+    /* A refusal may arrive before connect() returns. The next read reports it too. */
+    assert_true(connect(fd, (struct sockaddr *)&a, sizeof a) == 0 || errno == ECONNRESET);
     return fd;
+}
+
+static int dial(const struct gateway *g)
+{
+    return dial_from(g, INADDR_LOOPBACK);
 }
 
 static void ask(int fd, const char *path)
@@ -443,6 +457,88 @@ static void t3_guests_make_room_for_others(void **state)
     gateway_free(g);
 }
 
+/* Send a request and return the index of the thread that served it. */
+static int serving_thread(int fd, const char *path)
+{
+    const char *body;
+
+    ask(fd, path);
+    body = hear(fd);
+    assert_int_equal(strncmp(body, "thread ", 7), 0);
+    return atoi(body + 7);
+}
+
+static void an_address_at_its_limit_replaces_guests_of_any_thread(void **state)
+{
+    enum { PER_ADDRESS = 14 };
+    struct gateway_options o = options();
+    struct gateway *g;
+    int fd[PER_ADDRESS], guests[PER_ADDRESS], n_guests = 0, late[PER_ADDRESS], refused;
+
+    (void)state;
+    o.limits.connections = 16;
+    o.threads = 2;
+    g = start(&o);
+    for (int i = 0; i < PER_ADDRESS; i++) { /* only thread 1 keeps guests */
+        fd[i] = dial(g);
+        if (serving_thread(fd[i], "/guest") == 0)
+            serving_thread(fd[i], "/");
+        else
+            guests[n_guests++] = fd[i];
+    }
+    assert_int_equal(n_guests, PER_ADDRESS / 2);
+    for (int i = 0; i < n_guests; i++) {
+        late[i] = dial(g);
+        serving_thread(late[i], "/");
+        assert_true(hears(guests[i], WAIT_MS)); /* the oldest is closed */
+    }
+    refused = dial(g); /* no guest is left, and the limit holds */
+    assert_true(hears(refused, WAIT_MS));
+    assert_string_equal(hear(refused), "");
+
+    close(refused);
+    for (int i = 0; i < n_guests; i++) close(late[i]);
+    for (int i = 0; i < PER_ADDRESS; i++) close(fd[i]);
+    gateway_free(g);
+}
+
+static struct source *source_of(struct gateway *g, in_addr_t host)
+{
+    struct sockaddr_in a = address_of(host, 0);
+
+    return gateway_source(g, auth_from((struct sockaddr *)&a));
+}
+
+static void a_connection_over_both_limits_evicts_one_guest(void **state)
+{
+    enum { LIMIT = 8 }; /* 7 per address */
+    struct gateway_options o = options();
+    struct gateway *g;
+    in_addr_t other = INADDR_LOOPBACK;
+    int fd[LIMIT - 1], guest, late;
+
+    (void)state;
+    o.limits.connections = LIMIT;
+    o.threads = 1;
+    g = start(&o);
+    while (source_of(g, other) == source_of(g, INADDR_LOOPBACK)) other++;
+    for (int i = 0; i < LIMIT - 1; i++) {
+        fd[i] = dial_from(g, i == 0 ? other : INADDR_LOOPBACK);
+        serving_thread(fd[i], "/");
+    }
+    guest = dial(g);
+    serving_thread(guest, "/guest");
+
+    late = dial(g);
+    assert_true(hears(guest, WAIT_MS));
+    serving_thread(late, "/");
+
+    close(late);
+    close(guest);
+    for (int i = 0; i < LIMIT - 1; i++) close(fd[i]);
+    gateway_free(g);
+}
+
 static void a_lack_of_descriptors_is_survived(void **state)
 {
     struct gateway_options o = options();
@@ -558,6 +654,8 @@ int main(void)
         cmocka_unit_test(the_grace_ends),
         cmocka_unit_test(accepting_pauses_at_the_limit),
         cmocka_unit_test(t3_guests_make_room_for_others),
+        cmocka_unit_test(an_address_at_its_limit_replaces_guests_of_any_thread),
+        cmocka_unit_test(a_connection_over_both_limits_evicts_one_guest),
         cmocka_unit_test(a_lack_of_descriptors_is_survived),
         cmocka_unit_test(a_port_in_use_is_named),
         cmocka_unit_test(a_failed_start_leaves_nothing),
