@@ -1,4 +1,5 @@
 """Clients that mean harm: each is turned away, and others are served meanwhile and afterwards."""
+import itertools
 import json
 import os
 import resource
@@ -125,7 +126,7 @@ def test_slow_clients_are_cut_off(node):
                   frames.PREFACE + frame(SETTINGS), frames.PREFACE + frame(SETTINGS) + frame(HEADERS, 0, 1, b"\x82"),
                   frames.PREFACE + frame(SETTINGS) + frame(HEADERS, END_HEADERS, 1,
                                                            frames.request("/db/query", "POST"))):
-        with socket.create_connection(("127.0.0.1", node.http), 60) as s:
+        with retry_while_closed(lambda: socket.create_connection(("127.0.0.1", node.http), 60)) as s:
             exchange(s, begun)
         retry_while_closed(lambda: fine(node))
 
@@ -133,12 +134,11 @@ def test_slow_clients_are_cut_off(node):
 def test_headers_that_drip_do_not_keep_a_connection(node):
     """Each byte is progress, but the time for all of them is limited."""
     node.start("-http-header-timeout", "500ms")
-    with socket.create_connection(("127.0.0.1", node.http), 60) as s:
-        s.sendall(GET)
-
+    lines = itertools.chain([GET], itertools.repeat(b"X: y\r\n"))
+    with retry_while_closed(lambda: socket.create_connection(("127.0.0.1", node.http), 60)) as s:
         def refused():
             try:
-                s.sendall(b"X: y\r\n")
+                s.sendall(next(lines))
                 return False
             except OSError:
                 return True

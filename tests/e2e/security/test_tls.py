@@ -176,8 +176,7 @@ def test_a_handshake_has_the_time_of_a_header(https):
     https.restart(*https.flags, "-http-header-timeout", "200ms")
     hello = b"\x16\x03\x01\x02\x00\x01"
     for said in (b"", hello[:1], hello):
-        with socket.create_connection(("127.0.0.1", https.http), PATIENCE) as s:
-            assert exchange(s, said) == b""
+        assert retry_while_closed(lambda said=said: https.raw(said)) == b""
     assert retry_while_closed(lambda: https.one("SELECT 1")) == 1
 
 
