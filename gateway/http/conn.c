@@ -674,12 +674,21 @@ static struct hconn *conn_hconn_new(struct hconn_set *s, const struct hconn_io *
     return c;
 }
 
+static uint64_t conn_from_of(int fd)
+{
+    struct sockaddr_storage a;
+    socklen_t len = sizeof a;
+
+    return getpeername(fd, (struct sockaddr *)&a, &len) == 0
+               ? auth_from((struct sockaddr *)&a)
+               : 0;
+}
+
 void http_conn_welcome(struct hconn *c)
 {
     if (!list_linked(&c->guest)) return;
     list_remove(&c->guest);
     atomic_fetch_sub(&c->set->thread->guests, 1);
-    if (c->source) atomic_fetch_sub(server_guests_from(c->set->thread, c->source), 1);
 }
 
 void http_conn_set_shed(struct hconn_set *s, size_t n)
@@ -688,41 +697,51 @@ void http_conn_set_shed(struct hconn_set *s, size_t n)
         http_conn_close(LIST_ITEM(s->guests.next, struct hconn, guest), true);
 }
 
-/* There are too many from where c comes: it takes the place of the oldest guest from
- * there, if this thread has one. */
-static void conn_replace_guest(struct hconn *c)
+/* The oldest guest from source that was accepted no later than serial, or NULL. */
+static struct hconn *conn_oldest_guest(struct hconn_set *s, const struct source *source,
+                                       uint64_t serial)
 {
-    for (struct list *l = c->set->guests.next; l != &c->set->guests; l = l->next) {
+    for (struct list *l = s->guests.next; l != &s->guests; l = l->next) {
         struct hconn *guest = LIST_ITEM(l, struct hconn, guest);
 
-        if (guest->source != c->source) continue;
-        http_conn_close(guest, true); /* perhaps c itself */
-        return;
+        if (guest->source == source && guest->serial <= serial) return guest;
     }
+    return NULL;
 }
 
-enum err http_conn_open(struct gateway_thread *t, int fd, uint64_t from)
+enum err http_conn_open(struct gateway_thread *t, int fd, uint64_t serial,
+                        bool may_decline)
 {
     struct hconn_set *s = t->conns;
     bool secure = t->gateway->options.tls != NULL;
-    struct hconn *c = conn_hconn_new(s, secure ? &tls_io : &hconn_plain_io);
+    const uint64_t from = conn_from_of(fd);
+    struct source *source = gateway_source(t->gateway, from);
+    const bool fits = server_source_enter(source);
+    struct hconn *c;
 
+    /* A draining thread keeps fd, because the next thread may already have ended. */
+    if (!fits && may_decline && !s->draining && !conn_oldest_guest(s, source, serial)) {
+        server_source_leave(source);
+        return ERR_BUSY;
+    }
+    c = conn_hconn_new(s, secure ? &tls_io : &hconn_plain_io);
     if (!c) {
+        server_source_leave(source);
         close(fd);
         return ERR_NOMEM;
     }
     http_conn_set_enter(s);
     c->fd = fd;
     c->from = from;
-    c->source = gateway_source(t->gateway, c->from);
-    atomic_fetch_add(server_guests_from(t, c->source), 1);
+    c->serial = serial;
+    c->source = source;
     c->memory.budget = c->unsent.budget = &c->source->memory;
     c->opening = secure;
     event_assign(&c->read_event, t->base, fd, EV_READ | EV_PERSIST, conn_on_readable, c);
     event_assign(&c->write_event, t->base, fd, EV_WRITE | EV_PERSIST, conn_on_writable,
                  c);
     http_conn_mark(c);
-    if (!server_source_enter(c->source)) conn_replace_guest(c);
+    if (!fits) http_conn_close(conn_oldest_guest(s, source, serial), true); /* maybe c */
     if (s->draining) http_conn_close(c, false);
     http_conn_set_leave(s);
     return ERR_OK;

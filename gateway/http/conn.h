@@ -95,6 +95,7 @@ struct hconn {
     void *io_state;                        /* the io's */
     int fd;                                /* owned; -1 with an io of its own */
     uint64_t from;                         /* auth_from() of the client */
+    uint64_t serial;                       /* see http_conn_open() */
 
     struct list all, marked, waiting; /* in the set's lists */
     struct list guest;                /* likewise, until http_conn_welcome() */
@@ -200,8 +201,13 @@ const char *http_conn_set_date(struct hconn_set *s);
 /* --- one connection --- */
 
 /* Serve a connected, non-blocking socket on t, in t's thread.  Owns fd, also when it
- * fails. from is auth_from() of the client. */
-MUST_USE enum err http_conn_open(struct gateway_thread *t, int fd, uint64_t from);
+ * fails, except with ERR_BUSY. serial is its position in the order of accept() calls.
+ *
+ * An address at its limit gets a connection only in exchange for an earlier guest on t.
+ * If t has none, the result is ERR_BUSY if may_decline is set, so that the caller can try
+ * another thread. Otherwise the new connection is reset. */
+MUST_USE enum err http_conn_open(struct gateway_thread *t, int fd, uint64_t serial,
+                                 bool may_decline);
 /* As above without a socket: whoever has the bytes calls http_conn_readable() and
  * http_conn_writable().  NULL when out of memory. */
 struct hconn *http_conn_open_io(struct gateway_thread *t, const struct hconn_io *io,

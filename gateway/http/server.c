@@ -35,7 +35,6 @@
 #include "core/base/runner.h"
 #include "core/base/tcp.h"
 #include "core/db/sql/rules.h"
-#include "core/net/auth/auth.h"
 #include "gateway/http/app.h"
 #include "gateway/http/aside.h"
 #include "gateway/http/auth.h"
@@ -82,7 +81,8 @@ struct worker {
 struct listener {
     struct gateway_thread *thread;
     int fd; /* owned */
-    unsigned port, next;
+    unsigned port;
+    uint64_t accepted;
     struct event *event, *retry; /* owned */
     bool refused;                /* the lack of descriptors was reported */
     atomic_bool full;            /* paused at the limit of connections */
@@ -228,69 +228,91 @@ void gateway_connection_closed(struct gateway_thread *t)
 struct arrival {
     struct mail mail;
     int fd;
-    uint64_t from;
+    uint64_t serial;                    /* see http_conn_open() */
+    const struct gateway_thread *first; /* the listener's choice */
 };
 
-static void server_serve(struct gateway_thread *t, int fd, uint64_t from)
+static void server_arrive(struct mail *m, void *taker);
+
+static void server_post_arrival(struct gateway_thread *t, struct arrival arrival)
 {
-    if (http_conn_open(t, fd, from))
-        logger_warn(t->gateway->logger, "http", "out of memory for a connection");
+    struct arrival *a = malloc(sizeof *a);
+
+    if (!a) {
+        close(arrival.fd);
+        return;
+    }
+    *a = arrival;
+    a->mail = (struct mail){.deliver = server_arrive};
+    if (t != a->first) atomic_fetch_add(&t->gateway->forwarded, 1);
+    gateway_connection_opened(t);
+    gateway_post(t, &a->mail);
+}
+
+/* The next thread after t that has guests. NULL if the search returns to first. */
+static struct gateway_thread *server_next_with_guests(struct gateway_thread *t,
+                                                      const struct gateway_thread *first)
+{
+    struct gateway *g = t->gateway;
+
+    do t = &g->threads[(t->index + 1) % g->n_threads];
+    while (t != first && atomic_load(&t->guests) == 0);
+    return t == first ? NULL : t;
+}
+
+/* A thread can only close its own guests. So a connection from an address at its limit
+ * visits the threads in turn, until one has a guest to replace. The last one refuses it. */
+static void server_serve(struct gateway_thread *t, struct arrival a)
+{
+    enum err e = http_conn_open(t, a.fd, a.serial, true);
+
+    if (e == ERR_BUSY) {
+        struct gateway_thread *next = server_next_with_guests(t, a.first);
+
+        if (next) {
+            server_post_arrival(next, a);
+            return;
+        }
+        e = http_conn_open(t, a.fd, a.serial, false);
+    }
+    if (e) logger_warn(t->gateway->logger, "http", "out of memory for a connection");
 }
 
 static void server_arrive(struct mail *m, void *taker)
 {
     struct arrival *a = LIST_ITEM(m, struct arrival, mail);
+    struct gateway_thread *t = taker;
 
-    server_serve(taker, a->fd, a->from);
+    server_serve(t, *a);
     gateway_connection_closed(
-        taker); /* it was counted when it set out, and once more on arrival */
+        t); /* it was counted when it set out, and once more on arrival */
+    if (t != a->first) atomic_fetch_sub(&t->gateway->forwarded, 1);
     free(a);
 }
 
-static bool server_source_fits(const struct source *s, size_t connections)
+static struct gateway_thread *server_least_busy(struct gateway *g, unsigned first)
 {
-    return s->connections_max == 0 || connections < s->connections_max;
-}
+    struct gateway_thread *best = &g->threads[first % g->n_threads];
 
-/* A source at its limit only gets a connection in exchange for a guest, and a thread can
- * only close its own guests. So a thread without one would refuse the new connection. */
-static struct gateway_thread *server_least_busy(struct gateway *g, unsigned first,
-                                                const struct source *s)
-{
-    const bool fits = server_source_fits(s, atomic_load(&s->connections));
-    struct gateway_thread *best = NULL;
-
-    for (unsigned i = 0; i < g->n_threads; i++) {
+    for (unsigned i = 1; i < g->n_threads; i++) {
         struct gateway_thread *t = &g->threads[(first + i) % g->n_threads];
 
-        if (!fits && atomic_load(server_guests_from(t, s)) == 0) continue;
-        if (!best || atomic_load(&t->connections) < atomic_load(&best->connections))
-            best = t;
+        if (atomic_load(&t->connections) < atomic_load(&best->connections)) best = t;
     }
-    return best ? best : &g->threads[first % g->n_threads];
+    return best;
 }
 
-static void server_hand_over(struct listener *l, int fd, uint64_t from)
+static void server_hand_over(struct listener *l, int fd)
 {
-    struct gateway *g = l->thread->gateway;
-    struct gateway_thread *t = server_least_busy(g, l->next++, gateway_source(g, from));
-    struct arrival *a;
+    const uint64_t serial = l->accepted++;
+    struct gateway_thread *t = server_least_busy(l->thread->gateway, (unsigned)serial);
+    const struct arrival a = {.fd = fd, .serial = serial, .first = t};
 
     /* Queue behind a pending eviction, which could otherwise close this connection. */
-    if (t == l->thread && atomic_load(&t->worker->to_shed) == 0) {
-        server_serve(t, fd, from);
-        return;
-    }
-    a = malloc(sizeof *a);
-    if (!a) {
-        close(fd);
-        return;
-    }
-    a->fd = fd;
-    a->from = from;
-    a->mail.deliver = server_arrive;
-    gateway_connection_opened(t);
-    gateway_post(t, &a->mail);
+    if (t == l->thread && atomic_load(&t->worker->to_shed) == 0)
+        server_serve(t, a);
+    else
+        server_post_arrival(t, a);
 }
 
 static void server_shed(struct mail *m, void *taker)
@@ -369,18 +391,19 @@ static void server_on_accept(evutil_socket_t fd, short what, void *arg)
     (void)what;
     http_conn_set_enter(l->thread->conns);
     for (int i = 0; i < ACCEPTS && !server_is_full(l); i++) {
-        struct sockaddr_storage storage;
-        struct sockaddr *peer = (struct sockaddr *)&storage;
-        socklen_t len = sizeof storage;
         int client = process_has_files()
-                         ? accept4(fd, peer, &len, SOCK_NONBLOCK | SOCK_CLOEXEC)
+                         ? accept4(fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC)
                          : -1;
 
         if (client >= 0) {
+            /* A forwarded connection replaces another or is refused. If it counted here,
+             * one address could evict the guests of all others. */
+            const size_t forwarded = atomic_load(&g->forwarded);
+
             l->refused = false;
-            if (atomic_load(&g->connections) >= g->options.limits.connections)
+            if (atomic_load(&g->connections) >= g->options.limits.connections + forwarded)
                 server_make_room(g);
-            server_hand_over(l, client, auth_from(peer));
+            server_hand_over(l, client);
         } else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS ||
                    errno == ENOMEM) {
             server_out_of_files(l);
@@ -760,17 +783,14 @@ struct budget *gateway_user(struct gateway *g, size_t place)
 
 bool server_source_enter(struct source *s)
 {
-    return server_source_fits(s, atomic_fetch_add(&s->connections, 1));
+    size_t before = atomic_fetch_add(&s->connections, 1);
+
+    return s->connections_max == 0 || before < s->connections_max;
 }
 
 void server_source_leave(struct source *s)
 {
     if (s) atomic_fetch_sub(&s->connections, 1);
-}
-
-atomic_uint *server_guests_from(struct gateway_thread *t, const struct source *s)
-{
-    return &t->guests_from[s - t->gateway->sources];
 }
 
 /* Threads that run must have received ORDER_END. */

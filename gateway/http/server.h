@@ -33,8 +33,6 @@ struct event_base; /* libevent's */
 struct listener;   /* gateway/http/server.c, both */
 struct worker;
 
-enum { GATEWAY_SOURCES = 1024 }; /* see struct source */
-
 struct gateway_thread {
     struct gateway *gateway;
     unsigned index;
@@ -47,13 +45,13 @@ struct gateway_thread {
     struct worker *worker;   /* owned */
     struct observe *observe; /* owned; NULL: nothing is counted (tests) */
     struct list slowed;      /* auth.c's: answers that are kept back */
-    atomic_uint guests_from[GATEWAY_SOURCES]; /* guests, by index in gateway->sources */
 };
 
 /* What strangers at one address have of us: before it is known who asks, or where everybody
  * may, and in connections.  All of them together have half of the memory, an address as
  * much as it leaves to others, and all but an eighth of the connections, so that nobody
  * alone keeps others out.  Addresses may share one: which do is a matter of chance. */
+enum { GATEWAY_SOURCES = 1024 };
 struct source {
     struct budget memory;
     atomic_size_t connections;
@@ -78,6 +76,7 @@ struct gateway {
     struct asides *aside;                  /* owned; see aside.h */
     struct mailbox *answers;   /* owned; what threads tell the one that stops them */
     atomic_size_t connections; /* of all threads */
+    atomic_size_t forwarded;   /* those in transit after a thread declined them */
     _Atomic uint64_t last_backup_ns; /* wall clock; 0 = none since the start */
     atomic_size_t requests;  /* exchanges whose handlers are limited (http_count()) */
     struct budget budget;    /* of memory for clients */
@@ -111,8 +110,6 @@ struct budget *gateway_user(struct gateway *g, size_t place);
 /* One connection more, even if false: it has too many.  One fewer; s may be NULL. */
 bool server_source_enter(struct source *s);
 void server_source_leave(struct source *s);
-/* The number of t's guests from s. t writes it, and the listener reads it. */
-atomic_uint *server_guests_from(struct gateway_thread *t, const struct source *s);
 
 /* For conn.c: one connection more, one fewer. */
 void gateway_connection_opened(struct gateway_thread *t);

@@ -254,7 +254,7 @@ static inline int rig_connect(struct rig *r)
 
     assert_int_equal(
         socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fd), 0);
-    assert_int_equal(http_conn_open(&r->thread, fd[1], 0), ERR_OK);
+    assert_int_equal(http_conn_open(&r->thread, fd[1], 0, false), ERR_OK);
     return fd[0];
 }
 

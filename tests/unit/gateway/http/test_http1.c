@@ -1112,6 +1112,31 @@ static void a_favored_client_counts_as_alone_until_another_sends(void **state)
     close(other);
 }
 
+/* Forwarding between threads can deliver connections out of order. */
+static void a_connection_replaces_only_an_earlier_guest(void **state)
+{
+    struct rig *r = *state;
+    int early[2], middle[2], late[2];
+
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, early), 0);
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, middle), 0);
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, late), 0);
+    gateway_source(&r->gateway, 0)->connections_max = 1;
+    assert_int_equal(http_conn_open(&r->thread, middle[1], 2, true), ERR_OK);
+
+    assert_int_equal(http_conn_open(&r->thread, early[1], 1, true), ERR_BUSY);
+    assert_int_equal(http_conn_open(&r->thread, early[1], 1, false), ERR_OK);
+    rig_expect_eof(r, early[0]);
+
+    assert_int_equal(http_conn_open(&r->thread, late[1], 3, true), ERR_OK);
+    rig_expect_eof(r, middle[0]);
+    assert_int_equal(rig_conn(r)->fd, late[1]);
+    assert_int_equal(atomic_load(&gateway_source(&r->gateway, 0)->connections), 1);
+    close(early[0]);
+    close(middle[0]);
+    close(late[0]);
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -1165,6 +1190,7 @@ int main(void)
         T(a_body_that_we_keep_back_is_not_late),
         T(work_has_no_deadline),
         T(a_favored_client_counts_as_alone_until_another_sends),
+        T(a_connection_replaces_only_an_earlier_guest),
         T(draining_finishes_what_was_begun),
         T(an_idle_connection_holds_no_buffers),
     };

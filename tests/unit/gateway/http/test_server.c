@@ -539,6 +539,59 @@ static void a_connection_over_both_limits_evicts_one_guest(void **state)
     gateway_free(g);
 }
 
+struct pause {
+    struct mail mail;
+    atomic_bool has_begun, is_over;
+};
+
+static void pause_thread(struct mail *m, void *taker)
+{
+    struct pause *p = LIST_ITEM(m, struct pause, mail);
+
+    (void)taker;
+    atomic_store(&p->has_begun, true);
+    while (!atomic_load(&p->is_over)) nanosleep(&(struct timespec){0, 1000000}, NULL);
+}
+
+static void an_address_at_its_limit_evicts_no_guest_of_another(void **state)
+{
+    enum { PER_ADDRESS = 28, EXCESS = 8 };
+    static struct pause pause = {.mail.deliver = pause_thread};
+    struct gateway_options o = options();
+    struct gateway *g;
+    in_addr_t other = INADDR_LOOPBACK;
+    int fd[PER_ADDRESS], excess[EXCESS], guest;
+
+    (void)state;
+    o.limits.connections = 32;
+    o.threads = 2;
+    g = start(&o);
+    while (source_of(g, other) == source_of(g, INADDR_LOOPBACK)) other++;
+    fd[0] = dial(g);
+    serving_thread(fd[0], "/");
+    guest = dial_from(g, other);
+    assert_int_equal(serving_thread(guest, "/guest"), 1);
+    for (int i = 1; i < PER_ADDRESS; i++) {
+        fd[i] = dial(g);
+        serving_thread(fd[i], "/");
+    }
+
+    gateway_post(&g->threads[1], &pause.mail);
+    UNTIL(atomic_load(&pause.has_begun));
+    for (int i = 0; i < EXCESS; i++) excess[i] = dial(g);
+    UNTIL(atomic_load(&g->connections) == PER_ADDRESS + 1 + EXCESS);
+    atomic_store(&pause.is_over, true);
+    for (int i = 0; i < EXCESS; i++) {
+        assert_true(hears(excess[i], WAIT_MS));
+        close(excess[i]);
+    }
+    serving_thread(guest, "/");
+
+    close(guest);
+    for (int i = 0; i < PER_ADDRESS; i++) close(fd[i]);
+    gateway_free(g);
+}
+
 static void a_lack_of_descriptors_is_survived(void **state)
 {
     struct gateway_options o = options();
@@ -656,6 +709,7 @@ int main(void)
         cmocka_unit_test(t3_guests_make_room_for_others),
         cmocka_unit_test(an_address_at_its_limit_replaces_guests_of_any_thread),
         cmocka_unit_test(a_connection_over_both_limits_evicts_one_guest),
+        cmocka_unit_test(an_address_at_its_limit_evicts_no_guest_of_another),
         cmocka_unit_test(a_lack_of_descriptors_is_survived),
         cmocka_unit_test(a_port_in_use_is_named),
         cmocka_unit_test(a_failed_start_leaves_nothing),
