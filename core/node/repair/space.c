@@ -234,6 +234,16 @@ static bool space_database_is_below(const struct space *s)
                            least));
 }
 
+/* Has the file used up the margin of the latest measurement? On a small disk, the writes
+ * of a few milliseconds could otherwise leave too little to recover by deleting rows. */
+static bool space_file_outgrew_margin(const struct space *s)
+{
+    const uint64_t margin = s->database.left - MIN(s->database.left, s->database.least);
+
+    return s->database.path && s->database.bytes > s->database.measured_bytes &&
+           s->database.bytes - s->database.measured_bytes > margin;
+}
+
 bool space_database_low(struct space *s, uint64_t now_ms, bool *changed)
 {
     enum { LOOK_LEAST_MS = 10 }; /* to ask for the memory takes more than for a disk */
@@ -241,10 +251,12 @@ bool space_database_low(struct space *s, uint64_t now_ms, bool *changed)
     uint64_t all, left, ms;
 
     *changed = false;
+    if (space_file_outgrew_margin(s)) s->database.look_ms = 0;
     /* Pages that a DELETE has freed count at once. */
     if (now_ms < s->database.look_ms && (!was || space_database_is_below(s))) return was;
     left = s->database.path ? space_left_to_file(s, &all) : process_memory_left(&all);
     s->database.left = left;
+    s->database.measured_bytes = s->database.bytes;
     s->database.spare =
         all == process_address_space() && s->database.mapped > s->database.bytes
             ? s->database.mapped - s->database.bytes

@@ -48,6 +48,7 @@ struct space {
     struct {              /* where the database is */
         const char *path; /* borrowed; NULL: in memory */
         uint64_t look_ms;
+        uint64_t measured_bytes; /* bytes at the latest measurement */
         uint64_t bytes,
             unused;      /* it has, and of these nothing is in; the owner's to set */
         uint64_t mapped; /* db_bytes_mapped(); the owner sets it when look_ms is due */

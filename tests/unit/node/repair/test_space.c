@@ -119,7 +119,6 @@ static void what_is_unused_inside_the_database_is_room(void **state)
     assert_false(space_database_low(&s, 1, &changed));
     assert_int_equal(s.database.left, 10 * MB);
     s.database.bytes = 37 * MB;
-    assert_false(space_database_low(&s, 2, &changed)); /* not asked yet */
     assert_true(space_database_low(&s, 1 + SPACE_LOOK_MS, &changed));
     assert_true(changed);
     s.database.unused = 20 * MB;
@@ -127,6 +126,27 @@ static void what_is_unused_inside_the_database_is_room(void **state)
     assert_true(changed);
     s.database.bytes = 39 * MB + MB / 2; /* too little to get them there */
     assert_true(space_database_low(&s, 1 + 3 * SPACE_LOOK_MS, &changed));
+    limit_files(RLIM_INFINITY);
+}
+
+/* Fast writes must not pass the threshold while the previous measurement is cached. */
+static void growth_beyond_the_margin_is_measured_at_once(void **state)
+{
+    struct space s;
+    bool changed;
+
+    (void)state;
+    limit_files(40 * MB); /* low below 4 MB */
+    space_init(&s, ".", "./db.sqlite");
+    s.database.bytes = 30 * MB;
+    assert_false(space_database_low(&s, 1, &changed));
+    s.database.bytes = 36 * MB;
+    assert_false(space_database_low(&s, 1, &changed));
+    assert_int_equal(s.database.left, 10 * MB); /* still cached */
+    s.database.bytes = 37 * MB;
+    assert_true(space_database_low(&s, 1, &changed));
+    assert_true(changed);
+    assert_int_equal(s.database.left, 3 * MB);
     limit_files(RLIM_INFINITY);
 }
 
@@ -151,6 +171,7 @@ int main(void)
         cmocka_unit_test(it_is_asked_once_a_second),
         cmocka_unit_test(what_the_next_snapshot_needs_is_set_aside),
         cmocka_unit_test(what_is_unused_inside_the_database_is_room),
+        cmocka_unit_test(growth_beyond_the_margin_is_measured_at_once),
         cmocka_unit_test(an_entry_may_add_a_quarter_of_what_is_free),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
