@@ -139,7 +139,13 @@ def test_a4_a_database_that_was_emptied_gives_its_room_back_to_a_full_disk(make_
     wait_until(lambda: insert(node).startswith("disk full"), "a refusal")
     assert node.post("/db/execute", ["VACUUM"]).json["error"].startswith("disk full")
     node.execute("DELETE FROM t")
-    assert "error" not in node.post("/db/execute", ["VACUUM"]).text
+
+    def vacuum():
+        """If the DELETE had to wait for space, that state can outlast its response."""
+        response = node.post("/db/execute", ["VACUUM"]).text
+        return "the leader's database waits for room" not in response and response
+
+    assert "error" not in wait_until(vacuum, "the database to stop waiting for space")
     assert node.post("/snapshot").status in (200, 204)
     wait_until(lambda: node.post("/reap") and insert(node) == "", "writes to be taken again")
 
