@@ -11,9 +11,12 @@
 #include "core/db/vfs/vfs_spill.h"
 #include "core/db/engine/overlay.h"
 #include "core/db/engine/shadow.h"
+#include "core/db/sql/classify.h"
 #include "core/db/sql/program.h"
 
 enum { PARTS = 4 }; /* of the memory, as allowance.c shares it */
+
+enum { GRACE_NS = 100000000 }; /* see allowance_may_fail_allocation() */
 
 enum { SPILL_PARTS = 4 }; /* changed pages fill one such part of a transaction's memory */
 
@@ -107,7 +110,15 @@ static enum err private_read(void *arg, uint32_t first, uint32_t n, void *out,
         if (e) return e;
     }
     if (p->running) private_note_miss(p, first);
-    return views_read(p->all->db->views, &p->view, &p->files, first, out, why);
+    /* vfs_read.c has just checked the deadline. The reader's files would check it again, and
+     * there a timeout becomes an I/O error, after which SQLite rolls back. */
+    struct db_allowance *allowance = allowance_here();
+
+    allowance_leave(NULL);
+    enum err e = views_read(p->all->db->views, &p->view, &p->files, first, out, why);
+
+    allowance_leave(allowance);
+    return e;
 }
 
 static void private_free(struct db_private *p)
@@ -262,6 +273,18 @@ static enum err private_look_at_memory(const struct db_private *p, struct why *w
                        "it, or raise that",
                        size);
     return why_set(why, ERR_TOO_BIG, "others take most of -tx-max-memory now");
+}
+
+/* Whether a timeout or a cancel stopped a read before SQLite had prepared it. */
+static bool private_read_never_ran(const struct db_private *p, const struct db_stepper *s,
+                                   const struct db_stmt *in)
+{
+    if (s->n_pieces > 0 || allowance_code(&p->allowance, s->rc) != SQLITE_INTERRUPT)
+        return false;
+    struct sql_class c = sql_classify(in->sql, in->sql + in->sql_len);
+
+    return c.verb == SQL_SELECT || c.verb == SQL_EXPLAIN ||
+           (c.verb == SQL_PRAGMA && !c.assigns);
 }
 
 /* A statement has run, and fatal is what db_run_step() said of it. */
@@ -465,6 +488,7 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
         p->shadows = private_has_shadow(d->w);
     }
     private_reclaim_memory(p, loan);
+    s.reads |= private_read_never_ran(p, &s, in);
     enum err e = private_judge(p, &s, &fatal, run, why);
     allowance_end(&p->allowance);
     allowance_leave(before);
@@ -693,6 +717,7 @@ struct db_privates *private_all_new(struct db *d, uint64_t memory)
     all->db = d;
     allowance_reads_init(&all->limits);
     all->limits.time_ns = d->reads.time_ns;
+    all->limits.grace_ns = GRACE_NS;
     all->limits.memory = memory / PARTS;
     all->limits.many = true;
     all->limits.scratch_dir = d->scratch_dir;

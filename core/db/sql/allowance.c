@@ -82,6 +82,14 @@ struct db_allowance *allowance_here(void)
     return here;
 }
 
+static uint64_t allowance_thread_cpu_ns(void)
+{
+    struct timespec t = {0};
+
+    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
+    return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
+}
+
 /* --- memory ------------------------------------------------------------------------- */
 
 static int64_t allowance_in_steps(const struct db_allowance *a, int64_t bytes)
@@ -190,13 +198,23 @@ bool allowance_stack_left(void)
     return allowance_is_above(stack_rest);
 }
 
+bool allowance_may_fail_allocation(void)
+{
+    if (!here || !here->all->grace_ns) return here != NULL;
+    uint64_t cpu_ns = allowance_thread_cpu_ns();
+
+    if (!here->grace_end_ns) here->grace_end_ns = cpu_ns + here->all->grace_ns;
+    return cpu_ns >= here->grace_end_ns;
+}
+
 /* May SQLite have more?  For a reader also a question of time: while it makes a program
  * of a statement, nothing else asks. */
 static bool allowance_here_goes_on(void)
 {
     if (!allowance_is_above(stack_end)) return false;
     if (stack_end == 0) allowance_stack_begin();
-    return !here || ++here->pieces % PIECES || !allowance_over(here);
+    return !here || ++here->pieces % PIECES || !allowance_over(here) ||
+           !allowance_may_fail_allocation();
 }
 
 static void *allowance_count_malloc(int n)
@@ -399,16 +417,8 @@ void allowance_begin(struct db_allowance *a, const struct db_stop *stop,
     a->timeout = timeout_ns > 0 && (most == 0 || timeout_ns <= most);
     if (!a->timeout) timeout_ns = most;
     a->deadline_ns = timeout_ns ? a->began_ns + timeout_ns : 0;
-    a->cpu_ns = 0;
+    a->cpu_ns = a->grace_end_ns = 0;
     a->over = DB_OVER_NOT;
-}
-
-static uint64_t allowance_thread_cpu_ns(void)
-{
-    struct timespec t = {0};
-
-    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
-    return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
 }
 
 void allowance_begin_cpu(struct db_allowance *a, const struct db_stop *stop,

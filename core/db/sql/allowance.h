@@ -34,6 +34,7 @@ struct sqlite3_stmt;
 
 struct db_reads { /* of one database: the limits, and what all reads use together */
     uint64_t time_ns, memory; /* most that one may use; 0 = no limit */
+    uint64_t grace_ns; /* CPU time in which a stopped statement may still allocate */
     bool
         many; /* they are hundreds: memory is given in small steps, and none is set aside */
     char *scratch_dir; /* borrowed; where temporary files are */
@@ -98,6 +99,7 @@ struct db_allowance {
     uint64_t deadline_ns;          /* 0: none */
     bool timeout;                  /* which is the client's */
     uint64_t cpu_began_ns, cpu_ns; /* allowance_begin_cpu(); else 0 */
+    uint64_t grace_end_ns;         /* in thread CPU time; 0: the grace has not begun */
     _Atomic uint64_t turn_ns;      /* it has had a turn since; 0: it has none */
     struct db_allowance *next;     /* that waits for one, or has one */
     pthread_cond_t turn;
@@ -169,6 +171,10 @@ bool allowance_goes_on(struct db_allowance *a);
 bool allowance_over(struct db_allowance *a);
 /* The same, where it may also be held up until it is its turn to compute. */
 bool allowance_over_or_waits(struct db_allowance *a);
+/* Whether this thread's statement, which must end, may be stopped by a failed allocation.
+ * SQLite then rolls back the open transaction, which it does not after an interrupted read.
+ * So the statement first gets grace_ns to reach an interrupt check. False without an allowance. */
+bool allowance_may_fail_allocation(void);
 /* Has the state that it reads been taken from it?  Then nothing counts that it has read. */
 bool allowance_lost(struct db_allowance *a);
 /* sqlite3_step() for a read. A limit stops SQLite by failing an allocation or a page read.

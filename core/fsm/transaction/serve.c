@@ -167,9 +167,10 @@ enum err serve_own_step(struct visit *v, const char *sql, unsigned how)
     enum err e;
 
     v->run.sink = NULL;
-    v->run.began_ns = 0; /* also when the request's time is over */
+    v->run.began_ns = v->run.timeout_ns = 0; /* also when the request's time is over */
     e = serve_step(v, &in, how);
     v->run.sink = sink;
+    v->run.timeout_ns = v->req->timeout_ns;
     if (!e && v->run.failed) e = why_set(v->why, ERR_ABORTED, "%s has failed", sql);
     return e;
 }

@@ -293,6 +293,14 @@ def test_errors_leave_it_open(db):
     assert db.one("SELECT sum(v) FROM t") == 60 and db.one("PRAGMA recursive_triggers") == 0
 
 
+def test_the_savepoint_of_an_atomic_request_does_not_time_out(db):
+    db.execute("CREATE VIRTUAL TABLE f USING fts5(v)")
+    tx = begin(db, COUNT % 5000 + "INSERT INTO f SELECT 'w' || i FROM n")  # the savepoint flushes these terms
+    assert tx.error(FOR_EVER, "DELETE FROM f", params="&transaction&db_timeout=1ns") == "query timeout"
+    tx.commit()
+    assert db.one("SELECT count(*) FROM f('w*')") == 5000
+
+
 @pytest.mark.parametrize("sql, params, why", [
     ("INSERT OR ROLLBACK INTO t VALUES(1, 0)", "", "a statement has rolled it back: UNIQUE"),
     ("UPDATE t SET v = (%s)" % FOR_EVER, "&db_timeout=10ms", "query timeout")])

@@ -40,6 +40,8 @@ enum {
 #pragma weak weight_change
 struct db_allowance *allowance_here(void); /* not NULL: this is a read */
 #pragma weak allowance_here
+bool allowance_may_fail_allocation(void);
+#pragma weak allowance_may_fail_allocation
 
 /* False: it is too much, and has to end. */
 static bool work_on(u64 bytes)
@@ -936,7 +938,8 @@ static int jsonTranslateTextToBlob(JsonParse *p, u32 at)
 {
     enum { VALUE = 8 }; /* places */
 
-    if (!work_on_list(VALUE) && allowance_here && allowance_here()) {
+    if (!work_on_list(VALUE) && allowance_may_fail_allocation &&
+        allowance_may_fail_allocation()) {
         p->oom = 1;
         return -1;
     }
