@@ -147,7 +147,8 @@ def test_restore_lists_once_with_a_timeout_for_each_page(s3, config, make_node):
     s3.fault, s3.seen = slow_listing, []
     assert make_node().start("-auto-restore", path).one("SELECT count(*) FROM t") == 18
     pages = [target for _, target, _ in s3.seen if "continuation-token=1%2B%2F%3D" in target]
-    assert 4 <= len(pages) < 8
+    objects = s3.server.buckets[s3.bucket]  # each pause in the writes adds an empty log
+    assert len(pages) == (len(objects) - 1) // 4 >= 4  # a page has four objects, and the first needs no token
 
 
 def test_incremental_backup_works_where_conditions_get_400(s3, config, make_node):
