@@ -133,9 +133,9 @@ enum err replace_commit(struct replace *r, struct why *why)
     enum err e = ERR_OK;
 
     if (fflush(r->file) != 0) e = replace_failed("write", r->target, why);
-    if (!e && r->scratch &&
-        (fchmod(fd, replace_final_mode(r->target)) < 0 || fsync(fd) < 0 ||
-         rename(r->scratch, r->target) < 0))
+    /* Where the volume refuses this, the file keeps the private mode of mkstemp(). */
+    if (!e && r->scratch) (void)fchmod(fd, replace_final_mode(r->target));
+    if (!e && r->scratch && (fsync(fd) < 0 || rename(r->scratch, r->target) < 0))
         e = replace_failed("write", r->target, why);
     if (e) {
         replace_abort(r);

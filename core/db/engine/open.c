@@ -429,10 +429,11 @@ static enum err open_fresh_file(const char *path, struct why *why)
     }
     int fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
     if (fd < 0) return why_errno(why, "create %s", path);
-    int failed =
-        fchmod(fd, 0640); /* whatever the umask; SQLite gives -wal and -shm the same */
+    /* Overrides the umask, and SQLite copies the mode to -wal and -shm. Some volumes, such
+     * as SMB shares, refuse it. */
+    (void)fchmod(fd, 0640);
     close(fd);
-    return failed ? why_errno(why, "chmod %s", path) : ERR_OK;
+    return ERR_OK;
 }
 
 static enum err open_vfs(struct db *d, struct why *why)

@@ -90,8 +90,8 @@ static enum err rebuild_write_file(const struct db_pages *from, const char *path
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
 
     if (fd < 0) return why_errno(why, "create %s", path);
-    enum err e = fchmod(fd, 0640) == 0 ? ERR_OK : why_errno(why, "chmod %s", path);
-    if (!e) e = rebuild_write_pages(fd, from, path, sums, why);
+    (void)fchmod(fd, 0640); /* overrides the umask, if the volume allows it */
+    enum err e = rebuild_write_pages(fd, from, path, sums, why);
     if (close(fd) != 0 && !e) e = why_errno(why, "close %s", path);
     if (e) unlink(path);
     return e;
