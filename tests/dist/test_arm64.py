@@ -7,7 +7,7 @@ import pytest
 import releases
 from conftest import CALM, wait_until
 from old_system import Root, sysroot, unpack, write_script
-from releases import EIGHTH, FIFTH, FIRST, FOURTH, MODES, NINTH, SECOND, SEVENTH, SIXTH, THIRD, rows
+from releases import FIFTH, FIRST, MODES, SECOND, rows, since
 from test_extensions import NUMBER
 from test_old_data import addresses  # noqa: F401 (fixture)
 from test_released_data import check_survives_restarts, open_fixture
@@ -44,7 +44,7 @@ def test_an_extension_loads(servers, node):
 
 
 @pytest.mark.parametrize("kind", MODES)
-@pytest.mark.parametrize("name", [f"{FIRST}-%s-clean", *(f"{release}-%s-killed" for release in (SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH))])
+@pytest.mark.parametrize("name", [f"{FIRST}-%s-clean", *(f"{release}-%s-killed" for release in since(SECOND))])
 def test_a_released_directory_opens_unchanged(servers, node, directory, name, kind):
     expected = open_fixture(node, directory, name % kind)
     node.program = servers["arm64"]

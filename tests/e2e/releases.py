@@ -22,11 +22,13 @@ import version18
 import version19
 import version20
 import version21
+import version22
 
 FIXTURES = pathlib.Path(__file__).parent / "released"
 FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH = "71987386", "7fe330a1", "bd2b8d2c", "32af3084", "8b46ee7d", "c8efc4fb"
-SEVENTH, EIGHTH, NINTH = "eb5470b8", "a70785c4", "6291d62c"
-LATEST = NINTH  # the only release that CI compiles
+SEVENTH, EIGHTH, NINTH, TENTH = "eb5470b8", "a70785c4", "6291d62c", "86b68da1"
+RELEASES = [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH, TENTH]
+LATEST = RELEASES[-1]  # the only release that CI compiles
 MODES = {"memory": [], "disk": ["-on-disk"]}
 # A cluster's configuration holds its addresses.
 HOSTS = ["127.113.0.1", "127.113.0.2", "127.113.0.3"]
@@ -61,6 +63,11 @@ WRITES = [
 TABLES = ["t", "reals", "sums", "gaps", "search", "sqlite_sequence"]
 
 
+def since(release):
+    """That release and all later ones."""
+    return RELEASES[RELEASES.index(release):]
+
+
 def released_binary(release):
     """RQLITED_<release> names one; otherwise it is built once from the repository's history."""
     if path := os.environ.get("RQLITED_" + release):
@@ -89,6 +96,7 @@ def rows(node):
     names = node.query("SELECT name FROM sqlite_schema", params="?level=none")
     tables = TABLES + [table for table in version17.TABLES + version18.TABLES + version19.TABLES + version20.TABLES if [table] in names]
     tables += version21.TABLES if [version21.TABLES[0]] in names else []
+    tables += version22.TABLES if [version22.TABLES[0]] in names else []
     return {table: node.query(f"SELECT rowid, * FROM {table} ORDER BY 1", params="?level=none") for table in tables}
 
 
@@ -163,6 +171,8 @@ def write(node, release):
         version20.write(node)
     if version >= 21:
         version21.write(node)
+    if version >= 22:
+        version22.write(node)
 
 
 def single_node(program, directory):
@@ -296,24 +306,24 @@ def main():
         make_directory(release, f"{release}-{mode}-killed", flags, Node.kill)
     if release != FIRST:
         make_backup(release)
-    if release not in (FIRST, SECOND, THIRD, FOURTH):
+    if release in since(FIFTH):
         import released_pages  # it imports this module
         make_encrypted_backups(release)
         make_read_leases(release)
         for end in "clean", "killed":
             released_pages.make(program, released_launcher(release), f"{release}-pages-{end}", end == "killed")
-    if release not in (FIRST, SECOND, THIRD, FOURTH, FIFTH):
+    if release in since(SIXTH):
         import released_directory
         for end in "clean", "killed":
             released_directory.make(program, released_launcher(release), f"{release}-directory-{end}", end == "killed")
-    if release not in (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH):
+    if release in since(SEVENTH):
         import released_records
         released_records.make(program, released_launcher(release), f"{release}-records")
-    if release not in (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH):
+    if release in since(EIGHTH):
         import released_adoptions
         released_adoptions.make(program, release)
         make_directory(release, f"{release}-page-list", MODES["disk"], lambda node: version21.crash_in_a_snapshot(node, "CREATE TABLE listed AS SELECT 1"))
-    if release not in (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH):
+    if release in since(NINTH):
         import released_roles
         released_roles.make(program, f"{release}-roles")
     if release == SECOND:

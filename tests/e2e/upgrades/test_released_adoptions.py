@@ -1,11 +1,11 @@
 """An adoption that a release finished or began (released_adoptions.py) serves rqlite's rows, and can be reverted."""
 import pytest
 from released_adoptions import checksums, place
-from releases import EIGHTH, NINTH, unpack
+from releases import EIGHTH, since, unpack
 from test_adoption import revert
 from test_adoption_cluster import assert_serve, is_fenced
 
-pytestmark = [pytest.mark.parametrize("release", [EIGHTH, NINTH]), pytest.mark.parametrize("state", ["interrupted", "finished", "vote"])]
+pytestmark = [pytest.mark.parametrize("release", since(EIGHTH)), pytest.mark.parametrize("state", ["interrupted", "finished", "vote"])]
 
 
 @pytest.fixture

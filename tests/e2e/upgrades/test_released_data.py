@@ -12,7 +12,7 @@ import test_old_data
 import version17
 import version20
 from conftest import run, wait_until
-from releases import EIGHTH, FIFTH, FIRST, FOURTH, MODES, NINTH, SECOND, SEVENTH, SIXTH, THIRD, files, released_binary, rows, unpack
+from releases import EIGHTH, FIFTH, FIRST, MODES, NINTH, SECOND, SIXTH, THIRD, files, released_binary, rows, since, unpack
 from test_old_build import upgrade_under_writes
 
 addresses = test_old_data.addresses
@@ -37,7 +37,7 @@ def check_survives_restarts(node):
 
 
 @pytest.mark.parametrize("kind", MODES)
-@pytest.mark.parametrize("release, end", [(FIRST, "clean"), *itertools.product([SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH], ["clean", "killed"])])
+@pytest.mark.parametrize("release, end", [(FIRST, "clean"), *itertools.product(since(SECOND), ["clean", "killed"])])
 def test_a_directory_opens_unchanged(node, directory, release, kind, end):
     expected = open_fixture(node, directory, f"{release}-{kind}-{end}")
     assert rows(node.start(*MODES[kind])) == expected
@@ -46,7 +46,7 @@ def test_a_directory_opens_unchanged(node, directory, release, kind, end):
 
 
 @pytest.mark.parametrize("name", ["memory-killed", "disk-clean"])
-@pytest.mark.parametrize("release", [THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH])
+@pytest.mark.parametrize("release", since(THIRD))
 def test_a_retry_from_before_the_upgrade_is_not_executed_again(node, directory, release, name):
     expected = open_fixture(node, directory, f"{release}-{name}")
     node.start(*MODES[name.split("-")[0]])
@@ -58,7 +58,7 @@ def test_a_retry_from_before_the_upgrade_is_not_executed_again(node, directory, 
 
 
 @pytest.mark.parametrize("kind", MODES)
-@pytest.mark.parametrize("release", [SIXTH, SEVENTH, EIGHTH, NINTH])
+@pytest.mark.parametrize("release", since(SIXTH))
 def test_zstandard_entries_are_replayed_after_a_kill(node, directory, release, kind):
     """The last two documents were written after the snapshot."""
     expected = open_fixture(node, directory, f"{release}-{kind}-killed")["documents"]
@@ -66,7 +66,7 @@ def test_zstandard_entries_are_replayed_after_a_kill(node, directory, release, k
     assert rows(node.start(*MODES[kind]))["documents"] == expected
 
 
-@pytest.mark.parametrize("release", [EIGHTH, NINTH])
+@pytest.mark.parametrize("release", since(EIGHTH))
 def test_a_copied_directory_with_a_page_list_opens_unchanged(node, directory, release):
     """The list names another inode, so the file is rebuilt. test_page_list.py has the upgrade in place."""
     expected = open_fixture(node, directory, f"{release}-page-list")
@@ -126,7 +126,7 @@ def test_a_node_that_joins_gets_the_rows_of_a_killed_first_release(cluster, dire
     assert rows(joiner) == expected and "made anew" not in joiner.log()
 
 
-@pytest.mark.parametrize("release", [SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH])
+@pytest.mark.parametrize("release", since(SECOND))
 def test_an_incremental_backup_is_restored(node, directory, release):
     expected = unpack(f"{release}-backup", directory)
     status, out, err = run("restore", "-from", releases.backup_config(directory), node.data)
@@ -135,7 +135,7 @@ def test_an_incremental_backup_is_restored(node, directory, release):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("release", [FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH])
+@pytest.mark.parametrize("release", since(FIFTH))
 def test_encrypted_backups_are_restored(make_node, directory, release):
     expected = unpack(f"{release}-encrypted", directory)
     objects = [path for path in Path(directory, "store").rglob("*") if path.is_file() and path.suffix != ".json"]
@@ -147,8 +147,8 @@ def test_encrypted_backups_are_restored(make_node, directory, release):
     assert rows(node.start()) == expected
 
 
-@pytest.mark.quick("6291d62c")
-@pytest.mark.parametrize("release", [FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH])
+@pytest.mark.quick("86b68da1")
+@pytest.mark.parametrize("release", since(FIFTH))
 def test_a_configuration_keeps_its_read_lease_holders(addresses, cluster, directory, release):
     def lease(node):
         return node.get("/status?key=store.read_lease").json
@@ -171,7 +171,7 @@ def test_a_configuration_keeps_its_read_lease_holders(addresses, cluster, direct
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("release", [NINTH])
+@pytest.mark.parametrize("release", since(NINTH))
 def test_assigned_roles_still_override_the_flags(addresses, cluster, directory, release):
     expected = unpack(f"{release}-roles", directory)
     for i, flags in released_roles.FLAGS.items():
@@ -211,9 +211,9 @@ def test_a_rolling_upgrade_from_the_first_release_names_the_remedy_and_can_be_un
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("6291d62c-disk-order1-kill")
+@pytest.mark.exhaustive("86b68da1-disk-order1-kill")
 @pytest.mark.parametrize("kind, order, end", [("memory", (1, 2, 3), "stop"), ("disk", (3, 2, 1), "kill")])
-@pytest.mark.parametrize("release", [SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH])
+@pytest.mark.parametrize("release", since(SECOND))
 def test_e7_a_rolling_upgrade_under_writes_keeps_replicas_equal(cluster, brisk, release, kind, order, end):
     def write_through_each_node():
         for node in cluster.nodes:

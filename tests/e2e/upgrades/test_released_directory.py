@@ -7,7 +7,7 @@ import released_pages
 from directory_hosts import create, export, fail_over, shell, wiki  # noqa: F401 (fixture)
 from pages_hosts import empty_site, site  # noqa: F401 (fixtures)
 from released_directory import DATABASES, FILES, contents
-from releases import EIGHTH, NINTH, SEVENTH, SIXTH
+from releases import SIXTH, since
 
 # ruff: noqa: F811 (fixtures are imported)
 
@@ -16,10 +16,10 @@ def set_aside(host):
     return [path for path in host.directory.rglob("*") if "set-aside" in str(path.relative_to(host.directory))]
 
 
-@pytest.mark.quick("6291d62c-killed-standby")
+@pytest.mark.quick("86b68da1-killed-standby")
 @pytest.mark.parametrize("role", ["owner", "standby", "new"])
 @pytest.mark.parametrize("end", ["clean", "killed"])
-@pytest.mark.parametrize("release", [SIXTH, SEVENTH, EIGHTH, NINTH])
+@pytest.mark.parametrize("release", since(SIXTH))
 def test_a_host_takes_over_the_directory_of_a_release(empty_site, node, release, end, role):
     expected, owner, standby = released_directory.unpack(f"{release}-directory-{end}", empty_site, node)
     assert contents(export(empty_site)) == expected
@@ -38,7 +38,7 @@ def test_a_host_takes_over_the_directory_of_a_release(empty_site, node, release,
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("release", [SIXTH, SEVENTH, EIGHTH, NINTH])
+@pytest.mark.parametrize("release", since(SIXTH))
 def test_a_standby_without_its_state_directory_sets_outdated_files_aside(empty_site, node, release):
     """This shows that the test above depends on reading the release's state directory."""
     expected, _, standby = released_directory.unpack(f"{release}-directory-clean", empty_site, node)

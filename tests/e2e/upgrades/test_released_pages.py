@@ -3,15 +3,15 @@ import pytest
 import released_pages
 from pages_hosts import SHORT_LEASE, SQLITE3, empty_site, site  # noqa: F401 (fixtures)
 from released_pages import FILES, ROWS
-from releases import EIGHTH, FIFTH, NINTH, SEVENTH, SIXTH
+from releases import FIFTH, since
 
 # ruff: noqa: F811 (fixtures are imported)
 
 
-@pytest.mark.quick("6291d62c-clean-standby")
+@pytest.mark.quick("86b68da1-clean-standby")
 @pytest.mark.parametrize("role", ["owner", "standby", "new"])
 @pytest.mark.parametrize("end", ["clean", "killed"])
-@pytest.mark.parametrize("release", [FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH])
+@pytest.mark.parametrize("release", since(FIFTH))
 def test_a_host_takes_over_the_pages_of_a_release(empty_site, node, release, end, role):
     expected, owner, standby = released_pages.unpack(f"{release}-pages-{end}", empty_site, node)
     assert released_pages.rows(empty_site.export()) == expected
@@ -27,7 +27,7 @@ def test_a_host_takes_over_the_pages_of_a_release(empty_site, node, release, end
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("end", ["clean", "killed"])
-@pytest.mark.parametrize("release", [FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH])
+@pytest.mark.parametrize("release", since(FIFTH))
 def test_the_owner_of_a_release_reuses_its_files(empty_site, node, release, end):
     expected, owner, _ = released_pages.unpack(f"{release}-pages-{end}", empty_site, node)
     node.execute("DELETE FROM _rqlite_pages")  # so that it cannot download them again

@@ -7,11 +7,11 @@ from conftest import wait_until
 from pages_hosts import SQLITE3, USER, empty_site  # noqa: F401 (fixture)
 from recovery import REFUSAL
 from released_records import RECORD, status
-from releases import EIGHTH, NINTH, SEVENTH
+from releases import SEVENTH, since
 
 # ruff: noqa: F811 (fixtures are imported)
 
-pytestmark = pytest.mark.parametrize("release", [SEVENTH, EIGHTH, NINTH])
+pytestmark = pytest.mark.parametrize("release", since(SEVENTH))
 
 
 def unpack(release, site, node, data):

@@ -26,7 +26,7 @@ def test_emptied_nodes_return_to_a_release_that_cannot_read_their_log(cluster, c
     first = add(cluster, RQLITED, *CALM)
     for _ in range(2):
         add(cluster, RQLITED, *CALM, via=first)
-    wait_until(lambda: all(node.get("/status").json["store"]["rules"]["in_use"] >= 22 for node in cluster.nodes), "version 22")
+    wait_until(lambda: all(node.get("/status").json["store"]["rules"]["in_use"] >= 23 for node in cluster.nodes), "version 23")
     first.write("CREATE TABLE t(v)", ["INSERT INTO t VALUES(?)", TEXT])
     for rows, node in enumerate(cluster.nodes, 2):
         return_emptied(cluster, node.stop(), release, *CALM)

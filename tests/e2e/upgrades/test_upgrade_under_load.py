@@ -1,9 +1,9 @@
-"""A rolling upgrade from v1.3.0 to v1.5.0, v1.0.0 and the last release that cannot cancel writes, under every kind of write."""
+"""A rolling upgrade from v1.3.0 to v1.6.0, v1.0.0 and the last release that cannot cancel writes, under every kind of write."""
 import pytest
 
 from activity import CANCELLED, background, cancel, wait_listed
 from conftest import PATIENCE, wait_until
-from releases import EIGHTH, FOURTH, MODES, NINTH, SEVENTH, THIRD, released_binary
+from releases import EIGHTH, FOURTH, MODES, NINTH, SEVENTH, TENTH, THIRD, released_binary
 from test_old_build import CALM, NEW, SCHEMA, Writer, add, check_equal, lead, upgrade_under_writes
 
 LONG = 400_000  # rows of over 10 steps each, which passes the gate [cancellation#protocol]
@@ -70,7 +70,8 @@ def cancel_an_endless_write(cluster):
     (FOURTH, "memory", (3, 2, 1), "kill"), (FOURTH, "disk", (1, 2, 3), "kill"),
     (SEVENTH, "memory", (1, 2, 3), "kill"), (SEVENTH, "disk", (3, 2, 1), "kill"),
     (EIGHTH, "memory", (3, 2, 1), "kill"), (EIGHTH, "disk", (1, 2, 3), "kill"),
-    (NINTH, "memory", (1, 2, 3), "kill"), (NINTH, "disk", (3, 2, 1), "kill")])
+    (NINTH, "memory", (1, 2, 3), "kill"), (NINTH, "disk", (3, 2, 1), "kill"),
+    (TENTH, "memory", (3, 2, 1), "kill"), (TENTH, "disk", (1, 2, 3), "kill")])
 def test_e7_every_acknowledged_write_is_applied_once_on_every_node(cluster, brisk, release, kind, order, end):
     upgrade_under_writes(cluster, released_binary(release), MODES[kind], order, end, writer_type=MixedWriter)
     assert cluster[1].query("SELECT v FROM t WHERE v < 0") == [], "a transaction was partly applied"
