@@ -203,7 +203,8 @@ static void grpc_dispatch_authenticated(struct http_exchange *x, void *call)
     const struct grpc_method *m = c->method;
     struct metrics *metrics = x->thread->gateway->metrics;
     struct why why;
-    struct grpc_status status = c->authorized ? GRPC_SUCCESS : grpc_check(c, &why);
+    const bool is_authorized = c->authorized && !(grpc_needs(c) & ~x->granted);
+    struct grpc_status status = is_authorized ? GRPC_SUCCESS : grpc_check(c, &why);
 
     if (m && m->counter != METRIC_COUNT) metrics_add(metrics, m->counter, 1);
     if (m && grpc_needs(c)) {

@@ -122,6 +122,7 @@ static void auth_resume(struct question *q)
     x->busy = q->login.busy;
     x->proved = q->login.right;
     x->user_place = q->login.place;
+    x->users_generation = q->login.generation;
     x->known = true;
     if (!x->gone) q->then(x, q->arg);
     http_release(x);
@@ -234,6 +235,7 @@ static bool auth_ask_for(struct http_exchange *x, struct question *q, uint32_t w
         x->user_place = q->login.place;
         break;
     }
+    x->users_generation = q->login.generation;
     if (list_linked(&q->in_conn)) list_remove(&q->in_conn);
     http_release(x);
     return true;
@@ -246,9 +248,22 @@ static bool auth_everybody_may(struct auth *auth, uint32_t wanted)
     return !auth || (wanted == AUTH_READY && (auth_everybody(auth) & AUTH_READY));
 }
 
+/* A body can take arbitrarily long to arrive, and the users may have changed meanwhile. */
+static bool auth_is_outdated(struct http_exchange *x)
+{
+    return x->known && x->granted &&
+           !auth_still_may(x->thread->gateway->options.auth, x->proved ? x->user : NULL,
+                           x->password, x->granted, &x->users_generation);
+}
+
 void auth_then(struct http_exchange *x, uint32_t wanted,
                void (*then)(struct http_exchange *x, void *arg), void *arg)
 {
+    if (auth_is_outdated(x)) {
+        wanted = x->granted; /* no more, because the body was admitted on these terms */
+        x->known = x->proved = false;
+        x->granted = 0;
+    }
     if (!x->known && wanted &&
         !auth_everybody_may(x->thread->gateway->options.auth, wanted)) {
         struct question *q = arena_calloc(&x->arena, 1, sizeof *q);

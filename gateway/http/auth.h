@@ -14,8 +14,10 @@
 
 /* Find out which of the wanted permissions (enum auth_permission) the request has and
  * call then(x, arg) with the answer in x->granted: before this returns, or later on
- * x->thread, with x held meanwhile.  Not if the client has left by then.  Asked once for
- * each request: it is known then. */
+ * x->thread, with x held meanwhile.  Not if the client has left by then.
+ *
+ * A front end calls this at the headers, and again before it executes the request.  The second
+ * call reuses the first result, unless the users have changed: then permissions can be lost. */
 void auth_then(struct http_exchange *x, uint32_t wanted,
                void (*then)(struct http_exchange *x, void *arg), void *arg);
 

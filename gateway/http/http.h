@@ -79,6 +79,12 @@ static inline bool http_may_change(const struct http_request *r)
     return r->method != HTTP_GET && r->method != HTTP_HEAD;
 }
 
+/* A browser's CORS preflight. */
+static inline bool http_is_preflight(const struct http_request *r)
+{
+    return r->method == HTTP_OPTIONS && http_header(r, "Access-Control-Request-Method");
+}
+
 /* "host:port" that the request was sent to; "" if it does not say. */
 const char *http_host(const struct http_request *r);
 
@@ -111,14 +117,15 @@ struct http_exchange {
     uint32_t granted;  /* of the permissions its route asks for */
     bool proved;       /* the user's password was right */
     size_t user_place; /* then: his place in the file of users */
-    struct share memory; /* covers the next, and an answer */
-    uint64_t bytes;      /* of its arena, its body and what http_afford() was told */
-    bool poor;           /* the budget did not suffice for them */
-    bool too_large;      /* and would not, if there were no other requests */
-    struct share disk;   /* covers a body in a file */
-    struct hold file;    /* of that, or of a backup */
-    bool counted;        /* in the gateway's requests */
-    unsigned holds;      /* http_hold()s not yet released */
+    uint64_t users_generation; /* for which granted holds; auth.c's */
+    struct share memory;       /* covers the next, and an answer */
+    uint64_t bytes;    /* of its arena, its body and what http_afford() was told */
+    bool poor;         /* the budget did not suffice for them */
+    bool too_large;    /* and would not, if there were no other requests */
+    struct share disk; /* covers a body in a file */
+    struct hold file;  /* of that, or of a backup */
+    bool counted;      /* in the gateway's requests */
+    unsigned holds;    /* http_hold()s not yet released */
 };
 
 /* Extra response headers, besides those every response has [http-api#protocol]. */

@@ -207,6 +207,14 @@ bool permit_has_own_authority(struct router *router, const struct net_call *c)
     return permit_asks_as_member(c) && permit_is_listed(router, c);
 }
 
+bool permit_still_holds(struct router *router, const struct net_call *c, uint32_t needed)
+{
+    const struct net_meta *m = net_call_meta(c);
+    uint64_t generation = 0;
+
+    return auth_still_may(router->o.auth, m->user, m->password, needed, &generation);
+}
+
 /* The queued writes of a node that was removed are no stranger's: it keeps them until it is
  * in again. */
 void permit_refuse(struct net_call *c)

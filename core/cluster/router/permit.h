@@ -47,6 +47,9 @@ void permit_anybody(struct router *router, struct net_call *c, permit_run *run);
 void permit_optional(struct router *router, struct net_call *c, uint32_t wanted,
                      permit_run *run);
 
+/* For a call whose input has taken time to arrive: does its user have these permissions now? */
+bool permit_still_holds(struct router *router, const struct net_call *c, uint32_t needed);
+
 /* Does a member call for itself, and may it? */
 bool permit_has_own_authority(struct router *router, const struct net_call *c);
 

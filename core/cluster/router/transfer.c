@@ -143,6 +143,11 @@ static void transfer_all_here(struct transfer *t)
     struct hold hold = t->hold;
     int fd = t->fd;
 
+    if (!permit_still_holds(router, c, request_kinds[REQUEST_LOAD].needs)) {
+        transfer_free(t);
+        permit_refuse(c);
+        return;
+    }
     t->fd = -1;
     t->disk = (struct share){0};
     t->hold = (struct hold){0};

@@ -180,6 +180,7 @@ static void auth_set_outcome(const struct auth *a, const char *user, enum outcom
     l->granted = l->wanted & auth_granted(a, user, o);
     l->right = o == RIGHT;
     l->place = u ? u->index : 0;
+    l->generation = a->generation;
 }
 
 static struct auth_job *auth_find_job(struct list *jobs, const struct digest *d)
@@ -456,6 +457,7 @@ enum auth_answer auth_ask(struct auth *a, const char *user, const char *password
     login->job = NULL;
     pthread_mutex_lock(&a->lock);
     login->granted = wanted & auth_users_everybody(a->users);
+    login->generation = a->generation;
     if (login_possible) /* also if everybody may do it: his name is used */
         answer = auth_try_login(a, user, password, &d, login, &dropped);
     if (answer != AUTH_LATER) *out = login->granted; /* else it may be told already */

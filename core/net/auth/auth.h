@@ -87,11 +87,12 @@ struct auth_login {
 
     /* results, also with AUTH_NOW */
     uint32_t granted;
-    bool busy;        /* as AUTH_BUSY, only later */
-    bool wrong;       /* somebody was named, and it is not him */
-    bool right;       /* ... and it is: only then does his name mean anything [T1] */
-    size_t place;     /* of who is right: in the file, from 0 */
-    uint32_t wait_ms; /* nobody is to be told before so much has passed */
+    bool busy;           /* as AUTH_BUSY, only later */
+    bool wrong;          /* somebody was named, and it is not him */
+    bool right;          /* ... and it is: only then does his name mean anything [T1] */
+    size_t place;        /* of who is right: in the file, from 0 */
+    uint32_t wait_ms;    /* nobody is to be told before so much has passed */
+    uint64_t generation; /* of the users that decided it, for auth_still_may() */
 };
 
 /* Whom a login from there counts for: an address, or a network of IPv6; well mixed.  0:
@@ -108,8 +109,9 @@ enum auth_answer auth_ask(struct auth *a, const char *user, const char *password
 void auth_leave(struct auth *a, struct auth_login *login);
 
 /* For what goes on without an end, after auth_ask(): has he those permissions still, by the file as it
- * is now?  user: NULL unless he was right.  *seen begins as 0, and makes it cost nothing while the file
- * stays.  Nothing is hashed, so with a new hash he has to log in again.  a may be NULL. */
+ * is now?  user: NULL unless he was right.  *seen begins as 0 or as the login's generation, and makes it
+ * cost nothing while the file stays.  Nothing is hashed, so with a new hash he has to log in again.
+ * a may be NULL. */
 bool auth_still_may(struct auth *a, const char *user, const char *password,
                     uint32_t wanted, uint64_t *seen);
 #define AUTH_NO_MORE "unauthorized: the users have changed"
