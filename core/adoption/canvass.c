@@ -34,6 +34,7 @@ struct peer {
     uint64_t unproved_ms;   /* when the last request failed to authenticate; else 0 */
     struct ballot ballot;   /* zeroed unless the last request succeeded */
     uint64_t log_at_ms;     /* failures until then are not logged */
+    struct why failure;     /* of the last request; zeroed if it succeeded */
 };
 
 struct canvass {
@@ -43,7 +44,7 @@ struct canvass {
     struct net *net;
     struct net_server *server;
 
-    pthread_mutex_t lock; /* guards the ballots, unproved_ms and n_peers */
+    pthread_mutex_t lock; /* guards the ballots, unproved_ms, failure and n_peers */
     struct ballot own;
     struct peer peers[PEERS_MAX];
     size_t n_peers;
@@ -95,6 +96,7 @@ static void canvass_on_response(struct net_request *r, const struct net_result *
     if (!e && strcmp(p->ballot.id, p->member.id) != 0)
         e = why_set(&why, ERR_CONFLICT, "the node there has another ID");
     if (e) ballot_fini(&p->ballot);
+    p->failure = e ? why : (struct why){0};
     canvass_add_voters(c, &p->ballot.members);
     pthread_mutex_unlock(&c->lock);
 
@@ -238,6 +240,14 @@ void canvass_explain(const struct canvass *c, struct buf *out)
                        "node is ready yet, turn on verified node TLS on all; if the "
                        "others are ready, start this node on an empty directory with "
                        "-join and -join-as. Still ");
+}
+
+void canvass_list_failures(const struct canvass *c, struct buf *out)
+{
+    for (const struct peer *p = c->peers; p < c->peers + c->n_peers; p++)
+        if (p->failure.text[0])
+            buf_printf(out, ". Last error from node %s: %s", p->member.id,
+                       p->failure.text);
 }
 
 void canvass_release(struct canvass *c)

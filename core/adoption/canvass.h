@@ -33,5 +33,7 @@ void canvass_release(struct canvass *c);
 
 /* Between those two: appends the peers with which authentication fails, if any, and the remedy. */
 void canvass_explain(const struct canvass *c, struct buf *out);
+/* Likewise: appends a sentence for each peer whose last request failed. */
+void canvass_list_failures(const struct canvass *c, struct buf *out);
 
 #endif

@@ -167,6 +167,20 @@ static enum err adoption_follow(struct election *el, struct why *why)
     return e ? e : io->ops->sync_dir(io, opt->data_dir, why);
 }
 
+/* Apart from the state, which is logged at each change, because errors can alternate. */
+static void adoption_publish_failures(const struct election *el, bool is_waiting)
+{
+    struct adoption *a = el->server->adoption;
+    struct buf text = {0};
+
+    if (is_waiting) canvass_list_failures(el->canvass, &text);
+    pthread_mutex_lock(&a->lock);
+    snprintf(a->failures, sizeof a->failures, "%.*s", (int)text.len,
+             text.len ? (const char *)text.data : "");
+    pthread_mutex_unlock(&a->lock);
+    buf_fini(&text);
+}
+
 static enum vote_action adoption_next_action(struct election *el)
 {
     struct vote_view view = canvass_acquire(el->canvass, &el->own);
@@ -182,6 +196,7 @@ static enum vote_action adoption_next_action(struct election *el)
         el->delay_ends_ms =
             clock_real_ms() +
             (strcmp(el->server->opt->adopt_from, "file") == 0 ? FILE_DELAY_MS : DELAY_MS);
+    adoption_publish_failures(el, step.action == VOTE_WAIT);
     buf_init(&state, 0);
     if (step.action == VOTE_WAIT && !step.peer) canvass_explain(el->canvass, &state);
     if (step.action == VOTE_WAIT || step.action == VOTE_DELAY)

@@ -42,14 +42,15 @@ static void adoption_explain(struct http_exchange *x, void *arg)
 {
     const struct explained *route = arg;
     struct adoption *a = adoption_of(x);
-    char text[sizeof a->state + 100];
+    char text[sizeof a->state + sizeof a->failures + 100];
 
     if (!(x->granted & route->permissions)) {
         route_app.dispatch(x);
         return;
     }
     pthread_mutex_lock(&a->lock);
-    snprintf(text, sizeof text, "%s: adopting rqlite's data: %s", route->text, a->state);
+    snprintf(text, sizeof text, "%s: adopting rqlite's data: %s%s", route->text, a->state,
+             a->failures);
     pthread_mutex_unlock(&a->lock);
     http_respond_text(x, 503, text);
 }

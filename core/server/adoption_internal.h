@@ -24,8 +24,9 @@ struct adoption {
     struct verdict verdict; /* constant unless is_running */
     struct gateway_app_ops routes;
     char scratch[PATH_MAX];
-    pthread_mutex_t lock; /* guards state */
+    pthread_mutex_t lock; /* guards state and failures */
     char state[2048];
+    char failures[1024]; /* why other nodes do not respond, while this one waits */
 };
 
 /* --- adoption.c --- */

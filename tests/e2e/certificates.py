@@ -75,11 +75,13 @@ class Authority:
         with open(self.path + ".serial", "w", encoding="ascii") as f:
             f.write("01\n")
 
-    def issue(self, name, cn=None, sans="DNS:localhost,IP:127.0.0.1", expired=False, days=30, start=None):
+    def issue(self, name, cn=None, sans="DNS:localhost,IP:127.0.0.1", expired=False, days=30, start=None, extensions=(), rsa=False):
         """A certificate that is good for servers and clients. start is in the form 20300101000000Z."""
         pair = Pair(os.path.join(self.directory, name))
         extra = ["-addext", "subjectAltName=" + sans] if sans else []
-        openssl("req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", pair.key,
+        extra += [word for extension in extensions for word in ("-addext", extension)]
+        key = ["rsa:2048"] if rsa else ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"]
+        openssl("req", "-new", "-newkey", *key, "-nodes", "-keyout", pair.key,
                 "-out", pair.cert + ".csr", "-subj", "/CN=" + (cn or name), *extra)
         dates = (["-startdate", "20200101000000Z", "-enddate", "20200201000000Z"] if expired else
                  ["-days", str(days), *(["-startdate", start] if start else [])])

@@ -46,6 +46,15 @@ int clock_gettime(clockid_t id, struct timespec *t)
     return rc;
 }
 
+time_t time(time_t *out)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_REALTIME, &now);
+    if (out) *out = now.tv_sec;
+    return now.tv_sec;
+}
+
 int gettimeofday(struct timeval *t, void *zone)
 {
     struct timespec now;

@@ -21,4 +21,7 @@ const char *session_remote(const struct tls_session *s);
 /* OpenSSL's question about each certificate of a chain: is it good? */
 int session_verify(int good, X509_STORE_CTX *chain);
 
+/* For a server context that requires client certificates. */
+void tickets_expire_with_certificates(SSL_CTX *context);
+
 #endif

@@ -59,12 +59,28 @@ static bool session_is_called(struct tls_session *s, X509 *cert, const char *nam
     return yes;
 }
 
+/* For a certificate's purpose, Go and so rqlite check only the extended key usage. OpenSSL
+ * also checks keyUsage and nsCertType, and does not honour anyExtendedKeyUsage. Whether an
+ * issuer may sign certificates is a separate check, with its own errors. */
+static bool session_purpose_suffices(const SSL *ssl, X509 *cert)
+{
+    const uint32_t role = SSL_is_server(ssl) ? XKU_SSL_CLIENT : XKU_SSL_SERVER;
+
+    /* All bits are set if the extension is absent. */
+    return (X509_get_extended_key_usage(cert) & (role | XKU_ANYEKU)) != 0;
+}
+
 int session_verify(int good, X509_STORE_CTX *chain)
 {
     SSL *ssl = X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx());
     struct tls_session *s = SSL_get_app_data(ssl);
-    const char *name = tls_client_name(s->tls);
+    const char *name = SSL_is_server(ssl) ? tls_client_name(s->tls) : NULL;
 
+    if (!good && X509_STORE_CTX_get_error(chain) == X509_V_ERR_INVALID_PURPOSE &&
+        session_purpose_suffices(ssl, X509_STORE_CTX_get_current_cert(chain))) {
+        X509_STORE_CTX_set_error(chain, X509_V_OK);
+        good = 1;
+    }
     if (!good || !name || X509_STORE_CTX_get_error_depth(chain) != 0) return good;
     if (session_is_called(s, X509_STORE_CTX_get_current_cert(chain), name)) return 1;
     X509_STORE_CTX_set_error(chain,

@@ -155,6 +155,7 @@ static enum err tls_server_context(const struct tls *t, SSL_CTX **out, struct wh
     if (!e && t->verify_client) {
         SSL_CTX_set_verify(c, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
                            session_verify);
+        tickets_expire_with_certificates(c);
         e = tls_load_ca(c, t->files[2], why);
         if (!e && t->files[2])
             SSL_CTX_set_client_CA_list(c, SSL_load_client_CA_file(t->files[2]));
@@ -171,7 +172,7 @@ static enum err tls_client_context(const struct tls *t, SSL_CTX **out, struct wh
     if (!c) return why_set(why, ERR_NOMEM, "out of memory for TLS");
     if (t->files[0]) e = tls_load_pair(c, t->files[0], t->files[1], why);
     if (!e && !t->no_verify) {
-        SSL_CTX_set_verify(c, SSL_VERIFY_PEER, NULL);
+        SSL_CTX_set_verify(c, SSL_VERIFY_PEER, session_verify);
         e = tls_load_ca(c, t->files[2], why);
     }
     return e;
