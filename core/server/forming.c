@@ -808,7 +808,7 @@ enum err server_leave(struct server *s, struct why *why)
 
     node_release_read_lease(s->node);
     /* Followers redirect clients to a leader, so it waits only while its HTTP port is open. It
-     * queues no writes meanwhile, because the other nodes may exit first. */
+     * acknowledges only stored writes meanwhile, because the other nodes may exit first. */
     bool stepped_down = has_peers && forming_leave_backlog(s, begun_ms, steps_down);
     /* A preferred voter would get the leadership back while it waits. */
     const bool keeps_leading = (!steps_down || s->opt->raft_priority > 0) &&

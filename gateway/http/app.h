@@ -20,8 +20,8 @@ struct gateway_app_ops {
 
     /* The threads exist but do not run yet, so timers and mail may be set up for any. */
     enum err (*start)(struct gateway_app *app, struct gateway *g, struct why *why);
-    /* Before stop(), on the stopping thread: refuse requests that are acknowledged before they
-     * are applied. Returns whether all earlier ones are applied. May be NULL. */
+    /* Before stop(), on the stopping thread: from now on, acknowledge a request only after it
+     * is applied. Returns whether all earlier ones are applied. May be NULL. */
     bool (*close_queue)(struct gateway_app *app);
     /* On thread 0, while all threads run: start all deferred work. Must not block. */
     void (*stop)(struct gateway_app *app);

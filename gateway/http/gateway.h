@@ -78,7 +78,8 @@ struct gateway_options {
 MUST_USE enum err gateway_start(struct gateway **out, const struct gateway_options *o,
                                 struct why *why);
 
-/* Refuse further queued writes, and keep serving all else. True if none is left. Repeatable. */
+/* Further queued writes are acknowledged only once they are stored. True if no earlier one is
+ * left. Repeatable. */
 bool gateway_close_queue(struct gateway *g);
 
 /* Stop accepting, let requests in flight finish and flush queued writes, for at most

@@ -813,6 +813,15 @@ enum err json_read_statements(struct json_statements *out, char *body, size_t le
     return e;
 }
 
+bool json_body_is_null(const void *body, size_t len)
+{
+    const char *text = body;
+
+    while (len > 0 && memchr(" \t\r\n", text[len - 1], 4)) len--;
+    while (len > 0 && memchr(" \t\r\n", *text, 4)) text++, len--;
+    return len == 4 && memcmp(text, "null", 4) == 0;
+}
+
 enum err json_statement_of_text(struct json_statements *out, char *sql, size_t len,
                                 struct arena *a, struct why *why)
 {

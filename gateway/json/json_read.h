@@ -36,6 +36,9 @@ struct json_statements {
 MUST_USE enum err json_read_statements(struct json_statements *out, char *body,
                                        size_t len, struct arena *a, struct why *why);
 
+/* Whether the body is the literal null, with optional white space. */
+bool json_body_is_null(const void *body, size_t len);
+
 /* One statement without parameters: the SQL of a text/plain body or of q.  sql is
  * borrowed and ends with a NUL. */
 MUST_USE enum err json_statement_of_text(struct json_statements *out, char *sql,

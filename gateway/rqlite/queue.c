@@ -68,7 +68,7 @@ struct queue {
     struct gateway_thread *thread; /* 0, the owner of all that is no atomic */
     atomic_size_t queued;          /* requests taken and not yet written */
     atomic_uint_fast64_t next_number, last_written;
-    atomic_bool closed;
+    atomic_uint_fast64_t closed_at; /* next_number at the first queue_close(); else 0 */
 
     struct list waiting; /* entries, oldest first */
     size_t n_waiting, bytes_waiting;
@@ -863,22 +863,20 @@ void queue_request(struct http_exchange *x, const struct params *p)
 {
     struct queue *q = api_state(x)->queue;
     bool wait = params_has(p, PARAM_wait), full;
-    struct json_statements statements;
+    struct json_statements statements = {0};
     struct entry *e;
     struct why why;
 
-    if (atomic_load(&q->closed)) {
-        http_respond_busy(
-            x, "the node is shutting down; nothing was queued; retry on another node");
-        return;
-    }
     if (!params_has(p, PARAM_noleader) &&
         !router_expects_leader(backend_of(x)->router, &why)) {
         metrics_add(api_metrics(x), METRIC_http_leader_not_found, 1);
         http_respond_text(x, 503, why.text);
         return;
     }
-    if (!api_read_statements(x, p, &endpoint, true, &statements)) return;
+    /* Go encodes a nil slice as null, and rqlite takes that as a flush. */
+    if (!(wait && json_body_is_null(x->request.body.data, x->request.body.len)) &&
+        !api_read_statements(x, p, &endpoint, true, &statements))
+        return;
     if (statements.received == 0 && !wait) {
         http_respond_text(x, 400, "no statements");
         return;
@@ -897,6 +895,8 @@ void queue_request(struct http_exchange *x, const struct params *p)
         return;
     }
     full = atomic_fetch_add(&q->queued, 1) >= q->gateway->options.queue.capacity;
+    /* The other nodes may exit first, so a stopping node acknowledges only what is stored. */
+    wait |= atomic_load(&q->closed_at) != 0;
     if (wait || full) {
         e->waiter = queue_waiter_new(x, p, wait);
         e->for_room = !wait;
@@ -959,8 +959,10 @@ enum err queue_start(struct queue **out, struct gateway *g, struct router *route
 
 bool queue_close(struct queue *q)
 {
-    atomic_store(&q->closed, true);
-    return atomic_load(&q->queued) == 0;
+    if (!atomic_load(&q->closed_at))
+        atomic_store(&q->closed_at, atomic_load(&q->next_number));
+    return atomic_load(&q->queued) == 0 ||
+           atomic_load(&q->last_written) + 1 >= atomic_load(&q->closed_at);
 }
 
 void queue_stop(struct queue *q)

@@ -106,6 +106,22 @@ def test_a_waiting_leader_queues_no_writes_that_its_stopping_followers_could_not
     assert stored(leader, accepted.result())[:accepted.result()] == list(range(accepted.result()))
 
 
+@pytest.mark.parametrize("flags", [["-raft-priority", "10"], pytest.param(["-raft-shutdown-stepdown=false"], marks=pytest.mark.soak)],
+                         ids=["priority", "no-stepdown"])
+def test_a_stopping_leader_takes_queued_writes_while_it_is_ready(cluster, flags):
+    leader = cluster.add(*flags)
+    cluster.start(3).leader().execute("CREATE TABLE t(name)")
+    assert leader.post(JSON + "?queue&wait", [SMALL % 0]).status == 200
+    leader.process.send_signal(signal.SIGTERM)
+    accepted = 1
+    with contextlib.suppress(OSError, http.client.HTTPException):  # its port has closed
+        while (response := leader.post(JSON + "?queue", [SMALL % accepted])).status == 200:
+            accepted += 1
+        assert leader.get("/readyz").status != 200, response
+    assert leader.wait_end() == 0
+    assert stored(cluster.leader(), accepted)[:accepted] == list(range(accepted))
+
+
 @pytest.mark.soak
 def test_followers_stay_for_queued_writes_that_wait_behind_other_writes(cluster, directory):
     flags = Boom(directory).flags
