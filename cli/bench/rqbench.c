@@ -11,6 +11,7 @@
 #include "cli/bench/bench.h"
 #include "cli/bench/options.h"
 #include "cli/bench/series.h"
+#include "cli/logins.h"
 #include "cli/man.h"
 #include "core/base/buf.h"
 #include "core/base/text.h"
@@ -222,7 +223,7 @@ static enum err rqbench_test(const struct bench_options *o)
     return e;
 }
 
-int main(int argc, char **argv)
+static int rqbench_main(int argc, char **argv)
 {
     struct bench_options o;
     struct why why;
@@ -248,4 +249,18 @@ int main(int argc, char **argv)
         return 1;
     }
     return rqbench_test(&o) == ERR_OK ? 0 : 1;
+}
+
+int main(int argc, char **argv)
+{
+    char **words = logins_hide(argc, argv);
+
+    if (!words) {
+        fputs("out of memory\n", stderr);
+        return 1;
+    }
+    const int status = rqbench_main(argc, words);
+
+    free(words);
+    return status;
 }

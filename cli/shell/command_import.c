@@ -338,15 +338,61 @@ static size_t import_end_of_record(struct import *im, size_t start)
     }
 }
 
+/* How many values has the record, if that is what stands between them? */
+static size_t import_count_values(const struct import *im, size_t start, size_t end,
+                                  char separator)
+{
+    bool quoted = false;
+    size_t n = 1;
+
+    for (size_t i = start; i < end; i++) {
+        quoted =
+            import_is_quoted(separator, quoted, i > start ? im->ahead.data[i - 1] : '\0',
+                             im->ahead.data[i]);
+        n += !quoted && im->ahead.data[i] == (uint8_t)separator;
+    }
+    return n;
+}
+
+/* By whichever separator gives most, while that is not known. */
+static size_t import_guess_values(const struct import *im, size_t end)
+{
+    size_t most = 0;
+
+    for (const char *s = separators; *s; s++) {
+        size_t n = import_count_values(im, 0, end, im->separator ? im->separator : *s);
+
+        if (n > most) most = n;
+    }
+    return most;
+}
+
+/* Whether the first record is one row as it stands, with a CR in a value. As several lines,
+ * it would have more values than the table, or for a new table the first line, has columns. */
+static bool import_is_one_row(const struct import *im, size_t end)
+{
+    const uint8_t *cr = memchr(im->ahead.data, '\r', end);
+    size_t columns = im->n_columns;
+
+    if (cr && columns == 0)
+        columns = import_guess_values(im, (size_t)(cr - im->ahead.data));
+    return im->skip == 0 && columns > 1 && import_guess_values(im, end) == columns;
+}
+
 /* Old programs, and some of today for a Mac, end each line with CR alone.  Then the first
- * record seems to be the whole file. */
+ * record seems to be the whole file, to which an editor may have added a newline. */
 static void import_mend_line_ends(struct import *im)
 {
-    size_t end = import_end_of_record(im, 0);
+    size_t end = import_end_of_record(im, 0), text_end = im->ahead.len;
     bool quoted = false;
     int before = '\0';
 
-    if (end == 0 || im->ahead.data[end - 1] == '\n') return;
+    if (end > 0 && im->ahead.data[end - 1] == '\n') {
+        while (text_end > 0 && memchr("\r\n", im->ahead.data[text_end - 1], 2))
+            text_end--;
+        if (text_end >= end || import_is_one_row(im, end)) return;
+        end = text_end;
+    }
     for (size_t i = 0; i < end; i++) {
         int c = im->ahead.data[i];
 
@@ -397,22 +443,6 @@ static void import_skip_exactly(struct import *im)
         im->open_line = 0;
     }
     im->foreign_line = 0;
-}
-
-/* How many values has the record, if that is what stands between them? */
-static size_t import_count_values(const struct import *im, size_t start, size_t end,
-                                  char separator)
-{
-    bool quoted = false;
-    size_t n = 1;
-
-    for (size_t i = start; i < end; i++) {
-        quoted =
-            import_is_quoted(separator, quoted, i > start ? im->ahead.data[i - 1] : '\0',
-                             im->ahead.data[i]);
-        n += !quoted && im->ahead.data[i] == (uint8_t)separator;
-    }
-    return n;
 }
 
 /* Keep those of the separators that give so many values there, unless none does. */
@@ -1101,6 +1131,7 @@ static void import_file(struct import *im)
         return;
     }
     im->positional |= !im->whole && im->skip == 0;
+    if (!import_count_columns(im)) return;
     import_mend_line_ends(im);
     first_end = import_end_of_record(im, 0);
     if (render_is_border((const char *)im->ahead.data, first_end)) {
@@ -1114,7 +1145,6 @@ static void import_file(struct import *im)
     for (unsigned i = 0;
          i < im->skip && im->ahead_at < import_end_of_record(im, im->ahead_at); i++)
         skipped = import_skip_record(im);
-    if (!import_count_columns(im)) return;
     created = im->n_columns == 0;
     if (import_ignores_blank_lines(im)) im->skip += (unsigned)import_skip_blank_lines(im);
     if (!import_find_separator(im, skipped)) return;

@@ -241,6 +241,24 @@ void command_remove(struct session *s, const char *arg)
         nodes_send_id(s, "DELETE", "remove", arg);
 }
 
+static void nodes_change_role(struct session *s, const char *path, const char *id)
+{
+    if (*id == '\0')
+        session_fail(s, "please specify a node ID");
+    else
+        nodes_send_id(s, "POST", path, id);
+}
+
+void command_promote(struct session *s, const char *arg)
+{
+    nodes_change_role(s, "promote", arg);
+}
+
+void command_demote(struct session *s, const char *arg)
+{
+    nodes_change_role(s, "demote", arg);
+}
+
 void command_stepdown(struct session *s, const char *arg)
 {
     nodes_send_id(s, "POST", "leader?wait=true", arg);

@@ -365,6 +365,7 @@ static const struct command {
      "Show or set read consistency level", commands_command_consistency, BEFORE_ROWS},
     {".databases", "", "Show the name and address of the database",
      commands_command_databases, ANYWHERE},
+    {".demote", "NODEID", "Make voter NODEID a read replica", command_demote, ANYWHERE},
     {".dump", "[FILE [TABLE,TABLE...]]",
      "Write the database, or the named tables, as SQL to FILE or the current "
      "output",
@@ -411,6 +412,7 @@ static const struct command {
      "Manage named SQL parameters: set, unset, list or clear", parameters_command,
      BEFORE_ALL},
     {".print", "[TEXT...]", "Print TEXT", command_print, ANYWHERE},
+    {".promote", "NODEID", "Make read replica NODEID a voter", command_promote, ANYWHERE},
     {".quit", "", "Exit this program", NULL, ANYWHERE},
     {".read", "FILE", "Run the statements and commands in FILE", command_read, ANYWHERE},
     {".ready", "", "Show whether the node is ready", command_ready, ANYWHERE},
@@ -476,13 +478,14 @@ static bool commands_is_listed(const char *list, const char *name, size_t len)
 static const struct command *commands_find_meant(const char *name, size_t len)
 {
     static const char *const ALIASES[][2] = {
-        {" .h .he ", ".help"}, {" .indices ", ".indexes"},
-        {" .s ", ".schema"},   {" .f ", ".forcewrites"},
-        {" .p ", ".print"},    {" .t ", ".tables"},
-        {" .time ", ".timer"}, {" .rest .resto .restor ", ".restore"}};
+        {" .h .he ", ".help"},  {" .indices ", ".indexes"},
+        {" .s ", ".schema"},    {" .f ", ".forcewrites"},
+        {" .p .pr ", ".print"}, {" .t ", ".tables"},
+        {" .time ", ".timer"},  {" .rest .resto .restor ", ".restore"}};
     /* A typo must not replace the database or change the cluster. */
     static const char NO_PREFIX[] =
-        " .boot .cancel .reap .remove .restore .snapshot .stepdown .sysdump ";
+        " .boot .cancel .demote .promote .reap .remove .restore .snapshot .stepdown "
+        ".sysdump ";
     const struct command *c = commands_find_command(name, len);
 
     if (c) return c;

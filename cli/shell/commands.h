@@ -67,6 +67,8 @@ void command_expvar(struct session *s, const char *arg); /* command_nodes.c */
 void command_extensions(struct session *s, const char *arg);
 void command_leader(struct session *s, const char *arg);
 void command_nodes(struct session *s, const char *arg);
+void command_demote(struct session *s, const char *arg);
+void command_promote(struct session *s, const char *arg);
 void command_ready(struct session *s, const char *arg);
 void command_reap(struct session *s, const char *arg);
 void command_remove(struct session *s, const char *arg);

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/logins.h"
 #include "cli/man.h"
 #include "cli/terminal/cancel.h"
 #include "cli/client/client.h"
@@ -83,9 +84,11 @@ static void rqlite_print_man(void)
              "progress on a terminal.");
     commands_man(out);
     man_section(out, "ENVIRONMENT");
-    man_item(
-        out, "RQLITE_HOST", NULL,
-        "Node to connect to, [http:|https:]//host[:port], unless -H, -p or -s is given.");
+    man_item(out, "RQLITE_HOST", NULL,
+             "Node to connect to, [http:|https:]//[user:password@]host[:port], unless an "
+             "address, -H, -p or -s is given. Percent-encode /, ?, # and % in the login. "
+             "Prefer this to -u: other local users can see an argument while the shell "
+             "starts.");
     man_item(out, "RQLITE_HISTFILESIZE", NULL,
              "Commands kept in ~/.rqlite_history (default 100); 0 removes the file.");
     man_item(out, "HTTP_PROXY, HTTPS_PROXY, NO_PROXY", NULL,
@@ -212,7 +215,7 @@ static bool rqlite_output_is_cut(void)
     return true;
 }
 
-int main(int argc, char **argv)
+static int rqlite_main(int argc, char **argv)
 {
     struct options o;
     struct client *client = NULL;
@@ -249,4 +252,18 @@ int main(int argc, char **argv)
     if (rqlite_output_is_cut()) return 1;
     if (session.exit_status != 0) return session.exit_status;
     return e || how == SESSION_FAILED ? 1 : how == SESSION_INTERRUPTED ? 128 + SIGINT : 0;
+}
+
+int main(int argc, char **argv)
+{
+    char **words = logins_hide(argc, argv);
+
+    if (!words) {
+        fputs("out of memory\n", stderr);
+        return 1;
+    }
+    const int status = rqlite_main(argc, words);
+
+    free(words);
+    return status;
 }

@@ -20,7 +20,7 @@ const struct config_option config_options[CONFIG_KEYS] = {
                    "The application's database file. Required without --dir. Repeatable "
                    "with --pages."},
     [CONFIG_USER] = {"user", "RQLITE_RUN_USER", "NAME:PASSWORD",
-                     "Credentials. Other local users can see a flag."},
+                     "Credentials. Other local users can see a flag until it is parsed."},
     [CONFIG_USER_FILE] =
         {"user-file", "RQLITE_RUN_USER_FILE", "FILE",
          "Read NAME:PASSWORD from this file instead, and again after a refusal."},

@@ -423,6 +423,14 @@ static int options_next(int argc, char **argv, const struct option *known)
     return getopt_long(argc, argv, "+h", known, NULL);
 }
 
+/* From ps and /proc/PID/cmdline. --user has no abbreviation, so this is never a copy. */
+static void options_hide_password(char *login)
+{
+    char *colon = strchr(login, ':');
+
+    if (colon) memset(colon + 1, '*', strlen(colon + 1));
+}
+
 static enum err options_check_values(const struct options *options, struct why *why)
 {
     const struct pages_options *pages = &options->pages;
@@ -456,6 +464,7 @@ enum err options_parse(struct options *out, int argc, char **argv, struct why *w
             return why_set(why, ERR_INVALID, "give --env-file only once");
         if (key == OPTION_ENV_FILE) env_file = optarg;
         if (options_take(pages, key, why)) return why->code;
+        if (key == CONFIG_USER) options_hide_password(optarg);
     }
     for (char **each = environ; *each; each++) misspelling_warn(*each);
     if (env_file && env_file_export(env_file, is_given, why)) return why->code;

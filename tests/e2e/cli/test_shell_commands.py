@@ -284,6 +284,36 @@ def test_import_reads_lines_that_end_in_cr_alone(server, tmp_path, option):
     assert server.query("SELECT a, b FROM mac") == [["1", "2"], ["x\r", "y\n"], ["3", "4"]]
 
 
+def test_import_reads_cr_lines_to_which_a_newline_was_added(server, tmp_path):
+    for i, end in enumerate((b"\n", b"\r\n", b"\n\n")):
+        (tmp_path / "mac.csv").write_bytes(b"name,n\rtea,1\rrice,2" + end)
+        for _ in "new table", "existing table":
+            assert commands(server, f".import {tmp_path}/mac.csv t{i}").startswith("2 rows imported")
+        assert server.query(f"SELECT name, n FROM t{i}") == [["tea", "1"], ["rice", "2"]] * 2
+    (tmp_path / "mac.csv").write_bytes(b"name\rtea\rrice\n")
+    assert commands(server, f".import {tmp_path}/mac.csv one") == "2 rows imported\n"
+    assert server.query("SELECT name FROM one") == [["tea"], ["rice"]]
+
+
+def test_import_keeps_a_cr_in_the_only_row_of_a_file(server, tmp_path):
+    server.execute("CREATE TABLE t(a, b)")
+    (tmp_path / "a.csv").write_bytes(b"x,y\rz\n")
+    commands(server, f".import {tmp_path}/a.csv t")
+    assert server.query("SELECT * FROM t") == [["x", "y\rz"]]
+
+
+def test_promote_and_demote_change_a_role(cluster):
+    node = cluster.start(2).leader()
+    node.address = "-p", node.http
+    for command, voters in (".demote 2", 1), (".promote 2", 2):
+        assert commands(node, command) == ""
+        cluster.wait_voters(voters)
+    assert "node not found in cluster" in commands(node, ".promote 9")
+    assert commands(node, ".demote") == "ERR! please specify a node ID\n"
+    assert "ERR!" in commands(node, ".dem 2")
+    assert commands(node, ".pr still print") == "still print\n"
+
+
 def test_what_csv_shows_can_be_imported(server, tmp_path):
     server.execute("CREATE TABLE t(a, b)",
                    "INSERT INTO t VALUES(1, NULL), ('NULL', ''), ('a,\"b\"', ' c'), ('d\r\ne', 'f\n')")
