@@ -683,6 +683,8 @@ function figureCard(title, rows) {
     ...rows.filter(([, v]) => v !== undefined && v !== null && v !== '').flatMap(([k, v]) => [el('dt', {}, k), el('dd', {}, String(v))])));
 }
 
+const CERTIFICATE_WARNING_DAYS = 21; // as in the node's log
+
 const number = v => typeof v === 'number' ? v.toLocaleString('en') : v;
 
 /* Why the node has no leader, by the last line of its checks: the one that failed. */
@@ -695,6 +697,25 @@ async function whyNoLeader() {
   return '';
 }
 
+/* The leader's view of the cluster, and this node's certificates and backups. */
+function healthCard(status) {
+  const health = status.store?.health || {}, spare = health.spare_voters;
+  const certificates = (status.certificates || []).filter(c => !c.obsolete).sort((a, b) => a.expires_unix - b.expires_unix);
+  const expiryDays = Math.min(health.certificate_seconds ?? Infinity, (certificates[0]?.expires_unix ?? Infinity) - Date.now() / 1000) / 86400;
+  const problems = [
+    health.split && 'The cluster is split: another one has the same members.',
+    spare <= 0 && health.voters > 1 && (spare < 0 ? 'Too few voters are healthy for writes.' : 'One more failure would stop writes.'),
+    ...[['missing_voters', 'Not responding'], ['full_voters', 'Out of space'], ['lagging_voters', 'Lagging'], ['wrong_clocks', 'Wrong clock']]
+      .map(([key, text]) => health[key]?.length && text + ': node ' + health[key].join(', ') + '.'),
+    expiryDays < CERTIFICATE_WARNING_DAYS && (expiryDays > 0 ? 'A certificate expires soon.' : 'A certificate has expired.'),
+    status.auto_backups?.last_error && 'The last backup failed: ' + status.auto_backups.last_error,
+  ].filter(Boolean);
+  const card = figureCard('Health', [['Voters', health.voters ?? 'unknown without a leader'], ['Voters that can fail', spare && Math.max(spare, 0)],
+    ['First certificate expiry here', certificates[0]?.expires]]);
+  card.append(...problems.map(text => el('p.error', {}, text)));
+  return card;
+}
+
 async function loadStatus() {
   const text = await ask('status?pretty');
   const s = parseExact(text), store = s.store || {}, raft = store.raft || {}, db = store.sqlite3 || {};
@@ -705,6 +726,7 @@ async function loadStatus() {
     () => db.fk_constraints && db.fk_constraints + ' at start-up');
   const own = /\bforeign_keys=(\d)/.exec(Connection.settings);
   $('figures').replaceChildren(
+    healthCard(s),
     figureCard('Node', [['ID', store.node_id], ['Up since', s.node && new Date(s.node.start_time).toLocaleString()], ['Up for', s.node && s.node.uptime.replace(/\.\d+s$/, 's')],
       ['Version', s.build.version], ['Host', s.os.hostname], ['Threads', s.runtime.num_goroutine]]),
     figureCard('Raft', [['State', raft.state], ['Term', number(raft.term)], ['Leader', leader || 'none'], ['Why none', why],
@@ -844,6 +866,7 @@ async function restore() {
     $('restore').disabled = false;
     $('restore-progress').hidden = true;
     $('restore-progress').value = 0;
+    Editor.learn('weak');
   }
 }
 

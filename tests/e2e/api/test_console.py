@@ -11,6 +11,7 @@ import time
 
 import pytest
 
+from certificates import Authority
 from conftest import E2E, PATIENCE, wait_until
 from tiers import not_in_quick
 
@@ -703,7 +704,7 @@ def test_nodes_and_status(cluster, browser):
     rows = {r.text.split()[0]: r.text for r in browser.all("#nodes tbody tr")}
     assert "Leader" in rows[leader.id] and "Voter" in rows[other] and "entr" in rows[other]
     browser.id("tab-status").click()
-    text = wait_until(lambda: len(browser.all("#figures .card")) == 4 and browser.id("figures").text, "figures")
+    text = wait_until(lambda: len(browser.all("#figures .card")) == 5 and browser.id("figures").text, "figures")
     assert "in memory" in text and "SQLite" in text
     browser.all("#panel-status summary")[0].click()
     assert '"store": {' in browser.id("status-raw").text
@@ -717,6 +718,30 @@ def test_nodes_and_status(cluster, browser):
                       and browser.id("nodes").text, "nodes without a leader")
     assert "known to the leader" not in rows
     browser.expect("readyz", "503")
+
+
+@pytest.mark.exhaustive
+def test_the_status_tab_warns_of_problems(cluster, browser, directory):
+    ca, config = Authority(directory), os.path.join(directory, "backup.json")
+    pair = ca.issue("node", days=5)
+    tls = ["-node-cert", pair.cert, "-node-key", pair.key, "-node-ca-cert", ca.cert]
+    os.mkdir(store := os.path.join(directory, "store"))
+    with open(config, "w", encoding="ascii") as f:
+        json.dump({"version": 1, "type": "file", "interval": "100ms", "sub": {"dir": store, "name": "db.gz"}}, f)
+    leader = cluster.add(*tls, "-auto-backup", config)
+    cluster.start(3, *tls)
+    browser.open(leader, "status")
+
+    def shows(*texts):
+        browser.id("status-refresh").click()
+        return all(text in browser.id("figures").text for text in texts)
+
+    wait_until(lambda: shows("A certificate expires soon") and not shows("One more failure"), "a healthy cluster")
+    cluster[3].kill()
+    os.rename(store, store + ".away")
+    with open(store, "w", encoding="ascii"):
+        leader.write("CREATE TABLE t(v)")
+    wait_until(lambda: shows("One more failure would stop writes", "Not responding: node 3", "The last backup failed: "), "the warnings")
 
 
 @pytest.mark.exhaustive
@@ -763,6 +788,8 @@ def test_a_restore_asks_first(node, browser, directory):
     browser.all("#confirm button[value=yes]")[0].click()
     wait_until(lambda: "Loaded" in browser.id("restore-outcome").text, "the outcome")
     assert node.one("SELECT a FROM t") == 7
+    wait_until(lambda: browser.id("example-sql").get_attribute("textContent") == "SELECT * FROM t LIMIT 10;", "an example of the restored data")
+    assert "unpack" not in browser.id("panel-backup").get_attribute("textContent")
     bad = os.path.join(directory, "bad.sql")
     with open(bad, "w") as f:
         f.write("NONSENSE;")
