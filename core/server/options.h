@@ -106,6 +106,7 @@ struct options {
     /* legacy */
     bool tls1011, expvar, pprof, raft_no_freelist_sync, raft_leader_wait;
     int64_t compression_size, compression_batch, raft_open_timeout_ns;
+    int64_t node_max_request_size;
     const char *dsn;
 
     bool given[OPTIONS_FLAGS_MAX]; /* by row of the table: was it on the command line? */

@@ -802,7 +802,9 @@ static void conn_common_init(struct hconn_set *s, const struct gateway_options *
                        "Access-Control-Allow-Headers: Content-Type, Authorization\r\n");
     else
         buf_append_str(b, "Access-Control-Allow-Headers: Content-Type\r\n");
-    buf_append_str(b, "Access-Control-Allow-Methods: OPTIONS, GET, POST\r\n");
+    buf_append_str(b, "Access-Control-Allow-Methods: " CONN_METHODS);
+    s->methods_end = b->len;
+    buf_append_str(b, "\r\n");
     if (o->allow_origin && !origin_is_list(o->allow_origin))
         buf_printf(b, "Access-Control-Allow-Origin: %s\r\n", o->allow_origin);
     buf_printf(b, "X-Rqlite-Version: %s\r\n", o->version ? o->version : "");

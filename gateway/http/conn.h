@@ -149,6 +149,10 @@ static inline uint64_t http_conn_pace(uint64_t kept)
     return 64 * 1024 + kept / 64;
 }
 
+/* Access-Control-Allow-Methods, and what a preflight gets in addition. */
+#define CONN_METHODS           "OPTIONS, GET, POST"
+#define CONN_PREFLIGHT_METHODS ", DELETE"
+
 struct hconn_set {
     struct gateway_thread *thread;
     struct list all, marked, dead;
@@ -169,6 +173,7 @@ struct hconn_set {
     struct exchange_pool exchanges;
     struct share small; /* covers the fixed part of connections and exchanges */
     struct buf common;  /* headers of every response, HTTP/1 form, Date last */
+    size_t methods_end; /* in common, of CONN_METHODS */
     int64_t date_s;     /* the second that common's Date says */
     uint8_t scratch[CONN_SCRATCH];
 };

@@ -138,6 +138,7 @@ static void http1_put_head(struct buf *b, struct exchange *e,
                            const struct http_response *r, const struct payload *p)
 {
     const struct buf *common = http_conn_set_common(e->conn->set);
+    const size_t methods_end = e->conn->set->methods_end;
     bool old = e->x.request.minor == 0;
 
     buf_append_str(b, &(old ? "HTTP/1.0 " : "HTTP/1.1 ")[http1_of(e->conn)->prefix_sent]);
@@ -145,7 +146,9 @@ static void http1_put_head(struct buf *b, struct exchange *e,
     buf_append_u8(b, ' ');
     buf_append_str(b, http_reason(r->status));
     buf_append(b, "\r\n", 2);
-    buf_append(b, common->data, common->len);
+    buf_append(b, common->data, methods_end);
+    if (http_is_preflight(&e->x.request)) buf_append_str(b, CONN_PREFLIGHT_METHODS);
+    buf_append(b, common->data + methods_end, common->len - methods_end);
     if (r->content_type) http1_put_header(b, "Content-Type", r->content_type);
     for (size_t i = 0; i < r->n_headers; i++)
         http1_put_header(b, r->headers[i].name, r->headers[i].value);

@@ -325,13 +325,14 @@ static void http2_put_str(struct fields *f, const char *name, const char *value)
     if (http_value_ok(value)) http2_put(f, name, value, strlen(value));
 }
 
-static void http2_put_common(struct fields *f, struct hconn *c)
+static void http2_put_common(struct fields *f, struct hconn *c, bool is_preflight)
 {
     const struct gateway_options *o = &c->set->thread->gateway->options;
 
     http2_put_str(f, "access-control-allow-headers",
                   o->auth ? "Content-Type, Authorization" : "Content-Type");
-    http2_put_str(f, "access-control-allow-methods", "OPTIONS, GET, POST");
+    http2_put_str(f, "access-control-allow-methods",
+                  is_preflight ? CONN_METHODS CONN_PREFLIGHT_METHODS : CONN_METHODS);
     if (o->allow_origin && !origin_is_list(o->allow_origin))
         http2_put_str(f, "access-control-allow-origin", o->allow_origin);
     if (o->auth) http2_put_str(f, "access-control-allow-credentials", "true");
@@ -394,7 +395,7 @@ static void http2_respond(struct exchange *e, const struct http_response *r,
     f.n = 0;
     if (r->status != 200) snprintf(status, sizeof status, "%d", r->status);
     http2_put_str(&f, ":status", status);
-    if (!r->bare) http2_put_common(&f, c);
+    if (!r->bare) http2_put_common(&f, c, http_is_preflight(&e->x.request));
     if (r->content_type) http2_put_str(&f, "content-type", r->content_type);
     if (sized && !r->bare) {
         snprintf(length, sizeof length, "%llu", (unsigned long long)p->size);

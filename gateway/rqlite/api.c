@@ -170,10 +170,19 @@ static bool api_room(struct json_sink *s, void (*on_room)(void *arg), void *arg)
     return !a->stream || http_stream_room(a->stream, on_room, arg);
 }
 
+/* ?errors=v1 or v2 overrides -http-error-v2. */
+static bool api_wants_error_v2(const struct api_call *a)
+{
+    const char *format = params_text(a->params, PARAM_errors).s;
+
+    return a->x->thread->gateway->options.http_error_v2 ? strcmp(format, "v1") != 0
+                                                        : strcmp(format, "v2") == 0;
+}
+
 struct row_sink *api_call_sink(struct api_call *a)
 {
     json_sink_init(&a->sink, a->params);
-    a->sink.error_v2 = a->x->thread->gateway->options.http_error_v2;
+    a->sink.error_v2 = api_wants_error_v2(a);
     a->sink.room = api_room;
     a->sink.cancelled = &a->c.base.cancelled;
     a->sink.on_piece = api_on_piece;

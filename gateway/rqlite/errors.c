@@ -73,6 +73,9 @@ static int errors_status_of(enum err code, enum api_family family)
     case ERR_TRANSFER:
     case ERR_UNREACHABLE: return 503;
     case ERR_UNAUTHORIZED: return 401;
+    case ERR_NOT_FOUND:
+        if (family == API_STEP_DOWN) return 404;
+        break;
     case ERR_CONFLICT: return 422;
     case ERR_UNSUPPORTED: return 501;
     case ERR_NOMEM: return 500;

@@ -96,7 +96,7 @@ def test_every_operation_responds_as_described(node):
     call("POST", "/db/load", "DELETE FROM t;")
     call("POST", "/db/load", backup)
     call("POST", "/boot", backup)
-    call("POST", "/leader", {"id": "unknown"}, 500)
+    call("POST", "/leader", {"id": "unknown"}, 404)
     call("DELETE", "/remove", {"id": "unknown"})
     for path in ("/promote", "/demote"):
         call("POST", path, {"id": "unknown"}, 404)

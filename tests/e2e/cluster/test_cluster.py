@@ -598,10 +598,10 @@ def test_leadership_goes_where_it_is_sent(cluster):
     assert cluster.leader() is cluster[1]
     assert cluster[1].post("/leader?wait").status == 200
     assert cluster.leader() is not cluster[1]
-    for body, text in (({"id": "nosuch"}, "node not found in cluster"),
-                       ({"id": cluster.leader().id}, "cannot step down to the current Leader")):
+    for body, status, text in (({"id": "nosuch"}, 404, "node not found in cluster"),
+                               ({"id": cluster.leader().id}, 500, "cannot step down to the current Leader")):
         answer = cluster[2].post("/leader?wait", body)
-        assert (answer.status, answer.text.strip()) == (500, "stepdown: " + text)
+        assert (answer.status, answer.text.strip()) == (status, "stepdown: " + text)
 
 
 @pytest.mark.exhaustive

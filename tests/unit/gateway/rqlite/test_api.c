@@ -591,7 +591,7 @@ static void a_leader_is_asked_to_step_down(void **state)
     f.fail = ERR_NOT_FOUND;
     f.fail_text = "node not found in cluster";
     post("/leader", "");
-    expect(500, TEXT, "stepdown: node not found in cluster\n");
+    expect(404, TEXT, "stepdown: node not found in cluster\n");
     f.fail = ERR_NOT_OPEN;
     f.fail_text = "store not open";
     post("/leader", "");
