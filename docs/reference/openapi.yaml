@@ -23,6 +23,7 @@ paths:
     - {$ref: '#/components/parameters/associative'}
     - {$ref: '#/components/parameters/exact'}
     - {$ref: '#/components/parameters/blob_array'}
+    - {$ref: '#/components/parameters/errors'}
     - {$ref: '#/components/parameters/raft_index'}
     - {$ref: '#/components/parameters/pretty'}
     - {$ref: '#/components/parameters/timings'}
@@ -75,6 +76,7 @@ paths:
     - {$ref: '#/components/parameters/associative'}
     - {$ref: '#/components/parameters/exact'}
     - {$ref: '#/components/parameters/blob_array'}
+    - {$ref: '#/components/parameters/errors'}
     - {$ref: '#/components/parameters/raft_index'}
     - {$ref: '#/components/parameters/pretty'}
     - {$ref: '#/components/parameters/timings'}
@@ -128,6 +130,7 @@ paths:
     - {$ref: '#/components/parameters/associative'}
     - {$ref: '#/components/parameters/exact'}
     - {$ref: '#/components/parameters/blob_array'}
+    - {$ref: '#/components/parameters/errors'}
     - {$ref: '#/components/parameters/raft_index'}
     - {$ref: '#/components/parameters/pretty'}
     - {$ref: '#/components/parameters/timings'}
@@ -303,7 +306,7 @@ paths:
       x-permissions: [query]
       responses:
         '200':
-          description: Each event holds a Response.
+          description: Each event holds a SqlResponse.
           content:
             text/event-stream: {}
         '400': {$ref: '#/components/responses/Invalid'}
@@ -342,6 +345,7 @@ paths:
     - {$ref: '#/components/parameters/transaction'}
     - {$ref: '#/components/parameters/settings'}
     - {$ref: '#/components/parameters/nofk'}
+    - {$ref: '#/components/parameters/errors'}
     - {$ref: '#/components/parameters/db_timeout'}
     - {$ref: '#/components/parameters/pretty'}
     - {$ref: '#/components/parameters/timings'}
@@ -355,17 +359,19 @@ paths:
       requestBody:
         required: true
         content:
-          application/octet-stream: {}
-          text/plain: {}
+          application/octet-stream:
+            schema: {type: string, format: binary}
+          text/plain:
+            schema: {type: string}
       responses:
         '200':
-          description: A Response in JSON. As in rqlite, it is labelled as text.
+          description: A SqlResponse in JSON. As in rqlite, it is labelled as text.
           content:
             text/plain:
               schema:
                 type: string
                 contentMediaType: application/json
-                contentSchema: {$ref: '#/components/schemas/Response'}
+                contentSchema: {$ref: '#/components/schemas/SqlResponse'}
         '301': {$ref: '#/components/responses/Redirect'}
         '400': {$ref: '#/components/responses/Invalid'}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -380,7 +386,8 @@ paths:
       requestBody:
         required: true
         content:
-          application/octet-stream: {}
+          application/octet-stream:
+            schema: {type: string, format: binary}
       responses:
         '200': {description: Loaded.}
         '400': {$ref: '#/components/responses/Invalid'}
@@ -454,6 +461,10 @@ paths:
         '301': {$ref: '#/components/responses/Redirect'}
         '400': {$ref: '#/components/responses/Invalid'}
         '401': {$ref: '#/components/responses/Unauthorized'}
+        '404':
+          description: No member has that ID.
+          content:
+            text/plain: {}
         '500': {$ref: '#/components/responses/Failed'}
         '503': {$ref: '#/components/responses/Unavailable'}
         default: {$ref: '#/components/responses/Failed'}
@@ -745,6 +756,13 @@ components:
       in: query
       description: Include schema changes.
       schema: {type: boolean}
+    errors:
+      name: errors
+      in: query
+      description: With v2, add SQLite's result codes to failed statements. With v1, omit them.
+      schema:
+        type: string
+        enum: [v1, v2]
     exact:
       name: exact
       in: query
@@ -1040,7 +1058,7 @@ components:
       description: Check for "error" at the top level and in each result.
       content:
         application/json:
-          schema: {$ref: '#/components/schemas/Response'}
+          schema: {$ref: '#/components/schemas/SqlResponse'}
   schemas:
     ActivityItem:
       type: object
@@ -1077,8 +1095,7 @@ components:
         - {type: string}
         - type: array
           description: SQL followed by its parameters.
-          prefixItems:
-          - {type: string}
+          minItems: 1
           items:
             oneOf:
             - {$ref: '#/components/schemas/Value'}
@@ -1110,7 +1127,7 @@ components:
           items: {$ref: '#/components/schemas/NamedValues'}
         error: {type: string}
         error_v2:
-          description: Only with -http-error-v2.
+          description: Only with errors=v2 or -http-error-v2.
           type: object
           required: [message]
           properties:
@@ -1121,7 +1138,7 @@ components:
                 code: {type: integer}
                 extended_code: {type: integer}
         time: {type: number}
-    Response:
+    SqlResponse:
       type: object
       additionalProperties: false
       properties:
