@@ -120,8 +120,8 @@ check-docs: ; @python3 tests/lib/check-docs
 format: ## clang-format every source
 	@bash deploy/build/install-packages clang-format
 	@git ls-files '*.c' '*.h' | xargs -r clang-format -i
-docs: all ## regenerate the flags, metrics and shell pages in docs/reference
-	@python3 tests/lib/generate-docs --write
+docs: all ## regenerate the flags, metrics, shell and HTTP API pages in docs/reference
+	@$$(/usr/bin/python3 -c 'import yaml' 2>/dev/null && echo /usr/bin/)python3 tests/lib/generate-docs --write
 flags: docs
 bench: ## run the benchmarks (ARGS=--help lists options)
 	@bash deploy/build/install-packages $(PACKAGES) python3 $(if $(findstring stats,$(ARGS)),valgrind) $(if $(findstring network,$(ARGS)),iproute2 openssl) \
