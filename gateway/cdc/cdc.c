@@ -195,7 +195,7 @@ static enum err cdc_send_once(struct cdc *c, const void *body, uint64_t len,
     enum err e = web_call(c->web, &q, &a, why);
     web_answer_fini(&a);
     if (e) return err_wrap(why, e, "error sending HTTP request");
-    if (a.status == 200 || a.status == 202) return ERR_OK;
+    if (a.status / 100 == 2) return ERR_OK;
     return why_set(why, ERR_IO, "HTTP request failed with status %d", a.status);
 }
 

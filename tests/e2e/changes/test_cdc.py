@@ -21,7 +21,7 @@ QUICK = {"max_batch_delay": "1ms", "high_watermark_interval": "10ms", "transmit_
 
 
 class Endpoint(http.server.ThreadingHTTPServer):
-    """Takes a batch if answer(path) is 200 or 202; that may also be (status, location), or None for a broken connection."""
+    """Takes a batch if answer(path) is 2xx; that may also be (status, location), or None for a broken connection."""
 
     daemon_threads = True
 
@@ -37,7 +37,7 @@ class Endpoint(http.server.ThreadingHTTPServer):
                 self.close_connection = True
                 return
             status, location = answer if isinstance(answer, tuple) else (answer, "")
-            if status in (200, 202):
+            if status // 100 == 2:
                 self.server.bodies.append(body)
             self.wfile.write(b"HTTP/1.1 %d -\r\nLocation: %s\r\nContent-Length: 0\r\n\r\n" % (status, location.encode()))
 
@@ -196,7 +196,7 @@ def test_a_large_commit_is_not_held_in_memory(node, directory, endpoint):
 # --- an endpoint that fails ------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("answer, said", [(500, "status 500"), (204, "status 204"), (None, "error sending HTTP request"),
+@pytest.mark.parametrize("answer, said", [(500, "status 500"), (304, "status 304"), (None, "error sending HTTP request"),
                                           ((307, "/hook"), "error sending HTTP request"), ("slow", "error sending HTTP request")])
 def test_a_batch_is_sent_until_it_is_taken(node, directory, endpoint, answer, said):
     taken = threading.Event()
@@ -215,6 +215,14 @@ def test_a_batch_is_sent_until_it_is_taken(node, directory, endpoint, answer, sa
     endpoint.wait_index(index)
     assert endpoint.ids() == list(range(1, 31))
     wait_until(lambda: "last_error" not in status(node), "no error")
+
+
+def test_every_2xx_acknowledges_a_batch(node, directory, endpoint):
+    node.start(*configured(directory, endpoint.url)).execute("CREATE TABLE t(a)")
+    for code in (201, 204, 299):
+        endpoint.says(code)
+        endpoint.wait_index(write(node, "INSERT INTO t VALUES(1)"))
+    assert counter(node, "retries") == 0
 
 
 def test_with_a_limit_of_attempts_a_batch_is_dropped(node, directory, endpoint):
