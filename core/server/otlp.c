@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/server/otlp.h"
 
+#include <fnmatch.h>
 #include <stdlib.h>
 
 #include "core/base/blob.h"
@@ -21,6 +22,8 @@ struct otlp {
     struct chore chore;
     struct otlp_options options;
     struct otlp_sender from;
+    struct arena arena; /* of the headers */
+    const char *headers[GRPC_METADATA_MAX];
     atomic_bool running;
 };
 
@@ -35,6 +38,35 @@ static enum err otlp_check_files(const struct web_tls *t, struct why *why)
     return e;
 }
 
+/* A valid gRPC metadata name that the protocol does not use itself. */
+static bool otlp_is_header_name(const char *name)
+{
+    const int flags = FNM_EXTMATCH | FNM_CASEFOLD;
+
+    return !fnmatch("+([a-z0-9_.-])", name, flags) &&
+           fnmatch("@(grpc-*|content-type|content-length|te)", name, flags);
+}
+
+/* The variable for metrics replaces the general one. Their contents are secret. */
+static void otlp_read_headers(struct otlp *o)
+{
+    const char *given = getenv("OTEL_EXPORTER_OTLP_METRICS_HEADERS");
+    size_t n = 0;
+
+    if (!given || !*given) given = getenv("OTEL_EXPORTER_OTLP_HEADERS");
+    char *list = arena_strdup(&o->arena, given ? given : "");
+
+    for (char *name, *value; otlp_next_pair(&list, &name, &value);) {
+        if (n < GRPC_METADATA_MAX && otlp_is_header_name(name) && text_is_plain(value))
+            o->headers[n++] = arena_printf(&o->arena, "%s: %s", name, value);
+        else
+            logger_warn(o->chore.logger, "otlp-metrics",
+                        "ignoring an OTLP header from the environment: its name or value "
+                        "is invalid, or there are more than %d",
+                        GRPC_METADATA_MAX);
+    }
+}
+
 enum err otlp_open(struct otlp **out, const struct otlp_options *options, struct why *why)
 {
     enum err e = options->clear_text ? ERR_OK : otlp_check_files(&options->tls, why);
@@ -45,6 +77,8 @@ enum err otlp_open(struct otlp **out, const struct otlp_options *options, struct
     if (!o) return why_set(why, ERR_NOMEM, "out of memory");
     chore_init(&o->chore, options->logger, options->metrics);
     o->options = *options;
+    arena_init(&o->arena, 0);
+    otlp_read_headers(o);
     return ERR_OK;
 }
 
@@ -63,6 +97,7 @@ static enum err otlp_export(struct otlp *o, struct arena *a, bool last, struct w
     struct buf answer;
     enum err e;
 
+    memcpy(q.metadata, o->headers, sizeof q.metadata);
     process_figures(&process);
     request = otlp_message_pack(a, &o->from, o->chore.metrics, &process,
                                 clock_wall_ns(clock_real()));
@@ -137,7 +172,9 @@ bool otlp_stop(struct otlp *o)
 
 void otlp_free(struct otlp *o)
 {
-    if (o) chore_fini(&o->chore);
+    if (!o) return;
+    arena_fini(&o->arena);
+    chore_fini(&o->chore);
     free(o);
 }
 

@@ -90,6 +90,18 @@ static char *otlp_trim(char *text)
     return text + strspn(text, " \t\r\n");
 }
 
+bool otlp_next_pair(char **list, char **key, char **value)
+{
+    while ((*value = strsep(list, ","))) {
+        *key = otlp_trim(strsep(value, "="));
+        if (!*value || !**key) continue;
+        *value = otlp_trim(*value);
+        web_unescape(*value);
+        return true;
+    }
+    return false;
+}
+
 static void otlp_describe(struct arena *a, Otlp__Resource *r,
                           const struct otlp_sender *from)
 {
@@ -107,14 +119,8 @@ static void otlp_describe(struct arena *a, Otlp__Resource *r,
     for (const char *p = list; p && *p; p++) most += *p == '=';
     r->attributes = arena_calloc(a, most, sizeof *r->attributes);
     if (arena_failed(a)) return;
-    for (char *value; (value = strsep(&list, ","));) {
-        const char *key = otlp_trim(strsep(&value, "="));
-
-        if (!value || !*key) continue;
-        value = otlp_trim(value);
-        web_unescape(value);
+    for (char *key, *value; otlp_next_pair(&list, &key, &value);)
         otlp_set_attribute(a, r, key, value);
-    }
     for (size_t i = 0; i < sizeof own / sizeof *own; i++)
         otlp_set_attribute(a, r, own[i][0], own[i][1]);
 }

@@ -31,4 +31,8 @@ struct blob *otlp_message_pack(struct arena *a, const struct otlp_sender *from,
 MUST_USE enum err otlp_message_read(struct arena *a, const void *data, size_t len,
                                     struct why *why);
 
+/* Take the next "key=value" from a comma-separated list, as the OTEL_ variables have it, in
+ * place. The value is percent-decoded, and other items are skipped. False at the end. */
+bool otlp_next_pair(char **list, char **key, char **value);
+
 #endif

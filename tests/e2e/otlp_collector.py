@@ -23,7 +23,7 @@ class Collector(service.MetricsServiceServicer):
         request.DiscardUnknownFields()
         line = {"request": json_format.MessageToDict(request), "unknown_bytes": size - request.ByteSize(),
                 "client": [name.decode() for name in context.auth_context().get("x509_common_name", [])],
-                "seconds_left": context.time_remaining()}
+                "metadata": dict(context.invocation_metadata()), "seconds_left": context.time_remaining()}
         with self.lock:
             print(json.dumps(line), file=self.out, flush=True)
         asked = {a.key: a.value.string_value for a in request.resource_metrics[0].resource.attributes}.get("answer")

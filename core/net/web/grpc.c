@@ -4,12 +4,14 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "core/base/bytes.h"
 #include "core/base/text.h"
 
 /* Before each message: a byte that says whether it is compressed, and its length, high byte first. */
 enum { PREFIX_BYTES = 5 };
+enum { OWN_HEADERS = 3 };
 
 static const char *grpc_status_name(const char *status)
 {
@@ -72,8 +74,8 @@ static enum err grpc_post(struct buf *answer, const struct grpc_request *q,
                           const char *url, const struct buf *body, struct why *why)
 {
     char timeout[40];
-    const char *const headers[] = {"Content-Type: application/grpc", "TE: trailers",
-                                   timeout, NULL};
+    const char *headers[OWN_HEADERS + GRPC_METADATA_MAX + 1] = {
+        "Content-Type: application/grpc", "TE: trailers", timeout};
     struct web_request w = {.url = url,
                             .http2 = true,
                             .headers = headers,
@@ -86,6 +88,7 @@ static enum err grpc_post(struct buf *answer, const struct grpc_request *q,
     enum err e;
 
     snprintf(timeout, sizeof timeout, "grpc-timeout: %" PRIu32 "m", q->total_ms);
+    memcpy(headers + OWN_HEADERS, q->metadata, sizeof q->metadata);
     if (q->tls) w.tls = *q->tls;
     e = web_call(NULL, &w, &a, why);
     if (!e) e = grpc_take_answer(answer, &a, why);

@@ -9,12 +9,14 @@
 
 #include "core/net/web/web.h"
 
-enum { GRPC_ANSWER_MAX = 64 << 10 };
+enum { GRPC_ANSWER_MAX = 64 << 10, GRPC_METADATA_MAX = 32 };
 
 struct grpc_request {          /* all is borrowed for the call */
     const char *address;       /* "host:port"; no host = localhost */
     const char *method;        /* "package.Service/Method" */
     const struct web_tls *tls; /* NULL = clear text */
+    const char
+        *metadata[GRPC_METADATA_MAX]; /* as web_request's headers; the rest is NULL */
     const void *message;
     uint32_t message_bytes;
     uint32_t total_ms;       /* not 0; the server is told, too */

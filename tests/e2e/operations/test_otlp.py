@@ -22,7 +22,7 @@ class Push:
         assert line["unknown_bytes"] == 0
         (whole,) = line["request"]["resourceMetrics"]
         (scope,) = whole["scopeMetrics"]
-        self.client, self.seconds_left = line["client"], line["seconds_left"]
+        self.client, self.seconds_left, self.metadata = line["client"], line["seconds_left"], line["metadata"]
         self.resource = {a["key"]: a["value"]["stringValue"] for a in whole["resource"]["attributes"]}
         self.metrics = {m["name"]: m for m in scope["metrics"]}
         assert (len(self.resource), len(self.metrics)) == (len(whole["resource"]["attributes"]), len(scope["metrics"]))
@@ -134,6 +134,18 @@ def test_the_last_push_has_every_number_of_debug_vars(node, collector):
         "rqlite.uploader.total_upload_bytes": ("counter", "By"),
     }
     assert {name: push.form(name) for name in forms} == forms
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("for_metrics, expected", [("", {"api-key": "hunter2==", "authorization": "Basic a,b"}),
+                                                   ("tenant=7", {"tenant": "7"})])
+def test_headers_come_from_the_environment(node, collector, for_metrics, expected):
+    general = "api-key=hunter2==, Authorization = Basic%20a%2Cb ,,bad name=hunter2,split=hunter2%0D%0Ax: y,te=hunter2"
+    node.start(*collector.at("clear"), "-otlp-insecure", *OFTEN,
+               env=dict(os.environ, OTEL_EXPORTER_OTLP_HEADERS=general, OTEL_EXPORTER_OTLP_METRICS_HEADERS=for_metrics))
+    assert {k: v for k, v in collector.wait(node).metadata.items() if k not in ("user-agent", "accept", "content-length")} == expected
+    assert node.log().count("ignoring an OTLP header") == (0 if for_metrics else 3)
+    assert "hunter2" not in node.log() + node.get("/status").text
 
 
 @pytest.mark.exhaustive
