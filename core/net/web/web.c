@@ -406,6 +406,24 @@ static enum err web_set_up(struct web_exchange *x, struct why *why)
 
 /* --- the call --------------------------------------------------------------------- */
 
+static enum err web_unreachable(struct web_exchange *x, CURLcode rc, const char *text,
+                                struct why *why)
+{
+    x->a->misconfigured = true;
+    /* libcurl quotes the proxy's URL with its password, and may cut it off before the "@". */
+    if (strncmp(text, "Unsupported proxy", 17) == 0)
+        return why_set(why, ERR_UNREACHABLE,
+                       "%.*s'***': check the proxy variable, and percent-encode special "
+                       "characters in its login",
+                       (int)strcspn(text, "'"), text);
+    if (strstr(text, "wrong version number"))        /* OpenSSL's words for clear text */
+        text = x->q->http2 ? "it does not speak TLS" /* gRPC has no URLs */
+                           : "it does not speak TLS: use http, not https";
+    else
+        x->a->misconfigured = rc == CURLE_PEER_FAILED_VERIFICATION;
+    return why_set(why, ERR_UNREACHABLE, "%s", text);
+}
+
 static enum err web_outcome(struct web_exchange *x, CURLcode rc, struct why *why)
 {
     const char *text = x->error[0] ? x->error : libcurl.easy_strerror(rc);
@@ -423,11 +441,7 @@ static enum err web_outcome(struct web_exchange *x, CURLcode rc, struct why *why
     case CURLE_URL_MALFORMAT:
     case CURLE_SSL_CERTPROBLEM:
     case CURLE_SSL_CACERT_BADFILE: return why_set(why, ERR_INVALID, "%s", text);
-    default:
-        if (strstr(text, "wrong version number")) /* OpenSSL's words for clear text */
-            text = x->q->http2 ? "it does not speak TLS" /* gRPC has no URLs */
-                               : "it does not speak TLS: use http, not https";
-        return why_set(why, ERR_UNREACHABLE, "%s", text);
+    default: return web_unreachable(x, rc, text, why);
     }
 }
 
@@ -465,6 +479,7 @@ enum err web_call(struct web *w, const struct web_request *q, struct web_answer 
     enum err e = w ? ERR_OK : web_new(&own, why);
 
     a->status = 0;
+    a->misconfigured = false;
     buf_init(&a->body, 0);
     buf_init(&a->headers, HEADERS_MAX);
     if (e) return e;
