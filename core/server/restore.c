@@ -13,6 +13,7 @@
 #include "core/base/logger.h"
 #include "core/backup/incremental/kinds.h"
 #include "core/backup/incremental/replay.h"
+#include "core/backup/jobs/restorer.h"
 #include "core/server/extensions.h"
 #include "core/server/flags.h"
 #include "core/node/startup/options.h"
@@ -200,6 +201,8 @@ static int restore_run(struct restore *r)
 
     if (!e) e = restore_open_store(r, &why);
     if (!e) archive_config_warn(&r->config, r->from, logger);
+    r->config.store.on_retry = restorer_log_retry;
+    r->config.store.on_retry_arg = logger;
     if (!e) e = r->list ? restore_list(r, &why) : restore_into_directory(r, logger, &why);
     logger_free(logger);
     if (e && r->store) {

@@ -151,7 +151,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Backups fail; the log of {{ $labels.instance }} says why."
+          summary: "Backups fail, cannot be found by a restore, or cannot be pruned; the log of {{ $labels.instance }} says why."
       - alert: RqliteRestoreFailed
         expr: rqlite_restore_failed == 1
         labels: {severity: critical}

@@ -1,10 +1,12 @@
 """Stores for backups: real servers, and before each a front that checks who asks and makes the faults a test orders.
 
 S3_SERVER names the one for S3: minio or seaweedfs (from the PATH, or from conda-forge by micromamba), moto (from PyPI), or
-double (below).  Without it that is minio where it can be had, else the double.  GCS is gcp-storage-emulator from PyPI.
+double (below).  Without it that is minio where it can be had, else the double.  GCS is gcp-storage-emulator from PyPI,
+or a double where a test needs pages or conditions.
 Only minio and seaweedfs check signatures themselves, so the front does it for all.
 """
 import base64
+import bisect
 import datetime
 import hashlib
 import hmac
@@ -97,6 +99,40 @@ class Web(http.server.ThreadingHTTPServer):
         socket.create_connection(("127.0.0.1", self.port)).close()  # wakes it
 
 
+def download(q, body, headers):
+    if "range" not in q.headers:
+        return Answer(200, headers, body)
+    at = int(q.headers["range"][6:-1])
+    return Answer(206, {**headers, "Content-Range": "bytes %d-%d/%d" % (at, len(body) - 1, len(body))}, body[at:])
+
+
+class Objects(dict):
+    """The objects of a double's bucket, with their names in order."""
+
+    def __init__(self):
+        super().__init__()
+        self.names = []
+
+    def __setitem__(self, name, value):
+        if name not in self:
+            bisect.insort(self.names, name)
+        super().__setitem__(name, value)
+
+    def add_all(self, names, value):
+        self.update(dict.fromkeys(names, value))
+        self.names = sorted(self)
+
+    def remove(self, name):
+        if self.pop(name, None):
+            del self.names[bisect.bisect_left(self.names, name)]
+
+    def page(self, prefix, first, size):
+        """So many names from first on, and whether more follow."""
+        at = bisect.bisect_left(self.names, max(prefix, first))
+        names = [name for name in self.names[at:at + size + 1] if name.startswith(prefix)]
+        return names[:size], len(names) > size
+
+
 # --- S3 ------------------------------------------------------------------------------------------
 
 
@@ -129,6 +165,7 @@ def s3_error(status, code):
 
 class S3Double:
     """As much of S3 as is used, for machines that have no real one.  Pages of listings are short."""
+    page_size = 4
 
     def __init__(self):
         self.buckets, self.uploads, self.lock = {}, {}, threading.Lock()
@@ -139,7 +176,7 @@ class S3Double:
         bucket, _, name = q.path[1:].partition("/")
         with self.lock:
             if q.method == "PUT" and not name:
-                self.buckets[bucket] = {}
+                self.buckets[bucket] = Objects()
                 return Answer(200, {}, b"")
             if bucket not in self.buckets:
                 return s3_error(404, "NoSuchBucket")
@@ -149,13 +186,14 @@ class S3Double:
         if "uploads" in q.query:
             return Answer(200, {}, b"".join(b"<Upload>" for u in self.uploads.values() if u[0] is objects))
         after = base64.b64decode(q.query.get("continuation-token", "").removeprefix(OPAQUE)).decode()
-        names = sorted(n for n in objects if n.startswith(q.query.get("prefix", "")) and n > after)
+        after = after or q.query.get("start-after" if "list-type" in q.query else "marker", "")
+        names, more = objects.page(q.query.get("prefix", ""), after + "\0", self.page_size)
         page = "".join("<Contents><Key>%s</Key><Size>%d</Size><LastModified>%s</LastModified></Contents>"
                        % (html.escape(n), len(objects[n][0]), objects[n][1]["put-at"])
-                       for n in names[:4])
-        if names[4:]:
+                       for n in names)
+        if more:
             page += "<IsTruncated>true</IsTruncated><NextContinuationToken>%s</NextContinuationToken>" % (
-                OPAQUE + base64.b64encode(names[3].encode()).decode())
+                OPAQUE + base64.b64encode(names[-1].encode()).decode())
         return Answer(200, {}, ("<ListBucketResult>%s</ListBucketResult>" % page).encode())
 
     def object(self, q, objects, name):
@@ -179,17 +217,13 @@ class S3Double:
             if "if-none-match" in q.headers and has or q.headers.get("if-match", has) != has:
                 return s3_error(412, "PreconditionFailed")
             objects[name] = (body, {**meta, **tag, "put-at": datetime.datetime.now(datetime.timezone.utc).isoformat()})
-            return Answer(200, tag, b"")
+            return Answer(200, tag, b"<CompleteMultipartUploadResult/>" if q.method == "POST" else b"")
         if q.method == "DELETE":
-            objects.pop(name, None)
+            objects.remove(name)
             return Answer(204, {}, b"")
         if name not in objects:
             return s3_error(404, "NoSuchKey")
-        body, headers = objects[name]
-        if "range" not in q.headers:
-            return Answer(200, headers, body)
-        at = int(q.headers["range"][6:-1])
-        return Answer(206, {**headers, "Content-Range": "bytes %d-%d/%d" % (at, len(body) - 1, len(body))}, body[at:])
+        return download(q, *objects[name])
 
 
 class Program:
@@ -324,6 +358,10 @@ class S3(Bucket):
     def is_download(q):
         return q.method == "GET" and not q.query
 
+    @staticmethod
+    def is_listing(q):
+        return "prefix" in q.query
+
 
 def gcs_server(directory):
     port, = free_ports(1)
@@ -335,12 +373,81 @@ def gcs_server(directory):
     return server
 
 
+class GcsDouble:
+    """As much of the JSON API as is used. Unlike the emulator, it has pages, conditions and ranges."""
+    page_size = 4
+
+    def __init__(self, key):
+        self.key, self.buckets, self.uploads, self.lock = key, {}, {}, threading.Lock()
+        self.web = Web(self.locked)
+        self.port, self.close = self.web.port, self.web.close
+
+    @staticmethod
+    def reply(status, **fields):
+        return Answer(status, {}, json.dumps(fields).encode())
+
+    def locked(self, q):
+        with self.lock:
+            if q.path == "/storage/v1/b":
+                self.buckets[json.loads(q.body)["name"]] = Objects()
+                return self.reply(200)
+            if "upload_id" in q.query:
+                return self.part(q, self.uploads[q.query["upload_id"]])
+            bucket, name = re.fullmatch("(?:/upload)?/storage/v1/b/([^/]*)/o/?(.*)", q.path).groups()
+            if bucket not in self.buckets:
+                return self.reply(404, error={"message": "The specified bucket does not exist."})
+            if name:
+                return self.object(q, self.buckets[bucket], name)
+            return (self.upload if q.method == "POST" else self.listing)(q, self.buckets[bucket])
+
+    def listing(self, q, objects):
+        first = q.query["pageToken"] + "\0" if "pageToken" in q.query else q.query.get("startOffset", "")
+        names, more = objects.page(q.query["prefix"], first, self.page_size)
+        return self.reply(200, kind="storage#objects", nextPageToken=names[-1] if more else "",
+                          items=[{"name": n, "size": str(len(objects[n][0])), "updated": objects[n][1]["put-at"]} for n in names])
+
+    def object(self, q, objects, name):
+        if name not in objects:
+            return self.reply(404, error={"message": "No such object"})
+        if q.method == "DELETE":
+            objects.remove(name)
+            return Answer(204, {}, b"")
+        body, fields = objects[name]
+        return download(q, body, {}) if "alt" in q.query else self.reply(200, **fields)
+
+    def store(self, q, objects, fields, body):
+        has = objects[fields["name"]][1]["generation"] if fields["name"] in objects else "0"
+        if q.query.get("ifGenerationMatch", has) != has:
+            return self.reply(412, error={"message": "Precondition Failed"})
+        fields = {**fields, "generation": str(next(NUMBERS)), "put-at": datetime.datetime.now(datetime.timezone.utc).isoformat()}
+        objects[fields["name"]] = (body, fields)
+        return self.reply(200, **fields)
+
+    def upload(self, q, objects):
+        if q.query["uploadType"] == "multipart":
+            _, fields, body, _ = q.body.split(b"--" + q.headers["content-type"].partition("=")[2].encode())
+            return self.store(q, objects, json.loads(fields.partition(b"\r\n\r\n")[2]), body.partition(b"\r\n\r\n")[2][:-2])
+        number = str(next(NUMBERS))
+        self.uploads[number] = {"start": q, "objects": objects, "body": b""}
+        return Answer(200, {"Location": "http://store/upload?upload_id=" + number}, b"")
+
+    def part(self, q, upload):
+        at, size = re.fullmatch(r"bytes (?:(\d+)-\d+|\*)/(\d+)", q.headers["content-range"]).groups()
+        if at:
+            upload["body"] = upload["body"][:int(at)] + q.body
+        if len(upload["body"]) < int(size):
+            return Answer(308, {"Range": "bytes=0-%d" % (len(upload["body"]) - 1)} if upload["body"] else {}, b"")
+        if "result" not in upload:
+            upload["result"] = self.store(upload["start"], upload["objects"], json.loads(upload["start"].body), upload["body"])
+        return upload["result"]
+
+
 class Gcs(Bucket):
     type = "gcs"
 
     def __init__(self, server, directory):
         super().__init__(server)
-        self.tokens, self.known = [], True
+        self.tokens, self.known, self.token_seconds = [], True, 3599
         self.account = os.path.join(directory, "account.json")
         with open(server.key, encoding="ascii") as key, open(self.account, "w", encoding="ascii") as f:
             json.dump({"client_email": "node@example.com", "private_key": key.read(), "token_uri": self.url + "/token"}, f)
@@ -363,7 +470,7 @@ class Gcs(Bucket):
                            "aud": "https://oauth2.googleapis.com/token", "iat": claims["iat"], "exp": claims["iat"] + 3600}):
             return Answer(400, {}, b'{"error":"invalid_grant","error_description":"Invalid JWT Signature."}')
         self.tokens.append("token-%d" % next(NUMBERS))
-        return Answer(200, {}, json.dumps({"access_token": self.tokens[-1], "expires_in": 3599}).encode())
+        return Answer(200, {}, json.dumps({"access_token": self.tokens[-1], "expires_in": self.token_seconds}).encode())
 
     def check(self, q):
         if q.path == "/token":
@@ -405,6 +512,8 @@ class Gcs(Bucket):
     @staticmethod
     def is_download(q):
         return q.query.get("alt") == "media"
+
+    is_listing = staticmethod(S3.is_listing)
 
 
 class Directory:

@@ -76,8 +76,8 @@ enum err catalog_list(struct catalog *c, struct store *s, const char *name,
 
     c->n = 0;
     catalog_path(listing.prefix, name, NULL);
-    e = store_list(s, listing.prefix, &(struct store_lister){catalog_listed, &listing},
-                   why);
+    e = store_list(s, listing.prefix, "",
+                   &(struct store_lister){catalog_listed, &listing}, why);
     if (e) c->n = 0;
     catalog_judge(c);
     return e;
@@ -154,6 +154,57 @@ void catalog_judge(struct catalog *c)
     for (struct catalog_chain h = {0}; catalog_next(c, &h);) catalog_judge_chain(&h);
 }
 
+/* The position after the last link of this history, strays aside. */
+static size_t catalog_end_of(const struct catalog *c, uint64_t history)
+{
+    size_t low = 0, high = c->chained;
+
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+
+        if (c->links[middle].history <= history)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* Then l is good, and changes the judgement of no other link. */
+static bool catalog_extends(const struct link *l, const struct link *last)
+{
+    return l->kind == LINK_LOG && l->history == last->history && last->good && last->to &&
+           l->from == last->to && l->number > last->number && l->parent == last->sum;
+}
+
+enum err catalog_insert(struct catalog *c, const struct link *l, struct why *why)
+{
+    const size_t at = catalog_end_of(c, l->history);
+    const enum err e = catalog_add(c, l, why);
+
+    if (e) return e;
+    if (at == 0 || !catalog_extends(l, &c->links[at - 1])) {
+        catalog_judge(c);
+        return ERR_OK;
+    }
+    memmove(c->links + at + 1, c->links + at, (c->n - 1 - at) * sizeof *l);
+    c->links[at] = *l;
+    c->links[at].good = c->links[at].inside = true;
+    c->chained++;
+    return ERR_OK;
+}
+
+struct link *catalog_search(const struct catalog *c, const struct link *l)
+{
+    struct link key = *l, *found = NULL;
+
+    for (int stray = 0; c->n > 0 && !found && stray <= 1; stray++) {
+        key.stray = stray;
+        found = bsearch(&key, c->links, c->n, sizeof key, catalog_compare);
+    }
+    return found;
+}
+
 void catalog_forget_removed(struct catalog *c)
 {
     size_t kept = 0;
@@ -176,10 +227,10 @@ uint64_t catalog_first_number(const struct catalog *c)
 
 bool catalog_next(const struct catalog *c, struct catalog_chain *h)
 {
-    size_t first = h->links ? (size_t)(h->links - c->links) + h->n : 0, end = first;
+    size_t first = h->links ? (size_t)(h->links - c->links) + h->n : 0, end;
 
     if (first >= c->chained) return false;
-    while (end < c->chained && c->links[end].history == c->links[first].history) end++;
+    end = catalog_end_of(c, c->links[first].history);
     *h = (struct catalog_chain){&c->links[first], end - first};
     return true;
 }

@@ -39,6 +39,11 @@ MUST_USE enum err catalog_put(struct store *s, const char *name, const struct li
                               int fd, struct why *why);
 /* ERR_NOMEM, ERR_TOO_BIG. */
 MUST_USE enum err catalog_add(struct catalog *c, const struct link *l, struct why *why);
+/* As catalog_add() and catalog_judge(), but quick for a log that extends its history. */
+MUST_USE enum err catalog_insert(struct catalog *c, const struct link *l,
+                                 struct why *why);
+/* The link of the same object in a judged catalog, or NULL. */
+struct link *catalog_search(const struct catalog *c, const struct link *l);
 /* After links were added, or found to be damaged. */
 void catalog_judge(struct catalog *c);
 /* Drop the links that are marked as removed, and judge the rest. */

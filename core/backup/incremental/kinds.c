@@ -65,11 +65,11 @@ static enum err kinds_survey(struct survey *v, struct store *s,
     if (strcmp(v->plain, c->name) != 0) v->listed = NULL;
     catalog_path(v->history, v->plain, NULL);
     names_prefix(v->plain, stamped);
-    e = store_list(s, v->plain, &lister, why);
+    e = store_list(s, v->plain, "", &lister, why);
     if (e && v->listed) catalog_fini(v->listed); /* a partial listing would lose writes */
     v->listed = NULL;                            /* the two prefixes can overlap */
     store_set_timeout(s, (uint64_t)c->timeout_ns);
-    return e ? e : store_list(s, stamped, &lister, why);
+    return e ? e : store_list(s, stamped, "", &lister, why);
 }
 
 enum err kinds_check(struct store *s, const struct archive_config *c,

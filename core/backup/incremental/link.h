@@ -40,6 +40,7 @@ struct link {
 
     uint64_t size; /* not in the name */
     bool removed;  /* from the store, since it was listed */
+    bool unlisted; /* the running scan has not found it yet */
     /* What catalog_judge() finds, but for the first. */
     bool damaged; /* it could not be read */
     bool stray;   /* the history went on from another of this number */

@@ -28,9 +28,10 @@ struct full_object {
 };
 
 struct full {
-    char name[STORE_NAME_MAX + 1]; /* of the object that has the round's index, */
-    struct full_object last;       /* and which that is */
-    bool tried;                    /* to upload, in this process */
+    char name[STORE_NAME_MAX + 1];   /* of the object that has the round's index, */
+    struct full_object last;         /* and which that is */
+    char newest[STORE_NAME_MAX + 1]; /* timestamped name that was listed or uploaded */
+    bool tried;                      /* to upload, in this process */
 };
 
 static uint64_t full_sum(uint64_t size, uint32_t crc)
@@ -181,7 +182,7 @@ static bool full_is_there(struct uploader_round *r, struct full *f,
         metrics_add(r->chore->metrics, METRIC_uploader_num_sum_get_fail, 1);
     }
     if (e || strcmp(id, copy->put.id) != 0) return false;
-    e = names_newest(r->store, r->config, name, &why);
+    e = names_newest(r->store, r->config, "", name, &why);
     if (!e) e = store_version(r->store, name, there.version, &why);
     if (!e)
         e = packing_get(r->store, name, &(struct store_sink){full_compare, &l}, &got,
@@ -338,28 +339,41 @@ static enum err full_make_way(struct uploader_round *r, const struct full *f,
 
 /* --- a round ---------------------------------------------------------------------- */
 
+/* Look for timestamped names after the newest known one. A restore needs the same listing. */
+static void full_list(struct uploader_round *r, struct full *f)
+{
+    char newest[STORE_NAME_MAX + 1];
+    struct why why = {0};
+    const enum err e = names_newest(r->store, r->config, f->newest, newest, &why);
+
+    if (!e) memcpy(f->newest, newest, sizeof newest);
+    if (!e || e == ERR_NOT_FOUND) {
+        r->fault.code = ERR_OK;
+    } else if (e == ERR_INVALID) {
+        r->fault = why;
+        (void)err_wrap(&r->fault, e,
+                       "backups are uploaded, but a restore cannot find them");
+    } else if (e != ERR_CANCELLED) {
+        logger_warn(r->chore->logger, "uploader",
+                    "cannot see whether %s has a backup with a later time: %s", r->where,
+                    why.text);
+    }
+}
+
 /* By the cluster's time, and behind all that are there: a later backup is the newest whatever a
  * clock has said [A6].  The look comes after the listing, so no former leader passes its
  * successor. */
-static enum err full_name(struct uploader_round *r, const struct full *f,
+static enum err full_name(struct uploader_round *r, struct full *f,
                           char name[STORE_NAME_MAX + 1], struct why *why)
 {
-    char newest[STORE_NAME_MAX + 1] = "";
     struct past_mark mark = {0};
-    struct why listing = {0};
 
     if (!r->config->timestamp) return names_now(r->config, 0, "", name, why);
-    if (!r->config->store.no_read_back)
-        listing.code = names_newest(r->store, r->config, newest, &listing);
-    if (listing.code && listing.code != ERR_NOT_FOUND && listing.code != ERR_CANCELLED)
-        logger_warn(r->chore->logger, "uploader",
-                    "cannot see whether %s has a backup with a later time: %s", r->where,
-                    listing.text);
+    if (!r->config->store.no_read_back) full_list(r, f);
     for (int retries = 0; past_look(node_past(r->chore->node), &mark); retries++)
         if (retries == COPY_RETRIES || !chore_sleep(r->chore, COPY_PAUSE_NS))
             return why_set(why, ERR_NOTHING, "not leader");
-    return names_now(r->config, mark.time_ns,
-                     strcmp(newest, f->name) > 0 ? newest : f->name, name, why);
+    return names_now(r->config, mark.time_ns, f->newest, name, why);
 }
 
 static enum err full_upload(struct uploader_round *r, struct full *f,
@@ -385,6 +399,7 @@ static enum err full_upload(struct uploader_round *r, struct full *f,
     if (e == ERR_EXISTS) return err_wrap(why, e, "somebody else has just uploaded");
     if (e) return e;
     memcpy(f->name, name, sizeof name);
+    memcpy(f->newest, name, sizeof name);
     f->last = made;
     r->bytes = copy->size;
     return ERR_OK;
@@ -440,6 +455,7 @@ static enum err full_round(struct uploader_round *r, struct why *why)
 
     metrics_add(r->chore->metrics, METRIC_store_num_provider_checks, 1);
     if (index > r->index) return full_back_up(r, r->own, index, why);
+    if (r->check_is_due && r->fault.code) full_list(r, r->own);
     if (r->check_is_due && index == 0)
         e = full_probe(r, why);
     else if (r->check_is_due && !r->config->store.no_read_back)
@@ -466,7 +482,7 @@ enum err full_fetch(struct restorer_fetch *f, struct why *why)
         .fd = f->fd, .dir = node_scratch_dir(f->chore->node), .stop = &f->chore->stop};
     struct packing_object got = {0};
     char name[STORE_NAME_MAX + 1];
-    enum err e = names_newest(f->store, f->config, name, why);
+    enum err e = names_newest(f->store, f->config, "", name, why);
 
     if (e) return e;
     store_where(f->store, name, f->where);

@@ -65,6 +65,7 @@ static void image_job_run_pack(void *arg)
     snapshot_reader_close(job->reader);
     job->reader = NULL;
     job->result.code = e ? e : object_end(&job->writer, &job->result);
+    job->packed_ns = chore_now_ns();
 }
 
 enum err image_job_pack(struct image_job *job, struct snapshot_reader *reader,

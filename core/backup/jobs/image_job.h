@@ -22,6 +22,7 @@ struct image_job {
     enum image_step step; /* the latest that was started */
     struct link link;     /* from PACK on; sum and size are 0 before UPLOAD */
     struct why result;    /* of the step */
+    uint64_t packed_ns;   /* when PACK last ended */
     uint64_t corrupt_sum; /* of the object that the step found corrupt; 0 = none */
 
     struct chore chore;

@@ -15,7 +15,9 @@
  * adjoining logs, so the chain is restorable at every moment, even if the image never arrives.
  * An image that begins a history or follows a gap is needed, so logs wait for that one.
  *
- * While the store is down nothing piles up here: a round begins by listing it.
+ * Only a new leader lists the whole store. After a failed upload the next round begins by looking
+ * for that one object, so nothing piles up here while the store is down. Objects that others add or
+ * remove are found by a scan, a page at a time (scan.h).
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -30,10 +32,12 @@
 #include "core/base/rand.h"
 #include "core/base/text.h"
 #include "core/backup/jobs/image_job.h"
+#include "core/backup/jobs/pruner.h"
 #include "core/backup/jobs/restorer.h"
 #include "core/backup/jobs/uploader.h"
 #include "core/backup/incremental/origin.h"
 #include "core/backup/incremental/replay.h"
+#include "core/backup/incremental/scan.h"
 #include "core/net/rpc/frame.h"
 #include "core/node/runtime/node.h"
 #include "core/node/duties/past.h"
@@ -41,9 +45,8 @@
 enum {
     CONFIRM_LOOK_NS = 10000000,
     URGENT_BYTES = 16 << 20, /* of the log: more do not wait for the interval */
-    LISTED_A_ROUND = 100, /* objects: where there are more, not each round lists them */
-    REMOVED_A_ROUND = 1000,
-    REMOVED_AT_LEAST = 4,   /* more than a round adds, however slow the store is */
+    LISTED_A_ROUND = 100, /* objects, on average: a longer page is followed by a pause */
+    AGED_A_ROUND = 10000, /* the same for the search for expired objects */
     DEFERRED_MAX = 1 << 16, /* entries; they are uploaded before the log drops them */
     IMAGE_LOOK_MS = 20,
     IMAGE_WAIT_NS = 1000000000, /* logs wait at most this long for an image */
@@ -57,13 +60,17 @@ struct incremental {
     uint32_t made;
 
     struct catalog catalog;
-    uint64_t listed_term; /* in which that was listed; 0: it has to be anew */
-    uint64_t rounds;      /* since then */
-    uint64_t history;     /* that this node wrote last; 0 = none */
+    uint64_t listed_term; /* in which that was listed; 0 = never */
+    struct scan scan;
+    uint64_t scan_pause, expiry_pause; /* rounds to skip */
+    struct link failed_log,
+        failed_image; /* may be in the store nonetheless; sum 0 = none */
+    uint64_t history; /* that this node wrote last; 0 = none */
     uint64_t
         vouched_sum; /* the link of it that it has written, or compared with its log */
     uint64_t damaged_sum; /* one that it could not read */
     uint64_t kept_sum;    /* the base before which everything has expired; 0 = none */
+    struct pruner pruner;
     struct image_job job;
     struct past_mark job_mark; /* at which its image was begun */
     uint64_t job_began_ns;
@@ -87,17 +94,24 @@ static struct link *incremental_newest(const struct incremental *k, bool base)
     return NULL;
 }
 
-/* Leadership is lost, or the node stops. A running upload may finish: its data is committed,
- * and the logs that follow it may be in the store. */
+/* A running upload may finish: its data is committed, and the logs that follow it may be in the
+ * store. */
+static void incremental_end_image(struct incremental *k, bool stopping)
+{
+    if (k->job.step == IMAGE_IDLE) return;
+    if (!stopping && k->job.step == IMAGE_UPLOAD && !image_job_wait(&k->job, 0)) return;
+    if (k->job.step == IMAGE_UPLOAD) k->failed_image = k->job.link;
+    image_job_reset(&k->job);
+    if (k->job.corrupt_sum) k->damaged_sum = k->job.corrupt_sum;
+}
+
+/* Leadership is lost, or the node stops. */
 static void incremental_rest(struct uploader_round *r, bool stopping)
 {
     struct incremental *k = r->own;
 
-    if (k->job.step == IMAGE_IDLE) return;
-    if (!stopping && k->job.step == IMAGE_UPLOAD && !image_job_wait(&k->job, 0)) return;
-    image_job_reset(&k->job);
-    if (k->job.corrupt_sum) k->damaged_sum = k->job.corrupt_sum;
-    k->listed_term = 0;
+    pruner_collect(&k->pruner, &k->catalog, true);
+    incremental_end_image(k, stopping);
 }
 
 /* --- where the history ends --------------------------------------------------------- */
@@ -163,20 +177,74 @@ static void incremental_find_history(struct incremental *k)
     k->chain = best;
 }
 
+/* After a listing, which may have added the damaged link. */
 static void incremental_mark_damaged(struct incremental *k)
 {
-    if (!k->damaged_sum) return;
-    for (size_t i = 0; i < k->catalog.n; i++)
-        k->catalog.links[i].damaged = k->catalog.links[i].sum == k->damaged_sum;
-    catalog_judge(&k->catalog);
+    bool changed = false;
+
+    for (size_t i = 0; k->damaged_sum && i < k->catalog.n; i++) {
+        struct link *l = &k->catalog.links[i];
+
+        changed |= l->damaged != (l->sum == k->damaged_sum);
+        l->damaged = l->sum == k->damaged_sum;
+    }
+    if (changed) catalog_judge(&k->catalog);
 }
 
-static enum err incremental_list(struct incremental *k, struct why *why)
+static enum err incremental_list_all(struct incremental *k, struct why *why)
 {
-    enum err e = catalog_list(&k->catalog, k->r->store, k->r->config->name, why);
+    pruner_collect(&k->pruner, &k->catalog, true);
+    k->scan.running = false;
+    k->failed_log.sum = k->failed_image.sum = k->expiry_pause = 0;
+    const enum err e = catalog_list(&k->catalog, k->r->store, k->r->config->name, why);
 
+    k->scan_pause = k->catalog.n / LISTED_A_ROUND;
+    return e;
+}
+
+static enum err incremental_look_up(struct incremental *k, struct link *failed,
+                                    struct why *why)
+{
+    if (!failed->sum) return ERR_OK;
+    const enum err e =
+        scan_look_up(&k->catalog, k->r->store, k->r->config->name, failed, why);
+
+    if (!e) failed->sum = 0;
+    return e;
+}
+
+static bool incremental_has_failed_upload(const struct incremental *k)
+{
+    return k->failed_log.sum || k->failed_image.sum;
+}
+
+static bool incremental_page_is_due(struct incremental *k)
+{
+    if (!image_job_wait(&k->job, 0)) return false; /* logs must share the link already */
+    if (k->scan_pause > 0) {
+        k->scan_pause--;
+        return false;
+    }
+    return k->scan.running || k->r->check_is_due ||
+           uploader_needed_index(k->r) != k->mark.data_index;
+}
+
+/* Bring the catalog up to date. */
+static enum err incremental_list(struct incremental *k, uint64_t term, struct why *why)
+{
+    enum err e = ERR_OK;
+
+    pruner_collect(&k->pruner, &k->catalog, false);
+    if (k->listed_term != term) {
+        e = incremental_list_all(k, why);
+    } else if (incremental_has_failed_upload(k)) {
+        e = incremental_look_up(k, &k->failed_log, why);
+        if (!e) e = incremental_look_up(k, &k->failed_image, why);
+    } else if (incremental_page_is_due(k)) {
+        e = scan_page(&k->scan, &k->catalog, k->r->store, k->r->config->name, why);
+        k->scan_pause = (e ? k->catalog.n : k->scan.listed) / LISTED_A_ROUND;
+    }
     incremental_mark_damaged(k);
-    k->rounds = 0;
     return e ? err_wrap(why, e, "listing what is there") : ERR_OK;
 }
 
@@ -188,24 +256,16 @@ static enum err incremental_mark(struct incremental *k)
     return e;
 }
 
-static bool incremental_listing_is_due(struct incremental *k)
-{
-    if (!image_job_wait(&k->job, 0)) return false; /* logs must share the link already */
-    return ++k->rounds > k->catalog.n / LISTED_A_ROUND &&
-           (k->r->check_is_due || uploader_needed_index(k->r) != k->mark.data_index);
-}
-
 /* The mark comes after the listing: so nothing there is ahead of a leader. */
 static enum err incremental_begin(struct incremental *k, struct why *why)
 {
     struct node_progress p;
-    enum err e = ERR_OK;
+    enum err e;
 
     node_progress(k->node, &p);
     if (p.term != k->mark.term) k->history = 0;
-    if (p.term != k->job_mark.term) incremental_rest(k->r, false);
-    if (k->listed_term != p.term || incremental_listing_is_due(k))
-        e = incremental_list(k, why);
+    if (p.term != k->job_mark.term) incremental_end_image(k, false);
+    e = incremental_list(k, p.term, why);
     k->log_bytes = past_log_bytes(node_past(k->node));
     if (!e) e = incremental_mark(k);
     if (e) return e;
@@ -325,11 +385,8 @@ static enum err incremental_confirm(struct incremental *k, const struct past_mar
 static enum err incremental_record(struct incremental *k, const struct link *l,
                                    struct why *why)
 {
-    const struct link *listed = catalog_find(&k->chain, l->number);
-
-    if (!(listed && listed->sum == l->sum) && catalog_add(&k->catalog, l, why))
+    if (!catalog_search(&k->catalog, l) && catalog_insert(&k->catalog, l, why))
         return why->code;
-    catalog_judge(&k->catalog);
     k->history = l->history;
     k->r->bytes += l->size;
     incremental_find_history(k);
@@ -345,7 +402,7 @@ static enum err incremental_upload_log(struct incremental *k,
     if (e) return e;
     e = catalog_put(k->r->store, k->r->config->name, &w->link, w->fd, why);
     if (!e) e = incremental_record(k, &w->link, why);
-    if (e) k->listed_term = 0; /* it may be there all the same */
+    if (e) k->failed_log = w->link;
     return e;
 }
 
@@ -522,7 +579,7 @@ static enum err incremental_advance_image(struct incremental *k, struct why *why
     }
     if (job->step == IMAGE_LEARN && (job->corrupt_sum || e == ERR_UNSUPPORTED))
         return incremental_pack_image(k, LINK_BASE, why);
-    if (e && job->step == IMAGE_UPLOAD) k->listed_term = 0; /* it may have arrived */
+    if (e && job->step == IMAGE_UPLOAD) k->failed_image = job->link;
     if (e) return why_set(why, e, "%s", job->result.text);
     if (job->step == IMAGE_LEARN) return incremental_begin_image(k, why);
     if (job->step == IMAGE_PACK) {
@@ -530,7 +587,10 @@ static enum err incremental_advance_image(struct incremental *k, struct why *why
         return e ? e : image_job_upload(job, why);
     }
     e = incremental_record(k, &job->link, why);
-    if (e) return e;
+    if (e) {
+        k->failed_image = job->link;
+        return e;
+    }
     incremental_say_image(k, &job->link);
     k->r->began_ns = MIN(k->r->began_ns, k->job_began_ns);
     k->image_after_ns = 0;
@@ -567,7 +627,17 @@ static enum err incremental_await_image(struct incremental *k, struct why *why)
     return e;
 }
 
-/* A store that lists but takes nothing must not have the node copy its data all the time. */
+/* A store that lists but takes nothing must not have the node copy its data all the time. Waiting
+ * for a store in an outage costs nothing, so only the time to pack counts then. */
+static uint64_t incremental_image_pause_ns(const struct incremental *k, enum err e)
+{
+    const bool outage = e == ERR_UNREACHABLE || e == ERR_TIMEOUT;
+    const uint64_t end_ns =
+        outage ? MAX(k->job.packed_ns, k->job_began_ns) : chore_now_ns();
+
+    return IMAGE_PAUSES * (end_ns - k->job_began_ns);
+}
+
 static enum err incremental_add_image(struct incremental *k, struct why *why)
 {
     uint64_t now_ns = chore_now_ns();
@@ -579,14 +649,13 @@ static enum err incremental_add_image(struct incremental *k, struct why *why)
         k->job_began_ns = now_ns;
         e = incremental_begin_image(k, why);
     } else if (k->job_mark.term != k->mark.term) {
-        return ERR_OK; /* an upload of an earlier term: incremental_rest() ends it */
+        return ERR_OK; /* an upload of an earlier term: incremental_end_image() ends it */
     }
     if (!e) e = incremental_await_image(k, why);
     if (!e) return ERR_OK;
     image_job_reset(&k->job);
-    now_ns = chore_now_ns();
     k->image_after_ns = e != ERR_NOT_LEADER && e != ERR_BUSY
-                            ? now_ns + IMAGE_PAUSES * (now_ns - k->job_began_ns)
+                            ? chore_now_ns() + incremental_image_pause_ns(k, e)
                             : 0;
     k->image_failure = *why;
     k->image_failure.code = e;
@@ -595,69 +664,29 @@ static enum err incremental_add_image(struct incremental *k, struct why *why)
 
 /* --- a round ------------------------------------------------------------------------ */
 
-struct removal {
-    struct incremental *k;
-    unsigned n;
-    uint64_t until_ns;       /* then the rest waits, so that the next log is not late */
-    unsigned unsaid;         /* of one history, and not logged yet */
-    const struct link *last; /* of those */
-    struct why why;
-};
-
-static void incremental_say_removed(struct removal *m)
-{
-    char time[TEXT_TIME_MAX];
-
-    if (m->unsaid == 0) return;
-    text_time(time, m->last->time_ns);
-    logger_info(m->k->r->chore->logger, "uploader",
-                "removed %u old objects of history %016" PRIx64
-                ", up to %s (entry %" PRIu64 ")",
-                m->unsaid, m->last->history, time, m->last->to);
-    m->unsaid = 0;
-}
-
-static bool incremental_remove(void *arg, const struct link *l)
-{
-    struct removal *m = arg;
-    char path[STORE_NAME_MAX + 1];
-
-    catalog_path(path, m->k->r->config->name, l);
-    m->why.code = store_delete(m->k->r->store, path, &m->why);
-    if (m->last && m->last->history != l->history) incremental_say_removed(m);
-    if (!m->why.code) {
-        m->k->catalog.links[l - m->k->catalog.links].removed = true;
-        m->last = l;
-        m->unsaid++;
-    }
-    if (++m->n == REMOVED_A_ROUND || m->why.code) return false;
-    return m->n < REMOVED_AT_LEAST || chore_now_ns() < m->until_ns;
-}
-
 /* While an image is in progress or failing, a listed base may be corrupt and must not displace a
  * good one. So only a settled round expires more, and the others continue its deletions. */
-static enum err incremental_expire(struct incremental *k, bool settled, struct why *why)
+static void incremental_expire(struct incremental *k, bool settled)
 {
     const struct archive_config *c = k->r->config;
     struct catalog_keep keep = {.for_ns = (uint64_t)c->keep_for_ns,
                                 .bases = c->keep_bases,
                                 .base_sum = settled ? 0 : k->kept_sum};
-    struct removal m = {.k = k,
-                        .until_ns = chore_now_ns() + (uint64_t)c->interval_ns / 2};
 
-    if (!settled && !k->kept_sum) return ERR_OK;
+    if (!settled && !k->kept_sum) return;
     if (k->end_sum != catalog_last(&k->chain)->sum) {
         k->end_sum = catalog_last(&k->chain)->sum;
         k->end_seen_ns = chore_now_ns();
     }
+    if (!pruner_is_ready(&k->pruner)) return;
+    if (k->expiry_pause > 0) {
+        k->expiry_pause--;
+        return;
+    }
     keep.rested_ns = chore_now_ns() - k->end_seen_ns;
     k->kept_sum = catalog_expire(&k->catalog, &k->chain, &keep, k->mark.time_ns,
-                                 incremental_remove, &m);
-    incremental_say_removed(&m);
-    if (m.n > 0) catalog_forget_removed(&k->catalog);
-    if (!m.why.code) return ERR_OK;
-    return why_set(why, m.why.code,
-                   "all is uploaded, but what is old cannot be removed: %s", m.why.text);
+                                 pruner_add, &k->pruner);
+    if (!pruner_start(&k->pruner)) k->expiry_pause = k->catalog.n / AGED_A_ROUND;
 }
 
 /* The entries go on while an image cannot be made. */
@@ -668,7 +697,8 @@ static enum err incremental_go_on(struct incremental *k, struct why *why)
     struct why log = {0};
 
     if (k->job.step != IMAGE_IDLE && !incremental_logs_may_pass(k)) return ERR_NOTHING;
-    if (k->chain.n == 0 || k->listed_term == 0 || e == ERR_NOT_LEADER) return e;
+    if (k->chain.n == 0 || incremental_has_failed_upload(k) || e == ERR_NOT_LEADER)
+        return e;
     log.code = incremental_add_log(k, &log);
     if (e) return e;
     if (log.code == ERR_NOT_FOUND && !due) e = incremental_add_image(k, why);
@@ -688,11 +718,11 @@ static enum err incremental_round(struct uploader_round *r, struct why *why)
         if (!e) r->index = catalog_last(&k->chain)->to;
         /* Every round that adds objects also deletes, or expired ones would pile up. */
         if (!e)
-            e = incremental_expire(k, k->job.step == IMAGE_IDLE, why);
-        else if (e != ERR_NOT_LEADER && r->bytes > 0 && k->listed_term)
-            (void)incremental_expire(k, false, &(struct why){0});
+            incremental_expire(k, k->job.step == IMAGE_IDLE);
+        else if (e != ERR_NOT_LEADER && r->bytes > 0 && !incremental_has_failed_upload(k))
+            incremental_expire(k, false);
     }
-    if (e) k->listed_term = 0;
+    r->fault = k->pruner.failure;
     if (!e && r->bytes == 0)
         metrics_add(r->chore->metrics, METRIC_uploader_num_uploads_skipped, 1);
     /* Snapshots wait for a load, which is no failure. */
@@ -729,7 +759,10 @@ static enum err incremental_start(struct uploader_round *r, struct why *why)
     /* New recipients get a new base, so that restoring from there on needs no old key. */
     if (r->config->store.keys) k->made ^= age_recipients_checksum(r->config->store.keys);
     past_keep_log(node_past(k->node)); /* on all nodes: any may lead next */
-    return image_job_init(&k->job, r->config, why);
+    const enum err e = image_job_init(&k->job, r->config, why);
+    const enum err pruning = pruner_init(&k->pruner, r->config, r->chore->logger, why);
+
+    return pruning ? pruning : e;
 }
 
 static void incremental_end(void *own)
@@ -737,6 +770,7 @@ static void incremental_end(void *own)
     struct incremental *k = own;
 
     catalog_fini(&k->catalog);
+    pruner_fini(&k->pruner);
     image_job_fini(&k->job);
     free(k);
 }

@@ -75,6 +75,11 @@ enum err restorer_open_file(struct restorer **out, const char *path,
     return ERR_OK;
 }
 
+void restorer_log_retry(void *logger, const struct why *failure)
+{
+    logger_warn(logger, "restore", "retrying a request to the store: %s", failure->text);
+}
+
 enum err restorer_open(struct restorer **out, const char *path, struct logger *logger,
                        struct metrics *metrics, struct why *why)
 {
@@ -88,6 +93,8 @@ enum err restorer_open(struct restorer **out, const char *path, struct logger *l
     archive_config_warn(&r->config, path, logger);
     if (r->config.mode == ARCHIVE_FULL && *r->config.until)
         return why_set(why, ERR_INVALID, "\"until\" needs \"mode\": \"incremental\"");
+    r->config.store.on_retry = restorer_log_retry;
+    r->config.store.on_retry_arg = logger;
     e = link_parse_until(&until, r->config.until, r->config.history, why);
     if (!e) e = store_open(&r->fetch.store, &r->config.store, &r->chore.stop, why);
     if (e) return e;

@@ -49,6 +49,9 @@ bool restorer_stop(struct restorer *r, uint64_t ms);
 void restorer_free(struct restorer *r);
 void restorer_status(struct restorer *r, struct doc *root, struct doc *figures);
 
+/* For store_options.on_retry: a warning to that logger. */
+void restorer_log_retry(void *logger, const struct why *failure);
+
 /* --- for the modes ---------------------------------------------------------------- */
 
 struct restorer_fetch {

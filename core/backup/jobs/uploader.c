@@ -20,6 +20,8 @@
     UINT64_C(300000000000) /* nor does that of a node that is restarted daily */
 #define CHECK_PAUSE_MAX_NS UINT64_C(240000000000)
 
+enum { ABOUT_UPLOADS = 1, ABOUT_FAULT };
+
 struct uploader {
     struct chore chore;
     struct archive_config config;
@@ -35,9 +37,22 @@ struct uploader {
         uint64_t upload_ns, took_ns, index;
         uint64_t current_ns; /* what was written before it is in the store */
         uint64_t failures;   /* in a row, while it leads */
-        struct why failure;
+        struct why failure;  /* also of a request that is still being retried */
     } last;
 };
+
+/* On the thread of any of the uploader's stores. Retries can last a minute, and the operator
+ * should not have to wait for their end. */
+static void uploader_on_retry(void *arg, const struct why *failure)
+{
+    struct uploader *u = arg;
+
+    logger_warn(u->chore.logger, "uploader", "retrying a request to %s: %s", u->where,
+                failure->text);
+    pthread_mutex_lock(&u->chore.lock);
+    u->last.failure = *failure;
+    pthread_mutex_unlock(&u->chore.lock);
+}
 
 enum err uploader_open(struct uploader **out, const char *path, struct logger *logger,
                        struct metrics *metrics, struct why *why)
@@ -53,6 +68,8 @@ enum err uploader_open(struct uploader **out, const char *path, struct logger *l
     if (e) return e;
     archive_config_warn(&u->config, path, logger);
     u->mode = u->config.mode == ARCHIVE_FULL ? &full_backups : &incremental_backups;
+    u->config.store.on_retry = uploader_on_retry;
+    u->config.store.on_retry_arg = u;
     e = store_open(&u->round.store, &u->config.store, &u->chore.stop, why);
     if (!e) store_where(u->round.store, u->config.name, u->where);
     return e;
@@ -72,11 +89,27 @@ static void uploader_failed(struct uploader *u, const struct why *why)
 {
     char more[REPEATS_MORE];
 
-    if (repeats_tell(&u->said, 1, why->code, chore_now_ns() / 1000000, more))
+    if (repeats_tell(&u->said, ABOUT_UPLOADS, why->code, chore_now_ns() / 1000000, more))
         logger_error(u->chore.logger, "uploader", "failed to upload to %s: %s%s",
                      u->where, why->text, more);
     uploader_note(u, why);
     metrics_add(u->chore.metrics, METRIC_uploader_num_uploads_fail, 1);
+}
+
+/* A fault counts as a failure in /status and for the alert, but the data is in the store. */
+static void uploader_note_fault(struct uploader *u)
+{
+    const struct why *fault = &u->round.fault;
+    char more[REPEATS_MORE];
+
+    uploader_note(u, fault->code ? fault : NULL);
+    if (!fault->code)
+        (void)repeats_forget(&u->said, ABOUT_FAULT);
+    else if (repeats_tell(&u->said, ABOUT_FAULT, fault->code, chore_now_ns() / 1000000,
+                          more))
+        logger_error(u->chore.logger, "uploader",
+                     "the backup in %s needs attention: %s%s", u->where, fault->text,
+                     more);
 }
 
 uint64_t uploader_needed_index(const struct uploader_round *r)
@@ -108,8 +141,8 @@ static void uploader_succeeded(struct uploader *u, uint64_t began_wall_ns,
     struct metrics *m = u->chore.metrics;
     uint64_t bytes = u->round.bytes, index = uploader_covered_index(u);
 
-    (void)repeats_forget(&u->said, 1);
-    uploader_note(u, NULL);
+    (void)repeats_forget(&u->said, ABOUT_UPLOADS);
+    uploader_note_fault(u);
     pthread_mutex_lock(&u->chore.lock);
     u->last.current_ns = began_wall_ns;
     u->last.index = index;
@@ -257,7 +290,7 @@ void uploader_status(struct uploader *u, struct doc *root, struct doc *figures)
     doc_add_time(d, "last_upload_time", u->last.upload_ns / 1000000000 * 1000000000);
     doc_add_duration(d, "last_upload_duration", (int64_t)u->last.took_ns);
     doc_addf(d, "last_index", "%llu", (unsigned long long)u->last.index);
-    if (u->last.failures) doc_add_text(d, "last_error", u->last.failure.text);
+    if (*u->last.failure.text) doc_add_text(d, "last_error", u->last.failure.text);
     doc_add_uint(figures, "backup_success", u->last.current_ns / 1000000000);
     doc_add_uint(figures, "backup_upload", u->last.upload_ns / 1000000000);
     doc_add_real(figures, "backup_duration", (double)u->last.took_ns / 1e9);

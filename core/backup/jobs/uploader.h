@@ -44,8 +44,9 @@ struct uploader_round {
     bool
         check_is_due; /* otherwise a round with nothing to upload leaves the store alone */
 
-    uint64_t index; /* the store has all up to this entry; stays from round to round */
-    uint64_t bytes; /* uploaded in this one; 0: there was nothing to do */
+    uint64_t index;   /* the store has all up to this entry; stays from round to round */
+    struct why fault; /* needs an operator although the round succeeded; also stays */
+    uint64_t bytes;   /* uploaded in this one; 0: there was nothing to do */
     uint64_t
         began_ns; /* of this round, or earlier if it completes an upload begun then */
 };

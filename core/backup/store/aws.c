@@ -206,6 +206,8 @@ static enum err aws_from_instance(struct asking *a, struct why *why)
     len = (int)strlen(at) - (at[strlen(at) - 1] == '/');
     e = aws_ask_near(a, "PUT", bucket_text(c, "%.*s/latest/api/token", len, at),
                      "X-aws-ec2-metadata-token-ttl-seconds: 300", why);
+    const bool token_refused = e == ERR_UNREACHABLE && c->a.status != 0;
+
     /* With a hop limit of 1 the token never reaches a container; IMDSv1 needs none. */
     if (e && aws_setting_is_true(&a->profile, "AWS_EC2_METADATA_V1_DISABLED",
                                  "ec2_metadata_v1_disabled"))
@@ -215,10 +217,12 @@ static enum err aws_from_instance(struct asking *a, struct why *why)
                             aws_trim((char *)c->a.body.data));
     roles = bucket_text(c, "%.*s/latest/meta-data/iam/security-credentials/", len, at);
     e = aws_ask_near(a, "GET", roles, token, why);
-    if (!token && c->a.status == 401)
+    if (!token && c->a.status == 401) {
+        a->bucket->misconfigured = !token_refused;
         return why_set(
             why, ERR_UNREACHABLE,
             "the metadata service requires a token, but none arrived; " HOP_LIMIT);
+    }
     if (e) return c->a.status == 404 || !token ? ERR_NOT_FOUND : e;
     c->a.body.data[strcspn((char *)c->a.body.data, "\r\n")] = '\0';
     e = aws_ask_near(
@@ -256,6 +260,10 @@ enum err aws_find_keys(struct aws_keys *k, struct bucket *b, const char *region,
         if (e && e != ERR_NOT_FOUND) err_wrap(why, e, "keys of %s", sources[i].name);
     }
     arena_fini(&arena);
+    /* An unreachable metadata service looks like a machine without one. */
+    k->overdue = *k->id && (e == ERR_UNREACHABLE || e == ERR_TIMEOUT ||
+                            (e == ERR_NOT_FOUND && *k->token));
+    if (k->overdue) e = ERR_OK;
     if (!e) k->until_ns = now_ns + KEEP_NS;
     if (e != ERR_NOT_FOUND) return e;
     return why_set(

@@ -11,9 +11,11 @@
 struct aws_keys { /* all zero: none yet */
     char id[256], secret[512], token[16 << 10];
     uint64_t until_ns; /* then they are looked for again */
+    bool overdue;      /* kept because their source was unreachable */
 };
 
-/* Have k hold keys that are good now.  ERR_UNAUTHORIZED: there are none. */
+/* Have k hold keys that are good now.  While their source is unreachable the previous keys
+ * stay, until the caller clears id.  ERR_UNAUTHORIZED: there are none. */
 MUST_USE enum err aws_find_keys(struct aws_keys *k, struct bucket *b, const char *region,
                                 struct why *why);
 

@@ -45,6 +45,15 @@ static char *aws_strip_comment(char *line)
     return aws_trim(line);
 }
 
+static char *aws_unquote(char *value)
+{
+    size_t len = strlen(value);
+
+    if (len < 2 || !strchr("\"'", *value) || value[len - 1] != *value) return value;
+    value[len - 1] = '\0';
+    return value + 1;
+}
+
 /* Add the keys of one INI section. A key without a value opens an indented block. */
 static void aws_parse_section(struct aws_profile *p, char *text, const char *kind,
                               const char *name)
@@ -72,7 +81,7 @@ static void aws_parse_section(struct aws_profile *p, char *text, const char *kin
         if (indent <= block_indent) block = "";
         snprintf(key, sizeof key, "%s%s%s", block, *block ? "." : "", aws_trim(line));
         if (*value) {
-            doc_add_text(p->values, key, aws_trim(value));
+            doc_add_text(p->values, key, aws_unquote(aws_trim(value)));
         } else if (!*block) {
             block = line;
             block_indent = indent;

@@ -6,13 +6,25 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "core/base/clock.h"
 #include "core/base/mask.h"
+#include "core/base/rand.h"
 #include "core/base/text.h"
 
-enum { TRIES = 3, FIRST_PAUSE_MS = 200, LOOK_MS = 20, VERSION_MAX = 200 };
+enum {
+    FEW_TRIES =
+        3, /* then a failure is reported, or ends a request that has little chance */
+    FIRST_PAUSE_MS = 200,
+    LONGEST_PAUSE_MS = 3200,
+    FOLLOW_UP_MS =
+        2000, /* a request that fails so soon after another gave up does not wait again */
+    LOOK_MS = 20,
+    VERSION_MAX = 200
+};
 
 enum err bucket_configure(struct bucket *b, const char *given, const char *ca,
                           struct why *why)
@@ -167,6 +179,21 @@ static bool bucket_is_here(const char *url)
             strncmp(host + 3, "localhost", 9) == 0);
 }
 
+/* Retry-After is a number of seconds or a date (RFC 9110, section 10.2.3). */
+static uint64_t bucket_retry_after_ms(const struct web_answer *a)
+{
+    const char *value = web_header(a, "Retry-After");
+    struct tm tm = {0};
+    long long seconds;
+
+    if (!value) return 0;
+    if (strptime(value, "%a, %d %b %Y %H:%M:%S GMT", &tm))
+        seconds = timegm(&tm) - time(NULL);
+    else
+        seconds = strtoll(value, NULL, 10);
+    return (uint64_t)MAX(0, MIN(seconds, INT32_MAX)) * 1000;
+}
+
 enum err bucket_exchange(struct bucket *b, struct bucket_call *c, bool direct,
                          struct why *why)
 {
@@ -192,7 +219,10 @@ enum err bucket_exchange(struct bucket *b, struct bucket_call *c, bool direct,
 
         if (q.total_ms == 0 || left_ms < q.total_ms) q.total_ms = left_ms;
     }
-    return web_call(b->web, &q, &c->a, why);
+    e = web_call(b->web, &q, &c->a, why);
+    b->retry_after_ms = bucket_retry_after_ms(&c->a);
+    b->misconfigured = c->a.misconfigured;
+    return e;
 }
 
 enum err bucket_refused(const struct bucket_call *c, const char *said, struct why *why)
@@ -209,17 +239,62 @@ enum err bucket_refused(const struct bucket_call *c, const char *said, struct wh
     return why_set(why, e, "HTTP %d%s%s", status, *brief ? ": " : "", brief);
 }
 
-bool bucket_again(struct bucket *b, enum err e, unsigned *tries)
+enum err bucket_unconfirmed(const struct bucket *b, struct why *why)
 {
-    const uint32_t silence_ms = b->store->silence_ms;
+    if (!b->store->o->no_read_back) return ERR_OK;
+    return why_set(why, ERR_UNREACHABLE, "the store did not confirm the upload");
+}
 
-    if ((e != ERR_UNREACHABLE && e != ERR_TIMEOUT) || ++*tries == TRIES) return false;
-    if (silence_ms && clock_real_ms() - b->progress_ms >= silence_ms) return false;
-    for (unsigned ms = 0; ms < FIRST_PAUSE_MS * *tries * *tries; ms += LOOK_MS) {
-        if (store_go_on(b->store, NULL)) break; /* which the next try says */
-        (void)poll(NULL, 0, LOOK_MS);
+enum err bucket_cannot_list(const struct bucket *b, struct why *why)
+{
+    const char *bucket = b->store->o->bucket;
+    const struct why cause = why ? *why : (struct why){0};
+
+    return why_set(
+        why, ERR_INVALID,
+        "%s (listing the bucket failed: if \"endpoint\" ends with the bucket's "
+        "name, remove it there, and put \"%s/\" before the object's path to "
+        "reach the existing backups)",
+        cause.text, bucket);
+}
+
+/* Between half and all of a pause that doubles with each attempt. */
+static uint64_t bucket_backoff_ms(unsigned tries)
+{
+    uint64_t ms = FIRST_PAUSE_MS;
+
+    while (--tries > 0 && ms < LONGEST_PAUSE_MS) ms *= 2;
+    return ms - rand_entropy() % (ms / 2);
+}
+
+bool bucket_again(struct bucket *b, enum err *e, unsigned *tries, struct why *why)
+{
+    const struct store *s = b->store;
+    const uint64_t now_ms = clock_real_ms();
+    uint64_t end_ms, pause_ms;
+    enum err ended;
+
+    if (*e != ERR_UNREACHABLE && *e != ERR_TIMEOUT) return false;
+    /* A first attempt may have sent data for minutes, which is no silence. */
+    if (++*tries == 1 && !(*e == ERR_TIMEOUT && s->silence_ms)) b->progress_ms = now_ms;
+    end_ms = b->progress_ms + (s->silence_ms ? s->silence_ms : WEB_STALL_MS);
+    if (now_ms >= end_ms) {
+        b->gave_up_ms = now_ms;
+        return false;
     }
-    return true;
+    if (*tries >= FEW_TRIES &&
+        (b->misconfigured ||
+         (b->gave_up_ms && b->progress_ms - b->gave_up_ms < FOLLOW_UP_MS)))
+        return false;
+    if (*tries == FEW_TRIES && why && s->o->on_retry)
+        s->o->on_retry(s->o->on_retry_arg, why);
+    pause_ms = bucket_backoff_ms(*tries) + b->retry_after_ms;
+    end_ms = MIN(end_ms, now_ms + pause_ms);
+    while (!(ended = store_go_on(s, NULL)) && clock_real_ms() < end_ms)
+        (void)poll(NULL, 0, LOOK_MS);
+    /* At a deadline, the store's own error says more. */
+    if (ended == ERR_CANCELLED || (ended && *e == ERR_TIMEOUT)) *e = store_go_on(s, why);
+    return !ended;
 }
 
 enum err bucket_ask(struct bucket *b, struct bucket_call *c, struct why *why)
@@ -232,7 +307,7 @@ enum err bucket_ask(struct bucket *b, struct bucket_call *c, struct why *why)
     do {
         e = b->ask(b, c, why);
         c->n_headers = n_headers;
-    } while (bucket_again(b, e, &tries));
+    } while (bucket_again(b, &e, &tries, why));
     return e;
 }
 
@@ -307,7 +382,8 @@ enum err bucket_get(struct bucket *b, struct bucket_call *c,
             tries = 0;
             b->progress_ms = clock_real_ms();
         }
-    } while (!d.refused && (d.given == 0 || *d.version) && bucket_again(b, e, &tries));
+    } while (!d.refused && (d.given == 0 || *d.version) &&
+             bucket_again(b, &e, &tries, why));
     c->q.arg = NULL;
     return e;
 }

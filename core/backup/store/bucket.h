@@ -38,7 +38,11 @@ struct bucket {
     struct arena arena;   /* of texts that last */
     const char *endpoint; /* with its scheme, without a final "/"; "" = none is given */
     const char *ca_file;  /* "" = the system's CAs */
-    uint64_t progress_ms; /* when the request began, or its last useful attempt ended */
+    uint64_t progress_ms; /* from which the limit on silence counts */
+    uint64_t gave_up_ms;  /* when that limit last ended a request */
+    /* Of the latest attempt: */
+    uint64_t retry_after_ms; /* the pause that its response demands */
+    bool misconfigured;      /* it failed in a way that waiting is unlikely to cure */
     /* One try: log in, bucket_exchange(), and turn a refusal into an error.  That is
      * ERR_UNREACHABLE or ERR_TIMEOUT if it may pass. */
     enum err (*ask)(struct bucket *b, struct bucket_call *c, struct why *why);
@@ -70,9 +74,17 @@ MUST_USE enum err bucket_exchange(struct bucket *b, struct bucket_call *c, bool 
 MUST_USE enum err bucket_refused(const struct bucket_call *c, const char *said,
                                  struct why *why);
 
-/* After a try that ended with e: is another one due?  Then this has paused.  *tries begins at
- * 0. */
-bool bucket_again(struct bucket *b, enum err e, unsigned *tries);
+/* The result of an upload whose successful response does not describe the object: a transient
+ * failure, unless reading it back will tell. */
+MUST_USE enum err bucket_unconfirmed(const struct bucket *b, struct why *why);
+/* Add the usual cause to why, for a response that shows that the listing's URL is wrong.
+ * Returns ERR_INVALID. */
+MUST_USE enum err bucket_cannot_list(const struct bucket *b, struct why *why);
+
+/* The retry policy of all requests [backup-config#retries].  After an attempt that ended with
+ * *e, pause and return true if another is due.  A stop or a deadline ends the pause, and may
+ * replace *e.  *tries is 0 at first, and again after progress. */
+bool bucket_again(struct bucket *b, enum err *e, unsigned *tries, struct why *why);
 /* b->ask() until it succeeds or is given up. */
 MUST_USE enum err bucket_ask(struct bucket *b, struct bucket_call *c, struct why *why);
 /* The same for a GET whose body goes to sink. */

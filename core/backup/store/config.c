@@ -8,9 +8,15 @@
 #include "core/backup/store/config_keys.h"
 #include "core/base/fields.h"
 #include "core/base/logger.h"
+#include "core/base/text.h"
 
 enum { PART_MIN = 5 << 20, INCREMENTAL_NAME_MAX = 780, UNKNOWN_MAX = 200 };
 #define HOUR_NS INT64_C(3600000000000)
+
+#define SUB_KEYS                                                                         \
+    "bucket path name endpoint ca_cert_file region access_key_id secret_access_key "     \
+    "force_path_style part_size credentials_path project_id dir"
+#define SSE_KEYS "server_side_encryption sse_kms_key_id" /* other stores warn of them */
 
 static enum err config_need(const char *value, const char *key, struct why *why)
 {
@@ -30,6 +36,29 @@ static enum err config_read_bucket(struct archive_config *c, const struct doc *s
     return e ? e : config_need(c->name, name_key, why);
 }
 
+static enum err config_read_sse(struct store_options *o, const struct doc *sub,
+                                struct why *why)
+{
+    const struct doc *mode = fields_get(sub, "server_side_encryption");
+    enum err e = fields_text(&o->sse_key_id, sub, "sse_kms_key_id", why);
+
+    if (!e && mode && !config_is_off(mode))
+        e = fields_text(&o->sse, sub, "server_side_encryption", why);
+    if (e) return e;
+    const bool kms =
+        strcmp(o->sse, "aws:kms") == 0 || strcmp(o->sse, "aws:kms:dsse") == 0;
+
+    if (*o->sse && !kms && strcmp(o->sse, "AES256") != 0)
+        return why_set(why, ERR_INVALID,
+                       "\"server_side_encryption\" must be \"AES256\", \"aws:kms\" or "
+                       "\"aws:kms:dsse\"");
+    if (*o->sse_key_id && (!kms || !text_is_plain(o->sse_key_id)))
+        return why_set(why, ERR_INVALID,
+                       "\"sse_kms_key_id\" must be one line, and needs "
+                       "\"server_side_encryption\": \"aws:kms\" or \"aws:kms:dsse\"");
+    return ERR_OK;
+}
+
 static enum err config_read_s3(struct archive_config *c, const struct doc *sub,
                                struct why *why)
 {
@@ -41,6 +70,7 @@ static enum err config_read_s3(struct archive_config *c, const struct doc *sub,
     if (!e) e = fields_text(&o->access_key_id, sub, "access_key_id", why);
     if (!e) e = fields_text(&o->secret_access_key, sub, "secret_access_key", why);
     if (!e) e = fields_bool(&o->force_path_style, sub, "force_path_style", why);
+    if (!e && o->writes) e = config_read_sse(o, sub, why);
     if (!e) e = fields_count(&o->part_bytes, sub, "part_size", why);
     if (!e && o->part_bytes && (o->part_bytes < PART_MIN || o->part_bytes >> 32))
         e = why_set(why, ERR_INVALID, "\"part_size\" must be from 5 MiB to 4 GiB");
@@ -193,12 +223,10 @@ static enum err config_find_unknown(struct archive_config *c, const struct doc *
         "version type sub mode timestamp interval vacuum no_compress no_read_back "
         "timeout continue_on_failure delta_interval base_interval keep_for keep_bases "
         "defer_renewals until history recipients identity_file allow_plaintext";
-    static const char sub[] =
-        "bucket path name endpoint ca_cert_file region access_key_id secret_access_key "
-        "force_path_style part_size credentials_path project_id dir";
 
     config_note_unknown(c, d, "", top);
-    config_note_unknown(c, fields_get(d, "sub"), "sub.", sub);
+    config_note_unknown(c, fields_get(d, "sub"), "sub.",
+                        c->store.type == STORE_S3 ? SUB_KEYS " " SSE_KEYS : SUB_KEYS);
     return c->unknown ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
 }
 
@@ -239,6 +267,8 @@ enum err archive_config_parse(struct archive_config *c, const char *text,
                                            .access_key_id = "",
                                            .secret_access_key = "",
                                            .ca_file = "",
+                                           .sse = "",
+                                           .sse_key_id = "",
                                            .credentials_path = "",
                                            .dir = "",
                                            .writes = use == ARCHIVE_BACKUP},

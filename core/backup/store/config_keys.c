@@ -17,7 +17,7 @@ static bool config_is_empty(const struct doc *d)
            (d->type >= DOC_ARRAY && d->v.kids.n == 0);
 }
 
-static bool config_is_off(const struct doc *d)
+bool config_is_off(const struct doc *d)
 {
     static const char *const words[] = {"false", "no", "none", "off", "0"};
 

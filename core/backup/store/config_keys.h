@@ -10,6 +10,9 @@
  * refuse this version. */
 enum { CONFIG_KEYS_VERSION = 2 };
 
+/* Whether a value is empty, or a spelling of "no". */
+bool config_is_off(const struct doc *d);
+
 /* Whether an unknown member is evidently an encryption setting: by its name, or because it
  * holds an age key or the path of an identity. */
 bool config_asks_for_encryption(const struct doc *member);

@@ -304,7 +304,7 @@ static enum err directory_id(struct store *s, const char *name, char id[STORE_ID
 
 struct walk {
     struct store *store;
-    const char *prefix;
+    const char *prefix, *after;
     const struct store_lister *lister;
     char name[STORE_NAME_MAX + 2];
 };
@@ -336,7 +336,8 @@ static enum err directory_walk(struct walk *w, size_t len, unsigned depth,
                                            (uint64_t)st.st_mtim.tv_sec * 1000000000 +
                                                (uint64_t)st.st_mtim.tv_nsec};
 
-            e = w->lister->each(w->lister->arg, &o, why);
+            if (strcmp(w->name, w->after) > 0)
+                e = w->lister->each(w->lister->arg, &o, why);
         } else if (S_ISDIR(st.st_mode) && depth < DEPTH_MAX &&
                    strcmp(w->name, "lost+found") != 0) {
             strcpy(w->name + end, "/");
@@ -350,13 +351,16 @@ static enum err directory_walk(struct walk *w, size_t len, unsigned depth,
 }
 
 static enum err directory_list(struct store *s, const char *prefix,
+                               struct store_cursor *cursor,
                                const struct store_lister *lister, struct why *why)
 {
-    struct walk w = {.store = s, .prefix = prefix, .lister = lister};
+    struct walk w = {
+        .store = s, .prefix = prefix, .after = cursor->after, .lister = lister};
     const char *slash = strrchr(prefix, '/');
     size_t len = slash ? (size_t)(slash + 1 - prefix) : 0;
 
     memcpy(w.name, prefix, len);
+    cursor->done = true;
     return directory_walk(&w, len, 0, why);
 }
 
@@ -383,6 +387,6 @@ const struct store_kind store_directory = {
     .get = directory_get,
     .id = directory_id,
     .version = directory_version,
-    .list = directory_list,
+    .list_page = directory_list,
     .remove = directory_remove,
 };

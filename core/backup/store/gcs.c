@@ -27,6 +27,7 @@ struct gcs {
     struct bucket b;       /* first */
     char token[TOKEN_MAX]; /* what the key was exchanged for */
     uint64_t until_ns;     /* then a new one is due */
+    bool overdue;          /* it is kept because no new one could be had */
 };
 
 static const char *gcs_quoted(struct bucket_call *c, const char *text)
@@ -55,6 +56,13 @@ static enum err gcs_refused(struct bucket_call *c, struct why *why)
     if (!*said) said = fields_text_of(d, "error");
     if (!d && c->a.body.data[0] != '<') said = (const char *)c->a.body.data;
     return bucket_refused(c, said, why);
+}
+
+/* The response that ends an upload describes the object. */
+static enum err gcs_confirm(const struct gcs *g, struct bucket_call *c, struct why *why)
+{
+    return *fields_text_of(gcs_answer(c), "name") ? ERR_OK
+                                                  : bucket_unconfirmed(&g->b, why);
 }
 
 /* --- logging in ------------------------------------------------------------------- */
@@ -138,6 +146,11 @@ static enum err gcs_log_in(struct gcs *g, struct why *why)
     if (!e) e = bucket_exchange(&g->b, &c, false, why);
     if (!e) e = gcs_take_token(g, &c, why);
     bucket_call_fini(&c);
+    g->overdue = *g->token && (e == ERR_UNREACHABLE || e == ERR_TIMEOUT);
+    if (g->overdue) {
+        g->until_ns = clock_mono_ns(clock_real()) + EARLY_S * UINT64_C(1000000000);
+        return ERR_OK;
+    }
     return e ? err_wrap(why, e, "logging in") : ERR_OK;
 }
 
@@ -149,9 +162,13 @@ static enum err gcs_ask(struct bucket *b, struct bucket_call *c, struct why *why
     if (e) return e;
     bucket_header(c, bucket_text(c, "Authorization: Bearer %s", g->token));
     e = bucket_exchange(b, c, false, why);
-    if (e || c->a.status / 100 == 2) return e;
-    if (c->a.status == 401) g->until_ns = 0;
-    return gcs_refused(c, why);
+    if (e) return e;
+    if (c->a.status / 100 == 2) return c->q.read ? gcs_confirm(g, c, why) : ERR_OK;
+    e = gcs_refused(c, why);
+    if (c->a.status != 401) return e;
+    *g->token = '\0';
+    g->until_ns = 0;
+    return g->overdue ? err_wrap(why, ERR_UNREACHABLE, "the token has expired") : e;
 }
 
 /* --- opening ---------------------------------------------------------------------- */
@@ -199,11 +216,15 @@ static void gcs_call(struct gcs *g, struct bucket_call *c, const char *method,
                            g->b.store->o->bucket, bucket_escaped(c, name, NULL), query);
 }
 
+static bool gcs_lacks_bucket(const struct bucket_call *c)
+{
+    return strstr((const char *)c->a.body.data, "bucket does not exist") != NULL;
+}
+
 /* Of a call about one object, which it ends. */
 static enum err gcs_outcome(struct bucket_call *c, enum err e, struct why *why)
 {
-    if (e == ERR_INVALID && c->a.status == 404 &&
-        !strstr((const char *)c->a.body.data, "bucket does not exist"))
+    if (e == ERR_INVALID && c->a.status == 404 && !gcs_lacks_bucket(c))
         e = why_set(why, ERR_NOT_FOUND, "HTTP 404: there is no such object");
     bucket_call_fini(c);
     return e;
@@ -328,8 +349,9 @@ static enum err gcs_put_part(struct gcs *g, const char *session,
         *at =
             has && strncmp(has, "bytes=0-", 8) == 0 ? strtoull(has + 8, NULL, 10) + 1 : 0;
         if (*at > p->size) e = why_set(why, ERR_IO, "the store has more than was sent");
-    } else if (!e && !*done) {
-        e = gcs_refused(&c, why);
+    } else if (!e) {
+        e = *done ? gcs_confirm(g, &c, why) : gcs_refused(&c, why);
+        *done = !e;
     }
     bucket_call_fini(&c);
     return e;
@@ -364,7 +386,7 @@ static enum err gcs_put_parts(struct gcs *g, struct bucket_call *c,
             farthest = at;
             tries = 0;
         }
-        if (e && !bucket_again(&g->b, e, &tries)) return e;
+        if (e && !bucket_again(&g->b, &e, &tries, why)) return e;
         sure = !e;
     }
     return ERR_OK;
@@ -401,10 +423,9 @@ static enum err gcs_put(struct store *store, const struct store_put *p, struct w
 
 /* --- listing ---------------------------------------------------------------------- */
 
-/* token: of this page, then of the next; "" = the first, none. */
 static enum err gcs_read_page(const struct doc *page, const char *prefix,
-                              const struct store_lister *lister, char token[TOKEN_MAX],
-                              struct why *why)
+                              struct store_cursor *cursor,
+                              const struct store_lister *lister, struct why *why)
 {
     const struct doc *items = fields_get(page, "items");
     const char *next = fields_text_of(page, "nextPageToken");
@@ -412,44 +433,43 @@ static enum err gcs_read_page(const struct doc *page, const char *prefix,
 
     if (items ? items->type != DOC_ARRAY : !*fields_text_of(page, "kind"))
         return why_set(why, ERR_INVALID, "the answer is not a listing of GCS");
-    if (strlen(next) >= TOKEN_MAX || (*next && strcmp(next, token) == 0))
+    if (strlen(next) >= sizeof cursor->token ||
+        (*next && strcmp(next, cursor->token) == 0))
         return why_set(why, ERR_INVALID, "the listing does not say how it goes on");
     for (const struct doc *d = items ? items->v.kids.first : NULL; !e && d; d = d->next) {
         const char *name = fields_text_of(d, "name");
         const struct store_object o = {name,
                                        strtoull(fields_text_of(d, "size"), NULL, 10),
                                        store_parse_time(fields_text_of(d, "updated"))};
-        size_t len = strlen(name);
 
-        if (len > 0 && len <= STORE_NAME_MAX && name[len - 1] != '/' &&
-            strncmp(name, prefix, strlen(prefix)) == 0)
+        if (store_is_in_range(name, prefix, cursor->after))
             e = lister->each(lister->arg, &o, why);
     }
-    strcpy(token, next);
+    strcpy(cursor->token, next);
+    cursor->done = !*next;
     return e;
 }
 
-static enum err gcs_list(struct store *store, const char *prefix,
-                         const struct store_lister *lister, struct why *why)
+static enum err gcs_list_page(struct store *store, const char *prefix,
+                              struct store_cursor *cursor,
+                              const struct store_lister *lister, struct why *why)
 {
     struct gcs *g = store->own;
-    char token[TOKEN_MAX] = "";
+    struct bucket_call c;
     enum err e;
 
-    do {
-        struct bucket_call c;
-
-        bucket_call_init(&c, "GET");
-        c.q.url =
-            bucket_text(&c, "%s/storage/v1/b/%s/o?prefix=%s%s%s", g->b.endpoint,
-                        store->o->bucket, bucket_escaped(&c, prefix, NULL),
-                        *token ? "&pageToken=" : "", bucket_escaped(&c, token, NULL));
-        c.q.answer_max = BUCKET_LIST_BYTES;
-        e = bucket_ask(&g->b, &c, why);
-        if (!e) e = gcs_read_page(gcs_answer(&c), prefix, lister, token, why);
-        bucket_call_fini(&c);
-        if (!e && *token) store_set_timeout(store, store->timeout_ns);
-    } while (!e && *token);
+    bucket_call_init(&c, "GET");
+    c.q.url = bucket_text(
+        &c, "%s/storage/v1/b/%s/o?prefix=%s%s%s%s%s", g->b.endpoint, store->o->bucket,
+        bucket_escaped(&c, prefix, NULL), *cursor->after ? "&startOffset=" : "",
+        bucket_escaped(&c, cursor->after, NULL), *cursor->token ? "&pageToken=" : "",
+        bucket_escaped(&c, cursor->token, NULL));
+    c.q.answer_max = BUCKET_LIST_BYTES;
+    e = bucket_ask(&g->b, &c, why);
+    if (e == ERR_INVALID && c.a.status == 404 && !gcs_lacks_bucket(&c))
+        e = bucket_cannot_list(&g->b, why);
+    if (!e) e = gcs_read_page(gcs_answer(&c), prefix, cursor, lister, why);
+    bucket_call_fini(&c);
     return e;
 }
 
@@ -461,6 +481,6 @@ const struct store_kind store_gcs = {
     .get = gcs_get,
     .id = gcs_id,
     .version = gcs_version,
-    .list = gcs_list,
+    .list_page = gcs_list_page,
     .remove = gcs_remove,
 };

@@ -97,7 +97,7 @@ static enum err names_look(void *arg, const struct store_object *o, struct why *
     return ERR_OK;
 }
 
-enum err names_newest(struct store *s, const struct archive_config *c,
+enum err names_newest(struct store *s, const struct archive_config *c, const char *after,
                       char name[STORE_NAME_MAX + 1], struct why *why)
 {
     char id[STORE_ID_MAX + 1], prefix[STORE_NAME_MAX + 1];
@@ -108,7 +108,7 @@ enum err names_newest(struct store *s, const struct archive_config *c,
     if (!c->timestamp) return names_now(c, 0, "", name, why);
     *name = '\0';
     names_prefix(c->name, prefix);
-    e = store_list(s, prefix, &(struct store_lister){names_look, &search}, why);
+    e = store_list(s, prefix, after, &(struct store_lister){names_look, &search}, why);
     if (!e && !*name)
         return why_set(why, ERR_NOT_FOUND, "there is none with a time in its name");
     return e;

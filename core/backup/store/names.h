@@ -20,8 +20,10 @@ void names_prefix(const char *plain, char prefix[STORE_NAME_MAX + 1]);
 MUST_USE enum err names_plain(struct store *s, const struct archive_config *c,
                               char plain[STORE_NAME_MAX + 1], struct why *why);
 
-/* Of the last that was made; may ask the store.  ERR_NOT_FOUND. */
+/* Of the last that was made; may ask the store.  Timestamped names up to after, which may be
+ * "", are not listed.  ERR_NOT_FOUND. */
 MUST_USE enum err names_newest(struct store *s, const struct archive_config *c,
-                               char name[STORE_NAME_MAX + 1], struct why *why);
+                               const char *after, char name[STORE_NAME_MAX + 1],
+                               struct why *why);
 
 #endif

@@ -17,8 +17,9 @@
 #include "core/base/text.h"
 #include "core/net/tls/sign.h"
 
-#define ID_HEADER "x-amz-meta-x-rqlite-auto-backup-id"
-#define NO_BYTES  "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+#define ID_HEADER  "x-amz-meta-x-rqlite-auto-backup-id"
+#define SSE_HEADER "x-amz-server-side-encryption"
+#define NO_BYTES   "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 
 enum { PARTS_MAX = 10000, TOKEN_MAX = 4096, CODE_MAX = 64 };
 #define ABORT_NS UINT64_C(1000000000)
@@ -52,6 +53,13 @@ static bool s3_says(const struct bucket_call *c, const char *code)
     return xml_text(s3_answer(c), "Code", said, sizeof said) && strcmp(said, code) == 0;
 }
 
+/* As opposed to denying one action. */
+static bool s3_rejects_keys(const struct bucket_call *c)
+{
+    return s3_says(c, "ExpiredToken") || s3_says(c, "InvalidToken") ||
+           s3_says(c, "TokenRefreshRequired") || s3_says(c, "InvalidAccessKeyId");
+}
+
 static enum err s3_refused(struct s3 *s, struct bucket_call *c, struct why *why)
 {
     static const struct {
@@ -80,6 +88,11 @@ static enum err s3_refused(struct s3 *s, struct bucket_call *c, struct why *why)
     for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
         if (strcmp(code, codes[i].code) == 0) e = codes[i].e;
     if (e == ERR_UNAUTHORIZED) s->keys.until_ns = 0; /* there may be new ones */
+    if (s->keys.overdue && s3_rejects_keys(c)) {
+        *s->keys.id = '\0';
+        s->keys.until_ns = 0;
+        e = ERR_UNREACHABLE; /* wait for their source */
+    }
     if (why) why->code = e;
     return e;
 }
@@ -87,7 +100,7 @@ static enum err s3_refused(struct s3 *s, struct bucket_call *c, struct why *why)
 static enum err s3_ask(struct bucket *b, struct bucket_call *c, struct why *why)
 {
     struct s3 *s = (struct s3 *)b;
-    struct xml error;
+    struct xml found;
     enum err e = aws_find_keys(&s->keys, b, s->region, why);
 
     if (e) return e;
@@ -96,11 +109,15 @@ static enum err s3_ask(struct bucket *b, struct bucket_call *c, struct why *why)
     if (!c->q.read) bucket_header(c, "x-amz-content-sha256: " NO_BYTES);
     e = sigv4_sign(c, &s->keys, s->region, time(NULL), why);
     if (!e) e = bucket_exchange(b, c, false, why);
+    if (e) return e;
+    const bool post = strcmp(c->q.method, "POST") == 0;
+
     /* Joining parts takes long, so its status is sent before its outcome is known. */
-    if (e || (c->a.status / 100 == 2 &&
-              (strcmp(c->q.method, "POST") != 0 || !s3_has(c, "Error", &error))))
-        return e;
-    return s3_refused(s, c, why);
+    if (c->a.status / 100 != 2 || (post && s3_has(c, "Error", &found)))
+        return s3_refused(s, c, why);
+    if (post && c->q.read && !s3_has(c, "CompleteMultipartUploadResult", &found))
+        return bucket_unconfirmed(b, why);
+    return ERR_OK;
 }
 
 static void s3_call(struct s3 *s, struct bucket_call *c, const char *method,
@@ -265,8 +282,15 @@ static enum err s3_send(struct s3 *s, struct bucket_call *c, const struct store_
     return bucket_ask(&s->b, c, why);
 }
 
-static void s3_describe(struct bucket_call *c, const struct store_put *p)
+/* For the request that creates an object: S3 rejects the encryption headers on parts. */
+static void s3_describe(const struct s3 *s, struct bucket_call *c,
+                        const struct store_put *p)
 {
+    const struct store_options *o = s->b.store->o;
+
+    if (*o->sse) bucket_header(c, bucket_text(c, SSE_HEADER ": %s", o->sse));
+    if (*o->sse_key_id)
+        bucket_header(c, bucket_text(c, SSE_HEADER "-aws-kms-key-id: %s", o->sse_key_id));
     bucket_header(c, "Content-Type: application/octet-stream");
     if (p->id) bucket_header(c, bucket_text(c, ID_HEADER ": %s", p->id));
 }
@@ -285,7 +309,7 @@ static enum err s3_begin_parts(struct parts *u, struct why *why)
 
     s3_call(u->s, &c, "POST", u->of->name);
     c.q.url = bucket_text(&c, "%s?uploads=", c.q.url);
-    s3_describe(&c, u->of);
+    s3_describe(u->s, &c, u->of);
     e = bucket_ask(&u->s->b, &c, why);
     if (!e && (!xml_text(s3_answer(&c), "UploadId", u->id, sizeof u->id) || !*u->id))
         e = why_set(why, ERR_INVALID, "the answer is not one of S3: it names no upload");
@@ -395,7 +419,7 @@ static enum err s3_put(struct store *store, const struct store_put *p, struct wh
     }
     if (p->size > part) return s3_put_parts(s, p, part, why);
     s3_call(s, &c, "PUT", p->name);
-    s3_describe(&c, p);
+    s3_describe(s, &c, p);
     e = s3_send(s, &c, p, 0, p->size, p, why);
     bucket_call_fini(&c);
     return e;
@@ -403,60 +427,89 @@ static enum err s3_put(struct store *store, const struct store_put *p, struct wh
 
 /* --- listing ---------------------------------------------------------------------- */
 
-/* token: of this page, then of the next; "" = the first, none. */
-static enum err s3_read_page(const struct bucket_call *c, const char *prefix,
-                             const struct store_lister *lister, char token[TOKEN_MAX],
-                             struct why *why)
+/* Some stores truncate a page without a continuation token.  Version 1 of the listing then
+ * continues after the last name. */
+static enum err s3_turn_page(struct xml page, const char *last,
+                             struct store_cursor *cursor, struct why *why)
 {
-    char name[STORE_NAME_MAX + 1], number[24], time[40], more[8], next[TOKEN_MAX];
-    struct xml page, rest, one;
+    char more[8], token[TOKEN_MAX] = "";
+    const char *next = token;
+
+    (void)xml_text(page, "IsTruncated", more, sizeof more);
+    cursor->done = strcmp(more, "true") != 0;
+    if (cursor->done) return ERR_OK;
+    if (!cursor->by_marker)
+        (void)xml_text(page, "NextContinuationToken", token, sizeof token);
+    if (!*token) next = last;
+    if (!*next || strcmp(next, cursor->token) == 0)
+        return why_set(why, ERR_INVALID, "the listing does not say how it goes on");
+    cursor->by_marker = !*token;
+    strcpy(cursor->token, next);
+    return ERR_OK;
+}
+
+/* The name after which the next page begins, if no continuation token says so. */
+static const char *s3_start(const struct store_cursor *cursor)
+{
+    return cursor->by_marker && strcmp(cursor->token, cursor->after) > 0 ? cursor->token
+                                                                         : cursor->after;
+}
+
+static enum err s3_read_page(struct xml page, const char *prefix,
+                             struct store_cursor *cursor,
+                             const struct store_lister *lister, struct why *why)
+{
+    char name[STORE_NAME_MAX + 1] = "", number[24], time[40];
     enum err e = ERR_OK;
 
-    if (!s3_has(c, "ListBucketResult", &page))
-        return why_set(why, ERR_INVALID, "the answer is not a listing of S3");
-    for (rest = page; !e && xml_next(&rest, "Contents", &one);) {
+    for (struct xml rest = page, one; !e && xml_next(&rest, "Contents", &one);) {
         if (!xml_text(one, "Key", name, sizeof name) ||
             !xml_text(one, "Size", number, sizeof number))
             return why_set(why, ERR_INVALID, "the listing has an object without a name");
         (void)xml_text(one, "LastModified", time, sizeof time);
-        if (*name && name[strlen(name) - 1] != '/' &&
-            strncmp(name, prefix, strlen(prefix)) == 0)
+        if (store_is_in_range(name, prefix, s3_start(cursor)))
             e = lister->each(lister->arg,
                              &(struct store_object){name, strtoull(number, NULL, 10),
                                                     store_parse_time(time)},
                              why);
     }
-    (void)xml_text(page, "IsTruncated", more, sizeof more);
-    (void)xml_text(page, "NextContinuationToken", next, sizeof next);
-    if (strcmp(more, "true") != 0)
-        *next = '\0';
-    else if (!e && (!*next || strcmp(next, token) == 0))
-        e = why_set(why, ERR_INVALID, "the listing does not say how it goes on");
-    strcpy(token, next);
-    return e;
+    return e ? e : s3_turn_page(page, name, cursor, why);
 }
 
-static enum err s3_list(struct store *store, const char *prefix,
-                        const struct store_lister *lister, struct why *why)
+static const char *s3_list_query(struct bucket_call *c, const char *prefix,
+                                 const struct store_cursor *cursor)
+{
+    const char *start = bucket_escaped(c, s3_start(cursor), NULL);
+
+    prefix = bucket_escaped(c, prefix, NULL);
+    if (cursor->by_marker) return bucket_text(c, "marker=%s&prefix=%s", start, prefix);
+    if (*cursor->token)
+        return bucket_text(c, "continuation-token=%s&list-type=2&prefix=%s",
+                           bucket_escaped(c, cursor->token, NULL), prefix);
+    return bucket_text(c, "list-type=2&prefix=%s%s%s", prefix,
+                       *start ? "&start-after=" : "", start);
+}
+
+static enum err s3_list_page(struct store *store, const char *prefix,
+                             struct store_cursor *cursor,
+                             const struct store_lister *lister, struct why *why)
 {
     struct s3 *s = store->own;
-    char token[TOKEN_MAX] = "";
+    struct bucket_call c;
+    struct xml page;
     enum err e;
 
-    do {
-        struct bucket_call c;
-
-        s3_call(s, &c, "GET", "");
-        c.q.url = bucket_text(&c, "%s?%s%s%slist-type=2&prefix=%s", c.q.url,
-                              *token ? "continuation-token=" : "",
-                              bucket_escaped(&c, token, NULL), *token ? "&" : "",
-                              bucket_escaped(&c, prefix, NULL));
-        c.q.answer_max = BUCKET_LIST_BYTES;
-        e = bucket_ask(&s->b, &c, why);
-        if (!e) e = s3_read_page(&c, prefix, lister, token, why);
-        bucket_call_fini(&c);
-        if (!e && *token) store_set_timeout(store, store->timeout_ns);
-    } while (!e && *token);
+    s3_call(s, &c, "GET", "");
+    c.q.url = bucket_text(&c, "%s?%s", c.q.url, s3_list_query(&c, prefix, cursor));
+    c.q.answer_max = BUCKET_LIST_BYTES;
+    e = bucket_ask(&s->b, &c, why);
+    if (!e && s3_has(&c, "ListBucketResult", &page)) {
+        e = s3_read_page(page, prefix, cursor, lister, why);
+    } else if (!e || (c.a.status == 404 && !s3_says(&c, "NoSuchBucket"))) {
+        if (!e) (void)why_set(why, ERR_INVALID, "the answer is not a listing of S3");
+        e = bucket_cannot_list(&s->b, why);
+    }
+    bucket_call_fini(&c);
     return e;
 }
 
@@ -468,6 +521,6 @@ const struct store_kind store_s3 = {
     .get = s3_get,
     .id = s3_id,
     .version = s3_version,
-    .list = s3_list,
+    .list_page = s3_list_page,
     .remove = s3_remove,
 };

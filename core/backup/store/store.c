@@ -2,6 +2,7 @@
 #include "core/backup/store/store.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -282,12 +283,30 @@ uint64_t store_parse_time(const char *text)
     return ns;
 }
 
-enum err store_list(struct store *s, const char *prefix,
-                    const struct store_lister *lister, struct why *why)
+bool store_is_in_range(const char *name, const char *prefix, const char *after)
+{
+    return strcmp(name, after) > 0 && strlen(name) <= STORE_NAME_MAX &&
+           name[strlen(name) - 1] != '/' && strncmp(name, prefix, strlen(prefix)) == 0;
+}
+
+enum err store_list_page(struct store *s, const char *prefix, struct store_cursor *cursor,
+                         const struct store_lister *lister, struct why *why)
 {
     enum err e = store_check_name(s, prefix, false, why);
 
-    return e ? e : s->kind->list(s, prefix, lister, why);
+    return e ? e : s->kind->list_page(s, prefix, cursor, lister, why);
+}
+
+enum err store_list(struct store *s, const char *prefix, const char *after,
+                    const struct store_lister *lister, struct why *why)
+{
+    struct store_cursor cursor = {0};
+    enum err e;
+
+    snprintf(cursor.after, sizeof cursor.after, "%s", after);
+    while (!(e = store_list_page(s, prefix, &cursor, lister, why)) && !cursor.done)
+        store_set_timeout(s, s->timeout_ns);
+    return e;
 }
 
 enum err store_delete(struct store *s, const char *name, struct why *why)

@@ -6,8 +6,8 @@
  * directory: "backups/db.gz".  An object is there as a whole or not at all.
  *
  * Owner: one thread at a time, which may wait: every call blocks, for as long as the other
- * side gets on.  What may pass is tried three times.  Memory does not depend on the size of
- * an object.
+ * side gets on.  Transient failures of a bucket are retried (bucket_again()).  Memory does not
+ * depend on the size of an object.
  *
  * Errors of all calls: ERR_CANCELLED soon after the stop flag is set; ERR_TIMEOUT;
  * ERR_UNAUTHORIZED; ERR_UNREACHABLE (no answer, or "not now"); ERR_INVALID (no such bucket,
@@ -29,7 +29,7 @@ struct buf;
 struct store; /* opaque */
 
 enum { STORE_NAME_MAX = 1024, STORE_ID_MAX = 64, STORE_WHERE_MAX = 400 };
-enum { STORE_VERSION_MAX = 200 };
+enum { STORE_VERSION_MAX = 200, STORE_TOKEN_MAX = 8192 };
 
 enum store_type { STORE_S3, STORE_GCS, STORE_FILE };
 
@@ -40,12 +40,17 @@ struct store_options { /* "sub" of a configuration file; no text is NULL */
     bool force_path_style;
     const char *ca_file;          /* S3, GCS: whom to trust instead of the system's */
     uint64_t part_bytes;          /* S3: larger objects go in parts; 0 = 16 MiB */
+    const char *sse, *sse_key_id; /* S3: server-side encryption; "" = the bucket's */
     const char *credentials_path; /* GCS */
     const char *dir;              /* a directory */
     bool no_read_back;            /* its keys may only write */
     bool writes;                  /* it is made, and tried */
     const struct age_keys *keys;  /* NULL: no encryption */
     bool allow_plaintext;         /* read unencrypted objects despite keys */
+    /* Called on the store's thread when a request keeps failing but is still retried.
+     * May be NULL. */
+    void (*on_retry)(void *arg, const struct why *failure);
+    void *on_retry_arg;
 };
 
 /* Asks nobody over the network.  o and stop (may be NULL) are borrowed until store_close(). */
@@ -58,7 +63,7 @@ void store_close(struct store *s); /* NULL is allowed */
 void store_set_timeout(struct store *s, uint64_t ns);
 
 /* A request to a bucket, with its retries, ends once it has made no progress for so long.
- * 0, the default, gives each attempt a minute. */
+ * The default is a minute. */
 void store_set_silence(struct store *s, uint32_t ms);
 
 /* For people: "s3://bucket/name", "gs://bucket/name", "dir:/var/backups, file:name". */
@@ -120,9 +125,21 @@ struct store_lister { /* its error ends the call; it must not call the store */
     void *arg;
 };
 
-/* Every object whose name begins with prefix, once, in any order.  None is ERR_OK. */
-MUST_USE enum err store_list(struct store *s, const char *prefix,
+struct store_cursor {               /* position in a listing; all zero is its start */
+    char after[STORE_NAME_MAX + 1]; /* the caller's: only greater names are listed */
+    bool done;
+    char token[STORE_TOKEN_MAX]; /* of the next page */
+    bool by_marker;              /* S3: the token is the last name listed */
+};
+
+/* Every object whose name begins with prefix and is greater than after, once, in any order.
+ * None is ERR_OK.  ERR_INVALID if the endpoint offers no listing. */
+MUST_USE enum err store_list(struct store *s, const char *prefix, const char *after,
                              const struct store_lister *lister, struct why *why);
+/* The same, one page at a time until cursor->done.  A directory has a single page. */
+MUST_USE enum err store_list_page(struct store *s, const char *prefix,
+                                  struct store_cursor *cursor,
+                                  const struct store_lister *lister, struct why *why);
 
 /* One that is not there is ERR_OK. */
 MUST_USE enum err store_delete(struct store *s, const char *name, struct why *why);

@@ -21,8 +21,9 @@ struct store_kind { /* each as in store.h */
                    struct why *why);
     enum err (*version)(struct store *s, const char *name, char out[STORE_VERSION_MAX],
                         struct why *why);
-    enum err (*list)(struct store *s, const char *prefix,
-                     const struct store_lister *lister, struct why *why);
+    enum err (*list_page)(struct store *s, const char *prefix,
+                          struct store_cursor *cursor, const struct store_lister *lister,
+                          struct why *why);
     enum err (*remove)(struct store *s, const char *name, struct why *why);
 };
 
@@ -42,6 +43,9 @@ extern const struct store_kind store_directory, store_gcs, store_s3;
 
 /* ERR_CANCELLED, ERR_TIMEOUT. */
 MUST_USE enum err store_go_on(const struct store *s, struct why *why);
+
+/* Does a listed name belong in the result?  Some stores ignore a request's start. */
+bool store_is_in_range(const char *name, const char *prefix, const char *after);
 
 /* "2026-12-17T14:32:00.123Z", as listings have it; 0 if it is something else. */
 uint64_t store_parse_time(const char *text);

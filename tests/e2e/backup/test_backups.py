@@ -541,13 +541,13 @@ def test_a_backup_that_fails_says_so_and_the_next_one_makes_up_for_it(bucket, co
     bucket.fault = times(2, bucket.is_upload, lambda q, pass_on: Answer(503, {}, b""))
     fill(node, 1)
     wait_backed_up(node)
-    assert counter(node, "num_uploads_fail") == 0  # it has three tries
+    assert counter(node, "num_uploads_fail") == 0  # it is retried
 
     def rotten(q, pass_on):
         a = pass_on()
         return Answer(a.status, a.headers, a.body[:-1] + bytes([a.body[-1] ^ 1]))
 
-    faults = [("HTTP 500", bucket.is_upload, lambda q, pass_on: Answer(500, {}, b"\xff\0<junk")),
+    faults = [("HTTP 400", bucket.is_upload, lambda q, pass_on: Answer(400, {}, b"\xff\0<junk")),
               ("reading the object back", bucket.is_upload, lambda q, pass_on: Answer(200, {}, b"{}")),
               ("differs from what was sent", bucket.is_download, rotten)]
     for n, (text, wanted, fault) in enumerate(faults, 2):
@@ -605,7 +605,7 @@ def test_a_store_that_is_down_slow_or_silent_holds_up_nobody(s3, config, make_no
     node = make_node().start("-auto-backup", how)
     network.refuse("*", "store")
     fill(node, 1)
-    wait_count(node, "num_uploads_fail")
+    node.wait_log("retrying a request to")
     success, end = metric(node, "backup_last_success_timestamp_seconds"), time.monotonic() + OUTAGE_SECONDS
     while time.monotonic() < end:
         node.execute("UPDATE t SET v = 1")
@@ -635,6 +635,8 @@ def test_parts_of_an_upload_that_failed_are_dropped(s3, config, node):
     node.start("-auto-backup", config(s3, {"part_size": 5 << 20}, no_compress=True))
     node.execute("CREATE TABLE t AS SELECT zeroblob(5 << 20) AS v")
     wait_failure(node, "InternalError")
+    s3.fault = lambda q, pass_on: buckets.s3_error(400, "InvalidPart") if q.method == "POST" else pass_on()
+    wait_failure(node, "InvalidPart")
     assert s3.get() is None and any(method == "DELETE" and "uploadId=" in target for method, target, _ in s3.seen)
 
 

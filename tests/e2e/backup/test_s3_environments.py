@@ -9,7 +9,14 @@ import pytest
 import buckets
 from certificates import self_signed
 from conftest import Answer
-from test_backups import config, database, fill, wait_backed_up  # noqa: F401 (config is a fixture)
+from test_backups import (  # noqa: F401 (config is a fixture)
+    config,
+    database,
+    fill,
+    last_words,
+    wait_backed_up,
+    wait_failure,
+)
 
 NO_KEYS = {"access_key_id": "", "secret_access_key": ""}
 
@@ -104,6 +111,12 @@ def test_unusable_profile_does_not_fall_back_to_the_instance_role(profile, error
     assert metadata.methods == []
 
 
+@pytest.mark.parametrize("quote", "\"'")
+def test_quotes_in_a_profile_are_no_part_of_the_value(quote, s3, restore):
+    restore(s3, NO_KEYS, profile=f"[default]\naws_access_key_id = {quote}{buckets.KEY}{quote}\n"
+                                 f"aws_secret_access_key={quote}{buckets.SECRET}{quote} # comment")
+
+
 def test_instance_role_falls_back_to_imdsv1_where_allowed(s3, restore, metadata):
     restore(s3, NO_KEYS, "hop limit", AWS_EC2_METADATA_V1_DISABLED="true")
     assert set(metadata.methods) == {"PUT"}
@@ -126,6 +139,50 @@ def test_upper_case_http_proxy_applies_to_the_store_only(s3, serve, restore):
     sub = {"endpoint": f"http://s3.corp.localhost:{s3.port}"}
     restore(s3, sub, "ViaProxy", HTTP_PROXY=proxy)
     restore(s3, {**sub, **NO_KEYS}, HTTP_PROXY=proxy, NO_PROXY=".corp.localhost")
+
+
+@pytest.mark.parametrize("proxy", ["http://me:hunter2#word@127.0.0.1:PORT", "unknown://me:hunter2@127.0.0.1:PORT",
+                                   "http://me:hunter2#" + "x" * 300 + "@127.0.0.1:PORT"], ids=["syntax", "scheme", "long"])
+def test_an_invalid_proxy_is_reported_without_its_password(proxy, s3, config, node):
+    env = {k: v for k, v in os.environ.items() if not k.lower().endswith("_proxy")}
+    node.start("-auto-backup", config(s3, {"endpoint": f"http://s3.corp.localhost:{s3.port}"}),
+               env={**env, "http_proxy": proxy.replace("PORT", str(s3.port))})
+    wait_failure(node, "Unsupported proxy")
+    node.wait_log("Unsupported proxy")
+    assert "hunter2" not in node.log() + node.get("/status").text
+
+
+# --- server-side encryption ----------------------------------------------------------------------
+
+SSE = "x-amz-server-side-encryption"
+
+
+@pytest.mark.parametrize("mode, algorithm, key", [("incremental", "aws:kms", "alias/backups"), ("full", "AES256", None),
+                                                  ("full", "aws:kms:dsse", "arn:aws:kms:us-east-1:1:key/2")])
+def test_requests_that_create_an_object_ask_for_encryption(mode, algorithm, key, s3, config, node):
+    sub = {"server_side_encryption": algorithm, "sse_kms_key_id": key, "part_size": 5 << 20}
+    fill(node.start("-auto-backup", config(s3, sub, mode=mode, no_compress=True)), 1)
+    wait_backed_up(node)
+    node.write("INSERT INTO t VALUES(x'%s')" % os.urandom(5 << 20).hex())
+    wait_backed_up(node)
+    assert "unknown keys" not in node.stop().log()
+    creating = set()
+    for method, target, headers in s3.seen:  # the front has verified that the headers are signed
+        creates = (method, target.partition("?")[2]) in (("PUT", ""), ("POST", "uploads="))
+        assert (headers.get(SSE), headers.get(SSE + "-aws-kms-key-id")) == ((algorithm, key) if creates else (None, None))
+        creating |= {method} if creates else set()
+    assert creating == {"PUT", "POST"}
+
+
+@pytest.mark.parametrize("sub, error", [({"server_side_encryption": "kms"}, '"server_side_encryption" must be'),
+                                        ({"server_side_encryption": "AES256", "sse_kms_key_id": "k"}, '"sse_kms_key_id" must'),
+                                        ({"sse_kms_key_id": "k"}, '"sse_kms_key_id" must')])
+def test_invalid_encryption_settings_stop_backups_but_no_restore(sub, error, s3, config, node, restore):
+    assert error in last_words(node, "-auto-backup", config(s3, sub))
+    restore(s3, sub)
+
+
+# --- long listings and conditions ----------------------------------------------------------------
 
 
 def back_up_rows(node, path, n):

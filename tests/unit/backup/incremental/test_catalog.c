@@ -343,11 +343,56 @@ static void whatever_is_listed_a_plan_leads_to_its_end_without_a_gap(void **stat
     }
 }
 
+static void inserting_a_link_equals_judging_all(void **state)
+{
+    struct rand r;
+
+    (void)state;
+    rand_init(&r, 1);
+    for (int round = 0; round < 300; round++) {
+        struct catalog quick = {0}, slow = {0};
+
+        for (uint64_t sum = 1; sum < 40; sum++) {
+            const struct link first = {.history = 1 + rand_below(&r, 3), .to = 1};
+            const struct link *parent =
+                quick.chained && rand_below(&r, 8)
+                    ? &quick.links[quick.chained - 1 -
+                                   rand_below(&r, quick.chained) * rand_below(&r, 2)]
+                    : &first;
+            const struct link l = {.history = parent->history,
+                                   .number = parent->number + 1 + !rand_below(&r, 8),
+                                   .from = parent->to + !rand_below(&r, 16),
+                                   .to = parent->to + 1 + rand_below(&r, 2),
+                                   .image = parent->number,
+                                   .parent = parent->sum + !rand_below(&r, 16),
+                                   .sum = sum,
+                                   .kind =
+                                       rand_below(&r, 3) ? LINK_LOG : rand_below(&r, 2)};
+
+            assert_null(catalog_search(&quick, &l));
+            assert_int_equal(catalog_insert(&quick, &l, &why), ERR_OK);
+            assert_int_equal(catalog_add(&slow, &l, &why), ERR_OK);
+            catalog_judge(&slow);
+            assert_int_equal(quick.chained, slow.chained);
+            for (size_t i = 0; i < slow.n; i++) {
+                const struct link *a = &quick.links[i], *b = &slow.links[i];
+
+                assert_ptr_equal(catalog_search(&quick, b), a);
+                assert_true(a->stray == b->stray && a->whole == b->whole &&
+                            a->good == b->good && a->inside == b->inside);
+            }
+        }
+        catalog_fini(&quick);
+        catalog_fini(&slow);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(times_are_read_with_their_zone),
         cmocka_unit_test(a_name_is_read_only_as_it_is_written),
+        cmocka_unit_test(inserting_a_link_equals_judging_all),
         cmocka_unit_test(no_delta_is_built_across_a_late_image),
         cmocka_unit_test(of_two_that_were_written_side_by_side_none_is_the_newest),
         cmocka_unit_test(nothing_goes_that_a_moment_which_is_kept_needs),

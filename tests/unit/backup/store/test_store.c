@@ -163,7 +163,7 @@ static void assert_lists(const char *prefix, const char *const *names, size_t n)
     struct buf b;
 
     buf_init(&b, 0);
-    assert_gives(store_list(store, prefix, &(struct store_lister){note, &b}, &why),
+    assert_gives(store_list(store, prefix, "", &(struct store_lister){note, &b}, &why),
                  ERR_OK);
     for (size_t i = 0; i < n; i++) {
         assert_non_null(memmem(b.data, b.len, names[i], strlen(names[i])));
@@ -214,13 +214,13 @@ static void the_newest_is_found_by_its_time(void **state)
     char name[STORE_NAME_MAX + 1];
 
     (void)state;
-    assert_gives(names_newest(store, &c, name, &why), ERR_NOT_FOUND);
+    assert_gives(names_newest(store, &c, "", name, &why), ERR_NOT_FOUND);
     assert_gives(names_now(&c, UINT64_C(1795239952000000000), "", name, &why), ERR_OK);
     assert_string_equal(name, "t/20261121054552_db.gz");
     assert_gives(put(name, "x", false), ERR_OK);
     assert_gives(put("t/20251121054552_db.gz", "x", false), ERR_OK);
     assert_gives(put("t/20271121054552_other_db.gz", "x", false), ERR_OK);
-    assert_gives(names_newest(store, &c, name, &why), ERR_OK);
+    assert_gives(names_newest(store, &c, "", name, &why), ERR_OK);
     assert_string_equal(name, "t/20261121054552_db.gz");
     assert_gives(names_now(&c, 0, "t/20271231235959_db.gz", name, &why), ERR_OK);
     assert_string_equal(name, "t/20280101000000_db.gz");
