@@ -90,8 +90,8 @@ public final class RqlitedResultSetMetaData extends SelfWrapper implements Resul
   }
 
   /**
-   * As in sqlite-jdbc, an alias is nullable. NOT NULL describes only the declaration: an outer join
-   * or a subquery can still return NULL.
+   * Never {@code columnNoNulls}: an outer join or a subquery can return NULL from a NOT NULL
+   * column. As in sqlite-jdbc, an alias is nullable.
    */
   @Override
   public int isNullable(int index) {
@@ -100,7 +100,7 @@ public final class RqlitedResultSetMetaData extends SelfWrapper implements Resul
             origin ->
                 origin.getNotNull()
                         && origin.getColumn().equalsIgnoreCase(columns.get(index - 1).getName())
-                    ? columnNoNulls
+                    ? columnNullableUnknown
                     : columnNullable)
         .orElse(columnNullableUnknown);
   }

@@ -428,7 +428,8 @@ class DifferentialIT {
                   flags.add(
                       List.of(
                           columns.getTableName(i),
-                          columns.isNullable(i),
+                          // For NOT NULL, only sqlite-jdbc reports columnNoNulls.
+                          columns.isNullable(i) == ResultSetMetaData.columnNullable,
                           columns.isAutoIncrement(i)));
                 }
                 return flags;

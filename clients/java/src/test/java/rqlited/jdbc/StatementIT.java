@@ -21,6 +21,7 @@ import java.sql.DatabaseMetaData;
 import java.sql.DriverManager;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;
+import java.sql.ResultSetMetaData;
 import java.sql.SQLException;
 import java.sql.SQLFeatureNotSupportedException;
 import java.sql.Statement;
@@ -50,6 +51,19 @@ class StatementIT extends SingleNode {
       assertEquals(List.of(1, 2), column(insert.getGeneratedKeys(), "last_insert_rowid()"));
       assertEquals(before + 1, relay.requests.get());
       assertEquals("7,8", stored());
+    }
+  }
+
+  @Test
+  void notNullColumnOfAnOuterJoinMayBeNull() throws Exception {
+    exec(db, "CREATE TABLE o (id INTEGER PRIMARY KEY, total INT NOT NULL)");
+    exec(db, "INSERT INTO t (v) VALUES (1)");
+    try (Statement query = db.createStatement();
+        ResultSet rows = query.executeQuery("SELECT total, v FROM t LEFT JOIN o ON o.id = v")) {
+      assertEquals(ResultSetMetaData.columnNullableUnknown, rows.getMetaData().isNullable(1));
+      assertEquals(ResultSetMetaData.columnNullable, rows.getMetaData().isNullable(2));
+      assertTrue(rows.next());
+      assertNull(rows.getObject(1));
     }
   }
 
