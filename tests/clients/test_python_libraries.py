@@ -9,7 +9,7 @@ from alembic import command
 from alembic.config import Config
 from alembic.migration import MigrationContext
 from alembic.operations import Operations
-from driver_fixtures import hosts
+from driver_fixtures import hosts, start_secure
 from sqlalchemy import orm
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
@@ -89,3 +89,22 @@ def test_pandas_round_trip(engine, node, direct):
         assert frame.to_sql("frame", db, index=False, if_exists="replace") == 3000
     chunks = pandas.read_sql("SELECT * FROM frame", db, parse_dates=["at"], chunksize=700)
     pandas.testing.assert_frame_equal(pandas.concat(chunks, ignore_index=True), frame)
+
+
+def test_regexp_match_works_unless_the_program_has_its_own_function(engine):
+    matches = sa.select(*(sa.literal(text, sa.String).regexp_match("^a") for text in ("abc", "cba", None)))
+    with engine.connect() as connection:
+        assert connection.execute(matches).one() == (True, False, None)
+    engine.dispose()
+    sa.event.listen(engine, "connect", lambda db, _: db.create_function("regexp", 2, lambda pattern, text: text is None))
+    with engine.connect() as connection:
+        assert connection.execute(matches).one() == (False, False, True)
+
+
+def test_user_who_may_only_write_can_connect(node, directory):
+    address, _, options = start_secure(node, directory).partition("?")
+    engine = sa.create_engine(f"rqlited://execute:p%40ss@{address}?{options}")
+    with engine.begin() as connection:
+        connection.exec_driver_sql("CREATE TABLE t AS SELECT 1 AS v")
+    engine.dispose()
+    assert node.one("SELECT v FROM t") == 1

@@ -2,7 +2,9 @@
 """The SQLAlchemy dialect rqlited://, for create_engine() and create_async_engine()."""
 from __future__ import annotations
 
-from typing import Any, Coroutine
+import re
+from contextlib import suppress
+from typing import Any, Callable, Coroutine
 
 from sqlalchemy import event, exc, pool, util
 from sqlalchemy.dialects import registry
@@ -26,6 +28,16 @@ def _reject_lost_temp(dbapi_connection: object, *_: object) -> None:
     """Replace the connection only at checkout: for its current user, the name of a TEMP table must not reach a real one."""
     if getattr(dbapi_connection, "temp_lost", False):
         raise exc.DisconnectionError("the connection's TEMP objects were lost")
+
+
+def _regexp(pattern: str, text: str | None) -> bool | None:
+    return None if text is None else bool(re.search(pattern, text))
+
+
+def _register_regexp(dbapi_connection: rqlited.Connection) -> None:
+    """Skipped if an extension provides REGEXP, or if the user may not query."""
+    with suppress(rqlited.NotSupportedError, rqlited.AccessDenied):
+        dbapi_connection.create_function("regexp", 2, _regexp, deterministic=True)
 
 
 class Dialect(SQLiteDialect):
@@ -60,6 +72,9 @@ class Dialect(SQLiteDialect):
         hosts = [f"{name}:{url.port}" if url.port else name for name in names]
         hosts += util.to_list(options.pop("host", []))
         return [hosts or "localhost"], options
+
+    def on_connect(self) -> Callable[[Any], None]:
+        return _register_regexp
 
     def _get_server_version_info(self, connection: Any) -> tuple[int, ...]:
         return rqlited.sqlite_version_info

@@ -14,7 +14,7 @@ SUPPORTED = """
     percent_schema_names reflects_pk_names savepoints server_defaults expression_server_defaults skip_autocommit_rollback
     supports_bitwise_and supports_bitwise_not supports_bitwise_or supports_bitwise_shift table_ddl_if_exists index_ddl_if_exists
     timestamp_microseconds tuple_in unicode_ddl update_from views window_functions
-    float_or_double_precision_behaves_generically nvarchar_types reflect_table_options repeated_column_foreign_keys
+    float_or_double_precision_behaves_generically nvarchar_types reflect_table_options regexp_match repeated_column_foreign_keys
 """
 
 EXCLUDED = {
@@ -24,7 +24,7 @@ EXCLUDED = {
     "SQLite has no parenthesized SELECT in a UNION":
         "parens_in_union_contained_select_w_limit_offset parens_in_union_contained_select_wo_limit_offset",
     "SQLite does not name unnamed constraints": "implicitly_named_constraints",
-    "the server has REGEXP only with an extension": "regexp_match regexp_replace",
+    "SQLAlchemy has no regexp_replace() for SQLite": "regexp_replace",
     "SQLite has no COMMENT": "comment_reflection comment_reflection_full_unicode temp_table_comment_reflection",
     "SQLite has no sequences or identity columns": "sequences sequences_optional identity_columns identity_columns_standard",
     "SQLite has no FETCH clause": "fetch_first fetch_percent fetch_ties fetch_no_order_by fetch_offset_with_options fetch_expression",
