@@ -60,6 +60,8 @@ type Config struct {
 	LocalReads bool
 	// For test systems: use the hosts even if a recovery has replaced their cluster. This can lose writes.
 	AnyCluster bool
+	// A transaction keeps the write lease while the application pauses, for up to a minute by default.
+	KeepLease bool
 }
 
 // applyEnvironment turns options on for programs that cannot be changed.
@@ -157,6 +159,8 @@ func (c *Config) set(name string, options url.Values) (err error) {
 		}
 	case "immediate":
 		c.Immediate, err = strconv.ParseBool(value)
+	case "keep_lease":
+		c.KeepLease, err = strconv.ParseBool(value)
 	case "concurrent":
 		c.Concurrent, err = strconv.ParseBool(value)
 	case "transaction_temp":

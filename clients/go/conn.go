@@ -50,12 +50,14 @@ func (c *conn) adopt(r *rows) {
 		c.lost, c.checkout.inherited = false, false
 		c.tx.done = c.tx.managed && wasOpen && r.failed
 	}
+	c.updateHeartbeats()
 }
 
 // fail makes sure that a transaction cannot commit after a call whose effect is uncertain.
 func (c *conn) fail(err error) {
 	if e, ok := err.(*Error); ok && c.inTransaction() && e.Code == 0 && e.kind != ErrAccessDenied {
 		c.abort, c.lost = true, true
+		c.updateHeartbeats()
 	}
 }
 
@@ -255,6 +257,7 @@ func (c *conn) Ping(ctx context.Context) error {
 
 func (c *conn) Close() error {
 	defer c.disconnect()
+	defer heartbeats.forget(c)
 	if c.local != nil {
 		defer c.local.disconnect()
 	}

@@ -37,6 +37,7 @@ const (
 	fieldDetach          = 19
 	fieldClose           = 20
 	fieldQueryOnly       = 22
+	fieldHeartbeat       = 23
 )
 
 func milliseconds(d time.Duration) uint64 {
@@ -92,6 +93,7 @@ func (c *conn) statementRequest(ctx context.Context, query string, args []driver
 	}
 	b := appendVarint(c.request(ctx), fieldBinding, uint64(binding))
 	b = appendFlag(b, fieldQueryOnly, c.tx.readOnly)
+	b = appendFlag(b, fieldHeartbeat, c.announcesHeartbeats(query))
 	if c.tx.begin != "" {
 		b, _ = appendStatement(b, c.tx.begin, nil)
 	}

@@ -91,17 +91,24 @@ func (t *transport) startAt(h *host) {
 	t.hosts.last.Store(h)
 }
 
-// greet connects to a host, and returns its finished health check.
-func (c *connector) greet(ctx context.Context, h *host) (*rpc.Conn, *rpc.Call, error) {
+func (c *connector) dial(ctx context.Context, h *host) (*rpc.Conn, error) {
 	authorization := ""
 	if c.User != "" {
 		authorization = "Basic " + base64.StdEncoding.EncodeToString([]byte(c.User+":"+c.Password))
 	}
 	channel, err := rpc.Dial(ctx, c.Hosts[h.name], h.address, c.TLS, authorization)
+	if err == nil {
+		channel.SetHeader(clusterHeader, c.hosts.lineage.header())
+	}
+	return channel, err
+}
+
+// greet connects to a host, and returns its finished health check.
+func (c *connector) greet(ctx context.Context, h *host) (*rpc.Conn, *rpc.Call, error) {
+	channel, err := c.dial(ctx, h)
 	if err != nil {
 		return nil, nil, err
 	}
-	channel.SetHeader(clusterHeader, c.hosts.lineage.header())
 	check := channel.Start(ctx, nil, "/grpc.health.v1.Health/Check", appendString(nil, 1, "liveness"), c.ConnectTimeout)
 	if err = check.Finish(ctx); err != nil {
 		channel.Release()

@@ -110,6 +110,7 @@ func (c *conn) rollback() {
 	}
 	c.detach, c.abort, c.lost = !c.state.autocommit, false, false
 	c.checkout.inherited, c.script = false, failedScript{}
+	c.updateHeartbeats()
 }
 
 // finishRollback repeats an unawaited ROLLBACK that failed. Its response has normally arrived by now.

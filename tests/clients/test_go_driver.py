@@ -40,7 +40,7 @@ def run(module, name, address, meanwhile=lambda process: None):
     assert process.returncode == 0 and f"--- PASS: {name}" in output
 
 
-@pytest.mark.parametrize("name", names_in("driver_test.go", "connection_test.go"))
+@pytest.mark.parametrize("name", names_in("driver_test.go", "connection_test.go", "lease_test.go"))
 def test_one_node(module, node, name):
     run(module, name, hosts(node.start()))
 

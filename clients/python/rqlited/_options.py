@@ -47,6 +47,7 @@ class Options:
     legacy_transactions: bool = False
     local_reads: bool = False
     any_cluster: bool = False
+    keep_lease: bool = False
 
     def stays_at_node(self) -> bool:
         """Whether the read level shows that the node was chosen on purpose. With local_reads, another transport has that node."""
@@ -117,8 +118,8 @@ def _address(host: str) -> str:
     raise ProgrammingError("invalid address: expected [rqlited://][user:password@]host[:port][,host[:port]...]")
 
 
-def parse(hosts: str | Sequence[str], keywords: dict[str, Any]) -> Options:
-    """Combine a host list or URL with keyword arguments, which take precedence."""
+def parse(hosts: str | Sequence[str], keywords: dict[str, Any], defaults: dict[str, Any] | None = None) -> Options:
+    """Combine a host list or URL with keyword arguments, which take precedence. Both override `defaults`."""
     url = hosts if isinstance(hosts, str) else ",".join(hosts)
     authority, _, query = (url[len("rqlited://"):] if url.startswith("rqlited://") else url).partition("?")
     login, _, addresses = (authority if "://" in authority else authority.rstrip("/")).rpartition("@")
@@ -128,8 +129,9 @@ def parse(hosts: str | Sequence[str], keywords: dict[str, Any]) -> Options:
     if login:
         user, _, password = login.partition(":")
         given.update(user=unquote(user), password=unquote(password))
+    given = {**_environment(), **(defaults or {}), **given, **keywords}
     options = Options([_address(host.strip()) for host in addresses.split(",")],
-                      **{name: _option(name, value) for name, value in {**_environment(), **given, **keywords}.items()})
+                      **{name: _option(name, value) for name, value in given.items()})
     options.level = read_level(options.level)
     options.isolation_level = isolation_level(options.isolation_level)
     if bool(options.tls_cert) != bool(options.tls_key):

@@ -10,7 +10,7 @@ import sqlite3
 from contextlib import suppress
 from functools import partial
 
-from . import _encode, errors
+from . import _encode, _heartbeat, errors
 from . import database_pb2 as pb
 from ._local import LocalNode
 from ._reply import MissingCalls, Reply, check
@@ -86,6 +86,15 @@ class Remote:
             self.in_transaction = bool(self._begin)
         else:
             self.in_transaction, self._begin = True, ""
+            if self.options.keep_lease:
+                _heartbeat.watch(self)
+
+    def lease_state(self) -> bytes | None:
+        """The state of an open transaction that may hold the write lease. Needs no lock."""
+        connection = self.connection
+        if connection.autocommit or self._detach or self._lost or self.without_lease or self.transport.closed:
+            return None
+        return connection.state
 
     def _forget_transaction(self) -> None:
         self.in_transaction, self._begin, self._lost, self._detach = False, "", False, not self.connection.autocommit
@@ -155,11 +164,18 @@ class Remote:
             local.mark_failed()
             raise
 
-    async def run(self, request: bytes, commits: bool, streams: int = NEVER) -> Reply:
-        """Send statements, and raise their first error. `commits`: they may have a lasting effect. Only a read sets `streams`."""
+    async def run(self, request: bytes, commits: bool, streams: int = NEVER, begins: bool = False) -> Reply:
+        """Send statements, and raise their first error.
+
+        `commits`: they may have a lasting effect. `begins`: they may open a transaction. Only a read sets `streams`.
+        """
         if self._lost:
             raise errors.TransactionConflict("the transaction was aborted; call rollback() and retry it")
         begin, encoded = self._begin, self._complete(request)
+        if self.options.keep_lease and (begins or self.in_transaction):
+            encoded += _encode.HEARTBEAT  # it would limit the wait of an autocommit write
+            if begin and not self.without_lease:
+                streams = NEVER  # heartbeats need the state, which follows the last row
         self.awaited = self._serial
         if begin:
             encoded = _encode.cached_statement(begin) + encoded

@@ -17,6 +17,7 @@ _SAVEPOINT, _UNDO, _RELEASE = (_encode.statement(verb + " rqlited_executemany") 
 _USE_TEMP = _encode.statement(_encode.UNCOUNTED + "SELECT count(*) FROM sqlite_temp_master")
 _TAKE_SNAPSHOT = _encode.statement(_encode.UNCOUNTED + "SELECT 1 FROM sqlite_master LIMIT 1")
 _SQLITE_SCHEMA = 17
+_MAY_BEGIN = re.compile(r"\b(BEGIN|SAVEPOINT)\b", re.I)
 _WRITES_HEADER = re.compile(r"PRAGMA (\w+ \. )?(USER_VERSION|APPLICATION_ID) [=(]")
 
 
@@ -135,7 +136,7 @@ class Session:
                     self._provisional = False
             if self.functions and self.functions.used_by(statement):
                 return await self.functions.run(statement, request, commits)
-            reply = await remote.run(request, commits, streams)
+            reply = await remote.run(request, commits, streams, begins=verb in ("BEGIN", "SAVEPOINT"))
             if pins:
                 await self._take_snapshot()
             return reply
@@ -299,7 +300,8 @@ class Session:
         elif not _sql.is_empty(script):
             self.remote.check_interrupt()
             self._provisional = self.remote.without_lease = False
-            await self.remote.run(_encode.statement(script), commits=True)
+            await self.remote.run(_encode.statement(script), commits=True,
+                                  begins=self.options.keep_lease and bool(_MAY_BEGIN.search(script)))
 
     async def _execute_each(self, script: str) -> None:
         """With autocommit=False, any statement of a script may need an implicit BEGIN."""
