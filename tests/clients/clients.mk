@@ -7,12 +7,13 @@ PACKAGES_CLIENTS  := python3-venv git openssl ca-certificates nginx haproxy \
     sqlite3 php-cli php-sqlite3 php-intl php-mbstring php-xml ruby-activerecord ruby-sqlite3 libdbd-sqlite3-perl \
     fossil musl-tools libxerial-sqlite-jdbc-java $$(command -v javac >/dev/null || echo default-jdk-headless)
 RUN_TEST_SOURCES  := build/clients/django build/clients/mediawiki
+DJANGO_LATEST     := $(if $(SOAK)$(filter soak,$(TIER)),build/clients/django-latest)
 PAGES_PROGRAMS    := $(addprefix build/clients/pages/,modernc musl better-sqlite3)
 DIR_PROGRAMS      := build/clients/pocketbase $(if $(RUN_FULL),build/clients/gitea build/clients/home-assistant)
 
 test-clients: ## install dependencies, build, test the drivers and third-party clients (T=name)
 	@bash deploy/build/install-packages $(PACKAGES) $(PACKAGES_CLIENTS)
-	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl go-cache $(RUN_TEST_SOURCES) $(PAGES_PROGRAMS) $(DIR_PROGRAMS)
+	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl go-cache $(RUN_TEST_SOURCES) $(PAGES_PROGRAMS) $(DIR_PROGRAMS) $(DJANGO_LATEST)
 	@PATH="$(CLIENTS_ENV)/bin:$$PATH" PYTHON="$(CLIENTS_ENV)/bin/python" SUITE=clients REQUIRE_TOOLS=1 \
 	    VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-e2e
 
@@ -41,6 +42,14 @@ build/clients/bin/grpcurl: build/clients/grpcurl | build/clients/installed ; @ln
 build/clients/django: FORCE | build/clients/installed
 	@$(CACHED) </dev/null 'build/clients/bin/pip download -q --disable-pip-version-check --no-deps --no-binary Django -d "$$OUT" \
 	    $(shell grep ^Django= tests/clients/requirements.txt); \
+	    tar -xf "$$OUT"/*.tar.gz -C "$$OUT" --no-same-owner --strip-components=1 --wildcards "*/tests/*"'
+
+# The latest Django and its tests. It needs Python 3.12, which Debian 12 lacks.
+build/clients/django-latest: FORCE
+	@cat tests/clients/django/latest.txt | $(CACHED) 'if /usr/bin/python3 -c "import sys; sys.exit(sys.version_info < (3, 12))"; \
+	    then /usr/bin/python3 -m venv "$$OUT"; else rmdir "$$OUT"; micromamba create -y -q -p "$$OUT" -c conda-forge python=3.13 pip; fi; \
+	    pip() { "$$OUT/bin/python" -m pip -q --disable-pip-version-check "$$@"; }; pip install -r tests/clients/django/latest.txt; \
+	    pip download --no-deps --no-binary Django -d "$$OUT" $(shell grep ^Django= tests/clients/django/latest.txt); \
 	    tar -xf "$$OUT"/*.tar.gz -C "$$OUT" --no-same-owner --strip-components=1 --wildcards "*/tests/*"'
 
 # Installing MediaWiki would add a web server and a job runner.

@@ -35,7 +35,7 @@ T = TypeVar("T")
 
 RUN = "/rqlite.v1.Database/Run"
 _HEALTH_CHECK, _LIVENESS = "/grpc.health.v1.Health/Check", b"\x0a\x08liveness"
-_CANCEL = "/rqlite.v1.Database/Cancel"
+_CANCEL, _IDENTIFY = "/rqlite.v1.Database/Cancel", "/rqlite.v1.Database/Identify"
 
 # Seconds of silence, despite a ping, after which a node counts as frozen. The short limit applies only where
 # giving up is harmless: on the first attempt of a request that can be repeated.
@@ -371,6 +371,21 @@ class Transport:
             raise sqlite3.OperationalError(f"the statement may still be running: {error}") from None
         finally:
             await other.close()
+
+    async def identify(self) -> dict[str, set[int]]:
+        """Return the cluster IDs behind each listed host. An address that is unreachable or refuses the call adds none."""
+        found: dict[str, set[int]] = {listed: set() for listed in self.options.hosts}
+
+        async def identify(host: _hosts.Host) -> None:
+            call, _ = await self._greet(host, self.options.connect_timeout, _IDENTIFY, b"")
+            with suppress(sqlite3.Error):
+                if response := await self.read(call, pb.IdentifyResponse):
+                    found[host.listed].add(response.cluster_id)
+            call.channel.close()
+            raise ConnectionError  # so that the next host is tried too
+
+        await self._new_hosts(True).try_each(identify)
+        return found
 
     def succeeded(self, call: Call) -> bool:
         """Whether the call has been read to its end, and its status is OK."""

@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: MIT
+"""The backend's entry point. Its vendor stays "sqlite", so Django generates the same SQL and migrations as for a file."""
+from __future__ import annotations
+
+from contextlib import suppress
+from itertools import chain
+from typing import Any, Callable, Iterable, Mapping
+
+from django.db.backends.sqlite3 import _functions, base, features
+from django.utils.asyncio import async_unsafe
+
+import rqlited
+
+from .._transport import BlockingTransport, run_blocking
+from . import compiler, operations
+from ._settings import client_options
+from .client import DatabaseClient
+from .creation import DatabaseCreation
+
+_SQLITE_LIMIT_COLUMN, _SQLITE_LIMIT_VARIABLE_NUMBER = 2, 9
+_LIMITS = {_SQLITE_LIMIT_COLUMN: 2000, _SQLITE_LIMIT_VARIABLE_NUMBER: 32766}
+
+
+class Connection(rqlited.Connection):
+    """Adds the limits by which Django sizes its batches. Lowering one affects only those batches."""
+
+    def __init__(self, transport: BlockingTransport) -> None:
+        super().__init__(transport)
+        self._limits = dict(_LIMITS)
+
+    def getlimit(self, category: int) -> int:
+        if category not in _LIMITS:
+            raise rqlited.NotSupportedError("only SQLITE_LIMIT_COLUMN and SQLITE_LIMIT_VARIABLE_NUMBER are available")
+        return self._limits[category]
+
+    def setlimit(self, category: int, limit: int) -> int:
+        previous = self.getlimit(category)
+        if limit >= 0:
+            self._limits[category] = min(limit, _LIMITS[category])
+        return previous
+
+
+class _Registrar:
+    """Receives Django's SQL functions in place of a sqlite3 connection."""
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection, self.execute = connection, connection.execute
+
+    def create_function(self, name: str, count: int, function: Callable[..., Any], deterministic: bool = False) -> None:
+        with suppress(rqlited.NotSupportedError):  # the server has it
+            self._connection.create_function(name, count, function, deterministic=deterministic)
+
+    def create_aggregate(self, name: str, count: int, aggregate: Callable[[], Any]) -> None:
+        compiler.register_aggregate(self._connection, name, aggregate)
+
+
+class Cursor(rqlited.Cursor):
+    """Accepts Django's placeholders, %s and %(name)s."""
+
+    def _convert(self, sql: str, parameters: object) -> str:
+        names = list(parameters) if isinstance(parameters, Mapping) else None
+        return base.SQLiteCursorWrapper.convert_query(self, sql, param_names=names)
+
+    def execute(self, sql: str, parameters: Any = None) -> rqlited.Cursor:
+        if parameters is None:
+            return super().execute(sql)
+        return super().execute(self._convert(sql, parameters), parameters)
+
+    def executemany(self, sql: str, rows: Iterable[Any]) -> rqlited.Cursor:
+        rows = iter(rows)
+        for first in rows:
+            return super().executemany(self._convert(sql, first), chain([first], rows))
+        self.rowcount = 0
+        return self
+
+
+class DatabaseFeatures(features.DatabaseFeatures):
+    can_clone_databases = False
+    # Django derives these from the local SQLite library.
+    can_alter_table_drop_column = True
+    can_return_columns_from_insert = True
+    supports_aggregate_order_by_clause = True
+    # Django's probe would take the write lease, and cache a timeout as "unsupported".
+    supports_json_field = True
+
+
+class DatabaseWrapper(base.DatabaseWrapper):
+    Database = rqlited
+    client_class = DatabaseClient
+    creation_class = DatabaseCreation
+    features_class = DatabaseFeatures
+    ops_class = operations.DatabaseOperations
+
+    transaction_mode: str | None
+
+    def get_connection_params(self) -> dict[str, Any]:
+        super().get_connection_params()  # validates and stores transaction_mode and init_command
+        # Django never retries a transaction, and select_for_update() has no effect on SQLite.
+        self.transaction_mode = self.transaction_mode or "IMMEDIATE"
+        return vars(client_options(self.settings_dict, self.settings_dict["NAME"]))
+
+    @async_unsafe
+    def get_new_connection(self, conn_params: dict[str, Any]) -> Connection:
+        transport = BlockingTransport(rqlited.Options(**conn_params))
+        run_blocking(transport.connect())
+        connection = Connection(transport)
+        try:
+            _functions.register(_Registrar(connection))
+            operations.register_functions(connection)
+            for command in filter(str.strip, self.init_commands):
+                connection.execute(command)
+        except BaseException:
+            connection.close()
+            raise
+        return connection
+
+    def create_cursor(self, name: str | None = None) -> rqlited.Cursor:
+        return self.connection.cursor(Cursor)
+
+    def is_usable(self) -> bool:
+        """An open connection reconnects by itself."""
+        return not (self.connection.closed or self.connection.temp_lost)
+
+    def is_in_memory_db(self) -> bool:
+        return False

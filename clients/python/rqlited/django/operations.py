@@ -1,0 +1,168 @@
+# SPDX-License-Identifier: MIT
+"""Date lookups and truncation in SQL. Django's Python functions would send every distinct timestamp to the client.
+
+The server has no time zone data. For a zone other than UTC, the client supplies the offsets of each distinct day.
+"""
+from __future__ import annotations
+
+import re
+import sqlite3
+from bisect import bisect_left
+from contextlib import closing
+from datetime import datetime, timedelta
+from functools import lru_cache
+from typing import Any, NamedTuple, Sequence, Tuple
+
+from django.db.backends.sqlite3 import _functions, operations
+
+import rqlited
+
+Sql = Tuple[str, Sequence[Any]]
+
+# In these templates, {} is a timestamp or a time, in whole seconds.
+_TIME_PARTS = {
+    "hour": "CAST(strftime('%H', {}) AS INTEGER)",
+    "minute": "CAST(strftime('%M', {}) AS INTEGER)",
+    "second": "CAST(strftime('%S', {}) AS INTEGER)",
+}
+_DATE_PARTS = {
+    "year": "CAST(strftime('%Y', {}) AS INTEGER)",
+    "iso_year": "CAST(strftime('%G', {}) AS INTEGER)",
+    "quarter": "((strftime('%m', {}) + 2) / 3)",
+    "month": "CAST(strftime('%m', {}) AS INTEGER)",
+    "week": "CAST(strftime('%V', {}) AS INTEGER)",
+    "day": "CAST(strftime('%d', {}) AS INTEGER)",
+    "week_day": "(strftime('%w', {}) + 1)",
+    "iso_week_day": "CAST(strftime('%u', {}) AS INTEGER)",
+}
+_TIME_STARTS = {
+    "hour": "strftime('%H:00:00', {})",
+    "minute": "strftime('%H:%M:00', {})",
+    "second": "time({})",
+}
+_DATE_STARTS = {
+    "year": "strftime('%Y-01-01', {})",
+    "quarter": "date({}, 'start of year', ((strftime('%m', {}) - 1) / 3 * 3) || ' months')",
+    "month": "strftime('%Y-%m-01', {})",
+    "week": "date({}, '-6 days', 'weekday 1')",
+    "day": "date({})",
+}
+_DATETIME_PARTS = {**_DATE_PARTS, **_TIME_PARTS}
+_DATETIME_STARTS = {
+    **{unit: f"({template} || ' 00:00:00')" for unit, template in _DATE_STARTS.items()},
+    "hour": "strftime('%Y-%m-%d %H:00:00', {})",
+    "minute": "strftime('%Y-%m-%d %H:%M:00', {})",
+    "second": "datetime({})",
+}
+
+# Completes a date, and drops the fraction, which SQLite would round. Numbers, times, 'now' and timestamps with a T
+# become invalid, so their result is NULL, as with Django's functions.
+_TIMESTAMP = "replace(substr({} || ' 00:00:00', 1, 19), 'T', '?')"
+_TIME_OF_DAY = "substr({}, instr({}, ' ') + 1, 8)"
+_FRACTION = "replace(substr(printf('%.6f', '0' || substr({}, 20, 7)), 2), '.000000', '')"
+_MODIFIER_WIDTH = len("+000000 seconds")
+_DAY_SECONDS = 24 * 3600
+
+
+def _fill(template: str, *operands: Sql) -> Sql:
+    """Put an operand in place of each {} or {N}. Format strings become parameters, because Django interpolates % in SQL."""
+    parameters: list[Any] = []
+
+    def replace(match: re.Match[str]) -> str:
+        sql, values = ("%s", [match["format"]]) if match["format"] else operands[int(match["index"] or 0)]
+        parameters.extend(values)
+        return sql if match["format"] else f"({sql})"
+
+    return re.sub(r"\{(?P<index>\d?)\}|'(?P<format>%[^']*)'", replace, template), tuple(parameters)
+
+
+class _Day(NamedTuple):
+    """A day in UTC. No zone changes its offset twice in one day."""
+
+    change: str  # the time from which the second offset applies
+    offsets: str  # two modifiers for datetime(), of equal width
+
+
+@lru_cache(maxsize=16384)
+def _day(day: str | None, zone: str) -> _Day | tuple[None, None]:
+    try:
+        midnight = datetime.strptime(day or "", "%Y-%m-%d")
+    except ValueError:
+        return None, None
+    # Converting a time on the first or last day of the calendar could overflow.
+    midnight = min(max(midnight, datetime(1, 1, 3)), datetime(9999, 12, 29))
+
+    def offset(second: int) -> int:
+        utc = midnight + timedelta(seconds=second)
+        local = _functions._sqlite_datetime_parse(str(utc), zone, "UTC")
+        return int((local.replace(tzinfo=None) - utc).total_seconds())
+
+    first, last = offset(0), offset(_DAY_SECONDS - 1)
+    change = 0 if first == last else bisect_left(range(_DAY_SECONDS), True, key=lambda second: offset(second) != first)
+    return _Day(str((midnight + timedelta(seconds=change)).time()), f"{first:+07} seconds{last:+07} seconds")
+
+
+def register_functions(connection: rqlited.Connection) -> None:
+    connection.create_function("rqlited_zone_change", 2, lambda day, zone: _day(day, zone)[0], deterministic=True)
+    connection.create_function("rqlited_zone_offsets", 2, lambda day, zone: _day(day, zone)[1], deterministic=True)
+
+
+# Neither call depends on the other's result, so the statement runs only twice.
+_IN_ZONE = (f"datetime({_TIMESTAMP}, substr(rqlited_zone_offsets(substr({{}}, 1, 10), {{1}}), "
+            f"1 + {_MODIFIER_WIDTH} * (substr({{}} || ' 00:00:00', 12, 8) >= rqlited_zone_change(substr({{}}, 1, 10), {{1}})), "
+            f"{_MODIFIER_WIDTH}))")
+
+
+class DatabaseOperations(operations.DatabaseOperations):
+    compiler_module = "rqlited.django.compiler"
+
+    def _quote_params_for_last_executed_query(self, params: Sequence[Any]) -> tuple[str, ...]:
+        """For the log of DEBUG. A query on the cluster would cost a round trip, and fail in an aborted transaction."""
+        with closing(sqlite3.connect(":memory:")) as local:
+            return tuple(local.execute("SELECT quote(?)", [value]).fetchone()[0] for value in params)
+
+    def _local(self, sql: str, params: Sequence[Any], tzname: str | None) -> Sql:
+        """The timestamp in the given zone."""
+        zone, stored_zone = self._convert_tznames_to_sql(tzname)
+        if zone == stored_zone:
+            return _fill(_TIMESTAMP, (sql, params))
+        if stored_zone == "UTC":
+            return _fill(_IN_ZONE, (sql, params), ("%s", [zone]))
+        return super().datetime_trunc_sql("second", sql, params, tzname)
+
+    def date_extract_sql(self, lookup_type: str, sql: str, params: Sequence[Any]) -> Sql:
+        if template := _DATE_PARTS.get(lookup_type.lower()):
+            return _fill(template, self._local(sql, params, None))
+        return super().date_extract_sql(lookup_type, sql, params)
+
+    def datetime_extract_sql(self, lookup_type: str, sql: str, params: Sequence[Any], tzname: str | None) -> Sql:
+        if template := _DATETIME_PARTS.get(lookup_type.lower()):
+            return _fill(template, self._local(sql, params, tzname))
+        return super().datetime_extract_sql(lookup_type, sql, params, tzname)
+
+    def time_extract_sql(self, lookup_type: str, sql: str, params: Sequence[Any]) -> Sql:
+        if template := _TIME_PARTS.get(lookup_type.lower()):
+            return _fill(template, _fill(_TIME_OF_DAY, (sql, params)))
+        return super().time_extract_sql(lookup_type, sql, params)
+
+    def date_trunc_sql(self, lookup_type: str, sql: str, params: Sequence[Any], tzname: str | None = None) -> Sql:
+        if template := _DATE_STARTS.get(lookup_type.lower()):
+            return _fill(template, self._local(sql, params, tzname))
+        return super().date_trunc_sql(lookup_type, sql, params, tzname)
+
+    def datetime_trunc_sql(self, lookup_type: str, sql: str, params: Sequence[Any], tzname: str | None) -> Sql:
+        if template := _DATETIME_STARTS.get(lookup_type.lower()):
+            return _fill(template, self._local(sql, params, tzname))
+        return super().datetime_trunc_sql(lookup_type, sql, params, tzname)
+
+    def time_trunc_sql(self, lookup_type: str, sql: str, params: Sequence[Any], tzname: str | None = None) -> Sql:
+        """Without a zone, the operand may be a time or a timestamp."""
+        if template := _TIME_STARTS.get(lookup_type.lower()):
+            return _fill(template, self._local(sql, params, tzname) if tzname else _fill(_TIME_OF_DAY, (sql, params)))
+        return super().time_trunc_sql(lookup_type, sql, params, tzname)
+
+    def datetime_cast_date_sql(self, sql: str, params: Sequence[Any], tzname: str | None) -> Sql:
+        return _fill("date({})", self._local(sql, params, tzname))
+
+    def datetime_cast_time_sql(self, sql: str, params: Sequence[Any], tzname: str | None) -> Sql:
+        return _fill("(time({0}) || {1})", self._local(sql, params, tzname), _fill(_FRACTION, (sql, params)))

@@ -1,0 +1,126 @@
+"""Compares queries on a cluster with Django's SQLite backend on a file: same_as_file.py URL CHECK [ARGUMENT...]"""
+import json
+import os
+import random
+import sys
+import time
+import zoneinfo
+from datetime import date, datetime, timedelta
+from datetime import timezone as fixed
+from decimal import Decimal
+
+import django
+from django.conf import settings
+from django.db import connections, models
+from django.db.models import Count, F, Q, StdDev, TimeField, Variance, Window, functions
+from django.utils import timezone
+
+STORED_ZONE = os.environ.get("STORED_ZONE")
+settings.configure(INSTALLED_APPS=["shop"], USE_TZ=STORED_ZONE != "none", TIME_ZONE="UTC", DATABASES={
+    alias: {"ENGINE": engine, "NAME": name, "TIME_ZONE": None if STORED_ZONE == "none" else STORED_ZONE}
+    for alias, engine, name in (("default", "rqlited.django", sys.argv[1]), ("file", "django.db.backends.sqlite3", "file.db"))})
+django.setup()
+from shop.models import Order  # noqa: E402
+
+DATE_PARTS = "year iso_year quarter month week day week_day iso_week_day".split()
+DATE_UNITS, TIME_UNITS = "year quarter month week day".split(), "hour minute second".split()
+# Each zone with moments, in UTC, at which its offset changed.
+CHANGES = {
+    "UTC": ["2020-12-31 23:59:59", "2024-02-29 00:00", "2023-04-01 00:00"],
+    "Asia/Kolkata": ["2022-12-31 18:30", "1905-12-31 18:38:50"],  # from an offset with seconds
+    "Asia/Kathmandu": ["1985-12-31 18:30"],
+    "Australia/Lord_Howe": ["2023-04-01 15:00", "2023-09-30 15:30"],  # by half an hour
+    "America/St_Johns": ["2010-03-14 03:31", "2010-11-07 02:31"],  # at 00:01, back into the previous day
+    "Europe/Berlin": ["2023-03-26 01:00", "2023-10-29 01:00", "2090-03-26 01:00"],
+    "Africa/Casablanca": ["2010-05-02 00:00"],  # at midnight in UTC
+    "Pacific/Apia": ["2011-12-30 10:00"],  # by a whole day
+}
+
+
+def create(fill):
+    for alias in connections:
+        with connections[alias].schema_editor() as editor:
+            editor.create_model(Order)
+        fill(alias)
+
+
+def same(query, label):
+    ours, expected = (list(query(Order.objects.using(alias).order_by("pk"))) for alias in ("default", "file"))
+    differences = [pair for pair in zip(ours, expected, strict=True) if repr(pair[0]) != repr(pair[1])]
+    assert expected and not differences, (label, differences[:3])
+
+
+def check_dates():
+    rng = random.Random(1)
+    steps = [timedelta(seconds=sign * seconds) for seconds in (0, 0.000001, 0.5, 1, 59, 900, 1800, 3600, 86399) for sign in (1, -1)]
+    moments = [datetime.fromisoformat(change) + step for changes in CHANGES.values() for change in changes for step in steps]
+    moments += [datetime(2, 1, 1) + timedelta(days=rng.uniform(0, days)) for days in (200_000, 3_600_000) for _ in range(40)]
+    moments += [datetime(year, 12, 26, 23) + timedelta(days=days) for year in range(2020, 2027) for days in range(0, 12, 2)]
+    rows = [(str(at), str(at.date()), str(at.time())) for at in moments]
+    # Now() writes milliseconds, and other programs may add an offset or a T.
+    rows += [(None,) * 3, ("2023-03-26 00:59:59.120", None, "00:59:59.120"), ("2023-03-26 01:00:00+00:00", None, None),
+             ("2023-03-26T01:00:00", None, None)]
+
+    def fill(alias):
+        with connections[alias].cursor() as cursor:
+            cursor.execute("BEGIN")
+            cursor.executemany("INSERT INTO shop_order (at, day, time, batch) VALUES (%s, %s, %s, 0)", rows)
+            cursor.execute("COMMIT")
+
+    create(fill)
+    naive = [*(functions.Extract("day", part) for part in DATE_PARTS), *(functions.Trunc("day", unit) for unit in DATE_UNITS),
+             *(kind("time", unit) for kind in (functions.Extract, functions.Trunc) for unit in TIME_UNITS)]
+    same(lambda orders: orders.values_list("pk", *naive), "dates and times")
+    zoned = [*(functions.Extract("at", part) for part in DATE_PARTS + TIME_UNITS),
+             *(functions.Trunc("at", unit) for unit in DATE_UNITS + TIME_UNITS),
+             *(functions.Trunc("at", unit, output_field=models.DateField()) for unit in DATE_UNITS),
+             *(functions.Trunc("at", unit, output_field=TimeField()) for unit in TIME_UNITS),
+             functions.TruncDate("at"), functions.TruncTime("at"), functions.ExtractHour(F("at") + timedelta(minutes=45))]
+    for zone in *map(zoneinfo.ZoneInfo, CHANGES), fixed(timedelta(hours=-3, minutes=-30)):
+        with timezone.override(zone):
+            same(lambda orders: orders.values_list("pk", *zoned), zone)
+            same(lambda orders: orders.filter(Q(at__date=date(2023, 3, 26)) | Q(at__time__lt="00:01:00.5") | Q(at__week_day=1) |
+                                              Q(at__quarter=2, at__hour__gte=12)).values_list("pk"), zone)
+            same(lambda orders: orders.values(month=functions.TruncMonth("at")).annotate(Count("pk")).order_by("month"), zone)
+
+
+def check_aggregates():
+    rng = random.Random(1)
+    rows = [{"batch": i % 4, "weight": rng.random() * 10 ** rng.randint(-5, 5), "price": Decimal(rng.randrange(10000)) / 100} for i in range(40)]
+    create(lambda alias: Order.objects.using(alias).bulk_create(Order(**row) for row in rows))
+    aggregates = [kind(field, sample=sample) for kind in (StdDev, Variance) for field in ("weight", "price", "pk") for sample in (False, True)]
+    aggregates += [StdDev("weight", filter=Q(pk__gt=10)), StdDev("weight", filter=Q(pk__lt=0)), Variance("pk", filter=Q(pk__lt=0), default=7)]
+    aggregates += [getattr(models, name)("pk") for name in ("BitAnd", "BitOr", "BitXor") if hasattr(models, name)]
+    named = {f"a{i}": aggregate for i, aggregate in enumerate(aggregates)}
+    same(lambda orders: [orders.aggregate(**named), orders[:9].aggregate(**named)], "whole table")
+    same(lambda orders: orders.values("batch").annotate(**named).filter(a4__gt=1).order_by("a0"), "groups")
+    # On a file, these aggregates fail in a window, so compare with groups.
+    for field in "weight", "price":
+        windows = Order.objects.annotate(spread=Window(StdDev(field), partition_by="batch")).values_list("batch", "spread")
+        assert set(windows) == set(Order.objects.using("file").values_list("batch").annotate(StdDev(field)))
+
+
+def measure_dates(rows, server_pid):
+    """Print the CPU seconds of the client and the server, and those on a file, for timestamps that span three years."""
+    def cpu():
+        with open(f"/proc/{server_pid}/stat", encoding="ascii") as stat:
+            return time.process_time() + sum(map(int, stat.read().split()[13:15])) / os.sysconf("SC_CLK_TCK")
+
+    create(lambda alias: connections[alias].cursor().execute(
+        f"""WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT {rows}) INSERT INTO shop_order (at, batch)
+            SELECT datetime(1640995200 + i * 94608000 / {rows}, 'unixepoch') || printf('.%06d', i % 999999 + 1), 0 FROM n"""))
+    queries = {"__date": lambda orders: orders.filter(at__date=date(2023, 11, 20)).count(),
+               "TruncMonth": lambda orders: list(orders.values(month=functions.TruncMonth("at")).annotate(Count("pk")).order_by("month"))}
+    for zone in "UTC", "Australia/Adelaide":
+        for name, query in queries.items():
+            results, seconds = [], {}
+            for alias in connections:
+                with timezone.override(zone):
+                    started = cpu()
+                    results.append(query(Order.objects.using(alias)))
+                    seconds[alias] = round(cpu() - started, 2)
+            assert results[0] == results[1], (zone, name)
+            print(zone, name, json.dumps(seconds))
+
+
+{"dates": check_dates, "aggregates": check_aggregates, "measure": measure_dates}[sys.argv[2]](*sys.argv[3:])

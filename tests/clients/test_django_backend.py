@@ -1,0 +1,134 @@
+"""The backend rqlited.django: its settings, its results, and the guard that keeps the test runner from other clusters."""
+import json
+import os
+import re
+
+import pytest
+from conftest import BIN, PATIENCE, free_ports
+from django_fixtures import PROGRAMS, django, url  # noqa: F401 (fixture)
+from driver_fixtures import start_secure
+
+TABLES = "SELECT name FROM sqlite_master WHERE name NOT LIKE 'sqlite%' AND type = 'table' ORDER BY name"
+
+
+def manage(django, databases, *arguments, **options):
+    return django.run("-m", "django", *arguments, "--settings=shop_settings", DATABASES=json.dumps(databases), **options)
+
+
+def run_tests(django, name, test_name, *flags, **options):
+    return manage(django, {"default": {"NAME": name, "TEST": {"NAME": test_name}}}, "test", "shop.checks", *flags, **options)
+
+
+def unreachable():
+    return f"rqlited://127.0.0.1:{free_ports(1)[0]}"
+
+
+@pytest.fixture
+def production(make_node):
+    """A node whose data must survive the test."""
+    node = make_node().start()
+    node.execute("CREATE TABLE shop_order (id INTEGER PRIMARY KEY)", "INSERT INTO shop_order VALUES (7)")
+    yield node
+    assert (node.query(TABLES), node.query("SELECT * FROM shop_order"), node.one("PRAGMA application_id")) == ([["shop_order"]], [[7]], 0)
+
+
+@pytest.mark.parametrize("stored_zone", ["UTC", "none", pytest.param("Europe/London", marks=pytest.mark.soak)])
+def test_dates_equal_those_on_a_file(django, node, stored_zone):
+    django.run(PROGRAMS / "same_as_file.py", url(node.start()), "dates", STORED_ZONE=stored_zone)
+
+
+def test_aggregates_equal_those_on_a_file(django, node):
+    django.run(PROGRAMS / "same_as_file.py", url(node.start()), "aggregates")
+
+
+@pytest.mark.soak
+def test_date_lookups_work_on_a_million_rows(django, node):
+    print(django.run(PROGRAMS / "same_as_file.py", url(node.start()), "measure", "1000000", str(node.process.pid), timeout=5 * PATIENCE))
+
+
+def test_tests_run_on_the_test_cluster_and_leave_it_empty(django, production, node):
+    assert "\nOK\n" in run_tests(django, url(production), url(node.start()), "--keepdb")
+    assert ["shop_order"] in node.query(TABLES)
+    node.execute("CREATE VIRTUAL TABLE words USING fts5(w)", 'CREATE VIEW "a""b" AS SELECT 1')
+    assert "were not run" in run_tests(django, url(production), url(node), input="no\n", status=1)
+    assert ["words"] in node.query(TABLES)
+    assert "\nOK\n" in run_tests(django, url(production), url(node), input="yes\n")
+    assert node.query("SELECT name FROM sqlite_master") == [["sqlite_sequence"]]
+
+
+def test_production_is_refused_at_another_address(django, production):
+    for flag in "--noinput", "--keepdb":
+        assert "the same cluster" in run_tests(django, url(production), f"rqlited://localhost:{production.http}", flag, status=1)
+
+
+def test_empty_production_is_refused_at_another_node(django, cluster):
+    cluster.start(2)
+    assert "the same cluster" in run_tests(django, url(cluster[1]), url(cluster[2]), "--noinput", status=1)
+    assert not cluster[1].query(TABLES)
+
+
+def test_production_is_refused_if_name_does_not_reach_it(django, production, node):
+    for name, flag in (unreachable(), "--noinput"), (url(node.start()), "--keepdb"):
+        assert "no test run created" in run_tests(django, name, url(production), flag, status=1)
+
+
+def test_unreachable_name_allows_only_an_empty_cluster(django, node):
+    assert "\nOK\n" in run_tests(django, unreachable(), url(node.start()), "--keepdb")
+    assert "may be the cluster" in run_tests(django, unreachable(), url(node), "--noinput", status=1)
+    assert ["shop_order"] in node.query(TABLES)
+
+
+def test_every_host_of_the_test_cluster_is_checked(django, production, node):
+    assert "different clusters" in run_tests(django, url(production), url(node.start(), production), "--noinput", status=1)
+    assert "is unreachable" in run_tests(django, url(production), f"{url(node)},127.0.0.1:{free_ports(1)[0]}", "--noinput", status=1)
+    assert "is not set" in run_tests(django, url(production), None, "--noinput", status=1)
+
+
+def test_cluster_of_another_alias_is_refused(django, production, make_node):
+    empty, spare = make_node().start(), make_node().start()
+    for taken, reason in (empty, "the same cluster as DATABASES['default']"), (spare, "the tests of 'default' use it"):
+        databases = {"default": {"NAME": url(empty), "TEST": {"NAME": url(spare)}}, "other": {"NAME": url(production), "TEST": {"NAME": url(taken)}}}
+        assert reason in manage(django, databases, "test", "shop.checks", "--noinput", status=1)
+    assert not empty.query(TABLES)
+
+
+def test_copy_of_a_test_database_is_refused(django, production, make_node):
+    kept, copy = make_node().start(), make_node().start()
+    run_tests(django, url(production), url(kept), "--keepdb")
+    assert copy.post("/db/load", kept.get("/db/backup").body, headers={"Content-Type": "application/octet-stream"}).status == 200
+    assert "no test run created" in run_tests(django, url(production), url(copy), "--noinput", status=1)
+
+
+@pytest.mark.parametrize("entry, message", [
+    ({"NAME": "db.sqlite3"}, "must be URLs"),
+    ({"OPTIONS": {"database": "rqlited://127.0.0.1:1"}}, "unknown option 'database'"),
+    ({"OPTIONS": {"autocommit": False}}, "Use the setting AUTOCOMMIT"),
+])
+def test_invalid_settings_are_reported(django, entry, message):
+    output = manage(django, {"default": {"NAME": unreachable(), **entry}}, "migrate", status=1)
+    assert re.search(f"ImproperlyConfigured: .*{message}", output)
+
+
+def test_options_and_credentials_reach_the_connection_and_the_shell(django, node, directory):
+    databases = {"default": {"NAME": "rqlited://" + start_secure(node, directory), "USER": "all", "PASSWORD": "p@ss",
+                             "OPTIONS": {"init_command": "PRAGMA recursive_triggers = 1; CREATE TABLE t AS SELECT 'stored' AS v;"}}}
+    program = ("from django.db import connection; cursor = connection.cursor(); "
+               "print([cursor.execute('PRAGMA ' + name).fetchone()[0] for name in ('foreign_keys', 'recursive_triggers')])")
+    assert "[1, 1]" in manage(django, databases, "shell", "-c", program)
+    assert "stored" in manage(django, databases, "dbshell", input="SELECT v FROM t;\n", PATH=f"{BIN}:{os.environ['PATH']}")
+
+
+def test_aborted_transaction_raises_djangos_error_with_debug(django, node):
+    program = """
+from django.db import OperationalError, connection, transaction
+connection.force_debug_cursor = True
+try:
+    with transaction.atomic():
+        connection.cursor().execute("CREATE TABLE t(v)")
+        connection.connection._remote._lost = True
+        connection.cursor().execute("INSERT INTO t VALUES (%s)", ["it's"])
+except OperationalError as error:
+    print(type(error.__cause__).__name__, connection.queries[-2]["sql"])
+"""
+    output = manage(django, {"default": {"NAME": url(node.start())}}, "shell", "-c", program)
+    assert "TransactionConflict INSERT INTO t VALUES ('it''s')" in output and not node.query(TABLES)
