@@ -7,7 +7,7 @@ from pathlib import Path
 
 import peer
 import pytest
-from certificates import Authority
+from certificates import Authority, bundle, openssl
 from conftest import PATIENCE, SANITIZED
 from test_adoption_cluster import BEHIND, assert_serve, unpack
 from test_healing import build_library
@@ -85,6 +85,25 @@ def test_other_faults_of_a_certificate_still_count(node, directory):
                     ca.issue("misnamed", extensions=KUBERNETES), other.issue("foreign", "node", extensions=KUBERNETES)):
         with pytest.raises((ssl.SSLError, ConnectionError)):
             connect(node, node.http, ca.context(refused))
+
+
+def test_an_issuer_must_be_an_authority_for_that_role(node, directory):
+    ca = Authority(directory)
+    pair = ca.issue("node")
+    node.context = ca.context(pair)
+    node.start(*mutual_flags(ca, pair))
+
+    def connect_as_issued_by(*extensions):
+        issuer, leaf = ca.issue("issuer", extensions=extensions), ca.issue("leaf")
+        openssl("x509", "-req", "-in", leaf.cert + ".csr", "-CA", issuer.cert, "-CAkey", issuer.key, "-set_serial", "1", "-out", leaf.cert)
+        bundle(leaf.cert, leaf.cert, issuer.cert)
+        connect(node, node.http, ca.context(leaf))
+
+    connect_as_issued_by("basicConstraints=CA:TRUE", "extendedKeyUsage=anyExtendedKeyUsage")
+    for extensions in ([], ["basicConstraints=CA:FALSE"], ["keyUsage=keyCertSign"], ["nsCertType=sslCA"],
+                       ["basicConstraints=CA:TRUE", "keyUsage=digitalSignature"], ["basicConstraints=CA:TRUE", "extendedKeyUsage=serverAuth"]):
+        with pytest.raises((ssl.SSLError, ConnectionError)):
+            connect_as_issued_by(*extensions)
 
 
 @pytest.mark.exhaustive
