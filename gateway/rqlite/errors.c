@@ -73,9 +73,6 @@ static int errors_status_of(enum err code, enum api_family family)
     case ERR_TRANSFER:
     case ERR_UNREACHABLE: return 503;
     case ERR_UNAUTHORIZED: return 401;
-    case ERR_NOT_FOUND:
-        if (family == API_STEP_DOWN) return 404;
-        break;
     case ERR_CONFLICT: return 422;
     case ERR_UNSUPPORTED: return 501;
     case ERR_NOMEM: return 500;
@@ -139,6 +136,10 @@ void errors_respond_failed(struct http_exchange *x, const struct params *p,
     int status = errors_status_of(code, endpoint->family);
     char text[sizeof c->why.text + 64];
 
+    /* Without an ID, that code means that no voter can take over. */
+    if (c->kind == REQUEST_STEP_DOWN && code == ERR_NOT_FOUND &&
+        ((const struct request_step_down *)c)->id)
+        status = 404;
     if (c->redirect && code == ERR_NOT_LEADER && c->leader_url[0]) {
         errors_redirect(x, endpoint, c);
         return;

@@ -361,3 +361,28 @@ def test_auth_all(node, directory):
         assert node.ask(method, path, body).status == status, path
     answer = node.post("/db/execute", ["SELECT 1"])
     assert answer.headers["WWW-Authenticate"] == 'Basic realm="rqlite"'
+
+
+# --- an unknown successor is 404 ------------------------------------------------------------------
+
+
+def test_admin_leader_stepdown_alone(ready):
+    for body, status in ("", 500), ({"id": "nosuch"}, 404), ({"id": ready.id}, 500), ("{bad", 400):
+        response = ready.post("/leader?wait", body, headers={"Content-Type": "application/json"})
+        assert (response.status, response.headers["Content-Type"]) == (status, "text/plain; charset=utf-8") and response.text, body
+        ready.execute("INSERT INTO foo(name) VALUES('a')")
+    assert ready.one("SELECT count(*) FROM foo") == 4
+
+
+def test_cluster_stepdown(cluster):
+    first = cluster.start(3).leader()
+    first.execute("CREATE TABLE foo(name)", "INSERT INTO foo VALUES('a')")
+    for count, body in enumerate(("", {"id": first.id}), 2):
+        response = cluster.leader().post("/leader?wait", body)
+        assert (response.status, response.text) == (200, "")
+        assert (cluster.leader() is first) == bool(body)
+        cluster.leader().write("INSERT INTO foo VALUES('b')")
+        assert cluster.wait_same("SELECT count(*) FROM foo") == [[count]]
+    for node in cluster.nodes:
+        response = node.post("/leader?wait", {"id": "nosuch"})
+        assert (response.status, response.text) == (404, "stepdown: node not found in cluster\n")

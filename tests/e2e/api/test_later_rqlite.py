@@ -27,12 +27,6 @@ def test_the_errors_parameter_overrides_the_flag(node, flags):
             assert node.post(f"/db/{path}?{query}", [sql]).results == [expected], (path, query)
 
 
-def test_a_transfer_to_an_unknown_node_is_404(cluster):
-    for node in cluster.add(), cluster.add("-raft-non-voter"):
-        response = node.post("/leader", {"id": "unknown"})
-        assert (response.status, response.text) == (404, "stepdown: node not found in cluster\n")
-
-
 def test_a_preflight_allows_delete(node):
     node.start("-http-allow-origin", ORIGIN)
     preflight = {"Origin": ORIGIN, "Access-Control-Request-Method": "DELETE"}

@@ -591,6 +591,8 @@ static void a_leader_is_asked_to_step_down(void **state)
     f.fail = ERR_NOT_FOUND;
     f.fail_text = "node not found in cluster";
     post("/leader", "");
+    expect(500, TEXT, "stepdown: node not found in cluster\n");
+    request_n("POST", "/leader", json, "{\"id\":9}", 8);
     expect(404, TEXT, "stepdown: node not found in cluster\n");
     f.fail = ERR_NOT_OPEN;
     f.fail_text = "store not open";
