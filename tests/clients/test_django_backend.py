@@ -132,3 +132,9 @@ except OperationalError as error:
 """
     output = manage(django, {"default": {"NAME": url(node.start())}}, "shell", "-c", program)
     assert "TransactionConflict INSERT INTO t VALUES ('it''s')" in output and not node.query(TABLES)
+
+
+def test_parallel_tests_are_refused(django, production, node):
+    databases = {"default": {"NAME": url(production), "TEST": {"NAME": url(node.start())}}}
+    program = "from django.test.utils import setup_databases; setup_databases(0, False, parallel=2)"
+    assert "cannot run in parallel" in manage(django, databases, "shell", "-c", program, status=1)

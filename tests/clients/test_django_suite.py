@@ -37,9 +37,7 @@ EXCLUDED = {
     "they expect BEGIN instead of BEGIN IMMEDIATE": """
         backends.base.test_base.DatabaseWrapperLoggingTests.test_commit_debug_log
         backends.sqlite.tests.TestTransactionMode.test_default_transaction_mode""",
-    "they expect the file names of a cloned test database, and a cluster cannot be cloned": """
-        backends.sqlite.test_creation.TestDbSignatureTests.test_get_test_db_clone_settings_name
-        backends.sqlite.test_creation.TestDbSignatureTests.test_setup_worker_connection_respects_test_database_name""",
+    "it counts protobuf's descriptors as leaked objects": "select_related.tests.SelectRelatedTests.test_select_related_memory_leak",
     "it expects a probe for JSON functions, which every server has":
         "backends.sqlite.test_features.FeaturesTests.test_supports_json_field_operational_error",
 }

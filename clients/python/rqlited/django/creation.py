@@ -14,11 +14,11 @@ from __future__ import annotations
 import sys
 from contextlib import closing, contextmanager
 from dataclasses import replace
-from typing import Any, Iterator
+from typing import Iterator
 
 from django.core.exceptions import ImproperlyConfigured
-from django.db import connections
-from django.db.backends.base.creation import BaseDatabaseCreation
+from django.db import NotSupportedError, connections
+from django.db.backends.sqlite3 import creation
 
 import rqlited
 
@@ -43,7 +43,7 @@ def _mark(cluster_id: int) -> int:
     return cluster_id % (2**31 - 1) + 1
 
 
-class DatabaseCreation(BaseDatabaseCreation):
+class DatabaseCreation(creation.DatabaseCreation):
     def _refusal(self, reason: str) -> ImproperlyConfigured:
         return ImproperlyConfigured(f"Refusing to use DATABASES[{self.connection.alias!r}]['TEST']['NAME'], whose tables the "
                                     f"test runner would drop: {reason}. Nothing was changed. Set it to a separate, empty cluster.")
@@ -51,8 +51,8 @@ class DatabaseCreation(BaseDatabaseCreation):
     def _get_test_db_name(self) -> str:
         return self.connection.settings_dict["TEST"]["NAME"] or ""
 
-    def test_db_signature(self) -> tuple[Any, ...]:
-        return self.connection.settings_dict["NAME"], self._get_test_db_name()
+    def _clone_test_db(self, suffix: str, verbosity: int, keepdb: bool = False) -> None:
+        raise NotSupportedError("A cluster has one database, so tests cannot run in parallel. Use --parallel=1.")
 
     def _identify_test_cluster(self, url: str) -> int:
         """Every host counts, because a connection can fail over to any of them."""
