@@ -192,6 +192,7 @@ static bool full_is_there(struct uploader_round *r, struct full *f,
         return false;
     there.sum = full_sum(got.stored.bytes, got.stored.crc32c);
     memcpy(f->name, name, sizeof name);
+    memcpy(f->newest, name, sizeof name);
     f->last = there;
     return true;
 }

@@ -260,9 +260,10 @@ enum err aws_find_keys(struct aws_keys *k, struct bucket *b, const char *region,
         if (e && e != ERR_NOT_FOUND) err_wrap(why, e, "keys of %s", sources[i].name);
     }
     arena_fini(&arena);
-    /* An unreachable metadata service looks like a machine without one. */
+    /* An unreachable metadata service looks like a machine without one, and STS throttles
+     * with status 400. */
     k->overdue = *k->id && (e == ERR_UNREACHABLE || e == ERR_TIMEOUT ||
-                            (e == ERR_NOT_FOUND && *k->token));
+                            (*k->token && (e == ERR_NOT_FOUND || e == ERR_INVALID)));
     if (k->overdue) e = ERR_OK;
     if (!e) k->until_ns = now_ns + KEEP_NS;
     if (e != ERR_NOT_FOUND) return e;

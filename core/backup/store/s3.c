@@ -87,7 +87,9 @@ static enum err s3_refused(struct s3 *s, struct bucket_call *c, struct why *why)
     if (c->a.status == 404 && strcmp(c->q.method, "HEAD") == 0) e = ERR_NOT_FOUND;
     for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
         if (strcmp(code, codes[i].code) == 0) e = codes[i].e;
-    if (e == ERR_UNAUTHORIZED) s->keys.until_ns = 0; /* there may be new ones */
+    /* There may be new keys. A HEAD with expired ones gets a bare 400. */
+    if (e == ERR_UNAUTHORIZED || (s->keys.overdue && c->a.status == 400))
+        s->keys.until_ns = 0;
     if (s->keys.overdue && s3_rejects_keys(c)) {
         *s->keys.id = '\0';
         s->keys.until_ns = 0;

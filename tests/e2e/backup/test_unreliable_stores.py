@@ -260,12 +260,12 @@ def test_an_upload_that_the_store_does_not_confirm_is_repeated(backup, large, no
 
 @pytest.mark.exhaustive
 @S3_ONLY
-@pytest.mark.parametrize("source", ["web identity", "container", "instance"])
-def test_temporary_keys_outlast_their_source_until_they_are_rejected(source, backup, node, directory):
+@pytest.mark.parametrize("source, code", [("web identity", 503), ("web identity", 400), ("container", 503), ("instance", 503)])
+def test_temporary_keys_outlast_their_source_until_they_are_rejected(source, code, backup, node, directory):
     def issue(q):
-        if not s3.keys or down:
+        if down:
             down.append(q)
-            return Answer(503, {}, b"")
+            return Answer(code, {}, b"")
         fields = {"AccessKeyId": list(s3.keys)[0], "SecretAccessKey": "secret", "Token": "session", "SessionToken": "session"}
         body = "".join(f"<{k}>{v}</{k}>" for k, v in fields.items()) if q.method == "POST" else json.dumps(fields)
         return Answer(200, {}, b"word" if q.path.endswith(("/token", "credentials/")) else body.encode())
@@ -288,7 +288,7 @@ def test_temporary_keys_outlast_their_source_until_they_are_rejected(source, bac
     assert len(down) > 1
     s3.keys = {"second": ("secret", "session")}
     fill(node, 3)
-    wait_failure(node, "credentials" if source == "instance" else "HTTP 503")
+    wait_failure(node, "credentials" if source == "instance" else f"HTTP {code}")
     down.clear()
     wait_backed_up(node)
     service.close()
