@@ -33,7 +33,7 @@
 #include "core/db/sql/rules.h"
 #include "core/db/sql/weight.h"
 
-enum { TEMP_NAME_MAX = 512 };
+enum { TEMP_NAME_MAX = 512, JOURNAL_BYTES = 4 << 20 };
 static const sqlite3_int64 EPOCH_MS =
     210866760000000; /* 1970 in milliseconds of the Julian day */
 
@@ -275,12 +275,45 @@ static int vfs_clock_summed_close(sqlite3_file *file)
     return f->base->xClose(file);
 }
 
+/* SQLite moves the journal of a savepoint or statement to a file after 16 pages. Raising that
+ * threshold would change its allocations, which count as steps. So the VFS keeps the start of the
+ * file in memory instead, and counts it as if it had been written. */
+static void vfs_clock_buffer_journal(struct clock_file *f)
+{
+    if (!f->room->journal) f->room->journal = malloc(JOURNAL_BYTES);
+    if (f->room->journal && !f->room->journal_owner) f->room->journal_owner = f;
+}
+
+/* How many leading bytes of this range are in that buffer. */
+static int vfs_clock_buffered(const struct clock_file *f, int len, sqlite3_int64 at)
+{
+    if (f->room->journal_owner != f || at >= JOURNAL_BYTES) return 0;
+    return JOURNAL_BYTES - at < len ? (int)(JOURNAL_BYTES - at) : len;
+}
+
 static int vfs_clock_temp_read(sqlite3_file *file, void *out, int len, sqlite3_int64 at)
 {
     struct clock_file *f = vfs_clock_behind(file);
-    int rc = temp_sums_read(&f->temp, out, len, at);
+    int buffered = vfs_clock_buffered(f, len, at);
+
+    if (buffered > 0) memcpy(out, f->room->journal + at, (size_t)buffered);
+    if (buffered == len) return SQLITE_OK;
+    int rc = temp_sums_read(&f->temp, (uint8_t *)out + buffered, len - buffered,
+                            at + buffered);
 
     if (rc == SQLITE_IOERR_DATA) f->room->damaged = true;
+    return rc;
+}
+
+static int vfs_clock_temp_write_file(sqlite3_file *file, const void *data, int len,
+                                     sqlite3_int64 at)
+{
+    struct clock_file *f = vfs_clock_behind(file);
+    int rc = temp_sums_write(&f->temp, data, len, at);
+
+    if (rc == SQLITE_IOERR_DATA) f->room->damaged = true;
+    if (rc == SQLITE_OK) rc = clock_write(file, data, len, at);
+    if (rc != SQLITE_OK) temp_sums_forget(&f->temp, at);
     return rc;
 }
 
@@ -290,7 +323,7 @@ static int vfs_clock_temp_write(sqlite3_file *file, const void *data, int len,
     struct clock_file *f = vfs_clock_behind(file);
     struct db_room *r = f->room;
     uint64_t end = (uint64_t)at + (uint64_t)len;
-    int rc;
+    int buffered = vfs_clock_buffered(f, len, at);
 
     if (end > f->size) {
         if (r->temp + end - f->size > r->temp_most) {
@@ -300,11 +333,13 @@ static int vfs_clock_temp_write(sqlite3_file *file, const void *data, int len,
         r->temp += end - f->size;
         f->size = end;
     }
-    rc = temp_sums_write(&f->temp, data, len, at);
-    if (rc == SQLITE_IOERR_DATA) r->damaged = true;
-    if (rc == SQLITE_OK) rc = clock_write(file, data, len, at);
-    if (rc != SQLITE_OK) temp_sums_forget(&f->temp, at);
-    return rc;
+    if (buffered > 0) {
+        memcpy(r->journal + at, data, (size_t)buffered);
+        r->written = true;
+    }
+    if (buffered == len) return SQLITE_OK;
+    return vfs_clock_temp_write_file(file, (const uint8_t *)data + buffered,
+                                     len - buffered, at + buffered);
 }
 
 static int vfs_clock_temp_truncate(sqlite3_file *file, sqlite3_int64 size)
@@ -324,6 +359,7 @@ static int vfs_clock_temp_close(sqlite3_file *file)
     struct clock_file *f = vfs_clock_behind(file);
 
     f->room->temp -= f->size;
+    if (f->room->journal_owner == f) f->room->journal_owner = NULL;
     temp_sums_fini(&f->temp);
     return f->base->xClose(file);
 }
@@ -353,6 +389,7 @@ static void vfs_clock_watch(struct clock_file *f, sqlite3_file *file,
         f->methods.xRead = vfs_clock_temp_read;
         f->methods.xTruncate = vfs_clock_temp_truncate;
         f->methods.xClose = vfs_clock_temp_close;
+        if (flags & SQLITE_OPEN_SUBJOURNAL) vfs_clock_buffer_journal(f);
     }
     if (!temporary && c->sums && flags & (SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_WAL))
         f->sums = sums_ref(c->sums);
@@ -479,6 +516,7 @@ void vfs_clock_free(sqlite3_vfs *v)
     if (!v) return;
     struct clock_vfs *c = vfs_clock_of(v);
     sqlite3_vfs_unregister(v);
+    if (c->room) free(c->room->journal);
     free(c->scratch_dir);
     free(c);
 }
