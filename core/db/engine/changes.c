@@ -210,23 +210,48 @@ enum err db_capture(struct db *d, db_put_pages put, void *arg, struct why *why)
     return e;
 }
 
-/* --- the whole ---------------------------------------------------------------------- */
+/* --- from a pinned reader ----------------------------------------------------------- */
+
+enum err db_snapshot_pin_changes(struct db *d, struct db_reader **out, struct why *why)
+{
+    enum err e = db_snapshot_pin(d, out, why);
+
+    CHECK(!d->changes.set.unknown);
+    if (e) return e;
+    (*out)->is_delta = true;
+    page_set_merge(&(*out)->changed, &d->changes.set);
+    if (!(*out)->changed.unknown) return ERR_OK;
+    db_reader_close(*out);
+    *out = NULL;
+    return why_set(why, ERR_NOMEM, "snapshot: out of memory");
+}
+
+static enum err changes_put_all(struct db_image *im, uint8_t *piece, db_put_pages put,
+                                void *arg, struct why *why)
+{
+    enum err e = ERR_OK;
+
+    for (uint64_t first = 1; first <= im->pages && !e; first += PIECE_PAGES) {
+        uint64_t left = im->pages - first + 1;
+        uint32_t n = left < PIECE_PAGES ? (uint32_t)left : PIECE_PAGES;
+
+        e = wal_index_image_read(im, (uint32_t)first, n, piece, why);
+        if (!e) e = put(arg, (uint32_t)first, n, piece, why);
+    }
+    return e;
+}
 
 enum err db_reader_pages(struct db_reader *r, db_put_pages put, void *arg,
                          struct why *why)
 {
     uint8_t *piece = malloc((size_t)PIECE_PAGES * DB_PAGE);
-    enum err e = ERR_OK;
 
     CHECK(r->pinned);
     if (!piece) return why_set(why, ERR_NOMEM, "snapshot: out of memory");
-    for (uint64_t first = 1; first <= r->image.pages && !e; first += PIECE_PAGES) {
-        uint64_t left = r->image.pages - first + 1;
-        uint32_t n = left < PIECE_PAGES ? (uint32_t)left : PIECE_PAGES;
+    enum err e = r->is_delta
+                     ? changes_put_changed(&r->changed, &r->image, piece, put, arg, why)
+                     : changes_put_all(&r->image, piece, put, arg, why);
 
-        e = wal_index_image_read(&r->image, (uint32_t)first, n, piece, why);
-        if (!e) e = put(arg, (uint32_t)first, n, piece, why);
-    }
     free(piece);
     return e;
 }

@@ -265,7 +265,9 @@ struct db_reader {
     unsigned schemas;  /* as db's were when the latest read began */
     bool pinned;       /* in a transaction, which image is of */
     uint64_t before;   /* then: it sees just the entries before this one; 0 = not known */
-    struct db_image image;                                       /* owned */
+    struct db_image image;   /* owned */
+    bool is_delta;           /* db_reader_pages() gives only these pages: */
+    struct page_set changed; /* owned */
     void (*on_copied)(void *arg, uint64_t bytes, uint64_t size); /* or NULL */
     void *on_copied_arg;
     uint64_t *place; /* backup_place() */

@@ -53,12 +53,17 @@ void page_set_clear(struct page_set *s)
     s->unknown = false;
 }
 
-void page_set_take(struct page_set *s, struct page_set *from)
+void page_set_merge(struct page_set *s, const struct page_set *from)
 {
     if (from->unknown || (from->words > 0 &&
                           !page_set_reserve(s, (uint32_t)(from->words - 1) * WORD_BITS)))
         s->unknown = true;
     for (size_t i = 0; i < from->words && !s->unknown; i++) s->bits[i] |= from->bits[i];
+}
+
+void page_set_take(struct page_set *s, struct page_set *from)
+{
+    page_set_merge(s, from);
     page_set_clear(from);
 }
 

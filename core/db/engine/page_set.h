@@ -18,7 +18,9 @@ void page_set_fini(struct page_set *s);
 void page_set_clear(struct page_set *s);
 void page_set_add(struct page_set *s, uint32_t page);
 bool page_set_has(const struct page_set *s, uint32_t page);
-/* Moves the pages of `from` into s. */
+/* Adds the pages of `from` to s. */
+void page_set_merge(struct page_set *s, const struct page_set *from);
+/* The same, and clears `from`. */
 void page_set_take(struct page_set *s, struct page_set *from);
 /* The first member from `page` on; 0 if there is none. */
 uint32_t page_set_next(const struct page_set *s, uint32_t page);

@@ -380,6 +380,7 @@ void db_reader_close(struct db_reader *r)
     if (!r) return;
     before = allowance_enter(&r->allowance);
     wal_index_image_fini(&r->image);
+    page_set_fini(&r->changed);
     db_conn_close(r->conn);
     allowance_leave(before);
     allowance_fini(&r->allowance);

@@ -57,7 +57,10 @@ void db_capture_lost(struct db *d);
  * it, on any thread, gives exactly this state however much is applied meanwhile.  The
  * caller closes the reader. */
 MUST_USE enum err db_snapshot_pin(struct db *d, struct db_reader **out, struct why *why);
-/* Every page of the database as this reader sees it.  The reader's thread. */
+/* The same, but db_reader_pages() gives only the pages that db_capture() would. */
+MUST_USE enum err db_snapshot_pin_changes(struct db *d, struct db_reader **out,
+                                          struct why *why);
+/* The pages of the database as this reader sees it.  The reader's thread. */
 MUST_USE enum err db_reader_pages(struct db_reader *r, db_put_pages put, void *arg,
                                   struct why *why);
 

@@ -24,6 +24,7 @@
 enum {
     DELTAS_MAX = 64,       /* each is an open file; more, and the next is a whole one */
     LARGE_PAGES = 4096,    /* below, only what changed is written, however much it is */
+    PINNED_PAGES = 1024,   /* a smaller delta is copied on the apply thread */
     FILE_TICK_MS = 50,     /* files' times are told apart by more than this */
     CLOSE_MS = 3000,       /* the last one may take so long to write */
     LOOK_MS = 100,         /* until what was captured is looked at again */
@@ -31,7 +32,7 @@ enum {
     CATCH_UP_MAX = 1 << 20 /* entries that are kept for who is being sent one */
 };
 
-enum take_step { TAKE_JUDGE, TAKE_WRITE, TAKE_END };
+enum take_step { TAKE_CAPTURED, TAKE_COPY, TAKE_JUDGE, TAKE_WRITE, TAKE_END };
 
 struct take {                     /* one being taken */
     struct apply_capture capture; /* begins it, on the apply thread */
@@ -39,7 +40,7 @@ struct take {                     /* one being taken */
     struct progress progress;
     struct snapshot_meta meta;
     struct snapshot_writer *writer; /* owned; of what changed */
-    struct db_reader *reader;       /* owned; pinned, of the whole */
+    struct db_reader *reader;       /* owned; pinned, until its pages are copied */
     uint64_t trailing, last_changed;
     uint64_t until_ms;    /* 0 = no matter */
     uint64_t captured_ms; /* waits since then for heal_may_keep(); 0 = it does not */
@@ -134,22 +135,37 @@ static uint64_t take_wall_ms(const struct take *t)
     return clock_wall_ns(t->way.s->o.node->clock) / 1000000;
 }
 
-/* A checkpoint frees the WAL. Where space is short it comes first, so that new pages are never in the
- * WAL, the delta and the main file at once. */
+static enum err take_begin_delta(struct take *t)
+{
+    return snapshot_begin_delta(t->way.s->o.store, &t->writer, &t->meta, take_wall_ms(t),
+                                &t->why);
+}
+
+/* A large delta is copied from a pinned reader while writes continue. Where space is short, they wait
+ * instead, because they could take the space that the delta needs.
+ *
+ * The checkpoint comes first if the pin would block it. It also does where space is short, so that new
+ * pages are never in the WAL, the delta and the main file at once. */
 static enum err take_changes(struct take *t, struct db *d, struct why *why)
 {
-    bool is_short =
-        t->way.s->o.node->on_disk && t->room / 3 / SNAPSHOT_PAGE < t->capture.changed;
-    enum err e = is_short ? take_write_back(t, d, why) : ERR_OK;
+    const struct node_options *o = t->way.s->o.node;
+    uint32_t large =
+        o->sizes.pinned_delta_pages ? o->sizes.pinned_delta_pages : PINNED_PAGES;
+    bool is_short = t->room / 3 / SNAPSHOT_PAGE < t->capture.changed;
+    bool pins = t->capture.changed >= large && !is_short && !t->last;
+    bool checkpoints_first = pins || (is_short && o->on_disk);
+    enum err e = checkpoints_first ? take_write_back(t, d, why) : ERR_OK;
 
     if (e) return e;
-    t->why.code = snapshot_begin_delta(t->way.s->o.store, &t->writer, &t->meta,
-                                       take_wall_ms(t), &t->why);
-    if (t->why.code == ERR_OK) t->why.code = db_capture(d, take_put, t, &t->why);
-    if (t->why.code) return ERR_OK;
+    /* A reader needs memory and file descriptors that a copy on this thread does not. */
+    if (!pins || db_snapshot_pin_changes(d, &t->reader, NULL) != ERR_OK) {
+        t->why.code = take_begin_delta(t);
+        if (t->why.code == ERR_OK) t->why.code = db_capture(d, take_put, t, &t->why);
+        if (t->why.code) return ERR_OK;
+    }
     db_captured(d);
     t->captured = true;
-    return is_short ? ERR_OK : take_write_back(t, d, why);
+    return checkpoints_first ? ERR_OK : take_write_back(t, d, why);
 }
 
 /* Nothing but membership and the like since the last one.  With the last chance, the main
@@ -221,7 +237,8 @@ static enum err take_capture(struct apply_capture *c, struct db *d, struct why *
         if (e && why) t->why = *why;
         if (e) t->why.code = e;
     }
-    if (!t->last) (void)snapshots_way_home(&t->way, t->why.code ? TAKE_END : TAKE_JUDGE);
+    if (!t->last)
+        (void)snapshots_way_home(&t->way, t->why.code ? TAKE_END : TAKE_CAPTURED);
     return e;
 }
 
@@ -254,21 +271,27 @@ static enum err take_begin_whole(struct take *t)
     return snapshot_begin_base(o->store, &t->writer, &t->meta, take_wall_ms(t), &t->why);
 }
 
+/* Copies the pinned reader's pages, and releases it. */
+static enum err take_copy(struct take *t)
+{
+    if (t->whole)
+        progress_begin(&t->progress, t->way.s->o.node->logger, "taking a full snapshot",
+                       (uint64_t)t->meta.pages * SNAPSHOT_PAGE);
+    enum err e = t->whole ? take_begin_whole(t) : take_begin_delta(t);
+
+    if (!e) e = db_reader_pages(t->reader, take_put, t, &t->why);
+    if (t->whole) progress_end(&t->progress);
+    db_reader_close(t->reader);
+    t->reader = NULL;
+    return e;
+}
+
 /* Write what is missing, and make it durable. */
 static void take_write(struct take *t)
 {
-    enum err e = ERR_OK;
-
     feed_sync(t->way.s->o.feed); /* the log will not tell these changes again */
-    if (t->whole) {
-        progress_begin(&t->progress, t->way.s->o.node->logger, "taking a full snapshot",
-                       (uint64_t)t->meta.pages * SNAPSHOT_PAGE);
-        e = take_begin_whole(t);
-        if (!e) e = db_reader_pages(t->reader, take_put, t, &t->why);
-        progress_end(&t->progress);
-        db_reader_close(t->reader);
-        t->reader = NULL;
-    }
+    enum err e = t->reader ? take_copy(t) : ERR_OK;
+
     if (!e) {
         t->bytes = snapshot_put_bytes(t->writer);
         if (t->marker_len) snapshot_put_marker(t->writer, t->marker, t->marker_len);
@@ -387,16 +410,31 @@ uint64_t snapshots_judge_ms(const struct snapshots *s)
     return s->taking && s->taking->captured_ms ? s->look_ms : UINT64_MAX;
 }
 
+/* The newest snapshot still is the one before. */
+static void take_judge(struct take *t)
+{
+    t->captured_ms = snapshots_now_ms(t->way.s);
+    snapshots_judge_captured(t->way.s, t->captured_ms);
+}
+
 /* One that is being taken, once take_capture() has its state. */
 static void take_go(struct way *w)
 {
     struct take *t = LIST_ITEM(w, struct take, way);
 
     switch ((enum take_step)w->step) {
-    case TAKE_JUDGE: /* node thread; the newest snapshot still is the one before */
-        t->captured_ms = snapshots_now_ms(w->s);
-        snapshots_judge_captured(w->s, t->captured_ms);
+    case TAKE_CAPTURED: /* node thread */
+        /* The WAL grows while a reader is pinned, so a delta's does not wait for a majority. */
+        if (t->reader && !t->whole)
+            snapshots_way_aside(w, TAKE_COPY);
+        else
+            take_judge(t);
         break;
+    case TAKE_COPY: /* aside */
+        t->why.code = take_copy(t);
+        (void)snapshots_way_home(w, t->why.code ? TAKE_END : TAKE_JUDGE);
+        break;
+    case TAKE_JUDGE: /* node thread */ take_judge(t); break;
     case TAKE_WRITE: /* aside */
         take_write(t);
         take_flush_database(t);

@@ -20,9 +20,10 @@ struct tls;
 struct node_sizes {         /* 0 = what suits: only tests want others */
     uint64_t segment_bytes; /* of the log's files; then none is made ahead, by a thread */
     size_t append_bytes, inflight_bytes, uncommitted_bytes,
-        cache_bytes;      /* struct raft_options */
-    uint32_t term_leap;   /* likewise */
-    uint32_t piece_pages; /* of a snapshot that is sent */
+        cache_bytes;             /* struct raft_options */
+    uint32_t term_leap;          /* likewise */
+    uint32_t piece_pages;        /* of a snapshot that is sent */
+    uint32_t pinned_delta_pages; /* from this size, a delta is copied in the background */
 };
 
 struct node_options {
