@@ -18,6 +18,7 @@
 
 #include "core/base/clock.h"
 #include "core/base/lane.h"
+#include "core/base/reclaim.h"
 #include "core/base/text.h"
 
 enum { KEPT_BYTES = 256 << 20, KEPT_PARTS = 4 /* or a quarter of a small disk */ };
@@ -94,7 +95,7 @@ static void io_real_close(struct io_file *f)
     if (!f || atomic_fetch_sub(&f->refs, 1) > 1) return;
     pthread_mutex_destroy(&f->syncing);
     if (f->shared) munmap(f->shared, IO_NOTE_MAX);
-    close(f->fd); /* never again after EINTR: Linux has closed it all the same */
+    reclaim_close(f->fd); /* never again after EINTR: Linux has closed it all the same */
     free(f);
 }
 
@@ -356,7 +357,7 @@ static enum err io_real_rename(struct io *io, const char *from, const char *to,
 static enum err io_real_unlink(struct io *io, const char *path, struct why *why)
 {
     (void)io;
-    return remove(path) < 0 ? io_failed(why, "remove", path) : ERR_OK;
+    return reclaim_remove(path) < 0 ? io_failed(why, "remove", path) : ERR_OK;
 }
 
 static enum err io_real_sync_dir(struct io *io, const char *path, struct why *why)

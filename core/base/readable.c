@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/base/readable.h"
 
-#include <unistd.h>
-
 #include "core/base/io.h"
+#include "core/base/reclaim.h"
 
 enum err readable_read(struct readable from, uint64_t offset, void *out, size_t len,
                        struct why *why)
@@ -20,5 +19,5 @@ void readable_close(struct readable from)
     if (from.file)
         from.file->close(from.file);
     else if (from.fd >= 0)
-        close(from.fd);
+        reclaim_close(from.fd);
 }

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "gateway/common/subscriber.h"
+#include "core/base/reclaim.h"
 #include "gateway/grpc/encode.h"
 #include "gateway/grpc/methods.h"
 
@@ -157,7 +158,7 @@ static void grpc_changes_begin(struct grpc_call *c, uint64_t since,
     const char *const *tables;
 
     if (!s || !grpc_table_list(c, &tables, in->tables, in->n_tables)) {
-        if (snapshot) close(snapshot->fd);
+        if (snapshot) reclaim_close(snapshot->fd);
         return;
     }
     *s = (struct grpc_subscriber){

@@ -13,6 +13,7 @@
 #include "gateway/http/auth.h"
 #include "gateway/http/conn.h"
 #include "core/base/gzip.h"
+#include "core/base/reclaim.h"
 #include "gateway/http/http.h"
 #include "gateway/http/observe.h"
 #include "gateway/http/origin.h"
@@ -190,7 +191,7 @@ static void http_exchange_free(struct exchange *e)
     struct buf body = e->x.request.body;
     struct arena arena;
 
-    if (e->x.request.body_fd >= 0) close(e->x.request.body_fd);
+    if (e->x.request.body_fd >= 0) reclaim_close(e->x.request.body_fd);
     budget_share_end(&e->x.memory);
     budget_share_end(&e->x.disk);
     holds_give(&e->x.file);

@@ -11,6 +11,7 @@
 #include "core/base/clock.h"
 #include "core/base/io.h"
 #include "core/base/logger.h"
+#include "core/base/reclaim.h"
 #include "gateway/rqlite/api.h"
 #include "gateway/http/stream.h"
 
@@ -45,7 +46,7 @@ static void backup_on_copied(struct request_backup *c, uint64_t bytes)
         a->file = fcntl(c->fd, F_DUPFD_CLOEXEC, 0);
         if (a->file < 0) return; /* later, or when all is there */
         a->stream = http_stream_new(a->x, 0, backup_begin, a);
-        if (!a->stream) close(a->file);
+        if (!a->stream) reclaim_close(a->file);
     }
     if (a->stream) http_stream_grown(a->stream, bytes);
 }
@@ -105,7 +106,7 @@ static void backup_end(struct api_call *a)
         logger_warn(a->x->thread->gateway->logger, "http", "a backup was cut off: %s",
                     why->text);
     else if (a->c.backup.fd >= 0)
-        close(a->c.backup.fd);
+        reclaim_close(a->c.backup.fd);
     http_stream_end(a->stream, !why->code);
     a->stream = NULL;
 }
@@ -123,7 +124,7 @@ static void backup_answer(struct api_call *a)
     snprintf(index, sizeof index, "%" PRIu64, c->base.raft_index);
     if (!c->base.why.code && !a->stream && !c->image &&
         backup_leaves_room(a, c->size, &c->base.why))
-        close(c->fd);
+        reclaim_close(c->fd);
     if (!c->base.why.code)
         atomic_store_explicit(&a->x->thread->gateway->last_backup_ns,
                               clock_wall_ns(clock_real()), memory_order_relaxed);

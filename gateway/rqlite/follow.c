@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "gateway/common/subscriber.h"
+#include "core/base/reclaim.h"
 #include "gateway/rqlite/api.h"
 #include "gateway/rqlite/sse.h"
 #include "gateway/http/stream.h"
@@ -209,7 +210,7 @@ static void follow_on_rows(struct api_call *a)
         http_respond_busy(a->x, why.text);
     else
         f = follow_new(a->x, a->params);
-    if (!f && !c->base.why.code) close(c->fd);
+    if (!f && !c->base.why.code) reclaim_close(c->fd);
     if (!f) return;
     subscription_set_snapshot(&f->base.changes, c->fd, c->size, &a->x->file);
     follow_begin(f, a->x, c->base.raft_index);

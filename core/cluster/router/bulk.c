@@ -9,6 +9,7 @@
 
 #include "core/base/conn_settings.h"
 #include "core/base/io.h"
+#include "core/base/reclaim.h"
 #include "core/cluster/router/forward.h"
 #include "core/net/rpc/client.h"
 #include "core/node/runtime/node.h"
@@ -282,7 +283,7 @@ enum err forward_backup(struct forward *f, struct net_request_options *o, struct
     router_tick(f->router); /* for the time-out */
     m.tables = (char **)c->tables;
     while (m.tables && m.tables[m.n_tables]) m.n_tables++;
-    if (f->bulk.fd >= 0) close(f->bulk.fd); /* of a try before */
+    if (f->bulk.fd >= 0) reclaim_close(f->bulk.fd); /* of a try before */
     f->bulk.fd = -1;
     f->bulk.offset = 0;
     e = spool_file(f->router, &f->bulk.fd, why);
@@ -295,6 +296,6 @@ void forward_bulk_fini(struct forward *f)
 {
     free(f->bulk.piece);
     f->bulk.piece = NULL;
-    if (f->bulk.fd >= 0) close(f->bulk.fd);
+    if (f->bulk.fd >= 0) reclaim_close(f->bulk.fd);
     f->bulk.fd = -1;
 }

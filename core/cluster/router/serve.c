@@ -25,6 +25,7 @@
 #include "core/base/fnv.h"
 #include "core/base/io.h"
 #include "core/base/pb.h"
+#include "core/base/reclaim.h"
 #include "core/cluster/router/activity.h"
 #include "core/cluster/router/kinds.h"
 #include "core/cluster/router/permit.h"
@@ -362,7 +363,7 @@ static void serve_work_free(struct work *w)
     arena_fini(&w->arena);
     pthread_cond_destroy(&w->room);
     pthread_mutex_destroy(&w->lock);
-    if (w->u.base.kind == REQUEST_LOAD && w->u.load.fd >= 0) close(w->u.load.fd);
+    if (w->u.base.kind == REQUEST_LOAD && w->u.load.fd >= 0) reclaim_close(w->u.load.fd);
     blob_unref(w->packed);
     budget_share_end(&w->asked);
     budget_share_end(&w->disk);

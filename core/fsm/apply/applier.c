@@ -21,6 +21,7 @@
 #include "core/base/mutation.h"
 #include "core/base/process.h"
 #include "core/base/progress.h"
+#include "core/base/reclaim.h"
 #include "core/db/engine/batch_end.h"
 #include "core/db/engine/content_check.h"
 #include "core/db/engine/delivered.h"
@@ -144,7 +145,7 @@ static void applier_load_remove(struct applier *a)
     if (a->load.fd < 0) return;
     close(a->load.fd);
     a->load.fd = -1;
-    unlink(a->load_path);
+    (void)reclaim_remove(a->load_path);
 }
 
 static void applier_load_drop(struct applier *a)

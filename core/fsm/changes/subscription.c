@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "core/base/pb.h"
+#include "core/base/reclaim.h"
 
 void subscription_set_snapshot(struct subscription *s, int fd, uint64_t size,
                                struct hold *hold)
@@ -19,7 +20,7 @@ void subscription_set_snapshot(struct subscription *s, int fd, uint64_t size,
 static void subscription_close_snapshot(struct subscription *s)
 {
     if (!s->snapshot.hold) return;
-    close(s->snapshot.fd);
+    reclaim_close(s->snapshot.fd);
     holds_give(s->snapshot.hold);
     s->snapshot.hold = NULL;
 }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "core/base/process.h"
+#include "core/base/reclaim.h"
 #include "core/db/engine/snapshot.h"
 
 /* Three segments of the log, one of them being filled, one made ready. */
@@ -155,8 +156,10 @@ static void space_keep_reserve(struct space *s, uint64_t all)
     enough += enough / 4;
     spare = s->free_bytes > enough ? s->free_bytes - enough : 0;
     if (wanted > have + spare) wanted = have + spare;
-    if (wanted >= least && wanted != have &&
-        (wanted < have || wanted - have > least / 4 || wanted == least))
+    if (wanted < least || wanted == have) return;
+    /* Truncating would wait for the disk, so the file is replaced where space allows. */
+    if (wanted < have && reclaim_is_deferred(have, s->free_bytes)) (void)space_give(s);
+    if (wanted < have || wanted - have > least / 4 || wanted == least)
         space_set_reserve(s, wanted);
 }
 
@@ -359,7 +362,7 @@ bool space_give(struct space *s)
 
     if (!atomic_exchange(&s->reserved, false)) return false;
     space_reserve_path(s, path);
-    if (unlink(path) != 0) return false;
+    if (reclaim_remove(path) != 0) return false;
     atomic_store(&s->given, true);
     return true;
 }

@@ -8,6 +8,7 @@
 #include "core/base/conn_settings.h"
 #include "core/base/gunzip.h"
 #include "core/base/io.h"
+#include "core/base/reclaim.h"
 #include "core/base/text.h"
 #include "core/db/sql/script.h"
 #include "core/db/sql/text.h"
@@ -44,7 +45,7 @@ enum err load_input_decompress(struct load_input *in, struct why *why)
 
 void load_input_fini(struct load_input *in)
 {
-    if (in->owns_fd) close(in->fd);
+    if (in->owns_fd) reclaim_close(in->fd);
     in->owns_fd = false;
 }
 
@@ -61,7 +62,7 @@ void load_text_free(struct load_text *t)
     if (!t) return;
     file_map_close(&t->map);
     if (t->fd >= 0)
-        close(t->fd);
+        reclaim_close(t->fd);
     else
         free(t->data);
     free(t);

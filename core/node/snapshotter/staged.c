@@ -4,6 +4,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "core/base/reclaim.h"
 #include "core/fsm/apply/command.h"
 #include "core/node/repair/room.h"
 #include "core/node/snapshotter/internal.h"
@@ -13,7 +14,7 @@ static void staged_set(struct snapshots *s, bool is_proposing, uint64_t index)
     s->staged.is_proposing = is_proposing;
     s->staged.index = index;
     member_freeze_config(s->o.member, is_proposing || index);
-    if (!is_proposing && !index) (void)unlink(applier_staged_path(s->o.applier));
+    if (!is_proposing && !index) (void)reclaim_remove(applier_staged_path(s->o.applier));
 }
 
 void staged_open(struct snapshots *s)
