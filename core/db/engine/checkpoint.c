@@ -4,15 +4,16 @@
  * between transactions: SQLite before 3.51.3 has a race between a checkpoint and a WAL
  * that starts over, which cannot happen if one thread does both.
  *
- * In memory, one is made whenever the WAL has grown by CHECKPOINT_FRAMES.  On disk the
- * main file has to stay what the latest snapshot is, so only db_write_back() makes one;
- * or the valve, if that has not been called for so long that the WAL fills the disk.
+ * A routine one is made whenever the WAL has grown by CHECKPOINT_FRAMES.  On disk that needs
+ * a page list, which leads back to the latest snapshot.  Otherwise only db_write_back() makes
+ * one; or the valve, if that has not been called for so long that the WAL fills the disk.
  *
  * Another program that has the file open could make one, too, and the WAL might start
  * over before we have noted what is in it.  So while the write connection is open it
  * holds the lock that a checkpoint takes.
  */
 #include <inttypes.h>
+#include <string.h>
 
 #include "core/base/clock.h"
 #include "core/base/logger.h"
@@ -22,6 +23,8 @@
 enum {
     CHECKPOINT_FRAMES = 1000, /* copy the WAL back when it has grown by so many pages */
     TRUNCATE_FRAMES = 4000,   /* wait a moment for readers, and give its memory back */
+    ROUTINE_FRAMES = 16000,   /* on disk, a longer WAL is left to the next snapshot */
+    LIST_TIME_PARTS = 100, /* routine syncs of the page list get one part of the time */
     RESTART_WAIT_MS = 10,
     LARGE_WAIT_MS = 500 /* or so long, when it is much too large */
 };
@@ -41,6 +44,16 @@ void db_wal_count(struct db *d)
 uint64_t db_wal_bytes(const struct db *d)
 {
     return atomic_load_explicit(&d->wal_bytes, memory_order_relaxed);
+}
+
+uint64_t db_wal_written(const struct db *d)
+{
+    return db_wal_bytes(d) + atomic_load(&d->routine.recycled_bytes);
+}
+
+void db_allow_routine_checkpoints(struct db *d, bool allowed)
+{
+    atomic_store_explicit(&d->routine.is_allowed, allowed, memory_order_relaxed);
 }
 
 /* --- keeping others from it --------------------------------------------------------- */
@@ -224,6 +237,38 @@ static bool checkpoint_holds_much(const struct db *d)
            (uint64_t)bytes >= wal_index_bytes_of(TRUNCATE_FRAMES);
 }
 
+/* After a complete routine checkpoint, the next write restarts the WAL with a new salt. */
+static void checkpoint_note_restart(struct db *d)
+{
+    if (d->routine.frames == 0) return;
+    struct db_wal wal = checkpoint_look(d);
+
+    if (memcmp(wal.salt, d->routine.salt, sizeof wal.salt) == 0) return;
+    atomic_fetch_add(&d->routine.recycled_bytes, wal_index_bytes_of(d->routine.frames));
+    d->routine.frames = 0;
+    d->wal_copied = 0;
+}
+
+/* On disk, small checkpoints leave little for the next snapshot to copy. Each one first syncs the
+ * page list, so they become rarer as the disk gets slower. The next write-back reports errors. */
+static void checkpoint_routinely(struct db *d)
+{
+    checkpoint_note_restart(d);
+    if (d->wal_frames - d->wal_copied < CHECKPOINT_FRAMES ||
+        d->wal_frames >= ROUTINE_FRAMES || !atomic_load(&d->routine.is_allowed))
+        return;
+    uint64_t begun_ns = clock_mono_ns(d->clock);
+
+    if (begun_ns < d->routine.not_before_ns || !page_list_since(d->page_list)) return;
+    db_list_pages(d);
+    d->routine.not_before_ns =
+        begun_ns + LIST_TIME_PARTS * (clock_mono_ns(d->clock) - begun_ns);
+    if (!page_list_since(d->page_list)) return; /* the sync failed */
+    (void)checkpoint(d, SQLITE_CHECKPOINT_PASSIVE);
+    d->routine.frames = (uint32_t)d->wal_frames;
+    memcpy(d->routine.salt, d->changes.salt, sizeof d->routine.salt);
+}
+
 void db_checkpoint(struct db *d)
 {
     bool much = checkpoint_holds_much(d);
@@ -236,6 +281,7 @@ void db_checkpoint(struct db *d)
         least = again = (int)db_growth_frames(d, (uint32_t)d->wal_valve);
     }
     if (d->wal_frames < d->wal_copied) d->wal_copied = 0; /* it has started over */
+    if (d->path && least > ROUTINE_FRAMES) checkpoint_routinely(d); /* space is ample */
     if (d->wal_frames - d->wal_copied < least) {
         /* Large, because a reader was in the way: look again now and then. */
         if ((d->wal_frames < again && !much) ||
@@ -271,6 +317,9 @@ enum err db_write_back(struct db *d, bool sync, bool *complete, struct why *why)
 
     *complete = false;
     if (e) return e;
+    d->routine.frames = 0;
+    d->routine.not_before_ns = 0;
+    atomic_store(&d->routine.recycled_bytes, 0);
     int rc = checkpoint(d, SQLITE_CHECKPOINT_TRUNCATE);
     if ((rc & 0xff) == SQLITE_BUSY) return ERR_OK;
     if (rc != SQLITE_OK) {
@@ -279,5 +328,16 @@ enum err db_write_back(struct db *d, bool sync, bool *complete, struct why *why)
     }
     if (sync && d->path) e = checkpoint_sync_main(d, why);
     *complete = !e;
+    return e;
+}
+
+enum err db_write_back_reusing(struct db *d, bool *complete, struct why *why)
+{
+    bool is_reused = d->routine.not_before_ns != 0; /* by routine checkpoints */
+
+    d->room.kept_wal_bytes = is_reused ? wal_index_bytes_of(ROUTINE_FRAMES) : 0;
+    enum err e = db_write_back(d, false, complete, why);
+
+    d->room.kept_wal_bytes = 0;
     return e;
 }

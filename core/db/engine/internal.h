@@ -197,6 +197,12 @@ struct db {
     int wal_valve;         /* on disk, a checkpoint is made at so many frames */
     uint64_t wal_tried_ns; /* when a checkpoint was last tried */
     _Atomic uint64_t wal_bytes;
+    struct { /* routine checkpoints on disk, since db_write_back() */
+        atomic_bool is_allowed;
+        uint64_t not_before_ns;   /* 0: there was none */
+        uint32_t frames, salt[2]; /* of the WAL at the latest; 0: it has restarted */
+        _Atomic uint64_t recycled_bytes; /* that the WAL held before its restarts */
+    } routine;
     struct db_wal left; /* as the last write connection did; nothing in a new file */
     bool guarding;      /* nobody else can make a checkpoint (checkpoint.c) */
     bool unguarded;     /* since changes were looked at last, somebody could */

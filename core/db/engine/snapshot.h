@@ -4,9 +4,8 @@
  * and a database made from such pages; with the connection state that decides what later
  * entries do [E1].
  *
- * Which pages changed is known from the WAL.  On disk it is copied back into the main
- * file only here, so that between two captures the main file is what the earlier one
- * left.
+ * Which pages changed is known from the WAL.  On disk, the page list names those in which
+ * the main file differs from the latest capture.
  */
 #ifndef CORE_DB_SNAPSHOT_H
 #define CORE_DB_SNAPSHOT_H
@@ -77,6 +76,12 @@ MUST_USE enum err db_reader_look(struct db_reader *r, uint32_t first, uint32_t n
  * sync: also make the main file durable.
  */
 MUST_USE enum err db_write_back(struct db *d, bool sync, bool *complete, struct why *why);
+/* The same without a sync. If routine checkpoints have been reusing the WAL's file, it keeps its
+ * size, because freeing its blocks would wait for the disk. */
+MUST_USE enum err db_write_back_reusing(struct db *d, bool *complete, struct why *why);
+
+/* On disk, whether the WAL may be copied back between two write-backs. Initially it may not. */
+void db_allow_routine_checkpoints(struct db *d, bool allowed); /* any thread */
 
 /* Adds the WAL's pages to the page list (page_list.h). Each checkpoint does that, and a capture
  * without one must. */
@@ -85,6 +90,8 @@ uint64_t db_page_list_epoch(const struct db *d); /* any thread */
 
 /* Bytes of the WAL that a write-back would free. */
 uint64_t db_wal_bytes(const struct db *d); /* any thread */
+/* What that would be without routine checkpoints on disk. */
+uint64_t db_wal_written(const struct db *d); /* any thread */
 
 /* --- in ----------------------------------------------------------------------------- */
 

@@ -134,7 +134,8 @@ size_t dbfile_fingerprint(const struct db *d, enum dbfile_currency currency,
 bool dbfile_can_reuse(const struct db_options *o, const uint8_t *fingerprint, size_t len,
                       const struct db_pages *from, struct why *why);
 /* Where dbfile_can_reuse() says no: restores the pages in the file's page list from the snapshot at
- * index, and empties the WAL in the same way. *n_restored is their number. */
+ * index, and empties the WAL in the same way. *n_restored is their number.
+ * If one of them is corrupt in the snapshot, nothing is changed, and why has ERR_CORRUPT. */
 bool dbfile_repair(const struct db_options *o, const uint8_t *fingerprint, size_t len,
                    uint64_t index, const struct db_pages *from, uint32_t *n_restored,
                    struct why *why);

@@ -16,9 +16,8 @@
  * Releases before the page list ignore a fingerprint with that field, and write none. So a list
  * that survives a rollback is never used.
  *
- * Between two write-backs only the WAL changes.  So after a mere crash of the process the
- * file is what the fingerprint was taken of, unless another program has touched it, which
- * its times tell; after a crash of the machine, or if its disk was away, that is so only if
+ * After a mere crash of the process the file is what the fingerprint was taken of, unless a
+ * checkpoint or another program has changed it, which its times tell; after a crash of the machine, or if its disk was away, that is so only if
  * it had been synced.
  *
  * The WAL that is left over holds entries that will be applied again, so it is emptied.
@@ -249,6 +248,20 @@ bool dbfile_can_reuse(const struct db_options *o, const uint8_t *fingerprint, si
 
 /* --- restoring listed pages --------------------------------------------------------- */
 
+/* With a corrupt snapshot, the file and its WAL may be the only good copy, so this comes before
+ * either is changed. */
+static enum err reuse_check_pages(const struct page_set *listed,
+                                  const struct db_pages *from, struct why *why)
+{
+    uint8_t data[DB_PAGE];
+    enum err e = ERR_OK;
+
+    for (uint32_t page = page_set_next(listed, 1); page && !e;
+         page = page_set_next(listed, page + 1))
+        e = dbfile_read_image(from, page, 1, data, why);
+    return e;
+}
+
 static enum err reuse_restore_pages(const char *path, const struct page_set *listed,
                                     const struct db_pages *from, struct why *why)
 {
@@ -298,6 +311,7 @@ bool dbfile_repair(const struct db_options *o, const uint8_t *fingerprint, size_
                               (struct page_list_base){st.st_ino, index},
                               get_le64(fingerprint + SIZE), from->n, NULL) &&
               (listed.added || reuse_is_unchanged(o->path, fingerprint)) &&
+              !reuse_check_pages(&listed, from, why) &&
               reuse_empty_wal(o->path, &locks, why) &&
               (!listed.added || !reuse_restore_pages(o->path, &listed, from, why)) &&
               reuse_sample(o->path, from, why);

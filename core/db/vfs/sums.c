@@ -288,7 +288,7 @@ static int sums_look(struct db_sums *s, sqlite3_file *main, bool all)
     if (atomic_load(&s->index.damaged)) return SQLITE_IOERR_DATA;
     if (!s->index.known || !wal_index_read_head(main, &now)) return SQLITE_OK;
     if (memcmp(now.both, left->both, sizeof now.both) != 0 ||
-        (s->index.guards && now.copied != left->copied) ||
+        (s->index.guards && !s->index.copies && now.copied != left->copied) ||
         (all && !wal_index_is_sound(main, left, sums_page_of, s, &blocks)))
         return sums_index_is_damaged(s);
     if (!all) return SQLITE_OK;

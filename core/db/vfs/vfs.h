@@ -33,7 +33,8 @@ struct db_room {             /* on the disk, for the writing connection */
     _Atomic uint32_t pages, unused;          /* of the database, as that one says */
     atomic_uint
         call; /* odd while the disk is asked for something, and another each time */
-    uint8_t *journal;          /* the start of one statement journal; owned by the VFS */
+    uint64_t kept_wal_bytes; /* a WAL up to this size is emptied without truncating it */
+    uint8_t *journal;        /* the start of one statement journal; owned by the VFS */
     const void *journal_owner; /* the open file that uses it, or NULL */
 };
 

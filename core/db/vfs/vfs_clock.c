@@ -256,6 +256,18 @@ static int vfs_clock_summed_read(sqlite3_file *file, void *out, int len, sqlite3
     return rc;
 }
 
+/* A WAL without a valid header is empty (https://www.sqlite.org/fileformat2.html, 4.1), and the next
+ * header's salt invalidates the old frames. */
+static bool vfs_clock_empty_in_place(struct clock_file *f, sqlite3_file *file)
+{
+    static const uint8_t header[32];
+    sqlite3_int64 bytes;
+
+    return f->base->xFileSize(file, &bytes) == SQLITE_OK && bytes > 0 &&
+           (uint64_t)bytes <= f->room->kept_wal_bytes &&
+           f->base->xWrite(file, header, sizeof header, 0) == SQLITE_OK;
+}
+
 static int vfs_clock_summed_truncate(sqlite3_file *file, sqlite3_int64 size)
 {
     struct clock_file *f = vfs_clock_behind(file);
@@ -263,7 +275,9 @@ static int vfs_clock_summed_truncate(sqlite3_file *file, sqlite3_int64 size)
     frame_buffer_fini(&f->frames); /* no transaction is open */
     sums_truncated(f->sums, f->wal, (uint64_t)size);
     vfs_clock_ask_disk(f);
-    return vfs_clock_disk_said(f, f->base->xTruncate(file, size));
+    bool is_done = f->wal && size == 0 && vfs_clock_empty_in_place(f, file);
+
+    return vfs_clock_disk_said(f, is_done ? SQLITE_OK : f->base->xTruncate(file, size));
 }
 
 static int vfs_clock_summed_close(sqlite3_file *file)

@@ -192,6 +192,8 @@ void snapshots_free_taking(struct snapshots *s);
 MUST_USE enum err snapshots_fold(struct snapshots *s, struct why *why);
 /* Take the place of one that is damaged, now or soon. */
 void snapshots_mend(struct snapshots *s);
+/* Tell the database whether it may make routine checkpoints on disk. */
+void snapshots_allow_checkpoints(struct snapshots *s, uint64_t now_ms);
 
 /* --- sending (snapshot_send.c) ----------------------------------------------------- */
 

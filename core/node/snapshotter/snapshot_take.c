@@ -56,6 +56,7 @@ struct take {                     /* one being taken */
     bool last;         /* on one thread */
     bool unchanged;    /* also if nothing has changed the database */
     bool truncates;    /* it repeats the newest, which could not shrink the main file */
+    bool reuses_wal;   /* it need not free the disk space of SQLite's WAL */
     bool needs_room;   /* of the feed */
     bool captured;     /* the database counts changes from this state on */
     bool written_back; /* the main file is this state */
@@ -96,6 +97,8 @@ static enum err take_write_back(struct take *t, struct db *d, struct why *why)
         (void)nanosleep(&(struct timespec){.tv_nsec = FILE_TICK_MS * 1000000L}, NULL);
     if (is_too_soon && !waits)
         db_list_pages(d);
+    else if (t->reuses_wal)
+        e = db_write_back_reusing(d, &t->written_back, &local);
     else
         e = db_write_back(d, t->last, &t->written_back, &local);
     if (e == ERR_CORRUPT) {
@@ -536,14 +539,24 @@ enum err snapshots_take(struct snapshots *s, uint64_t trailing, bool unchanged,
     unchanged |= s->unmarked;
     s->unmarked = false;
     if (e) return e;
+    t->reuses_wal = s->when.cause != FOR_USER && !t->whole && !s->o.room->space.low;
     t->trailing = trailing;
     t->unchanged = unchanged;
     s->taking = t;
+    db_allow_routine_checkpoints(s->o.db, false);
     if (mutation_made(NODE_MUT_TAKEN_TOO_EARLY))
         member_snapshot_taken(s->o.member, t->meta.index, t->meta.term, &t->meta.config,
                               trailing, snapshots_now_ms(s));
     member_pin(s->o.member, job); /* goes on in take_capture() */
     return ERR_OK;
+}
+
+/* A checkpoint during a snapshot would keep that from emptying the page list. One right after it
+ * might not change the file's times, which its marker records. */
+void snapshots_allow_checkpoints(struct snapshots *s, uint64_t now_ms)
+{
+    db_allow_routine_checkpoints(s->o.db, !s->taking && !s->o.room->space.low &&
+                                              now_ms >= s->marked_ms + FILE_TICK_MS);
 }
 
 void snapshots_mend(struct snapshots *s)

@@ -328,7 +328,7 @@ void snapshots_taken(struct snapshots *s, const struct snapshot_taken *t)
     if (when_again_with_more_room(s, t->why)) return;
     when_stop_lending(s);
     room_invalidate(s->o.room);
-    s->when.wal_left = db_wal_bytes(s->o.db);
+    s->when.wal_left = db_wal_written(s->o.db);
     if (t->why->code == ERR_OK && t->written_back) {
         s->when.peak_bytes = (uint64_t)t->meta->pages * SNAPSHOT_PAGE;
         s->when.release_ms = 0;
@@ -397,13 +397,13 @@ static bool when_wal_due(const struct snapshots *s)
     const struct node_options *o = s->o.node;
 
     return o->snapshot_wal_bytes > 0 && o->snapshot_interval_ns > 0 &&
-           db_wal_bytes(s->o.db) >= o->snapshot_wal_bytes;
+           db_wal_written(s->o.db) >= o->snapshot_wal_bytes;
 }
 
 /* What a reader keeps in the WAL is no reason to try again and again. */
 static bool when_wal_full(const struct snapshots *s, uint64_t now_ms)
 {
-    uint64_t bytes = db_wal_bytes(s->o.db);
+    uint64_t bytes = db_wal_written(s->o.db);
 
     return bytes >= SNAPSHOTS_WAL_BYTES_MAX && now_ms >= s->when.not_before_ms &&
            (bytes < s->when.wal_left ||
@@ -565,6 +565,7 @@ void snapshots_tick(struct snapshots *s, uint64_t now_ms)
     if (s->receiving) snapshots_tick_receiving(s, now_ms);
     /* Who has asked while one was received. */
     if (!snapshots_busy(s) && s->when.asked) when_take_asked(s);
+    snapshots_allow_checkpoints(s, now_ms);
 }
 
 static uint64_t when_earlier(uint64_t a_ms, uint64_t b_ms)

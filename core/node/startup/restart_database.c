@@ -137,6 +137,11 @@ static bool restart_file_matches(struct opening *p)
                     "restored %u of the database file's %u pages from the snapshot",
                     repaired, p->pages.n);
         return true;
+    } else if (why.code ==
+               ERR_CORRUPT) { /* a rebuild would remove the file, and then fail */
+        p->out->damaged = true;
+        p->snapshot = RESTART_UNREADABLE;
+        p->corruption = why;
     }
     logger_info(p->o->logger, "store",
                 "clean snapshot check failed (%s), full restore needed", why.text);
