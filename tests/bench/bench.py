@@ -21,6 +21,7 @@ The other modes measure this build beside the machine's limits.
     make bench ARGS="--mode footprint"  a node's memory and disk space with 1 GB of data
     make bench ARGS="--mode maintenance --rqlite BINARY"  boot, backup, join and restarts with 0.5 and 5 GB in 512 MiB; --only 500 chooses one
     make bench ARGS="--mode overload --rqlite BINARY"  successes against offered load, with a chart; as root, about 15 minutes
+    make bench ARGS="--mode steady"  latency percentiles at a fixed rate of updates beside PostgreSQL, with a chart; about 25 minutes
     make bench ARGS="--mode network" slow links, slow disks and dead connections, see slow_links.py; about five minutes
     make bench ARGS="--mode far-application"  round trips, takeovers and idle writes of rqlite-run --dir; about eight minutes
 
@@ -58,6 +59,7 @@ import scans
 import slow_links
 import stalls
 import statement_stats
+import steady
 import watchers
 from compare import command as compare
 from nodes import BIN, ROOT, Cluster, Node, gap, kill_nodes, rewrite_sync_rate
@@ -307,21 +309,28 @@ def interrupted(number, _frame):
 
 def main():
     ap = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    ap.add_argument("--seconds", type=float, help="length of one run (default 4; in --mode overload 20; in the comparison 5, and rounded up)")
+    ap.add_argument("--seconds", type=float, help="length of one run (default 4; in --mode overload 20; in --mode steady 40; in the comparison 5, and rounded up)")
     ap.add_argument("--only", default="", help="workloads of the comparison, separated by commas, with * as a wildcard: "
                     + ", ".join(compare.WORKLOADS) + ". Any other word selects workloads of --mode all")
-    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "cancel", "stats", "run", "leases", "pages", "large", "footprint", "maintenance", "overload", "network", "far-application", "all", "compare"],
+    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "cancel", "stats", "run", "leases", "pages", "large", "footprint", "maintenance", "overload", "steady", "network", "far-application", "all", "compare"],
                     help="all is the first four")
-    ap.add_argument("--megabytes", type=int, default=500, help="size of the database of --mode big, pages and maintenance")
+    ap.add_argument("--megabytes", type=int, help="size of the database of --mode big, pages and maintenance (default 500), and steady (1000)")
     ap.add_argument("--where", choices=["disk", "memory", "both"], default="both", help="its nodes keep it there")
     compare.add_options(ap)
     slow_links.add_options(ap)
+    steady.add_options(ap)
     opts = ap.parse_args()
     slow_links.check_options(ap, opts)
     for each in STOP_SIGNALS:
         signal.signal(each, interrupted)
     if compare.is_requested(ap, opts):
         return compare.main(opts)
+    if opts.megabytes is None:
+        opts.megabytes = 1000 if opts.mode == "steady" else 500
+    if opts.mode == "steady":
+        opts.seconds = opts.seconds or 40
+        compare.install()
+        return steady.run_steady(opts)
     opts.mode, opts.seconds = opts.mode or "all", opts.seconds or (20 if opts.mode == "overload" else 4)
     scratch = os.path.join(ROOT, "build", "bench")
     os.makedirs(scratch, exist_ok=True)

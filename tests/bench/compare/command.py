@@ -33,6 +33,7 @@ APPLICATIONS = {
 STANDALONE = {
     **{f"{name}-{connections}": partial(rates.three_nodes, sql=sql, connections=connections)
        for name, sql in (("replicated", rates.INSERT), ("linearizable", rates.SELECT)) for connections in (1, 64)},
+    "transaction": rates.indexed_transaction,
     "backup": lifecycle.backup, "delete": statements.delete, "build": statements.build, "reads": statements.reads,
     "long-write": statements.long_write, "reals": statements.reals, "blobs": statements.blobs,
     "boot-join": lifecycle.boot_join, "restart": lifecycle.restart, "failover": lifecycle.failover,
@@ -76,7 +77,8 @@ def is_requested(parser: argparse.ArgumentParser, opts: argparse.Namespace) -> b
     given = [name for name, default in vars(own.parse_args([])).items() if getattr(opts, name) != default]
     if opts.mode not in (None, "compare"):
         given = [name for name in given if name not in {"network": ("baseline", "rqlite"), "maintenance": ("rqlite",),
-                                                       "overload": ("rqlite",), "far-application": ("baseline",)}.get(opts.mode, ())]
+                                                       "overload": ("rqlite",), "far-application": ("baseline",),
+                                                       "steady": ("rounds", "baseline", "rqlite", "dir", "out")}.get(opts.mode, ())]
         if given:
             parser.error(f"--{given[0]} applies only to --mode compare")
         return False
@@ -157,9 +159,13 @@ def render(results: Path, out: Path) -> None:
     print(f"The results are in {out}", file=sys.stderr)
 
 
-def main(opts: argparse.Namespace) -> None:
+def install() -> None:
     if subprocess.call(["bash", HERE / "install"]):
         sys.exit("cannot install the packages that the comparison needs")
+
+
+def main(opts: argparse.Namespace) -> None:
+    install()
     opts.out.mkdir(parents=True, exist_ok=True)
     results = opts.render or opts.out / "benchmarks.json"
     if not opts.render:

@@ -62,14 +62,16 @@ class Postgres:
         return output(program("psql"), "-XAtc", sql, env=self.env)
 
     def load(self, sql: str, keys: int, connections: int, seconds: int, threads: int) -> Sample:
+        return self.run_script(f"\\set key random(1, {keys})\n{sql.replace('?', ':key')};\n", connections, seconds, threads)
+
+    def run_script(self, script: str, connections: int, seconds: int, threads: int) -> Sample:
         # Each connection is a new process with cold caches. 64 of them need two seconds to reach their full rate.
         warm_up = 0 if connections == 1 else math.ceil(connections / 32)
         before, server = children_cpu(), self.cpu()
         # Logging every latency would cost pgbench about 5 % of its rate.
         text = output(program("pgbench"), "-n", "-M", "prepared", "-c", connections, "-T", warm_up + seconds, "-P", warm_up or 1,
                       "-j", threads, "-l", "--sampling-rate=0.1", "-f", "-",
-                      input=f"\\set key random(1, {keys})\n{sql.replace('?', ':key')};\n",
-                      env=self.env, cwd=self.directory, stderr=subprocess.STDOUT)
+                      input=script, env=self.env, cwd=self.directory, stderr=subprocess.STDOUT)
         cpu = children_cpu() - before
         requests = int(re.findall(r"actually processed: (\d+)", text)[0])
         logged = []

@@ -30,11 +30,11 @@ def schema(generated_id: str = "INTEGER") -> list[str]:
             series(KEYS) + "INSERT INTO points SELECT i, 'name ' || i FROM n"]
 
 
-def load(node: Node, path: str, sql: str, connections: int, seconds: float, threads: int = 1) -> Sample:
+def load(node: Node, path: str, sql: str, connections: int, seconds: float, threads: int = 1, keys: int = KEYS, batch: int = 1) -> Sample:
     """rqbench has one thread, so several processes share the connections."""
     def generate(_: int) -> str:
         return output(f"{BIN}/rqbench", "-a", f"127.0.0.1:{node.http}", "-p", path, "-c", connections // threads, "-d", f"{seconds}s",
-                      "-l", "-keys", KEYS, f'["{sql}",{{key}}]')
+                      "-l", "-keys", keys, "-b", batch, f'["{sql}"' + ",{key}" * sql.count("?") + "]")
 
     client, server = children_cpu(), node.cpu()
     with ThreadPoolExecutor(threads) as pool:
@@ -81,6 +81,36 @@ def single_node(run: Run, names: list[str]) -> None:
             verify(f"rows inserted into {system}", each.value("SELECT count(*) FROM events"), inserted[system])
             for key in 1, random.randint(1, KEYS), KEYS:
                 verify(f"point SELECT on {system}", each.value(SELECT.replace("?", str(key))), f"name {key}")
+
+
+def indexed_transaction(run: Run) -> None:
+    """20 inserts into a table with two random indexes, which touch more pages than SQLite journals in memory."""
+    inserts, connections, keys = 20, 8, 1_000_000_000
+    setup = ["CREATE TABLE indexed(id {} PRIMARY KEY, a INTEGER, b INTEGER, name TEXT)",
+             series(KEYS) + f"INSERT INTO indexed(a, b, name) SELECT i * 7919 % {KEYS} * 10000, i * 9973 % {KEYS} * 10000, 'fiona' FROM n",
+             "CREATE INDEX indexed_a ON indexed(a)", "CREATE INDEX indexed_b ON indexed(b)"]
+    insert = "INSERT INTO indexed(a, b, name) VALUES(?, ?, 'fiona')"
+    step = f"\\set a random(1, {keys})\n\\set b random(1, {keys})\n{insert.replace('?, ?', ':a, :b')};\n"
+    script = f"\\startpipeline\nBEGIN;\n{inserts * step}COMMIT;\n\\endpipeline\n"  # one round trip, like ours
+    row = run.add(Row(f"Transaction of {inserts} indexed inserts, {connections} connections", RATE, POSTGRES))
+    cost = run.add(Row("… its server CPU, over the same inserts without a transaction", "×"))
+    with run.scratch() as scratch, postgres.running(run.directory, setup=[sql.format("SERIAL") for sql in setup]) as server:
+        nodes = {system: run.node(system, scratch) for system in run.binaries}
+        for node in nodes.values():
+            node.post("/db/execute", [sql.format("INTEGER") for sql in setup])
+            node.settle()
+        requests = dict.fromkeys([*nodes, POSTGRES], 0)
+        for system in interleave(requests, run.long_rounds):
+            if system == POSTGRES:
+                samples = [server.run_script(script, connections, run.seconds, 1)]
+            else:
+                samples = [load(nodes[system], path, insert, connections, run.seconds, keys=keys, batch=inserts)
+                           for path in ("/db/execute?transaction", "/db/execute")]
+                cost.record(system, samples[0]["server_cpu_us"] / samples[1]["server_cpu_us"])
+            row.record(system, **samples[0])
+            requests[system] += sum(int(sample["requests"]) for sample in samples)
+        for system, each in {**nodes, POSTGRES: server}.items():
+            verify(f"rows inserted into {system}", each.value("SELECT count(*) FROM indexed"), KEYS + inserts * requests[system])
 
 
 def three_nodes(run: Run, sql: str, connections: int) -> None:
