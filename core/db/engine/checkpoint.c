@@ -276,6 +276,8 @@ void db_checkpoint(struct db *d)
         again = TRUNCATE_FRAMES;
 
     db_guard(d);
+    /* Waiting for a snapshot's reader would only delay writes. */
+    if (atomic_load(&d->n_pins) > 0 && db_wal_bytes(d) < checkpoint_most_bytes(d)) return;
     if (d->path) {
         mode = SQLITE_CHECKPOINT_TRUNCATE;
         least = again = (int)db_growth_frames(d, (uint32_t)d->wal_valve);

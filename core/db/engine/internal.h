@@ -179,6 +179,7 @@ struct db {
 
     struct db_conn *w;              /* owned */
     atomic_uint n_readers, schemas; /* schemas: counts changes */
+    atomic_uint n_pins;             /* readers from db_snapshot_pin() */
     _Atomic uint64_t reader_bytes;  /* of memory, of the one opened last */
     struct db_reads reads;          /* what they may use */
 
@@ -272,6 +273,7 @@ struct db_reader {
     bool pinned;       /* in a transaction, which image is of */
     uint64_t before;   /* then: it sees just the entries before this one; 0 = not known */
     struct db_image image;   /* owned */
+    bool is_snapshot;        /* it counts in db->n_pins */
     bool is_delta;           /* db_reader_pages() gives only these pages: */
     struct page_set changed; /* owned */
     void (*on_copied)(void *arg, uint64_t bytes, uint64_t size); /* or NULL */

@@ -384,6 +384,7 @@ void db_reader_close(struct db_reader *r)
     db_conn_close(r->conn);
     allowance_leave(before);
     allowance_fini(&r->allowance);
+    if (r->is_snapshot) atomic_fetch_sub(&r->db->n_pins, 1);
     atomic_fetch_sub(&r->db->n_readers, 1);
     free(r);
 }

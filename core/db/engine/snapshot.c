@@ -231,6 +231,8 @@ enum err db_snapshot_pin(struct db *d, struct db_reader **out, struct why *why)
         db_reader_close(r);
         return e;
     }
+    r->is_snapshot = true;
+    atomic_fetch_add(&d->n_pins, 1);
     *out = r;
     return ERR_OK;
 }

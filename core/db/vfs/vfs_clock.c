@@ -256,15 +256,19 @@ static int vfs_clock_summed_read(sqlite3_file *file, void *out, int len, sqlite3
     return rc;
 }
 
-/* A WAL without a valid header is empty (https://www.sqlite.org/fileformat2.html, 4.1), and the next
+/* Truncating waits for a busy disk, and each checkpoint does it, mostly to the same size.
+ *
+ * A WAL without a valid header is empty (https://www.sqlite.org/fileformat2.html, 4.1), and the next
  * header's salt invalidates the old frames. */
-static bool vfs_clock_empty_in_place(struct clock_file *f, sqlite3_file *file)
+static bool vfs_clock_avoid_truncate(struct clock_file *f, sqlite3_file *file,
+                                     sqlite3_int64 size)
 {
     static const uint8_t header[32];
     sqlite3_int64 bytes;
 
-    return f->base->xFileSize(file, &bytes) == SQLITE_OK && bytes > 0 &&
-           (uint64_t)bytes <= f->room->kept_wal_bytes &&
+    if (f->base->xFileSize(file, &bytes) != SQLITE_OK) return false;
+    if (!f->wal) return bytes == size;
+    return size == 0 && bytes > 0 && (uint64_t)bytes <= f->room->kept_wal_bytes &&
            f->base->xWrite(file, header, sizeof header, 0) == SQLITE_OK;
 }
 
@@ -275,7 +279,7 @@ static int vfs_clock_summed_truncate(sqlite3_file *file, sqlite3_int64 size)
     frame_buffer_fini(&f->frames); /* no transaction is open */
     sums_truncated(f->sums, f->wal, (uint64_t)size);
     vfs_clock_ask_disk(f);
-    bool is_done = f->wal && size == 0 && vfs_clock_empty_in_place(f, file);
+    bool is_done = vfs_clock_avoid_truncate(f, file, size);
 
     return vfs_clock_disk_said(f, is_done ? SQLITE_OK : f->base->xTruncate(file, size));
 }

@@ -79,6 +79,7 @@ def test_writes_continue_while_a_large_delta_is_copied_and_stay_out_of_it(node, 
         for _ in range(4):  # enough for checkpoints, which must not overwrite the snapshot's pages
             node.execute(change(1200))
         assert node.query(TOTAL, params="?level=linearizable") == [[ROWS, 6300]]
+    assert node.get("/debug/vars").json["db"]["checkpoint_busy_errors"] == 0  # each would have waited
     assert 1500 * PAGE < deltas(node)[0].stat().st_size < 1600 * PAGE
     assert node.kill().start().query(TOTAL) == [[ROWS, 6300]]
 
