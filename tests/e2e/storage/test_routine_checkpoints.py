@@ -36,21 +36,18 @@ class Writer:
             self.node.execute(f"UPDATE t SET n = n + 1 WHERE rowid > {first} AND rowid <= {first + STEP}")
             self.total += STEP
 
-    def write_until(self, condition, what):
+    def write_until_checkpoint(self):
         """A node that is paused in a checkpoint takes its disk for slow, and makes the next only after a snapshot."""
         def attempt():
+            ready_to_checkpoint(self.node)
             for _ in range(40):
                 self.write()
-                if condition():
+                if os.path.getsize(f"{self.file}-dirty") > 4 * 1000:
                     return True
             snapshot(self.node)
             return False
 
-        wait_until(attempt, what)
-
-    def write_until_checkpoint(self):
-        listed = Path(f"{self.file}-dirty")
-        self.write_until(lambda: listed.stat().st_size > 4000, "a routine checkpoint")
+        wait_until(attempt, "a routine checkpoint")
 
     def check(self):
         assert self.node.one(TOTAL) == self.total and self.node.one("PRAGMA integrity_check") == "ok"
