@@ -33,7 +33,8 @@ class Writer:
     def write(self, times=1):
         for _ in range(times):
             first = self.total % ROWS
-            self.node.execute(f"UPDATE t SET n = n + 1 WHERE rowid > {first} AND rowid <= {first + STEP}")
+            results = self.node.execute(f"UPDATE t SET n = n + 1 WHERE rowid > {first} AND rowid <= {first + STEP}")
+            assert results, self.node.last_response
             self.total += STEP
 
     def write_until_checkpoint(self):
