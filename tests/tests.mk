@@ -3,7 +3,7 @@
 PACKAGES_BROWSER := chromium chromium-headless-shell chromium-driver python3-selenium $(shell command -v node >/dev/null || echo nodejs)
 # Only small packages: no browser, no third-party server and no other compiler.
 PACKAGES_TEST := $(PACKAGES) libcmocka-dev python3 python3-pip python3-pytest python3-yaml python3-jsonschema sqlite3 \
-    nghttp2-client curl openssl age iproute2 mold
+    nghttp2-client curl openssl age iproute2 mold tzdata
 PACKAGES_EXHAUSTIVE := $(PACKAGES_TEST) $(PACKAGES_BROWSER) python3-venv git zip sqlcipher dnsmasq-base valgrind
 PACKAGES_FUZZ := clang 'libclang-rt-14-dev|libclang-rt-19-dev|libclang-rt-dev'
 PACKAGES_LINT := libcmocka-dev clang-format clang-tidy shellcheck git python3-venv $$(command -v go >/dev/null || echo golang-go)

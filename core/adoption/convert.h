@@ -12,7 +12,7 @@
 #include "core/adoption/verdict.h"
 
 struct convert_options {
-    struct tail_options tail; /* path, foreign_keys, extensions and logger */
+    struct tail_options tail; /* path, foreign_keys, zone, extensions and logger */
     const char *file;         /* rqlite's database file */
     const char *from;         /* -adopt-from */
     bool on_disk;             /* the flags would make v7 use the file */

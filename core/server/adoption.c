@@ -14,6 +14,7 @@
 #include "core/base/logger.h"
 #include "core/base/notify.h"
 #include "core/base/text.h"
+#include "core/base/zone.h"
 #include "core/cluster/membership/membership.h"
 #include "core/cluster/membership/recover.h"
 #include "core/cluster/router/router.h"
@@ -122,6 +123,7 @@ static enum err adoption_convert(struct server *s, const struct adoption_source 
     const struct convert_options o = {
         .tail = {.path = file,
                  .foreign_keys = opt->fk,
+                 .zone = opt->zone,
                  .extensions = seed.node.extensions,
                  .n_extensions = seed.node.n_extensions,
                  .logger = s->logger},
@@ -139,6 +141,12 @@ static enum err adoption_convert(struct server *s, const struct adoption_source 
                      "clients last read. "
                      "Other nodes can have other clock and random values",
                      adoption_node_id(opt));
+    /* Always, because the application's queries are not in the schema. */
+    if (!opt->zone && !zone_host_is_utc())
+        verdict_warn(&verdict,
+                     "rqlite used this host's time zone for 'localtime' and 'utc', but "
+                     "rqlited uses UTC. If your SQL has them, restart all nodes with "
+                     "-time-zone");
     /* Index 1 is the provisional entry of the other members. */
     if (!e)
         e = seed_write(&seed, file, MAX(source->index, 2), source->term, &source->members,

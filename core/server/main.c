@@ -3,6 +3,8 @@
 #include <unistd.h>
 
 #include "core/base/logger.h"
+#include "core/base/zone.h"
+#include "core/db/sql/local_time.h"
 #include "core/net/tls/tls.h"
 #include "core/server/adoption.h"
 #include "core/server/options.h"
@@ -41,12 +43,23 @@ static int main_say_instead(struct options_end *end)
     return status;
 }
 
+/* Before any thread starts. */
+static enum err main_sample_zone(struct options *opt, struct zone *zone, struct why *why)
+{
+    if (!*opt->time_zone || strcmp(opt->time_zone, "UTC") == 0) return ERR_OK;
+    if (!local_time_store_zone)
+        return why_set(why, ERR_UNSUPPORTED, "an evaluation build has no -time-zone");
+    opt->zone = zone;
+    return zone_sample(zone, opt->time_zone, why);
+}
+
 int main(int argc, char **argv)
 {
     const char *const *args = (const char *const *)argv;
     struct options opt;
     struct options_end end;
     struct server server;
+    struct zone zone;
     struct why why = {0};
     bool ended;
     enum err e;
@@ -63,6 +76,10 @@ int main(int argc, char **argv)
         e = server_skip_entry(&opt, &why);
         if (e) main_log_fatal(why.text, opt.log_format);
         return e ? 1 : 0;
+    }
+    if (main_sample_zone(&opt, &zone, &why)) {
+        main_log_fatal(why.text, opt.log_format);
+        return 1;
     }
     e = server_begin(&server, &opt, args, &why);
     if (!e) e = server_load_certificates(&server, &why);

@@ -31,6 +31,8 @@ struct options {
     uint64_t skip_entry;
     const char *node_id; /* "" = the stored one, or the advertised Raft address */
     bool fk, libsql_guard_drop;
+    const char *time_zone;
+    const struct zone *zone; /* set by main(); NULL: UTC */
     const char *extensions_path;
     int64_t db_max_ro_conns, auto_vacuum_int_ns, auto_optimize_int_ns, disk_check_int_ns;
     int64_t db_max_read_time_ns, db_max_write_time_ns;

@@ -740,6 +740,7 @@ enum err server_open_node(struct server *s, struct why *why)
         .on_disk = opt->on_disk,
         .on_disk_path = *opt->on_disk_path ? opt->on_disk_path : NULL,
         .foreign_keys = opt->fk,
+        .zone = opt->zone,
         .extensions = (const char *const *)s->extensions.paths,
         .n_extensions = s->extensions.n,
         .max_readers =

@@ -19,7 +19,7 @@ COPY deploy/build deploy/build
 RUN make deps deps-pgo
 
 COPY core/base/bytes.h core/base/sip.h core/base/
-COPY core/db/sql/corrections.h core/db/sql/cost.h core/db/sql/extension.h core/db/sql/figures.h core/db/sql/meter.h core/db/sql/program.h core/db/sql/sources.h core/db/sql/row_hash.h core/db/sql/rules.h core/db/sql/stmt.h core/db/sql/steps.h core/db/sql/tapped.h core/db/sql/temp_source.h core/db/sql/weight.h core/db/sql/
+COPY core/db/sql/corrections.h core/db/sql/cost.h core/db/sql/extension.h core/db/sql/figures.h core/db/sql/local_time.h core/db/sql/meter.h core/db/sql/program.h core/db/sql/sources.h core/db/sql/row_hash.h core/db/sql/rules.h core/db/sql/stmt.h core/db/sql/steps.h core/db/sql/tapped.h core/db/sql/temp_source.h core/db/sql/weight.h core/db/sql/
 COPY core/db/sql/sqlite core/db/sql/sqlite
 COPY --from=given /context/build/image /sqlite
 # Without the pinned SQLite this step fails, unless ALLOW_EVALUATION is 1. /sqlite is empty, or holds SQLITE_SRC.
@@ -46,11 +46,11 @@ RUN touch build/sqlite/sqlite3.o \
     && make -j"$(nproc)" -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a pgo build/bin/rqlite build/bin/rqbench rqlite-run-bundle COMMIT="$(cat /commit)"
 
 FROM debian:12-slim
-# What the binaries are linked with, and libarchive, which the node loads to unpack extensions; wget is for health checks.
+# What the binaries are linked with, and libarchive, which the node loads to unpack extensions; wget is for health checks, and tzdata for -time-zone.
 # tests/e2e/deploy/test_deploy.py compares the list with the binaries.
 RUN apt-get update \
     && apt-get install -y --no-install-recommends \
-        ca-certificates hostname wget \
+        ca-certificates hostname tzdata wget \
         libarchive13 libcrypt1 libcurl4 libedit2 libevent-2.1-7 libjansson4 libnghttp2-14 libpcre2-8-0 libprotobuf-c1 libssl3 libzstd1 zlib1g \
     && rm -rf /var/lib/apt/lists/*
 # The numbers that volumes of existing deployments belong to.

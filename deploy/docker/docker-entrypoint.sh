@@ -121,5 +121,6 @@ case $(printf %s "${ENABLE_FK:-no}" | tr '[:upper:]' '[:lower:]') in
         ;;
     *) given fk "$@" || set -- -fk "$@" ;;
 esac
+[ -z "${SQLITE_TIME_ZONE:-}" ] || given time-zone "$@" || set -- "-time-zone=$SQLITE_TIME_ZONE" "$@"
 
 exec rqlited "$@" "$entry_data"

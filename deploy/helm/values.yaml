@@ -74,6 +74,8 @@ service:
   ipFamilies: []
   annotations: {}
 
+timeZone: null # of SQL's 'localtime', such as Europe/Berlin; null is UTC. Change it only while all nodes are stopped
+
 # These three, user names and passwords, and config.backup.storage may contain templates such as {{ .Release.Name }}.
 # Behind a Google load balancer (GKE Ingress), add -http-idle-timeout=620s.
 extraArgs: [] # foreign keys are on unless this has -fk=false; that must be the same on all nodes

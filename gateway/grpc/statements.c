@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "core/base/conn_settings.h"
+#include "core/base/keystream.h"
 #include "core/cluster/connection/pragma.h"
 #include "core/db/sql/call_names.h"
 
@@ -164,6 +165,9 @@ enum err grpc_statements_convert_run(Rqlite__QueryRequest *out,
                                   .busy_timeout_ms = in->busy_timeout_ms};
     enum err e = grpc_convert(out, &common, arena, why);
 
+    if (!e && in->random_key.len != 0 && in->random_key.len != KEYSTREAM_KEY_BYTES)
+        e = why_set(why, ERR_INVALID, "random_key must have %d bytes",
+                    KEYSTREAM_KEY_BYTES);
     out->describe = in->describe;
     out->column_origins = in->column_origins;
     out->changed_since = in->changed_since;
@@ -172,6 +176,7 @@ enum err grpc_statements_convert_run(Rqlite__QueryRequest *out,
     out->schema_version = in->schema_version;
     out->time_ns = in->time_ns;
     out->seed = in->seed;
+    out->random_key = in->random_key;
     out->keep_snapshot = in->keep_snapshot;
     out->snapshot_index = in->snapshot_index;
     out->needs_lease = in->needs_lease;

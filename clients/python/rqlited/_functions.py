@@ -105,7 +105,8 @@ class Functions:
                 self._find(name, count)
         numbered = not all(function.deterministic for name in names for function in self._registered[name].values())
         # Arguments that depend on 'now' or random() must be equal in every run.
-        table = pb.RunRequest(functions=names + [_NUMBERED] * numbered, time_ns=time.time_ns(), seed=secrets.randbits(63) + 1)
+        table = pb.RunRequest(functions=names + [_NUMBERED] * numbered, time_ns=time.time_ns(),
+                              seed=secrets.randbits(63) + 1, random_key=secrets.token_bytes(16))
         for _ in range(_MAX_RUNS):
             try:
                 return await self._remote.run(request + table.SerializeToString(), commits)

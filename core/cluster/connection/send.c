@@ -65,6 +65,7 @@ static void send_begin(struct connection *c, enum action action, size_t max_stat
     m->replay = in->replay;
     m->time_ns = in->time_ns;
     m->seed = in->seed;
+    m->random_key = in->random_key;
     send_add_snapshot(c);
     /* An earlier request or attempt may have changed the schema itself. */
     if (action <= DO_OPEN && !c->committed && !c->options->retry && !in->freshness_ns)

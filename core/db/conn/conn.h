@@ -42,9 +42,7 @@ struct db_conn {
     bool interactive;   /* what it runs is part of a transaction of several requests */
     bool allows_local;  /* the request may contain node-local reads (local.h) */
     bool prepares_local, runs_local; /* the current statement may be one; is one */
-    bool
-        reads_old_indexes; /* of a reader: db_renew_is_pending() when its request began */
-    uint64_t overlay;      /* the client's connection settings (engine/overlay.h) */
+    uint64_t overlay;        /* the client's connection settings (engine/overlay.h) */
     int64_t busy_timeout_ns; /* dbconn_show_busy_timeout() */
     struct db_seen seen;
     const char *too_long; /* why the latest text was not prepared; or NULL */

@@ -5,7 +5,7 @@
  * one.
  *
  * Registered under the built-in names, so defaults, triggers and views use them, too. The
- * generator is seeded from the entry's seed and the number of the statement in it; every
+ * generator is seeded from the entry's key, its seed and the number of the statement in it; every
  * call takes the next number, so rows differ.
  */
 #include <stdio.h>
@@ -44,13 +44,16 @@ int functions_next(struct db_conn *c, const struct db_prep *p)
     return counters_next(c, p);
 }
 
-static struct rand *functions_generator(struct db_functions *f)
+static struct keystream *functions_generator(struct db_conn *c)
 {
+    struct db_functions *f = c->fn;
+
     if (!f->seeded) {
-        rand_init(&f->rand, f->seed ^ row_hash_mum(f->stmt + 1, 0x9e3779b97f4a7c15));
+        keystream_init(&f->random, c->ctx->random_key,
+                       f->seed ^ row_hash_mum(f->stmt + 1, 0x9e3779b97f4a7c15));
         f->seeded = true;
     }
-    return &f->rand;
+    return &f->random;
 }
 
 /* Of a reader.  People make keys with it, so what one has seen must not tell what comes
@@ -73,7 +76,7 @@ static void functions_unpredictable(struct db_entropy *e, void *out, size_t len)
 static void functions_fill(struct db_conn *c, void *out, size_t len)
 {
     if (c->writer)
-        rand_fill(functions_generator(c->fn), out, len);
+        keystream_fill(functions_generator(c), out, len);
     else
         functions_unpredictable(&c->entropy, out, len);
 }
@@ -85,7 +88,7 @@ static void functions_fn_random(sqlite3_context *ctx, int argc, sqlite3_value **
     (void)argc;
     (void)argv;
     if (c->writer)
-        r = rand_u64(functions_generator(c->fn));
+        r = keystream_u64(functions_generator(c));
     else
         functions_unpredictable(&c->entropy, &r, sizeof r);
     /* As SQLite: never the smallest integer, whose abs() is an error. */

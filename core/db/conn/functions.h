@@ -11,7 +11,7 @@
 
 #include <sqlite3.h>
 
-#include "core/base/rand.h"
+#include "core/base/keystream.h"
 #include "core/db/sql/counted.h"
 
 struct db_conn;
@@ -20,8 +20,8 @@ struct db_prep;
 struct db_functions { /* state of the deterministic functions of the write connection */
     uint64_t seed;    /* the entry's */
     uint64_t stmt;    /* number of the statement in the entry */
-    bool seeded;      /* rand is ready for this statement */
-    struct rand rand;
+    bool seeded;      /* random is ready for this statement */
+    struct keystream random;
     int64_t base_changes;  /* sqlite3_total_changes64() when the request began */
     int64_t prior_changes; /* total_changes() of the client's connection at that time */
     const int64_t

@@ -53,12 +53,10 @@ static bool search_may_look_for(sqlite3_context *ctx, struct span what, struct s
     return false;
 }
 
-/* A reader must compute the values that the indexes hold. c may be NULL. */
-static bool search_is_exact(sqlite3_context *ctx, const struct db_conn *c)
+static bool search_is_exact(sqlite3_context *ctx)
 {
-    return !(c && c->reads_old_indexes) &&
-           corrections_version(sqlite3_context_db_handle(ctx)) >=
-               DB_RULES_EXACT_FUNCTIONS;
+    return corrections_function_version(sqlite3_context_db_handle(ctx)) >=
+           DB_RULES_EXACT_FUNCTIONS;
 }
 
 /* --- instr() ------------------------------------------------------------------------ */
@@ -160,8 +158,7 @@ static void search_fn_instr(sqlite3_context *ctx, int argc, sqlite3_value **argv
 
     (void)argc;
     if (in == SQLITE_NULL || what == SQLITE_NULL) return;
-    if ((in == SQLITE_BLOB) != (what == SQLITE_BLOB) &&
-        search_is_exact(ctx, sqlite3_user_data(ctx)))
+    if ((in == SQLITE_BLOB) != (what == SQLITE_BLOB) && search_is_exact(ctx))
         search_instr_mixed(ctx, argv, what == SQLITE_BLOB);
     else
         search_instr(ctx, argv, blobs, blobs);
@@ -412,7 +409,6 @@ static struct span search_trim_malformed(struct characters *set, struct span wha
 static void search_trim(sqlite3_context *ctx, int argc, sqlite3_value **argv, int sides)
 {
     static const struct span space = {(const uint8_t *)" ", 1};
-    const struct db_conn *c = sqlite3_user_data(ctx);
     struct span text = search_text_of(argv[0]),
                 what = argc > 1 ? search_text_of(argv[1]) : space;
     const uint8_t *from = text.p, *end;
@@ -424,14 +420,14 @@ static void search_trim(sqlite3_context *ctx, int argc, sqlite3_value **argv, in
         return;
     }
     end = text.p + text.n;
-    if (!search_is_well_formed(what) && search_is_exact(ctx, c)) {
+    if (!search_is_well_formed(what) && search_is_exact(ctx)) {
         struct span rest = search_trim_malformed(&set, what, text, sides);
 
         from = rest.p;
         end = rest.p + rest.n;
     } else {
         if (sides & LEFT)
-            from = search_trim_left(&set, text, set.n > 0 && search_is_exact(ctx, c));
+            from = search_trim_left(&set, text, set.n > 0 && search_is_exact(ctx));
         if (sides & RIGHT) end = search_trim_right(&set, from, end);
     }
     sqlite3_free(set.longer);
@@ -465,10 +461,9 @@ static void search_fn_rtrim(sqlite3_context *ctx, int argc, sqlite3_value **argv
 
 /* Older entries and evaluation builds reach these through a connection where they are not
  * replaced. That connection reads a blob as UTF-8, whatever the database's encoding. */
-struct lent {                   /* a function */
-    sqlite3 **plain;            /* that connection: of a db_conn, or own */
-    sqlite3 *own;               /* owned; NULL until used */
-    const struct db_conn *conn; /* the caller; may be NULL */
+struct lent {        /* a function */
+    sqlite3 **plain; /* that connection: of a db_conn, or own */
+    sqlite3 *own;    /* owned; NULL until used */
     const char *name;
     bool json;          /* its text is taken as it is by json_object() and its like */
     bool counts;        /* what it does (sqlite/work.c) */
@@ -526,7 +521,7 @@ static void search_fn_lent(sqlite3_context *ctx, int argc, sqlite3_value **argv)
     int rc;
 
     if (!search_admit(ctx, f, argv)) return;
-    if (extension_call_replaced && search_is_exact(ctx, f->conn)) {
+    if (extension_call_replaced && search_is_exact(ctx)) {
         extension_call_replaced(ctx, argc, argv);
         return;
     }
@@ -560,11 +555,8 @@ static int search_lend(sqlite3 *sqlite, struct db_conn *c, const char *name, boo
     int rc = SQLITE_OK;
 
     if (!f) return SQLITE_NOMEM;
-    *f = (struct lent){.plain = c ? &c->plain : &f->own,
-                       .conn = c,
-                       .name = name,
-                       .json = json,
-                       .counts = counts};
+    *f = (struct lent){
+        .plain = c ? &c->plain : &f->own, .name = name, .json = json, .counts = counts};
     /* A write that opened a connection in its middle would draw random numbers that
      * others do not draw (chance.c). */
     if (c && c->writer) rc = search_lent_open(f);
@@ -605,7 +597,7 @@ int search_register(sqlite3 *sqlite, struct db_conn *c)
         rc = sqlite3_create_function_v2(sqlite, table[i].name, table[i].n_args,
                                         SQLITE_UTF8 | SQLITE_DETERMINISTIC |
                                             SQLITE_INNOCUOUS,
-                                        c, table[i].fn, NULL, NULL, NULL);
+                                        NULL, table[i].fn, NULL, NULL, NULL);
     for (size_t i = 0; i < sizeof others / sizeof *others && rc == SQLITE_OK; i++)
         rc = search_lend(sqlite, c, others[i].name, others[i].json, others[i].counts);
     return rc;

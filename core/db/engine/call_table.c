@@ -6,6 +6,7 @@
 
 #include "core/base/utf8.h"
 #include "core/db/engine/internal.h"
+#include "core/base/zone.h"
 #include "core/db/sql/call_names.h"
 #include "core/db/sql/packed.h"
 
@@ -190,9 +191,11 @@ static bool call_add_offset(struct call_table *t, time_t *seconds, int64_t perio
     return true;
 }
 
-bool call_table_localize(time_t *seconds)
+bool call_table_localize(time_t *seconds, const struct zone *otherwise)
 {
-    return !zone_table || call_add_offset(zone_table, seconds, DAY_S);
+    if (zone_table) return call_add_offset(zone_table, seconds, DAY_S);
+    *seconds += zone_offset_s(otherwise, *seconds);
+    return true;
 }
 
 /* --- functions ------------------------------------------------------------------------ */

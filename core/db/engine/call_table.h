@@ -42,7 +42,8 @@ int call_table_begin(struct call_table *t, struct db_stepper *step, struct db_st
 /* After a miss, undoes the statement, reports its failure and sets step->voided. */
 int call_table_end(struct call_table *t);
 
-/* Adds the client's UTC offset, if this thread's statement has one. False if it is missing. */
-bool call_table_localize(time_t *seconds);
+/* Adds the UTC offset of the client, if this thread's statement has its zone, or else that of the
+ * other zone. False if the client's is missing. */
+bool call_table_localize(time_t *seconds, const struct zone *otherwise);
 
 #endif

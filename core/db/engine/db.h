@@ -79,6 +79,7 @@ struct db_options {
     const char *path;        /* NULL: in memory */
     const char *scratch_dir; /* for temporary files of load and backup; must exist */
     bool foreign_keys;       /* -fk */
+    const struct zone *zone; /* -time-zone; borrowed */
     bool imitate_legacy;     /* see legacy.h */
     const char *const *extensions; /* paths, loaded into every connection */
     size_t n_extensions;

@@ -18,6 +18,7 @@
 
 #include "core/db/engine/shadow.h"
 #include "core/db/engine/temp_image.h"
+#include "core/db/sql/local_time.h"
 #include "core/db/sql/temp_source.h"
 
 static void exec_begin_queued(struct run *r)
@@ -138,6 +139,7 @@ static void exec_entry_begin(struct db *d, const struct db_context *ctx)
 {
     d->ctx = *ctx;
     d->write_time_ns = ctx->time_ns;
+    local_time_set_zone(d->w->sqlite, ctx->zone);
     atomic_store_explicit(&d->statement, 0, memory_order_relaxed);
     d->fn = (struct db_functions){.seed = ctx->seed,
                                   .base_changes = sqlite3_total_changes64(d->w->sqlite)};

@@ -39,7 +39,6 @@ struct exec_script {
     bool undone;      /* a ROLLBACK has undone its latest work */
     bool damaged;     /* a ROLLBACK was marked "due to errors" */
     char *failure; /* FAILURE_MAX bytes: the first error, reported at the end; or NULL */
-    char *newer;   /* the warning of newer_check(); or NULL */
 };
 
 struct run {

@@ -5,7 +5,6 @@
 #include "core/base/remarks.h"
 #include "core/db/sql/many_rows.h"
 #include "core/db/sql/message.h"
-#include "core/db/sql/newer.h"
 
 static const char TAKEN_BACK[] =
     "the last transaction was not loaded: it ends in ROLLBACK, as the dump of a damaged "
@@ -327,9 +326,6 @@ static bool exec_import_next(struct run *r, struct adopt *a, struct exec_cursor 
         return false;
     }
     bool ok = exec_run_next(r, cur);
-    /* Responses are stored for retries, so all nodes must give the same warning. */
-    if (ok && (flags & PREP_SCHEMA) && r->d->ctx.rules >= DB_RULES_SQLITE_CORRECTIONS)
-        newer_check(r->script->newer, sql, cur->tail);
     if (!comment) exec_see_undone(r, sql, cur->tail, flags, was_open);
     adopt_ran(a, r->c, sql, cur->tail, ok);
     return ok;
@@ -393,10 +389,12 @@ static void exec_tell_warnings(struct run *r, const struct db_stmt *in,
     size_t head = sizeof line + 3; /* a mark of UTF-8 may come first */
     struct buf all;
 
+    const char *leaders = r->d->ctx.script_warning;
+
     if (exec_over(r)) return;
     buf_init(&all, 0);
     exec_add_warning(&all, adopt_warning(a));
-    if (*r->script->newer) exec_add_warning(&all, r->script->newer);
+    if (leaders && *leaders) exec_add_warning(&all, leaders);
     if (memmem(in->sql, in->sql_len, row, sizeof row - 1))
         exec_add_warning(&all, REMARK_ROW_WARNING);
     if (r->script->turned_case && r->script->does_more &&
@@ -433,11 +431,10 @@ void exec_run_script(struct run *r, const struct db_stmt *in)
     struct adopt owed;
     struct db_setting were[DB_SETTINGS_MAX];
     size_t n_were = db_settings_copy(r->d, were);
-    char failure[FAILURE_MAX] = "", newer[NEWER_WARNING_MAX] = "";
+    char failure[FAILURE_MAX] = "";
 
     adopt_init(&owed, host);
     r->script->failure = failure;
-    r->script->newer = newer;
     r->script->heeded_case = db_heeds_case(r->d);
     if (in->sql_len > 0 && !exec_import_all(r, in, &owed)) exec_set_back(r, were, n_were);
     exec_end_script(r, &owed);
@@ -447,6 +444,6 @@ void exec_run_script(struct run *r, const struct db_stmt *in)
     const char *left_out = adopt_left_out(&owed);
     exec_tell_warnings(r, in, &owed);
     if (!exec_over(r) && left_out) exec_tell_request_failed(r, left_out);
-    r->script->failure = r->script->newer = NULL;
+    r->script->failure = NULL;
     adopt_fini(&owed, &r->d->schema);
 }

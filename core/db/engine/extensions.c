@@ -164,7 +164,7 @@ void extensions_begin_statement(struct db *d)
     if (!extensions_are_managed(d)) return;
     if (d->fn.stmt == 1) { /* of the entry, or of a step of a transaction */
         inputs->time_ns = d->ctx.time_ns;
-        rand_init(&inputs->rand, d->ctx.seed);
+        keystream_init(&inputs->random, d->ctx.random_key, d->ctx.seed);
     }
     extension_inputs_use(inputs);
 }

@@ -23,8 +23,10 @@ struct index {
     enum { FITS, MAY_NOT_FIT, DOES_NOT_FIT, STAYS } state;
     bool computed; /* an expression decides what is in it */
     bool partial;
-    bool ordered; /* otherwise than by bytes */
-    uint64_t sum; /* of what the table has for it */
+    bool ordered;      /* otherwise than by bytes */
+    bool is_suspect;   /* renew.c has to check it, */
+    unsigned versions; /* perhaps because of these (newer.h) */
+    uint64_t sum;      /* of what the table has for it */
 };
 
 struct indexes {

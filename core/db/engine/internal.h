@@ -25,6 +25,7 @@
 #include "core/db/engine/step.h"
 #include "core/db/engine/tables.h"
 #include "core/db/engine/uploads.h"
+#include "core/db/engine/zones.h"
 #include "core/db/conn/bind.h"
 #include "core/db/conn/conn.h"
 #include "core/db/conn/limits.h"
@@ -213,9 +214,10 @@ struct db {
     uint32_t
         indexes_by; /* number of the SQLite that computed what is in them; 0: not known */
 #define DB_EXTENSIONS_UNTOLD UINT64_MAX
-    uint64_t indexes_with;     /* extensions_id then; or an older version did not tell */
-    atomic_bool indexes_exact; /* they hold the values of DB_RULES_EXACT_FUNCTIONS */
-    atomic_bool names_corrected; /* the schema may name a function that this corrects */
+    uint64_t indexes_with; /* extensions_id then; or an older version did not tell */
+    _Atomic uint32_t indexes_version; /* they hold the values of its functions */
+    atomic_uint
+        indexes_depend_on; /* newer_of_statement() of the schema, and perhaps more */
     struct { /* indexes that another SQLite or extension has made, and this one cannot */
         pthread_mutex_t lock;     /* /status reads them while a load is applied */
         char names[DB_WRONG_MAX]; /* "" = none */
@@ -224,6 +226,7 @@ struct db {
     /* What outlives a request on the write connection. */
     int64_t rows_affected; /* what statements without changes repeat [http-api#results] */
     struct db_settings settings;
+    struct zones zones;
 
     _Atomic uint64_t uploads[UPLOADS_KEPT], delivered;
 

@@ -19,6 +19,8 @@
 #include "core/base/metrics.h"
 #include "core/db/engine/call_table.h"
 #include "core/db/engine/internal.h"
+#include "core/db/sql/local_time.h"
+#include "core/db/sql/newer.h"
 #include "core/db/vfs/vfs_spill.h"
 #include "core/db/sql/corrections.h"
 #include "core/db/sql/extension.h"
@@ -30,12 +32,14 @@ enum {
     CACHE_PARTS = 64   /* ... but no more than this part of what a read may use */
 };
 
-/* 'localtime' must not depend on the machine's time zone: it is UTC or the client's. */
-static int open_utc_localtime(const void *t, void *out)
+/* 'localtime' must not depend on the machine's time zone: it is the client's, or else the
+ * connection's. */
+static int open_localtime(const void *t, void *out)
 {
+    const struct zone *zone = local_time_zone_of_call ? local_time_zone_of_call() : NULL;
     time_t local = *(const time_t *)t;
 
-    return !call_table_localize(&local) || gmtime_r(&local, out) == NULL;
+    return !call_table_localize(&local, zone) || gmtime_r(&local, out) == NULL;
 }
 
 static void open_configure_sqlite(void)
@@ -47,7 +51,7 @@ static void open_configure_sqlite(void)
     sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
     chance_configure();
     extension_inputs_configure();
-    sqlite3_test_control(SQLITE_TESTCTRL_LOCALTIME_FAULT, 2, open_utc_localtime);
+    sqlite3_test_control(SQLITE_TESTCTRL_LOCALTIME_FAULT, 2, open_localtime);
     (void)sqlite3_initialize();
 }
 
@@ -196,6 +200,7 @@ static enum err open_conn(struct db_conn **out, struct db *d, const char *file,
     }
     if (rc == SQLITE_OK) {
         if (writer) corrections_set_version(c->sqlite, d->ctx.rules);
+        if (writer) local_time_set_zone(c->sqlite, d->ctx.zone);
         sqlite3_extended_result_codes(c->sqlite, 1);
         sqlite3_busy_timeout(c->sqlite, DB_BUSY_MS);
         limits_set(c->sqlite, writer);
@@ -386,6 +391,7 @@ static enum err open_copy_options(struct db *d, const struct db_options *o,
                                   struct why *why)
 {
     d->foreign_keys = d->keys = o->foreign_keys;
+    zones_init(&d->zones, o->zone);
     d->extensions_id = o->extensions_id;
     d->legacy.enabled = o->imitate_legacy;
     d->logger = o->logger;
@@ -511,6 +517,7 @@ static enum err open_db(struct db **out, const struct db_options *o,
                 (int64_t)((clock_mono_ns(d->clock) - begun_ns) / 1000000));
     db_guard(d);
     d->indexes_by = (uint32_t)sqlite3_libversion_number();
+    d->indexes_version = NEWER_BASE_VERSION;
     d->indexes_with = d->extensions_id;
     db_effect_comparable(d, true);
     db_publish(d);
@@ -578,6 +585,7 @@ enum err db_open_private(struct db **out, struct db *like, bool keys, sqlite3_vf
     if (!d) return why_set(why, ERR_NOMEM, "open database: out of memory");
     open_copy_settings(d, like);
     d->ctx.rules = DB_RULES;
+    d->ctx.zone = like->zones.own; /* with which this node would log the commit */
     e = open_copy_options(d, &o, why);
     if (!e) e = vfs_read_new(&d->vfs_read, image, NULL, d->scratch_dir, why);
     if (!e) e = vfs_spill_new(&d->vfs_spill, d->vfs_read, spill_bytes / 4, why);
@@ -623,6 +631,7 @@ void db_close(struct db *d)
     free(d->extensions);
     buf_fini(&d->extensions_state.tables);
     free(d->scratch_dir);
+    zones_fini(&d->zones);
     free(d->path);
     free(d->file);
     pthread_rwlock_destroy(&d->name_lock);

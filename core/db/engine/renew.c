@@ -13,49 +13,64 @@
  * (settings.c).  What they may order otherwise is made anew in the same way, before the
  * first write that they are there for.
  *
- * DB_RULES_EXACT_FUNCTIONS changes the values of some functions. An older entry must find the
- * indexes that it found then, so all nodes rebuild them at the entry where the version changes.
+ * Some state machine versions change the values of functions (newer.h). An older entry must find
+ * the indexes that it found then, so all nodes rebuild them at the entry where the version changes.
  */
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "core/base/logger.h"
 #include "core/db/engine/indexes.h"
 #include "core/db/engine/internal.h"
 #include "core/db/sql/corrections.h"
 #include "core/db/sql/message.h"
+#include "core/db/sql/newer.h"
 
-/* Also true of other words that contain these names, which only costs a check. */
-static bool renew_names_corrected(const char *sql, size_t len)
+static int renew_note_object(void *versions, int n, char **row, char **columns)
 {
-    static const char *const names[] = {"instr", "trim", "unhex", "json_patch",
-                                        "jsonb_patch"};
-
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-        if (sql_contains(sql, len, names[i])) return true;
-    return false;
+    (void)n, (void)columns;
+    *(unsigned *)versions |= newer_of_statement(row[0], row[0] + strlen(row[0]));
+    return 0;
 }
 
-/* The same for a table and its indexes, or for all if table is NULL. True after an error. */
-static bool renew_table_names_corrected(struct db *d, const char *table)
+static void renew_note_schema(struct db *d)
 {
-    static const char texts[] =
-        "SELECT sql FROM main.sqlite_schema WHERE rootpage AND sql NOT NULL"
-        " AND (?1 IS NULL OR tbl_name = ?1 COLLATE NOCASE)";
-    sqlite3_stmt *s = NULL;
+    unsigned versions = 0;
     bool was = d->w->internal;
 
     d->w->internal = true;
-    int rc = sqlite3_prepare_v2(d->w->sqlite, texts, -1, &s, NULL);
-    if (rc == SQLITE_OK) rc = sqlite3_bind_text(s, 1, table, -1, SQLITE_STATIC);
-    while (rc == SQLITE_OK && (rc = sqlite3_step(s)) == SQLITE_ROW) {
-        const char *sql = (const char *)sqlite3_column_text(s, 0);
+    int rc =
+        sqlite3_exec(d->w->sqlite,
+                     "SELECT sql FROM main.sqlite_schema WHERE rootpage AND sql NOT NULL",
+                     renew_note_object, &versions, NULL);
+    d->w->internal = was;
+    d->indexes_depend_on = rc == SQLITE_OK ? versions : ~0U;
+}
 
-        if (sql && !renew_names_corrected(sql, strlen(sql))) rc = SQLITE_OK;
+/* Of these versions, those that change what the index holds; all of them after an error. */
+static unsigned renew_versions_of(sqlite3 *sqlite, const struct index *i,
+                                  unsigned versions)
+{
+    static const char texts[] =
+        "SELECT (SELECT sql FROM main.sqlite_schema WHERE type = 'table' AND name = ?1),"
+        " ifnull((SELECT sql FROM main.sqlite_schema WHERE type = 'index' AND name = ?2),"
+        "  '(' || ?3 || ')')";
+    sqlite3_stmt *s = NULL;
+
+    if (!i->computed) return 0;
+    if (sqlite3_prepare_v2(sqlite, texts, -1, &s, NULL) == SQLITE_OK &&
+        sqlite3_bind_text(s, 1, i->table, -1, SQLITE_STATIC) == SQLITE_OK &&
+        sqlite3_bind_text(s, 2, i->name, -1, SQLITE_STATIC) == SQLITE_OK &&
+        sqlite3_bind_text(s, 3, i->keys, -1, SQLITE_STATIC) == SQLITE_OK &&
+        sqlite3_step(s) == SQLITE_ROW) {
+        const char *table = (const char *)sqlite3_column_text(s, 0);
+        const char *index = (const char *)sqlite3_column_text(s, 1);
+
+        if (table && index) versions &= newer_of_index(table, index);
     }
     sqlite3_finalize(s);
-    d->w->internal = was;
-    return rc != SQLITE_DONE;
+    return versions;
 }
 
 /* Of a database that is in use: there is nobody who could be told no. */
@@ -134,50 +149,118 @@ static void renew_check_fit(sqlite3 *sqlite, struct index *of, size_t n)
         of[i].state = MAY_NOT_FIT;
 }
 
-/* Those that an expression decides, or other extensions may have, if they are wrong; or, of
- * them, what was wrong before; NULL: all. for_version: with the other version of the corrected
- * functions, and only in tables that name one. */
-static int renew_list(struct db *d, struct indexes *in, const char *wrong,
-                      bool for_version)
+static size_t renew_count_of_table(const struct indexes *in, size_t first)
 {
-    bool was = d->w->internal, ordered = wrong || renew_has_other_extensions(d);
-    bool exact = for_version ? !d->indexes_exact : d->indexes_exact;
-    uint32_t version = corrections_version(d->w->sqlite);
+    size_t n = 1;
 
-    db_conn_set_version(d->w, DB_RULES_EXACT_FUNCTIONS - (exact ? 0 : 1));
-    db_growth_lift(d);
-    d->w->internal = true;
-    int rc = indexes_read(d->w->sqlite, in);
-    for (size_t i = 0, n; i < in->n && rc == SQLITE_OK; i += n) {
+    while (first + n < in->n &&
+           strcmp(in->all[first + n].table, in->all[first].table) == 0)
+        n++;
+    return n;
+}
+
+/* Lists the indexes, and marks those that one of these versions affects. */
+static int renew_find_affected(sqlite3 *sqlite, struct indexes *in, unsigned versions)
+{
+    int rc = indexes_read(sqlite, in);
+
+    for (size_t i = 0; i < in->n && rc == SQLITE_OK; i++) {
+        in->all[i].versions = renew_versions_of(sqlite, &in->all[i], versions);
+        in->all[i].is_suspect = in->all[i].versions != 0;
+    }
+    return rc;
+}
+
+/* Gives the wrong ones among the suspects the state MAY_NOT_FIT, and all others FITS. SQLite's
+ * check does not see a partial index's extra rows, so distrusts_partial counts it as wrong. */
+static void renew_check_suspects(sqlite3 *sqlite, struct indexes *in,
+                                 bool distrusts_partial)
+{
+    for (size_t i = 0, n; i < in->n; i += n) {
         struct index *of = &in->all[i];
-        bool any = false;
+        bool needs_check = false;
 
-        for (n = 0; i + n < in->n && strcmp(of[n].table, of->table) == 0; n++)
-            any |= of[n].computed || (of[n].ordered && ordered);
-        if (any && for_version) any = renew_table_names_corrected(d, of->table);
-        if (any && !wrong) renew_check_fit(d->w->sqlite, of, n);
-        for (size_t k = 0; k < n && rc == SQLITE_OK; k++) {
-            bool may = any && (of[k].computed || (of[k].ordered && ordered));
-
-            /* SQLite's check does not see a partial index's extra rows. In a rollback they
-             * must stay, because an older release that joins would keep them. */
-            if (for_version && may && of[k].partial && of[k].state == FITS) {
-                if (exact)
-                    of[k].state = MAY_NOT_FIT;
-                else
-                    logger_warn(d->logger, "db",
-                                "partial index %.200s may keep deleted rows under the "
-                                "older state machine version; run REINDEX on it",
-                                of[k].name);
-            }
-            may = may &&
-                  (wrong ? renew_is_among(wrong, &of[k]) : of[k].state == MAY_NOT_FIT);
-            of[k].state = may ? MAY_NOT_FIT : FITS;
-            if (may) rc = renew(d, &of[k]);
+        n = renew_count_of_table(in, i);
+        for (size_t k = 0; k < n; k++)
+            needs_check |= of[k].is_suspect && !(distrusts_partial && of[k].partial);
+        if (needs_check) renew_check_fit(sqlite, of, n);
+        for (size_t k = 0; k < n; k++) {
+            if (distrusts_partial && of[k].partial) of[k].state = MAY_NOT_FIT;
+            if (!of[k].is_suspect) of[k].state = FITS;
         }
     }
-    d->w->internal = was;
+}
+
+static int renew_marked(struct db *d, struct indexes *in)
+{
+    int rc = SQLITE_OK;
+
+    for (size_t i = 0; i < in->n && rc == SQLITE_OK; i++)
+        if (in->all[i].state == MAY_NOT_FIT) rc = renew(d, &in->all[i]);
+    return rc;
+}
+
+struct renew_saved {
+    bool internal;
+    uint32_t version;
+};
+
+/* The writer runs the engine's own SQL, with the functions of that version. */
+static struct renew_saved renew_begin(struct db *d, uint32_t version)
+{
+    const struct renew_saved saved = {d->w->internal, corrections_version(d->w->sqlite)};
+
     db_conn_set_version(d->w, version);
+    db_growth_lift(d);
+    d->w->internal = true;
+    return saved;
+}
+
+static void renew_end(struct db *d, struct renew_saved saved)
+{
+    d->w->internal = saved.internal;
+    db_conn_set_version(d->w, saved.version);
+}
+
+/* Those that an expression decides, or other extensions may have, if they are wrong; or, of
+ * them, what was wrong before; NULL: all. */
+static int renew_list(struct db *d, struct indexes *in, const char *wrong)
+{
+    const struct renew_saved saved = renew_begin(d, d->indexes_version);
+    bool ordered = wrong || renew_has_other_extensions(d);
+    int rc = indexes_read(d->w->sqlite, in);
+
+    for (size_t k = 0; k < in->n && rc == SQLITE_OK; k++) {
+        struct index *i = &in->all[k];
+
+        i->is_suspect = i->computed || (i->ordered && ordered);
+        if (wrong)
+            i->state = i->is_suspect && renew_is_among(wrong, i) ? MAY_NOT_FIT : FITS;
+    }
+    if (rc == SQLITE_OK && !wrong) renew_check_suspects(d->w->sqlite, in, false);
+    if (rc == SQLITE_OK) rc = renew_marked(d, in);
+    renew_end(d, saved);
+    return rc;
+}
+
+/* In a rollback, a partial index's extra rows must stay, because an older release that joins
+ * would keep them. */
+static int renew_affected(struct db *d, struct indexes *in, uint32_t version)
+{
+    const struct renew_saved saved = renew_begin(d, version);
+    bool rises = version > d->indexes_version;
+    int rc =
+        renew_find_affected(d->w->sqlite, in, newer_between(d->indexes_version, version));
+
+    if (rc == SQLITE_OK) renew_check_suspects(d->w->sqlite, in, rises);
+    for (size_t i = 0; i < in->n && rc == SQLITE_OK; i++)
+        if (in->all[i].is_suspect && in->all[i].partial && in->all[i].state == FITS)
+            logger_warn(d->logger, "db",
+                        "partial index %.200s may keep deleted rows under the "
+                        "older state machine version; run REINDEX on it",
+                        in->all[i].name);
+    if (rc == SQLITE_OK) rc = renew_marked(d, in);
+    renew_end(d, saved);
     return rc;
 }
 
@@ -200,7 +283,7 @@ enum err db_renew_wrong(struct db *d, struct why *why)
     if (e) return e;
     memcpy(wrong, d->wrong.names, sizeof wrong);
     renew_set_wrong(d, "");
-    if (renew_list(d, &in, wrong, false) != SQLITE_OK) renew_set_wrong(d, wrong);
+    if (renew_list(d, &in, wrong) != SQLITE_OK) renew_set_wrong(d, wrong);
     renew_note_renewed(d);
     indexes_fini(&in);
     return ERR_OK;
@@ -213,11 +296,11 @@ void db_renew_indexes(struct db *d)
 
     renew_set_wrong(d, "");
     db_note_whole(d);
-    d->names_corrected = renew_table_names_corrected(d, NULL);
+    renew_note_schema(d);
     if (d->indexes_by == (uint32_t)sqlite3_libversion_number() &&
         !renew_has_other_extensions(d))
         return;
-    int rc = renew_list(d, &in, NULL, false);
+    int rc = renew_list(d, &in, NULL);
     if (rc == SQLITE_OK) {
         renew_note_renewed(d);
         indexes_report(&in, MAY_NOT_FIT, "depend on SQLite's version, or on extensions",
@@ -244,21 +327,23 @@ enum err db_renew_untold(struct db *d, struct why *why)
 
 void db_renew_note_ddl(struct db *d, const char *sql, size_t len)
 {
-    if (!d->names_corrected) d->names_corrected = renew_names_corrected(sql, len);
+    d->indexes_depend_on |= newer_of_statement(sql, sql + len);
 }
 
-bool db_renew_is_pending(const struct db *d)
+uint32_t db_renew_limit(const struct db *d)
 {
-    return d->names_corrected && !d->indexes_exact;
+    unsigned pending = d->indexes_depend_on & newer_between(d->indexes_version, DB_RULES);
+
+    return pending ? NEWER_BASE_VERSION + (uint32_t)__builtin_ctz(pending) - 1 : DB_RULES;
 }
 
 enum err db_renew_for_version(struct db *d, uint32_t rules, struct why *why)
 {
-    bool exact = rules >= DB_RULES_EXACT_FUNCTIONS;
+    uint32_t version = MAX(rules, NEWER_BASE_VERSION);
 
-    if (exact == d->indexes_exact) return ERR_OK;
-    if (!d->names_corrected) {
-        d->indexes_exact = exact;
+    if (version == d->indexes_version) return ERR_OK;
+    if (!(d->indexes_depend_on & newer_between(d->indexes_version, version))) {
+        d->indexes_version = version;
         return ERR_OK;
     }
     struct indexes in = {0};
@@ -266,9 +351,9 @@ enum err db_renew_for_version(struct db *d, uint32_t rules, struct why *why)
 
     if (e) return e;
     db_scan_begin(d);
-    int rc = renew_list(d, &in, NULL, true);
+    int rc = renew_affected(d, &in, version);
     db_scan_end(d);
-    d->indexes_exact = exact; /* only now, because readers follow it */
+    d->indexes_version = version; /* only now, because readers follow it */
     if (rc == SQLITE_OK)
         indexes_report(&in, MAY_NOT_FIT, "depend on the state machine version",
                        d->logger);
@@ -278,10 +363,69 @@ enum err db_renew_for_version(struct db *d, uint32_t rules, struct why *why)
     if (rc != SQLITE_OK)
         logger_error(
             d->logger, "db",
-            "cannot check the indexes that use instr() or trim(), so queries may "
+            "cannot check the indexes that use a corrected function, so queries may "
             "miss rows; run REINDEX: %s",
             sqlite3_errstr(rc));
     /* The next start then checks and reports them again. */
     if (rc != SQLITE_OK || d->wrong.names[0] != '\0') d->indexes_by = 0;
     return db_commit(d, why);
+}
+
+/* --- planning, on a reader ----------------------------------------------------------- */
+
+/* Negative after an error. An addition replaces NULL with text in each row, which may also
+ * enter a partial index. */
+static int64_t renew_estimate(struct db_conn *c, const struct index *i)
+{
+    enum { ADDED_ROW_BYTES = 32 };
+    bool grows = i->versions & newer_bit(DB_RULES_DATE_ADDITIONS);
+    char *sql = sqlite3_mprintf(
+        "SELECT ifnull((SELECT pgsize FROM temp.dbstat('main', 1) WHERE name = %Q), 0) +"
+        " iif(%d, %d * (SELECT count(*) FROM main.\"%w\"), 0)",
+        i->name, grows, ADDED_ROW_BYTES, i->table);
+    int64_t bytes = sql ? dbconn_int(c, sql) : -1;
+
+    sqlite3_free(sql);
+    return bytes;
+}
+
+static int renew_sum_plan(struct db_conn *c, const struct indexes *in,
+                          struct db_renew_plan *plan)
+{
+    *plan = (struct db_renew_plan){0};
+    for (const struct index *i = in->all; i < in->all + in->n; i++) {
+        if (!i->is_suspect || i->state == FITS) continue;
+        int64_t bytes = renew_estimate(c, i);
+        size_t len = strlen(plan->names);
+
+        if (bytes < 0) return SQLITE_ERROR;
+        plan->bytes += (uint64_t)bytes;
+        snprintf(plan->names + len, sizeof plan->names - len, "%s%s", len ? ", " : "",
+                 i->name);
+    }
+    return SQLITE_OK;
+}
+
+enum err db_renew_plan(struct db_reader *r, uint32_t rules, uint64_t max_bytes,
+                       struct db_renew_plan *out, struct why *why)
+{
+    struct indexes in = {0};
+    enum err e = db_reader_refresh(r, why);
+
+    if (e) return e;
+    struct db_conn *c = r->conn;
+
+    c->internal = true;
+    corrections_set_function_version(c->sqlite, rules);
+    int rc =
+        renew_find_affected(c->sqlite, &in, newer_between(r->db->indexes_version, rules));
+
+    if (rc == SQLITE_OK) rc = renew_sum_plan(c, &in, out);
+    if (rc == SQLITE_OK && out->bytes > max_bytes) {
+        renew_check_suspects(c->sqlite, &in, true);
+        rc = renew_sum_plan(c, &in, out);
+    }
+    c->internal = false;
+    indexes_fini(&in);
+    return rc == SQLITE_OK ? ERR_OK : dbconn_why(c, rc, why, "list the indexes");
 }

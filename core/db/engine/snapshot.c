@@ -7,11 +7,14 @@
  *   count        1    then per replicated PRAGMA: name, NUL, value, NUL
  *   rows         8    rows_affected; older versions do not write it, nor look here
  *   sqlite       4    number of the version that computed what is in the indexes; the same.
- *                     It may include EXACT_INDEXES
+ *                     It may include INDEXES_22 and INDEXES_23
  *   extensions   8    db_options.extensions_id then; the same
  *   uploads      33   as in uploads.c, if there are any, and there is room; the same
  *   tables       512  as in tables.c, if they are known; then uploads are there in any case
  *   delivered    9    as in delivered.c, behind tables, if anything is; older versions do not look here
+ *
+ * With a stored time zone the version is 2, and the state ends with the zone (zone.h) and its
+ * length in 2 bytes.
  */
 #include "core/db/engine/snapshot.h"
 
@@ -21,18 +24,38 @@
 #include "core/base/bytes.h"
 #include "core/db/engine/delivered.h"
 #include "core/db/engine/internal.h"
+#include "core/db/sql/newer.h"
 
-enum { STATE_VERSION = 1, STATE_HEAD = 10 };
+enum { STATE_VERSION = 1, STATE_VERSION_ZONE = 2, STATE_HEAD = 10 };
 enum { STATE_OLD_MAX = 512 }; /* no more can versions read that know no tables */
-enum { PIN_TRIES = 10000 };   /* each fails if a commit falls into some microseconds */
+_Static_assert(STATE_OLD_MAX + UPLOADS_BYTES + TABLES_BYTES + DELIVERED_BYTES +
+                       ZONE_BYTES_MAX + 2 <=
+                   DB_STATE_MAX,
+               "a state must fit");
+enum { PIN_TRIES = 10000 }; /* each fails if a commit falls into some microseconds */
 
-/* Indexes may hold values of DB_RULES_EXACT_FUNCTIONS. To an older release this looks like
- * another SQLite, so after a rollback it rebuilds them with its own functions. */
-static const uint32_t EXACT_INDEXES = UINT32_C(1) << 31;
+/* Indexes may hold the function values of that state machine version. To an older release this
+ * looks like another SQLite, so after a rollback it rebuilds them with its own functions. */
+#define INDEXES_22    (UINT32_C(1) << 31)
+#define INDEXES_23    (UINT32_C(1) << 30)
+#define INDEXES_MARKS (INDEXES_22 | INDEXES_23)
+
+static uint32_t snapshot_index_marks(const struct db *d)
+{
+    unsigned held =
+        d->indexes_depend_on & newer_between(NEWER_BASE_VERSION, d->indexes_version);
+    /* v1.6.0 expects its mark for any text with such a name, and would otherwise rebuild. */
+    bool has_22 = d->indexes_version >= DB_RULES_EXACT_FUNCTIONS &&
+                  (d->indexes_depend_on & newer_bit(NEWER_BASE_VERSION));
+
+    return (has_22 ? INDEXES_22 : 0) |
+           (held & newer_bit(DB_RULES_DATE_ADDITIONS) ? INDEXES_23 : 0);
+}
 
 static enum err snapshot_state_save(struct db *d, struct db_state *out, struct why *why)
 {
     uint8_t *p = out->bytes + STATE_HEAD, *end = out->bytes + STATE_OLD_MAX;
+    const struct zone *zone = zones_stored(d);
     struct uploads uploads;
 
     out->bytes[0] = STATE_VERSION;
@@ -54,8 +77,7 @@ static enum err snapshot_state_save(struct db *d, struct db_state *out, struct w
     if (end - p < 20)
         return why_set(why, ERR_TOO_BIG, "too many settings for a snapshot");
     put_le64(p, (uint64_t)d->rows_affected);
-    put_le32(p + 8, d->indexes_by |
-                        (d->indexes_exact && d->names_corrected ? EXACT_INDEXES : 0));
+    put_le32(p + 8, d->indexes_by | snapshot_index_marks(d));
     put_le64(p + 12, d->indexes_with);
     p += 20;
     uploads_of(d, &uploads);
@@ -70,6 +92,12 @@ static enum err snapshot_state_save(struct db *d, struct db_state *out, struct w
     if (d->tables.known && delivered_of(d)) {
         delivered_encode(p, delivered_of(d));
         p += DELIVERED_BYTES;
+    }
+    if (zone) {
+        out->bytes[0] = STATE_VERSION_ZONE;
+        p = mempcpy(p, zone->bytes, zone->len);
+        put_le16(p, (uint16_t)zone->len);
+        p += 2;
     }
     out->len = (uint32_t)(p - out->bytes);
     return ERR_OK;
@@ -86,6 +114,26 @@ static const char *snapshot_take_text(const uint8_t **p, const uint8_t *end)
     return text;
 }
 
+static bool snapshot_state_is_known(const struct db_state *state)
+{
+    return state->bytes[0] == STATE_VERSION || state->bytes[0] == STATE_VERSION_ZONE;
+}
+
+/* Moves *end to the end of the rest. */
+static enum err snapshot_take_zone(struct db *d, const struct db_state *in,
+                                   const uint8_t **end, struct why *why)
+{
+    size_t len = 0;
+
+    if (in->bytes[0] == STATE_VERSION_ZONE) {
+        len = get_le16(*end - 2);
+        if (STATE_HEAD + len + 2 > in->len)
+            return why_set(why, ERR_CORRUPT, "snapshot state is damaged");
+        *end -= len + 2;
+    }
+    return zones_store(d, *end, len, why);
+}
+
 static enum err snapshot_state_take(struct db *d, const struct db_state *in,
                                     struct why *why)
 {
@@ -98,14 +146,18 @@ static enum err snapshot_state_take(struct db *d, const struct db_state *in,
     atomic_store(&d->deep_index, 0);
     d->rows_affected = 0;
     d->legacy.active = false;
-    d->indexes_exact = false;
+    d->indexes_version = NEWER_BASE_VERSION;
     d->indexes_by = in->index == 0 ? (uint32_t)sqlite3_libversion_number() : 0;
     d->indexes_with = in->index == 0 ? d->extensions_id : DB_EXTENSIONS_UNTOLD;
-    if (in->len == 0 && in->index == 0) return ERR_OK; /* before the first entry */
+    if (in->len == 0 && in->index == 0) /* before the first entry */
+        return zones_store(d, NULL, 0, why);
     if (in->len < STATE_HEAD || in->len > DB_STATE_MAX || in->bytes[9] > DB_SETTINGS_MAX)
         return why_set(why, ERR_CORRUPT, "snapshot state is damaged");
-    if (in->bytes[0] != STATE_VERSION)
+    if (!snapshot_state_is_known(in))
         return why_set(why, ERR_UNSUPPORTED, "snapshot state is of a later version");
+    enum err e = snapshot_take_zone(d, in, &end, why);
+
+    if (e) return e;
     for (uint8_t i = 0; i < in->bytes[9]; i++) {
         const char *name = snapshot_take_text(&p, end),
                    *value = name ? snapshot_take_text(&p, end) : NULL;
@@ -119,8 +171,9 @@ static enum err snapshot_state_take(struct db *d, const struct db_state *in,
     }
     if (end - p >= 8) d->rows_affected = (int64_t)get_le64(p);
     if (end - p >= 12) {
-        d->indexes_by = get_le32(p + 8) & ~EXACT_INDEXES;
-        d->indexes_exact = (get_le32(p + 8) & EXACT_INDEXES) != 0;
+        d->indexes_by = get_le32(p + 8) & ~INDEXES_MARKS;
+        if (get_le32(p + 8) & INDEXES_22) d->indexes_version = DB_RULES_EXACT_FUNCTIONS;
+        if (get_le32(p + 8) & INDEXES_23) d->indexes_version = DB_RULES_DATE_ADDITIONS;
     }
     if (end - p >= 20) d->indexes_with = get_le64(p + 12);
     if (end - p > 20) uploads_take(d, p + 20, (size_t)(end - p - 20));
@@ -134,12 +187,12 @@ static enum err snapshot_state_take(struct db *d, const struct db_state *in,
 
 uint32_t db_state_sqlite(const struct db_state *state)
 {
-    if (state->len < STATE_HEAD || state->bytes[0] != STATE_VERSION) return 0;
+    if (state->len < STATE_HEAD || !snapshot_state_is_known(state)) return 0;
     const uint8_t *p = state->bytes + STATE_HEAD, *end = state->bytes + state->len;
 
     for (int i = 0; i < 2 * state->bytes[9]; i++)
         if (!snapshot_take_text(&p, end)) return 0;
-    return end - p >= 12 ? get_le32(p + 8) & ~EXACT_INDEXES : 0;
+    return end - p >= 12 ? get_le32(p + 8) & ~INDEXES_MARKS : 0;
 }
 
 enum err db_state_load(struct db *d, const struct db_state *in, struct why *why)

@@ -13,7 +13,7 @@
 #include "core/db/engine/db.h"
 #include "core/db/vfs/pages.h"
 
-enum { DB_STATE_MAX = 1088 };
+enum { DB_STATE_MAX = 3200 };
 
 struct db_state {
     uint64_t index; /* of the last entry applied */
@@ -111,10 +111,19 @@ void db_renew_indexes(struct db *d);
  * tell the extensions.  Entries of before were applied with the indexes as they were. */
 MUST_USE enum err db_renew_untold(struct db *d, struct why *why);
 
-/* Before each entry: the same for indexes that use a function which DB_RULES_EXACT_FUNCTIONS
- * corrects, if the previous entry was on the other side of that version. */
+/* Before each entry: the same for indexes with a function whose value differs between this
+ * state machine version and the previous entry's. */
 MUST_USE enum err db_renew_for_version(struct db *d, uint32_t rules, struct why *why);
-/* Any thread: whether an index may hold uncorrected values until an entry has that version. */
-bool db_renew_is_pending(const struct db *d);
+/* Any thread: the newest version whose functions give the values that the indexes hold. */
+uint32_t db_renew_limit(const struct db *d);
+
+struct db_renew_plan {
+    uint64_t bytes;  /* an estimate of the rebuilt indexes' size */
+    char names[200]; /* truncated if there are many */
+};
+/* The reader's thread: what an entry of this version would rebuild. If all affected indexes
+ * exceed max_bytes, it checks their rows, and counts only the wrong ones. */
+MUST_USE enum err db_renew_plan(struct db_reader *r, uint32_t rules, uint64_t max_bytes,
+                                struct db_renew_plan *out, struct why *why);
 
 #endif

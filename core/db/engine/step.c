@@ -147,7 +147,9 @@ struct db_request step_begin(struct db_stepper *s, struct db *d, const struct db
     s->digest = s->step->seed;
     s->time_ns = d->ctx.time_ns;
     s->seed = d->ctx.seed;
-    /* A random value reveals its seed, which must not reveal those of other steps. */
+    s->random_key = d->ctx.random_key;
+    d->ctx.random_key = s->step->random_key;
+    /* Without a key, a random value reveals its seed, which must not reveal those of other steps. */
     step_set_context(d, s->step->time_ns,
                      s->step->how & HOW_HASH_SEED ? sip_hash(s->step->seed, "", 0)
                                                   : s->step->seed);
@@ -199,6 +201,7 @@ void step_end(struct db_stepper *s)
 {
     if (program_choose_ids) program_choose_ids(NULL);
     step_set_context(s->d, s->time_ns, s->seed);
+    s->d->ctx.random_key = s->random_key;
 }
 
 enum db_verdict step_verdict(const struct db_stepper *s)

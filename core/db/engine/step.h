@@ -37,7 +37,8 @@ struct db_stepper {
     struct program_ids told; /* taken: some id of step was */
     size_t n_ids, n_pieces;
     struct db *d;
-    uint64_t time_ns, seed; /* the entry's */
+    uint64_t time_ns, seed;          /* the entry's */
+    struct keystream_key random_key; /* likewise */
 };
 
 /* Around the statement, which is run as the returned request says, and told to s->sink. */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/db/engine/step_list.h"
 
+#include <string.h>
+
 #include "core/base/bytes.h"
 #include "core/base/wire.h"
 
@@ -32,11 +34,15 @@ void step_list_add(struct step_list *list, size_t template_index,
                    const struct db_stmt *in, const struct db_step *step)
 {
     struct step_previous *previous = &list->previous;
+    size_t key_len = memcmp(&step->random_key, &previous->random_key, KEYSTREAM_KEY_BYTES)
+                         ? KEYSTREAM_KEY_BYTES
+                         : 0;
+    unsigned how = step->how | (key_len ? HOW_NEW_KEY : 0);
     const uint64_t fields[STEP_FIELDS] = {
-        template_index, step->how,    step->time_ns, step->seed - previous->seed,
+        template_index, how,          step->time_ns, step->seed - previous->seed,
         step->used,     step->tables, step->guarded, step->n_ids};
-    uint8_t *mask =
-        buf_reserve(&list->bytes, 1 + (STEP_FIELDS + step->n_ids) * NUMBER_MAX + WORD);
+    uint8_t *mask = buf_reserve(
+        &list->bytes, 1 + (STEP_FIELDS + step->n_ids) * NUMBER_MAX + WORD + key_len);
 
     if (!mask) return;
     uint8_t *to = mask + 1;
@@ -51,6 +57,8 @@ void step_list_add(struct step_list *list, size_t template_index,
     previous->seed = step->seed;
     put_le64(to, step->digest);
     to += WORD;
+    if (key_len) to = mempcpy(to, &step->random_key, KEYSTREAM_KEY_BYTES);
+    previous->random_key = step->random_key;
     for (size_t i = 0; i < step->n_ids; i++) {
         to = step_list_put_number(to, (uint64_t)step->ids[i] - previous->rowid);
         previous->rowid = (uint64_t)step->ids[i];
@@ -118,7 +126,7 @@ static enum err step_list_unpack(struct step_cursor *c)
     int64_t *ids = (void *)(params + n_params);
 
     c->previous.seed += fields[STEP_SEED_STRIDE];
-    c->step = (struct db_step){.how = (unsigned)fields[STEP_HOW],
+    c->step = (struct db_step){.how = (unsigned)fields[STEP_HOW] & ~(unsigned)HOW_NEW_KEY,
                                .time_ns = fields[STEP_TIME],
                                .seed = c->previous.seed,
                                .digest = get_le64(at),
@@ -128,6 +136,12 @@ static enum err step_list_unpack(struct step_cursor *c)
                                .ids = ids,
                                .n_ids = n_ids};
     at += WORD;
+    if (fields[STEP_HOW] & HOW_NEW_KEY) {
+        if (end - at < KEYSTREAM_KEY_BYTES) return ERR_CORRUPT;
+        memcpy(&c->previous.random_key, at, KEYSTREAM_KEY_BYTES);
+        at += KEYSTREAM_KEY_BYTES;
+    }
+    c->step.random_key = c->previous.random_key;
     for (size_t i = 0; i < n_ids; i++) {
         if (!step_list_get_number(&at, end, &c->previous.rowid)) return ERR_CORRUPT;
         ids[i] = (int64_t)c->previous.rowid;

@@ -7,6 +7,7 @@
  *     mask     one byte: which fields differ from the previous step's, or at first from 0
  *     fields   the difference of each, in the order of enum step_field
  *     digest   8 bytes
+ *     key      with HOW_NEW_KEY, 16 bytes: the random key of this step and the following ones
  *     rowids   the difference of each from the previous rowid
  *     values   for each parameter of the template, an enum db_type in one byte; then an
  *              integer, the 8 bytes of a real, or a length and so many bytes
@@ -35,6 +36,7 @@ enum step_field {
 
 struct step_previous {
     uint64_t fields[STEP_FIELDS], seed, rowid;
+    struct keystream_key random_key;
 };
 
 struct step_list { /* all zeros: empty */

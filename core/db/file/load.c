@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -597,7 +598,8 @@ static enum err load_check(const char *path, struct db_allowance *a, bool *odd,
     return e;
 }
 
-static void load_warn_of_newer_sql(const char *path, struct logger *logger, char *warning)
+static void load_warn_of_local_time(const char *path, struct logger *logger,
+                                    char *warning)
 {
     char newer[NEWER_WARNING_MAX] = "";
     sqlite3 *sqlite = NULL;
@@ -609,7 +611,7 @@ static void load_warn_of_newer_sql(const char *path, struct logger *logger, char
     while (s && sqlite3_step(s) == SQLITE_ROW) {
         const char *sql = (const char *)sqlite3_column_text(s, 0);
 
-        if (sql) newer_check(newer, sql, sql + strlen(sql));
+        if (sql) newer_warn_of_local_time(newer, sql, sql + strlen(sql));
     }
     sqlite3_finalize(s);
     vfs_image_close(sqlite, vfs);
@@ -658,7 +660,8 @@ enum err dbfile_check(const char *path, const struct db_reader *r, uint64_t memo
     if (!e && untidy) e = load_check(path, &a, NULL, NULL, why);
     if (!e)
         e = dbfile_reindex(path, r ? r->db : NULL, dir, &a, logger, warning, rules, why);
-    if (!e) load_warn_of_newer_sql(path, logger, warning);
+    if (!e && r && !r->db->zones.own && !zone_host_is_utc())
+        load_warn_of_local_time(path, logger, warning);
     if (figures_ignore) figures_ignore(false);
     if (cost_unlimit && cost_unlimit())
         e = why_set(why, ERR_INVALID, "invalid SQLite data: " DB_SCHEMA_TOO_SLOW);
@@ -796,7 +799,7 @@ enum err dbfile_apply_replace(struct db *d, const struct db_context *ctx,
     if (e) return e;
     d->indexes_by = sqlite;
     /* Indexes of unknown origin are treated as in an upgrade. */
-    d->indexes_exact = sqlite != 0 && ctx->rules >= DB_RULES_EXACT_FUNCTIONS;
+    d->indexes_version = MAX(sqlite ? ctx->rules : 0, NEWER_BASE_VERSION);
     d->indexes_with =
         ctx->rules >= DB_RULES_V16 ? d->extensions_id : DB_EXTENSIONS_UNTOLD;
     db_renew_indexes(d);

@@ -38,6 +38,7 @@
 #include "core/db/file/internal.h"
 #include "core/db/import/digits.h"
 #include "core/db/sql/corrections.h"
+#include "core/db/sql/newer.h"
 
 enum { CACHE_PARTS = 16, CACHE_KIB = 16000 }; /* of the memory that may be used */
 
@@ -297,15 +298,16 @@ static enum err reindex_refuse_growth(struct why *why)
         "the disk is full. Run REINDEX where the file comes from");
 }
 
-/* In an earlier release's backup, rows may differ only by its values of instr() or trim().
+/* In an earlier release's backup, rows may differ only by its values of a corrected function.
  * On success the connection keeps that version. */
 static bool reindex_with_old_functions(sqlite3 *sqlite, struct index *i)
 {
     uint32_t rules = corrections_version(sqlite);
 
-    if (!i->computed || rules < DB_RULES_EXACT_FUNCTIONS) return false;
-    corrections_set_version(sqlite, DB_RULES_EXACT_FUNCTIONS - 1);
-    if (indexes_make_anew(sqlite, i) == SQLITE_OK) return true;
+    for (uint32_t older = rules; i->computed && older-- > NEWER_BASE_VERSION;) {
+        corrections_set_version(sqlite, older);
+        if (indexes_make_anew(sqlite, i) == SQLITE_OK) return true;
+    }
     corrections_set_version(sqlite, rules);
     return false;
 }

@@ -8,9 +8,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "core/base/keystream.h"
 #include "core/db/sql/counted.h"
 
 struct verdict_table;
+struct zone;
 
 /* Are foreign keys enforced, where no PRAGMA says so?  Untold: as this node was started. */
 enum db_keys { DB_KEYS_UNTOLD, DB_KEYS_OFF, DB_KEYS_ON };
@@ -18,13 +20,16 @@ enum db_keys { DB_KEYS_UNTOLD, DB_KEYS_OFF, DB_KEYS_ON };
 /* What makes a write come to the same bytes on every node [E1]. */
 struct db_context {
     uint64_t index, term;
-    uint64_t time_ns; /* leader's wall clock: every form of 'now' */
-    uint64_t seed;    /* random(), randomblob() */
+    uint64_t time_ns;                /* leader's wall clock: every form of 'now' */
+    uint64_t seed;                   /* random(), randomblob() */
+    struct keystream_key random_key; /* likewise; none before DB_RULES_KEYED_RANDOM */
+    const struct zone *zone;         /* of 'localtime'; lives as long as the database */
     /* So many VM steps may the entry take, whatever its client says; 0: it was made by an
      * older version, and DB_MAX_STEPS counts. */
     uint64_t max_steps;
-    uint64_t script_steps;    /* the client's limit for a script (db_timeout); 0 = none */
-    bool has_script_counters; /* a script starts from its client's: */
+    uint64_t script_steps; /* the client's limit for a script (db_timeout); 0 = none */
+    const char *script_warning; /* its leader's, for the response; NULL or "": none */
+    bool has_script_counters;   /* a script starts from its client's: */
     struct db_counted script_counters;
     /* And the database may grow by so many pages, with as much in temporary files, and twice
      * as much in values (weight_most()); 0: as above, and there is no limit. */

@@ -31,7 +31,7 @@ static struct extension_inputs *inputs_active(void)
 static void inputs_fill(int len, void *out)
 {
     if (inputs_active())
-        rand_fill(&current->rand, out, (size_t)len);
+        keystream_fill(&current->random, out, (size_t)len);
     else
         sqlite3_randomness(len, out);
 }

@@ -14,11 +14,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "core/base/rand.h"
+#include "core/base/keystream.h"
 
 struct extension_inputs {
     uint64_t time_ns;
-    struct rand rand;
+    struct keystream random;
 };
 
 /* Once per process, after chance_configure(). */

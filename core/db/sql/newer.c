@@ -2,126 +2,277 @@
 #include "core/db/sql/newer.h"
 
 #include <sqlite3.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <sys/param.h>
 
+#include "core/base/buf.h"
+#include "core/db/sql/classify.h"
 #include "core/db/sql/text.h"
 
-enum { MAX_DEPTH = 1000, MAX_NAME_BYTES = 100, MAX_ITEM_BYTES = MAX_NAME_BYTES + 50 };
+enum { MAX_NAME_BYTES = 100, MAX_ITEM_BYTES = MAX_NAME_BYTES + 20 };
 
-enum role { ROLE_NONE, ROLE_MODIFIER, ROLE_FORMAT };
-
-/* The roles of the current argument, of the next, and of all later ones. */
-struct arguments {
-    enum role current, next, rest;
+struct span {
+    const char *at, *end;
 };
 
-static bool newer_is_among(const struct db_token *t, const char *const *words)
+/* Names may be quoted. */
+static bool newer_is_among(const struct db_token *t, const char *const *names)
 {
-    while (*words && !sql_token_is(t, *words)) words++;
-    return *words != NULL;
+    while (*names && !sql_token_names(t, *names)) names++;
+    return *names != NULL;
 }
 
 #define IS_AMONG(token, ...)                                                             \
     newer_is_among(token, (const char *const[]){__VA_ARGS__, NULL})
 
-/* Other parentheses, such as those of iif(), pass their value to the enclosing call. */
-static struct arguments newer_arguments(struct db_token name, enum role outer)
+/* Takes the text before the next comma or closing parenthesis at this depth, and advances past
+ * that sign. False if it was no comma. */
+static bool newer_take_item(struct span *list, struct span *item)
 {
-    if (name.quoted && name.len >= 2)
-        name = (struct db_token){.at = name.at + 1, .len = name.len - 2};
-    if (sql_token_is(&name, "in")) return (struct arguments){0};
-    if (sql_token_is(&name, "replace"))
-        return (struct arguments){outer, ROLE_NONE, outer};
-    if (IS_AMONG(&name, "date", "time", "datetime", "julianday", "unixepoch"))
-        return (struct arguments){ROLE_NONE, ROLE_MODIFIER, ROLE_MODIFIER};
-    if (sql_token_is(&name, "strftime")) return (struct arguments){.rest = ROLE_MODIFIER};
-    if (IS_AMONG(&name, "format", "printf"))
-        return (struct arguments){.current = ROLE_FORMAT};
-    return (struct arguments){outer, outer, outer};
+    struct db_token t;
+    int depth = 0;
+
+    *item = (struct span){list->at, list->at};
+    for (; sql_token(&list->at, list->end, &t); item->end = list->at) {
+        depth += (*t.at == '(') - (*t.at == ')');
+        if (depth < 0) return false;
+        if (depth == 0 && *t.at == ',') return true;
+    }
+    return false;
 }
 
-static const char *newer_modifier(const char *text, size_t len)
+/* Advances into the next call. */
+static bool newer_find_call(struct span *s, struct db_token *name)
 {
-    static const char *const modifiers[] = {"end of day", "end of month", "end of year"};
-    static const char weekday[] = "weekday -";
-
-    for (size_t i = 0; i < sizeof modifiers / sizeof *modifiers; i++)
-        if (len == strlen(modifiers[i]) && strncasecmp(text, modifiers[i], len) == 0)
-            return modifiers[i];
-    return len >= strlen(weekday) && strncasecmp(text, weekday, strlen(weekday)) == 0
-               ? "weekday -N"
-               : NULL;
+    *name = (struct db_token){.at = ""};
+    for (struct db_token t; sql_token(&s->at, s->end, &t); *name = t)
+        if (*t.at == '(') return true;
+    return false;
 }
 
-static const char *newer_conversion(const char *text, size_t len)
+/* The position of a date function's first modifier; 0 for other functions. */
+static int newer_first_modifier(const struct db_token *name)
+{
+    if (IS_AMONG(name, "date", "time", "datetime", "julianday", "unixepoch")) return 1;
+    return sql_token_names(name, "strftime") ? 2 : 0;
+}
+
+/* Advances past the name of the statement's object. */
+static bool newer_take_name(struct span *s, struct db_token *kind, struct db_token *name)
+{
+    do {
+        if (!sql_token(&s->at, s->end, kind)) return false;
+    } while (!IS_AMONG(kind, "table", "view", "index", "trigger"));
+    const char *after = s->at;
+
+    if (sql_take(&after, s->end, "if") && sql_take(&after, s->end, "not") &&
+        sql_take(&after, s->end, "exists"))
+        s->at = after;
+    return sql_token(&s->at, s->end, name) &&
+           (!sql_take(&s->at, s->end, ".") || sql_token(&s->at, s->end, name));
+}
+
+/* --- expressions --------------------------------------------------------------------- */
+
+static bool newer_is_modifier(const char *text, size_t len)
+{
+    return strncasecmp(text, "end of ", MIN(len + 1, 7)) == 0 ||
+           (strncasecmp(text, "weekday ", MIN(len + 1, 8)) == 0 &&
+            memchr(text, '-', len));
+}
+
+static bool newer_is_format(const char *text, size_t len)
 {
     bool in_conversion = false;
 
     for (size_t i = 0; i < len; i++) {
-        if (in_conversion && text[i] == 'j') return "%j";
-        if (in_conversion && text[i] == 'J') return "%J";
+        if (in_conversion && (text[i] == 'j' || text[i] == 'J')) return true;
         in_conversion = in_conversion ? strchr("-+ #!,.*l0123456789", text[i]) != NULL
                                       : text[i] == '%';
     }
-    return NULL;
+    return false;
 }
 
-/* The first such feature in the text, or NULL. */
-static const char *newer_feature(const char *sql, const char *end)
+/* Anything but a string literal may have such a value. */
+static bool newer_may_be(struct span argument, bool (*test)(const char *text, size_t len))
 {
-    struct arguments calls[MAX_DEPTH + 1], *call = calls;
-    struct db_token t, previous = {.at = ""};
-    const char *feature = NULL;
+    struct db_token t, next;
 
-    *call = (struct arguments){0};
-    for (; !feature && sql_token(&sql, end, &t); previous = t) {
-        if (*t.at == '(' && call < calls + MAX_DEPTH) {
-            call[1] = newer_arguments(previous, call->current);
-            call++;
-        } else if (*t.at == ')' && call > calls) {
-            call--;
-        } else if (*t.at == ',') {
-            *call = (struct arguments){call->next, call->rest, call->rest};
-        } else if (call->current != ROLE_NONE && t.quoted && t.len >= 2 &&
-                   !IS_AMONG(&previous, "=", "is", "not", "like", "glob", "when")) {
-            feature = call->current == ROLE_FORMAT ? newer_conversion(t.at + 1, t.len - 2)
-                                                   : newer_modifier(t.at + 1, t.len - 2);
+    if (!sql_token(&argument.at, argument.end, &t)) return false;
+    return *t.at != '\'' || t.len < 2 || sql_token(&argument.at, argument.end, &next) ||
+           test(t.at + 1, t.len - 2);
+}
+
+static bool newer_has_addition(const struct db_token *name, struct span arguments)
+{
+    int first = newer_first_modifier(name);
+    struct span argument;
+
+    if (IS_AMONG(name, "format", "printf")) {
+        (void)newer_take_item(&arguments, &argument);
+        return newer_may_be(argument, newer_is_format);
+    }
+    for (int i = 0, more = first > 0; more; i++) {
+        more = newer_take_item(&arguments, &argument);
+        if (i >= first && newer_may_be(argument, newer_is_modifier)) return true;
+    }
+    return false;
+}
+
+static unsigned newer_of_expression(struct span s)
+{
+    unsigned versions = 0;
+
+    for (struct db_token name; newer_find_call(&s, &name);) {
+        if (IS_AMONG(&name, "instr", "trim", "ltrim", "rtrim", "unhex", "json_patch",
+                     "jsonb_patch"))
+            versions |= newer_bit(DB_RULES_EXACT_FUNCTIONS);
+        else if (newer_has_addition(&name, s))
+            versions |= newer_bit(DB_RULES_DATE_ADDITIONS);
+    }
+    return versions;
+}
+
+unsigned newer_between(uint32_t version, uint32_t other)
+{
+    uint32_t low = MAX(MIN(version, other), NEWER_BASE_VERSION);
+    uint32_t high = MAX(MAX(version, other), NEWER_BASE_VERSION);
+
+    return newer_bit(high + 1) - newer_bit(low + 1);
+}
+
+/* --- tables and indexes -------------------------------------------------------------- */
+
+/* Advances past the next expression of a virtual column. A stored column keeps its values, and
+ * no index depends on a CHECK or a DEFAULT. */
+static bool newer_take_virtual(struct span *s, struct span *expression)
+{
+    for (struct db_token word; newer_find_call(s, &word);) {
+        if (!sql_token_is(&word, "as")) continue;
+        (void)newer_take_item(s, expression);
+        if (!sql_take(&s->at, s->end, "stored")) return true;
+    }
+    return false;
+}
+
+/* The text within and after the first parenthesis, which follows the names. */
+static struct span newer_body(const char *sql, const char *end)
+{
+    struct span s = {sql, end};
+    struct db_token name;
+
+    (void)newer_find_call(&s, &name);
+    return s;
+}
+
+unsigned newer_of_statement(const char *sql, const char *end)
+{
+    static const char *const parts[] = {"instr", "trim", "unhex", "json_patch",
+                                        "jsonb_patch"};
+    struct span s = {sql, end};
+    struct db_token kind, name;
+    unsigned versions = 0;
+
+    if (!newer_take_name(&s, &kind, &name) || !IS_AMONG(&kind, "table", "index"))
+        return 0;
+    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
+        if (sql_contains(sql, (size_t)(end - sql), parts[i]))
+            versions = newer_bit(NEWER_BASE_VERSION);
+    if (sql_token_is(&kind, "index"))
+        return versions | newer_of_expression(newer_body(sql, end));
+    for (struct span expression; newer_take_virtual(&s, &expression);)
+        versions |= newer_of_expression(expression);
+    return versions;
+}
+
+struct column {
+    char *name; /* owned */
+    struct span expression;
+};
+
+/* False when out of memory. */
+static bool newer_list_virtual(struct buf *columns, const char *table)
+{
+    struct span list = newer_body(table, table + strlen(table)), item;
+
+    for (bool more = true; more;) {
+        struct column c;
+        struct db_token name;
+
+        more = newer_take_item(&list, &item);
+        if (!sql_token(&item.at, item.end, &name) ||
+            !newer_take_virtual(&item, &c.expression))
+            continue;
+        if (!buf_reserve(columns, sizeof c) || !(c.name = sql_token_text(&name)))
+            return false;
+        buf_append(columns, &c, sizeof c);
+    }
+    return true;
+}
+
+/* Moves the columns that the text names behind the first n_used, and returns the new count. */
+static size_t newer_mark_used(struct span s, struct column *all, size_t n, size_t n_used)
+{
+    for (struct db_token t; sql_token(&s.at, s.end, &t);)
+        for (size_t i = n_used; i < n; i++) {
+            if (!sql_token_names(&t, all[i].name)) continue;
+            struct column used = all[i];
+
+            all[i] = all[n_used];
+            all[n_used++] = used;
+        }
+    return n_used;
+}
+
+unsigned newer_of_index(const char *table, const char *index)
+{
+    struct span body = newer_body(index, index + strlen(index));
+    struct buf columns = {0};
+    unsigned versions = newer_list_virtual(&columns, table) ? 0 : ~0U;
+    struct column *all = (void *)columns.data;
+    size_t n = columns.len / sizeof *all, n_used = newer_mark_used(body, all, n, 0);
+
+    for (size_t i = 0; i < n_used; i++) {
+        versions |= newer_of_expression(all[i].expression);
+        n_used = newer_mark_used(all[i].expression, all, n, n_used);
+    }
+    for (size_t i = 0; i < n; i++) free(all[i].name);
+    buf_fini(&columns);
+    return versions | newer_of_expression(body);
+}
+
+/* --- local time ---------------------------------------------------------------------- */
+
+static bool newer_uses_local_time(struct span s)
+{
+    for (struct db_token name, t; newer_find_call(&s, &name);) {
+        struct span arguments = s, argument;
+
+        for (bool more = newer_first_modifier(&name) > 0; more;) {
+            more = newer_take_item(&arguments, &argument);
+            while (sql_token(&argument.at, argument.end, &t))
+                if (t.quoted && IS_AMONG(&t, "localtime", "utc")) return true;
         }
     }
-    return feature;
+    return false;
 }
 
-/* Advances past the name of the statement's object. */
-static bool newer_take_name(const char **sql, const char *end, struct db_token *name)
-{
-    do {
-        if (!sql_token(sql, end, name)) return false;
-    } while (!IS_AMONG(name, "table", "view", "index", "trigger"));
-    const char *after = *sql;
-
-    if (sql_take(&after, end, "if") && sql_take(&after, end, "not") &&
-        sql_take(&after, end, "exists"))
-        *sql = after;
-    return sql_token(sql, end, name) &&
-           (!sql_take(sql, end, ".") || sql_token(sql, end, name));
-}
-
-void newer_check(char warning[NEWER_WARNING_MAX], const char *sql, const char *end)
+void newer_warn_of_local_time(char warning[NEWER_WARNING_MAX], const char *sql,
+                              const char *end)
 {
     static const char intro[] =
-        "rewrite the SQL of these objects, which needs SQLite 3.54 "
-        "and gives NULL or truncated text here: ";
-    struct db_token name;
-    const char *feature =
-        newer_take_name(&sql, end, &name) ? newer_feature(sql, end) : NULL;
+        "local time is UTC, not this host's zone, unless all nodes start with "
+        "-time-zone. These objects use 'localtime' or 'utc': ";
+    struct span s = {sql, end};
+    struct db_token kind, name;
     int used = (int)strlen(warning), left = NEWER_WARNING_MAX - used;
 
-    if (!feature) return;
+    if (!newer_take_name(&s, &kind, &name) || !newer_uses_local_time(s)) return;
     if (left >= (int)sizeof intro + MAX_ITEM_BYTES)
-        sqlite3_snprintf(left, warning + used, "%s%.*s (%s)", used ? ", " : intro,
-                         (int)MIN(name.len, MAX_NAME_BYTES), name.at, feature);
-    else if (warning[used - 1] == ')')
+        sqlite3_snprintf(left, warning + used, "%s%.*s", used ? ", " : intro,
+                         (int)MIN(name.len, MAX_NAME_BYTES), name.at);
+    else if (strcmp(warning + used - strlen(" and others"), " and others") != 0)
         sqlite3_snprintf(left, warning + used, " and others");
 }

@@ -1,19 +1,40 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Finds schema objects that use functions as only a newer SQLite can. The pinned version
- * accepts those without an error, but computes NULL or truncated text.
- *
- * Only literal arguments are examined. Pure; any thread.
+ * Finds the calls in a schema whose values depend on the state machine version, or on the
+ * time zone. It reads only the text. Pure; any thread.
  */
 #ifndef CORE_SQL_NEWER_H
 #define CORE_SQL_NEWER_H
 
 #include <stddef.h>
+#include <stdint.h>
+
+#include "core/db/sql/rules.h"
+
+/* Up to this version, no function's value has changed. */
+enum { NEWER_BASE_VERSION = DB_RULES_EXACT_FUNCTIONS - 1 };
+
+/* A set of versions has this bit for each. That of NEWER_BASE_VERSION marks a text that contains
+ * a name such as "trim" in any way, which v1.6.0 takes for a call. */
+static inline unsigned newer_bit(uint32_t version)
+{
+    return 1U << (version - NEWER_BASE_VERSION);
+}
+
+/* The versions that change a function's value between these two, in either direction. */
+unsigned newer_between(uint32_t version, uint32_t other);
+
+/* The versions that can change what an index holds, because of this CREATE or ALTER statement. */
+unsigned newer_of_statement(const char *sql, const char *end);
+/* Those that change what this index holds. index is its CREATE statement, or a parenthesized
+ * list of its columns. All versions when out of memory. */
+unsigned newer_of_index(const char *table, const char *index);
 
 enum { NEWER_WARNING_MAX = 1000 };
 
-/* Adds the object of a CREATE or ALTER statement to the warning, if it is affected. The
- * warning starts empty, and ends with "and others" once it is full. */
-void newer_check(char warning[NEWER_WARNING_MAX], const char *sql, const char *end);
+/* Adds the object of a CREATE or ALTER statement to the warning, if it uses 'localtime' or
+ * 'utc'. The warning starts empty, and ends with "and others" once it is full. */
+void newer_warn_of_local_time(char warning[NEWER_WARNING_MAX], const char *sql,
+                              const char *end);
 
 #endif

@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { DB_RULES = 22 };
+enum { DB_RULES = 23 };
 
 /* The first version with each behaviour. */
 enum {
@@ -289,6 +289,15 @@ enum {
     DB_RULES_SAVEPOINT_KEEPS_SCHEMA = 22,
     /* A transaction's entry records the SQL of a repeated statement once. */
     DB_RULES_REPEATED_STEPS = 22,
+
+    /* Entries and transactions carry a key, so that no random value reveals another. */
+    DB_RULES_KEYED_RANDOM = 23,
+    /* The date modifiers and format() conversions of SQLite 3.54 work. */
+    DB_RULES_DATE_ADDITIONS = 23,
+    /* INSERT ... SELECT * stores no row that violates a STRICT type or a CHECK of the rowid. */
+    DB_RULES_CHECKED_TRANSFER = 23,
+    /* An entry may carry the time zone of 'localtime'. */
+    DB_RULES_TIME_ZONE = 23,
 };
 
 static inline bool db_rules_are_unreleased(uint32_t rules)

@@ -10,6 +10,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "core/base/keystream.h"
+
 enum db_how { /* a statement is run, as struct db_request has it; in the log */
               HOW_ROWS = 1,
               HOW_NOPARSE = 2,
@@ -17,7 +19,8 @@ enum db_how { /* a statement is run, as struct db_request has it; in the log */
               HOW_LIMITED = 8,
               HOW_READS_ONLY = 16,
               HOW_WHOLE = 32,
-              HOW_HASH_SEED = 64 /* the seed is a counter; only in packed steps */
+              HOW_HASH_SEED = 64, /* the seed is a counter; only in packed steps */
+              HOW_NEW_KEY = 128   /* only in their encoding (step_list.h) */
 };
 
 /* Sets of tables are masks: each table has one of the bits, by its name.  This one stands for
@@ -30,9 +33,10 @@ enum { DB_TABLES_BITS = 64 };
 
 struct db_step { /* one statement that has run */
     unsigned how;
-    uint64_t time_ns, seed; /* as in struct db_context */
-    uint64_t digest;        /* of its results */
-    uint64_t used;          /* steps of SQLite */
+    uint64_t time_ns, seed;          /* as in struct db_context */
+    struct keystream_key random_key; /* likewise */
+    uint64_t digest;                 /* of its results */
+    uint64_t used;                   /* steps of SQLite */
     uint64_t tables;    /* it need not run again if these are unchanged; 0: it has to */
     uint64_t guarded;   /* tables whose rows the digest omits: a change is a conflict */
     const int64_t *ids; /* that its new rows got */

@@ -10,7 +10,9 @@
 #include <time.h>
 
 #include "core/base/sip.h"
+#include "core/base/zone.h"
 #include "core/db/conn/bind.h"
+#include "core/db/sql/local_time.h"
 #include "core/db/tail/diff.h"
 #include "core/base/progress.h"
 #include "core/base/sql_lex.h"
@@ -151,15 +153,12 @@ static void tail_call_missing(sqlite3_context *ctx, int argc, sqlite3_value **ar
 static void tail_draw(struct tail *t, void *out, size_t len)
 {
     const struct tail_position *at = &t->commit.end;
+    const uint64_t place[] = {at->index, at->string, at->offset, t->draws++};
+    struct keystream stream;
 
     t->commit.drew_random = true;
-    for (size_t done = 0; done < len; done += sizeof(uint64_t)) {
-        const uint64_t counter[] = {at->index, at->string, at->offset, t->draws++};
-        const uint64_t word = sip_hash(t->o->seed, counter, sizeof counter);
-
-        memcpy((char *)out + done, &word,
-               len - done < sizeof word ? len - done : sizeof word);
-    }
+    keystream_init(&stream, t->o->random_key, sip_hash(0, place, sizeof place));
+    keystream_fill(&stream, out, len);
 }
 
 /* random() and randomblob(). rqlite replaces most calls before it logs a statement. */
@@ -388,6 +387,12 @@ static enum err tail_fail(const struct tail *t, int rc, struct why *why)
     return why_set(why, e == ERR_CORRUPT ? ERR_SQL : e, "%.150s", sqlite3_errmsg(t->db));
 }
 
+static void tail_set_dates(sqlite3 *db, const struct tail_options *o)
+{
+    corrections_set_function_version(db, DB_RULES_DATE_ADDITIONS - !o->has_additions);
+    local_time_set_zone(db, o->zone);
+}
+
 enum err tail_open(struct tail **out, const struct tail_options *o, struct why *why)
 {
     struct tail *t = *out = calloc(1, sizeof *t);
@@ -397,14 +402,15 @@ enum err tail_open(struct tail **out, const struct tail_options *o, struct why *
     t->vfs = *sqlite3_vfs_find(NULL);
     t->vfs.zName = "rq-tail";
     t->vfs.xCurrentTimeInt64 = tail_now;
-    tzset();
-    t->calls = (struct calls){.o = o, .zoned = timezone != 0 || daylight};
+    t->calls = (struct calls){.o = o, .zoned = !o->zone && !zone_host_is_utc()};
     int rc = sqlite3_vfs_register(&t->vfs, 0);
 
     if (!rc) rc = sqlite3_open_v2(o->path, &t->db, SQLITE_OPEN_READWRITE, t->vfs.zName);
+    if (!rc) rc = calls_open(&t->calls, t->vfs.zName);
     /* The result must equal that of rqlite, whose SQLite has no corrections. */
     if (!rc) corrections_set_version(t->db, DB_RULES_SQLITE_CORRECTIONS - 1);
-    if (!rc) rc = calls_open(&t->calls, t->vfs.zName);
+    if (!rc) tail_set_dates(t->db, o);
+    if (!rc) tail_set_dates(t->calls.plain, o);
     if (!rc) rc = tail_configure(t);
     return rc ? tail_fail(t, rc, why) : ERR_OK;
 }
@@ -753,6 +759,9 @@ enum err tail_execute(struct tail *t, const struct tail_request *r, struct why *
     t->commit.end.string = r->n_statements;
     tail_report_commit(t);
     t->o->risks->foreign_keys |= t->has_foreign_keys;
+    if (corrections_take_addition &&
+        corrections_take_addition(t->db) + corrections_take_addition(t->calls.plain) > 0)
+        t->o->risks->addition = r->index;
     if (t->refusal.code) *why = t->refusal;
     return t->refusal.code;
 }

@@ -28,6 +28,7 @@
 #include "core/db/engine/legacy.h"
 #include "core/db/engine/uploads.h"
 #include "core/db/engine/variant.h"
+#include "core/db/engine/zones.h"
 #include "core/db/file/dbfile.h"
 #include "core/db/feed/feed.h"
 #include "core/db/sql/gate.h"
@@ -342,6 +343,7 @@ static void applier_use_script_options(struct db_context *ctx,
 {
     if (ctx->rules >= DB_RULES_SCRIPT_OPTIONS)
         ctx->script_steps = gate_timeout_budget(m->max_steps, ctx->rules);
+    ctx->script_warning = m->warning;
     ctx->has_script_counters = m->counters && ctx->rules >= DB_RULES_SCRIPT_COUNTERS;
     ctx->script_counters = command_counters(m->counters, CONN_COUNTERS);
 }
@@ -576,6 +578,7 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
     ctx.time_ns = a->time.now_ns;
     atomic_store_explicit(&a->time_ns, ctx.time_ns, memory_order_relaxed);
     ctx.seed = cmd.seed;
+    ctx.random_key = cmd.random_key;
     ctx.max_steps = cmd.limit_steps;
     ctx.max_pages = cmd.limit_pages;
     ctx.max_changed = cmd.limit_changed;
@@ -590,7 +593,9 @@ static enum err apply_entry(struct applier *a, const struct raft_entry *entry,
     if (!e) e = db_go_by_keys(a->db, cmd.keys, why);
     if (!e && cmd.rules >= DB_RULES_V16) e = db_renew_untold(a->db, why);
     if (!e) e = db_renew_for_version(a->db, cmd.rules, why);
+    if (!e) e = zones_store(a->db, cmd.zone.data, cmd.zone.len, why);
     if (e) return e;
+    ctx.zone = zones_stored(a->db);
 
     switch (cmd.type) {
     case COMMAND_EXECUTE: {

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "core/base/zone.h"
 #include "core/fsm/apply/remember.h"
 #include "core/base/bytes.h"
 #include "core/base/conn_settings.h"
@@ -25,7 +26,9 @@ enum {
     TAG_COPIED = 21 << 3 | 5,
     TAG_METER = 50 << 3 | 5,
     TAG_STOP = 51 << 3 | 5,
-    FIXED32_BYTES = 6, /* with a tag */
+    TAG_KEY_AND_ZONE = 52 << 3 | 2,
+    FIXED32_BYTES = 6,                   /* with a tag */
+    KEY_BYTES = 3 + KEYSTREAM_KEY_BYTES, /* with a tag and a length below 128 */
     SEAL_BYTES = 52
 };
 
@@ -34,6 +37,30 @@ static void command_append_fixed32(struct blob *payload, unsigned tag, uint32_t 
     CHECK(payload->cap - payload->len >= FIXED32_BYTES);
     put_le32(wire_put_varint(payload->data + payload->len, tag), value);
     payload->len += FIXED32_BYTES;
+}
+
+/* One field holds both, so that the leader's always replaces one that a client has sent. */
+static void command_append_key_and_zone(struct blob *payload, const struct db_context *c,
+                                        size_t zone_len)
+{
+    uint8_t *p = payload->data + payload->len;
+
+    CHECK(payload->cap - payload->len >= KEY_BYTES + zone_len + (zone_len > 1));
+    p = wire_put_varint(wire_put_varint(p, TAG_KEY_AND_ZONE),
+                        KEYSTREAM_KEY_BYTES + zone_len);
+    p = mempcpy(p, &c->random_key, KEYSTREAM_KEY_BYTES);
+    if (zone_len > 0) p = mempcpy(p, c->zone->bytes, zone_len);
+    payload->len = (uint32_t)(p - payload->data);
+}
+
+static struct blob *command_copy(const struct blob *payload, size_t spare)
+{
+    struct blob *copy = blob_new(payload->len + spare);
+
+    if (!copy) return NULL;
+    memcpy(copy->data, payload->data, payload->len);
+    copy->len = payload->len;
+    return copy;
 }
 
 void command_seal(struct blob *payload, const struct db_context *c)
@@ -68,16 +95,23 @@ void command_seal(struct blob *payload, const struct db_context *c)
     if (c->rules < DB_RULES_VERDICTS) return;
     if (c->meter) command_append_fixed32(payload, TAG_METER, c->meter);
     if (c->stop) command_append_fixed32(payload, TAG_STOP, c->stop);
+    if (c->rules >= DB_RULES_KEYED_RANDOM)
+        command_append_key_and_zone(payload, c, c->zone ? 1 : 0);
 }
 
 struct blob *command_with_stop(const struct blob *payload, uint32_t stop)
 {
-    struct blob *copy = blob_new(payload->len + FIXED32_BYTES);
+    struct blob *copy = command_copy(payload, FIXED32_BYTES);
 
-    if (!copy) return NULL;
-    memcpy(copy->data, payload->data, payload->len);
-    copy->len = payload->len;
-    command_append_fixed32(copy, TAG_STOP, stop);
+    if (copy) command_append_fixed32(copy, TAG_STOP, stop);
+    return copy;
+}
+
+struct blob *command_with_zone(const struct blob *payload, const struct db_context *c)
+{
+    struct blob *copy = command_copy(payload, KEY_BYTES + 1 + c->zone->len);
+
+    if (copy) command_append_key_and_zone(copy, c, c->zone->len);
     return copy;
 }
 
@@ -100,6 +134,15 @@ static enum db_keys command_keys_of(uint32_t keys, uint32_t rules)
 static uint32_t command_changed_of(uint32_t pages, uint32_t rules)
 {
     return rules < DB_RULES_CHANGES_BOUND ? 0 : pages;
+}
+
+/* After the version is decoded. */
+static void command_take_key_and_zone(struct command *out, ProtobufCBinaryData field)
+{
+    if (out->rules < DB_RULES_KEYED_RANDOM || field.len < KEYSTREAM_KEY_BYTES) return;
+    memcpy(&out->random_key, field.data, KEYSTREAM_KEY_BYTES);
+    out->zone = (ProtobufCBinaryData){field.len - KEYSTREAM_KEY_BYTES,
+                                      field.data + KEYSTREAM_KEY_BYTES};
 }
 
 static enum err command_unpack_rest(Rqlite__ExecuteRequest **out, struct arena *a,
@@ -181,6 +224,7 @@ static enum err command_decode_transaction(struct command *out, struct arena *a,
     out->stop = m->stop;
     out->rules = m->rules;
     out->keys = command_keys_of(m->keys, m->rules);
+    command_take_key_and_zone(out, m->key_and_zone);
     return ERR_OK;
 }
 
@@ -212,6 +256,7 @@ enum err command_decode(struct command *out, struct arena *a, uint8_t type,
         out->stop = m->stop;
         out->rules = m->rules;
         out->keys = command_keys_of(m->keys, m->rules);
+        command_take_key_and_zone(out, m->key_and_zone);
         return ERR_OK;
     }
     case COMMAND_QUERY: return ERR_OK;
@@ -232,6 +277,7 @@ enum err command_decode(struct command *out, struct arena *a, uint8_t type,
         out->stop = m->stop;
         out->rules = m->rules;
         out->keys = command_keys_of(m->keys, m->rules);
+        command_take_key_and_zone(out, m->key_and_zone);
         return ERR_OK;
     }
     case COMMAND_LOAD: {
@@ -254,6 +300,7 @@ enum err command_decode(struct command *out, struct arena *a, uint8_t type,
         }
         out->rules = m->rules == DB_RULES_UNTOLD ? 0 : m->rules; /* 3 loads as 0 does */
         out->keys = command_keys_of(m->keys, m->rules);
+        command_take_key_and_zone(out, m->key_and_zone);
         return ERR_OK;
     }
     default:
@@ -448,7 +495,7 @@ bool command_is_staged(const struct command *c)
 
 bool command_entry_is_staged(const struct raft_entry *e)
 {
-    enum { MAX_BYTES = 1024 };
+    enum { MAX_BYTES = 1024 + ZONE_BYTES_MAX };
     struct command c;
     struct arena a;
 

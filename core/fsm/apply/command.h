@@ -33,6 +33,8 @@ enum command_type {
 void command_seal(struct blob *payload, const struct db_context *c);
 /* A copy of a sealed payload that includes its STOP. NULL when out of memory. */
 struct blob *command_with_stop(const struct blob *payload, uint32_t stop);
+/* The same with the table of c->zone, for which command_seal() writes only a mark. */
+struct blob *command_with_zone(const struct blob *payload, const struct db_context *c);
 /* If the entry is a verdict, add it to the struct verdict_table. Returns ERR_NOMEM on failure. */
 MUST_USE enum err command_record_verdict(const struct raft_entry *e, void *table,
                                          struct why *why);
@@ -42,6 +44,8 @@ struct command {
     uint64_t time_ns, seed, limit_steps;
     uint32_t limit_pages, limit_changed, limit_copied, rules, meter, stop;
     enum db_keys keys;
+    struct keystream_key random_key;
+    ProtobufCBinaryData zone; /* for zones_store() */
     struct statements
         statements; /* of an ExecuteRequest or a TransactionEntry; not in its message */
     struct db_told told; /* of the latter */

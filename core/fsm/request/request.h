@@ -31,7 +31,7 @@
 
 enum {
     REQUEST_SPARE =
-        64, /* bytes to leave behind a packed request for the leader's context fields */
+        84, /* bytes to leave behind a packed request for the leader's context fields */
     REQUEST_ADDR_MAX = 300,
     REQUEST_TX_ID = 32,  /* hex digits, with which the name of a transaction begins */
     REQUEST_TX_MAX = 88, /* all of it, and a NUL */

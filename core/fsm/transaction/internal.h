@@ -68,7 +68,8 @@ struct transaction {
     uint64_t base;
     struct ids ids;
     struct record record;
-    uint64_t seed; /* of its latest step */
+    uint64_t seed;                   /* of its latest step */
+    struct keystream_key random_key; /* none if it began before DB_RULES_KEYED_RANDOM */
     char last_sql[TRANSACTION_SQL_MAX];
     struct tx_temp temp;
     uint64_t answers,
@@ -84,7 +85,8 @@ struct transactions {
     struct kept_views *kept;      /* owned */
     struct ids_all ids;
     struct temp_store temps;
-    uint64_t secret;
+    struct keystream_key secret;
+    uint64_t hash_seed;
     _Atomic uint64_t opening_bytes; /* that the latest transaction began with */
     _Atomic uint64_t drawn, counts[TX_COUNTS];
 
@@ -132,7 +134,8 @@ void table_lose(struct transaction *t, const char *why);
 /* If it has to be, as it is now. */
 void table_look_at(struct transaction *t, const struct transactions_now *now);
 
-/* A number that nobody can guess. */
+/* A new stream of unpredictable bytes, and the first number of one. */
+void table_new_stream(struct transactions *ts, struct keystream *out);
 uint64_t table_draw(struct transactions *ts);
 
 /* backlog.c, under the lock. True: c waits, and is not the caller's any more. */

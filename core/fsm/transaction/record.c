@@ -53,6 +53,12 @@ bool record_lacks_memory(const struct record *record)
            (record->packs && !record->recent);
 }
 
+uint32_t record_needs_rules(const struct record *record)
+{
+    if (keystream_is_key(record->steps.previous.random_key)) return DB_RULES_KEYED_RANDOM;
+    return record->steps.n > 0 ? DB_RULES_REPEATED_STEPS : 0;
+}
+
 size_t record_temp(struct record *record, struct blob *image)
 {
     Rqlite__TransactionEntry m = RQLITE__TRANSACTION_ENTRY__INIT;

@@ -106,7 +106,7 @@ static void serve_propose(struct transactions *ts, struct transaction *t,
     struct blob *entry =
         record_entry(t ? &t->record : NULL, t ? private_settings(t->db) : 0, o,
                      c->request, c->base.user);
-    uint32_t needs_rules = t && t->record.steps.n > 0 ? DB_RULES_REPEATED_STEPS : 0;
+    uint32_t needs_rules = t ? record_needs_rules(&t->record) : 0;
 
     if (t) table_end(t, TX_SENT);
     if (t && t->leased) lease_expect_commit(ts->o.lease, t->id, &c->write);
@@ -135,6 +135,12 @@ static void serve_use_inputs(struct visit *v, struct db_step *step)
     if (!q->seed) return;
     step->seed = q->seed + v->n_steps++;
     step->how &= ~(unsigned)HOW_HASH_SEED;
+    if (!keystream_is_key(step->random_key)) return;
+    /* Without the client's key, only the 64 bits of its seed are secret. */
+    step->random_key = (struct keystream_key){{1}};
+    if (q->random_key.len == KEYSTREAM_KEY_BYTES)
+        memcpy(&step->random_key, q->random_key.data, KEYSTREAM_KEY_BYTES);
+    step->random_key.bytes[0] |= !keystream_is_key(step->random_key);
 }
 
 /* After an error the transaction has to be lost. */
@@ -143,6 +149,7 @@ static enum err serve_step(struct visit *v, const struct db_stmt *in, unsigned h
     struct transaction *t = v->t;
     struct db_step step = {.how = t->record.packs ? how | HOW_HASH_SEED : how,
                            .time_ns = v->now->time_ns,
+                           .random_key = t->random_key,
                            .seed = t->record.packs ? t->seed += SEED_STRIDE
                                                    : table_draw(t->all)};
     struct program_ids *chooser = ids_begin(&t->ids, t->db, v->now->ms);
@@ -382,6 +389,7 @@ static enum err serve_begin(struct visit *v)
     struct transaction *t = v->t;
     enum err e = temp_begin(v);
     struct view kept;
+    struct keystream secrets;
     const struct private_start start = {v->req->conn_settings, v->req->counters,
                                         t->temp.image,
                                         e ? NULL : snapshots_open(v, &kept)};
@@ -393,7 +401,10 @@ static enum err serve_begin(struct visit *v)
     t->base = private_base(t->db);
     atomic_store(&t->all->opening_bytes, private_bytes(t->db));
     record_begin(&t->record, v->c->request, v->now->rules);
-    t->seed = table_draw(t->all);
+    table_new_stream(t->all, &secrets);
+    t->seed = keystream_u64(&secrets);
+    if (v->now->rules >= DB_RULES_KEYED_RANDOM)
+        keystream_fill(&secrets, &t->random_key, sizeof t->random_key);
     serve_count(t->all, TX_BEGUN);
     return ERR_OK;
 }

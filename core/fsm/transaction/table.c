@@ -28,11 +28,17 @@ static struct transaction *table_at(struct list *l)
     return LIST_ITEM(l, struct transaction, link);
 }
 
+void table_new_stream(struct transactions *ts, struct keystream *out)
+{
+    keystream_init(out, ts->secret, atomic_fetch_add(&ts->drawn, 1));
+}
+
 uint64_t table_draw(struct transactions *ts)
 {
-    uint64_t n = atomic_fetch_add(&ts->drawn, 1);
+    struct keystream stream;
 
-    return sip_hash(ts->secret, &n, sizeof n);
+    table_new_stream(ts, &stream);
+    return keystream_u64(&stream);
 }
 
 /* --- owners; under the lock ---------------------------------------------------------- */
@@ -328,7 +334,7 @@ static enum err table_add(struct transaction **out, struct transactions *ts,
     strcpy(t->user, user);
     t->all = ts;
     t->term = now->term;
-    t->activity_id = sip_hash(ts->secret + 2, id, REQUEST_TX_ID) | 1;
+    t->activity_id = sip_hash(ts->hash_seed + 2, id, REQUEST_TX_ID) | 1;
     t->begun_ms = t->used_ms = now->ms;
     t->busy = true;
     ids_init(&t->ids, &ts->ids);
@@ -361,7 +367,7 @@ enum err table_take(struct transaction **out, struct transactions *ts,
                     const struct transactions_now *now, struct why *why)
 {
     const char *user = c->base.user ? c->base.user : "";
-    uint64_t key = c->from ? c->from : sip_hash(ts->secret + 1, user, strlen(user));
+    uint64_t key = c->from ? c->from : sip_hash(ts->hash_seed + 1, user, strlen(user));
     struct transaction *t;
     enum err e = ERR_OK;
 
@@ -420,7 +426,8 @@ enum err transactions_new(struct transactions **out, const struct transactions_o
     if (o->max_open == 0) ts->o.max_open = 256;
     if (o->idle_ms == 0) ts->o.idle_ms = 5 * 60 * 1000;
     if (o->max_memory == 0) ts->o.max_memory = 256 << 20;
-    ts->secret = rand_entropy();
+    ts->secret = keystream_new_key();
+    ts->hash_seed = rand_entropy();
     ids_all_init(&ts->ids);
     pthread_mutex_init(&ts->lock, NULL);
     map_init(&ts->by_id, rand_entropy());

@@ -211,7 +211,7 @@ static uint8_t *frame_put_node(uint8_t *p, const struct net_hello *h)
     p = frame_put_text(p, s->sqlite, FRAME_SOFTWARE_MAX);
     put_le64(p, h->bound);
     put_le16(p + 8, s->rules);
-    return p + 10;
+    return *s->zone ? frame_put_text(p + 10, s->zone, ZONE_NAME_MAX) : p + 10;
 }
 
 size_t frame_put_hello(uint8_t *out, const struct net_hello *h)
@@ -279,6 +279,7 @@ static bool frame_get_node(struct reader *r, struct net_hello *out)
         return false;
     if (reader_left(r) > 0) out->bound = read_le64(r);
     if (reader_left(r) > 0) s->rules = read_le16(r);
+    if (reader_left(r) > 0 && !frame_get_text(r, s->zone, ZONE_NAME_MAX)) return false;
     return !r->failed;
 }
 

@@ -21,6 +21,7 @@
 #include "core/base/arena.h"
 #include "core/base/err.h"
 #include "core/base/lineage.h"
+#include "core/base/zone.h"
 
 enum {
     FRAME_PREFACE_BYTES = 8,
@@ -40,7 +41,8 @@ enum {
     /* Room that suffices for these bodies. */
     FRAME_HELLO_ROOM = 18 + 3 * 2 + FRAME_ID_MAX + FRAME_ADDR_MAX + FRAME_SOFTWARE_MAX +
                        1 + FRAME_CHALLENGE_BYTES + FRAME_PROOF_BYTES + 8 + 8 + 2 + 1 + 8 +
-                       2 * 2 + FRAME_NAMES_MAX + FRAME_SOFTWARE_MAX + 8 + 2,
+                       2 * 2 + FRAME_NAMES_MAX + FRAME_SOFTWARE_MAX + 8 + 2 + 2 +
+                       ZONE_NAME_MAX,
     FRAME_META_ROOM = 2 + 25 + 17 + 2 * 2 + FRAME_USER_MAX + FRAME_PASSWORD_MAX
 };
 
@@ -122,6 +124,7 @@ struct
     char sqlite[FRAME_SOFTWARE_MAX + 1];       /* version */
     uint16_t
         rules; /* for entries, the newest it knows (DB_RULES); 0 = an older version */
+    char zone[ZONE_NAME_MAX + 1]; /* -time-zone; "" = UTC */
 };
 
 /* Clusters that share these bits of their ids are one and the same, before and after it

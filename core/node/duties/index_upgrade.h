@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Index upgrade: logs one entry that changes no row, once all members support
- * DB_RULES_EXACT_FUNCTIONS and an index may hold older values. Applying it rebuilds such
- * indexes (db_renew_for_version()), so reads need not wait for a client's first write.
+ * Index upgrade: lets the state machine version rise only if the indexes that it rebuilds fit.
  *
- * Owner: the schedule. Thread: node loop only.
+ * All nodes rebuild them at the first entry of the new version (db_renew_for_version()), and a
+ * node that cannot would apply nothing more. So the leader first estimates their size on a reader.
+ * Until that fits on every voter, writes continue under the old version, and /status says why.
+ * It then logs one entry that changes no row, so that reads need not wait for a client's write.
+ *
+ * Owner: the schedule. Thread: node loop only, except for the reader's job.
  */
 #ifndef CORE_NODE_DUTIES_INDEX_UPGRADE_H
 #define CORE_NODE_DUTIES_INDEX_UPGRADE_H
@@ -14,9 +17,12 @@
 struct index_upgrade; /* opaque */
 
 struct index_upgrade_options { /* all borrowed */
+    const struct node_options *node;
     struct node_state *state;
     struct versions *versions;
     struct serve *serve;
+    struct readers *const *readers;
+    struct room *room;
     struct db *db;
 };
 

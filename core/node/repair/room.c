@@ -358,6 +358,23 @@ void room_for_entry(struct room *r, struct db_context *c)
     c->max_copied = r->entry.max_copied;
 }
 
+uint64_t room_to_rebuild(struct room *r)
+{
+    uint64_t least = UINT64_MAX;
+
+    (void)room_is_low(r); /* measures */
+    /* Like a load, it is stored several times: by the sorter, in the WAL and in a snapshot. */
+    for (enum room_kind kind = 0; kind < ROOM_KINDS; kind++) {
+        uint64_t bytes = room_here(r, kind);
+
+        for (size_t i = 0; i < r->n_told; i++)
+            if (room_is_voter(r, r->told[i].id))
+                bytes = MIN(bytes, r->told[i].room[kind]);
+        least = MIN(least, kind == ROOM_LEFT ? bytes / 2 : bytes);
+    }
+    return least;
+}
+
 /* --- another node leads ----------------------------------------------------------- */
 
 bool room_is_full_at(const struct room *r, const char *id)

@@ -9,6 +9,7 @@
 #include "core/base/list.h"
 #include "core/base/metrics.h"
 #include "core/base/mutation.h"
+#include "core/base/zone.h"
 #include "core/fsm/apply/clocks.h"
 #include "core/fsm/apply/command.h"
 #include "core/node/replica/holder.h"
@@ -41,6 +42,7 @@ struct member {
     uint32_t apply_timeout_ms;
     uint64_t limit_steps;
     enum db_keys keys;
+    const struct zone *zone; /* borrowed */
     bool config_frozen;
     struct verdict_table *verdicts; /* borrowed */
     struct holder *holder;          /* borrowed; may be NULL */
@@ -130,6 +132,7 @@ enum err member_new(struct member **out, struct raft *r, const struct member_opt
     m->apply_timeout_ms = o->apply_timeout_ms;
     m->limit_steps = o->limit_steps;
     m->keys = o->foreign_keys ? DB_KEYS_ON : DB_KEYS_OFF;
+    m->zone = o->zone;
     m->queue_end = &m->queue;
     m->applied = raft_snapshot_index(r);
     m->apply_to = m->applied;
@@ -954,6 +957,24 @@ static bool member_stops_at_start(const struct request *c)
     return request_is_interrupted(c) && (root->identity.owned || !root->must_log);
 }
 
+/* The entry's payload; NULL when out of memory. It has the zone's table until the state machine
+ * is known to hold the same, which a leader can tell once it has applied all earlier terms. */
+static struct blob *member_seal(struct member *m, struct request *c,
+                                struct db_context *context)
+{
+    struct request_execute *x = member_execute_of(c);
+
+    m->ports->random(m->host, context);
+    context->stop = member_stops_at_start(c);
+    /* If an older node has joined while this waited, it must stop, not misread it. */
+    if (context->rules < x->needs_rules) context->rules = x->needs_rules;
+    command_seal(x->request, context);
+    if (m->zone &&
+        !(member_caught_up(m) && zone_equals(m->zone, m->ports->stored_zone(m->host))))
+        return command_with_zone(x->request, context);
+    return blob_ref(x->request);
+}
+
 /* Take up to PROPOSE_MAX queued requests into the log.  False when there is no use in trying
  * again now. */
 static bool member_propose_some(struct member *m, uint64_t now_ms)
@@ -969,6 +990,7 @@ static bool member_propose_some(struct member *m, uint64_t now_ms)
                                  .rules = m->ports->rules ? m->ports->rules(m->host)
                                                           : DB_RULES,
                                  .keys = m->keys,
+                                 .zone = m->zone,
                                  .meter = m->verdicts->meter};
     size_t n = 0;
 
@@ -983,14 +1005,13 @@ static bool member_propose_some(struct member *m, uint64_t now_ms)
             lens[n] = 0;
             continue;
         }
-        payloads[n] = blob_ref(member_execute_of(c)->request);
-        lens[n] = payloads[n]->len;
-        context.seed = m->ports->random(m->host);
-        context.stop = member_stops_at_start(c);
-        /* If an older node has joined while this waited, it must stop, not misread it. */
-        if (context.rules < member_execute_of(c)->needs_rules)
-            context.rules = member_execute_of(c)->needs_rules;
-        command_seal(payloads[n], &context);
+        lens[n] = member_execute_of(c)->request->len;
+        payloads[n] = member_seal(m, c, &context);
+        if (payloads[n]) continue;
+        member_execute_of(c)->request->len = lens[n];
+        if (n > 0) break;
+        member_no_memory(m);
+        return false;
     }
     ev.u.propose.types = types;
     ev.u.propose.payloads = payloads;

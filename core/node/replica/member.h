@@ -56,7 +56,8 @@ struct member_ports {
     /* Put into each message what the members tell one another about their data; may be
      * NULL. */
     void (*seal)(void *host, struct raft_message *messages, size_t n);
-    uint64_t (*random)(void *host);
+    void (*random)(void *host, struct db_context *c); /* its seed and key */
+    const struct zone *(*stored_zone)(void *host); /* zones_stored(); only with a zone */
     /* Set its max_pages, max_changed and max_copied; may be NULL. */
     void (*room)(void *host, struct db_context *c);
     uint32_t (*rules)(void *host); /* db_context.rules; NULL: DB_RULES */
@@ -73,7 +74,8 @@ struct member_options {
         apply_timeout_ms; /* longest wait of a proposal before it is taken into the log */
     uint64_t limit_steps; /* that an entry may take on every node; 0 = DB_MAX_STEPS */
     bool foreign_keys;    /* for db_context.keys */
-    bool any_order;       /* -write-order=any */
+    const struct zone *zone;        /* borrowed; for db_context.zone */
+    bool any_order;                 /* -write-order=any */
     struct metrics *metrics;        /* may be NULL */
     struct logger *logger;          /* may be NULL */
     struct verdict_table *verdicts; /* borrowed */

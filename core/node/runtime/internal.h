@@ -10,6 +10,7 @@
 
 #include "core/base/arena.h"
 #include "core/base/clock.h"
+#include "core/base/keystream.h"
 #include "core/base/list.h"
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
@@ -69,8 +70,8 @@ struct node {
     struct blame *blame; /* NULL if its file cannot be written */
     struct snapshot_store *store;
     struct snapshots *snapshots;
-    struct rand rand; /* node loop */
-    uint64_t secret;  /* keys the hash that makes entry seeds from rand */
+    struct rand rand;         /* node loop */
+    struct keystream secrets; /* node loop: the seeds and keys of entries */
 
     /* Repair. */
     struct heal *heal;

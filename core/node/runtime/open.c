@@ -255,6 +255,7 @@ static enum err node_open_database(struct node *n, const struct snapshot_meta *m
     struct db_options o = {.path = n->o.on_disk ? n->db_path : NULL,
                            .scratch_dir = n->scratch_dir,
                            .foreign_keys = n->o.foreign_keys,
+                           .zone = n->o.zone,
                            .imitate_legacy = options_imitate_legacy(&n->o),
                            .extensions = n->o.extensions,
                            .n_extensions = n->o.n_extensions,
@@ -526,6 +527,7 @@ static enum err node_open_replica(struct node *n, const struct snapshot_meta *sn
         .apply_timeout_ms = n->o.apply_timeout_ms ? n->o.apply_timeout_ms : 10000,
         .limit_steps = request_max_steps(n->o.write_time_ns),
         .foreign_keys = n->o.foreign_keys,
+        .zone = n->o.zone,
         .metrics = n->o.metrics};
 
     verdict_table_init(&n->verdict_table, raft_snapshot_index(n->raft));
@@ -712,7 +714,7 @@ static enum err node_open_once(struct node **out, const struct node_options *o,
     e = node_copy_options(n, o, why);
     if (!e) {
         rand_init(&n->rand, rand_entropy());
-        n->secret = rand_entropy();
+        keystream_init(&n->secrets, keystream_new_key(), 0);
         space_init(&n->room.space, n->o.data_dir, n->o.on_disk ? n->db_path : NULL);
         e = node_open_log(n, &found, &withheld_to, why);
     }

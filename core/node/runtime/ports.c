@@ -7,6 +7,7 @@
 #include "core/base/mutation.h"
 #include "core/base/sip.h"
 #include "core/base/text.h"
+#include "core/db/engine/zones.h"
 #include "core/net/rpc/server.h"
 #include "core/node/replica/sharing.h"
 #include "core/node/snapshotter/snapshots.h"
@@ -158,14 +159,17 @@ static uint32_t node_port_rules(void *host)
     return versions_current(((struct node *)host)->versions);
 }
 
-/* random() shows anybody who can write the seed of his entry.  It must not tell those to come:
- * what a statement hashes with them could be aimed at (core/db/sql/sqlite/lists.c). */
-static uint64_t node_port_random(void *host)
+static void node_port_random(void *host, struct db_context *c)
 {
     struct node *n = host;
-    uint64_t x = rand_u64(&n->rand);
 
-    return sip_hash(n->secret, &x, sizeof x);
+    c->seed = keystream_u64(&n->secrets);
+    keystream_fill(&n->secrets, &c->random_key, sizeof c->random_key);
+}
+
+static const struct zone *node_port_stored_zone(void *host)
+{
+    return zones_stored(((struct node *)host)->db);
 }
 
 static void node_port_seal(void *host, struct raft_message *messages, size_t count)
@@ -201,6 +205,7 @@ const struct member_ports node_member_ports = {
     .clock_wrong = node_port_clock_wrong,
     .clock_disputed = node_port_clock_disputed,
     .random = node_port_random,
+    .stored_zone = node_port_stored_zone,
     .room = node_port_room,
     .rules = node_port_rules,
     .log_progresses = node_port_log_progresses,

@@ -11,6 +11,7 @@
 #include "core/base/buf.h"
 #include "core/base/doc.h"
 #include "core/base/progress.h"
+#include "core/base/zone.h"
 #include "core/fsm/transaction/transactions.h"
 #include "core/node/duties/maintenance.h"
 #include "core/node/duties/vitals.h"
@@ -224,6 +225,7 @@ static void status_from_reader(struct node *n, struct doc *store, struct db_read
     doc_add_bytes_friendly(store, "dir_size_friendly", size);
     d = doc_add_object(store, "db_conf");
     doc_add_bool(d, "fk_constraints", n->o.foreign_keys);
+    doc_add_text(d, "time_zone", zone_name(n->o.zone));
     doc_add_bool(d, "memory", !n->o.on_disk);
     doc_add_text(d, "on_disk_path", n->o.on_disk_path ? n->o.on_disk_path : "");
     if (n->o.n_extensions > 0) {

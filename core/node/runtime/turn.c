@@ -89,8 +89,13 @@ enum err node_schedule_duties(struct node *n, struct why *why)
                                             .versions = n->versions,
                                             .serve = n->serve,
                                             .db = n->db};
-    const struct index_upgrade_options indexes = {
-        .state = n->state, .versions = n->versions, .serve = n->serve, .db = n->db};
+    const struct index_upgrade_options indexes = {.node = &n->o,
+                                                  .state = n->state,
+                                                  .versions = n->versions,
+                                                  .serve = n->serve,
+                                                  .readers = &n->readers,
+                                                  .room = &n->room,
+                                                  .db = n->db};
     const struct placement_options placement = {.node = &n->o,
                                                 .state = n->state,
                                                 .raft = n->raft,

@@ -9,6 +9,7 @@
 #include "core/base/pb.h"
 #include "core/base/process.h"
 #include "core/base/progress.h"
+#include "core/db/sql/newer.h"
 #include "core/fsm/apply/command.h"
 #include "core/base/rand.h"
 #include "core/node/serve/file_job.h"
@@ -157,9 +158,9 @@ bool load_log_staged(struct loading *l, const Rqlite__LoadChunk *m)
 
 uint32_t load_log_sqlite(const struct loading *l)
 {
-    bool exact = versions_agreed(l->serve->o.versions) >= DB_RULES_EXACT_FUNCTIONS;
-
-    if (l->index_rules && exact != (l->index_rules >= DB_RULES_EXACT_FUNCTIONS)) return 0;
+    if (l->index_rules &&
+        newer_between(l->index_rules, versions_agreed(l->serve->o.versions)))
+        return 0;
     return versions_sqlite_number(db_sqlite_version());
 }
 

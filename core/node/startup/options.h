@@ -49,6 +49,7 @@ struct node_options {
     bool on_disk;
     const char *on_disk_path; /* NULL: <data_dir>/db.sqlite */
     bool foreign_keys;
+    const struct zone *zone;       /* -time-zone; NULL: UTC */
     const char *const *extensions; /* files already copied below data_dir */
     size_t n_extensions;
     unsigned readers;      /* threads kept for reads; 0 = usable cores */

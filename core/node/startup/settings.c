@@ -66,6 +66,7 @@ enum err settings_read(struct net_settings *out, const struct node_options *o,
     *out = (struct net_settings){
         .format = SETTINGS_FORMAT, .foreign_keys = o->foreign_keys, .rules = DB_RULES};
     db_sqlite_name(out->sqlite, sizeof out->sqlite);
+    if (o->zone) snprintf(out->zone, sizeof out->zone, "%s", zone_name(o->zone));
     if (o->n_extensions == 0) return ERR_OK;
     buf_init(&all, 0);
     for (size_t i = 0; !e && i < o->n_extensions; i++)
@@ -276,6 +277,15 @@ enum err settings_fit(const char *me, const struct net_settings *mine,
                        "same on all nodes, and is changed with all of them stopped",
                        peer->node_id, settings_word(theirs->foreign_keys), me,
                        settings_word(mine->foreign_keys));
+    if (strcmp(theirs->zone, mine->zone) != 0)
+        return why_set(why, ERR_INVALID,
+                       "node %s runs with -time-zone=%s, node %s with -time-zone=%s: it "
+                       "must be the same on all nodes, and is changed with all of them "
+                       "stopped%s",
+                       peer->node_id, *theirs->zone ? theirs->zone : "UTC", me,
+                       *mine->zone ? mine->zone : "UTC",
+                       theirs->rules < DB_RULES_TIME_ZONE ? ", after all are upgraded"
+                                                          : "");
     if (theirs->extensions != mine->extensions)
         return why_set(why, ERR_INVALID,
                        "node %s runs with the extensions %s (%016llx), node %s with %s "

@@ -4,11 +4,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "core/base/doc.h"
 #include "core/base/fnv.h"
 #include "core/base/logger.h"
 #include "core/db/engine/db.h"
+#include "core/db/sql/newer.h"
 #include "core/node/schedule/schedule.h"
 #include "core/node/startup/identity.h"
 #include "core/node/startup/options.h"
@@ -18,13 +20,16 @@
 enum {
     LOOK_MS = 1000,
     QUIET_MS = 60000, /* between lines about the rules */
-    NAMES_MAX = 300
+    NAMES_MAX = 300,
+    REASON_MAX = 600
 };
 
 struct versions {
     struct versions_options o;
     _Atomic uint32_t agreed; /* versions_agreed() */
     uint32_t told;           /* by the leader; 0 = nothing */
+    uint32_t allowed;        /* versions_allow() */
+    char reason[REASON_MAX];
     bool unsaved;
     uint64_t look_ms;      /* the next check */
     uint64_t seen, logged; /* hashes of the lagging members; 0 = none */
@@ -46,16 +51,21 @@ static uint32_t versions_reported_by(const struct versions *v,
     return strcmp(m->id, v->o.node->id) == 0 ? DB_RULES : peers_rules(v->o.peers, m->id);
 }
 
+static uint32_t versions_reached(const struct versions *v)
+{
+    return v->told > v->agreed ? v->told : v->agreed;
+}
+
 /* Those that it lets entries have. */
 static uint32_t versions_allowed_by(const struct versions *v, const struct raft_member *m)
 {
     uint32_t its = versions_reported_by(v, m);
-    uint32_t reached = v->told > v->agreed ? v->told : v->agreed;
+    uint32_t reached = versions_reached(v);
 
     return its == 0 || (!m->voter && its < reached) ? reached : its;
 }
 
-uint32_t versions_current(const struct versions *v)
+uint32_t versions_supported(const struct versions *v)
 {
     const struct raft_config *c = raft_config(v->o.raft);
     uint32_t least = DB_RULES;
@@ -66,6 +76,23 @@ uint32_t versions_current(const struct versions *v)
         if (its < least) least = its;
     }
     return db_rules_are_unreleased(least) ? DB_RULES_UNTOLD : least;
+}
+
+uint32_t versions_current(const struct versions *v)
+{
+    uint32_t supported = versions_supported(v), reached = versions_reached(v);
+
+    /* An older version would ignore the zone. Every peer that can connect has the same one. */
+    if (v->o.node->zone) return MAX(supported, DB_RULES_TIME_ZONE);
+    /* A new cluster has no indexes to rebuild. */
+    return reached < DB_RULES_V16 ? supported : MIN(supported, MAX(reached, v->allowed));
+}
+
+void versions_allow(struct versions *v, uint32_t rules, const char *reason)
+{
+    v->allowed = rules;
+    if (strcmp(v->reason, reason) != 0)
+        snprintf(v->reason, sizeof v->reason, "%s", reason);
 }
 
 bool versions_is_older(const struct versions *v, const char *id, uint32_t rules)
@@ -108,7 +135,7 @@ static bool versions_list_lagging(const struct versions *v, bool too_old,
                                   char out[NAMES_MAX])
 {
     const struct raft_config *c = raft_config(v->o.raft);
-    uint32_t rules = versions_current(v);
+    uint32_t rules = too_old ? versions_current(v) : versions_supported(v);
     size_t len = 0;
 
     out[0] = '\0';
@@ -131,7 +158,11 @@ void versions_status(const struct versions *v, struct doc *store)
 
     doc_add_uint(d, "in_use", versions_current(v));
     doc_add_uint(d, "newest", DB_RULES);
-    if (versions_list_lagging(v, false, names)) doc_add_text(d, "held_back_by", names);
+    if (versions_list_lagging(v, false, names))
+        doc_add_text(d, "held_back_by", names);
+    else if (versions_current(v) < versions_supported(v))
+        doc_add_text(d, "held_back_by", "index rebuild");
+    if (versions_current(v) < versions_supported(v)) doc_add_text(d, "action", v->reason);
     if (versions_list_lagging(v, true, names)) doc_add_text(d, "too_old", names);
 }
 
@@ -217,6 +248,7 @@ struct versions *versions_new(const struct versions_options *o)
 
     if (!v) return NULL;
     v->o = *o;
+    v->allowed = NEWER_BASE_VERSION;
     if (identity_load(o->node->io, o->node->data_dir, RULES_KNOWN, &stored, NULL) ||
         stored == 0)
         stored = DB_RULES_UNTOLD;

@@ -6,7 +6,8 @@
  * members report in their handshake. A member that has not been reached since startup counts at
  * the last agreed version, which is stored on disk, so neither a restart nor an outage lowers it.
  * A non-voter, which any reader may run, can keep the version from rising but cannot lower it.
- * The leader sends the agreed version to all, since any voter may lead next.
+ * The leader sends the agreed version to all, since any voter may lead next. It alone lets that
+ * version rise, once the indexes that it would rebuild fit (index_upgrade.h).
  *
  * Members share one pinned SQLite (variant.h), except in the release without a pin and in
  * evaluation builds. A leader hands over to the voter with the oldest SQLite, so that every
@@ -39,6 +40,10 @@ void versions_free(struct versions *v); /* NULL is allowed */
 
 /* The state machine version for the next entry. */
 uint32_t versions_current(const struct versions *v);
+/* The newest version that all members support, which the one above may not have reached. */
+uint32_t versions_supported(const struct versions *v);
+/* Lets the version rise this far. reason, which is copied, is for /status. */
+void versions_allow(struct versions *v, uint32_t rules, const char *reason);
 /* Any thread: the version that all members supported when last reached. */
 uint32_t versions_agreed(const struct versions *v);
 const _Atomic uint32_t *versions_agreed_ref(const struct versions *v);

@@ -44,7 +44,7 @@ struct snapshot_writer; /* opaque */
 
 enum {
     SNAPSHOT_ID_MAX = 80,
-    SNAPSHOT_STATE_MAX = 1088,
+    SNAPSHOT_STATE_MAX = 3200,
     SNAPSHOT_MARKER_MAX = 512,
     SNAPSHOT_PAGE = 4096, /* bytes; the only page size our databases have */
     /* The page that SQLite never uses, where its locks are (1 GiB into the file); it may

@@ -148,6 +148,9 @@
 {{- end }}
 {{- end }}
 {{- end }}
+{{- with $top.Values.timeZone }}
+- {{ printf "-time-zone=%s" . | quote }}
+{{- end }}
 {{- $fk := "-fk=true" }}{{/* the same on all nodes, whatever else extraArgs has */}}
 {{- range concat ($top.Values.extraArgs | default list) ($pool.v.extraArgs | default list) }}
   {{- if regexMatch "^--?fk(=|$)" (toString .) }}{{ $fk = . }}{{ end }}

@@ -72,7 +72,7 @@ def test_quotes_blanks_and_braces_survive(entry):
 @pytest.mark.parametrize("name,value,flag", [
     ("HTTP_ADDR", "1.1.1.1:1", "-http-addr=1.1.1.1:1"), ("HTTP_ADV_ADDR", "a:1", "-http-adv-addr=a:1"),
     ("RAFT_ADDR", "1.1.1.1:2", "-raft-addr=1.1.1.1:2"), ("RAFT_ADV_ADDR", "a:2", "-raft-adv-addr=a:2"),
-    ("NODE_ID", "n9", "-node-id=n9"), ("ENABLE_FK", "1", "-fk"),
+    ("NODE_ID", "n9", "-node-id=n9"), ("ENABLE_FK", "1", "-fk"), ("SQLITE_TIME_ZONE", "Asia/Tokyo", "-time-zone=Asia/Tokyo"),
     ("HTTP_ADV_ADDR_IP", "9.9.9.9", "-http-adv-addr=9.9.9.9:4001"),
     ("HTTP_ADV_ADDR_PORT", "81", "-http-adv-addr=10.1.2.3:81"),
     ("RAFT_ADV_ADDR_IP", "9.9.9.9", "-raft-adv-addr=9.9.9.9:4002"),

@@ -210,6 +210,13 @@ def test_other_flags_leave_foreign_keys_as_they_are_on_all_nodes(args, fk):
 
 
 @pytest.mark.exhaustive
+def test_the_time_zone_is_the_same_on_all_nodes():
+    objects = manifests.chart("--set", "timeZone=Asia/Tokyo,readonly.replicaCount=1")
+    assert [[a for a in s["spec"]["template"]["spec"]["containers"][0]["args"] if a.startswith("-time-zone")]
+            for s in of_kind(objects, "StatefulSet")] == [["-time-zone=Asia/Tokyo"]] * 2
+
+
+@pytest.mark.exhaustive
 def test_a_text_that_became_a_number_is_a_text_again_or_refused():
     assert {"username": "7", "password": "123456"} in chart_file("users.json", "config.users[0].username=7,config.users[0].password=123456")
     for values in ("image: {tag: 1.10}", "config: {users: [{username: a, password: 123456}]}", "extraArgs: [-raft-snap, 1000000]",

@@ -34,6 +34,18 @@ def test_results_that_later_sqlite_versions_change_stay_right(node):
     assert node.one("SELECT json_object('a', (SELECT json_array(1)))") == '{"a":[1]}'
 
 
+def test_a_valid_copy_of_a_table_keeps_its_rowids_and_its_order(node):
+    node.start().execute(
+        "CREATE TABLE a(v ANY UNIQUE, w INT) STRICT; CREATE TABLE b(v BLOB UNIQUE, w INT) STRICT",
+        "INSERT INTO a(rowid, v, w) VALUES(7, x'00', 1), (9, NULL, 2)", "INSERT INTO b SELECT * FROM a",
+        "CREATE TABLE c(v UNIQUE CHECK(rowid < 9), w); CREATE TABLE d(v CHECK(rowid < 9), w); CREATE INDEX covers ON c(v, w)",
+        "INSERT INTO c VALUES('z', 1), ('a', 2)", "INSERT INTO d SELECT * FROM c", "VACUUM")
+    assert node.query("SELECT rowid, w FROM b") == [[7, 1], [9, 2]]
+    assert node.query("SELECT rowid, v FROM d") == [[1, "z"], [2, "a"]]
+    refused = node.execute("DELETE FROM b", "UPDATE a SET v = 1 WHERE w = 2", "INSERT OR IGNORE INTO b SELECT * FROM a", errors=True)
+    assert refused[-1]["error"] == "cannot store INT value in BLOB column b.v"
+
+
 def test_only_the_keywords_make_a_truth_test_in_values(node):
     assert node.start().query("VALUES(0), (5 IS (1 NOT IN ())), ('a' IS (1 IN ())), (5 IS (TRUE))") == [[0], [0], [0], [1]]
 

@@ -7,7 +7,7 @@ import releases
 from conftest import RQLITED, wait_until
 from test_old_build import CALM, add, lead
 
-pytestmark = pytest.mark.exhaustive
+pytestmark = pytest.mark.soak
 
 SCHEMA = ["CREATE TABLE file(id INTEGER PRIMARY KEY, body, trimmed AS (rtrim(body, x'a0')), stored AS (instr(body, x'ff')) STORED)",
           "INSERT INTO file VALUES (1, ''), (2, x'61a0'), (3, x'018080ff')",

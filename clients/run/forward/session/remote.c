@@ -20,9 +20,9 @@ void remote_init(struct remote *r)
 {
     r->pid = getpid();
     r->serial = 0;
-    rand_init(&r->random, rand_entropy());
+    r->random_key = keystream_new_key();
     snprintf(r->id, sizeof r->id, "%016" PRIx64 "%016" PRIx64, rand_entropy(),
-             rand_u64(&r->random));
+             rand_entropy());
 }
 
 bool remote_detect_fork(struct remote *r)
@@ -78,12 +78,14 @@ int remote_build(struct session *s, struct query *q, struct arena *arena,
     statement->parameters = pointers;
     statement->n_parameters = n;
     if (!q->seed) {
-        q->seed = rand_u64(&s->remote.random) | 1;
+        q->seed = rand_entropy() | 1;
         q->time_ns = clock_wall_ns(clock_real());
     }
     out->statements = statements;
     out->n_statements = 1;
     out->seed = q->seed;
+    out->random_key =
+        (ProtobufCBinaryData){KEYSTREAM_KEY_BYTES, s->remote.random_key.bytes};
     out->time_ns = q->time_ns;
     out->describe = q->changed_since != 0;
     out->changed_since = q->changed_since;

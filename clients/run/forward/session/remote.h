@@ -8,7 +8,7 @@
 #include "clients/run/forward/session/heartbeat.h"
 #include "clients/run/forward/session/spool.h"
 #include "core/base/arena.h"
-#include "core/base/rand.h"
+#include "core/base/keystream.h"
 
 struct session;
 
@@ -55,7 +55,7 @@ struct remote {
     pid_t pid;
     char id[33];
     uint64_t serial;
-    struct rand random;
+    struct keystream_key random_key;
     struct buf state;
     struct counters counters;
     struct buf state_before; /* the transaction */

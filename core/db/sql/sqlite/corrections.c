@@ -21,9 +21,20 @@ void corrections_store_version(sqlite3 *db, uint32_t rules)
     sqlite3ExpirePreparedStatements(db, 1);
 }
 
-static inline bool corrections_on(const sqlite3 *db)
+uint32_t corrections_load_function_version(const sqlite3 *db)
 {
-    return DB_RULES - db->versions_behind >= DB_RULES_SQLITE_CORRECTIONS;
+    return db->function_version ? db->function_version : corrections_load_version(db);
+}
+
+void corrections_store_function_version(sqlite3 *db, uint32_t rules)
+{
+    db->function_version = (u8)rules;
+}
+
+/* Each correction names the first version that has it, which must be an unreleased one. */
+static inline bool corrections_since(const sqlite3 *db, unsigned version)
+{
+    return corrections_load_version(db) >= version;
 }
 
 /* --- queries ------------------------------------------------------------------------- */
@@ -36,7 +47,8 @@ static int corrections_sorted_group_terms(WhereInfo *where, ExprList *order,
 {
     u16 saved = where->wctrlFlags;
 
-    if (corrections_on(where->pParse->db)) where->wctrlFlags &= ~WHERE_GROUPBY;
+    if (corrections_since(where->pParse->db, DB_RULES_SQLITE_CORRECTIONS))
+        where->wctrlFlags &= ~WHERE_GROUPBY;
     int terms =
         (int)wherePathSatisfiesOrderBy(where, order, path, flags, loops, last, reversed);
 
@@ -56,7 +68,7 @@ static void corrections_repair_in_copy(Parse *parse, const Expr *original, Expr 
 {
     sqlite3 *db = parse->db;
 
-    if (!corrections_on(db) || db->mallocFailed ||
+    if (!corrections_since(db, DB_RULES_SQLITE_CORRECTIONS) || db->mallocFailed ||
         sqlite3ExprCompare(NULL, original->pLeft, copy->pLeft, -1) == 0)
         return;
     ExprClearProperty(copy, EP_Subrtn);
@@ -84,7 +96,8 @@ static Expr *corrections_restore_aggregates(NameContext *names, Select *select)
 /* NULLs are at the end of a descending index. rewind is the address of an OP_Rewind. */
 static void corrections_seek_nulls(Vdbe *v, int in_type, int rewind)
 {
-    if (in_type == IN_INDEX_INDEX_DESC && corrections_on(v->db))
+    if (in_type == IN_INDEX_INDEX_DESC &&
+        corrections_since(v->db, DB_RULES_SQLITE_CORRECTIONS))
         sqlite3VdbeChangeOpcode(v, rewind, OP_Last);
 }
 
@@ -92,7 +105,9 @@ static void corrections_seek_nulls(Vdbe *v, int in_type, int rewind)
  * list is not rewound, so the loop would continue after the unmatched row. */
 static void corrections_end_in_loops(Vdbe *v, const WhereLevel *level)
 {
-    if (!(level->pWLoop->wsFlags & WHERE_IN_ABLE) || !corrections_on(v->db)) return;
+    if (!(level->pWLoop->wsFlags & WHERE_IN_ABLE) ||
+        !corrections_since(v->db, DB_RULES_SQLITE_CORRECTIONS))
+        return;
     for (int i = 0; i < level->u.in.nIn; i++) {
         const struct InLoop *loop = &level->u.in.aInLoop[i];
 
@@ -105,7 +120,8 @@ static void corrections_end_in_loops(Vdbe *v, const WhereLevel *level)
 /* term is a scalar IN, or the equality of one field of a row value. */
 static CollSeq *corrections_in_collation(Parse *parse, const Expr *term)
 {
-    if (term->op != TK_IN || !ExprUseXSelect(term) || !corrections_on(parse->db))
+    if (term->op != TK_IN || !ExprUseXSelect(term) ||
+        !corrections_since(parse->db, DB_RULES_SQLITE_CORRECTIONS))
         return sqlite3ExprCompareCollSeq(parse, term);
     return sqlite3BinaryCompareCollSeq(parse, term->pLeft,
                                        term->x.pSelect->pEList->a[0].pExpr);
@@ -121,7 +137,7 @@ static int corrections_copy_register(Parse *parse, int source)
 /* The collation of `column = value` if `column IN (value)` would use another, or NULL. */
 static const CollSeq *corrections_lost_collation(Parse *parse, const Expr *equality)
 {
-    if (!corrections_on(parse->db)) return NULL;
+    if (!corrections_since(parse->db, DB_RULES_SQLITE_CORRECTIONS)) return NULL;
     const CollSeq *own = sqlite3ExprCompareCollSeq(parse, equality);
 
     return own == sqlite3ExprNNCollSeq(parse, equality->pLeft) ? NULL : own;
@@ -156,7 +172,9 @@ static int corrections_find_outer_value(Walker *walker, Expr *e)
  * marked as correlated. These have no WHERE, so only FROM can refer to the outer query. */
 static void corrections_mark_correlated(Parse *parse, Expr *subquery)
 {
-    if (!corrections_on(parse->db) || parse->db->mallocFailed) return;
+    if (!corrections_since(parse->db, DB_RULES_SQLITE_CORRECTIONS) ||
+        parse->db->mallocFailed)
+        return;
     SrcList *from = subquery->x.pSelect->pSrc;
     Walker walker = {.pParse = parse,
                      .xExprCallback = corrections_find_outer_value,
@@ -187,7 +205,7 @@ static void corrections_resolve_row(Parse *parse, ExprList *row)
 {
     Walker walker = {.pParse = parse, .xExprCallback = corrections_resolve_truth_test};
 
-    if (!corrections_on(parse->db)) return;
+    if (!corrections_since(parse->db, DB_RULES_SQLITE_CORRECTIONS)) return;
     for (int i = 0; i < row->nExpr; i++)
         if (!ExprHasProperty(row->a[i].pExpr, EP_Leaf))
             sqlite3WalkExpr(&walker, row->a[i].pExpr);
@@ -201,7 +219,8 @@ static Expr *corrections_resolve_default(Parse *parse, Expr *value)
 {
     Walker walker = {.xExprCallback = corrections_resolve_truth_test, .eCode = 1};
 
-    if (!value || value->op != TK_SPAN || !corrections_on(parse->db) ||
+    if (!value || value->op != TK_SPAN ||
+        !corrections_since(parse->db, DB_RULES_SQLITE_CORRECTIONS) ||
         (sqlite3_strlike("%is%true%", value->u.zToken, 0) != 0 &&
          sqlite3_strlike("%is%false%", value->u.zToken, 0) != 0))
         return value;
@@ -217,7 +236,9 @@ static Expr *corrections_resolve_default(Parse *parse, Expr *value)
 static int corrections_read_generated(Parse *parse, const Column *column, int source,
                                       int target)
 {
-    if (column->affinity != SQLITE_AFF_REAL || !corrections_on(parse->db)) return source;
+    if (column->affinity != SQLITE_AFF_REAL ||
+        !corrections_since(parse->db, DB_RULES_SQLITE_CORRECTIONS))
+        return source;
     if (source != target) sqlite3VdbeAddOp2(parse->pVdbe, OP_SCopy, source, target);
     sqlite3VdbeAddOp1(parse->pVdbe, OP_RealAffinity, target);
     return target;
@@ -226,7 +247,8 @@ static int corrections_read_generated(Parse *parse, const Column *column, int so
 /* An instruction that can fail needs a statement journal if a write can precede it. */
 static void corrections_journal_failure(Parse *parse)
 {
-    if (sqlite3ParseToplevel(parse)->isMultiWrite && corrections_on(parse->db))
+    if (sqlite3ParseToplevel(parse)->isMultiWrite &&
+        corrections_since(parse->db, DB_RULES_SQLITE_CORRECTIONS))
         sqlite3MayAbort(parse);
 }
 
@@ -236,7 +258,7 @@ static bool corrections_replace_runs_last(const Parse *parse, const Table *table
 {
     for (const Index *index = table->pIndex; index; index = index->pNext)
         if (index->onError == OE_Ignore || index->onError == OE_Fail)
-            return corrections_on(parse->db);
+            return corrections_since(parse->db, DB_RULES_SQLITE_CORRECTIONS);
     return false;
 }
 
@@ -285,7 +307,7 @@ static void corrections_recheck_indexes(Parse *parse, Table *table, const int *r
 {
     Vdbe *v = parse->pVdbe;
 
-    if (!corrections_on(parse->db)) return;
+    if (!corrections_since(parse->db, DB_RULES_SQLITE_CORRECTIONS)) return;
     for (Index *index = table->pIndex; index; index = index->pNext, records++, cursor++) {
         bool replaces = (policy == OE_Default ? index->onError : policy) == OE_Replace &&
                         !sqlite3UpsertOfIndex(upsert, index);
@@ -303,11 +325,63 @@ static void corrections_recheck_indexes(Parse *parse, Table *table, const int *r
     }
 }
 
+/* INSERT ... SELECT * copies records unchecked if the columns' affinities match, as those of ANY
+ * and BLOB do. This checks the types first, and keeps the copy, which also preserves rowids. */
+static void corrections_check_transfer_types(Parse *parse, Table *from, int from_db,
+                                             Table *to)
+{
+    Vdbe *v = parse->pVdbe;
+    bool narrows = false;
+
+    for (int i = 0; i < to->nCol; i++)
+        narrows |=
+            to->aCol[i].eCType == COLTYPE_BLOB && from->aCol[i].eCType != COLTYPE_BLOB;
+    if (!narrows || !(to->tabFlags & TF_Strict) ||
+        !corrections_since(parse->db, DB_RULES_CHECKED_TRANSFER))
+        return;
+    int cursor = parse->nTab++, row = parse->nMem + 1;
+
+    parse->nMem += to->nCol;
+    sqlite3OpenTable(parse, cursor, from_db, from, OP_OpenRead);
+    int rewind = sqlite3VdbeAddOp1(v, OP_Rewind, cursor);
+
+    for (i16 i = 0; i < to->nCol; i++)
+        if (!(to->aCol[i].colFlags & COLFLAG_VIRTUAL))
+            sqlite3ExprCodeGetColumnOfTable(v, from, cursor, i,
+                                            row + sqlite3TableColumnToStorage(to, i));
+    sqlite3TableAffinity(v, to, row);
+    sqlite3VdbeAddOp2(v, OP_Next, cursor, rewind + 1);
+    sqlite3VdbeJumpHere(v, rewind);
+    sqlite3VdbeAddOp1(v, OP_Close, cursor);
+}
+
+static int corrections_find_rowid(Walker *walker, Expr *e)
+{
+    (void)walker;
+    return e->op == TK_COLUMN && e->iColumn < 0 ? WRC_Abort : WRC_Continue;
+}
+
+/* Such a copy also skips the CHECKs that both tables have, even if it assigns new rowids. An
+ * ordinary insert assigns the same ones, provided that it reads the source in the same order. */
+static bool corrections_transfer_skips_check(Parse *parse, SrcItem *from, Table *to)
+{
+    Walker walker = {.xExprCallback = corrections_find_rowid};
+
+    if (to->iPKey >= 0 || to->pIndex || (parse->db->mDbFlags & DBFLAG_Vacuum) ||
+        !corrections_since(parse->db, DB_RULES_CHECKED_TRANSFER) ||
+        !sqlite3WalkExprList(&walker, to->pCheck))
+        return false;
+    from->fg.notIndexed = !from->fg.isIndexedBy;
+    return true;
+}
+
 /* A leaf can exceed pgsz by a few varints, and its header has 16 bits for the size. */
 static inline int corrections_fts5_page_bytes(const Fts5Config *config)
 {
     enum { MAX_BYTES = 65536 - 64 };
 
-    return config->pgsz > MAX_BYTES && corrections_on(config->db) ? MAX_BYTES
-                                                                  : config->pgsz;
+    return config->pgsz > MAX_BYTES &&
+                   corrections_since(config->db, DB_RULES_SQLITE_CORRECTIONS)
+               ? MAX_BYTES
+               : config->pgsz;
 }

@@ -12,6 +12,10 @@
 
 #include "core/db/sql/sqlite/corrections.c"
 
+#include "core/db/sql/sqlite/additions.c"
+
+#include "core/db/sql/sqlite/local_time.c"
+
 #include "core/db/sql/sqlite/append.c"
 
 #include "core/db/sql/sqlite/cost.c"

@@ -326,7 +326,8 @@ static int parseModifier(sqlite3_context *c, const char *text, int n, DateTime *
     enum { MODIFIER = 24 }; /* places */
 
     if (work_is_bound()) work_on_list(MODIFIER);
-    return plain_parseModifier(c, text, n, date, at);
+    return plain_parseModifier(c, text, n, date, at) &&
+           additions_modify_date(c, text, date);
 }
 
 /* For integrity_check and quick_check, which go through a tree in one step. */

@@ -420,7 +420,8 @@ struct Column;
 struct Upsert;
 struct WhereLevel;
 struct WherePath;
-static inline _Bool corrections_on(const struct sqlite3 *);
+struct SrcItem;
+static inline _Bool corrections_since(const struct sqlite3 *, unsigned);
 static int corrections_sorted_group_terms(struct WhereInfo *, struct ExprList *,
                                           struct WherePath *, unsigned short,
                                           unsigned short, struct WhereLoop *,
@@ -444,7 +445,19 @@ static _Bool corrections_replace_runs_last(const struct Parse *, const struct Ta
 static void corrections_skip_replaced_row(struct Parse *, int, int, int);
 static void corrections_recheck_indexes(struct Parse *, struct Table *, const int *, int,
                                         int, int, int, struct Upsert *);
+static void corrections_check_transfer_types(struct Parse *, struct Table *, int,
+                                             struct Table *);
+static _Bool corrections_transfer_skips_check(struct Parse *, struct SrcItem *,
+                                              struct Table *);
 static inline int corrections_fts5_page_bytes(const struct Fts5Config *);
+
+/* additions.c */
+struct PrintfArguments;
+static char *additions_format_json(struct sqlite3_str *, struct PrintfArguments *, int,
+                                   int, int);
+
+/* local_time.c */
+static int toLocaltime(struct DateTime *, struct sqlite3_context *);
 
 /* validate.c */
 static struct Fts5Cursor *validate_auxiliary_cursor(struct Fts5Cursor *);

@@ -86,10 +86,10 @@ static uint64_t wall(void *h)
     return ((struct host *)h)->wall++;
 }
 
-static uint64_t seed(void *h)
+static void seed(void *h, struct db_context *c)
 {
     (void)h;
-    return 7;
+    c->seed = 7;
 }
 
 static uint32_t took_us(void *h, uint64_t index)

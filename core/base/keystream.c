@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/base/keystream.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+#include "core/base/bytes.h"
+
+enum { WORD_SEED = 4, WORD_COUNTER = 8 };
+
+struct keystream_key keystream_new_key(void)
+{
+    struct keystream_key key;
+
+    put_le64(key.bytes, rand_entropy());
+    put_le64(key.bytes + 8, rand_entropy());
+    return key;
+}
+
+bool keystream_is_key(struct keystream_key key)
+{
+    return (get_le64(key.bytes) | get_le64(key.bytes + 8)) != 0;
+}
+
+void keystream_init(struct keystream *s, struct keystream_key key, uint64_t seed)
+{
+    s->has_key = keystream_is_key(key);
+    s->left = 0;
+    if (!s->has_key) {
+        rand_init(&s->rand, seed);
+        return;
+    }
+    memset(s->input, 0, sizeof s->input);
+    for (size_t i = 0; i < WORD_SEED; i++) s->input[i] = get_le32(key.bytes + 4 * i);
+    s->input[WORD_SEED] = (uint32_t)seed;
+    s->input[WORD_SEED + 1] = (uint32_t)(seed >> 32);
+}
+
+void keystream_fill(struct keystream *s, void *out, size_t len)
+{
+    if (!s->has_key) {
+        rand_fill(&s->rand, out, len);
+        return;
+    }
+    for (uint8_t *to = out; len > 0;) {
+        if (s->left == 0) {
+            chacha20_block(s->block, s->input);
+            if (++s->input[WORD_COUNTER] == 0) s->input[WORD_COUNTER + 1]++;
+            s->left = sizeof s->block;
+        }
+        size_t n = MIN(len, s->left);
+
+        to = mempcpy(to, s->block + sizeof s->block - s->left, n);
+        len -= n;
+        s->left -= n;
+    }
+}
+
+uint64_t keystream_u64(struct keystream *s)
+{
+    uint8_t bytes[8];
+
+    keystream_fill(s, bytes, sizeof bytes);
+    return get_le64(bytes);
+}
