@@ -243,6 +243,14 @@ static int clock_sync(sqlite3_file *file, int flags)
     return vfs_clock_disk_said(f, f->base->xSync(file, flags));
 }
 
+/* SQLite reports a read that fails with EIO as a malformed database, which would pass for the
+ * statement's own result. */
+static int vfs_clock_note_damage(struct clock_file *f, int rc)
+{
+    if (rc == SQLITE_IOERR_DATA || rc == SQLITE_IOERR_CORRUPTFS) f->room->damaged = true;
+    return rc;
+}
+
 static int vfs_clock_summed_read(sqlite3_file *file, void *out, int len, sqlite3_int64 at)
 {
     struct clock_file *f = vfs_clock_behind(file);
@@ -252,8 +260,7 @@ static int vfs_clock_summed_read(sqlite3_file *file, void *out, int len, sqlite3
     vfs_clock_ask_disk(f);
     rc = vfs_clock_disk_said(f, f->base->xRead(file, out, len, at));
     rc = sums_read(f->sums, f->wal, out, (size_t)len, (uint64_t)at, rc);
-    if (rc == SQLITE_IOERR_DATA) f->room->damaged = true;
-    return rc;
+    return vfs_clock_note_damage(f, rc);
 }
 
 /* Truncating waits for a busy disk, and each checkpoint does it, mostly to the same size.
@@ -319,17 +326,15 @@ static int vfs_clock_temp_read(sqlite3_file *file, void *out, int len, sqlite3_i
     int rc = temp_sums_read(&f->temp, (uint8_t *)out + buffered, len - buffered,
                             at + buffered);
 
-    if (rc == SQLITE_IOERR_DATA) f->room->damaged = true;
-    return rc;
+    return vfs_clock_note_damage(f, rc);
 }
 
 static int vfs_clock_temp_write_file(sqlite3_file *file, const void *data, int len,
                                      sqlite3_int64 at)
 {
     struct clock_file *f = vfs_clock_behind(file);
-    int rc = temp_sums_write(&f->temp, data, len, at);
+    int rc = vfs_clock_note_damage(f, temp_sums_write(&f->temp, data, len, at));
 
-    if (rc == SQLITE_IOERR_DATA) f->room->damaged = true;
     if (rc == SQLITE_OK) rc = clock_write(file, data, len, at);
     if (rc != SQLITE_OK) temp_sums_forget(&f->temp, at);
     return rc;
