@@ -297,7 +297,7 @@ def killed_at(rename: int, *words: str) -> bool:
     return done.returncode == -signal.SIGKILL
 
 
-@pytest.mark.soak
+@pytest.mark.exhaustive
 def test_a_kill_at_each_step_resumes_or_reverts(node):
     for step in itertools.count(1):
         shutil.rmtree(node.data, ignore_errors=True)

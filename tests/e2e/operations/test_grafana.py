@@ -82,7 +82,7 @@ def silent(but=()):
     return 'absent(ALERTS{alertname!~"%s"})' % "|".join(but)
 
 
-@pytest.mark.soak
+@pytest.mark.exhaustive
 def test_the_rules_are_sound_and_each_is_explained():
     status, said = promtool("check", "rules", ALERTS)
     assert status == 0, said

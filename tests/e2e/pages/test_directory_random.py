@@ -156,7 +156,8 @@ def play(brisk, cluster, empty_site):
     return run
 
 
-@pytest.mark.soak
+@pytest.mark.exhaustive
+@pytest.mark.soak("2", "3")
 @pytest.mark.parametrize("seed", [int(os.environ["SEED"])] if os.environ.get("SEED") else range(1, 4))
 def test_the_next_owner_has_a_state_that_a_kill_could_have_left(play, seed):
     play(seed, int(os.environ.get("ROUNDS") or (6 if seed == 1 else 20)))
