@@ -1,6 +1,6 @@
 """The life of the StatefulSets of deploy/, under load: no acknowledged write is lost.  With -s the longest gaps are told.
 
-`make test-exhaustive` plays the base and an upgrade, in haste.  `make test-soak` plays all, in real time: KUBE_PACE=1.
+`make test-exhaustive` runs only the case of a changed address.  `make test-soak` runs the others, in real time: KUBE_PACE=1.
 """
 import itertools
 import json
