@@ -13,10 +13,10 @@ import http.client
 import json
 import os
 import re
+import select
 import shutil
 import signal
 import socket
-import ssl
 import struct
 import subprocess
 import sys
@@ -66,20 +66,6 @@ def wait_until(test, what, timeout=PATIENCE, pause=None):
         if waited > timeout:
             raise AssertionError("waited %d s for %s" % (timeout, what))
         time.sleep(min(0.005 + waited / 8, 0.1) if pause is None else pause)
-
-
-def retry_while_closed(request):
-    """The result of request(), which is repeated while the node closes its connection.
-
-    A short -http-header-timeout also closes the connection of a correct client that the scheduler delays.
-    """
-    def attempt():
-        try:
-            return [request()]
-        except (ConnectionError, ssl.SSLEOFError):
-            return None
-
-    return wait_until(attempt, "a request that meets the header timeout")[0]
 
 
 def freeze_process(pid):
@@ -231,6 +217,7 @@ class Node:
     """One rqlited process and its data directory."""
 
     timeouts = CALM
+    environment = None  # of the process, unless launch() gets one
     last_response = None
     syncs = bool(os.environ.get("REAL_SYNCS"))  # it waits for the disk; see spare_the_disk()
 
@@ -264,7 +251,7 @@ class Node:
         with open(self.log_path, "ab") as log:
             self.log_start = log.tell()
             self.process = subprocess.Popen(command or self.command(*self.flags), stdin=subprocess.DEVNULL,
-                                            stdout=subprocess.DEVNULL, stderr=log, env=env, preexec_fn=self.prepare)
+                                            stdout=subprocess.DEVNULL, stderr=log, env=env or self.environment, preexec_fn=self.prepare)
         self.starts += 1
         return self
 
@@ -477,6 +464,13 @@ def exchange(s, data, half_close=False):
     return read_all(s)
 
 
+def is_closed(s):
+    """Whether the peer has closed or reset the connection, even if data is still unread."""
+    poll = select.poll()
+    poll.register(s, select.POLLRDHUP)
+    return bool(poll.poll(0))
+
+
 def read_all(s):
     """Read until the peer closes or resets the connection. A timeout is an error."""
     got = b""
@@ -509,6 +503,23 @@ def timeouts_of_the_file(request):
 def brisk(monkeypatch):
     """For a test that loses its leader while clients wait: a follower holds their requests for three seconds only."""
     monkeypatch.setattr(Node, "timeouts", BRISK)
+
+
+@pytest.fixture(scope="session")
+def clock_library(tmp_path_factory):
+    path = str(tmp_path_factory.mktemp("clock") / "wrong_clock.so")
+    source = os.path.join(E2E, "wrong_clock.c")
+    subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-D_GNU_SOURCE", "-o", path, source, "-ldl"], check=True)
+    return path
+
+
+@pytest.fixture
+def clock(clock_library, tmp_path, monkeypatch):
+    """The clock of the nodes that the test starts from now on; see wrong_clock.py."""
+    from wrong_clock import Clock
+    moved = Clock(clock_library, str(tmp_path / "clock"))
+    monkeypatch.setattr(Node, "environment", moved.env())
+    return moved
 
 
 @pytest.fixture

@@ -156,6 +156,11 @@ class Peer:
             if f[0] == PING and END in kinds:  # otherwise the node closes the connection during a slow call
                 self.send(frame(PONG, f[3]))
 
+    def ends_so_far(self):
+        """The bodies of the END frames that arrive before the response to a ping."""
+        self.send(frame(PING, bytes(8)))
+        return list(iter(lambda: (f := self.until(END, PONG))[0] == END and f[3], False))
+
     def greeted(self):
         """The node's hello, or None: it refused, and self.refusal says why."""
         f = self.until(HELLO, GOAWAY)

@@ -12,6 +12,7 @@ import frames
 from conftest import PATIENCE
 from frames import (DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, RST_STREAM, SETTINGS, WINDOW_UPDATE, Client,
                     frame)
+from wrong_clock import NEVER
 
 ONE = '{"results":[{"columns":["1"],"types":["integer"],"values":[[1]]}]}'
 BIG = ("WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c WHERE i<%d) SELECT i, 'row number '||i FROM c")
@@ -107,12 +108,13 @@ def test_a_reset_ends_the_query(node):
         assert c.answer(3) is not None
 
 
-def test_a_stream_that_is_not_read_is_reset(node):
+def test_a_stream_that_is_not_read_is_reset(node, clock):
     """Its connection goes on, though the client keeps reading other streams."""
-    node.start("-db-max-ro-conns", "1", "-http-stall-timeout", "500ms")
+    node.start("-db-max-ro-conns", "1", "-http-stall-timeout", "1h", "-db-max-read-time", NEVER)
     with Client(node.http) as c:
         c.get(1, query(ENDLESS))  # 64 KiB of it fit into the windows
         assert c.until(lambda kind, *_: kind == DATA)[1]
+        clock.advance_until(lambda: not node.get("/db/activity").json["activity"], "the query to end")
         assert node.one("SELECT 1") == 1
 
 

@@ -4,13 +4,13 @@ import os
 import re
 import signal
 import socket
-import time
 import urllib.parse
 
 import pytest
 
 from conftest import SANITIZED, wait_until
 from test_entries_that_end_nodes import Boom
+from wrong_clock import HOUR, NEVER
 
 ROWS = 40000 if SANITIZED else 400000
 WIDE = "row number " * 20  # so many of them are more than MEMORY
@@ -207,19 +207,29 @@ def test_a_client_that_leaves_a_follower_ends_its_query_on_the_leader(cluster, s
     assert leader.one("SELECT 1") == 1
 
 
-@pytest.mark.parametrize("through", ["leader", "follower"])
-def test_a_client_that_does_not_read_is_cut_off(cluster, through):
-    cluster.start(1 if through == "leader" else 2, *ONE_READER, "-http-stall-timeout", "500ms")
-    leader = cluster.leader()
-    with begin(leader if through == "leader" else cluster.follower(), path(ENDLESS)) as s:
-        assert s.recv(1)
-        # A spare reader can serve another query earlier, so that is no sign of the end.
-        wait_until(lambda: not leader.get("/db/activity").json["activity"], "the query to end")
-        assert leader.one("SELECT 1") == 1
-        with pytest.raises((ConnectionError, EOFError)):
-            while True:
-                if not s.recv(1 << 20):
-                    raise EOFError
+def assert_cut_off(s, leader, wait):
+    assert s.recv(1)
+    # A spare reader can serve another query earlier, so that is no sign of the end.
+    wait(lambda: not leader.get("/db/activity").json["activity"], "the query to end")
+    assert leader.one("SELECT 1") == 1
+    with pytest.raises((ConnectionError, EOFError)):
+        while True:
+            if not s.recv(1 << 20):
+                raise EOFError
+
+
+def test_a_client_that_does_not_read_is_cut_off(node, clock):
+    node.start(*ONE_READER, "-http-stall-timeout", "1h", "-db-max-read-time", NEVER)
+    with begin(node, path(ENDLESS)) as s:
+        assert_cut_off(s, node, clock.advance_until)
+
+
+@pytest.mark.exhaustive
+def test_a_client_that_does_not_read_is_cut_off_by_a_follower(cluster):
+    """In real time, because a jump would also expire the timeouts between the nodes. Only this client meets the short one."""
+    leader = cluster.add(*ONE_READER)
+    with begin(cluster.add("-http-stall-timeout", "500ms"), path(ENDLESS)) as s:
+        assert_cut_off(s, leader, wait_until)
 
 
 @pytest.mark.exhaustive
@@ -240,13 +250,21 @@ def test_clients_that_do_not_read_cannot_keep_all_readers(cluster, through):
             s.close()
 
 
-def test_a_steady_reader_is_not_cut_off(node):
-    """300 KB/s is well above the minimum, but too slow to make a full 4 MB socket buffer writable in time."""
-    node.start("-http-stall-timeout", "2s")
+def test_a_steady_reader_is_not_cut_off(node, clock):
+    """600 KB per timeout is well above the minimum, but too slow to make a full 4 MB socket buffer writable in time."""
+    node.start("-http-stall-timeout", "1h", "-db-max-read-time", NEVER, "-cpus", "1")
     with begin(node, path(rows(40000, WIDE)), version="1.0") as s, s.makefile("rb") as response:
+        queued = []
+
+        def buffer_is_full():
+            with open("/proc/net/tcp", encoding="ascii") as f:
+                queued.append(re.search(r":%04X 0100007F:%04X 01 (\w+)" % (node.http, s.getsockname()[1]), f.read()))
+            return len(queued) > 1 and all(queued[-2:]) and int(queued[-2][1], 16) == int(queued[-1][1], 16) > 0
+        wait_until(buffer_is_full, "the node's socket buffer to fill", pause=0.1)
         for _ in range(45):
             assert response.read(30000)
-            time.sleep(0.1)
+            clock.advance(HOUR // 20)
+            node.get("/readyz?noleader")  # wakes the only HTTP thread, and waits for it
         assert response.read().endswith(b'40000"]]}]}')
 
 

@@ -440,13 +440,13 @@ def test_a_slow_reader_is_told_and_has_no_gap(node):
     assert Stream(node, "since=%d" % got[-1].id).status == 410
 
 
-def test_a_silent_reader_is_closed(node):
-    fill(node.start("-http-stall-timeout", "300ms"), 12, 1000000)
+def test_a_silent_reader_is_closed(node, clock):
+    fill(node.start("-http-stall-timeout", "1h"), 12, 1000000)
     with Stream(node) as idle, Stream(node, "since=0", window=4096) as silent:
         def is_open():
             with open("/proc/net/tcp", encoding="ascii") as f:
                 return ":%04X 0100007F:%04X 01 " % (node.http, silent.socket.getsockname()[1]) in f.read()
-        wait_until(lambda: not is_open(), "the node to close the connection")
+        clock.advance_until(lambda: not is_open(), "the node to close the connection")
         assert len(idle.until(mark(node))) == 1
 
 

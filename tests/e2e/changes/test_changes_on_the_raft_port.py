@@ -109,8 +109,8 @@ def test_t3_one_user_leaves_streams_to_others_and_slow_ones_take_little(start):
     wait_until(lambda: ask(node, since(0, until=a), **QUERY)[1] == "", "their places to be free")
 
 
-def test_quiet_streams_hear_how_far_the_node_is_and_that_it_stops(start):
-    node = start("-http-stall-timeout", "50ms")
+def test_quiet_streams_hear_how_far_the_node_is_and_that_it_stops(start, clock):
+    node = start("-http-stall-timeout", "1h")
     a = written(node, "CREATE TABLE t(x)")
     with Peer(node, hello()) as quiet, Peer(node, hello()) as slow:
         for c, message in ((quiet, field(5, "other")), (slow, b"")):
@@ -118,7 +118,9 @@ def test_quiet_streams_hear_how_far_the_node_is_and_that_it_stops(start):
             assert c.until(p.MESSAGE)[3] == field(2, a)
         b = written(node, many(2000))
         wait_until(lambda: quiet.until(p.MESSAGE)[3] == field(2, b), "a sign of life")
-        assert b"not taken in time" in slow.until(p.END)[3]
+        # Each ping also keeps its connection alive across the next jump.
+        ends = clock.advance_until(lambda: quiet.ends_so_far() + slow.ends_so_far(), "the end of the slow stream")
+        assert len(ends) == 1 and b"not taken in time" in ends[0] and not quiet.ends_so_far()
         quiet.call(p.SERVICE_DATABASE, p.CHANGES, SNAPSHOT, **QUERY)
         wait_until(lambda: quiet.until(p.MESSAGE)[2] == 2, "the snapshot to begin")
         node.stop()

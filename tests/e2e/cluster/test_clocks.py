@@ -3,40 +3,20 @@ makes answers be forgotten."""
 import json
 import os
 import re
-import struct
-import subprocess
 import time
 
 import pytest
 
-from conftest import E2E, wait_until
+from conftest import wait_until
 from test_history import Backup, Model
+from wrong_clock import Clock
 
 YEAR = 365 * 24 * 3600
 
 
 @pytest.fixture(scope="session")
-def library(tmp_path_factory):
-    path = str(tmp_path_factory.mktemp("clock") / "wrong_clock.so")
-    source = os.path.join(E2E, "wrong_clock.c")
-    subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-D_GNU_SOURCE", "-o", path, source, "-ldl"], check=True)
-    return path
-
-
-class Clock:
-    """One node's."""
-
-    def __init__(self, library, path):
-        self.library, self.path = library, path
-        with open(path, "wb") as f:
-            f.write(bytes(8))
-
-    def env(self):
-        return dict(os.environ, LD_PRELOAD=self.library, WRONG_CLOCK=self.path)
-
-    def ahead(self, seconds):
-        with open(self.path, "r+b") as f:
-            f.write(struct.pack("=q", seconds * 10**9))
+def library(clock_library):
+    return clock_library
 
 
 @pytest.fixture

@@ -16,6 +16,7 @@ import peer as p
 from conftest import PATIENCE, basic, wait_until
 from peer import Peer, Thief, field, hello, node_part, prove, statements
 from test_strangers_on_the_raft_port import as_member, raft, raft_message, reader_keys
+from wrong_clock import HOUR, NEVER
 
 
 @pytest.fixture
@@ -53,11 +54,6 @@ def login(node, user):
     return c, who
 
 
-def ends_so_far(c):
-    c.send(p.frame(p.PING, bytes(8)))
-    return list(iter(lambda: (f := c.until(p.END, p.PONG))[0] == p.END and f[3], False))
-
-
 def end_of(c):
     """Pings are answered meanwhile."""
     since = time.monotonic()
@@ -80,11 +76,11 @@ def test_t3_a_user_has_only_so_many_files_on_the_raft_port(start, user, method, 
     with c:
         for _ in range(100):
             c.call(p.SERVICE_DATABASE, method, message, how, **who)
-        ends = [end_of(c) for _ in range(100 - most)] + ends_so_far(c)
+        ends = [end_of(c) for _ in range(100 - most)] + c.ends_so_far()
         assert len(ends) == 100 - most and all(b"too many" in end for end in ends)
         with Peer(node, hello(p.BULK)) as other:
             other.call(p.SERVICE_DATABASE, method, message, how, user="all", password="all")
-            assert not any(b"too many" in end for end in ends_so_far(other))
+            assert not any(b"too many" in end for end in other.ends_so_far())
     if method == p.SCRIPT:
         node.kill()
 
@@ -108,24 +104,25 @@ def test_t3_a_user_has_only_so_many_files_on_the_http_port(start, method, target
 
 
 @pytest.mark.parametrize("more", [0, p.MORE], ids=["messages", "parts"])
-def test_t3_a_byte_now_and_then_keeps_no_load(start, more):
-    c, who = login(start("-http-stall-timeout", "500ms"), "load")
+def test_t3_a_byte_now_and_then_keeps_no_load(start, clock, more):
+    c, who = login(start("-http-stall-timeout", "1h"), "load")
     stream = c.call(p.SERVICE_DATABASE, p.LOAD, how=0, **who)
 
     def trickle():
         c.send(p.frame(p.MESSAGE, field(1, "x"), more, stream))
-        return ends_so_far(c)
-    assert b"too little" in wait_until(trickle, "the end of the load", pause=0.05)[0]
+        return c.ends_so_far()
+    assert b"too little" in clock.advance_until(trickle, "the end of the load", step=HOUR // 10)[0]
 
 
 @pytest.mark.parametrize("user,method,message", [
     ("backup", p.BACKUP, b""),
     ("query", p.QUERY, statements("SELECT zeroblob(100000) FROM (VALUES(1), (2), (3))")),
     ("query", p.QUERY, statements(ENDLESS.replace("count(*)", "i")))], ids=["backup", "results", "read"])
-def test_t3_what_is_not_taken_on_the_raft_port_ends(start, auth, user, method, message):
-    c, who = login(fill(start()).restart(*auth, "-http-stall-timeout", "200ms"), user)  # not for our own request
+def test_t3_what_is_not_taken_on_the_raft_port_ends(start, clock, user, method, message):
+    c, who = login(fill(start("-http-stall-timeout", "1h", "-db-max-read-time", NEVER)), user)
     c.call(p.SERVICE_DATABASE, method, message, **who)
-    assert b"not taken in time" in end_of(c)
+    assert c.until(p.MESSAGE)
+    assert b"not taken in time" in clock.advance_until(c.ends_so_far, "the end of the call")[0]
 
 
 def test_t3_a_user_leaves_connections_to_others(start):

@@ -1,4 +1,5 @@
 """Clients that mean harm: each is turned away, and others are served meanwhile and afterwards."""
+import contextlib
 import itertools
 import json
 import os
@@ -11,13 +12,22 @@ import urllib.parse
 import pytest
 
 import frames
-from conftest import SANITIZED, basic, exchange, read_all, retry_while_closed, wait_until
+from conftest import SANITIZED, basic, is_closed, read_all, wait_until
 from frames import (CONTINUATION, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, RST_STREAM, SETTINGS, WINDOW_UPDATE, Client,
                     frame)
+from wrong_clock import HOUR, NEVER
 
 
 def fine(node):
     assert node.get("/db/query?q=SELECT%201").results == [{"columns": ["1"], "types": ["integer"], "values": [[1]]}]
+
+
+def is_refused(s, data):
+    try:
+        s.sendall(data)
+        return False
+    except ConnectionError:
+        return True
 
 
 GET = b"GET /readyz?noleader HTTP/1.1\r\nHost: x\r\n"
@@ -119,31 +129,42 @@ def test_a_pipeline_without_end(running_node):
     assert at == sorted(at)
 
 
-def test_slow_clients_are_cut_off(node):
-    node.start("-http-header-timeout", "300ms", "-http-stall-timeout", "300ms", "-http-idle-timeout", "300ms")
-    for begun in (b"", b"GET / HT", GET + b"X: y\r\n", POST + b"Content-Length: 100\r\n\r\n[",
-                  POST + b"Transfer-Encoding: chunked\r\n\r\n5\r\n12", frames.PREFACE[:10],
-                  frames.PREFACE + frame(SETTINGS), frames.PREFACE + frame(SETTINGS) + frame(HEADERS, 0, 1, b"\x82"),
-                  frames.PREFACE + frame(SETTINGS) + frame(HEADERS, END_HEADERS, 1,
-                                                           frames.request("/db/query", "POST"))):
-        with retry_while_closed(lambda: socket.create_connection(("127.0.0.1", node.http), 60)) as s:
-            exchange(s, begun)
-        retry_while_closed(lambda: fine(node))
+H2 = frames.PREFACE + frame(SETTINGS)
+UNFINISHED = {
+    "header": [b"GET / HT", GET + b"X: y\r\n", frames.PREFACE[:10], H2 + frame(HEADERS, 0, 1, b"\x82")],
+    "idle": [b"", H2],
+    "stall": [POST + b"Content-Length: 100\r\n\r\n[", POST + b"Transfer-Encoding: chunked\r\n\r\n5\r\n12",
+              H2 + frame(HEADERS, END_HEADERS, 1, frames.request("/db/query", "POST"))]}
 
 
-def test_headers_that_drip_do_not_keep_a_connection(node):
+def only_timeout(name):
+    """Flags that make this HTTP timeout an hour, and keep the others from expiring."""
+    return ["-http-%s-timeout=%s" % (other, "1h" if other == name else NEVER) for other in UNFINISHED]
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize("timeout", UNFINISHED)
+def test_slow_clients_are_cut_off(node, clock, timeout):
+    node.start(*only_timeout(timeout))
+    with contextlib.ExitStack() as stack:
+        clients = []
+        for begun in UNFINISHED[timeout]:
+            clients.append(stack.enter_context(socket.create_connection(("127.0.0.1", node.http), 60)))
+            clients[-1].sendall(begun)
+        clock.advance(HOUR // 2)
+        fine(node)
+        assert not any(map(is_closed, clients))
+        clock.advance_until(lambda: all(map(is_closed, clients)), "the end of the connections")
+    fine(node)
+
+
+def test_headers_that_drip_do_not_keep_a_connection(node, clock):
     """Each byte is progress, but the time for all of them is limited."""
-    node.start("-http-header-timeout", "500ms")
+    node.start(*only_timeout("header"))
     lines = itertools.chain([GET], itertools.repeat(b"X: y\r\n"))
-    with retry_while_closed(lambda: socket.create_connection(("127.0.0.1", node.http), 60)) as s:
-        def refused():
-            try:
-                s.sendall(next(lines))
-                return False
-            except OSError:
-                return True
-        wait_until(refused, "the end of the connection", pause=0.02)
-    retry_while_closed(lambda: fine(node))
+    with socket.create_connection(("127.0.0.1", node.http), 60) as s:
+        clock.advance_until(lambda: is_refused(s, next(lines)), "the end of the connection", step=HOUR // 6)
+    fine(node)
 
 
 # --- HTTP/2 -------------------------------------------------------------------------------
@@ -377,27 +398,21 @@ def test_t3_many_requests_in_a_connection_leave_memory_to_others(shared):
 
 
 @pytest.mark.exhaustive
-def test_t3_a_body_that_comes_too_slowly_is_ended(node):
+def test_t3_a_body_that_comes_too_slowly_is_ended(node, clock):
     """A byte now and then is not enough; a slow line is."""
-    node.start("-http-stall-timeout", "1s")
+    node.start(*only_timeout("stall"), "-cpus", "1")  # one HTTP thread, which fine() then waits for
     with socket.create_connection(("127.0.0.1", node.http), 60) as s, \
             socket.create_connection(("127.0.0.1", node.http), 60) as honest:
         s.sendall(POST + b"Content-Length: 1000000\r\n\r\n[")
         body = b'["SELECT 1"' + b" " * 999988 + b"]"
         honest.sendall(POST + b"Content-Length: 1000000\r\n\r\n")
-
-        def ended():
-            try:
-                s.sendall(b" ")
-                return False
-            except OSError:
-                return True
-        for i in range(0, len(body), 25000):  # for four seconds
+        for i in range(0, len(body), 25000):  # for four hours
+            clock.advance(HOUR // 10)
+            fine(node)
             honest.sendall(body[i:i + 25000])
-            select.select([], [], [], 0.1)
-            ended()
-        assert ended()
+            is_refused(s, b" ")
         assert honest.recv(4096).startswith(b"HTTP/1.1 200 ")
+        wait_until(lambda: is_refused(s, b" "), "the end of the slow request")
 
 
 @pytest.mark.exhaustive

@@ -1,5 +1,6 @@
 """TLS on both ports: who is let in, what is said to the others, certificates that change."""
 import concurrent.futures
+import contextlib
 import os
 import signal
 import socket
@@ -10,7 +11,8 @@ import threading
 import pytest
 
 from certificates import Authority, openssl, self_signed
-from conftest import PATIENCE, RQLITE, exchange, read_all, retry_while_closed, run, wait_until
+from conftest import PATIENCE, RQLITE, exchange, is_closed, read_all, run, wait_until
+from wrong_clock import NEVER
 
 REFUSED = (OSError, ssl.SSLError)
 
@@ -172,12 +174,18 @@ def test_stalled_handshakes_keep_nobody_waiting(https):
     https.stop()  # and it ends in order
 
 
-def test_a_handshake_has_the_time_of_a_header(https):
-    https.restart(*https.flags, "-http-header-timeout", "200ms")
+def test_a_handshake_has_the_time_of_a_header(node, ca, clock):
+    start(node, ca.context(), *http_flags(ca.issue("server")),
+          "-http-header-timeout", "1h", "-http-idle-timeout", NEVER, "-http-stall-timeout", NEVER)
     hello = b"\x16\x03\x01\x02\x00\x01"
-    for said in (b"", hello[:1], hello):
-        assert retry_while_closed(lambda said=said: https.raw(said)) == b""
-    assert retry_while_closed(lambda: https.one("SELECT 1")) == 1
+    with contextlib.ExitStack() as stack:
+        clients = []
+        for said in (b"", hello[:1], hello):
+            clients.append(stack.enter_context(socket.create_connection(("127.0.0.1", node.http), PATIENCE)))
+            clients[-1].sendall(said)
+        clock.advance_until(lambda: all(map(is_closed, clients)), "the end of the connections")
+        assert [read_all(s) for s in clients] == [b""] * 3
+    assert node.one("SELECT 1") == 1
 
 
 def test_tls_at_the_clear_port_is_closed(node):

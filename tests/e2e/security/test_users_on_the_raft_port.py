@@ -130,9 +130,9 @@ class Load:
         return self.c.until(p.END)[3].decode("utf-8", "replace")
 
 
-def test_t3_a_load_leaves_room_on_the_disk(start):
+def test_t3_a_load_leaves_room_on_the_disk(start, clock):
     """As one that comes by HTTP does."""
-    node = start("-http-max-load-bytes", str(1 << 20), "-http-stall-timeout", "2s")
+    node = start("-http-max-load-bytes", str(1 << 20), "-http-stall-timeout", "1h")
     load = Load(node)
     load.send(bytes(600000))
     load.c.until(p.WINDOW)
@@ -146,7 +146,7 @@ def test_t3_a_load_leaves_room_on_the_disk(start):
     first.c.until(p.WINDOW)
     second.send(bytes(700000))
     assert "too many large files are being uploaded" in second.refusal()
-    assert "nothing more came of the file" in first.refusal()
+    assert b"nothing more came of the file" in clock.advance_until(first.c.ends_so_far, "the end of the load")[0]
     assert node.post("/db/load", "CREATE TABLE t(x);").status == 200
 
 
