@@ -1,0 +1,55 @@
+# This workflow passes actionlint, but has not run on a host. See "CI" in tests/README.md.
+name: test
+
+on:
+  pull_request:
+  schedule:
+    - cron: "17 3 * * 0"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  quick:
+    if: github.event_name == 'pull_request'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: debian:13
+      options: --init
+    steps:
+      - run: apt-get update && apt-get install -y make curl sqlite3 git ca-certificates
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: make test
+
+  weekly:
+    if: github.event_name != 'pull_request'
+    strategy:
+      fail-fast: false
+      matrix:
+        command: [.ci/run, make test-release]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    container:
+      image: debian:13
+      options: --init --privileged # tests create namespaces and mount loop devices
+    steps:
+      - run: apt-get update && apt-get install -y make curl sqlite3 git ca-certificates
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the upgrade tests build earlier releases
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.25"
+          cache: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: ${{ matrix.command }}
