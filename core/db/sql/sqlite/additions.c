@@ -7,14 +7,6 @@
  */
 #include "core/db/sql/corrections.h"
 
-bool corrections_take_addition(sqlite3 *db)
-{
-    bool met = db->met_addition;
-
-    db->met_addition = 0;
-    return met;
-}
-
 static bool additions_are_on(sqlite3 *db)
 {
     db->met_addition = 1;

@@ -31,6 +31,14 @@ void corrections_store_function_version(sqlite3 *db, uint32_t rules)
     db->function_version = (u8)rules;
 }
 
+bool corrections_take_addition(sqlite3 *db)
+{
+    bool met = db->met_addition; /* set by additions.c */
+
+    db->met_addition = 0;
+    return met;
+}
+
 /* Each correction names the first version that has it, which must be an unreleased one. */
 static inline bool corrections_since(const sqlite3 *db, unsigned version)
 {

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "core/base/zone.h"
 #include "core/fsm/apply/command.h"
 #include "core/fsm/request/request.h"
 #include "core/base/pb.h"
@@ -36,6 +37,42 @@ static struct blob *packed(void)
     x.n_statements = 1;
     x.transaction = true;
     return pb_pack(&x.base, REQUEST_SPARE);
+}
+
+static void the_last_seal_decides_the_key_and_the_zone(void **state)
+{
+    struct zone zone, decoded;
+    struct db_context context = {.rules = DB_RULES, .random_key = {{1}}, .zone = &zone};
+    struct blob *b = packed();
+    struct arena a = {0};
+    struct command c;
+
+    (void)state;
+    assert_int_equal(zone_sample(&zone, "Europe/Berlin", NULL), ERR_OK);
+    command_seal(b, &context);
+    assert_int_equal(command_decode(&c, &a, COMMAND_EXECUTE, b, NULL), ERR_OK);
+    assert_true(c.random_key.bytes[0] == 1 && c.zone.len == 1);
+
+    struct blob *with_table = command_with_zone(b, &context);
+    assert_int_equal(command_decode(&c, &a, COMMAND_EXECUTE, with_table, NULL), ERR_OK);
+    assert_true(zone_decode(&decoded, c.zone.data, c.zone.len) &&
+                zone_equals(&decoded, &zone));
+
+    /* As if a client had sent those fields. */
+    struct blob *again = blob_new(with_table->len + REQUEST_SPARE);
+    memcpy(again->data, with_table->data, again->len = with_table->len);
+    command_seal(again, &(struct db_context){.rules = DB_RULES, .random_key = {{2}}});
+    assert_int_equal(command_decode(&c, &a, COMMAND_EXECUTE, again, NULL), ERR_OK);
+    assert_true(c.random_key.bytes[0] == 2 && c.zone.len == 0);
+
+    again->len = with_table->len;
+    command_seal(again, &(struct db_context){.rules = DB_RULES_KEYED_RANDOM - 1});
+    assert_int_equal(command_decode(&c, &a, COMMAND_EXECUTE, again, NULL), ERR_OK);
+    assert_true(!keystream_is_key(c.random_key) && c.zone.len == 0);
+    arena_fini(&a);
+    blob_unref(again);
+    blob_unref(with_table);
+    blob_unref(b);
 }
 
 static void context_appended_to_a_packed_request_is_decoded_with_it(void **state)
@@ -297,6 +334,7 @@ static void a_db_timeout_becomes_a_budget_that_is_never_zero(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_last_seal_decides_the_key_and_the_zone),
         cmocka_unit_test(context_appended_to_a_packed_request_is_decoded_with_it),
         cmocka_unit_test(e7_an_entry_of_older_rules_tells_nothing_of_foreign_keys),
         cmocka_unit_test(

@@ -193,9 +193,39 @@ static void test_the_packed_format_is_frozen(void **state)
 
     (void)state;
     step_list_add(&list, 1, &(struct db_stmt){.params = PARAMS, .n_params = 5},
-                  &(struct db_step){2, 3, 4, 9, 5, DB_TABLES_ALL, 6, IDS + 2, 1});
+                  &(struct db_step){2, 3, 4, {{0}}, 9, 5, DB_TABLES_ALL, 6, IDS + 2, 1});
     assert_int_equal(list.bytes.len, sizeof bytes - 1);
     assert_memory_equal(list.bytes.data, bytes, sizeof bytes - 1);
+    buf_fini(&list.bytes);
+}
+
+static void test_a_random_key_is_recorded_only_when_it_changes(void **state)
+{
+    enum { STEPS = 4, PLAIN_BYTES = 9, HOW_BYTES = 2 };
+    static const uint8_t keys[STEPS] = {7, 7, 7, 8};
+    const struct db_stmt in = {0};
+    struct step_list list = {0};
+
+    (void)state;
+    for (size_t i = 0; i < STEPS; i++)
+        step_list_add(&list, 0, &in, &(struct db_step){.random_key = {{[15] = keys[i]}}});
+    assert_int_equal(list.bytes.len,
+                     STEPS * PLAIN_BYTES + 3 * HOW_BYTES + 2 * KEYSTREAM_KEY_BYTES);
+
+    for (size_t cut = 0; cut < 2; cut++) {
+        const struct db_told told = {.n = 1,
+                                     .n_repeats = STEPS - 1,
+                                     .packed = list.bytes.data,
+                                     .packed_len = list.bytes.len - cut};
+        struct step_cursor c = {.told = &told, .stmts = &in};
+
+        while (step_list_next(&c)) {
+            assert_int_equal(c.step.random_key.bytes[15], keys[c.n_read - 1]);
+            assert_int_equal(c.step.how, 0);
+        }
+        assert_int_equal(c.error, cut ? ERR_CORRUPT : ERR_OK);
+        step_list_close(&c);
+    }
     buf_fini(&list.bytes);
 }
 
@@ -225,6 +255,7 @@ int main(void)
         cmocka_unit_test(test_both_formats_give_the_same_steps),
         cmocka_unit_test(test_malformed_packed_steps_are_rejected),
         cmocka_unit_test(test_the_packed_format_is_frozen),
+        cmocka_unit_test(test_a_random_key_is_recorded_only_when_it_changes),
         cmocka_unit_test(test_tokens_have_decimal_numbers),
     };
 
