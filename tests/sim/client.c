@@ -364,6 +364,12 @@ static const char *const setup_sql[] = {
     "CREATE TABLE IF NOT EXISTS parents(id INTEGER PRIMARY KEY)",
     "CREATE TABLE IF NOT EXISTS children(id REFERENCES parents ON DELETE CASCADE)"};
 
+/* Precedes those if the hosts have a time zone. A write in UTC fails. */
+static const char zoned_sql[] =
+    "CREATE TABLE IF NOT EXISTS ops(seq INTEGER PRIMARY KEY, id INTEGER, key INTEGER, "
+    "pad INTEGER, r INTEGER DEFAULT (random()), "
+    "t TEXT DEFAULT (unixepoch(0,'unixepoch','localtime')) CHECK(t <> '0'))";
+
 /* For transactions.c.  Most are without rowids: an id that the SQL chooses, and that is told,
  * would make all of them conflict. */
 static const char cells_sql[] =
@@ -452,6 +458,8 @@ static void ask_write(struct asked *a, struct op *o)
 
     x.statements = arena_calloc(&a->arena, 8, sizeof *x.statements);
     x.transaction = o->kind == OP_COUNT;
+    if (o->kind == OP_SETUP && settings_zone(a->w, 0))
+        x.statements[x.n_statements++] = statement(&a->arena, zoned_sql, 0);
     if (o->kind == OP_SETUP)
         for (size_t i = 0; i < (a->w->c.foreign_keys ? 5 : 3); i++)
             x.statements[x.n_statements++] = statement(&a->arena, setup_sql[i], 0);

@@ -168,6 +168,7 @@ static enum err open_node(struct host *h, struct why *why)
         .version = "sim",
         .non_voter = h->non_voter,
         .foreign_keys = settings_fk(h),
+        .zone = settings_zone(w, (unsigned)h->number),
         .write_time_ns = w->c.wrong ? (int64_t)LIMIT_MS * MS * 1000 * h->number : -1,
         .heartbeat_ms = HEARTBEAT_MS,
         .election_ms = HEARTBEAT_MS,

@@ -6,6 +6,7 @@
  */
 #include <string.h>
 
+#include "core/base/zone.h"
 #include "tests/sim/sim.h"
 
 enum { OTHERWISE_IN = 15, BACK_IN = 60, REAP_MS = 1000 };
@@ -54,6 +55,16 @@ struct character settings_of(struct sim *w)
 bool settings_fk(const struct host *h)
 {
     return h->w->c.foreign_keys && !h->otherwise;
+}
+
+const struct zone *settings_zone(const struct sim *w, unsigned host)
+{
+    static const struct zone zones[] = {{11, {ZONE_FORMAT, 'Z', 0, 0, 0, 0, 0, 1}},
+                                        {11, {ZONE_FORMAT, 'Z', 0, 0, 0, 0, 0, 2}}};
+    bool has_zone = !w->story && !w->plain && !w->c.read_leases && w->seed >= 1000 &&
+                    (w->seed % 10 == 0 || w->seed % 10 == 9);
+
+    return has_zone ? &zones[host % 2] : NULL;
 }
 
 static void start_otherwise(struct host *h, bool otherwise)

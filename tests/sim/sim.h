@@ -526,6 +526,8 @@ void handovers_on_transfer(struct host *leader); /* it has just begun one */
 void settings_init(struct sim *w);           /* once the run has its character */
 struct character settings_of(struct sim *w); /* for a node that starts */
 bool settings_fk(const struct host *h);
+/* NULL in most runs. Hosts have different tables under one name. */
+const struct zone *settings_zone(const struct sim *w, unsigned host);
 void settings_chaos(struct sim *w);
 void settings_calm(struct sim *w); /* all have the same again */
 

@@ -83,7 +83,7 @@ enum { STEPS = 4 };
 
 static struct db_step step_at(size_t i)
 {
-    return (struct db_step){i % 2, 9 - i, i << 62, ~i, 300, 0 - i, i / 2, IDS, i};
+    return (struct db_step){i % 2, 9 - i, i << 62, {{0}}, ~i, 300, 0 - i, i / 2, IDS, i};
 }
 
 /* Alternates between two statements. */
@@ -201,7 +201,7 @@ static void test_the_packed_format_is_frozen(void **state)
 
 static void test_a_random_key_is_recorded_only_when_it_changes(void **state)
 {
-    enum { STEPS = 4, PLAIN_BYTES = 9, HOW_BYTES = 2 };
+    enum { PLAIN_BYTES = 9, HOW_BYTES = 2 };
     static const uint8_t keys[STEPS] = {7, 7, 7, 8};
     const struct db_stmt in = {0};
     struct step_list list = {0};
