@@ -101,6 +101,39 @@ def test_regexp_match_works_unless_the_program_has_its_own_function(engine):
         assert connection.execute(matches).one() == (False, False, True)
 
 
+@pytest.mark.parametrize("count", [2, -1])
+def test_regexp_function_of_a_creator_is_kept(node, count):
+    def connect():
+        db = rqlited.connect(hosts(node))
+        db.create_function("regexp", count, lambda *_: 7)
+        return db
+
+    node.start()
+    with sa.create_engine("rqlited://", creator=connect, poolclass=sa.NullPool).connect() as connection:
+        assert connection.exec_driver_sql("SELECT 'a' REGEXP 'b'").scalar() == 7
+
+
+def test_column_named_regexp_is_no_application_function(engine, node):
+    node.execute("CREATE TABLE rule (regexp TEXT)")
+    with engine.connect() as connection:
+        connection.exec_driver_sql("INSERT INTO rule (regexp) VALUES (?)", [("a",), ("b",)])
+        assert connection.connection.dbapi_connection._session.functions is None  # they would disable streaming and batches
+        update = sa.text("UPDATE rule SET regexp = regexp || 'x' WHERE regexp REGEXP :pattern")
+        assert connection.execute(update, [{"pattern": "^a"}, {"pattern": "x"}]).rowcount == 2
+        connection.commit()
+    assert node.query("SELECT * FROM rule") == [["axx"], ["b"]]
+
+
+def test_regexp_match_works_in_asyncio_and_in_a_stream(node):
+    async def main():
+        engine = create_async_engine(f"rqlited://{hosts(node.start())}")
+        async with engine.connect() as connection:
+            assert await (await connection.stream(sa.select(sa.literal("abc").regexp_match("^a")))).all() == [(True,)]
+        await engine.dispose()
+
+    asyncio.run(main())
+
+
 def test_user_who_may_only_write_can_connect(node, directory):
     address, _, options = start_secure(node, directory).partition("?")
     engine = sa.create_engine(f"rqlited://execute:p%40ss@{address}?{options}")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from contextlib import suppress
 from typing import Any, Callable, Coroutine
 
 from sqlalchemy import event, exc, pool, util
@@ -34,10 +33,15 @@ def _regexp(pattern: str, text: str | None) -> bool | None:
     return None if text is None else bool(re.search(pattern, text))
 
 
-def _register_regexp(dbapi_connection: rqlited.Connection) -> None:
-    """Skipped if an extension provides REGEXP, or if the user may not query."""
-    with suppress(rqlited.NotSupportedError, rqlited.AccessDenied):
-        dbapi_connection.create_function("regexp", 2, _regexp, deterministic=True)
+def _with_regexp(cursor: rqlited.Cursor, execute: Callable[..., object], *arguments: Any) -> None:
+    """Register REGEXP only when a statement has failed without it, so that the program's or an extension's function wins."""
+    try:
+        execute(*arguments)
+    except rqlited.OperationalError as error:
+        if str(error).lower() != "no such function: regexp":
+            raise
+        cursor.connection.create_function("regexp", 2, _regexp, deterministic=True)
+        execute(*arguments)
 
 
 class Dialect(SQLiteDialect):
@@ -73,8 +77,14 @@ class Dialect(SQLiteDialect):
         hosts += util.to_list(options.pop("host", []))
         return [hosts or "localhost"], options
 
-    def on_connect(self) -> Callable[[Any], None]:
-        return _register_regexp
+    def do_execute(self, cursor: Any, statement: str, parameters: Any, context: Any = None) -> None:
+        _with_regexp(cursor, cursor.execute, statement, parameters)
+
+    def do_execute_no_params(self, cursor: Any, statement: str, context: Any = None) -> None:
+        _with_regexp(cursor, cursor.execute, statement)
+
+    def do_executemany(self, cursor: Any, statement: str, parameters: Any, context: Any = None) -> None:
+        _with_regexp(cursor, cursor.executemany, statement, parameters)
 
     def _get_server_version_info(self, connection: Any) -> tuple[int, ...]:
         return rqlited.sqlite_version_info
