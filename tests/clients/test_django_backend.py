@@ -41,6 +41,10 @@ def test_aggregates_equal_those_on_a_file(django, node):
     django.run(PROGRAMS / "same_as_file.py", url(node.start()), "aggregates")
 
 
+def test_defaults_and_introspection_equal_those_on_a_file(django, node):
+    django.run(PROGRAMS / "same_as_file.py", url(node.start()), "schema")
+
+
 @pytest.mark.soak
 def test_date_lookups_work_on_a_million_rows(django, node):
     print(django.run(PROGRAMS / "same_as_file.py", url(node.start()), "measure", "1000000", str(node.process.pid), timeout=5 * PATIENCE))
@@ -92,6 +96,37 @@ def test_cluster_of_another_alias_is_refused(django, production, make_node):
     assert not empty.query(TABLES)
 
 
+@pytest.mark.parametrize("runner", [("django", "test", "--noinput", "shop.mistakes.PlainTests", "shop.mistakes.MirrorTests"),
+                                    ("unittest", "shop.checks")], ids=lambda runner: runner[0])
+def test_tests_cannot_write_to_an_alias_that_was_not_redirected(django, production, node, runner):
+    databases = {"default": {"NAME": url(production), "TEST": {"NAME": url(node.start())}},
+                 "replica": {"NAME": url(production), "TEST": {"MIRROR": "default"}}}
+    program = f"import django, runpy; django.setup(); runpy.run_module({runner[0]!r}, run_name='__main__')"
+    output = django.run("-c", program, *runner[1:], DJANGO_SETTINGS_MODULE="shop_settings", DATABASES=json.dumps(databases), status=1)
+    assert "a test tried to write to the cluster of NAME" in output and "FAILED (errors=2)" in output
+
+
+def test_mirror_that_connected_early_reads_the_test_cluster(django, production, node):
+    databases = {"default": {"NAME": url(production), "TEST": {"NAME": url(node.start())}},
+                 "replica": {"NAME": url(production), "TEST": {"MIRROR": "default"}}}
+    program = ("from django.test.utils import setup_databases; from shop.models import Order; orders = Order.objects.using('replica'); "
+               "print([orders.count(), setup_databases(0, False) and orders.count()])")
+    assert "[1, 0]" in manage(django, databases, "shell", "-c", program)
+
+
+def test_writes_work_again_after_the_test_environment(django, node):
+    program = """
+from django.db import connection
+from django.test import utils
+utils.setup_test_environment()
+connection.cursor().execute("SELECT 1")
+utils.teardown_test_environment()
+connection.cursor().execute("CREATE TABLE t(v)")
+"""
+    manage(django, {"default": {"NAME": url(node.start())}}, "shell", "-c", program)
+    assert node.query(TABLES) == [["t"]]
+
+
 def test_copy_of_a_test_database_is_refused(django, production, make_node):
     kept, copy = make_node().start(), make_node().start()
     run_tests(django, url(production), url(kept), "--keepdb")
@@ -138,3 +173,4 @@ def test_parallel_tests_are_refused(django, production, node):
     databases = {"default": {"NAME": url(production), "TEST": {"NAME": url(node.start())}}}
     program = "from django.test.utils import setup_databases; setup_databases(0, False, parallel=2)"
     assert "cannot run in parallel" in manage(django, databases, "shell", "-c", program, status=1)
+    assert "pytest without -n" in run_tests(django, url(production), url(node) + "_gw0", "--noinput", status=1)

@@ -100,6 +100,30 @@ def check_aggregates():
         assert set(windows) == set(Order.objects.using("file").values_list("batch").annotate(StdDev(field)))
 
 
+def check_schema():
+    class Coupon(models.Model):
+        day = models.DateField(db_default=functions.TruncDate(models.Value(datetime(2023, 5, 6, 23, tzinfo=fixed.utc)),
+                                                              tzinfo=zoneinfo.ZoneInfo("Asia/Kolkata")))
+        code = models.TextField(db_default=functions.Reverse(models.Value("abc")))
+        month = models.GeneratedField(expression=functions.ExtractMonth("day"), output_field=models.IntegerField(), db_persist=True)
+
+        class Meta:
+            app_label = "shop"
+            constraints = [models.CheckConstraint(condition=Q(day__quarter=2), name="spring")]
+
+    def observe(alias):
+        with connections[alias].schema_editor() as editor:
+            editor.create_model(Coupon)
+        coupons = Coupon.objects.using(alias)
+        coupons.create()
+        coupons.bulk_create([Coupon(), Coupon(code="given")])
+        with connections[alias].cursor() as cursor:
+            return list(coupons.values()), connections[alias].introspection.get_constraints(cursor, "shop_coupon")
+
+    ours, expected = map(observe, ("default", "file"))
+    assert ours == expected, (ours, expected)
+
+
 def measure_dates(rows, server_pid):
     """Print the CPU seconds of the client and the server, and those on a file, for timestamps that span three years."""
     def cpu():
@@ -123,4 +147,4 @@ def measure_dates(rows, server_pid):
             print(zone, name, json.dumps(seconds))
 
 
-{"dates": check_dates, "aggregates": check_aggregates, "measure": measure_dates}[sys.argv[2]](*sys.argv[3:])
+{"dates": check_dates, "aggregates": check_aggregates, "schema": check_schema, "measure": measure_dates}[sys.argv[2]](*sys.argv[3:])

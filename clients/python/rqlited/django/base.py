@@ -11,21 +11,24 @@ from django.utils.asyncio import async_unsafe
 
 import rqlited
 
+from .. import _sql
 from .._transport import BlockingTransport, run_blocking
 from . import compiler, operations
 from ._settings import client_options
 from .client import DatabaseClient
-from .creation import DatabaseCreation
+from .creation import DatabaseCreation, is_protected
 
 _SQLITE_LIMIT_COLUMN, _SQLITE_LIMIT_VARIABLE_NUMBER = 2, 9
+_SQLITE_READONLY = 8
 _LIMITS = {_SQLITE_LIMIT_COLUMN: 2000, _SQLITE_LIMIT_VARIABLE_NUMBER: 32766}
 
 
 class Connection(rqlited.Connection):
-    """Adds the limits by which Django sizes its batches. Lowering one affects only those batches."""
+    """Adds what the backend needs. Django sizes its batches by the limits; lowering one affects only those batches."""
 
-    def __init__(self, transport: BlockingTransport) -> None:
+    def __init__(self, transport: BlockingTransport, url: str) -> None:
         super().__init__(transport)
+        self.url, self.protected = url, False
         self._limits = dict(_LIMITS)
 
     def getlimit(self, category: int) -> int:
@@ -38,6 +41,15 @@ class Connection(rqlited.Connection):
         if limit >= 0:
             self._limits[category] = min(limit, _LIMITS[category])
         return previous
+
+    def calls_python(self, sql: str) -> bool:
+        return self._session.uses_functions(_sql.scan(sql))
+
+    def update_protection(self) -> None:
+        """Make the connection read-only for as long as tests run, unless it reaches a test cluster."""
+        if (protected := is_protected(self.url)) != self.protected:
+            self.execute(f"PRAGMA query_only = {protected:d}")
+            self.protected = protected
 
 
 class _Registrar:
@@ -57,19 +69,35 @@ class _Registrar:
 class Cursor(rqlited.Cursor):
     """Accepts Django's placeholders, %s and %(name)s."""
 
+    connection: Connection
+
     def _convert(self, sql: str, parameters: object) -> str:
         names = list(parameters) if isinstance(parameters, Mapping) else None
         return base.SQLiteCursorWrapper.convert_query(self, sql, param_names=names)
 
+    def _explain_protection(self, error: rqlited.OperationalError) -> None:
+        if self.connection.protected and getattr(error, "sqlite_errorcode", 0) == _SQLITE_READONLY:
+            error.args = ("a test tried to write to the cluster of NAME, not of TEST['NAME']; nothing was applied; "
+                          "use Django's TestCase, list this alias and any that it mirrors in `databases`, "
+                          "and run it with manage.py test or pytest-django",)
+
     def execute(self, sql: str, parameters: Any = None) -> rqlited.Cursor:
-        if parameters is None:
-            return super().execute(sql)
-        return super().execute(self._convert(sql, parameters), parameters)
+        try:
+            if parameters is None:
+                return super().execute(sql)
+            return super().execute(self._convert(sql, parameters), parameters)
+        except rqlited.OperationalError as error:
+            self._explain_protection(error)
+            raise
 
     def executemany(self, sql: str, rows: Iterable[Any]) -> rqlited.Cursor:
         rows = iter(rows)
         for first in rows:
-            return super().executemany(self._convert(sql, first), chain([first], rows))
+            try:
+                return super().executemany(self._convert(sql, first), chain([first], rows))
+            except rqlited.OperationalError as error:
+                self._explain_protection(error)
+                raise
         self.rowcount = 0
         return self
 
@@ -103,7 +131,7 @@ class DatabaseWrapper(base.DatabaseWrapper):
     def get_new_connection(self, conn_params: dict[str, Any]) -> Connection:
         transport = BlockingTransport(rqlited.Options(**conn_params))
         run_blocking(transport.connect())
-        connection = Connection(transport)
+        connection = Connection(transport, self.settings_dict["NAME"])
         try:
             _functions.register(_Registrar(connection))
             operations.register_functions(connection)
@@ -115,6 +143,7 @@ class DatabaseWrapper(base.DatabaseWrapper):
         return connection
 
     def create_cursor(self, name: str | None = None) -> rqlited.Cursor:
+        self.connection.update_protection()
         return self.connection.cursor(Cursor)
 
     def is_usable(self) -> bool:

@@ -1,12 +1,16 @@
 # SPDX-License-Identifier: MIT
-"""Aggregates that Django implements in Python. The server collects the values as JSON, and a scalar function reduces them."""
+"""Aggregates and column defaults that Django implements in Python, and that the server therefore cannot evaluate.
+
+For an aggregate, the server collects the values as JSON, and a scalar function reduces them.
+"""
 from __future__ import annotations
 
 import json
-from functools import partial
+from functools import cached_property, partial
 from typing import Any, Callable
 
-from django.db.models import Aggregate, Func, TextField, Window
+from django.db.models import Aggregate, Field, Func, Model, TextField, Window
+from django.db.models.expressions import DatabaseDefault
 from django.db.models.sql import compiler
 
 import rqlited
@@ -60,7 +64,16 @@ class SQLCompiler(compiler.SQLCompiler):
 
 
 class SQLInsertCompiler(compiler.SQLInsertCompiler, SQLCompiler):
-    pass
+    @cached_property
+    def _defaults_in_python(self) -> set[Field]:
+        self.connection.ensure_connection()
+        return {field for field in self.query.fields if hasattr(field.db_default, "resolve_expression")
+                and self.connection.connection.calls_python(self.compile(self.prepare_value(field, field.db_default))[0])}
+
+    def pre_save_val(self, field: Field, obj: Model) -> Any:
+        """Put such a default into the statement. Django 6 would omit the column, and leave the default to the server."""
+        value = super().pre_save_val(field, obj)
+        return field.db_default if isinstance(value, DatabaseDefault) and field in self._defaults_in_python else value
 
 
 class SQLDeleteCompiler(compiler.SQLDeleteCompiler, SQLCompiler):

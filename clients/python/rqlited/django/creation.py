@@ -8,13 +8,17 @@ Addresses do not show which cluster they reach, so two independent checks protec
   application_id derived from the cluster ID, so it is not valid in a copy of the database.
 
 If a NAME cannot be identified, the first check is incomplete, and only an empty cluster is accepted.
+
+Django redirects only the aliases that the tests declare. The others keep their NAME, so they are read-only during tests.
 """
 from __future__ import annotations
 
+import re
 import sys
 from contextlib import closing, contextmanager
 from dataclasses import replace
-from typing import Iterator
+from types import FrameType
+from typing import Any, Iterator
 
 from django.core.exceptions import ImproperlyConfigured
 from django.db import NotSupportedError, connections
@@ -43,6 +47,24 @@ def _mark(cluster_id: int) -> int:
     return cluster_id % (2**31 - 1) + 1
 
 
+def _tests_are_running() -> bool:
+    """Test runners set up Django's test environment. Without one, as in `python -m unittest`, only the stack shows a test case."""
+    test_cases = sys.modules.get("django.test.testcases")
+    if not test_cases:
+        return False
+    if hasattr(getattr(sys.modules.get("django.test.utils"), "_TestState", None), "saved_data"):
+        return True
+    frame: FrameType | None = sys._getframe()
+    while frame and frame.f_globals is not vars(test_cases):
+        frame = frame.f_back
+    return frame is not None
+
+
+def is_protected(url: str) -> bool:
+    """Whether a write to this URL would be that of a test, outside its test cluster."""
+    return url not in _test_urls and _tests_are_running()
+
+
 class DatabaseCreation(creation.DatabaseCreation):
     def _refusal(self, reason: str) -> ImproperlyConfigured:
         return ImproperlyConfigured(f"Refusing to use DATABASES[{self.connection.alias!r}]['TEST']['NAME'], whose tables the "
@@ -54,10 +76,16 @@ class DatabaseCreation(creation.DatabaseCreation):
     def _clone_test_db(self, suffix: str, verbosity: int, keepdb: bool = False) -> None:
         raise NotSupportedError("A cluster has one database, so tests cannot run in parallel. Use --parallel=1.")
 
+    def set_as_test_mirror(self, primary_settings_dict: dict[str, Any]) -> None:
+        self.connection.close()  # a query during an import has connected to NAME
+        super().set_as_test_mirror(primary_settings_dict)
+
     def _identify_test_cluster(self, url: str) -> int:
         """Every host counts, because a connection can fail over to any of them."""
         if not url:
             raise self._refusal("it is not set")
+        if re.search(r":\d+/?_gw\d+$", url):  # pytest-django appends the name of the worker
+            raise NotSupportedError("A cluster has one database, so tests cannot run in parallel. Run pytest without -n.")
         hosts = _identify(client_options(self.connection.settings_dict, url))
         if not all(hosts):
             raise self._refusal("one of its hosts is unreachable, or denies the permission 'query'")

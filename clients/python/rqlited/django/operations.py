@@ -73,6 +73,7 @@ def _fill(template: str, *operands: Sql) -> Sql:
         parameters.extend(values)
         return sql if match["format"] else f"({sql})"
 
+    template = template.replace(", ", ",")  # Django's introspection takes ", " in a table's definition for the end of a column
     return re.sub(r"\{(?P<index>\d?)\}|'(?P<format>%[^']*)'", replace, template), tuple(parameters)
 
 
