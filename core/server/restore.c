@@ -178,7 +178,6 @@ static enum err restore_into_directory(struct restore *r, struct logger *logger,
     o.n_extensions = node.n_extensions = extensions.n;
     if (!e) e = settings_read(&settings, &node, why);
     o.extensions_id = settings.extensions;
-    if (!e) restore_catch_signals();
     if (!e) e = replay_restore(&result, &o, why);
     catalog_fini(&listed);
     extensions_close(&extensions);
@@ -202,7 +201,8 @@ static int restore_run(struct restore *r)
     if (!e) e = restore_open_store(r, &why);
     if (!e) archive_config_warn(&r->config, r->from, logger);
     r->config.store.on_retry = restorer_log_retry;
-    r->config.store.on_retry_arg = logger;
+    r->config.store.retry_arg = logger;
+    restore_catch_signals(); /* process 1 of a container ignores them otherwise */
     if (!e) e = r->list ? restore_list(r, &why) : restore_into_directory(r, logger, &why);
     logger_free(logger);
     if (e && r->store) {

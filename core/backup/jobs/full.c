@@ -394,6 +394,8 @@ static enum err full_upload(struct uploader_round *r, struct full *f,
     }
     if (!e) e = full_name(r, f, name, why);
     if (e) return e;
+    /* Packing and retries take time, and without read-back the upload has no condition. */
+    if (!uploader_leads(r)) return why_set(why, ERR_NOTHING, "not leader");
     copy->name = name;
     e = store_replace(r->store, copy, version, made.version, why);
     copy->name = NULL;

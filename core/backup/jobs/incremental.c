@@ -722,7 +722,7 @@ static enum err incremental_round(struct uploader_round *r, struct why *why)
         else if (e != ERR_NOT_LEADER && r->bytes > 0 && !incremental_has_failed_upload(k))
             incremental_expire(k, false);
     }
-    r->fault = k->pruner.failure;
+    r->fault = pruner_fault(&k->pruner);
     if (!e && r->bytes == 0)
         metrics_add(r->chore->metrics, METRIC_uploader_num_uploads_skipped, 1);
     /* Snapshots wait for a load, which is no failure. */

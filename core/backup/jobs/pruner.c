@@ -10,12 +10,24 @@
 enum { BATCH_MAX = 1000, CANCEL_LOOK_MS = 1000 };
 #define RETRY_PAUSE_MAX_NS UINT64_C(300000000000)
 
+static void pruner_on_retry(void *arg, const struct why *failure)
+{
+    struct pruner *p = arg;
+
+    pthread_mutex_lock(&p->chore.lock);
+    p->retried = failure ? *failure : (struct why){0};
+    pthread_mutex_unlock(&p->chore.lock);
+}
+
 enum err pruner_init(struct pruner *p, const struct archive_config *config,
                      struct logger *logger, struct why *why)
 {
-    *p = (struct pruner){.name = config->name};
+    *p = (struct pruner){.name = config->name, .options = config->store};
+    p->options.on_retry = pruner_on_retry;
+    p->options.may_retry = NULL;
+    p->options.retry_arg = p;
     chore_init(&p->chore, logger, NULL);
-    return store_open(&p->store, &config->store, &p->chore.stop, why);
+    return store_open(&p->store, &p->options, &p->chore.stop, why);
 }
 
 void pruner_fini(struct pruner *p)
@@ -88,8 +100,6 @@ static void pruner_note_result(struct pruner *p)
     if (!p->failure.code) p->failing_ns = now_ns;
     p->failure = p->result;
     if (!p->failure.code) return;
-    (void)err_wrap(&p->failure, p->failure.code,
-                   "all is uploaded, but what is old cannot be removed");
     p->retry_ns = now_ns + MIN((now_ns - p->failing_ns) / 4, RETRY_PAUSE_MAX_NS);
 }
 
@@ -108,4 +118,16 @@ void pruner_collect(struct pruner *p, struct catalog *c, bool cancel)
     if (p->batch.links->removed) catalog_forget_removed(c);
     if (p->result.code != ERR_CANCELLED) pruner_note_result(p);
     catalog_fini(&p->batch);
+}
+
+struct why pruner_fault(struct pruner *p)
+{
+    pthread_mutex_lock(&p->chore.lock);
+    struct why fault = p->retried.code ? p->retried : p->failure;
+    pthread_mutex_unlock(&p->chore.lock);
+
+    if (fault.code)
+        (void)err_wrap(&fault, fault.code,
+                       "all is uploaded, but what is old cannot be removed");
+    return fault;
 }

@@ -13,15 +13,16 @@
 #include "core/node/runtime/chore.h"
 
 struct pruner {
-    struct why failure; /* of the latest batch */
-
     struct chore chore;
+    struct store_options options;
     struct store *store; /* owned */
     const char *name;
     struct catalog batch; /* in the order of deletion; the thread's while it runs, */
     struct why result;    /* as is this */
-    uint64_t failing_ns,
-        retry_ns; /* since when batches fail, and when the next may start */
+    struct why retried;   /* of a deletion that has not ended; under the chore's lock */
+    struct why failure;   /* of the latest batch */
+    uint64_t failing_ns;  /* since when batches fail */
+    uint64_t retry_ns;    /* when the next may start */
 };
 
 /* config is borrowed, and p must not move. Call pruner_fini() also after an error. */
@@ -38,5 +39,7 @@ bool pruner_start(struct pruner *p);
 /* If the batch has ended, drop the deleted objects from c, which invalidates its chains.
  * With cancel, end the batch first. */
 void pruner_collect(struct pruner *p, struct catalog *c, bool cancel);
+/* Why deletions fail; its code is ERR_OK if they do not. */
+struct why pruner_fault(struct pruner *p);
 
 #endif

@@ -77,6 +77,7 @@ enum err restorer_open_file(struct restorer **out, const char *path,
 
 void restorer_log_retry(void *logger, const struct why *failure)
 {
+    if (!failure) return;
     logger_warn(logger, "restore", "retrying a request to the store: %s", failure->text);
 }
 
@@ -94,7 +95,7 @@ enum err restorer_open(struct restorer **out, const char *path, struct logger *l
     if (r->config.mode == ARCHIVE_FULL && *r->config.until)
         return why_set(why, ERR_INVALID, "\"until\" needs \"mode\": \"incremental\"");
     r->config.store.on_retry = restorer_log_retry;
-    r->config.store.on_retry_arg = logger;
+    r->config.store.retry_arg = logger;
     e = link_parse_until(&until, r->config.until, r->config.history, why);
     if (!e) e = store_open(&r->fetch.store, &r->config.store, &r->chore.stop, why);
     if (e) return e;

@@ -37,7 +37,8 @@ struct uploader {
         uint64_t upload_ns, took_ns, index;
         uint64_t current_ns; /* what was written before it is in the store */
         uint64_t failures;   /* in a row, while it leads */
-        struct why failure;  /* also of a request that is still being retried */
+        struct why failure;
+        struct why retried; /* of a request that has not ended; no text = none */
     } last;
 };
 
@@ -47,11 +48,28 @@ static void uploader_on_retry(void *arg, const struct why *failure)
 {
     struct uploader *u = arg;
 
-    logger_warn(u->chore.logger, "uploader", "retrying a request to %s: %s", u->where,
-                failure->text);
+    if (failure)
+        logger_warn(u->chore.logger, "uploader", "retrying a request to %s: %s", u->where,
+                    failure->text);
     pthread_mutex_lock(&u->chore.lock);
-    u->last.failure = *failure;
+    u->last.retried = failure ? *failure : (struct why){0};
     pthread_mutex_unlock(&u->chore.lock);
+}
+
+bool uploader_leads(const struct uploader_round *r)
+{
+    struct node_progress p;
+
+    node_progress(r->chore->node, &p);
+    return p.leader && !p.disowned;
+}
+
+/* A full backup of a former leader could replace its successor's. */
+static bool uploader_may_retry(void *arg)
+{
+    const struct uploader *u = arg;
+
+    return u->config.mode != ARCHIVE_FULL || uploader_leads(&u->round);
 }
 
 enum err uploader_open(struct uploader **out, const char *path, struct logger *logger,
@@ -69,7 +87,8 @@ enum err uploader_open(struct uploader **out, const char *path, struct logger *l
     archive_config_warn(&u->config, path, logger);
     u->mode = u->config.mode == ARCHIVE_FULL ? &full_backups : &incremental_backups;
     u->config.store.on_retry = uploader_on_retry;
-    u->config.store.on_retry_arg = u;
+    u->config.store.may_retry = uploader_may_retry;
+    u->config.store.retry_arg = u;
     e = store_open(&u->round.store, &u->config.store, &u->chore.stop, why);
     if (!e) store_where(u->round.store, u->config.name, u->where);
     return e;
@@ -81,7 +100,7 @@ static void uploader_note(struct uploader *u, const struct why *failure)
 {
     pthread_mutex_lock(&u->chore.lock);
     u->last.failures = failure ? u->last.failures + 1 : 0;
-    u->last.failure = failure ? *failure : (struct why){0};
+    if (failure) u->last.failure = *failure;
     pthread_mutex_unlock(&u->chore.lock);
 }
 
@@ -290,11 +309,16 @@ void uploader_status(struct uploader *u, struct doc *root, struct doc *figures)
     doc_add_time(d, "last_upload_time", u->last.upload_ns / 1000000000 * 1000000000);
     doc_add_duration(d, "last_upload_duration", (int64_t)u->last.took_ns);
     doc_addf(d, "last_index", "%llu", (unsigned long long)u->last.index);
-    if (*u->last.failure.text) doc_add_text(d, "last_error", u->last.failure.text);
+    const bool retrying = *u->last.retried.text;
+    const uint64_t failures = MAX(u->last.failures, retrying);
+
+    if (failures)
+        doc_add_text(d, "last_error",
+                     retrying ? u->last.retried.text : u->last.failure.text);
     doc_add_uint(figures, "backup_success", u->last.current_ns / 1000000000);
     doc_add_uint(figures, "backup_upload", u->last.upload_ns / 1000000000);
     doc_add_real(figures, "backup_duration", (double)u->last.took_ns / 1e9);
     doc_add_uint(figures, "backup_index", u->last.index);
-    doc_add_uint(figures, "backup_failures", u->last.failures);
+    doc_add_uint(figures, "backup_failures", failures);
     pthread_mutex_unlock(&u->chore.lock);
 }

@@ -51,6 +51,8 @@ struct uploader_round {
         began_ns; /* of this round, or earlier if it completes an upload begun then */
 };
 
+/* Is this node still the one to back up? */
+bool uploader_leads(const struct uploader_round *r);
 /* The last entry that needs an upload. */
 uint64_t uploader_needed_index(const struct uploader_round *r);
 

@@ -16,12 +16,12 @@
 #include "core/base/text.h"
 
 enum {
-    FEW_TRIES =
-        3, /* then a failure is reported, or ends a request that has little chance */
+    /* After these, a failure is reported, or ends a request that has little chance. */
+    FEW_TRIES = 3,
     FIRST_PAUSE_MS = 200,
     LONGEST_PAUSE_MS = 3200,
-    FOLLOW_UP_MS =
-        2000, /* a request that fails so soon after another gave up does not wait again */
+    /* A request that fails so soon after another gave up does not wait again. */
+    FOLLOW_UP_MS = 2000,
     LOOK_MS = 20,
     VERSION_MAX = 200
 };
@@ -267,34 +267,50 @@ static uint64_t bucket_backoff_ms(unsigned tries)
     return ms - rand_entropy() % (ms / 2);
 }
 
-bool bucket_again(struct bucket *b, enum err *e, unsigned *tries, struct why *why)
+void bucket_end_retries(struct bucket *b, unsigned *tries)
+{
+    const struct store_options *o = b->store->o;
+
+    if (*tries >= FEW_TRIES && o->on_retry) o->on_retry(o->retry_arg, NULL);
+    *tries = 0;
+}
+
+/* After so many attempts, of which the last failed with the transient error *e. */
+static bool bucket_pause(struct bucket *b, enum err *e, unsigned tries, struct why *why)
 {
     const struct store *s = b->store;
     const uint64_t now_ms = clock_real_ms();
-    uint64_t end_ms, pause_ms;
+    uint64_t end_ms;
     enum err ended;
 
-    if (*e != ERR_UNREACHABLE && *e != ERR_TIMEOUT) return false;
-    /* A first attempt may have sent data for minutes, which is no silence. */
-    if (++*tries == 1 && !(*e == ERR_TIMEOUT && s->silence_ms)) b->progress_ms = now_ms;
+    /* An attempt may have sent data for minutes, which is no silence. So the first does not
+     * count, and the default limit leaves every request a few. */
+    if (tries == 1 && !(*e == ERR_TIMEOUT && s->silence_ms)) b->progress_ms = now_ms;
     end_ms = b->progress_ms + (s->silence_ms ? s->silence_ms : WEB_STALL_MS);
-    if (now_ms >= end_ms) {
+    if (now_ms >= end_ms && (s->silence_ms || tries >= FEW_TRIES)) {
         b->gave_up_ms = now_ms;
         return false;
     }
-    if (*tries >= FEW_TRIES &&
+    if (tries >= FEW_TRIES &&
         (b->misconfigured ||
          (b->gave_up_ms && b->progress_ms - b->gave_up_ms < FOLLOW_UP_MS)))
         return false;
-    if (*tries == FEW_TRIES && why && s->o->on_retry)
-        s->o->on_retry(s->o->on_retry_arg, why);
-    pause_ms = bucket_backoff_ms(*tries) + b->retry_after_ms;
-    end_ms = MIN(end_ms, now_ms + pause_ms);
+    if (tries == FEW_TRIES && why && s->o->on_retry) s->o->on_retry(s->o->retry_arg, why);
+    end_ms = MIN(end_ms, now_ms + bucket_backoff_ms(tries) + b->retry_after_ms);
     while (!(ended = store_go_on(s, NULL)) && clock_real_ms() < end_ms)
         (void)poll(NULL, 0, LOOK_MS);
+    if (ended == ERR_TIMEOUT) b->gave_up_ms = clock_real_ms();
     /* At a deadline, the store's own error says more. */
     if (ended == ERR_CANCELLED || (ended && *e == ERR_TIMEOUT)) *e = store_go_on(s, why);
-    return !ended;
+    return !ended && (!s->o->may_retry || s->o->may_retry(s->o->retry_arg));
+}
+
+bool bucket_again(struct bucket *b, enum err *e, unsigned *tries, struct why *why)
+{
+    if ((*e == ERR_UNREACHABLE || *e == ERR_TIMEOUT) && bucket_pause(b, e, ++*tries, why))
+        return true;
+    bucket_end_retries(b, tries);
+    return false;
 }
 
 enum err bucket_ask(struct bucket *b, struct bucket_call *c, struct why *why)
@@ -314,6 +330,8 @@ enum err bucket_ask(struct bucket *b, struct bucket_call *c, struct why *why)
 /* --- downloading ------------------------------------------------------------------ */
 
 struct download {
+    struct bucket *bucket;
+    unsigned tries;
     const struct store_sink *sink;
     const struct web_answer *answer;
     uint64_t given;            /* to the sink */
@@ -350,6 +368,7 @@ static enum err bucket_write(void *arg, const void *data, size_t n, struct why *
 
     d->skip -= skip;
     if (e || skip == n) return e;
+    bucket_end_retries(d->bucket, &d->tries);
     d->given += n - skip;
     e = d->sink->take(d->sink->arg, (const char *)data + skip, n - skip, why);
     d->refused = e != ERR_OK;
@@ -359,9 +378,8 @@ static enum err bucket_write(void *arg, const void *data, size_t n, struct why *
 enum err bucket_get(struct bucket *b, struct bucket_call *c,
                     const struct store_sink *sink, struct why *why)
 {
-    struct download d = {.sink = sink, .answer = &c->a};
+    struct download d = {.bucket = b, .sink = sink, .answer = &c->a};
     size_t n_headers = c->n_headers;
-    unsigned tries = 0;
     char range[48];
     enum err e;
 
@@ -378,12 +396,9 @@ enum err bucket_get(struct bucket *b, struct bucket_call *c,
         c->n_headers = n_headers;
         if (!e && before > 0 && (!d.begun || d.skip > 0))
             e = why_set(why, ERR_CONFLICT, "the object was replaced during the download");
-        if (d.given > before) {
-            tries = 0;
-            b->progress_ms = clock_real_ms();
-        }
+        if (d.given > before) b->progress_ms = clock_real_ms();
     } while (!d.refused && (d.given == 0 || *d.version) &&
-             bucket_again(b, &e, &tries, why));
+             bucket_again(b, &e, &d.tries, why));
     c->q.arg = NULL;
     return e;
 }

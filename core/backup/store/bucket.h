@@ -39,7 +39,7 @@ struct bucket {
     const char *endpoint; /* with its scheme, without a final "/"; "" = none is given */
     const char *ca_file;  /* "" = the system's CAs */
     uint64_t progress_ms; /* from which the limit on silence counts */
-    uint64_t gave_up_ms;  /* when that limit last ended a request */
+    uint64_t gave_up_ms;  /* when that limit or a deadline last ended a request */
     /* Of the latest attempt: */
     uint64_t retry_after_ms; /* the pause that its response demands */
     bool misconfigured;      /* it failed in a way that waiting is unlikely to cure */
@@ -83,8 +83,10 @@ MUST_USE enum err bucket_cannot_list(const struct bucket *b, struct why *why);
 
 /* The retry policy of all requests [backup-config#retries].  After an attempt that ended with
  * *e, pause and return true if another is due.  A stop or a deadline ends the pause, and may
- * replace *e.  *tries is 0 at first, and again after progress. */
+ * replace *e.  *tries is 0 at first. */
 bool bucket_again(struct bucket *b, enum err *e, unsigned *tries, struct why *why);
+/* After progress: reset *tries, and withdraw the report of its failures. */
+void bucket_end_retries(struct bucket *b, unsigned *tries);
 /* b->ask() until it succeeds or is given up. */
 MUST_USE enum err bucket_ask(struct bucket *b, struct bucket_call *c, struct why *why);
 /* The same for a GET whose body goes to sink. */

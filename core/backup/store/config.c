@@ -8,7 +8,6 @@
 #include "core/backup/store/config_keys.h"
 #include "core/base/fields.h"
 #include "core/base/logger.h"
-#include "core/base/text.h"
 
 enum { PART_MIN = 5 << 20, INCREMENTAL_NAME_MAX = 780, UNKNOWN_MAX = 200 };
 #define HOUR_NS INT64_C(3600000000000)
@@ -36,27 +35,22 @@ static enum err config_read_bucket(struct archive_config *c, const struct doc *s
     return e ? e : config_need(c->name, name_key, why);
 }
 
-static enum err config_read_sse(struct store_options *o, const struct doc *sub,
-                                struct why *why)
+/* Released versions ignore these keys, so an invalid value must not fail the start. */
+static void config_read_sse(struct archive_config *c, const struct doc *sub)
 {
-    const struct doc *mode = fields_get(sub, "server_side_encryption");
-    enum err e = fields_text(&o->sse_key_id, sub, "sse_kms_key_id", why);
+    const struct doc *given = fields_get(sub, "server_side_encryption");
+    const struct doc *key = fields_get(sub, "sse_kms_key_id");
+    const char *mode = fields_text_of(sub, "server_side_encryption");
+    const bool kms = strcmp(mode, "aws:kms") == 0 || strcmp(mode, "aws:kms:dsse") == 0;
 
-    if (!e && mode && !config_is_off(mode))
-        e = fields_text(&o->sse, sub, "server_side_encryption", why);
-    if (e) return e;
-    const bool kms =
-        strcmp(o->sse, "aws:kms") == 0 || strcmp(o->sse, "aws:kms:dsse") == 0;
-
-    if (*o->sse && !kms && strcmp(o->sse, "AES256") != 0)
-        return why_set(why, ERR_INVALID,
-                       "\"server_side_encryption\" must be \"AES256\", \"aws:kms\" or "
-                       "\"aws:kms:dsse\"");
-    if (*o->sse_key_id && (!kms || !text_is_plain(o->sse_key_id)))
-        return why_set(why, ERR_INVALID,
-                       "\"sse_kms_key_id\" must be one line, and needs "
-                       "\"server_side_encryption\": \"aws:kms\" or \"aws:kms:dsse\"");
-    return ERR_OK;
+    if (kms || strcmp(mode, "AES256") == 0) c->store.sse = mode;
+    if (given && !config_is_off(given) && !*c->store.sse)
+        c->sse_mistake = "\"server_side_encryption\" must be \"AES256\", \"aws:kms\" or "
+                         "\"aws:kms:dsse\"";
+    else if (key && !config_is_off(key) &&
+             (!kms || fields_text(&c->store.sse_key_id, sub, "sse_kms_key_id", NULL)))
+        c->sse_mistake = "\"sse_kms_key_id\" must be one line of text, and needs "
+                         "\"server_side_encryption\": \"aws:kms\" or \"aws:kms:dsse\"";
 }
 
 static enum err config_read_s3(struct archive_config *c, const struct doc *sub,
@@ -70,7 +64,7 @@ static enum err config_read_s3(struct archive_config *c, const struct doc *sub,
     if (!e) e = fields_text(&o->access_key_id, sub, "access_key_id", why);
     if (!e) e = fields_text(&o->secret_access_key, sub, "secret_access_key", why);
     if (!e) e = fields_bool(&o->force_path_style, sub, "force_path_style", why);
-    if (!e && o->writes) e = config_read_sse(o, sub, why);
+    if (!e && o->writes) config_read_sse(c, sub);
     if (!e) e = fields_count(&o->part_bytes, sub, "part_size", why);
     if (!e && o->part_bytes && (o->part_bytes < PART_MIN || o->part_bytes >> 32))
         e = why_set(why, ERR_INVALID, "\"part_size\" must be from 5 MiB to 4 GiB");
@@ -309,6 +303,10 @@ void archive_config_warn(const struct archive_config *c, const char *path,
     if (*c->unknown)
         logger_warn(logger, "rqlited", "%s has unknown keys, which are ignored: %s", path,
                     c->unknown);
+    if (c->sse_mistake)
+        logger_warn(logger, "rqlited",
+                    "%s: %s; it is ignored, so backups get the store's default instead",
+                    path, c->sse_mistake);
     if (!c->store.keys &&
         (fields_get(c->root, "recipients") || fields_get(c->root, "identity_file")))
         logger_warn(logger, "rqlited",

@@ -382,9 +382,9 @@ static enum err gcs_put_parts(struct gcs *g, struct bucket_call *c,
         e = gcs_put_part(g, session, p, &at, sure ? len : 0, &done, why);
         if (!e && !done && sure && at <= farthest)
             e = why_set(why, ERR_UNREACHABLE, "the upload does not get on");
-        if (!e && at > farthest) {
+        if (!e && (done || at > farthest)) {
             farthest = at;
-            tries = 0;
+            bucket_end_retries(&g->b, &tries);
         }
         if (e && !bucket_again(&g->b, &e, &tries, why)) return e;
         sure = !e;

@@ -117,7 +117,9 @@ static enum err s3_ask(struct bucket *b, struct bucket_call *c, struct why *why)
     /* Joining parts takes long, so its status is sent before its outcome is known. */
     if (c->a.status / 100 != 2 || (post && s3_has(c, "Error", &found)))
         return s3_refused(s, c, why);
-    if (post && c->q.read && !s3_has(c, "CompleteMultipartUploadResult", &found))
+    /* The AWS SDK ignores the name of the root element, so a store may use another. */
+    if (post && c->q.read && !s3_has(c, "CompleteMultipartUploadResult", &found) &&
+        !s3_has(c, "ETag", &found))
         return bucket_unconfirmed(b, why);
     return ERR_OK;
 }

@@ -47,10 +47,11 @@ struct store_options { /* "sub" of a configuration file; no text is NULL */
     bool writes;                  /* it is made, and tried */
     const struct age_keys *keys;  /* NULL: no encryption */
     bool allow_plaintext;         /* read unencrypted objects despite keys */
-    /* Called on the store's thread when a request keeps failing but is still retried.
-     * May be NULL. */
+    /* Optional, and called on the store's thread. on_retry reports a request that keeps failing
+     * but is still retried, and NULL when that is over. may_retry can forbid an attempt. */
     void (*on_retry)(void *arg, const struct why *failure);
-    void *on_retry_arg;
+    bool (*may_retry)(void *arg);
+    void *retry_arg;
 };
 
 /* Asks nobody over the network.  o and stop (may be NULL) are borrowed until store_close(). */

@@ -15,8 +15,8 @@ struct grpc_request {          /* all is borrowed for the call */
     const char *address;       /* "host:port"; no host = localhost */
     const char *method;        /* "package.Service/Method" */
     const struct web_tls *tls; /* NULL = clear text */
-    const char
-        *metadata[GRPC_METADATA_MAX]; /* as web_request's headers; the rest is NULL */
+    /* As web_request's headers; the rest is NULL. */
+    const char *metadata[GRPC_METADATA_MAX];
     const void *message;
     uint32_t message_bytes;
     uint32_t total_ms;       /* not 0; the server is told, too */

@@ -66,8 +66,8 @@ struct web_answer {
      * 2xx is cut off at answer_max. */
     struct buf body;
     struct buf headers; /* for web_header() */
-    bool
-        misconfigured; /* ERR_UNREACHABLE because of a certificate, scheme or proxy setting */
+    /* ERR_UNREACHABLE because of a certificate, scheme or proxy setting. */
+    bool misconfigured;
 };
 
 /* On ERR_OK the caller owns *out. */

@@ -13,7 +13,6 @@ from test_backups import (  # noqa: F401 (config is a fixture)
     config,
     database,
     fill,
-    last_words,
     wait_backed_up,
     wait_failure,
 )
@@ -174,12 +173,13 @@ def test_requests_that_create_an_object_ask_for_encryption(mode, algorithm, key,
     assert creating == {"PUT", "POST"}
 
 
-@pytest.mark.parametrize("sub, error", [({"server_side_encryption": "kms"}, '"server_side_encryption" must be'),
-                                        ({"server_side_encryption": "AES256", "sse_kms_key_id": "k"}, '"sse_kms_key_id" must'),
-                                        ({"sse_kms_key_id": "k"}, '"sse_kms_key_id" must')])
-def test_invalid_encryption_settings_stop_backups_but_no_restore(sub, error, s3, config, node, restore):
-    assert error in last_words(node, "-auto-backup", config(s3, sub))
-    restore(s3, sub)
+@pytest.mark.parametrize("algorithm, key, sent", [("kms", "k", None), (True, None, None), ("AES256", "k", "AES256"),
+                                                  (None, "k", None), ("aws:kms", 7, "aws:kms")])
+def test_invalid_encryption_settings_are_ignored_with_a_warning(algorithm, key, sent, s3, config, node):
+    fill(node.start("-auto-backup", config(s3, {"server_side_encryption": algorithm, "sse_kms_key_id": key})), 1)
+    wait_backed_up(node)
+    node.wait_log('"server_side_encryption" must be' if algorithm and not sent else '"sse_kms_key_id" must')
+    assert {(h.get(SSE), h.get(SSE + "-aws-kms-key-id")) for method, _, h in s3.seen if method == "PUT"} == {(sent, None)}
 
 
 # --- long listings and conditions ----------------------------------------------------------------

@@ -7,6 +7,8 @@ import json
 import os
 import random
 import re
+import signal
+import subprocess
 import threading
 import time
 from pathlib import Path
@@ -23,6 +25,7 @@ from test_backups import (
     last_words,
     metric,
     times,
+    values_in,
     wait_backed_up,
     wait_count,
     wait_failure,
@@ -220,9 +223,74 @@ def test_status_shows_a_request_that_is_being_retried(backup, node):
     model.write(node)
     wait_failure(node, "HTTP 503")
     node.wait_log("retrying a request to")
+    assert metric(node, "backup_consecutive_failures") == 1
     backup.bucket.fault = None
     wait_backed_up(node)
     assert "last_error" not in status(node) and counter(node, "num_uploads_fail") == 0
+
+
+@pytest.mark.exhaustive
+def test_status_drops_a_failure_while_its_upload_continues(backup, node):
+    def hold_read_back(q, pass_on):
+        if backup.bucket.is_download(q):
+            reading.set()
+            over.wait()
+        return refusals(q, pass_on)
+
+    settings, reading, over = write_large_table(node, backup)[1], threading.Event(), threading.Event()
+    refusals, backup.bucket.fault = times(3, is_part, refuse(503)), hold_read_back
+    node.restart("-auto-backup", backup.config(**settings))
+    assert reading.wait(conftest.PATIENCE) and "retrying a request to" in node.log()
+    shown = status(node).get("last_error"), metric(node, "backup_consecutive_failures")
+    over.set()
+    assert shown == (None, 0)
+
+
+@pytest.mark.exhaustive
+@S3_ONLY
+@pytest.mark.parametrize("method", ["HEAD", "PUT"])
+def test_a_former_leader_does_not_replace_a_newer_backup(method, backup, cluster, directory):
+    def hold(q, pass_on):
+        held.set()
+        over.wait()
+        return Answer(503, {}, b"")
+
+    def stored():
+        return values_in(backup.bucket.get(), directory)
+
+    held, over = threading.Event(), threading.Event()
+    path = backup.config(mode="full", no_read_back=True)
+    cluster.start(2, "-auto-backup", path, *conftest.CALM)
+    old, new = cluster.leader(), cluster.follower()
+    backup.bucket.fault = times(1, lambda q: q.method == method and counter(old, "num_provider_provides", "store"), hold)
+    fill(old, 1)
+    assert held.wait(conftest.PATIENCE)
+    wait_until(lambda: old.post("/leader", {"id": new.id}) and cluster.leader() is new, "the transfer")
+    fill(new, 2)
+    wait_backed_up(new)
+    assert stored() == [1, 2]
+    over.set()
+    time.sleep(1)  # in which no retry is to happen
+    assert stored() == [1, 2] and counter(old, "num_uploads_ok") == 0
+
+
+@pytest.mark.exhaustive
+@S3_ONLY
+def test_a_restore_waits_for_its_timeout_only_once(backup, node):
+    backup.bucket.fault = refuse(503)
+    assert "HTTP 503" in last_words(node, "-auto-restore", backup.config(timeout="2s"))
+    assert node.log().count("retrying a request") <= 1
+
+
+@S3_ONLY
+def test_a_restore_handles_a_signal_while_it_retries_its_first_request(backup, node, directory):
+    throttled = threading.Event()
+    backup.bucket.fault = lambda q, pass_on: throttled.set() or Answer(503, {"Retry-After": "3600"}, b"")
+    command = [node.program, "restore", "-from", backup.path, os.path.join(directory, "new")]
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as restore:
+        assert throttled.wait(conftest.PATIENCE)
+        restore.terminate()
+        assert "rqlited restore: " in restore.communicate()[1] and restore.returncode == -signal.SIGTERM
 
 
 @pytest.mark.parametrize("fault", ["missing bucket", "wrong key"])
@@ -231,6 +299,15 @@ def test_a_permanent_failure_is_not_retried(backup, fault):
     backup.bucket.fault = refuse(403, lambda q: fault == "wrong key")
     said = backup.refusal("-until", 1)
     assert "HTTP 40" in said and "endpoint" not in said and backup.listings() == 1
+
+
+@pytest.mark.soak
+@S3_ONLY
+def test_a_request_gets_a_third_attempt_although_two_took_a_minute(backup, node):
+    backup.bucket.fault = times(2, backup.bucket.is_upload, refuse(503, headers={"Retry-After": "60"}))
+    fill(node.start(*backup.flags), 1)
+    wait_backed_up(node, 60 + conftest.PATIENCE)
+    assert counter(node, "num_uploads_fail") == 0
 
 
 @pytest.mark.soak
@@ -253,6 +330,18 @@ def test_an_upload_that_the_store_does_not_confirm_is_repeated(backup, large, no
     backup.bucket.fault = blank = times(1, ends_upload, lambda q, pass_on: Answer(200, {}, b" \n "))
     wait_backed_up(node.restart("-auto-backup", backup.config(mode="full", no_read_back=True, **settings)))
     assert blank.left == [0] and backup.names() == ["db"]
+
+
+@pytest.mark.exhaustive
+@S3_ONLY
+def test_a_completion_with_another_root_element_is_a_confirmation(backup, node):
+    def rename(q, pass_on):
+        return pass_on() and Answer(200, {}, b"<CompleteMultipartUploadOutput><ETag>1</ETag></CompleteMultipartUploadOutput>")
+
+    settings = write_large_table(node, backup)[1]
+    backup.bucket.fault = times(1, lambda q: q.method == "POST" and "uploadId" in q.query, rename)
+    wait_backed_up(node.restart("-auto-backup", backup.config(mode="full", no_read_back=True, **settings)))
+    assert counter(node, "num_uploads_fail") == 0
 
 
 # --- credentials ---------------------------------------------------------------------------------
@@ -398,15 +487,16 @@ def test_a_scan_of_many_pages_notices_a_missing_base(backup, node):
 
 
 @pytest.mark.exhaustive
-def test_refused_deletions_are_the_only_fault_in_status(backup, node):
-    backup.bucket.fault = refuse(403, lambda q: q.method == "DELETE")
+@pytest.mark.parametrize("code", [403, 503])
+def test_refused_deletions_are_the_only_fault_in_status(backup, node, code):
+    backup.bucket.fault = refuse(code, lambda q: q.method == "DELETE")
     model = backup.start_aged(node, 100, **KEEP_ONE_BASE)
     wait_failure(node, "cannot be removed")
     began = int(time.time())
     for _ in range(3):
         model.write(node)
         wait_backed_up(node)
-        assert status(node)["last_error"] == "all is uploaded, but what is old cannot be removed: HTTP 403"
+        assert status(node)["last_error"] == f"all is uploaded, but what is old cannot be removed: HTTP {code}"
     assert metric(node, "backup_last_success_timestamp_seconds") >= began - 1
     assert metric(node, "backup_consecutive_failures") > 0 and counter(node, "num_uploads_fail") == 0
     backup.bucket.fault = None
