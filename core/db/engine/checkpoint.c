@@ -53,7 +53,9 @@ uint64_t db_wal_written(const struct db *d)
 
 void db_allow_routine_checkpoints(struct db *d, bool allowed)
 {
-    atomic_store_explicit(&d->routine.is_allowed, allowed, memory_order_relaxed);
+    /* This runs after each turn of the node, and a store would take the apply thread's cache line. */
+    if (atomic_load(&d->routine.is_allowed) != allowed)
+        atomic_store(&d->routine.is_allowed, allowed);
 }
 
 /* --- keeping others from it --------------------------------------------------------- */
