@@ -54,6 +54,12 @@ def observe(db, method, *arguments):
     return outcome, db.in_transaction, db.total_changes, list(db.iterdump())
 
 
+def test_statement_with_a_function_can_be_explained(node):
+    with prepare(rqlited.connect(hosts(node.start()))) as db:
+        assert "SCAN t" in db.execute("EXPLAIN QUERY PLAN SELECT * FROM t WHERE twice(id) = 2").fetchone()[3]
+        assert db.execute("EXPLAIN CREATE TABLE twice(a, b, c)").fetchall()
+
+
 def test_functions_and_dumps_match_sqlite3(pair):
     db, reference = pair
     for step in STEPS:

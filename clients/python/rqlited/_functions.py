@@ -98,9 +98,9 @@ class Functions:
     async def run(self, statement: _sql.Statement, request: bytes, commits: bool) -> Reply:
         """Like Remote.run(). Rows are buffered, because only the end of a run shows whether they are valid."""
         names = [name for name in statement.calls if name in self._registered]
-        if statement.verb not in ("SELECT", "VALUES", *_sql.DML):
+        if statement.verb not in ("SELECT", "VALUES", "EXPLAIN", *_sql.DML):
             return await self._remote.run(request, commits)  # the name may be a table or a type; the server rejects a call
-        for name in names:
+        for name in names if statement.verb != "EXPLAIN" else ():  # it may explain DDL
             for count in set(statement.calls[name]) - {_sql.UNKNOWN_COUNT}:
                 self._find(name, count)
         numbered = not all(function.deterministic for name in names for function in self._registered[name].values())
