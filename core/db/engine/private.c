@@ -8,6 +8,8 @@
 #include "core/base/clock.h"
 #include "core/base/log_index.h"
 #include "core/db/engine/internal.h"
+#include "core/db/sql/corrections.h"
+#include "core/db/sql/newer.h"
 #include "core/db/vfs/vfs_spill.h"
 #include "core/db/engine/overlay.h"
 #include "core/db/engine/shadow.h"
@@ -463,6 +465,10 @@ enum err private_run(struct db_private *p, const struct db_stmt *in, struct db_s
         !(step->how & HOW_READS_ONLY) || private_has_written(p) ? run->max_disk : 0;
     d->ctx.rules = run->rules ? run->rules : DB_RULES;
     db_conn_set_version(d->w, d->ctx.rules);
+    /* Its snapshot's indexes may hold the values of another version. */
+    corrections_set_function_version(
+        d->w->sqlite, newer_nearest(p->view.label.indexes_depend_on,
+                                    p->view.label.indexes_version, d->ctx.rules));
     d->w->allows_local = d->ctx.rules >= DB_RULES_LOCAL_READS;
     d->ctx.max_steps = run->max_steps ? run->max_steps : DB_MAX_STEPS;
     steps_begin(&d->steps, d->ctx.max_steps, d->ctx.rules);

@@ -332,9 +332,7 @@ void db_renew_note_ddl(struct db *d, const char *sql, size_t len)
 
 uint32_t db_renew_limit(const struct db *d)
 {
-    unsigned pending = d->indexes_depend_on & newer_between(d->indexes_version, DB_RULES);
-
-    return pending ? NEWER_BASE_VERSION + (uint32_t)__builtin_ctz(pending) - 1 : DB_RULES;
+    return newer_nearest(d->indexes_depend_on, d->indexes_version, DB_RULES);
 }
 
 enum err db_renew_for_version(struct db *d, uint32_t rules, struct why *why)

@@ -105,6 +105,34 @@ static bool newer_may_be(struct span argument, bool (*test)(const char *text, si
            test(t.at + 1, t.len - 2);
 }
 
+static bool newer_ends_with(const struct db_token *literal, const char *suffix)
+{
+    size_t len = strlen(suffix);
+
+    return literal->len >= len + 2 &&
+           strncasecmp(literal->at + literal->len - 1 - len, suffix, len) == 0;
+}
+
+/* Whether it builds an amount, which no addition starts or ends like: `'+' || n || ' day'`,
+ * `n || ' days'` or `printf('+%d days', n)`. An operator that binds less gives a number. */
+static bool newer_is_amount(struct span argument)
+{
+    struct db_token t, last = {.at = ""}, before = last;
+    struct span start = argument;
+
+    if ((sql_take(&start.at, start.end, "printf") ||
+         sql_take(&start.at, start.end, "format")) &&
+        !sql_take(&start.at, start.end, "("))
+        start = argument;
+    if (sql_token(&start.at, start.end, &t) && *t.at == '\'' && t.len > 2 &&
+        (t.at[1] == '+' || t.at[1] == '-'))
+        return true;
+    for (; sql_token(&argument.at, argument.end, &t); last = t) before = last;
+    return *before.at == '|' && *last.at == '\'' &&
+           (newer_ends_with(&last, "s") || newer_ends_with(&last, "second") ||
+            newer_ends_with(&last, "minute") || newer_ends_with(&last, "hour"));
+}
+
 static bool newer_has_addition(const struct db_token *name, struct span arguments)
 {
     int first = newer_first_modifier(name);
@@ -116,7 +144,9 @@ static bool newer_has_addition(const struct db_token *name, struct span argument
     }
     for (int i = 0, more = first > 0; more; i++) {
         more = newer_take_item(&arguments, &argument);
-        if (i >= first && newer_may_be(argument, newer_is_modifier)) return true;
+        if (i >= first && newer_may_be(argument, newer_is_modifier) &&
+            !newer_is_amount(argument))
+            return true;
     }
     return false;
 }
@@ -141,6 +171,17 @@ unsigned newer_between(uint32_t version, uint32_t other)
     uint32_t high = MAX(MAX(version, other), NEWER_BASE_VERSION);
 
     return newer_bit(high + 1) - newer_bit(low + 1);
+}
+
+uint32_t newer_nearest(unsigned changes, uint32_t from, uint32_t to)
+{
+    while (from != to) {
+        uint32_t next = from < to ? from + 1 : from - 1;
+
+        if (changes & newer_between(from, next)) break;
+        from = next;
+    }
+    return from;
 }
 
 /* --- tables and indexes -------------------------------------------------------------- */

@@ -24,6 +24,9 @@ static inline unsigned newer_bit(uint32_t version)
 /* The versions that change a function's value between these two, in either direction. */
 unsigned newer_between(uint32_t version, uint32_t other);
 
+/* The version nearest to `to` that differs from `from` by none of these. */
+uint32_t newer_nearest(unsigned changes, uint32_t from, uint32_t to);
+
 /* The versions that can change what an index holds, because of this CREATE or ALTER statement. */
 unsigned newer_of_statement(const char *sql, const char *end);
 /* Those that change what this index holds. index is its CREATE statement, or a parenthesized

@@ -211,7 +211,7 @@ static uint8_t *frame_put_node(uint8_t *p, const struct net_hello *h)
     p = frame_put_text(p, s->sqlite, FRAME_SOFTWARE_MAX);
     put_le64(p, h->bound);
     put_le16(p + 8, s->rules);
-    return *s->zone ? frame_put_text(p + 10, s->zone, ZONE_NAME_MAX) : p + 10;
+    return frame_put_text(p + 10, s->zone, ZONE_NAME_MAX);
 }
 
 size_t frame_put_hello(uint8_t *out, const struct net_hello *h)

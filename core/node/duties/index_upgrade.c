@@ -23,9 +23,7 @@ enum { RETRY_MS = 1000, POLL_MS = 10 };
 /* A plan stays valid for so many times its duration, so that plans take little CPU time. */
 enum { PLAN_LIFETIMES = 10 };
 
-#define CHECKING                                                                         \
-    "none yet: the leader checks whether this version rebuilds indexes; its /status "    \
-    "has the result"
+#define CHECKING "see store.rules.action on the leader, once it has checked the indexes"
 
 struct index_upgrade {
     struct index_upgrade_options o;
@@ -96,6 +94,7 @@ static bool index_upgrade_has_plan(struct index_upgrade *u, uint32_t rules,
                                    uint64_t now_ms)
 {
     uint64_t term = state_term(u->o.state);
+    const char *whose;
 
     if (atomic_load(&u->planning)) return false;
     if (u->plan.expires_ms == 0)
@@ -107,14 +106,15 @@ static bool index_upgrade_has_plan(struct index_upgrade *u, uint32_t rules,
     u->plan.term = term;
     u->plan.started_ms = now_ms;
     u->plan.expires_ms = 0;
-    u->plan.max_bytes = room_to_rebuild(u->o.room);
+    u->plan.max_bytes = room_to_rebuild(u->o.room, &whose);
     u->job = (struct reader_job){.kind = READER_FIRST, .run = index_upgrade_on_reader};
     atomic_store(&u->planning, true);
     readers_submit(*u->o.readers, &u->job);
     return false;
 }
 
-static void index_upgrade_hold(struct index_upgrade *u, uint32_t limit, uint64_t room)
+static void index_upgrade_hold(struct index_upgrade *u, uint32_t limit, uint64_t room,
+                               const char *whose)
 {
     char reason[600], needed[TEXT_SIZE_MAX], fits[TEXT_SIZE_MAX];
 
@@ -126,11 +126,13 @@ static void index_upgrade_hold(struct index_upgrade *u, uint32_t limit, uint64_t
     else
         snprintf(
             reason, sizeof reason,
-            "free %s on every voter, or drop these indexes and recreate them "
-            "afterwards: %s. State machine version %u rebuilds them, which takes three "
-            "times their size of about %s; now only %s would fit. Writes continue "
-            "meanwhile (docs/guides/upgrades.md)",
-            u->o.node->on_disk ? "disk space" : "disk space or memory",
+            "free %s on node %.60s, or drop these indexes and recreate them afterwards: "
+            "%s. State machine version %u rebuilds them, and needs three times their "
+            "size "
+            "of about %s on every voter; now only %s would fit. Writes continue "
+            "meanwhile "
+            "(docs/guides/upgrades.md)",
+            u->o.node->on_disk ? "disk space" : "disk space or memory", whose,
             u->plan.result.names, u->plan.rules, needed, fits);
     versions_allow(u->o.versions, limit, reason);
     if (!u->plan.is_logged && !u->plan.why.code)
@@ -143,10 +145,11 @@ static uint64_t index_upgrade_decide(struct index_upgrade *u, uint32_t limit,
                                      uint32_t rules, uint64_t now_ms)
 {
     if (!index_upgrade_has_plan(u, rules, now_ms)) return now_ms + POLL_MS;
-    uint64_t room = room_to_rebuild(u->o.room);
+    const char *whose;
+    uint64_t room = room_to_rebuild(u->o.room, &whose);
 
     if (u->plan.why.code || u->plan.result.bytes > room) {
-        index_upgrade_hold(u, limit, room);
+        index_upgrade_hold(u, limit, room, whose);
         return now_ms + RETRY_MS;
     }
     versions_allow(u->o.versions, rules, CHECKING);

@@ -358,19 +358,29 @@ void room_for_entry(struct room *r, struct db_context *c)
     c->max_copied = r->entry.max_copied;
 }
 
-uint64_t room_to_rebuild(struct room *r)
+/* Like a load, an index is stored several times: by the sorter, in the WAL and in a snapshot. */
+static uint64_t room_for_indexes(const uint64_t room[ROOM_KINDS])
 {
-    uint64_t least = UINT64_MAX;
+    return MIN(MIN(room[ROOM_LEFT] / 2, room[ROOM_CHANGE]),
+               MIN(room[ROOM_LOAD], room[ROOM_COPY]));
+}
+
+uint64_t room_to_rebuild(struct room *r, const char **whose)
+{
+    uint64_t here[ROOM_KINDS];
 
     (void)room_is_low(r); /* measures */
-    /* Like a load, it is stored several times: by the sorter, in the WAL and in a snapshot. */
-    for (enum room_kind kind = 0; kind < ROOM_KINDS; kind++) {
-        uint64_t bytes = room_here(r, kind);
+    for (enum room_kind kind = 0; kind < ROOM_KINDS; kind++)
+        here[kind] = room_here(r, kind);
+    uint64_t least = room_for_indexes(here);
 
-        for (size_t i = 0; i < r->n_told; i++)
-            if (room_is_voter(r, r->told[i].id))
-                bytes = MIN(bytes, r->told[i].room[kind]);
-        least = MIN(least, kind == ROOM_LEFT ? bytes / 2 : bytes);
+    *whose = r->o.id;
+    for (size_t i = 0; i < r->n_told; i++) {
+        uint64_t bytes = room_for_indexes(r->told[i].room);
+
+        if (bytes >= least || !room_is_voter(r, r->told[i].id)) continue;
+        least = bytes;
+        *whose = r->told[i].id;
     }
     return least;
 }

@@ -504,7 +504,8 @@ static enum err node_open_log(struct node *n, struct restarted *found,
     if (!e)
         e = settings_keep(&n->settings, o, n->wal, found->snapshot.index, withheld_to,
                           why);
-    if (!e) e = settings_know_log(o, n->wal, found->snapshot.index, why);
+    if (!e)
+        e = settings_know_log(o, n->wal, found->snapshot.index, &n->logged_rules, why);
     if (e) return e;
     raft_restore_withheld(n->raft, *withheld_to);
     if (raft_owes(n->raft)) state_set(n->state, NODE_LOST_ENTRIES, NULL);
@@ -599,7 +600,11 @@ static void node_attach_standing(struct node *n)
 static enum err node_new_versions(struct node *n, struct why *why)
 {
     const struct versions_options o = {
-        .node = &n->o, .raft = n->raft, .peers = n->peers, .wal = n->wal};
+        .node = &n->o,
+        .raft = n->raft,
+        .peers = n->peers,
+        .wal = n->wal,
+        .of_data = n->logged_rules ? n->logged_rules : db_renew_limit(n->db)};
 
     n->versions = versions_new(&o);
     return n->versions ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
@@ -713,8 +718,8 @@ static enum err node_open_once(struct node **out, const struct node_options *o,
     if (n == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     e = node_copy_options(n, o, why);
     if (!e) {
-        rand_init(&n->rand, rand_entropy());
         keystream_init(&n->secrets, keystream_new_key(), 0);
+        rand_init(&n->rand, keystream_u64(&n->secrets));
         space_init(&n->room.space, n->o.data_dir, n->o.on_disk ? n->db_path : NULL);
         e = node_open_log(n, &found, &withheld_to, why);
     }

@@ -27,8 +27,9 @@ enum {
 struct versions {
     struct versions_options o;
     _Atomic uint32_t agreed; /* versions_agreed() */
-    uint32_t told;           /* by the leader; 0 = nothing */
-    uint32_t allowed;        /* versions_allow() */
+    uint32_t stored;  /* at least that; more only if an older release has written since */
+    uint32_t told;    /* by the leader; 0 = nothing */
+    uint32_t allowed; /* versions_allow() */
     char reason[REASON_MAX];
     bool unsaved;
     uint64_t look_ms;      /* the next check */
@@ -53,7 +54,7 @@ static uint32_t versions_reported_by(const struct versions *v,
 
 static uint32_t versions_reached(const struct versions *v)
 {
-    return v->told > v->agreed ? v->told : v->agreed;
+    return MAX(v->told, v->stored);
 }
 
 /* Those that it lets entries have. */
@@ -80,12 +81,13 @@ uint32_t versions_supported(const struct versions *v)
 
 uint32_t versions_current(const struct versions *v)
 {
-    uint32_t supported = versions_supported(v), reached = versions_reached(v);
+    uint32_t supported = versions_supported(v);
 
     /* An older version would ignore the zone. Every peer that can connect has the same one. */
     if (v->o.node->zone) return MAX(supported, DB_RULES_TIME_ZONE);
     /* A new cluster has no indexes to rebuild. */
-    return reached < DB_RULES_V16 ? supported : MIN(supported, MAX(reached, v->allowed));
+    if (versions_reached(v) < DB_RULES_V16) return supported;
+    return MIN(supported, MAX(MAX(v->told, v->agreed), v->allowed));
 }
 
 void versions_allow(struct versions *v, uint32_t rules, const char *reason)
@@ -208,9 +210,10 @@ static void versions_update_agreed(struct versions *v, uint64_t now)
     uint32_t known;
 
     if (raft_config(v->o.raft)->n == 0 || (!looks && v->agreed == DB_RULES)) return;
-    known = versions_current(v);
-    if (known != v->agreed) v->unsaved = true;
-    versions_set_agreed(v, known);
+    versions_set_agreed(v, versions_current(v));
+    known = MAX(v->agreed, MIN(v->stored, versions_supported(v)));
+    if (known != v->stored) v->unsaved = true;
+    v->stored = known;
     if (raft_role(v->o.raft) == RAFT_LEADER) v->told = 0;
     if (v->unsaved && (looks || known == DB_RULES))
         v->unsaved = identity_save(v->o.node->io, v->o.node->data_dir, RULES_KNOWN, known,
@@ -252,7 +255,9 @@ struct versions *versions_new(const struct versions_options *o)
     if (identity_load(o->node->io, o->node->data_dir, RULES_KNOWN, &stored, NULL) ||
         stored == 0)
         stored = DB_RULES_UNTOLD;
-    versions_set_agreed(v, stored < DB_RULES ? (uint32_t)stored : DB_RULES);
+    v->stored = stored < DB_RULES ? (uint32_t)stored : DB_RULES;
+    /* After a rollback, the file still has the newer version. */
+    versions_set_agreed(v, MIN(v->stored, MAX(o->of_data, NEWER_BASE_VERSION)));
     return v;
 }
 

@@ -32,6 +32,7 @@ struct versions_options { /* all borrowed */
     struct raft *raft;
     struct peers *peers; /* NULL without a Raft port */
     struct wal *wal;
+    uint32_t of_data; /* the data needs no rebuild up to this version */
 };
 
 /* Loads the last agreed version. Returns NULL when out of memory. */

@@ -4,6 +4,7 @@ import re
 
 import pytest
 from conftest import RQLITED, wait_until
+from json_connection import Connection
 from releases import NINTH, TENTH, released_binary
 from test_full_disks import small_disk  # noqa: F401 (fixture)
 from test_old_build import CALM, add, lead
@@ -19,9 +20,11 @@ SCHEMA = [
     "CREATE TABLE date(a, b)", "CREATE INDEX on_date ON date(a, b) WHERE a"]
 # An affected partial index is always rebuilt, so these show the selection itself.
 AFFECTED = {"direct": "(date(created, 'end of month'))", "by_column": "(date(created, shift))", "through": "(LATER)",
+            "joined": "(date(created, 'end of' || ' day')) WHERE id", "chosen": "(date(created, CASE id WHEN 1 THEN shift ELSE id || ' days' END))",
             "condition": "(id) WHERE \"printf\"('%5j', name) <> ''", "weekday": "(id) WHERE strftime('%d', created, '+1 day', 'weekday -1')"}
 UNAFFECTED = {"by_day": "(date(created))", "plain": "(name) WHERE gone IS NULL", "stored": "(kept) WHERE id", "virtual": "(day) WHERE id",
-              "literals": "(strftime('%j', created, 'weekday 1', '-1 day'), format('%%j %s', shift)) WHERE id", "exact": "(trim(name)) WHERE id"}
+              "literals": "(strftime('%j', created, 'weekday 1', '-1 day'), format('%%j %s', shift)) WHERE id", "exact": "(trim(name)) WHERE id",
+              "amounts": "(date(created, '+' || id || ' day', id || ' Days', printf('-%d month', id), (id + 1) || ' hour')) WHERE id"}
 LOOKUPS = ("SELECT (SELECT count(*) FROM t INDEXED BY direct WHERE date(created, 'end of month') = '2027-02-28'),"
            " (SELECT count(*) FROM t INDEXED BY through WHERE later = '2027-02-28!'), (SELECT id FROM t WHERE quoted = '\"2\"'),"
            " (SELECT count(*) FROM t INDEXED BY direct WHERE date(created, 'end of month') IS NULL)")
@@ -105,9 +108,14 @@ def test_a_mixed_cluster_keeps_the_old_values_until_its_last_node_is_upgraded(cl
     lead(cluster, new)
     create(new)
     assert cluster.wait_same(LOOKUPS) == OLD and rules(new)["held_back_by"] == old.id
+    db = Connection(new)
+    db.run("BEGIN", "SELECT count(*) FROM date")
     upgrade(old.kill())
     for node in cluster.nodes:
         node.wait_rows(LOOKUPS, NEW)
+    # The open transaction's snapshot still has the old index.
+    assert db.run(LOOKUPS) == OLD and db.run("SELECT date(created, 'end of month') FROM t NOT INDEXED") == [[None]] * 2
+    assert Connection(new).run("BEGIN", LOOKUPS, "SELECT date('2027-02-10', 'end of month')") == [["2027-02-28"]]
 
 
 def leave_free(node, size):
@@ -118,17 +126,22 @@ def leave_free(node, size):
     return path
 
 
-@pytest.mark.parametrize("remedy", ["free", "drop", "none needed"])
-def test_writes_continue_while_a_rebuild_does_not_fit(node, small_disk, remedy):  # noqa: F811 (fixture)
+@pytest.mark.parametrize("remedy, has_rolled_back", [("free", False), ("drop", True), ("none needed", False)])
+def test_writes_continue_while_a_rebuild_does_not_fit(node, small_disk, remedy, has_rolled_back):  # noqa: F811 (fixture)
     shift = "+1 day" if remedy == "none needed" else "end of month"
-    small_disk(node).program = released_binary(TENTH)
+    small_disk(node)
+    if has_rolled_back:
+        wait_risen(node.start("-on-disk"))
+        assert node.post("/snapshot").status == 200
+        node.stop()
+    node.program = released_binary(TENTH)
     node.start("-on-disk").execute("CREATE TABLE t(mail, created, shift)", "CREATE INDEX large ON t(date(created, shift), mail)",
                                    ROWS % 8000 + f"INSERT INTO t SELECT hex(randomblob(400)), '2027-02-10', '{shift}' FROM n")
     assert node.post("/snapshot").status == 200
     filler = leave_free(node.stop(), 18 << 20)
     upgrade(node)
     if remedy != "none needed":
-        wait_until(lambda: "these indexes and recreate them afterwards: large." in rules(node).get("action", ""), "the advice")
+        wait_until(lambda: "on node 1, or drop these indexes and recreate them afterwards: large." in rules(node).get("action", ""), "the advice")
         node.kill().start().execute("INSERT INTO t VALUES('a', '2027-02-10', 'end of month')")
         assert (rules(node)["in_use"], rules(node)["held_back_by"]) == (22, "index rebuild")
         assert node.one("SELECT count(*) FROM t INDEXED BY large WHERE date(created, shift) IS NULL") == 8001
