@@ -43,7 +43,8 @@ enum {
     /* Compile options of the client's own SQLite, as in RunRequest. Also ignored there. */
     CONN_MANY_PARAMETERS = 1 << 24,
     CONN_LIKE_SKIPS_BLOBS = 1 << 25,
-    CONN_DIALECT = CONN_MANY_PARAMETERS | CONN_LIKE_SKIPS_BLOBS,
+    CONN_IGNORES_ZONE = 1 << 26, /* only with -time-zone, which no older node has */
+    CONN_DIALECT = CONN_MANY_PARAMETERS | CONN_LIKE_SKIPS_BLOBS | CONN_IGNORES_ZONE,
     CONN_REQUEST_FLAGS = CONN_DISCARD_TEMP | CONN_HAS_COUNTERS | CONN_DIALECT,
     CONN_SETTINGS_TEXT_MAX = 256
 };

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Database.Run: an adapter to the connection layer. */
+#include "core/base/conn_settings.h"
 #include "gateway/common/slow.h"
 #include "gateway/common/sql_call.h"
 #include "gateway/grpc/encode.h"
@@ -98,6 +99,8 @@ static enum err run_start(struct run *r, struct http_exchange *x,
     sql_call_init(&r->sql, x, &r->message);
     if (grpc_statements_convert_run(&r->message, in, &x->arena, &call->why))
         return call->why.code;
+    if (in->ignores_time_zone && backend_of(x)->has_zone)
+        r->message.conn_settings |= CONN_IGNORES_ZONE;
     r->options = (Rqlite__ConnectionOptions){
         .state = in->state,
         .id = in->connection_id,

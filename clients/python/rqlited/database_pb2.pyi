@@ -104,7 +104,7 @@ class Request(_message.Message):
     def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: bool = ..., session: _Optional[_Union[Session, _Mapping]] = ..., begin: bool = ..., idempotency_key: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: bool = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: bool = ..., tag: _Optional[str] = ...) -> None: ...
 
 class RunRequest(_message.Message):
-    __slots__ = ("statements", "atomic", "state", "settings", "connection_id", "level", "freshness_ms", "freshness_strict", "db_timeout_ms", "busy_timeout_ms", "packed", "serial", "retry", "concurrent", "binding", "dollar_numbers", "transaction_temp", "abort", "detach", "close", "describe", "query_only", "heartbeat", "replay", "schema_version", "time_ns", "seed", "functions", "calls", "keep_snapshot", "snapshot_index", "needs_lease", "ordered_rowids", "many_parameters", "like_skips_blobs", "like_pattern_limit", "trigger_depth_limit", "discarded_changes", "changed_since", "column_origins", "random_key")
+    __slots__ = ("statements", "atomic", "state", "settings", "connection_id", "level", "freshness_ms", "freshness_strict", "db_timeout_ms", "busy_timeout_ms", "packed", "serial", "retry", "concurrent", "binding", "dollar_numbers", "transaction_temp", "abort", "detach", "close", "describe", "query_only", "heartbeat", "replay", "schema_version", "time_ns", "seed", "functions", "calls", "keep_snapshot", "snapshot_index", "needs_lease", "ordered_rowids", "many_parameters", "like_skips_blobs", "like_pattern_limit", "trigger_depth_limit", "discarded_changes", "changed_since", "column_origins", "random_key", "ignores_time_zone")
     class Binding(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         LENIENT: _ClassVar[RunRequest.Binding]
@@ -154,6 +154,7 @@ class RunRequest(_message.Message):
     CHANGED_SINCE_FIELD_NUMBER: _ClassVar[int]
     COLUMN_ORIGINS_FIELD_NUMBER: _ClassVar[int]
     RANDOM_KEY_FIELD_NUMBER: _ClassVar[int]
+    IGNORES_TIME_ZONE_FIELD_NUMBER: _ClassVar[int]
     statements: _containers.RepeatedCompositeFieldContainer[Statement]
     atomic: bool
     state: bytes
@@ -195,7 +196,8 @@ class RunRequest(_message.Message):
     changed_since: int
     column_origins: bool
     random_key: bytes
-    def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: bool = ..., state: _Optional[bytes] = ..., settings: _Optional[str] = ..., connection_id: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: bool = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: bool = ..., serial: _Optional[int] = ..., retry: bool = ..., concurrent: bool = ..., binding: _Optional[_Union[RunRequest.Binding, str]] = ..., dollar_numbers: bool = ..., transaction_temp: bool = ..., abort: bool = ..., detach: bool = ..., close: bool = ..., describe: bool = ..., query_only: bool = ..., heartbeat: bool = ..., replay: bool = ..., schema_version: _Optional[int] = ..., time_ns: _Optional[int] = ..., seed: _Optional[int] = ..., functions: _Optional[_Iterable[str]] = ..., calls: _Optional[_Iterable[_Union[Call, _Mapping]]] = ..., keep_snapshot: bool = ..., snapshot_index: _Optional[int] = ..., needs_lease: bool = ..., ordered_rowids: bool = ..., many_parameters: bool = ..., like_skips_blobs: bool = ..., like_pattern_limit: _Optional[int] = ..., trigger_depth_limit: _Optional[int] = ..., discarded_changes: _Optional[int] = ..., changed_since: _Optional[int] = ..., column_origins: bool = ..., random_key: _Optional[bytes] = ...) -> None: ...
+    ignores_time_zone: bool
+    def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: bool = ..., state: _Optional[bytes] = ..., settings: _Optional[str] = ..., connection_id: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: bool = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: bool = ..., serial: _Optional[int] = ..., retry: bool = ..., concurrent: bool = ..., binding: _Optional[_Union[RunRequest.Binding, str]] = ..., dollar_numbers: bool = ..., transaction_temp: bool = ..., abort: bool = ..., detach: bool = ..., close: bool = ..., describe: bool = ..., query_only: bool = ..., heartbeat: bool = ..., replay: bool = ..., schema_version: _Optional[int] = ..., time_ns: _Optional[int] = ..., seed: _Optional[int] = ..., functions: _Optional[_Iterable[str]] = ..., calls: _Optional[_Iterable[_Union[Call, _Mapping]]] = ..., keep_snapshot: bool = ..., snapshot_index: _Optional[int] = ..., needs_lease: bool = ..., ordered_rowids: bool = ..., many_parameters: bool = ..., like_skips_blobs: bool = ..., like_pattern_limit: _Optional[int] = ..., trigger_depth_limit: _Optional[int] = ..., discarded_changes: _Optional[int] = ..., changed_since: _Optional[int] = ..., column_origins: bool = ..., random_key: _Optional[bytes] = ..., ignores_time_zone: bool = ...) -> None: ...
 
 class Invocation(_message.Message):
     __slots__ = ("function", "arguments")

@@ -15,6 +15,7 @@
 #include "core/db/conn/limits.h"
 #include "core/db/sql/allowance.h"
 #include "core/db/sql/corrections.h"
+#include "core/db/sql/local_time.h"
 #include "core/db/sql/rules.h"
 
 enum {
@@ -69,6 +70,10 @@ unsigned limits_use_dialect(struct db_conn *c)
                   dialect & CONN_MANY_PARAMETERS ? MANY_PARAMETERS : PARAMETERS);
     if (work_like_skip_blobs)
         work_like_skip_blobs(c->sqlite, dialect & CONN_LIKE_SKIPS_BLOBS);
+    if (dialect & CONN_IGNORES_ZONE)
+        local_time_set_zone(c->sqlite, NULL);
+    else if (c->writer) /* a reader sets its zone for each request */
+        local_time_set_zone(c->sqlite, c->ctx->zone);
     return dialect |
            (c->lowered.trigger_depth <= LEVELS_MOST ? c->lowered.trigger_depth : 0);
 }

@@ -46,6 +46,7 @@ static void zones_set(struct db *d, const struct zone *zone)
                     "'localtime' in writes changes from %s to %s, by the leader's "
                     "-time-zone; stored values stay as they are",
                     zone_name(before), zone_name(zone));
+    if (zone != before) z->settled = NULL;
     z->stored = zone;
     /* Nodes with different zone files then give the same results. */
     z->of_reads = strcmp(zone_name(zone), zone_name(z->own)) == 0 ? zone : z->own;
@@ -75,4 +76,14 @@ enum err zones_store(struct db *d, const void *bytes, size_t len, struct why *wh
 const struct zone *zones_stored(const struct db *d)
 {
     return d->zones.stored;
+}
+
+void zones_settle(struct db *d)
+{
+    if (d->zones.settled != d->zones.stored) d->zones.settled = d->zones.stored;
+}
+
+const struct zone *zones_settled(const struct db *d)
+{
+    return d->zones.settled;
 }

@@ -19,7 +19,7 @@ struct db;
 
 struct zones {
     const struct zone *own; /* borrowed */
-    const struct zone *_Atomic stored, *_Atomic of_reads;
+    const struct zone *_Atomic stored, *_Atomic settled, *_Atomic of_reads;
     struct zones_item *all; /* owned */
 };
 
@@ -30,7 +30,11 @@ void zones_fini(struct zones *z);
  * for the stored one. ERR_UNSUPPORTED for other bytes; ERR_NOMEM. */
 MUST_USE enum err zones_store(struct db *d, const void *bytes, size_t len,
                               struct why *why);
+/* After each entry. One that hangs or crashes may be skipped, and its table with it. */
+void zones_settle(struct db *d);
 /* Any thread. */
 const struct zone *zones_stored(const struct db *d);
+/* Any thread: the stored zone, or NULL until the entry that changed it has finished. */
+const struct zone *zones_settled(const struct db *d);
 
 #endif

@@ -827,6 +827,7 @@ static enum err applier_run_entries(struct applier *a, struct mail *jobs,
             term = it->entry.term;
             begun_ns = applier_time_entry(a, index, begun_ns);
             if (e == ERR_OK) applier_record_effects(a);
+            if (e == ERR_OK) zones_settle(a->db);
             if (e == ERR_OK &&
                 (index <= a->alone_to || (a->feed && feed_is_due(a->feed))))
                 e = applier_commit(a, index, why);

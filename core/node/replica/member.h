@@ -57,7 +57,7 @@ struct member_ports {
      * NULL. */
     void (*seal)(void *host, struct raft_message *messages, size_t n);
     void (*random)(void *host, struct db_context *c); /* its seed and key */
-    const struct zone *(*stored_zone)(void *host); /* zones_stored(); only with a zone */
+    const struct zone *(*stored_zone)(void *host); /* zones_settled(); only with a zone */
     /* Set its max_pages, max_changed and max_copied; may be NULL. */
     void (*room)(void *host, struct db_context *c);
     uint32_t (*rules)(void *host); /* db_context.rules; NULL: DB_RULES */

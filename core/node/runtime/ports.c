@@ -169,7 +169,7 @@ static void node_port_random(void *host, struct db_context *c)
 
 static const struct zone *node_port_stored_zone(void *host)
 {
-    return zones_stored(((struct node *)host)->db);
+    return zones_settled(((struct node *)host)->db);
 }
 
 static void node_port_seal(void *host, struct raft_message *messages, size_t count)

@@ -13,6 +13,8 @@ from conftest import PATIENCE, RQLITED, run, wait_until
 from json_connection import Connection
 from releases import TENTH, backup_config, released_binary
 from rqlite_files import V10, command, write_file, write_log
+from test_entries_that_end_nodes import Boom
+from test_healing import last_index
 
 TOKYO = "-time-zone=Asia/Tokyo"
 LOCAL = "datetime('2026-07-01 23:30', 'localtime')"
@@ -129,6 +131,24 @@ def test_nodes_with_different_zone_files_stay_equal(cluster, directory):
     wait_until(lambda: first.post("/leader?wait", {"id": "2"}) and cluster.leader() is second, "the second node to lead")
     first.write("INSERT INTO t(v) VALUES(3)")
     assert cluster.wait_same(f"SELECT local, {LOCAL} FROM t") == [[IN_TOKYO, IN_NEW_YORK]] * 2 + [[IN_NEW_YORK] * 2]
+
+
+@pytest.mark.exhaustive
+def test_writes_keep_their_zone_if_the_entry_with_its_table_is_skipped(node, directory):
+    boom = Boom(directory)
+    node.start(*boom.flags).execute(TABLE)
+    index = last_index(node.restart(TOKYO, *boom.flags)) + 1
+    boom.arm()
+    with closing(node.connect()) as first, closing(node.connect()) as second:
+        first.request("POST", "/db/execute", """["INSERT INTO t(v) VALUES(boom('held'))"]""")
+        wait_until(lambda: last_index(node) == index and node.get("/status?key=store.sqlite3.conn_pool_stats.rw.in_use").json, "the first write")
+        second.request("POST", "/db/execute", '["INSERT INTO t(v) VALUES(1)"]')
+        # After a pause, the leader holds it back instead of logging it.
+        wait_until(lambda: node.get("/status?key=store.raft.commit_index").json > index or "write backlog" in node.log(), "the second write")
+        node.kill()
+    assert run("-skip-entry", str(index), node.data)[0] == 0
+    node.start().execute("INSERT INTO t(v) VALUES(2)")
+    assert node.query("SELECT DISTINCT local FROM t") == [[IN_TOKYO]]
 
 
 def test_a_point_in_time_restore_needs_no_flag(node, make_node, directory):

@@ -76,7 +76,8 @@ static void dialect_init(void)
 void dialect_add(Pb__RunRequest *request)
 {
     pthread_once(&once, dialect_init);
-    request->many_parameters = true; /* the mirror enforces a lower limit */
+    request->many_parameters = true;   /* the mirror enforces a lower limit */
+    request->ignores_time_zone = true; /* see time_zone.h */
     request->like_skips_blobs = build.like_skips_blobs;
 }
 

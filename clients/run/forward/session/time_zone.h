@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The cluster's time zone is UTC. In any other, a statement with the date modifier
- * 'localtime' or 'utc' gets the offsets from a call table.
+ * The cluster runs this library's statements in UTC, even with -time-zone. In any other zone,
+ * a statement with the date modifier 'localtime' or 'utc' gets the offsets from a call table.
  */
 #ifndef CLIENTS_RUN_FORWARD_SESSION_TIME_ZONE_H
 #define CLIENTS_RUN_FORWARD_SESSION_TIME_ZONE_H
