@@ -772,12 +772,14 @@ static void forming_wait_while(struct server *s, bool (*holds)(const struct node
     while (holds(s->node) && clock_real_ms() < end_ms) (void)poll(NULL, 0, 10);
 }
 
-/* If the whole cluster is stopping, the queues of other nodes still need a quorum. */
-static void forming_await_queues(struct server *s)
+/* If the whole cluster is stopping, the queues of other nodes still need a quorum. A node whose
+ * port is open ends its wait first, so that the others are there for its last writes. */
+static void forming_await_queues(struct server *s, bool port_is_open)
 {
-    enum { QUEUES_MS = 5000 };
+    enum { OPEN_MS = 5000, CLOSED_MS = 6000 };
 
-    forming_wait_while(s, node_expects_queued_writes, clock_real_ms() + QUEUES_MS);
+    forming_wait_while(s, node_expects_queued_writes,
+                       clock_real_ms() + (port_is_open ? OPEN_MS : CLOSED_MS));
 }
 
 /* Users take turns only until a transfer logs the backlog, so this waits for the writes that
@@ -816,7 +818,7 @@ enum err server_leave(struct server *s, struct why *why)
 
     if (has_peers && keeps_leading && node_expects_queued_writes(s->node)) {
         (void)gateway_close_queue(s->gateway);
-        forming_await_queues(s);
+        forming_await_queues(s, true);
     }
     server_stop_http(s);
     gateway_drain(s->gateway);
@@ -828,7 +830,7 @@ enum err server_leave(struct server *s, struct why *why)
     }
     stepped_down |= steps_down && forming_step_down(s);
     if (has_peers && !keeps_leading && node_expects_queued_writes(s->node)) {
-        forming_await_queues(s);
+        forming_await_queues(s, false);
         /* Another stopping node may have transferred the leadership here. */
         stepped_down |= steps_down && forming_step_down(s);
     }

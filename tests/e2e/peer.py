@@ -79,7 +79,7 @@ class Hello:
 def node_part(like, proof, secret=None, challenge=b"c" * 16, key=b"k" * 32, bound=1, old=False):
     """What a node adds to its hello, with the settings of another's.  old: as one that knows no rules for entries."""
     return (bytes([proof]) + challenge + key + struct.pack("<QQ", like.secret if secret is None else secret, 0)
-            + like.node[65:-10] + struct.pack("<Q", bound) + (b"" if old else like.node[-2:]))
+            + like.node[65:-12] + struct.pack("<Q", bound) + (b"" if old else like.node[-4:]))
 
 
 def hello(kind=CALLS, cluster=0, name="", address="", software="test", node=b""):
