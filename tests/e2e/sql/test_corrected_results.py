@@ -46,6 +46,14 @@ def test_a_valid_copy_of_a_table_keeps_its_rowids_and_its_order(node):
     assert refused[-1]["error"] == "cannot store INT value in BLOB column b.v"
 
 
+@pytest.mark.parametrize("on_conflict, insert", [("", "INSERT OR IGNORE"), ("ON CONFLICT IGNORE", "INSERT")])
+def test_a_copy_does_not_check_the_types_of_rows_that_it_skips(node, on_conflict, insert):
+    node.start().execute(
+        f"CREATE TABLE s(id INTEGER PRIMARY KEY, v ANY) STRICT; CREATE TABLE d(id INTEGER PRIMARY KEY {on_conflict}, v BLOB) STRICT",
+        "INSERT INTO s VALUES(1, 'text'), (2, x'02')", "INSERT INTO d VALUES(1, x'01')", f"{insert} INTO d SELECT * FROM s")
+    assert node.query("SELECT hex(v) FROM d") == [["01"], ["02"]]
+
+
 def test_only_the_keywords_make_a_truth_test_in_values(node):
     assert node.start().query("VALUES(0), (5 IS (1 NOT IN ())), ('a' IS (1 IN ())), (5 IS (TRUE))") == [[0], [0], [0], [1]]
 

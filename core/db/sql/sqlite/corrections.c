@@ -334,7 +334,8 @@ static void corrections_recheck_indexes(Parse *parse, Table *table, const int *r
 }
 
 /* INSERT ... SELECT * copies records unchecked if the columns' affinities match, as those of ANY
- * and BLOB do. This checks the types first, and keeps the copy, which also preserves rowids. */
+ * and BLOB do. This checks the types first, and keeps the copy, which also preserves rowids.
+ * It follows the branch to an ordinary insert, which may skip rows before it checks them. */
 static void corrections_check_transfer_types(Parse *parse, Table *from, int from_db,
                                              Table *to)
 {
