@@ -7,6 +7,7 @@
  */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "core/db/engine/internal.h"
 
@@ -212,18 +213,27 @@ enum err db_capture(struct db *d, db_put_pages put, void *arg, struct why *why)
 
 /* --- from a pinned reader ----------------------------------------------------------- */
 
-enum err db_snapshot_pin_changes(struct db *d, struct db_reader **out, struct why *why)
+enum err db_snapshot_pin_changes(struct db *d, uint64_t wal_bytes, struct db_reader **out,
+                                 struct why *why)
 {
     enum err e = db_snapshot_pin(d, out, why);
 
     CHECK(!d->changes.set.unknown);
     if (e) return e;
+    d->delta.wal_bytes = MIN(wal_bytes, wal_index_bytes_of((uint64_t)d->wal_valve));
     (*out)->is_delta = true;
     page_set_merge(&(*out)->changed, &d->changes.set);
     if (!(*out)->changed.unknown) return ERR_OK;
     db_reader_close(*out);
     *out = NULL;
     return why_set(why, ERR_NOMEM, "snapshot: out of memory");
+}
+
+void db_reader_begin_copy(struct db_reader *r)
+{
+    CHECK(r->is_delta && !r->is_copying);
+    pthread_mutex_lock(&r->db->delta.copying);
+    r->is_copying = true;
 }
 
 static enum err changes_put_all(struct db_image *im, uint8_t *piece, db_put_pages put,

@@ -273,6 +273,14 @@ static void checkpoint_routinely(struct db *d)
     memcpy(d->routine.salt, d->changes.salt, sizeof d->routine.salt);
 }
 
+/* Writes that outrun the copy of a delta wait for it, or the WAL would fill the disk or the memory. */
+static void checkpoint_wait_for_delta(struct db *d)
+{
+    if (atomic_load(&d->n_pins) == 0 || db_wal_bytes(d) < d->delta.wal_bytes) return;
+    pthread_mutex_lock(&d->delta.copying);
+    pthread_mutex_unlock(&d->delta.copying);
+}
+
 void db_checkpoint(struct db *d)
 {
     bool much = checkpoint_holds_much(d);
@@ -280,7 +288,8 @@ void db_checkpoint(struct db *d)
         again = TRUNCATE_FRAMES;
 
     db_guard(d);
-    /* Waiting for a snapshot's reader would only delay writes. */
+    checkpoint_wait_for_delta(d);
+    /* A checkpoint could not pass a snapshot's reader, and would only delay writes. */
     if (atomic_load(&d->n_pins) > 0 && db_wal_bytes(d) < checkpoint_most_bytes(d)) return;
     if (d->path) {
         mode = SQLITE_CHECKPOINT_TRUNCATE;

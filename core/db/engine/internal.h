@@ -183,6 +183,10 @@ struct db {
     atomic_uint n_pins;             /* readers from db_snapshot_pin() */
     _Atomic uint64_t reader_bytes;  /* of memory, of the one opened last */
     struct db_reads reads;          /* what they may use */
+    struct {                        /* the reader from db_snapshot_pin_changes() */
+        pthread_mutex_t copying;    /* held while its pages are copied */
+        uint64_t wal_bytes;         /* from this size, writes wait for that */
+    } delta;
 
     /* The shared transaction [sql]. */
     bool batch;       /* it is open */
@@ -277,6 +281,7 @@ struct db_reader {
     uint64_t before;   /* then: it sees just the entries before this one; 0 = not known */
     struct db_image image;   /* owned */
     bool is_snapshot;        /* it counts in db->n_pins */
+    bool is_copying;         /* it holds db->delta.copying */
     bool is_delta;           /* db_reader_pages() gives only these pages: */
     struct page_set changed; /* owned */
     void (*on_copied)(void *arg, uint64_t bytes, uint64_t size); /* or NULL */

@@ -483,6 +483,7 @@ static struct db *open_new(const struct db_options *o)
     db_redo_init(&d->redo);
     sums_init(&d->sums, o->damaged, o->damaged_arg);
     pthread_rwlock_init(&d->name_lock, NULL);
+    pthread_mutex_init(&d->delta.copying, NULL);
     pthread_mutex_init(&d->settings.lock, NULL);
     pthread_mutex_init(&d->wrong.lock, NULL);
     d->schema.stale = true;
@@ -635,6 +636,7 @@ void db_close(struct db *d)
     free(d->path);
     free(d->file);
     pthread_rwlock_destroy(&d->name_lock);
+    pthread_mutex_destroy(&d->delta.copying);
     pthread_mutex_destroy(&d->settings.lock);
     pthread_mutex_destroy(&d->wrong.lock);
     free(d);

@@ -388,6 +388,7 @@ void db_reader_close(struct db_reader *r)
     allowance_leave(before);
     allowance_fini(&r->allowance);
     if (r->is_snapshot) atomic_fetch_sub(&r->db->n_pins, 1);
+    if (r->is_copying) pthread_mutex_unlock(&r->db->delta.copying);
     atomic_fetch_sub(&r->db->n_readers, 1);
     free(r);
 }

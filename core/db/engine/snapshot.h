@@ -56,9 +56,13 @@ void db_capture_lost(struct db *d);
  * it, on any thread, gives exactly this state however much is applied meanwhile.  The
  * caller closes the reader. */
 MUST_USE enum err db_snapshot_pin(struct db *d, struct db_reader **out, struct why *why);
-/* The same, but db_reader_pages() gives only the pages that db_capture() would. */
-MUST_USE enum err db_snapshot_pin_changes(struct db *d, struct db_reader **out,
-                                          struct why *why);
+/* The same, but db_reader_pages() gives only the pages that db_capture() would.
+ * No checkpoint can pass the reader, so the WAL grows: by wal_bytes, or until a checkpoint is due. */
+MUST_USE enum err db_snapshot_pin_changes(struct db *d, uint64_t wal_bytes,
+                                          struct db_reader **out, struct why *why);
+/* From now on, writes that reach that limit wait until this thread closes the reader. Meanwhile it must
+ * not wait for the apply thread. */
+void db_reader_begin_copy(struct db_reader *r);
 /* The pages of the database as this reader sees it.  The reader's thread. */
 MUST_USE enum err db_reader_pages(struct db_reader *r, db_put_pages put, void *arg,
                                   struct why *why);

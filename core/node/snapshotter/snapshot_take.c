@@ -14,6 +14,7 @@
 
 #include "core/base/mutation.h"
 #include "core/base/progress.h"
+#include "core/base/reclaim.h"
 #include "core/db/file/dbfile.h"
 #include "core/db/file/flush.h"
 #include "core/db/feed/feed.h"
@@ -22,9 +23,11 @@
 #include "core/node/startup/pages.h"
 
 enum {
-    DELTAS_MAX = 64,       /* each is an open file; more, and the next is a whole one */
-    LARGE_PAGES = 4096,    /* below, only what changed is written, however much it is */
-    PINNED_PAGES = 1024,   /* a smaller delta is copied on the apply thread */
+    DELTAS_MAX = 64,     /* each is an open file; more, and the next is a whole one */
+    LARGE_PAGES = 4096,  /* below, only what changed is written, however much it is */
+    PINNED_PAGES = 1024, /* a smaller delta is copied on the apply thread */
+    WAL_PARTS =
+        4, /* during a delta's copy, the WAL may take one part of its free space */
     FILE_TICK_MS = 50,     /* files' times are told apart by more than this */
     CLOSE_MS = 3000,       /* the last one may take so long to write */
     LOOK_MS = 100,         /* until what was captured is looked at again */
@@ -45,6 +48,7 @@ struct take {                     /* one being taken */
     uint64_t until_ms;    /* 0 = no matter */
     uint64_t captured_ms; /* waits since then for heal_may_keep(); 0 = it does not */
     uint64_t room;        /* bytes, where it is written */
+    uint64_t wal_room;    /* bytes, where SQLite's WAL is */
     uint64_t peak_bytes;  /* of the database, as in struct snapshots */
     uint64_t bytes;
     uint64_t list_epoch; /* of the page list, after the write-back */
@@ -161,7 +165,8 @@ static enum err take_changes(struct take *t, struct db *d, struct why *why)
 
     if (e) return e;
     /* A reader needs memory and file descriptors that a copy on this thread does not. */
-    if (!pins || db_snapshot_pin_changes(d, &t->reader, NULL) != ERR_OK) {
+    if (!pins ||
+        db_snapshot_pin_changes(d, t->wal_room / WAL_PARTS, &t->reader, NULL) != ERR_OK) {
         t->why.code = take_begin_delta(t);
         if (t->why.code == ERR_OK) t->why.code = db_capture(d, take_put, t, &t->why);
         if (t->why.code) return ERR_OK;
@@ -280,6 +285,8 @@ static enum err take_copy(struct take *t)
     if (t->whole)
         progress_begin(&t->progress, t->way.s->o.node->logger, "taking a full snapshot",
                        (uint64_t)t->meta.pages * SNAPSHOT_PAGE);
+    else
+        db_reader_begin_copy(t->reader);
     enum err e = t->whole ? take_begin_whole(t) : take_begin_delta(t);
 
     if (!e) e = db_reader_pages(t->reader, take_put, t, &t->why);
@@ -504,6 +511,7 @@ static enum err take_new(struct take **out, struct apply_job **job, struct snaps
     t->capture.lost = s->lost;
     t->needs_room = s->when.needs_room;
     t->room = s->o.room->space.free_bytes;
+    t->wal_room = s->o.room->space.database.left;
     t->peak_bytes = s->when.peak_bytes;
     t->truncates = member_handed_over(s->o.member) == raft_snapshot_index(s->o.raft) &&
                    snapshots_has_shrunk(t->peak_bytes, db_bytes(s->o.db));
@@ -539,7 +547,9 @@ enum err snapshots_take(struct snapshots *s, uint64_t trailing, bool unchanged,
     unchanged |= s->unmarked;
     s->unmarked = false;
     if (e) return e;
-    t->reuses_wal = s->when.cause != FOR_USER && !t->whole && !s->o.room->space.low;
+    /* On a small disk, a kept WAL would lower the limits of one write. */
+    t->reuses_wal = s->when.cause != FOR_USER && !t->whole && !s->o.room->space.low &&
+                    reclaim_is_deferred(SNAPSHOTS_WAL_BYTES_MAX, t->wal_room);
     t->trailing = trailing;
     t->unchanged = unchanged;
     s->taking = t;

@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import os
 import random
+import shutil
 import sqlite3
 import threading
 from pathlib import Path
@@ -71,7 +72,9 @@ def test_a_kill_between_checkpoints_restores_only_the_listed_pages(node):
 
 
 @pytest.mark.exhaustive
-def test_snapshots_count_the_frames_of_routine_checkpoints_and_keep_the_wal_file(node):
+def test_snapshots_count_the_frames_of_routine_checkpoints_and_keep_the_wal_file(node, directory):
+    if shutil.disk_usage(directory).free < 2 << 30:
+        pytest.skip("needs 2 GiB of free disk space")
     writer = Writer(node.start(*FLAGS))
     wal, writes = Path(f"{writer.file}-wal"), (64 << 20) // (STEP * (PAGE + 24))
     writer.write(writes - 2)
@@ -90,6 +93,15 @@ def test_snapshots_count_the_frames_of_routine_checkpoints_and_keep_the_wal_file
     writer.write_until_checkpoint()
     snapshot(node)
     assert wal.stat().st_size == 0
+
+
+@pytest.mark.exhaustive
+def test_an_automatic_snapshot_frees_the_wal_file_on_a_small_disk(node, volume):  # noqa: F811
+    writer = Writer(node.start(*FLAGS))
+    writer.write((64 << 20) // (STEP * (PAGE + 24)) + 1)
+    wait_until(lambda: counter(node, "num_wal_snapshots") == 1, "a snapshot after 64 MiB")
+    assert os.path.getsize(f"{writer.file}-wal") < 1000 * PAGE
+    writer.check()
 
 
 @pytest.mark.exhaustive

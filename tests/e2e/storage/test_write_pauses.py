@@ -2,10 +2,11 @@
 import contextlib
 import os
 import re
+import resource
 import shutil
 import sqlite3
 import subprocess
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 import pytest
@@ -82,6 +83,31 @@ def test_writes_continue_while_a_large_delta_is_copied_and_stay_out_of_it(node, 
     assert node.get("/debug/vars").json["db"]["checkpoint_busy_errors"] == 0  # each would have waited
     assert 1500 * PAGE < deltas(node)[0].stat().st_size < 1600 * PAGE
     assert node.kill().start().query(TOTAL) == [[ROWS, 6300]]
+
+
+def outrun_the_copy(node, disk):  # noqa: F811
+    """Writes 80 MB to the WAL while the disk stalls a delta. None of the writes may fail."""
+    fill(node, 3000).execute(change(1200))
+    with ThreadPoolExecutor() as pool:
+        with held_snapshot(node, disk):
+            writes = pool.submit(lambda: [node.execute(change(1000)) for _ in range(20)])
+            wait([writes], timeout=1)  # they cannot finish, and without backpressure they fail in that time
+        writes.result()
+    assert node.query(TOTAL) == [[3000, 21200]] and "made anew" not in node.log()
+    assert node.kill().start().query(TOTAL) == [[3000, 21200]]
+
+
+@pytest.mark.exhaustive
+def test_writes_wait_for_a_delta_before_the_wal_fills_its_disk(make_node, small_disk, disk):  # noqa: F811
+    path = small_disk(make_node("2")).in_data("db.sqlite")
+    outrun_the_copy(make_node().start("-on-disk-path", path, *NO_TIMERS, env=disk.env()), disk)
+
+
+@pytest.mark.exhaustive
+def test_writes_wait_for_a_delta_before_the_wal_exceeds_the_file_size_limit(node, disk):  # noqa: F811
+    prepare = node.prepare
+    node.prepare = lambda: (prepare(), resource.setrlimit(resource.RLIMIT_FSIZE, (40 << 20, 40 << 20)))
+    outrun_the_copy(node.start("-on-disk", *NO_TIMERS, env=disk.env()), disk)
 
 
 @pytest.mark.exhaustive
