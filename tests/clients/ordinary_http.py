@@ -34,7 +34,7 @@ USERS = [{"username": name, "password": "p:ss", "perms": [name]} for name in ("a
 VARYING_NUMBER = re.compile(r'("(?:time|raft_index|sequence_number|index|read_index|write_index|query_duration_ms)": ?)\d[\d.e+-]*')
 VARYING_TEXT = re.compile(r'("(?:tx|baton|state|time_s|version)": ?)"[^"]+"')
 VARYING_STATUS = {"disk_check", "health", "interfaces", "progress", "snapshot_cas", "snapshots"}
-VARYING_HEADERS = {"date", "x-rqlite-version", "x-rqlite-index", "rqlite-tx"}
+VARYING_HEADERS = {"date", "etag", "x-rqlite-version", "x-rqlite-index", "rqlite-tx"}
 # A response is streamed if it is slow.
 FRAMING_HEADERS = {"content-length", "transfer-encoding"}
 
