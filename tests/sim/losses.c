@@ -274,6 +274,8 @@ static void check_that_it_knows(const struct host *leader, const struct host *h,
                                 const struct raft_member *m)
 {
     if (m->directory == 0 || raft_same_directory(m->directory, h->directory)) return;
+    /* The leader sends nothing more to a former address, where an older message may arrive last. */
+    if (strcmp(m->addr, h->addr) != 0) return;
     const uint64_t index = raft_config(leader->raft)->index;
 
     /* The change may still be on its way to that node. */
