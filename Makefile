@@ -40,11 +40,10 @@ LINK_pgo    := $(LINK_release)
 # See deploy/build/dist.mk.
 OPT_cross   := $(OPT_release)
 LINK_cross  := $(LINK_release)
-# Our own SQLite, where the build has its sources (see below).
-SQLITE_LIB = $(if $(wildcard build/sqlite/sqlite3.c),$(or $(SQLITE_OUT),build/sqlite)/libsqlite3.a)
+# See deploy/build/sqlite.mk.
+SQLITE_LIB = $(or $(SQLITE_OUT),build/sqlite)/libsqlite3.a
 FLAGS    := -std=c17 -D_GNU_SOURCE -g -fno-omit-frame-pointer -pthread $(OPT_$(VARIANT)) \
-            -I. -I$(GEN) -I$(GEN)/llhttp $(if $(SQLITE_LIB),-Ibuild/sqlite) $(EXTRA_FLAGS)
-SYSTEM_SQLITE := $(if $(SQLITE_LIB),,sqlite3)
+            -I. -I$(GEN) -I$(GEN)/llhttp -Ibuild/sqlite $(EXTRA_FLAGS)
 REQUIRED_PC := libprotobuf-c libevent libevent_pthreads libnghttp2 libcurl jansson libssl libcrypto zlib libzstd libarchive libpcre2-8
 LIBS_PC     = $(filter-out $(ABSENT_PC),$(REQUIRED_PC) libedit sqlite3 $(LLHTTP_PC))
 RUN_PC      := libprotobuf-c libnghttp2 libssl libcrypto
@@ -52,7 +51,7 @@ LAUNCHER_PC := $(RUN_PC) sqlite3 libevent
 RUN_STATIC   = $(filter -l%,$(filter-out -ldl -lm -lpthread,$(shell pkg-config --static --libs $(1))))
 PKG_CFLAGS = $(shell pkg-config --cflags $(LIBS_PC) 2>/dev/null)
 PKG_LIBS   = $(shell pkg-config --libs $(1) 2>/dev/null)
-NODE_LIBS  = $(call PKG_LIBS,$(SYSTEM_SQLITE) $(LLHTTP_PC) libprotobuf-c libevent libevent_pthreads libnghttp2 jansson libssl libcrypto zlib libzstd libpcre2-8) -lcrypt -lm
+NODE_LIBS  = $(call PKG_LIBS,$(LLHTTP_PC) libprotobuf-c libevent libevent_pthreads libnghttp2 jansson libssl libcrypto zlib libzstd libpcre2-8) -lcrypt -lm
 CLI_LIBS   = $(call PKG_LIBS,libcurl jansson libedit zlib $(LLHTTP_PC)) -lm
 # The packages of [architecture#dependencies] by their Debian names; `make deps` installs what is missing.
 PACKAGES := build-essential pkg-config libsqlite3-dev libprotobuf-c-dev protobuf-c-compiler libevent-dev \
@@ -106,7 +105,7 @@ all: $(SQLITE_LIB) $(BINARIES) ## build build/bin/rqlited, rqlite, rqbench and r
 # Only a failure of the server's own build prevents the node.
 run: ## install dependencies, build, start a node (ARGS="flags and data dir", default ./data)
 	@bash deploy/build/install-packages $(PACKAGES) || echo 'continuing with what is installed' >&2
-	@$(MAKE) --no-print-directory $(PARALLEL) all || { $(MAKE) --no-print-directory $(PARALLEL) $(if $(CI),sqlite-pinned) $(BIN)/rqlited && \
+	@$(MAKE) --no-print-directory $(PARALLEL) all || { $(MAKE) --no-print-directory $(PARALLEL) $(BIN)/rqlited && \
 	    echo 'WARNING: the server was built, but another part failed (see above)' >&2; }
 	@exec $(BIN)/rqlited $(if $(ARGS),$(ARGS),data)
 

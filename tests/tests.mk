@@ -40,11 +40,6 @@ build/python-driver/installed: clients/python/pyproject.toml
 	/usr/bin/python3 -m pip install -q --disable-pip-version-check --no-compile --retries 1 --target $(@D) 'hpack>=4.0' 'protobuf>=4.25'
 	touch $@
 
-# For tests/e2e/upgrades/test_upgrades.py: the same node with the SQLite that the system has.
-$(BUILD)/tests/rqlited-system-sqlite: $(BUILD)/core/server/main.o $(filter-out $(SQLITE_LIB),$(NODE_ARCHIVES))
-	$(LINK) $(NODE_LIBS) -lsqlite3
-$(BUILD)/tests/rqlited-older-pin: $(BUILD)/core/server/main.o $(BUILD)/tests/lib/older_pin.o $(filter-out $(SQLITE_LIB),$(NODE_ARCHIVES))
-	$(LINK) -Wl,--wrap=db_sqlite_name,--wrap=variant_check $(NODE_LIBS) -lsqlite3
 $(BUILD)/tests/rqlited-later-pin: $(BUILD)/core/server/main.o $(BUILD)/tests/lib/later_pin.o $(NODE_ARCHIVES)
 	$(LINK) $(FAST_LINKER) -Wl,--wrap=sqlite3_libversion,--wrap=sqlite3_libversion_number $(NODE_LIBS)
 

@@ -22,7 +22,7 @@ DIST_HEADERS  := libprotobuf-c-dev libevent-dev libnghttp2-dev libjansson-dev li
 dist: dist-binary dist-source ## build the archive for ARCH (amd64 or arm64), the source archive and checksums in build/dist
 	@cd $(DIST) && sha256sum rqlited-$(VERSION)-*.tar.gz > SHA256SUMS
 
-dist-source: sqlite-pinned
+dist-source: sqlite-source
 	$(call say,TAR,$(DIST)/rqlited-$(VERSION)-source.tar.gz)bash deploy/build/pack-source $(DIST) rqlited-$(VERSION) $(COMMIT) $(SQLITE_SRC)
 
 dist-possible:
@@ -33,10 +33,10 @@ dist-possible:
 # The sub-make must not build the same files at the same time as this one.
 dist-binary: $(filter all,$(MAKECMDGOALS))
 ifeq ($(ARCH),$(HOST_ARCH))
-dist-binary: dist-possible sqlite-pinned
+dist-binary: dist-possible
 	+@$(MAKE) --no-print-directory $(PARALLEL) $(DIST)/$(DIST_NAME).tar.gz
 else
-dist-binary: dist-possible sqlite-pinned $(DIST_SYSROOT)/unpacked
+dist-binary: dist-possible $(DIST_SYSROOT)/unpacked
 	@bash deploy/build/install-packages gcc-$(subst _,-,$(TRIPLET)) libc6-dev-$(ARCH)-cross
 	+@PKG_CONFIG_SYSROOT_DIR=$(DIST_SYSROOT) PKG_CONFIG_LIBDIR=$(DIST_SYSROOT)/usr/lib/$(TRIPLET)/pkgconfig \
 	    $(MAKE) --no-print-directory $(PARALLEL) VARIANT=cross CC=$(TRIPLET)-gcc AR=$(TRIPLET)-ar \

@@ -1,6 +1,6 @@
 # Installation, Debian packages and the container image.
 
-install: sqlite-pinned all ## install binaries, man pages, documents, bash completion and the systemd unit (PREFIX, DESTDIR)
+install: all ## install binaries, man pages, documents, bash completion and the systemd unit (PREFIX, DESTDIR)
 	install -d $(DESTDIR)$(PREFIX)/bin $(addprefix $(DESTDIR)$(PREFIX)/share/,man/man1 man/man8)
 	bash deploy/build/install-docs $(DESTDIR)$(PREFIX)/share/doc/rqlited
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/rqlited/proto/rqlite/v1 proto/rqlite/v1/*.proto
@@ -25,7 +25,7 @@ endif
 
 DEB_OUT ?= build/deb
 WITH_PGO := $(if $(filter deb,$(MAKECMDGOALS)),$(filter-out 0,$(or $(PGO),$(PGO_SUPPORTED))))
-deb: sqlite-pinned all $(if $(WITH_PGO),pgo) ## build Debian packages in build/deb (DEB_VERSION, DEB_MAINTAINER; PGO=0 skips `make pgo`)
+deb: all $(if $(WITH_PGO),pgo) ## build Debian packages in build/deb (DEB_VERSION, DEB_MAINTAINER; PGO=0 skips `make pgo`)
 	@rm -rf $(DEB_OUT)/installed
 	@$(MAKE) -s --no-print-directory -o all install PREFIX=/usr DESTDIR=$(DEB_OUT)/installed
 	@$(if $(WITH_PGO),install -m 755 $(PGO_SERVER) $(DEB_OUT)/installed/usr/bin)
@@ -33,6 +33,6 @@ deb: sqlite-pinned all $(if $(WITH_PGO),pgo) ## build Debian packages in build/d
 	@rm -rf $(DEB_OUT)/installed
 image: ## build the container image with docker, podman or buildah (IMAGE, BUILDER, IMAGE_FLAGS)
 	@BUILDER='$(BUILDER)' SQLITE_SRC='$(SQLITE_SRC)' bash deploy/docker/make-image -t $(IMAGE) \
-	    --build-arg VERSION=$(VERSION) --build-arg COMMIT=$(COMMIT) --build-arg ALLOW_EVALUATION=$(ALLOW_EVALUATION) $(IMAGE_FLAGS)
+	    --build-arg VERSION=$(VERSION) --build-arg COMMIT=$(COMMIT) $(IMAGE_FLAGS)
 
 .PHONY: install deb image

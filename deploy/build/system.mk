@@ -22,7 +22,7 @@ endif
 ifneq ($(BUILDS),)
 # Before version 9, llhttp is strict only if it is compiled so.
 MISSING := $(strip $(shell for c in $(firstword $(CC)) pkg-config $(PROTOC_C:protoc=protoc protoc-gen-c); do command -v $$c >/dev/null || echo $$c; done) \
-             $(call absent,$(REQUIRED_PC) $(if $(wildcard build/sqlite/evaluation),$(SYSTEM_SQLITE))) \
+             $(call absent,$(REQUIRED_PC)) \
              $(if $(LLHTTP_PC),$(shell pkg-config --atleast-version=9 libllhttp 2>/dev/null || echo llhttp)))
 $(if $(MISSING),$(error missing: $(MISSING).  `make deps` installs all that the build needs; see docs/getting-started/install.md))
 ABSENT_PC := $(call absent,libedit sqlite3)

@@ -22,8 +22,7 @@ COPY core/base/bytes.h core/base/sip.h core/base/
 COPY core/db/sql/corrections.h core/db/sql/cost.h core/db/sql/extension.h core/db/sql/figures.h core/db/sql/local_time.h core/db/sql/meter.h core/db/sql/program.h core/db/sql/sources.h core/db/sql/row_hash.h core/db/sql/rules.h core/db/sql/stmt.h core/db/sql/steps.h core/db/sql/tapped.h core/db/sql/temp_source.h core/db/sql/weight.h core/db/sql/
 COPY core/db/sql/sqlite core/db/sql/sqlite
 COPY --from=given /context/build/image /sqlite
-# Without the pinned SQLite this step fails, unless ALLOW_EVALUATION is 1. /sqlite is empty, or holds SQLITE_SRC.
-ARG ALLOW_EVALUATION=
+# /sqlite is empty, or holds SQLITE_SRC.
 RUN make sqlite SQLITE_SRC="$(find /sqlite -mindepth 1 -maxdepth 1)"
 COPY deploy/docker/make-extensions deploy/docker/get-extensions deploy/docker/extensions.txt deploy/docker/
 RUN bash deploy/docker/make-extensions build/sqlite /extensions
@@ -56,9 +55,6 @@ RUN apt-get update \
 # The numbers that volumes of existing deployments belong to.
 RUN groupadd -g 1000 rqlite && useradd -u 1000 -g rqlite -d /rqlite -s /usr/sbin/nologin rqlite \
     && mkdir -p /rqlite/file && chown -R rqlite:rqlite /rqlite
-# An evaluation build may be linked with the system's SQLite.
-ARG ALLOW_EVALUATION=
-RUN [ "$ALLOW_EVALUATION" != 1 ] || { apt-get update && apt-get install -y libsqlite3-0 && rm -rf /var/lib/apt/lists/*; }
 COPY LICENSE /usr/share/doc/rqlited/copyright
 # /bin is the same directory.
 COPY deploy/docker/docker-entrypoint.sh /usr/bin/

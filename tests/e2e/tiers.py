@@ -120,9 +120,6 @@ def pytest_collection_modifyitems(config, items):
     selected = {item: is_selected(item) for item in items}
     config.hook.pytest_deselected(items=[item for item in items if not selected[item]])
     items[:] = filter(selected.get, items)
-    for item in items:
-        if os.environ.get("EVALUATION") and look_up("evaluation.txt", tier_id(item), "skip") == "skip":
-            item.add_marker(pytest.mark.skip(reason="needs the pinned SQLite"))
 
 
 @pytest.hookimpl(hookwrapper=True)

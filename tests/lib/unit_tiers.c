@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Wraps cmocka's runner in every unit test program. It selects tests by their markers
- * (unit_tiers.h) and by the variables that tests/e2e/tiers.py describes. It skips those
- * that an evaluation build cannot run (tests/evaluation.txt), and appends the cost of
- * each test to the file TEST_COSTS.
+ * (unit_tiers.h) and by the variables that tests/e2e/tiers.py describes. It appends the
+ * cost of each test to the file TEST_COSTS.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -100,21 +99,6 @@ static bool tiers_select(const struct CMUnitTest *test)
     return wanted || tiers_variable("SOAK");
 }
 
-static bool tiers_lacks_sqlite(const char *name)
-{
-    char action[WORD_MAX] = "skip";
-
-    if (getenv("EVALUATION") == NULL) return false;
-    tiers_look_up(action, "evaluation.txt", name);
-    return strcmp(action, "skip") == 0;
-}
-
-static void tiers_skip(void **state)
-{
-    (void)state;
-    skip();
-}
-
 /* Each test's initial state is its original entry. */
 static int tiers_setup(void **state)
 {
@@ -160,10 +144,7 @@ int tiers_run(const char *group, const struct CMUnitTest *tests, size_t count,
         if (!tests[i].name || tiers_is_marker(&tests[i]) || !tiers_select(&tests[i]))
             continue;
         selected[n] = tests[i];
-        if (tiers_lacks_sqlite(tests[i].name)) {
-            selected[n] =
-                (struct CMUnitTest){.name = tests[i].name, .test_func = tiers_skip};
-        } else if (setup == NULL) {
+        if (setup == NULL) {
             /* A group's state would replace the initial state, so those are not measured. */
             selected[n].initial_state = (void *)&tests[i];
             selected[n].setup_func = tiers_setup;

@@ -5,7 +5,7 @@ SUITE_EXTENSIONS := $(patsubst %,$(SUITE)/%.so,filler regexp series)
 
 test-sqlite: deps-test ## compare a node with unmodified SQLite on SQLite's regression suite (T=pattern of file names)
 	@bash deploy/build/install-packages tcl-dev xz-utils unzip
-	@$(MAKE) --no-print-directory $(PARALLEL) sqlite-pinned $(BIN)/rqlited build/python-driver/installed $(SUITE)/recordings/stamp \
+	@$(MAKE) --no-print-directory $(PARALLEL) $(BIN)/rqlited build/python-driver/installed $(SUITE)/recordings/stamp \
 	    $(SUITE)/unmodified.so $(SUITE_EXTENSIONS)
 	@PYTHONPATH=tests/e2e:clients/python:build/python-driver /usr/bin/python3 tests/sqlite/suite.py --only '$(value T)' $(ARGS)
 

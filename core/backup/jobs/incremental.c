@@ -752,7 +752,7 @@ static enum err incremental_start(struct uploader_round *r, struct why *why)
     k->node = r->chore->node;
     k->head.extensions = settings->extensions;
     k->head.foreign_keys = settings->foreign_keys;
-    db_sqlite_name(k->head.sqlite, sizeof k->head.sqlite);
+    snprintf(k->head.sqlite, sizeof k->head.sqlite, "%s", db_sqlite_version());
     put_le64(rest + 1, settings->extensions);
     k->made =
         crc32c(crc32c(0, rest, sizeof rest), k->head.sqlite, strlen(k->head.sqlite));

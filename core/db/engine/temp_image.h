@@ -31,7 +31,7 @@ typedef void temp_visitor(void *arg, const struct temp_object *object);
 /* Replace the TEMP database, outside a transaction. */
 int temp_image_load(struct db *d, const void *image, size_t len);
 /* The same, but pages are copied when they are first used, so the image must outlive all use
- * of the TEMP database. It may be partial, except with plain SQLite, which copies it whole. */
+ * of the TEMP database. It may be partial. */
 int temp_image_map(struct db *d, const void *image, size_t len);
 bool temp_image_is_partial(size_t len);
 /* True if a statement needed a page that the partial image lacks. */

@@ -6,8 +6,7 @@
  * settings, and nodes that do not fit refuse each other, whoever dials, before one joins
  * the other's cluster or takes part in it.
  *
- * SQLite's version is shown, too.  Builds with different pins refuse each other, as do
- * evaluation builds and production builds (variant.h).
+ * SQLite's version is shown, too.  Builds with different pins refuse each other (variant.h).
  */
 #ifndef CORE_START_SETTINGS_H
 #define CORE_START_SETTINGS_H

@@ -49,9 +49,3 @@ def test_a_mistake_in_our_additions_fails_the_build(tree):
     change(tree / "core/db/sql/sqlite/views.c", "sqliteViewResetAll(", "sqliteViewResetNone(")
     status, said = build(tree)
     assert status == 1 and "sqliteViewResetNone" in said
-
-
-def test_a_source_that_is_not_pinned_is_not_patched(tree):
-    (tree / "s/sqlite3.c").write_text("int other;\n")
-    (tree / "s/evaluation").touch()
-    assert build(tree) == (0, "") and not (tree / "s/counted.c").exists()

@@ -54,7 +54,7 @@ class Tree:
                     "SQLITE_MIRROR": url + "/mirror", "SQLITE_SNAPSHOT": url + "/snapshot", "SQLITE_UPSTREAM": url + "/upstream"}
         self.mock("npm", 'tar -czf build/sqlite/a.tgz package')
         shutil.copytree(f"{ROOT}/deploy/build", path / "deploy/build")
-        self.put("Makefile", b"include build/sqlite/found.mk deploy/build/sqlite.mk deploy/build/install.mk\nFORCE:\n")
+        self.put("Makefile", b"include build/sqlite/found.mk deploy/build/sqlite.mk deploy/build/install.mk\nall FORCE:\n")
         sums = "".join(f"{name}_sha256={hashlib.sha256(data).hexdigest()}\n"
                        for name, data in (("archive", GOOD), ("zip", as_zip(GOOD)), ("source", b"c"), ("header", b"h")))
         self.put("deploy/build/sqlite.pin", f"version=9.9.9\narchive_sha1=0123\nzip=2099/sqlite.zip\nnpm=a@1\n{sums}".encode())
@@ -87,9 +87,9 @@ def tree(tmp_path):
 @pytest.mark.parametrize("place", [MIRROR, UPSTREAM, SNAPSHOT])
 def test_a_download_is_cached_outside_the_build_directory(tree, place):
     tree.put(place, as_zip(GOOD) if place == UPSTREAM else GOOD)
-    assert place in tree.make("sqlite-pinned").splitlines()[-1]
+    assert place in tree.make("sqlite-source").splitlines()[-1]
     shutil.rmtree(tree.path / "build")
-    assert "fetching" not in tree.make("sqlite-pinned")
+    assert "fetching" not in tree.make("sqlite-source")
     assert (tree.path / "build/sqlite/sqlite3.c").read_text() == "c"
 
 
@@ -97,7 +97,7 @@ def test_a_download_is_cached_outside_the_build_directory(tree, place):
 def test_the_source_is_generated_in_a_path_with_a_space(tmp_path, packed):
     tree = Tree(tmp_path / "my projects", "unused")
     tree.put("archive", packed)
-    tree.make("sqlite-pinned", "SQLITE_SRC=archive")
+    tree.make("sqlite-source", "SQLITE_SRC=archive")
     assert (tree.path / "build/sqlite/sqlite3.c").read_text() == "c"
 
 
@@ -107,33 +107,31 @@ def test_nothing_runs_from_an_archive_with_a_wrong_checksum(tree):
     tree.put(UPSTREAM, as_zip(TAMPERED))
     tree.put(SNAPSHOT, GOOD)
     assert "its SHA-256 must be" in tree.make("all", "SQLITE_SRC=" + MIRROR, status=2)
-    assert "wrong checksum" in tree.make("sqlite-pinned")
+    assert "wrong checksum" in tree.make("sqlite-source")
     assert (tree.path / ".cache/rqlited" / NAME).read_bytes() == GOOD
 
 
 def test_the_mirror_is_apts(tree):
     tree.mock("apt-get", f"echo {tree.env.pop('SQLITE_MIRROR')}/")
     tree.put(MIRROR, GOOD)
-    assert MIRROR in tree.make("sqlite-pinned")
+    assert MIRROR in tree.make("sqlite-source")
 
 
 def test_npm_is_the_last_resort_and_is_verified_and_cached(tree):
     tree.put("package/deps/sqlite3/sqlite3.h", b"h")
     for source, status, fetches in (b"changed", 2, True), (b"c", 0, True), (b"changed", 0, False):
         tree.put("package/deps/sqlite3/sqlite3.c", source)
-        assert ("npm package" in tree.make("sqlite-pinned", status=status)) == fetches
+        assert ("npm package" in tree.make("sqlite-source", status=status)) == fetches
         assert (tree.path / "build/sqlite/sqlite3.c").exists() == (status == 0)
         shutil.rmtree(tree.path / "build")
 
 
-def test_without_a_source_only_an_evaluation_build_is_possible(tree):
-    assert "EVALUATION BUILD" in tree.make("all")
-    for goal in (["install"], ["deb"], ["sqlite"], ["all", "CI=1"]):  # the Dockerfile makes sqlite
-        assert "refusing an evaluation build" in tree.make(*goal, status=2)
+def test_without_a_source_the_build_fails_and_names_the_remedy(tree):
+    for goal in ("all", "install", "deb", "sqlite"):  # the Dockerfile makes sqlite
+        assert f"Get {NAME}, and pass it as SQLITE_SRC" in tree.make(goal, status=2)
     assert not (tree.path / "installed").exists()
-    tree.make("sqlite", "ALLOW_EVALUATION=1")
     tree.put(NAME, GOOD)
-    assert "fetching" not in tree.make("sqlite-pinned", "SQLITE_SRC=" + NAME)
+    assert "fetching" not in tree.make("sqlite-source", "SQLITE_SRC=" + NAME)
 
 
 def test_a_source_directory_is_verified(tree):
@@ -141,6 +139,5 @@ def test_a_source_directory_is_verified(tree):
         tree.put(name + "/sqlite3.c", text)
         tree.put(name + "/sqlite3.h", b"h")
     assert "is not the pinned SQLite 9.9.9" in tree.make("all", "SQLITE_SRC=other", status=2)
-    assert "EVALUATION BUILD" in tree.make("all", "SQLITE_SRC=other", "ALLOW_EVALUATION=1")
-    tree.make("sqlite-pinned", status=2)
-    assert "fetching" not in tree.make("sqlite-pinned", "SQLITE_SRC=pinned")
+    tree.make("sqlite-source", status=2)
+    assert "fetching" not in tree.make("sqlite-source", "SQLITE_SRC=pinned")

@@ -40,7 +40,7 @@ def run(tmp_path):
 
     def run(example=EXAMPLE, **variables):
         (e2e / "test_example.py").write_text(example)
-        env = nested_environment(**{"SOAK": "", "SEED": "", "EVALUATION": "", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"} | variables)
+        env = nested_environment(**{"SOAK": "", "SEED": "", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"} | variables)
         run.output = subprocess.run([sys.executable, "-m", "pytest", "-v", "--assert=plain", os.curdir], cwd=e2e, env=env, capture_output=True,
                                     text=True, check=False).stdout
         return dict(line.partition("::")[2].split()[:2] for line in run.output.splitlines() if line.startswith("test_example.py::"))

@@ -10,7 +10,7 @@
 static bool additions_are_on(sqlite3 *db)
 {
     db->met_addition = 1;
-    return corrections_load_function_version(db) >= DB_RULES_DATE_ADDITIONS;
+    return corrections_function_version(db) >= DB_RULES_DATE_ADDITIONS;
 }
 
 /* --- dates --------------------------------------------------------------------------- */

@@ -4,7 +4,7 @@
 
 static _Thread_local const struct zone *local_time_zone;
 
-void local_time_store_zone(sqlite3 *db, const struct zone *zone)
+void local_time_set_zone(sqlite3 *db, const struct zone *zone)
 {
     db->zone = zone;
 }

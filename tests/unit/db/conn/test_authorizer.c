@@ -308,7 +308,7 @@ static void a_schema_may_use_what_statements_may(void **state)
     fixture_open(&f, false, false);
     sqlite3_create_function(f.db->w->sqlite, "tens", 1, SQLITE_UTF8, NULL,
                             of_an_extension, NULL, NULL);
-    if (trust_functions) trust_functions(f.db->w->sqlite);
+    trust_functions(f.db->w->sqlite);
     execute(&f, "CREATE TABLE t(a, b)",
             "CREATE VIEW columns AS SELECT m.name t, p.name c"
             " FROM sqlite_schema m, pragma_table_info(m.name) p WHERE m.name='t'",

@@ -4,7 +4,7 @@
 #include "core/db/engine/internal.h"
 #include "tests/unit/db/engine/db_test.h"
 
-uint64_t lists_count_passed(void) __attribute__((weak)); /* sqlite/lists.c */
+uint64_t lists_count_passed(void); /* sqlite/lists.c */
 
 /* --- words ---------------------------------------------------------------------------- */
 
@@ -52,7 +52,6 @@ static void a1_words_of_one_hash_are_found_as_soon_as_others(void **state)
     char *alike = long_words(true), *others = long_words(false);
 
     (void)state;
-    if (!lists_count_passed) skip(); /* the system's SQLite */
     for (int i = 0; i < 2; i++) {
         uint64_t one = steps_of(tables[i], DB_RULES, alike),
                  other = steps_of(tables[i], DB_RULES, others);
@@ -95,7 +94,6 @@ static void a1_so_are_tables(void **state)
     struct fixture f;
 
     (void)state;
-    if (!lists_count_passed) skip(); /* the system's SQLite */
     fixture_open(&f, false, false);
     assert_in_range(passed_for(&f, "CREATE TABLE \"", "\"(a)", true), 1, FEW);
     assert_in_range(passed_for(&f, "CREATE INDEX \"i", "\" ON \"`@`@`@`@`@\"(a)", true),
@@ -116,7 +114,6 @@ static void a1_so_is_what_belongs_to_a_virtual_table(void **state)
     uint64_t passed;
 
     (void)state;
-    if (!lists_count_passed) skip();
     fixture_open(&f, false, false);
     for (int i = 0; i < TABLES; i++) {
         char sql[80];
@@ -141,7 +138,6 @@ static void a1_a_list_of_tables_that_takes_too_long_is_given_up_soon(void **stat
     uint64_t passed;
 
     (void)state;
-    if (!lists_count_passed) skip();
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE v0(a)", NULL);
     for (int i = 0; i < VIEWS; i++) {

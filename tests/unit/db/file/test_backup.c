@@ -779,7 +779,6 @@ static void vacuum_keeps_the_numbers_of_rows_in_old_files(void **state)
                       counts[] = "SELECT rowid FROM u";
     struct fixture f;
     (void)state;
-    if (!vacuum_keeps_rowids) return; /* the system's SQLite does not */
     fixture_open(&f, false, false);
     make_file_as(backup_path(&f), true,
                  "CREATE TABLE t(a, g AS (a+1), UNIQUE(a DESC)); CREATE TABLE u(a);"
@@ -810,7 +809,6 @@ static void an_old_vacuum_drops_what_it_dropped(void **state)
 {
     struct fixture f;
     (void)state;
-    if (!vacuum_keeps_rowids) return; /* the system's SQLite always does */
     fixture_open(&f, false, false);
     make_file(
         backup_path(&f),

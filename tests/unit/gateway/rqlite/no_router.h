@@ -23,18 +23,6 @@ bool router_expects_leader(struct router *router, struct why *why)
     return router_has_leader(router, why);
 }
 
-bool router_has_older_nodes(struct router *router, uint32_t rules)
-{
-    (void)router, (void)rules;
-    return true; /* so there are no heartbeats */
-}
-
-bool router_is_lenient_on_temp_loss(struct router *router)
-{
-    (void)router;
-    return false;
-}
-
 uint64_t router_commit_index(struct router *router)
 {
     (void)router;

@@ -13,6 +13,7 @@ static void request_lease(struct machine *m, uint64_t match, uint64_t directory)
     reply.directory = directory;
     reply.sent_ms = reply.lease_stamp = m->now;
     reply.lease_period_ms = PERIOD_MS;
+    reply.lease_process = 2;
     machine_receive(m, &reply);
 }
 
