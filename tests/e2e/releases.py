@@ -23,12 +23,14 @@ import version19
 import version20
 import version21
 import version22
+import version23
 
 FIXTURES = pathlib.Path(__file__).parent / "released"
 FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH = "71987386", "7fe330a1", "bd2b8d2c", "32af3084", "8b46ee7d", "c8efc4fb"
-SEVENTH, EIGHTH, NINTH, TENTH = "eb5470b8", "a70785c4", "6291d62c", "86b68da1"
-RELEASES = [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH, TENTH]
+SEVENTH, EIGHTH, NINTH, TENTH, ELEVENTH = "eb5470b8", "a70785c4", "6291d62c", "86b68da1", "64a59647"
+RELEASES = [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH, TENTH, ELEVENTH]
 LATEST = RELEASES[-1]  # the only release that CI compiles
+LATEST_VERSION = "v1.7.0"
 MODES = {"memory": [], "disk": ["-on-disk"]}
 # A cluster's configuration holds its addresses.
 HOSTS = ["127.113.0.1", "127.113.0.2", "127.113.0.3"]
@@ -97,6 +99,7 @@ def rows(node):
     tables = TABLES + [table for table in version17.TABLES + version18.TABLES + version19.TABLES + version20.TABLES if [table] in names]
     tables += version21.TABLES if [version21.TABLES[0]] in names else []
     tables += version22.TABLES if [version22.TABLES[0]] in names else []
+    tables += version23.TABLES if [version23.TABLES[0]] in names else []
     return {table: node.query(f"SELECT rowid, * FROM {table} ORDER BY 1", params="?level=none") for table in tables}
 
 
@@ -173,6 +176,8 @@ def write(node, release):
         version21.write(node)
     if version >= 22:
         version22.write(node)
+    if version >= 23:
+        version23.write(node)
 
 
 def single_node(program, directory):
@@ -326,6 +331,8 @@ def main():
     if release in since(NINTH):
         import released_roles
         released_roles.make(program, f"{release}-roles")
+    if release in since(ELEVENTH):
+        make_directory(release, f"{release}-time-zone", [version23.TOKYO], Node.kill)
     if release == SECOND:
         make_converted(program)
         make_clusters(released_binary(FIRST), program)

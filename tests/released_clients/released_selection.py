@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from released_changes import EARLIER_RELEASE_FIXTURES
 
-REASONS = ("wrong result: ", "private internals: ", "added output: ")
+REASONS = ("wrong result: ", "private internals: ", "added output: ", "removed: ")
 # In these files, only the tests with this prefix use a client of ours (rqlite_tx).
 CLIENT_TESTS = {"test_clients.py": "test_sessions_", "test_connection_settings.py": "test_alembic_"}
 

@@ -12,7 +12,7 @@ import test_old_data
 import version17
 import version20
 from conftest import run, wait_until
-from releases import EIGHTH, FIFTH, FIRST, MODES, NINTH, SECOND, SIXTH, THIRD, files, released_binary, rows, since, unpack
+from releases import EIGHTH, ELEVENTH, FIFTH, FIRST, MODES, NINTH, SECOND, SIXTH, THIRD, files, released_binary, rows, since, unpack
 from test_old_build import upgrade_under_writes
 
 addresses = test_old_data.addresses
@@ -72,6 +72,14 @@ def test_a_copied_directory_with_a_page_list_opens_unchanged(node, directory, re
     expected = open_fixture(node, directory, f"{release}-page-list")
     assert os.path.getsize(node.in_data("db.sqlite-dirty")) > 32
     assert rows(node.start("-on-disk")) == expected and node.one("SELECT * FROM listed") == 1
+    check_survives_restarts(node)
+
+
+@pytest.mark.parametrize("release", since(ELEVENTH))
+def test_logged_writes_keep_their_time_zone_without_the_flag(node, directory, release):
+    expected = open_fixture(node, directory, f"{release}-time-zone")
+    assert {local for _, _, local in expected["dates"]} == {"2026-07-02 08:30:00"}
+    assert rows(node.start()) == expected
     check_survives_restarts(node)
 
 
@@ -147,7 +155,7 @@ def test_encrypted_backups_are_restored(make_node, directory, release):
     assert rows(node.start()) == expected
 
 
-@pytest.mark.quick("86b68da1")
+@pytest.mark.quick("64a59647")
 @pytest.mark.parametrize("release", since(FIFTH))
 def test_a_configuration_keeps_its_read_lease_holders(addresses, cluster, directory, release):
     def lease(node):
@@ -211,7 +219,7 @@ def test_a_rolling_upgrade_from_the_first_release_names_the_remedy_and_can_be_un
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("86b68da1-disk-order1-kill")
+@pytest.mark.exhaustive("64a59647-disk-order1-kill")
 @pytest.mark.parametrize("kind, order, end", [("memory", (1, 2, 3), "stop"), ("disk", (3, 2, 1), "kill")])
 @pytest.mark.parametrize("release", since(SECOND))
 def test_e7_a_rolling_upgrade_under_writes_keeps_replicas_equal(cluster, brisk, release, kind, order, end):

@@ -1,4 +1,4 @@
-"""Names that programs rely on. The lists in released/ may only grow; at a release, add its names with
+"""Names that programs rely on. Each name in released/ still exists, unless the changelog names it. At a release, record its names with
 
     PYTHONPATH=tests/e2e python3 tests/e2e/upgrades/test_released_interfaces.py
 
@@ -9,13 +9,14 @@ import os
 import re
 import subprocess
 import tempfile
+from pathlib import Path
 
 import pytest
 
-from conftest import BIN, Node, free_ports, wait_until
+from conftest import BIN, ROOT, Node, free_ports, wait_until
 from directory_hosts import create, wiki  # noqa: F401 (fixture)
 from pages_hosts import empty_site, site  # noqa: F401 (fixtures)
-from releases import FIXTURES
+from releases import FIXTURES, LATEST_VERSION
 from test_pages_service import get
 
 
@@ -51,10 +52,16 @@ def released(name):
     return set((FIXTURES / f"{name}.txt").read_text().splitlines())
 
 
+def is_in_the_changelog(line):
+    """Whether the section after the latest release quotes the line's name: the flag after a program, or the variable after a flag."""
+    unreleased = Path(ROOT, "CHANGELOG.md").read_text().partition(f"\n## {LATEST_VERSION}\n")[0]
+    return re.search(f"`{re.escape(line.split()[-1].partition('@')[0])}[`=(]", unreleased) is not None
+
+
 @pytest.mark.parametrize("collect", [flags, variables, metrics, symbols])
 def test_no_released_name_is_missing(node, collect):
     expected = released(collect.__name__)
-    assert expected and not expected - collect(node)
+    assert expected and not [line for line in sorted(expected - collect(node)) if not is_in_the_changelog(line)]
 
 
 def test_every_released_route_responds(node):
@@ -95,7 +102,7 @@ def test_bare_sql_is_an_invalid_json_body(node):
 def record(collect):
     with tempfile.TemporaryDirectory() as directory:
         node = Node(directory)
-        names = released(collect.__name__) | collect(node)
+        names = collect(node)
         node.clean_up()
     (FIXTURES / f"{collect.__name__}.txt").write_text("".join(name + "\n" for name in sorted(names)))
 

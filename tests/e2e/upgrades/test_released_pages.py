@@ -8,7 +8,7 @@ from releases import FIFTH, since
 # ruff: noqa: F811 (fixtures are imported)
 
 
-@pytest.mark.quick("86b68da1-clean-standby")
+@pytest.mark.quick("64a59647-clean-standby")
 @pytest.mark.parametrize("role", ["owner", "standby", "new"])
 @pytest.mark.parametrize("end", ["clean", "killed"])
 @pytest.mark.parametrize("release", since(FIFTH))
