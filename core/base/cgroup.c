@@ -137,25 +137,17 @@ static bool cgroup_place_by_mount(struct cgroup_place *place, char *line,
     return true;
 }
 
-static void cgroup_locate_usual(struct cgroup_place *place, const char *root,
-                                const char *controller, char group[PATH_MAX])
-{
-    char mount[64];
-
-    place->is_v1 = cgroup_find(root, controller, group);
-    snprintf(mount, sizeof mount, "/sys/fs/cgroup/%.20s", place->is_v1 ? controller : "");
-    cgroup_place_set(place, root, mount, group);
-}
-
 /* A container may see the host's path while its own group is mounted as the root. The usual
  * directory then does not exist, and mountinfo says which part of the path to leave out. */
 static bool cgroup_locate(struct cgroup_place *place, const char *root,
                           const char *controller)
 {
-    char group[PATH_MAX], line[PATH_MAX];
+    char group[PATH_MAX], line[PATH_MAX], mount[64];
 
-    cgroup_locate_usual(place, root, controller, group);
+    place->is_v1 = cgroup_find(root, controller, group);
     if (!*group) return false;
+    snprintf(mount, sizeof mount, "/sys/fs/cgroup/%.20s", place->is_v1 ? controller : "");
+    cgroup_place_set(place, root, mount, group);
     if (access(place->dir, F_OK) == 0) return true;
 
     snprintf(line, sizeof line, "%s/proc/self/mountinfo", root);
@@ -211,19 +203,9 @@ static uint64_t cgroup_memory_v2(const char *dir)
     return cgroup_number(dir, "memory.max", 0);
 }
 
-static bool cgroup_may_swap(struct cgroup_place place, const char *root, uint64_t limit)
-{
-    const uint64_t swap = cgroup_field(root, "proc/meminfo", "SwapTotal:");
-
-    return swap != 0 && swap != UINT64_MAX &&
-           (place.is_v1 ? cgroup_inherited_v1(place, "hierarchical_memsw_limit ") > limit
-                        : cgroup_number(place.dir, "memory.swap.max", 0) > 0);
-}
-
 uint64_t cgroup_memory_bytes(const char *root)
 {
     struct cgroup_place place;
-    char group[PATH_MAX];
 
     if (!cgroup_locate(&place, root, "memory")) return UINT64_MAX;
     cgroup_reader *read_limit = place.is_v1 ? cgroup_memory_v1 : cgroup_memory_v2;
@@ -231,12 +213,8 @@ uint64_t cgroup_memory_bytes(const char *root)
         place.is_v1 ? cgroup_inherited_v1(place, "hierarchical_memory_limit ")
                     : UINT64_MAX;
     const uint64_t visible = cgroup_lowest(place, read_limit);
-    const uint64_t limit = MIN(inherited, visible);
 
-    if (!cgroup_may_swap(place, root, limit)) return limit;
-    /* Released nodes see only the limits on the usual path, and may be swapping beyond others. */
-    cgroup_locate_usual(&place, root, "memory", group);
-    return cgroup_lowest(place, read_limit);
+    return MIN(inherited, visible);
 }
 
 static uint64_t cgroup_memory_high(const char *dir)

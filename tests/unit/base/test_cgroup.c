@@ -101,18 +101,13 @@ static void v1_reports_the_limit_of_a_parent_that_is_not_mounted(void **state)
     assert_int_equal(cgroup_memory_bytes(root), 8192);
 }
 
-static void a_hidden_limit_counts_only_if_the_group_cannot_swap(void **state)
+static void a_hidden_limit_counts_also_if_the_group_can_swap(void **state)
 {
     (void)state;
     put(GROUPS, "3:memory:/ecs/task/1f\n");
     put(MOUNT "memory/memory.limit_in_bytes", "65536\n");
     put(MOUNT "memory/memory.stat", "hierarchical_memory_limit 8192\n");
-    put("proc/meminfo", "SwapTotal:       0 kB\n");
-    assert_int_equal(cgroup_memory_bytes(root), 8192);
     put("proc/meminfo", "SwapTotal:    1024 kB\n");
-    assert_int_equal(cgroup_memory_bytes(root), 65536);
-    put(MOUNT "memory/memory.stat", "hierarchical_memory_limit 8192\n"
-                                    "hierarchical_memsw_limit 8192\n");
     assert_int_equal(cgroup_memory_bytes(root), 8192);
 }
 
@@ -132,8 +127,6 @@ static void a_service_in_a_container_is_found_below_the_mounts_root(void **state
     put("groups/c/db.service/cpu.cfs_period_us", "100000\n");
     assert_int_equal(cgroup_memory_bytes(root), 4096);
     assert_int_equal(cgroup_cpus(root), 3);
-    put("proc/meminfo", "SwapTotal: 1024 kB\n");
-    assert_int_equal(cgroup_memory_bytes(root), 8192);
     put(MOUNT "memory/memory.limit_in_bytes", "1024\n");
     assert_int_equal(cgroup_memory_bytes(root), 1024);
 }
@@ -175,7 +168,7 @@ int main(void)
         TEST(v1_finds_the_cpu_controller_among_similar_names),
         TEST(a_container_that_sees_the_hosts_path_uses_the_mounted_group),
         TEST(v1_reports_the_limit_of_a_parent_that_is_not_mounted),
-        TEST(a_hidden_limit_counts_only_if_the_group_cannot_swap),
+        TEST(a_hidden_limit_counts_also_if_the_group_can_swap),
         TEST(a_service_in_a_container_is_found_below_the_mounts_root),
         TEST(memory_high_is_not_a_hard_limit),
         TEST(missing_or_malformed_files_mean_no_limit),
