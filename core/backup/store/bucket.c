@@ -179,21 +179,6 @@ static bool bucket_is_here(const char *url)
             strncmp(host + 3, "localhost", 9) == 0);
 }
 
-/* Retry-After is a number of seconds or a date (RFC 9110, section 10.2.3). */
-static uint64_t bucket_retry_after_ms(const struct web_answer *a)
-{
-    const char *value = web_header(a, "Retry-After");
-    struct tm tm = {0};
-    long long seconds;
-
-    if (!value) return 0;
-    if (strptime(value, "%a, %d %b %Y %H:%M:%S GMT", &tm))
-        seconds = timegm(&tm) - time(NULL);
-    else
-        seconds = strtoll(value, NULL, 10);
-    return (uint64_t)MAX(0, MIN(seconds, INT32_MAX)) * 1000;
-}
-
 enum err bucket_exchange(struct bucket *b, struct bucket_call *c, bool direct,
                          struct why *why)
 {
@@ -220,7 +205,7 @@ enum err bucket_exchange(struct bucket *b, struct bucket_call *c, bool direct,
         if (q.total_ms == 0 || left_ms < q.total_ms) q.total_ms = left_ms;
     }
     e = web_call(b->web, &q, &c->a, why);
-    b->retry_after_ms = bucket_retry_after_ms(&c->a);
+    b->retry_after_ms = c->a.retry_after_ms;
     b->misconfigured = c->a.misconfigured;
     return e;
 }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/param.h>
 
 #include "core/base/clock.h"
 #include "core/base/hostport.h"
@@ -480,6 +481,7 @@ enum err web_call(struct web *w, const struct web_request *q, struct web_answer 
 
     a->status = 0;
     a->misconfigured = false;
+    a->retry_after_ms = 0;
     buf_init(&a->body, 0);
     buf_init(&a->headers, HEADERS_MAX);
     if (e) return e;
@@ -489,7 +491,11 @@ enum err web_call(struct web *w, const struct web_request *q, struct web_answer 
     if (!e && libcurl.multi_add_handle(w->multi, x.c))
         e = why_set(why, ERR_NOMEM, "out of memory");
     if (!e) {
+        curl_off_t pause_s = 0;
+
         e = web_perform(w->multi, &x, why);
+        libcurl.easy_getinfo(x.c, CURLINFO_RETRY_AFTER, &pause_s);
+        if (pause_s > 0) a->retry_after_ms = (uint64_t)MIN(pause_s, INT32_MAX) * 1000;
         libcurl.multi_remove_handle(w->multi, x.c);
     }
     libcurl.easy_cleanup(x.c);

@@ -65,7 +65,8 @@ struct web_answer {
     /* A zero byte follows it, so data is never NULL after ERR_OK.  That of a status other than
      * 2xx is cut off at answer_max. */
     struct buf body;
-    struct buf headers; /* for web_header() */
+    struct buf headers;      /* for web_header() */
+    uint64_t retry_after_ms; /* the pause that Retry-After demands, or 0 */
     /* ERR_UNREACHABLE because of a certificate, scheme or proxy setting. */
     bool misconfigured;
 };
