@@ -64,7 +64,7 @@ static enum err seed_load(struct seed *s, const char *file, const struct snapsho
     const struct db_context ctx = {
         .index = m->index, .term = m->term, .seed = rand_entropy(), .rules = DB_RULES};
     struct db_reader *r = NULL;
-    uint32_t rules = ctx.rules, sqlite = versions_sqlite_number(db_sqlite_version());
+    uint32_t rules = ctx.rules, sqlite = db_sqlite_number();
     enum err e = db_reader_open(s->db, &r, why);
 
     if (!e) e = dbfile_check(file, r, 0, NULL, s->node.logger, s->warning, &rules, why);

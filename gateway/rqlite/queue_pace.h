@@ -41,7 +41,7 @@ void queue_pace_begin(struct queue_pace *p);
 bool queue_pace_add(struct queue_pace *p, struct queue_cost *cost);
 
 /* Call for each request of a batch whose response came after elapsed_ns. apply_ns is 0 if the
- * leader did not report it, as after a retry or in v1.3.0. elapsed_ns is 0 if the batch may have
+ * leader did not report it, as after a retry. elapsed_ns is 0 if the batch may have
  * waited for other writes. */
 void queue_pace_learn(struct queue_pace *p, const struct queue_cost *cost,
                       uint64_t apply_ns, uint64_t elapsed_ns);

@@ -149,7 +149,7 @@ static void keep_on_lease_answer(struct net_request *r, const struct net_result 
     const enum err e = result->why.code;
 
     k->request = NULL;
-    if ((e == ERR_UNAUTHORIZED || e == ERR_UNSUPPORTED) && e != k->lease_refusal)
+    if (e == ERR_UNAUTHORIZED && e != k->lease_refusal)
         logger_warn(k->o.logger, "cluster",
                     "the leader refuses a read lease, so reads are forwarded: %s",
                     result->why.text);

@@ -32,8 +32,7 @@ struct sharing {
     bool redial; /* the others know us by less */
     bool asks;   /* whoever leads now, or might, also if nothing seems to be missing */
     struct net_request *telling; /* a reader that is to vote; NULL = none */
-    char told[RAFT_ID_MAX + 1];  /* the last one, */
-    bool told_in_vain;           /* whose version asks once it votes, and not before */
+    char told[RAFT_ID_MAX + 1];  /* the last one */
 };
 
 static void sharing_look_again(struct sharing *s)
@@ -170,8 +169,8 @@ static bool sharing_lacks(const struct sharing *s)
     if (me == NULL) return false;
     if (keyring_level(o->keyring) == KEYRING_NOTHING) return true;
     if (keyring_level(o->keyring) == KEYRING_READER)
-        return me->voter || (leader && leader->hello.bound && me->directory &&
-                             !keyring_is_bound(o->keyring, me->directory));
+        return me->voter ||
+               (leader && me->directory && !keyring_is_bound(o->keyring, me->directory));
     /* Two have drawn one, neither knowing of the other: the leader's counts.  Only an
      * answer says which that is: in a hello it may show a former one, which we know, too. */
     return keyring_may_change(o->keyring) && leader && s->asks;
@@ -260,8 +259,8 @@ void sharing_on_key(struct sharing *s, struct net_call *c,
                         "its address");
         return;
     }
-    e = keyring_give(s->o.keyring, m->id, m->voter, peer->hello.bound != 0, q->key.data,
-                     q->key.len, &reply.secret.data, &reply.secret.len);
+    e = keyring_give(s->o.keyring, m->id, m->voter, true, q->key.data, q->key.len,
+                     &reply.secret.data, &reply.secret.len);
     if (e)
         net_call_refuse(c, e, "the cluster's secret is not known here");
     else
@@ -276,7 +275,6 @@ static void sharing_on_told(struct net_request *r, const struct net_result *resu
     struct sharing *s = net_request_user(r);
 
     s->telling = NULL;
-    s->told_in_vain = result->why.code == ERR_UNSUPPORTED;
     if (result->why.code)
         logger_debug(s->o.logger, "store", "node %s does not take the secret: %s",
                      s->told, result->why.text);
@@ -303,7 +301,6 @@ static void sharing_tell(struct sharing *s, const struct raft_member *m)
                      sizeof there->hello.key, &q.secret.data, &q.secret.len) != ERR_OK)
         return;
     snprintf(s->told, sizeof s->told, "%s", m->id);
-    s->told_in_vain = false;
     if (net_request_start(&s->telling, ch, &o, NULL) != ERR_OK) s->telling = NULL;
     free(q.secret.data);
 }
@@ -313,7 +310,6 @@ bool sharing_may_vote(struct sharing *s, const char *id)
     const struct raft_member *m = raft_config_find(raft_config(s->o.raft), id);
 
     if (!peers_reads_only(s->o.peers, id)) return true;
-    if (s->told_in_vain && strcmp(s->told, id) == 0) return true;
     if (s->telling == NULL && m) sharing_tell(s, m);
     return false;
 }

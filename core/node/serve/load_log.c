@@ -161,7 +161,7 @@ uint32_t load_log_sqlite(const struct loading *l)
     if (l->index_rules &&
         newer_between(l->index_rules, versions_agreed(l->serve->o.versions)))
         return 0;
-    return versions_sqlite_number(db_sqlite_version());
+    return db_sqlite_number();
 }
 
 void load_log_chunks(struct loading *l, int fd, uint64_t size,

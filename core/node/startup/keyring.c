@@ -75,7 +75,7 @@ static uint64_t keyring_id_of(const uint8_t secret[SEAL_KEY_BYTES])
     return id ? id : 1;
 }
 
-/* directory: 0 for a key of older versions.  No ID can make one pass for the other. */
+/* directory: 0 for a key that is not bound.  No ID can make one pass for the other. */
 static void keyring_key_of_reader(uint8_t out[SEAL_KEY_BYTES],
                                   const uint8_t secret[SEAL_KEY_BYTES], const char *id,
                                   uint64_t directory)
@@ -335,8 +335,7 @@ static void keyring_key_with_reader(const struct keyring *k, const struct net_he
         keyring_key_of_reader(out, keyring_find_key(k, peer->secret), peer->node_id,
                               peer->bound > NET_KNOWS_BOUND ? peer->bound : 0);
     else
-        memcpy(out, k->has.bound && peer->bound ? k->has.bound_key : k->has.key,
-               SEAL_KEY_BYTES);
+        memcpy(out, k->has.bound ? k->has.bound_key : k->has.key, SEAL_KEY_BYTES);
 }
 
 /* Does the key of this reader speak for the member?  There may have been others by that

@@ -23,9 +23,9 @@
  * it ("former"): members that were shown that one believe no less, and without this node
  * there may be no leader to tell them another.  So any secret that both know is a proof.
  *
- * Versions before this one make a reader's key of the secret and its ID alone, and know no
- * other: so a reader has one of that kind, too, for them.  Here that one counts only where
- * the configuration says the reader is, and is good for getting the other (sharing.h).
+ * Until its directory is listed, as after an adoption, a reader has only a key that is made
+ * of the secret and its ID.  That one counts only where the configuration says the reader
+ * is, and is good for getting the other (sharing.h).
  *
  * Owner: the node thread; before it starts, whoever opens the node.
  */
@@ -93,7 +93,7 @@ const uint8_t *keyring_public(const struct keyring *k);
 MUST_USE enum err keyring_draw(struct keyring *k, struct why *why);
 
 /* What a member gets, sealed for the owner of the public key to: the secret if it votes
- * or will, else a reader's keys; bound: it knows the one that is made of its directory's
+ * or will, else a reader's keys; bound: also the one that is made of its directory's
  * number.  ERR_NOT_READY: there is none here.  Malloc'd. */
 MUST_USE enum err keyring_give(const struct keyring *k, const char *id, bool votes,
                                bool bound, const uint8_t *to, size_t to_len,

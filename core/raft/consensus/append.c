@@ -271,7 +271,7 @@ void append_report(struct raft *r)
     append_answer(r, &r->now, &last, held);
 }
 
-/* Express heartbeats can be lost, and older leaders send none. So a part of a large append
+/* Express heartbeats can be lost. So a part of a large append
  * counts as a heartbeat that was sent now by the leader's clock, or a little before, and
  * that covers only committed entries. */
 void append_on_part(struct raft *r, const char *peer)

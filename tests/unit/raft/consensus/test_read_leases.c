@@ -216,13 +216,12 @@ static void writes_do_not_wait_for_a_released_lease(void **state)
 
 static void a_delayed_release_does_not_end_the_lease_of_the_next_process(void **state)
 {
-    static const uint64_t next_processes[] = {NEXT_PROCESS, 0 /* an older version */};
     struct machine m;
 
     (void)state;
-    for (size_t i = 0; i < 4; i++) {
+    for (size_t i = 0; i < 2; i++) {
         lead(&m);
-        respond_as(&m, next_processes[i / 2], false);
+        respond_as(&m, NEXT_PROCESS, false);
         const uint64_t until_ms = m.now + PERIOD_MS;
 
         machine_tick(&m, STEP_MS);
