@@ -17,8 +17,5 @@
 void pooled_restore(struct hrana_call *c);
 /* After a request: the replication_index to return, or 0 if the client's is still valid. */
 uint64_t pooled_save(const struct hrana_call *c);
-/* Whether the client is that driver. Its PRAGMA may be lost even so: old versions send no index,
- * and the pool may choose another connection. */
-bool pooled_is_driver(const struct hrana_call *c);
 
 #endif

@@ -17,6 +17,7 @@
 #include "core/db/conn/conn.h"
 #include "core/db/conn/emulated_pragma.h"
 #include "core/db/conn/local.h"
+#include "core/db/sql/drop.h"
 #include "core/db/sql/figures.h"
 #include "core/db/sql/own_tables.h"
 #include "core/db/sql/program.h"
@@ -282,6 +283,17 @@ static const char *authorizer_why_not_interactive(const struct db_conn *c, int a
     return NULL;
 }
 
+/* Migration tools expect SQLite's default, where DROP TABLE changes no other table. So foreign
+ * keys from -fk, the cluster's setting or a protocol's default do not count [sql#drop-table]. */
+static bool authorizer_lets_drop_cascade(const struct db_conn *c)
+{
+    if (!c->writer) return false;
+    if (c->ctx->rules < DB_RULES_DROP_KEEPS_CHILDREN) return true;
+    if (!c->overlay) return c->chose_keys;
+    return conn_settings_get(c->overlay, CONN_FOREIGN_KEYS) == 1 &&
+           !(c->overlay & CONN_DEFAULT_KEYS);
+}
+
 /* Of an index or a trigger that is there SQLite asks nothing.  Of a table or a view it does, but
  * only a new one has its row of the schema filled in. */
 static bool authorizer_makes(int action, const char *a)
@@ -368,10 +380,13 @@ int authorizer_decide(void *conn, int action, const char *a, const char *b,
         seen->schema = seen->alter = true;
         seen->adds = schema && strcmp(schema, "main") == 0;
         return SQLITE_OK;
-    case SQLITE_DROP_INDEX:
     case SQLITE_DROP_TABLE:
-    case SQLITE_DROP_TEMP_INDEX:
     case SQLITE_DROP_TEMP_TABLE:
+        drop_keep_children(c->sqlite, !authorizer_lets_drop_cascade(c));
+        seen->schema = seen->alter = true;
+        return SQLITE_OK;
+    case SQLITE_DROP_INDEX:
+    case SQLITE_DROP_TEMP_INDEX:
     case SQLITE_DROP_TEMP_TRIGGER:
     case SQLITE_DROP_TEMP_VIEW:
     case SQLITE_DROP_TRIGGER:

@@ -1,9 +1,5 @@
 """libSQL's HTTP protocol: migrations that could lose data."""
-import re
-from pathlib import Path
-
 import pytest
-from conftest import ROOT
 from hrana import CLOSE, INSERT, TABLE, Stream, sequence, transaction
 
 OFF, MISUSE = "PRAGMA foreign_keys=OFF", "SQLITE_MISUSE"
@@ -17,9 +13,9 @@ def s(node):
     return stream
 
 
-def test_an_interactive_transaction_refuses_only_a_cascading_drop(cluster):
+def test_a_drop_that_would_cascade_after_an_ignored_pragma_is_refused(cluster):
     s = Stream(cluster.start(2).follower())
-    s(FAMILY)
+    s(FAMILY, "PRAGMA foreign_keys=ON")
     for begin, drop in ("BEGIN IMMEDIATE", "DROP TABLE t"), ("SAVEPOINT a", "drop table if exists main.`T`; -- c"):
         assert [s(sql)[0] for sql in (begin, OFF, drop, "COMMIT")] == ["ok", "ok", MISUSE, "ok"]
     assert cluster.wait_same("SELECT * FROM c") == [[1]]
@@ -69,42 +65,11 @@ def test_a_pool_that_discards_the_pragma_loses_no_child_rows(s):
         return stream(*requests)
 
     assert pooled(OFF) + pooled("DROP TABLE t") + pooled(TABLE, INSERT) == ["ok"] * 4
-    assert "skips ON DELETE actions" in s.node.log()
-    assert pooled("BEGIN", "DROP TABLE t", "COMMIT", transaction("DROP TABLE t")) == ["ok", MISUSE, "ok", ["ok", MISUSE, None, "ok"]]
+    assert pooled("BEGIN", "DROP TABLE t", "COMMIT", TABLE, INSERT, transaction("DROP TABLE t"), TABLE, INSERT) == [
+        *["ok"] * 5, ["ok"] * 3 + [None], "ok", "ok"]
     assert s.values("SELECT * FROM c") == ["1"]
     pooled("PRAGMA foreign_keys=ON", "DROP TABLE t")
     assert s.values("SELECT * FROM c") == []
-
-
-def test_a_drop_that_cascades_without_a_pragma_is_logged(cluster):
-    node = cluster.start(2).follower()
-
-    def warnings_after(*requests):
-        before = node.log().count("DROP TABLE t deleted or changed 1 child rows")
-        assert Stream(node)(FAMILY) == ["ok"]
-        assert MISUSE not in str(Stream(node)(*requests, sequence("DROP TABLE IF EXISTS c; DROP TABLE IF EXISTS t")))
-        return node.log().count("DROP TABLE t deleted or changed 1 child rows") - before
-
-    for requests in (["DROP TABLE t"], ["BEGIN", "DROP TABLE t", "COMMIT"], [transaction("CREATE TABLE u AS SELECT * FROM t", "DROP TABLE t")],
-                     [sequence("INSERT INTO t VALUES(2, 'y'); DROP TABLE t; DROP TABLE u")]):
-        assert warnings_after(*requests) == 1, requests
-    for requests in (["PRAGMA foreign_keys=ON", "DROP TABLE t"], [OFF, "DROP TABLE t"], [transaction("DROP TABLE c", "DROP TABLE t")],
-                     ["DELETE FROM t"], ["DELETE FROM c", "DROP TABLE t"]):
-        assert warnings_after(*requests) == 0, requests
-    assert node.log().count("child rows") == 4
-
-
-def test_the_guard_refuses_such_a_drop_from_any_driver(node):
-    Stream(node.start("-libsql-guard-drop"))(FAMILY)
-    assert Stream(node)("DROP TABLE t", sequence("SELECT 1; DROP TABLE t"), transaction("DROP TABLE t"), "BEGIN", "DROP TABLE t", "COMMIT") == [
-        MISUSE, MISUSE, ["ok", MISUSE, None, "ok"], "ok", MISUSE, "ok"]
-    manual = Path(ROOT, "docs/reference/libsql.md").read_text()
-    assert Stream(node)(sequence("ALTER TABLE t RENAME TO a; ALTER TABLE a RENAME a TO id")) == ["ok"]
-    assert Stream(node)(sequence(re.search(r"```sql\n(PRAGMA.*?)```", manual, re.S)[1]), CLOSE) == ["ok", "ok"]
-    assert node.query("SELECT * FROM a, c") == [[1, None, 1]]
-    assert Stream(node)("PRAGMA foreign_keys=ON", "DROP TABLE a") == ["ok", "ok"]
-    assert node.query("SELECT * FROM c") == []
-    assert Stream(node)("DROP TABLE c", FAMILY, transaction("DROP TABLE c", "DROP TABLE t")) == ["ok", "ok", ["ok"] * 4 + [None]]
 
 
 def test_a_script_keeps_its_temp_table_and_counters(s):

@@ -1,0 +1,139 @@
+"""DROP TABLE changes other tables only if its own client has turned foreign keys on."""
+import subprocess
+
+import pytest
+from conftest import PATIENCE, RQLITE
+from hrana import CLOSE, Stream, sequence, transaction
+from json_connection import Connection
+
+ON, OFF, DROP = "PRAGMA foreign_keys=ON", "PRAGMA foreign_keys=OFF", "DROP TABLE p"
+FAMILY = ["CREATE TABLE p(id INTEGER PRIMARY KEY)", "INSERT INTO p VALUES(1), (2)",
+          "CREATE TABLE c(id INTEGER PRIMARY KEY, a REFERENCES p ON DELETE CASCADE)", "INSERT INTO c VALUES(1, 1)",
+          "CREATE TABLE d(a REFERENCES p ON DELETE SET NULL, b DEFAULT 2 REFERENCES c ON DELETE SET DEFAULT)", "INSERT INTO d VALUES(2, 1)"]
+REBUILD = ["CREATE TABLE n(id INTEGER PRIMARY KEY, name)", "INSERT INTO n(id) SELECT id FROM p", DROP, "ALTER TABLE n RENAME TO p"]
+CHILDREN, KEPT = "SELECT * FROM c, d", [[1, 1, 2, 1]]
+REFUSED = "FOREIGN KEY constraint failed"
+
+
+def reset(node):
+    node.execute("DROP TABLE IF EXISTS d", "DROP TABLE IF EXISTS c", "DROP TABLE IF EXISTS p", *FAMILY)
+
+
+def in_transaction(node, statements):
+    token = ""
+    for sql in statements:
+        response = node.post("/db/request?tx=" + token, [sql])
+        assert "error" not in response.text
+        token = response.json.get("tx")
+
+
+def on_connection(node, statements):
+    db = Connection(node)
+    for sql in statements:
+        db.run(sql)
+
+
+def on_stream(node, *requests):
+    assert "SQLITE" not in str(Stream(node)(*requests, CLOSE))
+
+
+def in_shell(node, statements):
+    subprocess.run([RQLITE, "-q", "-bail", "-p", str(node.http)], input=";\n".join(statements) + ";\n", text=True, check=True, timeout=PATIENCE)
+
+
+def load(node, statements):
+    assert "error" not in node.post("/db/load", ";\n".join(statements)).text
+
+
+SENDERS = {
+    "separate requests": lambda node, sql: [node.execute(s) for s in sql],
+    "atomic request": lambda node, sql: node.execute(*sql, params="?transaction"),
+    "settings": lambda node, sql: node.execute(*sql, params="?settings="),
+    "queue": lambda node, sql: node.post("/db/execute?queue&wait", sql),
+    "load": load,
+    "tx": lambda node, sql: in_transaction(node, ["BEGIN", OFF, *sql, "COMMIT"]),
+    "connection": lambda node, sql: on_connection(node, ["BEGIN", OFF, *sql, "COMMIT"]),
+    "deferred": lambda node, sql: on_connection(node, ["BEGIN", "PRAGMA defer_foreign_keys=ON", *sql, "COMMIT"]),
+    "ignored ON": lambda node, sql: node.execute("BEGIN", ON, *sql, "COMMIT"),
+    "shell": lambda node, sql: in_shell(node, ["BEGIN", OFF, *sql, "COMMIT"]),
+    "libsql streams": lambda node, sql: [on_stream(node, s) for s in sql],
+    "libsql batch": lambda node, sql: on_stream(node, transaction(*sql)),
+    "libsql script": lambda node, sql: on_stream(node, sequence(";".join(["ATTACH ':memory:' AS m", *sql]))),
+    "libsql transaction": lambda node, sql: on_stream(node, "BEGIN", OFF, ON, *sql, "COMMIT"),
+}
+
+
+@pytest.mark.parametrize("keys", ["flag", "setting", "none"])
+def test_a_rebuild_keeps_child_rows_and_a_parent_can_be_dropped_first(node, keys):
+    node.start(*["-fk"] * (keys == "flag"))
+    if keys == "setting":
+        node.execute(ON)
+    for name, send in SENDERS.items():
+        reset(node)
+        send(node, REBUILD)
+        assert node.query("SELECT * FROM p") == [[1, None], [2, None]], name
+        assert node.query(CHILDREN) == KEPT, name
+        send(node, [DROP, "DROP TABLE c", "DROP TABLE d"])
+        assert node.query("SELECT name FROM sqlite_schema") == [], name
+
+
+def test_a_drop_cascades_for_the_client_that_turned_keys_on(node):
+    node.start("-fk")
+    for send in (lambda *sql: node.execute(ON, *sql), lambda *sql: node.execute(*sql, params="?settings=foreign_keys=1"),
+                 lambda *sql: load(node, [ON, *sql]), lambda *sql: on_connection(node, [ON, "BEGIN", *sql, "COMMIT"]),
+                 lambda *sql: on_stream(node, ON, *sql)):
+        reset(node)
+        node.execute("DELETE FROM d")
+        send(DROP)
+        assert node.query("SELECT * FROM c") == []
+        reset(node)
+        node.execute(DROP)
+        assert node.query(CHILDREN) == KEPT
+
+
+def test_a_queued_request_does_not_inherit_the_choice_of_another(node):
+    reset(node.start("-write-queue-batch-size", "2", "-write-queue-timeout", "1h"))
+    node.post("/db/execute?queue", [ON])
+    node.post("/db/execute?queue&wait", [DROP])
+    assert node.query("SELECT count(*) FROM sqlite_schema") + node.query(CHILDREN) == [[2], *KEPT]
+
+
+def test_other_keys_and_other_statements_are_still_enforced(node):
+    reset(node.start("-fk"))
+    node.execute("ALTER TABLE p ADD up REFERENCES p ON DELETE CASCADE", "UPDATE p SET up = 1")
+    for action in "NO ACTION", "RESTRICT":
+        node.execute(f"CREATE TABLE e(a REFERENCES p ON DELETE {action})", "INSERT INTO e VALUES(1)")
+        assert node.execute(DROP, errors=True) == [{"error": REFUSED}]
+        node.execute("DROP TABLE e")
+    node.execute(*REBUILD, "DELETE FROM d", "DELETE FROM p")
+    assert node.query("SELECT * FROM c") == []
+    assert node.execute("INSERT INTO c VALUES(1, 1)", errors=True) == [{"error": REFUSED}]
+
+
+@pytest.mark.exhaustive
+def test_the_log_of_the_previous_release_replays_its_cascade(node, previous_release):
+    current, node.program = node.program, previous_release
+    reset(node.start("-fk"))
+    node.execute("DELETE FROM d", DROP)
+    node.kill().program = current
+    assert node.start().query("SELECT * FROM c") == []
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("leader", ["old", "new"])
+def test_libsql_refuses_a_cascade_until_the_upgrade_is_finished(cluster, previous_release, leader):
+    old, new = cluster.nodes = [cluster.make_node("1"), cluster.make_node("2")]
+    old.program = previous_release
+    old.start("-fk")
+    new.start("-fk", "-join", f"127.0.0.1:{old.raft}")
+    cluster.wait_voters(2)
+    if leader == "new":
+        assert old.post("/leader?wait", {"id": new.id}).status == 200
+    reset(new)
+    assert Stream(new)(DROP, transaction(DROP)) == ["SQLITE_MISUSE", ["ok", "SQLITE_MISUSE", None, "ok"]]
+    s = Stream(new)
+    for s.node, sql in zip([new, old] * 4, [OFF, "BEGIN", *REBUILD, "COMMIT"], strict=False):
+        assert s(sql) == ["ok"]
+    assert cluster.wait_same(CHILDREN) == KEPT
+    new.execute("DELETE FROM d", DROP)
+    assert cluster.wait_same("SELECT count(*) FROM c") == [[0]]
