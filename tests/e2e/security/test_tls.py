@@ -132,6 +132,22 @@ def test_a_protocol_nobody_speaks_is_refused(https, ca):
         wrapped(https, context)
 
 
+@pytest.mark.parametrize("configured, chosen", [("DEFAULT", "ECDHE-RSA-AES128-GCM-SHA256"),
+                                                ("AES128-SHA:ECDHE-RSA-AES256-GCM-SHA384", "ECDHE-RSA-AES256-GCM-SHA384")])
+def test_every_suite_has_forward_secrecy_and_the_systems_approval(node, directory, configured, chosen):
+    cert, key, settings = (os.path.join(directory, name) for name in ("cert.pem", "key.pem", "openssl.cnf"))
+    openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=localhost", "-keyout", key, "-out", cert)
+    with open(settings, "w") as f:
+        f.write(f"openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n[c]\nCipherString = {configured}\n")
+    node.launch("-http-cert", cert, "-http-key", key, env=dict(os.environ, OPENSSL_CONF=settings))
+    node.wait_log("node HTTP API available")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode, context.maximum_version = False, ssl.CERT_NONE, ssl.TLSVersion.TLSv1_2
+    context.set_ciphers("AES128-SHA:ECDHE-RSA-AES128-GCM-SHA256:ECDHE-RSA-AES256-GCM-SHA384")
+    with wrapped(node, context) as s:
+        assert s.cipher()[0] == chosen
+
+
 def test_old_versions_are_refused(https):
     done = subprocess.run(["openssl", "s_client", "-connect", "127.0.0.1:%d" % https.http, "-tls1_1", "-cipher",
                            "DEFAULT@SECLEVEL=0"], stdin=subprocess.DEVNULL, capture_output=True, check=False,
@@ -598,10 +614,8 @@ def test_joining_through_https(make_node, ca):
 
 
 def test_the_legacy_flag_takes_files_of_the_working_directory(directory, ca, node):
-    node.start("-node-encrypt")
-    node.wait_log("flag -node-encrypt has no effect in this version")
-    assert node.get("/status").json["mux"]["tls"] == "disabled"
-    node.stop()
+    code, _, log = run("-node-encrypt", os.path.join(directory, "data"))
+    assert code == 1 and "-node-encrypt needs cert.pem and key.pem" in log
     where = os.path.join(directory, "cwd")
     os.mkdir(where)
     pair = ca.issue("node")
