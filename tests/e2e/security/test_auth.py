@@ -332,7 +332,7 @@ def test_entries_inherit_nothing(guarded):
 
 @pytest.mark.parametrize("text, words", [
     ("", "invalid JSON"), ("[{]", "invalid JSON"), ("{}", "not a JSON array"),
-    ('[{"username":"u","password":"$2b$zz"}]', "a hash that this system does not know")])
+    ('[{"username":"u","password":"$2b$04$zz"}]', "a hash that this system does not know")])
 def test_a_malformed_file_ends_the_start(node, users_file, text, words):
     write_users(users_file, text)
     node.launch("-auth", users_file)

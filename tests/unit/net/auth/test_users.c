@@ -135,6 +135,10 @@ static void hashes_are_told_from_passwords(void **state)
          true},
         {"$1$A9dERddM$P7NZaehwhuxL2Fqbco.dI1", true},
         {"$5.00", false},
+        {"$5$weet-tea", false},
+        {"$1$weet$tea", false},
+        {"$6$abcdefghijklmnopqrstuvwxyz", false},
+        {"{SHA}ron", false},
         {"abJnggxhB/yWI", false}, /* might be the oldest kind: then as it is written */
         {"", false},
     };
@@ -202,6 +206,9 @@ static void malformed_files_are_refused_without_repeating_them(void **state)
     refused("[{\"username\":\"secret\",\"perms\":[1]}]", "\"perms\" holds what is not");
     refused("[{\"username\":\"secret\",\"password\":\"$2b$99$secret\"}]",
             "entry 1: the password is a hash that this system does not know");
+    refused("[{\"password\":\"$apr1$r31abcde$HqJZimcKQFAMYayBlzkrA/\"}]", "htpasswd -B");
+    refused("[{\"password\":\"{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=\"}]", "htpasswd -B");
+    refused("[{\"password\":\"$1$A9dERddM$P7NZaehwhuxL2Fqbco.dI\"}]", "incomplete");
     refused("[{\"username\":\"a\",\"password\":\"$argon2id$v=19$secret\"}]",
             "entry 1: the password is a hash that this system does not know");
     memset(text, 0, sizeof text);
