@@ -51,19 +51,27 @@ static bool otlp_is_header_name(const char *name)
 static void otlp_read_headers(struct otlp *o)
 {
     const char *given = getenv("OTEL_EXPORTER_OTLP_METRICS_HEADERS");
+    const char *names[GRPC_METADATA_MAX];
     size_t n = 0;
 
     if (!given || !*given) given = getenv("OTEL_EXPORTER_OTLP_HEADERS");
     char *list = arena_strdup(&o->arena, given ? given : "");
 
     for (char *name, *value; otlp_next_pair(&list, &name, &value);) {
-        if (n < GRPC_METADATA_MAX && otlp_is_header_name(name) && text_is_plain(value))
-            o->headers[n++] = arena_printf(&o->arena, "%s: %s", name, value);
-        else
+        size_t at = 0; /* a later header replaces an earlier one of its name */
+
+        while (at < n && strcasecmp(names[at], name) != 0) at++;
+        if (!value || at == GRPC_METADATA_MAX || !otlp_is_header_name(name) ||
+            !text_is_plain(value)) {
             logger_warn(o->chore.logger, "otlp-metrics",
-                        "ignoring an OTLP header from the environment: its name or value "
-                        "is invalid, or there are more than %d",
+                        "ignoring an OTLP header from the environment: it is not a valid "
+                        "name=value, or there are more than %d",
                         GRPC_METADATA_MAX);
+            continue;
+        }
+        names[at] = name;
+        o->headers[at] = arena_printf(&o->arena, "%s: %s", name, value);
+        n += at == n;
     }
 }
 

@@ -94,7 +94,11 @@ bool otlp_next_pair(char **list, char **key, char **value)
 {
     while ((*value = strsep(list, ","))) {
         *key = otlp_trim(strsep(value, "="));
-        if (!*value || !**key) continue;
+        if (!*value && !**key) continue;
+        if (!*value || !**key) {
+            *value = NULL;
+            return true;
+        }
         *value = otlp_trim(*value);
         web_unescape(*value);
         return true;
@@ -120,7 +124,7 @@ static void otlp_describe(struct arena *a, Otlp__Resource *r,
     r->attributes = arena_calloc(a, most, sizeof *r->attributes);
     if (arena_failed(a)) return;
     for (char *key, *value; otlp_next_pair(&list, &key, &value);)
-        otlp_set_attribute(a, r, key, value);
+        if (value) otlp_set_attribute(a, r, key, value);
     for (size_t i = 0; i < sizeof own / sizeof *own; i++)
         otlp_set_attribute(a, r, own[i][0], own[i][1]);
 }

@@ -32,7 +32,7 @@ MUST_USE enum err otlp_message_read(struct arena *a, const void *data, size_t le
                                     struct why *why);
 
 /* Take the next "key=value" from a comma-separated list, as the OTEL_ variables have it, in
- * place. The value is percent-decoded, and other items are skipped. False at the end. */
+ * place. The value is percent-decoded, or NULL for an item of another form. False at the end. */
 bool otlp_next_pair(char **list, char **key, char **value);
 
 #endif

@@ -140,11 +140,11 @@ def test_the_last_push_has_every_number_of_debug_vars(node, collector):
 @pytest.mark.parametrize("for_metrics, expected", [("", {"api-key": "hunter2==", "authorization": "Basic a,b"}),
                                                    ("tenant=7", {"tenant": "7"})])
 def test_headers_come_from_the_environment(node, collector, for_metrics, expected):
-    general = "api-key=hunter2==, Authorization = Basic%20a%2Cb ,,bad name=hunter2,split=hunter2%0D%0Ax: y,te=hunter2"
+    general = "api-key=replaced,API-key=hunter2==, Authorization = Basic%20a%2Cb ,,Token: hunter2,bad name=hunter2,split=hunter2%0D%0Ax: y,te=hunter2"
     node.start(*collector.at("clear"), "-otlp-insecure", *OFTEN,
                env=dict(os.environ, OTEL_EXPORTER_OTLP_HEADERS=general, OTEL_EXPORTER_OTLP_METRICS_HEADERS=for_metrics))
     assert {k: v for k, v in collector.wait(node).metadata.items() if k not in ("user-agent", "accept", "content-length")} == expected
-    assert node.log().count("ignoring an OTLP header") == (0 if for_metrics else 3)
+    assert node.log().count("ignoring an OTLP header") == (0 if for_metrics else 4)
     assert "hunter2" not in node.log() + node.get("/status").text
 
 
