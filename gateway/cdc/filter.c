@@ -59,17 +59,72 @@ static const char *filter_find_foreign(const char *p)
     return NULL;
 }
 
-/* RE2 reads the hyphen of [\w-.] literally; PCRE2 wants it escaped. */
-static void filter_escape_hyphens(struct buf *out, const char *p)
+/* The length of the escape at p, with the name of a Unicode class, or all of \Q...\E. */
+static size_t filter_escape_len(const char *p)
 {
-    bool quoted = false; /* between \Q and \E */
+    const bool is_class = p[1] == 'p' || p[1] == 'P';
+    const char *end = p[1] == 'Q'               ? strstr(p, "\\E")
+                      : is_class && p[2] == '{' ? strchr(p, '}')
+                                                : NULL;
 
-    for (; *p; p++) {
-        buf_append_u8(out, (uint8_t)*p);
-        if (*p != '\\' || !p[1] || (quoted && p[1] != 'E')) continue;
-        buf_append_u8(out, (uint8_t) * ++p);
-        quoted = *p == 'Q';
-        if (strchr("dDsSwW", *p) && p[1] == '-') buf_append_u8(out, '\\');
+    if (end) return (size_t)(end - p) + (p[1] == 'Q' ? 2 : 1);
+    return p[1] == 'Q' ? strlen(p) : strnlen(p, is_class ? 3 : 2);
+}
+
+/* After "(?": whether case is ignored once its flags apply. */
+static bool filter_ignores_case(const char *flags, bool before)
+{
+    const size_t all = strspn(flags, "imsU-"), set = strspn(flags, "imsU");
+
+    if (memchr(flags + set, 'i', all - set)) return false;
+    return before || memchr(flags, 'i', set);
+}
+
+/* RE2 folds the case of \p{Lu}, \p{Ll} and \p{Lt}; PCRE2 calls the result \p{L&}. */
+static void filter_put_escape(struct buf *out, const char *p, size_t len, bool folds)
+{
+    if (folds && len >= 6 && (p[1] | 0x20) == 'p' && p[len - 3] == 'L' &&
+        strchr("{^", p[len - 4]) && strchr("ult", p[len - 2])) {
+        buf_append(out, p, len - 2);
+        buf_append_str(out, "&}");
+    } else {
+        buf_append(out, p, len);
+    }
+}
+
+/* Rewrites what PCRE2 would read differently. For example, RE2 takes a hyphen after a class,
+ * as in [\w-.], literally, and PCRE2 wants it escaped. */
+static void filter_translate(struct buf *out, const char *p)
+{
+    const char *class = NULL; /* after the bracket that is open */
+    uint64_t folds = 0;       /* a bit for each open group, the innermost lowest */
+
+    for (size_t len; *p; p += len) {
+        const bool is_named = class && p[0] == '[' && p[1] == ':' && strstr(p, ":]");
+
+        len = *p == '\\' ? filter_escape_len(p)
+              : is_named ? (size_t)(strstr(p, ":]") + 2 - p)
+                         : 1;
+        filter_put_escape(out, p, len, folds & 1);
+        if (len > 1) {
+            if ((is_named || strchr("dDsSwWpP", p[1])) && p[len] == '-')
+                buf_append_u8(out, '\\');
+        } else if (class) {
+            if (*p == ']' && p > class) class = NULL;
+        } else if (*p == '[') {
+            class = p + 1 + (p[1] == '^');
+        } else if (*p == ')') {
+            folds >>= 1;
+        } else if (*p == '(') {
+            const bool has_flags = p[1] == '?';
+            const bool inner =
+                has_flags ? filter_ignores_case(p + 2, folds & 1) : folds & 1;
+
+            /* (?i) applies to the rest of the enclosing group. */
+            if (has_flags && p[2 + strspn(p + 2, "imsU-")] == ')')
+                folds = (folds & ~UINT64_C(1)) | inner;
+            folds = folds << 1 | inner;
+        }
     }
     buf_append_u8(out, 0);
 }
@@ -86,7 +141,7 @@ enum err filter_new(struct filter **out, const char *pattern, struct why *why)
                        "invalid regexp \"%.200s\": \"%.3s\" is not supported", pattern,
                        foreign);
     struct buf escaped = {0};
-    filter_escape_hyphens(&escaped, pattern);
+    filter_translate(&escaped, pattern);
     if (buf_error(&escaped)) {
         buf_fini(&escaped);
         return why_set(why, ERR_NOMEM, "out of memory");
