@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/backup/store/aws.h"
 
+#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -59,6 +60,17 @@ static enum err aws_from_environment(struct asking *a, struct why *why)
 /* --- services --------------------------------------------------------------------- */
 
 /* A source that is named must have keys: others would be somebody else's. */
+bool aws_is_transient(const char *code)
+{
+    return !fnmatch(
+        "?(KMS.)@(*Throttl*|SlowDown|TooManyRequests|*LimitExceeded|"
+        "ProvisionedThroughputExceeded|PriorRequestNotComplete|RequestTimeout|"
+        "OperationAborted|ConditionalRequestConflict|InternalError|KMSInternal|"
+        "ServiceUnavailable|DependencyTimeout|KeyUnavailable|"
+        "IDPCommunicationError)?(Exception)",
+        code, FNM_EXTMATCH);
+}
+
 static enum err aws_must(enum err e)
 {
     return e == ERR_NOT_FOUND ? ERR_UNAUTHORIZED : e;
@@ -72,7 +84,12 @@ static enum err aws_take_xml(struct asking *a, struct why *why)
 
     if (a->c.a.status != 200) {
         (void)xml_text(x, "Message", k.token, sizeof k.token);
-        return bucket_refused(&a->c, k.token, why);
+        (void)xml_text(x, "Code", k.id, sizeof k.id);
+        enum err e = bucket_refused(&a->c, k.token, why);
+
+        if (aws_is_transient(k.id)) e = ERR_UNREACHABLE;
+        if (why) why->code = e;
+        return e;
     }
     (void)xml_text(x, "AccessKeyId", k.id, sizeof k.id);
     (void)xml_text(x, "SecretAccessKey", k.secret, sizeof k.secret);

@@ -19,4 +19,7 @@ struct aws_keys { /* all zero: none yet */
 MUST_USE enum err aws_find_keys(struct aws_keys *k, struct bucket *b, const char *region,
                                 struct why *why);
 
+/* Whether AWS says to retry a request that failed with this error code, whatever its status. */
+bool aws_is_transient(const char *code);
+
 #endif

@@ -68,11 +68,9 @@ static enum err s3_refused(struct s3 *s, struct bucket_call *c, struct why *why)
     } codes[] = {{"NoSuchKey", ERR_NOT_FOUND},
                  {"ExpiredToken", ERR_UNAUTHORIZED},
                  {"InvalidToken", ERR_UNAUTHORIZED},
-                 {"RequestTimeout", ERR_UNREACHABLE},
                  {"IncompleteBody", ERR_UNREACHABLE},
                  {"BadDigest", ERR_UNREACHABLE},
-                 {"XAmzContentSHA256Mismatch", ERR_UNREACHABLE},
-                 {"ConditionalRequestConflict", ERR_UNREACHABLE}};
+                 {"XAmzContentSHA256Mismatch", ERR_UNREACHABLE}};
     const char *region = web_header(&c->a, "x-amz-bucket-region");
     char code[CODE_MAX], message[1024];
     enum err e;
@@ -83,7 +81,7 @@ static enum err s3_refused(struct s3 *s, struct bucket_call *c, struct why *why)
         snprintf(message, sizeof message, "the \"region\" of this bucket is %s", region);
     e = bucket_refused(
         c, bucket_text(c, "%s%s%s", code, *code && *message ? ": " : "", message), why);
-    if (c->a.status == 200) e = ERR_UNREACHABLE;
+    if (c->a.status == 200 || aws_is_transient(code)) e = ERR_UNREACHABLE;
     if (c->a.status == 404 && strcmp(c->q.method, "HEAD") == 0) e = ERR_NOT_FOUND;
     for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
         if (strcmp(code, codes[i].code) == 0) e = codes[i].e;

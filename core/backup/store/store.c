@@ -181,21 +181,35 @@ static bool store_refused_in_vain(struct store *s, const char *name, const char 
     return e == ERR_NOT_FOUND || (e == ERR_UNAUTHORIZED && refusal == ERR_INVALID);
 }
 
-/* Put p on the condition that version states, or without if the store rejects conditions. */
+/* A refusal can have a passing cause, so one upload is not enough to tell. */
+static bool store_rejects_conditions(const struct store *s)
+{
+    enum { UPLOADS = 2 };
+
+    return s->rejected_conditions >= UPLOADS;
+}
+
+/* Put p on the condition that version states, or without if the store keeps rejecting it. */
 static enum err store_put_if(struct store *s, struct store_put p, const char *version,
                              struct why *why)
 {
+    enum { ATTEMPTS = 2 };
     enum err e;
 
-    if (s->no_conditions) version = NULL;
-    p.if_absent = version && !*version;
-    p.if_version = version && *version ? version : NULL;
-    e = s->kind->put(s, &p, why);
-    if (!version || !store_refused_in_vain(s, p.name, version, e)) return e;
     p.if_absent = false;
     p.if_version = NULL;
+    if (!version || store_rejects_conditions(s)) return s->kind->put(s, &p, why);
+    struct store_put conditional = p;
+
+    conditional.if_absent = !*version;
+    conditional.if_version = *version ? version : NULL;
+    for (int i = 0; i < ATTEMPTS; i++) {
+        e = s->kind->put(s, &conditional, why);
+        if (!e) s->rejected_conditions = 0;
+        if (!store_refused_in_vain(s, p.name, version, e)) return e;
+    }
     e = s->kind->put(s, &p, why);
-    s->no_conditions = !e;
+    s->rejected_conditions += !e;
     return e;
 }
 
@@ -205,7 +219,7 @@ enum err store_put(struct store *s, const struct store_put *p, struct why *why)
     enum err e = store_check_name(s, p->name, true, why);
 
     if (e) return e;
-    if (p->if_absent && s->no_conditions) {
+    if (p->if_absent && store_rejects_conditions(s)) {
         e = store_version(s, p->name, version, why);
         if (!e) return store_read_back(s, p, ERR_EXISTS, NULL, why);
         if (e != ERR_NOT_FOUND && e != ERR_UNAUTHORIZED) return e;

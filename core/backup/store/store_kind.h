@@ -30,13 +30,13 @@ struct store_kind { /* each as in store.h */
 struct store {
     const struct store_kind *kind;
     const struct store_options *o;
-    const atomic_bool *stop;     /* may be NULL */
-    uint64_t until_ns;           /* 0 = no end */
-    uint64_t timeout_ns;         /* from which until_ns was computed */
-    uint32_t silence_ms;         /* store_set_silence() */
-    bool no_conditions;          /* it has refused one that was met */
-    enum encryption_fault fault; /* of the latest encryption_get() */
-    void *own;                   /* the kind's */
+    const atomic_bool *stop;      /* may be NULL */
+    uint64_t until_ns;            /* 0 = no end */
+    uint64_t timeout_ns;          /* from which until_ns was computed */
+    uint32_t silence_ms;          /* store_set_silence() */
+    unsigned rejected_conditions; /* successive puts that worked only without theirs */
+    enum encryption_fault fault;  /* of the latest encryption_get() */
+    void *own;                    /* the kind's */
 };
 
 extern const struct store_kind store_directory, store_gcs, store_s3;
