@@ -301,6 +301,50 @@ const struct doc *fields_next_unknown(const struct doc *d, const struct doc *aft
     return NULL;
 }
 
+enum { KEY_MAX = 64 };
+
+static void fields_strip_separators(char out[KEY_MAX], const char *key, size_t len)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < len && n < KEY_MAX - 1; i++)
+        if (key[i] != '-' && key[i] != '_') out[n++] = key[i];
+    out[n] = '\0';
+}
+
+/* The start of the first word in the list that the key resembles, or NULL. */
+static const char *fields_find_similar(const char *key, const char *list)
+{
+    char given[KEY_MAX], word[KEY_MAX];
+
+    fields_strip_separators(given, key, strlen(key));
+    for (size_t n; *list; list += n + (list[n] == ' ')) {
+        n = strcspn(list, " ");
+        fields_strip_separators(word, list, n);
+        if (text_is_near(given, word, 1)) return list;
+    }
+    return NULL;
+}
+
+enum err fields_refuse_misspelt(const struct doc *d, const char *known,
+                                const char *elsewhere, struct why *why)
+{
+    for (const struct doc *m = NULL; (m = fields_next_unknown(d, m, known));) {
+        const char *meant = fields_find_similar(m->key, known);
+
+        if (meant)
+            return why_set(why, ERR_INVALID,
+                           "unknown key \"%.40s\": write \"%.*s\", or remove it", m->key,
+                           (int)strcspn(meant, " "), meant);
+        if (fields_find_similar(m->key, elsewhere))
+            return why_set(why, ERR_INVALID,
+                           "\"%.40s\" is at the wrong level of the file: move it, or "
+                           "remove it",
+                           m->key);
+    }
+    return ERR_OK;
+}
+
 void fields_warn_unknown(const struct doc *d, const char *known, const char *source,
                          struct logger *logger)
 {

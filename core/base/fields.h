@@ -68,6 +68,10 @@ MUST_USE enum err fields_duration(int64_t *ns, const struct doc *d, const char *
  * space-separated list known. NULL at the end, or if d is not an object. */
 const struct doc *fields_next_unknown(const struct doc *d, const struct doc *after,
                                       const char *known);
+/* ERR_INVALID if such a member is a mistake for a key of known, or of elsewhere, which lists those
+ * of the file's other objects: at most one edit separates them, ignoring case, "-" and "_". */
+MUST_USE enum err fields_refuse_misspelt(const struct doc *d, const char *known,
+                                         const char *elsewhere, struct why *why);
 /* Log a warning for each such member. source names the file. */
 void fields_warn_unknown(const struct doc *d, const char *known, const char *source,
                          struct logger *logger);

@@ -41,8 +41,8 @@ void text_brief(char out[TEXT_BRIEF_MAX], const char *text);
 /* UTF-8 without control characters?  Then it stands as it is in lines and in JSON. */
 bool text_is_plain(const char *text);
 
-/* Whether at most so many inserted, deleted or replaced characters make the two equal, ignoring
- * case. The cost is exponential in `edits`. */
+/* Whether at most so many inserted, deleted, replaced or swapped characters make the two equal,
+ * ignoring case. The cost is exponential in `edits`. */
 bool text_is_near(const char *name, const char *word, int edits);
 
 /* Does it begin with the byte-order mark of UTF-16, as what PowerShell's ">" has written? */

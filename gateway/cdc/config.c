@@ -86,13 +86,24 @@ static enum err config_take_policy(struct cdc_config *c, const struct doc *d,
         "transmit_retry_policy has to be \"linear\" (0) or \"exponential\" (1)");
 }
 
-static void config_warn_of_others(const struct doc *d, const char *known,
-                                  struct logger *logger)
+#define TLS_KEYS "ca_cert_file cert_file key_file insecure_skip_verify server_name"
+#define TOP_KEYS                                                                         \
+    "endpoint service_id row_ids_only table_filter tls max_batch_size max_batch_delay "  \
+    "high_watermark_interval transmit_timeout transmit_max_retries "                     \
+    "transmit_retry_policy transmit_min_backoff transmit_max_backoff max_queue_size "    \
+    "schema_changes exact_values"
+
+static enum err config_check_others(const struct doc *d, const char *known,
+                                    const char *elsewhere, struct logger *logger,
+                                    struct why *why)
 {
-    for (const struct doc *k = NULL; (k = fields_next_unknown(d, k, known));) {
+    enum err e = fields_refuse_misspelt(d, known, elsewhere, why);
+
+    for (const struct doc *k = NULL; !e && (k = fields_next_unknown(d, k, known));) {
         logger_warn(logger, "cdc-service",
                     "the key \"%.100s\" is not known, and does nothing", k->key);
     }
+    return e;
 }
 
 static enum err config_take_tls(struct web_tls *t, const struct doc *d,
@@ -103,9 +114,8 @@ static enum err config_take_tls(struct web_tls *t, const struct doc *d,
 
     if (d->type != DOC_OBJECT)
         return why_set(why, ERR_INVALID, "tls has to be an object");
-    config_warn_of_others(
-        d, "ca_cert_file cert_file key_file insecure_skip_verify server_name", logger);
-    e = fields_text(&t->ca_file, d, "ca_cert_file", why);
+    e = config_check_others(d, TLS_KEYS, TOP_KEYS, logger, why);
+    if (!e) e = fields_text(&t->ca_file, d, "ca_cert_file", why);
     if (!e) e = fields_text(&t->cert_file, d, "cert_file", why);
     if (!e) e = fields_text(&t->key_file, d, "key_file", why);
     if (!e) e = fields_text(&t->server_name, d, "server_name", why);
@@ -136,15 +146,8 @@ static enum err config_take_file(struct cdc_config *c, const char *path,
                             "max_batch_delay high_watermark_interval transmit_timeout "
                             "transmit_min_backoff transmit_max_backoff",
                             MS, path, logger);
-    config_warn_of_others(d,
-                          "endpoint service_id row_ids_only table_filter tls "
-                          "max_batch_size max_batch_delay "
-                          "high_watermark_interval transmit_timeout transmit_max_retries "
-                          "transmit_retry_policy "
-                          "transmit_min_backoff transmit_max_backoff max_queue_size "
-                          "schema_changes exact_values",
-                          logger);
-    e = fields_text(&endpoint, d, "endpoint", why);
+    e = config_check_others(d, TOP_KEYS, TLS_KEYS, logger, why);
+    if (!e) e = fields_text(&endpoint, d, "endpoint", why);
     if (!e) e = fields_text(&pattern, d, "table_filter", why);
     if (!e && *pattern) e = filter_new(&c->tables, pattern, why);
     if (!e) e = config_take_endpoint(c, endpoint, why);

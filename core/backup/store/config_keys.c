@@ -87,17 +87,35 @@ bool config_asks_for_encryption(const struct doc *member)
             config_key_matches(member, "@(age_key*|encrypt?(ed)|encrypt[i_]*)"));
 }
 
+bool config_asks_for_store_encryption(const struct doc *member)
+{
+    if (config_is_off(member)) return false;
+    if (config_key_matches(member, "@(sse?([-_c]*)|*@(kms|cmek|server?([-_])side|"
+                                   "customer?([-_])managed)*)"))
+        return true;
+    if (member->type < DOC_ARRAY) return false;
+    for (const struct doc *d = member->v.kids.first; d; d = d->next)
+        if (config_asks_for_store_encryption(d)) return true;
+    return false;
+}
+
 /* The file has no usable encryption setting. */
 static enum err config_check_plaintext(const struct archive_config *c,
                                        enum archive_use use, struct why *why)
 {
-    if (use != ARCHIVE_BACKUP || !c->misplaced) return ERR_OK;
-    return why_set(
-        why, ERR_INVALID,
-        "\"%.40s\" is misspelt or misplaced, so backups would not be encrypted: put "
-        "\"recipients\" and \"identity_file\" at the top level with \"version\": 2, or "
-        "remove it",
-        c->misplaced->key);
+    if (use != ARCHIVE_BACKUP) return ERR_OK;
+    if (c->misplaced)
+        return why_set(
+            why, ERR_INVALID,
+            "\"%.40s\" is misspelt or misplaced, so backups would not be encrypted: put "
+            "\"recipients\" and \"identity_file\" at the top level with \"version\": 2, "
+            "or remove it",
+            c->misplaced->key);
+    if (fields_get(c->root, "recipients") || fields_get(c->root, "identity_file"))
+        return why_set(why, ERR_INVALID,
+                       "\"recipients\" or \"identity_file\" is empty, so backups would "
+                       "not be encrypted: set it or its variable, or remove it");
+    return ERR_OK;
 }
 
 static enum err config_read_recipients(struct age_keys *keys, const struct doc *list,

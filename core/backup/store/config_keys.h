@@ -17,6 +17,9 @@ bool config_is_off(const struct doc *d);
  * holds an age key or the path of an identity. */
 bool config_asks_for_encryption(const struct doc *member);
 
+/* Whether it, or a member within it, names server-side encryption or a managed key. */
+bool config_asks_for_store_encryption(const struct doc *member);
+
 /* Set c->store.keys from c->root and the identity file, once the other settings are read. */
 MUST_USE enum err config_read_keys(struct archive_config *c, uint64_t version,
                                    enum archive_use use, struct why *why);

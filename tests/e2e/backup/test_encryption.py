@@ -183,12 +183,17 @@ def test_a_misplaced_encryption_setting_fails_startup(file, config, node, key):
 
 
 def test_settings_that_ask_for_no_encryption_only_warn(file, config, node, directory):
-    path = config(file, {"server_side_encryption": "AES256", "encrypted_volume": True}, recipients=[], identity_file="", encryption="none",
+    path = config(file, {"server_side_encryption": "", "encrypted_volume": True}, encryption="none", kms=False,
                   age_days=30, age_limit="30d", identity="prod-eu", notify={"recipients": ["operations"]})
     fill(node.start("-auto-backup", path), "a")
     wait_backed_up(node)
     assert values_in(file.get(), directory) == ["a"]
-    assert "backups are not encrypted" in node.log()
+    assert 'unknown keys, which are ignored: "encryption"' in node.log()
+
+
+def test_an_empty_encryption_setting_fails_startup(file, config, node):
+    for settings in {"recipients": "$UNSET"}, {"recipients": []}, {"identity_file": ""}:
+        assert "is empty, so backups would not be encrypted" in last_words(node, "-auto-backup", config(file, **settings))
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])

@@ -13,6 +13,8 @@ from test_backups import (  # noqa: F401 (config is a fixture)
     config,
     database,
     fill,
+    last_words,
+    times,
     wait_backed_up,
     wait_failure,
 )
@@ -173,13 +175,50 @@ def test_requests_that_create_an_object_ask_for_encryption(mode, algorithm, key,
     assert creating == {"PUT", "POST"}
 
 
-@pytest.mark.parametrize("algorithm, key, sent", [("kms", "k", None), (True, None, None), ("AES256", "k", "AES256"),
-                                                  (None, "k", None), ("aws:kms", 7, "aws:kms")])
-def test_invalid_encryption_settings_are_ignored_with_a_warning(algorithm, key, sent, s3, config, node):
-    fill(node.start("-auto-backup", config(s3, {"server_side_encryption": algorithm, "sse_kms_key_id": key})), 1)
-    wait_backed_up(node)
-    node.wait_log('"server_side_encryption" must be' if algorithm and not sent else '"sse_kms_key_id" must')
-    assert {(h.get(SSE), h.get(SSE + "-aws-kms-key-id")) for method, _, h in s3.seen if method == "PUT"} == {(sent, None)}
+def test_a_mistake_in_the_stores_encryption_fails_startup(s3, config, node):
+    kms = {"server_side_encryption": "aws:kms"}
+    for sub, top, words in [
+            ({"server_side_encryption": "AWS:KMS"}, {}, '"server_side_encryption" must be'),
+            ({"server_side_encryption": True}, {}, '"server_side_encryption" must be'),
+            ({"server_side_encryption": "$UNSET"}, {}, '"server_side_encryption" is empty'),
+            ({"sse_kms_key_id": "alias/backups"}, {}, '"sse_kms_key_id" needs'),
+            ({"server_side_encryption": "AES256", "sse_kms_key_id": "k"}, {}, '"sse_kms_key_id" needs'),
+            (kms | {"sse_kms_key_id": 7}, {}, '"sse_kms_key_id" must be a string'),
+            (kms | {"sse_kms_key_id": "${UNSET}"}, {}, '"sse_kms_key_id" is empty'),
+            (kms | {"kms_key_id": "k"}, {}, '"kms_key_id" would be ignored'),
+            ({"SSE": "AES256"}, {}, '"SSE" would be ignored'),
+            ({"options": {"cmek": "k"}}, {}, '"options" would be ignored'),
+            ({}, kms, '"server_side_encryption" would be ignored')]:
+        assert words in last_words(node, "-auto-backup", config(s3, sub, **top))
+    assert not s3.seen
+
+
+def test_a_key_that_resembles_a_known_one_fails_startup(s3, config, node):
+    for sub, top, words in [({}, {"timestamps": True}, 'write "timestamp"'), ({}, {"timestmap": True}, 'write "timestamp"'),
+                            ({"forcePathStyle": True}, {}, 'write "force_path_style"'),
+                            ({"timestamp": True}, {}, "wrong level"), ({}, {"region": "eu-west-1"}, "wrong level")]:
+        assert words in last_words(node, "-auto-backup", config(s3, sub, **top))
+    assert 'write "until"' in last_words(node, "-auto-restore", config(s3, untill=7))
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize("status, code", [(409, "OperationAborted"), (400, "KMS.DisabledException")])
+def test_a_passing_refusal_does_not_end_conditional_uploads(status, code, s3, config, node):
+    conditions = {"if-match", "if-none-match"}
+    s3.fault = times(1, lambda q: conditions & set(q.headers), lambda q, pass_on: buckets.s3_error(status, code))
+    node.start("-auto-backup", config(s3))
+    for n in 1, 2:
+        fill(node, n)
+        wait_backed_up(node)
+    puts = [headers for method, target, headers in s3.seen if method == "PUT" and ".replaced-" not in target]
+    assert len(puts) > 2 and all(conditions & set(headers) for headers in puts)
+
+
+@pytest.mark.parametrize("code", ["ThrottlingException", "SlowDown"])
+def test_a_restore_retries_by_error_code(code, s3, config, node, directory):
+    s3.put(database(directory))
+    s3.fault = times(1, lambda q: q.method == "GET", lambda q, pass_on: buckets.s3_error(400, code))
+    assert node.start("-auto-restore", config(s3)).one("SELECT v FROM t") == "old"
 
 
 # --- long listings and conditions ----------------------------------------------------------------
@@ -213,4 +252,4 @@ def test_incremental_backup_works_where_conditions_get_400(s3, config, make_node
     path = config(s3, mode="incremental")
     back_up_rows(make_node(), path, 3)
     assert make_node().start("-auto-restore", path).one("SELECT count(*) FROM t") == 3
-    assert sum("if-none-match" in headers for _, _, headers in s3.seen) == 2  # once for bases, and once for logs
+    assert sum("if-none-match" in headers for _, _, headers in s3.seen) <= 8  # two attempts of two uploads, for bases and for logs

@@ -168,6 +168,16 @@ def test_tables_are_chosen_and_the_schema_is_sent_if_wanted(node, directory, end
     wait_marked(node, write(node, "DELETE FROM users2"))  # though nothing is sent
 
 
+@pytest.mark.parametrize("pattern, chosen", [
+    (r"^[\pL-_]+$|(?i)^\p{Lu}+2$", ["users", "Users_", "a-b", "users2"]), (r"^[[:lower:]-_]+$", ["users", "a-b"]),
+    (r"^(?i:\p{Lu})\p{Ll}+$", ["users"]), (r"^((?i)a)?\p{Lu}", ["Users_"]), (r"(?i)^[\p{Ll}](?-i)\p{Lu}|^\Q\p{Lu}\E|_", ["Users_"])])
+def test_unicode_classes_match_as_in_re2(node, directory, endpoint, pattern, chosen):
+    node.start(*configured(directory, endpoint.url, table_filter=pattern + "|^last1$"))
+    for table in "users", "Users_", "a-b", "users2", "last1":
+        index = write(node, 'CREATE TABLE "%s"(a)' % table, 'INSERT INTO "%s" VALUES(1)' % table)
+    assert [e["table"] for g in endpoint.wait_index(index) for e in g["events"]] == [*chosen, "last1"]
+
+
 def test_a_filter_that_would_backtrack_for_ever_chooses_rightly(node, directory, endpoint):
     node.start(*configured(directory, endpoint.url, table_filter="^([a-z]+_?)+_pub$|^x.$"))
     node.post("/db/execute", b'["CREATE TABLE x\xff(a)", "INSERT INTO x\xff VALUES(1)"]', headers={"Content-Type": "application/json"})
@@ -475,6 +485,8 @@ def test_a_copy_is_equal_through_kills_of_leaders_and_of_the_endpoint(cluster, d
 
 
 @pytest.mark.parametrize("keys, said", [
+    ({"tableFilter": "a"}, 'write "table_filter"'), ({"table-filter": "a"}, 'write "table_filter"'), ({"row_id_only": True}, 'write "row_ids_only"'),
+    ({"ca_cert_file": "a"}, "wrong level"), ({"tls": {"row_ids_only": True}}, "wrong level"),
     ({"endpoint": "ftp://x"}, 'cdc: unsupported scheme "ftp"'), ({"endpoint": ""}, "endpoint must be"), ({"endpoint": "http://"}, "no host"),
     ({"max_batch_size": "3"}, "max_batch_size"), ({"max_batch_delay": "soon"}, "max_batch_delay"), ({"transmit_retry_policy": 2}, "linear"),
     ({"tls": {"ca_cert_file": "/nowhere"}}, "/nowhere"), ({"tls": 1}, "tls"),
@@ -506,5 +518,5 @@ def test_no_secret_of_the_address_is_shown(node, directory, address, taken):
 
 def test_what_is_odd_but_right_is_taken(node, directory):
     node.start(*configured(directory, "stdout", table_filter=r"(?i)(?P<n>[]+(?[:alpha:]\d]+?)\Q(?=\E\pL\x41\z", max_batch_size=-1,
-                           transmit_timeout=0, transmit_max_retries=None, transmit_retry_policy=1, max_batch_sise=3))
-    assert 'the key "max_batch_sise" is not known' in node.log() and node.log().count("is not known") == 1
+                           transmit_timeout=0, transmit_max_retries=None, transmit_retry_policy=1, comment=3))
+    assert 'the key "comment" is not known' in node.log() and node.log().count("is not known") == 1
