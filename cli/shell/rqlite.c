@@ -17,6 +17,7 @@
 #include "cli/client/client.h"
 #include "cli/shell/commands.h"
 #include "cli/terminal/line.h"
+#include "cli/shell/loop.h"
 #include "cli/shell/options.h"
 #include "cli/shell/session.h"
 #include "cli/terminal/streams.h"
