@@ -107,12 +107,13 @@ enum err connection_send(struct connection *c, struct client *client,
                     : client_send(client, request, reply, why);
 }
 
-/* A repeatable request, through whichever endpoint the user may use. */
-static void connection_control(struct connection *c, struct client *client,
-                               const char *body, const char *option)
+/* A repeatable request, through whichever endpoint the user may use. Returns its status. */
+static int connection_control(struct connection *c, struct client *client,
+                              const char *body, const char *option)
 {
     static const char *const endpoints[] = {"db/query", "db/execute"};
     bool denied = true;
+    int status = 0;
 
     for (size_t i = 0; denied && i < sizeof endpoints / sizeof *endpoints; i++) {
         const struct client_request request = {
@@ -125,14 +126,25 @@ static void connection_control(struct connection *c, struct client *client,
 
         denied = !connection_exchange(c, client, request, option, &reply, NULL) &&
                  (reply.status == 401 || reply.status == 403);
+        status = reply.status;
         client_reply_fini(&reply);
     }
+    return status;
 }
 
-void connection_open(struct connection *c, struct client *client)
+enum err connection_open(struct connection *c, struct client *client, struct why *why)
 {
-    connection_control(c, client, "[]", "");
-    if (c->state) client_enable_cancel(client); /* both came with one server version */
+    int status = connection_control(c, client, "[]", "");
+
+    if (!c->state && (status == 400 || status == 409))
+        return why_set(why, ERR_UNSUPPORTED,
+                       "the server is too old for this shell; nothing was run; upgrade "
+                       "the servers first");
+    /* With an empty state, the next request opens the connection. */
+    if (!c->state && !(c->state = strdup("")))
+        return why_set(why, ERR_NOMEM, "out of memory");
+    client_enable_cancel(client);
+    return ERR_OK;
 }
 
 void connection_close(struct connection *c, struct client *client)

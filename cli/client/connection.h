@@ -18,7 +18,7 @@ enum connection_failure {
 };
 
 struct connection { /* starts zeroed */
-    char *state;    /* owned; NULL if the server has no connections */
+    char *state;    /* owned; NULL unless connection_open() has succeeded */
     bool in_transaction, has_temp;
     bool detach;       /* the next request drops the transaction from the state */
     bool abort;        /* the next request marks the counters as unknown */
@@ -29,8 +29,9 @@ struct connection { /* starts zeroed */
     int sqlite_code; /* primary */
 };
 
-/* Leaves state NULL if the server offers this user no connection. */
-void connection_open(struct connection *c, struct client *client);
+/* Fails if the server is too old for connections. If it cannot open one now, a later request does. */
+MUST_USE enum err connection_open(struct connection *c, struct client *client,
+                                  struct why *why);
 
 /* Frees the transaction and TEMP objects on the server, if it responds promptly. */
 void connection_close(struct connection *c, struct client *client);

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * tx: the requests of a transaction that a server holds open (?connection or ?tx), and what each of them
+ * tx: the requests of a transaction that a server holds open, and what each of them
  * has made of it.
  *
- * Every answer gives the name for the next request.  A name that is used again gets the last
+ * Every answer gives the state for the next request.  A state that is used again gets the last
  * answer again, whatever is sent with it.  So a request may be repeated as it is, but behind one
  * that was never answered no other can be sent: it might be taken for done.
  */
@@ -14,8 +14,7 @@
 
 #include "cli/client/connection.h"
 
-struct tx { /* all zero before the first request, which opens it */
-    char name[256];
+struct tx {               /* all zero before the first request, which opens it */
     const char *endpoint; /* that this user may take; NULL = not known yet */
 };
 
@@ -28,7 +27,7 @@ enum tx_outcome {
 };
 
 struct tx_request {
-    struct connection *connection; /* NULL: the server has only ?tx */
+    struct connection *connection;
     const char *body;
     const char *flags; /* of the query string, each with its '&' in front */
     bool commits;      /* its answer is worth waiting through an election */
@@ -38,9 +37,5 @@ struct tx_request {
 /* The caller ends *reply in any case.  Where its status is 0, why says what happened. */
 enum tx_outcome tx_send(struct tx *tx, struct client *c, const struct tx_request *request,
                         struct client_reply *reply, struct why *why);
-
-/* Roll it back, waiting for a moment at most, and forget it.  A server that does not hear of
- * that drops it when it has idled. */
-void tx_drop(struct tx *tx, struct client *c);
 
 #endif

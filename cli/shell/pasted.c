@@ -21,11 +21,13 @@ void pasted_note(struct pasted *p, struct session *s, const char *sql)
     if (!w) {
         w = &p->all[p->n++];
         *w = (struct pasted_switch){.before = said};
-        int own = conn_settings_get(s->settings, conn_settings_find(said.name));
+        int own =
+            conn_settings_get(s->connection.settings, conn_settings_find(said.name));
 
         if (own != CONN_UNSET)
             w->before.on = own;
-        else if (!s->knows_nofk || !session_ask_switch(s, said.name, &w->before.on))
+        else if (!session_has_connection(s) ||
+                 !session_ask_switch(s, said.name, &w->before.on))
             w->before.on = !said.on;
     }
     /* What is gathered may never be run. */
@@ -38,7 +40,7 @@ static void pasted_set_back(struct pasted_switch *w, struct session *s)
     w->turned = false;
     session_warn("PRAGMA %s is set back to %s%s", w->before.name,
                  w->before.on ? "ON" : "OFF",
-                 s->settings ? "" : ", as it holds for everybody");
+                 session_has_connection(s) ? "" : ", as it holds for everybody");
 }
 
 void pasted_leave_out(struct pasted *p, struct session *s, const char *sql)

@@ -91,7 +91,7 @@ def test_ctrl_c_reports_a_write_that_was_not_cancelled(fake, terminal, case):
         if b"UPDATE" in request.body:
             release.wait(PATIENCE)
         return (200, '{"results":[{"rows_affected":7}],"connection":{"state":"AA","autocommit":true}}',
-                {"X-Rqlite-Features": "nofk,settings"})
+                {"X-Rqlite-Features": "exact"})
 
     node = fake({})
     node.answers = SimpleNamespace(get=lambda *_: respond)

@@ -3,6 +3,7 @@ import re
 import sqlite3
 
 import pytest
+from fake_connections import reported, state_of, with_connections
 
 from test_shell import fake, results, server, shell, terminal  # noqa: F401
 from test_shell_loses_nothing import bodies, script, table, ways  # noqa: F401
@@ -95,7 +96,7 @@ def test_a_write_without_a_response_invalidates_the_counters(fake, terminal):
     class Node(dict):
         def get(self, key, _):
             body = '{"results":[{}],"connection":{"state":"AA","autocommit":true}}'
-            return lambda r: None if b"DELETE" in r.body else (200, body, {"X-Rqlite-Features": "nofk,settings"})
+            return lambda r: None if b"DELETE" in r.body else (200, body, {"X-Rqlite-Features": "exact"})
     node = fake({})
     node.answers = Node()
     t = ready(terminal(node))
@@ -104,21 +105,18 @@ def test_a_write_without_a_response_invalidates_the_counters(fake, terminal):
     assert ["abort" in r.path for r in node.requests if b"UPDATE" in r.body] == [False, True, False]
 
 
-def test_an_older_server_gets_no_statement_that_needs_an_earlier_counter(fake):
-    old = fake({("GET", "/status"): (200, "{}", {"X-Rqlite-Features": "nofk"}),
-                ("POST", "/db/request"): results({}), ("POST", "/db/request?transaction"): results({}, {})})
-    first, second = "INSERT INTO t VALUES(1);", "INSERT INTO t VALUES(last_insert_rowid());"
-    status, out = script(old, "\n".join(["BEGIN;", first, second, "COMMIT;", first, second, first]))
-    assert status == 1 and "upgrade the server" in out
-    assert [body for _, body in bodies(old)] == [[first, second], [first]]
+@pytest.mark.parametrize("status", [409, 400])
+def test_a_server_without_connections_is_refused(fake, status):
+    old = with_connections(fake, lambda _: reported(), opened=(status, "transaction lost"))
+    code, out = script(old, "DELETE FROM t;")
+    assert code == 1 and "upgrade the servers first" in out
+    assert [body for _, body in bodies(old)] == [[]]
 
 
-def test_an_older_server_gets_no_second_write_if_its_schema_reads_counters(fake):
-    old = fake({("GET", "/status"): (200, "{}", {"X-Rqlite-Features": "nofk"}), ("POST", "/db/request"): results({})})
-    assert script(old, "DELETE FROM t;\n" * 2)[0] == 0
-    [probe] = [r.path for r in old.requests if "sqlite_schema" in r.path]
-    old.answers["GET", probe] = results({"values": [[1]]})
-    assert (script(old, "DELETE FROM t;\n" * 2)[0], len(bodies(old))) == (1, 3)
+def test_the_first_statement_opens_a_connection_that_failed_to_open(fake):
+    node = with_connections(fake, lambda _: reported("next"), opened=(500, "not now"))
+    assert script(node, "DELETE FROM t;\n" * 2)[0] == 0
+    assert [state_of(r) for r in node.requests if b"DELETE" in r.body] == ["", "next"]
 
 
 def test_parameters_are_bound_with_their_types(server):

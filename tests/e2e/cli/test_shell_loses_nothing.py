@@ -12,10 +12,12 @@ import struct
 import subprocess
 import threading
 import time
+from types import SimpleNamespace
 
 import pytest
 
 from conftest import wait_until
+from fake_connections import FEATURES, reported, state_of, with_connections
 from test_shell import (RQLITE, USERS, USERS_TABLE, commands, echo, fake, results, sent, server,  # noqa: F401
                         shell, terminal)
 
@@ -309,9 +311,12 @@ def test_who_does_not_hear_of_a_commit_is_told_what_to_look_for(fake, terminal, 
 
 def test_a_commit_that_is_repeated_and_then_refused_may_have_been_done(fake, terminal):
     answers = [None, (503, "leader not found")]
-    t = terminal(fake({("GET", "/status"): (200, '{"http": {"idempotency_keys": true}}'),
-                       **{("POST", "/db/request?" + p): lambda request: answers.pop(0) if len(answers) > 1 else answers[0]
-                          for p in ("transaction&exact", "exact&transaction")}}))
+
+    def respond(request):
+        return results({}) if request.path == "/db/sql" else answers.pop(0) if len(answers) > 1 else answers[0]
+
+    t = terminal(with_connections(fake, respond))
+    t.command(".gather on\r")
     t.command("BEGIN;\r")
     t.expect(r"\(transaction\)> ")
     typed(t, "DELETE FROM t WHERE a=2;")
@@ -391,11 +396,10 @@ def test_a_write_that_took_too_long_is_asked_for_by_its_key(fake):
         asked.append((request.headers["Idempotency-Key"], request.headers["Idempotency-Serial"]))
         if len(asked) == 1:
             release.wait(60)
-        return results({"rows_affected": 2})
+        return reported(result={"rows_affected": 2})
 
     release = threading.Event()
-    server = fake({("GET", "/status"): (200, '{"http": {"idempotency_keys": true}}'),
-                   ("POST", "/db/request?exact"): slow_once})
+    server = with_connections(fake, slow_once)
     done = shell("-q", *server.address, "-t", "5s", stdin="DELETE FROM p\n")
     release.set()
     assert done.stdout == "2 rows affected\n"
@@ -595,10 +599,10 @@ def test_who_may_not_see_the_status_has_the_same_shell(node, tmp_path):
 
 
 def test_a_proxy_that_hides_the_status_hides_nothing_of_the_server(fake):
-    server = fake({("GET", "/status"): (404, ""),
-                   ("GET", "/db/query?q=PRAGMA%20foreign_keys"): (401, "", {"X-Rqlite-Features": "exact, idempotency-keys, nofk"}),
-                   ("POST", "/db/request?nofk&exact"): results({"rows_affected": 1})})
-    assert script(server, "PRAGMA foreign_keys=OFF;\nDELETE FROM t;\n") == (0, "1 row affected\n")
+    server = fake({("GET", "/status"): (404, ""), ("GET", "/db/query?q=PRAGMA%20foreign_keys"): (401, "", FEATURES)})
+    server.answers = SimpleNamespace(get=lambda key, _, listed=server.answers: listed.get(key, reported(result={"rows_affected": 1})))
+    assert script(server, "DELETE FROM t;\n") == (0, "1 row affected\n")
+    assert state_of(server.last()) == "idle"
 
 
 def test_an_rqlite_that_hides_its_status_is_asked_for_foreign_keys(fake, tmp_path):
@@ -1061,8 +1065,7 @@ def test_an_error_quotes_what_was_written(table, tmp_path):
 
 def test_a_script_that_is_cancelled_leaves_no_transaction_open(fake, terminal, tmp_path):
     (tmp_path / "s.sql").write_text("CREATE TEMP TABLE x(a);\n.nodes\nSELECT 1;\n")
-    t = terminal(fake({("GET", "/status"): (200, '{"http": {"idempotency_keys": true, "nofk": true}}'),
-                       ("GET", "/nodes"): lambda r: time.sleep(3) or (200, "{}")}))
+    t = terminal(with_connections(fake, lambda r: time.sleep(3) or (200, "{}") if r.path.startswith("/nodes") else reported()))
     t.command(f".read {tmp_path}/s.sql\r")
     time.sleep(0.5)
     t.send("\x03")

@@ -2,6 +2,7 @@
 import json
 
 import pytest
+from fake_connections import reported, state_of, with_connections
 
 from test_shell import RQLITE, fake, results, server, shell, terminal  # noqa: F401
 from test_shell_loses_nothing import bodies, pasted, table  # noqa: F401
@@ -214,60 +215,64 @@ def test_leaving_rolls_back_and_says_so(table, terminal, keys):
 # --- with a server that says what it is told ------------------------------------------------------
 
 
-def going_on(name):
-    return 200, json.dumps({"results": [{}], "tx": name})
+def going_on(state):
+    return reported(state, autocommit=False)
 
 
 def ours(fake, answers):
-    """Answers by name; a list gives one after the other, and its last for ever."""
-    def by(all_of):
-        return lambda request: all_of.pop(0) if len(all_of) > 1 else all_of[0]
+    """Responses by the request's state; a list gives one after the other, and its last for ever."""
+    def respond(request):
+        given = answers[state_of(request)]
+        return given if not isinstance(given, list) else given.pop(0) if len(given) > 1 else given[0]
 
-    return fake({("GET", "/status"): (200, "{}", {"X-Rqlite-Features": "exact, idempotency-keys"}),
-                 **{("POST", f"/db/request?{tx}&exact"): by(a if isinstance(a, list) else [a]) for tx, a in answers.items()}})
+    return with_connections(fake, respond)
 
 
-@pytest.mark.parametrize("answer", [(200, '{"results":[],"error":"a transaction ends with its request"}'), results({}), (501, "too old")])
-def test_for_an_older_server_it_is_gathered(fake, terminal, answer):
-    old = ours(fake, {"tx": answer, "transaction": results({"rows_affected": 1})})
-    t = ready(terminal(old))
+def sent(node):
+    return [(state_of(r), *json.loads(r.body)) for r in node.requests if r.path.startswith("/db/") and r.body != b"[]"]
+
+
+def test_for_rqlite_it_is_gathered(fake, terminal):
+    node = fake({("POST", "/db/request?transaction"): results({"rows_affected": 1})})
+    t = ready(terminal(node))
     t.send("BEGIN; DELETE FROM t;\r")
     t.expect(r"(?s)gathered.*\(transaction\)> ")
     say(t, "COMMIT;", NONE, "1 row affected")
-    assert [b for b in bodies(old) if b[0] != "/db/sql"] == [
-        ("/db/request?tx&exact", ["BEGIN"]), ("/db/request?transaction&exact", ["DELETE FROM t;"])]
+    assert bodies(node) == [("/db/request?transaction", ["DELETE FROM t;"])]
 
 
-def test_an_answer_that_was_lost_is_asked_for_by_the_same_name(fake, terminal):
-    node = ours(fake, {"tx": going_on("a/b.1"), "tx=a%2Fb.1": [None, going_on("n.2")], "tx=n.2": [None, results({})]})
+def test_an_answer_that_was_lost_is_asked_for_by_the_same_state(fake, terminal):
+    node = ours(fake, {"idle": going_on("n1"), "n1": [None, going_on("n2")], "n2": [None, reported()]})
     t = ready(terminal(node))
     say(t, "BEGIN; DELETE FROM t; COMMIT;", NONE)
-    assert [body for _, body in bodies(node)] == [["BEGIN"], ["DELETE FROM t;"], ["DELETE FROM t;"], ["COMMIT"], ["COMMIT"]]
+    assert sent(node) == [("idle", "BEGIN;"), *[("n1", "DELETE FROM t;")] * 2, *[("n2", "COMMIT")] * 2]
     assert not any("Idempotency-Key" in r.headers for r in node.requests)
 
 
 def test_nothing_is_sent_behind_a_statement_without_an_answer(fake, terminal):
     """It would be given the answer to that, and be taken for done."""
-    node = ours(fake, {"tx": going_on("n.1"), "tx=n.1": None})
-    node.answers["POST", "/db/request?tx=n.1"] = going_on("n.2")
+    answers = {"idle": going_on("n1"), "n1": None}
+    node = ours(fake, answers)
     t = ready(terminal(node))
     say(t, "BEGIN; DELETE FROM t;", FAILED)
     say(t, "COMMIT;", FAILED)
+    answers["n1"] = reported()
     say(t, "ROLLBACK;", NONE)
-    assert bodies(node)[3:] == [("/db/request?tx=n.1", ["ROLLBACK"]), ("/db/request?tx=n.2", ["ROLLBACK"])]
+    assert sent(node)[3:] == [("n1", "ROLLBACK")]
 
 
 def test_a_commit_without_an_answer_can_be_asked_about(fake, terminal):
-    answers = [(200, '{"results":[],"error":"leadership lost while committing log"}'), (503, "leader not found")]
-    t = ready(terminal(ours(fake, {"tx": going_on("n.1"), "tx=n.1": answers})))
+    answers = [reported(failure="OUTCOME_UNKNOWN", error="leadership lost while committing log"), (503, "leader not found")]
+    t = ready(terminal(ours(fake, {"idle": going_on("n1"), "n1": answers})))
     say(t, "BEGIN; COMMIT;", DOUBTFUL, "as a whole or not at all")
     say(t, "DELETE FROM t;", DOUBTFUL)
     say(t, "COMMIT;", DOUBTFUL)
-    answers[:] = [results({})]
+    answers[:] = [reported()]
     say(t, "COMMIT;", NONE, "was committed")
 
 
-@pytest.mark.parametrize("answer, sign", [((413, "transaction too large"), FAILED), ((503, "busy"), OPEN), ((422, "no"), OPEN), (results({}), FAILED)])
+@pytest.mark.parametrize("answer, sign", [(reported(failure="REJECTED", error="transaction too large"), FAILED),
+                                          ((503, "busy"), OPEN), ((422, "no"), OPEN), (reported(), FAILED)])
 def test_a_refusal_ends_it_or_not(fake, terminal, answer, sign):
-    t = ready(terminal(ours(fake, {"tx": going_on("n.1"), "tx=n.1": answer})))
+    t = ready(terminal(ours(fake, {"idle": going_on("n1"), "n1": answer})))
     say(t, "BEGIN; DELETE FROM t;", sign)

@@ -1,6 +1,7 @@
 """Statements typed at a terminal without semicolons."""
 
 import test_shell
+from fake_connections import with_connections
 from test_shell import RQLITE
 
 server, fake, terminal = test_shell.server, test_shell.fake, test_shell.terminal
@@ -118,9 +119,8 @@ def test_a_query_continues_after_comments_and_with_operators(server, terminal):
 
 
 def test_begin_immediate_reaches_the_server(fake, terminal):
-    node = fake({("GET", "/status"): (200, "{}", {"X-Rqlite-Features": "exact, nofk"}),
-                 ("POST", "/db/request?tx&exact"): (503, "database is locked")})
+    node = with_connections(fake, lambda _: (503, "database is locked"))
     t = terminal(node)
     t.command("begin exclusive;\r")
     t.expect("database is locked")
-    assert node.last().body == b'["BEGIN IMMEDIATE"]'
+    assert node.last().body == b'["begin exclusive;"]'
