@@ -32,7 +32,7 @@
  *
  * Code written for SQLite should use rqlite_conn_open(): see "connections". A client's own
  * calls may overlap. Their PRAGMA foreign_keys and similar settings apply to the calls that it
- * starts afterwards, and to no other client, unless RQLITE_CLUSTER_PRAGMAS=1 is in the environment.
+ * starts afterwards, and to no other client.
  *
  * A call's answer is taken event by event, so that a large one costs little memory: what
  * is not taken stays with the server.  rqlite_next() waits for the next event; programs

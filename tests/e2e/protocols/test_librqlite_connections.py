@@ -75,14 +75,6 @@ def test_a_flag_ends_temp_objects_with_their_transaction(node, connect):
         assert [db.run(sql).error for sql in ("BEGIN", "CREATE TEMP TABLE x(a)", "COMMIT", "SELECT * FROM x")] == ["", "", "", error]
 
 
-def test_an_environment_variable_applies_a_clients_pragmas_to_the_cluster(node, connect, monkeypatch):
-    node.start()
-    for value in (0, 1):
-        monkeypatch.setenv("RQLITE_CLUSTER_PRAGMAS", str(value))
-        assert not connect(node).run(".write PRAGMA foreign_keys = ON").error
-        assert node.one("PRAGMA foreign_keys") == value
-
-
 def test_a_clients_own_calls_see_its_last_rowid(node, connect):
     node.start().write(TABLE, "CREATE TABLE other(k INTEGER PRIMARY KEY)")
     db = connect(node)

@@ -240,6 +240,9 @@ static inline bool fake_obey(struct fake *f, struct net_call *c,
         fake_columns(c, n);
         fake_row(c, values, n);
         fake_rows_end(c, false);
+    } else if (strstr(s->sql, "FROM sqlite_master")) { /* an empty schema */
+        fake_columns(c, 2);
+        fake_rows_end(c, false);
     } else if (strcmp(s->sql, "write") == 0) {
         fake_written(c, atomic_fetch_add(&f->applied, 1) + 1);
     } else if (strcmp(s->sql, "lose") == 0 && repeat) {

@@ -546,10 +546,8 @@ static void a_write_does_not_overtake_one_that_another_node_has(void **state)
     fake_open(&a, NULL);
     fake_open(&b, NULL);
     fake_set_leader(&b, a.address);
-    setenv("RQLITE_CLUSTER_PRAGMAS", "1", 1); /* the fakes have no schema to query */
     struct rqlite *db = open_both(&a, &b);
 
-    unsetenv("RQLITE_CLUSTER_PRAGMAS");
     must_write(db, 1);
     struct rqlite_call *first = start(db, true, "hang", 0);
 
