@@ -16,8 +16,8 @@ import java.util.regex.Pattern;
  * A date_string_format. It writes sqlite-jdbc's text: Gregorian years, ASCII digits, and a colon in
  * the offset of ZZ.
  *
- * <p>Like sqlite-jdbc and version 1.5, it reads years in the calendar of the JVM's locale. If that
- * is not Gregorian, only ISO 8601 text reads back unchanged, so all other text is localized.
+ * <p>Like sqlite-jdbc, it reads years in the calendar of the JVM's locale. If that is not
+ * Gregorian, only ISO 8601 text reads back unchanged, so all other text is localized.
  */
 final class DatePattern {
   private static final Pattern FIELD = Pattern.compile("'[^']*'|y+|Y+|Z+");

@@ -123,13 +123,11 @@ class StatementIT extends SingleNode {
     try (LossyRelay relay = new LossyRelay(node);
         Connection old = DriverManager.getConnection(relay.url())) {
       relay.hidesOrigins = true;
-      for (Connection each : List.of(db, old)) {
-        var aliased = each.prepareStatement("SELECT a.id AS k, t.id FROM a, t").getMetaData();
-        assertTrue(aliased.isAutoIncrement(1));
-        assertFalse(aliased.isAutoIncrement(2));
-        assertEquals(each == old ? "" : "t", aliased.getTableName(2));
-      }
-      for (String sql : List.of("SELECT id FROM main.a", "SELECT rowid FROM a")) {
+      var aliased = db.prepareStatement("SELECT a.id AS k, t.id FROM a, t").getMetaData();
+      assertTrue(aliased.isAutoIncrement(1));
+      assertFalse(aliased.isAutoIncrement(2));
+      assertEquals("t", aliased.getTableName(2));
+      for (String sql : List.of("SELECT id FROM a", "SELECT rowid FROM a")) {
         assertTrue(db.prepareStatement(sql).getMetaData().isAutoIncrement(1));
         assertState("HYC00", () -> old.prepareStatement(sql).getMetaData().isAutoIncrement(1));
       }

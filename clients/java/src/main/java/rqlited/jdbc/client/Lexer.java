@@ -50,11 +50,6 @@ public final class Lexer {
     return sql.substring(start, end);
   }
 
-  /** Returns the text after the token. */
-  public String rest() {
-    return sql.substring(end);
-  }
-
   /** Returns the token without its quotes. */
   public String name() {
     if ("'\"`[".indexOf(first()) < 0 || end - start < 2) {
