@@ -54,8 +54,6 @@ type Config struct {
 	TransactionTemp  bool          // TEMP objects end with their transaction instead of the connection
 	ConvertIntegers  bool          // return integers in BOOLEAN columns as bool, and in date columns as time.Time
 	Interrupt        bool          // a context that ends also cancels a running write on the server
-	// A failed script's transaction is rolled back, and BEGIN takes the snapshot. SQLite does neither.
-	LegacyTransactions bool
 	// Reads outside transactions go to the first host, and everything else to the leader.
 	LocalReads bool
 	// For test systems: use the hosts even if a recovery has replaced their cluster. This can lose writes.
@@ -67,10 +65,9 @@ type Config struct {
 // applyEnvironment turns options on for programs that cannot be changed.
 func (c *Config) applyEnvironment() error {
 	for variable, option := range map[string]*bool{
-		"RQLITE_CONCURRENT":          &c.Concurrent,
-		"RQLITE_TRANSACTION_TEMP":    &c.TransactionTemp,
-		"RQLITE_LEGACY_TRANSACTIONS": &c.LegacyTransactions,
-		"RQLITE_ANY_CLUSTER":         &c.AnyCluster,
+		"RQLITE_CONCURRENT":       &c.Concurrent,
+		"RQLITE_TRANSACTION_TEMP": &c.TransactionTemp,
+		"RQLITE_ANY_CLUSTER":      &c.AnyCluster,
 	} {
 		switch strings.ToLower(os.Getenv(variable)) {
 		case "1", "true", "on":
@@ -165,8 +162,6 @@ func (c *Config) set(name string, options url.Values) (err error) {
 		c.Concurrent, err = strconv.ParseBool(value)
 	case "transaction_temp":
 		c.TransactionTemp, err = strconv.ParseBool(value)
-	case "legacy_transactions":
-		c.LegacyTransactions, err = strconv.ParseBool(value)
 	case "local_reads":
 		c.LocalReads, err = strconv.ParseBool(value)
 	case "any_cluster":

@@ -148,10 +148,10 @@ def test_bulk_insert_fits_a_transaction(db, node):
     assert node.one("SELECT sum(v) FROM log") == sum(range(600_000))
 
 
-def test_bulk_insert_that_fits_only_in_groups_warns(db, node):
-    with db, pytest.warns(RuntimeWarning, match="merged rows"):
+def test_bulk_insert_whose_rows_read_a_counter_fits_without_groups(db, node):
+    with db:
         db.execute("CREATE TABLE b(v, c DEFAULT (changes()))").executemany("INSERT INTO b(v) VALUES (?)", zip(range(600_000)))
-    assert node.one("SELECT count(*) FROM b") == 600_000
+    assert node.one("SELECT count(*) FROM b WHERE c <= 1") == 600_000
 
 
 def test_bulk_insert_of_wide_rows_fits_a_transaction(db, node):

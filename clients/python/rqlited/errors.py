@@ -38,10 +38,6 @@ class FailedScriptWarning(UserWarning):
     """A failed script has left its transaction open, as in SQLite, and the program has not rolled it back."""
 
 
-class ScriptIntegrityError(sqlite3.IntegrityError, sqlite3.OperationalError):
-    """With legacy_transactions, a constraint failed in a script whose transaction was then rolled back."""
-
-
 SQLITE_BUSY = 5
 SQLITE_INTERRUPT = 9
 _CLASSES = {

@@ -261,24 +261,6 @@ func TestCommitOfHalfAScriptIsLogged(t *testing.T) {
 	equal(t, logged, "")
 }
 
-func TestLegacyTransactionsRollBackAFailedScript(t *testing.T) {
-	rows, logged := writeAfterFailedScript(t, "?legacy_transactions=true")
-	equal(t, []any{rows, logged}, []any{"later", ""})
-}
-
-func TestLegacyTransactionsTakeTheSnapshotAtBegin(t *testing.T) {
-	other := open("")
-	t.Setenv("RQLITE_LEGACY_TRANSACTIONS", "1")
-	db := openSingle("")
-	tx := db.MustBegin()
-	each(other, "INSERT INTO t(v) VALUES ('a')")
-	equal(t, one(tx, contents), "")
-	is(t, tx.Commit(), nil)
-	each(db, "BEGIN")
-	each(other, "INSERT INTO t(v) VALUES ('b')")
-	equal(t, one(db, contents), "a")
-}
-
 func TestEnvironmentSetsTransactionTempAndConcurrent(t *testing.T) {
 	t.Setenv("RQLITE_TRANSACTION_TEMP", "1")
 	t.Setenv("RQLITE_CONCURRENT", "1")

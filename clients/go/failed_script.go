@@ -3,18 +3,13 @@
 package rqlited
 
 import (
-	"context"
-	"errors"
 	"log"
 	"regexp"
 )
 
-// This file implements Config.LegacyTransactions, and reports where a program may need it.
+// This file warns when a program continues in the transaction that a failed script left open.
 
-const (
-	snapshotQuery = "/* nostats */ SELECT 1 FROM sqlite_master LIMIT 1"
-	scriptRemedy  = "run ROLLBACK after the error, or set RQLITE_LEGACY_TRANSACTIONS=1"
-)
+const scriptRemedy = "run ROLLBACK after the error"
 
 var commits = regexp.MustCompile(`(?i)(^|;)` + blank + `(COMMIT|END|RELEASE)\b`)
 
@@ -43,32 +38,10 @@ func (c *conn) noteWrite(query string, before failedScript) {
 	c.script.joined = c.script.joined || c.script.open && mayCommit(query, false)
 }
 
-func (c *conn) undoFailedScript() {
-	if c.LegacyTransactions && c.script.open {
-		c.rollback()
-	}
-}
-
 // reportDiscardedWrites logs, because database/sql drops errors from a connection that returns to its pool.
 func (c *conn) reportDiscardedWrites() {
 	if c.script.joined {
 		log.Print("rqlited: a failed script left its transaction open, and closing the connection has discarded the later " +
 			"writes that joined it; " + scriptRemedy)
 	}
-}
-
-// takeSnapshot reads in a transaction that has just begun. It rolls back if that fails.
-func (c *conn) takeSnapshot(ctx context.Context) error {
-	if !c.LegacyTransactions {
-		return nil
-	}
-	r, err := c.run(ctx, snapshotQuery, nil)
-	if err == nil {
-		return r.Close()
-	}
-	if errors.Is(err, ErrAccessDenied) { // a user who may only write
-		return nil
-	}
-	c.rollback()
-	return err
 }
