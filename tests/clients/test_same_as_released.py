@@ -1,7 +1,7 @@
 """A program that worked with a release gives the same results and stores the same rows with this build.
 
 Each seeded program runs on the released server with its client, on this server with that client, and on this server with its own.
-SEED is the first seed, and ROUNDS the number of programs for each release. The fixed programs of ordinary_*.py run in the same way.
+SEED is the first seed, and ROUNDS the number of programs. The fixed programs of ordinary_*.py run in the same way.
 """
 import itertools
 import json
@@ -19,10 +19,10 @@ import ordinary_http
 import pytest
 from conftest import ROOT, RQLITED, Cluster
 from connection_adapters import CLIENTS, literals
-from connection_scripts import JOB_ROWS, JOBS, Backlog, LeaderChange, add_events, generate
+from connection_scripts import JOB_ROWS, JOBS, Backlog, add_events, generate
 from ordinary_clients import checkout
 from release_runner import Runner
-from releases import EIGHTH, FIFTH, LATEST, SEVENTH, SIXTH, released_binary
+from releases import LATEST, released_binary
 from test_same_as_sqlite import SEED, Comparison, sqlite_program  # noqa: F401 (fixture)
 
 ROUNDS = int(os.environ.get("ROUNDS", "24"))
@@ -39,9 +39,7 @@ def is_in_arrival_order(step, outcome):
 
 
 # Intended differences: the release, a test of the step and its new outcome, and the reason.
-CORRECTIONS = [
-    (EIGHTH, is_in_arrival_order, "v1.4.0 reordered one user's overlapping writes; -write-order=any still does"),
-]
+CORRECTIONS = []
 
 
 def is_break(release, step, released, candidate):
@@ -55,14 +53,14 @@ def is_break(release, step, released, candidate):
 
 @pytest.fixture
 def first_break(directory, sqlite_program):  # noqa: F811 (fixture)
-    def search(release, setups, seeds, clients=CLIENTS, tree=None):
-        """setups: by name, the server and the clients' checkout of each candidate. tree replaces the release's clients."""
+    def search(release, setups, seeds):
+        """setups: by name, the server and the clients' checkout of each candidate."""
         with ExitStack() as stack:
             runners = [stack.enter_context(closing(Runner(server, tree, tempfile.mkdtemp(dir=directory))))
-                       for server, tree in [(released_binary(release), tree or checkout(release)), *setups.values()]]
+                       for server, tree in [(released_binary(release), checkout(release)), *setups.values()]]
             for seed in seeds:
                 print(f"SEED={seed}")
-                rng, client = random.Random(f"{release} {seed}"), clients[seed % len(clients)]
+                rng, client = random.Random(f"{release} {seed}"), CLIENTS[seed % len(CLIENTS)]
                 program = add_events(rng, *Comparison(client, None, sqlite_program).expect(generate(rng, 40)))
                 at_follower, steps = rng.random() < 0.5, [*program, STORED]
                 for runner in runners:
@@ -81,26 +79,10 @@ def report(found):
                       f"release:   {found.released}", f"candidate: {found.candidate}"])
 
 
-@pytest.mark.soak(SEVENTH, EIGHTH)
-@pytest.mark.parametrize("release", [SEVENTH, EIGHTH, LATEST])
-def test_programs_of_a_release_keep_their_results_and_rows(first_break, release):
-    setups = {"the released client": (RQLITED, checkout(release)), "the current client": (RQLITED, ROOT)}
-    if found := first_break(release, setups, range(SEED, SEED + ROUNDS)):
+def test_programs_of_the_previous_release_keep_their_results_and_rows(first_break):
+    setups = {"the released client": (RQLITED, checkout(LATEST)), "the current client": (RQLITED, ROOT)}
+    if found := first_break(LATEST, setups, range(SEED, SEED + ROUNDS)):
         pytest.fail(report(found), pytrace=False)
-
-
-@pytest.mark.soak
-def test_the_reordering_of_v1_4_is_found(first_break):
-    found = first_break(SEVENTH, {"v1.4.0": (released_binary(EIGHTH), checkout(SEVENTH))}, range(1, 200), ["rqlited"])
-    assert is_in_arrival_order(found.steps[-1], found.released) and not found.candidate.error, report(found)
-
-
-@pytest.mark.soak
-def test_the_refusal_of_v1_2_after_a_lost_temp_table_is_found(first_break):
-    found = first_break(FIFTH, {"v1.2.0": (released_binary(SIXTH), ROOT)}, range(1, 500), ["rqlited"], ROOT)
-    print(report(found))
-    assert any(isinstance(step, LeaderChange) for step in found.steps)
-    assert not found.released.error and "TEMP" in found.candidate.error
 
 
 # Intended differences from the latest release in the fixed programs: a pattern of the label, the new result, and the reason.

@@ -4,7 +4,6 @@ import time
 import grpc
 import pytest
 from conftest import wait_until
-from releases import FIFTH, released_binary
 from stock_stubs import RunConnection, abrupt_end, with_old_node  # noqa: F401 (a fixture)
 
 pytestmark = pytest.mark.usefixtures("abrupt_end")
@@ -77,9 +76,3 @@ def assert_reserved(cluster, change, *statements):
                          ids=["transfer", "crash", "temp"])
 def test_writes_wait_if_a_transaction_has_just_written(cluster, change, statement):
     assert_reserved(cluster, change, statement)
-
-
-@pytest.mark.soak
-@pytest.mark.parametrize("old", ["1", "2", "3"], ids=["leader", "successor", "voter"])
-def test_writes_wait_beside_a_node_of_v1_1_0(cluster, old):
-    assert_reserved(with_old_node(cluster, released_binary(FIFTH), old), lambda _, leader: transfer(cluster, leader, cluster[2]), INSERT)

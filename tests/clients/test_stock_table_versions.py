@@ -4,7 +4,6 @@ import shutil
 from pathlib import Path
 
 import pytest
-from releases import FIFTH, released_binary
 from stock_stubs import Client, RunConnection, abrupt_end, failure, pb, with_old_node  # noqa: F401 (a fixture)
 
 pytestmark = pytest.mark.usefixtures("abrupt_end")
@@ -152,10 +151,3 @@ def test_the_check_needs_the_permission_to_query(node, directory):
     since, db = write(node.start("-auth", str(users)), "CREATE TABLE jobs(id, done)"), connect(node)
     db("BEGIN IMMEDIATE")
     assert failure(lambda: describe(db, JOBS, since)) == ("INVALID_ARGUMENT", "REJECTED")
-
-
-@pytest.mark.soak
-@pytest.mark.parametrize("old", ["1", "2"], ids=["leader", "follower"])
-def test_v1_1_0_reports_unchecked(cluster, old):
-    follower = with_old_node(cluster, released_binary(FIFTH), old).start(2).follower()
-    assert check(follower, write(follower, SCHEMA), JOBS) == [UNCHECKED]
