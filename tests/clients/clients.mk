@@ -86,7 +86,7 @@ test-rqlite-run: ## test rqlite-run with Gitea, Home Assistant, more of Django's
 	@for variant in asan tsan; do \
 	    $(MAKE) --no-print-directory -j$$(nproc) VARIANT=$$variant rqlite-run && \
 	    RUN_FULL=1 SOAK=1 RQLITED=$${RQLITED:-$(CURDIR)/build/bin/rqlited} PYTHON="$(CLIENTS_ENV)/bin/python" SUITE=clients VARIANT=$$variant \
-	        bash tests/lib/run-e2e $(CURDIR)/tests/clients/test_run_{changed_tables,legacy_locking,library,locking,replica,transactions}.py || exit; \
+	        bash tests/lib/run-e2e $(CURDIR)/tests/clients/test_run_{changed_tables,library,locking,replica,transactions}.py || exit; \
 	done
 
 .PHONY: go-cache test-clients test-rqlite-run

@@ -3,7 +3,6 @@ from types import SimpleNamespace
 
 import pytest
 from lossy_relay import Fault, LossyRelay
-from releases import FIFTH, released_binary
 from run_fixtures import app, costly_with_replica, each_route, launcher  # noqa: F401 (fixtures)
 
 STALE = "SQLITE_BUSY_SNAPSHOT: database is locked"
@@ -117,13 +116,6 @@ def check_the_loop_of_a_small_table(app, node):
 
 def test_a_write_that_leaves_the_rows_as_they_were_stops_no_loop(app, node):
     check_the_loop_of_a_small_table(app, node)
-
-
-@pytest.mark.soak
-def test_servers_that_cannot_tell_have_their_tables_compared(launcher, node):
-    node.program = released_binary(FIFTH)
-    launcher.nodes = [node.start()]
-    check_the_loop_of_a_small_table(launcher, node)
 
 
 def test_a_table_that_is_emptied_during_the_comparison_counts_as_changed(app, node, relay):

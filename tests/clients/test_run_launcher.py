@@ -5,7 +5,6 @@ import subprocess
 
 import certificates
 import pytest
-from releases import FOURTH, released_binary
 from run_fixtures import PROGRAMS, PYTHON, app, launcher  # noqa: F401 (fixtures)
 
 
@@ -53,14 +52,6 @@ def test_import_names_an_unusable_table_and_keeps_the_mode(app):
 def test_a_path_that_is_never_opened_gets_a_warning(app):
     assert "check --db" in app.run("/usr/bin/sqlite3", "other.db", "SELECT 1").stderr
     assert app.run("/usr/bin/sqlite3", "app.db", "SELECT 1").stderr == ""
-
-
-@pytest.mark.soak
-def test_servers_without_sqlites_locking_get_a_warning(launcher, node):
-    node.program = released_binary(FOURTH)
-    launcher.nodes = [node.start()]
-    done = launcher.run("/usr/bin/sqlite3", "app.db", "SELECT 1")
-    assert done.stdout == "1\n" and "too old for SQLite's locking" in done.stderr
 
 
 def test_copying_the_placeholder_is_reported(app):

@@ -8,7 +8,7 @@
 
 #include "clients/run/common/batch.h"
 
-/* Unknown: no node responds, the cluster has no leader, or the servers are v1.2 or older. */
+/* Unknown: no node responds, or the cluster has no leader. */
 enum cluster_answer { CLUSTER_UNKNOWN, CLUSTER_NO, CLUSTER_YES };
 
 enum { CLUSTER_DETAIL_BYTES = 200 };

@@ -7,7 +7,6 @@ import pytest
 from conftest import wait_until
 from directory_hosts import create, export, fail_over, listing, rows, shell, stored, use_directory, wiki  # noqa: F401 (fixture)
 from pages_hosts import SQLITE3, empty_site, site  # noqa: F401 (fixtures)
-from releases import FIFTH, released_launcher
 
 FILES = "mkdir -p a/b; echo 1 > a/b/f; head -c 20000 /dev/urandom > a/g; ln -s a/g link"
 
@@ -210,15 +209,6 @@ def test_converting_an_application_takes_a_reset(wiki):
     assert stored(wiki)["key"] == b""
     wiki.flags = file
     assert "was imported with --dir" in host.run("true", status=125).stderr
-
-
-@pytest.mark.soak
-def test_the_launcher_of_v1_1_0_refuses_a_directory_application(wiki):
-    host = create(wiki)
-    shutil.copy(released_launcher(FIFTH), wiki.directory / "previous")
-    wiki.launcher, wiki.flags = wiki.directory / "previous", ["--app", "wiki", "--db", "data/app.db"]
-    for words, flags in (["true"], []), ([], ["--reset"]):
-        assert "needs a later rqlite-run" in host.run(*words, flags=flags, status=125).stderr
 
 
 def test_a_command_inside_the_directory_comes_with_it(wiki):

@@ -6,18 +6,15 @@ import released_pages
 from conftest import PATIENCE, wait_until
 from pages_hosts import SHORT_LEASE, SQLITE3, empty_site  # noqa: F401 (fixture)
 from recovery import REFUSAL, lose_two, recover, recover_again, restore_images, revive, save_images, stop_level
-from releases import SIXTH, released_binary
 
 pytestmark = pytest.mark.usefixtures("brisk")
 QUICK = ["--timeout", "1s"]
 
 
-@pytest.fixture(params=["current", pytest.param("released", marks=pytest.mark.soak)])
-def site(request, cluster, empty_site):  # noqa: F811
+@pytest.fixture
+def site(cluster, empty_site):  # noqa: F811
     for number in "123":
         node = cluster.make_node(number)
-        if request.param == "released":
-            node.program = released_binary(SIXTH)  # its servers do not report their count of recoveries
         cluster.nodes.append(node.start(*["-join", f"127.0.0.1:{cluster[1].raft}"] if cluster.nodes else []))
     empty_site.nodes = cluster.nodes
     return empty_site

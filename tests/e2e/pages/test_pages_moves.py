@@ -9,11 +9,9 @@ from pathlib import Path
 
 import directory_hosts
 import pytest
-import released_pages
 from conftest import E2E, PATIENCE, wait_until
 from test_healing import build_library
 from pages_hosts import PYTHON, SHORT_LEASE, USER, empty_site, site  # noqa: F401 (fixtures)
-from releases import SIXTH, released_launcher
 
 LEASE = "--lease", "10s"
 
@@ -140,24 +138,6 @@ def test_an_owner_refuses_a_move_that_would_lose_files(named):
     directory_hosts.shell(db, "mv large small; truncate -s 1 small; sync small")
     wait_until(lambda: "runs on" in move(wiki, name(standby), status=None), "the move")
     assert (standby / "data/small").stat().st_size == 1
-
-
-@pytest.mark.soak
-@pytest.mark.parametrize("old_role", ["owner", "standby"])
-def test_a_move_fails_if_it_involves_a_launcher_without_moves_and_passes_it_otherwise(named, old_role):
-    new, old = named.launcher, released_pages.install(named, released_launcher(SIXTH))
-    hosts = {"owner": named.create(), "standby": named.host(), "third": named.host()}
-    for role, host in hosts.items():
-        named.launcher = old if role == old_role else new
-        start(host)
-        named.launcher = new
-        db = hosts["owner"].connect()
-    wait_ready(hosts["standby"], hosts["third"])
-    assert f"{name(hosts[old_role])}, process {hosts[old_role].process.pid} is too old" in move(named, name(hosts["standby"]), status=125)
-    db("INSERT INTO t VALUES(1)")
-    if old_role == "standby":
-        move(named, name(hosts["third"]))
-        assert hosts["third"].connect()("SELECT v FROM t") == [(1,)]
 
 
 def move_under_load(site, n_moves):

@@ -54,11 +54,11 @@ def test_a_duration_without_a_unit_is_explained(launch):
     assert "unit" not in launch("--pages", "true", LEASE="5ms")
 
 
-def test_an_abbreviation_keeps_the_meaning_that_it_first_had(launch):
-    assert "--local-limit must be" in launch("--l", "x", "true")
-    assert "--local-limit must be" in launch("--l=x", "true")
-    assert "--lease must be" in launch("--p", "--le", "x", "true")
-    assert "only one of" in launch("--s", "--e", "x", "--d", "x")
+def test_an_abbreviation_must_be_a_unique_prefix(launch):
+    assert "--local-limit must be" in launch("--lo", "x", "true")
+    assert "--local-limit must be" in launch("--lo=x", "true")
+    assert "--lease must be" in launch("--pa", "--le", "x", "true")
+    assert "ambiguous" in launch("--l", "x", "true")
     assert "ambiguous" in launch("--c", "x", "true")
 
 

@@ -14,8 +14,6 @@ from directory_hosts import create, shell, stored, use_directory, wiki  # noqa: 
 from pages_hosts import SQLITE3, Failed, empty_site, site  # noqa: F401 (fixtures)
 from problem_signals import (LEASE, SAMPLE, exported, filled, listed, metric, mount_small_disk, scrape, start, status, wait_check, wait_end,
                              wait_start)
-from released_pages import install
-from releases import SIXTH, released_launcher
 
 MODES = pytest.mark.parametrize("has_directory", [False, True], ids=["pages", "dir"])
 
@@ -229,23 +227,6 @@ def test_a_problem_is_written_once_and_again_if_the_cluster_loses_it(site, node)
     assert metric(host, "cluster_voters") == 1
     node.execute("UPDATE _rqlite_apps SET reports = NULL")
     wait_start(host, "files_set_aside")
-
-
-@pytest.mark.soak
-def test_problems_are_published_beside_a_launcher_that_knows_none(site):
-    current, site.launcher = site.launcher, install(site, released_launcher(SIXTH))
-    owner = site.create().start()
-    owner.connect()
-    released, site.launcher = site.launcher, current
-    standby = site.host()
-    (standby / "app.db.set-aside-1").write_text("old")
-    wait_start(start(standby), "files_set_aside")
-    wait_check(site, 0)
-    assert status(site, "--strict")[0] == 4 and exported(standby) == {"files_set_aside", "no_spare_voter"}
-    site.launcher = released
-    assert status(site)[0] == 0
-    owner.stop()
-    standby.connect("INSERT INTO t VALUES(1)")
 
 
 def test_strict_needs_check(empty_site):

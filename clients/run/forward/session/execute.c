@@ -176,7 +176,6 @@ static int execute_data_version(struct statement *t)
                           .may_be_local = s->snapshot.is_local};
 
     if (transaction_run(s, &query)) return s->code;
-    if (!query.read_index) return SQLITE_NOTFOUND; /* an older server */
     if (query.read_index > s->seen_index) {
         s->data_version += !s->data_version || s->remote.own_from > s->seen_index + 1 ||
                            s->remote.own_to < query.read_index;

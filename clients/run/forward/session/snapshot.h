@@ -17,7 +17,7 @@
 
 struct snapshot {
     int readers;    /* unfinished statements that use the main database */
-    uint64_t index; /* in the log; 0: there is none, or the server is too old */
+    uint64_t index; /* in the log; 0: there is none */
     bool is_local;  /* it was taken on the file of --replica, and the leader lacks it */
     struct journal reads; /* on it, except those of the open transaction */
     struct table_watches watches;

@@ -2,7 +2,7 @@
 /*
  * The last check of a snapshot's reads: fetch their tables from the snapshot and from the
  * newest state, and compare them. It serves when table_watch.h cannot prove them unchanged:
- * on servers of v1.1.0, or after another client's write that left the rows as they were.
+ * after another client's write that left the rows as they were.
  */
 #ifndef CLIENTS_RUN_FORWARD_SESSION_TABLE_DIGEST_H
 #define CLIENTS_RUN_FORWARD_SESSION_TABLE_DIGEST_H

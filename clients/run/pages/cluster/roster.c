@@ -34,9 +34,8 @@ static enum err roster_on_row(void *context, const struct batch_row *row, struct
     standby->is_ready = standby->lag_ms >= 0 && standby->lag_ms <= batch_integer(row, 2);
     standby->has_failed = batch_integer(row, 3);
     standby->priority = batch_integer(row, 4);
-    standby->can_accept_move = batch_integer(row, 5);
-    standby->is_full = batch_integer(row, 6);
-    standby->expires_at = batch_integer(row, 7);
+    standby->is_full = batch_integer(row, 5);
+    standby->expires_at = batch_integer(row, 6);
     return ERR_OK;
 }
 
@@ -49,7 +48,7 @@ enum err roster_read(const struct batch_source *source, const char *application,
         &batch,
         UNCOUNTED
         "SELECT value ->> 'host', value ->> 'lag_ms', value ->> 'lease_ms', value ->> "
-        "'failed', value ->> 'priority', value ->> 'priority' NOTNULL, value ->> 'full', "
+        "'failed', value ->> 'priority', value ->> 'full', "
         "value ->> 'seen' + (value ->> 'lease_ms') / 1000 + 2 FROM "
         "_rqlite_apps a, json_each(a.standbys) WHERE a.name = ? AND "
         "value ->> 'host' <> a.host AND " ROSTER_OUTLIVED_OWNER " ORDER BY 1",
@@ -95,7 +94,7 @@ static enum err roster_write(struct batch *batch, const char *application,
 {
     struct why why;
 
-    /* A full one has no lag, so that launchers of version 1.2 do not take it for ready. */
+    /* A full one has no lag, so that it does not count as ready. */
     if (standby)
         batch_add(
             batch,

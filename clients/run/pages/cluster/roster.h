@@ -15,9 +15,8 @@ struct roster_standby {
     bool is_ready;   /* the lag is less than its lease */
     bool has_failed; /* its program has lately failed the health check */
     int64_t priority;
-    bool can_accept_move; /* false for a launcher of version 1.2 */
-    bool is_full;         /* its disk */
-    int64_t expires_at;   /* its report; in Unix seconds, by the voters' time */
+    bool is_full;       /* its disk */
+    int64_t expires_at; /* its report; in Unix seconds, by the voters' time */
 };
 
 struct roster {

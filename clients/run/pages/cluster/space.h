@@ -6,8 +6,7 @@
 #include "clients/run/pages/application.h"
 
 /* ERR_TOO_BIG: the files that are `importing` do not fit. ERR_UNREACHABLE: the cluster
- * is already full, which may pass. Servers before version 1.2 report no free space, and then
- * this succeeds. */
+ * is already full, which may pass. */
 MUST_USE enum err space_check_import(const struct application *app, struct why *why);
 /* Call after deleting many pages. If the cluster is still full, it returns their space to
  * the system, or reports how to. */

@@ -97,8 +97,7 @@ static enum err status_read_launchers(struct status *s, struct why *why)
     const struct store *store = s->store;
     const struct store_app *app = &store->app;
 
-    /* Renewals have the voters' time, but a read has the leader's. Servers of version 1.2
-     * offer only the latter. */
+    /* Renewals have the voters' time, but a read has the leader's. */
     if (!(s->now = cluster_check_health(&store->source)))
         s->now = app->renewed_at + app->idle_s;
     s->has_owner = store_is_leased(app, s->now);

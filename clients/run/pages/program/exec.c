@@ -223,7 +223,7 @@ enum err exec_call(const struct pages_options *options, int *status, struct why 
                 ? why_errno(why, "cannot examine %s", address.lock)
                 : why_set(
                       why, ERR_NOT_FOUND,
-                      "no rqlite-run on this host uses %s, or it is older than v1.2.0; "
+                      "no rqlite-run on this host uses %s; "
                       "nothing was run; give --exec "
                       "the running launcher's --state if it has one, as under systemd, "
                       "and otherwise its --dir or first --db",
