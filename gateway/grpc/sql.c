@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /* Database.Execute and Database.Query. */
+#include <stdio.h>
+
 #include "core/base/conn_settings.h"
+#include "core/db/sql/unused_temp.h"
 #include "gateway/common/build.h"
 #include "gateway/common/pack.h"
 #include "gateway/common/slow.h"
@@ -119,6 +122,24 @@ static enum err grpc_sql_build(struct http_exchange *x, struct sql_request *s,
                                                                           : ERR_NOMEM;
 }
 
+/* True: the call has ended, with the error as the first result. */
+static bool grpc_sql_refuse_temp(struct grpc_call *c, struct sql_request *s)
+{
+    const Rqlite__QueryRequest *m = &s->message;
+    bool interactive = s->base.kind == REQUEST_TRANSACT;
+    const char *error = m->conn_settings & CONN_DISCARD_TEMP
+                            ? NULL
+                            : unused_temp_check(m->statements, m->n_statements,
+                                                interactive, &c->x->arena);
+
+    if (!error) return false;
+    if (interactive && !m->tx_opens)
+        snprintf(s->query.tx, sizeof s->query.tx, "%s", m->tx);
+    sink_failed(&s->batch.sink, UNUSED_TEMP_CODE, false, error, strlen(error));
+    grpc_sql_done(c);
+    return true;
+}
+
 static void grpc_sql(struct grpc_call *c, enum request_kind kind, enum metric received)
 {
     Rqlite__V1__Request *in = c->message;
@@ -141,7 +162,7 @@ static void grpc_sql(struct grpc_call *c, enum request_kind kind, enum metric re
     s->batch.settings = s->message.conn_settings;
     s->base.sink = &s->batch.sink;
     s->base.identity.tag = in->tag;
-    grpc_submit(c, &s->base, grpc_sql_done);
+    if (!grpc_sql_refuse_temp(c, s)) grpc_submit(c, &s->base, grpc_sql_done);
 }
 
 void grpc_execute(struct grpc_call *c)

@@ -62,6 +62,14 @@ bool api_in_transaction(const struct http_exchange *x, const struct params *p)
     return params_has(p, PARAM_tx) || http_header(&x->request, API_TX);
 }
 
+const char *api_transaction_token(const struct http_exchange *x, const struct params *p)
+{
+    const char *name = params_has(p, PARAM_tx) ? params_text(p, PARAM_tx).s
+                                               : http_header(&x->request, API_TX);
+
+    return name && *name && strcmp(name, "new") != 0 ? name : NULL;
+}
+
 bool api_refuse_tx(struct http_exchange *x, const struct params *p, const char *what)
 {
     char text[120];
@@ -96,14 +104,11 @@ void api_transact(struct http_exchange *x, const struct params *p,
                   const struct api_endpoint *endpoint,
                   const struct json_statements *statements, bool writes, bool rows)
 {
-    const char *name = params_has(p, PARAM_tx) ? params_text(p, PARAM_tx).s
-                                               : http_header(&x->request, API_TX);
-    bool opens = *name == '\0' || strcmp(name, "new") == 0;
     struct api_call *a;
 
     if (query_refuse_in_transaction(x, p)) return;
     a = query_prepare(x, p, endpoint, statements, rows);
-    if (a && build_transact(&a->c.query, opens ? NULL : name, writes)) {
+    if (a && build_transact(&a->c.query, api_transaction_token(x, p), writes)) {
         api_submit(a, REQUEST_TRANSACT);
     } else if (a) {
         http_respond_no_memory(x);

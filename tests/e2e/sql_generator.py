@@ -232,9 +232,10 @@ class Generator:
 
     def temporary(self):
         return self.pick("CREATE TEMP TABLE tt(x, y); INSERT INTO tt SELECT x, y FROM b; INSERT INTO b(x, y) SELECT x, y FROM tt LIMIT 3",
-                         "CREATE TEMP TRIGGER tg AFTER INSERT ON a BEGIN INSERT INTO log VALUES('temp', new.id, 1); END",
+                         "CREATE TEMP TRIGGER tg AFTER INSERT ON a BEGIN INSERT INTO log VALUES('temp', new.id, 1); END; "
+                         "DELETE FROM a WHERE 0",
                          "ATTACH ':memory:' AS m; CREATE TABLE m.t AS SELECT x FROM b; INSERT INTO b(x) SELECT x FROM m.t LIMIT 3",
-                         "CREATE TEMP VIEW now AS SELECT 1 AS x, 2 AS y")
+                         "CREATE TEMP VIEW now AS SELECT 1 AS x, 2 AS y; SELECT * FROM now")
 
     def trim(self):
         """So that joins stay quick."""

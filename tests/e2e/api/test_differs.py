@@ -162,7 +162,7 @@ def test_execute_temp_and_attach(ready):
         {"error": "no such table: tt"}, {"error": "no such database: aux1"}]
     for thief in ["CREATE TEMP TABLE foo(id, name)", "CREATE TEMP VIEW foo AS SELECT 1",
                   "CREATE TEMP TRIGGER g AFTER INSERT ON foo BEGIN DELETE FROM foo; END"]:
-        assert "error" not in results(ready, "/db/execute", thief)[0]
+        assert "never uses it" in results(ready, "/db/execute", thief)[0]["error"]
         assert results(ready, "/db/execute", "INSERT INTO foo(name) VALUES('b')")[0]["rows_affected"] == 1
     assert ready.query("SELECT name FROM foo") == [["a"], ["b"], ["b"], ["b"]]
     ready.kill().start()

@@ -67,6 +67,14 @@ def test_bad_calls_get_their_status(node):
     wait_until(lambda: node.get("/metrics").text.count(counted) == 3, "the classes 2xx, 4xx and 5xx")
 
 
+def test_execute_refuses_a_temp_table_that_it_never_uses(node):
+    node.start().execute("CREATE TABLE t AS SELECT 1")
+    copy = "CREATE TEMP TABLE bak AS SELECT * FROM t"
+    assert b"never uses it" in call(node, EXECUTE, statements(copy, "DELETE FROM t"))
+    assert b"never uses it" not in call(node, EXECUTE, statements(copy, "INSERT INTO t SELECT * FROM bak"))
+    assert node.query("SELECT * FROM t") == [[1], [1]]
+
+
 def test_server_enforces_the_deadline(cluster):
     for node in cluster.start(2).nodes:
         for columns in ("count(*) AS silent", "i AS streaming"):

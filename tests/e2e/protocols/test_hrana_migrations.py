@@ -83,9 +83,10 @@ def test_a_closing_stream_leaves_no_temp_object_that_would_be_missed(s):
         return Stream(s.node)(request, CLOSE)[0]
 
     shadow = "CREATE TEMP TABLE C(a)"
-    assert call(shadow) == call(sequence("SELECT 1;" + shadow)) == "SQLITE_ERROR"
-    assert "SQLITE_ERROR" in call(transaction(shadow))
-    assert call(sequence(shadow + "; DELETE FROM c; DROP TABLE c")) == call("CREATE TEMP TABLE other(a)") == "ok"
+    assert call(sequence(shadow + "; SELECT * FROM c")) == "SQLITE_ERROR"
+    assert "SQLITE_ERROR" in call(transaction(shadow, "SELECT * FROM c"))
+    assert call(sequence(shadow + "; DELETE FROM c; DROP TABLE c")) == "ok"
+    assert call(shadow) == call("CREATE TEMP TABLE other(a)") == MISUSE
     assert call("CREATE TEMP TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; END") == MISUSE
     s("BEGIN", shadow, "DELETE FROM main.c")
     assert s("COMMIT", CLOSE)[0] == "SQLITE_ERROR"

@@ -110,7 +110,10 @@ def test_random_connection_scripts_match_sqlite(cluster, directory, seed):
     for _ in range(150):
         pair = rng.choice(pairs)
         compare(pair, OBJECTS)
-        for sql in (*random_script(rng), *random_script(rng)):
+        script = [*random_script(rng), *random_script(rng)]
+        if "DROP TABLE author" in script:  # it cascades only with keys that the connection has chosen
+            compare(pair, f"PRAGMA foreign_keys={in_sqlite(pair[1], 'PRAGMA foreign_keys')[0][0]}")
+        for sql in script:
             compare(pair, sql)
             if sql == "COMMIT" and pair[0].tx:  # a deferred foreign key is violated
                 compare(pair, "ROLLBACK")
@@ -211,13 +214,12 @@ def test_a_temp_object_that_shadows_a_real_one_does_not_end_silently(cluster):
                  ["CREATE TABLE temp.u(a)", "ALTER TABLE u RENAME TO book"], [shadow, "SAVEPOINT s", "DROP TABLE book", "ROLLBACK TO s"]):
         db.run("BEGIN", *body)
         assert "shadows a name in main" in db("COMMIT") and not db.tx, body
-    assert "nothing was applied" in node.post("/db/execute?settings&transaction", [write, shadow]).json["error"]
-    assert "TEMP table Book shadows" in node.post("/db/request?settings", [shadow]).json["error"]
+    assert "nothing was applied" in node.post("/db/execute?settings&transaction", [write, shadow, "DELETE FROM book"]).json["error"]
+    assert "TEMP table Book shadows" in node.post("/db/request?settings", [shadow, "DELETE FROM book"]).json["error"]
     assert db("SELECT * FROM chain") == []
     db.run("BEGIN", shadow, write, "DELETE FROM book", "DROP TABLE book", "CREATE TEMP TABLE more(a)", "COMMIT")
-    for query in "", "?transaction", "?settings=discard_temp=1":
-        assert "error" not in node.post("/db/execute" + query, [shadow, write]).json
-    assert db("SELECT count(*) FROM chain, book") == [[4]]
+    assert "error" not in node.post("/db/execute?settings=discard_temp=1", [shadow, write]).text
+    assert db("SELECT count(*) FROM chain, book") == [[2]]
     assert_no_divergence(cluster)
 
 

@@ -73,7 +73,7 @@ def test_a_transaction_and_the_writer_load_an_extension_without_deadlock(node, d
     node.execute(NOTES)
     reads = background(lambda: [Tx(node).run("BEGIN", "SELECT count(*) FROM notes")[1]["values"] for _ in range(4)])
     for _ in range(4):
-        node.execute("CREATE TEMP TABLE reopens_the_writer(a)")
+        node.execute("CREATE TEMP TABLE reopens_the_writer(a); DELETE FROM reopens_the_writer")
     assert reads() == [[[0]]] * 4
 
 

@@ -231,7 +231,7 @@ def test_it_sees_one_state_whatever_others_do(running):
     running.execute(TABLE, fill)
     seen = []
     for i, change in enumerate(["UPDATE t SET v = replace(v, 'a', 'b')", "UPDATE t SET v = 'c' || v WHERE id % 3", "DELETE FROM t WHERE id > 9",
-                                "VACUUM", "CREATE TEMP TABLE x(a)", "DELETE FROM t", fill, "DELETE FROM t WHERE id % 2"]):
+                                "VACUUM", "CREATE TEMP TABLE x(a); DELETE FROM x", "DELETE FROM t", fill, "DELETE FROM t WHERE id % 2"]):
         seen.append((begin(running), running.query("SELECT count(*), sum(length(v)), min(v), max(v) FROM t")))
         running.execute(change)
         if i % 2:

@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: MIT */
+#include "core/db/sql/unused_temp.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "core/base/map.h"
+#include "core/base/rand.h"
+#include "core/db/sql/classify.h"
+
+enum { KEY_BYTES = 128 }; /* longer names are compared by their start */
+
+struct object {
+    struct db_token name; /* empty: none */
+    size_t position;
+};
+
+struct survey {
+    struct map unused;     /* tables and views: key to struct object */
+    struct object trigger; /* the latest, unless a later statement may have fired it */
+    size_t created;
+    bool began; /* a transaction is open */
+    size_t savepoints;
+    bool no_memory;
+    struct arena *arena;
+};
+
+/* The name in lower case and without quotes. Returns its length. */
+static size_t unused_temp_key(const struct db_token *name, char key[KEY_BYTES])
+{
+    size_t len = 0;
+
+    for (size_t i = 0; i < name->len && len < KEY_BYTES; i++)
+        if (!strchr("\"'`[]", name->at[i]))
+            key[len++] = (char)tolower((unsigned char)name->at[i]);
+    return len;
+}
+
+static void unused_temp_use_all(struct survey *s)
+{
+    map_fini(&s->unused); /* which leaves it empty */
+    s->trigger.name.len = 0;
+}
+
+static void unused_temp_add(struct survey *s, const struct sql_class *c)
+{
+    const struct object new = {c->name, s->created++};
+
+    if (sql_token_names(&c->type, "trigger")) {
+        s->trigger = new;
+        return;
+    }
+    char key[KEY_BYTES];
+    size_t len = unused_temp_key(&c->name, key);
+    const char *kept = arena_strndup(s->arena, key, len);
+    struct object *object = arena_dup(s->arena, &new, sizeof new);
+
+    s->no_memory |= !kept || !object || map_put(&s->unused, kept, len, object, NULL);
+}
+
+/* Creating or filling a table is no use of it, and main.t is another table. */
+static void unused_temp_see_names(struct survey *s, const struct sql_class *c,
+                                  const char *sql, const char *end)
+{
+    bool fills =
+        c->verb == SQL_INSERT && !sql_contains(sql, (size_t)(end - sql), "returning");
+    const char *target = fills || c->verb == SQL_CREATE ? c->name.at : NULL;
+    struct db_token t, dot = {0}, schema = {0};
+    char key[KEY_BYTES];
+
+    for (; sql_token(&sql, end, &t); schema = dot, dot = t) {
+        bool qualified = dot.len == 1 && *dot.at == '.';
+        bool in_temp = qualified && sql_token_names(&schema, "temp");
+
+        if (t.at == target || (qualified && !in_temp)) continue;
+        if (sql_token_names(&t, "sqlite_temp_master") ||
+            sql_token_names(&t, "sqlite_temp_schema") ||
+            (in_temp && (sql_token_names(&t, "sqlite_master") ||
+                         sql_token_names(&t, "sqlite_schema"))))
+            unused_temp_use_all(s);
+        (void)map_remove(&s->unused, key, unused_temp_key(&t, key));
+    }
+}
+
+static void unused_temp_see_control(struct survey *s, enum sql_verb verb)
+{
+    /* libSQL's batches end with a ROLLBACK that runs only after an error. */
+    if ((verb == SQL_ROLLBACK || verb == SQL_ROLLBACK_TO) && (s->began || s->savepoints))
+        unused_temp_use_all(s);
+    if (verb == SQL_SAVEPOINT) s->savepoints++;
+    if (verb == SQL_RELEASE && s->savepoints > 0) s->savepoints--;
+    if (verb < SQL_BEGIN) return;
+    s->began = verb == SQL_BEGIN;
+    s->savepoints = 0;
+}
+
+static void unused_temp_see(struct survey *s, const char *sql, const char *end)
+{
+    const struct sql_class c = sql_classify(sql, end);
+
+    if (sql_verb_is_control(c.verb)) {
+        unused_temp_see_control(s, c.verb);
+        return;
+    }
+    if (c.verb == SQL_CREATE && sql_token_names(&c.type, "index")) return;
+    if (c.verb == SQL_INSERT || c.verb == SQL_UPDATE || c.verb == SQL_DROP)
+        s->trigger.name.len = 0;
+    if (s->unused.count > 0 || s->trigger.name.len > 0)
+        unused_temp_see_names(s, &c, sql, end);
+    if (sql_creates_temp(&c) && c.name.len > 0) unused_temp_add(s, &c);
+}
+
+static const char *unused_temp_report(const struct survey *s)
+{
+    enum { SHOWN = 60 };
+    static const char no_memory[] = "out of memory; nothing was executed";
+    const struct object *first = &s->trigger, *o;
+
+    if (s->no_memory) return no_memory;
+    for (size_t at = 0; (o = map_next(&s->unused, &at));)
+        if (first->name.len == 0 || o->position < first->position) first = o;
+    if (first->name.len == 0 || s->began || s->savepoints > 0) return NULL;
+    const char *text = arena_printf(
+        s->arena,
+        "TEMP object %.*s would end with this request, which never uses it; nothing was "
+        "executed; send all statements that need it in one request, or use a connection "
+        "that keeps TEMP objects",
+        (int)(first->name.len < SHOWN ? first->name.len : SHOWN), first->name.at);
+
+    return text ? text : no_memory;
+}
+
+/* Every request passes this, so most must end at the first test. */
+static bool unused_temp_may_create(const char *sql)
+{
+    char first = (char)(*sql | 0x20);
+    bool other_verb = first >= 'a' && first <= 'z' && first != 'c';
+
+    return (!other_verb || strchr(sql, ';')) && strcasestr(sql, "temp");
+}
+
+const char *unused_temp_check(Rqlite__Statement *const *statements, size_t n,
+                              bool in_transaction, struct arena *arena)
+{
+    size_t first = 0;
+
+    while (first < n && !unused_temp_may_create(statements[first]->sql)) first++;
+    if (first == n) return NULL;
+    struct survey s = {.began = in_transaction, .arena = arena};
+
+    map_init(&s.unused, rand_entropy());
+    for (size_t i = 0; i < n; i++) {
+        const char *at = statements[i]->sql, *end = at + strlen(at);
+
+        for (size_t len; (len = sql_next_statement(&at, end)) > 0; at += len)
+            unused_temp_see(&s, at, at + len);
+    }
+    const char *error = unused_temp_report(&s);
+
+    map_fini(&s.unused);
+    return error;
+}
