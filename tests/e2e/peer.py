@@ -14,6 +14,7 @@ HELLO, CALL, MESSAGE, END, CANCEL, WINDOW, PING, PONG, GOAWAY, PROOF = range(1, 
 MORE, LAST, MESSAGE_HERE = 1, 2, 4
 RAFT, CALLS, BULK = 1, 2, 3
 NOTHING, SECRET, READER, MET = range(4)
+SAME = object()
 FORWARDED, USER, PASSWORD, OWN_AUTHORITY = 1, 2, 4, 8
 
 SERVICE_RAFT, SERVICE_DATABASE, SERVICE_CLUSTER = 1, 2, 3
@@ -76,10 +77,11 @@ class Hello:
         self.secret = struct.unpack_from("<Q", self.node, 49)[0] if self.node else 0
 
 
-def node_part(like, proof, secret=None, challenge=b"c" * 16, key=b"k" * 32, bound=1, old=False):
-    """What a node adds to its hello, with the settings of another's.  old: as one that knows no rules for entries."""
+def node_part(like, proof, secret=None, challenge=b"c" * 16, key=b"k" * 32, bound=1, rules=SAME):
+    """What a node adds to its hello, with the settings of another's.  rules: its state machine version, or None for none."""
+    version = like.node[-4:] if rules is SAME else b"" if rules is None else struct.pack("<I", rules)
     return (bytes([proof]) + challenge + key + struct.pack("<QQ", like.secret if secret is None else secret, 0)
-            + like.node[65:-12] + struct.pack("<Q", bound) + (b"" if old else like.node[-4:]))
+            + like.node[65:-12] + struct.pack("<Q", bound) + version)
 
 
 def hello(kind=CALLS, cluster=0, name="", address="", software="test", node=b""):

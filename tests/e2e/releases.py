@@ -7,6 +7,7 @@
 import json
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tarfile
@@ -31,6 +32,8 @@ SEVENTH, EIGHTH, NINTH, TENTH, ELEVENTH = "eb5470b8", "a70785c4", "6291d62c", "8
 RELEASES = [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH, TENTH, ELEVENTH]
 LATEST = RELEASES[-1]  # the only release that CI compiles
 LATEST_VERSION = "v1.7.0"
+RULES_H = pathlib.Path(ROOT, "core/db/sql/rules.h").read_text()
+OLDEST_PEER, OLDEST_WRITE = (int(re.search(rf"DB_RULES_OLDEST_{name} = (\d+)", RULES_H)[1]) for name in ("PEER", "WRITE"))
 MODES = {"memory": [], "disk": ["-on-disk"]}
 # A cluster's configuration holds its addresses.
 HOSTS = ["127.113.0.1", "127.113.0.2", "127.113.0.3"]
@@ -198,6 +201,20 @@ def make_directory(release, name, flags, end):
         pack(name, directory, expected, ["1"])
 
 
+def make_evaluation(program):
+    """program is v1.7.0's build/release/tests/rqlited-system-sqlite, built on Debian 12. Its SQLite agrees with ours on the last writes."""
+    with tempfile.TemporaryDirectory() as directory:
+        node = single_node(program, directory).start()
+        node.execute(*SCHEMA)
+        for sql in WRITES:
+            node.execute(sql, errors=True)
+        assert node.post("/snapshot").status == 200
+        node.execute("INSERT INTO t(v) VALUES('after the snapshot')", "UPDATE reals SET v = v / 7", "DELETE FROM gaps WHERE v = 'y'")
+        expected = rows(node)
+        node.kill()
+        pack(f"{ELEVENTH}-evaluation", directory, expected, ["1"])
+
+
 def make_converted(program):
     """Killed under the first release, then again under the second, which has replayed the tail its own way."""
     with tempfile.TemporaryDirectory() as directory:
@@ -333,6 +350,16 @@ def main():
         released_roles.make(program, f"{release}-roles")
     if release in since(ELEVENTH):
         make_directory(release, f"{release}-time-zone", [version23.TOKYO], Node.kill)
+    if release in since(NINTH):
+        import released_results
+        released_results.make(program, f"{release}-wrong-results")
+    if release in (NINTH, TENTH):
+        import released_indexes
+        released_indexes.make_v1_5_0() if release == NINTH else released_indexes.make_v1_6_0()
+    if release == FOURTH:
+        import released_cluster
+        for end in "clean", "killed":
+            released_cluster.make(release, end)
     if release == SECOND:
         make_converted(program)
         make_clusters(released_binary(FIRST), program)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Compressed log entries. No simulated write reaches a node's threshold, so seeds that end in 8
- * lower it. A node then uses zlib until the cluster has agreed on a version, and Zstandard afterwards.
+ * lower it.
  */
 #include "core/raft/wal/wal.h"
 #include "tests/sim/sim.h"

@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 from conftest import SANITIZED, run, wait_until
-from releases import FOURTH, released_binary
 from test_backups import (  # noqa: F401 (fixtures)
     config,
     counter,
@@ -208,12 +207,6 @@ def test_key_files_from_windows_can_be_appended(file, config, node, directory, k
 def test_loading_an_encrypted_backup_names_encryption(node, directory, key):
     response = node.start().post("/db/load", key.encrypt(gzip.compress(database(directory))))
     assert (response.status, "encrypted" in response.text) == (400, True)
-
-
-@pytest.mark.soak
-def test_a_release_without_encryption_refuses_to_upload_plaintext(file, config, node, key):
-    node.program = released_binary(FOURTH)
-    assert "invalid version" in last_words(node, "-auto-backup", config(file, **key.settings))
 
 
 @pytest.mark.soak

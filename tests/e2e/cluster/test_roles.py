@@ -3,10 +3,8 @@ import json
 from pathlib import Path
 
 import pytest
-import releases
 from conftest import basic, wait_until
 from test_adoption_cluster import BEHIND, address, assert_members, assert_serve, unpack, write_peers
-from test_old_build import add
 
 NON_VOTER = "-raft-non-voter"
 
@@ -97,13 +95,6 @@ def test_a_refused_demotion_has_no_later_effect(cluster):
     assert second.ask("DELETE", "/remove", {"id": "1"}).status == 200
     rejoin(cluster, first)
     cluster.wait_voters(2, second)
-
-
-@pytest.mark.soak
-def test_a_leader_without_role_changes_is_named_as_the_cause(cluster):
-    add(cluster, releases.released_binary(releases.EIGHTH))
-    response = assign(cluster.add(), "demote", "2")
-    assert response.status == 501 and "upgrade all nodes first" in response.text
 
 
 def auth_flags(directory):

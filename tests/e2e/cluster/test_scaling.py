@@ -10,8 +10,7 @@ import shutil
 from collections.abc import Callable
 
 import pytest
-from conftest import RQLITED, Cluster, Node, wait_until
-from releases import SEVENTH, released_binary
+from conftest import Cluster, Node, wait_until
 from traffic import Client, repeating
 
 REFUSED = "is no member any more: restart it with -join"
@@ -132,31 +131,6 @@ def test_a_removal_survives_a_crash_of_all_members(cluster: Cluster, reaped_firs
     replica.wait_log(REFUSED)
     replica.restart()
     assert replica.id in cluster.members(second)
-
-
-@pytest.mark.soak
-@pytest.mark.parametrize("old_removes", [False, True])
-def test_removals_pass_between_releases(cluster: Cluster, old_removes: bool) -> None:
-    release = released_binary(SEVENTH)  # which keeps removals only in memory
-    programs = (release, RQLITED) if old_removes else (RQLITED, release)
-    first, second, third = cluster.nodes = [cluster.make_node(str(i + 1)) for i in range(3)]
-    first.program, second.program = programs
-    first.start(*REAPS)
-    for node in second, third:
-        node.start("-join", f"{first.host}:{first.raft}", *REAPS)
-    cluster.wait_voters(3)
-    lead(first)
-    third.freeze()
-    remove(first, third.id)
-    first.write("CREATE TABLE t(a)")
-    lead(second)
-    third.wake()
-    third.wait_log(REFUSED)
-    # The stored list does not prevent a rollback.
-    new = second if old_removes else first
-    assert os.path.exists(new.in_data("removed-nodes"))
-    new.program = release
-    new.restart().write("INSERT INTO t VALUES(1)")
 
 
 @pytest.mark.exhaustive

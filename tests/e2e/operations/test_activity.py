@@ -6,11 +6,10 @@ import time
 import peer
 import pytest
 from activity import CANCELLED, ENDLESS, ENDLESS_WRITE, SQLITE_INTERRUPT, background, cancel, listed, wait_listed
-from conftest import RQLITED, basic, wait_until
+from conftest import basic, wait_until
 from hrana import AUTOCOMMIT, Stream
 from json_connection import Connection
-from releases import THIRD, released_binary
-from test_old_build import CALM, add, lead
+from test_old_build import CALM
 
 FAILED = [{"error": CANCELLED}]
 LONG_LEASE = ("-tx-lease-timeout", "5m", "-tx-lease-idle-timeout", "5m", "-tx-busy-timeout", "5m")
@@ -242,13 +241,3 @@ def test_cancelled_read_waits_for_the_leader_to_end_it(cluster):
     assert time.monotonic() - start > 0.9
     leader.wake()
     cancelled()
-
-
-@pytest.mark.soak
-def test_older_leader_is_reported(cluster):
-    old = add(cluster, released_binary(THIRD), *CALM)
-    new = add(cluster, RQLITED, *CALM, via=old)
-    lead(cluster, old)
-    check_without_leader(new, "its release cannot list")
-    assert new.ask("DELETE", "/db/activity?tag=a").status == 503
-    assert new.post("/db/query?tag=a", [ENDLESS]).results == FAILED

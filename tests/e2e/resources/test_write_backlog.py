@@ -6,7 +6,6 @@ from concurrent.futures import ThreadPoolExecutor
 import frames
 import pytest
 from conftest import wait_until
-from releases import SEVENTH, released_binary
 from test_entries_that_end_nodes import Boom
 from test_write_lease import immediate, wait_lease
 from write_backlog import CANCEL, COSTLY, CROWD, SMALL, Backlog
@@ -96,23 +95,4 @@ def test_a_write_given_up_at_a_frozen_follower_is_not_applied_after_the_next(clu
     backlog.age()
     names = backlog.release(second)
     follower.wake()
-    assert "first" not in names[names.index("second"):]
-
-
-@pytest.mark.soak
-def test_a_write_given_up_at_a_released_follower_is_not_applied_after_the_next(cluster, directory):
-    boom = Boom(directory)
-    for number in 1, 2:
-        node = cluster.make_node(str(number))
-        if number == 2:
-            node.program = released_binary(SEVENTH)  # which does not report clients that leave
-        cluster.nodes.append(node.start(*boom.flags, *(["-join", f"127.0.0.1:{cluster[1].raft}"] if number == 2 else ["-write-order", "any"])))
-    with contextlib.ExitStack() as stack:
-        backlog = Backlog(cluster[1], boom, stack)
-        first = backlog.add(cluster[2], COSTLY % "first")
-        backlog.age()
-        first.close()
-        second = backlog.add(cluster[1], SMALL % "second")
-        backlog.age()
-        names = backlog.release(second)
     assert "first" not in names[names.index("second"):]

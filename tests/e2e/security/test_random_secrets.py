@@ -169,20 +169,20 @@ def test_no_prediction_succeeds(node, directory):
     assert successful_predictions(node, directory, f"{BIN}/rqlite-run") == []
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_every_prediction_succeeds_on_v1_6_0(node, directory):
     node.program = released_binary(TENTH)
     assert successful_predictions(node, directory, released_launcher(TENTH)) == PREDICTIONS
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_the_launcher_of_v1_6_0_is_no_longer_predictable(node, directory):
     assert successful_predictions(node, directory, released_launcher(TENTH)) == []
 
 
 @pytest.mark.exhaustive
-def test_a_transaction_keeps_its_values_while_the_version_rises(cluster):
-    old = add(cluster, released_binary(TENTH), *CALM)
+def test_a_transaction_keeps_its_values_while_the_version_rises(cluster, previous_release):
+    old = add(cluster, previous_release, *CALM)
     new = add(cluster, f"{BIN}/rqlited", *CALM, via=old)
     add(cluster, new.program, *CALM, via=old)
     lead(cluster, new)
@@ -191,7 +191,7 @@ def test_a_transaction_keeps_its_values_while_the_version_rises(cluster):
     seen = db.run("BEGIN", "INSERT INTO account(name) VALUES('before') RETURNING id, token")
     old.kill().program = new.program
     old.start()
-    wait_until(lambda: new.get("/status?key=store.rules").json["in_use"] >= 23, "version 23")
+    wait_until(lambda: "held_back_by" not in new.get("/status?key=store.rules").json, "the newest state machine version")
     seen += db.run("INSERT INTO account(name) VALUES('after') RETURNING id, token")
     db.run("COMMIT")
     assert cluster.wait_same("SELECT id, token FROM account") == seen

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from conftest import PATIENCE, RQLITED, run, wait_until
 from json_connection import Connection
-from releases import TENTH, backup_config, released_binary
+from releases import backup_config
 from rqlite_files import V10, command, write_file, write_log
 from test_entries_that_end_nodes import Boom
 from test_healing import last_index
@@ -180,25 +180,15 @@ def test_a_node_with_another_zone_is_refused(node, make_node, other):
 
 
 @pytest.mark.exhaustive
-def test_a_node_with_a_zone_does_not_join_an_older_release(node, make_node):
-    node.program = released_binary(TENTH)
-    assert_refused(node.start(), make_node("2"), TOKYO, "Asia/Tokyo", "UTC")
-
-
-@pytest.mark.exhaustive
-def test_an_upgrade_may_add_the_zone_and_a_rollback_needs_a_write_without_it(node):
-    old = node.program = released_binary(TENTH)
+def test_an_upgrade_may_add_the_zone_and_a_rollback_keeps_it(node, previous_release):
+    node.program = previous_release
     node.start().execute(TABLE, "INSERT INTO t(v) VALUES(1)")
     node.kill().program = RQLITED
     node.start(TOKYO).execute("INSERT INTO t(v) VALUES(2)")
     assert node.post("/snapshot").status == 200
-    node.stop().program = old
-    assert node.launch("-fk=false").wait_end() == 1
-    node.program = RQLITED
+    node.stop().program = previous_release
     node.start().execute("INSERT INTO t(v) VALUES(3)")
-    assert node.post("/snapshot").status == 200
-    node.stop().program = old
-    assert node.start().query("SELECT local FROM t") == [[IN_UTC], [IN_TOKYO], [IN_UTC]]
+    assert node.query("SELECT local FROM t") == [[IN_UTC], [IN_TOKYO], [IN_TOKYO]]
 
 
 # --- warnings -------------------------------------------------------------------------------

@@ -13,7 +13,6 @@ from pathlib import Path
 import pytest
 from conftest import wait_until
 from large_data import NUMBERS, io_bytes, ready_to_checkpoint, snapshot
-from releases import SEVENTH, released_binary
 from version21 import crash_in_a_snapshot
 from volumes import volume  # noqa: F401 (a fixture)
 
@@ -63,19 +62,6 @@ def test_the_list_of_the_previous_release_is_used(node, previous_release):
     node.program = current
     check(node.start())
     assert 30 <= int(RESTORED.search(node.log())[1]) < 40
-
-
-@pytest.mark.soak
-def test_a_list_that_survives_a_rollback_is_ignored(node):
-    current, path = node.program, Path(fill(node).in_data("db.sqlite"))
-    node.stop().program = released_binary(SEVENTH)
-    node.start().execute("UPDATE t SET n = 1 WHERE rowid % 100 = 0")
-    assert "skipping restore" in node.log() and Path(f"{path}-dirty").exists()
-    node.kill().program = current
-    with open(path, "r+b") as file:  # as its checkpoint would
-        os.pwrite(file.fileno(), bytes(4096), 1001 * 4096)
-    check(node.start())
-    assert "full restore needed" in node.log()
 
 
 def snapshot_image(node):

@@ -333,12 +333,12 @@ def test_a_rebuild_in_one_request_commits_once(db):
 def test_a_program_that_never_drops_its_temp_tables_recovers_from_their_loss(db):
     work = "BEGIN; CREATE TEMP TABLE t(a); INSERT INTO k VALUES(1, 1); CREATE TEMP TABLE u(a); COMMIT"
     db.run(work)
-    db.node.restart("-lenient-temp-loss")
-    db.run("INSERT INTO k VALUES(2, 2)", "DELETE FROM k", "DROP TABLE w", "CREATE TABLE weather(temp)")
+    db.node.restart()
+    db.run("INSERT INTO k VALUES(2, 2)", "CREATE TABLE weather(temp)")
     db.run("BEGIN; INSERT INTO weather(temp) VALUES('temp'); COMMIT", "SELECT name FROM pragma_table_info('weather')")
     for sql in "INSERT INTO u VALUES(1)", "SELECT * FROM pragma_table_info('u')", "SELECT * FROM temp.sqlite_schema":
         assert "was lost" in db.error(sql)
-    assert db.run("INSERT INTO k VALUES(2, 2)", "DELETE FROM p;" + work, "SELECT p FROM k") == [[2], [1]]
+    assert db.run(work, "SELECT p FROM k") == [[1], [2], [1]]
 
 
 def test_a_retry_does_not_depend_on_unused_temp_tables(db):

@@ -5,7 +5,6 @@ import sqlite3
 
 import pytest
 
-import releases
 from chaos import SEED
 from conftest import wait_until
 from test_history import Backup
@@ -146,14 +145,3 @@ def test_transactions_commit_throughout_an_upgrade(previous_release, cluster):
     begin(new, *batch).commit()
     for node in cluster.nodes:
         node.wait_rows("SELECT count(*), sum(v) FROM t", [[50, 225]])
-
-
-@pytest.mark.soak
-def test_an_older_node_that_joins_never_gets_the_packed_format(cluster):
-    new = add(cluster, NEW)
-    statements = [BULK, *next(batches(10))]
-    tx = begin(new, *statements)
-    old = add(cluster, releases.released_binary("6291d62c"), via=new)
-    assert "older release" in tx.refused(409, "transaction lost")
-    begin(new, *statements).commit()
-    old.wait_rows(CHECKSUM, checksum(10))

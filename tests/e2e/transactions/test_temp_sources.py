@@ -2,7 +2,6 @@
 import pytest
 from json_connection import Connection
 
-LENIENT = "-lenient-temp-loss"
 DESTRUCTIVE = ["DROP TABLE t", "DELETE FROM main.T", "ALTER TABLE t DROP COLUMN v", 'UPDATE "t" SET v = NULL', "DELETE FROM t WHERE k > 0",
                "REPLACE INTO t VALUES(1, NULL)", "INSERT INTO t VALUES(1, 0) ON CONFLICT DO UPDATE SET v = NULL"]
 COPIES = [["CREATE TEMP TABLE s AS SELECT * FROM t"],
@@ -153,12 +152,11 @@ def test_a_source_is_protected_under_another_name(node):
         assert "was lost" in db.error(f"UPDATE {table} SET v = NULL"), table
 
 
-@pytest.mark.parametrize("flags", [[], [LENIENT]])
-def test_an_empty_staging_table_keeps_rows_from_being_discarded(node, flags):
+def test_an_empty_staging_table_keeps_rows_from_being_discarded(node):
     connect(node.start(), SCHEMA)
     cases = [(connect(node, "CREATE TEMP TABLE s(k, v)"), sql) for sql in ("DELETE FROM t RETURNING *", "DROP TABLE t")]
     cases.append((connect(node, COPY, "DELETE FROM s"), "UPDATE t SET v = NULL"))
-    node.restart(*flags)
+    node.restart()
     for db, sql in cases:
         assert "was lost" in db.error(sql), sql
 
@@ -193,14 +191,13 @@ def test_a_retry_does_not_bypass_the_refusal(node):
 
 
 @pytest.mark.exhaustive
-def test_a_lenient_node_protects_the_known_sources_of_a_lost_copy(node):
-    connect(node.start(LENIENT), "CREATE TABLE t(k PRIMARY KEY, v); CREATE TABLE u(v); INSERT INTO t VALUES(1, 'kept')",
+def test_each_kind_of_copy_protects_its_source(node):
+    connect(node.start(), "CREATE TABLE t(k PRIMARY KEY, v); CREATE TABLE u(v); INSERT INTO t VALUES(1, 'kept')",
             "CREATE VIEW inner_view AS SELECT * FROM t; CREATE VIEW outer_view AS SELECT * FROM inner_view; CREATE VIEW other AS SELECT * FROM u")
-    cases = [(connect(node, *steps), sql, explicit) for copy in COPIES for sql in DESTRUCTIVE
-             for explicit, steps in enumerate((copy, ["BEGIN", *copy, "COMMIT"]))]
-    node.restart(LENIENT)
-    for db, sql, explicit in cases:
-        db.run("INSERT INTO u VALUES(1)", "UPDATE u SET v = 2", "DELETE FROM u" if explicit else "DELETE FROM u WHERE v")
+    cases = [(connect(node, *steps), sql) for copy in COPIES for sql in DESTRUCTIVE for steps in (copy, ["BEGIN", *copy, "COMMIT"])]
+    node.restart()
+    for db, sql in cases:
+        db.run("INSERT INTO u VALUES(1)")
         assert "TEMP table s was lost" in db.error(sql), sql
     assert node.query("SELECT * FROM t") == [[1, "kept"]]
     db.run("DROP TABLE s", "DROP TABLE t")
@@ -213,7 +210,7 @@ def test_the_source_stays_protected_after_its_view_is_dropped(node):
     for requests in steps, ["; ".join(steps)]:
         node.execute("CREATE VIEW w AS SELECT * FROM t")
         connections.append(connect(node, *requests))
-    node.restart(LENIENT)
+    node.restart()
     for db in connections:
         assert "was lost" in db.error("UPDATE t SET v = NULL")
 

@@ -3,18 +3,18 @@
 Each test runs every case under the latest release. So a correction that a released version enables fails here.
 """
 import subprocess
-from pathlib import Path
 
 import pytest
+import released_results
 from conftest import RQLITED, wait_until
 from corrected_results import CASES, corrected_by, named_cases, stored_right, write_all
 from json_connection import Connection
-from releases import LATEST, NINTH, backup_config, released_binary
+from released_results import CACHED, CORRUPTION
+from releases import NINTH, backup_config, since
 from test_old_build import CALM, SCHEMA, add, backup, check_equal, contents, lead
 from test_rolling_back import return_emptied
 
-pytestmark = pytest.mark.parametrize("commit", [pytest.param(LATEST, marks=pytest.mark.exhaustive), pytest.param(NINTH, marks=pytest.mark.soak)])
-CACHED = "INSERT INTO truth VALUES(5 IS TRUE), (5 IS TRUE)"
+pytestmark = pytest.mark.exhaustive
 
 
 def newest(node):
@@ -36,25 +36,26 @@ def repair(node, prefix):
                  f"DROP TABLE {prefix}largest_leaf_f")
 
 
-def test_a_killed_log_and_an_incremental_backup_keep_the_wrong_results(node, make_node, commit, mode, directory):
-    node.program = released_binary(commit)
-    node.start(*mode, "-auto-backup", backup_config(directory)).execute("CREATE TABLE truth(a)")
-    node.wait_log("has a new base")
-    write_all(node, "old_")
-    version = newest(node)
-    assert stored_right(node, "old_") == corrected_by(version)
-    last = node.post("/db/execute?raft_index", [CACHED]).json["raft_index"]
-    objects = Path(directory, "store", "db.history")
-    wait_until(lambda: any(int(path.name.split("-")[4]) >= last for path in objects.glob("[!.]*")), "the upload")
-    expected = contents(backup(node))
-    corruption = node.query("PRAGMA integrity_check(old_upsert_replace_t)")
-    node.kill().program = RQLITED
+def test_a_killed_log_and_an_incremental_backup_keep_the_wrong_results(node, make_node, previous_release, mode, directory):
+    node.program = previous_release
+    written = released_results.write(node, directory, *mode)
+    node.program = RQLITED
+    check_kept(node, make_node, directory, *written)
 
+
+@pytest.mark.soak
+@pytest.mark.parametrize("release", since(NINTH))
+def test_the_frozen_log_and_backup_of_a_release_keep_the_wrong_results(node, make_node, release, directory):
+    check_kept(node, make_node, directory, *released_results.unpack(f"{release}-wrong-results", node, directory))
+
+
+def check_kept(node, make_node, directory, version, image, corruption):
+    expected = contents(image)
     restored = make_node("2")
     subprocess.run([RQLITED, "restore", "-from", backup_config(directory), restored.data], check=True)
     assert contents(backup(restored.start())) == expected
     assert contents(backup(node.start())) == expected
-    assert node.query("PRAGMA integrity_check(old_upsert_replace_t)") == corruption
+    assert node.query(CORRUPTION) == corruption
 
     wait_version(node, newest(node))
     node.execute(CACHED)
@@ -77,15 +78,12 @@ def write_and_compare(cluster, node, prefix, version, may_repair=()):
                          "SELECT * FROM truth", "COMMIT")
     assert cluster.wait_same("SELECT a FROM truth") == truths(version) * 2
     cluster.wait_same(f"SELECT id, hex(block) FROM {prefix}secure_delete_f_data")
-    if version < CASES["secure_delete"].version:
-        repair(node, prefix)
     check_equal(cluster, may_repair)
 
 
 @pytest.mark.parametrize("leader", ["old", "new"])
-def test_replicas_stay_equal_through_an_upgrade_and_a_rolling_rollback(cluster, commit, leader):
-    release = released_binary(commit)
-    old = add(cluster, release, *CALM)
+def test_replicas_stay_equal_through_an_upgrade_and_a_rolling_rollback(cluster, previous_release, leader):
+    old = add(cluster, previous_release, *CALM)
     new = add(cluster, RQLITED, *CALM, via=old)
     add(cluster, RQLITED, *CALM, via=old)
     lead(cluster, old if leader == "old" else new)
@@ -98,19 +96,19 @@ def test_replicas_stay_equal_through_an_upgrade_and_a_rolling_rollback(cluster, 
     old.start()
     write_and_compare(cluster, new, "upgraded_", newest(new))
 
-    return_emptied(cluster, old.stop(), release, *CALM)
+    return_emptied(cluster, old.stop(), previous_release, *CALM)
     lead(cluster, old if leader == "old" else new)
     write_and_compare(cluster, new, "returned_", newest(old), may_repair=[old])
     assert stored_right(old, "upgraded_") == set(CASES)
 
 
-def test_a_single_node_returns_to_the_release_after_a_snapshot(node, commit):
+def test_a_single_node_returns_to_the_release_after_a_snapshot(node, previous_release):
     write_all(node.start(), "")
     expected = contents(backup(node))
-    node.kill().program = released_binary(commit)
+    node.kill().program = previous_release
     assert node.launch().wait_end() == 1 and "holds writes of a newer version" in node.log()
     node.program = RQLITED
     assert node.start().post("/snapshot").status in (200, 204)
-    node.stop().program = released_binary(commit)
+    node.stop().program = previous_release
     assert contents(backup(node.start())) == expected
     assert node.one("PRAGMA integrity_check") == "ok"

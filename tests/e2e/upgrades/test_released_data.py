@@ -104,6 +104,14 @@ def test_a_killed_first_release_is_imitated_and_kept(node, directory, kind):
     assert warning(node.restart()) is None
 
 
+def test_a_killed_evaluation_build_is_replayed_and_kept(node, directory):
+    expected = open_fixture(node, directory, f"{ELEVENTH}-evaluation")
+    original = files(node.data)
+    assert rows(node.start()) == expected
+    assert node.in_data("before-upgrade") in warning(node) and files(node.in_data("before-upgrade")) == original
+    check_survives_restarts(node)
+
+
 def test_a_tail_is_not_replayed_without_a_copy(node, directory):
     open_fixture(node, directory, f"{FIRST}-memory-killed")
     original = files(node.data)
@@ -205,24 +213,9 @@ def test_e6_equal_hashes_mean_equal_rows_after_an_upgrade(addresses, cluster, di
 
 
 @pytest.mark.soak
-def test_a_rolling_upgrade_from_the_first_release_names_the_remedy_and_can_be_undone(addresses, cluster, directory):
-    expected = unpack(f"{FIRST}-lagging-cluster", directory)
-    cluster.nodes += [releases.place(cluster.make_node(i), directory) for i in "123"]
-    cluster[1].program = cluster[2].program = released_binary(FIRST)
-    for node in cluster.nodes:
-        node.launch()
-    upgraded = cluster[3]
-    upgraded.wait_log("stop all nodes with SIGTERM")
-    upgraded.kill()
-    upgraded.program, upgraded.data = cluster[1].program, upgraded.in_data("before-upgrade")
-    upgraded.start().wait_rows("SELECT rowid, * FROM t", expected["t"])
-
-
-@pytest.mark.soak
-@pytest.mark.exhaustive("64a59647-disk-order1-kill")
+@pytest.mark.exhaustive("disk-order1-kill")
 @pytest.mark.parametrize("kind, order, end", [("memory", (1, 2, 3), "stop"), ("disk", (3, 2, 1), "kill")])
-@pytest.mark.parametrize("release", since(SECOND))
-def test_e7_a_rolling_upgrade_under_writes_keeps_replicas_equal(cluster, brisk, release, kind, order, end):
+def test_e7_a_rolling_upgrade_under_writes_keeps_replicas_equal(cluster, brisk, previous_release, kind, order, end):
     def write_through_each_node():
         for node in cluster.nodes:
             node.write("CREATE TABLE IF NOT EXISTS other(v TEXT)", "DELETE FROM other",
@@ -231,6 +224,6 @@ def test_e7_a_rolling_upgrade_under_writes_keeps_replicas_equal(cluster, brisk, 
             node.post("/db/load?db_timeout=1ns", "INSERT INTO other SELECT v FROM t;")
             node.write("INSERT INTO other VALUES('still there')")
 
-    upgrade_under_writes(cluster, released_binary(release), MODES[kind], order, end, write_through_each_node)
+    upgrade_under_writes(cluster, previous_release, MODES[kind], order, end, write_through_each_node)
     rules = cluster.leader().get("/status").json["store"]["rules"]
     assert rules["in_use"] == rules["newest"]

@@ -4,7 +4,7 @@ import os
 
 import pytest
 from conftest import RQLITED, wait_until
-from releases import FIFTH, LATEST, SEVENTH, released_binary
+from releases import LATEST, released_binary
 from test_old_build import CALM, SCHEMA, add, backup, check_equal, contents
 from test_upgrade_under_load import LONG, MixedWriter, insert
 
@@ -20,22 +20,20 @@ def return_emptied(cluster, node, release, *flags):
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("commit", [FIFTH, SEVENTH, LATEST])
-def test_emptied_nodes_return_to_a_release_that_cannot_read_their_log(cluster, commit):
-    release = released_binary(commit)
+def test_emptied_nodes_return_to_a_release_that_cannot_read_their_log(cluster, previous_release):
     first = add(cluster, RQLITED, *CALM)
     for _ in range(2):
         add(cluster, RQLITED, *CALM, via=first)
-    wait_until(lambda: all(node.get("/status").json["store"]["rules"]["in_use"] >= 23 for node in cluster.nodes), "version 23")
+    wait_upgraded(cluster)
     first.write("CREATE TABLE t(v)", ["INSERT INTO t VALUES(?)", TEXT])
     for rows, node in enumerate(cluster.nodes, 2):
-        return_emptied(cluster, node.stop(), release, *CALM)
+        return_emptied(cluster, node.stop(), previous_release, *CALM)
         node.write(["REPLACE INTO t(rowid, v) VALUES(?, ?)", rows, TEXT])
         assert cluster.wait_same(TOTAL) == [[rows, rows * len(TEXT)]]
 
 
-def start_release(cluster, voters, *flags, commit=SEVENTH):
-    release = released_binary(commit)
+def start_release(cluster, voters, *flags):
+    release = released_binary(LATEST)
     first = add(cluster, release, *flags)
     first.write(*SCHEMA)
     for _ in range(voters - 1):
@@ -83,9 +81,8 @@ def checked_load(cluster, may_repair=()):
 
 @pytest.mark.soak
 @pytest.mark.parametrize("end", ["stop", "kill"])
-@pytest.mark.parametrize("commit", [SEVENTH, LATEST])
-def test_an_upgrade_and_the_rolling_way_back_apply_each_write_once(cluster, brisk, mode, commit, end):
-    release = start_release(cluster, 3, *mode, commit=commit)
+def test_an_upgrade_and_the_rolling_way_back_apply_each_write_once(cluster, brisk, mode, end):
+    release = start_release(cluster, 3, *mode)
     # An emptied node requests a snapshot when it receives an entry of the newer version.
     with checked_load(cluster, may_repair=cluster.nodes) as wait_writes:
         for node in cluster.nodes:
@@ -101,7 +98,7 @@ def test_an_upgrade_and_the_rolling_way_back_apply_each_write_once(cluster, bris
 @pytest.mark.soak
 @pytest.mark.parametrize("end", ["stop", "kill"])
 def test_nodes_return_on_their_own_directories_while_one_member_is_not_upgraded(cluster, brisk, mode, end):
-    release = start_release(cluster, 3, *mode, commit=LATEST)
+    release = start_release(cluster, 3, *mode)
     with checked_load(cluster) as wait_writes:
         for program in RQLITED, release:
             for node in cluster.nodes[:2]:
@@ -121,9 +118,8 @@ def start_all(cluster, program):
 @pytest.mark.soak
 @pytest.mark.parametrize("end", ["stop", "kill"])
 @pytest.mark.parametrize("voters", [1, 2])
-@pytest.mark.parametrize("commit", [SEVENTH, LATEST])
-def test_fewer_voters_return_on_their_own_directories(cluster, brisk, mode, commit, voters, end):
-    release = start_release(cluster, voters, *mode, commit=commit)
+def test_fewer_voters_return_on_their_own_directories(cluster, brisk, mode, voters, end):
+    release = start_release(cluster, voters, *mode)
     with checked_load(cluster) as wait_writes:
         cluster.kill()
         start_all(cluster, RQLITED)
@@ -150,12 +146,12 @@ def test_fewer_voters_return_on_their_own_directories(cluster, brisk, mode, comm
 
 @pytest.mark.soak
 def test_a_large_database_survives_crashes_of_alternating_releases(cluster, mode):
-    """Only the newer release stages a load, streams a backup, and lists the pages to restore after a crash."""
     release = start_release(cluster, 1, *mode)
     node = cluster[1]
     node.write("CREATE TABLE large(v)", *["INSERT INTO large VALUES(randomblob(1000000))"] * 10)
     for row, program in enumerate([RQLITED, release] * 2, 1):
         expected = contents(backup(node))
+        assert program == RQLITED or node.post("/snapshot").status in (200, 204)
         end = node.kill if program == RQLITED else node.stop
         end().program = program
         image = backup(node.start())
@@ -170,7 +166,7 @@ def test_a_large_database_survives_crashes_of_alternating_releases(cluster, mode
 @pytest.mark.soak
 @pytest.mark.parametrize("has_snapshot", [False, True])
 def test_an_emptied_node_gets_past_newer_entries_in_a_long_log(cluster, has_snapshot):
-    """Further entries arrive while it applies the slow ones, which can make v1.3.0 lose the index of the entry that fails."""
+    """Further entries arrive while it applies the slow ones."""
     release = start_release(cluster, 3, *CALM)
     for node in cluster.nodes:
         node.write(insert("early"))

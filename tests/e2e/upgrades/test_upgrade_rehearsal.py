@@ -1,4 +1,4 @@
-"""The rehearsal of every release's upgrade: under load, with a million rows in an ordinary schema, and with nearly full disks."""
+"""The rehearsal of the upgrade from the previous release: under load, with a million rows in an ordinary schema, and with nearly full disks."""
 import os
 import re
 import subprocess
@@ -8,8 +8,8 @@ import pytest
 import released_pages
 from conftest import RQLITED, wait_until
 from pages_hosts import PYTHON, SHORT_LEASE, empty_site, query  # noqa: F401 (fixtures)
-from releases import NINTH, released_binary, released_launcher, since
-from test_index_rebuilds import ROWS, leave_free, rules
+from released_indexes import ROWS
+from test_index_rebuilds import leave_free, rules
 from test_old_build import SCHEMA, Writer
 
 # ruff: noqa: F811 (fixtures are imported)
@@ -55,11 +55,10 @@ def read_bytes(node):
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("release", since(NINTH))
-def test_no_write_waits_for_a_rebuild_and_an_application_keeps_running(disks, cluster, empty_site, release):
+def test_no_write_waits_for_a_rebuild_and_an_application_keeps_running(disks, cluster, empty_site, previous_release, previous_launcher):
     for number in "123":
         node = disks(cluster.make_node(number))
-        node.program = released_binary(release)
+        node.program = previous_release
         cluster.nodes.append(node.start("-on-disk", "-disk-check-int=0", *(["-join", f"127.0.0.1:{cluster[1].raft}"] if cluster.nodes else [])))
     cluster.wait_voters(3)
     cluster[1].write(*SCHEMA, *ORDINARY)
@@ -71,7 +70,7 @@ def test_no_write_waits_for_a_rebuild_and_an_application_keeps_running(disks, cl
         leave_free(node, FREE_BYTES)
 
     site = empty_site
-    site.nodes, site.launcher = cluster.nodes, released_pages.install(site, released_launcher(release))
+    site.nodes, site.launcher = cluster.nodes, released_pages.install(site, previous_launcher)
     host = site.create("CREATE TABLE t(v)").start(PYTHON, "-c", APPLICATION, flags=SHORT_LEASE)
     writers = [Writer(node) for node in cluster.nodes]
 
