@@ -1,14 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/db/sql/unused_temp.h"
 
-#include <ctype.h>
 #include <string.h>
 
 #include "core/base/map.h"
 #include "core/base/rand.h"
 #include "core/db/sql/classify.h"
-
-enum { KEY_BYTES = 128 }; /* longer names are compared by their start */
 
 struct object {
     struct db_token name; /* empty: none */
@@ -25,17 +22,6 @@ struct survey {
     struct arena *arena;
 };
 
-/* The name in lower case and without quotes. Returns its length. */
-static size_t unused_temp_key(const struct db_token *name, char key[KEY_BYTES])
-{
-    size_t len = 0;
-
-    for (size_t i = 0; i < name->len && len < KEY_BYTES; i++)
-        if (!strchr("\"'`[]", name->at[i]))
-            key[len++] = (char)tolower((unsigned char)name->at[i]);
-    return len;
-}
-
 static void unused_temp_use_all(struct survey *s)
 {
     map_fini(&s->unused); /* which leaves it empty */
@@ -50,8 +36,8 @@ static void unused_temp_add(struct survey *s, const struct sql_class *c)
         s->trigger = new;
         return;
     }
-    char key[KEY_BYTES];
-    size_t len = unused_temp_key(&c->name, key);
+    char key[SQL_KEY_MAX];
+    size_t len = sql_token_key(&c->name, key);
     const char *kept = arena_strndup(s->arena, key, len);
     struct object *object = arena_dup(s->arena, &new, sizeof new);
 
@@ -66,7 +52,7 @@ static void unused_temp_see_names(struct survey *s, const struct sql_class *c,
         c->verb == SQL_INSERT && !sql_contains(sql, (size_t)(end - sql), "returning");
     const char *target = fills || c->verb == SQL_CREATE ? c->name.at : NULL;
     struct db_token t, dot = {0}, schema = {0};
-    char key[KEY_BYTES];
+    char key[SQL_KEY_MAX];
 
     for (; sql_token(&sql, end, &t); schema = dot, dot = t) {
         bool qualified = dot.len == 1 && *dot.at == '.';
@@ -78,7 +64,7 @@ static void unused_temp_see_names(struct survey *s, const struct sql_class *c,
             (in_temp && (sql_token_names(&t, "sqlite_master") ||
                          sql_token_names(&t, "sqlite_schema"))))
             unused_temp_use_all(s);
-        (void)map_remove(&s->unused, key, unused_temp_key(&t, key));
+        (void)map_remove(&s->unused, key, sql_token_key(&t, key));
     }
 }
 

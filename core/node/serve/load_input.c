@@ -10,6 +10,7 @@
 #include "core/base/io.h"
 #include "core/base/reclaim.h"
 #include "core/base/text.h"
+#include "core/db/sql/dump_order.h"
 #include "core/db/sql/script.h"
 #include "core/db/sql/text.h"
 
@@ -127,16 +128,20 @@ static enum err load_text_apply_options(struct load_text **text,
     bool wrap = o->transaction && !script_read_says(from->data, end).transaction;
     int own = conn_settings_get(o->conn_settings, CONN_FOREIGN_KEYS);
     bool keys = own == CONN_UNSET ? o->cluster_keys : own != 0;
+    uint64_t settings = o->conn_settings;
 
-    if (!wrap && !conn_settings_any(o->conn_settings)) return ERR_OK;
+    if (keys && own == CONN_UNSET && dump_order_needs_keys_off(from->data, end)) {
+        settings = conn_settings_with(settings, CONN_FOREIGN_KEYS, 0);
+        keys = false;
+    }
+    if (!wrap && !conn_settings_any(settings)) return ERR_OK;
     for (size_t cap = from->len + SLACK;; cap *= 2) {
         struct load_text *to = load_text_new(cap, dir, why);
 
         if (!to) return why->code;
         /* A buf that is at its limit never reallocates. */
         struct buf out = {.data = (uint8_t *)to->data, .cap = cap, .limit = cap};
-        if (conn_settings_any(o->conn_settings))
-            load_text_put_settings(&out, o->conn_settings);
+        if (conn_settings_any(settings)) load_text_put_settings(&out, settings);
         if (!wrap) {
             buf_append(&out, from->data, from->len);
         } else if (!script_make_atomic(&out, from->data, end, keys)) {
