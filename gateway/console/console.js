@@ -721,9 +721,6 @@ async function loadStatus() {
   const s = parseExact(text), store = s.store || {}, raft = store.raft || {}, db = store.sqlite3 || {};
   const pool = (db.conn_pool_stats || {}).ro || {}, leader = (store.leader || {}).node_id;
   const why = leader ? '' : await whyNoLeader();
-  // The status has only the start-up flag, which a PRAGMA may have overridden.
-  const keys = await rowsOf('PRAGMA foreign_keys').then(([[on]]) => on ? 'enabled' : 'disabled',
-    () => db.fk_constraints && db.fk_constraints + ' at start-up');
   const own = /\bforeign_keys=(\d)/.exec(Connection.settings);
   $('figures').replaceChildren(
     healthCard(s),
@@ -734,7 +731,7 @@ async function loadStatus() {
       ['Last contact', raft.state === 'Leader' ? 'leader itself' : raft.last_contact], ['Other voters', raft.num_peers],
       ['Read lease', store.read_lease?.period_seconds ? store.read_lease.reason || 'held' : '']]),
     figureCard('Database', [['Where', db.path === ':memory:' ? 'in memory' : db.path], ['Size', db.db_size === undefined ? '' : size(db.db_size)],
-      ['SQLite WAL', db.wal_size === undefined ? '' : size(db.wal_size)], ['SQLite', db.version], ['Foreign keys', keys],
+      ['SQLite WAL', db.wal_size === undefined ? '' : size(db.wal_size)], ['SQLite', db.version], ['Foreign keys', db.fk_constraints],
       ['Foreign keys on this page', own && ['disabled', 'enabled'][own[1]]],
       ['Readers', pool.open_connections === undefined ? '' : pool.in_use + ' of ' + pool.open_connections + ' busy']]),
     figureCard('On disk', [['Data directory', store.dir], ['Size', store.dir_size === undefined ? '' : size(store.dir_size)],
