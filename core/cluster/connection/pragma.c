@@ -12,7 +12,7 @@ static const struct {
     {"journal_mode", "SELECT 'wal' AS journal_mode"},
     {"mmap_size", "SELECT 0 AS mmap_size"},
     {"locking_mode", "PRAGMA locking_mode"},
-    {"secure_delete", "PRAGMA secure_delete"},
+    {"secure_delete", "PRAGMA secure_delete"}, /* a connection cannot turn it off */
     {"journal_size_limit", "PRAGMA journal_size_limit"},
     {"wal_autocheckpoint", "PRAGMA wal_autocheckpoint"},
     {"threads", "PRAGMA threads"},
@@ -66,6 +66,9 @@ const char *pragma_result_query(const struct sql_class *c, int32_t *busy_timeout
                                 struct arena *arena)
 {
     if (c->verb != SQL_PRAGMA) return NULL;
+    if (pragma_is(c, "secure_delete") && c->value.len > 0 &&
+        (sql_pragma_is_on(c) || sql_token_names(&c->value, "fast")))
+        return NULL;
     for (size_t i = 0; i < sizeof storage_pragmas / sizeof *storage_pragmas; i++)
         if (pragma_is(c, storage_pragmas[i].name)) return storage_pragmas[i].query;
     if (!pragma_is(c, "busy_timeout")) return NULL;

@@ -42,6 +42,7 @@ static const struct db_pragma pragmas[] = {
     {"automatic_index", PRAGMA_REPLICATED_AS_IS, NULL},
     {"analysis_limit", PRAGMA_REPLICATED_AS_IS, NULL},
     {"auto_vacuum", PRAGMA_REPLICATED, NULL},
+    {"secure_delete", PRAGMA_REPLICATED_AS_IS, NULL},
 
     {"defer_foreign_keys", PRAGMA_PER_REQUEST, NULL},
 
@@ -65,7 +66,6 @@ static const struct db_pragma pragmas[] = {
     {"journal_size_limit", PRAGMA_IGNORED, NULL},
     {"page_size", PRAGMA_IGNORED, NULL},
     {"read_uncommitted", PRAGMA_IGNORED, NULL},
-    {"secure_delete", PRAGMA_IGNORED, NULL},
     {"threads", PRAGMA_IGNORED, NULL}, /* their memory would count nowhere */
     /* ... what answers look like is for each client ... */
     {"count_changes", PRAGMA_IGNORED, NULL},
@@ -84,6 +84,18 @@ const struct db_pragma *authorizer_find_pragma(const char *name)
     for (size_t i = 0; i < sizeof pragmas / sizeof *pragmas; i++)
         if (strcasecmp(pragmas[i].name, name) == 0) return &pragmas[i];
     return NULL;
+}
+
+/* The same, in the state machine version of the entry that is being applied. */
+static const struct db_pragma *authorizer_pragma_of(const struct db_conn *c,
+                                                    const char *name)
+{
+    static const struct db_pragma ignored = {"secure_delete", PRAGMA_IGNORED, NULL};
+
+    if (c->writer && c->ctx->rules < DB_RULES_SECURE_DELETE &&
+        strcasecmp(name, ignored.name) == 0)
+        return &ignored;
+    return authorizer_find_pragma(name);
 }
 
 static bool authorizer_is_whole_check(const char *pragma)
@@ -116,7 +128,7 @@ static void authorizer_note_optimize(struct db_conn *c, const char *value)
 static int authorizer_authorize_pragma(struct db_conn *c, const char *name,
                                        const char *value)
 {
-    const struct db_pragma *p = authorizer_find_pragma(name);
+    const struct db_pragma *p = authorizer_pragma_of(c, name);
     struct db_seen *seen = &c->seen;
 
     seen->pragma = true;
@@ -266,7 +278,7 @@ static const char *authorizer_why_not_interactive(const struct db_conn *c, int a
                                                   const char *schema)
 {
     const struct db_pragma *p =
-        action == SQLITE_PRAGMA && a && b ? authorizer_find_pragma(a) : NULL;
+        action == SQLITE_PRAGMA && a && b ? authorizer_pragma_of(c, a) : NULL;
 
     if (c->ctx->rules >= DB_RULES_CONN_SETTINGS &&
         (action == SQLITE_INSERT ||

@@ -10,7 +10,10 @@
 #include <string.h>
 
 #include "core/base/fnv.h"
+#include "core/base/logger.h"
 #include "core/db/engine/internal.h"
+
+static const char SECURE_DELETE[] = "secure_delete";
 
 void db_settings_put(struct db *d, const struct db_pragma *pragma, const char *value)
 {
@@ -77,7 +80,8 @@ uint64_t db_settings_print(const struct db *d)
     for (size_t i = 0; i < s->n; i++) {
         const char *name = s->set[i].pragma->name, *value = s->set[i].value;
 
-        if (strcmp(name, "foreign_keys") != 0 && strcmp(name, "auto_vacuum") != 0)
+        if (strcmp(name, "foreign_keys") != 0 && strcmp(name, "auto_vacuum") != 0 &&
+            strcmp(name, SECURE_DELETE) != 0)
             print += fnv_text(fnv_text(FNV_BEGIN, name), value);
     }
     return print << 1 | 1;
@@ -103,6 +107,50 @@ bool db_settings_back(struct db *d, const struct db_setting *were, size_t n)
     return changed;
 }
 
+/* Only for main, because whether TEMP is open yet can differ between nodes. */
+static void settings_use_secure_delete(struct db_conn *c, const char *value)
+{
+    char sql[160];
+
+    sqlite3_snprintf(sizeof sql, sql,
+                     "PRAGMA secure_delete=0; PRAGMA main.secure_delete='%q'", value);
+    dbconn_exec(c, sql);
+}
+
+/* It protects the data of all clients, so a connection can only make it stricter. */
+static void settings_see_secure_delete(struct db_conn *c, const struct db_pragma *p)
+{
+    int64_t mode = dbconn_int(c, "PRAGMA main.secure_delete");
+    const char *value = mode == 0 ? "0" : mode == 2 ? "fast" : "1";
+    const struct db_settings *s = &c->db->settings;
+
+    for (size_t i = 0; c->overlay && i < s->n; i++)
+        if (s->set[i].pragma == p && (mode == 0 || settings_is_on(s->set[i].value)))
+            value = s->set[i].value;
+    db_settings_put(c->db, p, value);
+    settings_use_secure_delete(c, value);
+}
+
+void db_settings_use_version(struct db *d, uint32_t rules)
+{
+    const struct db_pragma *p = authorizer_find_pragma(SECURE_DELETE);
+    struct db_settings *s = &d->settings;
+    size_t i = 0;
+
+    while (i < s->n && s->set[i].pragma != p) i++;
+    if (i == s->n || rules >= DB_RULES_SECURE_DELETE) return;
+    pthread_mutex_lock(&s->lock);
+    memmove(&s->set[i], &s->set[i + 1], (s->n - i - 1) * sizeof *s->set);
+    s->n--;
+    pthread_mutex_unlock(&s->lock);
+    atomic_fetch_add(&d->replaced, 1);
+    settings_use_secure_delete(d->w, "0");
+    logger_warn(
+        d->logger, "db",
+        "PRAGMA secure_delete has ended, because a node runs an older release; set it "
+        "again when all nodes are upgraded");
+}
+
 /* Settings are made while SQLite reads the text: also by EXPLAIN, and before an error
  * behind them. */
 bool db_settings_see(struct db_conn *c)
@@ -116,6 +164,10 @@ bool db_settings_see(struct db_conn *c)
     if (c->db->ctx.rules >= DB_RULES_V16 && strcmp(p->name, "foreign_keys") == 0 &&
         !sqlite3_get_autocommit(c->sqlite))
         return false;
+    if (strcmp(p->name, SECURE_DELETE) == 0) {
+        settings_see_secure_delete(c, p);
+        return false;
+    }
     if (p->rule == PRAGMA_REPLICATED) {
         db_settings_put(c->db, p, c->seen.pragma_value);
         return true;
@@ -134,6 +186,10 @@ void db_settings_apply(struct db_conn *c)
     for (size_t i = 0; i < s->n; i++) {
         char sql[160];
 
+        if (strcmp(s->set[i].pragma->name, SECURE_DELETE) == 0) {
+            settings_use_secure_delete(c, s->set[i].value);
+            continue;
+        }
         sqlite3_snprintf(sizeof sql, sql, "PRAGMA %s='%q'", s->set[i].pragma->name,
                          s->set[i].value);
         dbconn_exec(c, sql);
