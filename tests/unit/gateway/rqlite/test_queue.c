@@ -172,7 +172,7 @@ static void who_leaves_or_finds_something_is_alone(void **state)
 {
     /* And of what is run in several steps some may be through when the time is over. */
     static const char *const texts[] = {"b; c",
-                                        "b; create temp table t(x)",
+                                        "b; create temp view t; drop view t",
                                         "/**/Create View v",
                                         "INSERT INTO t SELECT changes()",
                                         "UPDATE t SET x=Last_insert_rowid()",
