@@ -149,6 +149,8 @@ bool server_close(struct server *s);
 /* Running requests end, within limits; safe to call twice. */
 void server_stop_http(struct server *s);
 
+/* A sole voter has no successor that would upload its last writes. */
+void server_finish_backup(struct server *s, uint64_t signalled_ms);
 /* False: one goes on for now.  Safe to call twice. */
 bool server_stop_chores(struct server *s);
 void server_free_chores(struct server *s);

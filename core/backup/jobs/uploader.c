@@ -21,6 +21,7 @@
 #define CHECK_PAUSE_MAX_NS UINT64_C(240000000000)
 
 enum { ABOUT_UPLOADS = 1, ABOUT_FAULT };
+enum { FINAL_LOOK_MS = 10 };
 
 struct uploader {
     struct chore chore;
@@ -31,7 +32,8 @@ struct uploader {
     struct repeats said; /* the chore's, as the next two */
     uint64_t
         idle_ns; /* since then all rounds have succeeded without an upload; 0: not the last */
-    uint64_t check_ns; /* when such a round next checks the store */
+    uint64_t check_ns;            /* when such a round next checks the store */
+    _Atomic uint64_t final_index; /* uploader_finish() waits for it; 0: not called */
 
     struct { /* under the chore's lock; times since 1970, 0 = never */
         uint64_t upload_ns, took_ns, index;
@@ -220,15 +222,15 @@ static bool uploader_tick(struct uploader *u)
 /* Until the next round; one that has failed is not hurried.  False: it is to stop. */
 static bool uploader_wait(struct uploader *u, uint64_t ns, bool good)
 {
-    uint64_t until_ns = chore_now_ns() + ns, now_ns;
+    const bool may_hurry = good && u->mode->is_urgent;
+    const uint64_t until_ns = chore_now_ns() + MAX(ns, PAUSE_MIN_NS);
 
-    while (good && u->mode->is_urgent && chore_now_ns() + URGENT_NS < until_ns) {
-        if (!chore_sleep(&u->chore, URGENT_NS)) return false;
-        if (u->mode->is_urgent(&u->round)) return true;
+    for (uint64_t now_ns; (now_ns = chore_now_ns()) < until_ns;) {
+        chore_doze(&u->chore, MIN(until_ns - now_ns, may_hurry ? URGENT_NS : UINT64_MAX));
+        if (atomic_load(&u->chore.stop)) return false;
+        if (u->final_index || (may_hurry && u->mode->is_urgent(&u->round))) break;
     }
-    now_ns = chore_now_ns();
-    return chore_sleep(&u->chore, until_ns > now_ns + PAUSE_MIN_NS ? until_ns - now_ns
-                                                                   : PAUSE_MIN_NS);
+    return !atomic_load(&u->chore.stop);
 }
 
 static uint64_t uploader_first_pause_ns(const struct uploader *u)
@@ -250,7 +252,10 @@ static void uploader_run(void *arg)
     if (pause < interval)
         logger_info(u->chore.logger, "uploader", "the first round is in %s", text);
     while (uploader_wait(u, pause, good)) {
+        const uint64_t final_index = u->final_index;
+
         good = uploader_tick(u);
+        if (final_index && (!good || u->round.index >= final_index)) break;
         pause =
             interval - (chore_now_ns() - first) % interval; /* a slow one skips ticks */
         if (good) {
@@ -259,6 +264,7 @@ static void uploader_run(void *arg)
             pause = retry;
             retry *= 2;
         }
+        if (u->final_index) pause = FINAL_LOOK_MS * UINT64_C(1000000);
     }
     if (u->mode->rest) u->mode->rest(&u->round, true);
     logger_info(u->chore.logger, "uploader", "upload service shutting down");
@@ -276,6 +282,33 @@ enum err uploader_start(struct uploader *u, struct node *n, struct restorer *res
     logger_info(u->chore.logger, "uploader", "starting upload to %s every %s", u->where,
                 interval);
     return chore_start(&u->chore, "uploader", uploader_run, u, why);
+}
+
+static bool uploader_covers(struct uploader *u, uint64_t index)
+{
+    pthread_mutex_lock(&u->chore.lock);
+    const bool covers = u->last.index >= index;
+
+    pthread_mutex_unlock(&u->chore.lock);
+    return covers;
+}
+
+void uploader_finish(struct uploader *u, uint64_t end_ms)
+{
+    const uint64_t index = uploader_needed_index(&u->round);
+
+    if (uploader_covers(u, index)) return;
+    logger_info(u->chore.logger, "uploader", "uploading the last writes before shutdown");
+    u->final_index = index;
+    chore_wake(&u->chore);
+    const uint64_t now_ms = clock_real_ms();
+
+    (void)chore_join(&u->chore, end_ms > now_ms ? end_ms - now_ms : 0);
+    if (!uploader_covers(u, index))
+        logger_error(u->chore.logger, "uploader",
+                     "the backup in %s lacks the last writes; keep the data directory, "
+                     "from which the next start uploads them",
+                     u->where);
 }
 
 bool uploader_stop(struct uploader *u, uint64_t ms)

@@ -23,6 +23,9 @@ MUST_USE enum err uploader_open(struct uploader **out, const char *path,
 /* Once the node is started.  restorer (may be NULL) is borrowed until uploader_stop(). */
 MUST_USE enum err uploader_start(struct uploader *u, struct node *n,
                                  struct restorer *restorer, struct why *why);
+/* Before a stop that leaves no other node to do it: uploads the remaining writes. Returns when
+ * they are stored, a round has failed, or clock_real_ms() has reached end_ms. */
+void uploader_finish(struct uploader *u, uint64_t end_ms);
 /* Before node_stop(), and after it again if that was false: as chore_join().  NULL is
  * allowed, here and in the next two. */
 bool uploader_stop(struct uploader *u, uint64_t ms);
