@@ -378,6 +378,10 @@ static const char cells_sql[] =
     "CREATE TABLE IF NOT EXISTS cells0(cell PRIMARY KEY, tx) WITHOUT ROWID;"
     "CREATE TABLE IF NOT EXISTS cells1(cell PRIMARY KEY, tx) WITHOUT ROWID";
 
+/* Precedes those in some runs. */
+static const char counted_sql[] =
+    "CREATE TABLE IF NOT EXISTS tickets(id INTEGER PRIMARY KEY AUTOINCREMENT, tx)";
+
 /* Leaves a row behind where -fk is not set. */
 static const char *const family_sql[] = {"INSERT INTO parents VALUES(?)",
                                          "INSERT INTO children VALUES(?)",
@@ -468,7 +472,12 @@ static void ask_write(struct asked *a, struct op *o)
     else
         add_append(a, &x, o);
     if (o->kind == OP_SETUP && a->w->c.transactions)
-        x.statements[x.n_statements++] = statement(&a->arena, cells_sql, 0);
+        x.statements[x.n_statements++] =
+            statement(&a->arena,
+                      transactions_count_tickets(a->w)
+                          ? arena_printf(&a->arena, "%s;%s", counted_sql, cells_sql)
+                          : cells_sql,
+                      0);
     if (o->kind == OP_COUNT) {
         Rqlite__Statement *s =
             statement(&a->arena, "UPDATE counters SET n = n + 1 WHERE key = ?", 1);

@@ -320,6 +320,7 @@ void transactions_release(struct host *h); /* its node is about to end */
 /* On a host that has everything, after client_dump(): is it what everybody was told? */
 void transactions_check_end(struct host *h);
 void transactions_forget(struct sim *w);
+bool transactions_count_tickets(const struct sim *w); /* with AUTOINCREMENT */
 struct host *transactions_host(struct sim *w); /* mostly the leader; it may be down */
 
 /* --- replays.c ------------------------------------------------------------------ */

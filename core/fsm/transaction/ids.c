@@ -6,6 +6,7 @@
 
 #include "core/base/list.h"
 #include "core/base/rand.h"
+#include "core/db/engine/tables.h"
 
 enum { ROOM = 100, CROWDED_MS = 60000 };
 /* Ids that are so far ahead follow one that somebody has named, and may never be committed. */
@@ -21,6 +22,11 @@ struct table {
     const struct ids *last; /* to whom; only compared */
     unsigned users;
     bool shared; /* there has been more than one */
+};
+
+struct floor {
+    uint64_t table;
+    int64_t id;
 };
 
 void ids_all_init(struct ids_all *all)
@@ -90,6 +96,27 @@ static int64_t ids_next(const struct ids *ids, struct table *t, int64_t own,
     return below;
 }
 
+static struct floor *ids_find_floor(const struct ids *ids, uint64_t table)
+{
+    struct floor *all = (void *)ids->floors.data;
+
+    for (size_t i = 0; i < ids->floors.len / sizeof *all; i++)
+        if (all[i].table == table) return &all[i];
+    return NULL;
+}
+
+bool ids_start_above(struct ids *ids, const char *table, int64_t id)
+{
+    const struct floor next = {tables_number(table), id > HIGHEST ? 0 : id};
+    struct floor *known = ids_find_floor(ids, next.table);
+
+    if (known)
+        *known = next;
+    else
+        buf_append(&ids->floors, &next, sizeof next);
+    return !buf_error(&ids->floors);
+}
+
 static int64_t ids_choose(struct program_ids *chooser, const char *name, int64_t own)
 {
     struct ids *ids = LIST_ITEM(chooser, struct ids, chooser);
@@ -100,7 +127,10 @@ static int64_t ids_choose(struct program_ids *chooser, const char *name, int64_t
     /* Under the lock, the rowids of a concurrent COMMIT are still reserved, or in highest. */
     uint64_t number = private_table(ids->db, name, &highest);
     struct table *t = own > 0 ? ids_use(ids, number) : NULL;
-    if (t && !bulk) id = ids_next(ids, t, own, highest);
+    const struct floor *floor = ids_find_floor(ids, number);
+
+    if (t && !bulk)
+        id = ids_next(ids, t, floor && floor->id >= own ? floor->id + 1 : own, highest);
     if (t && bulk && own > t->top && own <= HIGHEST) t->top = own;
     pthread_mutex_unlock(&ids->all->lock);
     if (!bulk) buf_append(&ids->told, &id, sizeof id);
@@ -118,6 +148,7 @@ struct program_ids *ids_begin(struct ids *ids, const struct db_private *db,
                               uint64_t now_ms)
 {
     buf_clear(&ids->told);
+    ids->chooser.has_counted = false;
     ids->db = db;
     ids->now_ms = now_ms;
     return &ids->chooser;
@@ -142,5 +173,6 @@ void ids_fini(struct ids *ids, bool taken)
     pthread_mutex_unlock(&all->lock);
     buf_fini(&ids->told);
     buf_fini(&ids->tables);
+    buf_fini(&ids->floors);
     ids_init(ids, all);
 }

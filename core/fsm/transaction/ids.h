@@ -35,6 +35,7 @@ struct ids { /* of one transaction */
 
     struct ids_all *all;
     struct buf tables; /* pointers to those of all that it has ids in */
+    struct buf floors; /* of ids_start_above() */
     const struct db_private *db;
     uint64_t now_ms;
     uint64_t n_rows; /* that the transaction has inserted */
@@ -47,6 +48,8 @@ void ids_init(struct ids *ids, struct ids_all *all);
 /* Before a statement runs there: told is empty, and the chooser is returned. */
 struct program_ids *ids_begin(struct ids *ids, const struct db_private *db,
                               uint64_t now_ms);
+/* New rows of that table get higher IDs. False when out of memory. */
+bool ids_start_above(struct ids *ids, const char *table, int64_t id);
 /* They are in the database, or never will be.  taken: somebody else had one of them by then. */
 void ids_fini(struct ids *ids, bool taken);
 

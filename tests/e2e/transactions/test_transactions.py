@@ -181,7 +181,9 @@ def test_ids_are_kept_as_told(db, counted):
     db.execute("CREATE TABLE p(id INTEGER PRIMARY KEY %s, who)" % counted, "CREATE TABLE log(id)",
                "CREATE TRIGGER noted AFTER INSERT ON p BEGIN INSERT INTO log VALUES(NEW.id); END")
     begin(db, "INSERT INTO p(who) VALUES(0)").run("ROLLBACK")
-    all_open = [begin(db) for _ in range(5)]
+    all_open = [Tx(db) for _ in range(5)]
+    for tx in all_open:
+        tx.run("BEGIN CONCURRENT" if counted else "BEGIN")
     db.execute("INSERT INTO p(who) VALUES('plain')")
     ids = [tx.run(["INSERT INTO p(who) VALUES(?)", i])[0]["last_insert_id"] for i, tx in enumerate(all_open)]
     assert ids == [2, 3, 4, 5, 6]
