@@ -1,5 +1,4 @@
 """libSQL's drivers and the ORMs on top of them, through a follower of three nodes."""
-import os
 import re
 import shutil
 import subprocess
@@ -9,8 +8,7 @@ import pytest
 import sqlalchemy as sa
 import toolbox
 from conftest import PATIENCE, ROOT
-
-SOURCES = Path(__file__).parent / "libsql"
+from libsql_fixtures import SOURCES, js, run  # noqa: F401 (fixture)
 
 
 @pytest.fixture
@@ -23,21 +21,6 @@ def follower(cluster, monkeypatch):
 @pytest.fixture
 def items(follower):
     follower.write("CREATE TABLE items(id INTEGER PRIMARY KEY, name TEXT UNIQUE, big BIGINT, data BLOB)")
-
-
-@pytest.fixture
-def js(tmp_path, monkeypatch):
-    """Work in a copy of the scripts, with their packages."""
-    shutil.copytree(SOURCES / "js", tmp_path, dirs_exist_ok=True)
-    (tmp_path / "node_modules").symlink_to(toolbox.node_program("libsql-js", SOURCES / "js", "node_modules")[1])
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("PATH", str(tmp_path / "node_modules/.bin"), prepend=os.pathsep)
-
-
-def run(*command):
-    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PATIENCE, check=False)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout
 
 
 def run_with_failover(cluster, *command):
