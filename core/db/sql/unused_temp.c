@@ -55,7 +55,7 @@ static void unused_temp_see_names(struct survey *s, const struct sql_class *c,
     char key[SQL_KEY_MAX];
 
     for (; sql_token(&sql, end, &t); schema = dot, dot = t) {
-        bool qualified = dot.len == 1 && *dot.at == '.';
+        bool qualified = dot.len > 0 && sql_token_is(&dot, ".");
         bool in_temp = qualified && sql_token_names(&schema, "temp");
 
         if (t.at == target || (qualified && !in_temp)) continue;
