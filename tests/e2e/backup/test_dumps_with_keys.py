@@ -32,6 +32,8 @@ def test_a_dump_may_have_child_rows_first(node, tmp_path):
             assert node.query("SELECT * FROM address, person") == [[1, 1]]
     load(node, "SELECT 1")
     (tmp_path / "dump.sql").write_text(iterdump())
+    piped = subprocess.run([RQLITE, "-p", str(node.http)], input=f"BEGIN; {CHILD} {ROWS} COMMIT;", text=True, capture_output=True, check=False, timeout=PATIENCE)
+    assert piped.returncode == 1 and "foreign keys are on" in piped.stdout + piped.stderr
     subprocess.run([RQLITE, "-p", str(node.http), f".restore {tmp_path}/dump.sql"], check=True, timeout=PATIENCE)
     assert node.kill().start().query("SELECT up FROM tree") == [[2], [None]]
     assert node.execute("INSERT INTO address VALUES(9)", errors=True) == [{"error": REFUSED}]
