@@ -284,6 +284,10 @@ static const char *authorizer_why_not_interactive(const struct db_conn *c, int a
         (action == SQLITE_INSERT ||
          (p && conn_settings_find(p->name) != CONN_SETTINGS_COUNT)))
         return NULL;
+    /* Then it changes nothing, because a connection can only make it stricter. */
+    if (p && strcmp(p->name, "secure_delete") == 0 &&
+        (c->secure_delete || sql_is_off(b, b + strlen(b))))
+        return NULL;
     if (p && (p->rule == PRAGMA_REPLICATED || p->rule == PRAGMA_REPLICATED_AS_IS))
         return "not authorized: this PRAGMA sets something for everybody; send it "
                "outside the transaction";

@@ -40,6 +40,7 @@ struct db_conn {
     bool dirty;         /* settings were changed by a request: open it anew */
     bool names_refused; /* it has connected a table that nobody may read (allowed.c) */
     bool interactive;   /* what it runs is part of a transaction of several requests */
+    bool secure_delete; /* the cluster has that PRAGMA on */
     bool chose_keys;    /* a PRAGMA of the running request has turned foreign keys on */
     bool allows_local;  /* the request may contain node-local reads (local.h) */
     bool prepares_local, runs_local; /* the current statement may be one; is one */

@@ -115,6 +115,7 @@ static void settings_use_secure_delete(struct db_conn *c, const char *value)
     sqlite3_snprintf(sizeof sql, sql,
                      "PRAGMA secure_delete=0; PRAGMA main.secure_delete='%q'", value);
     dbconn_exec(c, sql);
+    c->secure_delete = settings_is_on(value);
 }
 
 /* It protects the data of all clients, so a connection can only make it stricter. */

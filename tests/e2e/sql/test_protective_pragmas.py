@@ -77,6 +77,11 @@ def test_a_connection_can_only_make_secure_delete_stricter(node):
         assert node.one(SECURE) == expected, value
     node.execute(SECURE + "=OFF", params="?settings")
     assert not backup_keeps_deleted_rows(node)
+    db.run("BEGIN", SECURE + "=ON", "INSERT INTO t VALUES(1)")
+    db.run(SECURE + "=FAST", "DELETE FROM t")
+    db.run("COMMIT")
+    assert node.one(SECURE) == 1
+    node.execute(SECURE + "=OFF")
     assert "outside the transaction" in db.error("BEGIN", SECURE + "=ON")
 
 
