@@ -130,3 +130,8 @@ enum err bolt_each(struct bolt_bytes file, const char *bucket, bolt_visit visit,
     return root ? bolt_walk_page(&w, root, 0, why)
                 : bolt_walk_elements(&w, inline_page, 0, why);
 }
+
+uint64_t bolt_number(struct bolt_bytes b)
+{
+    return b.len == 8 ? (uint64_t)get_be32(b.data) << 32 | get_be32(b.data + 4) : 0;
+}

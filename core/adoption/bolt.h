@@ -13,6 +13,9 @@ struct bolt_bytes {
     size_t len;
 };
 
+/* A big-endian number, as in rqlite's keys; 0 if it has another length. */
+uint64_t bolt_number(struct bolt_bytes b);
+
 typedef enum err (*bolt_visit)(void *arg, struct bolt_bytes key, struct bolt_bytes value,
                                struct why *why);
 

@@ -10,11 +10,6 @@
 #include "core/base/bytes.h"
 
 /* 0 if it is malformed. */
-static uint64_t source_number(struct bolt_bytes b)
-{
-    return b.len == 8 ? (uint64_t)get_be32(b.data) << 32 | get_be32(b.data + 4) : 0;
-}
-
 /* --- the entries after the snapshot ---------------------------------------------------- */
 
 struct cursor {
@@ -28,7 +23,7 @@ static enum err source_visit(void *arg, struct bolt_bytes key, struct bolt_bytes
 {
     struct cursor *c = arg;
     struct decoded_entry entry;
-    uint64_t index = source_number(key);
+    uint64_t index = bolt_number(key);
 
     if (index <= c->key) return why_set(why, ERR_CORRUPT, "raft.db has a corrupt key");
     c->key = index;
@@ -111,7 +106,7 @@ static void source_read_vote(struct adoption_source *s)
     struct last_vote vote = {0};
     const bool is_read =
         bolt_each(s->log, "conf", source_note_vote, &vote, NULL) == ERR_OK;
-    const uint64_t term = source_number(vote.term);
+    const uint64_t term = bolt_number(vote.term);
 
     s->abstained = is_read && term < s->term;
     for (size_t i = 0; i < s->members.n; i++) {

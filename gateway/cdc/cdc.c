@@ -12,6 +12,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "core/base/clock.h"
@@ -41,6 +42,7 @@ struct cdc {
     struct router *router;
     struct feed *feed;
     struct feed_waiter waiter;
+    cdc_backlog backlog;
 
     /* The chore's. */
     struct web *web; /* owned */
@@ -53,6 +55,8 @@ struct cdc {
     size_t at;
     struct batch batch;
     uint64_t batched, batch_ns, marked_ns;
+    struct cdc_backlog_reader reader;
+    bool owes_backlog; /* this term has not sent it yet */
 
     /* Written under the chore's lock. */
     bool started, leads;
@@ -128,6 +132,8 @@ static void cdc_look_who_leads(struct cdc *c)
     pthread_mutex_unlock(&c->chore.lock);
     c->term = term;
     c->lacks_ns = c->marked_ns = 0;
+    c->reader.after = mark;
+    c->owes_backlog = true;
     cdc_begin_anew(c);
 }
 
@@ -216,17 +222,12 @@ static void cdc_look_for_gap(struct cdc *c)
 
 /* ERR_OK also if it is dropped, as the configuration may want.  Without again, ERR_CANCELLED after
  * one attempt and its pause. */
-static enum err cdc_send(struct cdc *c, bool again, struct why *why)
+static enum err cdc_send_line(struct cdc *c, const void *body, uint64_t len, bool again,
+                              struct why *why)
 {
     const struct cdc_config *config = &c->config;
     int64_t pause_ns = config->pause_ns;
-    const void *body;
-    uint64_t len;
 
-    if (batch_finish(&c->batch, &body, &len, why)) return why->code;
-    cdc_count(c, METRIC_cdc_service_batcher_reads, 1);
-    cdc_count(c, METRIC_cdc_service_batcher_writes, c->batch.groups);
-    cdc_count(c, METRIC_cdc_service_batcher_events_write, c->batch.events);
     for (uint64_t attempt = 1; cdc_send_once(c, body, len, why); attempt++) {
         if (why->code == ERR_CANCELLED) return why->code;
         cdc_note_failure(c, ABOUT_ENDPOINT, why);
@@ -251,6 +252,63 @@ static enum err cdc_send(struct cdc *c, bool again, struct why *why)
     cdc_count(c, METRIC_cdc_service_num_events_tx_ok, c->batch.events);
     cdc_count(c, METRIC_cdc_service_num_bytes_tx, len);
     return ERR_OK;
+}
+
+static enum err cdc_send(struct cdc *c, bool again, struct why *why)
+{
+    const void *body;
+    uint64_t len;
+
+    if (batch_finish(&c->batch, &body, &len, why)) return why->code;
+    cdc_count(c, METRIC_cdc_service_batcher_reads, 1);
+    cdc_count(c, METRIC_cdc_service_batcher_writes, c->batch.groups);
+    cdc_count(c, METRIC_cdc_service_batcher_events_write, c->batch.events);
+    return cdc_send_line(c, body, len, again, why);
+}
+
+/* --- the backlog ---------------------------------------------------------------------- */
+
+/* The mark stays within the backlog, so a successor continues it, or reports a gap. */
+static void cdc_enter_backlog(struct cdc *c, uint64_t index)
+{
+    c->reader.after = MAX(index, 1);
+    cdc_set_taken(c, c->reader.after);
+    cdc_mark_if_due(c);
+}
+
+static enum err cdc_send_old_batch(struct cdc_backlog_reader *reader, uint64_t index,
+                                   struct buf *body, struct why *why)
+{
+    struct cdc *c = LIST_ITEM(reader, struct cdc, reader);
+
+    cdc_enter_backlog(c, reader->after);
+    buf_append_u8(body, '\n');
+    if (buf_error(body)) return why_set(why, ERR_NOMEM, "out of memory");
+    if (cdc_term_led(c) != c->term) return why_set(why, ERR_CANCELLED, "not leader");
+    if (cdc_send_line(c, body->data, body->len, true, why)) return why->code;
+    cdc_enter_backlog(c, index);
+    return ERR_OK;
+}
+
+static enum err cdc_send_backlog(struct cdc *c, struct why *why)
+{
+    const char *dir = past_options(node_past(c->chore.node))->data_dir;
+    struct feed_state feed;
+
+    feed_state(c->feed, &feed);
+    c->cursor.since = MAX(c->taken, feed.first_floor); /* what lies before is no gap */
+    enum err e = c->backlog(dir, &c->reader, why);
+
+    if (e && e != ERR_CORRUPT) return e;
+    if (e && c->reader.after < feed.first_floor) {
+        logger_error(c->chore.logger, "cdc-service",
+                     "cannot read rqlite's undelivered events: %s", why->text);
+        cdc_enter_backlog(c, c->reader.after);
+    }
+    if (!e) cdc_set_taken(c, MAX(c->taken, MIN(c->reader.end, feed.first_floor)));
+    c->owes_backlog = false;
+    cdc_begin_anew(c);
+    return why->code = ERR_OK;
 }
 
 /* --- reading -------------------------------------------------------------------------- */
@@ -355,6 +413,8 @@ static void cdc_wait_for_news(struct cdc *c, uint64_t ns)
 static enum err cdc_turn(struct cdc *c, struct why *why)
 {
     const uint64_t delay_ns = (uint64_t)c->config.batch_delay_ns;
+
+    if (c->owes_backlog) return cdc_send_backlog(c, why);
     enum err e = c->at == c->records.len ? cdc_read(c, why) : ERR_OK;
 
     if (!e) e = cdc_fill(c, why);
@@ -408,12 +468,15 @@ uint64_t cdc_queue_bytes(const struct cdc *c)
     return c ? c->config.queue_bytes : 0;
 }
 
-enum err cdc_start(struct cdc *c, struct node *n, struct router *r, struct why *why)
+enum err cdc_start(struct cdc *c, struct node *n, struct router *r, cdc_backlog backlog,
+                   struct why *why)
 {
     const char *id = past_options(node_past(n))->id, *service = c->config.service_id;
 
     c->chore.node = n;
     c->router = r;
+    c->backlog = backlog;
+    c->reader.take = cdc_send_old_batch;
     c->feed = past_feed(node_past(n));
     batch_init(&c->batch, &c->config, id, node_scratch_dir(n));
     logger_info(c->chore.logger, "cdc-service", "service started with %s%s%snode ID %s",

@@ -59,15 +59,22 @@ def write_log(node: Node, store: str, *commands: bytes | None, voters: tuple[Nod
                 pack({"Index": index, "Term": 1 + (index >= second_term_from), "Type": 0 if index > 1 else 5, "Data": data, "AppendedAt": time}))
                for index, data in enumerate([members, *commands], 1) if data is not None]
     vote = [(b"LastVoteCand", addresses[voted_for]), (b"LastVoteTerm", struct.pack(">Q", 1))] if voted_for else []
-    logs = leaf(3, entries)
-    conf = 3 + len(logs) // PAGE
-    pages = leaf(2, [(b"conf", struct.pack("<QQ", conf, 0)), (b"logs", struct.pack("<QQ", 3, 0))]) + logs + leaf(conf, vote)
+    os.makedirs(node.in_data(store))
+    write_bolt(node.in_data("raft.db"), {b"conf": vote, b"logs": entries})
+
+
+def write_bolt(path: str, buckets: dict[bytes, list[tuple[bytes, bytes]]]) -> None:
+    """The last bucket begins at page 3."""
+    roots, leaves = {}, b""
+    for name, pairs in reversed(buckets.items()):
+        roots[name] = 3 + len(leaves) // PAGE
+        leaves += leaf(roots[name], pairs)
+    pages = leaf(2, [(name, struct.pack("<QQ", roots[name], 0)) for name in buckets]) + leaves
     meta = struct.pack("<4I5Q", 0xED0CDAED, 2, PAGE, 0, 2, 0, 0, 2 + len(pages) // PAGE, 1)
     checksum = 0xcbf29ce484222325
     for byte in meta:
         checksum = (checksum ^ byte) * 0x100000001b3 % 2**64
-    os.makedirs(node.in_data(store))
-    Path(node.in_data("raft.db")).write_bytes((bytes(16) + meta + struct.pack("<Q", checksum)).ljust(2 * PAGE, b"\0") + pages)
+    Path(path).write_bytes((bytes(16) + meta + struct.pack("<Q", checksum)).ljust(2 * PAGE, b"\0") + pages)
 
 
 def write_file(node: Node, *scripts: str, checkpointed: bool = False) -> None:
