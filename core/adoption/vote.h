@@ -63,8 +63,7 @@ struct vote_step {
 struct vote_step vote_decide(const struct vote_view *v);
 
 /* Clients read the last leader's clock and random values, so a node that voted for itself ranks
- * first, and one that followed last. Then the later snapshot wins, which leaves less to replay.
- * v1.4.0 takes the rank for a snapshot index, so all releases agree on the order. */
+ * first, and one that followed last. Then the later snapshot wins, which leaves less to replay. */
 uint64_t vote_rank(const struct ballot *b, uint64_t snapshot_index);
 
 /* Did this node lead the term of its last entry, as far as the ballots show? */

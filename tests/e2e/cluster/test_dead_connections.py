@@ -1,6 +1,6 @@
 """Connections between nodes that fail silently are replaced soon. Timeouts are the defaults unless a test sets them.
 
-Each node replaces only the connections that it has dialed, so most tests exclude clusters with v1.2.0.
+Each node replaces only the connections that it has dialed, so most tests run only this build.
 """
 import os
 import time

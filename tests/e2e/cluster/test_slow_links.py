@@ -73,8 +73,6 @@ def test_concurrent_large_writes_cross_each_link_once(wan):
 def test_linearizable_reads_overtake_a_large_write(wan, variant, entry):
     leader, follower, *_ = wan.start(rtt_ms=20, mbit=4)
     source, target = (leader, follower) if entry == "leader" else (follower, leader)
-    if variant == "mixed" and entry == "follower":
-        pytest.skip("v1.2.0 forwards reads and writes on one connection")
     readers = [wan.client(node) for node in wan.nodes]
     before = wan.net.delivered_bytes(source, target)
     finish = background(wan.client(source).write, 900 * KB)
