@@ -112,7 +112,12 @@ bool config_bool(struct config *c, const struct doc *in, const char *key)
 
 void config_known(struct config *c, const struct doc *in, const char *keys)
 {
-    fields_warn_unknown(in, keys, "-disco-config", c->logger);
+    struct why why;
+
+    if (fields_refuse_misspelt(in, keys, "", &why))
+        config_refuse(c, "%s", why.text);
+    else
+        fields_warn_unknown(in, keys, "-disco-config", c->logger);
 }
 
 /* What follows the host at the beginning of text; NULL if there is none. */

@@ -73,8 +73,11 @@ enum err json_read_peers(struct raft_config *c, const void *data, size_t len,
         if (c->members == NULL) e = why_set(why, ERR_NOMEM, "out of memory");
     }
     for (const struct doc *m = e ? NULL : root->v.kids.first; !e && m; m = m->next) {
-        fields_warn_unknown(m, "id address non_voter", "peers.json", logger);
-        e = json_read_peer(&c->members[c->n++], m, why);
+        static const char keys[] = "id address non_voter";
+
+        e = fields_refuse_misspelt(m, keys, "", why);
+        if (!e) fields_warn_unknown(m, keys, "peers.json", logger);
+        if (!e) e = json_read_peer(&c->members[c->n++], m, why);
     }
     arena_fini(&arena);
     if (e) raft_config_fini(c);

@@ -32,16 +32,26 @@ def test_files_with_a_byte_order_mark_are_read(encoding, node, directory):
         assert f'"{key}" is a number, so it counts nanoseconds' in node.log()
 
     node.stop()
-    save(node.in_data("raft"), "peers.json", [{"ID": "1", "address": f"127.0.0.1:{node.raft}", "nonvoter": False}], encoding)
+    save(node.in_data("raft"), "peers.json", [{"ID": "1", "address": f"127.0.0.1:{node.raft}", "rack": "a"}], encoding)
     assert node.start().query("SELECT v FROM t") == [["old"], ["new"]]
-    assert "recovered successfully" in node.log() and 'unknown key "nonvoter"' in node.log()
+    assert "recovered successfully" in node.log() and 'unknown key "rack"' in node.log()
 
 
 @pytest.mark.parametrize("encoding", ENCODINGS)
 def test_discovery_file_with_a_byte_order_mark_is_read(encoding, node, directory):
-    path = save(directory, "disco", {"name": "127.0.0.1", "prot": 1}, encoding)
+    path = save(directory, "disco", {"name": "127.0.0.1", "rack": 1}, encoding)
     node.start("-disco-mode", "dns", "-disco-config", path, "-bootstrap-expect", "1")
-    assert 'unknown key "prot"' in node.log()
+    assert 'unknown key "rack"' in node.log()
+
+
+def test_a_misspelt_key_fails_discovery_and_recovery(node, directory):
+    path = save(directory, "disco", {"endpoints": ["127.0.0.1:1"], "tsl": {}}, "utf-8")
+    assert node.launch("-disco-mode", "etcd-kv", "-disco-config", path).wait_end() == 1
+    assert 'write "tls"' in node.log()
+    node.start("-fk").stop()
+    save(node.in_data("raft"), "peers.json", [{"id": "1", "address": f"127.0.0.1:{node.raft}", "nonvoter": True}], "utf-8")
+    assert node.launch("-fk").wait_end() == 1
+    assert 'write "non_voter"' in node.log()
 
 
 @pytest.mark.parametrize("flag", ["-auth", "-auto-backup", "-cdc-config"])
